@@ -284,10 +284,9 @@ static bool show_end_if_isolated(struct fetch_item *it)
     struct node_request *rq = it->op->rq;
     struct node_read_op *read = &it->read;
     const struct node_partition *p = read->partition;
-    if (p == NULL || !node_isolated_leader_serves(
-                         rq, meta_image_partition(rq->node->image, &p->topic_id, p->index)))
+    if (p == NULL || !node_isolated_leader_serves(rq, node_partition_metadata(p)))
         return false;
-    int64_t high_watermark = rep_hw(p->rep);
+    int64_t high_watermark = node_partition_high_watermark(p);
     int64_t last_stable = node_partition_last_stable(p);
     if (read->offset != (read->read_committed ? last_stable : high_watermark) ||
         !node_isolated_fetch_may_wait(rq))

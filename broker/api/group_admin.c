@@ -101,14 +101,14 @@ static int list_part(struct node_request *rq, const struct coord_gather *s, int3
     struct kw_list_groups_response *resp = s->body;
     const struct meta_topic *t = meta_image_topic(rq->node->image, NODE_OFFSETS_TOPIC);
     struct node_partition *p = t != NULL ? node_partition_find(rq->node, &t->id, i) : NULL;
-    if (p == NULL || p->shard == NULL)
+    if (node_partition_shard(p) == NULL)
         return 0;
-    struct group_shard *shard = coord_machine(p->shard);
+    struct group_shard *shard = coord_machine(node_partition_shard(p));
     if (shard == NULL) {
         resp->error_code = KW_COORDINATOR_LOAD_IN_PROGRESS;
         return 0;
     }
-    *ret = p->shard;
+    *ret = node_partition_shard(p);
     int32_t kept = resp->groups_count;
     int r = group_shard_list(shard, s->request, &rq->arena, &resp->groups, &resp->groups_count);
     if (r < 0 || node_allows_cluster(rq, KW_ACL_DESCRIBE))

@@ -44,9 +44,9 @@ static bool log_is_opening(const struct node_dir *d, const struct node_partition
 {
     if (p == NULL)
         return d != NULL && d->state != NODE_DIR_FAILED && !d->full;
-    return !p->no_space &&
-           (p->state == NODE_PARTITION_CREATING || p->state == NODE_PARTITION_CREATED ||
-            p->state == NODE_PARTITION_OPENING);
+    struct node_partition_status s = node_partition_status(p);
+    return !s.no_space && (s.state == NODE_PARTITION_CREATING ||
+                           s.state == NODE_PARTITION_CREATED || s.state == NODE_PARTITION_OPENING);
 }
 
 static bool must_wait(struct api_leader_wait *w, const struct api_partition_ref *ref)

@@ -126,7 +126,7 @@ static bool describe_partition(const struct node_dir *d, const struct meta_topic
         ret->offset_lag = d == move.to ? move.offset_lag : 0;
         return d == move.from || d == move.to;
     }
-    if (p == NULL || p->log == NULL || p->dir != d)
+    if (p == NULL || !node_partition_status(p).has_log || node_partition_dir(p) != d)
         return false;
     ret->partition_size = (int64_t)node_partition_offsets(p).size_bytes;
     return true;

@@ -87,11 +87,11 @@ static void describe_tier(struct call *c, const struct node_partition *p)
     Kvorum__LogRepairResponse *out = &c->response;
     const struct meta_scrub_entry *all = NULL;
     const struct node_tier_span *spans = NULL;
-    size_t count = meta_scrub_of_partition(node_findings(p->node), META_SCRUB_FINDINGS,
+    size_t count = meta_scrub_of_partition(node_findings(c->rq->node), META_SCRUB_FINDINGS,
                                            &c->topic_id, c->index, &all);
     out->tiered_lost = kb_arena_calloc(&c->rq->arena, count, sizeof(void *));
     for (size_t i = 0; i < count && !c->rq->arena.failed; i++) {
-        if (!meta_finding_is_in_tier(p->node->image, &all[i]))
+        if (!meta_finding_is_in_tier(c->rq->node->image, &all[i]))
             continue;
         if (all[i].tier == META_FINDING_LOST)
             out->tiered_lost[out->n_tiered_lost++] = new_range(c, all[i].start_offset,
@@ -137,12 +137,12 @@ static void respond(struct call *c)
     if (node_repair_command_can_run(p)) {
         out->has_open = out->has_leader = out->has_log_start = out->has_log_end = true;
         out->has_obstacle = out->has_producers_incomplete = out->open = true;
-        out->leader = rep_is_leader(p->rep);
-        out->log_start = log_start_offset(p->log);
-        out->log_end = log_end_offset(p->log);
+        out->leader = node_partition_role(p) == REP_LEADER;
+        out->log_start = log_start_offset(node_partition_log(p));
+        out->log_end = node_partition_log_end(p);
         out->obstacle = obstacle_of(p);
-        out->producers_incomplete = log_producers_are_incomplete(p->log);
-        describe_ranges(c, p->log);
+        out->producers_incomplete = log_producers_are_incomplete(node_partition_log(p));
+        describe_ranges(c, node_partition_log(p));
         describe_tier(c, p);
     }
     api_respond(c->rq, out);
@@ -220,7 +220,7 @@ static void accept_loss(struct call *c, struct node_partition *p,
         api_private_fail(c->rq, KW_INVALID_REQUEST, "The range or a transaction is invalid.");
     } else {
         if (!in->dry_run)
-            node_audit(c->rq, "accept_loss", "tp=%s-%d from=%lld to=%lld", p->topic, p->index,
+            node_audit(c->rq, "accept_loss", "tp=%s from=%lld to=%lld", node_partition_name(p),
                        (long long)loss->from, (long long)loss->to);
         await(c, node_repair_accept_loss(p, loss, in->dry_run, on_command_done, c));
     }
@@ -231,7 +231,7 @@ static void accept_tiered_loss(struct call *c, struct node_partition *p,
                                const Kvorum__CorruptRange *in)
 {
     if (node_tier_accept_loss(p, (struct node_tier_span){in->from_offset, in->to_offset}))
-        node_audit(c->rq, "accept_loss", "tp=%s-%d from=%lld to=%lld", p->topic, p->index,
+        node_audit(c->rq, "accept_loss", "tp=%s from=%lld to=%lld", node_partition_name(p),
                    (long long)in->from_offset, (long long)in->to_offset);
 }
 
@@ -242,7 +242,7 @@ static void act(struct call *c, struct node_partition *p, const Kvorum__LogRepai
         await(c, node_repair_search(p, false, on_command_done, c));
         return;
     case KVORUM__LOG_REPAIR_REQUEST__ACTION_SALVAGE:
-        node_audit(c->rq, "salvage_log", "tp=%s-%d", p->topic, p->index);
+        node_audit(c->rq, "salvage_log", "tp=%s", node_partition_name(p));
         await(c, node_repair_search(p, true, on_command_done, c));
         return;
     case KVORUM__LOG_REPAIR_REQUEST__ACTION_LOSS:
@@ -252,8 +252,8 @@ static void act(struct call *c, struct node_partition *p, const Kvorum__LogRepai
         accept_tiered_loss(c, p, in->tiered_loss);
         break;
     case KVORUM__LOG_REPAIR_REQUEST__ACTION_SOURCE:
-        node_audit(c->rq, "repair_log", "tp=%s-%d source=%d", p->topic, p->index, in->source);
-        if (log_has_ranges(p->log))
+        node_audit(c->rq, "repair_log", "tp=%s source=%d", node_partition_name(p), in->source);
+        if (log_has_ranges(node_partition_log(p)))
             node_repair_force(p, in->source);
         break;
     case KVORUM__LOG_REPAIR_REQUEST__ACTION_RETRY:

@@ -105,8 +105,8 @@ static void set_error(struct produce_op *op, struct kw_produce_response_partitio
 static void add_leader(struct produce_item *it)
 {
     struct node_partition *p = it->append.partition;
-    const struct meta_partition *m = meta_image_partition(p->node->image, &p->topic_id, p->index);
-    if (m == NULL || m->leader < 0 || node_leader_dead(p->node, m->leader))
+    const struct meta_partition *m = node_partition_metadata(p);
+    if (m == NULL || m->leader < 0 || node_leader_dead(node_partition_node(p), m->leader))
         return;
     it->answer->current_leader.leader_id = m->leader;
     it->answer->current_leader.leader_epoch = m->leader_epoch;

@@ -154,8 +154,8 @@ static enum kw_error delete_one(struct delete_item *it, const struct meta_topic 
     it->del.done = on_deleted;
     it->pending = true;
     it->op->loop.pending++;
-    node_audit(rq, "delete_records", "topic=%s partition=%d offset=%lld", t->name, p->index,
-               (long long)q->offset);
+    node_audit(rq, "delete_records", "topic=%s partition=%d offset=%lld", t->name,
+               node_partition_index(p), (long long)q->offset);
     node_delete_records(&it->del);
     return (enum kw_error)it->answer->error_code;
 }

@@ -200,13 +200,13 @@ static void fill_local(struct status_build *b, Kvorum__StatusPartition *w,
                        struct node_partition *local)
 {
     struct rep_inspect in;
-    rep_inspect(local->rep, b->now_ms, &in);
+    node_partition_replication(local, b->now_ms, &in);
     w->state = kc_str(rep_state_name(in.state));
     SET(w, log_start, node_partition_log_start(local));
     SET(w, log_end, in.log_end);
     SET(w, durable, in.durable);
     SET(w, high_watermark, in.high_watermark);
-    SET(w, size_bytes, log_size_bytes(local->log));
+    SET(w, size_bytes, node_partition_size_bytes(local));
     if (in.state != REP_LEADER)
         return;
     w->peers = pointers(b, in.n_peers);
@@ -239,7 +239,7 @@ static void list_partition(struct status_build *b, const struct meta_partition *
     w->n_isr = p->isr_count;
     w->elr = p->elr;
     w->n_elr = p->elr_count;
-    if (local != NULL && local->rep != NULL && local->log != NULL) {
+    if (local != NULL && node_partition_status(local).has_log) {
         fill_local(b, w, local);
         w->tier = api_status_tier(b->arena, p, local);
     }
@@ -301,8 +301,8 @@ static void count_partition(struct status_build *b, const struct meta_partition 
     r->partitions_led += p->leader == self;
     r->partitions_assigned += meta_partition_replica(p, self) >= 0;
     r->partitions_in_isr += meta_partition_in_isr(p, self);
-    if (local != NULL && local->log != NULL)
-        r->disk_bytes += log_size_bytes(local->log);
+    if (local != NULL)
+        r->disk_bytes += node_partition_size_bytes(local);
 }
 
 static void fill_partitions(struct status_build *b)

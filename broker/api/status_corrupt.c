@@ -8,8 +8,7 @@
 
 static bool is_corrupt(const struct node_partition *p)
 {
-    return p->state == NODE_PARTITION_OPEN && p->log != NULL && p->rep != NULL &&
-           rep_log_state(p->rep) == REP_LOG_DAMAGED;
+    return node_partition_is_open(p) && node_partition_is_damaged(p);
 }
 
 static char *segment_of(const struct log *log, int64_t offset)
@@ -27,13 +26,14 @@ static Kvorum__StatusNotice *make_notice(struct kb_arena *arena, const struct no
     Kvorum__StatusNotice *w = kb_arena_new(arena, Kvorum__StatusNotice);
     if (w == NULL)
         return NULL;
-    int64_t offset = rep_usable_end(p->rep);
-    char *file = segment_of(p->log, offset);
+    int64_t offset = node_partition_usable_end(p);
+    char *file = segment_of(node_partition_log(p), offset);
     char *text = kb_asprintf("%s-%d is corrupt from offset %lld on, in %s. The broker copies the "
                              "log again once the partition has a leader. If no intact replica can "
                              "return, see what an election would lose: kvorum leader elect "
                              "--unclean %s:%d --dry-run",
-                             p->topic, p->index, (long long)offset, file, p->topic, p->index);
+                             node_partition_topic(p), node_partition_index(p), (long long)offset,
+                             file, node_partition_topic(p), node_partition_index(p));
     kvorum__status_notice__init(w);
     w->key = kc_str("corrupt-log");
     w->text = kb_arena_strndup(arena, text, strlen(text));

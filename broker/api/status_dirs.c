@@ -134,8 +134,8 @@ static void fill_volumes(struct node *n, struct kb_arena *arena, Kvorum__StatusR
     }
     for (const struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
-        if (!p->leaving && p->log != NULL)
-            all[p->dir->disk].log_bytes += log_size_bytes(p->log);
+        if (!node_partition_status(p).leaving)
+            all[node_partition_dir(p)->disk].log_bytes += node_partition_size_bytes(p);
     }
 }
 

@@ -53,15 +53,15 @@ static void fill_log(Kvorum__StatusLog *w, const struct meta_partition *p,
     w->has_index = w->has_log_start = w->has_log_end = w->has_size_bytes = true;
     w->index = p->index;
     w->log_start = node_partition_log_start(local);
-    w->log_end = log_end_offset(local->log);
-    w->size_bytes = log_size_bytes(local->log);
-    if (p->leader != local->node->config.node_id)
+    w->log_end = node_partition_log_end(local);
+    w->size_bytes = node_partition_size_bytes(local);
+    if (p->leader != node_partition_node(local)->config.node_id)
         return;
     w->has_high_watermark = w->has_replicas = w->has_isr = w->has_min_isr = true;
-    w->high_watermark = rep_hw(local->rep);
+    w->high_watermark = node_partition_high_watermark(local);
     w->replicas = (uint32_t)meta_replication_factor(p);
     w->isr = (uint32_t)p->isr_count;
-    w->min_isr = (uint32_t)meta_min_isr(local->node->image, p);
+    w->min_isr = (uint32_t)meta_min_isr(node_partition_node(local)->image, p);
 }
 
 static Kvorum__StatusTopic *make_topic(struct node_request *rq, const struct meta_topic *topic,
@@ -86,12 +86,13 @@ static Kvorum__StatusTopic *make_topic(struct node_request *rq, const struct met
         w->not_preferred += p->leader != p->replicas[0];
         if (local == NULL)
             continue;
-        w->produce_bytes += local->traffic.produce_bytes;
-        w->produce_records += local->traffic.produce_records;
-        w->fetch_bytes += local->traffic.fetch_bytes;
-        if (local->log == NULL || local->rep == NULL)
+        struct node_partition_status status = node_partition_status(local);
+        w->produce_bytes += status.traffic.produce_bytes;
+        w->produce_records += status.traffic.produce_records;
+        w->fetch_bytes += status.traffic.fetch_bytes;
+        if (!status.has_log)
             continue;
-        w->size_bytes += log_size_bytes(local->log);
+        w->size_bytes += node_partition_size_bytes(local);
         if (with_logs) {
             fill_log(&logs[i], p, local);
             w->logs[w->n_logs++] = &logs[i];

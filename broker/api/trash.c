@@ -123,19 +123,22 @@ static void describe_partition(struct node_request *rq, const struct meta_partit
     ret->size_bytes = e != NULL ? e->size_bytes : 0;
     /* The topic is not deleted, or its log is still on the way to the trash. */
     const struct node_partition *local = node_partition_find_any(rq->node, &p->topic->id, p->index);
-    if (local != NULL && (local->to_trash || !local->leaving)) {
+    if (local == NULL)
+        return;
+    struct node_partition_status status = node_partition_status(local);
+    if (status.to_trash || !status.leaving) {
         ret->has_size_bytes = 1;
-        ret->size_bytes = local->log != NULL ? log_size_bytes(local->log) : 0;
+        ret->size_bytes = node_partition_size_bytes(local);
     }
-    if (local == NULL || local->leaving || local->state != NODE_PARTITION_OPEN)
+    if (status.leaving || !node_partition_is_open(local))
         return;
     struct log_range range;
     ret->has_end_offset = 1;
-    ret->end_offset = rep_usable_end(local->rep);
-    ret->has_deleted_end = local->deleted_end > 0;
-    ret->deleted_end = local->deleted_end;
-    ret->has_started_empty = ret->started_empty = local->deleted_end < 0;
-    if (log_range_next(local->log, 0, &range))
+    ret->end_offset = node_partition_usable_end(local);
+    ret->has_deleted_end = status.deleted_end > 0;
+    ret->deleted_end = status.deleted_end;
+    ret->has_started_empty = ret->started_empty = status.deleted_end < 0;
+    if (node_partition_corrupt_range(local, 0, &range))
         ret->corrupt = describe_range(rq, range.from, range.to);
 }
 

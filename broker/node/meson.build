@@ -63,6 +63,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'partition/produce.c',
     'partition/producers.c',
     'partition/proposals.c',
+    'partition/query.c',
     'partition/read.c',
     'partition/refused.c',
     'partition/replicate.c',

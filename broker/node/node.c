@@ -185,8 +185,8 @@ uint32_t node_replicas_catching_up(const struct node *n)
     uint32_t count = 0;
     for (const struct node_partition *p = node_partition_first(n); p != NULL && n->image != NULL;
          p = node_partition_next(p)) {
-        const struct meta_partition *m = meta_image_partition(n->image, &p->topic_id, p->index);
-        count += !p->hidden && m != NULL && m->leader >= 0 &&
+        const struct meta_partition *m = node_partition_metadata(p);
+        count += !node_partition_status(p).hidden && m != NULL && m->leader >= 0 &&
                  is_original_replica(m, n->config.node_id) &&
                  !meta_partition_in_isr(m, n->config.node_id);
     }

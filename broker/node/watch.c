@@ -171,9 +171,9 @@ static const char *reason_left(struct node *n, const struct meta_partition *p, i
 {
     const struct meta_broker *b = meta_image_broker(n->image, id);
     struct node_partition *local = node_partition_find(n, &p->topic->id, p->index);
-    if (p->leader == n->config.node_id && local != NULL && local->rep != NULL) {
+    if (p->leader == n->config.node_id && local != NULL) {
         struct rep_inspect in;
-        rep_inspect(local->rep, node_now(n), &in);
+        node_partition_replication(local, node_now(n), &in);
         for (size_t i = 0; i < in.n_peers; i++) {
             if (in.peers[i].node_id == id && in.peers[i].left_reason != REP_LEFT_NOT)
                 return rep_left_reason_name(in.peers[i].left_reason);

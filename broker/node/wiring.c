@@ -193,7 +193,7 @@ static void on_leadership_changed(struct node_partition *p, bool leading)
 {
     coord_leadership_changed(p, leading);
     node_mirrors_leadership_changed(p, leading);
-    node_restores_leadership_changed(p->node);
+    node_restores_leadership_changed(node_partition_node(p));
 }
 
 const struct node_partition_handler node_partition_wiring = {

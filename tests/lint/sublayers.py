@@ -14,6 +14,14 @@ ORDER = {
 }
 # Their sub-folders sort features and are no layers. The features share the private headers.
 BY_FEATURE = ("coordinator/metadata/", "broker/api/", "broker/cli/cmd/")
+PARTITION = "broker/node/partition/"
+# Headers that only these folders may include, even through other files. This binds tests too.
+SEALED = {
+    PARTITION + "private.h": (PARTITION,),
+    PARTITION + "inspect.h": (PARTITION, "tests/"),
+}
+PARTITION_STRUCT = re.compile(r"\bstruct\s+node_partition\s*\{")
+ANY_INCLUDE = re.compile(r'^\s*#\s*include\s*["<]([^">]+)', re.MULTILINE)
 PRIVATE = re.compile(r"(^|[/_])(private|internal)\.h$")
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.MULTILINE)
 
@@ -38,7 +46,29 @@ def points_up(source, target):
     return a[1] in order and b[1] in order and order.index(b[1]) > order.index(a[1])
 
 
+def check_sealed(paths):
+    included_by = {}
+    for path in paths:
+        with open(path, encoding="utf-8") as f:
+            text = f.read()
+        if bool(PARTITION_STRUCT.search(text)) != (path == PARTITION + "private.h"):
+            yield f"{path}: struct node_partition must be defined in {PARTITION}private.h, and only there"
+        for name in ANY_INCLUDE.findall(text):
+            for folder in ("", os.path.dirname(path)):
+                included_by.setdefault(os.path.normpath(os.path.join(folder, name)), []).append(path)
+    for header, allowed in SEALED.items():
+        reached = [header]
+        for via in reached:
+            for path in sorted(set(included_by.get(via, ())) - set(reached)):
+                if path.startswith(allowed):
+                    reached.append(path)
+                else:
+                    through = "" if via == header else f" through {via}"
+                    yield f"{path} includes {header}{through}, which is only for {' and '.join(allowed)}"
+
+
 def check_includes(paths):
+    yield from check_sealed(paths)
     for path in paths:
         layer = layer_of(path)
         if layer is not None and layer[1] not in ORDER[layer[0]]:

@@ -22,8 +22,9 @@ bool sim_member_has_deleted(const struct member *m, uint32_t partition)
     sim_topics_split(c->options.topics, partition, &topic, &index);
     for (const struct node_partition *p = node_partition_first(m->node); p != NULL;
          p = node_partition_next(p)) {
-        if (p->index == index && strcmp(p->topic, c->options.topics->topic[topic].name) == 0 &&
-            sim_cluster_is_deleted(c, p->topic_id.bytes))
+        if (node_partition_index(p) == index &&
+            strcmp(node_partition_topic(p), c->options.topics->topic[topic].name) == 0 &&
+            sim_cluster_is_deleted(c, node_partition_topic_id(p)->bytes))
             return true;
     }
     return false;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/node/partition/inspect.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/quorum/private.h"
 #include "coordinator/raft/core.h"
@@ -53,7 +54,8 @@ static struct node_partition *find(const struct node *n, const char *topic, int3
 {
     struct node_partition *p;
     for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
-        if (p->index == partition && p->rep != NULL && !p->hidden && strcmp(p->topic, topic) == 0)
+        if (node_partition_index(p) == partition && !node_partition_status(p).hidden &&
+            strcmp(node_partition_topic(p), topic) == 0)
             return p;
     }
     return NULL;
@@ -62,7 +64,7 @@ static struct node_partition *find(const struct node *n, const char *topic, int3
 static struct node_partition *find_open(const struct node *n, const char *topic, int32_t partition)
 {
     struct node_partition *p = find(n, topic, partition);
-    return p != NULL && p->state == NODE_PARTITION_OPEN ? p : NULL;
+    return node_partition_is_open(p) ? p : NULL;
 }
 
 _Static_assert(sizeof(struct sim_epoch_entry) == sizeof(struct log_epoch_entry) &&
@@ -74,8 +76,11 @@ static int32_t number_of(const struct sim_topics *topics, const struct node_part
 {
     int32_t first = 0;
     for (uint32_t t = 0; t < topics->count; t++) {
-        if (strcmp(topics->topic[t].name, p->topic) == 0)
-            return p->index >= 0 && p->index < topics->topic[t].partitions ? first + p->index : -1;
+        if (strcmp(topics->topic[t].name, node_partition_topic(p)) == 0)
+            return node_partition_index(p) >= 0 &&
+                           node_partition_index(p) < topics->topic[t].partitions
+                       ? first + node_partition_index(p)
+                       : -1;
         first += topics->topic[t].partitions;
     }
     return -1;
@@ -88,33 +93,34 @@ static bool is_damaged(const struct rep *r)
 
 static inline void take_view(const struct node_partition *p, struct sim_replica_view *ret)
 {
-    const struct rep *r = p->rep;
-    ret->open = p->state == NODE_PARTITION_OPEN;
+    const struct node_partition_parts parts = node_partition_inspect(p);
+    const struct rep *r = parts.rep;
+    ret->open = node_partition_is_open(p);
     ret->leader = r->state == REP_LEADER;
     ret->cutting = r->state == REP_TRUNCATING;
     ret->damaged = is_damaged(r);
     ret->leader_epoch = r->image.leader_epoch;
     ret->partition_epoch = r->image.partition_epoch;
-    ret->removed = p->leaving;
+    ret->removed = node_partition_status(p).leaving;
     if (ret->removed)
         ret->high_watermark = r->hw;
     if (!ret->open)
         return;
-    const struct node_append_op *oldest = TAILQ_FIRST(&p->produce_waits);
+    const struct node_append_op *oldest = parts.oldest_wait;
     ret->waits_on = oldest != NULL && oldest->leader_epoch_ != r->image.leader_epoch;
     ret->below_minimum = ret->leader && rep_isr_size(r) < (size_t)r->image.min_isr;
     ret->high_watermark = r->hw;
-    ret->start = log_start_offset(p->log);
-    ret->end = log_end_offset(p->log);
+    ret->start = log_start_offset(parts.log);
+    ret->end = log_end_offset(parts.log);
     ret->purged_below = r->purged_below;
-    ret->epochs = (const struct sim_epoch_entry *)p->log->epochs.entries;
-    ret->epoch_count = p->log->epochs.count;
+    ret->epochs = (const struct sim_epoch_entry *)parts.log->epochs.entries;
+    ret->epoch_count = parts.log->epochs.count;
 }
 
 void sim_probe_replica(const struct node_partition *p, uint8_t ret_topic_id[16],
                        struct sim_replica_view *ret)
 {
-    memcpy(ret_topic_id, p->topic_id.bytes, 16);
+    memcpy(ret_topic_id, node_partition_topic_id(p)->bytes, 16);
     take_view(p, ret);
 }
 
@@ -122,17 +128,17 @@ void sim_probe_replica(const struct node_partition *p, uint8_t ret_topic_id[16],
 static bool take_place(struct sim_place *at, const struct node_partition *p,
                        const struct sim_topics *topics)
 {
-    if (at->there == p && at->index == p->index && at->held == (p->rep != NULL) &&
-        at->hidden == p->hidden &&
-        memcmp(at->topic_id, p->topic_id.bytes, sizeof(at->topic_id)) == 0)
+    if (at->there == p && at->index == node_partition_index(p) &&
+        at->hidden == node_partition_status(p).hidden &&
+        memcmp(at->topic_id, node_partition_topic_id(p)->bytes, sizeof(at->topic_id)) == 0)
         return false;
     int32_t number = number_of(topics, p);
     *at = (struct sim_place){.there = p,
-                             .index = p->index,
-                             .held = p->rep != NULL,
-                             .hidden = p->hidden,
-                             .number = p->rep != NULL && number < SIM_REPLICAS_MAX ? number : -1};
-    memcpy(at->topic_id, p->topic_id.bytes, sizeof(at->topic_id));
+                             .index = node_partition_index(p),
+
+                             .hidden = node_partition_status(p).hidden,
+                             .number = number < SIM_REPLICAS_MAX ? number : -1};
+    memcpy(at->topic_id, node_partition_topic_id(p)->bytes, sizeof(at->topic_id));
     return true;
 }
 
@@ -197,7 +203,7 @@ size_t sim_probe_damaged(const struct node *n)
     size_t count = 0;
     for (const struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
-        if (p->rep != NULL && !p->hidden && is_damaged(p->rep))
+        if (!node_partition_status(p).hidden && is_damaged(node_partition_inspect(p).rep))
             count++;
     }
     return count;
@@ -207,7 +213,8 @@ bool sim_probe_cut_met_damage(const struct node *n)
 {
     for (const struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
-        if (p->log != NULL && p->log->failure == -KB_ECORRUPT)
+        if (node_partition_status(p).has_log &&
+            node_partition_inspect(p).log->failure == -KB_ECORRUPT)
             return true;
     }
     return n->quorum != NULL && n->quorum->log != NULL && n->quorum->log->failure == -KB_ECORRUPT;
@@ -226,12 +233,13 @@ bool sim_probe_is_voter(const struct node *n)
 int64_t sim_probe_high_watermark(const struct node *n, const char *topic, int32_t partition)
 {
     const struct node_partition *p = find_open(n, topic, partition);
-    if (p == NULL || is_damaged(p->rep))
+    if (p == NULL || is_damaged(node_partition_inspect(p).rep))
         return -1;
-    if (p->log->cutting && rep_hw(p->rep) <= log_start_offset(p->log))
+    if (node_partition_inspect(p).log->cutting &&
+        node_partition_high_watermark(p) <= log_start_offset(node_partition_log(p)))
         return -1; /* it begins anew, and its disk may still have the former log (seed 27164) */
-    int64_t written = log_written_offset(p->log);
-    return rep_hw(p->rep) < written ? rep_hw(p->rep) : written;
+    int64_t written = log_written_offset(node_partition_log(p));
+    return node_partition_high_watermark(p) < written ? node_partition_high_watermark(p) : written;
 }
 
 static const struct node_partition *find_led(const struct node *n, const char *topic,
@@ -239,8 +247,8 @@ static const struct node_partition *find_led(const struct node *n, const char *t
 {
     for (const struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
-        if (p->rep != NULL && p->index == partition && p->state == NODE_PARTITION_OPEN &&
-            rep_is_leader(p->rep) && strcmp(p->topic, topic) == 0)
+        if (node_partition_index(p) == partition && node_partition_is_open(p) &&
+            node_partition_role(p) == REP_LEADER && strcmp(node_partition_topic(p), topic) == 0)
             return p;
     }
     return NULL;
@@ -248,10 +256,10 @@ static const struct node_partition *find_led(const struct node *n, const char *t
 
 void sim_probe_led(const struct node_partition *p, struct sim_leader_view *ret)
 {
-    memcpy(ret->topic_id, p->topic_id.bytes, sizeof(ret->topic_id));
-    ret->leader_epoch = rep_leader_epoch(p->rep);
-    ret->high_watermark = rep_hw(p->rep);
-    ret->only_in_bucket = rep_log_start(p->rep) == ret->high_watermark &&
+    memcpy(ret->topic_id, node_partition_topic_id(p)->bytes, sizeof(ret->topic_id));
+    ret->leader_epoch = node_partition_leader_epoch(p);
+    ret->high_watermark = node_partition_high_watermark(p);
+    ret->only_in_bucket = rep_log_start(node_partition_inspect(p).rep) == ret->high_watermark &&
                           node_partition_remote_end(p) == ret->high_watermark;
 }
 
@@ -271,8 +279,9 @@ bool sim_probe_strong(const struct node *n, const char *topic, int32_t partition
     struct rep_inspect i;
     if (p == NULL)
         return false;
-    const struct meta_partition *m = meta_image_partition(n->image, &p->topic_id, partition);
-    rep_inspect(p->rep, node_now(p->node), &i);
+    const struct meta_partition *m = meta_image_partition(n->image, node_partition_topic_id(p),
+                                                          partition);
+    node_partition_replication(p, node_now(node_partition_node(p)), &i);
     *ret_epoch_start = i.epoch_start;
     return m != NULL && meta_topic_strong(n->image, m->topic) && !m->unsynced;
 }
@@ -284,12 +293,12 @@ bool sim_probe_start(const struct node *n, const char *topic, int32_t partition,
     /* A log begins anew at once in memory. If the disk fails meanwhile, the replica, which serves
      * nobody from then on, never hears of it, and its high watermark stays behind (seed 3000681);
      * the next start ends the cut. */
-    if (p == NULL || rep_state(p->rep) == REP_TRUNCATING ||
-        p->rep->generation != log_generation(p->log))
+    if (p == NULL || node_partition_role(p) == REP_TRUNCATING ||
+        node_partition_inspect(p).rep->generation != log_generation(node_partition_log(p)))
         return false;
-    memcpy(ret->topic_id, p->topic_id.bytes, sizeof(ret->topic_id));
-    ret->start = log_start_offset(p->log);
-    ret->high_watermark = rep_hw(p->rep);
+    memcpy(ret->topic_id, node_partition_topic_id(p)->bytes, sizeof(ret->topic_id));
+    ret->start = log_start_offset(node_partition_log(p));
+    ret->high_watermark = node_partition_high_watermark(p);
     return true;
 }
 
@@ -297,9 +306,10 @@ int32_t sim_probe_epoch_at(const struct node *n, const char *topic, int32_t part
                            int64_t offset)
 {
     const struct node_partition *p = find_open(n, topic, partition);
-    if (p == NULL || offset < log_start_offset(p->log) || offset >= log_end_offset(p->log))
+    if (p == NULL || offset < log_start_offset(node_partition_log(p)) ||
+        offset >= node_partition_log_end(p))
         return -1;
-    return log_epoch_at(p->log, offset);
+    return log_epoch_at(node_partition_log(p), offset);
 }
 
 bool sim_probe_producers_differ(const struct node *a, const struct node *b, const char *topic,
@@ -312,8 +322,9 @@ bool sim_probe_producers_differ(const struct node *a, const struct node *b, cons
     for (int i = 0; i < 2 && p[0] != NULL && p[1] != NULL; i++) {
         struct log_producer_info info, other;
         const void *cursor = NULL;
-        while (log_producers_next(log_producers(p[i]->log), &cursor, &info)) {
-            bool known = log_producers_get(log_producers(p[1 - i]->log), info.producer_id, &other);
+        while (log_producers_next(node_partition_producers(p[i]), &cursor, &info)) {
+            bool known = log_producers_get(node_partition_producers(p[1 - i]), info.producer_id,
+                                           &other);
             if (!known && info.last_timestamp < forgotten_ms)
                 continue;
             ++*ret_count;
@@ -350,9 +361,10 @@ bool sim_probe_proposes(const struct node *n, int32_t broker)
     const struct node_partition *p;
     struct rep_inspect i;
     for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
-        if (p->rep == NULL || p->state != NODE_PARTITION_OPEN || !rep_is_leader(p->rep))
+        if (node_partition_inspect(p).rep == NULL || !node_partition_is_open(p) ||
+            node_partition_role(p) != REP_LEADER)
             continue;
-        rep_inspect(p->rep, node_now(p->node), &i);
+        node_partition_replication(p, node_now(node_partition_node(p)), &i);
         for (size_t k = 0; k < i.n_peers && i.proposal_in_flight; k++) {
             if (i.peers[k].node_id == broker && i.peers[k].joining)
                 return true;
@@ -371,7 +383,7 @@ bool sim_probe_broker_epoch(const struct node *n, uint64_t *ret_incarnation, uin
 int32_t sim_probe_leader_epoch(const struct node *n, const char *topic, int32_t partition)
 {
     const struct node_partition *p = find_open(n, topic, partition);
-    return p != NULL ? rep_leader_epoch(p->rep) : -1;
+    return p != NULL ? node_partition_leader_epoch(p) : -1;
 }
 
 bool sim_probe_recovered(const struct node *n, const char *topic, int32_t partition,
@@ -380,8 +392,8 @@ bool sim_probe_recovered(const struct node *n, const char *topic, int32_t partit
     const struct node_partition *p = find_open(n, topic, partition);
     if (p == NULL || n->broker_epoch != 0)
         return false;
-    *ret_end = log_end_offset(p->log);
-    *ret_told = p->log_state != LOG_WHOLE;
+    *ret_end = node_partition_log_end(p);
+    *ret_told = node_partition_inspect(p).log_state != LOG_WHOLE;
     return true;
 }
 
@@ -459,15 +471,15 @@ void sim_probe_audit(struct node *n, const struct kb_uuid *topic_id, int32_t par
                                          ? meta_image_partition(n->image, topic_id, partition)
                                          : NULL;
     ret->removal_epoch = m != NULL ? m->last_removal_epoch : 0;
-    if (p == NULL || p->rep == NULL || p->state != NODE_PARTITION_OPEN)
+    if (!node_partition_is_open(p))
         return;
     ret->open = true;
-    ret->leads = p->rep->state == REP_LEADER;
-    ret->leader_epoch = p->rep->image.leader_epoch;
-    ret->start = log_start_offset(p->log);
-    ret->high_watermark = p->rep->hw;
-    ret->end = log_end_offset(p->log);
-    ret->epoch_start = p->rep->epoch_start;
+    ret->leads = node_partition_inspect(p).rep->state == REP_LEADER;
+    ret->leader_epoch = node_partition_inspect(p).rep->image.leader_epoch;
+    ret->start = log_start_offset(node_partition_log(p));
+    ret->high_watermark = node_partition_inspect(p).rep->hw;
+    ret->end = node_partition_log_end(p);
+    ret->epoch_start = node_partition_inspect(p).rep->epoch_start;
 }
 
 uint64_t sim_probe_epoch_of(const struct node *n, int32_t id)
@@ -482,7 +494,7 @@ bool sim_probe_has_others(const struct node *n, const char *topic, int32_t parti
     struct rep_inspect i;
     if (p == NULL)
         return false;
-    rep_inspect(p->rep, node_now(p->node), &i);
+    node_partition_replication(p, node_now(node_partition_node(p)), &i);
     for (size_t k = 0; k < i.n_peers; k++) {
         if (i.peers[k].node_id != n->config.node_id && (i.peers[k].in_isr || i.peers[k].in_elr))
             return true;
@@ -493,7 +505,8 @@ bool sim_probe_has_others(const struct node *n, const char *topic, int32_t parti
 bool sim_probe_coordinates(const struct node *n, int32_t partition)
 {
     const struct node_partition *p = find_open(n, NODE_OFFSETS_TOPIC, partition);
-    return p != NULL && p->shard != NULL && coord_machine(p->shard) != NULL;
+    return p != NULL && node_partition_shard(p) != NULL &&
+           coord_machine(node_partition_shard(p)) != NULL;
 }
 
 bool sim_probe_may_coordinate(const struct node *n, int32_t partition)
@@ -502,8 +515,8 @@ bool sim_probe_may_coordinate(const struct node *n, int32_t partition)
     struct rep_inspect i;
     if (p == NULL)
         return false;
-    rep_inspect(p->rep, 0, &i);
-    return rep_is_leader(p->rep) && i.high_watermark >= i.epoch_start;
+    node_partition_replication(p, 0, &i);
+    return node_partition_role(p) == REP_LEADER && i.high_watermark >= i.epoch_start;
 }
 
 static const struct node_event *last_about(const struct node_events *e, int32_t id,
@@ -610,17 +623,17 @@ bool sim_probe_events(struct node *n, char reason[160])
 static void describe_replica(struct node_partition *p, FILE *out)
 {
     struct rep_inspect i;
-    rep_inspect(p->rep, node_now(p->node), &i);
+    node_partition_replication(p, node_now(node_partition_node(p)), &i);
     (void)fprintf(
         out,
-        "  %s-%d: %s leader=%d epoch=%d/%d start=%lld end=%lld written=%lld durable=%lld hw=%lld "
+        "  %s: %s leader=%d epoch=%d/%d start=%lld end=%lld written=%lld durable=%lld hw=%lld "
         "epoch_start=%lld%s%s report=%s\n",
-        p->topic, p->index, rep_is_leader(p->rep) ? "LEADER" : "follower", i.leader, i.leader_epoch,
-        i.partition_epoch, (long long)i.log_start, (long long)i.log_end, (long long)i.written,
-        (long long)i.durable, (long long)i.high_watermark, (long long)i.epoch_start,
-        i.cut_off ? " cut_off" : "", i.proposal_in_flight ? " proposing" : "",
-        rep_report_name(i.report));
-    for (size_t k = 0; k < i.n_peers && rep_is_leader(p->rep); k++)
+        node_partition_name(p), node_partition_role(p) == REP_LEADER ? "LEADER" : "follower",
+        i.leader, i.leader_epoch, i.partition_epoch, (long long)i.log_start, (long long)i.log_end,
+        (long long)i.written, (long long)i.durable, (long long)i.high_watermark,
+        (long long)i.epoch_start, i.cut_off ? " cut_off" : "",
+        i.proposal_in_flight ? " proposing" : "", rep_report_name(i.report));
+    for (size_t k = 0; k < i.n_peers && node_partition_role(p) == REP_LEADER; k++)
         (void)fprintf(out, "      peer %d:%s%s%s start=%lld end=%lld durable=%lld\n",
                       i.peers[k].node_id, i.peers[k].in_isr ? " isr" : "",
                       i.peers[k].in_elr ? " elr" : "", i.peers[k].joining ? " joining" : "",
@@ -641,10 +654,11 @@ void sim_probe_describe(struct node *n, FILE *out)
                       (unsigned long long)v.applied_index);
     (void)fprintf(out, "\n");
     for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
-        if (p->rep != NULL && p->state == NODE_PARTITION_OPEN)
+        if (node_partition_is_open(p))
             describe_replica(p, out);
         else
-            (void)fprintf(out, "  %s-%d: state %d\n", p->topic, p->index, (int)p->state);
+            (void)fprintf(out, "  %s: state %d\n", node_partition_name(p),
+                          (int)node_partition_status(p).state);
     }
 }
 

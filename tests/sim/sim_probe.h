@@ -39,8 +39,8 @@ struct sim_replicas {
         const struct node_partition *there;
         uint8_t topic_id[16];
         int32_t index;
-        int32_t number; /* -1: not of the run, or not held */
-        bool held, hidden;
+        int32_t number; /* -1: not of the run */
+        bool hidden;
         struct sim_replica_view view; /* at the last walk; its epochs are not to be read */
     } * places;
     size_t count, capacity;

@@ -61,7 +61,7 @@ static void add_topic(struct node *n, const struct meta_topic *topic, struct tot
         struct node_tier_progress progress;
         sum->partitions++;
         sum->remote_bytes += meta_tier_state(p)->size_bytes;
-        if (local == NULL || local->log == NULL || local->rep == NULL ||
+        if (local == NULL || !node_partition_status(local).has_log ||
             !node_tier_progress(local, &progress))
             continue;
         sum->lag_bytes += progress.lag_bytes;

@@ -37,9 +37,9 @@ static void describe_led(struct node_request *rq, const struct node_partition *p
     ret->has_led = ret->led = 1;
     ret->has_log_start = ret->has_log_end = ret->has_high_watermark = ret->has_size_bytes = 1;
     ret->log_start = node_partition_log_start(p);
-    ret->log_end = log_end_offset(p->log);
-    ret->high_watermark = rep_hw(p->rep);
-    ret->size_bytes = log_size_bytes(p->log);
+    ret->log_end = node_partition_log_end(p);
+    ret->high_watermark = node_partition_high_watermark(p);
+    ret->size_bytes = node_partition_size_bytes(p);
     if (!node_mirror_progress(p, &progress))
         return;
     ret->has_activity = ret->has_lag_ms = 1;
@@ -62,7 +62,7 @@ static Kvorum__MirrorPartitionStatus *describe_partition(struct node_request *rq
                                                          const struct meta_partition *p, bool all)
 {
     const struct node_partition *local = node_partition_find(rq->node, &p->topic->id, p->index);
-    bool led = local != NULL && local->state == NODE_PARTITION_OPEN && local->leading;
+    bool led = node_partition_leads(local);
     if (!all && !led && meta_mirror_halt(p) == NULL)
         return NULL;
     Kvorum__MirrorPartitionStatus *ret = kb_arena_new(&rq->arena, Kvorum__MirrorPartitionStatus);

@@ -50,8 +50,7 @@ enum kw_error share_fetch_check(const struct share_fetch_item *it)
     struct node_partition *p = node_partition_find(n, &t->id, it->key.partition);
     enum kw_error error = p != NULL ? node_partition_check_leader(p, -1)
                                     : api_no_replica(n, t, it->key.partition);
-    return error == KW_NONE && rep_is_cut_off(p->rep, node_now(n)) ? KW_NOT_LEADER_OR_FOLLOWER
-                                                                   : error;
+    return error == KW_NONE && node_partition_is_cut_off(p) ? KW_NOT_LEADER_OR_FOLLOWER : error;
 }
 
 static bool has_acks(const struct kw_share_fetch_request *req)

@@ -37,9 +37,9 @@ static bool describe_partition(struct node_request *rq, const struct meta_topic 
         return true;
     }
     struct node_partition *p = node_partition_find(rq->node, &t->id, index);
-    if (p != NULL && p->state == NODE_PARTITION_OPEN)
-        return list_producers(rq, log_producers(p->log), ret);
-    ret->error_code = (int16_t)(p != NULL && p->state == NODE_PARTITION_FAILED
+    if (node_partition_is_open(p))
+        return list_producers(rq, node_partition_producers(p), ret);
+    ret->error_code = (int16_t)(p != NULL && node_partition_status(p).state == NODE_PARTITION_FAILED
                                     ? KW_KAFKA_STORAGE_ERROR
                                     : api_no_replica(rq->node, t, index));
     return true;

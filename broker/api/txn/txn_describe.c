@@ -189,14 +189,14 @@ static int list_part(struct node_request *rq, const struct coord_gather *g, int3
     struct node_partition *p = t != NULL ? node_partition_find(rq->node, &t->id, i) : NULL;
     const void *cursor = NULL;
     struct txn_record record;
-    if (p == NULL || p->shard == NULL)
+    if (node_partition_shard(p) == NULL)
         return 0;
-    const struct txn_shard *state = node_txn_state(p->shard);
+    const struct txn_shard *state = node_txn_state(node_partition_shard(p));
     if (state == NULL) {
         op->resp.error_code = KW_COORDINATOR_LOAD_IN_PROGRESS;
         return 0;
     }
-    *ret = p->shard;
+    *ret = node_partition_shard(p);
     while (!rq->arena.failed && txn_shard_next(state, &cursor, &record)) {
         if (node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_TRANSACTIONAL_ID, record.id) &&
             is_selected(op, &record))

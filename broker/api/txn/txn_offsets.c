@@ -190,7 +190,8 @@ void api_txn_offset_commit(struct node_request *rq)
     }
     const struct node_partition *p = coord_partition(s);
     op->verify = (struct node_verify_op){
-        .partition = node_partition_find(rq->node, &p->topic_id, p->index),
+        .partition = node_partition_find(rq->node, node_partition_topic_id(p),
+                                         node_partition_index(p)),
         .transactional_id = req->transactional_id,
         .producer_id = req->producer_id,
         .producer_epoch = req->producer_epoch,

@@ -13,9 +13,10 @@ enum {
 /* NULL unless this node is the active coordinator of p. */
 static const struct txn_shard *coordinator_of(const struct node_partition *p)
 {
-    if (p->shard == NULL || strcmp(p->topic, NODE_TRANSACTIONS_TOPIC) != 0)
+    if (node_partition_shard(p) == NULL ||
+        strcmp(node_partition_topic(p), NODE_TRANSACTIONS_TOPIC) != 0)
         return NULL;
-    return node_txn_state(p->shard);
+    return node_txn_state(node_partition_shard(p));
 }
 
 static bool is_overdue_at_coordinator(const struct node_partition *p,
@@ -23,9 +24,9 @@ static bool is_overdue_at_coordinator(const struct node_partition *p,
 {
     uint64_t overdue_ms = 0;
     const struct txn_shard *state = coordinator_of(p);
-    const struct txn_record *r = state != NULL
-                                     ? txn_shard_most_overdue(state, node_now(p->node), &overdue_ms)
-                                     : NULL;
+    const struct txn_record *r =
+        state != NULL ? txn_shard_most_overdue(state, node_now(node_partition_node(p)), &overdue_ms)
+                      : NULL;
     if (r == NULL || overdue_ms < GRACE_MS)
         return false;
     ret->has_transactional_id = true;
@@ -40,7 +41,8 @@ static bool is_overdue_at_coordinator(const struct node_partition *p,
 /* Its transactions belong to the source's coordinators, and the seal aborts those that remain. */
 static bool is_mirrored(const struct node_partition *p)
 {
-    const struct meta_topic *t = meta_image_topic(p->node->image, p->topic);
+    const struct meta_topic *t = meta_image_topic(node_partition_node(p)->image,
+                                                  node_partition_topic(p));
     return t != NULL && meta_topic_is_read_only(t);
 }
 
@@ -49,19 +51,21 @@ static bool is_mirrored(const struct node_partition *p)
 static bool is_old_in_log(const struct node_partition *p, Kvorum__StatusTransaction *ret)
 {
     struct log_producer_info oldest;
-    uint64_t now_ms = node_now(p->node);
-    if (p->state != NODE_PARTITION_OPEN || !p->leading ||
-        !log_producers_oldest_open(log_producers(p->log), &oldest) || is_mirrored(p))
+    uint64_t now_ms = node_now(node_partition_node(p));
+    struct node_partition_status status = node_partition_status(p);
+    if (!node_partition_leads(p) ||
+        !log_producers_oldest_open(node_partition_producers(p), &oldest) || is_mirrored(p))
         return false;
-    uint64_t age_ms = oldest.txn_first_offset == p->unstable_offset ? now_ms - p->unstable_since_ms
-                                                                    : 0;
+    uint64_t age_ms = oldest.txn_first_offset == status.unstable_offset
+                          ? now_ms - status.unstable_since_ms
+                          : 0;
     /* One that began under an earlier leader may be of any age. */
-    if (age_ms < GRACE_MS &&
-        log_epoch_at(p->log, oldest.txn_first_offset) == rep_leader_epoch(p->rep))
+    if (age_ms < GRACE_MS && log_epoch_at(node_partition_log(p), oldest.txn_first_offset) ==
+                                 node_partition_leader_epoch(p))
         return false;
     ret->has_producer_id = ret->has_partition = ret->has_start_offset = ret->has_age_ms = true;
-    ret->topic = p->topic;
-    ret->partition = p->index;
+    ret->topic = kc_str(node_partition_topic(p));
+    ret->partition = node_partition_index(p);
     ret->start_offset = oldest.txn_first_offset;
     ret->producer_id = oldest.producer_id;
     ret->age_ms = age_ms;
@@ -70,7 +74,7 @@ static bool is_old_in_log(const struct node_partition *p, Kvorum__StatusTransact
 
 static bool is_overdue_in_log(const struct node_partition *p, Kvorum__StatusTransaction *ret)
 {
-    uint64_t timeout_ms = p->node->config.transaction_timeout_max_ms;
+    uint64_t timeout_ms = node_partition_node(p)->config.transaction_timeout_max_ms;
     if (!is_old_in_log(p, ret) || ret->age_ms < timeout_ms + GRACE_MS)
         return false;
     ret->overdue_ms = ret->age_ms - timeout_ms;

@@ -12,7 +12,9 @@ bool backup_read_commits(struct node *n, const Kvorum__BackupPeerRequest__Commit
 {
     const struct meta_topic *topic = meta_image_topic(n->image, NODE_TRANSACTIONS_TOPIC);
     struct node_partition *p = topic != NULL ? node_partition_find(n, &topic->id, q->shard) : NULL;
-    const struct txn_shard *shard = p != NULL && p->shard != NULL ? node_txn_state(p->shard) : NULL;
+    const struct txn_shard *shard = node_partition_shard(p) != NULL
+                                        ? node_txn_state(node_partition_shard(p))
+                                        : NULL;
     if (shard == NULL)
         return false;
     ret->has_barrier = true;

@@ -70,7 +70,9 @@ struct coord_shard *backup_read_groups(struct node *n, const Kvorum__BackupPeerR
 {
     const struct meta_topic *topic = meta_image_topic(n->image, NODE_OFFSETS_TOPIC);
     struct node_partition *p = topic != NULL ? node_partition_find(n, &topic->id, q->shard) : NULL;
-    struct group_shard *groups = p != NULL && p->shard != NULL ? coord_machine(p->shard) : NULL;
+    struct group_shard *groups = node_partition_shard(p) != NULL
+                                     ? coord_machine(node_partition_shard(p))
+                                     : NULL;
     struct page page = {.arena = arena, .response = ret};
     struct group_shard_stats stats;
     struct kw_str after = kw_str_null();
@@ -82,5 +84,5 @@ struct coord_shard *backup_read_groups(struct node *n, const Kvorum__BackupPeerR
     ret->groups = kb_arena_calloc(arena, stats.groups, sizeof(void *));
     ret->has_more_groups = true;
     ret->more_groups = group_shard_export(groups, after, arena, take_group, &page);
-    return p->shard;
+    return node_partition_shard(p);
 }

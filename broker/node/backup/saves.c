@@ -134,14 +134,14 @@ static struct backup_save *save_new(struct node *n, const Kvorum__BackupPeerRequ
     memcpy(id.bytes, key->topic_id, sizeof(id.bytes));
     struct node_partition *p = node_partition_find(n, &id, key->index);
     if (p == NULL || node_partition_check_leader(p, -1) != KW_NONE ||
-        rep_latest(p->rep, REP_READ_UNCOMMITTED, 0, &high_watermark) != REP_READ_OK)
+        !node_partition_latest(p, &high_watermark))
         return NULL;
     struct backup_save *s = kb_new(struct backup_save);
     *s = (struct backup_save){.key = *key,
                               .topic_id = id,
                               .sequence = q->sequence,
                               .attempt = q->attempt,
-                              .leader_epoch = rep_leader_epoch(p->rep),
+                              .leader_epoch = node_partition_leader_epoch(p),
                               .is_queued = true};
     node_task_init(&s->task, n);
     HASH_ADD(hh, all->by_key, key, sizeof(s->key), s);

@@ -97,7 +97,8 @@ static bool continues_previous(const struct backup_save *s, const struct node_pa
     return (node_partition_epoch_at(p, old->end_offset - 1) == old->last_epoch ||
             KB_MUTANT("backup-reuses-diverged-chain")) &&
            old->last_epoch >= 0 &&
-           (rep_purged_below(p->rep) <= old->end_offset || KB_MUTANT("backup-misses-tombstone"));
+           (node_partition_purged_below(p) <= old->end_offset ||
+            KB_MUTANT("backup-misses-tombstone"));
 }
 
 /* Otherwise the previous objects hold records that must leave the bucket with their backups. */
@@ -146,7 +147,7 @@ static void on_chain_checked(struct backup_save *s, const struct backup_reuse_re
     const struct node_partition *p = backup_save_partition(s);
     u->reuse = NULL;
     u->checked.chain = true;
-    if (bad->count > 0 && p != NULL && rep_purged_below(p->rep) <= bad->first.start_offset)
+    if (bad->count > 0 && p != NULL && node_partition_purged_below(p) <= bad->first.start_offset)
         tier_manifest_truncate_end(&u->tail, bad->first.start_offset);
     else if (bad->count > 0)
         tier_manifest_release(&u->tail);
@@ -189,12 +190,11 @@ static bool is_overtaken(const struct backup_save *s, const struct node_partitio
 
 static int64_t segment_base(const struct node_partition *p, int64_t offset)
 {
-    for (size_t i = log_segment_count(p->log); i > 0; i--) {
-        int64_t base = log_segment_info(p->log, i - 1).base_offset;
-        if (base <= offset)
-            return base > log_start_offset(p->log) ? base : log_start_offset(p->log);
-    }
-    return INT64_MAX;
+    int64_t base = node_partition_segment(p, node_partition_segment_at(p, offset)).base_offset;
+    int64_t start = log_start_offset(node_partition_log(p));
+    if (base > offset)
+        return INT64_MAX;
+    return base > start ? base : start;
 }
 
 /* Keep the tail only as far as it continues the tier, or covers the log's start. */
@@ -212,15 +212,16 @@ static void fit_tail(struct backup_save *s, const struct node_partition *p)
     if (next_offset(s) < u->bound)
         backup_chain_shorten(&u->tail, &(struct backup_chain_log){
                                            .segment_base = segment_base(p, next_offset(s) - 1),
-                                           .purged_below = rep_purged_below(p->rep),
-                                           .compacted = log_get_config(p->log)->cleanup_compact,
-                                           .size_bytes = log_size_bytes(p->log),
-                                           .segment_count = log_segment_count(p->log),
+                                           .purged_below = node_partition_purged_below(p),
+                                           .compacted = node_partition_settings(p)->cleanup_compact,
+                                           .size_bytes = node_partition_size_bytes(p),
+                                           .segment_count = node_partition_segment_count(p),
                                            .object_bytes = s->task.node->config.tier.object_bytes,
                                        });
     tier_manifest_release(&u->rest);
     backup_chain_split(&u->tail, from, &u->rest);
-    if (log_get_config(p->log)->cleanup_compact) /* the rest could miss a tombstone (rule 2.11) */
+    if (node_partition_settings(p)
+            ->cleanup_compact) /* the rest could miss a tombstone (rule 2.11) */
         tier_manifest_release(&u->rest);
     u->planned = true;
 }
@@ -267,7 +268,7 @@ static void on_tier_checked(struct backup_save *s, const struct backup_reuse_res
 static void set_bound(struct backup_upload *u, const struct node_partition *p)
 {
     u->stable = node_partition_last_stable(p);
-    u->bound = KB_MUTANT("backup-ends-at-lso") ? u->stable : rep_hw(p->rep);
+    u->bound = KB_MUTANT("backup-ends-at-lso") ? u->stable : node_partition_high_watermark(p);
 }
 
 /* This image has the backup's first record, so the tier deletes nothing that it names. */
@@ -287,8 +288,7 @@ static void plan(struct backup_save *s, const struct node_partition *p)
     /* A restore takes the tier's transactions as ended, so the backup needs the rest of each. */
     if (remote_end > u->stable && !KB_MUTANT("backup-splits-tiered-transaction"))
         set_bound(u, p);
-    const struct meta_tier *tier =
-        meta_partition_tier(meta_image_partition(s->task.node->image, &p->topic_id, p->index));
+    const struct meta_tier *tier = meta_partition_tier(node_partition_metadata(p));
     node_partition_epochs(p, s->saved.start_offset, remote_end, META_TIER_EPOCHS_MAX,
                           &s->tiered_epochs);
     memcpy(u->tier_manifest, tier->manifest, strlen(tier->manifest) + 1);
@@ -316,7 +316,7 @@ static void on_copied(void *arg, int result, const struct tier_entry *entry, con
                                &(struct node_retry_policy){.pause_ms = NODE_TICK_MS});
     } else {
         const struct node_partition *p = backup_save_partition(s);
-        bool corrupt = p != NULL && log_has_ranges(p->log);
+        bool corrupt = p != NULL && log_has_ranges(node_partition_log(p));
         wait_for_retry(s, corrupt ? KW_CORRUPT_MESSAGE : KW_KAFKA_STORAGE_ERROR, kb_strdup(why));
     }
 }
@@ -326,7 +326,7 @@ static void copy_next(struct backup_save *s, struct node_partition *p)
     struct backup_upload *u = s->upload;
     char name[TIER_NAME_SIZE];
     struct log_range range;
-    if (log_range_next(p->log, next_offset(s), &range) && range.from < u->bound) {
+    if (node_partition_corrupt_range(p, next_offset(s), &range) && range.from < u->bound) {
         wait_for_retry(
             s, KW_CORRUPT_MESSAGE,
             kb_asprintf("its leader's log is corrupt from offset %lld. See: kvorum status",
@@ -346,13 +346,13 @@ uint64_t backup_upload_pending_bytes(const struct backup_save *s)
     if (p == NULL || s->state == BACKUP_SAVE_DONE)
         return 0;
     int64_t from = s->previous.end_offset;
-    int64_t to = u != NULL && u->bound >= 0 ? u->bound : rep_hw(p->rep);
+    int64_t to = u != NULL && u->bound >= 0 ? u->bound : node_partition_high_watermark(p);
     if (u != NULL && u->planned)
         from = next_offset(s);
     else if (node_partition_remote_end(p) > from)
         from = node_partition_remote_end(p);
-    for (size_t i = log_segment_count(p->log); i > 0; i--) {
-        struct log_segment_info g = log_segment_info(p->log, i - 1);
+    for (size_t i = node_partition_segment_count(p); i > 0; i--) {
+        struct log_segment_info g = node_partition_segment(p, i - 1);
         int64_t low = g.base_offset > from ? g.base_offset : from;
         int64_t high = g.next_offset < to ? g.next_offset : to;
         if (g.next_offset <= from)
@@ -513,8 +513,8 @@ void backup_upload_continue(struct backup_save *s)
         return;
     if (u->bound < 0) {
         set_bound(u, p);
-        s->saved.compaction = (struct backup_compaction){
-            log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER), rep_purged_below(p->rep)};
+        s->saved.compaction = (struct backup_compaction){node_partition_cleaner_offset(p),
+                                                         node_partition_purged_below(p)};
     }
     s->state = BACKUP_SAVE_RUNNING;
     if (u->reuse != NULL)

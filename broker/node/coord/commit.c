@@ -147,8 +147,8 @@ static void on_appended(struct node_append_op *op)
         kb_timer_arm(s->timer, 0); /* respond outside the partition's effects */
         return;
     }
-    kb_log_warn(s->type->name, "event=append_failed tp=%s-%d error=%s", s->partition->topic,
-                s->partition->index, kw_error_name(op->error));
+    kb_log_warn(s->type->name, "event=append_failed tp=%s error=%s",
+                node_partition_name(s->partition), kw_error_name(op->error));
     coord_shard_fail(s, 0);
 }
 
@@ -158,7 +158,7 @@ static size_t batch_bytes_max(struct coord_shard *s, const struct coord_effects 
     struct meta_log_config config;
     if (coord_effects_bytes(fx) <= BATCH_BYTES_LEAST)
         return SIZE_MAX;
-    node_topic_log_config(s->node, &s->partition->topic_id, &config);
+    node_topic_log_config(s->node, node_partition_topic_id(s->partition), &config);
     size_t half = (size_t)config.segment_bytes / 2;
     return half < BATCH_BYTES_MOST ? half : BATCH_BYTES_MOST;
 }
@@ -294,7 +294,7 @@ enum kw_error coord_commit_check(const struct coord_shard *s,
         if (b->producer_id == batch->producer_id)
             return KW_COORDINATOR_NOT_AVAILABLE;
     }
-    switch (log_producers_check(log_producers(s->partition->log), batch, &rules, &original)) {
+    switch (log_producers_check(node_partition_producers(s->partition), batch, &rules, &original)) {
     case LOG_PRODUCERS_OK:
         return KW_NONE;
     case LOG_PRODUCERS_FENCED:

@@ -11,14 +11,15 @@ enum {
 void coord_load_finish(struct coord_shard *s)
 {
     struct coord_effects fx;
-    if (rep_hw(s->partition->rep) < s->load_end && !KB_MUTANT("group-loaded-before-commit"))
+    if (node_partition_high_watermark(s->partition) < s->load_end &&
+        !KB_MUTANT("group-loaded-before-commit"))
         return;
     coord_shard_set_state(s, COORD_ACTIVE);
     coord_effects_init(&fx);
     if (s->type->loaded != NULL)
         s->type->loaded(s->machine, coord_time(s), &fx);
-    kb_log_info(s->type->name, "event=loaded tp=%s-%d end=%lld", s->partition->topic,
-                s->partition->index, (long long)s->load_end);
+    kb_log_info(s->type->name, "event=loaded tp=%s end=%lld", node_partition_name(s->partition),
+                (long long)s->load_end);
     coord_submit(s, &fx);
     node_holds_run(s->node);
 }
@@ -58,8 +59,8 @@ static int replay_batch(struct coord_shard *s, const struct kw_batch *b)
     while ((r = kw_records_next(it, &record)) == 1) {
         int replayed = replay_record(s, b, &record);
         if (replayed < 0)
-            kb_log_warn(s->type->name, "event=record_ignored tp=%s-%d offset=%lld error=%s",
-                        s->partition->topic, s->partition->index, (long long)record.offset,
+            kb_log_warn(s->type->name, "event=record_ignored tp=%s offset=%lld error=%s",
+                        node_partition_name(s->partition), (long long)record.offset,
                         kb_err_name(replayed));
     }
     (void)kw_records_close(it);
@@ -102,8 +103,8 @@ static void on_bytes(struct node_load *load, int result)
         result = replay_slice(s, &load->bytes);
     node_load_release(load);
     if (result < 0) {
-        kb_log_error(s->type->name, "event=load_failed tp=%s-%d error=%s", s->partition->topic,
-                     s->partition->index, kb_err_name(result));
+        kb_log_error(s->type->name, "event=load_failed tp=%s error=%s",
+                     node_partition_name(s->partition), kb_err_name(result));
         s->read.doubted = true; /* the next read checks CRCs and reports corruption (rule 10.4) */
         coord_shard_fail(s, 0);
     } else if (advance(s, s->read.next_offset)) {
@@ -134,7 +135,7 @@ void coord_load_next(struct coord_shard *s)
     s->read.min_one = true;
     s->read.done = on_read;
     s->read.user = s;
-    int r = log_read(s->partition->log, &s->read);
+    int r = node_partition_read_log(s->partition, &s->read);
     if (r == LOG_READ_PENDING)
         s->reading = true;
     else
@@ -148,7 +149,8 @@ void coord_load_start(struct coord_shard *s)
     if (s->type->attach != NULL)
         s->type->attach(s->machine, s);
     coord_shard_set_state(s, COORD_REPLAYING);
-    s->load_end = KB_MUTANT("group-loaded-to-hw") ? rep_hw(p->rep) : log_end_offset(p->log);
-    if (advance(s, log_start_offset(p->log)))
+    s->load_end = KB_MUTANT("group-loaded-to-hw") ? node_partition_high_watermark(p)
+                                                  : node_partition_log_end(p);
+    if (advance(s, log_start_offset(node_partition_log(p))))
         coord_load_next(s);
 }

@@ -14,7 +14,7 @@ static void on_appended(struct node_append_op *append)
 
 static enum kw_error check_shard(const struct coord_marker_op *op)
 {
-    const struct coord_shard *s = op->partition->shard;
+    const struct coord_shard *s = node_partition_shard(op->partition);
     const struct log_producer_batch marker = {
         .producer_id = op->producer_id,
         .producer_epoch = op->producer_epoch,
@@ -22,7 +22,7 @@ static enum kw_error check_shard(const struct coord_marker_op *op)
         .marker = op->commit ? LOG_MARKER_COMMIT : LOG_MARKER_ABORT,
         .coordinator_epoch = op->coordinator_epoch,
     };
-    if (s == NULL || op->partition->state != NODE_PARTITION_OPEN)
+    if (s == NULL || !node_partition_is_open(op->partition))
         return KW_NOT_LEADER_OR_FOLLOWER;
     if (coord_machine(s) == NULL)
         return KW_COORDINATOR_LOAD_IN_PROGRESS;
@@ -34,7 +34,8 @@ static enum kw_error check_shard(const struct coord_marker_op *op)
 void coord_marker_append(struct coord_marker_op *op)
 {
     struct node_partition *p = op->partition;
-    const struct coord_type *type = coord_type_of_topic(p->node, p->topic);
+    const struct coord_type *type = coord_type_of_topic(node_partition_node(p),
+                                                        node_partition_topic(p));
     bool replayed = type != NULL && type->replay_marker != NULL;
     op->batch_ = NULL;
     op->error = replayed ? check_shard(op) : KW_NONE;
@@ -42,11 +43,11 @@ void coord_marker_append(struct coord_marker_op *op)
         op->done(op);
         return;
     }
-    struct kb_block *block = kw_batch_new_marker(op->commit ? KW_CONTROL_COMMIT : KW_CONTROL_ABORT,
-                                                 op->coordinator_epoch, op->producer_id,
-                                                 op->producer_epoch, kb_env_wall_ms(p->node->env));
+    struct kb_block *block = kw_batch_new_marker(
+        op->commit ? KW_CONTROL_COMMIT : KW_CONTROL_ABORT, op->coordinator_epoch, op->producer_id,
+        op->producer_epoch, kb_env_wall_ms(node_partition_node(p)->env));
     if (replayed) {
-        coord_shard_submit_marker(p->shard, op, block);
+        coord_shard_submit_marker(node_partition_shard(p), op, block);
     } else {
         op->append_ = (struct node_append_op){
             .partition = p,

@@ -71,9 +71,9 @@ const struct coord_type *coord_type_of_topic(const struct node *n, const char *t
 
 /* ---- shard.c ---- */
 
-/* Sets p->shard and starts loading. */
+/* Sets the partition's shard and starts loading. */
 void coord_shard_open(struct node_partition *p, const struct coord_registration *registration);
-/* Waiting requests get NOT_COORDINATOR. Clears p->shard. */
+/* Waiting requests get NOT_COORDINATOR. Clears the partition's shard. */
 void coord_shard_close(struct node_partition *p);
 void coord_shard_free_orphan(struct coord_shard *s);
 void coord_shard_set_state(struct coord_shard *s, enum coord_state state);

@@ -49,7 +49,7 @@ void coord_runtime_free(struct node *n)
     struct coord_runtime *r = n->coord;
     for (struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
-        if (p->shard != NULL)
+        if (node_partition_shard(p) != NULL)
             coord_shard_close(p);
     }
     while (!LIST_EMPTY(&r->orphans))
@@ -62,8 +62,9 @@ void coord_runtime_free(struct node *n)
 
 void coord_leadership_changed(struct node_partition *p, bool leading)
 {
-    const struct coord_registration *registration = registration_of(p->node, p->topic);
-    if (p->shard != NULL)
+    const struct coord_registration *registration = registration_of(node_partition_node(p),
+                                                                    node_partition_topic(p));
+    if (node_partition_shard(p) != NULL)
         coord_shard_close(p);
     if (registration != NULL && (leading || KB_MUTANT("group-served-after-resigning")))
         coord_shard_open(p, registration);
@@ -71,8 +72,9 @@ void coord_leadership_changed(struct node_partition *p, bool leading)
 
 void coord_high_watermark_advanced(struct node_partition *p)
 {
-    if (p->shard != NULL && p->shard->state == COORD_REPLAYED)
-        coord_load_finish(p->shard);
+    struct coord_shard *s = node_partition_shard(p);
+    if (s != NULL && s->state == COORD_REPLAYED)
+        coord_load_finish(s);
 }
 
 size_t coord_memory_bytes(const struct node *n)
@@ -112,19 +114,20 @@ struct coord_shard *coord_find(struct node *n, const struct coord_type *type, st
         return NULL;
     }
     struct node_partition *p = node_partition_find(n, &m->topic->id, m->index);
-    if (p == NULL || p->shard == NULL) {
+    struct coord_shard *s = node_partition_shard(p);
+    if (s == NULL) {
         /* FindCoordinator may name this broker while it is still opening the log. */
         bool elected = m->leader == n->config.node_id && n->broker_epoch != 0 &&
                        m->leader_broker_epoch == n->broker_epoch;
         *ret_error = elected ? KW_COORDINATOR_LOAD_IN_PROGRESS : KW_NOT_COORDINATOR;
         return NULL;
     }
-    if (rep_is_cut_off(p->rep, node_now(n)) && !KB_MUTANT("group-served-while-cut-off")) {
+    if (node_partition_is_cut_off(p) && !KB_MUTANT("group-served-while-cut-off")) {
         *ret_error = KW_NOT_COORDINATOR;
         return NULL;
     }
-    *ret_error = coord_machine(p->shard) != NULL ? KW_NONE : KW_COORDINATOR_LOAD_IN_PROGRESS;
-    return *ret_error == KW_NONE ? p->shard : NULL;
+    *ret_error = coord_machine(s) != NULL ? KW_NONE : KW_COORDINATOR_LOAD_IN_PROGRESS;
+    return *ret_error == KW_NONE ? s : NULL;
 }
 
 struct coord_shard *coord_find_writable(struct node *n, const struct coord_type *type,
@@ -143,8 +146,9 @@ struct coord_shard *coord_next(struct node *n, const struct coord_type *type,
     struct node_partition *p = previous != NULL ? node_partition_next(previous->partition)
                                                 : node_partition_first(n);
     for (; p != NULL; p = node_partition_next(p)) {
-        if (p->shard != NULL && p->shard->type == type && coord_machine(p->shard) != NULL)
-            return p->shard;
+        struct coord_shard *s = node_partition_shard(p);
+        if (s != NULL && s->type == type && coord_machine(s) != NULL)
+            return s;
     }
     return NULL;
 }

@@ -26,9 +26,7 @@ struct coord_now coord_time(const struct coord_shard *s)
 
 bool coord_is_writable(const struct coord_shard *s)
 {
-    return !s->failed && !log_is_full(s->partition->log) &&
-           rep_check_append(s->partition->rep, -1, node_now(s->node)) == REP_APPEND_OK &&
-           !coord_commit_is_stuck(s);
+    return !s->failed && node_partition_is_writable(s->partition) && !coord_commit_is_stuck(s);
 }
 
 enum kw_error coord_check_producer(const struct coord_shard *s, struct coord_producer producer)
@@ -137,15 +135,14 @@ static void on_timer(void *arg)
 
 void coord_shard_open(struct node_partition *p, const struct coord_registration *registration)
 {
-    KB_ASSERT(p->shard == NULL);
     struct coord_shard *s = kb_new(struct coord_shard);
-    s->node = p->node;
+    s->node = node_partition_node(p);
     s->type = registration->type;
     s->shared = registration->shared;
     s->partition = p;
     TAILQ_INIT(&s->batches);
-    s->timer = kb_timer_new(p->node->env, on_timer, s);
-    p->shard = s;
+    s->timer = kb_timer_new(s->node->env, on_timer, s);
+    node_partition_set_shard(p, s);
     coord_load_start(s);
 }
 
@@ -159,10 +156,10 @@ void coord_shard_free_orphan(struct coord_shard *s)
 
 void coord_shard_close(struct node_partition *p)
 {
-    struct coord_shard *s = p->shard;
+    struct coord_shard *s = node_partition_shard(p);
     struct node_request *rq = NULL;
     size_t cursor = 0;
-    p->shard = NULL;
+    node_partition_set_shard(p, NULL);
     unload(s);
     while ((rq = kb_map_next(&s->parked, &cursor, NULL)) != NULL)
         node_request_free(rq);

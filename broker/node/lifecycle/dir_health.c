@@ -103,8 +103,9 @@ static bool is_named_leader_in(const struct node_dir *d)
     const struct node *n = d->node;
     for (const struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
-        const struct meta_partition *m = meta_image_partition(n->image, &p->topic_id, p->index);
-        if (p->dir == d && node_dir_assigned(n, m) == d && m->leader == n->config.node_id)
+        const struct meta_partition *m = node_partition_metadata(p);
+        if (node_partition_dir(p) == d && node_dir_assigned(n, m) == d &&
+            m->leader == n->config.node_id)
             return true;
     }
     return false;
@@ -235,9 +236,8 @@ static uint64_t full_disks(const struct node *n)
     }
     for (const struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
-        if (p->dir->state == NODE_DIR_ONLINE &&
-            (p->no_space || (p->log != NULL && log_is_full(p->log))))
-            full |= UINT64_C(1) << p->dir->disk;
+        if (node_partition_dir(p)->state == NODE_DIR_ONLINE && node_partition_lacks_space(p))
+            full |= UINT64_C(1) << node_partition_dir(p)->disk;
     }
     return full;
 }

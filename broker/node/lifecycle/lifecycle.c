@@ -296,7 +296,7 @@ static bool leads_any(const struct node *n)
 {
     for (const struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
-        if (p->state == NODE_PARTITION_OPEN && rep_is_leader(p->rep))
+        if (node_partition_is_open(p) && node_partition_role(p) == REP_LEADER)
             return true;
     }
     return false;
@@ -484,14 +484,12 @@ void node_lifecycle_committed(struct node *n)
 void node_lifecycle_applied(struct node *n)
 {
     const struct meta_broker *b = meta_image_broker(n->image, n->config.node_id);
-    struct node_partition *p = NULL;
     if (b == NULL || b->incarnation != n->incarnation)
         return;
     if (n->broker_epoch == 0) {
         KB_ASSERT(b->epoch != 0);
         n->broker_epoch = b->epoch;
-        for (p = node_partition_first(n); p != NULL; p = node_partition_next(p))
-            rep_set_broker_epoch(p->rep, (int64_t)b->epoch);
+        node_partitions_registered(n);
         node_dir_epochs_write(n, on_epoch_durable);
         node_tell_differences(n);
         node_partitions_refresh_all(n);

@@ -45,8 +45,8 @@ static bool follows(const struct node *n, int32_t leader_id)
 {
     for (const struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
-        const struct meta_partition *m = meta_image_partition(n->image, &p->topic_id, p->index);
-        if (p->assigned && m != NULL && m->leader == leader_id)
+        const struct meta_partition *m = node_partition_metadata(p);
+        if (node_partition_status(p).assigned && m != NULL && m->leader == leader_id)
             return true;
     }
     return false;

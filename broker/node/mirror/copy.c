@@ -9,7 +9,7 @@
 
 const struct meta_partition *mirror_copy_metadata(const struct mirror_copy *c)
 {
-    return meta_image_partition(c->node->image, &c->partition->topic_id, c->partition->index);
+    return node_partition_metadata(c->partition);
 }
 
 static bool is_legal(enum copy_state from, enum copy_state to)
@@ -41,7 +41,7 @@ void mirror_copy_set_state(struct mirror_copy *c, enum copy_state state)
         node_mirror_append_cancel(&c->append);
     mirror_lag_update(c);
     if (state == COPY_SEALING)
-        c->final_end = log_end_offset(c->partition->log);
+        c->final_end = node_partition_log_end(c->partition);
     if (state != COPY_UNROUTED) {
         c->asked = false;
         c->doubted_ms = 0;
@@ -59,15 +59,14 @@ void mirror_copy_set_state(struct mirror_copy *c, enum copy_state state)
 
 int64_t mirror_copy_offset(const struct mirror_copy *c)
 {
-    int64_t end = log_end_offset(c->partition->log);
+    int64_t end = node_partition_log_end(c->partition);
     return end > c->first_offset ? end : c->first_offset;
 }
 
 int32_t mirror_copy_last_epoch(const struct mirror_copy *c)
 {
     const struct meta_partition *m = mirror_copy_metadata(c);
-    const struct log *log = c->partition->log;
-    int64_t last = log_end_offset(log) - 1;
+    int64_t last = node_partition_log_end(c->partition) - 1;
     int32_t epoch = -1;
     if (m == NULL || !node_mirror_holds_records(c->partition) ||
         !meta_mirror_source_epoch(m, node_partition_epoch_at(c->partition, last), last, &epoch) ||
@@ -104,8 +103,8 @@ void mirror_copy_retry(struct mirror_copy *c, const char *format, ...)
     va_end(args);
     set_error(c, text);
     if (kb_log_rate_allow(&c->feed->error_rate, node_now(c->node), LOG_INTERVAL_MS, &suppressed))
-        kb_log_warn("mirror", "event=mirror_retry mirror=%s tp=%s-%d why=%s suppressed=%llu",
-                    c->feed->name, c->partition->topic, c->partition->index, KB_QUOTE(text),
+        kb_log_warn("mirror", "event=mirror_retry mirror=%s tp=%s why=%s suppressed=%llu",
+                    c->feed->name, node_partition_name(c->partition), KB_QUOTE(text),
                     (unsigned long long)suppressed);
     mirror_copy_set_state(c, COPY_UNROUTED);
 }
@@ -128,8 +127,8 @@ void mirror_copy_halt(struct mirror_copy *c, const char *reason, const char *for
     (void)vsnprintf(text, sizeof(text), format, args);
     va_end(args);
     set_error(c, text);
-    kb_log_error("mirror", "event=mirror_halted mirror=%s tp=%s-%d reason=%s why=%s", c->feed->name,
-                 c->partition->topic, c->partition->index, reason, KB_QUOTE(text));
+    kb_log_error("mirror", "event=mirror_halted mirror=%s tp=%s reason=%s why=%s", c->feed->name,
+                 node_partition_name(c->partition), reason, KB_QUOTE(text));
     c->report.halt_reason = reason;
     mirror_copy_set_state(c, COPY_HALTING);
 }

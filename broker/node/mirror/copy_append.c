@@ -169,7 +169,7 @@ static void take_records(struct mirror_copy *c, const struct meta_partition *m,
         halt_old_format(c, offset);
     } else if (run.reason == RUN_CORRUPT) {
         retry_corrupt(c, offset);
-    } else if (offset > log_end_offset(c->partition->log) && offset == c->source.end) {
+    } else if (offset > node_partition_log_end(c->partition) && offset == c->source.end) {
         append(c, (struct node_mirror_append){0}); /* an empty partition has an offset too */
     } else {
         c->error = kb_free(c->error);
@@ -241,7 +241,7 @@ static void skip_ahead(struct mirror_copy *c, int64_t start)
 
 static void found_start(struct mirror_copy *c, int64_t start)
 {
-    int64_t end = log_end_offset(c->partition->log);
+    int64_t end = node_partition_log_end(c->partition);
     bool unstarted = node_mirror_is_unstarted(c->partition);
     if (unstarted && start != c->first_offset) {
         c->first_offset = start;
@@ -257,7 +257,7 @@ static void found_start(struct mirror_copy *c, int64_t start)
 
 void mirror_copy_found(struct mirror_copy *c, const struct kw_list_offsets_response_partition *p)
 {
-    int64_t end = log_end_offset(c->partition->log);
+    int64_t end = node_partition_log_end(c->partition);
     if (p->error_code != KW_NONE)
         mirror_copy_retry_error(c, p->error_code);
     else if (p->offset >= 0 && c->state == COPY_FINDING_START)

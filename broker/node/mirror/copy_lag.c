@@ -17,18 +17,19 @@ static int64_t later(int64_t a_ms, int64_t b_ms)
 /* Offsets below the source's start need no copying. */
 static int64_t committed_end(const struct mirror_copy *c)
 {
-    return later(c->state == COPY_SEALING ? c->final_end : rep_hw(c->partition->rep),
+    return later(c->state == COPY_SEALING ? c->final_end
+                                          : node_partition_high_watermark(c->partition),
                  c->source.start);
 }
 
 void mirror_lag_update(struct mirror_copy *c)
 {
-    if (c->source.end < 0 || c->partition->state != NODE_PARTITION_OPEN || c->node->freeing)
+    if (c->source.end < 0 || !node_partition_is_open(c->partition) || c->node->freeing)
         return;
     if (c->member != NULL && c->member->confirmed)
         c->source.heard_ms = later(c->source.heard_ms, c->member->link->heard_ms);
     /* A copy that has not begun misses nothing. */
-    if (committed_end(c) >= c->source.end || log_end_offset(c->partition->log) == 0)
+    if (committed_end(c) >= c->source.end || node_partition_log_end(c->partition) == 0)
         c->complete_ms = later(c->complete_ms, c->source.heard_ms);
     if (committed_end(c) < c->goal_end)
         return;
@@ -43,10 +44,10 @@ static int64_t lag_since_ms(const struct mirror_copy *c, int64_t now_ms)
 {
     const struct meta_partition *m = mirror_copy_metadata(c);
     const struct meta_mirrored_partition *recorded = m != NULL ? meta_mirrored_partition(m) : NULL;
-    const struct log *log = c->partition->log;
+    size_t active = node_partition_segment_count(c->partition) - 1;
     if (recorded == NULL || c->complete_ms > recorded->complete_as_of_ms)
         return c->complete_ms;
-    int64_t newest_ms = log_segment_info(log, log_segment_count(log) - 1).max_timestamp;
+    int64_t newest_ms = node_partition_segment(c->partition, active).max_timestamp;
     return newest_ms <= now_ms ? later(c->complete_ms, newest_ms) : c->complete_ms;
 }
 
@@ -78,7 +79,7 @@ struct mirror_progress mirror_lag_progress(struct mirror_copy *c)
 static bool complete_time_is_due(const struct mirror_copy *c, const struct meta_partition *m)
 {
     int64_t gain_ms = c->complete_ms - meta_mirrored_partition(m)->complete_as_of_ms;
-    const struct meta_log_config *config = &c->partition->config;
+    const struct meta_log_config *config = node_partition_settings(c->partition);
     return gain_ms >= COMPLETE_INTERVAL_MS ||
            (config->cleanup_compact &&
             config->delete_retention_ms / 4 >= COMPLETE_INTERVAL_MIN_MS &&

@@ -63,7 +63,8 @@ static void attach(struct mirror_copy *c, struct mirror_source_partition leader)
 static void route(struct mirror_copy *c)
 {
     const struct mirror_source *source = c->feed->source;
-    const struct mirror_source_topic *t = mirror_source_topic(source, c->partition->topic);
+    const struct mirror_source_topic *t = mirror_source_topic(source,
+                                                              node_partition_topic(c->partition));
     if (KB_MUTANT("mirror-no-topic-id-check") && t != NULL && !kb_uuid_is_zero(&t->id))
         c->source_topic_id = t->id;
     if (t == NULL) {
@@ -84,8 +85,8 @@ static void route(struct mirror_copy *c)
 
 static bool has_moved(const struct mirror_copy *c)
 {
-    return mirror_source_leader(c->feed->source, c->partition->topic, c->key.index).leader_epoch >
-           c->source_leader_epoch;
+    return mirror_source_leader(c->feed->source, node_partition_topic(c->partition), c->key.index)
+               .leader_epoch > c->source_leader_epoch;
 }
 
 static void on_metadata(struct mirror_call *call, struct mirror_response *response)
@@ -134,7 +135,7 @@ static const void *prepare_metadata(struct mirror_call *call, int16_t version)
     {
         c->asked = c->state == COPY_UNROUTED;
         if (c->asked || (f->asks_all && c->member != NULL))
-            rq->topics[count++].name = kw_str_of(c->partition->topic);
+            rq->topics[count++].name = kw_str_of(node_partition_topic(c->partition));
     }
     f->asks_all = false;
     qsort(rq->topics, count, sizeof(rq->topics[0]), compare_topics);

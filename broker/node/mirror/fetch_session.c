@@ -55,7 +55,7 @@ void mirror_session_join(struct mirror_link *l, struct mirror_copy *c)
     if (m == NULL) {
         m = kb_new(struct mirror_member);
         m->key = key;
-        m->topic = kb_strdup(c->partition->topic);
+        m->topic = kb_strdup(node_partition_topic(c->partition));
         m->link = l;
         HASH_ADD(hh, l->members, key, sizeof(m->key), m);
         TAILQ_INSERT_TAIL(&l->order, m, order);

@@ -6,13 +6,11 @@
 
 enum { SURVEY_MS = 1000 };
 
-/* A replica that has left its directory has lost p->key by the time that it resigns. */
 static struct mirror_copy *find_copy(const struct node_partition *p)
 {
-    const struct node_mirrors *all = p->node->mirrors;
+    const struct node_mirrors *all = node_partition_node(p)->mirrors;
     struct mirror_copy *c = NULL;
-    struct node_partition_key key = p->key;
-    key.index = p->index;
+    struct node_partition_key key = *node_partition_key(p);
     if (all != NULL)
         HASH_FIND(hh, all->copies, &key, sizeof(key), c);
     return c != NULL && c->partition == p ? c : NULL;
@@ -42,14 +40,14 @@ static void inherit_progress(struct mirror_copy *c)
 
 static struct mirror_copy *copy_new(struct node_partition *p, const struct meta_partition *m)
 {
-    struct node *n = p->node;
+    struct node *n = node_partition_node(p);
     const struct meta_mirrored *topic = m->topic->mirrored;
     const struct meta_mirror *mirror = meta_mirror_by_id(n->image, topic->mirror_id);
     struct mirror_copy *c = kb_new(struct mirror_copy);
-    c->key = p->key;
+    c->key = *node_partition_key(p);
     c->node = n;
     c->partition = p;
-    c->leader_epoch = rep_leader_epoch(p->rep);
+    c->leader_epoch = node_partition_leader_epoch(p);
     c->source_topic_id = topic->source_topic_id;
     c->source.start = c->source.last_stable = c->source.end = -1;
     c->complete_ms = meta_mirrored_partition(m)->complete_as_of_ms;
@@ -104,12 +102,12 @@ static void match_state(struct mirror_copy *c, const struct meta_partition *m)
 
 static void match_partition(struct node_partition *p)
 {
-    const struct meta_partition *m = meta_image_partition(p->node->image, &p->topic_id, p->index);
+    const struct meta_partition *m = node_partition_metadata(p);
     struct mirror_copy *c = find_copy(p);
-    bool wanted = p->leading && p->state == NODE_PARTITION_OPEN && !p->leaving && m != NULL &&
-                  meta_mirrored_partition(m) != NULL && !meta_topic_awaits_backup(m->topic) &&
+    bool wanted = node_partition_leads(p) && m != NULL && meta_mirrored_partition(m) != NULL &&
+                  !meta_topic_awaits_backup(m->topic) &&
                   (meta_topic_is_copying(m->topic) || meta_mirror_needs_seal(m));
-    if (c != NULL && (!wanted || c->leader_epoch != rep_leader_epoch(p->rep))) {
+    if (c != NULL && (!wanted || c->leader_epoch != node_partition_leader_epoch(p))) {
         copy_retire(c);
         c = NULL;
     }
@@ -183,7 +181,7 @@ void node_mirrors_leadership_changed(struct node_partition *p, bool leading)
     if (c != NULL)
         copy_retire(c);
     if (c != NULL || leading)
-        match_soon(p->node);
+        match_soon(node_partition_node(p));
 }
 
 void node_mirrors_stop(struct node *n)

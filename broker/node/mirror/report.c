@@ -73,7 +73,7 @@ static bool is_ready(struct mirror_copy *c)
 {
     const struct node_partition *p = c->partition;
     if (c->state == COPY_NEW_EPOCH)
-        return rep_hw(p->rep) >= log_end_offset(p->log);
+        return node_partition_high_watermark(p) >= node_partition_log_end(p);
     if (c->state != COPY_SEALING)
         return true;
     const struct meta_partition *m = mirror_copy_metadata(c);

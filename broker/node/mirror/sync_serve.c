@@ -14,7 +14,7 @@ static void add_high_watermarks(struct node *n, struct kb_arena *arena, Kvorum__
         struct mirror_progress progress;
         int64_t offset = -1;
         if (p == NULL || node_partition_check_leader(p, -1) != KW_NONE ||
-            rep_latest(p->rep, REP_READ_UNCOMMITTED, 0, &offset) != REP_READ_OK)
+            !node_partition_latest(p, &offset))
             continue;
         bool caught_up = node_mirror_progress(p, &progress) &&
                          progress.activity == MIRROR_CAUGHT_UP;

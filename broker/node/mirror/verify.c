@@ -143,7 +143,7 @@ static struct node_partition *find_partition(struct mirror_verify *v)
                                                    v->request->partition);
     int64_t end = 0;
     if (p != NULL && node_partition_check_leader(p, -1) == KW_NONE &&
-        rep_latest(p->rep, REP_READ_UNCOMMITTED, 0, &end) == REP_READ_OK)
+        node_partition_latest(p, &end))
         return p;
     refuse(v, KW_NOT_LEADER_OR_FOLLOWER, "this broker does not lead the partition");
     return NULL;
@@ -164,8 +164,9 @@ static void settle_missing_keys(struct mirror_verify *v)
     const struct node_partition *p = find_partition(v);
     if (p == NULL)
         return;
-    int64_t active = log_segment_info(p->log, log_segment_count(p->log) - 1).base_offset;
-    int64_t end = active < rep_hw(p->rep) ? active : rep_hw(p->rep);
+    int64_t active = node_partition_segment(p, node_partition_segment_count(p) - 1).base_offset;
+    int64_t end = active < node_partition_high_watermark(p) ? active
+                                                            : node_partition_high_watermark(p);
     if (end > v->result.end_offset) {
         v->result.end_offset = end;
         return;
@@ -306,7 +307,7 @@ static void read_both(struct mirror_verify *v, struct node_partition *p, int32_t
     kw_fetch_request_partition_init(asked);
     topic->topic = kw_str_of(v->request->topic);
     topic->topic_id = v->source_topic_id;
-    asked->partition = p->index;
+    asked->partition = node_partition_index(p);
     asked->fetch_offset = v->comparison.next_offset;
     asked->partition_max_bytes = v->fetch.max_bytes = size_bytes;
     sync_ask_source(t, &v->survey.client,
@@ -385,7 +386,7 @@ static void after_listing(struct node_task *t)
 /* Where the mirror's records end. */
 static int64_t copied_end(const struct node_partition *p, const struct meta_mirrored_partition *m)
 {
-    int64_t end = rep_hw(p->rep);
+    int64_t end = node_partition_high_watermark(p);
     int64_t sealed = m->seal_epoch > 0 ? node_partition_epoch_end(p, m->seal_epoch - 1).end_offset
                                        : -1;
     return sealed >= 0 && sealed < end ? sealed : end;

@@ -136,6 +136,7 @@ void node_partition_run(struct node_partition *p, const struct rep_effects *fx)
         (void)kb_free(next);
     }
     p->running = false;
+    node_partition_check_offsets(p);
 }
 
 void node_partition_damaged(struct node_partition *p, uint32_t generation, int64_t from)

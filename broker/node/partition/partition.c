@@ -100,6 +100,7 @@ struct node_partition *node_partition_new(struct node_dir *d, const char *topic,
     p->node = n;
     p->dir = d;
     p->topic = kb_strdup(topic);
+    p->name = kb_asprintf("%s-%d", topic, index);
     p->topic_id = *topic_id;
     p->index = index;
     p->rep = rep_new(&config, &view);
@@ -114,6 +115,12 @@ struct node_partition *node_partition_new(struct node_dir *d, const char *topic,
     p->unstable_offset = -1;
     node_partition_insert(p);
     return p;
+}
+
+void node_partition_set_shard(struct node_partition *p, struct coord_shard *shard)
+{
+    KB_ASSERT(p->shard == NULL || shard == NULL);
+    p->shard = shard;
 }
 
 void node_partition_free(struct node_partition *p)
@@ -136,6 +143,7 @@ void node_partition_free(struct node_partition *p)
     node_truncation_free(p);
     node_log_start_free(p);
     (void)kb_free(p->topic);
+    (void)kb_free(p->name);
     (void)kb_free(p);
 }
 

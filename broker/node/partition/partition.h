@@ -2,11 +2,12 @@
 #define NODE_PARTITION_H
 
 /* The replicas of this broker: their logs, who writes to and reads from them, and how they are
- * copied. Higher layers only read struct node_partition, except for its shard. */
+ * copied. struct node_partition is private to this folder; query.h tells its state. */
 
 #include <uthash.h>
 
 #include "broker/node/base/dirs.h"
+#include "broker/node/partition/query.h"
 #include "broker/node/partition/validate.h"
 #include "broker/node/partition/verify.h"
 #include "broker/node/peer/link.h"
@@ -21,126 +22,9 @@
 #include "replication/log/log.h"
 #include "replication/replica/replica.h"
 
-struct node_fetcher_entry;
-struct node_sender;
 struct coord_shard;
-
-/* ---- partition.c, produce.c, read.c ---- */
-
-struct node_append_op;
-struct node_fetch_wait;
-
-struct node_delete_op;
-struct node_pending_fx;
-struct node_refused;
-struct node_log_start;
-struct node_mirror_writer;
-struct node_move;
 struct node_remote_reader;
-struct node_truncation;
-struct follow;
-struct node_partition_key {
-    uint8_t topic_id[16];
-    int32_t index;
-};
-enum node_partition_state {
-    NODE_PARTITION_MISSING, /* no log yet */
-    NODE_PARTITION_CREATING,
-    NODE_PARTITION_CREATED, /* made; the directory's record of creations is being written (8.2) */
-    NODE_PARTITION_OPENING, /* creation or recovery under way */
-    NODE_PARTITION_OPEN,
-    NODE_PARTITION_FAILED, /* its disk failed; serves nothing */
-    NODE_PARTITION_CLOSING,
-};
-
-struct node_partition {
-    struct node *node;
-    struct node_dir *dir; /* holds its log; never changes */
-    struct kb_uuid topic_id;
-    char *topic;
-    int32_t index;
-    enum node_partition_state state; /* only node_partition_set_state changes it */
-    struct log *log;                 /* NULL while opening */
-    struct rep *rep;                 /* NULL while opening */
-    bool assigned;                   /* this broker is a replica by the committed image */
-    enum log_state log_state;        /* what recovery found */
-    int64_t reported_end;            /* found end and epoch */
-    int32_t reported_epoch;
-    int64_t lone_from; /* as recovery found it; 0 for a log that this life made */
-    struct log_dir_log *dir_log;
-    bool leaving;   /* its topic is gone, or the replica has moved away */
-    bool hidden;    /* no lookup finds it: its directory has failed, or is no longer its own */
-    bool set_aside; /* leaving: rename, do not delete */
-    bool to_trash;  /* leaving: it may be restored */
-    bool resetting; /* the log is being made anew after damage */
-    bool in_line;   /* its log is to be made, or to go, when its turn comes */
-    int64_t first_offset; /* of the log to be made */
-    TAILQ_ENTRY(node_partition) line_entries;
-    uint64_t retry_ms; /* a creation, recovery or setting aside that failed: again then */
-    bool no_space;     /* it failed on a full disk */
-    uint64_t rep_deadline_ms;
-    struct kb_view told_producers;      /* by the answer being taken: what a reset begins with */
-    struct node_truncation *truncation; /* truncation.c; NULL before the first one */
-    int64_t deleted_end; /* restore.c: the HW with which its log left the trash; -1: it is new */
-    struct node_log_start *log_start;  /* log_start.c; NULL until the start moves */
-    uint64_t checkpoint_retry_ms;      /* one of these two found no space: retry then; 0 = no */
-    struct node_mirror_writer *mirror; /* mirror_append.c; NULL unless it leads a copy */
-    struct node_move *move;            /* move.c; NULL unless it is moving to another directory */
-    struct {
-        struct log_origin file;
-        bool unwritten;
-    } origin; /* origin.c */
-    int32_t last_leader;
-    int32_t led_epoch; /* the last one it led; 0 too when none: nobody led before that one */
-    uint64_t led_since_ms;
-    struct {
-        uint64_t produce_bytes, produce_records, fetch_bytes;
-    } traffic; /* for metrics */
-    struct {
-        int64_t producer_id;
-        uint64_t seen_ms; /* 0: none */
-    } gap;                /* in a producer's sequences, that may have another reason (produce.c) */
-    bool leading;         /* as last reported to the layers above */
-    bool running;         /* effects are being carried out */
-    TAILQ_HEAD(, node_pending_fx) pending_fx;
-    bool propose;                             /* rep_proposal is to be sent */
-    enum rep_report report;                   /* standing report to the controller */
-    uint64_t report_ms;                       /* not before */
-    bool hand_over;                           /* ask for another leader once */
-    TAILQ_HEAD(, node_append_op) retry_waits; /* for validation or space, in order */
-    TAILQ_HEAD(, node_refused) refused;       /* refused.c */
-    size_t refused_count;
-    struct kb_map verifications; /* producer id -> struct node_verification */
-    int64_t unstable_offset;     /* of the oldest open transaction, up to a second ago */
-    uint64_t unstable_since_ms;
-    TAILQ_HEAD(, node_delete_op) delete_waits;
-    LIST_HEAD(, follow) follows; /* replicate.c: links that follow this partition */
-    struct node_partition_key key;
-    TAILQ_HEAD(, node_append_op)
-    produce_waits; /* by last offset, acks waiting for durability or HW */
-    TAILQ_HEAD(, node_fetch_wait) fetch_waits; /* client fetches parked on this partition */
-    struct coord_shard *shard; /* owned by coord/; NULL unless a coordinator runs here */
-    struct node_fetcher_entry *fetch_entry; /* fetcher.c */
-    struct {
-        int64_t offset;
-        int32_t leader_epoch;
-        uint64_t first_ms, last_ms; /* last_ms 0: none */
-    } unreadable;                   /* where the leader's reads fail (scrub.c) */
-    uint32_t scrub_round;           /* the last one that met it */
-    bool compaction_unfinished;     /* the last run ended because its map was full */
-    uint64_t compaction_failed_ms;  /* when the last attempt ended without progress, or 0 */
-    bool retention_goes_on;         /* the last pass removed some segments; maybe not all */
-    uint32_t retention_round;       /* likewise */
-    struct {
-        bool running;
-        uint64_t began_ms, next_ms;
-        int64_t bound;             /* of the last one */
-    } trim;                        /* trim.c */
-    struct meta_log_config config; /* the topic's, as of configs_changed == config_seen */
-    bool leader_throttled, follower_throttled; /* by the topic's lists (throttle.h) */
-    uint64_t config_seen;                      /* 0: look it up again */
-    UT_hash_handle hh;                         /* by (topic id, index) */
-};
+struct node_sender;
 
 /* How the partition layer reports upward. A callback may append and read; the replica's effects
  * then wait until the current ones are done. It must not remove a partition. */
@@ -155,10 +39,7 @@ struct node_partition_handler {
 void node_partitions_init(struct node *n, const struct node_partition_handler *handler);
 /* Iterate in the order of creation, until NULL. */
 struct node_partition *node_partition_first(const struct node *n);
-static inline struct node_partition *node_partition_next(const struct node_partition *p)
-{
-    return p->hh.next;
-}
+struct node_partition *node_partition_next(const struct node_partition *p);
 size_t node_partitions_count(const struct node *n);
 bool node_partitions_recovered(const struct node *n);
 /* The start found a replica in two directories. */
@@ -170,6 +51,8 @@ bool node_partitions_close_failed(const struct node_dir *d);
 void node_partitions_start(struct node_dir *d, const struct log_dir_found *found,
                            const struct log_origins *origins);
 void node_partitions_refresh_all(struct node *n); /* the committed image changed widely */
+/* n->broker_epoch has been set. */
+void node_partitions_registered(struct node *n);
 void node_partitions_tick(struct node *n, uint64_t now_ms);
 void node_partitions_close(struct node *n,
                            void (*done)(struct node *)); /* clean: sync and write indexes */
@@ -192,6 +75,9 @@ struct node_partition *node_partition_find_named(struct node *n, struct kw_str t
 /* What registration reports about each log (rule 8.3); arena-allocated. */
 void node_partitions_report(struct node *n, struct kb_arena *arena,
                             Kvorum__PeerLogReport ***ret_items, size_t *ret_count);
+/* The coordinator that runs on this replica, or NULL. coord/ owns it. p may be NULL. */
+struct coord_shard *node_partition_shard(const struct node_partition *p);
+void node_partition_set_shard(struct node_partition *p, struct coord_shard *shard);
 void node_produce_fail_all(struct node_partition *p, enum rep_fail_reason reason);
 void node_retention_free(struct node *n);
 void node_scrub_free(struct node *n);
@@ -294,8 +180,10 @@ void node_read(struct node_read_op *op);
 void node_read_release(struct node_read_op *op);
 /* The in-sync follower in this rack to which the leader sends a consumer at this offset, or -1. */
 int32_t node_partition_nearest(struct node_partition *p, struct kw_str rack, int64_t offset);
-/* The last stable offset of an open partition. */
-int64_t node_partition_last_stable(const struct node_partition *p);
+/* The caller of a parsed read has sent this much of it to a client. */
+void node_partition_count_fetched(struct node_partition *p, uint64_t bytes);
+/* log_read for this broker's own use, without a client's checks. p must be open. */
+int node_partition_read_log(struct node_partition *p, struct log_read *r);
 /* The caller goes away: done will not run any more. Records not taken over are the caller's still.
  */
 void node_read_cancel(struct node_read_op *op);
@@ -316,6 +204,7 @@ struct node_delete_op {
 };
 void node_delete_records(struct node_delete_op *op);
 void node_delete_cancel(struct node_delete_op *op);
+bool node_deletes_pending(const struct node_partition *p);
 
 /* A parked client fetch: fn runs (as a new event) when the partition's HW, leader, epoch or start
  * changed; once per registration. */

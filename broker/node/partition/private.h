@@ -3,11 +3,100 @@
 
 /* State and functions that only the partition layer uses. */
 
-#include "broker/node/partition/partition.h"
+#include "broker/node/partition/inspect.h"
 #include "broker/node/base/state.h"
 #include "broker/node/partition/remote.h"
 #include "replication/log/create.h"
 #include "replication/log/queue.h"
+
+struct node_partition {
+    struct node *node;
+    struct node_dir *dir; /* holds its log; never changes */
+    struct kb_uuid topic_id;
+    char *topic;
+    char *name;
+    int32_t index;
+    enum node_partition_state state; /* only node_partition_set_state changes it */
+    struct log *log;                 /* NULL while opening */
+    struct rep *rep;
+    bool assigned;            /* this broker is a replica by the committed image */
+    enum log_state log_state; /* what recovery found */
+    int64_t reported_end;     /* found end and epoch */
+    int32_t reported_epoch;
+    int64_t lone_from; /* as recovery found it; 0 for a log that this life made */
+    struct log_dir_log *dir_log;
+    bool leaving;   /* its topic is gone, or the replica has moved away */
+    bool hidden;    /* no lookup finds it: its directory has failed, or is no longer its own */
+    bool set_aside; /* leaving: rename, do not delete */
+    bool to_trash;  /* leaving: it may be restored */
+    bool resetting; /* the log is being made anew after damage */
+    bool in_line;   /* its log is to be made, or to go, when its turn comes */
+    int64_t first_offset; /* of the log to be made */
+    TAILQ_ENTRY(node_partition) line_entries;
+    uint64_t retry_ms; /* a creation, recovery or setting aside that failed: again then */
+    bool no_space;     /* it failed on a full disk */
+    uint64_t rep_deadline_ms;
+    struct kb_view told_producers;      /* by the answer being taken: what a reset begins with */
+    struct node_truncation *truncation; /* truncation.c; NULL before the first one */
+    int64_t deleted_end; /* restore.c: the HW with which its log left the trash; -1: it is new */
+    struct node_log_start *log_start;  /* log_start.c; NULL until the start moves */
+    uint64_t checkpoint_retry_ms;      /* one of these two found no space: retry then; 0 = no */
+    struct node_mirror_writer *mirror; /* mirror_append.c; NULL unless it leads a copy */
+    struct node_move *move;            /* move.c; NULL unless it is moving to another directory */
+    struct {
+        struct log_origin file;
+        bool unwritten;
+    } origin; /* origin.c */
+    int32_t last_leader;
+    int32_t led_epoch; /* the last one it led; 0 too when none: nobody led before that one */
+    uint64_t led_since_ms;
+    struct node_traffic traffic;
+    struct {
+        int64_t producer_id;
+        uint64_t seen_ms; /* 0: none */
+    } gap;                /* in a producer's sequences, that may have another reason (produce.c) */
+    bool leading;         /* as last reported to the layers above */
+    bool running;         /* effects are being carried out */
+    TAILQ_HEAD(, node_pending_fx) pending_fx;
+    bool propose;                             /* rep_proposal is to be sent */
+    enum rep_report report;                   /* standing report to the controller */
+    uint64_t report_ms;                       /* not before */
+    bool hand_over;                           /* ask for another leader once */
+    TAILQ_HEAD(, node_append_op) retry_waits; /* for validation or space, in order */
+    TAILQ_HEAD(, node_refused) refused;       /* refused.c */
+    size_t refused_count;
+    struct kb_map verifications; /* producer id -> struct node_verification */
+    int64_t unstable_offset;     /* of the oldest open transaction, up to a second ago */
+    uint64_t unstable_since_ms;
+    TAILQ_HEAD(, node_delete_op) delete_waits;
+    LIST_HEAD(, follow) follows; /* replicate.c: links that follow this partition */
+    struct node_partition_key key;
+    struct node_partition_key table_key; /* the same, until it is hidden */
+    TAILQ_HEAD(, node_append_op)
+    produce_waits; /* by last offset, acks waiting for durability or HW */
+    TAILQ_HEAD(, node_fetch_wait) fetch_waits; /* client fetches parked on this partition */
+    struct coord_shard *shard; /* owned by coord/; NULL unless a coordinator runs here */
+    struct node_fetcher_entry *fetch_entry; /* fetcher.c */
+    struct {
+        int64_t offset;
+        int32_t leader_epoch;
+        uint64_t first_ms, last_ms; /* last_ms 0: none */
+    } unreadable;                   /* where the leader's reads fail (scrub.c) */
+    uint32_t scrub_round;           /* the last one that met it */
+    bool compaction_unfinished;     /* the last run ended because its map was full */
+    uint64_t compaction_failed_ms;  /* when the last attempt ended without progress, or 0 */
+    bool retention_goes_on;         /* the last pass removed some segments; maybe not all */
+    uint32_t retention_round;       /* likewise */
+    struct {
+        bool running;
+        uint64_t began_ms, next_ms;
+        int64_t bound;             /* of the last one */
+    } trim;                        /* trim.c */
+    struct meta_log_config config; /* the topic's, as of configs_changed == config_seen */
+    bool leader_throttled, follower_throttled; /* by the topic's lists (throttle.h) */
+    uint64_t config_seen;                      /* 0: look it up again */
+    UT_hash_handle hh;                         /* by (topic id, index) */
+};
 
 /* trash.c */
 struct node_trash {
@@ -116,9 +205,9 @@ void node_partition_create(struct node_partition *p, int64_t first_offset);
 void node_partition_set_aside(struct node_partition *p);
 /* Its log found no space to be recovered or set aside, or has just been restored. */
 void node_partition_try_again(struct node_partition *p);
-void node_partition_start_moved(struct node_partition *p);
 /* state.c. Asserts that the transition is legal. */
 void node_partition_set_state(struct node_partition *p, enum node_partition_state next);
+void node_partition_check_offsets(const struct node_partition *p);
 /* A partition without a log, entered in the table. */
 struct node_partition *node_partition_new(struct node_dir *d, const char *topic,
                                           const struct kb_uuid *topic_id, int32_t index);
@@ -137,11 +226,6 @@ enum rep_read_result node_follower_read(struct node_partition *p, struct rep_rea
                                         struct rep_read_answer *ret);
 void node_pending_fx_free(struct node_partition *p);
 void node_creations_record(struct node_dir *d);
-/* Run replica effects (role changes, HW moves, proposals, truncations, wake-ups). */
-void node_partition_run(struct node_partition *p, const struct rep_effects *fx);
-/* What the log holds from this offset on, in this generation, is not what was written (10.4). p may
- * be NULL: it left meanwhile. */
-void node_partition_damaged(struct node_partition *p, uint32_t generation, int64_t from);
 /* produce.c */
 void node_produce_check(struct node_partition *p);
 void node_produce_expire(struct node_partition *p, uint64_t now_ms);
@@ -154,8 +238,6 @@ bool node_append_is_marker(const struct node_append_op *op, struct log_producer_
 void node_verify_note_marker(struct node_partition *p, const struct log_producer_batch *marker,
                              bool v2);
 void node_verify_fail_all(struct node_partition *p);
-/* retention.c: retention and compaction */
-void node_retention_tick(struct node *n, uint64_t now_ms);
 /* The log is about to get this configuration. A shorter retention then applies at once. */
 void node_retention_configure(struct node_partition *p, const struct log_config *config);
 /* trim.c: retention inside a segment, on a full disk */
@@ -196,12 +278,6 @@ bool node_epochs_tell(const struct log_epochs *epochs, struct kb_arena *arena,
  * well; otherwise nothing. ret is overwritten. */
 void node_epochs_hidden(const Kvorum__FetchResponse__Item *item, struct kb_view records,
                         int64_t end, struct log_epochs *ret);
-/* When the node polled last, if its newest word on this partition is that it follows us in the
- * present epoch; 0: it is not. */
-uint64_t node_replicate_polled_ms(const struct node_partition *p, int32_t node_id);
-/* When it last said so: each poll repeats what its link remembers. 0: not on this link (a number),
- * not in the present epoch, or in another life than the image's (3.7). */
-uint64_t node_replicate_heard_ms(const struct node_partition *p, int32_t node_id, uint64_t link);
 void node_replicate_forget(struct node_partition *p); /* role changed, or it leaves */
 void node_replicate_wake(
     struct node_partition *p); /* data written or HW moved: answer parked polls */
@@ -220,8 +296,6 @@ void node_propose(struct node_partition *p);
 void node_report(struct node_partition *p, enum rep_report report);
 /* Its log finds no space: another leader is wanted, not more often than it may be asked for. */
 void node_report_disk_full(struct node_partition *p);
-/* The same wish for another reason. The replica stays in the ISR. */
-void node_hand_over(struct node_partition *p);
 void node_default_log_config(struct node *n, struct log_config *ret);
 /* A mirror's source decides its records and its log start offset. */
 bool node_partition_is_copying(const struct node_partition *p);
@@ -229,8 +303,5 @@ bool node_partition_is_copying(const struct node_partition *p);
 const struct meta_log_config *node_partition_config(struct node_partition *p);
 void node_partition_log_config(struct node_partition *p, struct log_config *ret);
 void node_partition_batch_rules(struct node_partition *p, struct kw_batch_rules *ret);
-/* Fill ret and replicas[REP_REPLICAS_MAX] from the image; false when it has no such partition. */
-bool node_image_partition(struct node *n, const struct kb_uuid *topic_id, int32_t index,
-                          struct rep_image *ret, struct rep_image_replica *replicas);
 
 #endif

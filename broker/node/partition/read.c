@@ -60,14 +60,23 @@ static bool find_aborted(struct node_read_op *op)
     return true;
 }
 
+int node_partition_read_log(struct node_partition *p, struct log_read *r)
+{
+    return log_read(p->log, r);
+}
+
+void node_partition_count_fetched(struct node_partition *p, uint64_t bytes)
+{
+    p->node->counters.fetch_bytes += bytes;
+    p->traffic.fetch_bytes += bytes;
+}
+
 static void finish_with_records(struct node_read_op *op, int64_t next_offset, int64_t bound)
 {
     struct node_partition *p = op->partition;
     op->more = op->records.size > 0 && next_offset < bound;
-    if (!op->parsed) { /* such a reader sends only a part, and counts that */
-        p->node->counters.fetch_bytes += op->records.size;
-        p->traffic.fetch_bytes += op->records.size;
-    }
+    if (!op->parsed) /* such a reader sends only a part, and counts that */
+        node_partition_count_fetched(p, op->records.size);
     finish(op, KW_NONE);
 }
 
@@ -378,6 +387,11 @@ void node_deletes_fail_all(struct node_partition *p)
         op->waiting_ = false;
         delete_finish(op, KW_NOT_LEADER_OR_FOLLOWER);
     }
+}
+
+bool node_deletes_pending(const struct node_partition *p)
+{
+    return !TAILQ_EMPTY(&p->delete_waits);
 }
 
 void node_delete_cancel(struct node_delete_op *op)

@@ -18,6 +18,22 @@ static const uint32_t legal_transitions[] = {
     [NODE_PARTITION_CLOSING] = TO(CLOSING),
 };
 
+/* Only what the code itself guarantees: recovery and the replica clamp each offset that comes from
+ * a disk or a peer. During a truncation and after a failure, the log and the replica may disagree.
+ */
+void node_partition_check_offsets(const struct node_partition *p)
+{
+    enum rep_state role = rep_state(p->rep);
+    if (p->state != NODE_PARTITION_OPEN || role == REP_TRUNCATING || role == REP_FAILED)
+        return;
+    int64_t end = log_end_offset(p->log);
+    KB_ASSERT(log_start_offset(p->log) <= end);
+    KB_ASSERT(log_durable_offset(p->log) <= end);
+    KB_ASSERT(rep_log_start(p->rep) <= rep_hw(p->rep));
+    KB_ASSERT(rep_hw(p->rep) <= rep_log_end(p->rep));
+    KB_ASSERT(rep_log_end(p->rep) <= end);
+}
+
 void node_partition_set_state(struct node_partition *p, enum node_partition_state next)
 {
     KB_ASSERT((legal_transitions[p->state] >> next & 1) != 0);
@@ -28,6 +44,7 @@ void node_partition_set_state(struct node_partition *p, enum node_partition_stat
     if (next == NODE_PARTITION_MISSING || next == NODE_PARTITION_FAILED)
         KB_ASSERT(p->log == NULL);
     p->state = next;
+    node_partition_check_offsets(p);
     if (p->move != NULL)
         node_move_state_changed(p);
 }

@@ -65,8 +65,8 @@ struct node_partition *node_partition_find_named(struct node *n, struct kw_str t
 void node_partition_insert(struct node_partition *p)
 {
     KB_ASSERT(p->hh.tbl == NULL);
-    p->key = key_of(&p->topic_id, p->index);
-    HASH_ADD(hh, p->node->replicas->partitions, key, sizeof(p->key), p);
+    p->key = p->table_key = key_of(&p->topic_id, p->index);
+    HASH_ADD(hh, p->node->replicas->partitions, table_key, sizeof(p->key), p);
 }
 
 /* uthash keeps the hash value that it computed, so p stays where it is, also for a loop that is
@@ -74,12 +74,23 @@ void node_partition_insert(struct node_partition *p)
 void node_partition_hide(struct node_partition *p)
 {
     p->hidden = true;
-    p->key.index = -1;
+    p->table_key.index = -1;
 }
 
 struct node_partition *node_partition_first(const struct node *n)
 {
     return n->replicas->partitions;
+}
+
+struct node_partition *node_partition_next(const struct node_partition *p)
+{
+    return p->hh.next;
+}
+
+void node_partitions_registered(struct node *n)
+{
+    for (struct node_partition *p = node_partition_first(n); p != NULL; p = p->hh.next)
+        rep_set_broker_epoch(p->rep, (int64_t)n->broker_epoch);
 }
 
 size_t node_partitions_count(const struct node *n)

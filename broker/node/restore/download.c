@@ -72,12 +72,12 @@ static const struct meta_partition *metadata_of(const struct restore_download *d
 
 static bool needs_download(const struct node_partition *p)
 {
-    if (!p->leading || p->state != NODE_PARTITION_OPEN || p->leaving || !rep_is_leader(p->rep))
+    if (!node_partition_leads(p) || node_partition_role(p) != REP_LEADER)
         return false;
-    const struct meta_image *image = p->node->image;
-    const struct meta_partition *m = meta_image_partition(image, &p->topic_id, p->index);
+    const struct meta_image *image = node_partition_node(p)->image;
+    const struct meta_partition *m = node_partition_metadata(p);
     return meta_restore_partition(image, m) != NULL &&
-           m->leader_epoch == rep_leader_epoch(p->rep) && !meta_restore_is_complete(image, m);
+           m->leader_epoch == node_partition_leader_epoch(p) && !meta_restore_is_complete(image, m);
 }
 
 /* NULL once the download is out of date. */
@@ -85,7 +85,7 @@ static struct node_partition *partition_of(const struct restore_download *d)
 {
     struct node_partition *p = node_partition_find(d->task.node, &d->topic_id, d->key.index);
     return p != NULL && restore_of(d->all) != NULL && needs_download(p) &&
-                   rep_leader_epoch(p->rep) == d->leader_epoch
+                   node_partition_leader_epoch(p) == d->leader_epoch
                ? p
                : NULL;
 }
@@ -154,7 +154,7 @@ static void on_appended(struct node_mirror_append *op)
 static void append(struct restore_download *d, struct node_partition *p,
                    const struct node_tier_piece *piece)
 {
-    int64_t end = log_end_offset(p->log);
+    int64_t end = node_partition_log_end(p);
     bool skips = end < d->source->start_offset && !node_mirror_holds_records(p);
     d->append = (struct node_mirror_append){
         .partition = p,
@@ -220,7 +220,8 @@ static bool waits_for_upload(struct restore_download *d, struct node_partition *
 {
     struct node_tier_progress upload;
     if (!node_tier_progress(p, &upload) ||
-        upload.lag_bytes <= (uint64_t)UPLOAD_LAG_OBJECTS * p->node->config.tier.object_bytes)
+        upload.lag_bytes <=
+            (uint64_t)UPLOAD_LAG_OBJECTS * node_partition_node(p)->config.tier.object_bytes)
         return false;
     if (upload.error != NULL)
         retry(d, false, "Its upload fails", upload.error);
@@ -234,7 +235,7 @@ static void advance(struct restore_download *d)
     KB_ASSERT(d->state == READY);
     if (p == NULL || n->freeing)
         return;
-    int64_t end = log_end_offset(p->log);
+    int64_t end = node_partition_log_end(p);
     if (end >= d->source->end_offset) {
         d->remaining_bytes = 0;
         set_state(d, APPENDED);
@@ -276,15 +277,16 @@ static void begin(struct restore_download *d)
 static bool is_complete(const struct restore_download *d, const struct node_partition *p)
 {
     return d->state == APPENDED && node_partition_log_start(p) >= d->source->start_offset &&
-           (rep_hw(p->rep) >= d->source->end_offset || KB_MUTANT("restore-complete-uncommitted"));
+           (node_partition_high_watermark(p) >= d->source->end_offset ||
+            KB_MUTANT("restore-complete-uncommitted"));
 }
 
 /* Returns whether the metadata needs it. */
 static bool describe(struct restore_download *d, const struct node_partition *p, bool progress,
                      Kvorum__RestoreProgress *ret)
 {
-    const struct meta_restore_partition *recorded = meta_restore_partition(p->node->image,
-                                                                           metadata_of(d));
+    const struct meta_restore_partition *recorded =
+        meta_restore_partition(node_partition_node(p)->image, metadata_of(d));
     struct meta_restore_problem problem =
         restore_problem_of(d->all->index != NULL ? &d->attempts : &d->all->load_attempts);
     kvorum__restore_progress__init(ret);
@@ -356,15 +358,15 @@ static void add_missing(struct node_restores *all)
     for (struct node_partition *p = node_partition_first(all->task.node); p != NULL;
          p = node_partition_next(p)) {
         struct restore_download *d = NULL;
-        HASH_FIND(hh, all->downloads, &p->key, sizeof(p->key), d);
+        HASH_FIND(hh, all->downloads, node_partition_key(p), sizeof(*node_partition_key(p)), d);
         if (d != NULL || !needs_download(p))
             continue;
         d = kb_new(struct restore_download);
-        d->key = p->key;
-        d->topic_id = p->topic_id;
+        d->key = *node_partition_key(p);
+        d->topic_id = *node_partition_topic_id(p);
         d->all = all;
         node_task_init(&d->task, all->task.node);
-        d->leader_epoch = rep_leader_epoch(p->rep);
+        d->leader_epoch = node_partition_leader_epoch(p);
         d->remaining_bytes = UINT64_MAX;
         HASH_ADD(hh, all->downloads, key, sizeof(d->key), d);
     }

@@ -156,7 +156,7 @@ void node_share_serve_state(struct node *n, const Kvorum__ShareRequest *q,
                 ? coord_find(n, &coord_share_state, cmd.group, &error)
                 : coord_find_writable(n, &coord_share_state, cmd.group, &error);
     /* The sender may have retried elsewhere since, or know a later coordinator than this one. */
-    if (s != NULL && rep_leader_epoch(coord_partition(s)->rep) != q->coordinator_epoch)
+    if (s != NULL && node_partition_leader_epoch(coord_partition(s)) != q->coordinator_epoch)
         error = KW_NOT_COORDINATOR;
     if (error != KW_NONE) {
         node_share_respond(n, reply, error, NULL);
@@ -218,7 +218,7 @@ static void loaded(void *machine, struct coord_now now, struct coord_effects *fx
     struct coordinator *c = machine;
     (void)now;
     (void)fx;
-    share_shard_loaded(c->state, log_end_offset(coord_partition(c->shard)->log));
+    share_shard_loaded(c->state, node_partition_log_end(coord_partition(c->shard)));
     c->topics_deleted = true;
 }
 

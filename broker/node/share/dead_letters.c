@@ -171,7 +171,7 @@ static const char *choose_target(struct dead_letter_writer *w, struct node *n, c
 
 static void start(struct dead_letter_writer *w, struct node_partition *p)
 {
-    struct node *n = p->node;
+    struct node *n = node_partition_node(p);
     struct node_share_config config = node_share_config_of(n, w->letters.group);
     if (config.dead_letter_topic == NULL || KB_MUTANT("share-archives-before-dead-letter"))
         archive(w, INT64_MAX);
@@ -228,7 +228,7 @@ void node_share_dead_letters_poll(struct node_share_partition *sp)
     if (p == NULL || !sp->state.has_dead_letters || node_now(n) < sp->dead_letter_retry_ms)
         return;
     if (sp->dead_letters == NULL)
-        sp->dead_letters = writer_new(sp, p->topic);
+        sp->dead_letters = writer_new(sp, node_partition_topic(p));
     if (sp->committed_version >= sp->dead_letters->version &&
         n->share_groups->dead_letter_writers < WRITERS_MAX)
         start(sp->dead_letters, p);
@@ -244,7 +244,7 @@ struct dead_letter_append {
 static void on_appended(struct node_append_op *op)
 {
     struct dead_letter_append *a = (struct dead_letter_append *)op;
-    node_share_respond(op->partition->node, &a->reply, op->error, NULL);
+    node_share_respond(node_partition_node(op->partition), &a->reply, op->error, NULL);
     (void)kb_free(a);
 }
 
@@ -253,7 +253,7 @@ void node_share_serve_dead_letters(struct node *n, const Kvorum__ShareRequest *q
 {
     struct share_key key = q->n_items == 1 ? share_item_key(q->items[0]) : (struct share_key){0};
     struct node_partition *p = node_share_led(n, &key);
-    if (p == NULL || batch.size == 0 || meta_topic_name_internal(p->topic)) {
+    if (p == NULL || batch.size == 0 || meta_topic_name_internal(node_partition_topic(p))) {
         node_share_respond(n, reply, KW_NOT_LEADER_OR_FOLLOWER, NULL);
         return;
     }

@@ -105,7 +105,7 @@ bool node_share_plan_read(struct node_share_op *op, const struct node_share_dema
         return false;
     struct share_rules rules = acquire_rules(sp);
     int64_t offset = share_partition_next(&sp->state, &rules);
-    if (offset < 0 || offset >= rep_hw(p->rep))
+    if (offset < 0 || offset >= node_partition_high_watermark(p))
         return false;
     op->generation_ = sp->generation;
     *ret = (struct node_read_op){
@@ -211,8 +211,7 @@ int32_t node_share_acquire(struct node_share_op *op, const struct node_share_dem
         sp->record_bytes = s.records > 0 ? (uint32_t)(read->records.size / s.records + 1) : 0;
         sp->batch_bytes = (uint32_t)(read->records.size / s.count);
     }
-    read->partition->traffic.fetch_bytes += op->records.size;
-    sp->group->node->counters.fetch_bytes += op->records.size;
+    node_partition_count_fetched(read->partition, op->records.size);
     node_share_changed(sp);
     (void)kb_free(s.batches);
     (void)kb_free(s.places);

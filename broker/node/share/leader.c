@@ -43,7 +43,7 @@ void node_share_changed(struct node_share_partition *sp)
     node_share_sync_add(sp);
     const struct node_partition *p = node_share_led(sp->group->node, &sp->key);
     int64_t next = share_partition_next(&sp->state, &node_share_group_config(sp->group)->rules);
-    if (p != NULL && next >= 0 && next < rep_hw(p->rep))
+    if (p != NULL && next >= 0 && next < node_partition_high_watermark(p))
         node_share_wake(sp);
 }
 
@@ -114,16 +114,16 @@ static void choose_start(struct node_share_partition *sp, struct node_partition 
     struct kw_str id = sp->group->id;
     struct meta_offset_reset reset = {.kind = META_RESET_LATEST};
     int64_t latest = 0;
-    (void)meta_offset_reset_parse(
-        meta_group_config(p->node->image, id.data, (size_t)id.size, "share.auto.offset.reset"),
-        &reset);
-    if (rep_latest(p->rep, REP_READ_UNCOMMITTED, 0, &latest) != REP_READ_OK)
+    (void)meta_offset_reset_parse(meta_group_config(node_partition_node(p)->image, id.data,
+                                                    (size_t)id.size, "share.auto.offset.reset"),
+                                  &reset);
+    if (!node_partition_latest(p, &latest))
         return;
     if (reset.kind != META_RESET_BY_DURATION) {
         start_at(sp, reset.kind == META_RESET_EARLIEST ? node_partition_log_start(p) : latest);
         return;
     }
-    int64_t now_ms = kb_env_wall_ms(p->node->env);
+    int64_t now_ms = kb_env_wall_ms(node_partition_node(p)->env);
     sp->time_query = kb_new(struct node_share_time_query);
     sp->time_query->sp = sp;
     sp->time_query->latest = latest;
@@ -141,7 +141,7 @@ static void choose_start(struct node_share_partition *sp, struct node_partition 
 struct node_partition *node_share_refresh(struct node_share_partition *sp)
 {
     struct node_partition *p = node_share_led(sp->group->node, &sp->key);
-    if (p == NULL || rep_leader_epoch(p->rep) != sp->leader_epoch) {
+    if (p == NULL || node_partition_leader_epoch(p) != sp->leader_epoch) {
         if (sp->phase != SHARE_UNLOADED)
             node_share_unload(sp);
         return p;
@@ -150,7 +150,7 @@ struct node_partition *node_share_refresh(struct node_share_partition *sp)
         choose_start(sp, p);
     if (sp->phase == SHARE_ACTIVE) {
         share_partition_unlock(&sp->state, &node_share_group_config(sp->group)->rules, 0,
-                               node_now(p->node));
+                               node_now(node_partition_node(p)));
         share_partition_skip_to(&sp->state, node_partition_log_start(p));
         node_share_changed(sp);
     }
@@ -161,7 +161,7 @@ void node_share_load(struct node_share_partition *sp, const struct node_partitio
 {
     KB_ASSERT(sp->phase == SHARE_UNLOADED);
     sp->phase = SHARE_LOADING;
-    sp->leader_epoch = rep_leader_epoch(p->rep);
+    sp->leader_epoch = node_partition_leader_epoch(p);
     node_share_sync_add(sp);
 }
 
@@ -173,8 +173,8 @@ static void check_truncation(struct node_share_partition *sp, const struct node_
     int64_t end = node_partition_epoch_end(p, written_epoch).end_offset;
     if (written_epoch == sp->leader_epoch || end < 0 || end >= sp->state.end_offset)
         return;
-    kb_log_warn("share", "event=share_state_truncated group=%s tp=%s-%d from=%lld to=%lld",
-                KB_QUOTE_BYTES(sp->group->id.data, sp->group->id.size), p->topic, p->index,
+    kb_log_warn("share", "event=share_state_truncated group=%s tp=%s from=%lld to=%lld",
+                KB_QUOTE_BYTES(sp->group->id.data, sp->group->id.size), node_partition_name(p),
                 (long long)sp->state.end_offset, (long long)end);
     share_partition_truncate(&sp->state, end);
 }

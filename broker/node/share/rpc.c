@@ -101,7 +101,7 @@ static void serve_high_watermarks(struct node *n, const Kvorum__ShareRequest *q,
         struct share_key key = share_item_key(q->items[i]);
         const struct node_partition *p = node_share_led(n, &key);
         int64_t offset = -1;
-        if (p != NULL && rep_latest(p->rep, REP_READ_UNCOMMITTED, 0, &offset) == REP_READ_OK)
+        if (p != NULL && node_partition_latest(p, &offset))
             share_items_add(&results, &key, (struct kb_view){0})->offset = offset;
     }
     node_share_respond(n, reply, KW_NONE, &results);

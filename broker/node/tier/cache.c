@@ -76,7 +76,7 @@ static struct node_tier_cache *cache_new(struct node *n)
 
 struct node_tier_cache *cache_of(struct node_partition *p)
 {
-    struct node *n = p->node;
+    struct node *n = node_partition_node(p);
     if (n->tier_cache == NULL && kb_bucket_name(n->env) != NULL)
         n->tier_cache = cache_new(n);
     if (n->tier_cache != NULL)
@@ -85,7 +85,7 @@ struct node_tier_cache *cache_of(struct node_partition *p)
     if (node_notice_set(n, "tier-read", NODE_NOTICE_PROBLEM,
                         "Consumers cannot read tiered records here, because this broker has no "
                         "bucket. Give it the other brokers' bucket settings and restart it."))
-        kb_log_error("tier", "event=remote_read_without_bucket tp=%s-%d", p->topic, p->index);
+        kb_log_error("tier", "event=remote_read_without_bucket tp=%s", node_partition_name(p));
     return NULL;
 }
 

@@ -70,13 +70,13 @@ static void report(struct cache_failures *f, const struct failure *e,
     if (p == NULL)
         return;
     kb_log_rate_warn(&f->rate, node_now(n), "tier",
-                     "event=remote_read_failed tp=%s-%d object=%s why=%s", p->topic, p->index,
+                     "event=remote_read_failed tp=%s object=%s why=%s", node_partition_name(p),
                      e->name, KB_QUOTE(why));
     if (e->retry.failures < NOTICE_FAILURES || node_tier_is_damage(e->error))
         return;
     f->noticed = e;
     (void)node_notice_set(n, NOTICE, NODE_NOTICE_WARNING,
-                          "Consumers of %s-%d wait for the object %s: %s.", p->topic, p->index,
+                          "Consumers of %s wait for the object %s: %s.", node_partition_name(p),
                           e->name, why);
 }
 

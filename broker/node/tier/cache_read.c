@@ -55,7 +55,7 @@ void cache_misses_free(struct cache_misses *m)
 
 static void note_miss(struct node_tier_cache *c, const struct node_read_op *op, int64_t offset)
 {
-    const struct miss_key key = {.partition = op->partition->key, .offset = offset};
+    const struct miss_key key = {.partition = *node_partition_key(op->partition), .offset = offset};
     struct miss *m = NULL;
     HASH_FIND(hh, c->misses->queue, &key, sizeof(key), m);
     if (m == NULL && HASH_COUNT(c->misses->queue) >= MISSES_MAX)
@@ -74,7 +74,8 @@ static void note_miss(struct node_tier_cache *c, const struct node_read_op *op, 
 /* A download that nobody reads would hold its room for seconds. */
 static void note_hit(struct node_tier_cache *c, const struct node_read_op *op)
 {
-    const struct miss_key key = {.partition = op->partition->key, .offset = op->offset};
+    const struct miss_key key = {.partition = *node_partition_key(op->partition),
+                                 .offset = op->offset};
     struct miss *m = NULL;
     HASH_FIND(hh, c->misses->queue, &key, sizeof(key), m);
     if (m != NULL)
@@ -170,7 +171,7 @@ static void read_ahead(struct node_tier_cache *c, const struct node_partition *p
     int64_t end = node_partition_remote_only_end(p);
     for (int i = 0;
          i < AHEAD_STEPS_MAX && ahead_bytes < window_bytes && offset >= 0 && offset < end; i++)
-        offset = step_ahead(c, &p->key, offset, step_bytes, &ahead_bytes);
+        offset = step_ahead(c, node_partition_key(p), offset, step_bytes, &ahead_bytes);
 }
 
 /* ---- reads ---- */
@@ -246,7 +247,7 @@ int64_t cache_read(struct node_read_op *op, int64_t bound)
     if (room == 0 || (op->max_bytes == 0 && !op->min_one))
         return offset;
     while (offset < bound && (last == NULL || offset == last->end_offset)) {
-        struct cache_extent *e = cache_extent_find(c->extents, &p->key, offset);
+        struct cache_extent *e = cache_extent_find(c->extents, node_partition_key(p), offset);
         if (e == NULL || !e->ready) {
             op->downloading = op->records.size == 0 && offset < node_partition_remote_only_end(p);
             if (op->downloading && e == NULL)

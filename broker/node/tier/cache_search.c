@@ -245,7 +245,7 @@ void cache_search(struct node_partition *p, struct node_remote_search *request)
     struct tier_search *s = kb_new(struct tier_search);
     *s = (struct tier_search){.cache = c,
                               .request = request,
-                              .key = p->key,
+                              .key = *node_partition_key(p),
                               .deadline_ms = node_now(c->node) + request->timeout_ms,
                               .maximum = request->maximum,
                               .from = request->from_offset,

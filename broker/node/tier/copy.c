@@ -110,8 +110,7 @@ static void finish(struct node_tier_copy *c, int result, const char *why)
 static struct node_partition *partition_of(struct node_tier_copy *c)
 {
     struct node_partition *p = node_partition_find(c->node, &c->topic_id, c->partition);
-    if (p != NULL && p->state == NODE_PARTITION_OPEN && p->leading &&
-        rep_leader_epoch(p->rep) == c->leader_epoch)
+    if (node_partition_leads(p) && node_partition_leader_epoch(p) == c->leader_epoch)
         return p;
     finish(c, -KB_ECLOSED, "this broker no longer leads the partition");
     return NULL;
@@ -271,11 +270,11 @@ static void end_object(struct node_tier_copy *c, const struct node_partition *p)
 {
     if (c->range.file == NULL)
         finish(c, -KB_ENOENT, "the log has no batch at that offset");
-    else if (log_start_offset(p->log) >= tier_builder_end_offset(c->builder))
+    else if (log_start_offset(node_partition_log(p)) >= tier_builder_end_offset(c->builder))
         finish(c, -KB_ECLOSED, "the records were deleted"); /* and their aborted transactions */
-    else if (log_producers_are_incomplete(p->log))
+    else if (log_producers_are_incomplete(node_partition_log(p)))
         finish(c, -KB_EIO, "its log has a corrupt range that hides transactions");
-    else if (make_footer(c, p->log) < 0)
+    else if (make_footer(c, node_partition_log(p)) < 0)
         finish(c, -KB_EIO, "its aborted transactions do not fit into one object");
     else
         take_turn(c);
@@ -283,23 +282,9 @@ static void end_object(struct node_tier_copy *c, const struct node_partition *p)
 
 /* ---- reading ---- */
 
-size_t node_tier_segment_at(const struct log *log, int64_t offset)
+static int64_t segment_end(const struct node_partition *p, int64_t offset)
 {
-    size_t low = 0;
-    size_t high = log_segment_count(log);
-    while (high - low > 1) {
-        size_t middle = low + (high - low) / 2;
-        if (log_segment_info(log, middle).base_offset <= offset)
-            low = middle;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-static int64_t segment_end(const struct log *log, int64_t offset)
-{
-    return log_segment_info(log, node_tier_segment_at(log, offset)).next_offset;
+    return node_partition_segment(p, node_partition_segment_at(p, offset)).next_offset;
 }
 
 static bool continues_range(const struct node_tier_copy *c, const struct kb_slice *s)
@@ -315,10 +300,10 @@ static void take_slice(struct node_tier_copy *c, const struct node_partition *p,
     if (s != NULL && s->file == NULL) { /* the segments changed during the read */
         node_task_after(&c->task, 0, resume);
     } else if (c->range.file == NULL && s == NULL) {
-        c->next_offset = segment_end(p->log, c->next_offset);
+        c->next_offset = segment_end(p, c->next_offset);
         node_task_after(&c->task, 0, resume);
     } else if (c->range.file == NULL) {
-        int64_t end = segment_end(p->log, c->read.next_offset - 1);
+        int64_t end = segment_end(p, c->read.next_offset - 1);
         c->to = end < c->to ? end : c->to;
         c->range = *s;
         (void)kb_file_ref(s->file);
@@ -383,7 +368,7 @@ static void read_next(struct node_tier_copy *c)
                                 .budget = &c->node->read_budget,
                                 .done = on_read,
                                 .user = c};
-    int result = log_read(p->log, &c->read);
+    int result = node_partition_read_log(p, &c->read);
     if (result != LOG_READ_PENDING)
         on_read(&c->read, result);
 }
@@ -406,18 +391,18 @@ static void resume(struct node_task *t)
 void node_tier_copy(struct node_task *parent, struct node_partition *p, const char *name,
                     int64_t from, int64_t to, node_tier_copy_fn *fn, void *arg)
 {
-    struct node *n = p->node;
+    struct node *n = node_partition_node(p);
     struct node_tier_copy *c = kb_new(struct node_tier_copy);
     struct log_epochs epochs = {0};
     int64_t local_start = node_partition_local_start(p);
     bool skips_gap = from < local_start && from == node_partition_remote_end(p);
-    int64_t gaps_below = log_gaps_below(p->log);
+    int64_t gaps_below = log_gaps_below(node_partition_log(p));
     KB_ASSERT(from < to);
-    KB_ASSERT(to <= rep_hw(p->rep));
+    KB_ASSERT(to <= node_partition_high_watermark(p));
     *c = (struct node_tier_copy){.node = n,
-                                 .topic_id = p->topic_id,
-                                 .partition = p->index,
-                                 .leader_epoch = rep_leader_epoch(p->rep),
+                                 .topic_id = *node_partition_topic_id(p),
+                                 .partition = node_partition_index(p),
+                                 .leader_epoch = node_partition_leader_epoch(p),
                                  .from = from,
                                  .to = to,
                                  .first_offset = skips_gap ? local_start : from,
@@ -427,11 +412,11 @@ void node_tier_copy(struct node_task *parent, struct node_partition *p, const ch
     c->next_offset = c->first_offset;
     if (copy_rate(n) < c->bytes_max / THROTTLED_OBJECT_S)
         c->bytes_max = copy_rate(n) * THROTTLED_OBJECT_S;
-    log_epochs_take(p->log, &epochs);
+    log_epochs_take(node_partition_log(p), &epochs);
     c->builder = tier_builder_new(&(struct tier_builder_options){
         .name = name,
-        .topic_id = p->topic_id,
-        .partition = p->index,
+        .topic_id = *node_partition_topic_id(p),
+        .partition = node_partition_index(p),
         .start_offset = from,
         .gaps_below = skips_gap && local_start > gaps_below ? local_start : gaps_below,
         .epochs = &epochs,

@@ -32,7 +32,4 @@ void node_tier_copy(struct node_task *parent, struct node_partition *p, const ch
 /* For node_free, after every copy was cancelled and before the logs are freed. */
 void node_tier_copies_free(struct node *n);
 
-/* The index of the last segment that begins at or below offset, or 0. */
-size_t node_tier_segment_at(const struct log *log, int64_t offset);
-
 #endif

@@ -29,7 +29,7 @@ static uint64_t bytes_from(const struct log_segment_info *s, int64_t offset)
 static bool is_due(const struct node_partition *p, const struct log_segment_info *s,
                    uint64_t newer_bytes, int64_t wall_ms)
 {
-    const struct meta_log_config *c = &p->config;
+    const struct meta_log_config *c = node_partition_settings(p);
     int64_t since_ms = s->newest_ms < s->written_ms ? s->newest_ms : s->written_ms;
     if (s->active &&
         log_tiered_age_ms(wall_ms - s->newest_ms, wall_ms - s->written_ms) < c->segment_ms)
@@ -43,9 +43,9 @@ static bool is_due(const struct node_partition *p, const struct log_segment_info
 static bool is_being_deleted(const struct node_partition *p, const struct meta_tier *record,
                              int64_t wall_ms)
 {
-    const struct log_retention own = log_own_retention(p->log, 0);
-    return record->manifest == NULL && log_segment_count(p->log) == 2 &&
-           has_age(wall_ms - 1, log_segment_info(p->log, 0).newest_ms, own.ms);
+    const struct log_retention own = log_own_retention(node_partition_log(p), 0);
+    return record->manifest == NULL && node_partition_segment_count(p) == 2 &&
+           has_age(wall_ms - 1, node_partition_segment(p, 0).newest_ms, own.ms);
 }
 
 int64_t tier_start_offset(const struct node_partition *p, const struct meta_tier *record)
@@ -59,18 +59,19 @@ struct tier_due tier_due_upload(const struct node_partition *p, const struct met
     int64_t start = node_partition_log_start(p);
     int64_t from = record->manifest != NULL && record->end_offset > start ? record->end_offset
                                                                           : start;
-    int64_t stable = KB_MUTANT("tier-upload-past-lso") ? rep_hw(p->rep)
+    int64_t stable = KB_MUTANT("tier-upload-past-lso") ? node_partition_high_watermark(p)
                                                        : node_partition_last_stable(p);
-    int64_t wall_ms = node_due_ms(p->node);
-    size_t first = node_tier_segment_at(p->log, from);
+    int64_t wall_ms = node_due_ms(node_partition_node(p));
+    size_t first = node_partition_segment_at(p, from);
     struct tier_due due = {.from = from, .to = from};
-    for (size_t i = first; i < log_segment_count(p->log); i++) {
-        struct log_segment_info s = log_segment_info(p->log, i);
+    for (size_t i = first; i < node_partition_segment_count(p); i++) {
+        struct log_segment_info s = node_partition_segment(p, i);
         due.pending_bytes += bytes_from(&s, from);
     }
-    bool uploads = !p->config.copy_disabled && !is_being_deleted(p, record, wall_ms);
-    for (size_t i = first; i < log_segment_count(p->log) && uploads; i++) {
-        struct log_segment_info s = log_segment_info(p->log, i);
+    bool uploads = !node_partition_settings(p)->copy_disabled &&
+                   !is_being_deleted(p, record, wall_ms);
+    for (size_t i = first; i < node_partition_segment_count(p) && uploads; i++) {
+        struct log_segment_info s = node_partition_segment(p, i);
         uint64_t bytes = due.bytes + bytes_from(&s, from);
         if (s.next_offset > stable || !is_due(p, &s, due.pending_bytes - bytes, wall_ms))
             break;
@@ -78,7 +79,8 @@ struct tier_due tier_due_upload(const struct node_partition *p, const struct met
         due.bytes = bytes;
     }
     /* A full disk needs the space, and its log can neither roll nor grow. */
-    if (p->dir->full && !p->config.copy_disabled && stable > due.to) {
+    if (node_partition_dir(p)->full && !node_partition_settings(p)->copy_disabled &&
+        stable > due.to) {
         due.to = stable;
         due.bytes = due.pending_bytes;
     }
@@ -110,14 +112,16 @@ static uint64_t local_only_bytes(const struct log *log, int64_t remote_end)
 bool tier_is_expired(const struct node_partition *p, const struct meta_tier *record,
                      uint64_t remote_bytes, struct tier_oldest oldest)
 {
-    const struct meta_log_config *c = &p->config;
+    const struct meta_log_config *c = node_partition_settings(p);
     if (!c->cleanup_delete || oldest.end_offset > node_partition_last_stable(p) ||
-        !node_image_is_current(p->node, node_now(p->node)) ||
-        meta_topic_is_copying(meta_image_topic_by_id(p->node->image, &p->topic_id)))
+        !node_image_is_current(node_partition_node(p), node_now(node_partition_node(p))) ||
+        meta_topic_is_copying(
+            meta_image_topic_by_id(node_partition_node(p)->image, node_partition_topic_id(p))))
         return false;
     if (c->retention_ms >= 0 &&
-        has_age(node_due_ms(p->node) - 1, oldest.newest_ms, c->retention_ms))
+        has_age(node_due_ms(node_partition_node(p)) - 1, oldest.newest_ms, c->retention_ms))
         return true;
-    return c->retention_bytes >= 0 && remote_bytes + local_only_bytes(p->log, record->end_offset) >=
-                                          (uint64_t)c->retention_bytes + oldest.data_bytes;
+    return c->retention_bytes >= 0 &&
+           remote_bytes + local_only_bytes(node_partition_log(p), record->end_offset) >=
+               (uint64_t)c->retention_bytes + oldest.data_bytes;
 }

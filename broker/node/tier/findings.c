@@ -204,8 +204,8 @@ static bool has_room(struct node *n, const struct node_referrer *by, const struc
     if (by->kind == NODE_REFERRER_BACKUP)
         return by->backup != 0 && !node_findings_are_pending(n) &&
                meta_backup_damage(n->image, by->backup) == 0;
-    return strstr(e->name, ".object") == NULL || (p != NULL && p->state == NODE_PARTITION_OPEN &&
-                                                  e->end_offset > node_partition_local_start(p));
+    return strstr(e->name, ".object") == NULL ||
+           (node_partition_is_open(p) && e->end_offset > node_partition_local_start(p));
 }
 
 static void add(struct node *n, const struct node_referrer *by, const struct tier_entry *e,

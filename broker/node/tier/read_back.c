@@ -48,20 +48,21 @@ static void on_step(void *arg, const struct node_check_step *step)
 
 static void start(struct tier_read_back *r, const struct node_partition *p, int64_t wanted)
 {
-    const struct meta_tier *record = meta_scrub_tier(p->node->image, &p->topic_id, p->index);
+    const struct meta_tier *record = meta_scrub_tier(
+        node_partition_node(p)->image, node_partition_topic_id(p), node_partition_index(p));
     const struct tier_entry manifest = node_finding_entry(record->manifest, record->start_offset,
                                                           record->end_offset);
-    int64_t local_start = log_start_offset(p->log);
+    int64_t local_start = log_start_offset(node_partition_log(p));
     r->wanted = wanted;
     r->check = node_check_start(
         &r->task, &(struct node_check_options){
-                      .by = tier_referrer(&p->key),
+                      .by = tier_referrer(node_partition_key(p)),
                       .manifest = &manifest,
                       .from = r->verified_end > local_start ? r->verified_end : local_start,
                       .to = wanted,
                       .fn = on_step,
                       .arg = r});
-    p->node->tier->reading_back++;
+    node_partition_node(p)->tier->reading_back++;
 }
 
 static int64_t verified_end(struct tier_task *t, const struct node_partition *p, int64_t wanted,
@@ -88,12 +89,13 @@ static int64_t verified_end(struct tier_task *t, const struct node_partition *p,
 static int64_t damage_start(const struct node_partition *p)
 {
     const struct meta_scrub_entry *all = NULL;
-    size_t count = meta_scrub_of_partition(node_findings(p->node), META_SCRUB_FINDINGS,
-                                           &p->topic_id, p->index, &all);
+    size_t count = meta_scrub_of_partition(node_findings(node_partition_node(p)),
+                                           META_SCRUB_FINDINGS, node_partition_topic_id(p),
+                                           node_partition_index(p), &all);
     int64_t start = INT64_MAX;
     for (size_t i = 0; i < count; i++) {
-        if (all[i].end_offset > log_start_offset(p->log) &&
-            meta_finding_is_in_tier(p->node->image, &all[i]))
+        if (all[i].end_offset > log_start_offset(node_partition_log(p)) &&
+            meta_finding_is_in_tier(node_partition_node(p)->image, &all[i]))
             start = min_offset(start, all[i].start_offset);
     }
     return start;
@@ -101,14 +103,14 @@ static int64_t damage_start(const struct node_partition *p)
 
 int64_t tier_removable_end(struct node_partition *p, int64_t wanted, bool urgent)
 {
-    struct node *n = p->node;
+    struct node *n = node_partition_node(p);
     if (KB_MUTANT("tier-retention-trusts-bucket") || KB_MUTANT("tier-retention-past-remote-end") ||
         KB_MUTANT("tier-retention-of-diverged-log"))
         return wanted;
     wanted = min_offset(wanted, damage_start(p));
-    if (wanted <= log_start_offset(p->log) || !n->config.tier.reads_back)
+    if (wanted <= log_start_offset(node_partition_log(p)) || !n->config.tier.reads_back)
         return wanted;
-    struct tier_task *t = tier_task_find(n, &p->key);
+    struct tier_task *t = tier_task_find(n, node_partition_key(p));
     if (t != NULL && tier_task_partition(t) == p && tier_has_bucket(n))
         return verified_end(t, p, wanted, urgent);
     return urgent ? wanted : -1; /* a follower adopts its leader's local start */

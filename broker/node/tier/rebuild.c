@@ -117,7 +117,7 @@ static void on_entry(void *arg, int result, const struct tier_entry *e)
     if (p == NULL || (result < 0 && !node_tier_is_damage(result))) {
         finish(r, NULL, 0,
                p == NULL ? "this broker no longer leads the partition"
-                         : node_tier_load_why(p->node, result));
+                         : node_tier_load_why(node_partition_node(p), result));
         return;
     }
     if (result == 0 && is_in_range(r, e) && has_right_epoch(r, p, e))

@@ -36,22 +36,22 @@ struct tier_repair {
 
 bool node_tier_accept_loss(struct node_partition *p, struct node_tier_span span)
 {
-    struct tier_task *t = tier_task_find(p->node, &p->key);
+    struct tier_task *t = tier_task_find(node_partition_node(p), node_partition_key(p));
     if (t == NULL)
         return false;
     bool is_other = span.from != t->consent.span.from || span.to != t->consent.span.to;
-    bool is_new = is_other || node_now(p->node) >= t->consent.until_ms;
+    bool is_new = is_other || node_now(node_partition_node(p)) >= t->consent.until_ms;
     if (is_other)
         t->consent.count = 0;
     t->consent.span = span;
-    t->consent.until_ms = node_now(p->node) + CONSENT_MS;
+    t->consent.until_ms = node_now(node_partition_node(p)) + CONSENT_MS;
     t->check_ms = 0;
     return is_new;
 }
 
 size_t node_tier_given_up(const struct node_partition *p, const struct node_tier_span **ret)
 {
-    const struct tier_task *t = tier_task_find(p->node, &p->key);
+    const struct tier_task *t = tier_task_find(node_partition_node(p), node_partition_key(p));
     *ret = t != NULL ? t->consent.given_up : NULL;
     return t != NULL ? t->consent.count : 0;
 }
@@ -178,14 +178,14 @@ static void replace(struct tier_repair *r, const struct node_partition *p, const
         tier_manifest_append(r->manifest, e);
         gaps += e->is_page;
         if (e->is_page)
-            node_findings_note(p->node, &r->by, e, -KB_ENOENT);
+            node_findings_note(node_partition_node(p), &r->by, e, -KB_ENOENT);
     }
     for (size_t i = at + 1; i < old.count; i++)
         tier_manifest_append(r->manifest, &old.entries[i]);
     tier_manifest_release(&old);
     kb_log_warn("tier",
-                "event=object_replaced tp=%s-%d object=%s start=%lld end=%lld source=%s gaps=%zu",
-                p->topic, p->index, r->bad.name, (long long)r->bad.start_offset,
+                "event=object_replaced tp=%s object=%s start=%lld end=%lld source=%s gaps=%zu",
+                node_partition_name(p), r->bad.name, (long long)r->bad.start_offset,
                 (long long)r->bad.end_offset, source, gaps);
     finish(r, true, NULL);
 }

@@ -31,8 +31,8 @@ const struct meta_partition *tier_task_metadata(const struct tier_task *t)
 struct node_partition *tier_task_partition(const struct tier_task *t)
 {
     struct node_partition *p = node_partition_find(t->task.node, &t->topic_id, t->index);
-    bool serves = p != NULL && p->state == NODE_PARTITION_OPEN && p->leading &&
-                  rep_leader_epoch(p->rep) == t->leader_epoch && tier_task_metadata(t) != NULL;
+    bool serves = node_partition_leads(p) && node_partition_leader_epoch(p) == t->leader_epoch &&
+                  tier_task_metadata(t) != NULL;
     return serves ? p : NULL;
 }
 

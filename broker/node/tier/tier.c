@@ -145,7 +145,7 @@ void node_tier_tick(struct node *n, uint64_t now_ms)
         return;
     for (struct node_partition *p = node_partition_first(n); p != NULL && n->tier->tasks != NULL;
          p = node_partition_next(p)) {
-        if (!TAILQ_EMPTY(&p->delete_waits) && (t = tier_task_find(n, &p->key)) != NULL)
+        if (node_deletes_pending(p) && (t = tier_task_find(n, node_partition_key(p))) != NULL)
             tier_task_check(t);
     }
     HASH_ITER(hh, n->tier->tasks, t, next)
@@ -181,7 +181,7 @@ void node_tier_free(struct node *n)
 
 bool node_tier_progress(struct node_partition *p, struct node_tier_progress *ret)
 {
-    const struct tier_task *t = tier_task_find(p->node, &p->key);
+    const struct tier_task *t = tier_task_find(node_partition_node(p), node_partition_key(p));
     if (t == NULL || tier_task_partition(t) != p ||
         !meta_topic_is_tiered(tier_task_metadata(t)->topic))
         return false;
@@ -190,7 +190,7 @@ bool node_tier_progress(struct node_partition *p, struct node_tier_progress *ret
     *ret = (struct node_tier_progress){
         .pending_bytes = due.pending_bytes,
         .lag_bytes = lags ? due.bytes : 0,
-        .lag_ms = lags && t->due_ms != 0 ? node_now(p->node) - t->due_ms : 0,
+        .lag_ms = lags && t->due_ms != 0 ? node_now(node_partition_node(p)) - t->due_ms : 0,
         .error = tier_task_error(t)};
     return true;
 }

@@ -174,11 +174,11 @@ static bool copy_due(struct tier_upload *u, struct node_partition *p,
     KB_ASSERT(record->manifest == NULL || due.from == record->end_offset);
     format_name(u, TIER_KIND_OBJECT, name);
     if (due.from < node_partition_local_start(p))
-        kb_log_rate_warn(&p->node->tier->rate, node_now(p->node), "tier",
-                         "event=records_missing tp=%s-%d from=%lld to=%lld reason=\"they were "
-                         "removed from the disk before their upload\"",
-                         p->topic, p->index, (long long)due.from,
-                         (long long)node_partition_local_start(p));
+        kb_log_rate_warn(
+            &node_partition_node(p)->tier->rate, node_now(node_partition_node(p)), "tier",
+            "event=records_missing tp=%s from=%lld to=%lld reason=\"they were "
+            "removed from the disk before their upload\"",
+            node_partition_name(p), (long long)due.from, (long long)node_partition_local_start(p));
     u->copy_to = due.to;
     u->owner->used_sequence = u->name.sequence;
     node_tier_copy(&u->task, p, name, due.from, due.to, on_copied, u);
@@ -238,8 +238,8 @@ static void trim(struct tier_upload *u)
     int64_t old_start = tier_start_offset(p, record);
     int64_t start = drop_oldest(u, p, record, old_start);
     if (start > old_start) {
-        kb_log_info("retention", "event=remote_records_expired tp=%s-%d start=%lld", p->topic,
-                    p->index, (long long)start);
+        kb_log_info("retention", "event=remote_records_expired tp=%s start=%lld",
+                    node_partition_name(p), (long long)start);
         node_log_start_delete(p, start);
     }
     if (u->manifest.count == 0) /* the task commits an empty record */

@@ -205,7 +205,7 @@ static void attach(void *machine, struct coord_shard *s)
 {
     struct node_txn_driver *d = machine;
     d->shard = s;
-    d->epoch = rep_leader_epoch(coord_partition(s)->rep);
+    d->epoch = node_partition_leader_epoch(coord_partition(s));
 }
 
 static void destroy(void *machine, enum kw_error error, struct coord_effects *fx)

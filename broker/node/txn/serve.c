@@ -150,9 +150,9 @@ static struct node_partition *find_target(struct node *n, const Kvorum__TxnParti
 {
     const struct meta_partition *m = look_up(n, target);
     struct node_partition *p = m != NULL ? node_partition_find(n, &m->topic->id, m->index) : NULL;
-    if (p == NULL || p->state != NODE_PARTITION_OPEN)
+    if (!node_partition_is_open(p))
         return NULL;
-    return rep_leader_epoch(p->rep) == target->leader_epoch ? p : NULL;
+    return node_partition_leader_epoch(p) == target->leader_epoch ? p : NULL;
 }
 
 static void serve_markers(struct node *n, const Kvorum__TxnMarkersRequest *q,

@@ -88,7 +88,8 @@ static void send_call(struct verify_call *call)
     q.partitions = kb_new_array(Kvorum__TxnPartition *, call->count);
     for (size_t i = 0; i < call->count; i++) {
         const struct node_partition *p = call->items[i]->partition;
-        q.partitions[i] = node_txn_item_fill(&items[i], &p->topic_id, p->index);
+        q.partitions[i] = node_txn_item_fill(&items[i], node_partition_topic_id(p),
+                                             node_partition_index(p));
     }
     q.has_transactional_id = q.has_producer_id = q.has_producer_epoch = q.has_add = true;
     q.transactional_id.data = (uint8_t *)kc_str(v->transactional_id.data);
@@ -137,7 +138,7 @@ static bool can_join(const struct verify_call *call, const struct node_verificat
 
 void node_txn_verify(struct node_verification *v)
 {
-    struct node *n = v->partition->node;
+    struct node *n = node_partition_node(v->partition);
     struct verify_call *call = TAILQ_LAST(&n->transactions->unsent, verify_calls);
     if (call == NULL)
         kb_timer_arm(n->transactions->send_timer, 0);

@@ -1,7 +1,7 @@
 #include "tests/sim/disks/sim_dirs_check.h"
 
 #include "broker/node/base/state.h"
-#include "broker/node/partition/partition.h"
+#include "broker/node/partition/inspect.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/map.h"
 #include "proto/base/mem.h"
@@ -121,17 +121,20 @@ struct sim_dirs_check *sim_dirs_check_free(struct sim_dirs_check *c)
 static void check_placement(struct sim_dirs_check *c, uint32_t node, const struct node_partition *p)
 {
     struct sim_metadata_partition now;
-    if (p->state != NODE_PARTITION_OPEN || p->leaving || p->hidden || !p->assigned ||
-        !sim_metadata_check_find(sim_cluster_metadata(c->cluster), p->topic_id.bytes, p->index,
+    if (!node_partition_is_open(p) || node_partition_status(p).leaving ||
+        node_partition_status(p).hidden || !node_partition_status(p).assigned ||
+        !sim_metadata_check_find(sim_cluster_metadata(c->cluster),
+                                 node_partition_topic_id(p)->bytes, node_partition_index(p),
                                  &now) ||
-        now.partition_epoch != p->rep->image.partition_epoch)
+        now.partition_epoch != node_partition_inspect(p).rep->image.partition_epoch)
         return;
-    int32_t assigned = sim_cluster_assigned_disk(c->cluster, node, p->topic_id.bytes, p->index);
+    int32_t assigned = sim_cluster_assigned_disk(
+        c->cluster, node, node_partition_topic_id(p)->bytes, node_partition_index(p));
     bool offline = assigned >= 0 && !sim_cluster_disk_works(c->cluster, node, (uint32_t)assigned);
     sim_check(c->checks, offline ? SIM_CHECK_P42 : SIM_CHECK_P39,
               assigned == (int32_t)sim_dirs_disk_of(p),
-              "node %u has %s-%d open on disk %u, but partition epoch %d assigns disk %d%s",
-              node + 1, p->topic, p->index, sim_dirs_disk_of(p), now.partition_epoch, assigned,
+              "node %u has %s open on disk %u, but partition epoch %d assigns disk %d%s", node + 1,
+              node_partition_name(p), sim_dirs_disk_of(p), now.partition_epoch, assigned,
               offline ? ", which is offline" : "");
 }
 
@@ -216,17 +219,20 @@ static void check_noticed(struct sim_dirs_check *c, uint32_t node, uint32_t disk
 static void check_frozen(struct sim_dirs_check *c, uint32_t node, const struct node_partition *p)
 {
     struct kb_map *frozen = &c->nodes[node].frozen;
-    uint64_t key = (uint64_t)kb_crc32c(0, p->topic_id.bytes, sizeof(p->topic_id.bytes)) << 32 |
-                   (uint64_t)p->index << 2 | sim_dirs_disk_of(p);
+    uint64_t key = (uint64_t)kb_crc32c(0, node_partition_topic_id(p)->bytes,
+                                       sizeof(node_partition_topic_id(p)->bytes))
+                       << 32 |
+                   (uint64_t)node_partition_index(p) << 2 | sim_dirs_disk_of(p);
     struct rep_inspect i;
-    rep_inspect(p->rep, 0, &i);
-    int64_t progress = i.log_end + i.durable + (rep_is_leader(p->rep) ? i.high_watermark : 0);
+    node_partition_replication(p, 0, &i);
+    int64_t progress = i.log_end + i.durable +
+                       (node_partition_role(p) == REP_LEADER ? i.high_watermark : 0);
     int64_t before = (int64_t)(intptr_t)kb_map_get(frozen, key) - 1;
     if (before >= 0)
         sim_check(c->checks, SIM_CHECK_P40, progress <= before,
-                  "%s-%d goes on in a failed directory of node %u: end %lld, durable %lld, high "
+                  "%s goes on in a failed directory of node %u: end %lld, durable %lld, high "
                   "watermark %lld",
-                  p->topic, p->index, node + 1, (long long)i.log_end, (long long)i.durable,
+                  node_partition_name(p), node + 1, (long long)i.log_end, (long long)i.durable,
                   (long long)i.high_watermark);
     if (progress > before)
         (void)kb_map_put(frozen, key, (void *)(intptr_t)(progress + 1));
@@ -265,7 +271,7 @@ void sim_dirs_check_step(struct sim_dirs_check *c, uint32_t node)
         return;
     for (const struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
-        if (p->rep == NULL)
+        if (node_partition_inspect(p).rep == NULL)
             continue;
         if ((w->offline >> sim_dirs_disk_of(p) & 1) != 0)
             check_frozen(c, node, p);

@@ -9,7 +9,7 @@
 
 uint32_t sim_dirs_disk_of(const struct node_partition *p)
 {
-    return sim_mount_of(p->dir->path);
+    return sim_mount_of(node_partition_dir(p)->path);
 }
 
 int32_t sim_dirs_open_disk(const struct node *n, const char *name)
@@ -19,8 +19,8 @@ int32_t sim_dirs_open_disk(const struct node *n, const char *name)
     int32_t index = (int32_t)strtol(dash + 1, NULL, 10);
     for (const struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
-        if (p->index == index && p->state == NODE_PARTITION_OPEN && !p->hidden &&
-            kw_str_is(topic, p->topic))
+        if (node_partition_index(p) == index && node_partition_is_open(p) &&
+            !node_partition_status(p).hidden && kw_str_is(topic, node_partition_topic(p)))
             return (int32_t)sim_dirs_disk_of(p);
     }
     return -1;

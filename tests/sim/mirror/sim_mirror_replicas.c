@@ -15,15 +15,16 @@ bool sim_mirror_replica_look(const struct sim_mirror_side *side, uint32_t node,
     uint8_t topic_id[16];
     *ret = (struct sim_mirror_replica){.node = node, .at = p};
     while (ret->partition < SIM_MIRROR_PARTITIONS &&
-           (p->index != (ret->partition == SIM_MIRROR_ADDED) ||
-            strcmp(p->topic, sim_mirror_topic_name(ret->partition)) != 0))
+           (node_partition_index(p) != (ret->partition == SIM_MIRROR_ADDED) ||
+            strcmp(node_partition_topic(p), sim_mirror_topic_name(ret->partition)) != 0))
         ret->partition++;
-    if (ret->partition == SIM_MIRROR_PARTITIONS || p->rep == NULL || p->hidden)
+    if (ret->partition == SIM_MIRROR_PARTITIONS || node_partition_status(p).hidden)
         return false;
     sim_probe_replica(p, topic_id, &ret->view);
     if (!sim_metadata_check_topic(sim_cluster_metadata(side->cluster), topic_id))
         return false; /* a bit has flipped in its id */
-    (void)snprintf(ret->dir, sizeof(ret->dir), "/data/%.31s-%d", p->topic, p->index);
+    (void)snprintf(ret->dir, sizeof(ret->dir), "/data/%.31s-%d", node_partition_topic(p),
+                   node_partition_index(p));
     ret->disk = sim_cluster_log_disk(side->cluster, node, ret->dir);
     return ret->view.open && !ret->view.removed && !ret->view.damaged && !ret->view.cutting;
 }

@@ -83,7 +83,8 @@ static bool on_election(void *arg, const struct sim_election *e)
 
 static void take_origin_log(struct watched *w, const struct sim_mirror_replica *r)
 {
-    struct sim_origin *o = sim_mirror_origin(w->mirror->check, r->partition, &r->at->topic_id,
+    struct sim_origin *o = sim_mirror_origin(w->mirror->check, r->partition,
+                                             node_partition_topic_id(r->at),
                                              sim_mirror_replica_epoch(r));
     struct kw_batch b;
     while (sim_mirror_replica_batch(r, &w->logs[r->node][r->partition], o->ledger.end, &b))
@@ -94,7 +95,8 @@ static void take_origin_log(struct watched *w, const struct sim_mirror_replica *
 
 static void take_copy_log(struct watched *w, const struct sim_mirror_replica *r)
 {
-    struct sim_copy *copy = sim_mirror_find_copy(w->mirror->check, r->partition, &r->at->topic_id);
+    struct sim_copy *copy = sim_mirror_find_copy(w->mirror->check, r->partition,
+                                                 node_partition_topic_id(r->at));
     struct kw_batch b;
     if (copy == NULL)
         return;
@@ -159,7 +161,7 @@ void sim_mirror_watch_replicas(struct sim_mirror_watch *watch)
             if (!sim_mirror_replica_look(w->side, node, p, &r) || sim_disk_failed_us(r.disk) != 0)
                 continue;
             const struct sim_copy *copy = sim_mirror_find_copy(w->mirror->check, r.partition,
-                                                               &p->topic_id);
+                                                               node_partition_topic_id(p));
             if (copy != NULL)
                 read_replica(w, &r, copy);
         }

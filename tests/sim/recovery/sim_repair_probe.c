@@ -19,7 +19,7 @@ bool sim_repair_probe_range(struct node *n, const char *topic, struct sim_range_
     const struct node_partition *p = n != NULL ? node_partition_find_named(n, kw_str_of(topic), 0)
                                                : NULL;
     struct log_range range;
-    if (p == NULL || p->state != NODE_PARTITION_OPEN || !log_range_next(p->log, 0, &range))
+    if (!node_partition_is_open(p) || !node_partition_corrupt_range(p, 0, &range))
         return false;
     *ret = (struct sim_range_view){range.from, range.to,
                                    node_repair_obstacle(p) == NODE_REPAIR_NO_COPY};
@@ -30,8 +30,8 @@ bool sim_repair_probe_has(struct node *n, const char *topic, int64_t offset)
 {
     const struct node_partition *p = n != NULL ? node_partition_find_named(n, kw_str_of(topic), 0)
                                                : NULL;
-    return p != NULL && p->state == NODE_PARTITION_OPEN && log_start_offset(p->log) <= offset &&
-           offset < log_end_offset(p->log) && !log_range_at(p->log, offset, NULL);
+    return node_partition_is_open(p) && log_start_offset(node_partition_log(p)) <= offset &&
+           offset < node_partition_log_end(p) && !log_range_at(node_partition_log(p), offset, NULL);
 }
 
 struct sim_repair_accept *sim_repair_accept_new(void)
@@ -58,7 +58,7 @@ void sim_repair_accept_start(struct sim_repair_accept *a, struct sim_cluster *cl
     struct log_range range;
     struct node_partition *p = node_partition_find_named(sim_cluster_node(cluster, node),
                                                          kw_str_of(topic), 0);
-    bool found = log_range_next(p->log, 0, &range);
+    bool found = node_partition_corrupt_range(p, 0, &range);
     KB_ASSERT(found);
     a->node = node;
     a->life = sim_env_life(sim_cluster_env(cluster, node));

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "broker/node/base/image.h"
-#include "broker/node/partition/partition.h"
+#include "broker/node/partition/inspect.h"
 #include "proto/base/map.h"
 #include "proto/base/mem.h"
 #include "replication/log/impl.h"
@@ -45,7 +45,7 @@ static struct node_partition *open_replica(const struct sim_survivor_check *c, i
         return NULL;
     struct node_partition *p =
         node_partition_find(sim_cluster_node(c->cluster, (uint32_t)node_id - 1), topic_id, index);
-    return p != NULL && p->state == NODE_PARTITION_OPEN ? p : NULL;
+    return node_partition_is_open(p) ? p : NULL;
 }
 
 struct sim_survivor_check *sim_survivor_check_new(struct sim_checks *checks,
@@ -59,11 +59,12 @@ struct sim_survivor_check *sim_survivor_check_new(struct sim_checks *checks,
             continue;
         for (const struct node_partition *p = node_partition_first(sim_cluster_node(cluster, i));
              p != NULL; p = node_partition_next(p)) {
-            if (p->state != NODE_PARTITION_OPEN || log_start_offset(p->log) == 0)
+            if (!node_partition_is_open(p) || log_start_offset(node_partition_log(p)) == 0)
                 continue;
             kb_array_reserve(c->starts, c->starts_count, c->starts_capacity);
-            c->starts[c->starts_count++] = (struct start){p->topic_id, p->index,
-                                                          log_start_offset(p->log)};
+            c->starts[c->starts_count++] = (struct start){*node_partition_topic_id(p),
+                                                          node_partition_index(p),
+                                                          log_start_offset(node_partition_log(p))};
         }
     }
     return c;
@@ -131,8 +132,8 @@ void sim_survivor_check_waiting(struct sim_survivor_check *c, uint32_t node)
         if (p == NULL || log->stray)
             continue;
         if (log->start < 0)
-            log->start = log_start_offset(p->log);
-        sim_check(c->checks, SIM_CHECK_P27, log_start_offset(p->log) == log->start,
+            log->start = log_start_offset(node_partition_log(p));
+        sim_check(c->checks, SIM_CHECK_P27, log_start_offset(node_partition_log(p)) == log->start,
                   "node %u deletes records of %s before the election", node + 1, log->name);
     }
 }
@@ -142,7 +143,7 @@ static bool partition_is_at_rest(const struct sim_survivor_check *c, const struc
     const struct node_partition *leader = open_replica(c, m->leader, &m->topic->id, m->index);
     for (size_t i = 0; i < m->replicas_count && leader != NULL; i++) {
         const struct node_partition *p = open_replica(c, m->replicas[i], &m->topic->id, m->index);
-        if (p == NULL || rep_hw(p->rep) != log_end_offset(leader->log))
+        if (p == NULL || node_partition_high_watermark(p) != node_partition_log_end(leader))
             return false;
     }
     return leader != NULL && m->isr_count == m->replicas_count;
@@ -188,8 +189,8 @@ static struct outcome outcome_of(const struct sim_survivor_check *c,
     o.compacted = config.cleanup_compact;
     bool expires = config.retention_bytes >= 0 ||
                    (config.retention_ms >= 0 && config.retention_ms < LONG_RETENTION_MS);
-    if (expires && log_start_offset(o.leader->log) > o.start)
-        o.start = log_start_offset(o.leader->log);
+    if (expires && log_start_offset(node_partition_log(o.leader)) > o.start)
+        o.start = log_start_offset(node_partition_log(o.leader));
     return o;
 }
 
@@ -208,8 +209,8 @@ static bool is_kept(const struct sim_survivor_check *c, const struct sim_record_
 static bool was_truncated(const struct outcome *o, const struct sim_record *r)
 {
     KB_ASSERT(o->leader != NULL);
-    return r->offset >= log_end_offset(o->leader->log) ||
-           log_epoch_at(o->leader->log, r->offset) != r->epoch;
+    return r->offset >= node_partition_log_end(o->leader) ||
+           log_epoch_at(node_partition_log(o->leader), r->offset) != r->epoch;
 }
 
 /* One of these logs has a later value for its key, which the election has kept. */
@@ -241,7 +242,8 @@ static bool is_obsolete(const struct sim_survivor_check *c, const struct sim_rec
     bool replaced = is_replaced(&c->after, log, o, r);
     for (uint32_t node = 0; node < SIM_CLUSTER_NODES_MAX; node++)
         replaced |= is_replaced(&c->before[node], log, o, r); /* by a tombstone that has expired */
-    return replaced || meta_topic_name_internal(o->leader->topic); /* coordinators delete keys */
+    return replaced ||
+           meta_topic_name_internal(node_partition_topic(o->leader)); /* coordinators delete keys */
 }
 
 static void check_log(struct sim_survivor_check *c, const struct sim_record_log *log)
@@ -296,15 +298,16 @@ static bool index_lists(const struct log *log, const struct sim_record *r)
 static void check_transactions(struct sim_survivor_check *c, const struct sim_record_log *log,
                                const struct node_partition *p)
 {
-    int64_t start = log_start_offset(p->log), stable = node_partition_last_stable(p);
-    int64_t first_open = rep_hw(p->rep);
+    int64_t start = log_start_offset(node_partition_log(p)), stable = node_partition_last_stable(p);
+    int64_t first_open = node_partition_high_watermark(p);
     for (size_t i = log->count; i-- > 0 && log->records[i].offset >= start;) {
         const struct sim_record *r = &log->records[i];
         if (r->kind == SIM_RECORD_OPEN)
             first_open = r->offset;
         if (r->producer_id >= 0 && r->kind != SIM_RECORD_MARKER)
             sim_check(c->checks, SIM_CHECK_T10,
-                      index_lists(p->log, r) == (r->kind == SIM_RECORD_ABORTED),
+                      index_lists(node_partition_inspect(p).log, r) ==
+                          (r->kind == SIM_RECORD_ABORTED),
                       "%s on node %u: the index of aborted transactions is wrong at %" PRId64,
                       log->name, log->node + 1, r->offset);
     }

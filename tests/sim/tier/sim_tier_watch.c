@@ -1,7 +1,7 @@
 /* A batch enters its ledger in the event that commits it, and a tier record is checked in the event
  * in which the first node applies it. So no broker can have acted on either before. */
 #include "broker/node/base/state.h"
-#include "broker/node/partition/partition.h"
+#include "broker/node/partition/inspect.h"
 #include "broker/node/tier/folder.h"
 #include "coordinator/metadata/bucket/backup.h"
 #include "coordinator/metadata/bucket/tier.h"
@@ -115,7 +115,7 @@ static void check_local_start(struct sim_tier_watch *w, struct sim_tier_log *log
 
 static void take_replica(struct sim_tier_watch *w, const struct sim_mirror_replica *r)
 {
-    struct sim_tier_log *log = sim_tier_log_of(w, r->partition, &r->at->topic_id,
+    struct sim_tier_log *log = sim_tier_log_of(w, r->partition, node_partition_topic_id(r->at),
                                                sim_mirror_replica_epoch(r));
     struct sim_entry entries[SIM_BATCH_RECORDS_MAX];
     struct kw_batch b;
@@ -232,7 +232,9 @@ static int64_t progress_of(const struct node *n)
     int64_t progress = sim_txn_probe_progress(n);
     for (const struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p))
-        progress += p->rep != NULL && rep_is_leader(p->rep) ? INT64_C(1) << 40 : 0;
+        progress += node_partition_inspect(p).rep != NULL && node_partition_role(p) == REP_LEADER
+                        ? INT64_C(1) << 40
+                        : 0;
     return progress;
 }
 

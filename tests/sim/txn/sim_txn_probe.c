@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/node/partition/inspect.h"
 #include "broker/node/partition/repair.h"
 #include "proto/base/mem.h"
 #include "replication/log/impl.h"
@@ -9,7 +10,8 @@
 
 static bool is_open(const struct node_partition *p)
 {
-    return p->rep != NULL && p->state == NODE_PARTITION_OPEN && !p->hidden;
+    return node_partition_inspect(p).rep != NULL && node_partition_is_open(p) &&
+           !node_partition_status(p).hidden;
 }
 
 int64_t sim_txn_probe_progress(const struct node *n)
@@ -17,7 +19,10 @@ int64_t sim_txn_probe_progress(const struct node *n)
     int64_t sum = 0;
     for (const struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p))
-        sum += is_open(p) ? p->rep->hw + log_start_offset(p->log) + p->rep->image.leader_epoch : 0;
+        sum += is_open(p)
+                   ? node_partition_inspect(p).rep->hw + log_start_offset(node_partition_log(p)) +
+                         node_partition_inspect(p).rep->image.leader_epoch
+                   : 0;
     return sum;
 }
 
@@ -54,11 +59,12 @@ static void take_producers(const struct log *log, struct kb_arena *arena,
 bool sim_txn_probe_partition(const struct node_partition *p, struct kb_arena *arena,
                              struct kw_fetch_response_partition *rs)
 {
-    if (p->log->cutting || node_repair_awaits_producers(p) || rs->high_watermark != p->rep->hw)
+    if (node_partition_inspect(p).log->cutting || node_repair_awaits_producers(p) ||
+        rs->high_watermark != node_partition_inspect(p).rep->hw)
         return false;
-    rs->log_start_offset = log_start_offset(p->log);
+    rs->log_start_offset = log_start_offset(node_partition_log(p));
     rs->last_stable_offset = node_partition_last_stable(p);
-    take_aborted(p->log, arena, rs);
+    take_aborted(node_partition_inspect(p).log, arena, rs);
     return true;
 }
 
@@ -66,13 +72,13 @@ bool sim_txn_probe_replica(const struct node *n, struct kb_arena *arena,
                            struct kw_fetch_response_partition *rs, struct sim_txn_replica *replica)
 {
     const struct node_partition *p = node_partition_first(n);
-    while (p != NULL &&
-           !(is_open(p) && strcmp(p->topic, sim_txn_topics.topic[replica->topic].name) == 0))
+    while (p != NULL && !(is_open(p) && strcmp(node_partition_topic(p),
+                                               sim_txn_topics.topic[replica->topic].name) == 0))
         p = node_partition_next(p);
     if (p == NULL || !sim_txn_probe_partition(p, arena, rs))
         return false;
     replica->start = rs->log_start_offset;
-    replica->end = log_end_offset(p->log);
-    take_producers(p->log, arena, replica);
+    replica->end = node_partition_log_end(p);
+    take_producers(node_partition_inspect(p).log, arena, replica);
     return true;
 }

@@ -18,7 +18,7 @@ static void start(struct scenario *s)
 
 static int64_t appended(struct scenario *s)
 {
-    return log_end_offset(call_partition(s, 1, "orders")->log);
+    return node_partition_log_end(call_partition(s, 1, "orders"));
 }
 
 static void send_all(struct scenario *s, struct call *calls, int count)

@@ -1,4 +1,5 @@
 /* What consumers see of transactions on whole brokers: records, offsets and producers. */
+#include "broker/node/partition/inspect.h"
 #include "broker/node/coord/group.h"
 #include "broker/node/coord/marker.h"
 #include "tests/unit/api/calls.h"
@@ -109,7 +110,7 @@ static void start(struct test *t)
 
 static int32_t leader(struct test *t)
 {
-    return rep_leader(call_partition(&t->s, t->broker, TOPIC)->rep);
+    return rep_leader(node_partition_inspect(call_partition(&t->s, t->broker, TOPIC)).rep);
 }
 
 static void produce(struct test *t, const char *key)
@@ -200,7 +201,7 @@ static int commit_offset(struct test *t, int16_t version, int epoch, int64_t off
     struct kw_txn_offset_commit_request_partition p = {.committed_offset = offset};
     struct kw_txn_offset_commit_request_topic topic = {
         .name = KW_STR(TOPIC),
-        .topic_id = call_partition(&t->s, 1, TOPIC)->topic_id,
+        .topic_id = *node_partition_topic_id(call_partition(&t->s, 1, TOPIC)),
         .partitions = &p,
         .partitions_count = 1};
     const struct kw_txn_offset_commit_request rq = {.transactional_id = KW_STR("tx"),
@@ -283,7 +284,7 @@ END_TEST
 
 static size_t aborts_on(struct test *t, int32_t broker)
 {
-    return log_aborted(call_partition(&t->s, broker, TOPIC)->log)->count;
+    return log_aborted(node_partition_log(call_partition(&t->s, broker, TOPIC)))->count;
 }
 
 static void keep_compacting(struct test *t)
@@ -370,7 +371,7 @@ START_TEST(offsets__a_stale_marker_does_not_unload_the_shard)
     op.coordinator_epoch = -1;
     coord_marker_append(&op);
     ck_assert_int_eq(op.error, KW_TRANSACTION_COORDINATOR_FENCED);
-    ck_assert_ptr_nonnull(coord_machine(op.partition->shard));
+    ck_assert_ptr_nonnull(coord_machine(node_partition_shard(op.partition)));
     expect_offset(&t, false, KW_NONE, 1);
     scenario_end(&t.s);
 }

@@ -1,5 +1,6 @@
 /* Consumers of a tiered topic on whole brokers. The topic is first written and read from the disk.
  * After it has moved to the simulated bucket, every response is compared with that. */
+#include "broker/node/partition/inspect.h"
 #include "broker/node/base/notices.h"
 #include "broker/node/base/shares.h"
 #include "broker/node/partition/tiered.h"
@@ -41,12 +42,13 @@ static struct {
 
 static struct node_partition *partition(void)
 {
-    return call_partition(&s, rep_leader(call_partition(&s, 1, TOPIC)->rep), TOPIC);
+    return call_partition(&s, rep_leader(node_partition_inspect(call_partition(&s, 1, TOPIC)).rep),
+                          TOPIC);
 }
 
 static int32_t leader(void)
 {
-    return partition()->node->config.node_id;
+    return node_partition_node(partition())->config.node_id;
 }
 
 static uint64_t now_ms(void)
@@ -387,7 +389,7 @@ static void end(void)
 
 static const struct node_notice *notice(void)
 {
-    const struct node_notice *n = partition()->node->notices;
+    const struct node_notice *n = node_partition_node(partition())->notices;
     while (n != NULL && strcmp(n->key, "tier-read") != 0 && strcmp(n->key, "tier:lost") != 0)
         n = n->next;
     return n;
@@ -419,7 +421,7 @@ START_TEST(fetch__gives_the_same_batches_and_transactions_from_any_offset)
     }
     consume(0, model.end, 1 << 20);
     scenario_run_for(&s, 20000);
-    ck_assert_uint_eq(node_tier_cache_bytes(partition()->node), 0);
+    ck_assert_uint_eq(node_tier_cache_bytes(node_partition_node(partition())), 0);
     end();
 }
 END_TEST
@@ -495,7 +497,8 @@ START_TEST(read_ahead__overlaps_the_downloads_and_repeats_none)
     consume(0, model.end, 100000);
     /* One by one, the manifest, 3 footers and 12 chunks would take a second each. */
     ck_assert_uint_lt(now_ms() - began_ms, 9000);
-    ck_assert_uint_eq(partition()->node->counters.remote_fetch_bytes, model.bytes.size);
+    ck_assert_uint_eq(node_partition_node(partition())->counters.remote_fetch_bytes,
+                      model.bytes.size);
     end();
 }
 END_TEST
@@ -536,7 +539,8 @@ START_TEST(many_consumers__all_advance_within_the_bound)
             busy += all[i].waiting;
         }
         scenario_run_for(&s, 1);
-        ck_assert_uint_le(node_tier_cache_bytes(partition()->node), tiny.cache_bytes);
+        ck_assert_uint_le(node_tier_cache_bytes(node_partition_node(partition())),
+                          tiny.cache_bytes);
         ck_assert_int_lt(ms, 4000); /* no download waits for a reader that has left */
     }
     for (int i = 0; i < CONSUMERS; i++)
@@ -550,7 +554,7 @@ START_TEST(cache__takes_its_memory_from_the_other_shares)
     struct shape roomy = large_objects;
     roomy.cache_bytes = INT64_MAX;
     begin(roomy);
-    struct node *n = partition()->node;
+    struct node *n = node_partition_node(partition());
     n->config.memory_max_bytes = 8 << 20;
     size_t percent = (size_t)(n->config.memory_max_bytes / 100);
     scenario_run_for(&s, 100);
@@ -579,8 +583,8 @@ START_TEST(faults__delay_records_but_never_change_or_skip_them)
         consume(0, model.end, 2000);
         scenario_run_for(&s, 20000);
     }
-    ck_assert_uint_gt(partition()->node->counters.corrupt_downloads, 10);
-    ck_assert_uint_gt(partition()->node->counters.remote_read_errors, 10);
+    ck_assert_uint_gt(node_partition_node(partition())->counters.corrupt_downloads, 10);
+    ck_assert_uint_gt(node_partition_node(partition())->counters.remote_read_errors, 10);
     sim_bucket_heal(sim_world_bucket(s.world));
     end();
 }
@@ -727,7 +731,7 @@ START_TEST(share_fetch__waits_for_the_download)
              .group_id = KW_STR("workers"), .topics = &altered, .topics_count = 1});
     struct kw_share_fetch_request_partition p = {0};
     struct kw_share_fetch_request_topic topic = {
-        .topic_id = partition()->topic_id, .partitions = &p, .partitions_count = 1};
+        .topic_id = *node_partition_topic_id(partition()), .partitions = &p, .partitions_count = 1};
     const struct kw_share_fetch_request rq = {.group_id = KW_STR("workers"),
                                               .member_id = KW_STR("member"),
                                               .max_wait_ms = 10000,

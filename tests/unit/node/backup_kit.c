@@ -93,7 +93,7 @@ struct node_partition *kit_leader(const char *topic)
     struct node_partition *p = id >= 0 && fleet_node(id) != NULL
                                    ? node_partition_find(fleet_node(id), &t->id, 0)
                                    : NULL;
-    return p != NULL && p->leading ? p : NULL;
+    return node_partition_leads(p) ? p : NULL;
 }
 
 void kit_fill(const char *topic, int count, const char *value)

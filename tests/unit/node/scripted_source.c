@@ -495,5 +495,5 @@ const struct meta_partition *scripted_metadata(const struct scripted_source *s)
 struct node_partition *scripted_copy(const struct scripted_source *s)
 {
     struct node_partition *p = node_partition_find_named(s->solo.node, KW_STR("orders"), 0);
-    return p != NULL && p->leading && p->state == NODE_PARTITION_OPEN ? p : NULL;
+    return node_partition_leads(p) ? p : NULL;
 }

@@ -142,7 +142,7 @@ static bool compacted(struct scenario *s)
                                                              KW_STR("__consumer_offsets"), 0);
         struct sizes sizes = {.disk = sim_host_disk(sim_cluster_host(s->cluster, i))};
         (void)sim_disk_list(sizes.disk, OFFSETS_DIR, false, add_segment, &sizes);
-        if (sizes.bytes == 0 || sizes.bytes > (uint64_t)log_end_offset(p->log) * 40)
+        if (sizes.bytes == 0 || sizes.bytes > (uint64_t)node_partition_log_end(p) * 40)
             return false;
     }
     return true;

@@ -6,7 +6,7 @@
 #include "broker/node/base/state.h"
 #include "replication/log/ranges.h"
 #include "tests/unit/node/scenario.h"
-#include "broker/node/partition/partition.h"
+#include "broker/node/partition/inspect.h"
 
 enum { PRODUCER = 4711 };
 
@@ -152,7 +152,9 @@ static struct rep_epoch_offset epoch_end(struct scenario *s, int32_t epoch)
 static int64_t log_end_of(struct scenario *s, uint32_t node)
 {
     return log_end_offset(
-        node_partition_find_named(sim_cluster_node(s->cluster, node), KW_STR("orders"), 0)->log);
+        node_partition_inspect(
+            node_partition_find_named(sim_cluster_node(s->cluster, node), KW_STR("orders"), 0))
+            .log);
 }
 
 static const struct meta_partition *partition_of(struct scenario *s, uint32_t node)
@@ -312,7 +314,7 @@ START_TEST(kip_903__delayed_request_adds_nobody_whose_disk_was_emptied)
     sim_cluster_start(s.cluster, emptied);
     struct node_partition *p = node_partition_find_named(sim_cluster_node(s.cluster, leader),
                                                          KW_STR("orders"), 0);
-    while (rep_proposal(p->rep) == NULL)
+    while (rep_proposal(node_partition_inspect(p).rep) == NULL)
         ck_assert(sim_world_step(s.world));
     sim_net_clog(sim_cluster_host(s.cluster, leader), sim_cluster_host(s.cluster, controller),
                  1200000);
@@ -427,7 +429,7 @@ static void last_replica_standing(bool all)
         struct log_range range;
         struct node_partition *p = node_partition_find_named(sim_cluster_node(s.cluster, last),
                                                              KW_STR("orders"), 0);
-        ck_assert(log_range_next(p->log, 0, &range));
+        ck_assert(node_partition_corrupt_range(p, 0, &range));
         ck_assert_int_eq(range.from, end);
         ck_assert_int_eq(range.to, log_end_of(&s, last));
     }

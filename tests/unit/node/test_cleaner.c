@@ -1,7 +1,7 @@
 /* Which logs are cleaned, and when: there is one cleaner for all that are compacted, and retention
  * takes a few segments at a time. */
 #include "tests/unit/node/scenario.h"
-#include "broker/node/partition/private.h"
+#include "broker/node/partition/inspect.h"
 
 enum { TOPICS = 12, SEGMENTS = 100 };
 
@@ -70,8 +70,7 @@ static void fill(struct scenario *s, const char *topic)
 static int64_t clean_to(struct scenario *s, const char *topic)
 {
     struct node *n = sim_cluster_node(s->cluster, 0);
-    return log_dir_mark_get(node_partition_find_named(n, kw_str_of(topic), 0)->dir_log,
-                            LOG_DIR_CLEANER);
+    return node_partition_cleaner_offset(node_partition_find_named(n, kw_str_of(topic), 0));
 }
 
 /* What cannot be cleaned stays as dirty as it is: the others must not wait for it. */
@@ -153,10 +152,10 @@ START_TEST(compaction__of_a_log_that_was_set_aside_is_dropped)
     n->config.cleaner_enable = false;
     *disk = quick;
     struct node_partition *p = node_partition_find_named(n, KW_STR("orders"), 0);
-    node_partition_damaged(p, log_generation(p->log), 2);
+    node_partition_damaged(p, log_generation(node_partition_log(p)), 2);
     scenario_run_for(&s, 60000);
     ck_assert_uint_eq(sim_cluster_counts(s.cluster).exits, 0);
-    ck_assert_int_le(log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER), 0);
+    ck_assert_int_le(node_partition_cleaner_offset(p), 0);
     scenario_until(&s, scenario_whole, 1000, "the replica is in sync again");
     scenario_end(&s);
 }
@@ -176,7 +175,7 @@ START_TEST(retention__goes_on_until_all_that_is_old_is_gone)
         scenario_run_for(&s, 5);
         ck_assert_int_eq(produce(&s, "old"), KW_NONE);
     }
-    struct log *log = node_partition_find_named(n, KW_STR("old"), 0)->log;
+    struct log *log = node_partition_inspect(node_partition_find_named(n, KW_STR("old"), 0)).log;
     ck_assert_uint_gt(log_segment_count(log), SEGMENTS / 2);
     scenario_set_config(&s, "old", "retention.ms", "1000");
     scenario_run_for(&s, 90000);
@@ -203,7 +202,8 @@ START_TEST(retention__forgets_a_clock_that_was_wrong_at_the_start)
     scenario_run_for(&s, 20000);
     sim_host_set_clock_skew(sim_cluster_host(s.cluster, 0), 0);
     scenario_run_for(&s, 90000);
-    ck_assert_int_eq(log_start_offset(node_partition_find_named(n, KW_STR("young"), 0)->log), 0);
+    ck_assert_int_eq(
+        log_start_offset(node_partition_log(node_partition_find_named(n, KW_STR("young"), 0))), 0);
     scenario_end(&s);
 }
 END_TEST
@@ -231,7 +231,7 @@ static int64_t closes_after_ms(struct scenario *s, const char *topic)
 {
     struct node *n = sim_cluster_node(s->cluster, 0);
     const struct log_config *c =
-        log_get_config(node_partition_find_named(n, kw_str_of(topic), 0)->log);
+        log_get_config(node_partition_log(node_partition_find_named(n, kw_str_of(topic), 0)));
     ck_assert_int_ge(c->segment_jitter_ms, 0);
     ck_assert_int_lt(c->segment_jitter_ms, 50000);
     return c->segment_ms - c->segment_jitter_ms;
@@ -374,7 +374,8 @@ START_TEST(topic_settings__preallocate_and_retention_bytes_reach_the_log)
     ck_assert_uint_gt(sim_disk_used_bytes(disk), used + 3900000);
     scenario_set_config(&s, "t", "retention.bytes", "0");
     scenario_run_for(&s, n->config.retention_check_ms + 2000);
-    ck_assert_int_eq(log_start_offset(node_partition_find_named(n, KW_STR("t"), 0)->log), 1);
+    ck_assert_int_eq(
+        log_start_offset(node_partition_log(node_partition_find_named(n, KW_STR("t"), 0))), 1);
     scenario_end(&s);
 }
 END_TEST

@@ -43,11 +43,13 @@ static void expect_all_kept(struct scenario *s)
     scenario_run_for(s, 5000); /* the preferred replica leads */
     for (uint32_t i = 0; i < NODES; i++) {
         struct node_partition *p = replica_at(s, i);
-        ck_assert_msg(log_start_offset(p->log) == 0, "node %u has deleted up to %lld", i + 1,
-                      (long long)log_start_offset(p->log));
-        ck_assert_msg(log_gaps_below(p->log) == 0, "node %u has compacted up to %lld", i + 1,
-                      (long long)log_gaps_below(p->log));
-        ck_assert_int_eq(log_end_offset(p->log), RECORDS);
+        ck_assert_msg(log_start_offset(node_partition_log(p)) == 0,
+                      "node %u has deleted up to %lld", i + 1,
+                      (long long)log_start_offset(node_partition_log(p)));
+        ck_assert_msg(log_gaps_below(node_partition_log(p)) == 0,
+                      "node %u has compacted up to %lld", i + 1,
+                      (long long)log_gaps_below(node_partition_log(p)));
+        ck_assert_int_eq(node_partition_log_end(p), RECORDS);
     }
 }
 
@@ -88,7 +90,7 @@ START_TEST(compaction__does_not_go_by_the_image_of_a_former_life)
     scenario_set_config(&s, "orders", "cleanup.policy", "delete");
     fill(&s, 0);
     struct node_partition *p = replica_at(&s, start_alone(&s));
-    node_topic_log_config(p->node, &p->topic_id, &believed);
+    node_topic_log_config(node_partition_node(p), node_partition_topic_id(p), &believed);
     ck_assert(believed.cleanup_compact);
     expect_all_kept(&s);
     scenario_end(&s);
@@ -122,7 +124,7 @@ START_TEST(retention__of_a_broker_that_is_cut_off_waits)
     scenario_run_for(&s, 4000);
     ask_to_set(&s, (away + 1) % NODES, "retention.ms", "-1");
     scenario_run_for(&s, 15000);
-    ck_assert_int_eq(log_start_offset(replica_at(&s, (away + 1) % NODES)->log), 0);
+    ck_assert_int_eq(log_start_offset(node_partition_log(replica_at(&s, (away + 1) % NODES))), 0);
     scenario_isolate(&s, away, false);
     expect_all_kept(&s);
     scenario_end(&s);
@@ -140,7 +142,7 @@ static void stand_still(uint32_t away)
     scenario_run_for(&s, 4000);
     ask_to_set(&s, (away + 1) % NODES, "retention.ms", "-1");
     scenario_run_for(&s, 15000);
-    ck_assert_int_eq(log_start_offset(replica_at(&s, (away + 1) % NODES)->log), 0);
+    ck_assert_int_eq(log_start_offset(node_partition_log(replica_at(&s, (away + 1) % NODES))), 0);
     sim_env_thaw(sim_cluster_env(s.cluster, away));
     expect_all_kept(&s);
     scenario_end(&s);

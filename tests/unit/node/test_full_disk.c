@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "broker/node/quorum/private.h"
-#include "broker/node/partition/private.h"
+#include "broker/node/partition/inspect.h"
 #include "tests/unit/node/scenario.h"
 
 enum { SEEDS = 5, VALUE_BYTES = 2000, NO_STALL_MS = 12000 };
@@ -117,22 +117,22 @@ START_TEST(trim__is_repeated_when_the_high_watermark_moves)
         scenario_send(&s, leader, &record, NULL, NULL);
         scenario_run_for(&s, 20);
     }
-    ck_assert_int_eq(rep_log_end(p->rep), 21);
+    ck_assert_int_eq(rep_log_end(node_partition_inspect(p).rep), 21);
     fill(&s, full_node);
     scenario_run_for(&s, 3000);
     scenario_set_config_at(&s, leader, "orders", "retention.bytes", "4000");
-    for (int ms = 0; p->trim.next_ms == 0; ms++) {
+    for (int ms = 0; node_partition_inspect(p).trim_next_ms == 0; ms++) {
         ck_assert_int_lt(ms, 1000);
         scenario_run_for(&s, 1);
     }
-    ck_assert_int_eq(rep_hw(p->rep), 1);
+    ck_assert_int_eq(node_partition_high_watermark(p), 1);
     ck_assert(!has_space(&s));
-    uint64_t failed_trim_ms = p->trim.began_ms;
+    uint64_t failed_trim_ms = node_partition_inspect(p).trim_began_ms;
     scenario_set_config_at(&s, leader, "orders", "min.insync.replicas", "1");
     scenario_run_for(&s, 600);
-    ck_assert_int_eq(rep_hw(p->rep), 21);
-    ck_assert_uint_gt(p->trim.began_ms, failed_trim_ms);
-    ck_assert_int_eq(log_start_offset(p->log), 19);
+    ck_assert_int_eq(node_partition_high_watermark(p), 21);
+    ck_assert_uint_gt(node_partition_inspect(p).trim_began_ms, failed_trim_ms);
+    ck_assert_int_eq(log_start_offset(node_partition_log(p)), 19);
     sim_cluster_start(s.cluster, away);
     scenario_until(&s, running_in_sync, 10000, "all replicas are in sync again");
     scenario_end(&s);
@@ -457,7 +457,8 @@ START_TEST(damage__waits_for_space_to_be_set_aside)
     scenario_until(&s, running_in_sync, 30000, "the follower is in the ISR");
     struct node_partition *p = node_partition_find_named(sim_cluster_node(s.cluster, full),
                                                          KW_STR("orders"), 0);
-    node_partition_damaged(p, log_generation(p->log), 0); /* as when no range can be fetched */
+    node_partition_damaged(p, log_generation(node_partition_log(p)),
+                           0); /* as when no range can be fetched */
     scenario_run_for(&s, 5000);
     ck_assert(scenario_all_running(&s));
     ck_assert(sim_cluster_node(s.cluster, full)->dirs[0].full);
@@ -521,7 +522,9 @@ static uint32_t setup_uncommitted_tail(struct scenario *s)
 
 static const struct rep *replica_at(struct scenario *s, uint32_t i)
 {
-    return node_partition_find_named(sim_cluster_node(s->cluster, i), KW_STR("orders"), 0)->rep;
+    return node_partition_inspect(
+               node_partition_find_named(sim_cluster_node(s->cluster, i), KW_STR("orders"), 0))
+        .rep;
 }
 
 /* It copies until it is full again, long before it may join the ISR. */

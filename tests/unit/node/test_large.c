@@ -2,7 +2,7 @@
 #include "broker/node/base/state.h"
 #include "replication/log/impl.h"
 #include "tests/unit/node/scenario.h"
-#include "broker/node/partition/partition.h"
+#include "broker/node/partition/inspect.h"
 
 static void produce_bytes(struct scenario *s, size_t size)
 {
@@ -42,7 +42,7 @@ static struct node_partition *another_led_by(struct scenario *s, uint32_t node)
     for (char name[] = "a"; name[0] <= 'z'; name[0]++) {
         ck_assert_int_eq(scenario_create(s, name), KW_NONE);
         scenario_run_for(s, 500);
-        if (rep_is_leader(replica_of(s, node, name)->rep))
+        if (node_partition_role(replica_of(s, node, name)) == REP_LEADER)
             return replica_of(s, node, name);
     }
     ck_abort_msg("it leads none of them");
@@ -60,7 +60,7 @@ static void append_small(struct node_partition *p)
     struct kw_batch_builder builder;
     struct kb_block *block = NULL;
     kw_batch_builder_init(&builder);
-    ck_assert_int_eq(kw_batch_builder_add(&builder, kb_env_wall_ms(p->node->env),
+    ck_assert_int_eq(kw_batch_builder_add(&builder, kb_env_wall_ms(node_partition_node(p)->env),
                                           kw_bytes_of(NULL, 0), kw_bytes_of("v", 1)),
                      0);
     ck_assert_int_eq(kw_batch_builder_finish(&builder, &block), 0);
@@ -87,7 +87,7 @@ START_TEST(follower__gets_a_large_batch_beside_a_busy_partition)
     scenario_run_for(&s, 2000);
     produce_bytes(&s, NODE_FETCH_PARTITION_BYTES + 1);
     produce_bytes(&s, 500000); /* closes the segment */
-    log_cache_drop(replica_of(&s, leader, "orders")->log);
+    log_cache_drop(node_partition_inspect(replica_of(&s, leader, "orders")).log);
     struct sim_disk_settings *disk =
         sim_disk_settings(sim_host_disk(sim_cluster_host(s.cluster, leader)));
     disk->read_us_min = disk->read_us_max = 10000;
@@ -96,8 +96,9 @@ START_TEST(follower__gets_a_large_batch_beside_a_busy_partition)
         append_small(busy);
         scenario_run_for(&s, 2);
     }
-    ck_assert_int_gt(log_end_offset(replica_of(&s, follower, busy->topic)->log), 1000);
-    ck_assert_int_eq(log_end_offset(replica_of(&s, follower, "orders")->log), 3);
+    ck_assert_int_gt(log_end_offset(replica_of(&s, follower, node_partition_topic(busy))->log),
+                     1000);
+    ck_assert_int_eq(node_partition_log_end(replica_of(&s, follower, "orders")), 3);
     scenario_run_for(&s, 500);
     scenario_end(&s);
 }

@@ -6,7 +6,7 @@
 #include "proto/base/log.h"
 #include "replication/log/impl.h"
 #include "tests/unit/node/scenario.h"
-#include "broker/node/partition/private.h"
+#include "broker/node/partition/inspect.h"
 #include "broker/node/peer/private.h"
 #include "broker/node/peer/rpc.h"
 #include "broker/node/quorum/quorum.h"
@@ -261,10 +261,10 @@ static struct node_partition *led_orders(struct scenario *s, struct node **ret_f
 static uint64_t silent_ms(struct node_partition *p, struct node *follower)
 {
     struct rep_inspect i;
-    rep_inspect(p->rep, node_now(p->node), &i);
+    node_partition_replication(p, node_now(node_partition_node(p)), &i);
     for (size_t k = 0; k < i.n_peers; k++) {
         if (i.peers[k].node_id == node_id(follower))
-            return node_now(p->node) - i.peers[k].heard_ms;
+            return node_now(node_partition_node(p)) - i.peers[k].heard_ms;
     }
     return UINT64_MAX;
 }
@@ -289,13 +289,13 @@ START_TEST(poll__of_who_follows_no_more_is_no_sign)
     q.has_broker_epoch = 1;
     q.broker_epoch = follower->broker_epoch;
     w.has_topic_id = 1;
-    w.topic_id.data = p->topic_id.bytes;
+    w.topic_id.data = node_partition_topic_id(p)->bytes;
     w.topic_id.len = 16;
     w.has_partition = 1;
     w.has_forget = 1;
     w.forget = 1;
-    ck_assert(
-        node_call_send(follower, (struct node_call){.node_id = node_id(p->node), .request = &m}));
+    ck_assert(node_call_send(
+        follower, (struct node_call){.node_id = node_id(node_partition_node(p)), .request = &m}));
     scenario_run_for(&s, 1200);
     ck_assert_uint_eq(node_replicate_polled_ms(p, node_id(follower)), 0);
     ck_assert_uint_ge(silent_ms(p, follower), 1200);
@@ -313,7 +313,7 @@ START_TEST(error__repeated_by_each_append_delays_no_retry)
         .value = "v", .producer_id = -1, .producer_epoch = -1, .sequence = -1, .acks = 1};
     scenario_start(&s, 34);
     struct node_partition *p = led_orders(&s, &follower);
-    struct node_partition *copy = node_partition_find(follower, &p->topic_id, 0);
+    struct node_partition *copy = node_partition_find(follower, node_partition_topic_id(p), 0);
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__FetchRequest q = KVORUM__FETCH_REQUEST__INIT;
     Kvorum__FetchPartition stale = KVORUM__FETCH_PARTITION__INIT;
@@ -323,17 +323,17 @@ START_TEST(error__repeated_by_each_append_delays_no_retry)
     q.partitions = &list;
     q.n_partitions = 1;
     stale.has_topic_id = stale.has_partition = stale.has_leader_epoch = 1;
-    stale.topic_id = (ProtobufCBinaryData){sizeof(p->topic_id.bytes), p->topic_id.bytes};
-    stale.leader_epoch = rep_leader_epoch(p->rep) - 1;
+    stale.topic_id = kc_uuid_field(node_partition_topic_id(p));
+    stale.leader_epoch = node_partition_leader_epoch(p) - 1;
     scenario_run_for(&s, 1000);
-    ck_assert(
-        node_call_send(follower, (struct node_call){.node_id = node_id(p->node), .request = &m}));
+    ck_assert(node_call_send(
+        follower, (struct node_call){.node_id = node_id(node_partition_node(p)), .request = &m}));
     for (int i = 0; i < 100; i++) {
-        scenario_send(&s, node_id(p->node), &record, NULL, NULL);
+        scenario_send(&s, node_id(node_partition_node(p)), &record, NULL, NULL);
         scenario_run_for(&s, 10);
     }
-    ck_assert_int_eq(rep_log_end(p->rep), 100);
-    ck_assert_int_eq(rep_log_end(copy->rep), 100);
+    ck_assert_int_eq(rep_log_end(node_partition_inspect(p).rep), 100);
+    ck_assert_int_eq(rep_log_end(node_partition_inspect(copy).rep), 100);
     scenario_end(&s);
 }
 END_TEST
@@ -344,7 +344,7 @@ START_TEST(data_link__closed_at_once_is_dialled_with_backoff)
     struct scenario s;
     struct node *follower = NULL;
     scenario_start(&s, 35);
-    struct node *leader = led_orders(&s, &follower)->node;
+    struct node *leader = node_partition_node(led_orders(&s, &follower));
     struct node_peer *dialler = node_peer_find(follower, node_id(leader));
     struct node_peer *acceptor = node_peer_find(leader, node_id(follower));
     uint64_t before = dialler->link_number[NODE_DATA];
@@ -365,7 +365,7 @@ END_TEST
 static int64_t hw_of(struct scenario *s, uint32_t node)
 {
     struct node *n = sim_cluster_node(s->cluster, node);
-    return rep_hw(node_partition_find_named(n, KW_STR("orders"), 0)->rep);
+    return node_partition_high_watermark(node_partition_find_named(n, KW_STR("orders"), 0));
 }
 
 /* A leader dies when one follower has heard of its last high watermark and the other one, who leads
@@ -416,8 +416,9 @@ static struct node_partition *quiet_beside(struct scenario *s, struct node_parti
         (void)snprintf(name, sizeof(name), "quiet%d", i);
         ck_assert_int_eq(scenario_create(s, name), KW_NONE);
         scenario_run_for(s, 500);
-        struct node_partition *p = node_partition_find_named(orders->node, kw_str_of(name), 0);
-        if (rep_is_leader(p->rep))
+        struct node_partition *p = node_partition_find_named(node_partition_node(orders),
+                                                             kw_str_of(name), 0);
+        if (node_partition_role(p) == REP_LEADER)
             return p;
     }
     ck_abort_msg("no topic has this leader");
@@ -426,7 +427,7 @@ static struct node_partition *quiet_beside(struct scenario *s, struct node_parti
 
 static struct node_link *data_link_of(struct node_partition *p, int32_t follower)
 {
-    return node_peer_find(p->node, follower)->accepted[NODE_DATA];
+    return node_peer_find(node_partition_node(p), follower)->accepted[NODE_DATA];
 }
 
 static void deliver_on(struct node_link *l, Kvorum__PeerMessage *m)
@@ -454,9 +455,9 @@ static void say_both(struct node_partition *p, struct node_link *l, int32_t part
     q.max_wait_ms = NODE_FETCH_WAIT_MS;
     q.max_bytes = NODE_FETCH_BYTES;
     w.has_topic_id = item.has_topic_id = 1;
-    w.topic_id.data = item.topic_id.data = p->topic_id.bytes;
+    w.topic_id.data = item.topic_id.data = node_partition_topic_id(p)->bytes;
     w.topic_id.len = item.topic_id.len = 16;
-    w.leader_epoch = item.leader_epoch = rep_leader_epoch(p->rep);
+    w.leader_epoch = item.leader_epoch = node_partition_leader_epoch(p);
     w.last_fetched_epoch = -1;
     w.has_leader_log_start = 1;
     w.partition_epoch = partition_epoch - 1;
@@ -483,27 +484,30 @@ START_TEST(poll__judged_late_takes_back_nothing)
     struct node_partition *orders = led_orders(&s, &follower);
     struct node_partition *quiet = quiet_beside(&s, orders);
     int32_t id = node_id(follower);
-    struct sim_disk_settings *disk = sim_disk_settings(
-        sim_host_disk(sim_cluster_host(s.cluster, (uint32_t)node_id(orders->node) - 1)));
+    struct sim_disk_settings *disk = sim_disk_settings(sim_host_disk(
+        sim_cluster_host(s.cluster, (uint32_t)node_id(node_partition_node(orders)) - 1)));
     struct scenario_record record = {
         .value = "v", .producer_id = -1, .producer_epoch = -1, .sequence = -1, .acks = -1};
     scenario_run_for(&s, 1000);
     disk->cold_ppm = 1000000;
     disk->read_us_min = disk->read_us_max = 1000000;
-    scenario_send(&s, node_id(orders->node), &record, NULL, NULL);
-    while (log_end_offset(orders->log) == 0)
+    scenario_send(&s, node_id(node_partition_node(orders)), &record, NULL, NULL);
+    while (node_partition_log_end(orders) == 0)
         ck_assert(sim_world_step(s.world));
-    log_cache_drop(orders->log); /* the followers' polls wait for the disk */
+    log_cache_drop(node_partition_inspect(orders).log); /* the followers' polls wait for the disk */
     scenario_run_for(&s, 100);
-    ck_assert(node_image_partition(quiet->node, &quiet->topic_id, 0, &image, replicas));
+    ck_assert(node_image_partition(node_partition_node(quiet), node_partition_topic_id(quiet), 0,
+                                   &image, replicas));
     say_both(quiet, data_link_of(quiet, id), image.partition_epoch);
     uint64_t serial = data_link_of(quiet, id)->serial;
     scenario_run_for(&s, 3000);
     ck_assert_uint_eq(data_link_of(quiet, id)->serial, serial);
     for (size_t i = 0; i < image.n_replicas; i++)
         replicas[i].in_isr = replicas[i].in_isr && replicas[i].node_id != id;
-    ck_assert_int_eq(rep_apply_image(quiet->rep, &image, node_now(quiet->node), &fx), 0);
-    ck_assert_ptr_nonnull(rep_proposal(quiet->rep));
+    ck_assert_int_eq(rep_apply_image(node_partition_inspect(quiet).rep, &image,
+                                     node_now(node_partition_node(quiet)), &fx),
+                     0);
+    ck_assert_ptr_nonnull(rep_proposal(node_partition_inspect(quiet).rep));
     scenario_end(&s);
 }
 END_TEST
@@ -516,7 +520,7 @@ START_TEST(ping__on_a_data_link_is_answered)
     struct node *follower = NULL;
     scenario_start(&s, 35);
     struct node_partition *p = led_orders(&s, &follower);
-    struct node_peer *peer = node_peer_find(follower, node_id(p->node));
+    struct node_peer *peer = node_peer_find(follower, node_id(node_partition_node(p)));
     struct node_link *l = peer->dialled[NODE_DATA];
     uint64_t serial = l->serial;
     peer->proof_asked = ++follower->network->proof_sequence;

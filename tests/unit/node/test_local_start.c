@@ -1,6 +1,6 @@
 /* The local part of a tiered partition on three whole brokers. Each record has its own batch. */
 #include "broker/node/partition/local_retention.h"
-#include "broker/node/partition/private.h"
+#include "broker/node/partition/inspect.h"
 #include "broker/node/partition/repair.h"
 #include "broker/node/partition/tiered.h"
 #include "tests/sim/sim_bucket.h"
@@ -39,7 +39,8 @@ static struct node_partition *leader(void)
 
 static bool has_leader(struct scenario *unused)
 {
-    return sim_cluster_leader(s.cluster, 0) >= 0 && leader() != NULL && leader()->leading;
+    return sim_cluster_leader(s.cluster, 0) >= 0 && leader() != NULL &&
+           node_partition_leads(leader());
 }
 
 static bool produces(struct scenario *unused)
@@ -63,8 +64,9 @@ static bool disks_are_empty(struct scenario *unused)
 {
     for (uint32_t i = 0; i < s.nodes; i++) {
         const struct node_partition *p = replica(i);
-        if (p != NULL && (p->state != NODE_PARTITION_OPEN || log_start_offset(p->log) < end ||
-                          log_size_bytes(p->log) > 0))
+        if (p != NULL &&
+            (!node_partition_is_open(p) || log_start_offset(node_partition_log(p)) < end ||
+             node_partition_size_bytes(p) > 0))
             return false;
     }
     return true;
@@ -289,7 +291,7 @@ START_TEST(retention__lets_a_topic_outgrow_the_disks)
     for (int i = 0; i < 10 * ROOM_BYTES / LARGE_BYTES; i++) {
         produce(1);
         for (uint32_t node = 0; node < s.nodes; node++)
-            ck_assert_uint_le(log_size_bytes(replica(node)->log), ROOM_BYTES);
+            ck_assert_uint_le(node_partition_size_bytes(replica(node)), ROOM_BYTES);
     }
     ck_assert_int_eq(node_partition_log_start(leader()), 0);
     finish();
@@ -298,7 +300,7 @@ END_TEST
 
 static bool subject_has_freed(struct scenario *unused)
 {
-    return log_size_bytes(replica(subject)->log) == 0;
+    return node_partition_size_bytes(replica(subject)) == 0;
 }
 
 START_TEST(retention__on_a_full_disk_frees_all_that_is_uploaded)
@@ -372,7 +374,7 @@ START_TEST(replica__that_is_new_leads_with_the_epochs_and_producers)
     int32_t epochs[3];
     begin(4706, "500");
     for (int i = 0; i < 3; i++) {
-        epochs[i] = rep_leader_epoch(leader()->rep);
+        epochs[i] = node_partition_leader_epoch(leader());
         ck_assert_int_eq(scenario_produce_sequence(&s, value, PRODUCER, i), KW_NONE);
         produce(1);
         change_leader();
@@ -417,7 +419,7 @@ static int64_t start_of_new_replica(void)
     ck_assert_int_eq(node_partition_local_start(leader()), 0);
     make_leader(node);
     ck_assert_int_eq(node_partition_log_start(leader()), 0);
-    ck_assert_int_eq(rep_hw(leader()->rep), end);
+    ck_assert_int_eq(node_partition_high_watermark(leader()), end);
     finish();
     return start;
 }
@@ -476,7 +478,7 @@ static void lose_records(uint32_t winner, uint32_t loser)
     produce(2);
     kill_node(winner);
     produce(4);
-    log_roll(leader()->log, NULL, NULL);
+    log_roll(node_partition_inspect(leader()).log, NULL, NULL);
     scenario_until(&s, is_uploaded, WAIT_MS, "the upload");
     faults->outage = KB_BUCKET_UNREACHABLE;
     produce(2);
@@ -511,7 +513,7 @@ START_TEST(unclean__winner_continues_at_the_remote_end)
     begin(4708, "-2");
     uint32_t winner = scenario_bystander(&s);
     uint32_t loser = leader_node();
-    int32_t epoch = rep_leader_epoch(leader()->rep);
+    int32_t epoch = node_partition_leader_epoch(leader());
     lose_records(winner, loser);
     scenario_until(&s, has_leader, WAIT_MS, "the election");
     ck_assert_uint_eq(leader_node(), winner);
@@ -525,11 +527,11 @@ START_TEST(unclean__winner_continues_at_the_remote_end)
     scenario_until(&s, is_uploaded, WAIT_MS, "the upload");
     /* The loser has other records than the bucket, and keeps them until it has saved them. */
     sim_cluster_start(s.cluster, loser);
-    while (replica(loser) == NULL || rep_state(replica(loser)->rep) != REP_FOLLOWER)
+    while (replica(loser) == NULL || node_partition_role(replica(loser)) != REP_FOLLOWER)
         ck_assert(sim_world_step(s.world));
     ck_assert_int_eq(node_local_retention(replica(loser), INT64_MAX), 0);
     start_node(loser);
-    ck_assert_int_eq(log_end_offset(replica(loser)->log), 7);
+    ck_assert_int_eq(node_partition_log_end(replica(loser)), 7);
     finish();
 }
 END_TEST

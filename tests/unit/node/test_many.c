@@ -4,7 +4,7 @@
 
 #include "tests/unit/slowdown.h"
 #include "tests/unit/node/scenario.h"
-#include "broker/node/partition/private.h"
+#include "broker/node/partition/inspect.h"
 #include "broker/node/base/hold.h"
 #include "broker/node/private.h"
 
@@ -88,7 +88,7 @@ static bool all_open(struct scenario *s)
 {
     const struct node *n = sim_cluster_node(s->cluster, 0);
     const struct node_partition *p = node_partition_first(n);
-    while (p != NULL && p->state == NODE_PARTITION_OPEN)
+    while (node_partition_is_open(p))
         p = node_partition_next(p);
     return p == NULL && meta_image_topic(n->image, "many") != NULL;
 }
@@ -130,7 +130,7 @@ static size_t count_open(struct scenario *s, const char *topic)
     const struct node_partition *p = NULL;
     size_t count = 0;
     for (p = node_partition_first(n); p != NULL; p = node_partition_next(p))
-        count += p->state == NODE_PARTITION_OPEN && strcmp(p->topic, topic) == 0;
+        count += node_partition_is_open(p) && strcmp(node_partition_topic(p), topic) == 0;
     return count;
 }
 
@@ -168,18 +168,18 @@ START_TEST(new_partitions__wait_for_few_others)
     const struct node *n = sim_cluster_node(s.cluster, 0);
     create_many(&s, alone, 1);
     scenario_until(&s, some_open, 60000, "the first are made");
-    ck_assert_uint_gt(n->dirs[0].replicas->partitions_creating, 0);
+    ck_assert_uint_gt(node_partitions_inspect(n).creating, 0);
     scenario_until(&s, all_open, 60000, "all are made");
     delete_many(&s);
     ck_assert_int_eq(scenario_create(&s, "late"), KW_NONE);
     scenario_run_for(&s, 1000);
     ck_assert_uint_eq(count_open(&s, "late"), 1);
-    ck_assert_uint_gt(n->replicas->partitions_leaving, 0);
+    ck_assert_uint_gt(node_partitions_inspect(n).leaving, 0);
     /* Nobody waits for their paths: the others are not looked at each time that one is gone. */
-    for (size_t left = n->replicas->partitions_leaving;
-         n->replicas->partitions_leaving + 20 > left;) {
+    for (size_t left = node_partitions_inspect(n).leaving;
+         node_partitions_inspect(n).leaving + 20 > left;) {
         scenario_run_for(&s, 1);
-        ck_assert(!n->replicas->refresh_soon);
+        ck_assert(!node_partitions_inspect(n).refresh_soon);
     }
     scenario_end(&s);
 }
@@ -267,7 +267,7 @@ static size_t count_followed(struct scenario *s, const int32_t brokers[BROKERS])
     const struct node_link *l = node_peer_find(leader, brokers[1])->accepted[NODE_DATA];
     const struct node_partition *p = NULL;
     size_t count = 0;
-    for (p = leader->replicas->partitions; p != NULL && l != NULL; p = node_partition_next(p))
+    for (p = node_partition_first(leader); p != NULL && l != NULL; p = node_partition_next(p))
         count += node_replicate_heard_ms(p, brokers[1], l->number) != 0;
     return count;
 }

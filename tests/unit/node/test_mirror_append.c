@@ -3,7 +3,7 @@
 #include "broker/node/mirror/update.h"
 #include "broker/node/partition/mirror_append.h"
 #include "broker/node/partition/offsets.h"
-#include "broker/node/partition/private.h"
+#include "broker/node/partition/inspect.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/cluster/unpack.h"
 #include "replication/log/ranges.h"
@@ -22,14 +22,14 @@ static struct node_partition *replica(uint32_t node)
 {
     struct node *n = sim_cluster_node(s.cluster, node);
     struct node_partition *p = n != NULL ? node_partition_find_named(n, KW_STR("orders"), 0) : NULL;
-    return p != NULL && p->state == NODE_PARTITION_OPEN ? p : NULL;
+    return node_partition_is_open(p) ? p : NULL;
 }
 
 static bool is_led(struct scenario *unused)
 {
     int32_t node = sim_cluster_leader(s.cluster, 0);
     return node >= 0 && replica((uint32_t)node) != NULL &&
-           rep_is_leader(replica((uint32_t)node)->rep);
+           node_partition_role(replica((uint32_t)node)) == REP_LEADER;
 }
 
 static uint32_t leader_node(void)
@@ -137,16 +137,17 @@ static bool is_writable(struct scenario *unused)
     Kvorum__MirrorPartitionUpdate item = KVORUM__MIRROR_PARTITION_UPDATE__INIT;
     Kvorum__MirrorPartitionUpdate *list[] = {&item};
     Kvorum__MirrorUpdate u = KVORUM__MIRROR_UPDATE__INIT;
-    const struct meta_partition *m = meta_image_partition(p->node->image, &p->topic_id, 0);
+    const struct meta_partition *m = meta_image_partition(node_partition_node(p)->image,
+                                                          node_partition_topic_id(p), 0);
     if (!meta_mirror_needs_seal(m) || !node_mirror_seal(p))
         return !meta_topic_is_read_only(m->topic);
     item.has_topic_id = item.has_partition = item.has_leader_epoch = item.has_sealed = 1;
-    item.topic_id = kc_uuid_field(&p->topic_id);
-    item.leader_epoch = rep_leader_epoch(p->rep);
+    item.topic_id = kc_uuid_field(node_partition_topic_id(p));
+    item.leader_epoch = node_partition_leader_epoch(p);
     item.sealed = 1;
     u.partitions = list;
     u.n_partitions = 1;
-    update(p->node, &u);
+    update(node_partition_node(p), &u);
     return false;
 }
 
@@ -172,11 +173,13 @@ static void begin_append(struct node_mirror_append *op, bool *done, int64_t sour
                          size_t batches)
 {
     struct node_partition *p = leader();
-    int64_t offset = rep_log_end(p->rep) > source_start ? rep_log_end(p->rep) : source_start;
+    int64_t offset = rep_log_end(node_partition_inspect(p).rep) > source_start
+                         ? rep_log_end(node_partition_inspect(p).rep)
+                         : source_start;
     struct kb_block *block = mk_fetch(&source, offset, batches);
     *done = false;
     *op = (struct node_mirror_append){.partition = p,
-                                      .leader_epoch = rep_leader_epoch(p->rep),
+                                      .leader_epoch = node_partition_leader_epoch(p),
                                       .fetch_offset = offset,
                                       .block = block,
                                       .size = block->size,
@@ -201,7 +204,7 @@ static void copy_all(int64_t source_start)
 {
     do
         ck_assert_int_eq(append(source_start, 2), NODE_MIRROR_OK);
-    while (rep_log_end(leader()->rep) < source.end_offset);
+    while (rep_log_end(node_partition_inspect(leader()).rep) < source.end_offset);
 }
 
 static void add(enum mk_kind kind, int64_t producer_id, int64_t gap)
@@ -214,8 +217,9 @@ static bool replicas_agree(struct scenario *unused)
 {
     for (uint32_t i = 0; i < NODES; i++) {
         const struct node_partition *p = replica(i);
-        if (p == NULL || rep_hw(p->rep) != source.end_offset ||
-            log_start_offset(p->log) != wanted_start || log_has_ranges(p->log))
+        if (p == NULL || node_partition_high_watermark(p) != source.end_offset ||
+            log_start_offset(node_partition_log(p)) != wanted_start ||
+            log_has_ranges(node_partition_log(p)))
             return false;
     }
     return scenario_whole(&s);
@@ -242,7 +246,7 @@ static void expect_copies(int64_t start_offset)
                                  .parsed = true,
                                  .done = on_read,
                                  .user = &done};
-            if (log_read(replica(i)->log, &r) == LOG_READ_PENDING)
+            if (node_partition_read_log(replica(i), &r) == LOG_READ_PENDING)
                 ck_assert(sim_world_run_until_flag(s.world, &done, LIMIT_MS));
             ck_assert_uint_eq(r.records.count, 1);
             const struct kb_slice *slice = &r.records.slices[0];
@@ -382,7 +386,7 @@ START_TEST(append__waits_for_the_one_before_and_ends_with_its_epoch)
     begin_append(&op, &done, 0, 1);
     scenario_run_for(&s, 300);
     ck_assert(!done);
-    ck_assert_int_eq(rep_log_end(replica(old)->rep), 4);
+    ck_assert_int_eq(rep_log_end(node_partition_inspect(replica(old)).rep), 4);
     scenario_run_for(&s, 5000);
     ck_assert(done);
     ck_assert_int_eq(op.result, NODE_MIRROR_NOT_LEADER);
@@ -399,7 +403,7 @@ END_TEST
 static bool is_emptied(struct scenario *unused)
 {
     for (uint32_t i = 0; i < NODES; i++) {
-        if (log_size_bytes(replica(i)->log) != 0)
+        if (node_partition_size_bytes(replica(i)) != 0)
             return false;
     }
     return true;
@@ -412,7 +416,7 @@ START_TEST(log_start__follows_the_source_until_the_topic_is_writable)
     for (int i = 0; i < 4; i++)
         add(MK_DATA, -1, 0);
     copy_all(0);
-    uint64_t rounds_ms = 3 * (uint64_t)leader()->node->config.retention_check_ms;
+    uint64_t rounds_ms = 3 * (uint64_t)node_partition_node(leader())->config.retention_check_ms;
     scenario_run_for(&s, rounds_ms);
     expect_copies(0);
     node_mirror_follow_start(leader(), 2);
@@ -532,7 +536,7 @@ START_TEST(repair__restores_corrupt_batches_between_gaps)
     ck_assert_int_eq(sim_disk_flip_bit(disk, SCENARIO_LOG, source.batches[2].position + 7, 2), 0);
     sim_cluster_start(s.cluster, node);
     expect_copies(0);
-    ck_assert_uint_eq(log_aborted(replica(node)->log)->count, 1);
+    ck_assert_uint_eq(log_aborted(node_partition_log(replica(node)))->count, 1);
     finish();
 }
 END_TEST

@@ -170,7 +170,8 @@ static bool has_copied(int64_t end)
                                          ? node_partition_find(fleet_node(leader()),
                                                                &two_copy("orders")->id, 0)
                                          : NULL;
-    return p != NULL && p->log != NULL && node_partition_offsets(p).high_watermark == end;
+    return p != NULL && node_partition_status(p).has_log &&
+           node_partition_offsets(p).high_watermark == end;
 }
 
 static const Kvorum__MirrorSourceResponse *step(int node, const Kvorum__MirrorVerifyResponse *last)

@@ -64,7 +64,8 @@ static int64_t records_written(void)
     int64_t sum = (int64_t)meta_image_last_index(fleet_node(TARGET)->image);
     for (const struct node_partition *p = node_partition_first(fleet_node(TARGET)); p != NULL;
          p = node_partition_next(p))
-        sum += meta_topic_name_internal(p->topic) ? node_partition_offsets(p).log_end : 0;
+        sum += meta_topic_name_internal(node_partition_topic(p)) ? node_partition_offsets(p).log_end
+                                                                 : 0;
     return sum;
 }
 

@@ -2,6 +2,7 @@
  * cannot be fetched stops only the consumers that reach it. */
 #include <string.h>
 
+#include "broker/node/partition/inspect.h"
 #include "broker/node/base/notices.h"
 #include "broker/node/base/state.h"
 #include "broker/node/partition/repair.h"
@@ -297,7 +298,8 @@ static void check_map(struct scenario *s, uint32_t node, const char *expected)
 {
     char map[RECORDS + 1] = "";
     for (int64_t offset = 0; offset < RECORDS; offset++)
-        map[offset] = log_range_at(partition_of(s, node)->log, offset, NULL) ? 'x' : '.';
+        map[offset] = log_range_at(node_partition_log(partition_of(s, node)), offset, NULL) ? 'x'
+                                                                                            : '.';
     ck_assert_str_eq(map, expected);
 }
 
@@ -463,8 +465,8 @@ static uint32_t victim;
 static bool is_copied_whole(struct scenario *s)
 {
     return has_stray_log(s, victim) && scenario_whole(s) && none_is_corrupt(s) &&
-           partition_of(s, victim)->state == NODE_PARTITION_OPEN &&
-           rep_log_end(partition_of(s, victim)->rep) >= RECORDS;
+           node_partition_is_open(partition_of(s, victim)) &&
+           rep_log_end(node_partition_inspect(partition_of(s, victim)).rep) >= RECORDS;
 }
 
 START_TEST(below_level_6__a_replica_copies_its_whole_log)
@@ -525,7 +527,7 @@ END_TEST
 static bool knows_producer(struct scenario *s, uint32_t node)
 {
     struct log_producer_info info;
-    return log_producers_get(log_producers(partition_of(s, node)->log), 7, &info);
+    return log_producers_get(node_partition_producers(partition_of(s, node)), 7, &info);
 }
 
 static void on_rolled(struct log *log, void *user, int result)
@@ -543,12 +545,12 @@ START_TEST(producers__outlive_the_segment_that_had_a_range)
         fill_and_kill(&s);
         flip(&s, 0, 2);
         start_all(&s);
-        log_roll(partition_of(&s, 0)->log, on_rolled, NULL);
+        log_roll(node_partition_inspect(partition_of(&s, 0)).log, on_rolled, NULL);
         scenario_run_for(&s, 1000);
         ck_assert_int_eq(scenario_produce(&s, "after"), KW_NONE);
         scenario_set_config(&s, "orders", "retention.bytes", "1");
         scenario_run_for(&s, 3000);
-        ck_assert_int_ge(log_segment_info(partition_of(&s, 0)->log, 0).base_offset, RECORDS);
+        ck_assert_int_ge(node_partition_segment(partition_of(&s, 0), 0).base_offset, RECORDS);
         kill_all(&s);
         start_all(&s);
         ck_assert(knows_producer(&s, 0));
@@ -639,7 +641,7 @@ START_TEST(purged_tombstone__discards_no_log_without_an_intact_replica)
 {
     struct scenario s;
     purge_beside_victim(&s, 7);
-    int64_t last = rep_log_end(partition_of(&s, victim)->rep) - 1;
+    int64_t last = rep_log_end(node_partition_inspect(partition_of(&s, victim)).rep) - 1;
     put(&s, "last", "value");
     for (uint32_t i = 0; i < NODES; i++) {
         set_housekeeping(&s, i, false);
@@ -656,8 +658,8 @@ START_TEST(purged_tombstone__discards_no_log_without_an_intact_replica)
     ck_assert_ptr_nonnull(strstr(notice_of(&s, victim), "kvorum log repair orders:0 --from"));
     node_repair_force(p, scenario_leader(&s));
     scenario_run_for(&s, 2000);
-    ck_assert(!log_range_at(p->log, 1, NULL));
-    ck_assert(log_range_at(p->log, last, NULL));
+    ck_assert(!log_range_at(node_partition_log(p), 1, NULL));
+    ck_assert(log_range_at(node_partition_log(p), last, NULL));
     scenario_end(&s);
 }
 END_TEST
@@ -697,7 +699,8 @@ END_TEST
 static bool victim_lacks_only_offset_0(struct scenario *s)
 {
     const struct node_partition *p = partition_of(s, victim);
-    return node_repair_obstacle(p) == NODE_REPAIR_NO_COPY && log_range_at(p->log, 0, NULL) &&
+    return node_repair_obstacle(p) == NODE_REPAIR_NO_COPY &&
+           log_range_at(node_partition_log(p), 0, NULL) &&
            node_repair_stats(node_of(s, victim)).corrupt_offsets == 1;
 }
 

@@ -3,7 +3,7 @@
 #include "broker/node/partition/repair.h"
 #include "tests/unit/node/scenario.h"
 #include "broker/node/partition/log_start.h"
-#include "broker/node/partition/private.h"
+#include "broker/node/partition/inspect.h"
 
 #define LOG_FILE "/data/orders-0/00000000000000000000.log"
 
@@ -63,9 +63,10 @@ START_TEST(stalled_disk__under_a_roll_costs_the_lead)
     int32_t leader = scenario_leader(&s);
     uint32_t victim = (uint32_t)leader - 1;
     sim_disk_stall(sim_host_disk(sim_cluster_host(s.cluster, victim)), 25000);
-    log_roll(
-        node_partition_find_named(sim_cluster_node(s.cluster, victim), KW_STR("orders"), 0)->log,
-        NULL, NULL);
+    log_roll(node_partition_inspect(node_partition_find_named(sim_cluster_node(s.cluster, victim),
+                                                              KW_STR("orders"), 0))
+                 .log,
+             NULL, NULL);
     scenario_send(&s, leader, &record, ignore_answer, NULL);
     scenario_run_for(&s, 10000); /* it may be the controller, too */
     ck_assert_int_ne(sim_cluster_leader(s.cluster, 0), (int32_t)victim);
@@ -198,17 +199,17 @@ START_TEST(damage__of_the_batch_that_holds_the_start)
     produce_three(&s);
     struct node *n = sim_cluster_node(s.cluster, 0);
     struct node_partition *p = node_partition_find_named(n, KW_STR("orders"), 0);
-    ck_assert_int_eq(log_end_offset(p->log), 3);
-    log_set_start_offset(p->log, 1);
+    ck_assert_int_eq(node_partition_log_end(p), 3);
+    log_set_start_offset(node_partition_inspect(p).log, 1);
     node_partition_start_moved(p);
     scenario_run_for(&s, 1000);
-    node_partition_damaged(p, log_generation(p->log), 2); /* a reader met it */
+    node_partition_damaged(p, log_generation(node_partition_log(p)), 2); /* a reader met it */
     scenario_run_for(&s, 3000);
     ck_assert(scenario_nobody_leads(&s));
     ck_assert_int_eq(elect_uncleanly(&s), KW_NONE);
     scenario_until(&s, produces, 10000, "it leads with nothing");
     ck_assert_int_eq(s.base_offset, 1);
-    ck_assert_int_eq(log_start_offset(p->log), 1);
+    ck_assert_int_eq(log_start_offset(node_partition_log(p)), 1);
     scenario_end(&s);
 }
 END_TEST
@@ -404,16 +405,17 @@ START_TEST(reset__forgets_the_durable_start)
     struct node *n = sim_cluster_node(s.cluster, victim);
     const struct meta_topic *t = meta_image_topic(n->image, "orders");
     struct node_partition *p = node_partition_find(n, &t->id, 0);
-    log_set_start_offset(p->log, 8); /* its own retention, ahead of the leader's */
+    log_set_start_offset(node_partition_inspect(p).log,
+                         8); /* its own retention, ahead of the leader's */
     node_partition_start_moved(p);
     scenario_run_for(&s, 1500);
     ck_assert_int_eq(node_log_start_durable(p), 8);
-    rep_on_damaged(p->rep, 9, node_now(n), &fx);
+    rep_on_damaged(node_partition_inspect(p).rep, 9, node_now(n), &fx);
     node_partition_run(p, &fx);
     scenario_run_for(&s, 200);
     scenario_until(&s, running_in_sync, 20000, "the replica is in sync again");
-    ck_assert_int_eq(log_start_offset(p->log), 0);
-    ck_assert_int_eq(log_end_offset(p->log), 10);
+    ck_assert_int_eq(log_start_offset(node_partition_log(p)), 0);
+    ck_assert_int_eq(node_partition_log_end(p), 10);
     ck_assert_int_eq(node_log_start_durable(p), 0);
     scenario_end(&s);
 }
@@ -445,7 +447,7 @@ START_TEST(start__that_waits_for_the_disk_is_told)
     struct node_partition *p = node_partition_find(n, &t->id, 0);
     sim_disk_stall(sim_host_disk(sim_cluster_host(s.cluster, (uint32_t)leader - 1)), 800);
     for (int64_t start = 4; start <= 8; start += 4) { /* retention */
-        log_set_start_offset(p->log, start);
+        log_set_start_offset(node_partition_inspect(p).log, start);
         node_partition_start_moved(p);
     }
     kw_list_offsets_request_init(&rq);
@@ -490,7 +492,8 @@ static void move_start(void *arg, uint32_t node)
     struct late_start *w = arg;
     const struct node_partition *p = orders(w->s, w->follower);
     uint64_t now_us = sim_world_now_us(w->s->world);
-    if (w->moved || p == NULL || p->log == NULL || log_end_offset(p->log) == 4)
+    if (w->moved || p == NULL || !node_partition_status(p).has_log ||
+        node_partition_log_end(p) == 4)
         return;
     if (w->waits_us == 0) {
         sim_disk_stall(sim_host_disk(sim_cluster_host(w->s->cluster, w->follower)), 1000);
@@ -499,7 +502,7 @@ static void move_start(void *arg, uint32_t node)
     if (now_us < w->waits_us + 300000)
         return;
     struct node_partition *led = orders(w->s, w->leader);
-    log_set_start_offset(led->log, 3);
+    log_set_start_offset(node_partition_inspect(led).log, 3);
     node_partition_start_moved(led);
     w->moved = true;
 }
@@ -509,8 +512,8 @@ static bool all_start_late(struct scenario *s)
 {
     for (uint32_t i = 0; i < 3; i++) {
         const struct node_partition *p = orders(s, i);
-        if (p == NULL || p->log == NULL || log_end_offset(p->log) != 12 ||
-            log_start_offset(p->log) != 3)
+        if (p == NULL || !node_partition_status(p).has_log || node_partition_log_end(p) != 12 ||
+            log_start_offset(node_partition_log(p)) != 3)
             return false;
     }
     return scenario_leader(s) > 0 && running_in_sync(s);
@@ -627,8 +630,9 @@ static void read_nothing(void *arg, const void *response)
 static const struct log *leaders_log(struct scenario *s)
 {
     uint32_t leader = (uint32_t)scenario_leader(s) - 1;
-    return node_partition_find_named(sim_cluster_node(s->cluster, leader), KW_STR("orders"), 0)
-        ->log;
+    return node_partition_inspect(
+               node_partition_find_named(sim_cluster_node(s->cluster, leader), KW_STR("orders"), 0))
+        .log;
 }
 
 static bool is_cleaned(struct scenario *s)
@@ -719,7 +723,7 @@ static void on_looked_at(struct log_read *r, int result)
 static void look_at(struct scenario *s, uint32_t node)
 {
     struct node *n = sim_cluster_node(s->cluster, node);
-    struct log *log = node_partition_find_named(n, KW_STR("orders"), 0)->log;
+    struct log *log = node_partition_inspect(node_partition_find_named(n, KW_STR("orders"), 0)).log;
     bool done = false;
     struct log_read r = {.bound_offset = INT64_MAX,
                          .max_bytes = 1 << 20,

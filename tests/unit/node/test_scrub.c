@@ -113,7 +113,7 @@ static bool is_known(struct scenario *s)
 {
     struct node *n = sim_cluster_node(s->cluster, victim);
     const struct node_partition *p = node_partition_find_named(n, KW_STR("orders"), 0);
-    return p != NULL && p->log != NULL && log_has_ranges(p->log);
+    return p != NULL && node_partition_status(p).has_log && log_has_ranges(node_partition_log(p));
 }
 
 static void on_stopped(void *arg)

@@ -155,7 +155,7 @@ static void forget_producers(struct scenario *s)
     for (uint32_t i = 0; i < s->nodes; i++) {
         const struct node_partition *p = node_partition_find_named(sim_cluster_node(s->cluster, i),
                                                                    KW_STR("orders"), 0);
-        ck_assert_uint_eq(log_producers_expire(log_producers(p->log), UINT64_MAX), 1);
+        ck_assert_uint_eq(log_producers_expire(node_partition_producers(p), UINT64_MAX), 1);
     }
 }
 

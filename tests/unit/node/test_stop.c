@@ -3,7 +3,7 @@
 #include "broker/api/api.h"
 #include "proto/base/log.h"
 #include "tests/unit/node/scenario.h"
-#include "broker/node/partition/private.h"
+#include "broker/node/partition/inspect.h"
 #include "broker/node/quorum/quorum.h"
 
 enum { NODES = 3, STOP_TIMEOUT_MS = 30000 };
@@ -110,7 +110,7 @@ static void ignore_answer(void *arg, const void *response)
 static bool is_creating(void *arg)
 {
     const struct node *n = arg;
-    return n->dirs[0].replicas->partitions_creating > 0;
+    return node_partitions_inspect(n).creating > 0;
 }
 
 static bool is_down(struct scenario *s)

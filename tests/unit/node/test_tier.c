@@ -4,7 +4,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/partition/log_start.h"
-#include "broker/node/partition/private.h"
+#include "broker/node/partition/inspect.h"
 #include "broker/node/quorum/recovery.h"
 #include "broker/node/tier/tier.h"
 #include "coordinator/metadata/reassign.h"

@@ -1,7 +1,7 @@
 /* Topics that go while something is under way on them: whoever waits is told, and what was half
  * made goes too. */
 #include "tests/unit/node/scenario.h"
-#include "broker/node/partition/private.h"
+#include "broker/node/partition/inspect.h"
 #include "broker/node/quorum/quorum.h"
 
 enum { NO_ANSWER = -1, LOST = -2 };
@@ -200,7 +200,7 @@ static bool all_open(struct scenario *s, const char *topic)
         struct node *n = sim_cluster_node(s->cluster, i);
         const struct meta_topic *t = meta_image_topic(n->image, topic);
         struct node_partition *p = t != NULL ? node_partition_find(n, &t->id, 0) : NULL;
-        if (p == NULL || p->state != NODE_PARTITION_OPEN)
+        if (!node_partition_is_open(p))
             return false;
     }
     return true;
@@ -215,7 +215,7 @@ static size_t count_partitions(struct scenario *s)
 {
     size_t count = 0;
     for (uint32_t i = 0; i < 3; i++)
-        count += HASH_COUNT(sim_cluster_node(s->cluster, i)->replicas->partitions);
+        count += node_partitions_count(sim_cluster_node(s->cluster, i));
     return count;
 }
 
@@ -373,7 +373,7 @@ START_TEST(reborn__has_offsets_of_its_own)
             scenario_until(&s, reborn_takes_one, 10000, "the first one takes records");
         scenario_run_for(&s, 1000);
         for (uint32_t i = 0; i < 3; i++) { /* retention */
-            log_set_start_offset(replica(&s, i, "reborn")->log, 4);
+            log_set_start_offset(node_partition_inspect(replica(&s, i, "reborn")).log, 4);
             node_partition_start_moved(replica(&s, i, "reborn"));
         }
         scenario_run_for(&s, 2000 + phase * 250);
@@ -388,8 +388,8 @@ START_TEST(reborn__has_offsets_of_its_own)
         scenario_until(&s, running_in_sync, 30000, "the brokers are back");
         scenario_until(&s, reborn_is_led, 30000, "the topic is there");
         for (uint32_t i = 0; i < 3; i++) {
-            ck_assert_int_ge(log_end_offset(replica(&s, i, "reborn")->log), 1);
-            ck_assert_int_eq(log_start_offset(replica(&s, i, "reborn")->log), 0);
+            ck_assert_int_ge(node_partition_log_end(replica(&s, i, "reborn")), 1);
+            ck_assert_int_eq(log_start_offset(node_partition_log(replica(&s, i, "reborn"))), 0);
         }
         scenario_end(&s);
     }
@@ -463,7 +463,7 @@ static bool pair_is_led(struct scenario *s)
     for (uint32_t i = 0; i < 3; i++) {
         struct node *n = sim_cluster_node(s->cluster, i);
         struct node_partition *p = n != NULL ? replica(s, i, "pair") : NULL;
-        if (p != NULL && rep_is_leader(p->rep))
+        if (p != NULL && node_partition_role(p) == REP_LEADER)
             return true;
     }
     return false;
@@ -494,7 +494,7 @@ static bool pair_is_cut(struct scenario *s, uint32_t node)
 {
     struct node *n = sim_cluster_node(s->cluster, node);
     struct node_partition *p = n != NULL ? replica(s, node, "pair") : NULL;
-    return p != NULL && rep_state(p->rep) == REP_TRUNCATING;
+    return p != NULL && node_partition_role(p) == REP_TRUNCATING;
 }
 
 /* 2.7: retention has emptied the leader's log while the follower was away. That one is asked to
@@ -514,7 +514,7 @@ START_TEST(unclean_election__reaches_below_a_start)
     scenario_until(&s, pair_alone, 10000, "one is left");
     for (int i = 0; i < 7; i++)
         scenario_until(&s, pair_takes_one, 10000, "the first one takes records");
-    log_set_start_offset(replica(&s, first, "pair")->log, 10);
+    log_set_start_offset(node_partition_inspect(replica(&s, first, "pair")).log, 10);
     node_partition_start_moved(replica(&s, first, "pair"));
     scenario_run_for(&s, 2000);
     sim_cluster_kill(s.cluster, first, false);
@@ -529,8 +529,8 @@ START_TEST(unclean_election__reaches_below_a_start)
         ck_assert(sim_world_step(s.world));
     node_partition_start_moved(replica(&s, first, "pair")); /* retention, or again after no space */
     scenario_until(&s, pair_whole, 30000, "both are in sync");
-    ck_assert_int_eq(log_end_offset(replica(&s, first, "pair")->log), 5);
-    ck_assert_int_eq(log_start_offset(replica(&s, first, "pair")->log), 0);
+    ck_assert_int_eq(node_partition_log_end(replica(&s, first, "pair")), 5);
+    ck_assert_int_eq(log_start_offset(node_partition_log(replica(&s, first, "pair"))), 0);
     scenario_run_for(&s, 1500);
     sim_cluster_kill(s.cluster, away, false);
     scenario_until(&s, pair_alone, 10000, "the first one is left");
@@ -538,8 +538,8 @@ START_TEST(unclean_election__reaches_below_a_start)
     scenario_run_for(&s, 500);
     sim_cluster_start(s.cluster, first);
     scenario_until(&s, pair_is_led, 30000, "the first one leads alone");
-    ck_assert_int_eq(log_end_offset(replica(&s, first, "pair")->log), 5);
-    ck_assert_int_eq(log_start_offset(replica(&s, first, "pair")->log), 0);
+    ck_assert_int_eq(node_partition_log_end(replica(&s, first, "pair")), 5);
+    ck_assert_int_eq(log_start_offset(node_partition_log(replica(&s, first, "pair"))), 0);
     sim_cluster_start(s.cluster, away);
     scenario_until(&s, pair_whole, 30000, "both are in sync");
     scenario_end(&s);
@@ -703,7 +703,7 @@ START_TEST(start__above_the_end_hides_nothing_later)
     scenario_run_for(&s, 1000);
     for (int i = 0; i < 5; i++)
         scenario_until(&s, alone_takes_one, 10000, "it takes records");
-    log_set_start_offset(replica(&s, 0, "reborn")->log, 5);
+    log_set_start_offset(node_partition_inspect(replica(&s, 0, "reborn")).log, 5);
     node_partition_start_moved(replica(&s, 0, "reborn"));
     scenario_run_for(&s, 1500);
     s.checks.unclean_asked = true;
@@ -713,8 +713,8 @@ START_TEST(start__above_the_end_hides_nothing_later)
         scenario_run_for(&s, 100);
         sim_cluster_start(s.cluster, 0);
         scenario_until(&s, alone_is_led, 20000, "it is led");
-        ck_assert_int_eq(log_end_offset(replica(&s, 0, "reborn")->log), 3 * life);
-        ck_assert_int_eq(log_start_offset(replica(&s, 0, "reborn")->log), 0);
+        ck_assert_int_eq(node_partition_log_end(replica(&s, 0, "reborn")), 3 * life);
+        ck_assert_int_eq(log_start_offset(node_partition_log(replica(&s, 0, "reborn"))), 0);
         for (int i = 0; i < 3; i++)
             scenario_until(&s, alone_takes_one, 10000, "it takes records");
         scenario_run_for(&s, 1500);

@@ -1,5 +1,5 @@
 /* A restored topic takes the place of another topic that had its name in between. */
-#include "broker/node/partition/private.h"
+#include "broker/node/partition/inspect.h"
 #include "proto/cluster/trash.pb-c.h"
 #include "proto/cluster/unpack.h"
 #include "tests/unit/node/scenario.h"
@@ -52,7 +52,7 @@ static bool is_led(struct scenario *s)
         return false;
     struct kb_uuid id = orders_id(s);
     const struct node_partition *p = node_partition_find(broker(s), &id, 0);
-    return p != NULL && p->state == NODE_PARTITION_OPEN && rep_leader(p->rep) == 1;
+    return node_partition_is_open(p) && rep_leader(node_partition_inspect(p).rep) == 1;
 }
 
 static void fill(struct scenario *s, int count)
@@ -86,7 +86,7 @@ START_TEST(restore__keeps_its_own_records_and_no_others)
         scenario_run_for(&s, 100);
         sim_cluster_start(s.cluster, 0);
         scenario_until(&s, is_led, 20000, "the broker is back");
-        ck_assert_int_eq(log_end_offset(node_partition_find(broker(&s), &id, 0)->log), 2);
+        ck_assert_int_eq(node_partition_log_end(node_partition_find(broker(&s), &id, 0)), 2);
         scenario_end(&s);
     }
 }

@@ -1,7 +1,7 @@
 /* Unclean elections among whole brokers: what replicas report, and what they keep (2.17, 4.13). */
 #include "broker/node/base/notices.h"
 #include "broker/node/partition/log_info.h"
-#include "broker/node/partition/private.h"
+#include "broker/node/partition/inspect.h"
 #include "broker/node/peer/rpc.h"
 #include "replication/log/recover.h"
 #include "tests/sim/sim_logs.h"
@@ -41,8 +41,8 @@ static bool winner_has_left(struct scenario *s)
 static bool loser_follows(struct scenario *s)
 {
     const struct node_partition *p = replica_of(s, loser);
-    return p != NULL && p->state == NODE_PARTITION_OPEN && log_end_offset(p->log) == COMMON &&
-           rep_state(p->rep) == REP_FOLLOWER;
+    return node_partition_is_open(p) && node_partition_log_end(p) == COMMON &&
+           node_partition_role(p) == REP_FOLLOWER;
 }
 
 static void produce(struct scenario *s, int count)
@@ -105,7 +105,8 @@ static void diverge(struct scenario *s, uint64_t seed)
     lose_the_isr(s);
     elect(s);
     sim_cluster_start(s->cluster, loser);
-    while (replica_of(s, loser) == NULL || rep_state(replica_of(s, loser)->rep) != REP_FOLLOWER)
+    while (replica_of(s, loser) == NULL ||
+           node_partition_role(replica_of(s, loser)) != REP_FOLLOWER)
         ck_assert(sim_world_step(s->world));
 }
 
@@ -214,7 +215,7 @@ START_TEST(tail__without_space_nothing_is_truncated)
     diverge(&s, 3002);
     sim_disk_settings(disk_of(&s, loser))->no_space_to_move = true;
     scenario_run_for(&s, 5000);
-    ck_assert_int_eq(log_end_offset(replica_of(&s, loser)->log), ALL);
+    ck_assert_int_eq(node_partition_log_end(replica_of(&s, loser)), ALL);
     ck_assert(node_notice_clear(sim_cluster_node(s.cluster, loser), "tail:orders-0"));
     sim_disk_settings(disk_of(&s, loser))->no_space_to_move = false;
     scenario_until(&s, scenario_whole, 20000, "all follow");
@@ -263,7 +264,7 @@ START_TEST(tail__of_a_corrupt_winner_is_kept)
     produce(&s, ALL);
     winner = 0;
     struct node_partition *p = replica_of(&s, winner);
-    rep_on_damaged(p->rep, COMMON, node_now(p->node), &fx);
+    rep_on_damaged(node_partition_inspect(p).rep, COMMON, node_now(node_partition_node(p)), &fx);
     node_partition_run(p, &fx);
     scenario_run_for(&s, 3000);
     ck_assert(scenario_nobody_leads(&s));
@@ -292,7 +293,7 @@ START_TEST(log_info__leaves_out_an_epoch_without_records)
     scenario_set_config(&s, "orders", "min.insync.replicas", "1");
     produce(&s, COMMON);
     loser = (uint32_t)scenario_leader(&s) - 1;
-    int32_t written = rep_leader_epoch(replica_of(&s, loser)->rep);
+    int32_t written = node_partition_leader_epoch(replica_of(&s, loser));
     sim_cluster_kill(s.cluster, loser, false);
     scenario_run_for(&s, 2000);
     winner = (uint32_t)sim_cluster_leader(s.cluster, 0);
@@ -302,18 +303,19 @@ START_TEST(log_info__leaves_out_an_epoch_without_records)
     scenario_until(&s, winner_has_left, 10000, "the frozen replica leaves the ISR");
     lose_the_isr(&s);
     struct node_partition *p = replica_of(&s, winner);
-    ck_assert_int_gt(log_last_epoch(p->log), written);
+    ck_assert_int_gt(log_last_epoch(node_partition_log(p)), written);
     Kvorum__LogInfoRequest__Item item = KVORUM__LOG_INFO_REQUEST__ITEM__INIT;
     Kvorum__LogInfoRequest__Item *items[] = {&item};
     item.has_topic_id = true;
-    item.topic_id = (ProtobufCBinaryData){sizeof(p->topic_id), p->topic_id.bytes};
+    item.topic_id = kc_uuid_field(node_partition_topic_id(p));
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_LOG_INFO_REQUEST;
     m.log_info_request = &(Kvorum__LogInfoRequest){.n_items = 1, .items = items};
-    (void)node_call_send(p->node, (struct node_call){.node_id = node_id(p->node),
-                                                     .request = &m,
-                                                     .done = read_last_epoch,
-                                                     .arg = &reported});
+    (void)node_call_send(node_partition_node(p),
+                         (struct node_call){.node_id = node_id(node_partition_node(p)),
+                                            .request = &m,
+                                            .done = read_last_epoch,
+                                            .arg = &reported});
     scenario_run_for(&s, 10);
     ck_assert_int_eq(reported, written);
     scenario_end(&s);

@@ -4,7 +4,7 @@
 #include "broker/node/base/state.h"
 #include "replication/log/impl.h"
 #include "tests/unit/node/scenario.h"
-#include "broker/node/partition/partition.h"
+#include "broker/node/partition/inspect.h"
 
 enum { RECORDS = 4, HEAL_MS = 30000 };
 
@@ -60,7 +60,8 @@ static uint32_t fill(struct scenario *s)
         ck_assert_int_eq(scenario_produce(s, "value"), KW_NONE);
     scenario_run_for(s, 2000);
     uint32_t leader = (uint32_t)scenario_leader(s) - 1;
-    log_cache_drop(partition_of(s, leader)->log); /* as what other clients write would */
+    log_cache_drop(node_partition_inspect(partition_of(s, leader))
+                       .log); /* as what other clients write would */
     return leader;
 }
 
@@ -102,7 +103,8 @@ START_TEST(sector__holds_no_follower_back)
     ck_assert_int_eq(sim_disk_spoil(disk_of(&s, leader), SCENARIO_LOG, 100), 0);
     sim_cluster_start(s.cluster, away);
     for (int ms = 0; ms < HEAL_MS && !scenario_whole(&s); ms += 5) {
-        ck_assert_int_eq(rep_log_state(partition_of(&s, leader)->rep), REP_LOG_WHOLE);
+        ck_assert_int_eq(rep_log_state(node_partition_inspect(partition_of(&s, leader)).rep),
+                         REP_LOG_WHOLE);
         sim_client_refresh(s.client);
         scenario_run_for(&s, 5);
     }
@@ -129,7 +131,7 @@ START_TEST(errors__that_pass_change_nothing)
     struct scenario s;
     scenario_start(&s, 4);
     uint32_t leader = fill(&s);
-    int32_t epoch = rep_leader_epoch(partition_of(&s, leader)->rep);
+    int32_t epoch = node_partition_leader_epoch(partition_of(&s, leader));
     for (uint32_t turn = 0; turn < 6; turn++) {
         bool bad = turn % 2 == 0;
         for (int second = 0; second < 3; second++) {
@@ -140,7 +142,7 @@ START_TEST(errors__that_pass_change_nothing)
                 sim_disk_forget_failures(disk_of(&s, i)); /* nobody has to leave for them */
         }
     }
-    ck_assert_int_eq(rep_leader_epoch(partition_of(&s, leader)->rep), epoch);
+    ck_assert_int_eq(node_partition_leader_epoch(partition_of(&s, leader)), epoch);
     ck_assert(scenario_whole(&s));
     scenario_end(&s);
 }

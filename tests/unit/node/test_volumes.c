@@ -7,7 +7,7 @@
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/sim_solo.h"
 #include "tests/unit/unit.h"
-#include "broker/node/partition/private.h"
+#include "broker/node/partition/inspect.h"
 
 enum { NODES = 3, LIMIT_MS = 20000 };
 
@@ -185,7 +185,7 @@ static void mount_late(uint64_t seed, uint64_t snapshot_bytes)
     start_all();
     expect_orders();
     for (uint32_t i = 0; i < NODES; i++)
-        ck_assert_uint_eq(HASH_COUNT(nodes[i].node->replicas->partitions), NODES);
+        ck_assert_uint_eq(node_partitions_count(nodes[i].node), NODES);
     release();
 }
 

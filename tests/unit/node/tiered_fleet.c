@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "broker/node/controller/controller.h"
-#include "broker/node/partition/private.h"
+#include "broker/node/partition/inspect.h"
 #include "broker/node/tier/identity.h"
 #include "replication/log/format/head.h"
 
@@ -44,7 +44,7 @@ static struct node_partition *find_leader(void)
         struct node *n = fleet_node(id);
         struct node_partition *p = n != NULL ? node_partition_find_named(n, KW_STR("orders"), 0)
                                              : NULL;
-        if (p != NULL && p->state == NODE_PARTITION_OPEN && p->leading)
+        if (node_partition_leads(p))
             return p;
     }
     return NULL;
@@ -140,7 +140,7 @@ struct kb_block *tiered_batch(int64_t producer_id)
     struct kw_batch_builder builder;
     struct kb_block *batch = NULL;
     char value[VALUE_BYTES + 1];
-    format_value(log_end_offset(p->log), value);
+    format_value(node_partition_log_end(p), value);
     kw_batch_builder_init(&builder);
     if (producer_id >= 0) {
         builder.attributes = KW_BATCH_TRANSACTIONAL;
@@ -148,7 +148,7 @@ struct kb_block *tiered_batch(int64_t producer_id)
         builder.producer_epoch = 0;
         builder.base_sequence = 0;
     }
-    ck_assert_int_eq(kw_batch_builder_add(&builder, kb_env_wall_ms(p->node->env),
+    ck_assert_int_eq(kw_batch_builder_add(&builder, kb_env_wall_ms(node_partition_node(p)->env),
                                           kw_bytes_of(NULL, 0), kw_bytes_of(value, VALUE_BYTES)),
                      0);
     ck_assert_int_eq(kw_batch_builder_finish(&builder, &batch), 0);
@@ -162,12 +162,13 @@ void tiered_append(struct kb_block *batch)
     struct node_partition *p = tiered_leader();
     struct log_appended appended;
     struct rep_effects fx;
-    tiered_until(log_append_leader(p->log, batch, 0, batch->size, rep_leader_epoch(p->rep),
-                                   &appended) == LOG_APPEND_OK);
+    tiered_until(log_append_leader(node_partition_inspect(p).log, batch, 0, batch->size,
+                                   node_partition_leader_epoch(p), &appended) == LOG_APPEND_OK);
     (void)kb_block_unref(batch);
-    rep_on_appended(p->rep, log_end_offset(p->log), node_now(p->node), &fx);
+    rep_on_appended(node_partition_inspect(p).rep, node_partition_log_end(p),
+                    node_now(node_partition_node(p)), &fx);
     node_partition_run(p, &fx);
-    tiered_until(rep_hw(p->rep) > appended.last_offset);
+    tiered_until(node_partition_high_watermark(p) > appended.last_offset);
 }
 
 void tiered_produce(int count)
@@ -180,11 +181,11 @@ int64_t tiered_fill(int segments, int records)
 {
     for (int i = 0; i < segments; i++) {
         tiered_produce(records);
-        if (!log_is_rolling(tiered_leader()->log))
-            log_roll(tiered_leader()->log, NULL, NULL);
-        tiered_until(!log_is_rolling(tiered_leader()->log));
+        if (!log_is_rolling(node_partition_log(tiered_leader())))
+            log_roll(node_partition_inspect(tiered_leader()).log, NULL, NULL);
+        tiered_until(!log_is_rolling(node_partition_log(tiered_leader())));
     }
-    return log_end_offset(tiered_leader()->log);
+    return node_partition_log_end(tiered_leader());
 }
 
 /* ---- looking into the bucket ---- */
