@@ -1,11 +1,11 @@
 /* Kvorum's own request behind `kvorum log repair`: describe, scrub and repair one local replica. */
 #include "broker/api/log_dirs.h"
 #include "broker/api/private_api.h"
-#include "broker/node/partition/repair.h"
-#include "broker/node/partition/repair_command.h"
 #include "broker/node/request/audit.h"
 #include "broker/node/tier/findings.h"
 #include "broker/node/tier/loss.h"
+#include "broker/node/upkeep/repair.h"
+#include "broker/node/upkeep/repair_command.h"
 #include "coordinator/metadata/features.h"
 #include "proto/cluster/log_repair.h"
 #include "replication/log/format/scan.h"

@@ -15,6 +15,7 @@
 
 #include "broker/node/request/visitor.h"
 #include "broker/node/restore/restore.h"
+#include "broker/node/upkeep/repair.h"
 #include "proto/cluster/status.pb-c.h"
 #include "broker/node/watch.h"
 #include "broker/node/lifecycle/disk_speed.h"
@@ -26,7 +27,6 @@
 #include "coordinator/metadata/disks/directory.h"
 #include "coordinator/metadata/config/dynamic_config.h"
 #include "coordinator/metadata/mirror/mirror.h"
-#include "broker/node/partition/repair.h"
 
 enum {
     STATUS_PARTITIONS_MAX = 20000,

@@ -20,6 +20,7 @@
 #include "broker/node/share/share.h"
 #include "broker/node/tier/cache.h"
 #include "broker/node/txn/txn.h"
+#include "broker/node/upkeep/upkeep.h"
 #include "broker/node/watch.h"
 #include "broker/node/quorum/history.h"
 #include "broker/node/quorum/identity.h"
@@ -78,6 +79,7 @@ struct node *node_new(struct kb_env *env, const struct node_config *config)
     node_links_init(n, &node_peer_wiring);
     node_partitions_init(n, &node_partition_wiring);
     node_producers_init(n);
+    node_upkeep_init(n);
     node_watch_init(n);
     coord_runtime_init(n);
     coord_register(n, &coord_groups);
@@ -131,9 +133,7 @@ struct node *node_free(struct node *n)
     node_mirrors_free(n);
     node_yields_free(n);
     node_validator_free(n);
-    node_retention_free(n);
     node_producers_free(n);
-    node_scrub_free(n);
     for (size_t i = 0; i < n->dirs_count; i++)
         node_storage_free(&n->dirs[i]);
     node_txn_free(n);
@@ -142,6 +142,7 @@ struct node *node_free(struct node *n)
     node_share_free(n);
     node_fetcher_free(n);
     node_partitions_free(n);
+    node_upkeep_free(n);
     node_lifecycle_free(n);
     node_quorum_free(n);
     KB_ASSERT(LIST_EMPTY(&n->requests));

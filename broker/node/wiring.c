@@ -11,6 +11,8 @@
 #include "broker/node/tier/cache.h"
 #include "broker/node/tier/tier.h"
 #include "broker/node/txn/txn.h"
+#include "broker/node/upkeep/repair.h"
+#include "broker/node/upkeep/upkeep.h"
 #include "broker/node/watch.h"
 #include "broker/node/quorum/history.h"
 #include "broker/node/quorum/identity.h"
@@ -18,7 +20,6 @@
 #include "broker/node/lifecycle/lifecycle.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/partition/log_info.h"
-#include "broker/node/partition/repair.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/peer/rpc.h"
 
@@ -202,4 +203,5 @@ const struct node_partition_handler node_partition_wiring = {
     .high_watermark_advanced = coord_high_watermark_advanced,
     .verify = node_txn_verify,
     .remote = &node_tier_reader,
+    .upkeep = &node_upkeep_handler,
 };

@@ -6,7 +6,7 @@ import subprocess
 
 # Lowest layer first. "." stands for the files directly in the module's folder.
 ORDER = {
-    "broker/node": ["base", "peer", "quorum", "controller", "task", "partition", "lifecycle", "tier", "request", "coord", "txn", "share", "import", "mirror", "backup", "restore", "."],
+    "broker/node": ["base", "peer", "quorum", "controller", "task", "partition", "upkeep", "lifecycle", "tier", "request", "coord", "txn", "share", "import", "mirror", "backup", "restore", "."],
     "broker/server": ["base", "config", "disk", "net", "bucket", "."],
     "broker/cli": ["util", "client", "report", "plan", "scale", "cmd", "dump", "demo", "table", "compat", "."],
     "broker/http": ["query", "listener", "."],
@@ -19,6 +19,7 @@ PARTITION = "broker/node/partition/"
 SEALED = {
     PARTITION + "private.h": (PARTITION,),
     PARTITION + "inspect.h": (PARTITION, "tests/"),
+    PARTITION + "maintenance.h": (PARTITION, "broker/node/upkeep/", "tests/"),
 }
 PARTITION_STRUCT = re.compile(r"\bstruct\s+node_partition\s*\{")
 ANY_INCLUDE = re.compile(r'^\s*#\s*include\s*["<]([^">]+)', re.MULTILINE)

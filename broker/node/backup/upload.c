@@ -2,11 +2,11 @@
  * watermark, and a manifest of all. Each step is chosen from the state, so any can be repeated. */
 #include "broker/node/backup/chain.h"
 #include "broker/node/backup/save_private.h"
-#include "broker/node/partition/compaction.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/tier/copy.h"
 #include "broker/node/tier/identity.h"
 #include "broker/node/tier/load.h"
+#include "broker/node/upkeep/upkeep.h"
 #include "coordinator/metadata/bucket/tier.h"
 #include "proto/base/mutant.h"
 #include "replication/log/ranges.h"

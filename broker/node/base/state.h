@@ -136,6 +136,7 @@ struct node {
     struct node_control *control; /* non-NULL while active controller */
     struct node_tasks *tasks;     /* NULL until it is needed */
     struct node_replicas *replicas;
+    struct node_upkeep *upkeep;
     struct node_tier_cache *tier_cache; /* NULL until the first read from the bucket */
     struct node_tier *tier;             /* these five are NULL until they are needed */
     struct node_tier_copies *tier_copies;

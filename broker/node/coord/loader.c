@@ -1,5 +1,6 @@
 /* Replays a partition's log into a new state machine, one slice per event (rules 6.7, 7.7). */
 #include "broker/node/coord/private.h"
+#include "broker/node/upkeep/upkeep.h"
 #include "proto/base/mutant.h"
 #include "broker/node/base/hold.h"
 
@@ -118,10 +119,10 @@ static void on_read(struct log_read *r, int result)
     s->reading = false;
     if (result != LOG_READ_OK) {
         coord_shard_fail(s, COORD_RETRY_MS);
-        node_scrub_read_ended(s->partition, r, result); /* may close s */
+        node_upkeep_read_ended(s->partition, r, result); /* may close s */
         return;
     }
-    node_scrub_read_ended(s->partition, r, result);
+    node_upkeep_read_ended(s->partition, r, result);
     s->copying = true;
     s->load.done = on_bytes;
     s->load.user = s;

@@ -219,7 +219,7 @@ void node_partition_refresh(struct node_partition *p)
     struct log_config config;
     node_origin_in_service(p);
     node_partition_log_config(p, &config);
-    node_retention_configure(p, &config);
+    node_upkeep_hooks(p)->configured(p, &config);
     log_set_config(p->log, &config);
     refresh_throttles(p);
     int r = rep_apply_image(p->rep, &image, node_now(n), &fx);

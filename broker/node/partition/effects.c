@@ -4,7 +4,6 @@
 #include "broker/node/partition/mirror_append.h"
 #include "broker/node/partition/origin.h"
 #include "broker/node/partition/private.h"
-#include "broker/node/partition/repair.h"
 #include "broker/node/partition/trash.h"
 #include "broker/node/partition/truncation.h"
 
@@ -294,9 +293,6 @@ void node_partitions_tick(struct node *n, uint64_t now_ms)
         node_trash_tick(&n->dirs[i], now_ms);
         node_origins_write(&n->dirs[i]);
     }
-    node_retention_tick(n, now_ms);
-    node_scrub_tick(n, now_ms);
-    node_repair_tick(n, now_ms);
 }
 
 /* ---- closing

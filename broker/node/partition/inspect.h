@@ -5,14 +5,13 @@
  * layers from including it. */
 
 #include "broker/node/base/state.h"
-#include "broker/node/partition/partition.h"
+#include "broker/node/partition/maintenance.h"
 
 struct node_partition_parts {
     struct log *log; /* NULL while it has none */
     struct rep *rep;
     enum log_state log_state;                 /* what recovery found */
     const struct node_append_op *oldest_wait; /* for its acknowledgement; NULL: none */
-    uint64_t trim_began_ms, trim_next_ms;
 };
 struct node_partition_parts node_partition_inspect(const struct node_partition *p);
 
@@ -35,12 +34,7 @@ uint64_t node_replicate_polled_ms(const struct node_partition *p, int32_t node_i
  * not in the present epoch, or in another life than the image's (3.7). */
 uint64_t node_replicate_heard_ms(const struct node_partition *p, int32_t node_id, uint64_t link);
 void node_partition_start_moved(struct node_partition *p);
-/* What the log holds from this offset on, in this generation, is not what was written (10.4). p may
- * be NULL: it left meanwhile. */
-void node_partition_damaged(struct node_partition *p, uint32_t generation, int64_t from);
-/* The same wish for another reason. The replica stays in the ISR. */
-void node_hand_over(struct node_partition *p);
-/* retention.c: retention and compaction */
-void node_retention_tick(struct node *n, uint64_t now_ms);
+/* The producer state lacks what a range holds, and a repair may still bring it (2.16). */
+bool node_partition_awaits_producers(const struct node_partition *p);
 
 #endif

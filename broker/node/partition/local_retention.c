@@ -4,7 +4,6 @@
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/remote.h"
-#include "broker/node/partition/repair.h"
 #include "broker/node/partition/tiered.h"
 #include "coordinator/metadata/bucket/tier.h"
 #include "proto/base/mutant.h"
@@ -66,7 +65,7 @@ static int64_t forced_start(const struct node_partition *p, int64_t uploaded)
         return uploaded;
     /* No replica can repair it, but the bucket has those records. */
     if (log_range_next(p->log, 0, &range) && range.to <= uploaded &&
-        node_repair_read_error(p, range.from) == KW_CORRUPT_MESSAGE)
+        node_partition_read_error(p, range.from) == KW_CORRUPT_MESSAGE)
         return range.to;
     return -1;
 }

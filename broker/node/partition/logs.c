@@ -194,7 +194,7 @@ void node_partition_create(struct node_partition *p, int64_t first_offset)
     if (p->dir_log == NULL)
         p->dir_log = log_dir_log_add(p->dir->store, p->topic, p->index);
     log_dir_log_renew(p->dir->store, p->dir_log);
-    node_retention_forget(p);
+    node_upkeep_hooks(p)->log_retired(p);
     p->first_offset = first_offset;
     node_partition_set_state(p, NODE_PARTITION_CREATING);
     d->replicas->partitions_creating++;

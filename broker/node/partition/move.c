@@ -3,7 +3,6 @@
  * whichever the image names after a crash has all records. */
 #include "broker/node/partition/move.h"
 
-#include "broker/node/partition/compaction.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/throttle.h"
 #include "broker/node/quorum/staleness.h"
@@ -76,10 +75,8 @@ static void end(struct node_move *v)
 {
     struct node_moves *all = moves_of(v);
     KB_ASSERT(v->successor == NULL);
-    if (v->phase != QUEUED) {
-        node_compaction_resume(all->node, &v->key);
+    if (v->phase != QUEUED)
         node_throttle_release(&all->ticket);
-    }
     v->source->move = NULL;
     v->source = NULL;
     TAILQ_REMOVE(&all->queue, v, entries);
@@ -130,7 +127,6 @@ static void begin(struct node_move *v)
     struct node_partition *p = v->source;
     v->copy = log_copy_new(p->log, v->to->store, v->to->disk, p->topic, p->index, wake,
                            moves_of(v));
-    node_compaction_pause(p->node, &v->key);
     enter(v, COPYING);
 }
 
@@ -171,9 +167,9 @@ static bool can_switch(const struct node_move *v)
     int32_t epoch = 0;
     return (state == REP_LEADER || state == REP_FOLLOWER || state == REP_IDLE) &&
            rep_standing_report(p->rep, &epoch) == REP_REPORT_NONE &&
-           !node_compaction_is_running(p) && !p->trim.running && !p->dir->hung && !v->to->hung &&
-           log_copy_can_install(v->copy) && p->node->state == NODE_RUNNING &&
-           node_image_is_current(p->node, node_now(p->node));
+           !node_upkeep_hooks(p)->is_compacting(p) && !node_upkeep_hooks(p)->is_trimming(p) &&
+           !p->dir->hung && !v->to->hung && log_copy_can_install(v->copy) &&
+           p->node->state == NODE_RUNNING && node_image_is_current(p->node, node_now(p->node));
 }
 
 static void copy_more(struct node_move *v)
@@ -337,6 +333,13 @@ void node_move_state_changed(struct node_partition *p)
 }
 
 /* ---- the queue ---- */
+
+bool node_move_is_running(const struct node_partition *p)
+{
+    const struct node_moves *all = p->node->replicas->moves;
+    const struct node_move *v = all != NULL ? TAILQ_FIRST(&all->queue) : NULL;
+    return v != NULL && v->phase != QUEUED && memcmp(&v->key, &p->key, sizeof(p->key)) == 0;
+}
 
 static void advance(struct node_move *v)
 {

@@ -19,6 +19,8 @@ struct node_move_progress {
 /* False if the replica is not moving. */
 bool node_move_progress(struct node *n, const struct kb_uuid *topic_id, int32_t index,
                         struct node_move_progress *ret);
+/* Its files are being copied or switched, so compaction must wait. */
+bool node_move_is_running(const struct node_partition *p);
 
 /* ---- for the partition layer ---- */
 

@@ -48,7 +48,7 @@ void node_partitions_relieve(struct node_dir *d)
 void node_partition_retire(struct node_partition *p, enum rep_fail_reason reason)
 {
     struct rep_effects fx;
-    node_scrub_forget(p);
+    node_upkeep_hooks(p)->log_retired(p);
     node_fetcher_forget(p); /* before its successor asks the same leader */
     node_partition_hide(p);
     if (p->state != NODE_PARTITION_OPEN)

@@ -5,7 +5,6 @@
 
 #include "broker/node/partition/mirror_append.h"
 #include "broker/node/partition/private.h"
-#include "broker/node/partition/repair.h"
 #include "broker/node/partition/tiered.h"
 #include "proto/base/mutant.h"
 
@@ -43,7 +42,7 @@ static enum kw_error find_end(const struct node_list_offset_op *op, int64_t *ret
         *ret = rep_log_end(p->rep);
         return KW_NONE;
     }
-    if (op->read_committed && node_repair_awaits_producers(p))
+    if (op->read_committed && node_partition_awaits_producers(p))
         return KW_OFFSET_NOT_AVAILABLE;
     enum rep_read_result r = rep_latest(p->rep, isolation, node_partition_last_stable(p), ret);
     if (r == REP_READ_OK)
@@ -115,7 +114,7 @@ static void on_time_found(struct log_time_query *q, int result)
         op->done(op);
     /* The client's retry succeeds once the batch is repaired (rule 10.4). */
     if (corrupt_offset >= 0 && p->state == NODE_PARTITION_OPEN)
-        node_partition_corrupt(p, log_generation(p->log), corrupt_offset);
+        node_upkeep_hooks(p)->read_ended(p, &(struct log_read){.offset = corrupt_offset}, result);
 }
 
 static void give_up(struct node_disk_wait *w)

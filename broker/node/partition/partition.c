@@ -8,7 +8,6 @@
 #include "broker/node/partition/origin.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/producers.h"
-#include "broker/node/partition/repair.h"
 #include "broker/node/partition/throttle.h"
 #include "broker/node/partition/tiered.h"
 #include "replication/log/dir/copies.h"
@@ -58,7 +57,7 @@ static bool view_compacted_beyond(void *arg, int64_t offset)
     const struct node_partition *p = arg;
     int64_t gaps_below = log_gaps_below(p->log);
     int64_t start = log_start_offset(p->log);
-    return node_retention_is_compacting(p) ||
+    return node_upkeep_hooks(p)->is_compacting(p) ||
            log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) > start ||
            (gaps_below != INT64_MAX && gaps_below > start);
 }
@@ -114,6 +113,7 @@ struct node_partition *node_partition_new(struct node_dir *d, const char *topic,
     TAILQ_INIT(&p->pending_fx);
     p->unstable_offset = -1;
     node_partition_insert(p);
+    p->upkeep = node_upkeep_hooks(p)->added(p);
     return p;
 }
 
@@ -126,6 +126,7 @@ void node_partition_set_shard(struct node_partition *p, struct coord_shard *shar
 void node_partition_free(struct node_partition *p)
 {
     KB_ASSERT(p->shard == NULL);
+    node_upkeep_hooks(p)->removed(p);
     HASH_DEL(p->node->replicas->partitions, p);
     node_partition_dequeue(p);
     if (p->dir->store != NULL)
@@ -137,7 +138,6 @@ void node_partition_free(struct node_partition *p)
     node_verify_fail_all(p);
     node_mirror_fail(p);
     node_refused_free(p);
-    node_repair_forget(p);
     (void)rep_free(p->rep);
     (void)log_free(p->log);
     node_truncation_free(p);
@@ -158,7 +158,6 @@ void node_partitions_free(struct node *n)
         node_partition_free(p);
     }
     node_proposals_free(n);
-    node_repair_free(n);
     (void)node_throttle_free(n->replicas->leader_throttle);
     (void)node_throttle_free(n->replicas->follower_throttle);
     for (size_t i = 0; i < n->dirs_count; i++) {
@@ -264,7 +263,7 @@ void node_partition_opened(struct node_partition *p)
     /* What a start has cut off was not cleaned where it comes again. */
     if (log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) > facts.log_end)
         log_dir_mark_set(p->dir->store, p->dir_log, LOG_DIR_CLEANER, facts.log_end);
-    node_repair_changed(p);
+    node_upkeep_hooks(p)->ranges_changed(p);
     rep_log_opened(p->rep, &facts, node_now(n), &fx);
     node_partition_run(p, &fx);
     node_holds_run(n); /* requests may be waiting for this log */

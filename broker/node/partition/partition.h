@@ -34,6 +34,7 @@ struct node_partition_handler {
     void (*high_watermark_advanced)(struct node_partition *p);
     void (*verify)(struct node_verification *v); /* ask the transaction coordinator */
     const struct node_remote_reader *remote;     /* remote.h */
+    const struct node_upkeep_handler *upkeep;    /* maintenance.h */
 };
 /* handler outlives the node. */
 void node_partitions_init(struct node *n, const struct node_partition_handler *handler);
@@ -79,11 +80,6 @@ void node_partitions_report(struct node *n, struct kb_arena *arena,
 struct coord_shard *node_partition_shard(const struct node_partition *p);
 void node_partition_set_shard(struct node_partition *p, struct coord_shard *shard);
 void node_produce_fail_all(struct node_partition *p, enum rep_fail_reason reason);
-void node_retention_free(struct node *n);
-void node_scrub_free(struct node *n);
-/* A read of p's log for a client, a follower or a group shard ended with this result. Damage, and
- * errors that stay, are acted on: p may lead no more when this returns. */
-void node_scrub_read_ended(struct node_partition *p, const struct log_read *r, int result);
 
 /* One batch for one partition. done runs exactly once, maybe before node_append returns. */
 /* Which batch of an idempotent producer; producer_id -1: of another. */

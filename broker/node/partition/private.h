@@ -77,22 +77,8 @@ struct node_partition {
     TAILQ_HEAD(, node_fetch_wait) fetch_waits; /* client fetches parked on this partition */
     struct coord_shard *shard; /* owned by coord/; NULL unless a coordinator runs here */
     struct node_fetcher_entry *fetch_entry; /* fetcher.c */
-    struct {
-        int64_t offset;
-        int32_t leader_epoch;
-        uint64_t first_ms, last_ms; /* last_ms 0: none */
-    } unreadable;                   /* where the leader's reads fail (scrub.c) */
-    uint32_t scrub_round;           /* the last one that met it */
-    bool compaction_unfinished;     /* the last run ended because its map was full */
-    uint64_t compaction_failed_ms;  /* when the last attempt ended without progress, or 0 */
-    bool retention_goes_on;         /* the last pass removed some segments; maybe not all */
-    uint32_t retention_round;       /* likewise */
-    struct {
-        bool running;
-        uint64_t began_ms, next_ms;
-        int64_t bound;             /* of the last one */
-    } trim;                        /* trim.c */
-    struct meta_log_config config; /* the topic's, as of configs_changed == config_seen */
+    struct upkeep_replica *upkeep;          /* owned by upkeep/ */
+    struct meta_log_config config;          /* the topic's, as of configs_changed == config_seen */
     bool leader_throttled, follower_throttled; /* by the topic's lists (throttle.h) */
     uint64_t config_seen;                      /* 0: look it up again */
     UT_hash_handle hh;                         /* by (topic id, index) */
@@ -131,7 +117,6 @@ struct node_dir_replicas {
         bool due;
         struct log_origins writing;
     } origins;                               /* origin.c */
-    struct cleaner *cleaner;                 /* retention.c */
     TAILQ_HEAD(, node_disk_wait) disk_waits; /* oldest first */
 };
 
@@ -153,9 +138,6 @@ struct node_replicas {
     struct node_proposals *proposals;
     struct node_validator *validator;
     struct node_producers *producers;
-    struct node_retention *retention;
-    struct node_scrub *scrub;
-    struct node_repairs *repairs;
     struct node_moves *moves;
     struct node_directory_wishes *directory_wishes;
     struct node_throttle *leader_throttle, *follower_throttle;
@@ -171,6 +153,12 @@ static inline bool node_partition_is_offline(const struct node_partition *p)
 {
     return p->dir->state == NODE_DIR_FAILED;
 }
+static inline const struct node_upkeep_handler *node_upkeep_hooks(const struct node_partition *p)
+{
+    return p->node->replicas->handler->upkeep;
+}
+/* What a consumer gets for an offset that cannot be read (2.16). */
+enum kw_error node_partition_read_error(const struct node_partition *p, int64_t offset);
 /* Another replica of the partition may enter the table. */
 void node_partition_hide(struct node_partition *p);
 /* offline.c: hides it and ends its role, without showing it the image. */
@@ -238,25 +226,6 @@ bool node_append_is_marker(const struct node_append_op *op, struct log_producer_
 void node_verify_note_marker(struct node_partition *p, const struct log_producer_batch *marker,
                              bool v2);
 void node_verify_fail_all(struct node_partition *p);
-/* The log is about to get this configuration. A shorter retention then applies at once. */
-void node_retention_configure(struct node_partition *p, const struct log_config *config);
-/* trim.c: retention inside a segment, on a full disk */
-void node_trim_next(struct node_dir *d, int64_t wall_ms);
-void node_trim_clear_notice(struct node *n);
-/* p has a new log: a compaction under way is of the former one. */
-void node_retention_forget(struct node_partition *p);
-bool node_retention_is_compacting(const struct node_partition *p);
-/* scrub.c: closed segments are read now and then, to find what has gone bad */
-void node_scrub_tick(struct node *n, uint64_t now_ms);
-/* Its read under way, if it has one, is not waited for. */
-void node_scrub_forget(const struct node_partition *p);
-void node_scrub_progress(const struct node *n, uint64_t *ret_bytes, uint64_t *ret_percent);
-/* A checksum failed at this offset, in this generation of the log. p may be NULL. */
-void node_partition_corrupt(struct node_partition *p, uint32_t generation, int64_t offset);
-/* Reads keep failing there, and no range can be fetched instead. */
-void node_scrub_unreadable(struct node_partition *p, int64_t from);
-/* How many other ISR members are live. */
-size_t node_partition_other_copies(const struct node_partition *p);
 void node_refused_add(struct node_partition *p, const struct node_sequence *sequence,
                       enum kw_error error);
 /* When this very batch was refused here, if that was not long ago; else 0. */
@@ -297,8 +266,6 @@ void node_report(struct node_partition *p, enum rep_report report);
 /* Its log finds no space: another leader is wanted, not more often than it may be asked for. */
 void node_report_disk_full(struct node_partition *p);
 void node_default_log_config(struct node *n, struct log_config *ret);
-/* A mirror's source decides its records and its log start offset. */
-bool node_partition_is_copying(const struct node_partition *p);
 /* The topic's settings; valid until the image changes. */
 const struct meta_log_config *node_partition_config(struct node_partition *p);
 void node_partition_log_config(struct node_partition *p, struct log_config *ret);

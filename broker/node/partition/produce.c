@@ -5,7 +5,6 @@
 #include "proto/base/mutant.h"
 #include "broker/node/partition/mirror_append.h"
 #include "broker/node/partition/private.h"
-#include "broker/node/partition/repair.h"
 #include "broker/node/partition/producers.h"
 #include "broker/node/partition/trash.h"
 #include "coordinator/metadata/disks/directory.h"
@@ -357,7 +356,7 @@ static bool check_sequence(struct node_partition *p, struct node_append_op *op)
     }
     if (b.producer_id < 0)
         return true;
-    if (node_repair_awaits_producers(p)) { /* it could take a retry for a new batch */
+    if (node_partition_awaits_producers(p)) { /* it could take a retry for a new batch */
         refuse(p, op, KW_KAFKA_STORAGE_ERROR);
         return false;
     }

@@ -189,9 +189,8 @@ struct coord_shard *node_partition_shard(const struct node_partition *p)
 
 struct node_partition_parts node_partition_inspect(const struct node_partition *p)
 {
-    return (struct node_partition_parts){p->log,           p->rep,
-                                         p->log_state,     TAILQ_FIRST(&p->produce_waits),
-                                         p->trim.began_ms, p->trim.next_ms};
+    return (struct node_partition_parts){p->log, p->rep, p->log_state,
+                                         TAILQ_FIRST(&p->produce_waits)};
 }
 
 struct node_partitions_backlog node_partitions_inspect(const struct node *n)

@@ -3,7 +3,6 @@
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/mirror_append.h"
 #include "broker/node/partition/private.h"
-#include "broker/node/partition/repair.h"
 #include "broker/node/partition/tiered.h"
 #include "proto/base/mutant.h"
 #include "replication/log/ranges.h"
@@ -11,7 +10,7 @@
 /* Consumers do not retry CORRUPT_MESSAGE, so it is not for records that the bucket will serve. */
 static enum kw_error unreadable_error(struct node_partition *p, int64_t offset)
 {
-    enum kw_error error = node_repair_read_error(p, offset);
+    enum kw_error error = node_partition_read_error(p, offset);
     return error == KW_CORRUPT_MESSAGE && node_local_retention_covers_range(p, offset)
                ? KW_KAFKA_STORAGE_ERROR
                : error;
@@ -104,7 +103,7 @@ static void log_result(struct node_read_op *op, int result)
         node_read(op);
         return;
     }
-    node_scrub_read_ended(p, &op->log_read, result);
+    node_upkeep_hooks(p)->read_ended(p, &op->log_read, result);
     switch (result) {
     case LOG_READ_OK:
         if (op->read_committed && !KB_MUTANT("txn-aborts-not-listed") && !find_aborted(op)) {
@@ -226,7 +225,7 @@ void node_read(struct node_read_op *op)
     if (r == REP_READ_NOT_LEADER && op->from_follower)
         r = node_follower_read(p, read, &answer);
     bool succeeds = r == REP_READ_OK || r == REP_READ_WAIT;
-    if (succeeds && op->read_committed && node_repair_awaits_producers(p)) {
+    if (succeeds && op->read_committed && node_partition_awaits_producers(p)) {
         finish(op, KW_KAFKA_STORAGE_ERROR);
         return;
     }

@@ -293,7 +293,7 @@ static void take_records(struct follow *f, const struct rep_fetch_answer *a)
     struct session *s = f->session;
     struct log_epochs epochs = {0};
     if (f->read.records.size > 0)
-        node_scrub_read_ended(f->partition, &f->read, LOG_READ_OK);
+        node_upkeep_hooks(f->partition)->read_ended(f->partition, &f->read, LOG_READ_OK);
     /* Below the start only the base of the batch that holds it will do. */
     if (f->fetch.offset < a->log_start && f->read.records.size > 0 &&
         f->read.first_offset != f->fetch.offset) {
@@ -370,7 +370,7 @@ static void read_failed(struct follow *f, int result)
     struct node_partition *p = f->partition;
     add_error(f->session, f, KW_UNKNOWN_SERVER_ERROR);
     if (p != NULL && p->state == NODE_PARTITION_OPEN)
-        node_scrub_read_ended(p, &f->read, result);
+        node_upkeep_hooks(p)->read_ended(p, &f->read, result);
 }
 
 /* Start reading what the follower lacks. False if that is neither cached nor written yet. */

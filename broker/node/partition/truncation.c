@@ -5,7 +5,6 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
-#include "broker/node/partition/repair.h"
 #include "broker/node/partition/tiered.h"
 #include "replication/log/tail.h"
 
@@ -29,7 +28,7 @@ static void on_truncated(struct log *log, void *user, int result)
         return; /* on_failed reports the error, or the replica is being removed */
     kb_log_info("partition", "event=truncated tp=%s-%d to=%lld", p->topic, p->index,
                 (long long)log_end_offset(log));
-    node_repair_changed(p); /* the truncation may have met corruption */
+    node_upkeep_hooks(p)->ranges_changed(p); /* the truncation may have met corruption */
     rep_on_truncated(p->rep, log_generation(log), log_end_offset(log), node_now(p->node), &fx);
     node_partition_run(p, &fx);
     node_log_start_lower(p);

@@ -9,6 +9,7 @@
 #include "broker/node/partition/tiered.h"
 #include "broker/node/task/calls.h"
 #include "broker/node/tier/identity.h"
+#include "broker/node/upkeep/upkeep.h"
 #include "proto/base/mutant.h"
 #include "replication/log/ranges.h"
 
@@ -323,7 +324,7 @@ static void take_result(struct node_tier_copy *c, int result, const struct kb_ch
     if (p == NULL)
         return;
     c->busy = true; /* corruption can end the leadership, and the owner may cancel then */
-    node_scrub_read_ended(p, &c->read, result);
+    node_upkeep_read_ended(p, &c->read, result);
     c->busy = false;
     if (c->fn == NULL) {
         copy_free(c);

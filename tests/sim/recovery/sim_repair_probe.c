@@ -1,7 +1,7 @@
 #include "tests/sim/recovery/sim_repair_probe.h"
 
-#include "broker/node/partition/repair.h"
-#include "broker/node/partition/repair_command.h"
+#include "broker/node/upkeep/repair.h"
+#include "broker/node/upkeep/repair_command.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "replication/log/ranges.h"

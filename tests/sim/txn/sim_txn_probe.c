@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "broker/node/partition/inspect.h"
-#include "broker/node/partition/repair.h"
+#include "broker/node/upkeep/repair.h"
 #include "proto/base/mem.h"
 #include "replication/log/impl.h"
 #include "replication/replica/internal.h"
@@ -59,7 +59,7 @@ static void take_producers(const struct log *log, struct kb_arena *arena,
 bool sim_txn_probe_partition(const struct node_partition *p, struct kb_arena *arena,
                              struct kw_fetch_response_partition *rs)
 {
-    if (node_partition_inspect(p).log->cutting || node_repair_awaits_producers(p) ||
+    if (node_partition_inspect(p).log->cutting || node_partition_awaits_producers(p) ||
         rs->high_watermark != node_partition_inspect(p).rep->hw)
         return false;
     rs->log_start_offset = log_start_offset(node_partition_log(p));

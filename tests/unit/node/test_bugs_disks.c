@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "broker/node/base/state.h"
-#include "broker/node/partition/repair.h"
+#include "broker/node/upkeep/repair.h"
 #include "tests/unit/node/scenario.h"
 #include "broker/node/partition/partition.h"
 

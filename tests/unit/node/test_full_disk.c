@@ -5,6 +5,7 @@
 
 #include "broker/node/quorum/private.h"
 #include "broker/node/partition/inspect.h"
+#include "broker/node/upkeep/private.h"
 #include "tests/unit/node/scenario.h"
 
 enum { SEEDS = 5, VALUE_BYTES = 2000, NO_STALL_MS = 12000 };
@@ -121,17 +122,17 @@ START_TEST(trim__is_repeated_when_the_high_watermark_moves)
     fill(&s, full_node);
     scenario_run_for(&s, 3000);
     scenario_set_config_at(&s, leader, "orders", "retention.bytes", "4000");
-    for (int ms = 0; node_partition_inspect(p).trim_next_ms == 0; ms++) {
+    for (int ms = 0; node_partition_upkeep(p)->trim.next_ms == 0; ms++) {
         ck_assert_int_lt(ms, 1000);
         scenario_run_for(&s, 1);
     }
     ck_assert_int_eq(node_partition_high_watermark(p), 1);
     ck_assert(!has_space(&s));
-    uint64_t failed_trim_ms = node_partition_inspect(p).trim_began_ms;
+    uint64_t failed_trim_ms = node_partition_upkeep(p)->trim.began_ms;
     scenario_set_config_at(&s, leader, "orders", "min.insync.replicas", "1");
     scenario_run_for(&s, 600);
     ck_assert_int_eq(node_partition_high_watermark(p), 21);
-    ck_assert_uint_gt(node_partition_inspect(p).trim_began_ms, failed_trim_ms);
+    ck_assert_uint_gt(node_partition_upkeep(p)->trim.began_ms, failed_trim_ms);
     ck_assert_int_eq(log_start_offset(node_partition_log(p)), 19);
     sim_cluster_start(s.cluster, away);
     scenario_until(&s, running_in_sync, 10000, "all replicas are in sync again");

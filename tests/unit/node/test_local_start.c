@@ -1,8 +1,8 @@
 /* The local part of a tiered partition on three whole brokers. Each record has its own batch. */
 #include "broker/node/partition/local_retention.h"
 #include "broker/node/partition/inspect.h"
-#include "broker/node/partition/repair.h"
 #include "broker/node/partition/tiered.h"
+#include "broker/node/upkeep/repair.h"
 #include "tests/sim/sim_bucket.h"
 #include "tests/sim/sim_logs.h"
 #include "tests/unit/node/scenario.h"

@@ -3,6 +3,7 @@
 #include <time.h>
 
 #include "tests/unit/slowdown.h"
+#include "broker/node/upkeep/private.h"
 #include "tests/unit/node/scenario.h"
 #include "broker/node/partition/inspect.h"
 #include "broker/node/base/hold.h"
@@ -253,7 +254,8 @@ START_TEST(retention__does_not_hold_up_writes)
     append_everywhere(n);
     scenario_run_for(&s, 10000);
     uint64_t since_ms = node_now(n);
-    node_retention_tick(n, since_ms + n->config.retention_check_ms);
+    node_retention_begin_round(n);
+    scenario_run_for(&s, NODE_TICK_MS);
     ck_assert_int_eq(scenario_produce(&s, "v"), KW_NONE);
     ck_assert_uint_lt(node_now(n) - since_ms, 500);
     scenario_end(&s);

@@ -1,6 +1,6 @@
 /* Replicas whose disks stand still, are damaged, or had not been synced: what the controller's
  * records make of them, across all three brokers. */
-#include "broker/node/partition/repair.h"
+#include "broker/node/upkeep/repair.h"
 #include "tests/unit/node/scenario.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/inspect.h"

@@ -1,53 +1,36 @@
 /* Tracks the replicas that have corrupt ranges: has their logs searched, schedules the attempts to
  * repair them, and tells the operator what is left (rules 2.14 to 2.16). */
-#include "broker/node/partition/repair_private.h"
+#include "broker/node/upkeep/repair_private.h"
 
 #include <stdio.h>
 
 #include "broker/node/base/notices.h"
-#include "broker/node/partition/repair_command.h"
 #include "proto/base/mutant.h"
 #include "replication/log/format/scan.h"
 
 enum {
-    SEARCH_PAUSE_MS = 1000, /* after a search that failed or found nothing */
-    RETRY_MIN_MS = 250,
-    RETRY_MAX_MS = 5000,
     PATIENCE_MS = 30000,    /* for a replica that does not respond (2.16) */
     RECHECK_MIN_MS = 10000, /* the time between two rechecks then doubles */
     SCRUB_VALID_MS = 60000,
     NOTICE_KEY_BYTES = 300,
 };
 
-struct node_repairs *node_repairs_of(struct node *n)
-{
-    if (n->replicas->repairs == NULL) {
-        n->replicas->repairs = kb_new(struct node_repairs);
-        TAILQ_INIT(&n->replicas->repairs->replicas);
-    }
-    return n->replicas->repairs;
-}
-
-static struct node_repair *repair_find(const struct node_partition *p)
-{
-    struct node_repairs *all = p->node->replicas->repairs;
-    struct node_repair *r = all != NULL ? TAILQ_FIRST(&all->replicas) : NULL;
-    while (r != NULL && r->partition != p)
-        r = TAILQ_NEXT(r, entries);
-    return r;
-}
+static const struct node_retry_policy search_policy = {.pause_ms = 1000};
+static const struct node_retry_policy attempt_policy = {
+    .pause_ms = 250, .pause_ms_max = 5000, .elapsed_divisor = 4};
+static const struct node_retry_policy recheck_policy = {.pause_ms_max = UINT32_MAX,
+                                                        .elapsed_divisor = 1};
 
 static struct node_repair *repair_of(struct node_partition *p)
 {
-    struct node_repair *r = repair_find(p);
-    if (r != NULL)
-        return r;
-    struct node_repairs *all = node_repairs_of(p->node);
-    r = kb_new(struct node_repair);
-    r->partition = p;
-    r->forced_source = -1;
-    TAILQ_INSERT_TAIL(&all->replicas, r, entries);
-    return r;
+    struct upkeep_replica *u = node_partition_upkeep(p);
+    struct node *n = node_partition_node(p);
+    if (u->repair == NULL) {
+        u->repair = kb_new(struct node_repair);
+        *u->repair = (struct node_repair){.node = n, .partition = p, .forced_source = -1};
+        TAILQ_INSERT_TAIL(&n->upkeep->repairs->replicas, u->repair, entries);
+    }
+    return u->repair;
 }
 
 static bool is_empty(struct node_offset_span s)
@@ -59,13 +42,13 @@ static bool is_empty(struct node_offset_span s)
 
 static void notice_key(const struct node_partition *p, char ret[NOTICE_KEY_BYTES])
 {
-    (void)snprintf(ret, NOTICE_KEY_BYTES, "corrupt:%s-%d", p->topic, p->index);
+    (void)snprintf(ret, NOTICE_KEY_BYTES, "corrupt:%s", node_partition_name(p));
 }
 
 static char *remedy(const struct node_repair *r)
 {
-    const char *topic = r->partition->topic;
-    int32_t index = r->partition->index;
+    const char *topic = node_partition_topic(r->partition);
+    int32_t index = node_partition_index(r->partition);
     switch (r->obstacle) {
     case NODE_REPAIR_NONE:
         break;
@@ -103,18 +86,18 @@ static void update_notice(const struct node_repair *r)
     char more[48] = "";
     struct log_range first;
     notice_key(p, key);
-    if (r->ranges == 0 || !log_range_next(p->log, 0, &first)) {
-        (void)node_notice_clear(p->node, key);
+    if (r->ranges == 0 || !log_range_next(log_of(p), 0, &first)) {
+        (void)node_notice_clear(r->node, key);
         return;
     }
     if (r->ranges > 1)
         (void)snprintf(more, sizeof(more), ", the first of %llu ranges",
                        (unsigned long long)r->ranges);
-    char *file = log_segment_path(log_dir_path(p->log), first.segment_base, ".log");
+    char *file = log_segment_path(log_dir_path(log_of(p)), first.segment_base, ".log");
     char *text = remedy(r);
     (void)node_notice_set(
-        p->node, key, NODE_NOTICE_PROBLEM, "%s-%d is corrupt at offsets %lld to %lld in %s%s. %s",
-        p->topic, p->index, (long long)first.from, (long long)first.to - 1, file, more, text);
+        r->node, key, NODE_NOTICE_PROBLEM, "%s is corrupt at offsets %lld to %lld in %s%s. %s",
+        node_partition_name(p), (long long)first.from, (long long)first.to - 1, file, more, text);
     (void)kb_free(text);
     (void)kb_free(file);
 }
@@ -122,11 +105,11 @@ static void update_notice(const struct node_repair *r)
 static void log_ranges(const struct node_partition *p)
 {
     struct log_range first;
-    if (!log_range_next(p->log, 0, &first))
+    if (!log_range_next(log_of(p), 0, &first))
         return;
-    char *file = log_segment_path(log_dir_path(p->log), first.segment_base, ".log");
-    kb_log_error("partition", "event=damaged tp=%s-%d from=%lld to=%lld file=%s", p->topic,
-                 p->index, (long long)first.from, (long long)first.to, file);
+    char *file = log_segment_path(log_dir_path(log_of(p)), first.segment_base, ".log");
+    kb_log_error("partition", "event=damaged tp=%s from=%lld to=%lld file=%s",
+                 node_partition_name(p), (long long)first.from, (long long)first.to, file);
     (void)kb_free(file);
 }
 
@@ -139,11 +122,11 @@ static void log_obstacle(const struct node_repair *r)
     };
     const struct node_partition *p = r->partition;
     struct log_range first;
-    if (!log_range_next(p->log, 0, &first))
+    if (!log_range_next(log_of(p), 0, &first))
         return;
-    kb_log_error("repair", "event=%s tp=%s-%d from=%lld to=%lld reason=%s action=\"kvorum health\"",
+    kb_log_error("repair", "event=%s tp=%s from=%lld to=%lld reason=%s action=\"kvorum health\"",
                  r->obstacle == NODE_REPAIR_NO_COPY ? "damaged_only_copy" : "repair_delayed",
-                 p->topic, p->index, (long long)first.from, (long long)first.to,
+                 node_partition_name(p), (long long)first.from, (long long)first.to,
                  names[r->obstacle]);
 }
 
@@ -156,7 +139,7 @@ static bool count_ranges(struct node_repair *r)
     struct log_range range = {0};
     uint64_t ranges = 0;
     uint64_t offsets = 0;
-    while (node_repair_is_open(p) && log_range_next(p->log, range.to, &range)) {
+    while (node_partition_in_service(p) && log_range_next(log_of(p), range.to, &range)) {
         ranges++;
         offsets += (uint64_t)(range.to - range.from);
     }
@@ -165,8 +148,8 @@ static bool count_ranges(struct node_repair *r)
     if (offsets > r->offsets)
         log_ranges(p);
     if (r->ranges == 0) {
-        r->found_ms = node_now(p->node);
-        r->recheck_ms = r->found_ms + RECHECK_MIN_MS;
+        node_retry_reset(r->node, &r->recheck);
+        (void)node_retry_pause(r->node, &r->recheck, &recheck_policy);
     }
     r->ranges = ranges;
     r->offsets = offsets;
@@ -176,14 +159,15 @@ static bool count_ranges(struct node_repair *r)
 static void start_over(struct node_repair *r)
 {
     r->obstacle = NODE_REPAIR_NONE;
-    r->attempt_ms = 0;
+    node_retry_reset(r->node, &r->retry);
     r->outdated = true;
     update_notice(r);
 }
 
 void node_repair_changed(struct node_partition *p)
 {
-    if (repair_find(p) == NULL && (!node_repair_is_open(p) || !log_has_ranges(p->log)))
+    if (node_partition_upkeep(p)->repair == NULL &&
+        (!node_partition_in_service(p) || !log_has_ranges(log_of(p))))
         return;
     struct node_repair *r = repair_of(p);
     (void)count_ranges(r);
@@ -217,51 +201,50 @@ static void on_searched(struct log *log, void *user, int result)
     struct node_repair *r = user;
     struct node_partition *p = r->partition;
     struct node_offset_span span = r->searching;
-    (void)log;
     r->searching = (struct node_offset_span){0};
-    r->search_after_ms = node_now(p->node) + SEARCH_PAUSE_MS;
-    if (!node_repair_is_open(p) || result == -KB_ECLOSED)
+    (void)node_retry_pause(r->node, &r->search, &search_policy);
+    if (!node_partition_in_service(p) || result == -KB_ECLOSED)
         return;
     if (result == 0 && is_whole_log(span))
-        r->scrubbed_ms = node_now(p->node);
+        r->scrubbed_ms = node_now(r->node);
     if (result == 0 && count_ranges(r)) {
-        r->search_after_ms = 0;
+        node_retry_reset(r->node, &r->search);
         start_over(r);
     } else if (result == -KB_EAGAIN || result == -KB_ENOSPC || result == -KB_ELIMIT ||
                result == -KB_ENOMEM) {
         add_suspect(r, span);
     } else if (result < 0 && !is_whole_log(span) && r->ranges == 0) {
-        node_scrub_unreadable(p, span.from);
+        node_upkeep_unreadable(p, span.from);
     }
 }
 
-static void search_if_due(struct node_repair *r, uint64_t now_ms)
+static void search_if_due(struct node_repair *r)
 {
-    if (is_empty(r->suspect) || !is_empty(r->searching) || now_ms < r->search_after_ms)
+    if (is_empty(r->suspect) || !is_empty(r->searching) || !node_retry_is_due(r->node, &r->search))
         return;
     r->searching = r->suspect;
     r->suspect = (struct node_offset_span){0};
-    log_ranges_find(r->partition->log, r->searching.from, r->searching.to, 0, on_searched, r);
+    log_ranges_find(log_of(r->partition), r->searching.from, r->searching.to, 0, on_searched, r);
 }
 
 void node_repair_suspect(struct node_partition *p, int64_t offset)
 {
-    if (!node_repair_is_stable(p) || rep_log_state(p->rep) == REP_LOG_DAMAGED)
+    if (!node_repair_is_stable(p) || node_partition_is_damaged(p))
         return;
     struct node_repair *r = repair_of(p);
-    if (log_range_at(p->log, offset, NULL) ||
+    if (log_range_at(log_of(p), offset, NULL) ||
         (r->searching.from <= offset && offset < r->searching.to))
         return;
     add_suspect(r, (struct node_offset_span){offset, offset + 1});
-    search_if_due(r, node_now(p->node));
+    search_if_due(r);
 }
 
 bool node_repair_scrub(struct node_partition *p)
 {
-    if (log_has_ranges(p->log) || rep_log_state(p->rep) == REP_LOG_DAMAGED)
+    if (log_has_ranges(log_of(p)) || node_partition_is_damaged(p))
         return false;
     struct node_repair *r = repair_of(p);
-    if (r->scrubbed_ms != 0 && node_now(p->node) < r->scrubbed_ms + SCRUB_VALID_MS)
+    if (r->scrubbed_ms != 0 && node_now(r->node) < r->scrubbed_ms + SCRUB_VALID_MS)
         return is_empty(r->suspect) && is_empty(r->searching);
     if (!is_whole_log(r->searching))
         add_suspect(r, (struct node_offset_span){0, INT64_MAX});
@@ -269,12 +252,14 @@ bool node_repair_scrub(struct node_partition *p)
 }
 
 /* A disk that failed all reads for a while may work again. */
-static void recheck_if_due(struct node_repair *r, uint64_t now_ms)
+static void recheck_if_due(struct node_repair *r)
 {
     struct log_range first;
-    if (now_ms < r->recheck_ms || !log_range_next(r->partition->log, 0, &first))
+    if (!node_retry_has_lasted(r->node, &r->recheck, RECHECK_MIN_MS) ||
+        !node_retry_is_due(r->node, &r->recheck) ||
+        !log_range_next(log_of(r->partition), 0, &first))
         return;
-    r->recheck_ms = now_ms + (now_ms - r->found_ms);
+    (void)node_retry_pause(r->node, &r->recheck, &recheck_policy);
     add_suspect(r, (struct node_offset_span){first.from, first.to});
 }
 
@@ -284,8 +269,8 @@ static void recheck_if_due(struct node_repair *r, uint64_t now_ms)
 static void copy_whole_log(struct node_partition *p)
 {
     struct log_range first;
-    if (log_range_next(p->log, 0, &first))
-        node_partition_damaged(p, log_generation(p->log), first.from);
+    if (log_range_next(log_of(p), 0, &first))
+        node_partition_damaged(p, log_generation(log_of(p)), first.from);
 }
 
 /* Another replica can serve the range, or nothing more commits because followers cannot cross it.
@@ -294,19 +279,17 @@ static bool another_should_lead(const struct node_repair *r)
 {
     const struct node_partition *p = r->partition;
     struct log_range range;
-    return rep_is_leader(p->rep) && (r->obstacle == NODE_REPAIR_NOT_WRITTEN ||
-                                     log_range_next(p->log, rep_hw(p->rep), &range));
+    return node_partition_role(p) == REP_LEADER &&
+           (r->obstacle == NODE_REPAIR_NOT_WRITTEN ||
+            log_range_next(log_of(p), node_partition_high_watermark(p), &range));
 }
 
 void node_repair_attempt_ended(struct node_repair *r, struct node_repair_outcome outcome)
 {
     struct node_partition *p = r->partition;
-    uint64_t now_ms = node_now(p->node);
-    uint64_t pause_ms = (now_ms - r->found_ms) / 4;
-    pause_ms = pause_ms < RETRY_MIN_MS ? RETRY_MIN_MS : pause_ms;
     if (r->ranges == 0 || r->outdated)
         return;
-    r->attempt_ms = now_ms + (pause_ms < RETRY_MAX_MS ? pause_ms : RETRY_MAX_MS);
+    (void)node_retry_pause(r->node, &r->retry, &attempt_policy);
     if (outcome.obstacle == NODE_REPAIR_NONE)
         return;
     if (outcome.obstacle != r->obstacle) {
@@ -325,55 +308,54 @@ void node_repair_attempt_ended(struct node_repair *r, struct node_repair_outcome
 }
 
 /* Before the broker has registered, its image does not show the replicas or the level. */
-static bool may_attempt(const struct node_repair *r, uint64_t now_ms)
+static bool may_attempt(const struct node_repair *r)
 {
     const struct node_partition *p = r->partition;
-    return r->ranges > 0 && now_ms >= r->attempt_ms && p->node->broker_epoch != 0 && p->assigned &&
-           rep_log_state(p->rep) != REP_LOG_DAMAGED && !KB_MUTANT("repair-never-starts");
+    return r->ranges > 0 && node_retry_is_due(r->node, &r->retry) && r->node->broker_epoch != 0 &&
+           node_partition_status(p).assigned && !node_partition_is_damaged(p) &&
+           !KB_MUTANT("repair-never-starts");
 }
 
-static bool is_idle(const struct node_repair *r, uint64_t now_ms)
+static bool is_idle(const struct node_repair *r)
 {
     return r->ranges == 0 && is_empty(r->suspect) && is_empty(r->searching) &&
-           now_ms >= r->search_after_ms &&
-           (r->scrubbed_ms == 0 || now_ms >= r->scrubbed_ms + SCRUB_VALID_MS) &&
-           node_repair_attempt_target(r->partition->node->replicas->repairs->attempt) != r;
+           node_retry_is_due(r->node, &r->search) &&
+           (r->scrubbed_ms == 0 || node_now(r->node) >= r->scrubbed_ms + SCRUB_VALID_MS) &&
+           r->attempt == NULL;
 }
 
 static void repair_free(struct node_repair *r)
 {
-    struct node *n = r->partition->node;
     char key[NOTICE_KEY_BYTES];
     notice_key(r->partition, key);
-    (void)node_notice_clear(n, key);
-    TAILQ_REMOVE(&n->replicas->repairs->replicas, r, entries);
+    (void)node_notice_clear(r->node, key);
+    (void)node_task_free(r->attempt);
+    node_partition_upkeep(r->partition)->repair = NULL;
+    TAILQ_REMOVE(&r->node->upkeep->repairs->replicas, r, entries);
     (void)kb_free(r);
 }
 
-void node_repair_tick(struct node *n, uint64_t now_ms)
+static void repair_if_due(struct node_task *t)
 {
-    struct node_repairs *all = n->replicas->repairs;
+    struct node_repairs *all = (struct node_repairs *)t;
     struct node_repair *r = NULL;
     struct node_repair *next = NULL;
     struct node_repair *due = NULL;
-    if (all == NULL)
-        return;
-    if (all->attempt != NULL)
-        node_repair_attempt_tick(all->attempt);
+    bool busy = false;
     TAILQ_FOREACH_SAFE(r, &all->replicas, entries, next)
     {
+        busy |= r->attempt != NULL;
         if (count_ranges(r))
             start_over(r);
-        if (is_idle(r, now_ms)) {
+        if (is_idle(r)) {
             repair_free(r);
         } else if (node_repair_is_stable(r->partition)) {
-            recheck_if_due(r, now_ms);
-            search_if_due(r, now_ms);
-            due = due == NULL && may_attempt(r, now_ms) ? r : due;
+            recheck_if_due(r);
+            search_if_due(r);
+            due = due == NULL && may_attempt(r) ? r : due;
         }
     }
-    node_repair_commands_tick(n);
-    if (due == NULL || all->attempt != NULL)
+    if (due == NULL || busy)
         return;
     due->outdated = false;
     TAILQ_REMOVE(&all->replicas, due, entries);
@@ -381,45 +363,38 @@ void node_repair_tick(struct node *n, uint64_t now_ms)
     node_repair_attempt_start(due);
 }
 
+void node_repairs_start(struct node_upkeep *u)
+{
+    u->repairs = kb_new(struct node_repairs);
+    TAILQ_INIT(&u->repairs->replicas);
+    node_task_start(&u->repairs->task, &u->task, NULL);
+    node_task_poll(&u->repairs->task, repair_if_due);
+}
+
 /* ---- what clients see ---- */
 
 enum node_repair_obstacle node_repair_obstacle(const struct node_partition *p)
 {
-    const struct node_repair *r = repair_find(p);
+    const struct node_repair *r = node_partition_upkeep(p)->repair;
     return r != NULL ? r->obstacle : NODE_REPAIR_NONE;
 }
 
-static bool is_hopeless(const struct node_partition *p)
+bool node_repair_is_hopeless(const struct node_partition *p)
 {
-    const struct node_repair *r = repair_find(p);
+    const struct node_repair *r = node_partition_upkeep(p)->repair;
     if (r == NULL || r->obstacle == NODE_REPAIR_NONE)
         return false;
-    return r->obstacle == NODE_REPAIR_NO_COPY || node_now(p->node) >= r->found_ms + PATIENCE_MS;
-}
-
-enum kw_error node_repair_read_error(const struct node_partition *p, int64_t offset)
-{
-    bool lasting = node_repair_is_open(p) && rep_is_leader(p->rep) &&
-                   log_range_at(p->log, offset, NULL) && is_hopeless(p);
-    return lasting ? KW_CORRUPT_MESSAGE : KW_KAFKA_STORAGE_ERROR;
-}
-
-bool node_repair_awaits_producers(const struct node_partition *p)
-{
-    return log_producers_are_incomplete(p->log) && !is_hopeless(p) &&
-           !KB_MUTANT("lead-with-incomplete-producers");
+    return r->obstacle == NODE_REPAIR_NO_COPY ||
+           node_retry_has_lasted(r->node, &r->recheck, PATIENCE_MS);
 }
 
 struct node_repair_stats node_repair_stats(const struct node *n)
 {
-    const struct node_repairs *all = n->replicas->repairs;
-    struct node_repair_stats stats = {0};
+    const struct node_repairs *all = n->upkeep->repairs;
+    struct node_repair_stats stats = {.repairs = all->repairs,
+                                      .repaired_bytes = all->repaired_bytes};
     const struct node_repair *r = NULL;
     node_scrub_progress(n, &stats.scrub_bytes, &stats.scrub_percent);
-    if (all == NULL)
-        return stats;
-    stats.repairs = all->repairs;
-    stats.repaired_bytes = all->repaired_bytes;
     TAILQ_FOREACH(r, &all->replicas, entries)
     {
         stats.corrupt_ranges += r->ranges;
@@ -430,21 +405,7 @@ struct node_repair_stats node_repair_stats(const struct node *n)
 
 void node_repair_forget(struct node_partition *p)
 {
-    struct node_repairs *all = p->node->replicas->repairs;
-    struct node_repair *r = repair_find(p);
-    if (all == NULL)
-        return;
     node_repair_cancel_reads(p);
-    if (r == NULL)
-        return;
-    if (node_repair_attempt_target(all->attempt) == r)
-        node_repair_attempt_free(all->attempt);
-    repair_free(r);
-}
-
-void node_repair_free(struct node *n)
-{
-    KB_ASSERT(n->replicas->repairs == NULL || TAILQ_EMPTY(&n->replicas->repairs->replicas));
-    node_repair_commands_free(n);
-    n->replicas->repairs = kb_free(n->replicas->repairs);
+    if (node_partition_upkeep(p)->repair != NULL)
+        repair_free(node_partition_upkeep(p)->repair);
 }

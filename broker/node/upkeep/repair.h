@@ -1,5 +1,5 @@
-#ifndef NODE_PARTITION_REPAIR_H
-#define NODE_PARTITION_REPAIR_H
+#ifndef NODE_UPKEEP_REPAIR_H
+#define NODE_UPKEEP_REPAIR_H
 
 /* Repairs the corrupt ranges of local replicas from the other replicas (rules 2.14 to 2.16). The
  * log keeps the list of ranges. A broker repairs one partition at a time. */
@@ -34,20 +34,8 @@ struct node_repair_stats node_repair_stats(const struct node *n);
 
 /* A ReadRangeRequest. */
 void node_repair_serve(struct node *n, const struct node_message *msg);
-
-/* ---- for the partition layer ---- */
-
 /* A read, scrub or compaction of an open log failed at this offset for a lasting reason. p may lead
  * no more when this returns. */
 void node_repair_suspect(struct node_partition *p, int64_t offset);
-/* What a consumer gets for an offset that cannot be read (2.16). */
-enum kw_error node_repair_read_error(const struct node_partition *p, int64_t offset);
-/* The producer state lacks what a range holds, and a repair may still bring it (2.16). */
-bool node_repair_awaits_producers(const struct node_partition *p);
-void node_repair_tick(struct node *n, uint64_t now_ms);
-/* Call before p and its log are freed. */
-void node_repair_forget(struct node_partition *p);
-/* After all partitions are freed. */
-void node_repair_free(struct node *n);
 
 #endif

@@ -1,8 +1,8 @@
 /* One attempt to repair a replica: each other replica in turn is asked for each corrupt range, and
  * what fits the local log is installed (rules 2.14, 2.15). */
-#include "broker/node/partition/repair_private.h"
+#include "broker/node/upkeep/repair_private.h"
 
-#include "broker/node/peer/rpc.h"
+#include "broker/node/task/calls.h"
 #include "proto/base/mutant.h"
 
 enum {
@@ -10,25 +10,17 @@ enum {
     INSTALL_BYTES = 16 << 20, /* responses are collected, because each install rewrites a segment */
 };
 
-enum phase {
-    PHASE_REQUESTING,
-    PHASE_AWAITING_COMPACTION, /* it writes the same files, and raises the cleaner offset */
-    PHASE_LOWERING_CLEANER,
-    PHASE_INSTALLING,
-};
-
 struct node_repair_attempt {
+    struct node_task task;
     struct node_repair *repair;
     struct node_partition *partition;
     const struct log *log; /* only compared: it and its generation must stay the same */
     uint32_t generation;
-    enum phase phase;
     int32_t sources[REP_REPLICAS_MAX];
     size_t sources_count, source; /* the current one, as an index */
     int32_t forced_source;
-    bool source_intact; /* an ISR member with a verified log, by its last response */
-    bool scrub;         /* the last attempt found only incompatible copies */
-    struct node_calls call;
+    bool source_intact;           /* an ISR member with a verified log, by its last response */
+    bool scrub;                   /* the last attempt found only incompatible copies */
     struct node_offset_span part; /* of a range: what the source has not been asked for before */
     int64_t next;                 /* the batches are all that the source has in [part.from, next) */
     struct kb_buf batches;        /* charged to the data budget */
@@ -41,22 +33,21 @@ static void request_from(struct node_repair_attempt *a, int64_t offset);
 
 static void drop_batches(struct node_repair_attempt *a)
 {
-    kb_budget_give(&a->partition->node->data_budget, a->batches.size);
+    kb_budget_give(&a->task.node->data_budget, a->batches.size);
     kb_buf_release(&a->batches);
 }
 
-void node_repair_attempt_free(struct node_repair_attempt *a)
+static void release(struct node_task *t)
 {
-    node_calls_cancel(&a->call);
+    struct node_repair_attempt *a = (struct node_repair_attempt *)t;
     drop_batches(a);
-    a->partition->node->replicas->repairs->attempt = NULL;
-    (void)kb_free(a);
+    a->repair->attempt = NULL;
 }
 
 static void finish(struct node_repair_attempt *a, struct node_repair_outcome outcome)
 {
     struct node_repair *r = a->repair;
-    node_repair_attempt_free(a);
+    (void)node_task_free(a);
     node_repair_attempt_ended(r, outcome);
 }
 
@@ -64,8 +55,8 @@ static void finish(struct node_repair_attempt *a, struct node_repair_outcome out
 static bool is_interrupted(struct node_repair_attempt *a)
 {
     const struct node_partition *p = a->partition;
-    if (node_repair_is_stable(p) && p->log == a->log && log_generation(p->log) == a->generation &&
-        rep_log_state(p->rep) != REP_LOG_DAMAGED)
+    if (node_repair_is_stable(p) && log_of(p) == a->log &&
+        log_generation(log_of(p)) == a->generation && !node_partition_is_damaged(p))
         return false;
     finish(a, (struct node_repair_outcome){.obstacle = NODE_REPAIR_NONE});
     return true;
@@ -85,8 +76,7 @@ static void skip_source(struct node_repair_attempt *a)
 
 static bool source_is_in_sync(const struct node_repair_attempt *a)
 {
-    const struct node_partition *p = a->partition;
-    const struct meta_partition *m = meta_image_partition(p->node->image, &p->topic_id, p->index);
+    const struct meta_partition *m = node_partition_metadata(a->partition);
     return m != NULL && meta_partition_in_isr(m, a->sources[a->source]);
 }
 
@@ -96,13 +86,11 @@ static void on_installed(struct log *log, void *user, int result)
 {
     struct node_repair_attempt *a = user;
     struct node_partition *p = a->partition;
-    (void)log;
-    KB_ASSERT(a->phase == PHASE_INSTALLING);
     if (result == 0) {
-        p->node->replicas->repairs->repairs++;
-        p->node->replicas->repairs->repaired_bytes += a->installed_bytes;
-        kb_log_info("repair", "event=repaired tp=%s-%d from=%lld to=%lld source=%d bytes=%zu",
-                    p->topic, p->index, (long long)a->part.from, (long long)a->next,
+        a->task.node->upkeep->repairs->repairs++;
+        a->task.node->upkeep->repairs->repaired_bytes += a->installed_bytes;
+        kb_log_info("repair", "event=repaired tp=%s from=%lld to=%lld source=%d bytes=%zu",
+                    node_partition_name(p), (long long)a->part.from, (long long)a->next,
                     a->sources[a->source], a->installed_bytes);
     }
     if (is_interrupted(a))
@@ -125,9 +113,8 @@ static void on_installed(struct log *log, void *user, int result)
 static void on_cleaner_lowered(void *arg, int result)
 {
     struct node_partition *p = arg;
-    struct node_repair_attempt *a = p->node->replicas->repairs->attempt;
-    KB_ASSERT(a->partition == p);
-    KB_ASSERT(a->phase == PHASE_LOWERING_CLEANER);
+    struct node_repair_attempt *a = node_partition_upkeep(p)->repair->attempt;
+    KB_ASSERT(a != NULL);
     if (is_interrupted(a))
         return;
     if (result < 0) {
@@ -135,34 +122,27 @@ static void on_cleaner_lowered(void *arg, int result)
         return;
     }
     struct kb_block *block = kb_block_copy(a->batches.data, a->batches.size);
-    a->phase = PHASE_INSTALLING;
     a->installed_bytes = block->size;
     drop_batches(a);
-    block->budget = &p->node->data_budget;
+    block->budget = &a->task.node->data_budget;
     kb_budget_charge(block->budget, block->capacity);
-    log_range_install(p->log, a->part.from, a->next, block, 0, block->size, on_installed, a);
+    log_range_install(log_of(p), a->part.from, a->next, block, 0, block->size, on_installed, a);
     (void)kb_block_unref(block);
 }
 
 /* The source may have compacted less. If its batches counted as clean, compaction would purge
  * tombstones and keep the values that those deleted. */
-static void install(struct node_repair_attempt *a)
+static void install(struct node_task *t)
 {
-    struct node_partition *p = a->partition;
+    struct node_repair_attempt *a = (struct node_repair_attempt *)t;
     KB_ASSERT(a->part.from < a->next);
     KB_ASSERT(a->next <= a->part.to);
-    a->phase = PHASE_AWAITING_COMPACTION;
-    if (node_retention_is_compacting(p))
+    if (is_interrupted(a))
         return;
-    a->phase = PHASE_LOWERING_CLEANER;
-    /* An equal offset may have been lowered in memory only. */
-    if (log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) >= a->part.from &&
-        !KB_MUTANT("repair-keeps-cleaner-offset")) {
-        log_dir_mark_set(p->dir->store, p->dir_log, LOG_DIR_CLEANER, a->part.from);
-        log_dir_mark_flush(p->dir->store, LOG_DIR_CLEANER, on_cleaner_lowered, p);
-    } else {
-        on_cleaner_lowered(p, 0);
-    }
+    if (node_compaction_is_running(a->partition)) /* it writes the same files */
+        node_task_after(t, NODE_TICK_MS, install);
+    else
+        node_partition_lower_cleaner(a->partition, a->part.from, on_cleaner_lowered);
 }
 
 /* ---- responses ---- */
@@ -173,7 +153,8 @@ static bool purge_forbids(const struct node_repair_attempt *a, const Kvorum__Rea
 {
     if (a->sources[a->source] == a->forced_source || KB_MUTANT("repair-ignores-purge"))
         return false;
-    return rs->purged_below > a->part.from || rep_purged_below(a->partition->rep) > a->part.from;
+    return rs->purged_below > a->part.from ||
+           node_partition_purged_below(a->partition) > a->part.from;
 }
 
 /* Whether the response continues the batches collected so far. */
@@ -185,14 +166,14 @@ static bool fits(struct node_repair_attempt *a, const Kvorum__ReadRangeResponse 
     /* Logs that have the same epoch at an offset are the same up to there (1.1). The epochs of the
      * batches would not show this for a gap. */
     bool diverges = rs->to_offset > a->part.to ||
-                    rs->last_epoch != log_epoch_at(p->log, rs->to_offset - 1);
+                    rs->last_epoch != log_epoch_at(log_of(p), rs->to_offset - 1);
     bool in_sync = source_is_in_sync(a);
     a->source_intact = in_sync && rs->intact;
     if (!diverges && !purge_forbids(a, rs))
         return true;
     /* If an ISR member differs on committed records, the local epochs or the range's end are wrong.
      */
-    if (!diverges || (in_sync && a->next < rep_hw(p->rep))) {
+    if (!diverges || (in_sync && a->next < node_partition_high_watermark(p))) {
         note(a, NODE_REPAIR_INCOMPATIBLE);
         a->outcome.intact_copy |= a->source_intact;
     }
@@ -201,7 +182,7 @@ static bool fits(struct node_repair_attempt *a, const Kvorum__ReadRangeResponse 
 
 static bool has_room(const struct node_repair_attempt *a)
 {
-    return a->batches.size < INSTALL_BYTES && !kb_budget_above(&a->partition->node->data_budget, 2);
+    return a->batches.size < INSTALL_BYTES && !kb_budget_above(&a->task.node->data_budget, 2);
 }
 
 static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block *frame,
@@ -209,14 +190,13 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
 {
     struct node_repair_attempt *a = arg;
     const Kvorum__ReadRangeResponse *rs = m != NULL ? m->read_range_response : NULL;
-    KB_ASSERT(a->phase == PHASE_REQUESTING);
     if (is_interrupted(a))
         return;
     bool valid = rs != NULL && rs->error == KW_NONE && rs->from_offset == a->next &&
                  rs->to_offset >= a->next;
     if (valid && fits(a, rs)) {
         kb_buf_append(&a->batches, payload.data, payload.size);
-        kb_budget_charge(&a->partition->node->data_budget, payload.size);
+        kb_budget_charge(&a->task.node->data_budget, payload.size);
         a->next = rs->to_offset;
         if (a->next < a->part.to && has_room(a)) {
             send_request(a);
@@ -226,7 +206,7 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
     if (KB_MUTANT("repair-takes-missing-for-gap") && valid && rs->to_offset == rs->from_offset)
         a->next = a->part.to;
     if (a->next > a->part.from)
-        install(a);
+        install(&a->task);
     else if (valid) /* the source may have later offsets of the range */
         request_from(a, rs->resume_offset > a->next ? rs->resume_offset : a->part.to);
     else
@@ -240,22 +220,20 @@ static void send_request(struct node_repair_attempt *a)
     struct node_partition *p = a->partition;
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__ReadRangeRequest rq = KVORUM__READ_RANGE_REQUEST__INIT;
-    KB_ASSERT(meta_kvorum_at_least(p->node->image, META_KVORUM_V6));
+    KB_ASSERT(meta_kvorum_at_least(a->task.node->image, META_KVORUM_V6));
     m.body_case = KVORUM__PEER_MESSAGE__BODY_READ_RANGE_REQUEST;
     m.read_range_request = &rq;
     rq.has_topic_id = rq.has_partition = rq.has_from_offset = rq.has_to_offset = rq.has_scrub = 1;
-    rq.topic_id = (ProtobufCBinaryData){sizeof(p->topic_id.bytes), p->topic_id.bytes};
-    rq.partition = p->index;
+    rq.topic_id = kc_uuid_field(node_partition_topic_id(p));
+    rq.partition = node_partition_index(p);
     rq.from_offset = a->next;
     rq.to_offset = a->part.to;
     rq.scrub = a->scrub && source_is_in_sync(a);
-    a->phase = PHASE_REQUESTING;
-    (void)node_call_send(p->node, (struct node_call){.node_id = a->sources[a->source],
-                                                     .request = &m,
-                                                     .timeout_ms = RESPONSE_TIMEOUT_MS,
-                                                     .handle = &a->call,
-                                                     .done = on_response,
-                                                     .arg = a});
+    node_task_call(&a->task, (struct node_call){.node_id = a->sources[a->source],
+                                                .request = &m,
+                                                .timeout_ms = RESPONSE_TIMEOUT_MS,
+                                                .done = on_response,
+                                                .arg = a});
 }
 
 /* Ask the current source for the corrupt offsets from this one on, or else the next source for all
@@ -265,7 +243,7 @@ static void request_from(struct node_repair_attempt *a, int64_t offset)
     struct log_range range;
     drop_batches(a);
     for (; a->source < a->sources_count; a->source++, offset = 0) {
-        if (!log_range_next(a->partition->log, offset, &range))
+        if (!log_range_next(log_of(a->partition), offset, &range))
             continue;
         a->next = offset > range.from ? offset : range.from;
         a->part = (struct node_offset_span){a->next, range.to};
@@ -278,18 +256,19 @@ static void request_from(struct node_repair_attempt *a, int64_t offset)
 void node_repair_attempt_start(struct node_repair *r)
 {
     struct node_partition *p = r->partition;
-    struct node *n = p->node;
-    const struct meta_partition *m = meta_image_partition(n->image, &p->topic_id, p->index);
+    struct node *n = r->node;
+    const struct meta_partition *m = node_partition_metadata(p);
     struct node_repair_attempt *a = kb_new(struct node_repair_attempt);
-    KB_ASSERT(n->replicas->repairs->attempt == NULL);
+    KB_ASSERT(r->attempt == NULL);
     *a = (struct node_repair_attempt){.repair = r,
                                       .partition = p,
-                                      .log = p->log,
-                                      .generation = log_generation(p->log),
+                                      .log = log_of(p),
+                                      .generation = log_generation(log_of(p)),
                                       .forced_source = r->forced_source,
                                       .scrub = r->obstacle == NODE_REPAIR_INCOMPATIBLE,
                                       .outcome = {.obstacle = NODE_REPAIR_NO_COPY}};
-    n->replicas->repairs->attempt = a;
+    node_task_start(&a->task, &n->upkeep->task, release);
+    r->attempt = a;
     r->forced_source = -1;
     for (size_t i = 0; m != NULL && i < m->replicas_count && i < REP_REPLICAS_MAX; i++) {
         if (m->replicas[i] != n->config.node_id)
@@ -299,15 +278,4 @@ void node_repair_attempt_start(struct node_repair *r)
         finish(a, (struct node_repair_outcome){.obstacle = NODE_REPAIR_NEEDS_LEVEL});
     else
         request_from(a, 0);
-}
-
-void node_repair_attempt_tick(struct node_repair_attempt *a)
-{
-    if (a->phase == PHASE_AWAITING_COMPACTION && !is_interrupted(a))
-        install(a);
-}
-
-struct node_repair *node_repair_attempt_target(const struct node_repair_attempt *a)
-{
-    return a != NULL ? a->repair : NULL;
 }

@@ -1,11 +1,11 @@
-#ifndef NODE_PARTITION_REPAIR_PRIVATE_H
-#define NODE_PARTITION_REPAIR_PRIVATE_H
+#ifndef NODE_UPKEEP_REPAIR_PRIVATE_H
+#define NODE_UPKEEP_REPAIR_PRIVATE_H
 
 /* repair.c tracks the replicas with corrupt ranges and decides what to do about them,
  * repair_fetch.c asks the other replicas, and repair_serve.c responds to them. */
 
-#include "broker/node/partition/private.h"
-#include "broker/node/partition/repair.h"
+#include "broker/node/upkeep/private.h"
+#include "broker/node/upkeep/repair.h"
 #include "replication/log/ranges.h"
 
 /* Offsets [from, to); empty if they are equal. */
@@ -15,16 +15,17 @@ struct node_offset_span {
 
 /* A replica that has corrupt ranges, is being searched for them, or was a moment ago. */
 struct node_repair {
+    struct node *node;
     struct node_partition *partition;
     struct node_offset_span suspect;   /* waits to be searched */
     struct node_offset_span searching; /* the log is reading it */
-    uint64_t search_after_ms;
+    struct node_retry search;
     uint64_t scrubbed_ms; /* when a search of the whole log last ended; 0: never */
 
-    uint64_t ranges, offsets; /* as last counted */
-    uint64_t found_ms;        /* when it last went from no range to some */
-    uint64_t attempt_ms;      /* when the next attempt is due */
-    uint64_t recheck_ms;      /* when the ranges are read again, since a read error may pass */
+    uint64_t ranges, offsets;            /* as last counted */
+    struct node_retry recheck;           /* since it last went from no range to some */
+    struct node_retry retry;             /* of attempts, since the ranges last changed */
+    struct node_repair_attempt *attempt; /* a task, or NULL */
     enum node_repair_obstacle obstacle;
     bool outdated;         /* the running attempt began before the last change */
     int32_t forced_source; /* -1: none */
@@ -32,25 +33,19 @@ struct node_repair {
 };
 
 struct node_repairs {
+    struct node_task task;
     TAILQ_HEAD(, node_repair) replicas; /* the next to be attempted first */
-    struct node_repair_attempt *attempt;
     LIST_HEAD(, node_range_read) reads;
     size_t reads_count;
     LIST_HEAD(, node_repair_command) commands;
     uint64_t repairs, repaired_bytes;
 };
-/* Created on first use. */
-struct node_repairs *node_repairs_of(struct node *n);
 
-static inline bool node_repair_is_open(const struct node_partition *p)
-{
-    return p->state == NODE_PARTITION_OPEN && !p->leaving && !p->node->freeing;
-}
 /* The log is not about to be truncated or discarded. */
 static inline bool node_repair_is_stable(const struct node_partition *p)
 {
-    return node_repair_is_open(p) && rep_state(p->rep) != REP_TRUNCATING &&
-           rep_state(p->rep) != REP_FAILED;
+    return node_partition_in_service(p) && node_partition_role(p) != REP_TRUNCATING &&
+           node_partition_role(p) != REP_FAILED;
 }
 
 struct node_repair_outcome {
@@ -64,16 +59,13 @@ bool node_repair_scrub(struct node_partition *p);
 
 /* Ask each other replica for each range. No other attempt may be running. */
 void node_repair_attempt_start(struct node_repair *r);
-void node_repair_attempt_tick(struct node_repair_attempt *a);
-/* The replica that is being repaired, or NULL. a may be NULL. */
-struct node_repair *node_repair_attempt_target(const struct node_repair_attempt *a);
+/* Attempts have found no copy, or have failed for long (2.16). */
+bool node_repair_is_hopeless(const struct node_partition *p);
 /* Only when its log and its checkpoints call back no more. */
-void node_repair_attempt_free(struct node_repair_attempt *a);
+void node_repair_forget(struct node_partition *p);
 
 /* A command waits for the other replicas' confirmation of a loss, or is writing it. */
 bool node_repair_is_accepting_loss(const struct node_partition *p);
-/* Continue or fail the commands that wait. */
-void node_repair_commands_tick(struct node *n);
 
 /* Stop reading this replica's log for other brokers. */
 void node_repair_cancel_reads(struct node_partition *p);

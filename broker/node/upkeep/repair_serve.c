@@ -1,6 +1,6 @@
 /* Responds to ReadRange (rule 2.14). Any replica does, in any role, from the intact parts of its
  * log. Whether the batches fit the other log is for the requester to decide. */
-#include "broker/node/partition/repair_private.h"
+#include "broker/node/upkeep/repair_private.h"
 
 #include "proto/base/mutant.h"
 
@@ -76,21 +76,21 @@ static void send_batches(const struct node_range_read *q)
     body.from_offset = q->read.offset;
     body.to_offset = take_batches(q, &payload);
     if (body.to_offset > body.from_offset) {
-        body.last_epoch = log_epoch_at(p->log, body.to_offset - 1);
+        body.last_epoch = log_epoch_at(log_of(p), body.to_offset - 1);
         /* After the read: compaction may have swapped the segment just before it. */
-        body.purged_below = rep_purged_below(p->rep);
+        body.purged_below = node_partition_purged_below(p);
         body.intact = q->scrub && node_repair_scrub(p);
     } else {
         body.has_resume_offset = 1;
-        body.resume_offset = resume_offset(p->log, body.from_offset);
+        body.resume_offset = resume_offset(log_of(p), body.from_offset);
     }
-    respond(p->node, &q->reply, &body, &payload);
+    respond(node_partition_node(p), &q->reply, &body, &payload);
 }
 
 static void read_free(struct node_range_read *q)
 {
     LIST_REMOVE(q, entries);
-    q->partition->node->replicas->repairs->reads_count--;
+    node_partition_node(q->partition)->upkeep->repairs->reads_count--;
     kb_chain_release(&q->read.records);
     (void)kb_free(q);
 }
@@ -105,20 +105,20 @@ static bool can_respond(const struct node_range_read *q, int result)
         return result == LOG_READ_OK || result == LOG_READ_OUT_OF_RANGE;
     if (node_repair_is_accepting_loss(p))
         return false;
-    return log_range_at(p->log, q->read.offset, NULL) || rep_log_state(p->rep) == REP_LOG_DAMAGED;
+    return log_range_at(log_of(p), q->read.offset, NULL) || node_partition_is_damaged(p);
 }
 
 static void on_read(struct log_read *r, int result)
 {
     struct node_range_read *q = r->user;
     struct node_partition *p = q->partition;
-    bool same_log = node_repair_is_stable(p) && log_generation(p->log) == q->generation;
+    bool same_log = node_repair_is_stable(p) && log_generation(log_of(p)) == q->generation;
     if (same_log && can_respond(q, result))
         send_batches(q);
     else
-        refuse(p->node, &q->reply, KW_KAFKA_STORAGE_ERROR);
+        refuse(node_partition_node(p), &q->reply, KW_KAFKA_STORAGE_ERROR);
     if (same_log)
-        node_scrub_read_ended(p, r, result);
+        node_upkeep_read_ended(p, r, result);
     read_free(q);
 }
 
@@ -132,18 +132,18 @@ void node_repair_serve(struct node *n, const struct node_message *msg)
         return;
     }
     struct node_partition *p = node_partition_find(n, &topic_id, rq->partition);
-    struct node_repairs *all = node_repairs_of(n);
+    struct node_repairs *all = n->upkeep->repairs;
     if (p == NULL || !node_repair_is_stable(p) || all->reads_count >= READS_MAX) {
         refuse(n, &msg->reply, KW_REPLICA_NOT_AVAILABLE);
         return;
     }
-    if (KB_MUTANT("repair-only-from-intact-logs") && log_has_ranges(p->log))
+    if (KB_MUTANT("repair-only-from-intact-logs") && log_has_ranges(log_of(p)))
         return;
     struct node_range_read *q = kb_new(struct node_range_read);
     *q = (struct node_range_read){.partition = p,
                                   .reply = msg->reply,
                                   .to = rq->to_offset,
-                                  .generation = log_generation(p->log),
+                                  .generation = log_generation(log_of(p)),
                                   .scrub = rq->scrub};
     q->read = (struct log_read){.offset = rq->from_offset,
                                 .bound_offset = INT64_MAX,
@@ -155,7 +155,7 @@ void node_repair_serve(struct node *n, const struct node_message *msg)
                                 .user = q};
     LIST_INSERT_HEAD(&all->reads, q, entries);
     all->reads_count++;
-    int result = log_read(p->log, &q->read);
+    int result = log_read(log_of(p), &q->read);
     if (result != LOG_READ_PENDING)
         on_read(&q->read, result);
 }
@@ -164,12 +164,12 @@ void node_repair_cancel_reads(struct node_partition *p)
 {
     struct node_range_read *q = NULL;
     struct node_range_read *next = NULL;
-    LIST_FOREACH_SAFE(q, &p->node->replicas->repairs->reads, entries, next)
+    LIST_FOREACH_SAFE(q, &node_partition_node(p)->upkeep->repairs->reads, entries, next)
     {
         if (q->partition != p)
             continue;
         log_read_cancel(&q->read);
-        refuse(p->node, &q->reply, KW_REPLICA_NOT_AVAILABLE);
+        refuse(node_partition_node(p), &q->reply, KW_REPLICA_NOT_AVAILABLE);
         read_free(q);
     }
 }

@@ -1,5 +1,5 @@
-#ifndef NODE_PARTITION_REPAIR_COMMAND_H
-#define NODE_PARTITION_REPAIR_COMMAND_H
+#ifndef NODE_UPKEEP_REPAIR_COMMAND_H
+#define NODE_UPKEEP_REPAIR_COMMAND_H
 
 /* What `kvorum log repair` asks of one local replica (rule 2.16). */
 
@@ -27,7 +27,5 @@ struct node_repair_command *node_repair_accept_loss(struct node_partition *p,
                                                     node_repair_command_fn *fn, void *arg);
 /* The command continues, but fn is not called. */
 void node_repair_command_abandon(struct node_repair_command *c);
-/* After all logs are freed. */
-void node_repair_commands_free(struct node *n);
 
 #endif

@@ -3,7 +3,7 @@
 #include "broker/node/partition/log_start.h"
 #include "replication/log/trim.h"
 #include "broker/node/base/notices.h"
-#include "broker/node/partition/private.h"
+#include "broker/node/upkeep/private.h"
 #include "broker/node/partition/tiered.h"
 
 enum {
@@ -14,14 +14,14 @@ enum {
 
 static bool may_trim(const struct node_partition *p)
 {
-    return p->state == NODE_PARTITION_OPEN && !p->leaving && rep_state(p->rep) != REP_TRUNCATING;
+    return node_partition_in_service(p) && node_partition_role(p) != REP_TRUNCATING;
 }
 
 /* A trim applies the log's own retention. Where that does not hold, it stops at the start. */
 static int64_t bound_of(const struct node_partition *p)
 {
     return node_total_retention_applies(p) ? node_partition_last_stable(p)
-                                           : log_start_offset(p->log);
+                                           : log_start_offset(log_of(p));
 }
 
 /* An unclean election may have lowered the high watermark since the trim began. */
@@ -34,12 +34,12 @@ static void on_expired(struct log *log, void *user, int64_t offset)
 
 static void report_no_room(const struct node_partition *p)
 {
-    if (!node_notice_clear(p->node, NOTICE_KEY))
-        kb_log_warn("retention", "event=trim_no_room tp=%s-%d", p->topic, p->index);
-    (void)node_notice_set(p->node, NOTICE_KEY, NODE_NOTICE_WARNING,
-                          "retention cannot free the oldest segment of %s-%d, because there is no "
+    if (!node_notice_clear(node_partition_node(p), NOTICE_KEY))
+        kb_log_warn("retention", "event=trim_no_room tp=%s", node_partition_name(p));
+    (void)node_notice_set(node_partition_node(p), NOTICE_KEY, NODE_NOTICE_WARNING,
+                          "retention cannot free the oldest segment of %s, because there is no "
                           "space to copy the records that must stay. Enlarge the volume%s.",
-                          p->topic, p->index,
+                          node_partition_name(p),
                           node_partition_is_tiered(p)
                               ? ", or wait for their upload to the bucket"
                               : ", or delete those records too with a shorter retention");
@@ -48,11 +48,11 @@ static void report_no_room(const struct node_partition *p)
 static void on_done(struct log *log, void *user, int result)
 {
     struct node_partition *p = user;
-    uint64_t now_ms = node_now(p->node);
-    KB_ASSERT(p->trim.running);
-    p->trim.running = false;
-    p->trim.next_ms = result == LOG_TRIM_DONE ? 0
-                                              : now_ms + PAUSE_FACTOR * (now_ms - p->trim.began_ms);
+    uint64_t now_ms = node_now(node_partition_node(p));
+    struct upkeep_trim *t = &node_partition_upkeep(p)->trim;
+    KB_ASSERT(t->running);
+    t->running = false;
+    t->next_ms = result == LOG_TRIM_DONE ? 0 : now_ms + PAUSE_FACTOR * (now_ms - t->began_ms);
     if (result == LOG_TRIM_NO_ROOM)
         report_no_room(p);
 }
@@ -61,8 +61,8 @@ static void on_done(struct log *log, void *user, int result)
  * the next. A pause at each of them would add up. */
 static bool is_paused(const struct node_partition *p, uint64_t now_ms)
 {
-    return p->trim.next_ms != 0 &&
-           now_ms < p->trim.next_ms + (bound_of(p) > p->trim.bound ? 0 : PAUSE_MS);
+    const struct upkeep_trim *t = &node_partition_upkeep(p)->trim;
+    return t->next_ms != 0 && now_ms < t->next_ms + (bound_of(p) > t->bound ? 0 : PAUSE_MS);
 }
 
 /* One at a time, because they share the free space; the largest gain first. */
@@ -76,13 +76,13 @@ void node_trim_next(struct node_dir *d, int64_t wall_ms)
         return;
     for (struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
-        if (p->dir != d)
+        if (node_partition_dir(p) != d)
             continue;
-        if (p->trim.running)
+        if (node_partition_upkeep(p)->trim.running)
             return;
         if (!may_trim(p) || is_paused(p, now_ms))
             continue;
-        uint64_t bytes = log_trim_estimate(p->log, wall_ms, bound_of(p));
+        uint64_t bytes = log_trim_estimate(log_of(p), wall_ms, bound_of(p));
         if (bytes > best_bytes) {
             best = p;
             best_bytes = bytes;
@@ -90,14 +90,13 @@ void node_trim_next(struct node_dir *d, int64_t wall_ms)
     }
     if (best == NULL)
         return;
-    best->trim.running = true;
-    best->trim.began_ms = now_ms;
-    best->trim.bound = bound_of(best);
-    log_trim(best->log, &(struct log_trim){.wall_ms = wall_ms,
-                                           .bound = best->trim.bound,
-                                           .on_expired = on_expired,
-                                           .done = on_done,
-                                           .user = best});
+    struct upkeep_trim *t = &node_partition_upkeep(best)->trim;
+    *t = (struct upkeep_trim){.running = true, .began_ms = now_ms, .bound = bound_of(best)};
+    log_trim(log_of(best), &(struct log_trim){.wall_ms = wall_ms,
+                                              .bound = t->bound,
+                                              .on_expired = on_expired,
+                                              .done = on_done,
+                                              .user = best});
 }
 
 void node_trim_clear_notice(struct node *n)

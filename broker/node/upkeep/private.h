@@ -1,0 +1,72 @@
+#ifndef NODE_UPKEEP_PRIVATE_H
+#define NODE_UPKEEP_PRIVATE_H
+
+#include "broker/node/partition/maintenance.h"
+#include "broker/node/task/task.h"
+#include "broker/node/upkeep/upkeep.h"
+
+/* It lives as long as its partition. Each member belongs to the file of that name. */
+struct upkeep_replica {
+    bool retention_has_more; /* the last pass may have left segments to remove */
+    struct upkeep_trim {
+        bool running;
+        uint64_t began_ms, next_ms;
+        int64_t bound; /* of the last one */
+    } trim;
+    struct {
+        bool unfinished;    /* the last run ended because its map was full */
+        uint64_t failed_ms; /* when the last run ended without progress, or 0 */
+    } compaction;
+    struct upkeep_read_errors {
+        int64_t offset; /* where the leader's reads fail */
+        int32_t leader_epoch;
+        uint64_t first_ms, last_ms; /* last_ms 0: nowhere */
+    } read_errors;
+    uint32_t scrub_round;       /* the last one that met it */
+    struct node_repair *repair; /* NULL unless corruption is known or suspected */
+};
+
+/* All tasks of this folder are children of `task`. They end with it, the youngest first. */
+struct node_upkeep {
+    struct node_task task;
+    struct node_retention *retention;
+    struct node_compaction *compaction;
+    struct node_scrub *scrub;
+    struct node_repairs *repairs;
+};
+void node_retention_start(struct node_upkeep *u);
+void node_compaction_start(struct node_upkeep *u);
+void node_scrub_start(struct node_upkeep *u);
+void node_repairs_start(struct node_upkeep *u);
+
+static inline struct log *log_of(const struct node_partition *p)
+{
+    return node_partition_mutable_log(p);
+}
+
+/* The wall time by which records expire. */
+int64_t node_retention_wall_ms(struct node *n);
+/* The settings may be stale, so neither retention nor compaction may remove records. */
+bool node_retention_must_wait(const struct node_partition *p);
+/* False if that holds for all replicas. */
+bool node_retention_may_run(struct node *n);
+void node_retention_begin_round(struct node *n);
+void node_retention_configure(struct node_partition *p, const struct log_config *config);
+void node_trim_next(struct node_dir *d, int64_t wall_ms);
+void node_trim_clear_notice(struct node *n);
+void node_scrub_progress(const struct node *n, uint64_t *ret_bytes, uint64_t *ret_percent);
+
+/* The work in progress on p's log no longer counts. */
+void node_retention_forget(const struct node_partition *p);
+void node_compaction_forget(struct node_partition *p);
+void node_scrub_forget(const struct node_partition *p);
+
+enum { UPKEEP_UNREADABLE_MS = 5000 }; /* read errors that last this long count as corruption */
+/* No range can be fetched, so a corrupt replica copies its whole log. */
+bool node_upkeep_must_copy_all(const struct node_partition *p);
+/* A checksum failed at this offset, in this generation of the log. p may be NULL. */
+void node_upkeep_corrupt(struct node_partition *p, uint32_t generation, int64_t offset);
+/* Reads keep failing there, and no range can be fetched instead. */
+void node_upkeep_unreadable(struct node_partition *p, int64_t from);
+
+#endif

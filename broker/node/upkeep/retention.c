@@ -1,0 +1,246 @@
+/* Decides when each log applies its retention, and spreads that work over time. */
+#include "broker/node/partition/local_retention.h"
+#include "broker/node/partition/log_start.h"
+#include "broker/node/partition/tiered.h"
+#include "broker/node/quorum/staleness.h"
+#include "broker/node/upkeep/private.h"
+#include "coordinator/metadata/survey.h"
+#include "proto/base/mutant.h"
+#include "replication/log/clean.h"
+
+enum {
+    ROUND_TICKS_MS = 100,      /* two ticks: a round is through in half its time */
+    RETENTION_PAUSE_MS = 1000, /* between two passes over a log that has more to remove */
+    FULL_PAUSE_MS = 250,       /* between two passes over all logs of a full disk */
+    TIERED_PAUSE_MS = 200,     /* between two passes over the tiered logs */
+    BUSY_LOGS_PER_TICK = 64,   /* that start to remove segments outside a round */
+    WALL_JUMP_MS = 60000,      /* a larger difference to the wall clock is worth a word */
+};
+
+struct node_retention {
+    struct node_task task;
+    uint64_t round_ms;           /* the next round */
+    struct node_partition *next; /* in this round; NULL: it is over */
+    size_t share;                /* logs looked at in one tick */
+    uint64_t go_on_ms;           /* with logs that have more to remove; 0: none */
+    uint64_t full_ms;            /* the next pass over all logs, if the disk is full */
+    uint64_t tiered_ms;          /* the next pass over the tiered logs */
+    struct kb_log_rate rate;
+};
+
+/* A jump ahead is followed by a thousandth of the time that passes, small or large; one back is
+ * followed at once: nothing goes too early for it. */
+int64_t node_retention_wall_ms(struct node *n)
+{
+    struct node_retention *t = n->upkeep->retention;
+    int64_t ahead_ms = kb_env_wall_ms(n->env) - node_wall_ms(n);
+    if (ahead_ms > WALL_JUMP_MS)
+        kb_log_rate_warn(
+            &t->rate, node_now(n), "retention",
+            "event=clock_jump wall_ahead_ms=%lld action=\"retention follows it slowly\" "
+            "hint=\"if the clock is right now, restart the broker\"",
+            (long long)ahead_ms);
+    return node_due_ms(n);
+}
+
+/* After a recovery of the quorum the settings may be stale, and the operator checks them before the
+ * election. An emptied log would also lose that election to a shorter one. */
+static bool awaits_election(const struct node_partition *p)
+{
+    const struct meta_partition *m = node_partition_metadata(p);
+    return m != NULL && meta_partition_awaits_request(m) && !node_partition_dir(p)->full &&
+           !KB_MUTANT("retention-before-election");
+}
+
+/* Out of touch, the image may miss that records are to be kept longer. But a full disk cannot wait,
+ * for without space there may never be a quorum again. */
+bool node_retention_must_wait(const struct node_partition *p)
+{
+    struct node *n = node_partition_node(p);
+    return awaits_election(p) ||
+           !(node_image_is_current(n, node_now(n)) || node_partition_dir(p)->full);
+}
+
+static void log_removal(const struct node_partition *p, int removed)
+{
+    if (removed > 0)
+        kb_log_info("retention", "event=segments_removed tp=%s count=%d start=%lld",
+                    node_partition_name(p), removed, (long long)log_start_offset(log_of(p)));
+}
+
+static void retain(struct node_partition *p, int64_t wall_ms)
+{
+    struct node *n = node_partition_node(p);
+    struct upkeep_replica *u = node_partition_upkeep(p);
+    u->retention_has_more = false;
+    if (node_retention_must_wait(p))
+        return;
+    if (!node_total_retention_applies(p)) {
+        log_removal(p, node_local_retention(p, wall_ms));
+        return;
+    }
+    int64_t start = log_start_offset(log_of(p));
+    /* Nothing of a copy expires, so no roll would free records that its source has deleted. */
+    if (start == log_end_offset(log_of(p)) && log_size_bytes(log_of(p)) > 0 &&
+        node_partition_is_copying(p) && !log_is_rolling(log_of(p)))
+        log_roll(log_of(p), NULL, NULL);
+    int removed = log_clean_by_retention(log_of(p), wall_ms, node_partition_last_stable(p));
+    u->retention_has_more = removed > 0 || log_is_rolling(log_of(p)) ||
+                            log_is_checking_age(log_of(p));
+    if (u->retention_has_more && n->upkeep->retention->go_on_ms == 0)
+        n->upkeep->retention->go_on_ms = node_now(n) + RETENTION_PAUSE_MS;
+    log_removal(p, removed);
+    if (log_start_offset(log_of(p)) != start)
+        node_log_start_delete(p, log_start_offset(log_of(p)));
+}
+
+/* The disk may be far smaller than what is produced between two rounds. */
+static void retain_tiered(struct node *n, int64_t wall_ms)
+{
+    size_t busy = 0;
+    for (struct node_partition *p = node_partition_first(n); p != NULL;
+         p = node_partition_next(p)) {
+        if (!node_partition_in_service(p) || !node_partition_is_tiered(p) ||
+            node_retention_must_wait(p))
+            continue;
+        bool was_rolling = log_is_rolling(log_of(p));
+        int removed = node_local_retention(p, wall_ms);
+        log_removal(p, removed);
+        busy += removed > 0 || (log_is_rolling(log_of(p)) && !was_rolling);
+        if (busy == BUSY_LOGS_PER_TICK)
+            return;
+    }
+    n->upkeep->retention->tiered_ms = node_now(n) + TIERED_PAUSE_MS;
+}
+
+/* Each log that has something to remove holds up the lane that carries what clients write. Of many
+ * that are made together the last records grow old together, too. */
+static void retain_share(struct node *n, int64_t wall_ms)
+{
+    struct node_retention *t = n->upkeep->retention;
+    for (size_t i = 0; i < t->share && t->next != NULL; i++) {
+        struct node_partition *p = t->next;
+        t->next = node_partition_next(p);
+        if (node_partition_in_service(p))
+            retain(p, wall_ms);
+    }
+}
+
+void node_retention_forget(const struct node_partition *p)
+{
+    struct node_retention *t = node_partition_node(p)->upkeep->retention;
+    if (t->next == p)
+        t->next = node_partition_next(p);
+}
+
+/* A pass over a log takes some segments; what lies behind them need not wait for the next round. */
+static void retain_more(struct node *n, int64_t wall_ms)
+{
+    struct node_partition *p = NULL;
+    size_t busy = 0;
+    n->upkeep->retention->go_on_ms = 0;
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
+        if (!node_partition_upkeep(p)->retention_has_more || !node_partition_in_service(p))
+            continue;
+        if (busy == BUSY_LOGS_PER_TICK) {
+            n->upkeep->retention->go_on_ms = node_now(n);
+            return;
+        }
+        retain(p, wall_ms);
+        busy += node_partition_upkeep(p)->retention_has_more && !log_is_checking_age(log_of(p));
+    }
+}
+
+static bool is_lower(int64_t limit, int64_t before)
+{
+    return limit >= 0 && (before < 0 || limit < before);
+}
+
+/* Not at a start, when each log exchanges the defaults for its topic's settings: the first round
+ * waits, so that a wrong clock can be corrected. */
+void node_retention_configure(struct node_partition *p, const struct log_config *config)
+{
+    const struct log_config *old = log_get_config(log_of(p));
+    bool shorter = !old->cleanup_delete || is_lower(config->retention_ms, old->retention_ms) ||
+                   is_lower(config->retention_bytes, old->retention_bytes);
+    if (!shorter || !config->cleanup_delete || !node_partition_node(p)->caught_up)
+        return;
+    node_partition_upkeep(p)->retention_has_more = true;
+    node_partition_upkeep(p)->trim.next_ms = 0;
+    node_partition_node(p)->upkeep->retention->go_on_ms = node_now(node_partition_node(p));
+}
+
+/* Rule 9.8: a full directory does not wait for the round or for file.delete.delay.ms. */
+static void make_room(struct node *n, uint64_t now_ms)
+{
+    struct node_retention *t = n->upkeep->retention;
+    if (now_ms < t->full_ms || KB_MUTANT("full-disk-waits-for-round"))
+        return;
+    t->full_ms = now_ms + FULL_PAUSE_MS;
+    for (struct node_partition *p = node_partition_first(n); p != NULL;
+         p = node_partition_next(p)) {
+        if (!node_partition_dir(p)->full)
+            continue;
+        node_partition_upkeep(p)->retention_has_more = true;
+        if (node_partition_is_open(p))
+            log_purge_deleted(log_of(p));
+    }
+    retain_more(n, node_retention_wall_ms(n));
+    for (size_t i = 0; i < n->dirs_count; i++) {
+        if (n->dirs[i].full && !KB_MUTANT("full-disk-keeps-segment"))
+            node_trim_next(&n->dirs[i], node_retention_wall_ms(n));
+    }
+}
+
+static bool has_full_dir(const struct node *n)
+{
+    for (size_t i = 0; i < n->dirs_count; i++) {
+        if (n->dirs[i].full)
+            return true;
+    }
+    return false;
+}
+
+/* Before the registration logs have the defaults, and the image may be of any age. */
+bool node_retention_may_run(struct node *n)
+{
+    return n->broker_epoch != 0 && (node_image_is_current(n, node_now(n)) || has_full_dir(n));
+}
+
+void node_retention_begin_round(struct node *n)
+{
+    struct node_retention *t = n->upkeep->retention;
+    t->round_ms = node_now(n) + n->config.retention_check_ms;
+    t->next = node_partition_first(n);
+    t->share = node_partitions_count(n) / (n->config.retention_check_ms / ROUND_TICKS_MS + 1) + 1;
+}
+
+static void retain_if_due(struct node_task *task)
+{
+    struct node_retention *t = (struct node_retention *)task;
+    struct node *n = task->node;
+    uint64_t now_ms = node_now(n);
+    if (t->round_ms == 0)
+        t->round_ms = now_ms + n->config.retention_check_ms;
+    if (!node_retention_may_run(n))
+        return;
+    if (now_ms >= t->round_ms)
+        node_retention_begin_round(n);
+    if (has_full_dir(n))
+        make_room(n, now_ms);
+    else
+        node_trim_clear_notice(n);
+    if (n->config.tier.enabled && now_ms >= t->tiered_ms)
+        retain_tiered(n, node_retention_wall_ms(n));
+    if (t->next != NULL)
+        retain_share(n, node_retention_wall_ms(n));
+    if (t->go_on_ms != 0 && now_ms >= t->go_on_ms)
+        retain_more(n, node_retention_wall_ms(n));
+}
+
+void node_retention_start(struct node_upkeep *u)
+{
+    u->retention = kb_new(struct node_retention);
+    node_task_start(&u->retention->task, &u->task, NULL);
+    node_task_poll(&u->retention->task, retain_if_due);
+}
