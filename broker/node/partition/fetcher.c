@@ -4,6 +4,7 @@
  * A request names only partitions whose position moved; the link remembers the rest. When something
  * moves while a poll is parked, a second request overtakes it (the leader answers the first at
  * once), so two are under way at most. */
+#include "broker/node/task/retry.h"
 #include "proto/base/mutant.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/throttle.h"
@@ -19,19 +20,22 @@ enum {
     BATCH_HEAD_BYTES = 61,
 };
 
+static const struct node_retry_policy retry_policy = {.pause_ms = RETRY_MS,
+                                                      .pause_ms_max = RETRY_MAX_MS};
+
 struct fetcher;
 
 /* A partition this broker follows, at the broker that leads it. */
 struct node_fetcher_entry {
     struct node_partition *partition;
     struct fetcher *fetcher;
-    bool due;          /* to be named in the next request; in the fetcher's list of those */
-    bool report;       /* durable ends to be reported; in the fetcher's list of those */
-    uint64_t retry_ms; /* not before; 0 = now */
-    uint32_t backoff_ms;
-    bool without_records; /* as the latest request asked */
-    int64_t asked_offset; /* where the leader continues, once it has all requests */
-    uint64_t asked_in;    /* the number of the latest request that named it */
+    bool due;                /* to be named in the next request; in the fetcher's list of those */
+    bool report;             /* durable ends to be reported; in the fetcher's list of those */
+    uint64_t retry_ms;       /* not before; 0 = now */
+    struct node_retry retry; /* of the leader's errors for this partition */
+    bool without_records;    /* as the latest request asked */
+    int64_t asked_offset;    /* where the leader continues, once it has all requests */
+    uint64_t asked_in;       /* the number of the latest request that named it */
     struct node_throttle_ticket ticket;
     /* Records that wait for space in the log. */
     struct kb_block *block;
@@ -355,10 +359,7 @@ static void entry_retry(struct node_fetcher_entry *e)
 {
     if (e->due)
         return;
-    e->backoff_ms = e->backoff_ms == 0 ? RETRY_MS : e->backoff_ms * 2;
-    if (e->backoff_ms > RETRY_MAX_MS)
-        e->backoff_ms = RETRY_MAX_MS;
-    entry_due(e, e->backoff_ms);
+    entry_due(e, (uint32_t)node_retry_pause(e->fetcher->node, &e->retry, &retry_policy));
 }
 
 /* How many leading bytes of the records the replica takes (rule 2.4); *ret_end: where they end. */
@@ -512,7 +513,7 @@ static void take_item(struct fetcher *f, const Kvorum__FetchResponse__Item *item
         entry_retry(e);
         return;
     }
-    e->backoff_ms = 0;
+    node_retry_reset(p->node, &e->retry);
     /* A newer request is on its way. Repeating it would bring every later batch twice. */
     if (item->fetch_offset != e->asked_offset)
         return;
@@ -654,14 +655,14 @@ void node_fetcher_assign(struct node_partition *p)
     } else {
         entry_drop_records(e); /* of the old epoch */
     }
-    e->backoff_ms = 0;
+    node_retry_reset(p->node, &e->retry);
     entry_due(e, 0);
 }
 
 bool node_fetcher_is_answered(const struct node_partition *p, int32_t leader)
 {
     const struct node_fetcher_entry *e = p->fetch_entry;
-    return e != NULL && e->fetcher->peer->id == leader && e->backoff_ms == 0 &&
+    return e != NULL && e->fetcher->peer->id == leader && e->retry.failures == 0 &&
            node_now(p->node) <= e->fetcher->answered_ms + ANSWERED_MS;
 }
 
@@ -670,7 +671,7 @@ void node_fetcher_kick(struct node_partition *p)
 {
     if (p->fetch_entry == NULL)
         node_fetcher_assign(p);
-    else if (p->fetch_entry->block == NULL && p->fetch_entry->backoff_ms == 0)
+    else if (p->fetch_entry->block == NULL && p->fetch_entry->retry.failures == 0)
         entry_due(p->fetch_entry, 0);
 }
 
