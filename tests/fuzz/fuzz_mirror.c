@@ -78,12 +78,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     scripted_produce(&s, 2, 4);
     scripted_mirror(&s, 0, (flags & COMPACTED) != 0 ? "1000" : NULL);
     scripted_run_for(&s, 500);
-    KB_ASSERT(log_end_offset(scripted_copy(&s)->log) == s.end);
+    KB_ASSERT(node_partition_log_end(scripted_copy(&s)) == s.end);
     for (int i = 0; i < STEPS_MAX && in.size > 0; i++) {
         run_step(&s, &in);
         KB_ASSERT(node_state(s.solo.node) == NODE_RUNNING);
-        KB_ASSERT(log_end_offset(scripted_copy(&s)->log) >= end);
-        end = log_end_offset(scripted_copy(&s)->log);
+        KB_ASSERT(node_partition_log_end(scripted_copy(&s)) >= end);
+        end = node_partition_log_end(scripted_copy(&s));
     }
     scripted_end(&s);
     return 0;

@@ -202,7 +202,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (int i = 0; i < STEPS_MAX && (i == 0 || in.size > 0); i++) {
         run_step(&s, &in);
         KB_ASSERT(node_state(s.solo.node) == NODE_RUNNING);
-        KB_ASSERT(copied_offset(s.solo.node) <= rep_hw(scripted_copy(&s)->rep));
+        KB_ASSERT(copied_offset(s.solo.node) <= node_partition_high_watermark(scripted_copy(&s)));
     }
     scripted_end(&s);
     return 0;

@@ -71,7 +71,7 @@ static void begin_job(struct scenario *s, struct call *c, struct kb_block *batch
     c->batch = kb_block_unref(batch);
     scenario_run_for(s, 500);
     ck_assert(!c->done);
-    ck_assert_int_eq(log_end_offset(call_partition(s, c->broker, "orders")->log), 0);
+    ck_assert_int_eq(node_partition_log_end(call_partition(s, c->broker, "orders")), 0);
 }
 
 START_TEST(job__others_are_served_and_order_is_kept)

@@ -178,7 +178,7 @@ START_TEST(copy__is_read_only_until_it_is_sealed)
     ck_assert_int_eq(add_to_transaction(), KW_POLICY_VIOLATION);
     ck_assert_int_eq(write_marker(), KW_POLICY_VIOLATION);
     ck_assert_int_eq(call_leader(KW_API_FETCH), KW_NONE);
-    ck_assert_int_eq(log_end_offset(call_partition(&s, copy()->leader, "copy")->log), 0);
+    ck_assert_int_eq(node_partition_log_end(call_partition(&s, copy()->leader, "copy")), 0);
     ck_assert_int_eq(scenario_produce(&s, "v"), KW_NONE);
     ck_assert_int_eq(fail_over(not_controller()), KW_NONE);
     scenario_until(&s, is_writable, WAIT_MS, "the copy is writable");

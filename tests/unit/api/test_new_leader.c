@@ -20,7 +20,7 @@ static void start_opening(struct scenario *s)
     disk->sync_us_min = disk->sync_us_max = 10000;
     create(s, 1, 1);
     sim_disk_stall(call_disk(s, 1), 500);
-    ck_assert_int_ne(call_partition(s, 1, "new")->state, NODE_PARTITION_OPEN);
+    ck_assert_int_ne(node_partition_status(call_partition(s, 1, "new")).state, NODE_PARTITION_OPEN);
 }
 
 static void expect_served(struct scenario *s, int16_t api, int32_t broker)
@@ -125,7 +125,7 @@ START_TEST(produce__without_acks_outlives_its_connection)
     start_opening(&s);
     send_and_disconnect(&s, true);
     scenario_run_for(&s, 2000);
-    ck_assert_int_eq(log_end_offset(call_partition(&s, 1, "new")->log), 1);
+    ck_assert_int_eq(node_partition_log_end(call_partition(&s, 1, "new")), 1);
     scenario_end(&s);
     for (int no_acks = 0; no_acks < 2; no_acks++) { /* nothing leaks if the broker ends first */
         start_opening(&s);

@@ -104,7 +104,7 @@ static int logs_on(int32_t broker)
 
 static int64_t end_on(int32_t broker)
 {
-    return log_end_offset(call_partition(&s, broker, "orders")->log);
+    return node_partition_log_end(call_partition(&s, broker, "orders"));
 }
 
 static uint64_t now_ms(void)
@@ -205,7 +205,7 @@ START_TEST(throttle__holds_the_rate_of_a_broker)
             int32_t leader = from[shape][i][0] - '0';
             move(topics[i], from[shape][i]);
             fill(topics[i], leader, 6 * RATE / size, (size_t)size);
-            bytes += log_size_bytes(call_partition(&s, leader, topics[i])->log);
+            bytes += node_partition_size_bytes(call_partition(&s, leader, topics[i]));
             scenario_set_config(&s, topics[i], LISTS[0], "0:1");
             scenario_set_config(&s, topics[i], LISTS[1], "0:2,0:3");
             if (shape == i || shape == 2)

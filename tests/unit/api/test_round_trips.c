@@ -18,8 +18,8 @@ static void expect_replicas(struct scenario *s, int64_t end, int64_t high_waterm
 {
     for (int32_t broker = 1; broker <= 3; broker++) {
         const struct node_partition *p = call_partition(s, broker, "orders");
-        ck_assert_int_eq(log_end_offset(p->log), end);
-        ck_assert_int_eq(rep_hw(p->rep), high_watermark);
+        ck_assert_int_eq(node_partition_log_end(p), end);
+        ck_assert_int_eq(node_partition_high_watermark(p), high_watermark);
     }
 }
 

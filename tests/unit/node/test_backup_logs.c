@@ -21,7 +21,7 @@ static void delete_records(const char *topic, int64_t offset)
     struct kw_delete_records_request_partition p = {0, offset};
     struct kw_delete_records_request_topic t = {kw_str_of(topic), &p, 1};
     const struct kw_delete_records_response *r =
-        two_call(kit_leader(topic)->node->config.node_id, KW_API_DELETE_RECORDS, 2,
+        two_call(node_partition_node(kit_leader(topic))->config.node_id, KW_API_DELETE_RECORDS, 2,
                  &(struct kw_delete_records_request){&t, 1, 30000});
     ck_assert_int_eq(r->topics[0].partitions[0].error_code, KW_NONE);
 }
@@ -142,7 +142,7 @@ START_TEST(compacted__is_uploaded_again_only_after_a_compaction)
     ck_assert_ptr_null(strstr(kit_records(kit_backup(), "state"), "k=old"));
     two_write(TARGET, "state", "gone", NULL, NULL);
     roll_and_compact(8);
-    ck_assert_int_gt(rep_purged_below(kit_leader("state")->rep), 0);
+    ck_assert_int_gt(node_partition_purged_below(kit_leader("state")), 0);
     const char *records = kit_records(kit_backup(), "state");
     ck_assert_ptr_null(strstr(records, "gone="));
     ck_assert_ptr_nonnull(strstr(records, "x=v xx=v "));
@@ -162,7 +162,7 @@ START_TEST(compacted__stays_in_one_state_while_it_is_uploaded)
     ck_assert_ptr_nonnull(strstr(records, "gone=v "));
     ck_assert_ptr_nonnull(strstr(records, "gone= "));
     roll_and_compact(8);
-    ck_assert_int_gt(rep_purged_below(kit_leader("state")->rep), 0);
+    ck_assert_int_gt(node_partition_purged_below(kit_leader("state")), 0);
     kit_end();
 }
 END_TEST

@@ -1,6 +1,7 @@
 /* Producer ids and connections at their limits, and the expiry of producer ids. */
 #include "broker/node/base/shares.h"
 #include "broker/node/base/state.h"
+#include "broker/node/partition/inspect.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/producers.h"
 #include "tests/sim/sim_env.h"
@@ -15,7 +16,8 @@ static struct node *node_at(struct scenario *s, uint32_t i)
 
 static struct log_producers *state_at(struct scenario *s, uint32_t i)
 {
-    return log_producers(node_partition_find_named(node_at(s, i), KW_STR("orders"), 0)->log);
+    const struct node_partition *p = node_partition_find_named(node_at(s, i), KW_STR("orders"), 0);
+    return log_producers(node_partition_inspect(p).log);
 }
 
 static struct sim_client *client_at(struct scenario *s, struct kb_env *env)

@@ -4,7 +4,7 @@
 #include "broker/node/base/state.h"
 #include "broker/node/upkeep/repair.h"
 #include "tests/unit/node/scenario.h"
-#include "broker/node/partition/partition.h"
+#include "broker/node/partition/inspect.h"
 
 enum { FILE_CALLS = 60, START_FILE_CALLS = 400 };
 
@@ -24,7 +24,9 @@ static bool produces(struct scenario *s)
 static int64_t log_end_of(struct scenario *s, uint32_t node)
 {
     return log_end_offset(
-        node_partition_find_named(sim_cluster_node(s->cluster, node), KW_STR("orders"), 0)->log);
+        node_partition_inspect(
+            node_partition_find_named(sim_cluster_node(s->cluster, node), KW_STR("orders"), 0))
+            .log);
 }
 
 static void same_bytes(struct scenario *s)

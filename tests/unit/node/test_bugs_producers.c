@@ -2,7 +2,7 @@
  * whole brokers. */
 #include "broker/node/base/state.h"
 #include "tests/unit/node/scenario.h"
-#include "broker/node/partition/partition.h"
+#include "broker/node/partition/inspect.h"
 
 #define ORDERS "/data/orders-0"
 
@@ -54,7 +54,9 @@ static struct answer produce(struct scenario *s, int64_t producer_id, int16_t ep
 static int64_t log_end_of(struct scenario *s, uint32_t node)
 {
     return log_end_offset(
-        node_partition_find_named(sim_cluster_node(s->cluster, node), KW_STR("orders"), 0)->log);
+        node_partition_inspect(
+            node_partition_find_named(sim_cluster_node(s->cluster, node), KW_STR("orders"), 0))
+            .log);
 }
 
 static void bounce(struct scenario *s, uint32_t node)

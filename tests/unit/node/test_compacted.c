@@ -68,7 +68,7 @@ static bool holds(struct scenario *s, uint32_t node, const char *word)
 static int64_t end_of(struct scenario *s, uint32_t node)
 {
     struct node *n = sim_cluster_node(s->cluster, node);
-    return log_end_offset(node_partition_find_named(n, KW_STR("orders"), 0)->log);
+    return node_partition_log_end(node_partition_find_named(n, KW_STR("orders"), 0));
 }
 
 static uint32_t leader_of(struct scenario *s)

@@ -5,7 +5,7 @@
 #include "tests/unit/node/scenario.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/base/hold.h"
-#include "broker/node/partition/partition.h"
+#include "broker/node/partition/inspect.h"
 
 static void read_coordinator(void *arg, const void *response)
 {
@@ -515,7 +515,9 @@ START_TEST(load__that_meets_damage_makes_way)
         int32_t next = (id + other) % 3 + 1;
         struct sim_disk *d = sim_host_disk(host_of(&s, next));
         struct node *n = sim_cluster_node(s.cluster, (uint32_t)next - 1);
-        log_cache_drop(node_partition_find_named(n, KW_STR(NODE_OFFSETS_TOPIC), 0)->log);
+        log_cache_drop(
+            node_partition_inspect(node_partition_find_named(n, KW_STR(NODE_OFFSETS_TOPIC), 0))
+                .log);
         sim_disk_settings(d)->cold_ppm = 0;
         ck_assert_int_eq(sim_disk_rot_bit(d, path, LOG_HEAD_SIZE + 5, 2), 0);
         sim_disk_read_ahead(d, path);

@@ -99,7 +99,7 @@ static void read_both(void *arg, const void *response)
 static int64_t end_of(const struct node *n, const char *topic)
 {
     const struct meta_topic *t = meta_image_topic(n->image, topic);
-    return log_end_offset(node_partition_find((struct node *)n, &t->id, 0)->log);
+    return node_partition_log_end(node_partition_find((struct node *)n, &t->id, 0));
 }
 
 /* Few bytes may be many: ten partitions of 100 KB each held the broker up for three seconds. Others

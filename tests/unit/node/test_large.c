@@ -96,7 +96,7 @@ START_TEST(follower__gets_a_large_batch_beside_a_busy_partition)
         append_small(busy);
         scenario_run_for(&s, 2);
     }
-    ck_assert_int_gt(log_end_offset(replica_of(&s, follower, node_partition_topic(busy))->log),
+    ck_assert_int_gt(node_partition_log_end(replica_of(&s, follower, node_partition_topic(busy))),
                      1000);
     ck_assert_int_eq(node_partition_log_end(replica_of(&s, follower, "orders")), 3);
     scenario_run_for(&s, 500);

@@ -289,8 +289,7 @@ START_TEST(poll__of_who_follows_no_more_is_no_sign)
     q.has_broker_epoch = 1;
     q.broker_epoch = follower->broker_epoch;
     w.has_topic_id = 1;
-    w.topic_id.data = node_partition_topic_id(p)->bytes;
-    w.topic_id.len = 16;
+    w.topic_id = kc_uuid_field(node_partition_topic_id(p));
     w.has_partition = 1;
     w.has_forget = 1;
     w.forget = 1;
@@ -455,8 +454,7 @@ static void say_both(struct node_partition *p, struct node_link *l, int32_t part
     q.max_wait_ms = NODE_FETCH_WAIT_MS;
     q.max_bytes = NODE_FETCH_BYTES;
     w.has_topic_id = item.has_topic_id = 1;
-    w.topic_id.data = item.topic_id.data = node_partition_topic_id(p)->bytes;
-    w.topic_id.len = item.topic_id.len = 16;
+    w.topic_id = item.topic_id = kc_uuid_field(node_partition_topic_id(p));
     w.leader_epoch = item.leader_epoch = node_partition_leader_epoch(p);
     w.last_fetched_epoch = -1;
     w.has_leader_log_start = 1;

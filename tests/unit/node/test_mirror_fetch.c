@@ -18,12 +18,13 @@ static struct mirror_progress progress(void)
 
 static int64_t copy_end(void)
 {
-    return log_end_offset(scripted_copy(&s)->log);
+    return node_partition_log_end(scripted_copy(&s));
 }
 
 static bool is_caught_up(void *arg)
 {
-    return progress().activity == MIRROR_CAUGHT_UP && rep_hw(scripted_copy(&s)->rep) == s.end;
+    return progress().activity == MIRROR_CAUGHT_UP &&
+           node_partition_high_watermark(scripted_copy(&s)) == s.end;
 }
 
 static void expect_caught_up(void)
@@ -126,12 +127,12 @@ START_TEST(copy__begins_at_the_start_of_the_source_and_follows_it)
         produce(batches);
         scripted_mirror(&s, 0, NULL);
         expect_caught_up();
-        ck_assert_int_eq(log_start_offset(scripted_copy(&s)->log), s.start);
+        ck_assert_int_eq(log_start_offset(node_partition_log(scripted_copy(&s))), s.start);
         produce(2);
         expect_caught_up();
         s.start += 10;
         scripted_run_for(&s, 1000);
-        ck_assert_int_eq(log_start_offset(scripted_copy(&s)->log), s.start);
+        ck_assert_int_eq(log_start_offset(node_partition_log(scripted_copy(&s))), s.start);
         scripted_end(&s);
     }
 }
@@ -139,7 +140,8 @@ END_TEST
 
 static bool has_moved(void *arg)
 {
-    return scripted_copy(&s) != NULL && log_durable_offset(scripted_copy(&s)->log) > 0;
+    return scripted_copy(&s) != NULL &&
+           log_durable_offset(node_partition_log(scripted_copy(&s))) > 0;
 }
 
 START_TEST(copy__resumes_an_interrupted_move_to_the_start_of_the_source)
@@ -152,7 +154,7 @@ START_TEST(copy__resumes_an_interrupted_move_to_the_start_of_the_source)
     ck_assert_int_lt(copy_end(), s.start);
     restart();
     expect_caught_up();
-    ck_assert_int_eq(log_start_offset(scripted_copy(&s)->log), s.start);
+    ck_assert_int_eq(log_start_offset(node_partition_log(scripted_copy(&s))), s.start);
     scripted_end(&s);
 }
 END_TEST
@@ -331,7 +333,7 @@ START_TEST(copy__follows_the_start_of_the_source_while_its_disk_is_full)
     s.start = 20;
     produce(1);
     scripted_run_for(&s, 10000);
-    ck_assert_int_eq(log_start_offset(scripted_copy(&s)->log), 20);
+    ck_assert_int_eq(log_start_offset(node_partition_log(scripted_copy(&s))), 20);
     ck_assert_int_eq(progress().lag_records, 20);
     ck_assert_uint_le(s.fetches - fetches, 11);
     /* The deletion frees a little space, so one fetch is for records. */

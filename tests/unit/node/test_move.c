@@ -4,6 +4,7 @@
 
 #include "broker/node/base/state.h"
 #include "broker/node/partition/move.h"
+#include "broker/node/upkeep/private.h"
 #include "replication/log/ranges.h"
 #include "tests/sim/disks/sim_cluster_disks.h"
 #include "tests/sim/sim_env.h"
@@ -80,7 +81,7 @@ static void begin(uint32_t nodes)
     ck_assert_int_eq(request(1), KW_NONE);
     scenario_until(&s, has_ended, LIMIT_MS, "the first move");
     scenario_until(&s, takes_a_record, LIMIT_MS, "a record");
-    ck_assert_uint_eq(replica()->dir->disk, 1);
+    ck_assert_uint_eq(node_partition_dir(replica())->disk, 1);
 }
 
 /* Returns false if the move ended before it had made this many syncs. */
@@ -106,7 +107,7 @@ static void end(void)
 {
     scenario_until(&s, takes_a_record, LIMIT_MS, "a record after the fault");
     ck_assert_int_lt(orders()->last_unclean_epoch, 0);
-    ck_assert(!log_has_ranges(replica()->log));
+    ck_assert(!log_has_ranges(node_partition_log(replica())));
     scenario_run_for(&s, 200);
     sim_cluster_check_copies(s.cluster);
     scenario_end(&s);
@@ -135,7 +136,7 @@ START_TEST(only_replica__survives_the_failure_of_either_disk_after_each_sync)
         for (uint64_t syncs = 0; moving; syncs++) {
             begin(1);
             moving = move_for(syncs);
-            bool has_source = replica() == NULL || replica()->dir->disk == 1;
+            bool has_source = replica() == NULL || node_partition_dir(replica())->disk == 1;
             sim_disk_settings(disk(failing))->dead = true;
             scenario_until(&s, has_ended, LIMIT_MS, "the move ends");
             if (failing == 2 && has_source)
@@ -160,7 +161,7 @@ START_TEST(full_target__fails_the_move_at_each_call_and_tells_the_next_request)
         refused = sim_disk_settings(disk(2))->no_space_at == 0;
         sim_disk_settings(disk(2))->no_space_at = 0;
         scenario_run_for(&s, 100);
-        if (replica() != NULL && replica()->dir->disk == 1) {
+        if (replica() != NULL && node_partition_dir(replica())->disk == 1) {
             ck_assert_int_eq(request(2), KW_KAFKA_STORAGE_ERROR);
             failures++;
         }
@@ -186,10 +187,10 @@ START_TEST(copy__follows_a_truncation)
     ck_assert(node_move_progress(node(), &orders()->topic->id, 0, &progress));
     ck_assert_uint_eq(progress.copied_bytes, progress.size_bytes);
     /* The copy waits until the log has grown beyond its former size. */
-    replica()->trim.running = true;
+    node_partition_upkeep(replica())->trim.running = true;
     scenario_isolate(&s, mover, false);
     scenario_run_for(&s, 5000);
-    replica()->trim.running = false;
+    node_partition_upkeep(replica())->trim.running = false;
     scenario_until(&s, has_ended, LIMIT_MS, "the move ends");
     ck_assert_int_eq(sim_disk_view(disk(2), SCENARIO_LOG, true, &moved), 0);
     ck_assert_ptr_null(memmem(moved.data, moved.size, "lost", 4));

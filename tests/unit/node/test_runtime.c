@@ -63,7 +63,7 @@ static bool is_active(struct scenario *s)
 
 static int32_t coordinator_id(struct scenario *s)
 {
-    return node_id(coord_partition(active(s))->node);
+    return node_id(node_partition_node(coord_partition(active(s))));
 }
 
 static int total(struct scenario *s)

@@ -1,5 +1,6 @@
 /* Sequences of idempotent producers whose batches are refused for a reason that passes. */
 #include "broker/node/base/state.h"
+#include "broker/node/partition/inspect.h"
 #include "tests/unit/node/scenario.h"
 #include "broker/node/partition/partition.h"
 
@@ -155,7 +156,8 @@ static void forget_producers(struct scenario *s)
     for (uint32_t i = 0; i < s->nodes; i++) {
         const struct node_partition *p = node_partition_find_named(sim_cluster_node(s->cluster, i),
                                                                    KW_STR("orders"), 0);
-        ck_assert_uint_eq(log_producers_expire(node_partition_producers(p), UINT64_MAX), 1);
+        ck_assert_uint_eq(
+            log_producers_expire(log_producers(node_partition_inspect(p).log), UINT64_MAX), 1);
     }
 }
 

@@ -24,7 +24,7 @@ static void produce(int count, size_t size)
     memset(value, 'v', size);
     for (int i = 0; i < count; i++) {
         ck_assert_int_eq(scenario_produce(&s, value), KW_NONE);
-        ck_assert_int_eq(log_end_offset(replica_at(follower)->log), s.base_offset + 1);
+        ck_assert_int_eq(node_partition_log_end(replica_at(follower)), s.base_offset + 1);
     }
     (void)kb_free(value);
 }
@@ -47,7 +47,7 @@ START_TEST(small_appends__need_no_fetch_each)
     ck_assert_uint_lt(renewals, 25);
     ck_assert_uint_le(fetches() - before, renewals);
     scenario_run_for(&s, 50);
-    ck_assert_int_eq(rep_hw(replica_at(follower)->rep), 52);
+    ck_assert_int_eq(node_partition_high_watermark(replica_at(follower)), 52);
     scenario_end(&s);
 }
 END_TEST

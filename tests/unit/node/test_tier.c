@@ -38,7 +38,7 @@ static struct node_tier_progress progress(void)
 
 static bool has_notice(const char *text)
 {
-    const struct node_notice *notice = tiered_leader()->node->notices;
+    const struct node_notice *notice = node_partition_node(tiered_leader())->notices;
     while (notice != NULL && strstr(notice->text, text) == NULL)
         notice = notice->next;
     return notice != NULL;
@@ -46,7 +46,7 @@ static bool has_notice(const char *text)
 
 static void restart_leader(void)
 {
-    const char ids[] = {(char)('0' + tiered_leader()->node->config.node_id), '\0'};
+    const char ids[] = {(char)('0' + node_partition_node(tiered_leader())->config.node_id), '\0'};
     fleet_kill(ids);
     fleet_run_for(300);
     fleet_start(ids);
@@ -137,7 +137,7 @@ START_TEST(upload__takes_closed_segments_and_pages_the_manifest)
     ck_assert_uint_ge(tiered_verify().pages, 2);
     ck_assert_uint_eq(progress().pending_bytes, (uint64_t)3 * TIERED_BATCH_BYTES);
     ck_assert_uint_eq(progress().lag_bytes, 0);
-    ck_assert_uint_eq(node_tier_stats(tiered_leader()->node).uploaded_objects, 24);
+    ck_assert_uint_eq(node_tier_stats(node_partition_node(tiered_leader())).uploaded_objects, 24);
     uint64_t puts = calls(KB_BUCKET_PUT);
     uint64_t lists = calls(KB_BUCKET_LIST);
     fleet_run_for((uint64_t)600 * TIERED_INTERVAL_MS);
@@ -181,8 +181,8 @@ START_TEST(upload__waits_for_an_open_transaction_and_lists_its_abort)
     (void)tiered_fill(2, 2);
     fleet_run_for(2000);
     ck_assert_int_eq(remote_end(), 2);
-    tiered_append(
-        kw_batch_new_marker(KW_CONTROL_ABORT, 0, 7, 0, kb_env_wall_ms(tiered_leader()->node->env)));
+    tiered_append(kw_batch_new_marker(KW_CONTROL_ABORT, 0, 7, 0,
+                                      kb_env_wall_ms(node_partition_node(tiered_leader())->env)));
     tiered_until(remote_end() == 7);
     ck_assert_uint_eq(tiered_verify().aborted, 2);
     fleet_end();
@@ -194,7 +194,7 @@ START_TEST(upload__keeps_to_the_copy_rate)
     tiered_begin(4);
     tiered_faults->outage = KB_BUCKET_UNREACHABLE;
     (void)tiered_fill(1, 60);
-    struct node *n = tiered_leader()->node;
+    struct node *n = node_partition_node(tiered_leader());
     n->config.tier.copy_bytes_per_s = 1000;
     uint64_t began_ms = node_now(n);
     tiered_faults->outage = KB_BUCKET_OK;
@@ -210,7 +210,7 @@ END_TEST
 START_TEST(upload__never_commits_a_bit_that_flips_after_the_check)
 {
     tiered_begin(5);
-    struct node *n = tiered_leader()->node;
+    struct node *n = node_partition_node(tiered_leader());
     n->config.tier.copy_bytes_per_s = 300;
     (void)tiered_fill(1, 12);
     tiered_until(remote_end() == 6);
@@ -230,7 +230,7 @@ START_TEST(outage__is_reported_and_moves_no_leader)
 {
     tiered_begin(6);
     fill_and_upload(1, 2);
-    int32_t epoch = rep_leader_epoch(tiered_leader()->rep);
+    int32_t epoch = node_partition_leader_epoch(tiered_leader());
     tiered_faults->outage = KB_BUCKET_DENIED;
     (void)tiered_fill(3, 2);
     fleet_run_for(10000);
@@ -240,9 +240,9 @@ START_TEST(outage__is_reported_and_moves_no_leader)
     ck_assert_uint_ge(progress().lag_ms, 10000);
     ck_assert_uint_le(calls(KB_BUCKET_GET), 30);
     tiered_faults->outage = KB_BUCKET_OK;
-    tiered_until(remote_end() == 8 && tiered_leader()->node->notices == NULL);
+    tiered_until(remote_end() == 8 && node_partition_node(tiered_leader())->notices == NULL);
     ck_assert_uint_eq(progress().lag_ms, 0);
-    ck_assert_int_eq(rep_leader_epoch(tiered_leader()->rep), epoch);
+    ck_assert_int_eq(node_partition_leader_epoch(tiered_leader()), epoch);
     fleet_end();
 }
 END_TEST
@@ -302,7 +302,7 @@ START_TEST(bucket__of_another_cluster_is_reported_and_not_written)
     ck_assert(has_notice("orders-0 cannot be uploaded: this broker's bucket"));
     ck_assert_uint_eq(calls(KB_BUCKET_PUT) + calls(KB_BUCKET_DELETE), writes);
     sim_bucket_store(tiered_bucket, tiered_marker(), "", 0);
-    tiered_until(remote_end() == 6 && tiered_leader()->node->notices == NULL);
+    tiered_until(remote_end() == 6 && node_partition_node(tiered_leader())->notices == NULL);
     tiered_expect_tidy(0);
     fleet_end();
 }
@@ -324,13 +324,13 @@ START_TEST(reassignment__inside_a_transaction_copies_only_the_local_part)
     (void)tiered_fill(1, 1);
     tiered_append(tiered_batch(7));
     tiered_produce(1);
-    tiered_append(
-        kw_batch_new_marker(KW_CONTROL_ABORT, 0, 7, 0, kb_env_wall_ms(tiered_leader()->node->env)));
+    tiered_append(kw_batch_new_marker(KW_CONTROL_ABORT, 0, 7, 0,
+                                      kb_env_wall_ms(node_partition_node(tiered_leader())->env)));
     tiered_produce(1);
     tiered_until(node_partition_local_start(tiered_leader()) == 4);
     tiered_faults->outage = KB_BUCKET_UNREACHABLE;
     reassign(replicas + 1, 2);
-    ck_assert_int_ne(tiered_leader()->node->config.node_id, 1);
+    ck_assert_int_ne(node_partition_node(tiered_leader())->config.node_id, 1);
     ck_assert_int_eq(node_partition_local_start(tiered_leader()), 4);
     ck_assert_int_eq(log_start(), 0);
     ck_assert_int_eq(fetch(4).aborted_from, 4); /* the first of its records that this log has */
@@ -354,7 +354,8 @@ START_TEST(local_start__above_the_remote_end_is_a_gap_and_deletes_nothing)
     fill_and_upload(2, 2);
     tiered_faults->outage = KB_BUCKET_UNREACHABLE;
     (void)tiered_fill(3, 2);
-    log_set_start_offset(tiered_leader()->log, 8); /* as if its files were removed */
+    log_set_start_offset(node_partition_inspect(tiered_leader()).log,
+                         8); /* as if its files were removed */
     node_partition_start_moved(tiered_leader());
     fleet_run_for(1000);
     restart_leader();
@@ -558,7 +559,7 @@ START_TEST(trash__keeps_the_history_until_the_purge)
     tiered_set("local.retention.ms", "100");
     fill_and_upload(3, 2);
     tiered_expect_tidy(0);
-    struct kb_uuid id = tiered_leader()->topic_id;
+    struct kb_uuid id = *node_partition_topic_id(tiered_leader());
     trash(DELETE, &id);
     fleet_run_for(40000);
     trash(RESTORE, &id);
@@ -650,9 +651,9 @@ START_TEST(recovery__adopts_the_last_manifest_and_deletes_nothing)
     recover_and_elect_first();
     fleet_run_for(3000);
     ck_assert_int_eq(remote_end(), 4);
-    ck_assert(!node_partition_find_named(fleet_node(1), KW_STR("orders"), 0)->leading);
+    ck_assert(!node_partition_leads(node_partition_find_named(fleet_node(1), KW_STR("orders"), 0)));
     tiered_faults->outage = KB_BUCKET_OK;
-    ck_assert_int_eq(log_end_offset(tiered_leader()->log), end);
+    ck_assert_int_eq(node_partition_log_end(tiered_leader()), end);
     ck_assert_int_eq(log_start(), 6);
     ck_assert_int_eq(node_partition_epoch_at(tiered_leader(), end - 1),
                      tiered_record()->last_epoch);

@@ -122,7 +122,7 @@ START_TEST(rebuild__leaves_a_gap_open_and_deletes_nothing_until_the_object_is_ba
     empty_disks();
     tiered_expect_tidy(0);
     const struct tier_entry real = entry_at(2);
-    uint64_t deleted = node_tier_stats(tiered_leader()->node).deleted_objects;
+    uint64_t deleted = node_tier_stats(node_partition_node(tiered_leader())).deleted_objects;
     store_abandoned(&real, real.last_epoch + 1);
     sim_bucket_damage(tiered_bucket, real.name, SIM_OBJECT_LOST);
     lose(tiered_record()->manifest);
@@ -130,7 +130,8 @@ START_TEST(rebuild__leaves_a_gap_open_and_deletes_nothing_until_the_object_is_ba
     tiered_until(counts().lost == 1);
     ck_assert(entry_at(2).is_page);
     fleet_run_for(5000);
-    ck_assert_uint_eq(node_tier_stats(tiered_leader()->node).deleted_objects, deleted);
+    ck_assert_uint_eq(node_tier_stats(node_partition_node(tiered_leader())).deleted_objects,
+                      deleted);
     restart_with(0, 0);
     ck_assert_uint_eq(counts().lost, 1);
     sim_bucket_damage(tiered_bucket, real.name, SIM_OBJECT_INTACT);
@@ -166,7 +167,7 @@ START_TEST(repair__by_the_next_leader_finds_the_segment_and_the_object_in_a_page
     tiered_faults->outage = KB_BUCKET_UNREACHABLE;
     tiered_set("local.retention.ms", "1");
     fleet_run_for(5000);
-    fleet_kill((char[]){(char)('0' + tiered_leader()->node->config.node_id), '\0'});
+    fleet_kill((char[]){(char)('0' + node_partition_node(tiered_leader())->config.node_id), '\0'});
     sim_bucket_heal(tiered_bucket);
     tiered_until(node_partition_local_start(tiered_leader()) == 20);
     tiered_expect_tidy(0);
@@ -185,7 +186,7 @@ START_TEST(repair__writes_no_new_record_before_the_upgrade_is_finalized)
     tiered_expect_tidy(0);
     const struct meta_scrub *stored = meta_image_scrub(tiered_controller()->image);
     ck_assert_ptr_null(stored->lists[META_SCRUB_FINDINGS].items);
-    tiered_until(node_finding_counts(tiered_leader()->node).objects == 0);
+    tiered_until(node_finding_counts(node_partition_node(tiered_leader())).objects == 0);
     fleet_end();
 }
 END_TEST

@@ -1,4 +1,5 @@
 /* ShareFetch and ShareAcknowledge on whole brokers. */
+#include "broker/node/partition/inspect.h"
 #include "tests/unit/share/queue.h"
 
 #define DLQ "dlq.orders"
@@ -17,7 +18,9 @@ static const char *summary(void)
 static int64_t state_records(void)
 {
     return log_end_offset(
-        node_partition_find_named(fleet_node(COORDINATOR), KW_STR(NODE_SHARE_STATE_TOPIC), 0)->log);
+        node_partition_inspect(
+            node_partition_find_named(fleet_node(COORDINATOR), KW_STR(NODE_SHARE_STATE_TOPIC), 0))
+            .log);
 }
 
 START_TEST(consumers__share_a_partition)

@@ -69,7 +69,7 @@ static struct node_partition *orders(void)
 static int64_t stable_end(void)
 {
     fleet_run_for(SETTLE_MS);
-    int64_t offset = log_end_offset(orders()->log);
+    int64_t offset = node_partition_log_end(orders());
     return node_partition_last_stable(orders()) == offset ? offset : -1;
 }
 
@@ -312,7 +312,9 @@ START_TEST(commit__skips_a_deleted_topic_and_marks_the_offsets)
     delete_topic(&p, KW_STR(ORDERS));
     ck_assert_int_eq(producer_end(&p, true), KW_NONE);
     struct node *n = fleet_node(leader_of(NODE_OFFSETS_TOPIC));
-    ck_assert_int_eq(rep_hw(node_partition_find_named(n, KW_STR(NODE_OFFSETS_TOPIC), 0)->rep), 1);
+    ck_assert_int_eq(
+        node_partition_high_watermark(node_partition_find_named(n, KW_STR(NODE_OFFSETS_TOPIC), 0)),
+        1);
     ck_assert(is_in_state(&p, "CompleteCommit"));
     end();
 }
