@@ -365,6 +365,7 @@ def test_a_killed_container(compose, judge):
     check_records("every acknowledged record is read once and in order", judge.ask("stop", "stopped"), judge.ask("verify", "verified"))
 
 
+@pytest.mark.alone
 def test_controlled_stops(compose, judge):
     check_stop_one(compose, judge)
     stopped = judge.ask("stop", "stopped")
