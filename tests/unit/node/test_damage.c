@@ -6,6 +6,7 @@
 
 #include "broker/node/quorum/private.h"
 #include "replication/log/impl.h"
+#include "tests/sim/sim_probe.h"
 #include "tests/unit/node/scenario.h"
 #include "broker/node/partition/partition.h"
 
@@ -245,7 +246,7 @@ static bool late_topic_synced(struct scenario *s)
            log_durable_offset(n->quorum->log) == log_end_offset(n->quorum->log);
 }
 
-/* Returns whether the victim's last records are above its persisted mark. */
+/* Ends with a power cut. Returns whether the victim's last records are above its saved mark. */
 static bool begin_with_late_topic(struct scenario *s, uint64_t seed)
 {
     begin(s, seed);
@@ -253,10 +254,12 @@ static bool begin_with_late_topic(struct scenario *s, uint64_t seed)
     scenario_run_for(s, 1300 - sim_world_now_us(s->world) / 1000 % 1000);
     ck_assert_int_eq(scenario_create(s, "late"), KW_NONE);
     scenario_until(s, late_topic_synced, 1000, "the victim has synced the new records");
-    /* The response waits for the new leader, which has saved its marks by then. */
-    const struct meta_topic *late = meta_image_topic(sim_cluster_node(s->cluster, victim)->image,
-                                                     "late");
-    return late->partitions[0]->leader != (int32_t)victim + 1;
+    int64_t end = log_end_offset(sim_cluster_node(s->cluster, victim)->quorum->log);
+    for (uint32_t i = 0; i < 3; i++)
+        sim_cluster_kill(s->cluster, i, true);
+    scenario_run_for(s, 10);
+    /* A new log saves the marks too, and may have done so by now. */
+    return sim_probe_mark(disk_of(s), "/data", "__cluster_metadata", 0) < end;
 }
 
 /* A start that cuts the log and dies leaves a sound end: the next one must wait as long for those
@@ -268,10 +271,11 @@ START_TEST(log__a_cut_is_known_until_it_is_made_good)
     struct kb_view v;
     for (uint64_t seed = 14; !begin_with_late_topic(&s, seed); seed++) {
         ck_assert_uint_lt(seed, 30);
+        for (uint32_t i = 0; i < 3; i++)
+            sim_cluster_start(s.cluster, i);
+        scenario_until(&s, voting_again, HEAL_MS, "the nodes are back");
         scenario_end(&s);
     }
-    for (uint32_t i = 0; i < 3; i++)
-        end_life(&s, i, true);
     const char *path = file_of(&s, &f, ".log");
     ck_assert_int_eq(sim_disk_view(disk_of(&s), path, false, &v), 0);
     ck_assert_int_eq(sim_disk_flip_bit(disk_of(&s), path, v.size - 5, 2), 0);
