@@ -10,6 +10,7 @@ import wire
 from load import Failure, expect, wait_until
 
 VOLUME_MB = 128
+SYNCER_FILES = 7
 SETTINGS = {"kvorum.reserve.bytes": 4 << 20, "log.segment.bytes": 4 << 20}
 LINE = "full disk " * 90  # about 900 bytes a record: what is preallocated is soon used up
 
@@ -174,12 +175,15 @@ def disk_dies(bench):
         subprocess.run(["sync", "--file-system", directory], check=True)  # not the volumes of other tests
         syncer = subprocess.Popen([bench.tool("syncer"), directory, str(random.randrange(1 << 31))],
                                   stdout=subprocess.PIPE, text=True)
+        wait_until("the syncer has opened its files", lambda d=directory: len(os.listdir(d)) == SYNCER_FILES, pause=0.005)
         time.sleep(random.uniform(0.03, 0.13))
         volume.cut_power()
         line = syncer.communicate(timeout=30)[0]
         volume.unmount()
         volume.mount()
         for index, count in enumerate(int(n) for n in line.split()):
+            if count == 0:  # without a sync, even the file may be gone
+                continue
             with open(os.path.join(directory, "f%d" % index), "rb") as f:
                 data = f.read()
             there = 0
