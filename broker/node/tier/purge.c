@@ -57,7 +57,10 @@ static void on_deleted(void *arg, const struct kb_bucket_result *r)
     d->key = NULL;
     if (p->options.deleted != NULL)
         ++*p->options.deleted;
+    /* A bucket that throttles fails only some requests, and the others must not end the pause. */
+    uint64_t due_ms = p->parent->retry.due_ms;
     node_retry_reset(p->task.node, &p->parent->retry);
+    p->parent->retry.due_ms = due_ms;
     advance(&p->task);
 }
 

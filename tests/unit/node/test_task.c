@@ -387,6 +387,23 @@ START_TEST(purge__repeats_failed_requests_with_a_policy)
 }
 END_TEST
 
+START_TEST(purge__pauses_although_a_parallel_request_succeeds)
+{
+    static const struct node_retry_policy policy = {.pause_ms = 2000};
+    begin_purge(&policy);
+    struct sim_bucket_settings *settings = sim_bucket_settings(bucket);
+    settings->delay_us_max = settings->delay_us_min; /* the failure arrives first */
+    settings->fail_next = 1;
+    verdict = NODE_PURGE_DELETE;
+    run_for(1000);
+    ck_assert_int_eq(seen.purges, 0);
+    run_for(2000);
+    ck_assert_int_eq(seen.purges, 1);
+    ck_assert_uint_eq(deleted, 15);
+    end();
+}
+END_TEST
+
 START_TEST(purge__ends_at_a_failure_or_a_stop)
 {
     for (int stops = 0; stops < 2; stops++) {
@@ -411,4 +428,5 @@ UNIT_MAIN("node_task", then__waits_for_all_calls_and_for_those_that_they_start,
           exceeded__replaces_the_step_after_no_progress_or_with_too_much_memory,
           retry__pauses_as_its_policy_says,
           retry__shows_a_notice_from_both_thresholds_until_the_task_ends,
-          purge__repeats_failed_requests_with_a_policy, purge__ends_at_a_failure_or_a_stop)
+          purge__repeats_failed_requests_with_a_policy,
+          purge__pauses_although_a_parallel_request_succeeds, purge__ends_at_a_failure_or_a_stop)
