@@ -39,7 +39,8 @@ if get_option('line_counts')
   # A program writes its counts only if LLVM_PROFILE_FILE is set.
   add_project_arguments('-fprofile-instr-generate=/dev/null', '-fcoverage-mapping',
     '-fprofile-list=' + meson.project_source_root() / 'tests/not-counted.txt', language: languages)
-  add_project_link_arguments('-fprofile-instr-generate', language: languages)
+  # Without relocations and a build id, the large test programs link and start sooner.
+  add_project_link_arguments('-fprofile-instr-generate', '-no-pie', '-Wl,--build-id=none', language: languages)
   if get_option('fuzz')
     # This build also runs all unit tests, which these hooks would slow down.
     add_project_arguments('-fno-sanitize-coverage=trace-cmp,indirect-calls,stack-depth', language: languages)
