@@ -10,6 +10,8 @@
 struct kb_view meta_records_at(const struct meta_records *r, size_t i)
 {
     KB_ASSERT(i < r->count);
+    if (r->bytes.data == NULL) /* all records are empty */
+        return (struct kb_view){0};
     return kb_view_of(r->bytes.data + r->spans[i].position, r->spans[i].size);
 }
 

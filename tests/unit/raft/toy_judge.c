@@ -35,6 +35,7 @@ void toy_judge_append(struct toy *t, int n, const struct toy_batch *b, uint64_t 
         else
             high = middle;
     }
+    kb_array_reserve(t->facts, t->n_facts, t->facts_capacity);
     struct toy_fact *f = &t->facts[low];
     if (low < t->n_facts && f->entry.term == b->entry.term && f->entry.last == b->entry.last) {
         if (f->entry.first != b->entry.first || f->value != b->value || f->prev_term != prev_term)
@@ -42,7 +43,6 @@ void toy_judge_append(struct toy *t, int n, const struct toy_batch *b, uint64_t 
                      b->entry.last, b->entry.term);
         return;
     }
-    kb_array_reserve(t->facts, t->n_facts, t->facts_capacity);
     memmove(t->facts + low + 1, t->facts + low, (t->n_facts - low) * sizeof(t->facts[0]));
     t->facts[low] = (struct toy_fact){b->entry, b->value, prev_term};
     t->n_facts++;
