@@ -259,6 +259,8 @@ int cli_client_ask(struct cli_client *c, struct kb_arena *arena, struct cli_requ
     do {
         request->tries++;
         r = call_within(c, arena, request, 1, patience_ms(c, request));
+        if (r == -ENOTCONN)
+            request->tries--; /* nothing was sent, so nothing can have been carried out */
         if (r < 0 && request->peer_ != NULL && !request->peer_->ready)
             request->peer_->stuck = true;
     } while (is_worth_repeating(c, request) && cli_client_pause(c));
