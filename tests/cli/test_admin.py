@@ -466,3 +466,22 @@ def test_a_topic_and_a_group_through_failures(k, cluster):
         step(k)
     for step in one_dead, frozen, without_quorum, offline:
         step(k, cluster)
+
+
+def test_a_table_escapes_invalid_utf8_once(new_shell):
+    shell = new_shell(1, start=False)
+    shell.out("kvorum profile create odd -b a\udcff:1")
+    assert r" a\xff:1 " in shell.out("kvorum profile ls")
+
+
+def test_waiting_for_a_silent_node_does_not_hide_that_a_topic_exists(new_shell):
+    shell = new_shell(1)
+    line = "kvorum topic create taken --timeout 30s"
+    shell.out(line)
+    broker = shell.cluster.broker(1).process
+    broker.send_signal(signal.SIGSTOP)
+    repeat = shell.start(line)
+    time.sleep(2.5)  # longer than one attempt to connect
+    broker.send_signal(signal.SIGCONT)
+    code, out, err = shell.finish(repeat)
+    assert code == 1 and "TOPIC_ALREADY_EXISTS" in out, (code, out, err)

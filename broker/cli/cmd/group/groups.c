@@ -9,7 +9,7 @@
 
 int cli_group_ls(struct cli_client *c, struct kb_arena *arena)
 {
-    static const struct cli_column columns[] = {{"GROUP"},
+    static const struct cli_column columns[] = {{"GROUP", "group"},
                                                 {"STATE", "state", .absent = ""},
                                                 {"PROTOCOL", "protocol_type"},
                                                 {">COORDINATOR", "coordinator_id"},
@@ -24,12 +24,10 @@ int cli_group_ls(struct cli_client *c, struct kb_arena *arena)
     for (size_t i = 0; i < count; i++) {
         const struct kw_list_groups_response_group *g = list[i].group;
         struct kw_str type = g->group_type.size > 0 ? g->group_type : KW_STR("classic");
-        json_t *row = cli_row_add(groups, "{s:o, s:o, s:o, s:i, s:o}", "group",
-                                  cli_str_json(g->group_id), "state", cli_str_json(g->group_state),
-                                  "protocol_type", cli_str_json(g->protocol_type), "coordinator_id",
-                                  list[i].node_id, "type", cli_str_json(type));
-        cli_row_cell(c->args, row, "GROUP", "%.*s",
-                     CLI_STR(g->group_id)); /* it need not be UTF-8 */
+        cli_row_add(groups, "{s:o, s:o, s:o, s:i, s:o}", "group", cli_str_json(g->group_id),
+                    "state", cli_str_json(g->group_state), "protocol_type",
+                    cli_str_json(g->protocol_type), "coordinator_id", list[i].node_id, "type",
+                    cli_str_json(type));
     }
     cli_list_print(c->args, "groups", columns, groups);
     return r;
