@@ -7,12 +7,11 @@ import subprocess
 
 import volumes
 from admin_command import Admin
-from brokers import Cluster
+from brokers import CRASHES, Cluster
 from layouts import DEFAULT
 from load import PARTITIONS, Load, wait_until
 
 ANY = 1  # in a filter of ACLs
-CRASHES = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV)
 IDLE_ROLE = re.compile(r"tp=__consumer_offsets-\d+ .*(end=0|state=follower)")  # fifty at each change
 
 
@@ -99,6 +98,7 @@ class Bench:
 
     def retire(self):
         """Put away what was used so far, to go on with a new cluster."""
+        assert not self.crashed(), self.crashed()
         self.close(False)
         self.loads, self.clusters, self.volumes, self.others = [], [], [], []
 

@@ -10,6 +10,7 @@ from claims import free_ports
 from layouts import DEFAULT, Credentials
 
 CONTROLLER_IDS = (101, 102, 103)  # of separate controllers
+CRASHES = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV)
 
 
 class Broker:
@@ -42,6 +43,8 @@ class Broker:
                 f.write("%s=%s\n" % (key, value))
 
     def start(self):
+        status = self.process and self.process.poll()
+        assert -(status or 0) not in CRASHES, "node %d has crashed with %d" % (self.id, status)
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(
                 self.enter + self.cluster.wrap(self) + [self.binary, "server", "--config", self.config],
