@@ -185,6 +185,7 @@ static _Atomic bool name_server_is_dead;
 
 /* In place of libc's: a name with two addresses, the first of them told twice, and one whose name
  * server can be dead. */
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc has its own */
 int getaddrinfo(const char *node, const char *service, const struct addrinfo *hints,
                 struct addrinfo **ret)
 {
