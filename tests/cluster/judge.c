@@ -209,6 +209,7 @@ static bool steady(const struct judge *j)
 
 static void do_cluster(struct judge *j)
 {
+    bool was_steady = steady(j); /* nothing is produced during the blocking call */
     const struct rd_kafka_metadata *md = NULL;
     rd_kafka_resp_err_t e = rd_kafka_metadata(j->producer, 0, j->handle, &md, CALL_MS);
     if (e != RD_KAFKA_RESP_ERR_NO_ERROR || md->topic_cnt != 1) {
@@ -223,7 +224,7 @@ static void do_cluster(struct judge *j)
         (void)printf("{\"event\":\"cluster\",\"controller\":%d,\"isr_full\":%s,\"steady\":%s,"
                      "\"leaders\":[",
                      rd_kafka_controllerid(j->producer, 0), full ? "true" : "false",
-                     steady(j) ? "true" : "false");
+                     was_steady ? "true" : "false");
         for (int i = 0; i < t->partition_cnt; i++)
             (void)printf("%s%d", i > 0 ? "," : "", t->partitions[i].leader);
         (void)printf("]}\n");
