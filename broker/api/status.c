@@ -134,8 +134,10 @@ static Kvorum__StatusPeer *make_peer(struct status_build *b, struct node_peer *p
     if (p->refusal_ms != 0 && age(b, p->refusal_ms) < b->n->config.times.broker_session)
         w->refusal = p->refusal;
     w->failure = kc_str(node_route_failure(p, NODE_CONTROL));
-    if (p->heard_ms != 0)
-        SET(w, heard_age_ms, age(b, p->heard_ms));
+    /* Brokers that are not controllers have no control link to each other. */
+    uint64_t heard_ms = w->control_open || p->heard_ms > p->seen_ms ? p->heard_ms : p->seen_ms;
+    if (heard_ms != 0)
+        SET(w, heard_age_ms, age(b, heard_ms));
     if (known != NULL && known->last_ack_ms != 0) {
         SET(w, end_index, known->end_index);
         if (known->last_caught_up_ms != 0)

@@ -5,9 +5,12 @@ import os
 import ssl
 import struct
 import subprocess
+import time
 from pathlib import Path
 
+import pytest
 import wire
+from admin_command import Admin
 from bench import show_logs
 from brokers import Cluster
 from load import wait_until
@@ -312,3 +315,16 @@ def test_describe_log_dirs():
         wait_for(lambda: describe(c, None) == [(0, path, [("t", [first, (1, 0, 0, 0)])])])
         assert describe(c, [("t", [0, 0, -1, 2]), ("t", [0]), ("none", [0])]) == [(0, path, [("t", [first])])]
         assert describe(c, []) == describe(c, [("t", [])]) == [(0, path, [])]
+
+
+@pytest.mark.parametrize("layout", ["separate-plaintext"])
+def test_a_broker_is_down_only_since_it_last_replicated(new_cluster):
+    cluster = new_cluster()
+    kvorum = Admin(cluster.binary, cluster.brokers[:2])
+    kvorum("topic", "create", "orders", "--partitions", "3", "--replication-factor", "3")
+    time.sleep(2)  # the connections become older than the last record
+    before_write = time.monotonic()
+    kvorum("produce", "orders", lines=["one"])
+    cluster.broker(3).kill()
+    (node,) = [n for n in kvorum.json("status", code=None)["node_list"] if n["node_id"] == 3]
+    assert node["seen_age_ms"] <= (time.monotonic() - before_write) * 1000

@@ -243,6 +243,8 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
     } else {
         l->heard_ms = node_now(l->node);
         struct node_peer *p = l->peer_id >= 0 ? node_peer_find(l->node, l->peer_id) : NULL;
+        if (p != NULL && l->state == NODE_LINK_OPEN)
+            p->seen_ms = l->heard_ms;
         if (p != NULL && l->purpose == NODE_CONTROL && l->state == NODE_LINK_OPEN) {
             p->heard_ms = l->heard_ms;
             l->node->network->handler->heard(l->node, p);

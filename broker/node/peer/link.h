@@ -82,6 +82,7 @@ struct node_peer {
     /* Failure detection of our own control link (rules 7.2, 7.3). */
     uint64_t incarnation; /* as last seen in a hello, 0 = never */
     uint64_t heard_ms;    /* last control frame, either direction of dialling */
+    uint64_t seen_ms;     /* last frame on any link; only for the status */
     uint64_t closed_ms;   /* our control link closed at, 0 = open or never opened */
     bool refused;         /* the last dial was refused */
     bool accepting;       /* TCP was accepted since the link closed: the process exists */
