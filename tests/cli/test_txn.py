@@ -44,11 +44,6 @@ class Producer:
         return self.error_at(-2, END_TXN, self.head + bytes([commit]))
 
 
-def start(sh):
-    sh.cluster.start()
-    sh.out("kvorum health --wait --timeout 50s")
-
-
 def rows(sh, line, *keys):
     return [tuple(row[key] for key in keys) for row in json.loads(sh.out(f"kvorum txn {line} -o json"))["transactions"]]
 
@@ -109,7 +104,8 @@ def hanging_transaction(sh):
     segment.write_bytes(stored)
     for snapshot in folder.glob("*.snapshot"):
         snapshot.unlink()
-    start(sh)
+    sh.cluster.start()
+    wait_until("health names the transaction", lambda: "hangs in h-0" in sh.run("kvorum health")[1], WAIT_S)
     sh.out("kvorum produce h", b"later\n")
     sh.expect(f"{COMMITTED} h")
     sh.equal("it hangs", rows(sh, "describe --topic h --timeout 60s", "first_offset", "transactional_id", "status"), [(0, None, "hanging")])
