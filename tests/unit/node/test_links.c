@@ -177,9 +177,14 @@ START_TEST(proposal__that_was_overtaken_is_void)
     Kvorum__AlterPartitionRequest__Item item = KVORUM__ALTER_PARTITION_REQUEST__ITEM__INIT;
     Kvorum__AlterPartitionRequest__Item *items = &item;
     scenario_start(&s, 36);
+    /* The proposal must travel on a link, and the seed decides who leads. */
+    for (uint64_t seed = 37; scenario_leader(&s) == sim_cluster_controller(s.cluster) + 1; seed++) {
+        ck_assert_uint_lt(seed, 60);
+        scenario_end(&s);
+        scenario_start(&s, seed);
+    }
     int32_t leader = scenario_leader(&s);
     int32_t next = 6 - leader - (sim_cluster_controller(s.cluster) + 1);
-    ck_assert_int_ne(leader, sim_cluster_controller(s.cluster) + 1);
     sim_net_cut(sim_cluster_host(s.cluster, (uint32_t)next - 1),
                 sim_cluster_host(s.cluster, (uint32_t)leader - 1));
     (void)scenario_produce(&s, "v");
@@ -374,6 +379,12 @@ START_TEST(poll__of_who_knows_a_higher_mark_waits)
 {
     struct scenario s;
     scenario_start(&s, 36);
+    /* The proposal must travel on a link, and the seed decides who leads. */
+    for (uint64_t seed = 37; scenario_leader(&s) == sim_cluster_controller(s.cluster) + 1; seed++) {
+        ck_assert_uint_lt(seed, 60);
+        scenario_end(&s);
+        scenario_start(&s, seed);
+    }
     scenario_set_config(&s, "orders", "min.insync.replicas", "3");
     const struct meta_partition *p =
         meta_topic_partition(meta_image_topic(controller(&s)->image, "orders"), 0);
