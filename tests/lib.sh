@@ -97,7 +97,7 @@ configure_and_build() {
     shift 2
     {
         { [ -f "$dir/build.ninja" ] || CC_LD=mold CXX_LD=mold meson setup "$dir" "$root" "${options[@]}"; } &&
-            ninja -C "$dir" -j "$(nproc)" "$@"
+            ninja -C "$dir" -j $(($(nproc) + 1)) "$@"
     } >"$dir.log" 2>&1 || { tail -40 "$dir.log" >&2; return 1; }
 }
 
