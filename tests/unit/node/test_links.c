@@ -185,6 +185,8 @@ START_TEST(proposal__that_was_overtaken_is_void)
     }
     int32_t leader = scenario_leader(&s);
     int32_t next = 6 - leader - (sim_cluster_controller(s.cluster) + 1);
+    /* This starts a new poll, through which the follower still gets the next record. */
+    ck_assert_int_eq(scenario_produce(&s, "u"), 0);
     sim_net_cut(sim_cluster_host(s.cluster, (uint32_t)next - 1),
                 sim_cluster_host(s.cluster, (uint32_t)leader - 1));
     (void)scenario_produce(&s, "v");
