@@ -93,8 +93,8 @@ static void show_group(struct node *n, enum group group, bool shown)
                              "disks until then."},
         [GROUP_BACKUPS] = {"backup:damaged", "backups are damaged",
                            "Make a new one with `kvorum backup create`. The rest of a damaged "
-                           "backup can still be restored. This warning stays until you remove the "
-                           "damaged ones. See: kvorum backup ls"},
+                           "backup can still be restored. This warning stays while such a backup "
+                           "is kept. See: kvorum backup ls"},
     };
     const struct meta_scrub_entries *all = &node_findings(n)->lists[META_SCRUB_FINDINGS];
     struct kb_buf list = {0};
