@@ -203,8 +203,9 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
             return;
         }
     }
-    if (KB_MUTANT("repair-takes-missing-for-gap") && valid && rs->to_offset == rs->from_offset)
-        a->next = a->part.to;
+    a->next = KB_MUTANT("repair-takes-missing-for-gap") && valid && rs->to_offset == rs->from_offset
+                  ? a->part.to
+                  : a->next;
     if (a->next > a->part.from)
         install(&a->task);
     else if (valid) /* the source may have later offsets of the range */
