@@ -5,6 +5,11 @@
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "proto/kafka/error.h"
+#include "replication/log/format/range.h"
+
+/* The broker's corrupt ranges, at each look. Takes ownership. The last two looks before an answer
+ * are its `before` and `after`. */
+void sim_audit_check_ranges(struct sim_audit_check *c, struct log_ranges ranges);
 
 #define PARTITIONS_MAX 64
 
@@ -26,6 +31,7 @@ struct waiting {
     struct sim_audit_question question;
     struct sim_audit_answer answer;
     int64_t start, committed, bound;
+    bool at_range; /* the answer begins a corrupt range that may hold the time asked for */
 };
 
 struct sim_audit_check {
@@ -33,6 +39,7 @@ struct sim_audit_check {
     struct waiting *waiting;
     size_t count, capacity;
     struct final_log logs[PARTITIONS_MAX];
+    struct log_ranges ranges_before, ranges_after;
 };
 
 static const char *const kinds[SIM_AUDIT_KIND_MAX_] = {"Fetch",
@@ -55,6 +62,8 @@ struct sim_audit_check *sim_audit_check_free(struct sim_audit_check *c)
         return NULL;
     for (size_t p = 0; p < PARTITIONS_MAX; p++)
         free(c->logs[p].records);
+    free(c->ranges_before.items);
+    free(c->ranges_after.items);
     free(c->waiting);
     free(c);
     return NULL;
@@ -105,12 +114,31 @@ static void check_epoch(struct sim_audit_check *c, const struct sim_audit_questi
 
 /* ---- P18 and P19, by what the broker was ---- */
 
+void sim_audit_check_ranges(struct sim_audit_check *c, struct log_ranges ranges)
+{
+    free(c->ranges_before.items);
+    c->ranges_before = c->ranges_after;
+    c->ranges_after = ranges;
+}
+
+static bool begins_range(const struct log_ranges *l, int64_t offset, int64_t timestamp)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        if (l->items[i].from == offset)
+            return l->items[i].max_timestamp >= timestamp;
+    }
+    return false;
+}
+
 static void wait_for_the_end(struct sim_audit_check *c, const struct sim_audit_question *q,
                              const struct sim_audit_answer *a, const struct sim_audit_view *after)
 {
+    bool at_range = begins_range(&c->ranges_before, a->offset, q->timestamp) ||
+                    begins_range(&c->ranges_after, a->offset, q->timestamp);
     kb_array_reserve(c->waiting, c->count, c->capacity);
     c->waiting[c->count++] = (struct waiting){.question = *q,
                                               .answer = *a,
+                                              .at_range = at_range,
                                               .start = after->start,
                                               .committed = q->before.high_watermark,
                                               .bound = after->high_watermark};
@@ -260,8 +288,11 @@ static void judge_time(struct sim_audit_check *c, const struct waiting *w,
     int64_t told = w->answer.offset;
     const struct record *r = record_at(l, told);
     bool ok = told == first ? first < w->bound : told < 0 && first >= w->committed;
+    /* A corrupt range stands in for what it may hold, but must skip no record (seed 1345). */
+    bool stands_in = w->at_range && told <= first && told < w->bound &&
+                     w->answer.timestamp == w->question.timestamp;
     sim_check(c->checks, SIM_CHECK_P18,
-              ok && (told < 0 || (r != NULL && r->timestamp == w->answer.timestamp)),
+              stands_in || (ok && (told < 0 || (r != NULL && r->timestamp == w->answer.timestamp))),
               "partition %u: broker %d tells %lld (time %lld) as the first record from time %lld "
               "on; it is %lld, and %lld to %lld were committed",
               w->question.partition, w->question.broker, (long long)told,

@@ -4,9 +4,12 @@
 #include <string.h>
 #include <time.h>
 
+#include "broker/node/partition/partition.h"
+#include "broker/node/partition/query.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "proto/kafka/messages.h"
+#include "replication/log/ranges.h"
 #include "tests/sim/sim_auditor.h"
 #include "tests/sim/disks/sim_cluster_disks.h"
 #include "tests/sim/sim_consumer.h"
@@ -331,10 +334,23 @@ static struct kb_uuid any_topic(void *arg, uint64_t chance)
     return sim_cluster_any_topic(((struct run *)arg)->cluster, chance);
 }
 
+/* The broker's corrupt ranges, at each look. Takes ownership. The last two looks before an answer
+ * are its `before` and `after`. */
+void sim_audit_check_ranges(struct sim_audit_check *c, struct log_ranges ranges);
+
 static void look(void *arg, int32_t broker, const struct kb_uuid *topic_id, int32_t partition,
                  struct sim_audit_view *ret)
 {
-    sim_cluster_look(((struct run *)arg)->cluster, (uint32_t)broker - 1, topic_id, partition, ret);
+    struct run *run = arg;
+    struct log_ranges ranges = {0};
+    sim_cluster_look(run->cluster, (uint32_t)broker - 1, topic_id, partition, ret);
+    if (ret->open) {
+        struct node *n = sim_cluster_node(run->cluster, (uint32_t)broker - 1);
+        const struct log *log = node_partition_log(node_partition_find(n, topic_id, partition));
+        for (struct log_range r = {0}; log_range_next(log, r.to, &r);)
+            log_ranges_add(&ranges, &r);
+    }
+    sim_audit_check_ranges(run->audit, ranges);
 }
 
 /* It asks with the client that made the topics, which has nothing else to do. */
