@@ -424,6 +424,10 @@ void sim_net_env_down(struct sim_env *e, bool power)
         if (peer != NULL && peer->state != SIM_CONN_CLOSING)
             sim_conn_check_stuck(peer);
         sim_event_cancel(w, &c->wire);
+        /* As in srv_net_halt: unsent blocks may belong to a pool or a budget of the node. */
+        kb_chain_release(&c->out);
+        c->out_index = 0;
+        c->out_offset = c->out_bytes = 0;
     }
 }
 
