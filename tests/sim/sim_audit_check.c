@@ -5,11 +5,6 @@
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "proto/kafka/error.h"
-#include "replication/log/format/range.h"
-
-/* The broker's corrupt ranges, at each look. Takes ownership. The last two looks before an answer
- * are its `before` and `after`. */
-void sim_audit_check_ranges(struct sim_audit_check *c, struct log_ranges ranges);
 
 #define PARTITIONS_MAX 64
 

@@ -1,6 +1,7 @@
 #ifndef SIM_AUDIT_CHECK_H
 #define SIM_AUDIT_CHECK_H
 
+#include "replication/log/format/range.h"
 #include "tests/sim/sim_checks.h"
 
 /* Judges what brokers answer about their logs: P15 (who asks with another leader epoch or topic id
@@ -52,6 +53,9 @@ struct sim_audit_answer {
 struct sim_audit_check *sim_audit_check_new(struct sim_checks *checks);
 /* NULL accepted; returns NULL. */
 struct sim_audit_check *sim_audit_check_free(struct sim_audit_check *c);
+/* The broker's corrupt ranges, at each look. Takes ownership. The last two looks before an answer
+ * are its `before` and `after`. */
+void sim_audit_check_ranges(struct sim_audit_check *c, struct log_ranges ranges);
 /* The broker is `after` when its answer has come. */
 void sim_audit_check_answer(struct sim_audit_check *c, const struct sim_audit_question *question,
                             const struct sim_audit_answer *answer,

@@ -334,10 +334,6 @@ static struct kb_uuid any_topic(void *arg, uint64_t chance)
     return sim_cluster_any_topic(((struct run *)arg)->cluster, chance);
 }
 
-/* The broker's corrupt ranges, at each look. Takes ownership. The last two looks before an answer
- * are its `before` and `after`. */
-void sim_audit_check_ranges(struct sim_audit_check *c, struct log_ranges ranges);
-
 static void look(void *arg, int32_t broker, const struct kb_uuid *topic_id, int32_t partition,
                  struct sim_audit_view *ret)
 {
