@@ -198,6 +198,12 @@ START_TEST(create__names_offline_and_corrupt_partitions)
     ck_assert_ptr_nonnull(strstr(r->missing[0]->reason, "corrupt"));
     ck_assert_str_eq(r->missing[1]->topic, "offline");
     ck_assert_str_eq(r->missing[1]->reason, "it has no leader");
+    /* Without this flag, a restore would take the partition for an empty one. */
+    const Kvorum__BackupIndex *index = kit_index(b);
+    size_t flagged = 0;
+    for (size_t i = 0; i < index->n_topics; i++)
+        flagged += index->topics[i]->partitions[0]->missing != 0;
+    ck_assert_uint_eq(flagged, 2);
     ck_assert_str_eq(kit_records(b, "orders"), "k=v k=v k=v ");
     ck_assert_ptr_null(meta_backup_last_done(fleet_node(TARGET)->image, true));
     kit_end();
