@@ -25,8 +25,7 @@ void node_mirror_check_cancel(struct mirror_check *c)
     sync_state(c->task.node)->checks_count--;
     node_task_release(&c->task);
     (void)mirror_source_free(c->survey.client.source);
-    (void)kb_regex_free(c->topics_regex);
-    (void)kb_regex_free(c->groups_regex);
+    sync_survey_release(&c->survey);
     (void)kb_free(c);
 }
 
@@ -333,8 +332,11 @@ static bool is_valid(struct mirror_check *c)
     else if (q->source == NULL || strlen(q->source) > META_MIRROR_TEXT_MAX)
         node_task_error(&c->task, "the source must be a list of HOST:PORT of at most %d bytes",
                         META_MIRROR_TEXT_MAX);
-    return c->task.error == NULL && sync_compile(&c->task, "topics", q->topics, &c->topics_regex) &&
-           sync_compile(&c->task, "groups", q->groups, &c->groups_regex);
+    const struct meta_mirror patterns = {.topics = q->topics,
+                                         .groups = q->groups,
+                                         .exclude_topics = q->exclude_topics,
+                                         .exclude_groups = q->exclude_groups};
+    return c->task.error == NULL && sync_select(&c->task, &c->survey, &patterns);
 }
 
 struct mirror_check *node_mirror_check(struct node *n, const Kvorum__MirrorCheckRequest *q,
@@ -361,8 +363,6 @@ struct mirror_check *node_mirror_check(struct node *n, const Kvorum__MirrorCheck
     kw_api_versions_request_init(versions);
     versions->client_software_name = KW_STR("kvorum");
     versions->client_software_version = KW_STR("mirror");
-    c->survey.topics_regex = c->topics_regex;
-    c->survey.groups_regex = c->groups_regex;
     c->survey.client.source = mirror_source_new(n, q->name, q->source, NULL);
     sync_ask_source(t, &c->survey.client,
                     (struct sync_request){SYNC_ANY_BROKER, KW_API_API_VERSIONS, 0, 3, versions},

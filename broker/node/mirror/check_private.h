@@ -24,7 +24,6 @@ struct mirror_check {
     struct node_task task; /* first */
     const Kvorum__MirrorCheckRequest *request;
     struct mirror_check_caller caller;
-    struct kb_regex *topics_regex, *groups_regex;
     struct sync_survey survey;
     struct check_topic *topics;
     size_t next;                      /* of the topics whose configs are read */

@@ -204,7 +204,7 @@ static void conclude_access(struct mirror_check *c)
                    NULL);
     if (c->survey.groups_problem != NULL)
         check_find(c, false, "groups", c->survey.groups_problem, NULL);
-    else if (c->groups_regex != NULL && c->survey.groups_count == 0)
+    else if (c->survey.groups_regex != NULL && c->survey.groups_count == 0)
         check_find(c, false, "groups",
                    "no group of the source matches. The expression must match a whole name, and "
                    "the mirror sees only groups on which it has Describe",

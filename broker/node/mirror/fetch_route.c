@@ -194,7 +194,7 @@ struct mirror_feed *mirror_feed_new(struct node *n, const struct meta_mirror *m)
     f->node = n;
     f->mirror_id = m->id;
     f->name = kb_strdup(m->name);
-    f->source = mirror_source_new(n, m->name, m->source, m->source_cluster_id);
+    f->source = mirror_source_of(n, m);
     f->timer = kb_timer_new(n->env, on_timer, f);
     f->asked_all_ms = node_now(n);
     kb_arena_init(&f->arena, SIZE_MAX / 2);

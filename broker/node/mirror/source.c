@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "broker/node/mirror/source_private.h"
+#include "coordinator/metadata/mirror/mirror.h"
 
 enum {
     RELOAD_MS = 2000,
@@ -478,6 +479,11 @@ struct mirror_source *mirror_source_new(struct node *n, const char *mirror_name,
         s->settings = mirror_settings_parse((struct kb_view){0}, bootstrap);
     }
     return s;
+}
+
+struct mirror_source *mirror_source_of(struct node *n, const struct meta_mirror *m)
+{
+    return mirror_source_new(n, m->name, m->source, m->source_cluster_id);
 }
 
 struct mirror_source *mirror_source_free(struct mirror_source *s)

@@ -14,12 +14,15 @@ enum {
     MIRROR_RESPONSE_SLACK_BYTES = 16 << 20,
 };
 
+struct meta_mirror;
 struct mirror_source;
 
 /* The strings are copied. bootstrap: HOST:PORT,… cluster_id: what the source must be called, or
  * NULL to keep the first id that it reports. Bad arguments make every call fail. */
 struct mirror_source *mirror_source_new(struct node *n, const char *mirror_name,
                                         const char *bootstrap, const char *cluster_id);
+/* For a mirror that exists. It follows the mirror's addresses in the image. */
+struct mirror_source *mirror_source_of(struct node *n, const struct meta_mirror *m);
 /* Cancels all calls. Legal inside a call's done. NULL accepted; returns NULL. */
 struct mirror_source *mirror_source_free(struct mirror_source *s);
 

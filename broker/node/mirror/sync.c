@@ -103,8 +103,7 @@ static void begin_poll(struct node_task *t);
 static void poll_release(struct node_task *t)
 {
     struct sync_poll *p = sync_poll_of(t);
-    (void)kb_regex_free(p->topics_regex);
-    (void)kb_regex_free(p->groups_regex);
+    sync_survey_release(&p->survey);
     report_release(&p->report);
 }
 
@@ -227,12 +226,8 @@ static void begin_poll(struct node_task *t)
     p->task.exceeded = on_exceeded;
     const struct meta_mirror *m = sync_mirror(p);
     p->promoting = is_promoting(n->image, m);
-    if (sync_compile(&p->task, "topics", m->topics, &p->topics_regex) &&
-        sync_compile(&p->task, "groups", m->groups, &p->groups_regex)) {
-        p->survey.topics_regex = p->topics_regex;
-        p->survey.groups_regex = p->groups_regex;
+    if (sync_select(&p->task, &p->survey, m))
         sync_list_topics(&p->task, &p->survey, NULL, false);
-    }
     node_task_then(&p->task, after_listing);
 }
 
@@ -257,7 +252,7 @@ static struct sync_poller *poller_new(struct node *n, const struct meta_mirror *
     struct sync_poller *poller = kb_new(struct sync_poller);
     node_task_init(&poller->task, n);
     poller->mirror_id = m->id;
-    poller->source = mirror_source_new(n, m->name, m->source, m->source_cluster_id);
+    poller->source = mirror_source_of(n, m);
     LIST_INSERT_HEAD(&sync_state(n)->pollers, poller, entries);
     return poller;
 }

@@ -26,6 +26,7 @@ struct mirror_notes {
 struct mirror_sync_report {
     uint64_t reached_ms; /* monotonic, of the last poll that reached the source; 0 = none did */
     char *error;         /* of the last poll, or NULL */
+    char *address_error; /* the source responds, but at no address of meta_mirror.source */
     struct mirror_notes skipped_topics;
     struct mirror_notes skipped_groups;
     struct mirror_notes waiting; /* what a promotion waits for */

@@ -43,12 +43,12 @@ bool sync_wants_acl(const struct sync_survey *s, const struct kw_acl *acl)
     if (acl->pattern != KW_ACL_LITERAL || kw_str_is(acl->name, "*"))
         return true;
     if (acl->resource == KW_ACL_GROUP)
-        return sync_matches(s->groups_regex, acl->name);
+        return sync_selects_group(s, acl->name);
     if (acl->resource != KW_ACL_TOPIC)
         return true;
     const struct sync_topic *topic = sync_find_topic(s, acl->name);
     if (topic == NULL)
-        return sync_matches(s->topics_regex, acl->name);
+        return sync_selects_topic(s, acl->name);
     return topic->role == SYNC_TOPIC_NEW || (topic->role == SYNC_TOPIC_COPIED && !topic->promoting);
 }
 

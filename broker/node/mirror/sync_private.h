@@ -42,7 +42,6 @@ struct sync_poll {
     struct node_task task; /* first */
     struct sync_poller *poller;
     struct sync_survey survey;
-    struct kb_regex *topics_regex, *groups_regex;
     uint64_t applied_index; /* when the survey was classified */
     bool promoting;         /* some topic is */
     bool last_copy;         /* the promotion waits only for this poll */

@@ -23,6 +23,34 @@ bool sync_matches(const struct kb_regex *regex, struct kw_str text)
     return regex == NULL || kb_regex_match(regex, text.data, (size_t)text.size, NULL) == 1;
 }
 
+bool sync_select(struct node_task *t, struct sync_survey *s, const struct meta_mirror *m)
+{
+    return sync_compile(t, "topics", m->topics, &s->topics_regex) &&
+           sync_compile(t, "groups", m->groups, &s->groups_regex) &&
+           sync_compile(t, "excluded topics", m->exclude_topics, &s->excluded_topics) &&
+           sync_compile(t, "excluded groups", m->exclude_groups, &s->excluded_groups);
+}
+
+void sync_survey_release(struct sync_survey *s)
+{
+    s->topics_regex = kb_regex_free(s->topics_regex);
+    s->groups_regex = kb_regex_free(s->groups_regex);
+    s->excluded_topics = kb_regex_free(s->excluded_topics);
+    s->excluded_groups = kb_regex_free(s->excluded_groups);
+}
+
+bool sync_selects_topic(const struct sync_survey *s, struct kw_str name)
+{
+    return sync_matches(s->topics_regex, name) &&
+           (s->excluded_topics == NULL || !sync_matches(s->excluded_topics, name));
+}
+
+bool sync_selects_group(const struct sync_survey *s, struct kw_str name)
+{
+    return sync_matches(s->groups_regex, name) &&
+           (s->excluded_groups == NULL || !sync_matches(s->excluded_groups, name));
+}
+
 /* ---- topics ---- */
 
 static bool is_internal(const struct kw_metadata_response_topic *from, const char *name)
@@ -81,7 +109,7 @@ static void take_topic(struct node_task *t, struct sync_survey *s,
     memcpy(name, from->name.data, (size_t)from->name.size);
     if (strcmp(name, META_OFFSETS_TOPIC) == 0)
         take_coordinators(s, from);
-    if (is_internal(from, name) || !sync_matches(s->topics_regex, from->name))
+    if (is_internal(from, name) || !sync_selects_topic(s, from->name))
         return;
     struct sync_topic *topic = NODE_PUSH(&t->arena, s->topics, s->topics_count);
     topic->name = kb_arena_strndup(&t->arena, name, strlen(name));
@@ -288,7 +316,7 @@ static void on_groups(struct node_task *t, void *arg, struct mirror_response *re
             r == NULL ? response->error : kw_error_name((enum kw_error)r->error_code));
     for (int32_t i = 0; r != NULL && i < r->groups_count; i++) {
         const struct kw_list_groups_response_group *from = &r->groups[i];
-        if (!sync_matches(s->groups_regex, from->group_id))
+        if (!sync_selects_group(s, from->group_id))
             continue;
         *NODE_PUSH(&t->arena, s->groups, s->groups_count) = (struct sync_group){
             .id = {kb_arena_strndup(&t->arena, from->group_id.data, (size_t)from->group_id.size),

@@ -54,7 +54,9 @@ struct sync_group {
 struct sync_survey {
     /* Set by the caller. */
     struct sync_client client;
-    const struct kb_regex *topics_regex, *groups_regex; /* NULL matches everything */
+    /* By sync_select. */
+    struct kb_regex *topics_regex, *groups_regex;       /* NULL matches everything */
+    struct kb_regex *excluded_topics, *excluded_groups; /* NULL matches nothing */
     /* By sync_list_topics. */
     bool listed;
     enum mirror_result failure;
@@ -75,6 +77,11 @@ struct sync_survey {
 bool sync_compile(struct node_task *t, const char *what, const char *pattern,
                   struct kb_regex **ret);
 bool sync_matches(const struct kb_regex *regex, struct kw_str text);
+/* Compiles the four patterns of m, and fails likewise. Release the survey in either case. */
+bool sync_select(struct node_task *t, struct sync_survey *s, const struct meta_mirror *m);
+void sync_survey_release(struct sync_survey *s);
+bool sync_selects_topic(const struct sync_survey *s, struct kw_str name);
+bool sync_selects_group(const struct sync_survey *s, struct kw_str name);
 
 /* The topics that match and are not internal; with a name, only that one. Unless s->listed is set
  * afterwards, the task has the error. */

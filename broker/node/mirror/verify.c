@@ -67,7 +67,7 @@ static struct verify_client *client_take(struct node *n, const struct meta_mirro
     if (c == NULL) {
         c = kb_new(struct verify_client);
         c->mirror_id = m->id;
-        c->source = mirror_source_new(n, m->name, m->source, m->source_cluster_id);
+        c->source = mirror_source_of(n, m);
         c->idle = kb_timer_new(n->env, client_free, c);
         LIST_INSERT_HEAD(&sync_state(n)->verify_clients, c, entries);
     }

@@ -192,6 +192,23 @@ const struct meta_mirrored_partition *meta_mirrored_partition(const struct meta_
     return m != NULL && (size_t)p->index < m->partitions_count ? &m->partitions[p->index] : NULL;
 }
 
+int64_t meta_mirror_start_offset(const struct meta_partition *p)
+{
+    const struct meta_mirrored *m = p->topic->mirrored;
+    return m != NULL && (size_t)p->index < m->start_offsets_count ? m->start_offsets[p->index] : 0;
+}
+
+bool meta_mirror_is_orphan(const struct meta_topic *t)
+{
+    for (size_t i = 0; i < t->partitions_count; i++) {
+        const struct meta_mirror_halt *halt = meta_mirror_halt(t->partitions[i]);
+        if (halt == NULL ||
+            (strcmp(halt->reason, "deleted") != 0 && strcmp(halt->reason, "recreated") != 0))
+            return false;
+    }
+    return t->mirrored != NULL && t->mirrored->state == META_MIRRORED_COPYING;
+}
+
 const struct meta_mirror_halt *meta_mirror_halt(const struct meta_partition *p)
 {
     const struct meta_mirrored_partition *state = meta_mirrored_partition(p);

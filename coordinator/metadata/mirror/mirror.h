@@ -32,9 +32,16 @@ struct meta_mirror {
     uint64_t changed_index; /* of the last command of an operator that changed something */
     char *name;
     char *source; /* host:port, separated by commas */
+    char *source_brokers; /* likewise: addresses that the source has advertised; NULL = none */
     char *source_cluster_id;
     char *topics; /* regular expressions; "" = all */
     char *groups;
+    char *exclude_topics; /* NULL = none */
+    char *exclude_groups;
+    /* New copies leave out the records before this time; 0 = none. It is cleared once the topics
+     * that the operator's command selected have their copies. */
+    int64_t start_ms;
+    bool follows_deletions;
     bool acls;
     bool paused;
     enum meta_mirror_phase phase;
@@ -105,6 +112,8 @@ struct meta_mirrored {
     uint64_t mirror_id; /* 0 after a restore from the trash */
     char *mirror_name;  /* "": it comes from a backup, and mirror_id is 0 */
     struct kb_uuid source_topic_id;
+    int64_t *start_offsets; /* see meta_mirror_start_offset */
+    size_t start_offsets_count;
     enum meta_mirrored_state state;
     bool failed_over;
     int64_t state_ms;
@@ -137,6 +146,10 @@ static inline bool meta_topic_awaits_backup(const struct meta_topic *t)
 }
 /* NULL if no mirror has ever written to the partition. */
 const struct meta_mirrored_partition *meta_mirrored_partition(const struct meta_partition *p);
+/* The operator chose not to copy the records below this offset. 0 for most partitions. */
+int64_t meta_mirror_start_offset(const struct meta_partition *p);
+/* The copy is not being promoted, and all of it has halted as `deleted` or `recreated`. */
+bool meta_mirror_is_orphan(const struct meta_topic *t);
 /* The topic's halt or else the partition's; NULL if there is none, or the topic is not copying. */
 const struct meta_mirror_halt *meta_mirror_halt(const struct meta_partition *p);
 /* The mirror for which the leader fetches now. NULL if p is not copying, halted or paused. */
