@@ -285,12 +285,12 @@ void kb_file_set_path(struct kb_file *f, const char *path)
 
 void kb_file_bump(struct kb_file *f)
 {
-    f->generation++;
+    (void)__atomic_add_fetch(&f->generation, 1, __ATOMIC_SEQ_CST); /* network threads read it */
 }
 
 uint32_t kb_file_generation(const struct kb_file *f)
 {
-    return f->generation;
+    return __atomic_load_n(&f->generation, __ATOMIC_SEQ_CST);
 }
 
 void kb_lane_write(struct kb_env *env, struct kb_lane lane, struct kb_write *w)
@@ -348,6 +348,11 @@ void kb_env_read(struct kb_env *env, struct kb_read *r)
 {
     r->env_ = env;
     env->ops->read(env, r);
+}
+
+size_t kb_env_thread_groups(struct kb_env *env, struct kb_thread_group ret[KB_THREAD_GROUPS_MAX])
+{
+    return env->ops->thread_groups != NULL ? env->ops->thread_groups(ret) : 0;
 }
 
 void kb_env_exit(struct kb_env *env, int status, const char *reason)

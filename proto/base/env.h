@@ -304,6 +304,17 @@ struct kb_read {
 };
 void kb_env_read(struct kb_env *env, struct kb_read *r);
 
+/* The CPU time of the threads that have one job. */
+struct kb_thread_group {
+    const char *name; /* static */
+    uint32_t threads;
+    uint64_t busy_us;         /* of all, since the start */
+    uint32_t busiest_percent; /* of a core, used by the busiest thread in the last seconds */
+};
+enum { KB_THREAD_GROUPS_MAX = 16 };
+/* Returns how many groups it has filled in: 0 if the env does not measure them. */
+size_t kb_env_thread_groups(struct kb_env *env, struct kb_thread_group ret[KB_THREAD_GROUPS_MAX]);
+
 /* The broker cannot go on (a failed sync, replication rule 9.3; a broken identity). The reason has
  * been logged. The world stops the process with this exit status, without running anything else. */
 void kb_env_exit(struct kb_env *env, int status, const char *reason);
@@ -477,6 +488,7 @@ struct kb_env_ops {
     void (*lane_sync_times)(struct kb_env *, struct kb_lane, struct kb_histogram *); /* optional */
     int64_t (*read_now)(struct kb_env *, struct kb_file *, uint64_t position, void *ret, size_t);
     void (*read)(struct kb_env *, struct kb_read *r);
+    size_t (*thread_groups)(struct kb_thread_group *ret); /* optional */
     void (*exit)(struct kb_env *, int status, const char *reason);
 };
 struct kb_env {
@@ -500,6 +512,7 @@ struct kb_conn {
     const char *principal;
     const char *failure;
     bool client_only;
+    bool bulk; /* Set by the node on a control connection that has turned out to carry records. */
 };
 struct kb_file {
     struct kb_env *env;
