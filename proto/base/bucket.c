@@ -84,6 +84,17 @@ struct kb_bucket_call *kb_bucket_get(struct kb_env *env, const char *key, uint64
     return start(env, key, &call);
 }
 
+struct kb_bucket_call *kb_bucket_get_for_client(struct kb_env *env, const char *key,
+                                                uint64_t position, uint32_t size, kb_bucket_fn *fn,
+                                                void *arg)
+{
+    KB_ASSERT(size > 0);
+    struct kb_bucket_call call = {
+        .op = KB_BUCKET_GET, .position = position, .size = size, .fn = fn, .arg = arg};
+    call.for_client = true;
+    return start(env, key, &call);
+}
+
 struct kb_bucket_call *kb_bucket_list(struct kb_env *env, const char *prefix, bool folders,
                                       const char *token, kb_bucket_fn *fn, void *arg)
 {

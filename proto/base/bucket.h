@@ -7,7 +7,7 @@
  * are made on the loop, and the callback comes later, exactly once, unless the call is cancelled or
  * the process ends. Arguments are copied. Calls run in no order, and reads never wait for writes.
  *
- * A call is retried a few times after a passing fault, and times out if it makes no progress. After
+ * A call is retried a few times after a passing fault, and times out if it stalls or crawls. After
  * a failure, a cancellation or a crash, a put or a delete may still take effect, even much later.
  * An object appears whole or not at all, but a get may return corrupt bytes.
  *
@@ -69,6 +69,10 @@ struct kb_bucket_call *kb_bucket_put(struct kb_env *env, const char *key, struct
  * charged to no budget, so the caller accounts for it. */
 struct kb_bucket_call *kb_bucket_get(struct kb_env *env, const char *key, uint64_t position,
                                      uint32_t size, kb_bucket_fn *fn, void *arg);
+/* The same for what a client has asked for. No other kind of call waits for these. */
+struct kb_bucket_call *kb_bucket_get_for_client(struct kb_env *env, const char *key,
+                                                uint64_t position, uint32_t size, kb_bucket_fn *fn,
+                                                void *arg);
 /* One page of at most 1,000 keys that start with prefix, in no promised order. token is NULL or the
  * previous page's `next`. With folders, keys with a '/' after the prefix are merged into one entry
  * per folder, and a folder may turn out empty. Deleting between pages is allowed. Objects with
@@ -118,6 +122,7 @@ struct kb_bucket_call {
     struct kb_chain chain;
     uint64_t position;
     uint64_t size;
+    bool for_client;
     bool folders;
     char *token;
     kb_bucket_fn *fn; /* NULL once it has been called or cancelled */

@@ -91,6 +91,13 @@ void node_task_get(struct node_task *t, const char *key, uint64_t position, uint
     c->bucket = kb_bucket_get(t->node->env, key, position, size, on_result, c);
 }
 
+void node_task_get_for_client(struct node_task *t, const char *key, uint64_t position,
+                              uint32_t size, kb_bucket_fn *fn, void *arg)
+{
+    struct call *c = call_new(t, (struct callback){.bucket = fn, .arg = arg});
+    c->bucket = kb_bucket_get_for_client(t->node->env, key, position, size, on_result, c);
+}
+
 void node_task_list(struct node_task *t, const char *prefix, bool folders, const char *token,
                     kb_bucket_fn *fn, void *arg)
 {

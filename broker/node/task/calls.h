@@ -20,6 +20,8 @@ void node_task_put(struct node_task *t, const char *key, struct kb_chain *chain,
                    void *arg);
 void node_task_get(struct node_task *t, const char *key, uint64_t position, uint32_t size,
                    kb_bucket_fn *fn, void *arg);
+void node_task_get_for_client(struct node_task *t, const char *key, uint64_t position,
+                              uint32_t size, kb_bucket_fn *fn, void *arg);
 void node_task_list(struct node_task *t, const char *prefix, bool folders, const char *token,
                     kb_bucket_fn *fn, void *arg);
 void node_task_delete(struct node_task *t, const char *key, kb_bucket_fn *fn, void *arg);

@@ -9,6 +9,7 @@ enum load_kind { LOAD_MANIFEST, LOAD_PAGE, LOAD_FOOTER, LOAD_ENTRY, LOAD_CHUNKS 
 struct node_tier_load {
     struct node_task task;
     enum load_kind kind;
+    bool for_client;
     struct tier_entry entry; /* only the name, unless it loads a page or a footer */
     uint64_t position;
     uint32_t size_bytes;
@@ -136,7 +137,10 @@ static void on_got(void *arg, const struct kb_bucket_result *r)
 
 static void request(struct node_tier_load *l)
 {
-    node_task_get(&l->task, l->entry.name, l->position, l->size_bytes, on_got, l);
+    if (l->for_client)
+        node_task_get_for_client(&l->task, l->entry.name, l->position, l->size_bytes, on_got, l);
+    else
+        node_task_get(&l->task, l->entry.name, l->position, l->size_bytes, on_got, l);
 }
 
 static struct node_tier_load *load_new(struct node_task *parent, enum load_kind kind,
@@ -145,6 +149,7 @@ static struct node_tier_load *load_new(struct node_task *parent, enum load_kind 
     struct node_tier_load *l = kb_new(struct node_tier_load);
     node_task_start(&l->task, parent, release);
     l->kind = kind;
+    l->for_client = parent == node_root_task(parent->node);
     l->arg = arg;
     /* A longer name is no manifest's, and the empty one fails in the bucket. */
     if (strlen(name) < TIER_NAME_SIZE)

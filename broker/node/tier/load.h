@@ -7,6 +7,7 @@
  * A load is a child task, which ends with its callback. Arguments are copied. Corrupt bytes are
  * downloaded again, as node_tier_attempt says. Other failures are the caller's to retry. A result
  * is 0, -KB_ECORRUPT, -KB_ENOENT, -KB_EUNSUPPORTED (a later format) or -KB_EIO (the bucket failed).
+ * A child of node_root_task serves a request, so it counts as a client's download.
  */
 
 #include "broker/node/task/calls.h"
