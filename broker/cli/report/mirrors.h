@@ -35,7 +35,8 @@ struct cli_copy_progress {
     size_t retrying;
     size_t unreported; /* their leader has not heard from the source, or has not responded */
     size_t unknown;    /* of those, the ones for which no leader has recorded a lag either */
-    int64_t lag_records;
+    size_t stale;      /* the source may have got anything since their lag was measured */
+    int64_t lag_records; /* a lower bound with unknown or stale ones */
     int64_t lag_ms;  /* the largest */
     int64_t offsets; /* that the copy holds */
     uint64_t size_bytes;
@@ -46,7 +47,7 @@ struct cli_copy_progress cli_topic_progress(const Kvorum__MirrorTopicStatus *t);
 /* Of the topics that are not writable yet. */
 struct cli_copy_progress cli_mirror_progress(const Kvorum__MirrorStatus *m);
 size_t cli_mirror_read_only_topics(const Kvorum__MirrorStatus *m);
-/* 100 only without lag. */
+/* 100 only without lag; -1 if it is stale. */
 int64_t cli_copy_percent(const struct cli_copy_progress *p);
 /* "starting", "copying", "caught_up", "retrying", "halted", "paused", "promoting", "sealing",
  * "promoted" or "failed_over"; "writable" for a mirror with topics in both of the last two. */
@@ -55,7 +56,8 @@ const char *cli_copy_state(const Kvorum__MirrorStatus *m, const Kvorum__MirrorTo
                            const struct cli_copy_progress *p);
 /* Why it is retrying, or NULL. */
 const char *cli_mirror_error(const Kvorum__MirrorStatus *m);
-/* Add "lag_records" and "lag_ms", which are null if unknown, to the object and return it. */
+/* Add "lag_records" and "lag_ms", which are null if unknown, and "min_lag_records" to the object,
+ * and return it. */
 json_t *cli_copy_lag_json(json_t *object, const struct cli_copy_progress *p);
 /* A new object with the settings, the state and the totals. */
 json_t *cli_mirror_summary_json(const Kvorum__MirrorStatus *m);

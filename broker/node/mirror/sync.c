@@ -4,6 +4,7 @@
 
 #include "broker/node/mirror/sync_private.h"
 #include "broker/node/quorum/quorum.h"
+#include "coordinator/metadata/features.h"
 #include "proto/base/quote.h"
 
 enum { SOON_MS = 500 };
@@ -29,7 +30,7 @@ void sync_note(struct mirror_notes *notes, struct kw_str name, const char *reaso
     notes->items[notes->count++] = (struct mirror_note){name, kb_strdup(reason), used_here};
 }
 
-static void notes_release(struct mirror_notes *notes)
+void sync_notes_release(struct mirror_notes *notes)
 {
     for (size_t i = 0; i < notes->count; i++) {
         (void)kb_free(kc_str(notes->items[i].name.data));
@@ -41,16 +42,16 @@ static void notes_release(struct mirror_notes *notes)
 
 static void notes_move(struct mirror_notes *to, struct mirror_notes *from)
 {
-    notes_release(to);
+    sync_notes_release(to);
     *to = *from;
     *from = (struct mirror_notes){0};
 }
 
 static void report_release(struct mirror_sync_report *r)
 {
-    notes_release(&r->skipped_topics);
-    notes_release(&r->skipped_groups);
-    notes_release(&r->waiting);
+    sync_notes_release(&r->skipped_topics);
+    sync_notes_release(&r->skipped_groups);
+    sync_notes_release(&r->waiting);
     r->error = kb_free(r->error);
 }
 
@@ -64,6 +65,16 @@ void sync_wait_for(struct sync_poll *p, const char *topic, const char *format, .
     (void)vsnprintf(reason, sizeof(reason), format, args);
     va_end(args);
     sync_note(&p->report.waiting, kw_str_of(topic), reason, false);
+}
+
+void sync_wait_unless_forced(struct sync_poll *p, const char *topic, const char *reason,
+                             bool lasting)
+{
+    bool can_force = meta_kvorum_at_least(p->task.node->image, META_KVORUM_V9);
+    if (!p->promoting || sync_mirror(p)->forced || (lasting && !can_force))
+        return;
+    sync_wait_for(p, topic, "%s", reason);
+    p->report.needs_force |= lasting;
 }
 
 static void report_error(struct sync_poll *p)
@@ -121,6 +132,7 @@ static void finish(struct node_task *t)
         delay_ms = SOON_MS;
     }
     notes_move(&poller->report.waiting, &p->report.waiting);
+    poller->report.needs_force = p->report.needs_force;
     (void)node_task_free(p);
     node_task_after(&poller->task, delay_ms, begin_poll);
 }
@@ -275,7 +287,8 @@ static void poller_restart(struct sync_poller *poller, const struct meta_mirror 
     node_task_cancel(&poller->task);
     poller->copy_due_ms = 0;
     sync_promotion_release(&poller->promotion);
-    notes_release(&poller->report.waiting);
+    sync_notes_release(&poller->report.waiting);
+    poller->report.needs_force = false;
     if (m->paused && is_promoting(poller->task.node->image, m))
         sync_note(&poller->report.waiting, kw_str_null(), "the mirror is paused", false);
     if (!m->paused && m->phase != META_MIRROR_ENDED)

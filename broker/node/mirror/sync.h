@@ -30,6 +30,7 @@ struct mirror_sync_report {
     struct mirror_notes skipped_topics;
     struct mirror_notes skipped_groups;
     struct mirror_notes waiting; /* what a promotion waits for */
+    bool needs_force;            /* some of that is skipped until an operator acts */
     uint32_t copied_groups, active_groups;
 };
 /* NULL unless this broker polls for the mirror. Valid until the next event. */

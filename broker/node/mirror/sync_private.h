@@ -70,6 +70,11 @@ void sync_note(struct mirror_notes *notes, struct kw_str name, const char *reaso
 /* A promotion, if there is one, must wait. topic may be NULL. */
 void sync_wait_for(struct sync_poll *p, const char *topic, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* The same for something that is skipped, which a forced promotion does not wait for. lasting: only
+ * an operator can change that, so `promote` gives up. */
+void sync_wait_unless_forced(struct sync_poll *p, const char *topic, const char *reason,
+                             bool lasting);
+void sync_notes_release(struct mirror_notes *notes);
 /* Send p->update to the controller. fn gets p and the result before the task's next step. */
 void sync_send_update(struct sync_poll *p, node_mirror_update_fn *fn);
 

@@ -44,6 +44,7 @@ struct meta_mirror {
     bool follows_deletions;
     bool acls;
     bool paused;
+    bool forced; /* the last `promote` does not wait for what is skipped or halted */
     enum meta_mirror_phase phase;
     uint64_t throttle_bytes; /* per second, for the whole mirror; 0 = no limit */
     int64_t created_ms;
