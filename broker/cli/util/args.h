@@ -90,8 +90,9 @@ struct cli_demo_options {
 struct cli_mirror_options {
     const char *source;
     const char *exclude_topics, *exclude_groups, *start, *deletions; /* NULL: not given */
-    const char *topic_pattern; /* NULL: all */
-    const char *group_pattern; /* NULL: all */
+    const char *topic_pattern;                                       /* NULL: all */
+    const char *group_pattern;                                       /* NULL: all */
+    bool skip_deleted;
     bool acls;
 };
 

@@ -25,6 +25,7 @@ enum mirror_activity {
 
 struct mirror_progress {
     enum mirror_activity activity;
+    bool unproved; /* its end has not been compared with the source since the last interruption */
     /* Of the source's last response to this leader; -1 before the first. */
     int64_t source_start, source_last_stable, source_end;
     int64_t source_age_ms; /* since that response */
@@ -44,5 +45,7 @@ struct mirror_counters {
     uint64_t error_age_ms; /* with error */
 };
 struct mirror_counters node_mirror_counters(struct node *n, const char *mirror_name);
+/* Bytes per second that this broker needs of a mirror's throttle. UINT64_MAX: all it can get. */
+uint64_t node_mirror_demand(const struct node *n, uint64_t mirror_id);
 
 #endif

@@ -46,7 +46,8 @@ struct mirror_response {
     enum mirror_result result;
     /* Unless MIRROR_OK: the condition and the remedy, in printable ASCII and without secrets. */
     char error[MIRROR_ERROR_BYTES];
-    int32_t broker_id; /* -1 for an address of the bootstrap list */
+    int32_t broker_id;      /* -1 for an address of the bootstrap list */
+    uint64_t connection_id; /* with MIRROR_OK: never 0, and new after each reconnect */
     int16_t version;
     const void *message; /* the kw_…_response, which points into frame; NULL unless MIRROR_OK */
     struct kb_block *frame; /* charged to the node's client_budget */

@@ -31,7 +31,7 @@ struct meta_mirror {
     uint64_t id;            /* index of the record that created it; never 0 */
     uint64_t changed_index; /* of the last command of an operator that changed something */
     char *name;
-    char *source; /* host:port, separated by commas */
+    char *source;         /* host:port, separated by commas */
     char *source_brokers; /* likewise: addresses that the source has advertised; NULL = none */
     char *source_cluster_id;
     char *topics; /* regular expressions; "" = all */
@@ -118,6 +118,9 @@ struct meta_mirrored {
     enum meta_mirrored_state state;
     bool failed_over;
     int64_t state_ms;
+    bool skips_deleted; /* records that the source deletes before they are copied cause no halt */
+    /* Until that time, the source compacted with this lower delete.retention.ms. 0 = never. */
+    int64_t former_delete_retention_ms, former_until_ms;
     struct meta_mirror_halt halt; /* of all partitions */
     struct meta_mirrored_partition *partitions;
     size_t partitions_count; /* partitions that clients added after the seal are not among them */

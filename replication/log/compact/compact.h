@@ -71,6 +71,8 @@ struct log_compact_input {
     /* Tombstones and markers from here on stay past their horizon: a replica may lack them. */
     int64_t replicated_offset;
     bool keeps_expired; /* all of them stay */
+    /* Horizons from first_dirty on are another cluster's, and are set again. */
+    bool renews_horizons;
     struct log_compact_config config;
     int64_t now_wall_ms;     /* what is old by this is old */
     int64_t horizon_from_ms; /* new delete horizons count from here, if that is later */
