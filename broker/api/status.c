@@ -537,6 +537,7 @@ static void fill_limits(struct status_build *b)
         w->name = kc_str(info->name);
         w->key = kc_str(info->key);
         w->effect = kc_str(info->effect);
+        w->client = hits->client[0] != 0 ? kc_str(hits->client) : NULL;
         SET(w, outage, info->outage);
         SET(w, value, hits->value);
         SET(w, hits, hits->count);

@@ -46,9 +46,9 @@ static json_t *limits_json(const Kvorum__StatusResponse *s)
     json_t *list = json_array();
     for (size_t i = 0; i < s->n_limits; i++) {
         const Kvorum__StatusLimit *l = s->limits[i];
-        cli_row_add(list, "{s:s, s:s?, s:I, s:I, s:I, s:s}", "name", l->name, "key", l->key,
+        cli_row_add(list, "{s:s, s:s?, s:I, s:I, s:I, s:s, s:s?}", "name", l->name, "key", l->key,
                     "value", (json_int_t)l->value, "hits", (json_int_t)l->hits, "age_ms",
-                    (json_int_t)l->age_ms, "effect", l->effect);
+                    (json_int_t)l->age_ms, "effect", l->effect, "client", l->client);
     }
     return list;
 }

@@ -54,6 +54,8 @@ static void report_limits(const Kvorum__StatusResponse *s, bool problems, json_t
         kb_buf_printf(
             &text, "node %d hit the limit %s of %" PRIu64 " (hits: %" PRIu64 ", last: %s): %s. ",
             s->node_id, l->name, l->value, l->hits, CLI_AGE_TEXT((int64_t)l->age_ms), l->effect);
+        if (l->client != NULL)
+            kb_buf_printf(&text, "The client that uses the most has %s. ", l->client);
         if (l->key != NULL)
             kb_buf_printf(&text, "It is set by %s.", l->key);
         else

@@ -13,7 +13,7 @@ static uint32_t address_hash(const struct node_sender *o)
     return kb_crc32c(hash, o->host, strlen(o->host));
 }
 
-static uint32_t application_hash(const struct node_sender *o)
+uint32_t node_sender_application(const struct node_sender *o)
 {
     return coord_stem_hash(coord_stem_hash(address_hash(o), o->client_id), o->transactional_id);
 }
@@ -47,7 +47,7 @@ static void decay(struct node_fairness *f, uint64_t now_ms)
 
 void node_fairness_add(struct node_fairness *f, const struct node_sender *o, uint64_t now_ms)
 {
-    uint32_t application = application_hash(o);
+    uint32_t application = node_sender_application(o);
     uint32_t address = address_hash(o);
     decay(f, now_ms);
     for (int row = 0; row < 2; row++) {
@@ -71,9 +71,36 @@ enum node_demand node_fairness_demand(struct node_fairness *f, const struct node
                                       uint64_t now_ms)
 {
     decay(f, now_ms);
-    uint32_t count = estimate(f->applications, application_hash(o));
+    uint32_t count = estimate(f->applications, node_sender_application(o));
     if (count > NODE_FAIRNESS_FEW && reaches_average(f, count))
         return NODE_DEMAND_HIGH;
     return estimate(f->addresses, address_hash(o)) > NODE_FAIRNESS_FEW ? NODE_DEMAND_HIGH_AT_ADDRESS
                                                                        : NODE_DEMAND_LOW;
+}
+
+void node_tally_add(struct node_tally *t, const struct node_sender *o, uint64_t amount)
+{
+    if (amount == 0)
+        return;
+    uint32_t application = node_sender_application(o);
+    struct node_tally_slot *least = t->slots;
+    for (struct node_tally_slot *s = t->slots; s < t->slots + NODE_TALLY_SLOTS; s++) {
+        if (s->amount > 0 && s->application == application) {
+            s->amount += amount;
+            return;
+        }
+        if (s->amount < least->amount)
+            least = s;
+    }
+    *least = (struct node_tally_slot){*o, application, least->amount + amount, least->amount};
+}
+
+const struct node_sender *node_tally_top(const struct node_tally *t)
+{
+    const struct node_tally_slot *top = t->slots;
+    for (const struct node_tally_slot *s = t->slots; s < t->slots + NODE_TALLY_SLOTS; s++) {
+        if (s->amount > top->amount)
+            top = s;
+    }
+    return top->amount > 2 * top->inherited ? &top->sender : NULL;
 }

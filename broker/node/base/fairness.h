@@ -35,4 +35,23 @@ void node_fairness_add(struct node_fairness *f, const struct node_sender *o, uin
 enum node_demand node_fairness_demand(struct node_fairness *f, const struct node_sender *o,
                                       uint64_t now_ms);
 
+/* A hash that is equal for all senders of one application. */
+uint32_t node_sender_application(const struct node_sender *o);
+
+/* Finds the application that holds most of something, in one pass over its holders (Space-Saving).
+ * An amount is too high by at most the total divided by the slots. Zero-initialize to start. It
+ * borrows the senders' strings. */
+enum { NODE_TALLY_SLOTS = 32 };
+struct node_tally {
+    struct node_tally_slot {
+        struct node_sender sender;
+        uint32_t application;
+        uint64_t amount;
+        uint64_t inherited; /* the part of amount that may belong to others */
+    } slots[NODE_TALLY_SLOTS];
+};
+void node_tally_add(struct node_tally *t, const struct node_sender *o, uint64_t amount);
+/* One sender of that application. NULL if none stands out from very many. */
+const struct node_sender *node_tally_top(const struct node_tally *t);
+
 #endif

@@ -1,6 +1,10 @@
 #include "broker/node/base/limits.h"
 
+#include <stdio.h>
+
+#include "broker/node/base/fairness.h"
 #include "broker/node/base/state.h"
+#include "proto/base/quote.h"
 
 enum { LOG_INTERVAL_MS = 60000 };
 
@@ -24,6 +28,9 @@ static const struct node_limit_info limits[NODE_LIMIT_COUNT_] = {
                                       "compaction needs several passes", false},
     [NODE_LIMIT_COMPACTION_BUFFER] = {"compaction_buffer", "log.cleaner.dedupe.buffer.size",
                                       "compaction needs several passes", false},
+    [NODE_LIMIT_WAITING_FETCH_MEMORY] = {"waiting_fetch_memory", MEMORY_KEY,
+                                         "the widest fetches get new records up to 500 ms late",
+                                         false},
     [NODE_LIMIT_FETCH_SESSION_MEMORY] = {"fetch_session_memory", MEMORY_KEY,
                                          "some consumers fetch without a session", false},
     [NODE_LIMIT_FETCH_SESSIONS] = {"fetch_sessions", "max.incremental.fetch.session.cache.slots",
@@ -133,7 +140,7 @@ const struct node_limit_info *node_limit_info(enum node_limit limit)
     return &limits[limit];
 }
 
-void node_limit_hit(struct node *n, enum node_limit limit, uint64_t value, const char *subject)
+static void count_hit(struct node *n, enum node_limit limit, uint64_t value, const char *subject)
 {
     const struct node_limit_info *info = node_limit_info(limit);
     struct node_limit_hits *hits = &n->limits[limit];
@@ -144,8 +151,38 @@ void node_limit_hit(struct node *n, enum node_limit limit, uint64_t value, const
     if (!kb_log_rate_allow(&hits->rate, hits->last_ms, LOG_INTERVAL_MS, &suppressed))
         return;
     kb_log_warn("node",
-                "event=limit_reached limit=%s value=%llu key=%s hits=%llu%s%s effect=\"%s\"",
+                "event=limit_reached limit=%s value=%llu key=%s hits=%llu%s%s%s%s effect=\"%s\"",
                 info->name, (unsigned long long)value, info->key != NULL ? info->key : "none",
                 (unsigned long long)hits->count, subject != NULL ? " subject=" : "",
-                subject != NULL ? subject : "", info->effect);
+                subject != NULL ? subject : "", hits->client[0] != 0 ? " " : "", hits->client,
+                info->effect);
+}
+
+void node_limit_hit(struct node *n, enum node_limit limit, uint64_t value, const char *subject)
+{
+    n->limits[limit].client[0] = 0;
+    count_hit(n, limit, value, subject);
+}
+
+/* Without the closing quote, so that it may be shortened. */
+static const char *open_quote(struct kb_quoted *to, struct kw_str text)
+{
+    (void)kb_quote_into(to, text.data, text.size > 0 ? (size_t)text.size : 0);
+    to->text[1 + strcspn(to->text + 1, "\"")] = 0;
+    return to->text;
+}
+
+void node_limit_hit_by(struct node *n, enum node_limit limit, uint64_t value,
+                       const struct node_sender *by)
+{
+    struct kb_quoted id;
+    struct kb_quoted principal;
+    if (by == NULL) {
+        node_limit_hit(n, limit, value, NULL);
+        return;
+    }
+    (void)snprintf(n->limits[limit].client, sizeof(n->limits[limit].client),
+                   "client_id=%.70s\" principal=%.90s\" host=%.63s", open_quote(&id, by->client_id),
+                   open_quote(&principal, kw_str_of(by->principal)), by->host);
+    count_hit(n, limit, value, NULL);
 }

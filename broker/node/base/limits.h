@@ -10,6 +10,7 @@
  * calls node_limit_hit; the log and the status response then name the setting that raises it.
  * Nothing in the broker depends on this state. deploy/docs/limits.md lists every entry. */
 struct node;
+struct node_sender;
 
 enum node_limit {
     NODE_LIMIT_REQUEST_MEMORY,
@@ -20,6 +21,7 @@ enum node_limit {
     NODE_LIMIT_SINGLE_REQUEST_MEMORY,
     NODE_LIMIT_COMPACTION_MEMORY,
     NODE_LIMIT_COMPACTION_BUFFER,
+    NODE_LIMIT_WAITING_FETCH_MEMORY,
     NODE_LIMIT_FETCH_SESSION_MEMORY,
     NODE_LIMIT_FETCH_SESSIONS,
     NODE_LIMIT_FETCH_SESSION_PARTITIONS,
@@ -84,6 +86,7 @@ struct node_limit_hits {
     uint64_t count;
     uint64_t last_ms; /* monotonic */
     uint64_t value;   /* of the limit at the last hit */
+    char client[256]; /* who used most of it then, in printable ASCII; "": unknown */
     struct kb_log_rate rate;
 };
 
@@ -91,5 +94,9 @@ struct node_limit_hits {
  * subject is the client host, topic or partition concerned, or NULL. It is logged as it is, so it
  * must be a validated name. */
 void node_limit_hit(struct node *n, enum node_limit limit, uint64_t value, const char *subject);
+/* The same for a limit that clients share. by is the client that uses most of it, which need not be
+ * the one that was refused: see node_tally in fairness.h. NULL: unknown. */
+void node_limit_hit_by(struct node *n, enum node_limit limit, uint64_t value,
+                       const struct node_sender *by);
 
 #endif

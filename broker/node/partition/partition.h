@@ -202,8 +202,9 @@ void node_delete_records(struct node_delete_op *op);
 void node_delete_cancel(struct node_delete_op *op);
 bool node_deletes_pending(const struct node_partition *p);
 
-/* A parked client fetch: fn runs (as a new event) when the partition's HW, leader, epoch or start
- * changed; once per registration. */
+/* A parked client fetch: fn runs when the partition's HW, leader, epoch, start or state changed, or
+ * its leader became isolated; once per registration. It runs amid that change, so it must only take
+ * a note. */
 struct node_fetch_wait {
     struct node_partition *partition;
     void (*fn)(struct node_fetch_wait *w);
