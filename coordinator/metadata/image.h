@@ -131,6 +131,8 @@ struct meta_topic {
     int64_t expires_ms;
     struct meta_mirrored *mirrored; /* NULL unless a mirror created it */
     struct meta_tiered *tiered;     /* NULL unless it has ever had remote.storage.enable=true */
+    uint64_t fenced_by; /* the mirror that is about to make it a copy (rule 14.30), or 0 */
+    bool is_tail;       /* it holds what a reversal has truncated, so some partitions had no log */
 };
 struct meta_voter {
     int32_t id;

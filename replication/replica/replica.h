@@ -94,6 +94,8 @@ struct rep_image {
     bool has_remote;      /* the bucket holds records, which end at a batch boundary */
     int32_t remote_epoch; /* with has_remote: the leader epoch at remote_end - 1 */
     bool remote_stale;    /* the bucket may hold more than that, so nobody leads yet */
+    int32_t rewind_epoch; /* records of lower epochs are void from rewind_offset on (14.31) */
+    int64_t rewind_offset;
 };
 
 /* ---- the log when it was opened ---------------------------------------------------------------

@@ -88,6 +88,7 @@ struct cli_demo_options {
 };
 
 struct cli_mirror_options {
+    const char *source_config, *address; /* of `reverse` */
     const char *source;
     const char *exclude_topics, *exclude_groups, *start, *deletions; /* NULL: not given */
     const char *topic_pattern;                                       /* NULL: all */

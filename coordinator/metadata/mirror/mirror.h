@@ -27,6 +27,11 @@ enum meta_mirror_phase {
     META_MIRROR_PROMOTING = 1, /* all of it. New topics join the promotion; ACLs are not copied */
     META_MIRROR_ENDED = 2,     /* promoted or failed over as a whole: it needs no source any more */
 };
+enum meta_mirror_reversal {
+    META_REVERSAL_NONE = 0,
+    META_REVERSAL_PREPARING = 1, /* the new mirror: it is paused while it takes over topics */
+    META_REVERSAL_RETIRED = 2,   /* the old mirror: its source now copies from this cluster */
+};
 struct meta_mirror {
     uint64_t id;            /* index of the record that created it; never 0 */
     uint64_t changed_index; /* of the last command of an operator that changed something */
@@ -48,6 +53,8 @@ struct meta_mirror {
     enum meta_mirror_phase phase;
     uint64_t throttle_bytes; /* per second, for the whole mirror; 0 = no limit */
     int64_t created_ms;
+    enum meta_mirror_reversal reversal;
+    int64_t reverses_ms; /* created_ms of the source's mirror that this one replaces, or 0 */
 };
 
 /* By name. */
@@ -95,6 +102,13 @@ struct meta_source_epoch {
     int32_t source_epoch;
     int64_t offset;
 };
+/* How a reversal made an existing partition a copy (rule 14.31). */
+struct meta_rewind {
+    int32_t epoch; /* 0: it did not. Otherwise records of lower leader epochs end at `offset` */
+    int64_t offset;
+    struct kb_uuid tail_topic_id; /* the topic in the trash that gets the rest; zero = none */
+    int64_t kept_below; /* the source never had earlier records, so such a start deletes nothing */
+};
 struct meta_mirrored_partition {
     struct meta_source_epoch *epochs; /* in the order of their commits */
     size_t epochs_count;
@@ -107,6 +121,9 @@ struct meta_mirrored_partition {
      * epochs, and the seal and clients write only from it on. */
     int32_t seal_epoch;
     bool sealed; /* a leader has reported it. An unclean election may still lose the seal */
+    /* With `sealed`: the log end offset and last stable offset before the seal; 0 = unknown. */
+    int64_t copied_end, stable_end;
+    struct meta_rewind rewind;
 };
 /* meta_topic.mirrored. It stays for the topic's life, also after the mirror is removed. */
 struct meta_mirrored {
@@ -137,6 +154,11 @@ static inline bool meta_topic_is_copying(const struct meta_topic *t)
 static inline bool meta_topic_is_read_only(const struct meta_topic *t)
 {
     return t->mirrored != NULL && t->mirrored->state != META_MIRRORED_WRITABLE;
+}
+/* The same, or it takes only the markers of transactions that are open. */
+static inline bool meta_topic_refuses_clients(const struct meta_topic *t)
+{
+    return meta_topic_is_read_only(t) || t->fenced_by != 0;
 }
 /* A restore (restore.h) has created it, not a mirror. t may be NULL. */
 static inline bool meta_topic_is_from_backup(const struct meta_topic *t)
