@@ -39,6 +39,7 @@ struct cli_reset_options {
 };
 
 struct cli_access_options {
+    bool keep_open;
     const char *client_host;
     int64_t iterations;
     bool save_password, none;
@@ -95,6 +96,7 @@ struct cli_mirror_options {
     const char *group_pattern;                                       /* NULL: all */
     bool skip_deleted;
     bool acls;
+    bool wide_acls;
 };
 
 struct cli_backup_options {

@@ -48,6 +48,7 @@ struct meta_mirror {
     int64_t start_ms;
     bool follows_deletions;
     bool acls;
+    bool narrow_acls; /* they are copied no wider than the selection */
     bool paused;
     bool forced; /* the last `promote` does not wait for what is skipped or halted */
     enum meta_mirror_phase phase;
