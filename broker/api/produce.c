@@ -24,7 +24,7 @@ struct produce_item {
     struct kw_produce_response_partition *answer;
     enum kw_error error; /* known before it was appended */
     bool pending;
-    bool in_log;
+    bool in_order;
 };
 
 struct produce_op {
@@ -39,7 +39,7 @@ struct produce_op {
     size_t checked;
     size_t next; /* item to be appended */
     size_t pending;
-    size_t in_log;
+    size_t in_order;
     uint64_t work_bytes;
     bool may_duplicate; /* it has a batch without a producer id */
     bool failed;
@@ -74,7 +74,7 @@ static void finish(struct produce_op *op)
     if (rq == NULL || !op->started)
         return;
     /* Not after a refused batch: its error is sent before more is appended. */
-    if (op->in_log == op->count && op->acks != 0)
+    if (op->in_order == op->count && op->acks != 0 && !op->failed)
         node_request_admit_next(rq, op->work_bytes, op->may_duplicate);
     if (op->pending > 0)
         return;
@@ -125,11 +125,11 @@ static void add_record_errors(struct produce_op *op, struct kw_produce_response_
     }
 }
 
-static void on_in_log(struct node_append_op *append)
+static void on_in_order(struct node_append_op *append)
 {
     struct produce_item *it = (struct produce_item *)append;
-    it->in_log = true;
-    it->op->in_log++;
+    it->op->in_order += !it->in_order;
+    it->in_order = true;
     finish(it->op);
 }
 
@@ -144,7 +144,7 @@ static void on_appended(struct node_append_op *append)
         append->error = KW_INVALID_TXN_STATE;
     set_error(op, a, append->error);
     if (append->error == KW_NONE) {
-        op->in_log += !it->in_log; /* a duplicate may be done without waiting */
+        op->in_order += !it->in_order; /* a duplicate may be done without waiting */
         a->base_offset = append->base_offset;
         a->log_append_time_ms = append->log_append_time_ms;
         a->log_start_offset = append->log_start_offset;
@@ -240,7 +240,7 @@ static void check_item(struct produce_op *op, struct produce_item *it)
     it->append.transaction_v2 = rq->header.api_version >= 12;
     it->append.sender = &op->sender;
     it->append.done = on_appended;
-    it->append.in_log = on_in_log;
+    it->append.in_log = it->append.in_order = on_in_order;
 }
 
 /* One batch per partition: Apache Kafka writes the last one, drops the others and acknowledges them

@@ -299,10 +299,13 @@ int srv_env_new(const struct srv_env_options *options, struct srv_env **ret)
     struct srv_env *e = kb_new(struct srv_env);
     e->base.ops = &ops;
     fill_options(&e->options, options);
+    e->base.cpu_threads = e->options.cpu_threads;
+    e->base.handover_bytes = (size_t)32 << 10;
     struct srv_disk_options disk = {.disks = e->options.disks,
                                     .open_files_max = e->options.open_files_max,
                                     .reader_threads = e->options.reader_threads,
                                     .job_threads = e->options.job_threads,
+                                    .cpu_threads = kb_cpu_jobs_max(&e->base),
                                     .never_read_now = e->options.never_read_now};
     struct srv_net_options net = {.pool_keep_bytes = e->options.pool_keep_bytes,
                                   .conns_max = e->options.conns_max,

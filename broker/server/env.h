@@ -24,6 +24,7 @@ struct srv_env_options {
     unsigned disks;          /* 0 = as many as config has directories, or 1 */
     unsigned reader_threads; /* cold reads, per disk; 0 = 2 */
     unsigned job_threads;    /* background jobs, per disk; 0 = 2 */
+    unsigned cpu_threads;    /* as in struct kb_env */
     bool never_read_now;     /* for tests: as on a file system without reads that never wait */
     const struct srv_transport *transport; /* of connections without TLS; NULL = plaintext */
     const struct srv_config *config;       /* for TLS; borrowed, like transport. May be NULL */

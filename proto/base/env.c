@@ -314,12 +314,26 @@ void kb_disk_job(struct kb_env *env, unsigned disk, struct kb_job *job)
     KB_ASSERT(disk < KB_DISKS_MAX);
     job->env_ = env;
     job->disk_ = disk;
+    job->computes_ = false;
     env->ops->job(env, job);
 }
 
 void kb_env_job(struct kb_env *env, struct kb_job *job)
 {
     kb_disk_job(env, 0, job);
+}
+
+void kb_cpu_job(struct kb_env *env, struct kb_job *job)
+{
+    job->env_ = env;
+    job->disk_ = 0;
+    job->computes_ = true;
+    env->ops->job(env, job);
+}
+
+unsigned kb_cpu_jobs_max(const struct kb_env *env)
+{
+    return env->cpu_threads > 3 ? env->cpu_threads : 3;
 }
 
 uint64_t kb_lane_stall_ms(struct kb_env *env, struct kb_lane lane)

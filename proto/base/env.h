@@ -267,6 +267,7 @@ struct kb_job {
     bool any_order;    /* in a lane: before or after its other requests, as suits it */
     bool awaited;      /* in a lane: writes are held back for it, so it can stall as they do */
     bool housekeeping; /* no append waits for it, so it may be slowed while clients write */
+    bool computes_;
     unsigned disk_;
     struct kb_job *next_;
     struct kb_env *env_;
@@ -280,6 +281,10 @@ void kb_lane_job(struct kb_env *env, struct kb_lane lane, struct kb_job *job);
 void kb_disk_job(struct kb_env *env, unsigned disk, struct kb_job *job);
 /* The same on disk 0, for work that touches no log directory. */
 void kb_env_job(struct kb_env *env, struct kb_job *job);
+/* Run on a thread that only computes, so no disk can delay it. The job must not use its fs. */
+void kb_cpu_job(struct kb_env *env, struct kb_job *job);
+/* How many of those jobs can run at once: at least 3, so that short ones can pass long ones. */
+unsigned kb_cpu_jobs_max(const struct kb_env *env);
 /* Age in ms of the lane's oldest unfinished write, sync or awaited job; 0 when there is none
  * (replication rule 9.4). KB_LANE_DATA includes KB_LANE_FILES, where appends wait for rolls. */
 uint64_t kb_lane_stall_ms(struct kb_env *env, struct kb_lane lane);
@@ -494,6 +499,8 @@ struct kb_env_ops {
 struct kb_env {
     const struct kb_env_ops *ops;
     struct kb_bucket *bucket; /* object storage (bucket.h); NULL = none */
+    unsigned cpu_threads;     /* 0: cores are scarce, so short work costs least on the loop */
+    size_t handover_bytes;    /* a kb_cpu_job costs the loop as much as reading this many bytes */
 };
 struct kb_timer {
     struct kb_env *env;

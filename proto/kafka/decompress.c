@@ -2,6 +2,7 @@
 
 #include <lz4frame.h>
 #include <snappy-c.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <zlib.h>
@@ -41,6 +42,30 @@ int kw_codec_parse(const char *name)
     return -KB_EINVAL;
 }
 
+/* Creating a zstd context costs more than decompressing a small batch, so a few are kept. */
+enum { SPARES_MAX = 4, SPARE_BYTES_MAX = 3 << 20 };
+static _Atomic(ZSTD_DStream *) spares[SPARES_MAX];
+
+static ZSTD_DStream *take_zstd(void)
+{
+    for (size_t i = 0; i < SPARES_MAX; i++) {
+        ZSTD_DStream *z = atomic_exchange(&spares[i], NULL);
+        if (z != NULL)
+            return z;
+    }
+    return ZSTD_createDStream();
+}
+
+static void give_zstd(ZSTD_DStream *z)
+{
+    if (z != NULL && ZSTD_sizeof_DStream(z) <= SPARE_BYTES_MAX) {
+        (void)ZSTD_DCtx_reset(z, ZSTD_reset_session_only);
+        for (size_t i = 0; z != NULL && i < SPARES_MAX; i++)
+            z = atomic_exchange(&spares[i], z);
+    }
+    (void)ZSTD_freeDStream(z);
+}
+
 static int open_codec(struct kw_decoder *d)
 {
     switch (d->codec) {
@@ -55,7 +80,7 @@ static int open_codec(struct kw_decoder *d)
         return LZ4F_isError(LZ4F_createDecompressionContext(&d->lz4, LZ4F_VERSION)) ? -KB_ENOMEM
                                                                                     : 0;
     case KW_CODEC_ZSTD:
-        d->zstd = ZSTD_createDStream();
+        d->zstd = take_zstd();
         return d->zstd != NULL ? 0 : -KB_ENOMEM;
     default:
         return -KB_EUNSUPPORTED;
@@ -89,7 +114,7 @@ struct kw_decoder *kw_decoder_free(struct kw_decoder *d)
     if (d->codec == KW_CODEC_GZIP)
         (void)inflateEnd(&d->gzip);
     (void)LZ4F_freeDecompressionContext(d->lz4);
-    (void)ZSTD_freeDStream(d->zstd);
+    give_zstd(d->zstd);
     free(d->block);
     free(d);
     return NULL;

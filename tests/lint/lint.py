@@ -39,12 +39,13 @@ TAME_HEADERS = re.compile(r"(std(arg|bool|def|int|io|lib)|strings?|inttypes|limi
                           r"(protobuf-c|jansson|openssl|uthash|zstd|lz4|zlib|snappy)")
 HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h", "sys/auxv.h"},
                "proto/base/log.c": {"stdatomic.h"},
+               "proto/kafka/decompress.c": {"stdatomic.h"},
                "proto/base/regex.cc": {"re2/re2.h", "algorithm", "string"},
                "coordinator/metadata/access/acl.c": {"arpa/inet.h"},  # inet_pton only parses text
                "coordinator/metadata/address.c": {"arpa/inet.h"},
                "proto/base/arena.c": {"sanitizer/asan_interface.h"}}
-# Static variables that change: the log sink, and tables filled once.
-GLOBALS = {"libsrv.a": {"sink", "expat"}, "libktls.a": {"libcurl"}, "libkerb.a": {"libgssapi"},
+# Static variables that change: the log sink, tables filled once, and zstd contexts that were reset for reuse.
+GLOBALS = {"libsrv.a": {"sink", "expat"}, "libktls.a": {"libcurl"}, "libkerb.a": {"libgssapi"}, "libkw.a": {"spares"},
            "libkb.a": {"sink", "table", "table_once", "lane_shift", "lane_once"}}
 # The command line and the world's own room may touch the world; so may programs that stand outside the broker.
 WORLDLY = ("broker/tls/", "broker/kerberos/", "broker/server/", "broker/cli/", "broker/http/", "broker/main.c", "tests/")

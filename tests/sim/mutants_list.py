@@ -198,6 +198,8 @@ mutant("producers-not-rolled-back", "P11 P12", "a cut leaves the producers as th
 mutant("sequence-kept-over-epochs", "P12", "a new producer epoch keeps the sequences of the old one")
 mutant("responses-out-of-order", "P11", "a pipelined Produce request gets its response before earlier ones", "api_pipeline",
        "simulated clients reconnect and retry after an unexpected correlation id")
+mutant("appends-in-validation-order", "P11", "batches are appended as workers finish them, not as they arrived", "api_pipeline",
+       "the sequence check refuses a simulated producer's batch that overtakes, and the producer retries")
 mutant("duplicate-answered-at-once", "P9 P12", "a batch sent again is answered before it is committed")
 mutant("join-below-hw", "P13", "a replica joins the ISR before it has all that is committed")
 mutant("join-below-epoch-start", "P13", "a replica joins the ISR before it has reached the epoch's start")

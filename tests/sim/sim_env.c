@@ -156,6 +156,9 @@ struct sim_env *sim_host_start(struct sim_host *h)
     KB_ASSERT(h->env == NULL);
     struct sim_env *e = kb_new(struct sim_env);
     e->base.ops = &env_ops;
+    /* Unit tests have small seeds, and choose for themselves. Simulated batches are tiny. */
+    e->base.cpu_threads = h->world->seed >= 100000 && h->world->seed % 7 >= 5 ? 4 : 0;
+    e->base.handover_bytes = 120;
     e->host = h;
     e->world = h->world;
     e->life = ++h->lives;

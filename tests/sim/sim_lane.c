@@ -353,8 +353,11 @@ void sim_env_job(struct kb_env *env, struct kb_job *job)
     item->job = job;
     STAILQ_INSERT_TAIL(&e->background, item, link);
     sim_event_init(&item->event, e, SIM_EV_JOB, job_run, item);
+    /* Without threads, computing takes as long as a read, which lets a test set its duration. */
     sim_event_in(e->world, &item->event,
-                 sim_disk_read_us(sim_host_numbered_disk(e->host, job->disk_), 0));
+                 job->computes_ && env->cpu_threads > 0
+                     ? 20 + kb_prng_next(&e->prng) % 2000
+                     : sim_disk_read_us(sim_host_numbered_disk(e->host, job->disk_), 0));
 }
 
 /* ---- reads ---- */

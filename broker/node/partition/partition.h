@@ -103,6 +103,8 @@ struct node_append_op {
     void (*done)(struct node_append_op *op);
     /* Optional. The batch is in the log, and done will follow in a later call. */
     void (*in_log)(struct node_append_op *op);
+    /* Optional. A worker checks the batch, and no later one can overtake it. done will follow. */
+    void (*in_order)(struct node_append_op *op);
     /* Results. */
     enum kw_error error;
     const char *error_text; /* static or NULL */
@@ -118,6 +120,7 @@ struct node_append_op {
     int32_t leader_epoch_;
     bool waiting_;
     bool retrying_;
+    bool checked_ahead_;
     struct node_validation_job *validation_; /* NULL once the batch is validated */
     uint64_t deadline_ms_;
     struct kb_block *block_;

@@ -411,7 +411,6 @@ void node_produce_retry(struct node_partition *p)
     while ((op = TAILQ_FIRST(&p->retry_waits)) != NULL) {
         struct kb_block *block = op->block_;
         if (op->validation_ != NULL) {
-            /* Not before it is first, so that no result holds memory behind an unfinished job. */
             node_validation_job_start(op->validation_);
             return;
         }
@@ -466,8 +465,11 @@ static void on_validated(void *arg, const struct node_validation *v)
         (void)kb_block_unref(op->block_);
     enum kw_error error = take_validation(op, v);
     if (error != KW_NONE) {
-        dequeue(p, op);
+        node_append_cancel(op); /* it may still wait for its transaction coordinator */
         finish(op, error);
+    } else if (op->retrying_ && KB_MUTANT("appends-in-validation-order")) {
+        TAILQ_REMOVE(&p->retry_waits, op, waits_);
+        TAILQ_INSERT_HEAD(&p->retry_waits, op, waits_);
     }
     node_produce_retry(p);
 }
@@ -483,7 +485,7 @@ static enum kw_error validate(struct node_append_op *op, struct node_validation 
     v->block = op->block;
     v->position = op->position;
     v->size = op->size;
-    bool finished = node_validate_inline(v);
+    bool finished = node_validate_inline(p->node->env, v);
     op->work_bytes = v->work_bytes;
     if (finished)
         return take_validation(op, v);
@@ -513,6 +515,8 @@ static void enqueue(struct node_partition *p, struct node_append_op *op)
     TAILQ_INSERT_TAIL(&p->retry_waits, op, waits_);
     if (first && op->validation_ != NULL)
         node_validation_job_start(op->validation_);
+    if (op->checked_ahead_ && op->in_order != NULL)
+        op->in_order(op);
 }
 
 /* ---- transactions ---- */
@@ -630,6 +634,7 @@ void node_append(struct node_append_op *op)
         finish(op, error);
         return;
     }
+    op->checked_ahead_ = op->validation_ != NULL && !v.large && !v.checked;
     note_marker(op);
     if (op->transactional_)
         verify(op);

@@ -4,30 +4,46 @@
 
 enum {
     INLINE_BYTES = 2 << 20, /* of a batch, compressed or not */
-    REWRITE_COST = 64,      /* compressing a byte may take this many times longer than reading it */
+    USUAL_RATIO = 8,        /* of compression */
+    ORDINARY_RATIO_MAX = 32,
+    ORDINARY_BYTES_MAX = 16 << 20, /* decompressed */
+    REWRITE_COST = 64, /* compressing a byte may take this many times longer than reading it */
     CODEC_SETUP_BYTES = 16 << 10,
-    RESULTS_PERCENT = 10, /* of the memory limit */
+    RUN_BYTES = 256 << 10, /* batches share a handover up to this size */
+    RESULTS_PERCENT = 10,  /* of the memory limit */
     MEMORY_RETRY_MS = 20,
 };
 
-/* Runs one job at a time, which bounds the memory of codecs. */
+TAILQ_HEAD(job_list, node_validation_job);
+
 struct queue {
-    TAILQ_HEAD(, node_validation_job) waiting;
-    struct node_validation_job *running;
+    struct job_list waiting;
+    unsigned running;
+};
+
+/* What one thread does in one turn. */
+struct run {
+    struct kb_job job; /* first */
+    struct node_validator *validator;
+    struct queue *queue;
+    struct job_list jobs;
+    LIST_ENTRY(run) entries;
 };
 
 struct node_validator {
     struct node *node;
-    /* Recompression of ordinary batches must not wait behind a batch that takes seconds. */
-    struct queue ordinary, large;
-    struct kb_timer *retry;
+    /* By how long a batch takes, so that none waits behind a far slower one. */
+    struct queue checks, rewrites, large;
+    LIST_HEAD(, run) runs;
+    struct kb_timer *timer;
 };
 
 struct node_validation_job {
-    struct kb_job job; /* first */
     struct node_validation v;
     struct node_validator *validator;
-    struct queue *queue;     /* NULL until started */
+    struct queue *queue; /* NULL: it waits to be started */
+    bool started;
+    bool running;
     node_validated_fn *done; /* NULL: cancelled while running */
     void *arg;
     TAILQ_ENTRY(node_validation_job) entries;
@@ -41,14 +57,21 @@ static void reject(struct node_validation *v, enum kw_error error, const char *t
     v->verdict.text = text;
 }
 
-static void check(struct node_validation *v, const struct kw_batch_rules *rules)
+/* Only decompressing tells how large a batch is, so this gives up beyond output_bytes_max. */
+static void check(struct node_validation *v, uint64_t output_bytes_max)
 {
     uint8_t *data = v->block->data + v->position;
-    if (kw_batch_check(data, v->size, rules, &v->verdict) < 0)
+    struct kw_batch_rules rules = v->rules;
+    bool may_give_up = output_bytes_max < rules.output_bytes_max;
+    if (may_give_up)
+        rules.output_bytes_max = output_bytes_max;
+    if (kw_batch_check(data, v->size, &rules, &v->verdict) < 0)
         reject(v, KW_UNKNOWN_SERVER_ERROR, NULL);
+    v->checked = !may_give_up || !v->verdict.output_exceeded;
+    v->large = !v->checked;
     if (v->verdict.error != KW_NONE)
         return;
-    kw_batch_settle(data, v->size, rules, &v->verdict);
+    kw_batch_settle(data, v->size, &rules, &v->verdict);
     (void)kw_batch_parse(data, v->size, &v->verdict.batch); /* now with the stored timestamps */
 }
 
@@ -76,36 +99,52 @@ static void rewrite(struct node_validation *v)
         reject(v, KW_CORRUPT_MESSAGE, NULL);
 }
 
-bool node_validate_inline(struct node_validation *v)
+static uint64_t expected_bytes(const struct node_validation *v)
 {
-    if (v->size > INLINE_BYTES && v->size <= v->rules.batch_bytes_max)
+    struct kw_batch b;
+    bool compressed = kw_batch_parse(v->block->data + v->position, v->size, &b) == KW_BATCH_WHOLE &&
+                      kw_batch_codec(&b) != KW_CODEC_NONE;
+    return (uint64_t)v->size * (compressed ? USUAL_RATIO : 1);
+}
+
+bool node_validate_inline(const struct kb_env *env, struct node_validation *v)
+{
+    uint64_t bytes_max = env->cpu_threads > 0 ? env->handover_bytes : INLINE_BYTES;
+    if (v->size <= v->rules.batch_bytes_max && expected_bytes(v) > bytes_max) {
+        v->large = v->size > INLINE_BYTES;
         return false;
-    /* Only decompressing tells how large a batch is: try, and give up early. */
-    struct kw_batch_rules rules = v->rules;
-    if (rules.output_bytes_max > INLINE_BYTES)
-        rules.output_bytes_max = INLINE_BYTES;
-    check(v, &rules);
+    }
+    check(v, INLINE_BYTES);
     v->work_bytes = v->size + v->verdict.unpacked_bytes;
     if (kw_batch_codec(&v->verdict.batch) != KW_CODEC_NONE)
         v->work_bytes += CODEC_SETUP_BYTES;
-    v->checked = !v->verdict.output_exceeded;
     if (!needs_rewrite(v))
         return v->checked;
     uint64_t cost = v->verdict.unpacked_bytes * REWRITE_COST;
-    if (cost > INLINE_BYTES || kw_level_is_slow(v->codec, v->level))
+    if (cost > bytes_max || kw_level_is_slow(v->codec, v->level))
         return false;
     v->work_bytes += cost + CODEC_SETUP_BYTES;
     rewrite(v);
     return true;
 }
 
-static int job_run(struct kb_job *job, struct kb_fs *fs)
+/* A check costs no more than a multiple of what its client sent, which the pipelines bound. */
+static int run_checks(struct kb_job *job, struct kb_fs *fs)
 {
-    struct node_validation *v = &((struct node_validation_job *)job)->v;
-    (void)fs;
+    struct node_validation_job *j = NULL;
+    TAILQ_FOREACH(j, &((struct run *)job)->jobs, entries)
+    {
+        uint64_t bytes = (uint64_t)j->v.size * ORDINARY_RATIO_MAX;
+        check(&j->v, bytes < ORDINARY_BYTES_MAX ? bytes : ORDINARY_BYTES_MAX);
+    }
+    return 0;
+}
+
+static int run_rest(struct kb_job *job, struct kb_fs *fs)
+{
+    struct node_validation *v = &TAILQ_FIRST(&((struct run *)job)->jobs)->v;
     if (!v->checked)
-        check(v, &v->rules);
-    v->checked = true;
+        check(v, UINT64_MAX);
     if (needs_rewrite(v))
         rewrite(v);
     return 0;
@@ -122,36 +161,27 @@ static void job_free(struct node_validation_job *j)
     (void)kb_free(j);
 }
 
-static void run_next(struct node_validator *t, struct queue *q)
+static void enqueue(struct node_validation_job *j)
 {
-    struct node_validation_job *j = TAILQ_FIRST(&q->waiting);
-    if (j == NULL || q->running != NULL || t->node->freeing)
+    struct node_validator *t = j->validator;
+    struct queue *q = j->v.large ? &t->large : j->v.checked ? &t->rewrites : &t->checks;
+    if (j->queue != NULL || (q != &t->checks && !j->started))
         return;
-    /* Results may be far larger than their requests, so jobs pause until the disk has taken them.
-     * Results stay charged in the log cache, so the limit must lie above the size of that cache. */
-    if (t->node->rewrite_budget.used_bytes >
-        t->node->config.memory_max_bytes / 100 * RESULTS_PERCENT) {
-        kb_timer_arm(t->retry, MEMORY_RETRY_MS);
+    j->queue = q;
+    if (TAILQ_EMPTY(&q->waiting))
+        kb_timer_arm(t->timer, 0); /* the batches of this round go together */
+    TAILQ_INSERT_TAIL(&q->waiting, j, entries);
+}
+
+static void job_done(struct node_validation_job *j)
+{
+    struct node_validator *t = j->validator;
+    if (j->done != NULL && j->queue == &t->checks && (!j->v.checked || needs_rewrite(&j->v))) {
+        j->running = false;
+        j->queue = NULL;
+        enqueue(j);
         return;
     }
-    TAILQ_REMOVE(&q->waiting, j, entries);
-    q->running = j;
-    kb_env_job(t->node->env, &j->job);
-}
-
-static void run_queues(void *arg)
-{
-    struct node_validator *t = arg;
-    run_next(t, &t->ordinary);
-    run_next(t, &t->large);
-}
-
-static void job_done(struct kb_job *job, int result)
-{
-    struct node_validation_job *j = (struct node_validation_job *)job;
-    struct node_validator *t = j->validator;
-    (void)result;
-    j->queue->running = NULL;
     if (j->v.rewritten != NULL) {
         j->v.rewritten->budget = &t->node->rewrite_budget;
         kb_budget_charge(j->v.rewritten->budget, j->v.rewritten->capacity);
@@ -161,47 +191,110 @@ static void job_done(struct kb_job *job, int result)
         j->v.rewritten = NULL;
     }
     job_free(j);
+}
+
+static void run_end(struct run *r, void (*each)(struct node_validation_job *j))
+{
+    struct node_validation_job *j = NULL;
+    struct node_validation_job *next = NULL;
+    TAILQ_FOREACH_SAFE(j, &r->jobs, entries, next)
+    {
+        each(j);
+    }
+    r->queue->running--;
+    LIST_REMOVE(r, entries);
+    (void)kb_free(r);
+}
+
+static void run_queues(void *arg);
+
+static void run_done(struct kb_job *job, int result)
+{
+    struct node_validator *t = ((struct run *)job)->validator;
+    run_end((struct run *)job, job_done);
     run_queues(t);
+}
+
+static void run_begin(struct node_validator *t, struct queue *q)
+{
+    struct run *r = kb_new(struct run);
+    size_t bytes = 0;
+    r->job = (struct kb_job){.run = q == &t->checks ? run_checks : run_rest, .done = run_done};
+    r->validator = t;
+    r->queue = q;
+    TAILQ_INIT(&r->jobs);
+    do {
+        struct node_validation_job *j = TAILQ_FIRST(&q->waiting);
+        TAILQ_REMOVE(&q->waiting, j, entries);
+        TAILQ_INSERT_TAIL(&r->jobs, j, entries);
+        j->running = true;
+        bytes += j->v.size;
+    } while (q == &t->checks && bytes < RUN_BYTES && !TAILQ_EMPTY(&q->waiting));
+    q->running++;
+    LIST_INSERT_HEAD(&t->runs, r, entries);
+    kb_cpu_job(t->node->env, &r->job);
+}
+
+static void run_queues(void *arg)
+{
+    struct node_validator *t = arg;
+    const struct node *n = t->node;
+    unsigned threads = kb_cpu_jobs_max(n->env);
+    if (n->freeing)
+        return;
+    while (!TAILQ_EMPTY(&t->checks.waiting) && t->checks.running < threads)
+        run_begin(t, &t->checks);
+    if (TAILQ_EMPTY(&t->large.waiting) && TAILQ_EMPTY(&t->rewrites.waiting))
+        return;
+    /* Results may be far larger than their requests, so jobs pause until the disk has taken them.
+     * Results stay charged in the log cache, so the limit must lie above the size of that cache. */
+    if (n->rewrite_budget.used_bytes > n->config.memory_max_bytes / 100 * RESULTS_PERCENT) {
+        kb_timer_arm(t->timer, MEMORY_RETRY_MS);
+        return;
+    }
+    /* One thread stays free for checks. One large batch at a time bounds the memory of codecs. */
+    if (!TAILQ_EMPTY(&t->large.waiting) && t->large.running == 0 &&
+        t->rewrites.running < threads - 1)
+        run_begin(t, &t->large);
+    while (!TAILQ_EMPTY(&t->rewrites.waiting) &&
+           t->rewrites.running + t->large.running < threads - 1)
+        run_begin(t, &t->rewrites);
 }
 
 struct node_validation_job *node_validation_job_new(struct node *n, const struct node_validation *v,
                                                     node_validated_fn *done, void *arg)
 {
-    if (n->replicas->validator == NULL) {
-        n->replicas->validator = kb_new(struct node_validator);
-        n->replicas->validator->node = n;
-        n->replicas->validator->retry = kb_timer_new(n->env, run_queues, n->replicas->validator);
-        TAILQ_INIT(&n->replicas->validator->ordinary.waiting);
-        TAILQ_INIT(&n->replicas->validator->large.waiting);
+    struct node_validator *t = n->replicas->validator;
+    if (t == NULL) {
+        t = n->replicas->validator = kb_new(struct node_validator);
+        t->node = n;
+        t->timer = kb_timer_new(n->env, run_queues, t);
+        TAILQ_INIT(&t->checks.waiting);
+        TAILQ_INIT(&t->rewrites.waiting);
+        TAILQ_INIT(&t->large.waiting);
     }
     struct node_validation_job *j = kb_new(struct node_validation_job);
-    *j = (struct node_validation_job){.job = {.run = job_run, .done = job_done},
-                                      .v = *v,
-                                      .validator = n->replicas->validator,
-                                      .done = done,
-                                      .arg = arg};
+    *j = (struct node_validation_job){.v = *v, .validator = t, .done = done, .arg = arg};
     (void)kb_block_ref(v->block);
+    enqueue(j);
     return j;
 }
 
 void node_validation_job_start(struct node_validation_job *j)
 {
-    if (j->queue != NULL)
-        return;
-    j->queue = j->v.checked ? &j->validator->ordinary : &j->validator->large;
-    TAILQ_INSERT_TAIL(&j->queue->waiting, j, entries);
-    run_next(j->validator, j->queue);
+    j->started = true;
+    if (!j->running) /* else a worker owns j->v */
+        enqueue(j);
 }
 
 struct node_validation_job *node_validation_job_cancel(struct node_validation_job *j)
 {
-    if (j != NULL && j->queue != NULL) {
-        if (j->queue->running == j) {
-            j->done = NULL;
-            return NULL;
-        }
-        TAILQ_REMOVE(&j->queue->waiting, j, entries);
+    if (j != NULL && j->running) {
+        j->done = NULL;
+        return NULL;
     }
+    if (j != NULL && j->queue != NULL)
+        TAILQ_REMOVE(&j->queue->waiting, j, entries);
     job_free(j);
     return NULL;
 }
@@ -211,8 +304,8 @@ void node_validator_free(struct node *n)
     struct node_validator *t = n->replicas->validator;
     if (t == NULL)
         return;
-    job_free(t->ordinary.running);
-    job_free(t->large.running);
-    (void)kb_timer_free(t->retry);
+    while (!LIST_EMPTY(&t->runs))
+        run_end(LIST_FIRST(&t->runs), job_free);
+    (void)kb_timer_free(t->timer);
     n->replicas->validator = kb_free(t);
 }

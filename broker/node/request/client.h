@@ -85,9 +85,9 @@ void node_request_fail(struct node_request *rq, int error, const char *text);
 bool node_request_decode(struct node_request *rq);
 /* No answer (acks=0), next request may come. */
 void node_request_done(struct node_request *rq);
-/* All batches of this Produce request are in their logs, so the connection's next Produce request
- * may start, in a later callback. work_bytes: as in struct node_validation. may_duplicate: a retry
- * of it would be written again, because its producer is not idempotent. */
+/* All batches of this Produce request have their place in the order of appends, so the connection's
+ * next Produce request may start, in a later callback. work_bytes: as in struct node_validation.
+ * may_duplicate: a retry of it would be written again, because its producer is not idempotent. */
 void node_request_admit_next(struct node_request *rq, uint64_t work_bytes, bool may_duplicate);
 /* The result borrows from rq and transactional_id, which may be null. */
 static inline struct node_sender node_request_sender(const struct node_request *rq,

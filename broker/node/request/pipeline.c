@@ -1,8 +1,8 @@
 /* The order of a connection's requests.
  *
- * A Produce request starts as soon as the one before it has appended all its batches, so that they
- * share syncs and replication round trips. Any other request runs alone. Responses leave in request
- * order. Hence only the newest request can be held, yielded or not yet appended. */
+ * A Produce request starts as soon as the one before it has appended all its batches, or queued
+ * them for a check, so that they share syncs and replication round trips. Any other request runs
+ * alone. Responses leave in request order. Hence only the newest request can be held or yielded. */
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
 #include "proto/base/mutant.h"

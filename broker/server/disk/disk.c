@@ -25,6 +25,7 @@ struct srv_disk {
     struct srv_disk_options options;
     struct srv_mailbox *mailbox;
     struct device *devices; /* options.disks of them */
+    struct srv_workers cpu; /* its jobs count as those of disk 0 */
     bool halted;
 };
 
@@ -66,6 +67,9 @@ int srv_disk_new(const struct srv_disk_options *options, struct srv_mailbox *mai
         int started = device_init(&d->devices[i], d);
         r = r < 0 ? r : started;
     }
+    int started = srv_workers_init(&d->cpu, "kv-cpu", options->cpu_threads, NULL,
+                                   &d->devices[0].completions);
+    r = r < 0 ? r : started;
     if (r < 0) {
         (void)srv_disk_free(d);
         return r;
@@ -85,6 +89,7 @@ void srv_disk_halt(struct srv_disk *d)
         srv_workers_stop(&v->jobs);
         srv_workers_stop(&v->readers);
     }
+    srv_workers_stop(&d->cpu);
     srv_mailbox_drain(d->mailbox, srv_completion_discard);
 }
 
@@ -100,6 +105,7 @@ struct srv_disk *srv_disk_free(struct srv_disk *d)
         srv_workers_release(&v->readers);
         srv_files_release(&v->files);
     }
+    srv_workers_release(&d->cpu);
     (void)kb_free(d->devices);
     return kb_free(d);
 }
@@ -253,8 +259,9 @@ void srv_disk_job(struct srv_disk *d, struct kb_job *job)
 {
     struct device *v = device_of(d, job->disk_);
     v->completions.outstanding++;
-    srv_fs_job_queued(&v->files, job);
-    srv_workers_job(&v->jobs, job);
+    if (!job->computes_)
+        srv_fs_job_queued(&v->files, job);
+    srv_workers_job(job->computes_ ? &d->cpu : &v->jobs, job);
 }
 
 bool srv_disk_idle(const struct srv_disk *d, unsigned first_disk)

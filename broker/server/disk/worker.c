@@ -49,7 +49,7 @@ static void run_read(struct srv_workers *w, struct kb_read *r)
 
 static void run_job(struct srv_workers *w, struct kb_job *job)
 {
-    int r = srv_fs_job_run(w->files, job);
+    int r = job->computes_ ? job->run(job, NULL) : srv_fs_job_run(w->files, job);
     struct srv_post post = {srv_complete_job, w->completions, job, r};
     srv_mailbox_post(w->completions->mailbox, &post, 1);
 }
@@ -152,8 +152,8 @@ void srv_workers_job(struct srv_workers *w, struct kb_job *job)
     (void)pthread_mutex_lock(&w->lock);
     *w->jobs_end = job;
     w->jobs_end = &job->next_;
-    (void)pthread_cond_signal(&w->filled);
     (void)pthread_mutex_unlock(&w->lock);
+    (void)pthread_cond_signal(&w->filled); /* afterwards, or the thread wakes only to wait */
 }
 
 void srv_workers_read(struct srv_workers *w, struct kb_read *r)

@@ -9,7 +9,7 @@
 
 /* Unordered helpers: threads that take background jobs, and threads that read cold file ranges and
  * close descriptors. */
-#define SRV_WORKER_THREADS_MAX 16
+#define SRV_WORKER_THREADS_MAX 64
 
 struct srv_workers {
     struct srv_files *files;

@@ -171,6 +171,57 @@ START_TEST(pipeline__keeps_order_across_a_validation_job_and_acks_0)
 }
 END_TEST
 
+static void start_with_workers(struct scenario *s)
+{
+    start(s);
+    call_node(s, 1)->env->cpu_threads = 4;
+    call_node(s, 1)->env->handover_bytes = 0;
+}
+
+/* The first batch turns out to be large, so it finishes last. */
+START_TEST(pipeline__checks_ahead_and_appends_in_order)
+{
+    struct scenario s;
+    struct call calls[] = {produce, produce, produce, produce, list};
+    start_with_workers(&s);
+    struct kb_block *large = zeros(&s, 6 << 20);
+    struct kb_block *corrupt = zeros(&s, 100);
+    corrupt->data[corrupt->size - 1] ^= 1;
+    calls[0].batch = large;
+    calls[2].batch = corrupt;
+    struct kb_budget *results = &call_node(&s, 1)->rewrite_budget;
+    kb_budget_charge(results, 1 << 30); /* holds large batches back */
+    send_all(&s, calls, 5);
+    ck_assert_int_eq(appended(&s), 0);
+    kb_budget_give(results, 1 << 30);
+    expect_offset(&s, &calls[0], 0);
+    expect_offset(&s, &calls[1], 1);
+    ck_assert_int_eq(call_wait(&s, &calls[2]), KW_CORRUPT_MESSAGE);
+    expect_offset(&s, &calls[3], 2);
+    expect_offset(&s, &calls[4], 3);
+    (void)kb_block_unref(large);
+    (void)kb_block_unref(corrupt);
+    scenario_end(&s);
+}
+END_TEST
+
+START_TEST(pipeline__checks_are_freed_with_their_connection)
+{
+    for (uint64_t ms = 0; ms < 5; ms++) {
+        struct scenario s;
+        struct call calls[] = {produce, produce, produce};
+        start_with_workers(&s);
+        for (int i = 0; i < 3; i++)
+            call_send(&s, s.second, &calls[i]);
+        scenario_run_for(&s, ms);
+        s.second = sim_client_free(s.second);
+        scenario_run_for(&s, 2 * (uint64_t)STALL_MS);
+        ck_assert_uint_eq(call_node(&s, 1)->answer_budget.used_bytes, 0);
+        scenario_end(&s);
+    }
+}
+END_TEST
+
 START_TEST(pipeline__rejection_closes_after_earlier_responses)
 {
     struct scenario s;
@@ -212,7 +263,8 @@ UNIT_MAIN("pipeline", pipeline__appends_up_to_the_request_limit,
           pipeline__without_idempotence_stops_growing_in_a_stall,
           pipeline__limits_decompressed_bytes, pipeline__is_off_while_memory_is_short,
           pipeline__other_requests_see_exactly_the_earlier_writes,
-          pipeline__errors_keep_their_place,
+          pipeline__errors_keep_their_place, pipeline__checks_ahead_and_appends_in_order,
+          pipeline__checks_are_freed_with_their_connection,
           pipeline__keeps_order_across_a_validation_job_and_acks_0,
           pipeline__rejection_closes_after_earlier_responses,
           pipeline__is_freed_with_its_connection_or_node)
