@@ -387,7 +387,7 @@ void srv_certificates_describe(struct srv_certificates *c, const struct kb_conn 
 {
     const struct listener *l = listener_of(c, conn);
     const SSL *session = l != NULL ? srv_tls_session(&l->tls, conn) : NULL;
-    X509 *certificate = session != NULL ? SSL_get0_peer_certificate(session) : NULL;
+    X509 *certificate = session != NULL ? srv_tls_peer_certificate(conn) : NULL;
     ret->owner = l == NULL ? KB_CERTIFICATE_NO_TLS : KB_CERTIFICATE_OTHER;
     if (certificate == NULL)
         return;
@@ -412,6 +412,6 @@ bool srv_certificates_names(struct srv_certificates *c, const struct kb_conn *co
 {
     const struct listener *l = listener_of(c, conn);
     const SSL *session = l != NULL ? srv_tls_session(&l->tls, conn) : NULL;
-    X509 *certificate = session != NULL ? SSL_get0_peer_certificate(session) : NULL;
+    X509 *certificate = session != NULL ? srv_tls_peer_certificate(conn) : NULL;
     return certificate != NULL && tls_certificate_has_name(certificate, host, false);
 }

@@ -10,6 +10,7 @@
 
 #include "broker/server/base/log_sink.h"
 #include "broker/server/base/memory.h"
+#include "broker/server/base/thread.h"
 #include "broker/server/bucket/bucket.h"
 #include "broker/server/certificates.h"
 #include "broker/server/disk/disk.h"
@@ -22,7 +23,8 @@
 #define POOL_KEEP_BYTES ((size_t)4 * 1024 * 1024)
 #define STEPS_PER_ROUND 8 /* deliveries at the end of a round, before new events are looked at */
 #define ROUND_FOREVER UINT64_MAX
-#define TRIM_CHECK_MS 5000
+#define UPKEEP_MS 5000
+#define FDS_PER_NETWORK_THREAD ((size_t)6)
 
 struct srv_env {
     struct kb_env base;
@@ -32,7 +34,7 @@ struct srv_env {
     struct srv_net *net;
     struct srv_bucket *bucket;
     struct srv_certificates *certificates;
-    struct kb_timer *trim_timer;
+    struct kb_timer *upkeep_timer;
     uint64_t rounds;
     bool stopping;
 };
@@ -233,6 +235,7 @@ static const struct kb_env_ops ops = {
     .lane_sync_times = lane_sync_times,
     .read_now = read_now,
     .read = read_file,
+    .thread_groups = srv_thread_groups,
     .exit = env_exit,
 };
 
@@ -258,8 +261,11 @@ static void fill_options(struct srv_env_options *o, const struct srv_env_options
     size_t reserve = fds / 8 < 4096 ? fds / 8 : 4096;
     if (o->pool_keep_bytes == 0)
         o->pool_keep_bytes = POOL_KEEP_BYTES;
+    if (o->network_threads * FDS_PER_NETWORK_THREAD > reserve)
+        o->network_threads = (unsigned)(reserve / FDS_PER_NETWORK_THREAD);
     if (o->open_files_max == 0)
-        o->open_files_max = fds / 2 < 16384 ? fds / 2 : 16384;
+        o->open_files_max = (fds / 2 < 16384 ? fds / 2 : 16384) -
+                            o->network_threads * FDS_PER_NETWORK_THREAD;
     if (o->conns_max == 0)
         o->conns_max = fds - (fds / 2 < 16384 ? fds / 2 : 16384) - reserve;
     if (o->controls_max == 0)
@@ -286,11 +292,12 @@ static struct srv_handshake_limits handshake_limits(const struct srv_config *c)
     };
 }
 
-static void trim_memory(void *arg)
+static void upkeep(void *arg)
 {
     struct srv_env *e = arg;
     srv_memory_trim();
-    kb_timer_arm(e->trim_timer, TRIM_CHECK_MS);
+    srv_threads_sample(srv_now_us());
+    kb_timer_arm(e->upkeep_timer, UPKEEP_MS);
 }
 
 int srv_env_new(const struct srv_env_options *options, struct srv_env **ret)
@@ -321,14 +328,20 @@ int srv_env_new(const struct srv_env_options *options, struct srv_env **ret)
     if (e->options.config != NULL) {
         e->certificates = srv_certificates_new(&e->base, e->options.config);
         net.handshakes = handshake_limits(e->options.config);
+        net.handshakes.threads = e->options.network_threads;
     }
     e->net = srv_net_new(&net, &e->base, &e->loop, e->disk);
     if (e->options.bucket != NULL) {
         e->bucket = srv_bucket_new(e->options.bucket, &e->base, &e->loop.mailbox);
         e->base.bucket = srv_bucket_base(e->bucket);
     }
-    e->trim_timer = timer_new(&e->base, trim_memory, e);
-    trim_memory(e);
+    e->upkeep_timer = timer_new(&e->base, upkeep, e);
+    upkeep(e);
+    r = srv_net_start_threads(e->net, e->options.network_threads);
+    if (r < 0) {
+        (void)srv_env_free(e);
+        return r;
+    }
     *ret = e;
     return 0;
 fail:
@@ -358,7 +371,7 @@ struct srv_env *srv_env_free(struct srv_env *e)
     e->net = srv_net_free(e->net);
     e->disk = srv_disk_free(e->disk);
     e->certificates = srv_certificates_free(e->certificates);
-    e->trim_timer = kb_timer_free(e->trim_timer);
+    e->upkeep_timer = kb_timer_free(e->upkeep_timer);
     srv_loop_release(&e->loop);
     return kb_free(e);
 }
@@ -437,8 +450,9 @@ void srv_env_round(struct srv_env *e, uint64_t wait_ms)
     (void)finish_round(e);
 }
 
-void srv_env_run(struct srv_env *e)
+static void *run(void *arg)
 {
+    struct srv_env *e = arg;
     while (!e->stopping) {
         /* A callback in it may stop the loop as well: then nothing may be waited for. */
         bool more = finish_round(e) || e->stopping;
@@ -446,6 +460,12 @@ void srv_env_run(struct srv_env *e)
     }
     (void)finish_round(e);
     e->stopping = false;
+    return NULL;
+}
+
+void srv_env_run(struct srv_env *e)
+{
+    srv_thread_run_state(run, e);
 }
 
 void srv_env_stop(struct srv_env *e)

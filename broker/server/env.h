@@ -26,6 +26,7 @@ struct srv_env_options {
     unsigned job_threads;    /* background jobs, per disk; 0 = 2 */
     unsigned cpu_threads;    /* as in struct kb_env */
     bool never_read_now;     /* for tests: as on a file system without reads that never wait */
+    unsigned network_threads;              /* 0 = the loop reads and writes all sockets */
     const struct srv_transport *transport; /* of connections without TLS; NULL = plaintext */
     const struct srv_config *config;       /* for TLS; borrowed, like transport. May be NULL */
     struct srv_bucket_setting *bucket;     /* taken, also on failure; NULL = no bucket */

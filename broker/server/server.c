@@ -41,12 +41,12 @@ struct process {
 
 /* ---- limits ---- */
 
-/* As many descriptors as the hard limit grants. Few malloc arenas: idle memory counts, and one
- * thread does nearly all the allocating. */
-static void set_limits(void)
+/* As many descriptors as the hard limit grants. Few malloc arenas: idle memory counts, and only the
+ * state thread and the network threads allocate often. */
+static void set_limits(unsigned network_threads)
 {
     struct rlimit limit;
-    (void)mallopt(M_ARENA_MAX, MALLOC_ARENAS);
+    (void)mallopt(M_ARENA_MAX, MALLOC_ARENAS + (int)network_threads);
     if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
         return;
     rlim_t wanted = limit.rlim_max < OPEN_FILES_WANTED ? limit.rlim_max : OPEN_FILES_WANTED;
@@ -298,6 +298,9 @@ int srv_run(const struct srv_config *config, const struct srv_service *service, 
     struct srv_env_options options = {
         .reader_threads = (unsigned)srv_config_int(config, "kvorum.reader.threads"),
         .job_threads = (unsigned)srv_config_int(config, "kvorum.job.threads"),
+        .cpu_threads = (unsigned)srv_config_int(config, "num.io.threads"),
+        .network_threads =
+            config->controller_only ? 0 : (unsigned)srv_config_int(config, "num.network.threads"),
         .config = config,
     };
     struct srv_log_options log = {
@@ -305,7 +308,7 @@ int srv_run(const struct srv_config *config, const struct srv_service *service, 
         .json = strcmp(srv_config_text(config, "kvorum.log.format"), "json") == 0,
         .node_id = config->node_id,
     };
-    set_limits();
+    set_limits(options.network_threads);
     (void)kb_log_level_parse(srv_config_text(config, "kvorum.log.level"), &log.level);
     int r = srv_log_open(&log);
     if (r == 0)

@@ -15,6 +15,7 @@ from shell import WAIT_S
 CONFIGS = "kafka-configs.sh --bootstrap-server @"
 ACLS = "kafka-acls --bootstrap-server @"
 CONSUMER = "kafka-console-consumer --bootstrap-server @"
+DERIVED = re.compile(r"STATIC_BROKER_CONFIG:num.io.threads=\d+, ")  # from the cores, unlike in Kafka
 SETTINGS = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
             "offsets.topic.num.partitions": 1}
 
@@ -42,7 +43,7 @@ def replay(sh, tool, recording):
         if "exit 1" in expected or any(line.startswith("fails with") for line in expected):
             sh.check(f"{command} fails", code == 1 and err and "Completed" not in out, (code, out, err))
         else:
-            got = comparable(line for line in out.splitlines() if re.search(pattern, line))
+            got = comparable(line for line in DERIVED.sub("", out).splitlines() if re.search(pattern, line))
             sh.check(command, (code, got) == (0, comparable(expected)), (code, err, set(got) ^ set(comparable(expected))))
 
 

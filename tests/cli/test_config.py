@@ -71,7 +71,7 @@ def test_refusals():
 
 def test_explain(nobody):
     for key, code, words in [("num.partitions", 0, "default  1"), ("retention.ms", 0, "log.retention.ms"),
-                             ("num.io.threads", 0, "ignored key"), ("listener.name.x.ssl.protocol", 0, "ignored key"),
+                             ("background.threads", 0, "ignored key"), ("listener.name.x.ssl.protocol", 0, "ignored key"),
                              ("zookeeper.connect", 0, "controller.quorum.voters"),
                              ("KAFKA_CFG_NODE_ID", 0, "node.id (broker key)"), ("HOSTNAME_COMMAND", 0, "refused key"),
                              ("num.partiton", 3, 'Did you mean "num.partitions"')]:

@@ -26,6 +26,7 @@ def transcript(jars, bootstrap, pause_ms):
     printed = subprocess.check_output(
         ["java", *jvm.OPTIONS, "-cp", f"{jars}/*", HERE / "configs/ConfigScript.java", bootstrap, str(pause_ms)],
         input="".join(command[0] + "\n" for command in commands), text=True, timeout=2 * PATIENCE)
+    printed = re.sub(r"STATIC_BROKER_CONFIG:num.io.threads=\d+, ", "", printed)  # Kvorum derives it from the cores
     outputs = re.split(r"^\$ .*\n", printed, flags=re.MULTILINE)[1:]
     return [line for command, text in zip(commands, outputs, strict=True)
             for line in ("$ " + "".join(command), *comparable(text, command[2]))]

@@ -196,6 +196,16 @@ mutant("producers-forgotten-at-recovery", "P12", "producers are not restored fro
 mutant("reset-forgets-producers", "P11", "a replica that begins anew behind deleted records is not told of their producers (KIP-360)")
 mutant("producers-not-rolled-back", "P11 P12", "a cut leaves the producers as they were")
 mutant("sequence-kept-over-epochs", "P12", "a new producer epoch keeps the sequences of the old one")
+for name, what in {
+    "frames-out-of-order": "a network thread's new frames overtake those that wait on the loop",
+    "end-overtakes-frames": "the end of the stream closes a connection whose frames still wait",
+    "close-overtakes-output": "a network thread drops output that was sent before the close",
+    "sleeps-after-signal": "a thread goes to sleep although work arrived after it looked",
+    "orders-wake-nobody": "the loop does not wake a network thread that has orders",
+    "late-report-wakes-nobody": "an idle loop never learns that output was sent",
+    "range-ends-unchecked": "a range is sent in full although it was truncated during sendfile",
+}.items():
+    mutant(name, "", what, "env_threads", "the simulator has no threads")
 mutant("responses-out-of-order", "P11", "a pipelined Produce request gets its response before earlier ones", "api_pipeline",
        "simulated clients reconnect and retry after an unexpected correlation id")
 mutant("appends-in-validation-order", "P11", "batches are appended as workers finish them, not as they arrived", "api_pipeline",

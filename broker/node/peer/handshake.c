@@ -122,6 +122,7 @@ static void accept_hello(struct node_link *l, const Kvorum__PeerHello *h)
         return;
     }
     l->purpose = (enum node_purpose)h->purpose;
+    l->conn->bulk = l->purpose == NODE_DATA;
     l->number = h->link_number;
     struct node_link *former = p->accepted[l->purpose];
     p->accepted[l->purpose] = l;

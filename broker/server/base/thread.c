@@ -1,10 +1,113 @@
 #include "broker/server/base/thread.h"
 
 #include <signal.h>
+#include <sys/param.h>
+#include <sys/queue.h>
+#include <time.h>
 
+#include "proto/base/env.h"
 #include "proto/base/err.h"
 
 #define STACK_BYTES ((size_t)1024 * 1024) /* address space, not memory: pages come when touched */
+
+/* A thread whose CPU time is counted. */
+struct member {
+    LIST_ENTRY(member) link;
+    size_t group;
+    clockid_t clock;
+    uint64_t sampled_us; /* its CPU time at the last sample */
+    uint32_t percent;    /* between the last two */
+    void *(*fn)(void *);
+    void *arg;
+};
+
+static const struct {
+    const char *prefix; /* of the thread's name */
+    const char *name;
+} groups[] = {
+    {"kvorum", "state"},     {"kv-net", "network"}, {"kv-cpu", "io"},
+    {"kv-tls", "handshake"}, {"kv-data", "append"}, {"kv-read", "reader"},
+    {"kv-bucket", "bucket"}, {"kv-job", "job"},     {"", "other"},
+};
+enum { GROUPS = sizeof(groups) / sizeof(groups[0]) };
+_Static_assert((int)GROUPS <= (int)KB_THREAD_GROUPS_MAX, "callers have room for all groups");
+
+/* Threads belong to the process, as the log sink does. */
+static struct {
+    pthread_mutex_t lock;
+    LIST_HEAD(, member) members;
+    uint64_t ended_us[GROUPS]; /* CPU time of threads that have ended */
+    uint64_t sampled_us;
+} census = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+static uint64_t cpu_us(const struct member *m)
+{
+    struct timespec t = {0};
+    (void)clock_gettime(m->clock, &t);
+    return (uint64_t)t.tv_sec * 1000000 + (uint64_t)t.tv_nsec / 1000;
+}
+
+static struct member *member_new(const char *name, void *(*fn)(void *), void *arg)
+{
+    struct member *m = kb_new(struct member);
+    *m = (struct member){.fn = fn, .arg = arg};
+    while (strncmp(name, groups[m->group].prefix, strlen(groups[m->group].prefix)) != 0)
+        m->group++;
+    return m;
+}
+
+static void *run_counted(void *arg)
+{
+    struct member *m = arg;
+    (void)pthread_getcpuclockid(pthread_self(), &m->clock);
+    m->sampled_us = cpu_us(m);
+    (void)pthread_mutex_lock(&census.lock);
+    LIST_INSERT_HEAD(&census.members, m, link);
+    (void)pthread_mutex_unlock(&census.lock);
+    void *result = m->fn(m->arg);
+    (void)pthread_mutex_lock(&census.lock);
+    census.ended_us[m->group] += cpu_us(m);
+    LIST_REMOVE(m, link);
+    (void)pthread_mutex_unlock(&census.lock);
+    (void)kb_free(m);
+    return result;
+}
+
+void srv_thread_run_state(void *(*fn)(void *), void *arg)
+{
+    (void)run_counted(member_new("kvorum", fn, arg));
+}
+
+void srv_threads_sample(uint64_t now_us)
+{
+    struct member *m = NULL;
+    (void)pthread_mutex_lock(&census.lock);
+    LIST_FOREACH(m, &census.members, link)
+    {
+        uint64_t used_us = cpu_us(m) - m->sampled_us;
+        m->sampled_us += used_us;
+        m->percent = (uint32_t)(100 * used_us / MAX(now_us - census.sampled_us, used_us + 1));
+    }
+    census.sampled_us = now_us;
+    (void)pthread_mutex_unlock(&census.lock);
+}
+
+size_t srv_thread_groups(struct kb_thread_group *ret)
+{
+    const struct member *m = NULL;
+    (void)pthread_mutex_lock(&census.lock);
+    for (size_t i = 0; i < GROUPS; i++)
+        ret[i] = (struct kb_thread_group){.name = groups[i].name, .busy_us = census.ended_us[i]};
+    LIST_FOREACH(m, &census.members, link)
+    {
+        struct kb_thread_group *g = &ret[m->group];
+        g->threads++;
+        g->busy_us += cpu_us(m);
+        g->busiest_percent = MAX(g->busiest_percent, m->percent);
+    }
+    (void)pthread_mutex_unlock(&census.lock);
+    return GROUPS;
+}
 
 int srv_thread_start(const char *name, void *(*fn)(void *), void *arg, pthread_t *ret)
 {
@@ -16,11 +119,14 @@ int srv_thread_start(const char *name, void *(*fn)(void *), void *arg, pthread_t
     (void)pthread_attr_setstacksize(&attr, STACK_BYTES);
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    int r = pthread_create(ret, &attr, fn, arg);
+    struct member *m = member_new(name, fn, arg);
+    int r = pthread_create(ret, &attr, run_counted, m);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     (void)pthread_attr_destroy(&attr);
-    if (r != 0)
+    if (r != 0) {
+        (void)kb_free(m);
         return -KB_ENOMEM;
+    }
     (void)pthread_setname_np(*ret, name);
     return 0;
 }

@@ -2,9 +2,19 @@
 #define SRV_THREAD_H
 
 #include <pthread.h>
+#include <stdint.h>
+
+struct kb_thread_group;
 
 /* Start a helper thread with a small stack and all signals blocked (they belong to the loop).
  * 0 or -KB_ENOMEM. name: at most 15 characters, for /proc and debuggers. */
 int srv_thread_start(const char *name, void *(*fn)(void *), void *arg, pthread_t *ret);
+/* Calls fn on this thread, which counts as the state thread meanwhile. */
+void srv_thread_run_state(void *(*fn)(void *), void *arg);
+
+/* As kb_env_thread_groups, for the whole process. A thread's name decides its group. */
+size_t srv_thread_groups(struct kb_thread_group *ret);
+/* Ends the period that busiest_percent describes. */
+void srv_threads_sample(uint64_t now_us);
 
 #endif

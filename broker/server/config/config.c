@@ -273,7 +273,8 @@ static void store(struct srv_config *c, const char *key, const char *value,
         return;
     if (!srv_key_is_secret(key))
         srv_config_hide_joined_secret(c, value);
-    c->anything_set = c->anything_set || index >= 0;
+    /* A broker with only these keys has always listened on localhost alone. */
+    c->anything_set = c->anything_set || (index >= 0 && !srv_key_counts_threads(key));
     struct srv_config_value next = {srv_trimmed(value, strlen(value)), source, kb_strdup(where),
                                     v2};
     bool wins = source > v->source || (source == v->source && (v->v2 || !v2));
@@ -413,6 +414,7 @@ static void check_replica_selector(struct srv_config *c)
 /* Each group of steps needs valid results from the groups before it. */
 static void check_and_derive(struct srv_config *c)
 {
+    srv_config_finish_threads(c);
     srv_config_check_values(c);
     if (c->errors_count > 0)
         return;

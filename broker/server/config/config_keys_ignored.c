@@ -17,7 +17,7 @@ static const char bitnami_tls[] = "Of these Bitnami variables, only KAFKA_TLS_CL
                                   "KAFKA_TLS_NAME_CLIENT_AUTH apply, to TLS listeners.";
 static const char raft[] = "The metadata log and its Raft quorum use built-in timings and sizes.";
 static const char threads[] =
-    "One thread handles all requests. See kvorum.job.threads and kvorum.reader.threads.";
+    "See num.network.threads, num.io.threads, kvorum.job.threads and kvorum.reader.threads.";
 static const char memory[] = "Queues, buffers and caches are bounded by kvorum.memory.max.bytes.";
 static const char quotas[] =
     "Quotas and throttles use built-in windows, and do not limit connection rates or compaction.";
@@ -72,8 +72,6 @@ static const struct srv_ignored_key keys[] = {
     {"metadata.max.retention.ms", raft},
     {"metadata.log.max.snapshot.interval.ms", raft},
     {"metadata.max.idle.interval.ms", raft},
-    {"num.network.threads", threads},
-    {"num.io.threads", threads},
     {"background.threads", threads},
     {"num.recovery.threads.per.data.dir", threads},
     {"group.coordinator.threads", threads},

@@ -83,6 +83,9 @@ void srv_config_finish_directory(struct srv_config *c);
 void srv_config_keep_literal_cluster_id(struct srv_config *c);
 void srv_config_keep_v1_retention(struct srv_config *c);
 void srv_config_finish_limits(struct srv_config *c);
+/* Before the values are checked. */
+void srv_config_finish_threads(struct srv_config *c);
+bool srv_key_counts_threads(const char *key);
 void srv_config_check_combinations(struct srv_config *c);
 void srv_config_finish_topics(struct srv_config *c);
 void srv_config_check_refused(struct srv_config *c);

@@ -4,6 +4,7 @@
 #include <ifaddrs.h>
 #include <limits.h>
 #include <netdb.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -107,13 +108,45 @@ static void lower_limit(const struct srv_host *h, const char *path, int64_t unit
     kb_buf_release(&text);
 }
 
+typedef void lower_fn(const struct srv_host *h, const char *directory, int64_t *limit);
+
 /* The limits of all ancestors apply. In a container often only the root is visible. */
 static void lower_to_cgroup(const struct srv_host *h, const char *mount, const char *group,
-                            const char *file, int64_t *limit)
+                            lower_fn *lower, int64_t *limit)
 {
     for (const char *end = group + strlen(group); end != NULL;
          end = memrchr(group, '/', (size_t)(end - group))) {
-        char *path = kb_asprintf("%s%.*s/%s", mount, (int)(end - group), group, file);
+        char *directory = kb_asprintf("/sys/fs/cgroup/%s%.*s", mount, (int)(end - group), group);
+        lower(h, directory, limit);
+        (void)kb_free(directory);
+    }
+}
+
+/* Visits this process's cgroup of version 2, and that of version 1 for the controller. */
+static void lower_to_cgroups(const struct srv_host *h, const char *controller, lower_fn *lower,
+                             int64_t *limit)
+{
+    struct kb_buf text = {0};
+    int error = srv_host_read(h, "/proc/self/cgroup", PROC_BYTES_MAX, &text);
+    for (char *rest = error == 0 ? (char *)text.data : NULL; rest != NULL;) {
+        char *group = strsep(&rest, "\n"); /* id:controllers:path */
+        (void)strsep(&group, ":");
+        char *controllers = strsep(&group, ":");
+        while (group != NULL && controllers != NULL) {
+            const char *name = strsep(&controllers, ",");
+            if (name[0] == '\0' || strcmp(name, controller) == 0)
+                lower_to_cgroup(h, name, group, lower, limit);
+        }
+    }
+    kb_buf_release(&text);
+}
+
+static void lower_memory(const struct srv_host *h, const char *directory, int64_t *limit)
+{
+    /* Above memory.high the kernel slows the process down until it is of no use. */
+    static const char *const files[] = {"memory.max", "memory.high", "memory.limit_in_bytes"};
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        char *path = kb_asprintf("%s/%s", directory, files[i]);
         lower_limit(h, path, 1, limit);
         (void)kb_free(path);
     }
@@ -121,26 +154,39 @@ static void lower_to_cgroup(const struct srv_host *h, const char *mount, const c
 
 int64_t srv_host_memory_limit(const struct srv_host *h)
 {
-    struct kb_buf text = {0};
     int64_t limit = INT64_MAX;
     lower_limit(h, "/proc/meminfo", 1024, &limit);
-    int error = srv_host_read(h, "/proc/self/cgroup", PROC_BYTES_MAX, &text);
-    for (char *rest = error == 0 ? (char *)text.data : NULL; rest != NULL;) {
-        char *group = strsep(&rest, "\n"); /* id:controllers:path */
-        (void)strsep(&group, ":");
-        const char *controllers = strsep(&group, ":");
-        if (group == NULL)
-            continue;
-        if (controllers[0] == '\0') {
-            lower_to_cgroup(h, "/sys/fs/cgroup", group, "memory.max", &limit);
-            /* Above this one the kernel slows the process down until it is of no use. */
-            lower_to_cgroup(h, "/sys/fs/cgroup", group, "memory.high", &limit);
-        } else if (strstr(controllers, "memory") != NULL) {
-            lower_to_cgroup(h, "/sys/fs/cgroup/memory", group, "memory.limit_in_bytes", &limit);
-        }
-    }
-    kb_buf_release(&text);
+    lower_to_cgroups(h, "memory", lower_memory, &limit);
     return limit;
+}
+
+/* The files of either version add up to "QUOTA PERIOD". No limit is "max" or -1. */
+static void lower_cores(const struct srv_host *h, const char *directory, int64_t *limit)
+{
+    static const char *const files[] = {"cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us"};
+    struct kb_buf text = {0};
+    char *end = NULL;
+    for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++) {
+        char *path = kb_asprintf("%s/%s", directory, files[i]);
+        (void)srv_host_read(h, path, PROC_BYTES_MAX, &text);
+        (void)kb_free(path);
+    }
+    kb_buf_append(&text, "", 1);
+    int64_t quota = strtoll((const char *)text.data, &end, 10);
+    int64_t period = strtoll(end, NULL, 10);
+    if (quota > 0 && period > 0 && (quota - 1) / period < *limit)
+        *limit = (quota - 1) / period + 1;
+    kb_buf_release(&text);
+}
+
+int64_t srv_host_cores(const struct srv_host *h)
+{
+    cpu_set_t sets[8]; /* for 8,192 CPUs, the most that Linux supports */
+    if (h == NULL || sched_getaffinity(0, sizeof(sets), sets) < 0)
+        return 1;
+    int64_t cores = h->cores > 0 ? h->cores : CPU_COUNT_S(sizeof(sets), sets);
+    lower_to_cgroups(h, "cpu", lower_cores, &cores);
+    return cores;
 }
 
 char *srv_host_name(const struct srv_host *h)

@@ -13,6 +13,7 @@ struct srv_host {
     const char *root; /* prefix of every path: "" for this machine, a directory in tests */
     const char *name; /* the host name to advertise; NULL = ask the resolver */
     int cwd_pid;      /* relative paths start in this process's directory; 0 = in our own */
+    int cores;        /* 0 = those of the CPU affinity */
 };
 
 /* Append the file, and a NUL that to->size does not count. Returns 0 or an errno value (EFBIG above
@@ -30,6 +31,8 @@ bool srv_host_is_mount_point(const struct srv_host *h, const char *path);
 /* The lowest of physical memory and the limits of this process's cgroups (v1 or v2), in bytes.
  * INT64_MAX if none is known. */
 int64_t srv_host_memory_limit(const struct srv_host *h);
+/* The lowest of the CPU affinity and the cgroups' CPU quotas, rounded up. 1 for a NULL host. */
+int64_t srv_host_cores(const struct srv_host *h);
 /* The fully qualified host name if there is one, else the short name. The caller frees it. */
 char *srv_host_name(const struct srv_host *h);
 /* Whether text is the numeric address of a local network interface. */

@@ -132,6 +132,15 @@ void srv_disk_file_set_path(struct srv_disk *d, struct kb_file *file, const char
     srv_workers_close_fd(&v->readers, srv_file_set_path((struct srv_file *)file, path));
 }
 
+char *srv_disk_file_path(struct kb_file *file)
+{
+    struct srv_files *files = ((struct srv_file *)file)->files;
+    (void)pthread_mutex_lock(&files->lock);
+    char *path = kb_strdup(file->path);
+    (void)pthread_mutex_unlock(&files->lock);
+    return path;
+}
+
 struct srv_open *srv_disk_try_pin(struct kb_file *file, int *ret_fd)
 {
     struct srv_open *pin = srv_file_try_pin((struct srv_file *)file);

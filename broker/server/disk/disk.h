@@ -31,6 +31,9 @@ struct kb_file *srv_disk_file_new(struct srv_disk *d, struct kb_env *env, unsign
 void srv_disk_file_release(struct srv_disk *d, struct kb_file *file);
 void srv_disk_file_set_path(struct srv_disk *d, struct kb_file *file, const char *path);
 
+/* A copy that the caller frees. This function, srv_disk_read_now and the pins may be used on any
+ * thread while the loop holds a reference. */
+char *srv_disk_file_path(struct kb_file *file);
 /* Bytes read (fewer at the end of the file), -KB_EAGAIN if it would wait, or another error. */
 int64_t srv_disk_read_now(struct srv_disk *d, struct kb_file *file, uint64_t position, void *ret,
                           size_t size);

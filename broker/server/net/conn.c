@@ -40,8 +40,9 @@ struct srv_conn *srv_conn_new(struct srv_net *net, const struct kb_conn_options 
     c->base.env = net->owner;
     c->net = net;
     c->stream.fd = -1;
+    c->stream.spare = &net->spare;
     c->transport = transport;
-    if (transport->ref != NULL)
+    if (!srv_conn_is_carrier(c) && transport->ref != NULL)
         transport->ref(transport);
     c->options = *options;
     c->reading_off = true;
@@ -96,7 +97,8 @@ bool srv_conn_open(struct srv_conn *c)
         return false;
     }
     srv_conn_set_state(c, SRV_CONN_OPEN);
-    srv_conn_reading(c, true);
+    if (!srv_proxy_try_start(c))
+        srv_conn_reading(c, true);
     return true;
 }
 
@@ -142,7 +144,7 @@ static void on_deadline(void *arg)
 void srv_conn_set_timeout(struct srv_conn *c, uint64_t delay_ms)
 {
     if (c->deadline == NULL)
-        c->deadline = kb_timer_new(c->net->owner, on_deadline, c);
+        c->deadline = srv_timer_new(&c->net->loop->timers, c->net->owner, on_deadline, c);
     kb_timer_arm(c->deadline, delay_ms);
 }
 
@@ -159,9 +161,10 @@ void srv_conn_drop_socket(struct srv_conn *c)
     if (c->write_retry != NULL)
         event_free(c->write_retry);
     c->read_event = c->write_event = c->read_retry = c->write_retry = NULL;
-    if (c->stream.state != NULL)
+    if (c->stream.state != NULL && c->relay == NULL) {
         c->transport->release(&c->stream);
-    c->stream.state = NULL;
+        c->stream.state = NULL;
+    }
     c->writing_on = false;
     c->reading_off = true;
     if (c->stream.fd >= 0)
@@ -181,6 +184,10 @@ void srv_conn_fail(struct srv_conn *c, enum kb_close_reason reason)
     c->deadline = kb_timer_free(c->deadline);
     srv_conn_drop_socket(c);
     srv_conn_forget_input(c);
+    if (srv_conn_is_proxy(c)) {
+        srv_proxy_close(c);
+        return;
+    }
     srv_conn_forget_output(c);
     TAILQ_INSERT_TAIL(&c->net->closing, c, closing_link);
 }
@@ -200,7 +207,7 @@ static void conn_free(struct srv_conn *c)
     else if (c->incoming)
         net->n_clients--;
     KB_ASSERT(net->n_clients + net->n_controls <= net->n_conns);
-    if (c->transport->unref != NULL)
+    if (!srv_conn_is_carrier(c) && c->transport->unref != NULL)
         c->transport->unref(c->transport);
     (void)kb_free((char *)c->base.principal);
     (void)kb_free((char *)c->base.failure);
@@ -231,6 +238,10 @@ void srv_conn_make_ready(struct srv_conn *c)
 static void step_one(struct srv_conn *c)
 {
     c->ready = false;
+    if (srv_conn_is_proxy(c) || srv_proxy_try_start(c)) {
+        srv_proxy_step(c);
+        return;
+    }
     if (c->state == SRV_CONN_OPEN && !c->paused && c->reading_off)
         srv_conn_continue(c);
     if (srv_conn_input_pending(c))
@@ -262,6 +273,8 @@ static bool step_ready(struct srv_net *net, enum srv_priority priority)
 bool srv_net_step(struct srv_net *net)
 {
     struct srv_conn *c = NULL;
+    if (net->threads != NULL)
+        srv_net_threads_collect(net->threads);
     bool moved = srv_conns_unblock(net);
     moved = step_ready(net, SRV_PRIORITY_OWN) || moved;
     moved = step_ready(net, SRV_PRIORITY_CLIENTS) || moved;
@@ -272,7 +285,7 @@ bool srv_net_step(struct srv_net *net)
             c->handler->on_close(&c->base, c->user, c->reason);
         conn_free(c);
     }
-    return moved;
+    return net->threads != NULL ? srv_net_threads_notify(net->threads, moved) : moved;
 }
 
 /* ---- the calls of env.h ---- */
@@ -313,7 +326,8 @@ struct kb_view srv_conn_partial_frame(const struct kb_conn *kc, uint32_t *ret_si
 {
     const struct srv_conn *c = (const struct srv_conn *)kc;
     *ret_size = c->frame != NULL || c->reason == KB_CLOSE_BAD_FRAME ? c->frame_size : 0;
-    return c->frame != NULL ? kb_view_of(c->frame->data, c->frame->size) : (struct kb_view){0};
+    return c->frame != NULL ? kb_view_of(c->frame->data, srv_conn_frame_bytes(c))
+                            : (struct kb_view){0};
 }
 
 bool srv_conn_congested(const struct kb_conn *kc)
@@ -371,6 +385,12 @@ void srv_conn_close(struct kb_conn *kc, bool after_send)
     struct srv_conn *c = conn_of(kc);
     if (c->state == SRV_CONN_CLOSED || c->state == SRV_CONN_LINGERING)
         return;
+    if (after_send && srv_conn_is_proxy(c)) { /* the carrier lingers, and has the deadlines */
+        c->ending = true;
+        srv_conn_forget_input(c);
+        srv_conn_make_ready(c);
+        return;
+    }
     if (!after_send || c->queued_bytes == 0) {
         if (after_send && c->state == SRV_CONN_OPEN)
             srv_conn_linger(c);

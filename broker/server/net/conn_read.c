@@ -22,9 +22,6 @@
 /* Of the first frame on an accepted control connection: no budget bounds what strangers send. */
 #define FIRST_FRAME_BYTES ((uint32_t)64 * 1024)
 
-/* Kept by all connections together: above it no more is read than the frame in work. */
-#define RESTS_BYTES_MAX ((size_t)8 * 1024 * 1024)
-
 void srv_conn_reading(struct srv_conn *c, bool on)
 {
     if (c->read_event == NULL)
@@ -61,13 +58,13 @@ void srv_conn_forget_input(struct srv_conn *c)
     if (c->blocked)
         TAILQ_REMOVE(queue_of(c), c, blocked_link);
     c->blocked = false;
-    c->frame = kb_block_unref(c->frame);
+    c->frame = srv_conn_is_carrier(c) ? NULL : kb_block_unref(c->frame);
     c->rest = rest_free(c->net, c->rest);
     c->sized = false;
     c->prefix_size = 0;
 }
 
-static bool deliverable(const struct srv_conn *c)
+bool srv_conn_deliverable(const struct srv_conn *c)
 {
     return c->state == SRV_CONN_OPEN && !c->paused && !c->blocked && !c->ending;
 }
@@ -113,12 +110,18 @@ static bool passes_uncounted(const struct srv_conn *c)
     return c->options.budget == NULL || (c->options.answers == NULL && never_fits(c));
 }
 
+static struct kb_block *take_block(struct srv_conn *c, struct kb_budget *budget)
+{
+    return srv_conn_is_proxy(c) ? srv_proxy_frame_buffer(c, budget)
+                                : kb_pool_take(c->net->pool, c->frame_size, budget);
+}
+
 /* Its buffer, if the budgets allow it now. */
 static struct kb_block *frame_buffer(struct srv_conn *c)
 {
     struct kb_budget *budget = c->options.budget;
     if (passes_uncounted(c))
-        return kb_pool_take(c->net->pool, c->frame_size, NULL);
+        return take_block(c, NULL);
     size_t limit = frames_limit(c);
     size_t cost = kb_pool_cost(c->frame_size);
     if (srv_conn_answers_spent(c))
@@ -127,7 +130,7 @@ static struct kb_block *frame_buffer(struct srv_conn *c)
         kb_budget_await(budget, cost + (budget->limit_bytes - limit));
         return NULL;
     }
-    return kb_pool_take(c->net->pool, c->frame_size, budget);
+    return take_block(c, budget);
 }
 
 static void frame_begins(struct srv_conn *c)
@@ -162,7 +165,7 @@ static bool take_frame(struct srv_conn *c)
     return false;
 }
 
-static void deliver(struct srv_conn *c)
+void srv_conn_deliver(struct srv_conn *c)
 {
     struct kb_block *frame = c->frame;
     KB_ASSERT(frame->size == c->frame_size);
@@ -170,6 +173,10 @@ static void deliver(struct srv_conn *c)
     c->sized = false;
     c->prefix_size = 0;
     c->heard = true;
+    if (srv_conn_is_carrier(c)) {
+        srv_carrier_frame_is_whole(c);
+        return;
+    }
     KB_ASSERT(c->handler != NULL);
     c->handler->on_frame(&c->base, c->user, frame);
     (void)kb_block_unref(frame);
@@ -186,16 +193,34 @@ static bool parse_prefix(struct srv_conn *c, const uint8_t *data, size_t size, s
 {
     while (c->prefix_size < 4 && *position < size)
         c->prefix[c->prefix_size++] = data[(*position)++];
-    if (c->prefix_size < 4)
-        return false;
-    c->frame_size = kb_get_be32(c->prefix);
+    return c->prefix_size == 4;
+}
+
+bool srv_conn_admit_frame(struct srv_conn *c, uint32_t size)
+{
+    if (c->frame != NULL)
+        return true;
+    c->frame_size = size;
+    c->sized = true;
+    if (srv_conn_is_carrier(c))
+        return srv_carrier_take_frame(c);
     if (c->frame_size > INT32_MAX || c->frame_size > frame_bytes_max(c) ||
         (!c->heard && kb_foreign_protocol(c->frame_size) != NULL)) {
         srv_conn_fail(c, KB_CLOSE_BAD_FRAME);
         return false;
     }
-    c->sized = true;
-    return true;
+    return take_frame(c);
+}
+
+uint32_t srv_conn_frame_bytes(const struct srv_conn *c)
+{
+    return srv_conn_is_proxy(c) ? srv_proxy_frame_bytes(c) : c->frame->size;
+}
+
+static void note_partial_frame(struct srv_conn *c)
+{
+    if (srv_conn_is_carrier(c) && c->frame != NULL)
+        srv_carrier_frame_grew(c);
 }
 
 /* Cut data into frames and deliver them, until it is used up or delivery has to stop. Returns the
@@ -203,10 +228,10 @@ static bool parse_prefix(struct srv_conn *c, const uint8_t *data, size_t size, s
 static size_t parse(struct srv_conn *c, const uint8_t *data, size_t size)
 {
     size_t position = 0;
-    while (deliverable(c)) {
+    while (srv_conn_deliverable(c)) {
         if (!c->sized && !parse_prefix(c, data, size, &position))
             break;
-        if (c->frame == NULL && !take_frame(c))
+        if (!srv_conn_admit_frame(c, kb_get_be32(c->prefix)))
             break;
         size_t n = c->frame_size - c->frame->size;
         if (n > size - position)
@@ -217,7 +242,7 @@ static size_t parse(struct srv_conn *c, const uint8_t *data, size_t size)
         position += n;
         if (c->frame->size < c->frame_size)
             break;
-        deliver(c);
+        srv_conn_deliver(c);
     }
     return position;
 }
@@ -243,7 +268,7 @@ static void keep_rest(struct srv_conn *c, const uint8_t *data, size_t size)
  */
 static size_t bytes_ahead(const struct srv_conn *c, size_t into_frame)
 {
-    if (c->net->rest_bytes < RESTS_BYTES_MAX)
+    if (c->net->rest_bytes < c->net->rest_bytes_max)
         return SRV_SCRATCH_BYTES;
     if (into_frame > 0)
         return 0;
@@ -258,7 +283,11 @@ static void no_input(struct srv_conn *c, ssize_t result, enum kb_close_reason on
         srv_conn_reading(c, false);
         (void)srv_conn_retry(c, SRV_IO_WANT_WRITE);
     } else if (result != SRV_IO_WANT_READ) {
-        srv_conn_fail(c, result == SRV_IO_CLOSED ? KB_CLOSE_PEER : on_error);
+        enum kb_close_reason reason = result == SRV_IO_CLOSED ? KB_CLOSE_PEER : on_error;
+        if (srv_conn_is_carrier(c))
+            srv_carrier_input_ended(c, reason);
+        else
+            srv_conn_fail(c, reason);
     }
 }
 
@@ -290,12 +319,12 @@ static bool read_once(struct srv_conn *c)
         c->progress_us = srv_now_us();
         if (c->frame->size < c->frame_size)
             return false;
-        deliver(c);
+        srv_conn_deliver(c);
     }
     size_t used = parse(c, net->scratch, got);
     if (c->state == SRV_CONN_OPEN && !c->ending && used < got)
         keep_rest(c, net->scratch + used, got - used);
-    return more && c->rest == NULL && deliverable(c);
+    return more && c->rest == NULL && srv_conn_deliverable(c);
 }
 
 /* Input while delivery is stopped. An end of the stream counts at once if nothing that came before
@@ -323,7 +352,7 @@ static void readable(struct srv_conn *c)
         discard(c);
         return;
     }
-    if (!deliverable(c) || c->rest != NULL) {
+    if (!srv_conn_deliverable(c) || c->rest != NULL) {
         peek_for_end(c);
         return;
     }
@@ -341,6 +370,7 @@ void srv_conn_read(struct srv_conn *c)
 {
     c->read_due = false;
     readable(c);
+    note_partial_frame(c);
     /* The read may also have taken from the socket what a write was waiting for. */
     if (c->write_wants_read || srv_conn_input_pending(c))
         srv_conn_make_ready(c);
@@ -364,6 +394,7 @@ void srv_conn_continue(struct srv_conn *c)
         const uint8_t *data = rest != NULL ? rest->data + position : c->net->scratch;
         c->rest = NULL; /* parse may close the connection, which forgets its input */
         position += parse(c, data, size - position);
+        note_partial_frame(c);
         if (c->state == SRV_CONN_OPEN && !c->ending && position < size) {
             c->rest = rest;
             c->rest_position = position;
@@ -371,7 +402,7 @@ void srv_conn_continue(struct srv_conn *c)
             (void)rest_free(c->net, rest);
         }
     }
-    if (c->reading_off && c->rest == NULL && deliverable(c))
+    if (c->reading_off && c->rest == NULL && srv_conn_deliverable(c))
         srv_conn_reading(c, true);
 }
 
@@ -426,7 +457,7 @@ void srv_conns_evict_stalled(struct srv_net *net, uint64_t now_us)
         kb_log_warn("server",
                     "event=frame_stalled size=%u got=%u why=\"%s, while other connections wait for "
                     "memory\"",
-                    c->frame_size, c->frame->size,
+                    c->frame_size, srv_conn_frame_bytes(c),
                     stands ? "the client stopped in the middle of a request"
                            : "the client has not finished its request after 30 s");
         srv_conn_fail(c, KB_CLOSE_PEER);

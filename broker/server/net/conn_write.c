@@ -6,6 +6,7 @@
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 
 /* Chains to the socket: what is in memory, and small file ranges read into pooled buffers, by one
  * sendmsg; long file ranges by sendfile, or through a small window if the transport has none. A
@@ -29,6 +30,7 @@ struct srv_cold {
     struct kb_read read;
     LIST_ENTRY(srv_cold) link;
     enum cold_target target;
+    struct srv_net *net;
     struct srv_conn *conn;
     struct kb_block *block; /* NULL: pages are only warmed for sendfile */
 };
@@ -45,10 +47,21 @@ void srv_conn_charge_chain(struct srv_conn *c, const struct kb_chain *chain)
     srv_conn_charge(c, sum);
 }
 
+/* A carrier owns only the buffers into which it has read file ranges. */
+static void slice_done(const struct srv_conn *c, struct kb_slice *s)
+{
+    if (!srv_conn_is_carrier(c) || s->file != NULL)
+        (void)kb_block_unref(s->block);
+    if (!srv_conn_is_carrier(c))
+        (void)kb_file_unref(s->file);
+    *s = (struct kb_slice){0};
+}
+
 void srv_conn_forget_output(struct srv_conn *c)
 {
     srv_conn_discharge(c, c->charged_bytes);
-    /* The consumed slices before out_head hold nothing any more. */
+    for (size_t i = c->out_head; i < c->out.count; i++)
+        slice_done(c, &c->out.slices[i]);
     kb_chain_release(&c->out);
     c->window = kb_block_unref(c->window);
     c->out_head = 0;
@@ -59,16 +72,11 @@ void srv_conn_forget_output(struct srv_conn *c)
     c->cold = NULL;
 }
 
-static void slice_done(struct kb_slice *s)
-{
-    (void)kb_block_unref(s->block);
-    (void)kb_file_unref(s->file);
-    *s = (struct kb_slice){0};
-}
-
-static void consume(struct srv_conn *c, uint64_t size)
+void srv_conn_consume(struct srv_conn *c, uint64_t size)
 {
     KB_ASSERT(size <= c->queued_bytes);
+    if (c->charged_bytes > 0)
+        c->drained_us = srv_now_us();
     c->net->stats.bytes_sent += size;
     c->queued_bytes -= size;
     while (size > 0) {
@@ -81,7 +89,7 @@ static void consume(struct srv_conn *c, uint64_t size)
             break;
         }
         size -= s->size;
-        slice_done(s);
+        slice_done(c, s);
         c->out_head++;
     }
     if (c->out_head == c->out.count) {
@@ -107,12 +115,23 @@ static bool is_unread(const struct kb_slice *s)
     return s->block == NULL;
 }
 
+static bool close_if_stale(struct srv_conn *c, const struct kb_slice *s)
+{
+    bool stale = is_stale(s);
+    if (stale)
+        srv_conn_fail(c, KB_CLOSE_STALE_RANGE);
+    return stale;
+}
+
 static enum step unreadable(struct srv_conn *c, const struct kb_slice *s, uint64_t size,
                             int64_t got)
 {
-    kb_log_warn("server", "event=range_unreadable file=%s position=%llu size=%llu got=%lld",
-                kb_file_path(s->file), (unsigned long long)s->position, (unsigned long long)size,
-                (long long)got);
+    if (close_if_stale(c, s))
+        return STEP_CLOSED;
+    char *path = srv_disk_file_path(s->file);
+    kb_log_warn("server", "event=range_unreadable file=%s position=%llu size=%llu got=%lld", path,
+                (unsigned long long)s->position, (unsigned long long)size, (long long)got);
+    (void)kb_free(path);
     srv_conn_fail(c, KB_CLOSE_ERROR);
     return STEP_CLOSED;
 }
@@ -132,7 +151,6 @@ static void cold_free(struct srv_cold *cold)
 {
     LIST_REMOVE(cold, link);
     (void)kb_block_unref(cold->block);
-    (void)kb_file_unref(cold->read.file);
     (void)kb_free(cold);
 }
 
@@ -145,9 +163,10 @@ static struct kb_slice *head_unread(struct srv_conn *c)
     return NULL;
 }
 
-static void on_cold_read(struct kb_read *r, int64_t result)
+static void finish_cold(void *owner, void *ptr, int64_t result)
 {
-    struct srv_cold *cold = (struct srv_cold *)r;
+    struct srv_cold *cold = ptr;
+    const struct kb_read *r = &cold->read;
     struct srv_conn *c = cold->conn;
     struct kb_block *block = cold->block;
     if (c != NULL) {
@@ -177,6 +196,16 @@ static void on_cold_read(struct kb_read *r, int64_t result)
     cold_free(cold);
 }
 
+/* On the state loop, also for a carrier. */
+static void on_cold_read(struct kb_read *r, int64_t result)
+{
+    struct srv_net *net = ((struct srv_cold *)r)->net;
+    if (net->of_carriers)
+        srv_mailbox_post(&net->loop->mailbox, &(struct srv_post){finish_cold, net, r, result}, 1);
+    else
+        finish_cold(net, r, result);
+}
+
 void srv_cold_reads_free(struct srv_net *net)
 {
     struct srv_cold *next = NULL;
@@ -195,6 +224,7 @@ static enum step fetch_cold(struct srv_conn *c, const struct kb_slice *s, uint64
     bool buffered = target != COLD_PAGE_CACHE;
     struct srv_cold *cold = kb_new(struct srv_cold);
     cold->conn = c;
+    cold->net = c->net;
     cold->target = target;
     if (buffered)
         cold->block = kb_pool_take(c->net->pool, (size_t)size, NULL);
@@ -204,7 +234,7 @@ static enum step fetch_cold(struct srv_conn *c, const struct kb_slice *s, uint64
         return STEP_CLOSED;
     }
     cold->read = (struct kb_read){
-        .file = kb_file_ref(s->file),
+        .file = s->file,
         .position = s->position,
         .buffer = buffered ? cold->block->data : NULL,
         .size = (size_t)size,
@@ -214,7 +244,10 @@ static enum step fetch_cold(struct srv_conn *c, const struct kb_slice *s, uint64
     c->waiting_disk = true;
     c->net->stats.cold_reads++;
     LIST_INSERT_HEAD(&c->net->cold_reads, cold, link);
-    srv_disk_read(c->net->disk, &cold->read);
+    if (srv_conn_is_carrier(c))
+        srv_carrier_read_cold(c, &cold->read);
+    else
+        srv_disk_read(c->net->disk, &cold->read);
     return STEP_WAIT;
 }
 
@@ -224,7 +257,8 @@ static enum step fetch_cold(struct srv_conn *c, const struct kb_slice *s, uint64
  * memory is short. */
 static bool is_sent_as_file(const struct srv_conn *c, const struct kb_slice *s)
 {
-    return is_unread(s) && (s->size >= SENDFILE_BYTES_MIN || srv_conn_answers_short(c));
+    return is_unread(s) && s->size > 1 &&
+           (s->size >= SENDFILE_BYTES_MIN || srv_conn_answers_short(c));
 }
 
 /* Bytes of the unread small ranges from index on, as many as fit one gathering. */
@@ -249,7 +283,7 @@ static enum step load_range(struct srv_conn *c, size_t index, struct kb_block **
     struct kb_slice *s = &c->out.slices[index];
     struct kb_block *b = *answer;
     if (b == NULL || b->capacity - b->size < s->size) {
-        size_t wanted = run_bytes(c, index, GATHER_BYTES);
+        size_t wanted = srv_conn_answers_short(c) ? 0 : run_bytes(c, index, GATHER_BYTES);
         (void)kb_block_unref(b);
         *answer = b = kb_pool_take(c->net->pool, wanted > s->size ? wanted : (size_t)s->size, NULL);
         if (b == NULL) {
@@ -263,7 +297,7 @@ static enum step load_range(struct srv_conn *c, size_t index, struct kb_block **
         *ret_cold = true;
         return STEP_ON;
     }
-    if (n != (int64_t)s->size)
+    if (n != (int64_t)s->size || is_stale(s)) /* a truncation may overlap a carrier's read */
         return unreadable(c, s, s->size, n);
     s->position = b->size;
     b->size += (uint32_t)s->size;
@@ -321,9 +355,7 @@ static enum step sent(struct srv_conn *c, ssize_t n, uint64_t asked)
         srv_conn_fail(c, n == SRV_IO_CLOSED ? KB_CLOSE_PEER : KB_CLOSE_ERROR);
         return STEP_CLOSED;
     }
-    if (c->charged_bytes > 0)
-        c->drained_us = srv_now_us();
-    consume(c, (uint64_t)n);
+    srv_conn_consume(c, (uint64_t)n);
     return (uint64_t)n < asked ? STEP_WAIT : STEP_ON;
 }
 
@@ -369,10 +401,8 @@ static enum step send_file(struct srv_conn *c)
     struct srv_net *net = c->net;
     const struct kb_slice *s = &c->out.slices[c->out_head];
     uint64_t size = s->size < SENDFILE_STEP ? s->size : SENDFILE_STEP;
-    if (is_stale(s)) {
-        srv_conn_fail(c, KB_CLOSE_STALE_RANGE);
+    if (close_if_stale(c, s))
         return STEP_CLOSED;
-    }
     uint64_t warm = warm_bytes(c, s);
     if (warm > 0)
         size = size < warm ? size : warm;
@@ -382,6 +412,9 @@ static enum step send_file(struct srv_conn *c)
     struct srv_open *o = srv_disk_try_pin(s->file, &fd);
     if (o == NULL)
         return fetch_cold(c, s, size, COLD_PAGE_CACHE);
+    /* A truncation may overlap a carrier's sendfile, so the last byte waits for another check. */
+    if (srv_conn_is_carrier(c) && size == s->size && !KB_MUTANT("range-ends-unchecked"))
+        size--;
     ssize_t n = c->transport->sendfile(&c->stream, fd, s->position, (size_t)size);
     srv_disk_unpin(net->disk, s->file, o);
     if (n == 0)
@@ -415,10 +448,8 @@ static enum step fill_window(struct srv_conn *c, const struct kb_slice *s)
 static enum step send_window(struct srv_conn *c)
 {
     const struct kb_slice *s = &c->out.slices[c->out_head];
-    if (is_stale(s)) {
-        srv_conn_fail(c, KB_CLOSE_STALE_RANGE);
+    if (close_if_stale(c, s))
         return STEP_CLOSED;
-    }
     if (c->window == NULL)
         return fill_window(c, s);
     struct iovec iov = {c->window->data + c->window_sent, c->window->size - c->window_sent};
@@ -451,15 +482,36 @@ static void after_flush(struct srv_conn *c)
     writing(c, c->queued_bytes > 0 && !c->waiting_disk && !c->write_wants_read);
     if (srv_conn_input_pending(c)) /* a write may have had to read */
         srv_conn_make_ready(c);
-    if (c->ending && c->queued_bytes == 0) {
+    if (c->ending && c->queued_bytes == 0)
         srv_conn_linger(c);
-        return;
-    }
+    else
+        srv_conn_note_drain(c);
+}
+
+void srv_conn_note_drain(struct srv_conn *c)
+{
     if (c->congested && c->queued_bytes <= c->options.send_high_bytes / 4) {
         c->congested = false;
         if (c->handler->on_drain != NULL)
             c->handler->on_drain(&c->base, c->user);
     }
+}
+
+size_t srv_conn_buffer_bytes(const struct srv_conn *c)
+{
+    size_t sum = c->window != NULL ? c->window->size : 0;
+    for (size_t i = c->out_head; i < c->out.count && i < c->out_head + GATHER_SLICES; i++) {
+        const struct kb_slice *s = &c->out.slices[i];
+        sum += s->file != NULL && !is_unread(s) ? (size_t)s->size : 0;
+    }
+    return sum;
+}
+
+size_t srv_conn_buffer_bytes_expected(const struct srv_conn *c)
+{
+    if (!srv_conn_answers_short(c))
+        return GATHER_BYTES;
+    return c->transport->sendfile != NULL ? 0 : WINDOW_SHORT_BYTES;
 }
 
 void srv_conn_flush(struct srv_conn *c)
@@ -474,8 +526,11 @@ void srv_conn_flush(struct srv_conn *c)
         else
             r = c->transport->sendfile != NULL ? send_file(c) : send_window(c);
     }
-    if (r != STEP_CLOSED)
-        after_flush(c);
+    if (r == STEP_CLOSED)
+        return;
+    if (srv_conn_is_carrier(c) && before > 0)
+        srv_carrier_sent(c, before - c->queued_bytes, srv_conn_buffer_bytes(c));
+    after_flush(c);
 }
 
 void srv_conn_on_writable(int fd, short what, void *arg)

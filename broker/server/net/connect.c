@@ -206,7 +206,7 @@ void srv_listener_announce(struct srv_listener *l, struct srv_conn *c, const cha
                            uint16_t port)
 {
     l->fn(&c->base, host, port, l->arg);
-    KB_ASSERT(c->handler != NULL || c->state == SRV_CONN_CLOSED || c->state == SRV_CONN_LINGERING);
+    KB_ASSERT(c->handler != NULL || c->state == SRV_CONN_CLOSED || c->ending);
 }
 
 static void on_accept(struct evconnlistener *ev, evutil_socket_t fd, struct sockaddr *address,

@@ -18,6 +18,7 @@ enum {
     SWEEP_MS = 250,
     CONTENDED_LIMIT_MS = 2000, /* for holding a slot that another handshake waits for */
     PEERS_PER_ADDRESS_MAX = 128,
+    THREADS_MAX = 16,
 };
 
 enum phase { SILENT, QUEUED, COMPUTING, WAITING, PHASES };
@@ -57,8 +58,8 @@ struct srv_handshakes {
     struct kb_log_rate failure_rate;
     struct kb_log_rate limit_rate;
 
-    pthread_t thread;
-    bool has_thread;
+    pthread_t threads[THREADS_MAX];
+    size_t threads_count;
     pthread_mutex_t lock;
     pthread_cond_t wake;
     struct handshake_list work; /* under lock */
@@ -217,7 +218,8 @@ static void complete(struct srv_handshake *h, bool plaintext)
     }
     handshake_free(h);
     srv_conn_set_state(c, SRV_CONN_OPEN);
-    srv_conn_reading(c, true);
+    if (!srv_proxy_try_start(c))
+        srv_conn_reading(c, true);
     srv_conn_make_ready(c); /* for queued output, and input that came with the handshake */
     if (listener != NULL)
         srv_listener_announce(listener, c, host, port);
@@ -308,16 +310,19 @@ static struct srv_handshakes *pool_new(struct srv_net *net, bool peers)
     return pool;
 }
 
-/* Created on first use, so that a plaintext broker has no such threads. */
+/* Created on first use, so that a plaintext broker has no such threads. More threads start when
+ * the handshakes of clients overlap. */
 static struct srv_handshakes *pool_of(const struct srv_conn *c)
 {
     bool peers = !c->incoming || c->options.control;
     if (c->net->handshakes[peers] == NULL)
         c->net->handshakes[peers] = pool_new(c->net, peers);
     struct srv_handshakes *pool = c->net->handshakes[peers];
-    if (!pool->has_thread)
-        pool->has_thread = srv_thread_start(peers ? "kv-tls-peers" : "kv-tls-clients", work, pool,
-                                            &pool->thread) == 0;
+    size_t threads_max = peers ? 1 : smaller(c->net->options.handshakes.threads, THREADS_MAX);
+    size_t unfinished = pool->counts[SILENT] + pool->counts[QUEUED] + slots_used(pool->counts);
+    if (pool->threads_count == 0 || pool->threads_count < smaller(threads_max, unfinished + 1))
+        pool->threads_count += srv_thread_start(peers ? "kv-tls-peers" : "kv-tls-clients", work,
+                                                pool, &pool->threads[pool->threads_count]) == 0;
     return pool;
 }
 
@@ -354,7 +359,7 @@ void srv_handshake_start(struct srv_conn *c, struct srv_listener *listener, cons
     srv_conn_set_state(c, SRV_CONN_HANDSHAKE);
     if (!kb_timer_armed(pool->sweep_timer))
         kb_timer_arm(pool->sweep_timer, SWEEP_MS);
-    if (!pool->has_thread)
+    if (pool->threads_count == 0)
         fail(h, &pool->limit_rate, "a thread cannot be started");
     else if (listener == NULL)
         admit(h);
@@ -385,10 +390,10 @@ struct srv_handshakes *srv_handshakes_free(struct srv_handshakes *pool)
         return NULL;
     (void)pthread_mutex_lock(&pool->lock);
     pool->stopping = true;
-    (void)pthread_cond_signal(&pool->wake);
+    (void)pthread_cond_broadcast(&pool->wake);
     (void)pthread_mutex_unlock(&pool->lock);
-    if (pool->has_thread)
-        (void)pthread_join(pool->thread, NULL);
+    for (size_t i = 0; i < pool->threads_count; i++)
+        (void)pthread_join(pool->threads[i], NULL);
     TAILQ_FOREACH_SAFE(h, &pool->phases[COMPUTING], phase_link, next)
     {
         handshake_free(h);

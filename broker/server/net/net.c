@@ -12,6 +12,7 @@ struct srv_net *srv_net_new(const struct srv_net_options *options, struct kb_env
     net->owner = owner;
     net->loop = loop;
     net->disk = disk;
+    net->rest_bytes_max = SRV_READ_AHEAD_BYTES;
     TAILQ_INIT(&net->conns);
     TAILQ_INIT(&net->blocked[0]);
     TAILQ_INIT(&net->blocked[1]);
@@ -24,13 +25,15 @@ struct srv_net *srv_net_new(const struct srv_net_options *options, struct kb_env
     net->resolver = srv_resolver_new(&loop->mailbox);
     net->pool = kb_pool_new(options->pool_keep_bytes);
     net->scratch = kb_alloc(SRV_SCRATCH_BYTES);
-    net->stall_timer = kb_timer_new(owner, srv_conns_shed, net);
+    net->stall_timer = srv_timer_new(&loop->timers, owner, srv_conns_shed, net);
     return net;
 }
 
 void srv_net_halt(struct srv_net *net)
 {
     struct srv_conn *c = NULL;
+    if (net->threads != NULL)
+        srv_net_stop_threads(net);
     TAILQ_FOREACH(c, &net->conns, all)
     {
         srv_conn_forget_input(c); /* a partial frame is charged to a budget of the node */
@@ -55,6 +58,7 @@ struct srv_net *srv_net_free(struct srv_net *net)
     (void)kb_timer_free(net->stall_timer);
     (void)kb_pool_free(net->pool);
     (void)kb_free(net->scratch);
+    kb_buf_release(&net->spare);
     return kb_free(net);
 }
 
@@ -67,6 +71,8 @@ struct srv_net_stats srv_net_stats(const struct srv_net *net)
 {
     struct srv_net_stats stats = net->stats;
     const struct srv_conn *c = NULL;
+    if (net->threads != NULL)
+        srv_net_threads_add_stats(net->threads, &stats);
     stats.connections = net->n_conns;
     for (int i = 0; i < 2; i++) {
         TAILQ_FOREACH(c, &net->blocked[i], blocked_link)

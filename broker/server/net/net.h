@@ -28,7 +28,10 @@ struct srv_net_stats {
 /* owner, loop and disk are borrowed and must outlive the result. */
 struct srv_net *srv_net_new(const struct srv_net_options *options, struct kb_env *owner,
                             struct srv_loop *loop, struct srv_disk *disk);
-/* Drops all unsent output. Call it after srv_disk_halt: it frees buffers that readers fill. */
+/* Before the first connection. 0 or negative; srv_net_halt is needed in either case. */
+int srv_net_start_threads(struct srv_net *net, unsigned count);
+/* Ends the threads and drops all unsent output. Call it after srv_disk_halt: it frees buffers that
+ * readers fill. */
 void srv_net_halt(struct srv_net *net);
 /* After srv_net_halt. Closes everything without calling on_close. Accepts NULL; returns NULL. */
 struct srv_net *srv_net_free(struct srv_net *net);

@@ -5,9 +5,12 @@
 
 #include "broker/server/net/net.h"
 
-/* The state of net/. Only the loop touches it. */
+/* The state of net/. The state loop and each network thread have a srv_net, and touch only their
+ * own. */
 
 #define SRV_SCRATCH_BYTES ((size_t)64 * 1024)
+/* Input that all connections together may hold before it is charged to a budget. */
+#define SRV_READ_AHEAD_BYTES ((size_t)8 * 1024 * 1024)
 
 TAILQ_HEAD(srv_conn_list, srv_conn);
 LIST_HEAD(srv_listener_list, srv_listener);
@@ -20,8 +23,12 @@ struct srv_net {
     struct srv_resolver *resolver;
     LIST_HEAD(, srv_cold) cold_reads; /* with reader threads; they may outlive their connections */
     struct kb_pool *pool;
-    uint8_t *scratch;  /* SRV_SCRATCH_BYTES: what one readv may take beyond a frame */
-    size_t rest_bytes; /* of that, kept by connections */
+    uint8_t *scratch;                /* SRV_SCRATCH_BYTES: what one readv may take beyond a frame */
+    size_t rest_bytes;               /* of that, kept by connections */
+    size_t rest_bytes_max;           /* above it no more is read than the frame in work */
+    struct kb_buf spare;             /* see srv_stream */
+    struct srv_net_threads *threads; /* NULL if there are none */
+    bool of_carriers;                /* it belongs to a network thread */
     struct srv_conn_list conns;
     struct srv_conn_list blocked[2];            /* in the order in which the budget refused them:
                                                    small frames, large ones */
@@ -44,7 +51,7 @@ enum srv_conn_state {
     SRV_CONN_HANDSHAKE,
     SRV_CONN_OPEN,
     SRV_CONN_LINGERING, /* all sent, our side shut: waits for the other side's end */
-    SRV_CONN_CLOSED,    /* in net->closing until on_close has run */
+    SRV_CONN_CLOSED, /* in net->closing until on_close has run; a proxy awaits its carrier first */
 };
 
 struct srv_conn {
@@ -60,6 +67,7 @@ struct srv_conn {
     const struct srv_transport *transport;
     struct srv_stream stream;
     struct srv_handshake *handshake; /* in SRV_CONN_HANDSHAKE */
+    struct srv_relay *relay;         /* of a proxy or a carrier, else NULL */
     struct event *read_event;
     struct event *write_event;
     /* One-shot events, created on first use: a read that waits for the socket to be writable, and
@@ -76,7 +84,7 @@ struct srv_conn {
     bool sized; /* the prefix is whole: frame_size is known */
     bool paused;
     bool blocked;     /* in net->blocked: the budget refused the frame */
-    bool reading_off; /* the read event is not in the loop */
+    bool reading_off; /* the read event is not in the loop; of a proxy: frames are held back */
     bool read_due;    /* read_retry has fired */
     bool incoming;    /* accepted, not dialled */
     bool heard;       /* a frame has come */
@@ -119,6 +127,15 @@ struct srv_conn {
     struct kb_timer *deadline; /* of dialling, and of ending */
 };
 
+static inline bool srv_conn_is_carrier(const struct srv_conn *c)
+{
+    return c->net->of_carriers;
+}
+static inline bool srv_conn_is_proxy(const struct srv_conn *c)
+{
+    return c->relay != NULL && !c->net->of_carriers;
+}
+
 /* conn.c: life and death. */
 struct srv_conn *srv_conn_new(struct srv_net *net, const struct kb_conn_options *options,
                               const struct srv_transport *transport);
@@ -158,11 +175,25 @@ bool srv_conns_unblock(struct srv_net *net);
 /* While connections wait for memory: close those that hold part of a frame and do not go on. */
 void srv_conns_evict_stalled(struct srv_net *net, uint64_t now_us);
 void srv_conn_forget_input(struct srv_conn *c);
+bool srv_conn_deliverable(const struct srv_conn *c);
+/* Checks the size of the next frame and sets c->frame. False if it must wait, or has closed. */
+bool srv_conn_admit_frame(struct srv_conn *c, uint32_t size);
+/* How much of c->frame has arrived. */
+uint32_t srv_conn_frame_bytes(const struct srv_conn *c);
+/* Hands over c->frame, which is whole. */
+void srv_conn_deliver(struct srv_conn *c);
 
 /* conn_write.c: chains to the socket. */
 void srv_conn_on_writable(int fd, short what, void *arg);
 void srv_conn_flush(struct srv_conn *c);
 void srv_conn_forget_output(struct srv_conn *c);
+/* The socket has taken so many bytes of the output. */
+void srv_conn_consume(struct srv_conn *c, uint64_t size);
+/* Calls on_drain if that is due. */
+void srv_conn_note_drain(struct srv_conn *c);
+/* Bytes of file ranges that are in memory, and about how many a flush would bring there. */
+size_t srv_conn_buffer_bytes(const struct srv_conn *c);
+size_t srv_conn_buffer_bytes_expected(const struct srv_conn *c);
 /* After the reader threads have ended. */
 void srv_cold_reads_free(struct srv_net *net);
 /* What is queued now is charged. */
@@ -194,5 +225,34 @@ void srv_handshake_abandon(struct srv_conn *c);
 void srv_handshakes_close_listener(struct srv_net *net, const struct srv_listener *listener);
 /* After all connections are freed; the loop must not run again. Accepts NULL; returns NULL. */
 struct srv_handshakes *srv_handshakes_free(struct srv_handshakes *pool);
+
+/* threads.c. A step of the state loop begins with collect and ends with notify, which returns
+ * whether another step is due before the loop may sleep. */
+void srv_net_threads_collect(struct srv_net_threads *all);
+bool srv_net_threads_notify(struct srv_net_threads *all, bool busy);
+void srv_net_threads_add_stats(struct srv_net_threads *all, struct srv_net_stats *sum);
+/* Also closes their connections. */
+void srv_net_stop_threads(struct srv_net *net);
+
+/* proxy.c. Moves the socket to a network thread, if it belongs there and can move now. */
+bool srv_proxy_try_start(struct srv_conn *c);
+void srv_proxy_step(struct srv_conn *c);
+/* As kb_pool_take, for the next frame. The carrier may have filled the block already. */
+struct kb_block *srv_proxy_frame_buffer(struct srv_conn *c, struct kb_budget *budget);
+uint32_t srv_proxy_frame_bytes(const struct srv_conn *c);
+/* The last part of srv_conn_fail. */
+void srv_proxy_close(struct srv_conn *c);
+/* Its thread has ended. */
+void srv_proxy_abandon(struct srv_conn *c);
+
+/* carrier.c. Sets c->frame to a borrowed block, or returns false and pauses until it gets one. */
+bool srv_carrier_take_frame(struct srv_conn *c);
+void srv_carrier_frame_grew(struct srv_conn *c);
+void srv_carrier_frame_is_whole(struct srv_conn *c);
+void srv_carrier_input_ended(struct srv_conn *c, enum kb_close_reason reason);
+bool srv_carrier_answers_short(const struct srv_conn *c);
+void srv_carrier_sent(struct srv_conn *c, uint64_t size, size_t buffer_bytes);
+/* As srv_disk_read: done runs on the state loop. */
+void srv_carrier_read_cold(struct srv_conn *c, struct kb_read *read);
 
 #endif

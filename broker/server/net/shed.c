@@ -47,6 +47,8 @@ void srv_conn_discharge(struct srv_conn *c, uint64_t size)
 
 bool srv_conn_answers_short(const struct srv_conn *c)
 {
+    if (srv_conn_is_carrier(c))
+        return srv_carrier_answers_short(c);
     return c->options.answers != NULL && kb_budget_above(c->options.answers, 2);
 }
 

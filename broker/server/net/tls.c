@@ -31,7 +31,7 @@ struct session {
     struct srv_tls *tls;
     SSL *ssl;
     struct srv_stream socket;
-    struct kb_buf *sink; /* where OpenSSL's output goes: backlog, or tls->records during a write */
+    struct kb_buf *sink; /* where OpenSSL's output goes: backlog, or stream->spare during a write */
     struct kb_buf backlog;
     size_t backlog_sent;
     size_t unreported; /* plaintext bytes that were encrypted, but not yet reported as written */
@@ -41,6 +41,7 @@ struct session {
     bool starved;    /* OpenSSL holds at most part of a record */
     ssize_t end;     /* 0, SRV_IO_CLOSED or SRV_IO_ERROR: what all further reads return */
     bool client_only;
+    X509 *peer; /* a session ticket would replace the object in which OpenSSL keeps it */
     char *principal;
     char *failure;
 };
@@ -153,10 +154,9 @@ static struct kb_view next_record(struct cursor *c, uint8_t *spare)
 }
 
 /* Needs an empty backlog. Returns as send_backlog does. */
-static ssize_t encrypt_and_send(struct session *s, struct cursor *c)
+static ssize_t encrypt_and_send(struct session *s, struct cursor *c, struct kb_buf *records)
 {
     uint8_t spare[RECORD_BYTES];
-    struct kb_buf *records = &s->tls->records;
     bool ok = true;
     records->size = 0;
     s->sink = records;
@@ -186,7 +186,7 @@ static ssize_t tls_write(struct srv_stream *stream, const struct iovec *iov, int
     s->receives_left = 0;
     ssize_t r = send_backlog(s);
     for (int i = 0; r == 0 && c.count > 0 && i < SENDS_PER_WRITE; i++)
-        r = encrypt_and_send(s, &c);
+        r = encrypt_and_send(s, &c, stream->spare);
     size_t waiting = s->backlog.size - s->backlog_sent;
     if ((r < 0 && r != SRV_IO_WANT_WRITE) || s->unreported <= waiting)
         return r;
@@ -293,7 +293,7 @@ static int recognize(struct srv_stream *stream)
 static int map_principal(struct srv_stream *stream)
 {
     struct session *s = stream->state;
-    const X509 *certificate = SSL_get0_peer_certificate(s->ssl);
+    const X509 *certificate = s->peer = SSL_get1_peer_certificate(s->ssl);
     int r = SRV_HANDSHAKE_DONE;
     stream->client_only = s->client_only;
     if (certificate == NULL || s->tls->rules == NULL || !SSL_is_server(s->ssl))
@@ -373,6 +373,7 @@ static void tls_release(struct srv_stream *stream)
 {
     struct session *s = stream->state;
     SSL_free(s->ssl);
+    X509_free(s->peer);
     kb_buf_release(&s->backlog);
     (void)kb_free(s->principal);
     (void)kb_free(s->failure);
@@ -403,7 +404,6 @@ void srv_tls_release(struct srv_tls *t)
 {
     SSL_CTX_free(t->context);
     BIO_meth_free(t->socket_method);
-    kb_buf_release(&t->records);
 }
 
 bool srv_tls_carries(const struct srv_tls *t, const struct kb_conn *conn)
@@ -416,4 +416,10 @@ const SSL *srv_tls_session(const struct srv_tls *t, const struct kb_conn *conn)
     const struct srv_conn *c = (const struct srv_conn *)conn;
     const struct session *s = srv_tls_carries(t, conn) ? c->stream.state : NULL;
     return s != NULL ? s->ssl : NULL;
+}
+
+X509 *srv_tls_peer_certificate(const struct kb_conn *conn)
+{
+    const struct session *s = ((const struct srv_conn *)conn)->stream.state;
+    return s->peer;
 }

@@ -19,7 +19,6 @@ struct srv_tls {
 
     /* Private. */
     BIO_METHOD *socket_method;
-    struct kb_buf records; /* the ciphertext of the write in progress */
 };
 
 /* Call it after setting the public fields of a zeroed struct. name is borrowed. */
@@ -27,7 +26,10 @@ void srv_tls_init(struct srv_tls *t, const char *name);
 /* After its listeners and connections have been freed. */
 void srv_tls_release(struct srv_tls *t);
 bool srv_tls_carries(const struct srv_tls *t, const struct kb_conn *conn);
-/* The session of a connection, borrowed. NULL if it is closed or does not use this transport. */
+/* The session of a connection, borrowed. NULL if it is closed or does not use this transport. A
+ * network thread may be using it, so read only its own certificate and the verified chain. */
 const SSL *srv_tls_session(const struct srv_tls *t, const struct kb_conn *conn);
+/* Of a connection that has a session. Borrowed; NULL if the other side showed none. */
+X509 *srv_tls_peer_certificate(const struct kb_conn *conn);
 
 #endif

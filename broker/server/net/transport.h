@@ -7,11 +7,15 @@
 #include <sys/uio.h>
 
 /* How bytes cross a connected socket. Connections do all their I/O through this interface. Its
- * functions never block, and all but handshake run on the loop. */
+ * functions never block, and one thread at a time uses a stream. ref, unref, open and release run
+ * on the state loop. */
+
+struct kb_buf;
 
 struct srv_stream {
-    int fd;      /* non-blocking; the connection owns and closes it */
-    void *state; /* the transport's, or NULL */
+    int fd;               /* non-blocking; the connection owns and closes it */
+    void *state;          /* the transport's, or NULL */
+    struct kb_buf *spare; /* the calling thread's, for use during one write */
     /* Set by handshake and valid until release. Both may be NULL. */
     const char *principal;
     const char *failure; /* worth logging */
@@ -36,6 +40,7 @@ struct srv_handshake_limits {
     size_t slots;           /* handshakes in progress; further ones wait */
     size_t per_address_max; /* unfinished ones of a client address; further ones are closed */
     uint64_t timeout_ms;
+    unsigned threads; /* for clients; 0 = 1 */
 };
 
 /* An implementation with settings, such as certificates, embeds this struct in its own. It must

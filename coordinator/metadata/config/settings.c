@@ -639,6 +639,14 @@ static const struct meta_key settings[] = {
      .choices = "debug|info|warn|error"},
     {KEY("kvorum.log.format", STRING, "text", "The format of log lines on standard error."),
      .choices = "text|json"},
+    {NUMBER("num.network.threads", INT, "3", 0, 16,
+            "Threads for the sockets and TLS of clients and replication. With 0, the state thread "
+            "does that work. If unset, it is half of the usable cores, at most 8, and 0 on one or "
+            "two cores. It is read only from the node's own configuration, at the start.")},
+    {NUMBER("num.io.threads", INT, "8", 0, 16,
+            "Threads that validate and recompress batches. With 0, the state thread validates all "
+            "but large ones. If unset, it follows the cores as num.network.threads does. It is "
+            "read only from the node's own configuration, at the start.")},
     {NUMBER("kvorum.job.threads", INT, "4", 1, 16,
             "Threads for recovery, compaction, snapshots, and validating or recompressing large "
             "batches.")},

@@ -23,6 +23,7 @@ struct setup {
     const char *files;   /* path=content */
     const char *v1_data; /* directories that version 1 created as node 1 of cluster "old", alone */
     const char *expect;  /* parts of setup_summary; with ! in front, parts that must be absent */
+    int cores;
 };
 
 static inline int setup_split(char *list, char **ret)
@@ -139,7 +140,7 @@ static inline void setup_expect(const char *summary, char *part)
 static inline void setup_check(const struct setup *s)
 {
     char root[] = "/tmp/kvorum-setup-XXXXXX";
-    const struct srv_host host = {.root = root, .name = "pod.example"};
+    const struct srv_host host = {.root = root, .name = "pod.example", .cores = s->cores};
     char *environment[SETUP_WORDS_MAX];
     char *argv[SETUP_WORDS_MAX];
     char *env = kb_strdup(s->env != NULL ? s->env : "");

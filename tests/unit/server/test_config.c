@@ -147,7 +147,7 @@ END_TEST
 START_TEST(config__unknown_and_ignored_keys_are_named)
 {
     struct srv_config c;
-    finish(&c, "num.partition=2\nnum.io.threads=8\nzookeeper.set.acl=x\nnum.io.threads=9\n"
+    finish(&c, "num.partition=2\nbackground.threads=8\nzookeeper.set.acl=x\nbackground.threads=9\n"
                "listener.name.x.ssl.key.location=y\nqqqqqq.qqqqq=1\n"
                "retention.hours=3\noffsets.topic.segment.bytes=4294968\n"
                "listener.name.plaintext.num.network.threads=3\n");
@@ -161,7 +161,7 @@ START_TEST(config__unknown_and_ignored_keys_are_named)
     ck_assert_str_eq(c.warnings[3], "f:5: listener.name.x.ssl.key.location is ignored, because "
                                     "this node has no listener of that name");
     ck_assert_str_eq(c.warnings[4],
-                     "these Kafka keys have no effect here: num.io.threads, zookeeper.*, "
+                     "these Kafka keys have no effect here: background.threads, zookeeper.*, "
                      "offsets.topic.segment.bytes, listener.name.*");
     srv_config_release(&c);
 }

@@ -179,7 +179,36 @@ START_TEST(upgrade__keeps_the_identity_of_the_directory)
 }
 END_TEST
 
-UNIT_MAIN("config_container", directory__is_the_mounted_volume,
+START_TEST(threads__follow_the_usable_cores)
+{
+    CHECK_SETUP(.cores = 2, .expect = "[num.network.threads=0]|[num.io.threads=0]");
+    CHECK_SETUP(.cores = 8, .expect = "[num.network.threads=4]|[num.io.threads=4]");
+    CHECK_SETUP(.cores = 64, .expect = "[num.network.threads=8]",
+                .files = "proc/self/cgroup=0::/\n|sys/fs/cgroup/cpu.max=max 100000\n");
+    CHECK_SETUP(.cores = 64, .expect = "[num.network.threads=2]",
+                .files =
+                    "proc/self/cgroup=0::/pod/app\n|sys/fs/cgroup/pod/cpu.max=350000 100000\n");
+    CHECK_SETUP(.cores = 64, .expect = "[num.network.threads=0]",
+                .files = "proc/self/cgroup=3:cpuacct,cpu:/docker/1\n|"
+                         "sys/fs/cgroup/cpu/cpu.cfs_quota_us=50000\n|"
+                         "sys/fs/cgroup/cpu/cpu.cfs_period_us=100000\n");
+    CHECK_SETUP(.cores = 6, .expect = "[num.network.threads=3]",
+                .files = "proc/self/cgroup=3:cpu:/\n|sys/fs/cgroup/cpu/cpu.cfs_quota_us=-1\n|"
+                         "sys/fs/cgroup/cpu/cpu.cfs_period_us=100000\n");
+}
+END_TEST
+
+START_TEST(threads__values_that_were_ignored_still_start)
+{
+    check_env("KAFKA_NUM_NETWORK_THREADS=3", "[num.network.threads=3]| localhost:9092 as|!warning");
+    check_env("KAFKA_NUM_IO_THREADS=500", "[num.io.threads=16]|so 16 is used");
+    check_file("num.io.threads=\nnum.network.threads=-1\n", "is not a number from 0 to 16");
+    check_file("num.io.threads=${env:UNSET}\nnum.network.threads=3 # many\n", "is not a number");
+}
+END_TEST
+
+UNIT_MAIN("config_container", threads__follow_the_usable_cores,
+          threads__values_that_were_ignored_still_start, directory__is_the_mounted_volume,
           directory__any_setting_beats_the_image, directory__existing_data_is_never_abandoned,
           mounted_file__is_read_below_the_environment,
           advertised__is_localhost_for_a_single_broker_without_listeners, memory__fits_the_cgroup,

@@ -29,7 +29,8 @@ START_TEST(values__are_trimmed_and_empty_variables_are_unset)
 {
     check_env("KAFKA_LOG_DIRS=data |KAFKA_NUM_PARTITIONS= 3|KAFKA_COMPRESSION_TYPE=gzip\r",
               "data data;|[num.partitions=3]|[compression.type=gzip]");
-    check_env("CLUSTER_ID=|KAFKA_NUM_PARTITIONS= |KAFKA_LISTENERS=", "node 1;|![");
+    check_env("CLUSTER_ID=|KAFKA_NUM_PARTITIONS= |KAFKA_LISTENERS=",
+              "node 1;|![cluster|![num.part|![listeners");
     check_env("KAFKA_LOG_CLEANUP_POLICY=", "[log.cleanup.policy=]");
     check_env("KAFKA_LOG_DIRS=", "error: log.dirs is empty");
     check_env("KAFKA_LOG_DIRS=\"/data\"", "error|Quotes are part of the value");

@@ -205,10 +205,10 @@ START_TEST(send__slow_reader_is_congested_then_drains)
     ck_assert_uint_eq(s.n_drained, 0);
     uint8_t *in = kb_alloc(total);
     ck_assert_uint_eq(client_read(&s, fd, in, total), total);
+    WORLD_UNTIL(&w, kb_conn_queued_bytes(s.last) == 0);
     rounds(&s, 2);
     ck_assert_uint_eq(s.n_drained, 1);
     ck_assert(!kb_conn_congested(s.last));
-    ck_assert_uint_eq(kb_conn_queued_bytes(s.last), 0);
     (void)kb_free(in);
     (void)close(fd);
     until_closed(&s, 1);

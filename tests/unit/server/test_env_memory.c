@@ -14,7 +14,6 @@ START_TEST(budget__stops_reading_and_goes_on_when_given_back)
     struct kb_budget budget = {.limit_bytes = (size_t)64 * 1024};
     struct kb_conn_options o = {
         .frame_bytes_max = 32 * 1024, .send_high_bytes = 1 << 20, .budget = &budget};
-    struct srv_env_stats stats;
     static uint8_t out[16 * 1024 + 4];
     world_open(&w, NULL);
     service_open(&s, &w, &o);
@@ -29,14 +28,13 @@ START_TEST(budget__stops_reading_and_goes_on_when_given_back)
     for (int i = 0; i < 12; i++) /* 4 fit; the sockets take the others */
         ck_assert_int_eq(send(fds[i % 3], out, sizeof(out), MSG_NOSIGNAL), sizeof(out));
     until_frames(&s, 4);
+    WORLD_UNTIL(&w, world_stats(&w).reading_stopped >= 2);
     rounds(&s, 10);
     ck_assert_uint_eq(s.n_frames, 4);
     ck_assert_uint_le(budget.peak_bytes, budget.limit_bytes);
     budget.awaited_bytes = 0;
     rounds(&s, 2);
     ck_assert_uint_eq(budget.awaited_bytes, sizeof(out) - 4);
-    srv_env_stats(w.srv, &stats);
-    ck_assert_uint_ge(stats.reading_stopped, 2);
     for (size_t i = 0; i < 12; i++) {
         until_frames(&s, i < 8 ? i + 4 : 12);
         ck_assert_uint_le(s.n_frames, i + 4);
@@ -151,7 +149,6 @@ START_TEST(budget__large_frames_that_never_come_hold_up_no_small_one)
                                 .send_high_bytes = 1 << 20,
                                 .budget = &budget,
                                 .answers = &answers};
-    struct srv_env_stats stats;
     uint8_t buffer[64];
     uint8_t in[64];
     int fds[4];
@@ -165,9 +162,7 @@ START_TEST(budget__large_frames_that_never_come_hold_up_no_small_one)
         kb_put_be32(buffer, 400 * 1024);
         client_write(&s, fds[i], buffer, 5);
     }
-    rounds(&s, 5);
-    srv_env_stats(w.srv, &stats);
-    ck_assert_uint_eq(stats.reading_stopped, 1);
+    WORLD_UNTIL(&w, world_stats(&w).reading_stopped == 1);
     size_t size = make_frame(buffer, "heartbeat");
     for (int i = 0; i < 10; i++) {
         client_write(&s, fds[3], buffer, size);
@@ -205,18 +200,18 @@ START_TEST(answers__who_does_not_read_is_closed_when_memory_is_short)
     }
     kb_put_be32(out, sizeof(out) - 4);
     size_t at[8] = {0};
-    for (int turn = 0; turn < 4000 && answers.used_bytes <= answers.limit_bytes; turn++) {
+    for (int turn = 0; s.n_closed == 0; turn++) {
+        ck_assert_int_lt(turn, 30000);
         int i = turn % 8;
         ssize_t n = send(fds[i], out + at[i], sizeof(out) - at[i], MSG_NOSIGNAL);
         at[i] = n > 0 ? (at[i] + (size_t)n) % sizeof(out) : at[i];
-        srv_env_round(w.srv, 0);
+        srv_env_round(w.srv, n > 0 ? 0 : 1);
     }
-    ck_assert_uint_gt(answers.used_bytes, answers.limit_bytes);
-    ck_assert_uint_lt(answers.used_bytes, answers.limit_bytes + 16 * sizeof(out));
+    ck_assert_uint_gt(answers.peak_bytes, answers.limit_bytes);
+    ck_assert_uint_lt(answers.peak_bytes, answers.limit_bytes + 16 * sizeof(out));
     client_write(&s, fds[8], out, sizeof(out));
     ck_assert_uint_eq(client_read(&s, fds[8], in, sizeof(in)), sizeof(in));
     ck_assert_mem_eq(in, out, sizeof(in));
-    ck_assert_uint_ge(s.n_closed, 1);
     ck_assert_uint_le(s.n_closed, 8);
     ck_assert_int_eq(s.reason, KB_CLOSE_LOCAL);
     for (int i = 0; i < 9; i++)
@@ -298,7 +293,7 @@ START_TEST(pause__what_was_read_early_is_bounded)
 END_TEST
 
 /* In place of libc's: time passes when a test says so. */
-static time_t skipped_s;
+static _Atomic time_t skipped_s;
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc has its own */
 int clock_gettime(clockid_t clock, struct timespec *ret)
 {
@@ -326,7 +321,8 @@ START_TEST(budget__frames_that_trickle_make_room_for_others)
     for (int i = 0; i < 4; i++) {
         fds[i] = client_open(&s);
         client_write(&s, fds[i], buffer, i < 3 ? 5 : make_frame(buffer, "heartbeat"));
-        rounds(&s, 2);
+        WORLD_UNTIL(&w,
+                    i < 3 ? budget.used_bytes > (size_t)i * 256 * 1024 : budget.awaited_bytes > 0);
     }
     ck_assert_uint_eq(s.n_frames, 0);
     skipped_s = 31;
@@ -338,6 +334,7 @@ START_TEST(budget__frames_that_trickle_make_room_for_others)
             srv_env_round(w.srv, 0);
     }
     ck_assert_uint_eq(s.n_frames, 1);
+    until_closed(&s, 3);
     ck_assert_uint_eq(s.n_closed, 3);
     for (int i = 0; i < 4; i++)
         (void)close(fds[i]);

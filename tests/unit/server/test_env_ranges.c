@@ -142,7 +142,7 @@ static void check_ranges(struct fixture *f, const struct range *ranges, size_t c
     ck_assert_uint_eq(queue(f, ranges, count, expected), size);
     ck_assert_uint_eq(receive(f, in, size), size);
     ck_assert_int_eq(memcmp(in, expected, size), 0);
-    ck_assert_uint_eq(kb_conn_queued_bytes(f->conn), 0);
+    WORLD_UNTIL(&f->w, kb_conn_queued_bytes(f->conn) == 0);
     (void)kb_free(expected);
     (void)kb_free(in);
 }

@@ -178,6 +178,7 @@ static void start(bool cold)
     struct kb_conn_options options = {.frame_bytes_max = 1 << 20, .send_high_bytes = 1 << 20};
     struct kb_conn_options accepted = options;
     struct kb_listener *listener = NULL;
+    (void)unsetenv("KVORUM_TEST_THREADS"); /* this transport's two ends share their state */
     memset(&tls, 0, sizeof(tls));
     client = server = (struct end){0};
     answers = (struct kb_budget){.limit_bytes = 1 << 20};

@@ -34,6 +34,9 @@ static inline void world_open(struct world *w, const struct srv_env_options *opt
     memset(w, 0, sizeof(*w));
     if (options != NULL)
         o = *options;
+    const char *threads = getenv("KVORUM_TEST_THREADS");
+    if (threads != NULL && o.network_threads == 0)
+        o.network_threads = (unsigned)strtoul(threads, NULL, 10);
     o.exit_fn = world_on_exit;
     o.exit_arg = w;
     (void)snprintf(w->dir, sizeof(w->dir), "./srv-test-XXXXXX");
@@ -58,6 +61,19 @@ static inline void world_until(struct world *w, const bool *flag)
         ck_assert_uint_lt(kb_env_now_ms(w->env), end_ms);
         srv_env_round(w->srv, 50);
     }
+}
+
+/* The same for a condition, such as one that a network thread brings about. */
+#define WORLD_UNTIL(w, condition)                                                                  \
+    for (uint64_t end_ms_ = kb_env_now_ms((w)->env) + 10000; !(condition);                         \
+         srv_env_round((w)->srv, 1))                                                               \
+    ck_assert_uint_lt(kb_env_now_ms((w)->env), end_ms_)
+
+static inline struct srv_env_stats world_stats(struct world *w)
+{
+    struct srv_env_stats stats;
+    srv_env_stats(w->srv, &stats);
+    return stats;
 }
 
 static inline char *world_path(const struct world *w, const char *name)
