@@ -620,6 +620,7 @@ static void fill_self(struct status_build *b)
     SET(r, replicas_catching_up, node_replicas_catching_up(n));
     SET(r, disk_slow, node_disk_is_slow(n));
     SET(r, disk_full, node_lifecycle_disk_is_full(n));
+    api_status_threads(b->rq, r);
 }
 
 static void respond(struct node_request *rq, const void *request, bool fresh)

@@ -117,3 +117,20 @@ Kvorum__StatusMetrics *api_status_metrics(struct node_request *rq, const Kvorum_
         m->topics[m->n_topics++] = make_topic(rq, meta_image_topic_at(image, i), req->log_metrics);
     return rq->arena.failed ? NULL : m;
 }
+
+void api_status_threads(struct node_request *rq, Kvorum__StatusResponse *r)
+{
+    struct kb_thread_group groups[KB_THREAD_GROUPS_MAX];
+    size_t count = kb_env_thread_groups(rq->node->env, groups);
+    Kvorum__StatusThreads *all = kb_arena_new_array(&rq->arena, Kvorum__StatusThreads, count);
+    r->threads = kb_arena_calloc(&rq->arena, count, sizeof(void *));
+    for (size_t i = 0; all != NULL && r->threads != NULL && i < count; i++) {
+        Kvorum__StatusThreads *w = r->threads[r->n_threads++] = &all[i];
+        kvorum__status_threads__init(w);
+        w->name = kc_str(groups[i].name);
+        w->has_count = w->has_busy_us = w->has_busiest_percent = true;
+        w->count = groups[i].threads;
+        w->busy_us = groups[i].busy_us;
+        w->busiest_percent = groups[i].busiest_percent;
+    }
+}

@@ -8,5 +8,7 @@
  * the node, so encode it within the current event. */
 Kvorum__StatusMetrics *api_status_metrics(struct node_request *rq,
                                           const Kvorum__StatusRequest *req);
+/* Adds the load of each thread group, unless the arena is full. */
+void api_status_threads(struct node_request *rq, Kvorum__StatusResponse *r);
 
 #endif

@@ -198,6 +198,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The lag of group {{ $labels.consumergroup }} on {{ $labels.topic }} keeps growing."
+      - alert: KvorumThreadSaturated
+        expr: avg_over_time(kvorum_thread_busiest_ratio{pool=~"state|network|io|append"}[5m]) > 0.8
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A thread of the {{ $labels.pool }} pool on {{ $labels.instance }} uses over 80 % of a core."
       - alert: KvorumLagUnknown
         expr: kvorum_consumergroup_scrape_complete == 0
         for: 15m

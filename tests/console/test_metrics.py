@@ -94,6 +94,7 @@ DISASTERS = {
     "KvorumBucketDamaged": {"kvorum_bucket_damaged_objects": ("0x1500", "1x1500")},
     "KvorumBackupFailed": {"kvorum_backup_failed": ("0x1500", "1x1500")},
     "KvorumBackupOverdue": {"kvorum_backup_age_seconds": ("20000x1500", "20000x1500"), "kvorum_backup_interval_seconds": ("0x1500", "3600x1500")},
+    "KvorumThreadSaturated": {'kvorum_thread_busiest_ratio{pool="state"}': ("0.5x1500", "0.9x1500")},
     "KvorumLagUnknown": {"kvorum_consumergroup_scrape_complete": ("1x1500", "0x1500")},
     "KvorumNodeProblem": {"kvorum_node_problems": ("0x1500", "1x1500")},
 }

@@ -41,6 +41,19 @@ void cli_status_print_stopped(const struct cli_cluster *c, const char *indent, F
     }
 }
 
+static json_t *threads_json(const Kvorum__StatusResponse *s)
+{
+    json_t *groups = json_array();
+    for (size_t i = 0; i < s->n_threads; i++) {
+        const Kvorum__StatusThreads *t = s->threads[i];
+        (void)json_array_append_new(
+            groups, json_pack("{s:s, s:I, s:I, s:I}", "pool", t->name, "count",
+                              (json_int_t)t->count, "busy_ms", (json_int_t)(t->busy_us / 1000),
+                              "busiest_percent", (json_int_t)t->busiest_percent));
+    }
+    return groups;
+}
+
 static json_t *limits_json(const Kvorum__StatusResponse *s)
 {
     json_t *list = json_array();
@@ -95,6 +108,7 @@ static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
     (void)json_object_set_new(more, "counters", counters);
     (void)json_object_set_new(more, "limits", limits_json(s));
     (void)json_object_set_new(more, "storage", storage_json(s));
+    (void)json_object_set_new(more, "threads", threads_json(s));
     (void)json_object_update(o, more);
     json_decref(more);
     return o;

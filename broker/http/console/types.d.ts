@@ -30,6 +30,7 @@ interface UpNode extends NodeBase {
   up: true; responded: true; version: string; uptime_ms: number; disk_bytes: number;
   term: number; leader_id: number; last_index: number; commit_index: number; applied_index: number;
   counters: Record<string, number>; storage: { free_bytes: number | null };
+  threads: { pool: string; count: number; busy_ms: number; busiest_percent: number }[];
   histograms: { produce: number[]; sync: number[] };
   view: { leaders: number; leaderless: number; peers: { node_id: number; connected: boolean }[] };
 }

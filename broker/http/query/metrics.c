@@ -65,6 +65,24 @@ static void print_node(FILE *out, const Kvorum__StatusResponse *s)
                       s->limits[i]->name, s->limits[i]->hits);
 }
 
+static void print_threads(FILE *out, const Kvorum__StatusResponse *s)
+{
+    static const struct family families[] = {
+        {"kvorum_threads", "gauge", "Threads in the group."},
+        {"kvorum_thread_busy_seconds_total", "counter", "CPU time of the group's threads."},
+        {"kvorum_thread_busiest_ratio", "gauge",
+         "Share of a core that the group's busiest thread recently used."},
+    };
+    for (size_t k = 0; k < COUNT(families); k++) {
+        http_metric_family(out, families[k].name, families[k].type, families[k].help);
+        for (size_t i = 0; i < s->n_threads; i++) {
+            const Kvorum__StatusThreads *t = s->threads[i];
+            double values[] = {t->count, (double)t->busy_us / 1e6, t->busiest_percent / 100.0};
+            (void)fprintf(out, "%s{pool=\"%s\"} %.15g\n", families[k].name, t->name, values[k]);
+        }
+    }
+}
+
 /* The broker is our parent process, so we also share its working directory and mounts. */
 static void print_resources(FILE *out, const Kvorum__StatusResponse *s)
 {
@@ -435,6 +453,7 @@ static int print_all(const struct cli_args *args, const Kvorum__StatusResponse *
     }
     print_node(args->out, s);
     print_resources(args->out, s);
+    print_threads(args->out, s);
     print_directories(args->out, s);
     print_counters(args->out, s);
     print_conditions(args->out, s);

@@ -128,6 +128,13 @@ function detailsTab(signal, id) {
 }
 
 /** @param {ClusterNode} node */
+function threadLoad(node) {
+  const pools = node.responded ? node.threads.filter((t) => t.count > 0) : [];
+  return pools.length > 0 && h("p", {}, "Busiest thread of each pool, in % of a core: ",
+    pools.map((t) => `${t.pool} ${number(t.busiest_percent)}`).join(", "));
+}
+
+/** @param {ClusterNode} node */
 const summary = (node) => [
   !node.up && notice("bad", `This node cannot be reached (${node.error}).`),
   h("div.card.tiles.many", {}, facts({
@@ -140,6 +147,7 @@ const summary = (node) => [
     "Replicas in sync": `${number(node.up ? node.in_isr : 0)} / ${number(node.assigned)}`,
     "Free space": freeText(node),
   })),
+  threadLoad(node),
 ];
 
 /** @type {Page} */
@@ -150,7 +158,7 @@ export function brokerPage(signal, params) {
   return () => {
     const node = nodeNamed(name);
     return [
-      node ? summary(node) : [null, null],
+      node ? summary(node) : [null, null, null],
       tabs("Broker", { details: "Details", configuration: "Configuration" }, current, (tab) => href("brokers", { name, tab })),
       current === "configuration" && node?.controller_only
         ? empty("This node is only a controller", ["To see or change its configs, use ", h("code", {}, "kafka-configs.sh --bootstrap-controller"), " of Apache Kafka."])
