@@ -10,6 +10,12 @@ USERS = ("admin", "app", "stranger")  # with ACLs: a super user, one with access
 PLAIN_MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule"
 
 
+def thread_settings(by_default=None):
+    """So many network and I/O threads, unless KVORUM_TEST_THREADS says otherwise. None leaves it to the broker."""
+    count = os.environ.get("KVORUM_TEST_THREADS") or by_default
+    return {} if count is None else {"num.network.threads": count, "num.io.threads": count}
+
+
 def password(user):
     return f"{user}-only-for-tests"
 
@@ -83,6 +89,7 @@ class Credentials:
     def node_settings(self, node):
         layout = self.layout
         settings = {"listeners": ",".join(f"{name}://{node.host}:{port}" for name, port in layout.listeners(node).items())}
+        settings |= thread_settings(4 if layout.security == "mtls" else None)
         if layout != DEFAULT:
             settings |= {"controller.listener.names": "CONTROLLER",
                          "listener.security.protocol.map": f"CONTROLLER:{layout.protocol},{layout.protocol}:{layout.protocol}",

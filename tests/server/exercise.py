@@ -20,6 +20,7 @@ import wire
 from admin import Admin
 from brokers import free_ports
 from crowd import BULK, BULK_BATCHES, BULK_PARTITIONS, PARTITIONS, TOPIC, Crowd, Lost, produce_request
+from layouts import thread_settings
 from load import Failure
 
 REPORT_STATUS = 66  # of a process about which the sanitizer has said something
@@ -114,7 +115,7 @@ class Exercise:
             bucket = {"kvorum.bucket.dir": os.path.join(self.cluster.dir, "bucket")}
             os.mkdir(bucket["kvorum.bucket.dir"])
         for b in self.cluster.brokers:
-            b.write_config(SETTINGS | bucket | {"log.dirs": ",".join(storage.directories(b)),
+            b.write_config(SETTINGS | thread_settings(0 if b.id == 3 else 4) | bucket | {"log.dirs": ",".join(storage.directories(b)),
                                                 "kvorum.http.listener": "%s:%d" % (b.host, b.http_port)})
 
     def start(self, broker):

@@ -10,6 +10,8 @@ from programs import BUILD, KVORUM, ROOT
 
 SANITIZERS = os.environ.get("SANITIZERS", "thread address").split()
 UNITS = sorted(path.stem.removeprefix("test_") for path in (ROOT / "tests/unit/server").glob("test_*.c"))
+UNIT_RUNS = [*(pytest.param(unit, 0, id=unit) for unit in UNITS),
+             *((unit, 4) for unit in ("env_dial", "env_frames", "env_memory", "env_ranges"))]
 PHASE_S = 8
 
 pytestmark = pytest.mark.timeout(3600)  # a test may have to build first
@@ -32,10 +34,11 @@ def test_three_brokers(bench, sanitizer, phase_s, tmp_path, note):
     note(", ".join(f"{what} {count}" for what, count in sorted(exercise.crowd.counts.items())))
 
 
-@pytest.mark.parametrize("unit", UNITS if "thread" in SANITIZERS else [])
-def test_unit_program(unit, tmp_path):
+@pytest.mark.parametrize(("unit", "threads"), UNIT_RUNS if "thread" in SANITIZERS else [])
+def test_unit_program(unit, threads, tmp_path):
     """ThreadSanitizer does not follow threads in forked children. A process that a second signal ends joins no threads."""
-    variables = {"CK_FORK": "no", "TSAN_OPTIONS": f"halt_on_error=0 exitcode=66 report_thread_leaks=0 log_path={tmp_path}/report"}
+    variables = {"CK_FORK": "no", "KVORUM_TEST_THREADS": str(threads),
+                 "TSAN_OPTIONS": f"halt_on_error=0 exitcode=66 report_thread_leaks=0 log_path={tmp_path}/report"}
     done = subprocess.run([*same_addresses(), *built("thread", f"tests/unit/server/test_server_{unit}")], env=os.environ | variables,
                           timeout=600, check=False)
     found = "".join(Path(path).read_text() for path in reports(tmp_path))

@@ -1,0 +1,32 @@
+"""Network threads carry the bytes of clients and of replication, and the node reports the load of each pool."""
+import json
+import subprocess
+from pathlib import Path
+
+import pytest
+from load import wait_until
+
+VALUE_BYTES, RECORDS = 16000, 1000
+
+
+def socket_bytes(broker, name):
+    """What the threads of this name have read. Records are served from the tail cache, so little of it is from files."""
+    tasks = [task for task in Path(f"/proc/{broker.process.pid}/task").iterdir() if (task / "comm").read_text().strip() == name]
+    return sum(int((task / "io").read_text().split()[1]) for task in tasks)
+
+
+@pytest.mark.layouts(["combined-plaintext", "separate-mtls"])
+def test_network_threads_read_the_records(bench, new_cluster):
+    cluster = new_cluster(3, {"num.network.threads": 2, "num.io.threads": 4})
+
+    def kvorum(*words, text=""):
+        return subprocess.check_output([bench.binary, *words, *cluster.admin_flags()], input=text, text=True, timeout=120)
+
+    kvorum("topic", "create", "bulk", "-p", "3")
+    kvorum("produce", "bulk", text=("x" * VALUE_BYTES + "\n") * RECORDS)
+    nodes = {node["node_id"]: node for node in json.loads(kvorum("status", "-o", "json"))["node_list"]}
+    for broker in cluster.brokers:
+        wait_until("all records on network threads", lambda b=broker: socket_bytes(b, "kv-net") > VALUE_BYTES * RECORDS, timeout=30)
+        pools = {pool["pool"]: pool for pool in nodes[broker.id]["threads"]}
+        assert (pools["state"]["count"], pools["network"]["count"]) == (1, 2)
+        assert pools["state"]["busy_ms"] > 0 and pools["network"]["busy_ms"] > 0
