@@ -4,6 +4,7 @@
 #include "broker/node/partition/move.h"
 #include "broker/node/partition/trash.h"
 #include "broker/node/upkeep/private.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/mutant.h"
 #include "replication/log/format/head.h"
 #include "replication/log/format/index.h"
@@ -202,6 +203,12 @@ static void compact_config(struct node *n, const struct meta_log_config *m,
     };
 }
 
+static bool is_from_mirror(const struct node_partition *p)
+{
+    const struct meta_partition *m = node_partition_metadata(p);
+    return m != NULL && m->topic->mirrored != NULL && !meta_topic_is_from_backup(m->topic);
+}
+
 static size_t closed_segments(struct node_partition *p, struct log_compact_segment **ret,
                               int64_t *ret_end)
 {
@@ -343,6 +350,7 @@ static void compact_start(struct node *n, struct candidate *best, int64_t wall_m
         .replicated_offset = node_partition_replicated_offset(p),
         .keeps_expired = node_restore_keeps_tombstones(p, best->config.delete_retention_ms,
                                                        wall_ms),
+        .renews_horizons = is_from_mirror(p),
         .config = best->config,
         .now_wall_ms = wall_ms,
         .horizon_from_ms = node_latest_ms(n),

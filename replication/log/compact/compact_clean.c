@@ -117,9 +117,17 @@ static bool is_last_of_producer(const struct compact *c, const struct kw_batch *
     return kw_batch_is(b, KW_BATCH_CONTROL) && b->producer_epoch == p->epoch;
 }
 
+/* A copied horizon began when the source removed the older records, which are still here. */
+static bool has_horizon(const struct compact *c, const struct kw_batch *b)
+{
+    bool copied = c->in->renews_horizons && kw_batch_last_offset(b) >= c->in->first_dirty &&
+                  !KB_MUTANT("mirror-keeps-source-horizon");
+    return kw_batch_is(b, KW_BATCH_HORIZON) && !copied;
+}
+
 static bool may_purge(const struct compact *c, const struct kw_batch *b)
 {
-    return kw_batch_is(b, KW_BATCH_HORIZON) && b->base_timestamp <= c->in->now_wall_ms &&
+    return has_horizon(c, b) && b->base_timestamp <= c->in->now_wall_ms &&
            kw_batch_last_offset(b) < c->in->replicated_offset && !c->in->keeps_expired &&
            !KB_MUTANT("tombstones-for-ever");
 }
@@ -240,7 +248,7 @@ static int clean_control(struct compact_cleaner *cl, const struct kw_batch *b, b
         c->result->purged_below = kw_batch_last_offset(b) + 1;
         return put_empty(cl, b, needed);
     }
-    if (kw_batch_is(b, KW_BATCH_HORIZON))
+    if (has_horizon(c, b))
         return put(cl, b->data, b->size);
     return put_some(cl, b, new_horizon(c), NULL);
 }
@@ -289,8 +297,7 @@ static int clean_data(struct compact_cleaner *cl, const struct kw_batch *b, bool
         c->result->purged_below = kw_batch_last_offset(b) + 1;
     if (j.kept == 0)
         return put_empty(cl, b, needed);
-    bool horizon = j.tombstones != 0 && !kw_batch_is(b, KW_BATCH_HORIZON) &&
-                   kw_batch_last_offset(b) < c->map_end;
+    bool horizon = j.tombstones != 0 && !has_horizon(c, b) && kw_batch_last_offset(b) < c->map_end;
     if (j.kept == b->record_count && !horizon)
         return put(cl, b->data, b->size);
     return put_some(cl, b, horizon ? new_horizon(c) : -1, keeps);
