@@ -54,7 +54,7 @@ def test_records_that_the_source_deleted_too_early(mirror, source, target, page)
     fill(source, "orders", range(10, 30))
     delete_records(source, "orders", 20)
     page.run("resume")
-    assert set(halt(mirror, "records_deleted")) == {"recopy", "failover"}
+    assert set(halt(mirror, "records_deleted")) == {"recopy", "failover", "resume"}
     mirror("recopy", "orders", code=2)
     mirror("recopy", "missing", "--yes", code=3)
     assert len(records(target, "orders")) == 10

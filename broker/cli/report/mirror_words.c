@@ -39,7 +39,7 @@ static void append_pattern(const char *topic, struct kb_buf *ret)
     kb_buf_append_str(ret, "'");
 }
 
-enum { RESUME = 1, RECOPY = 2, DELETE = 4 };
+enum { RESUME = 1, RECOPY = 2, DELETE = 4, SKIP = 8 };
 
 /* The last row is for other reasons. */
 static const struct remedy {
@@ -47,7 +47,7 @@ static const struct remedy {
     const char *first; /* a sentence */
     unsigned commands; /* besides failover */
 } remedies[] = {
-    {"records_deleted", "", RECOPY},
+    {"records_deleted", "", SKIP | RECOPY},
     {"recreated", "", RECOPY},
     {"truncated", "", RECOPY},
     {"diverged", "", RECOPY},
@@ -66,11 +66,22 @@ void cli_words_remedy(const char *mirror, const char *topic, const char *reason,
     while (r->reason != NULL && strcmp(r->reason, reason) != 0)
         r++;
     kb_buf_append_str(ret, r->first);
-    if ((r->commands & RESUME) != 0)
-        kb_buf_printf(ret, "To try again: kvorum mirror resume %s\n", mirror);
+    if ((r->commands & RESUME) != 0) {
+        kb_buf_printf(ret, "To try again: kvorum mirror resume %s --topics ", mirror);
+        append_pattern(topic, ret);
+        kb_buf_append_str(ret, "\n");
+    }
     kb_buf_printf(ret, "To keep the copy and make it writable: kvorum mirror failover %s --topics ",
                   mirror);
     append_pattern(topic, ret);
+    if ((r->commands & SKIP) != 0) {
+        kb_buf_printf(ret,
+                      "\nTo delete the copy's older records and continue at the source's start, "
+                      "now and in future: "
+                      "kvorum mirror resume %s --skip-deleted --topics ",
+                      mirror);
+        append_pattern(topic, ret);
+    }
     if ((r->commands & RECOPY) != 0)
         kb_buf_printf(ret,
                       "\nTo copy the topic again, and lose the records that only the copy has: "

@@ -11,6 +11,9 @@ static CLI_OPTION(opt_group_pattern, 0, "groups", "REGEX", CLI_TEXT, mirror.grou
 static CLI_OPTION(opt_acls, 0, "acls", NULL, CLI_SWITCH, mirror.acls, "also copy ACLs");
 static CLI_OPTION(opt_despite_errors, 0, "force", NULL, CLI_SWITCH, force,
                   "create it although the check finds errors");
+static CLI_OPTION(opt_skip_deleted, 0, "skip-deleted", NULL, CLI_SWITCH, mirror.skip_deleted,
+                  "these topics skip what the source deletes before it is copied, until they are "
+                  "resumed without this");
 static CLI_OPTION(opt_latest, 0, "latest", NULL, CLI_SWITCH, backup.latest,
                   "the newest backup, instead of an id");
 static CLI_OPTION(opt_full, 0, "full", NULL, CLI_SWITCH, backup.full,
@@ -83,10 +86,14 @@ static const struct cli_command commands[] = {
     {.noun = "mirror",
      .verb = "resume",
      .run = cli_mirror_resume,
+     .options = {&opt_topic_pattern, &opt_skip_deleted},
      .operands = {"NAME", 1, 1},
-     .summary = "end a pause, retry halted partitions, and cancel a promotion that still waits",
+     .summary = "end a pause, retry halted topics, and cancel a promotion that still waits",
      .description = "A partition halts again if the cause remains; kvorum mirror status names it.",
-     .examples = {"kvorum mirror resume old"}},
+     .examples = {"kvorum mirror resume old",
+                  "kvorum mirror resume old --topics '.*-repartition' --skip-deleted"},
+     .option_docs = {{&opt_topic_pattern,
+                      "also end the halts of the topics whose whole name matches"}}},
     {.noun = "mirror",
      .verb = "verify",
      .run = cli_mirror_verify,

@@ -24,7 +24,7 @@ static const struct {
               "topic rm", "config get", "config set", "config unset", "config explain", "group ls",
               "group describe", "group rm", "quorum status", "quorum replication", "leader elect",
               "produce", "consume")},
-    {{"to"}, "token-file", COMMANDS("produce")},
+    {{"to"}, "token-file", COMMANDS("mirror resume", "produce")},
     {{"u"}, "unclean", COMMANDS("leader elect")},
 };
 

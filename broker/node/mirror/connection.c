@@ -206,8 +206,10 @@ static struct mirror_response *response_new(struct mirror_connection *c, struct 
     struct node *n = c->source->node;
     struct mirror_response *r = kb_new(struct mirror_response);
     size_t limit = (size_t)(n->config.memory_max_bytes / ARENA_MEMORY_PARTS);
-    *r = (struct mirror_response){
-        .version = c->header.api_version, .frame = kb_block_ref(frame), .refs_ = 1};
+    *r = (struct mirror_response){.connection_id = c->id,
+                                  .version = c->header.api_version,
+                                  .frame = kb_block_ref(frame),
+                                  .refs_ = 1};
     kb_arena_init(&r->arena_, limit > ARENA_BYTES_MIN ? limit : ARENA_BYTES_MIN);
     r->arena_.budget = &n->client_budget;
     return r;
@@ -332,6 +334,7 @@ void mirror_connection_open(struct mirror_connection *c)
     KB_ASSERT(c->source->settings->error == NULL);
     KB_ASSERT(kcl_settings_have_tls(&c->source->settings->client) == (options.tls != NULL));
     c->state = MIRROR_OPENING;
+    c->id = ++c->source->opened_count;
     c->settings = mirror_settings_ref(c->source->settings);
     c->used_ms = node_now(n);
     c->conn = kb_env_connect(n->env, c->address.host, c->address.port, CONNECT_TIMEOUT_MS, &options,

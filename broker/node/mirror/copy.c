@@ -17,15 +17,18 @@ static bool is_legal(enum copy_state from, enum copy_state to)
     enum {
         ALWAYS = 1U << COPY_STOPPED | 1U << COPY_SEALING | 1U << COPY_GONE,
         FAILS = ALWAYS | 1U << COPY_UNROUTED | 1U << COPY_HALTING,
+        TAKES = FAILS | 1U << COPY_FETCHING | 1U << COPY_APPENDING | 1U << COPY_NEW_EPOCH,
     };
     static const unsigned next[COPY_STATES_] = {
         [COPY_STOPPED] = ALWAYS | 1U << COPY_UNROUTED,
         [COPY_UNROUTED] = FAILS | 1U << COPY_FETCHING,
-        [COPY_FETCHING] = FAILS | 1U << COPY_FETCHING | 1U << COPY_APPENDING |
-                          1U << COPY_NEW_EPOCH | 1U << COPY_FINDING_START,
+        [COPY_FETCHING] = TAKES | 1U << COPY_COMPARING | 1U << COPY_READING_CONFIGS |
+                          1U << COPY_FINDING_START | 1U << COPY_FINDING_END,
+        [COPY_COMPARING] = TAKES | 1U << COPY_READING_CONFIGS,
+        [COPY_READING_CONFIGS] = TAKES,
         [COPY_APPENDING] = FAILS | 1U << COPY_FETCHING,
         [COPY_NEW_EPOCH] = FAILS | 1U << COPY_FETCHING,
-        [COPY_FINDING_START] = FAILS | 1U << COPY_FETCHING | 1U << COPY_FINDING_END,
+        [COPY_FINDING_START] = TAKES | 1U << COPY_FINDING_END,
         [COPY_FINDING_END] = FAILS,
         [COPY_HALTING] = ALWAYS | 1U << COPY_UNROUTED,
         [COPY_SEALING] = ALWAYS,
@@ -39,7 +42,14 @@ void mirror_copy_set_state(struct mirror_copy *c, enum copy_state state)
     KB_ASSERT(is_legal(c->state, state));
     if (c->state == COPY_APPENDING)
         node_mirror_append_cancel(&c->append);
+    if (c->state == COPY_COMPARING) {
+        node_read_cancel(&c->proof.read);
+        node_read_release(&c->proof.read);
+    }
+    c->held_frame = kb_block_unref(c->held_frame);
     mirror_lag_update(c);
+    if (state < COPY_FETCHING || state > COPY_FINDING_END)
+        c->proof.done = false;
     if (state == COPY_SEALING)
         c->final_end = node_partition_log_end(c->partition);
     if (state != COPY_UNROUTED) {
@@ -55,6 +65,14 @@ void mirror_copy_set_state(struct mirror_copy *c, enum copy_state state)
         mirror_report(c);
     else if (state == COPY_GONE)
         mirror_report_forget(c);
+}
+
+void mirror_copy_hold(struct mirror_copy *c, enum copy_state state, struct kb_view records,
+                      struct kb_block *frame)
+{
+    mirror_copy_set_state(c, state);
+    c->held_frame = frame != NULL ? kb_block_ref(frame) : NULL;
+    c->held_records = records;
 }
 
 int64_t mirror_copy_offset(const struct mirror_copy *c)
@@ -117,6 +135,14 @@ void mirror_copy_retry_error(struct mirror_copy *c, int16_t error)
     else
         mirror_copy_retry(c, "the source responded with %s. If this lasts, check its partition",
                           kw_error_name(error));
+}
+
+void mirror_copy_retry_corrupt(struct mirror_copy *c, int64_t offset)
+{
+    mirror_copy_retry(c,
+                      "the source's batch at offset %lld is corrupt. If this lasts, move the "
+                      "partition's leadership there to another replica",
+                      (long long)offset);
 }
 
 void mirror_copy_halt(struct mirror_copy *c, const char *reason, const char *format, ...)

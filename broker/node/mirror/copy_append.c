@@ -1,5 +1,4 @@
 /* What a source's response means for one partition: an append, a new epoch, a retry or a halt. */
-#include "broker/node/base/image.h"
 #include "broker/node/mirror/fetch_private.h"
 #include "proto/base/mutant.h"
 
@@ -12,14 +11,6 @@ static void halt_old_format(struct mirror_copy *c, int64_t offset)
     mirror_copy_halt(c, "old_format",
                      "the source's records at offset %lld have the format of Kafka 0.10 or earlier",
                      (long long)offset);
-}
-
-static void retry_corrupt(struct mirror_copy *c, int64_t offset)
-{
-    mirror_copy_retry(c,
-                      "the source's batch at offset %lld is corrupt. If this lasts, move the "
-                      "partition's leadership there to another replica",
-                      (long long)offset);
 }
 
 static void on_appended(struct node_mirror_append *op)
@@ -45,7 +36,7 @@ static void on_appended(struct node_mirror_append *op)
         mirror_copy_retry(c, MIRROR_DISK_FULL);
         break;
     case NODE_MIRROR_CORRUPT:
-        retry_corrupt(c, op->bad_offset);
+        mirror_copy_retry_corrupt(c, op->bad_offset);
         break;
     case NODE_MIRROR_OLD_FORMAT:
         halt_old_format(c, op->bad_offset);
@@ -67,7 +58,7 @@ static void append(struct mirror_copy *c, struct node_mirror_append op)
     op.fetch_offset = mirror_copy_offset(c);
     op.source_start = c->source.start;
     op.source_end = c->source.end;
-    op.until_committed = c->member != NULL && c->member->link->yields;
+    op.until_committed |= c->member != NULL && c->member->link->yields;
     op.done = on_appended;
     op.user = c;
     c->append = op;
@@ -93,25 +84,6 @@ static void commit_epoch(struct mirror_copy *c, int32_t epoch, int64_t offset)
     c->report.epoch = epoch < 0 ? -1 : epoch;
     c->report.epoch_offset = offset > next ? offset : next;
     mirror_copy_set_state(c, COPY_NEW_EPOCH);
-}
-
-/* The source removes a tombstone or a marker no sooner than delete.retention.ms after it was
- * written, and the copy has all that was written before complete_ms. Offsets that are missing
- * later than that may have been the tombstones of records that the copy has. True: it halts. */
-static bool halts_at_gap(struct mirror_copy *c, const struct meta_partition *m, int64_t offset)
-{
-    struct meta_log_config config;
-    int64_t lag_ms = node_wall_ms(c->node) - c->complete_ms;
-    node_topic_log_config(c->node, &m->topic->id, &config);
-    if (!config.cleanup_compact || lag_ms <= config.delete_retention_ms ||
-        !node_mirror_holds_records(c->partition) || KB_MUTANT("mirror-misses-tombstones"))
-        return false;
-    mirror_copy_halt(c, "tombstones_lost",
-                     "the source has compacted records near offset %lld while the copy was %lld ms "
-                     "behind. That exceeds delete.retention.ms (%lld), so the copy may have missed "
-                     "tombstones or transaction markers",
-                     (long long)offset, (long long)lag_ms, (long long)config.delete_retention_ms);
-    return true;
 }
 
 /* The leading batches of a response that can be appended. */
@@ -153,13 +125,16 @@ static struct run scan(const struct mirror_copy *c, const struct meta_partition 
 }
 
 static void take_records(struct mirror_copy *c, const struct meta_partition *m,
-                         struct kb_view records, struct kb_block *frame)
+                         struct kb_view records, struct kb_block *frame,
+                         const struct mirror_compaction *configs)
 {
     struct run run = scan(c, m, records);
     int64_t offset = mirror_copy_offset(c);
-    if (run.gap_offset >= 0 && halts_at_gap(c, m, run.gap_offset))
+    if (configs != NULL && !mirror_gaps_admit(c, m, *configs, run.gap_offset))
         return;
-    if (run.size > 0) {
+    if (run.size > 0 && configs == NULL && mirror_gaps_need_configs(c, run.gap_offset)) {
+        mirror_copy_hold(c, COPY_READING_CONFIGS, records, frame);
+    } else if (run.size > 0) {
         append(c, (struct node_mirror_append){.block = frame,
                                               .position = (size_t)(records.data - frame->data),
                                               .size = run.size});
@@ -168,9 +143,12 @@ static void take_records(struct mirror_copy *c, const struct meta_partition *m,
     } else if (run.reason == RUN_OLD_FORMAT) {
         halt_old_format(c, offset);
     } else if (run.reason == RUN_CORRUPT) {
-        retry_corrupt(c, offset);
+        mirror_copy_retry_corrupt(c, offset);
     } else if (offset > node_partition_log_end(c->partition) && offset == c->source.end) {
         append(c, (struct node_mirror_append){0}); /* an empty partition has an offset too */
+    } else if (c->state != COPY_FETCHING) {
+        c->error = kb_free(c->error);
+        mirror_copy_set_state(c, COPY_FETCHING);
     } else {
         c->error = kb_free(c->error);
         c->member->confirmed = true;
@@ -225,31 +203,81 @@ void mirror_copy_fetched(struct mirror_copy *c, const struct kw_fetch_response_p
         take_offsets(c, p);
         mirror_copy_retry(c, "%s", c->obstacle);
         node_mirror_follow_start(c->partition, c->source.start);
+    } else if (c->proof.done) {
+        take_offsets(c, p);
+        take_records(c, m, kw_bytes_view(p->records), frame, NULL);
+    } else if (p->high_watermark < offset) {
+        mirror_copy_set_state(c, COPY_FINDING_END);
     } else {
         take_offsets(c, p);
-        take_records(c, m, kw_bytes_view(p->records), frame);
+        mirror_proof_fetched(c, kw_bytes_view(p->records), frame);
     }
 }
 
-/* Only a mutant calls this. */
-static void skip_ahead(struct mirror_copy *c, int64_t start)
+/* Abort markers for the open transactions, at the offsets from the log's end on. Returns the offset
+ * after them. */
+static int64_t make_aborts(const struct mirror_copy *c, struct kb_buf *ret)
 {
-    mirror_copy_set_state(c, COPY_FETCHING);
-    c->source.end = start;
-    append(c, (struct node_mirror_append){.empty_until = start});
+    int64_t offset = node_partition_log_end(c->partition);
+    const void *cursor = NULL;
+    struct log_producer_info p;
+    while (log_producers_next(node_partition_producers(c->partition), &cursor, &p)) {
+        if (p.txn_first_offset < 0 || KB_MUTANT("mirror-skip-leaves-transaction"))
+            continue;
+        struct kb_block *marker = kw_batch_new_marker(
+            KW_CONTROL_ABORT, p.coordinator_epoch, p.producer_id, p.epoch, node_wall_ms(c->node));
+        kw_batch_set_offset(marker->data, offset++, c->leader_epoch);
+        kb_buf_append(ret, marker->data, marker->size);
+        (void)kb_block_unref(marker);
+    }
+    return offset;
+}
+
+/* Move the log's end and start to the source's start. The markers of open transactions may be among
+ * the deleted offsets, so the copy ends those itself. False: there are too few offsets for that. */
+static bool skip_deleted(struct mirror_copy *c, const struct meta_partition *m, int64_t start)
+{
+    int64_t end = node_partition_log_end(c->partition);
+    struct kb_buf aborts = {0};
+    bool fits = make_aborts(c, &aborts) <= start;
+    if (fits && !has_epoch(c, m, start - 1, -1)) {
+        commit_epoch(c, -1, end);
+    } else if (fits) {
+        struct kb_block *block = aborts.size > 0 ? kb_block_copy(aborts.data, aborts.size) : NULL;
+        kb_log_warn("mirror", "event=mirror_skipped mirror=%s tp=%s from=%lld to=%lld",
+                    c->feed->name, node_partition_name(c->partition), (long long)end,
+                    (long long)start);
+        c->proof.done = true;
+        c->member->link->session_lost = true; /* so that it reports its offsets again */
+        c->source.start = start;
+        c->source.end = c->source.end > start ? c->source.end : start;
+        append(c, (struct node_mirror_append){.block = block,
+                                              .size = aborts.size,
+                                              .empty_until = start,
+                                              .until_committed = true});
+        (void)kb_block_unref(block);
+    }
+    kb_buf_release(&aborts);
+    return fits;
 }
 
 static void found_start(struct mirror_copy *c, int64_t start)
 {
+    const struct meta_partition *m = mirror_copy_metadata(c);
+    bool skips = m != NULL &&
+                 (m->topic->mirrored->skips_deleted || KB_MUTANT("mirror-skips-ahead"));
     int64_t end = node_partition_log_end(c->partition);
     bool unstarted = node_mirror_is_unstarted(c->partition);
     if (unstarted && start != c->first_offset) {
         c->first_offset = start;
         mirror_copy_set_state(c, COPY_FETCHING);
     } else if (!unstarted && start > end) {
-        mirror_copy_halt(c, "records_deleted",
-                         "the source deleted the offsets %lld to %lld before they were copied",
-                         (long long)end, (long long)start - 1);
+        if (!skips || !skip_deleted(c, m, start))
+            mirror_copy_halt(c, "records_deleted",
+                             "the source deleted the offsets %lld to %lld before they were copied",
+                             (long long)end, (long long)start - 1);
+    } else if (mirror_copy_is_proving(c) && start > c->proof.offset) {
+        mirror_proof_found_start(c, start);
     } else {
         mirror_copy_set_state(c, COPY_FINDING_END);
     }
@@ -261,10 +289,7 @@ void mirror_copy_found(struct mirror_copy *c, const struct kw_list_offsets_respo
     if (p->error_code != KW_NONE)
         mirror_copy_retry_error(c, p->error_code);
     else if (p->offset >= 0 && c->state == COPY_FINDING_START)
-        KB_MUTANT("mirror-skips-ahead") && p->offset > end &&
-                !node_mirror_is_unstarted(c->partition)
-            ? skip_ahead(c, p->offset)
-            : found_start(c, p->offset);
+        found_start(c, p->offset);
     else if (p->offset >= 0 && p->offset < end)
         mirror_copy_halt(c, "truncated",
                          "the source's log now ends at offset %lld, and the copy at offset %lld",
@@ -275,18 +300,40 @@ void mirror_copy_found(struct mirror_copy *c, const struct kw_list_offsets_respo
 
 /* Before 4.0, Kafka's cleaner may remove the last batch, and then no fetch reaches the log end. The
  * offsets that are skipped get no source epoch, because a wrong one would look like divergence. */
-void mirror_copy_drained(struct mirror_copy *c)
+static void skip_compacted(struct mirror_copy *c, const struct meta_partition *m,
+                           struct mirror_compaction configs)
 {
-    const struct meta_partition *m = mirror_copy_metadata(c);
     int64_t offset = mirror_copy_offset(c);
-    struct meta_log_config config;
-    if (m == NULL || meta_mirror_fetching(c->node->image, m) == NULL || offset >= c->source.end)
-        return;
-    node_topic_log_config(c->node, &m->topic->id, &config);
-    if (!config.cleanup_compact || halts_at_gap(c, m, offset))
+    if (!mirror_gaps_admit(c, m, configs, offset))
         return;
     if (has_epoch(c, m, c->source.end - 1, -1))
         append(c, (struct node_mirror_append){.empty_until = c->source.end});
     else
         commit_epoch(c, -1, offset);
+}
+
+void mirror_copy_drained(struct mirror_copy *c)
+{
+    if (!node_partition_settings(c->partition)->cleanup_compact)
+        return;
+    if (mirror_copy_is_proving(c))
+        mirror_proof_found_nothing(c);
+    else if (mirror_copy_offset(c) < c->source.end)
+        mirror_copy_hold(c, COPY_READING_CONFIGS, (struct kb_view){0}, NULL);
+}
+
+void mirror_copy_take_held(struct mirror_copy *c, const struct mirror_compaction *configs)
+{
+    const struct meta_partition *m = mirror_copy_metadata(c);
+    struct kb_block *frame = c->held_frame;
+    KB_ASSERT(c->proof.done);
+    KB_ASSERT(frame != NULL || configs != NULL);
+    c->held_frame = NULL;
+    if (m == NULL || meta_mirror_fetching(c->node->image, m) == NULL)
+        mirror_copy_set_state(c, COPY_STOPPED);
+    else if (frame != NULL)
+        take_records(c, m, c->held_records, frame, configs);
+    else
+        skip_compacted(c, m, *configs);
+    (void)kb_block_unref(frame);
 }

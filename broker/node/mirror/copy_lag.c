@@ -24,7 +24,8 @@ static int64_t committed_end(const struct mirror_copy *c)
 
 void mirror_lag_update(struct mirror_copy *c)
 {
-    if (c->source.end < 0 || !node_partition_is_open(c->partition) || c->node->freeing)
+    if (c->source.end < 0 || !c->proof.done || !node_partition_is_open(c->partition) ||
+        c->node->freeing)
         return;
     if (c->member != NULL && c->member->confirmed)
         c->source.heard_ms = later(c->source.heard_ms, c->member->link->heard_ms);
@@ -57,6 +58,7 @@ struct mirror_progress mirror_lag_progress(struct mirror_copy *c)
     bool known = c->source.end >= 0;
     mirror_lag_update(c);
     struct mirror_progress p = {
+        .unproved = !c->proof.done,
         .source_start = c->source.start,
         .source_last_stable = c->source.last_stable,
         .source_end = c->source.end,
@@ -64,7 +66,7 @@ struct mirror_progress mirror_lag_progress(struct mirror_copy *c)
         .lag_records = known ? later(c->source.end - committed_end(c), 0) : -1,
         .error = c->error,
     };
-    bool caught_up = p.lag_records == 0 && p.source_age_ms < FRESH_MS;
+    bool caught_up = !p.unproved && p.lag_records == 0 && p.source_age_ms < FRESH_MS;
     p.lag_ms = caught_up ? 0 : later(now_ms - lag_since_ms(c, now_ms), 0);
     if (c->state == COPY_STOPPED || c->state == COPY_SEALING)
         p.activity = MIRROR_STOPPED;
@@ -78,9 +80,12 @@ struct mirror_progress mirror_lag_progress(struct mirror_copy *c)
 /* The next leader checks gaps against the recorded time, which must be well within the limit. */
 static bool complete_time_is_due(const struct mirror_copy *c, const struct meta_partition *m)
 {
-    int64_t gain_ms = c->complete_ms - meta_mirrored_partition(m)->complete_as_of_ms;
+    int64_t recorded_ms = meta_mirrored_partition(m)->complete_as_of_ms;
+    int64_t raised_ms = m->topic->mirrored->former_until_ms;
+    int64_t gain_ms = c->complete_ms - recorded_ms;
     const struct meta_log_config *config = node_partition_settings(c->partition);
     return gain_ms >= COMPLETE_INTERVAL_MS ||
+           (recorded_ms < raised_ms && raised_ms <= c->complete_ms) ||
            (config->cleanup_compact &&
             config->delete_retention_ms / 4 >= COMPLETE_INTERVAL_MIN_MS &&
             gain_ms >= config->delete_retention_ms / 4);

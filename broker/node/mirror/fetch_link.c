@@ -10,6 +10,7 @@ enum {
     COMMIT_GRACE_MS = 200, /* likewise, while the link yields */
     EMPTY_PAUSE_MS = 50,   /* after a response that came at once and had nothing */
     DRAINED_MS = 3000,
+    KEEPALIVE_MS = 5000,
     LIST_OFFSETS_VERSION_MIN = 5, /* a new leader says that its high watermark lags */
     METADATA_VERSION_MIN = 10,    /* topic ids */
     /* Sources with it keep their last batch. Kvorum also returns nothing when memory is short. */
@@ -82,7 +83,8 @@ static bool has_id(const struct kw_metadata_response *metadata, struct kw_str na
 }
 
 static void take_topic(struct mirror_link *l, const struct kw_fetch_response_topic *t,
-                       const struct kw_metadata_response *metadata, struct kb_block *frame)
+                       const struct kw_metadata_response *metadata,
+                       const struct mirror_response *response)
 {
     const struct kb_uuid *id = metadata != NULL ? mirror_source_topic_id(l->feed->node, t->topic)
                                                 : &t->topic_id;
@@ -96,8 +98,10 @@ static void take_topic(struct mirror_link *l, const struct kw_fetch_response_top
             TAILQ_REMOVE(&l->order, m, order);
             TAILQ_INSERT_TAIL(&l->order, m, order);
         }
-        if (same_topic)
-            mirror_copy_fetched(m->copy, p, frame);
+        if (!mirror_proof_covers(m->copy, response->connection_id))
+            mirror_copy_set_state(m->copy, COPY_UNROUTED);
+        else if (same_topic)
+            mirror_copy_fetched(m->copy, p, response->frame);
         else
             mirror_copy_retry_error(m->copy, KW_INCONSISTENT_TOPIC_ID);
     }
@@ -120,7 +124,7 @@ static void take_response(struct mirror_link *l, struct mirror_response *respons
 {
     const struct kw_fetch_response *m = response->message;
     for (int32_t i = 0; i < m->responses_count; i++)
-        take_topic(l, &m->responses[i], metadata, response->frame);
+        take_topic(l, &m->responses[i], metadata, response);
     if (m->throttle_time_ms <= 0) /* else the source may have left everything out */
         l->heard_ms = l->sent_wall_ms;
     l->responded_ms = node_now(l->feed->node);
@@ -266,16 +270,53 @@ static const void *prepare_offsets(struct mirror_call *call, int16_t version)
                                                                                : COPY_FINDING_END);
 }
 
+/* ---- DescribeConfigs ---- */
+
+static void on_configs(struct mirror_call *call, struct mirror_response *response)
+{
+    if (response->result == MIRROR_OK)
+        mirror_gaps_take_configs(call->arg, response->message);
+    else
+        fail(call->arg, response->error);
+    mirror_link_wake(call->arg);
+}
+
+static const void *prepare_configs(struct mirror_call *call, int16_t version)
+{
+    return mirror_gaps_request(call->arg);
+}
+
 /* ---- life ---- */
+
+static void on_kept_alive(struct mirror_call *call, struct mirror_response *response)
+{
+    if (response->result != MIRROR_OK)
+        fail(call->arg, response->error);
+    mirror_link_wake(call->arg);
+}
+
+/* If the connection closed during each of a throttle's pauses, the link would fetch only proofs. */
+static void wait_connected(struct mirror_link *l, uint64_t now_ms, uint64_t due_ms)
+{
+    static const struct kw_metadata_request no_topics;
+    uint64_t keepalive_ms = l->called_ms + KEEPALIVE_MS;
+    if (now_ms < keepalive_ms)
+        kb_timer_arm(l->timer, (due_ms < keepalive_ms ? due_ms : keepalive_ms) - now_ms);
+    else
+        send_call(l, (struct mirror_call){.api_key = KW_API_METADATA,
+                                          .version_min = METADATA_VERSION_MIN,
+                                          .request = &no_topics,
+                                          .done = on_kept_alive});
+}
 
 static void fetch_when_due(struct mirror_link *l)
 {
     uint64_t now_ms = node_now(l->feed->node);
     uint64_t due_ms = l->responded_ms + (l->yields ? COMMIT_GRACE_MS : APPEND_GRACE_MS);
-    if (l->counts[COPY_APPENDING] == 0 || now_ms >= due_ms)
+    if (l->counts[COPY_APPENDING] + l->counts[COPY_COMPARING] == 0 || now_ms >= due_ms)
         due_ms = mirror_pace_time(l, now_ms);
     if (now_ms < due_ms)
-        kb_timer_arm(l->timer, due_ms - now_ms);
+        wait_connected(l, now_ms, due_ms);
     else
         send_call(l, (struct mirror_call){.api_key = KW_API_FETCH,
                                           .version_min = MIRROR_FETCH_VERSION_MIN,
@@ -290,6 +331,11 @@ static void on_timer(void *arg)
         return;
     if (copies_count(l) == 0)
         mirror_link_free(l);
+    else if (l->counts[COPY_READING_CONFIGS] > 0)
+        send_call(l, (struct mirror_call){.api_key = KW_API_DESCRIBE_CONFIGS,
+                                          .version_min = 1,
+                                          .prepare = prepare_configs,
+                                          .done = on_configs});
     else if (l->counts[COPY_FINDING_START] + l->counts[COPY_FINDING_END] > 0)
         send_call(l, (struct mirror_call){.api_key = KW_API_LIST_OFFSETS,
                                           .version_min = LIST_OFFSETS_VERSION_MIN,

@@ -17,43 +17,6 @@ enum {
     SOURCE_THROTTLE_MS_MAX = 60000,
 };
 
-/* The brokers that lead a partition which the mirror is copying; at least 1. */
-static uint64_t count_leaders(const struct node *n, const struct meta_mirror *m)
-{
-    struct kb_map leaders = {0};
-    for (size_t i = 0; i < meta_image_topics_count(n->image); i++) {
-        const struct meta_topic *t = meta_image_topic_at(n->image, i);
-        if (t->mirrored == NULL || t->mirrored->mirror_id != m->id)
-            continue;
-        for (size_t k = 0; k < t->partitions_count; k++) {
-            const struct meta_partition *p = t->partitions[k];
-            if (p->leader >= 0 && meta_mirror_fetching(n->image, p) != NULL)
-                (void)kb_map_put(&leaders, (uint64_t)p->leader, &leaders);
-        }
-    }
-    size_t count = leaders.count;
-    kb_map_release(&leaders);
-    return count > 0 ? count : 1;
-}
-
-void mirror_pace_divide(struct mirror_feed *f)
-{
-    const struct meta_mirror *m = meta_mirror_by_id(f->node->image, f->mirror_id);
-    struct mirror_link *l = NULL;
-    if (m == NULL)
-        return;
-    f->share_bytes = m->throttle_bytes > 0 ? (m->throttle_bytes - 1) / count_leaders(f->node, m) + 1
-                                           : 0;
-    if (m->throttle_bytes == f->throttle_bytes)
-        return;
-    f->throttle_bytes = m->throttle_bytes;
-    f->throttled_until_us = 0;
-    TAILQ_FOREACH(l, &f->links, entries)
-    {
-        mirror_link_wake(l);
-    }
-}
-
 /* Their rate cannot tell: it falls when the mirror makes them wait. */
 static bool clients_are_busy(struct node *n)
 {
@@ -74,8 +37,8 @@ int32_t mirror_pace_bytes(const struct mirror_link *l)
         links += other->links_count;
     }
     uint64_t bytes = f->node->client_budget.limit_bytes / BUDGET_PARTS / links;
-    uint64_t throttled = f->share_bytes / THROTTLED_FETCHES_PER_SECOND / f->links_count;
-    if (f->share_bytes > 0 && throttled < bytes)
+    uint64_t throttled = f->share.bytes / THROTTLED_FETCHES_PER_SECOND / f->links_count;
+    if (f->share.bytes > 0 && throttled < bytes)
         bytes = throttled;
     uint64_t most = clients_are_busy(f->node) ? YIELD_FETCH_BYTES / links : FETCH_BYTES_MAX;
     if (most < YIELD_FETCH_BYTES_MIN)
@@ -105,11 +68,12 @@ void mirror_pace_fetched(struct mirror_link *l, size_t size_bytes, int32_t throt
         wait_until(l, node_now(f->node) + (uint64_t)throttle_time_ms);
     l->yields = clients_are_busy(f->node) && behind;
     l->working_ms = l->yields ? node_now(f->node) : 0;
-    if (f->share_bytes == 0 || size_bytes == 0)
+    f->share.fetched_bytes += size_bytes;
+    if (f->share.bytes == 0 || size_bytes == 0)
         return;
     if (f->throttled_until_us < l->sent_ms * 1000)
         f->throttled_until_us = l->sent_ms * 1000;
-    f->throttled_until_us += (uint64_t)size_bytes * 1000000 / f->share_bytes;
+    f->throttled_until_us += (uint64_t)size_bytes * 1000000 / f->share.bytes;
 }
 
 /* While clients write, a link that is far behind rests in proportion to the time from a response to

@@ -28,6 +28,8 @@ enum copy_state {
     COPY_STOPPED,  /* new, paused or halted */
     COPY_UNROUTED, /* waits for the source's metadata */
     COPY_FETCHING,
+    COPY_COMPARING,       /* holds a response, and reads its own batch to compare it */
+    COPY_READING_CONFIGS, /* holds a response, and waits for the source's configs */
     COPY_APPENDING,
     COPY_NEW_EPOCH,     /* waits until the source epoch of its next batch is committed */
     COPY_FINDING_START, /* its offset was out of range: ListOffsets tells why */
@@ -36,6 +38,24 @@ enum copy_state {
     COPY_SEALING,
     COPY_GONE, /* the leadership has ended, and the partition may be gone */
     COPY_STATES_
+};
+
+/* What a copy has checked since its last interruption. */
+struct mirror_proof {
+    bool done; /* its end matches the source, or the two have no record in common to compare */
+    bool configs_read;
+    uint64_t connection_id; /* for which that holds; 0 = before the first response */
+    int64_t low, high;      /* a later batch to compare can only lie between these offsets */
+    int64_t offset;         /* to fetch */
+    bool bisects;
+    struct kw_batch batch; /* with COPY_COMPARING: the source's */
+    struct node_read_op read;
+};
+
+/* Of a topic on the source. */
+struct mirror_compaction {
+    bool enabled;
+    int64_t delete_retention_ms;
 };
 
 struct mirror_copy {
@@ -61,6 +81,10 @@ struct mirror_copy {
     /* copy.c */
     int64_t first_offset; /* where an empty log will begin */
     struct node_mirror_append append;
+    struct kb_block *held_frame; /* or NULL */
+    struct kb_view held_records;
+
+    struct mirror_proof proof;
 
     /* copy_lag.c. Times are node_wall_ms. */
     struct {
@@ -97,7 +121,7 @@ struct mirror_member {
     bool in_session;          /* the source knows it, or will after the request in flight */
     bool changed;             /* the next request must name it, and responses are out of date */
     bool confirmed;           /* it has had a good response, so silence means no change */
-    bool asked;               /* in the ListOffsets request in flight */
+    bool asked;               /* in the ListOffsets or DescribeConfigs request in flight */
     TAILQ_ENTRY(mirror_member) order;
     TAILQ_ENTRY(mirror_member) changes;
     UT_hash_handle hh;
@@ -135,6 +159,19 @@ struct mirror_link {
     uint64_t empty_since_ms; /* all responses have been quiet since; 0 = the last one was not */
 };
 
+/* A broker's part of a mirror's throttle. Rates are per second. */
+struct mirror_share {
+    struct node_task task;
+    uint64_t throttle_bytes; /* 0 = no limit */
+    uint64_t bytes;          /* this broker's part of it */
+    uint64_t demand_bytes;   /* see node_mirror_demand */
+    uint64_t fetched_bytes;  /* since surveyed_ms */
+    uint64_t surveyed_ms;
+    size_t others;     /* brokers that copy */
+    uint64_t *demands; /* that they have reported since surveyed_ms */
+    size_t demands_count;
+};
+
 struct mirror_feed {
     struct node *node;
     uint64_t mirror_id;
@@ -155,8 +192,7 @@ struct mirror_feed {
     struct node_retry retry; /* counts each request that closely follows another */
 
     /* fetch_pace.c */
-    uint64_t throttle_bytes; /* per second; 0 = no limit */
-    uint64_t share_bytes;    /* this broker's part of it */
+    struct mirror_share share;
     uint64_t throttled_until_us;
 
     uint64_t bytes, records, errors;
@@ -187,13 +223,22 @@ struct node_mirrors {
 /* NULL if the image no longer has the partition. */
 const struct meta_partition *mirror_copy_metadata(const struct mirror_copy *c);
 void mirror_copy_set_state(struct mirror_copy *c, enum copy_state state);
-/* The offset to fetch, and the source epoch of the record before it or -1. */
+/* Keep these records for as long as it is in this state. frame may be NULL. */
+void mirror_copy_hold(struct mirror_copy *c, enum copy_state state, struct kb_view records,
+                      struct kb_block *frame);
+/* It fetches for its proof. With an obstacle it appends nothing, and needs none. */
+static inline bool mirror_copy_is_proving(const struct mirror_copy *c)
+{
+    return !c->proof.done && c->obstacle == NULL;
+}
+/* The offset to append at, and the source epoch of the record before it or -1. */
 int64_t mirror_copy_offset(const struct mirror_copy *c);
 int32_t mirror_copy_last_epoch(const struct mirror_copy *c);
 /* Give up its link, and begin again with the source's metadata. */
 void mirror_copy_retry(struct mirror_copy *c, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void mirror_copy_retry_error(struct mirror_copy *c, int16_t error);
+void mirror_copy_retry_corrupt(struct mirror_copy *c, int64_t offset);
 /* reason is static. */
 void mirror_copy_halt(struct mirror_copy *c, const char *reason, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -207,6 +252,28 @@ void mirror_copy_fetched(struct mirror_copy *c, const struct kw_fetch_response_p
 void mirror_copy_found(struct mirror_copy *c, const struct kw_list_offsets_response_partition *p);
 /* The source has long returned nothing for c, which is COPY_FETCHING, although it could have. */
 void mirror_copy_drained(struct mirror_copy *c);
+/* Continue with the response that c holds. configs were read after it, or are NULL. */
+void mirror_copy_take_held(struct mirror_copy *c, const struct mirror_compaction *configs);
+
+/* ---- copy_proof.c ---- */
+
+void mirror_proof_begin(struct mirror_copy *c);
+/* False after a reconnect, because another process may respond then. */
+bool mirror_proof_covers(struct mirror_copy *c, uint64_t connection_id);
+/* What the source has from proof.offset on, while the copy is proving. */
+void mirror_proof_fetched(struct mirror_copy *c, struct kb_view records, struct kb_block *frame);
+void mirror_proof_found_nothing(struct mirror_copy *c);
+void mirror_proof_found_start(struct mirror_copy *c, int64_t start);
+
+/* ---- copy_gaps.c. gap_offset is near the first missing offset of an append, or -1. ---- */
+
+bool mirror_gaps_need_configs(const struct mirror_copy *c, int64_t gap_offset);
+/* False: the copy halts or retries. */
+bool mirror_gaps_admit(struct mirror_copy *c, const struct meta_partition *m,
+                       struct mirror_compaction source, int64_t gap_offset);
+/* For the link's copies in COPY_READING_CONFIGS. */
+struct kw_describe_configs_request *mirror_gaps_request(struct mirror_link *l);
+void mirror_gaps_take_configs(struct mirror_link *l, const struct kw_describe_configs_response *r);
 
 /* ---- copy_lag.c ---- */
 
@@ -246,15 +313,21 @@ struct kw_list_offsets_request *mirror_session_offsets_request(struct mirror_lin
 /* NULL unless it is a member that has a copy. */
 struct mirror_member *mirror_session_find(const struct mirror_link *l, const struct kb_uuid *id,
                                           int32_t index);
-/* The source's id of the copied topic with this name, or NULL. */
+/* The copied topic with this name, and its id at the source; or NULL. */
+const struct meta_topic *mirror_copied_topic(const struct node *n, struct kw_str name);
 const struct kb_uuid *mirror_source_topic_id(const struct node *n, struct kw_str name);
 /* Allocate for a request, from an arena without a limit. */
 void *mirror_request_array(struct kb_arena *arena, size_t count, size_t size_bytes);
 
+/* ---- fetch_share.c ---- */
+
+/* The image has changed. */
+void mirror_share_match(struct mirror_feed *f);
+/* Call every second. */
+void mirror_share_survey(struct mirror_feed *f, uint64_t now_ms);
+
 /* ---- fetch_pace.c ---- */
 
-/* Divide the mirror's throttle equally among the brokers that copy. */
-void mirror_pace_divide(struct mirror_feed *f);
 /* How much the next fetch may ask for, and when it may be sent. */
 int32_t mirror_pace_bytes(const struct mirror_link *l);
 uint64_t mirror_pace_time(struct mirror_link *l, uint64_t now_ms);

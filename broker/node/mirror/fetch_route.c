@@ -52,7 +52,11 @@ static void attach(struct mirror_copy *c, struct mirror_source_partition leader)
                           "If the source was restored from a backup, kvorum mirror failover keeps "
                           "the newer records, and kvorum mirror recopy discards them",
                           leader.leader_epoch, last_epoch);
+    } else if (local_obstacle(c, m) == NULL &&
+               node_partition_high_watermark(c->partition) < node_partition_log_end(c->partition)) {
+        mirror_copy_set_state(c, COPY_UNROUTED); /* its proof can read only committed records */
     } else {
+        mirror_proof_begin(c);
         c->source_leader_epoch = leader.leader_epoch;
         c->obstacle = local_obstacle(c, m);
         mirror_session_join(mirror_link_to(c->feed, leader.leader), c);
@@ -196,7 +200,9 @@ struct mirror_feed *mirror_feed_new(struct node *n, const struct meta_mirror *m)
     f->name = kb_strdup(m->name);
     f->source = mirror_source_of(n, m);
     f->timer = kb_timer_new(n->env, on_timer, f);
-    f->asked_all_ms = node_now(n);
+    f->asked_all_ms = f->share.surveyed_ms = node_now(n);
+    f->share.demand_bytes = UINT64_MAX;
+    node_task_init(&f->share.task, n);
     kb_arena_init(&f->arena, SIZE_MAX / 2);
     TAILQ_INIT(&f->copies);
     TAILQ_INIT(&f->links);
@@ -216,6 +222,7 @@ void mirror_feed_free(struct mirror_feed *f)
     TAILQ_REMOVE(&f->node->mirrors->feeds, f, entries);
     (void)mirror_source_free(f->source);
     (void)kb_timer_free(f->timer);
+    node_task_release(&f->share.task);
     kb_arena_release(&f->arena);
     (void)kb_free(f->error);
     (void)kb_free(f->name);

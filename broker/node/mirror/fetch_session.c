@@ -35,14 +35,20 @@ struct mirror_member *mirror_session_find(const struct mirror_link *l, const str
     return m != NULL && m->copy != NULL ? m : NULL;
 }
 
-const struct kb_uuid *mirror_source_topic_id(const struct node *n, struct kw_str name)
+const struct meta_topic *mirror_copied_topic(const struct node *n, struct kw_str name)
 {
     char text[256] = "";
     if (name.size <= 0 || (size_t)name.size >= sizeof(text))
         return NULL;
     memcpy(text, name.data, (size_t)name.size);
     const struct meta_topic *t = meta_image_topic(n->image, text);
-    return t != NULL && t->mirrored != NULL ? &t->mirrored->source_topic_id : NULL;
+    return t != NULL && t->mirrored != NULL ? t : NULL;
+}
+
+const struct kb_uuid *mirror_source_topic_id(const struct node *n, struct kw_str name)
+{
+    const struct meta_topic *t = mirror_copied_topic(n, name);
+    return t != NULL ? &t->mirrored->source_topic_id : NULL;
 }
 
 /* A member that the source has not yet forgotten is used again: in one request, Kafka would add the
@@ -148,7 +154,7 @@ static void add_partition(struct fetch_builder *b, struct mirror_member *m)
     kw_fetch_request_partition_init(p);
     p->partition = m->key.index;
     p->current_leader_epoch = c->source_leader_epoch;
-    p->fetch_offset = mirror_copy_offset(c);
+    p->fetch_offset = mirror_copy_is_proving(c) ? c->proof.offset : mirror_copy_offset(c);
     p->last_fetched_epoch = mirror_copy_last_epoch(c);
     p->partition_max_bytes = c->obstacle != NULL ? 1 : PARTITION_BYTES;
     b->wants_records |= c->obstacle == NULL;

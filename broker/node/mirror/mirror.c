@@ -128,7 +128,7 @@ static void on_match(void *arg)
         if (meta_mirror_by_id(n->image, f->mirror_id) == NULL && TAILQ_EMPTY(&f->copies))
             mirror_feed_free(f);
         else
-            mirror_pace_divide(f);
+            mirror_share_match(f);
     }
     if (n->mirrors->copies != NULL && !kb_timer_armed(n->mirrors->survey_timer))
         kb_timer_arm(n->mirrors->survey_timer, SURVEY_MS);
@@ -141,7 +141,7 @@ static void on_survey(void *arg)
     TAILQ_FOREACH(f, &n->mirrors->feeds, entries)
     {
         mirror_feed_survey(f, node_now(n));
-        mirror_pace_divide(f);
+        mirror_share_survey(f, node_now(n));
     }
     for (struct mirror_copy *c = n->mirrors->copies; c != NULL; c = c->hh.next) {
         if (!c->report.queued && mirror_lag_is_news(c))
@@ -223,6 +223,12 @@ bool node_mirror_progress(const struct node_partition *p, struct mirror_progress
         return false;
     *ret = mirror_lag_progress(c);
     return true;
+}
+
+uint64_t node_mirror_demand(const struct node *n, uint64_t mirror_id)
+{
+    const struct mirror_feed *f = n->mirrors != NULL ? find_feed(n, mirror_id) : NULL;
+    return f != NULL ? f->share.demand_bytes : UINT64_MAX;
 }
 
 struct mirror_counters node_mirror_counters(struct node *n, const char *mirror_name)

@@ -31,6 +31,7 @@ struct mirror_connection {
     enum mirror_connection_state state;
     struct kb_conn *conn;             /* NULL while closed */
     struct mirror_settings *settings; /* that it was opened with; NULL while closed */
+    uint64_t id;                      /* of conn */
     struct kcl_handshake handshake;
     struct kw_request_header header; /* of the last request */
     mirror_step_fn *step;            /* takes the response; NULL = none is awaited */
@@ -69,6 +70,7 @@ struct mirror_source {
     TAILQ_HEAD(, mirror_connection) connections;
     size_t any_address; /* counts through the bootstrap list, then the brokers */
     uint64_t rotated_ms;
+    uint64_t opened_count; /* connections */
 
     struct mirror_settings *settings; /* NULL until they are loaded */
     struct mirror_load *load;

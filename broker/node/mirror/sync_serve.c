@@ -2,6 +2,8 @@
 
 #include "broker/node/import/import.h"
 #include "broker/node/mirror/mirror.h"
+#include "coordinator/metadata/features.h"
+#include "coordinator/metadata/mirror/mirror.h"
 
 static void add_high_watermarks(struct node *n, struct kb_arena *arena, Kvorum__MirrorOffsets *to)
 {
@@ -9,6 +11,10 @@ static void add_high_watermarks(struct node *n, struct kb_arena *arena, Kvorum__
     (void)kc_uuid_get(to->has_topic_id, &to->topic_id, &id);
     const struct meta_topic *topic = meta_image_topic_by_id(n->image, &id);
     to->n_partitions = to->n_offsets = to->n_source_ends = 0;
+    to->has_demand_bytes = topic != NULL && topic->mirrored != NULL &&
+                           meta_kvorum_at_least(n->image, META_KVORUM_V9);
+    if (to->has_demand_bytes)
+        to->demand_bytes = node_mirror_demand(n, topic->mirrored->mirror_id);
     for (int32_t i = 0; topic != NULL && (size_t)i < topic->partitions_count; i++) {
         struct node_partition *p = node_partition_find(n, &id, i);
         struct mirror_progress progress;
@@ -16,8 +22,10 @@ static void add_high_watermarks(struct node *n, struct kb_arena *arena, Kvorum__
         if (p == NULL || node_partition_check_leader(p, -1) != KW_NONE ||
             !node_partition_latest(p, &offset))
             continue;
-        bool caught_up = node_mirror_progress(p, &progress) &&
-                         progress.activity == MIRROR_CAUGHT_UP;
+        /* The source's group offsets may stand for other records than the copy's. */
+        if (!node_mirror_progress(p, &progress) || progress.unproved)
+            continue;
+        bool caught_up = progress.activity == MIRROR_CAUGHT_UP;
         *NODE_PUSH(arena, to->partitions, to->n_partitions) = i;
         *NODE_PUSH(arena, to->offsets, to->n_offsets) = offset;
         *NODE_PUSH(arena, to->source_ends, to->n_source_ends) = caught_up ? progress.source_end

@@ -146,14 +146,8 @@ static struct meta_verdict resume_mirror(struct meta_mirror_command *k)
     struct meta_mirror next = *k->mirror;
     for (size_t i = 0; i < image->topics_count; i++) {
         const struct meta_topic *t = image->topics[i];
-        if (!meta_mirror_owns(k->mirror, t))
-            continue;
-        bool promoting = t->mirrored->state == META_MIRRORED_PROMOTING;
-        Kc__MirrorTopicRecord r = promoting ? state_record(k, t, META_MIRRORED_COPYING)
-                                            : meta_mirror_topic_record(&t->id);
-        r.has_resumed = r.resumed = meta_mirror_halted_partition(t) != NULL;
-        if (promoting || r.resumed)
-            meta_mirror_emit_topic(&r, meta_mirror_add_record, k->result);
+        if (meta_mirror_owns(k->mirror, t) && t->mirrored->state == META_MIRRORED_PROMOTING)
+            meta_mirror_set_state(k, t, META_MIRRORED_COPYING);
     }
     if (k->result->records.count == 0 && !next.paused && next.phase == META_MIRROR_OPEN)
         return meta_fine();
@@ -320,7 +314,19 @@ static struct meta_verdict fail_over(struct meta_mirror_command *k,
     return meta_mirror_stop(k, s.topics, s.count, true, req->all);
 }
 
-/* ---- recopy and remove ---- */
+/* ---- resuming topics, recopy and remove ---- */
+
+static struct meta_verdict resume_topics(struct meta_mirror_command *k,
+                                         const Kvorum__MirrorRequest *req)
+{
+    const Kvorum__MirrorRequest__Selection named = {.n_topics = req->n_resumed_topics,
+                                                    .topics = req->resumed_topics};
+    struct selection s;
+    struct meta_verdict v = select_topics(k, &named, &s);
+    if (v.error == KW_NONE)
+        v = meta_mirror_end_halts(k, s.topics, s.count, req->skip_deleted);
+    return v.error == KW_NONE ? resume_mirror(k) : v;
+}
 
 static struct meta_verdict recopy(struct meta_mirror_command *k,
                                   const Kvorum__MirrorRequest__Recopy *req,
@@ -400,7 +406,7 @@ static struct meta_verdict change_running(struct meta_mirror_command *k,
     case KVORUM__MIRROR_REQUEST__ACTION_PAUSE:
         return pause_mirror(k);
     case KVORUM__MIRROR_REQUEST__ACTION_RESUME:
-        return resume_mirror(k);
+        return req->n_resumed_topics > 0 ? resume_topics(k, req) : resume_mirror(k);
     case KVORUM__MIRROR_REQUEST__ACTION_RECOPY:
         return recopy(k, req->recopy, period);
     default:

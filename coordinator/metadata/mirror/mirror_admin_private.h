@@ -34,6 +34,16 @@ struct meta_verdict meta_mirror_stop(struct meta_mirror_command *k,
                                      const struct meta_topic *const *topics, size_t count,
                                      bool failover, bool end);
 
+/* ---- mirror_halts.c ---- */
+
+/* Of the topics that a `resume` names. */
+struct meta_verdict meta_mirror_end_halts(struct meta_mirror_command *k,
+                                          const struct meta_topic *const *topics, size_t count,
+                                          bool skip_deleted);
+/* A copy gets these configs. Remember the present ones if they keep tombstones for less time. */
+void meta_mirror_note_retention(struct meta_mirror_command *k, const struct meta_topic *t,
+                                const struct meta_configs *next);
+
 /* ---- mirror_update.c ---- */
 
 /* A halt whose texts are fit for the image and for logs. The message lives in the arena. */

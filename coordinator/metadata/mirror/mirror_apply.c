@@ -406,6 +406,12 @@ int meta_mirror_apply_topic(struct meta_image *image, const Kc__MirrorTopicRecor
          i++)
         m->partitions[i].seal_epoch = t->partitions[i]->leader_epoch;
     m->failed_over |= r->failed_over != 0;
+    if (r->has_skips_deleted)
+        m->skips_deleted = r->skips_deleted;
+    if (r->has_former_until_ms) {
+        m->former_delete_retention_ms = r->former_delete_retention_ms;
+        m->former_until_ms = r->former_until_ms;
+    }
     for (size_t i = 0; r->resumed && i < m->partitions_count; i++)
         halt_release(&m->partitions[i].halt);
     if (r->resumed || r->halt_reason != NULL) {

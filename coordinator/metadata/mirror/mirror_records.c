@@ -124,6 +124,10 @@ void meta_mirrored_emit(const struct meta_topic *t, meta_mirror_emit_fn *emit, v
     r.has_failed_over = r.failed_over = m->failed_over;
     r.partitions = (uint32_t)m->partitions_count;
     r.wall_ms = m->state_ms;
+    r.has_skips_deleted = r.skips_deleted = m->skips_deleted;
+    r.has_former_delete_retention_ms = r.has_former_until_ms = m->former_until_ms != 0;
+    r.former_delete_retention_ms = m->former_delete_retention_ms;
+    r.former_until_ms = m->former_until_ms;
     r.halt_reason = m->halt.reason;
     r.halt_message = m->halt.message;
     meta_mirror_emit_topic(&r, emit, arg);

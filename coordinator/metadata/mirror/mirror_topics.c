@@ -77,6 +77,8 @@ static struct meta_verdict update_configs(struct meta_mirror_command *k, const s
             meta_emit_config(k->result, META_RESOURCE_TOPIC, t->name, name,
                              meta_configs_get(&next, name));
     }
+    if (v.error == KW_NONE)
+        meta_mirror_note_retention(k, t, &next);
     meta_configs_release(&next);
     return v;
 }

@@ -53,6 +53,16 @@ static void throttle(struct sim_mirror_operator *o, uint64_t bytes)
     command(o, &rq, bytes > 0 ? "throttle" : "no throttle");
 }
 
+static void resume_topic(struct sim_mirror_operator *o, const struct meta_topic *t)
+{
+    Kvorum__MirrorRequest rq = KVORUM__MIRROR_REQUEST__INIT;
+    rq.action_case = KVORUM__MIRROR_REQUEST__ACTION_RESUME;
+    rq.resume = 1;
+    rq.resumed_topics = (char *[]){t->name};
+    rq.n_resumed_topics = 1;
+    command(o, &rq, "resume of a topic");
+}
+
 static void recopy(struct sim_mirror_operator *o, const struct meta_topic *t)
 {
     Kvorum__MirrorRequest rq = KVORUM__MIRROR_REQUEST__INIT;
@@ -205,7 +215,7 @@ static bool repair(struct sim_mirror_operator *o, const struct meta_image *image
             continue;
         sim_world_note(m->world, "partition %u is halted: %s", i, halt->reason);
         if (o->resumed[i] != copy && sim_mirror_one_in(m, 2))
-            simple_command(o, KVORUM__MIRROR_REQUEST__ACTION_RESUME, "resume");
+            resume_topic(o, p->topic);
         else
             recopy(o, p->topic);
         o->resumed[i] = copy;

@@ -79,6 +79,13 @@ static int16_t act(Kvorum__MirrorRequest__ActionCase action)
     return request((Kvorum__MirrorRequest){.action_case = action});
 }
 
+static int16_t resume(const char *name)
+{
+    return request((Kvorum__MirrorRequest){.action_case = ACTION(RESUME),
+                                           .resumed_topics = (char *[]){kc_str(name)},
+                                           .n_resumed_topics = 1});
+}
+
 /* name NULL = all topics. */
 static int16_t stop(Kvorum__MirrorRequest__ActionCase action, const char *name)
 {
@@ -378,9 +385,16 @@ START_TEST(halt__comes_from_the_present_leader_and_lasts_until_resume)
     ck_assert_ptr_nonnull(meta_mirror_fetching(t->committed, toy_partition(t, "a", 1)));
     ck_assert_int_eq(stop(ACTION(PROMOTE), NULL), KW_POLICY_VIOLATION);
     ck_assert_int_eq(act(ACTION(RESUME)), KW_NONE);
+    ck_assert_int_eq(resume("missing"), KW_UNKNOWN_TOPIC_OR_PARTITION);
+    ck_assert_ptr_null(meta_mirror_fetching(t->committed, toy_partition(t, "a", 0)));
+    ck_assert_int_eq(resume("a"), KW_NONE);
     ck_assert_ptr_nonnull(meta_mirror_fetching(t->committed, toy_partition(t, "a", 0)));
-    ck_assert_int_eq(act(ACTION(RESUME)), KW_NONE);
+    ck_assert_int_eq(resume("a"), KW_NONE);
     ck_assert_uint_eq(records, 0);
+    ck_assert_int_eq(
+        report("a", 1, (Kvorum__MirrorPartitionUpdate){.halt_reason = kc_str("tombstones_lost")}),
+        KW_NONE);
+    ck_assert_int_eq(resume("a"), KW_POLICY_VIOLATION);
     (void)toy_free(t);
 }
 END_TEST

@@ -108,11 +108,12 @@ static void respond(struct scripted_client *c, const void *response)
 /* Those of Kafka 2.8, but for Fetch. */
 static void serve_versions(struct scripted_client *c)
 {
-    enum { OWN_APIS = 4 };
+    enum { OWN_APIS = 5 };
     struct kw_api_versions_response_api_key keys[OWN_APIS + SCRIPTED_CANNED_MAX] = {
         {KW_API_FETCH, 0, c->source->fetch_version_max},
         {KW_API_LIST_OFFSETS, 0, 6},
         {KW_API_METADATA, 0, 11},
+        {KW_API_DESCRIBE_CONFIGS, 0, 4},
         {KW_API_FIND_COORDINATOR, 0, 3}};
     struct kw_api_versions_response m;
     kw_api_versions_response_init(&m);
@@ -161,6 +162,18 @@ static void serve_offsets(struct scripted_client *c, const struct kw_list_offset
         .offset = earliest ? s->start : s->end};
     struct kw_list_offsets_response_topic topic = {KW_STR("orders"), &partition, 1};
     respond(c, &(struct kw_list_offsets_response){.topics = &topic, .topics_count = 1});
+}
+
+/* Too few for the poll, which therefore leaves the copy's configs as they are. */
+static void serve_configs(struct scripted_client *c)
+{
+    const char *retention_ms = c->source->delete_retention_ms;
+    struct kw_describe_configs_response_config configs[] = {
+        {KW_STR("cleanup.policy"), kw_str_of(retention_ms != NULL ? "compact" : "delete")},
+        {KW_STR("delete.retention.ms"), kw_str_of(retention_ms != NULL ? retention_ms : "0")}};
+    struct kw_describe_configs_response_result result = {
+        .resource_name = KW_STR("orders"), .configs = configs, .configs_count = 2};
+    respond(c, &(struct kw_describe_configs_response){.results = &result, .results_count = 1});
 }
 
 static int16_t fetch_error(const struct scripted_client *c, const struct kw_fetch_request_topic *t)
@@ -261,9 +274,13 @@ static void serve_canned(struct scripted_client *c)
 {
     for (size_t i = 0; i < SCRIPTED_CANNED_MAX; i++) {
         const struct scripted_canned *canned = &c->source->canned[i];
-        if (canned->response != NULL && canned->api_key == c->header.api_key)
+        if (canned->response != NULL && canned->api_key == c->header.api_key) {
             respond(c, canned->response);
+            return;
+        }
     }
+    if (c->header.api_key == KW_API_DESCRIBE_CONFIGS)
+        serve_configs(c);
 }
 
 static void dispatch(struct scripted_client *c, const void *request, bool waited)
@@ -431,6 +448,8 @@ void scripted_command(struct scripted_source *s, int action)
     Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
     Kvorum__MirrorRequest__Selection all = KVORUM__MIRROR_REQUEST__SELECTION__INIT;
     all.has_all = all.all = true;
+    request.resumed_topics = (char *[]){kc_str("orders")};
+    request.n_resumed_topics = action == KVORUM__MIRROR_REQUEST__ACTION_RESUME;
     request.action_case = (Kvorum__MirrorRequest__ActionCase)action;
     if (action == KVORUM__MIRROR_REQUEST__ACTION_FAILOVER)
         request.failover = &all;
@@ -483,6 +502,7 @@ void scripted_mirror(struct scripted_source *s, uint64_t throttle_bytes, const c
     settings.throttle_bytes = throttle_bytes;
     request.action_case = KVORUM__MIRROR_REQUEST__ACTION_CREATE;
     request.create = &settings;
+    s->delete_retention_ms = retention_ms;
     command(s, &request);
     create_copy(s, retention_ms);
 }

@@ -32,6 +32,7 @@ struct scripted_source {
     int64_t high_watermark_lag;
     int16_t fetch_error;
     int32_t throttle_time_ms;
+    const char *delete_retention_ms; /* NULL: the topic is not compacted */
     bool silent;
     bool copies_acls;     /* for scripted_mirror */
     const char *password; /* of the PLAIN user "mirror"; NULL = no SASL */
@@ -65,7 +66,7 @@ void scripted_remove(struct scripted_source *s, int64_t from, int64_t to);
 /* Create the mirror "old" and its copy of the topic. retention_ms: its delete.retention.ms, which
  * makes it compacted, or NULL. */
 void scripted_mirror(struct scripted_source *s, uint64_t throttle_bytes, const char *retention_ms);
-/* One of the commands without arguments, or `failover` of everything. */
+/* One of the commands without arguments, `failover` of everything, or `resume` of the topic. */
 void scripted_command(struct scripted_source *s, int action);
 const struct meta_partition *scripted_metadata(const struct scripted_source *s);
 /* NULL until the node leads it. */

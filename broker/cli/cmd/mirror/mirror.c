@@ -1,6 +1,8 @@
 /* kvorum mirror alter, pause, resume, recopy and rm: one request each. */
 #include "broker/cli/cmd/mirror/mirror.h"
 
+#include "broker/cli/report/levels.h"
+
 static int report(const struct cli_mirror_run *run, const char *status, const char *sentence)
 {
     if (run->args->json)
@@ -59,15 +61,52 @@ int cli_mirror_pause(const struct cli_args *args)
     return cli_mirror_with(args, "cannot pause", true, pause_mirror, NULL);
 }
 
+static int send_resume(struct cli_mirror_run *run, Kvorum__MirrorRequest *request)
+{
+    enum { LEVEL_WITH_SKIPS = 9 }; /* of kvorum.version */
+    if (run->topics != NULL && request->n_resumed_topics == 0) {
+        cli_error("%s: no topic of the mirror matches --topics. See: kvorum mirror status %s",
+                  run->what, run->name);
+        return CLI_NOT_FOUND;
+    }
+    request->action_case = KVORUM__MIRROR_REQUEST__ACTION_RESUME;
+    request->resume = true;
+    request->has_skip_deleted = request->skip_deleted = run->args->mirror.skip_deleted;
+    int r = request->skip_deleted ? cli_need_level(&run->cluster, run->what, LEVEL_WITH_SKIPS)
+                                  : CLI_OK;
+    return r == CLI_OK ? cli_mirror_change(run, request) : r;
+}
+
 static int resume(struct cli_mirror_run *run)
 {
-    return act(run, KVORUM__MIRROR_REQUEST__ACTION_RESUME, "resumed",
-               kb_arena_printf(&run->arena, "is resumed. See: kvorum mirror status %s", run->name));
+    const Kvorum__MirrorStatus *m = run->mirror;
+    Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
+    size_t halted = 0;
+    request.resumed_topics = kb_calloc(m->n_topics + 1, sizeof(char *));
+    for (size_t i = 0; i < m->n_topics; i++) {
+        if (run->topics != NULL && cli_mirror_selects(run, m->topics[i]->name))
+            request.resumed_topics[request.n_resumed_topics++] = m->topics[i]->name;
+        else
+            halted += cli_topic_progress(m->topics[i]).halted > 0;
+    }
+    int r = send_resume(run, &request);
+    (void)kb_free(request.resumed_topics);
+    if (r != CLI_OK)
+        return r;
+    if (halted > 0)
+        cli_error("warning: %zu topic%s halted. Only a command that names a topic ends its halt",
+                  halted, halted == 1 ? " stays" : "s stay");
+    return report(
+        run, "resumed",
+        kb_arena_printf(&run->arena, "is resumed. See: kvorum mirror status %s", run->name));
 }
 
 int cli_mirror_resume(const struct cli_args *args)
 {
-    return cli_mirror_with(args, "cannot resume", true, resume, NULL);
+    if (!args->mirror.skip_deleted || args->mirror.topic_pattern != NULL)
+        return cli_mirror_with(args, "cannot resume", true, resume, NULL);
+    cli_error("--skip-deleted needs --topics");
+    return CLI_USAGE;
 }
 
 static int remove_mirror(struct cli_mirror_run *run)
