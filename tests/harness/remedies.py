@@ -45,6 +45,7 @@ REMEDIES = {
         "a gap": "mirror/test_halts.py::test_records_that_the_source_deleted_too_early",
         "a new topic of that name": "mirror/test_halts.py::test_a_topic_that_was_created_again"},
     "mirror resume": {
+        "a purged topic": "mirror/test_continuity.py::test_a_purged_topic_continues_at_the_start_of_the_source",
         "the source is back": "mirror/test_halts.py::test_a_topic_that_was_deleted_by_mistake"},
     "node drain": {
         "a cordoned broker": "recovery/test_status.py::test_a_disk_that_fills_up_and_a_cordon_are_warnings"},

@@ -421,8 +421,28 @@ mutant("mirror-stale-poller-writes", "P37", "a coordinator takes offsets from a 
        "its request must arrive after its successor's last one")
 mutant("mirror-copies-unstable-offsets", "P37", "promote does not wait for offsets in open transactions", "node_mirror_sync",
        "a mirror run commits no offsets in transactions")
-mutant("mirror-no-epoch-check", "P38", "a fetch does not name the source epoch of the copy's last record")
-mutant("mirror-epoch-not-committed", "P38", "batches of a new source epoch are appended before it is committed")
+mutant("mirror-trusts-epochs", "P38", "a copy does not compare its end after an interruption", "node_mirror_fetch",
+       "a mirror run does not restore its source")
+mutant("mirror-trusts-reconnect", "P38", "a reconnect between two fetches is no interruption", "node_mirror_fetch",
+       "a mirror run does not restore its source")
+mutant("mirror-proof-ends-at-gap", "P38", "nothing is compared if the source has compacted the copy's last batch", "node_mirror_fetch",
+       "a mirror run does not restore its source")
+mutant("mirror-resume-ends-any-halt", "P38", "resume ends a halt that may not be detected again", "metadata_mirror",
+       "the source's configs stay the same, so the copy halts again")
+mutant("mirror-trusts-polled-configs", "P32", "a gap is judged by the configs of the last poll", "node_mirror_fetch",
+       "the source's configs stay the same")
+mutant("mirror-forgets-former-retention", "P32", "raising delete.retention.ms hides lost tombstones", "node_mirror_gaps",
+       "the source's configs stay the same")
+mutant("mirror-compacts-alone", "P32", "a compacted copy takes records that the source does not compact", "node_mirror_fetch",
+       "the source's configs stay the same")
+mutant("mirror-keeps-source-horizon", "P32", "a copy removes a value and its tombstone at once", "node_mirror_gaps",
+       "its readers keep no table of keys")
+mutant("mirror-skip-leaves-transaction", "P33", "a transaction stays open after its marker was skipped", "node_mirror_gaps",
+       "its operator skips no records")
+mutant("mirror-no-epoch-check", "P38", "a fetch does not name the source epoch of the copy's last record", "node_mirror_fetch",
+       "the comparison of the last batch also halts the copy")
+mutant("mirror-epoch-not-committed", "P38", "batches of a new source epoch are appended before it is committed", "node_mirror_fetch",
+       "the comparison of the last batch also halts the copy")
 mutant("mirror-no-topic-id-check", "P38", "a copy continues from another topic with the same name", "node_mirror_fetch",
        "the polling broker halts the topic as well")
 

@@ -35,6 +35,10 @@ endforeach
 foreach name : ['restore', 'restore_logs', 'restore_recovered']
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c', 'restore_kit.c', dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
 endforeach
+foreach name : ['mirror_gaps']
+  test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c',
+    dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
+endforeach
 foreach name : ['mirror_compare', 'mirror_configs']
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c',
     dependencies: [node_dep, check_dep]), suite: 'unit', protocol: 'exitcode')

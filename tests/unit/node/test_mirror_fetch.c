@@ -190,6 +190,104 @@ START_TEST(halt__when_the_source_has_rewritten_its_log)
 }
 END_TEST
 
+/* The source loses its batches from this offset on, and keeps its epoch. */
+static void restore(int64_t offset, int new_batches)
+{
+    scripted_disconnect(&s);
+    scripted_remove(&s, offset, s.end);
+    s.end = offset;
+    produce(new_batches);
+}
+
+START_TEST(halt__when_the_source_is_restored_between_two_fetches)
+{
+    scripted_begin(&s, 1);
+    scripted_produce(&s, 10, 300);
+    scripted_mirror(&s, 1000, NULL);
+    expect_caught_up();
+    restore(0, 2);
+    expect_halt("diverged", 10);
+    scripted_end(&s);
+}
+END_TEST
+
+START_TEST(halt__when_the_source_lacks_only_the_last_record)
+{
+    begin(17, NULL);
+    scripted_produce(&s, 1, 10);
+    expect_caught_up();
+    restore(30, 0);
+    expect_halt("truncated", 31);
+    scripted_end(&s);
+}
+END_TEST
+
+/* The records are too large for one response. */
+START_TEST(proof__searches_below_what_the_source_has_compacted)
+{
+    for (int restored = 0; restored < 2; restored++) {
+        scripted_begin(&s, 1);
+        for (int i = 0; i < 50; i++)
+            scripted_produce(&s, 10, 1000);
+        scripted_mirror(&s, 100000, "86400000");
+        expect_caught_up();
+        restore(restored ? 300 : 500, 25);
+        scripted_remove(&s, 310, 510);
+        if (restored)
+            expect_halt("diverged", 500);
+        else
+            expect_caught_up();
+        scripted_end(&s);
+    }
+}
+END_TEST
+
+START_TEST(proof__passes_if_the_source_has_deleted_all_that_was_copied)
+{
+    begin(17, NULL);
+    restore(30, 1);
+    s.start = 30;
+    expect_caught_up();
+    scripted_end(&s);
+}
+END_TEST
+
+START_TEST(proof__is_not_repeated_after_each_long_pause_of_the_throttle)
+{
+    scripted_begin(&s, 1);
+    for (int i = 0; i < 3; i++)
+        scripted_produce(&s, 1, 130000);
+    scripted_mirror(&s, 1000, NULL);
+    scripted_run_for(&s, 700000);
+    ck_assert_int_eq(copy_end(), 3);
+    scripted_end(&s);
+}
+END_TEST
+
+START_TEST(halt__at_a_gap_by_the_configs_that_the_source_has_now)
+{
+    begin(17, "86400000");
+    s.throttle_time_ms = 5000;
+    scripted_run_for(&s, 1000);
+    s.delete_retention_ms = "1000";
+    produce(2);
+    scripted_remove(&s, 30, 40);
+    expect_halt("tombstones_lost", 30);
+    scripted_end(&s);
+}
+END_TEST
+
+START_TEST(retry__while_only_the_copy_is_compacted)
+{
+    begin(17, "86400000");
+    s.delete_retention_ms = NULL;
+    restore(30, 1);
+    expect_error("no longer compacts");
+    ck_assert_int_eq(copy_end(), 30);
+    scripted_end(&s);
+}
+END_TEST
+
 START_TEST(halt__when_the_source_ends_below_an_expired_copy)
 {
     begin(17, NULL);
@@ -425,7 +523,13 @@ UNIT_MAIN("node_mirror_fetch", copy__keeps_bytes_and_epochs_through_leader_chang
           copy__resumes_an_interrupted_move_to_the_start_of_the_source,
           copy__waits_for_a_new_leader_whose_high_watermark_lags,
           halt__when_the_source_has_rewritten_its_log,
-          halt__when_the_source_ends_below_an_expired_copy,
+          halt__when_the_source_is_restored_between_two_fetches,
+          halt__when_the_source_lacks_only_the_last_record,
+          proof__searches_below_what_the_source_has_compacted,
+          proof__passes_if_the_source_has_deleted_all_that_was_copied,
+          proof__is_not_repeated_after_each_long_pause_of_the_throttle,
+          halt__at_a_gap_by_the_configs_that_the_source_has_now,
+          retry__while_only_the_copy_is_compacted, halt__when_the_source_ends_below_an_expired_copy,
           halt__when_the_source_has_deleted_what_is_still_needed,
           halt__when_the_topic_is_another_one_even_if_fetched_by_name,
           halt__when_the_topic_or_the_cluster_is_gone_but_not_for_a_moment,

@@ -102,6 +102,16 @@ void two_write(int node, const char *topic, const char *key, const char *value,
     kw_batch_builder_release(&b);
 }
 
+void two_delete_records(int node, const char *topic, int64_t offset)
+{
+    struct kw_delete_records_request_partition p = {0, offset};
+    struct kw_delete_records_request_topic t = {kw_str_of(topic), &p, 1};
+    const struct kw_delete_records_response *r =
+        two_call(leader_of(node, topic), KW_API_DELETE_RECORDS, 2,
+                 &(struct kw_delete_records_request){&t, 1, 10000});
+    ck_assert_int_eq(r->topics[0].partitions[0].error_code, KW_NONE);
+}
+
 /* ---- reading ---- */
 
 static const struct kw_fetch_response_partition *fetch(int node, const char *topic, int64_t offset)
@@ -162,11 +172,16 @@ static void take_batches(const struct kw_fetch_response_partition *p, int64_t *o
 
 const char *two_read_committed(int node, const char *topic)
 {
+    return two_read_committed_from(node, topic, 0);
+}
+
+const char *two_read_committed_from(int node, const char *topic, int64_t offset)
+{
     static char text[TEXT_BYTES];
     const struct kw_fetch_response_partition *p = NULL;
     struct kb_buf records = {0};
-    int64_t offset = 0;
-    TWO_UNTIL(leader_of(node, topic) >= 0 && (p = fetch(node, topic, 0))->error_code == KW_NONE)
+    TWO_UNTIL(leader_of(node, topic) >= 0 &&
+              (p = fetch(node, topic, offset))->error_code == KW_NONE)
     const int64_t end = p->last_stable_offset;
     for (int fetches = 0; offset < end; fetches++) {
         ck_assert_int_lt(fetches, FETCHES_MAX);
