@@ -57,6 +57,8 @@ static void write_source(struct kb_buf *ret)
     Kvorum__MirrorCheckResponse__Topic t = KVORUM__MIRROR_CHECK_RESPONSE__TOPIC__INIT;
     Kvorum__MirrorCheckResponse__Finding f = KVORUM__MIRROR_CHECK_RESPONSE__FINDING__INIT;
     Kvorum__MirrorVerifyResponse verify = KVORUM__MIRROR_VERIFY_RESPONSE__INIT;
+    Kvorum__MirrorInventoryResponse inventory = KVORUM__MIRROR_INVENTORY_RESPONSE__INIT;
+    inventory.has_topics_count = inventory.has_groups_count = inventory.has_compared_groups = true;
     t.name = f.text = kc_str("t");
     t.has_size_bytes = f.has_error = r.has_error = true;
     check.topics = (Kvorum__MirrorCheckResponse__Topic *[]){&t};
@@ -65,6 +67,7 @@ static void write_source(struct kb_buf *ret)
     verify.has_next_offset = verify.has_end_offset = verify.has_local_checksum = true;
     r.check = &check;
     r.verify = &verify;
+    r.inventory = &inventory;
     (void)kc_pack(ret, &r.base);
 }
 

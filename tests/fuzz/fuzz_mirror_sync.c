@@ -5,6 +5,7 @@
  *   api position(2) size(1) bytes    these overwrite the body there */
 #include "broker/node/coord/group.h"
 #include "broker/node/mirror/check.h"
+#include "broker/node/mirror/inventory.h"
 #include "broker/node/mirror/verify.h"
 #include "broker/node/mirror/verify_compare.h"
 #include "tests/fuzz/input.h"
@@ -97,12 +98,18 @@ static void on_done(void *arg, const Kvorum__MirrorSourceResponse *response)
     ((struct step *)arg)->pending--;
 }
 
+static void on_inventory(void *arg, const struct mirror_inventory_result *result)
+{
+    KB_ASSERT((result->error != KW_NONE) == (result->message != NULL));
+    ((struct step *)arg)->pending--;
+}
+
 static void run_step(struct scripted_source *s, struct kb_view *in)
 {
     Kvorum__MirrorCheckRequest check = KVORUM__MIRROR_CHECK_REQUEST__INIT;
     Kvorum__MirrorVerifyRequest verify = KVORUM__MIRROR_VERIFY_REQUEST__INIT;
     struct step step = {.api_key = apis[fuzz_take_byte(in) % (sizeof(apis) / sizeof(apis[0]))],
-                        .pending = 2};
+                        .pending = 3};
     step.position = fuzz_take_be16(in);
     step.bytes = fuzz_take_bytes(in, fuzz_take_byte(in));
     s->tamper = tamper;
@@ -112,6 +119,9 @@ static void run_step(struct scripted_source *s, struct kb_view *in)
     verify.topic = kc_str("orders");
     (void)node_mirror_check(s->solo.node, &check,
                             (struct mirror_check_caller){may_describe, on_done, &step});
+    (void)node_mirror_inventory(
+        s->solo.node, &(Kvorum__MirrorInventoryRequest){.name = check.name},
+        (struct mirror_inventory_caller){may_describe, on_inventory, &step});
     (void)node_mirror_verify(s->solo.node, &verify, on_done, &step);
     for (int waited_ms = 0; step.pending > 0; waited_ms += 2 * POLL_MS) {
         KB_ASSERT(waited_ms < WAIT_MS);
@@ -150,6 +160,7 @@ static void compare(struct kb_view source, struct kb_view local, bool compacted)
     verify_compare(&c);
     KB_ASSERT(c.difference != NULL || c.source.checksum == c.local.checksum);
     KB_ASSERT(source.data != local.data || c.compacted_records == 0);
+    KB_ASSERT(verify_keys_valid(kb_view_of(c.missing_keys.data, c.missing_keys.size)));
     kb_buf_release(&c.missing_keys);
 }
 

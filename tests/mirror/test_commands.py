@@ -38,7 +38,7 @@ def test_a_name_clash_and_a_switch_in_parts(mirror, source, target):
         assert "skipped topic: users: another topic" in shown
         assert "equals" not in shown
     assert mirror.admin.json("mirror", "verify", "old", code=1)["result"] == "incomplete"
-    assert "skipped topic: users: another topic" in mirror("promote", "--dry-run")
+    assert "skipped topic: users: another topic" in mirror("promote", "--dry-run", code=1)
 
     mirror("promote", "--topics", "order", "--yes", code=3)
     assert mirror.admin.json("mirror", "promote", "old", "--topics", "orders", "--yes")["status"] == "promoted"
@@ -63,8 +63,8 @@ def test_topics_that_leave_the_mirror_in_different_ways(mirror, source):
     mirror.wait_copied({"orders": 0, "audit": 0, "users": 0})
     mirror.admin("topic", "rm", "users", "--yes")
     mirror("failover", "--topics", "audit", "--yes")
-    shown = mirror("verify")
-    assert "not compared: users: its copy was deleted here" in shown
+    shown = mirror("verify", code=1)
+    assert "skipped topic: users: its copy was deleted here" in shown
     assert "not compared: audit: it was failed over" in shown
     assert "left out: users" in mirror("promote", "--yes")
     assert mirror.status()["state"] == "writable"

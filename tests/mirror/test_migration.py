@@ -135,7 +135,7 @@ def test_a_standby_takes_over_and_hands_back(source, target, bench):
     standby("resume")
     standby.wait("the copy is behind", lambda s: (s["lag_records"] or 0) > 0)
     source.brokers[0].kill()
-    lag = standby.wait("the source is missed", lambda s: s["state"] == "retrying" and s["lag_ms"] >= 1000)["lag_records"]
+    lag = standby.wait("the source is missed", lambda s: s["state"] == "retrying" and s["lag_ms"] >= 1000)["min_lag_records"]
     assert "mirror standby is retrying" in standby.admin.run("health").stderr
     waited = standby.admin.run("mirror", "promote", "standby", "--yes", "-o", "json", timeout="3s", code=6)
     assert waited.stderr.count("kvorum mirror failover") == 1

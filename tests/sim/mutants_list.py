@@ -405,6 +405,14 @@ mutant("mirror-seal-commits", "P33", "the seal commits the open transactions")
 mutant("mirror-accepts-clients", "P34", "clients can write to a copy")
 mutant("mirror-promote-does-not-wait", "P35", "promote does not wait for the copy to catch up")
 mutant("mirror-promote-ignores-transactions", "P35", "promote does not wait for open transactions")
+mutant("mirror-promote-ignores-clashes", "P35", "promote leaves out a topic whose name is taken", "node_mirror_check",
+       "a mirror's target has no topics of its own there")
+mutant("mirror-verify-accepts-local-keys", "P32", "verify accepts a key that only the copy has", "node_mirror_compare",
+       "such a copy halts first")
+mutant("mirror-verify-ignores-lag", "P32", "verify passes a copy that is behind", "node_mirror_check",
+       "the copy must be behind when verify begins")
+mutant("mirror-verify-ignores-offsets", "P37", "verify passes a group that is behind", "node_mirror_check",
+       "a mirror run does not verify groups")
 mutant("mirror-seal-keeps-producers", "P36", "the seal keeps the source's producers")
 mutant("mirror-seal-leaves-transaction", "P36", "the seal leaves transactions open")
 mutant("mirror-lost-seal-stays-lost", "P36", "a leader without the seal accepts writes after an unclean election", "node_mirror_append",

@@ -5,7 +5,7 @@
 #include "broker/api/access/access.h"
 #include "broker/api/private_api.h"
 #include "broker/node/mirror/check.h"
-#include "broker/node/mirror/sync.h"
+#include "broker/node/mirror/inventory.h"
 #include "broker/node/mirror/verify.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/quote.h"
@@ -67,6 +67,24 @@ static void verify(struct node_request *rq, const Kvorum__MirrorVerifyRequest *q
         await(rq, node_mirror_verify(rq->node, q, on_done, rq), cancel_verify);
 }
 
+static void cancel_inventory(struct node_request *rq)
+{
+    node_mirror_inventory_cancel(rq->op);
+    node_request_free(rq);
+}
+
+static void on_inventory(void *arg, const struct mirror_inventory_result *r);
+
+static void inventory(struct node_request *rq, const Kvorum__MirrorInventoryRequest *q)
+{
+    const struct mirror_inventory_caller caller = {may_describe, on_inventory, rq};
+    if (q->name == NULL || (q->topics != NULL && strlen(q->topics) > META_MIRROR_TEXT_MAX))
+        api_private_fail(rq, KW_INVALID_CONFIG,
+                         "The request has no mirror, or too long a pattern.");
+    else
+        await(rq, node_mirror_inventory(rq->node, q, caller), cancel_inventory);
+}
+
 void api_mirror_source(struct node_request *rq)
 {
     const Kvorum__MirrorSourceRequest *in = rq->message;
@@ -78,11 +96,13 @@ void api_mirror_source(struct node_request *rq)
         check(rq, in->check);
     else if (in->action_case == KVORUM__MIRROR_SOURCE_REQUEST__ACTION_VERIFY)
         verify(rq, in->verify);
+    else if (in->action_case == KVORUM__MIRROR_SOURCE_REQUEST__ACTION_INVENTORY)
+        inventory(rq, in->inventory);
     else
         api_private_fail(rq, KW_INVALID_REQUEST, "The request has no known action.");
 }
 
-/* ---- status ---- */
+/* ---- reports ---- */
 
 static Kvorum__MirrorSyncStatus__Topic **
 describe_topics(struct node_request *rq, const struct mirror_notes *notes, size_t *ret_count)
@@ -123,6 +143,27 @@ static void describe_groups(struct node_request *rq, const struct mirror_notes *
     }
 }
 
+static void on_inventory(void *arg, const struct mirror_inventory_result *r)
+{
+    struct node_request *rq = arg;
+    Kvorum__MirrorSourceResponse response = KVORUM__MIRROR_SOURCE_RESPONSE__INIT;
+    Kvorum__MirrorInventoryResponse found = KVORUM__MIRROR_INVENTORY_RESPONSE__INIT;
+    Kvorum__MirrorSyncStatus named = KVORUM__MIRROR_SYNC_STATUS__INIT;
+    describe_groups(rq, &r->groups, &named);
+    found.topics = describe_topics(rq, &r->topics, &found.n_topics);
+    found.groups = named.skipped_groups;
+    found.n_groups = named.n_skipped_groups;
+    found.has_topics_count = found.has_groups_count = response.has_error = true;
+    found.topics_count = r->topics.total;
+    found.groups_count = r->groups.total;
+    found.has_compared_groups = r->has_compared_groups;
+    found.compared_groups = r->compared_groups;
+    response.error = r->error;
+    response.message = kc_str(r->message);
+    response.inventory = r->error == KW_NONE ? &found : NULL;
+    node_request_respond(rq, &response);
+}
+
 Kvorum__MirrorSyncStatus *api_mirror_sync_status(struct node_request *rq,
                                                  const struct meta_mirror *m)
 {
@@ -140,6 +181,7 @@ Kvorum__MirrorSyncStatus *api_mirror_sync_status(struct node_request *rq,
     ret->skipped_topics_count = r->skipped_topics.total;
     ret->skipped_groups_count = r->skipped_groups.total;
     ret->waiting_count = r->waiting.total;
+    ret->has_needs_force = ret->needs_force = r->needs_force;
     ret->copied_groups = r->copied_groups;
     ret->active_groups = r->active_groups;
     ret->acls = (uint32_t)meta_mirror_acls_count(m);

@@ -24,7 +24,10 @@ static void describe_recorded(const struct meta_partition *p, Kvorum__MirrorPart
     ret->halt_message = halt != NULL ? halt->message : NULL;
     ret->has_sealed = ret->sealed = state->sealed;
     ret->has_recorded_source_end = ret->has_recorded_ms = state->source_end >= 0;
-    ret->has_recorded_lag_records = state->lag_records >= 0;
+    /* Nobody has asked for the source's end between a halt and the failover. */
+    bool ended_halted = halt == NULL &&
+                        (state->halt.reason != NULL || p->topic->mirrored->halt.reason != NULL);
+    ret->has_recorded_lag_records = state->lag_records >= 0 && !ended_halted;
     ret->recorded_source_end = state->source_end;
     ret->recorded_lag_records = state->lag_records;
     ret->recorded_ms = state->source_ms;

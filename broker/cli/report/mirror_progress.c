@@ -15,6 +15,8 @@ void cli_copy_add(struct cli_copy_progress *sum, const Kvorum__MirrorPartitionSt
     sum->partitions++;
     sum->halted += p->halt_reason != NULL;
     sum->retrying += is_retrying;
+    sum->stale += !p->sealed && (p->halt_reason != NULL || p->activity >= CLI_FETCH_RETRYING ||
+                                 (!p->has_lag_records && p->has_recorded_lag_records));
     sum->size_bytes += p->size_bytes;
     if (is_retrying && sum->error == NULL)
         sum->error = p->error;
@@ -84,6 +86,8 @@ size_t cli_mirror_read_only_topics(const Kvorum__MirrorStatus *m)
 int64_t cli_copy_percent(const struct cli_copy_progress *p)
 {
     double total = (double)p->offsets + (double)p->lag_records;
+    if (p->stale > 0)
+        return -1;
     if (p->lag_records == 0 && p->unknown == 0)
         return 100;
     return total > 0 ? (int64_t)((double)p->offsets * 99 / total) : 0;
@@ -145,7 +149,9 @@ const char *cli_mirror_state(const Kvorum__MirrorStatus *m)
 json_t *cli_copy_lag_json(json_t *object, const struct cli_copy_progress *p)
 {
     (void)json_object_set_new(object, "lag_records",
-                              p->unknown == 0 ? json_integer(p->lag_records) : json_null());
+                              p->unknown + p->stale == 0 ? json_integer(p->lag_records)
+                                                         : json_null());
+    (void)json_object_set_new(object, "min_lag_records", json_integer(p->lag_records));
     (void)json_object_set_new(object, "lag_ms",
                               p->unknown == 0 ? json_integer(p->lag_ms) : json_null());
     return object;
@@ -161,14 +167,14 @@ json_t *cli_mirror_summary_json(const Kvorum__MirrorStatus *m)
     const Kvorum__MirrorSettings *s = m->settings;
     const struct cli_copy_progress p = cli_mirror_progress(m);
     json_t *o = json_pack(
-        "{s:o, s:s, s:o, s:o, s:o, s:o, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o}", "name",
+        "{s:o, s:s, s:o, s:o, s:o, s:o, s:b, s:I, s:I, s:I, s:I, s:o, s:I, s:I, s:o}", "name",
         cli_text_json(m->name), "state", cli_mirror_state(m), "source", cli_text_json(s->source),
         "source_cluster_id", cli_text_json(s->source_cluster_id), "topic_pattern",
         pattern_json(s->topics), "group_pattern", pattern_json(s->groups), "copies_acls", s->acls,
         "throttle_bytes", (json_int_t)s->throttle_bytes, "created_ms", (json_int_t)m->created_ms,
         "mirrored_topics", (json_int_t)cli_mirror_read_only_topics(m), "halted_partitions",
-        (json_int_t)p.halted, "progress_percent", (json_int_t)cli_copy_percent(&p), "size_bytes",
-        (json_int_t)p.size_bytes, "copied_bytes", (json_int_t)m->copied_bytes, "error",
-        cli_text_json(cli_mirror_error(m)));
+        (json_int_t)p.halted, "progress_percent",
+        cli_number_json(p.stale == 0, cli_copy_percent(&p)), "size_bytes", (json_int_t)p.size_bytes,
+        "copied_bytes", (json_int_t)m->copied_bytes, "error", cli_text_json(cli_mirror_error(m)));
     return cli_copy_lag_json(o, &p);
 }

@@ -6,13 +6,14 @@ void cli_words_lag(const struct cli_copy_progress *p, struct kb_buf *ret)
 {
     char time[32];
     cli_duration_text(p->lag_ms, time);
-    if (p->lag_records == 0 && p->unknown > 0)
+    if (p->lag_records == 0 && p->unknown + p->stale > 0)
         kb_buf_append_str(ret, "lag unknown");
     else if (p->lag_records == 0 && p->lag_ms < 1000)
         kb_buf_append_str(ret, "no lag");
     else
-        kb_buf_printf(ret, "lag %s%" PRId64 " record%s (%s)", p->unknown > 0 ? "at least " : "",
-                      p->lag_records, p->lag_records == 1 ? "" : "s", time);
+        kb_buf_printf(ret, "lag %s%" PRId64 " record%s (%s)",
+                      p->unknown + p->stale > 0 ? "at least " : "", p->lag_records,
+                      p->lag_records == 1 ? "" : "s", time);
 }
 
 void cli_words_mirror(const Kvorum__MirrorStatus *m, struct kb_buf *ret)
@@ -25,8 +26,11 @@ void cli_words_mirror(const Kvorum__MirrorStatus *m, struct kb_buf *ret)
     if (topics == 0)
         return;
     kb_buf_append_str(ret, "  ");
-    cli_progress_bar(cli_copy_percent(&p), ret);
-    kb_buf_printf(ret, " of %zu topic%s, ", topics, topics == 1 ? "" : "s");
+    if (p.stale == 0) {
+        cli_progress_bar(cli_copy_percent(&p), ret);
+        kb_buf_append_str(ret, " of ");
+    }
+    kb_buf_printf(ret, "%zu topic%s, ", topics, topics == 1 ? "" : "s");
     cli_words_lag(&p, ret);
 }
 

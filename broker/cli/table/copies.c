@@ -99,21 +99,22 @@ static const struct cli_command commands[] = {
      .run = cli_mirror_verify,
      .options = {&cli_opt_quiet, &opt_topic_pattern},
      .operands = {"NAME", 1, 1},
-     .summary =
-         "compare the copy with the source by checksum; exit with 1 if they differ or a topic is "
-         "skipped",
-     .description = "The brokers read both sides. Without --timeout, it gives up after a minute "
-                    "without progress.",
+     .summary = "compare records, keys and group offsets; exit with 1 if a switch would lose any",
+     .description = "The brokers read both sides. It waits up to 20 s for a copy that is behind. "
+                    "Without --timeout, it gives up after a minute without progress.",
      .examples = {"kvorum mirror verify old --topics orders"}},
     {.noun = "mirror",
      .verb = "promote",
      .run = cli_mirror_promote,
-     .options = {&cli_opt_quiet, &cli_opt_yes, &opt_topic_pattern, &cli_opt_dry_run},
+     .options = {&cli_opt_quiet, &cli_opt_yes, &opt_topic_pattern, &cli_opt_dry_run,
+                 &cli_opt_force},
      .operands = {"NAME", 1, 1},
      .summary = "wait until everything is copied, then make the topics writable",
      .description = "Stop the source's producers and consumers first. After a timeout or Ctrl-C "
                     "the promotion continues, and the same command waits for it again.",
-     .examples = {"kvorum mirror promote old --timeout 10m"}},
+     .examples = {"kvorum mirror promote old --timeout 10m"},
+     .option_docs = {{&cli_opt_force, "switch without the skipped topics and groups, and keep "
+                                      "halted partitions as they are"}}},
     {.noun = "mirror",
      .verb = "failover",
      .run = cli_mirror_failover,

@@ -148,7 +148,7 @@ interface Transaction extends TransactionSummary {
 
 /** What a mirror and each of its topics have in common. */
 interface Copy {
-  name: string; state: string; progress_percent: number; lag_records: number | null; lag_ms: number | null;
+  name: string; state: string; progress_percent: number | null; lag_records: number | null; lag_ms: number | null;
   halted_partitions: number; size_bytes: number;
 }
 interface MirrorSummary extends Copy { source: string; source_cluster_id: string; throttle_bytes: number; error: string | null }

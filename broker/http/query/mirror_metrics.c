@@ -6,6 +6,7 @@
 enum value {
     LAG_RECORDS,
     LAG_SECONDS,
+    UNKNOWN,
     HALTED,
     RETRYING,
     BYTES,
@@ -25,6 +26,8 @@ static const struct {
     [LAG_RECORDS] = {"kvorum_mirror_lag_records", "gauge", "Offsets that are not copied yet."},
     [LAG_SECONDS] = {"kvorum_mirror_lag_seconds", "gauge",
                      "The longest time that a partition is behind the source."},
+    [UNKNOWN] = {"kvorum_mirror_unknown_lag_partitions", "gauge",
+                 "Partitions whose lag in records is only a lower bound."},
     [HALTED] = {"kvorum_mirror_halted_partitions", "gauge", "Partitions that need an operator."},
     [RETRYING] = {"kvorum_mirror_retrying_partitions", "gauge",
                   "Partitions whose last fetch from the source failed."},
@@ -53,16 +56,20 @@ static const char *state_of(const Kvorum__MirrorStatus *m)
 static void measure(const Kvorum__MirrorStatus *m, int32_t node_id, double ret[VALUES])
 {
     struct cli_copy_progress p = {0};
+    size_t unknown = 0;
     bool polls = m->sync != NULL && !m->paused && m->phase != CLI_MIRROR_ENDED;
     for (size_t i = 0; i < m->n_topics; i++) {
         const Kvorum__MirrorTopicStatus *t = m->topics[i];
         for (size_t k = 0; t->state < CLI_COPY_SEALING && k < t->n_partitions; k++) {
+            size_t before = p.unknown + p.stale;
             if (t->partitions[k]->leader == node_id)
                 cli_copy_add(&p, t->partitions[k]);
+            unknown += p.unknown + p.stale > before;
         }
     }
     ret[LAG_RECORDS] = (double)p.lag_records;
     ret[LAG_SECONDS] = (double)p.lag_ms / 1000;
+    ret[UNKNOWN] = (double)unknown;
     ret[HALTED] = (double)p.halted;
     ret[RETRYING] = (double)p.retrying;
     ret[BYTES] = (double)m->copied_bytes;

@@ -108,6 +108,31 @@ static void copy_offsets(struct node *n, const Kvorum__MirrorPeerRequest *q, str
     coord_commit(s, &fx, on_committed, c);
 }
 
+/* Adds nothing after an error. */
+static void add_group_offsets(struct node *n, const Kvorum__MirrorGroup *asked,
+                              struct kb_arena *arena, Kvorum__MirrorPeerResponse *ret)
+{
+    struct kw_offset_fetch_request_group q = {.group_id = import_str_of(&asked->name),
+                                              .member_epoch = -1};
+    struct kw_offset_fetch_response_group r;
+    enum kw_error error = KW_NONE;
+    const struct coord_shard *s = coord_find(n, &coord_groups, q.group_id, &error);
+    for (size_t i = 0; i < asked->n_topics; i++) {
+        const Kvorum__MirrorOffsets *from = asked->topics[i];
+        struct kw_offset_fetch_request_group_topic *t = NODE_PUSH(arena, q.topics, q.topics_count);
+        (void)kc_uuid_get(from->has_topic_id, &from->topic_id, &t->topic_id);
+        t->partition_indexes = from->partitions;
+        t->partition_indexes_count = (int32_t)from->n_partitions;
+    }
+    if (s == NULL || group_shard_fetch(coord_machine(s), &q, true, arena, &r) < 0)
+        return;
+    for (int32_t i = 0; i < r.topics_count; i++) {
+        for (int32_t k = 0; k < r.topics[i].partitions_count; k++)
+            *NODE_PUSH(arena, ret->group_offsets,
+                       ret->n_group_offsets) = r.topics[i].partitions[k].committed_offset;
+    }
+}
+
 static bool takes_replicas(const struct node_dir *d)
 {
     return d->holds_replicas && d->state == NODE_DIR_ONLINE;
@@ -157,6 +182,8 @@ void import_serve(struct node *n, const struct node_message *msg, import_describ
         response.n_high_watermarks = q->n_high_watermarks;
         for (size_t i = 0; i < q->n_high_watermarks; i++)
             describe(n, &arena, q->high_watermarks[i]);
+        if (q->read_group != NULL)
+            add_group_offsets(n, q->read_group, &arena, &response);
         if (q->free_space)
             add_free_space(n, &response);
         respond(n, &msg->reply, &response);

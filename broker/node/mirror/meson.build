@@ -12,6 +12,7 @@ node_mirror_sources = files(
   'fetch_route.c',
   'fetch_session.c',
   'fetch_share.c',
+  'inventory.c',
   'mirror.c',
   'report.c',
   'settings.c',
@@ -31,4 +32,5 @@ node_mirror_sources = files(
   'update.c',
   'verify.c',
   'verify_compare.c',
+  'verify_keys.c',
 )

@@ -136,6 +136,11 @@ static uint64_t quiet_ms(struct sync_poll *p, const struct sync_topic *topic,
     return now.since_ms - q->since_ms;
 }
 
+static bool is_given_up(const struct sync_poll *p, const struct meta_partition *m)
+{
+    return sync_mirror(p)->forced && meta_mirror_halt(m) != NULL;
+}
+
 /* False: the promotion waits for it. */
 static bool is_known(struct sync_poll *p, const struct sync_topic *topic,
                      const struct meta_partition *m)
@@ -173,6 +178,8 @@ static void judge_offsets(struct sync_poll *p, const struct sync_topic *topic,
     wanted_ms = wanted_ms > QUIET_MS_MAX ? QUIET_MS_MAX : wanted_ms;
     for (int32_t i = 0; i < topic->partitions_count; i++) {
         const struct sync_partition *s = &topic->partitions[i];
+        if (is_given_up(p, copy->partitions[i]))
+            continue;
         if (!is_known(p, topic, copy->partitions[i]))
             return;
         lag += (uint64_t)(s->end - s->high_watermark);
@@ -209,6 +216,11 @@ static bool is_promoting(const struct sync_poll *p, const struct meta_topic *cop
 static void judge_topic(struct sync_poll *p, const struct meta_topic *copy)
 {
     const struct sync_topic *topic = sync_find_topic(&p->survey, kw_str_of(copy->name));
+    size_t given_up = 0;
+    for (size_t i = 0; i < copy->partitions_count; i++)
+        given_up += is_given_up(p, copy->partitions[i]);
+    if (given_up == copy->partitions_count)
+        return;
     if (topic == NULL)
         sync_wait_for(p, copy->name,
                       "the source has deleted it, or no longer lets the mirror describe "
@@ -224,6 +236,17 @@ static void judge_topic(struct sync_poll *p, const struct meta_topic *copy)
         judge_offsets(p, topic, copy);
 }
 
+/* The last poll could not create its copy. */
+static bool was_skipped(const struct sync_poll *p, const struct sync_topic *topic)
+{
+    const struct mirror_notes *notes = &p->poller->report.skipped_topics;
+    for (size_t i = 0; i < notes->count; i++) {
+        if (kw_str_is(notes->items[i].name, topic->name))
+            return true;
+    }
+    return notes->total > notes->count;
+}
+
 enum sync_verdict sync_judge_promotion(struct sync_poll *p)
 {
     const struct meta_image *image = p->task.node->image;
@@ -234,10 +257,14 @@ enum sync_verdict sync_judge_promotion(struct sync_poll *p)
             judge_topic(p, meta_image_topic_at(image, i));
     }
     for (size_t i = 0; whole && i < p->survey.topics_count; i++) {
-        if (p->survey.topics[i].role == SYNC_TOPIC_NEW)
-            sync_wait_for(p, p->survey.topics[i].name,
-                          "it has no copy yet. To switch without it, promote the others with "
-                          "--topics");
+        const struct sync_topic *topic = &p->survey.topics[i];
+        if (topic->role == SYNC_TOPIC_CLASH && !KB_MUTANT("mirror-promote-ignores-clashes"))
+            sync_wait_unless_forced(p, topic->name, "another topic has this name here", true);
+        else if (topic->role == SYNC_TOPIC_NEW &&
+                 !(sync_mirror(p)->forced && was_skipped(p, topic)))
+            sync_wait_for(
+                p, topic->name,
+                "it has no copy yet. To switch without it, promote the others with --topics");
     }
     if (p->report.waiting.total > 0)
         return SYNC_WAIT;

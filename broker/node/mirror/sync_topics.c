@@ -12,7 +12,7 @@ static void skip(struct sync_poll *p, const struct sync_topic *topic, const char
 {
     sync_note(&p->report.skipped_topics, kw_str_of(topic->name), reason, false);
     if (topic->promoting)
-        sync_wait_for(p, topic->name, "%s", reason);
+        sync_wait_unless_forced(p, topic->name, reason, false);
 }
 
 static Kvorum__MirrorTopicUpdate *add_update(struct sync_poll *p, const struct sync_topic *topic)

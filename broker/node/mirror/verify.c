@@ -2,6 +2,7 @@
  * sides, and compares them in a job. */
 #include "broker/node/mirror/verify.h"
 
+#include <inttypes.h>
 #include <stddef.h>
 
 #include "broker/node/base/image.h"
@@ -11,6 +12,7 @@
 #include "broker/node/partition/tiered.h"
 
 enum { VERIFIES_MAX = 8, STEP_BYTES = 4 << 20, CLIENT_IDLE_MS = 30000 };
+enum { REREAD_MS = 20, REREADS_MAX = 250 }; /* of records that come from a bucket */
 
 /* Keeps a mirror's connections from one step to the next. */
 struct verify_client {
@@ -28,6 +30,10 @@ struct mirror_verify {
     void *arg;
     struct verify_client *client;
     struct kb_uuid topic_id, source_topic_id;
+    bool is_sealed, is_written; /* clients may write the copy; they have */
+    int64_t start_offset;       /* the copy need not have the records below it */
+    int64_t newest_end;         /* of either side, when its records were read */
+    unsigned rereads;
     struct sync_survey survey;
     struct kw_fetch_request fetch;
     struct mirror_response *fetched;
@@ -45,6 +51,16 @@ struct mirror_verify {
 static struct mirror_verify *verify_of(struct node_task *t)
 {
     return (struct mirror_verify *)t;
+}
+
+static int64_t lower(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static int64_t higher(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
 }
 
 /* ---- life ---- */
@@ -151,28 +167,30 @@ static struct node_partition *find_partition(struct mirror_verify *v)
 
 /* ---- the result ---- */
 
-/* The record that superseded a missing one may have arrived after the comparison began. It then
- * lies below the active segment, because compaction has seen it. */
-static void settle_missing_keys(struct mirror_verify *v)
+static void end_pass(struct mirror_verify *v)
 {
     struct verify_comparison *c = &v->comparison;
-    int64_t missing = verify_first_missing(kb_view_of(c->missing_keys.data, c->missing_keys.size));
-    const struct meta_topic *copy = meta_image_topic_by_id(v->task.node->image, &v->topic_id);
-    if (missing < 0 || copy == NULL ||
-        !meta_topic_is_copying(copy)) /* clients may have written it */
+    if (v->is_written && verify_keys_await_records(&c->missing_keys))
+        v->result.not_compared =
+            kc_str("keys that clients may have written here since the promotion");
+    struct verify_keys_result keys =
+        verify_keys_end_pass(&c->missing_keys, v->is_written ? VERIFY_LOCAL : VERIFY_BOTH);
+    c->difference = keys.difference;
+    c->differing_offset = keys.offset;
+    if (keys.again)
+        c->next_offset = 0;
+}
+
+/* Where compaction has removed records, any record up to the present end may be the reason. */
+static void extend_end(struct mirror_verify *v)
+{
+    const struct verify_comparison *c = &v->comparison;
+    Kvorum__MirrorVerifyResponse *r = &v->result;
+    if (v->is_sealed || !verify_keys_await_records(&c->missing_keys) ||
+        c->records == (uint64_t)(c->next_offset - r->from_offset))
         return;
-    const struct node_partition *p = find_partition(v);
-    if (p == NULL)
-        return;
-    int64_t active = node_partition_segment(p, node_partition_segment_count(p) - 1).base_offset;
-    int64_t end = active < node_partition_high_watermark(p) ? active
-                                                            : node_partition_high_watermark(p);
-    if (end > v->result.end_offset) {
-        v->result.end_offset = end;
-        return;
-    }
-    c->differing_offset = missing;
-    c->difference = "the source has a record that is missing here, and no later record has its key";
+    r->wanted_end = higher(r->wanted_end, v->newest_end);
+    r->end_offset = higher(r->end_offset, v->read.high_watermark);
 }
 
 static void conclude(struct node_task *t)
@@ -180,10 +198,18 @@ static void conclude(struct node_task *t)
     struct mirror_verify *v = verify_of(t);
     struct verify_comparison *c = &v->comparison;
     Kvorum__MirrorVerifyResponse *r = &v->result;
+    bool outlasts_source = r->end_offset > r->source_end;
+    extend_end(v);
+    if (!verify_keys_in_first_pass(&c->missing_keys)) { /* these records have been counted */
+        c->batches = c->records = c->size_bytes = c->compacted_records = 0;
+        c->source.checksum = v->request->source_checksum;
+        c->local.checksum = v->request->local_checksum;
+    }
     if (c->difference == NULL && c->next_offset >= r->end_offset) {
         c->next_offset = r->end_offset;
-        settle_missing_keys(v);
-    } else if (c->difference == NULL && c->next_offset >= r->source_end) {
+        if (r->end_offset >= r->wanted_end)
+            end_pass(v);
+    } else if (c->difference == NULL && outlasts_source && c->next_offset >= r->source_end) {
         c->differing_offset = r->source_end;
         c->difference = "the source's log ends here, but the copy has later records";
     } else if (c->difference == NULL && c->next_offset == r->from_offset) {
@@ -193,6 +219,7 @@ static void conclude(struct node_task *t)
     r->has_source_checksum = r->has_local_checksum = r->has_source_start = r->has_local_start =
         true;
     r->has_batches = r->has_records = r->has_size_bytes = r->has_compacted_records = true;
+    r->has_wanted_end = true;
     r->next_offset = c->next_offset;
     r->source_checksum = c->source.checksum;
     r->local_checksum = c->local.checksum;
@@ -231,6 +258,8 @@ static void on_compared(struct kb_job *job, int result)
         verify_free(v);
 }
 
+static void read_copy(struct node_task *t);
+
 static void compare(struct node_task *t)
 {
     struct mirror_verify *v = verify_of(t);
@@ -240,6 +269,14 @@ static void compare(struct node_task *t)
         respond(t);
         return;
     }
+    if (v->read.downloading) {
+        node_read_release(&v->read);
+        node_task_after(t, REREAD_MS, read_copy);
+        return;
+    }
+    for (size_t i = 0; i < v->read.aborted_count; i++)
+        *NODE_PUSH(&t->arena, c->local.aborted, c->local.aborted_count) = (struct verify_aborted){
+            v->read.aborted[i].producer_id, v->read.aborted[i].first_offset};
     struct kb_view *views = kb_arena_new_array(&t->arena, struct kb_view, records->count);
     for (size_t i = 0; i < records->count; i++)
         views[i] = kb_view_of(records->slices[i].block->data + records->slices[i].position,
@@ -266,11 +303,19 @@ static void on_read(struct node_read_op *op)
     struct mirror_verify *v =
         (struct mirror_verify *)((char *)op - offsetof(struct mirror_verify, read));
     node_wait_end(&v->reading);
-    if (op->error == KW_KAFKA_STORAGE_ERROR)
+    v->newest_end = higher(v->newest_end, op->high_watermark);
+    if (op->error == KW_CORRUPT_MESSAGE)
+        refuse(v, op->error, "the copy is corrupt here. See: kvorum log repair");
+    else if (op->error == KW_KAFKA_STORAGE_ERROR)
         refuse(v, op->error, "the copy cannot be read here. See: kvorum log repair");
-    else if (op->error != KW_NONE || op->downloading ||
-             op->high_watermark < v->comparison.end_offset)
-        refuse(v, KW_NOT_LEADER_OR_FOLLOWER, "the partition's leader or log start has moved");
+    else if (op->error != KW_NONE)
+        refuse(v, KW_NOT_LEADER_OR_FOLLOWER,
+               kb_arena_printf(&v->task.arena, "reading the copy fails with %s",
+                               kw_error_name(op->error)));
+    else if (op->downloading && ++v->rereads > REREADS_MAX)
+        refuse(v, KW_THROTTLING_QUOTA_EXCEEDED, "the copy's records have not come from the bucket");
+    else if (!op->downloading && op->high_watermark < v->comparison.end_offset)
+        refuse(v, KW_NOT_LEADER_OR_FOLLOWER, "the partition's leader has moved");
     else if (op->no_memory)
         refuse(v, KW_THROTTLING_QUOTA_EXCEEDED, "this broker has no memory for reads now");
 }
@@ -292,6 +337,11 @@ static void on_fetched(struct node_task *t, void *arg, struct mirror_response *r
                                kw_error_name((enum kw_error)p->error_code)));
     v->fetched = mirror_response_ref(response);
     v->fetched_records = kw_bytes_view(p->records);
+    v->newest_end = higher(v->newest_end, p->high_watermark);
+    struct verify_side *side = &v->comparison.source;
+    for (int32_t i = 0; i < p->aborted_transactions_count; i++)
+        *NODE_PUSH(&t->arena, side->aborted, side->aborted_count) = (struct verify_aborted){
+            p->aborted_transactions[i].producer_id, p->aborted_transactions[i].first_offset};
 }
 
 static void read_both(struct mirror_verify *v, struct node_partition *p, int32_t source_leader)
@@ -310,20 +360,64 @@ static void read_both(struct mirror_verify *v, struct node_partition *p, int32_t
     asked->partition = node_partition_index(p);
     asked->fetch_offset = v->comparison.next_offset;
     asked->partition_max_bytes = v->fetch.max_bytes = size_bytes;
+    v->fetch.isolation_level = v->comparison.stable ? 1 : 0;
     sync_ask_source(t, &v->survey.client,
                     (struct sync_request){source_leader, KW_API_FETCH, 12, 13, &v->fetch},
                     on_fetched, v);
-    v->read = (struct node_read_op){.partition = p,
-                                    .offset = v->comparison.next_offset,
-                                    .max_bytes = (uint32_t)size_bytes,
-                                    .min_one = true,
-                                    .parsed = true,
-                                    .current_leader_epoch = -1,
-                                    .last_fetched_epoch = -1,
-                                    .done = on_read};
+    read_copy(t);
+}
+
+static void read_copy(struct node_task *t)
+{
+    struct mirror_verify *v = verify_of(t);
+    struct node_partition *p = find_partition(v);
+    if (p == NULL) {
+        respond(t);
+        return;
+    }
+    v->read =
+        (struct node_read_op){.partition = p,
+                              .offset = higher(v->comparison.next_offset, v->result.local_start),
+                              .max_bytes = (uint32_t)v->fetch.max_bytes,
+                              .read_committed = v->comparison.stable,
+                              .min_one = true,
+                              .parsed = true,
+                              .current_leader_epoch = -1,
+                              .last_fetched_epoch = -1,
+                              .done = on_read};
     node_wait_begin(&v->reading, t, cancel_read, &v->read);
     node_read(&v->read);
     node_task_then(t, compare);
+}
+
+/* Records that only the source still has are a difference, unless an operator chose that. */
+static void skip_to_start(struct mirror_verify *v)
+{
+    struct verify_comparison *c = &v->comparison;
+    Kvorum__MirrorVerifyResponse *r = &v->result;
+    int64_t start = higher(r->source_start, v->is_sealed ? r->local_start : v->start_offset);
+    int64_t first = higher(c->next_offset, lower(r->source_start, r->local_start));
+    if (c->next_offset >= start)
+        return;
+    if (first < start && r->source_start != r->local_start)
+        r->not_compared = kb_arena_printf(
+            &v->task.arena, "the offsets below %" PRId64 ", which %s", start,
+            start > r->source_start ? "only the source has" : "the source has deleted");
+    c->next_offset = start;
+    verify_keys_forget_values(&c->missing_keys);
+}
+
+/* Only committed records give a key its value, so both sides must know a transaction's outcome. */
+static void stop_at_open_transaction(struct mirror_verify *v, int64_t source_stable,
+                                     int64_t local_stable)
+{
+    struct verify_comparison *c = &v->comparison;
+    c->stable = c->next_offset < lower(source_stable, c->end_offset);
+    if (!c->stable)
+        return;
+    c->end_offset = lower(c->end_offset, lower(source_stable, local_stable));
+    if (local_stable <= c->next_offset) /* its marker is not copied yet */
+        v->result.end_offset = c->next_offset;
 }
 
 static void after_bounds(struct node_task *t)
@@ -334,7 +428,7 @@ static void after_bounds(struct node_task *t)
     const struct sync_topic *topic = sync_find_topic(&v->survey, kw_str_of(v->request->topic));
     const struct sync_partition *source = &topic->partitions[v->request->partition];
     struct node_partition *p = find_partition(v);
-    if (source->start < 0 || source->end < 0)
+    if (source->start < 0 || source->end < 0 || (c->compacted && source->last_stable < 0))
         refuse(v, KW_NETWORK_EXCEPTION, "the source does not report the partition's offsets");
     if (p == NULL || t->error != NULL) {
         respond(t);
@@ -343,13 +437,13 @@ static void after_bounds(struct node_task *t)
     r->source_start = source->start;
     r->source_end = source->end;
     r->local_start = node_partition_log_start(p);
-    int64_t start = r->source_start > r->local_start ? r->source_start : r->local_start;
-    if (c->next_offset < start) { /* what superseded a missing record may be among the deleted */
-        c->next_offset = start;
-        c->missing_keys.size = 0;
-    }
+    r->wanted_end = v->request->has_end_offset ? v->request->end_offset
+                                               : higher(r->end_offset, r->source_end);
+    skip_to_start(v);
     r->from_offset = c->next_offset < r->end_offset ? c->next_offset : r->end_offset;
     c->end_offset = r->end_offset < r->source_end ? r->end_offset : r->source_end;
+    if (c->compacted)
+        stop_at_open_transaction(v, source->last_stable, node_partition_last_stable(p));
     if (c->next_offset < c->end_offset)
         read_both(v, p, source->leader);
     else
@@ -377,6 +471,8 @@ static void after_listing(struct node_task *t)
             topic->partitions[i].leader = -1;
     }
     sync_read_offsets(t, &v->survey, SYNC_START);
+    if (v->comparison.compacted)
+        sync_read_offsets(t, &v->survey, SYNC_LAST_STABLE);
     sync_read_offsets(t, &v->survey, SYNC_END);
     node_task_then(t, after_bounds);
 }
@@ -393,8 +489,9 @@ static int64_t copied_end(const struct node_partition *p, const struct meta_mirr
 }
 
 static void take_request(struct mirror_verify *v, const struct node_partition *p,
-                         const struct meta_mirrored_partition *m)
+                         const struct meta_partition *partition)
 {
+    const struct meta_mirror_halt *halt = meta_mirror_halt(partition);
     const Kvorum__MirrorVerifyRequest *q = v->request;
     struct verify_comparison *c = &v->comparison;
     struct meta_log_config config;
@@ -405,7 +502,13 @@ static void take_request(struct mirror_verify *v, const struct node_partition *p
     c->local.checksum = q->local_checksum;
     if (q->missing_keys.len > 0)
         kb_buf_append(&c->missing_keys, q->missing_keys.data, q->missing_keys.len);
-    v->result.end_offset = copied_end(p, m);
+    v->result.end_offset = copied_end(p, meta_mirrored_partition(partition));
+    v->result.halt_reason = halt != NULL ? kb_arena_printf(&v->task.arena, "%s", halt->reason)
+                                         : NULL;
+    v->start_offset = meta_mirror_start_offset(partition);
+    v->is_sealed = !meta_topic_is_copying(partition->topic);
+    /* The seal may have added a marker. */
+    v->is_written = node_partition_high_watermark(p) - 1 > v->result.end_offset;
     if (q->has_end_offset && q->end_offset < v->result.end_offset)
         v->result.end_offset = q->end_offset;
 }
@@ -418,8 +521,7 @@ static void begin(struct node_task *t)
     const struct meta_topic *copy = meta_image_topic(t->node->image, q->topic);
     const struct meta_partition *partition = meta_topic_partition(copy, q->partition);
     const struct node_partition *p = NULL;
-    if (q->next_offset < 0 || q->end_offset < 0 ||
-        q->missing_keys.len % VERIFY_MISSING_KEY_BYTES != 0) {
+    if (q->next_offset < 0 || q->end_offset < 0 || !verify_keys_valid(kc_view(&q->missing_keys))) {
         refuse(v, KW_INVALID_REQUEST, "the request does not continue an earlier step");
     } else if (m == NULL) {
         refuse(v, KW_RESOURCE_NOT_FOUND, "the mirror does not exist");
@@ -435,7 +537,7 @@ static void begin(struct node_task *t)
         respond(t);
         return;
     }
-    take_request(v, p, meta_mirrored_partition(partition));
+    take_request(v, p, partition);
     v->client = client_take(t->node, m);
     v->survey.client.source = v->client->source;
     sync_list_topics(t, &v->survey, q->topic, false);

@@ -1,19 +1,13 @@
 #include "broker/node/mirror/verify_compare.h"
 
-#include "proto/base/map.h"
-#include "proto/base/siphash.h"
-#include "proto/kafka/batch.h"
+#include <stdlib.h>
+
 #include "replication/log/format/head.h"
 
 enum {
     AFTER_ATTRIBUTES = LOG_HEAD_CRC_FROM + 2,
     UNPACKED_BYTES_MAX = 256 << 20, /* of a batch whose values are compared */
     FLAGS_THAT_STAY = KW_BATCH_APPEND_TIME | KW_BATCH_TRANSACTIONAL | KW_BATCH_CONTROL,
-};
-
-struct missing_key {
-    uint64_t hash;
-    int64_t offset; /* -1: a later record had the key */
 };
 
 struct cursor {
@@ -24,14 +18,14 @@ struct cursor {
     bool has_batch;
     int64_t reach; /* the offset after the last batch that was parsed */
     const char *corrupt;
+    size_t next_aborted;
+    struct kb_map aborting; /* the producers whose present transaction is aborted */
 };
 
 struct run {
     struct verify_comparison *c;
     struct cursor source, local;
-    struct kb_map missing; /* hash -> element of keys */
-    struct missing_key *keys;
-    size_t keys_count;
+    struct verify_keys keys;
 };
 
 /* Returns false. */
@@ -44,60 +38,42 @@ static bool differ(struct run *r, int64_t offset, const char *text)
     return false;
 }
 
-/* ---- keys of the records that are missing here ---- */
+/* ---- keys ---- */
 
-static uint64_t key_hash(const struct kw_record *record)
+static int aborted_order(const void *left, const void *right)
 {
-    const uint64_t seed[2] = {0, 0};
-    uint64_t hash[2];
-    kb_siphash(seed, kw_bytes_view(record->key), hash);
-    return hash[0];
+    const struct verify_aborted *a = left;
+    const struct verify_aborted *b = right;
+    return (a->first_offset > b->first_offset) - (a->first_offset < b->first_offset);
 }
 
-static void key_missing(struct run *r, uint64_t hash, int64_t offset)
+static void sort_aborted(struct verify_side *side)
 {
-    if (r->keys_count == VERIFY_MISSING_KEYS_MAX || kb_map_get(&r->missing, hash) != NULL)
-        return;
-    if (r->keys == NULL)
-        r->keys = kb_new_array(struct missing_key, VERIFY_MISSING_KEYS_MAX);
-    r->keys[r->keys_count] = (struct missing_key){hash, offset};
-    (void)kb_map_put(&r->missing, hash, &r->keys[r->keys_count++]);
+    if (side->aborted_count > 1)
+        qsort(side->aborted, side->aborted_count, sizeof(side->aborted[0]), aborted_order);
 }
 
-static void key_superseded(struct run *r, const struct kw_batch *b, const struct kw_record *record)
+/* For each batch, as a read_committed consumer does. */
+static void follow_transactions(struct cursor *at)
 {
-    if (r->missing.count == 0 || record->key.data == NULL || kw_batch_is(b, KW_BATCH_CONTROL))
-        return;
-    struct missing_key *key = kb_map_remove(&r->missing, key_hash(record));
-    if (key != NULL)
-        key->offset = -1;
-}
-
-static void load_keys(struct run *r)
-{
-    const struct kb_buf *in = &r->c->missing_keys;
-    for (size_t at = 0; at + VERIFY_MISSING_KEY_BYTES <= in->size; at += VERIFY_MISSING_KEY_BYTES)
-        key_missing(r, kb_get_be64(in->data + at), (int64_t)kb_get_be64(in->data + at + 8));
-}
-
-static void save_keys(struct run *r)
-{
-    r->c->missing_keys.size = 0;
-    for (size_t i = 0; i < r->keys_count; i++) {
-        uint8_t bytes[VERIFY_MISSING_KEY_BYTES];
-        kb_put_be64(bytes, r->keys[i].hash);
-        kb_put_be64(bytes + 8, (uint64_t)r->keys[i].offset);
-        if (r->keys[i].offset >= 0)
-            kb_buf_append(&r->c->missing_keys, bytes, sizeof(bytes));
+    for (; at->next_aborted < at->side->aborted_count; at->next_aborted++) {
+        struct verify_aborted *txn = &at->side->aborted[at->next_aborted];
+        if (txn->first_offset >= at->reach)
+            break;
+        (void)kb_map_put(&at->aborting, (uint64_t)txn->producer_id, txn);
     }
-    kb_map_release(&r->missing);
-    (void)kb_free(r->keys);
+    if (kw_batch_is(&at->batch, KW_BATCH_CONTROL))
+        (void)kb_map_remove(&at->aborting, (uint64_t)at->batch.producer_id);
 }
 
-int64_t verify_first_missing(struct kb_view missing_keys)
+static void see_key(struct run *r, enum verify_sides sides, const struct kw_record *record)
 {
-    bool any = missing_keys.size >= VERIFY_MISSING_KEY_BYTES;
-    return any ? (int64_t)kb_get_be64(missing_keys.data + 8) : -1;
+    const struct cursor *at = sides == VERIFY_LOCAL ? &r->local : &r->source;
+    bool is_committed = !kw_batch_is(&at->batch, KW_BATCH_TRANSACTIONAL) ||
+                        (r->c->stable &&
+                         kb_map_get(&at->aborting, (uint64_t)at->batch.producer_id) == NULL);
+    if (is_committed && !kw_batch_is(&at->batch, KW_BATCH_CONTROL))
+        verify_keys_see(&r->keys, sides, record);
 }
 
 /* ---- records ---- */
@@ -147,7 +123,7 @@ static bool compare_record(struct run *r, const struct kw_record *a, const struc
     if (a->timestamp != b->timestamp)
         return differ(r, a->offset, "the record has a different timestamp");
     r->c->records++;
-    key_superseded(r, &r->local.batch, b);
+    see_key(r, VERIFY_BOTH, b);
     return true;
 }
 
@@ -164,11 +140,7 @@ static bool accept_lone_record(struct run *r, const struct cursor *at,
     if (!r->c->compacted)
         return refuse_lone(r, at, record->offset);
     r->c->compacted_records++;
-    if (at == &r->local || record->value.data == NULL)
-        key_superseded(r, &at->batch, record);
-    else if (record->key.data != NULL && !kw_batch_is(&at->batch, KW_BATCH_TRANSACTIONAL) &&
-             !kw_batch_is(&at->batch, KW_BATCH_CONTROL))
-        key_missing(r, key_hash(record), record->offset);
+    see_key(r, at == &r->local ? VERIFY_LOCAL : VERIFY_SOURCE, record);
     return true;
 }
 
@@ -184,7 +156,7 @@ static bool scan_keys(struct run *r, const struct cursor *at, bool lone)
         if (lone)
             (void)accept_lone_record(r, at, &record);
         else
-            key_superseded(r, &at->batch, &record);
+            see_key(r, VERIFY_BOTH, &record);
     }
     (void)kw_records_close(it);
     return result == 0 || differ(r, at->batch.base_offset, "the batch cannot be decoded");
@@ -274,7 +246,7 @@ static bool compare_batches(struct run *r)
     }
     if (same && !cut) {
         r->c->records += (uint64_t)b->record_count;
-        return r->missing.count == 0 || scan_keys(r, &r->local, false);
+        return r->keys.map.count == 0 || scan_keys(r, &r->local, false);
     }
     if (!compare_records(r))
         return false;
@@ -308,6 +280,7 @@ static bool advance(struct run *r, struct cursor *at)
             return differ(r, at->has_batch ? at->batch.base_offset : at->reach, at->corrupt);
         if (at->has_batch) {
             at->reach = kw_batch_last_offset(&at->batch) + 1;
+            follow_transactions(at);
             continue;
         }
         if (at->next_view == at->side->views_count)
@@ -365,9 +338,13 @@ void verify_compare(struct verify_comparison *c)
         .local = {.side = &c->local, .corrupt = "the batch is corrupt here"},
     };
     c->differing_offset = -1;
-    load_keys(&r);
+    r.keys = verify_keys_load(&c->missing_keys);
+    sort_aborted(&c->source);
+    sort_aborted(&c->local);
     bool more = c->next_offset < c->end_offset;
     while (more)
         more = advance(&r, &r.source) && advance(&r, &r.local) && compare_next(&r);
-    save_keys(&r);
+    verify_keys_save(&r.keys, &c->missing_keys);
+    kb_map_release(&r.source.aborting);
+    kb_map_release(&r.local.aborting);
 }

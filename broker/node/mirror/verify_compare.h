@@ -4,27 +4,31 @@
 /* Compares a stretch of a partition on both sides. No I/O; any thread may call it.
  *
  * Batches must be equal but for their leader epoch and check digit. In a compacted topic, either
- * side may lack records, and only the remaining ones must be equal. A record that only the source
- * has must then be followed by one with its key here. That is not asked of tombstones and of
- * transactional records, which compaction also removes without a successor. */
+ * side may lack records, and only the remaining ones must be equal. verify_keys.h then
+ * decides whether compaction explains that. */
 
-#include "proto/base/bytes.h"
+#include "broker/node/mirror/verify_keys.h"
 
-enum { VERIFY_MISSING_KEYS_MAX = 65536, VERIFY_MISSING_KEY_BYTES = 16 };
+struct verify_aborted {
+    int64_t producer_id, first_offset;
+};
 
 struct verify_side {
     const struct kb_view *views; /* whole batches in order; the last may end with a partial one */
     size_t views_count;
-    bool complete;     /* it has no further batches below end_offset */
-    uint32_t checksum; /* continued */
+    bool complete;                  /* it has no further batches below end_offset */
+    uint32_t checksum;              /* continued */
+    struct verify_aborted *aborted; /* with `stable`, as a fetch lists them; they get sorted */
+    size_t aborted_count;
 };
 
 struct verify_comparison {
     struct verify_side source, local;
     bool compacted;
+    bool stable;         /* all transactions have ended. Otherwise their keys are ignored */
     int64_t next_offset; /* advances as far as both sides reach, or up to the difference */
     int64_t end_offset;
-    struct kb_buf missing_keys; /* continued; the caller releases it */
+    struct kb_buf missing_keys; /* the state of verify_keys.h; the caller releases it */
     /* Results. */
     uint64_t batches, records, size_bytes, compacted_records;
     int64_t differing_offset; /* -1 = none */
@@ -32,7 +36,5 @@ struct verify_comparison {
 };
 
 void verify_compare(struct verify_comparison *c);
-/* The lowest offset in missing_keys, or -1. */
-int64_t verify_first_missing(struct kb_view missing_keys);
 
 #endif

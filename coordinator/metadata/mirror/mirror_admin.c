@@ -227,14 +227,14 @@ static struct meta_verdict select_topics(const struct meta_mirror_command *k,
 }
 
 static struct meta_verdict check_can_catch_up(const struct meta_mirror_command *k,
-                                              const struct selection *s)
+                                              const struct selection *s, bool forced)
 {
     const char *name = k->mirror->name;
     if (k->mirror->paused)
         return meta_refuse(
             k->arena, KW_POLICY_VIOLATION,
             "Mirror %s is paused, so it cannot catch up. Run: kvorum mirror resume %s", name, name);
-    for (size_t i = 0; i < s->count; i++) {
+    for (size_t i = 0; !forced && i < s->count; i++) {
         const struct meta_partition *p = meta_mirror_halted_partition(s->topics[i]);
         if (p != NULL)
             return meta_refuse(k->arena, KW_POLICY_VIOLATION,
@@ -254,7 +254,8 @@ static struct meta_verdict promote(struct meta_mirror_command *k,
     struct meta_verdict v = select_topics(k, req, &s);
     if (v.error != KW_NONE || next.phase == META_MIRROR_ENDED || (s.count == 0 && !req->all))
         return v;
-    v = check_can_catch_up(k, &s);
+    next.forced = req->force && meta_kvorum_at_least(k->c->image, META_KVORUM_V9);
+    v = check_can_catch_up(k, &s, next.forced);
     if (v.error != KW_NONE)
         return v;
     for (size_t i = 0; i < s.count; i++) {
@@ -263,7 +264,8 @@ static struct meta_verdict promote(struct meta_mirror_command *k,
     }
     if (req->all)
         next.phase = META_MIRROR_PROMOTING;
-    if (k->result->records.count == 0 && next.phase == k->mirror->phase)
+    if (k->result->records.count == 0 && next.phase == k->mirror->phase &&
+        next.forced == k->mirror->forced)
         return v;
     meta_mirror_write(k, &next);
     meta_note(k->result, "event=mirror_promoting mirror=%s topics=%zu", next.name, s.count);
@@ -288,7 +290,7 @@ struct meta_verdict meta_mirror_stop(struct meta_mirror_command *k,
             (void)meta_change_emit(&ch, &plan);
         }
         Kc__MirrorTopicRecord r = state_record(k, t, META_MIRRORED_SEALING);
-        r.has_failed_over = r.failed_over = failover;
+        r.has_failed_over = r.failed_over = failover || meta_mirror_halted_partition(t) != NULL;
         meta_mirror_emit_topic(&r, meta_mirror_add_record, k->result);
     }
     if (end) {

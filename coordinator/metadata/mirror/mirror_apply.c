@@ -192,6 +192,7 @@ int meta_mirror_apply(struct meta_image *image, uint64_t index, const Kc__Mirror
         .groups = r->groups,
         .acls = r->acls,
         .paused = r->paused,
+        .forced = r->forced,
         .phase = (enum meta_mirror_phase)r->phase,
         .throttle_bytes = r->throttle_bytes,
         .created_ms = r->created_ms,

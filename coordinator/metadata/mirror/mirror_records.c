@@ -15,6 +15,7 @@ Kc__MirrorRecord meta_mirror_record(const struct meta_mirror *m)
     r.groups = m->groups;
     r.has_acls = r.acls = m->acls;
     r.has_paused = r.paused = m->paused;
+    r.has_forced = r.forced = m->forced;
     r.has_throttle_bytes = r.has_phase = r.has_created_ms = 1;
     r.throttle_bytes = m->throttle_bytes;
     r.phase = m->phase;

@@ -262,7 +262,7 @@ static bool covers_promotion(const struct meta_mirror_command *k, const Kvorum__
                                          : NULL;
         covers = t != NULL && is_promoting(k->mirror, t) &&
                  t->partitions_count == (size_t)item->partitions &&
-                 meta_mirror_halted_partition(t) == NULL &&
+                 (meta_mirror_halted_partition(t) == NULL || k->mirror->forced) &&
                  meta_names_add(&seen, kw_str_of(t->name));
         ret_topics[i] = t;
     }

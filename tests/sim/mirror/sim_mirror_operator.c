@@ -1,4 +1,5 @@
 /* The target's operator. It repeats each command until the image shows its effect. */
+#include "broker/node/mirror/sync.h"
 #include "proto/cluster/mirror.pb-c.h"
 #include "proto/cluster/unpack.h"
 #include "tests/sim/mirror/sim_mirror_private.h"
@@ -19,6 +20,7 @@ struct sim_mirror_operator {
     bool first_fails_over;
     bool asked[2];    /* to switch the others, and the first topic */
     uint64_t stop_ms; /* the source's clients stop then; 0: before the promotion */
+    bool forces;      /* since the promotion has refused to skip a group that is used here */
     bool done;
     const struct sim_copy *resumed[SIM_MIRROR_PARTITIONS]; /* its halt got a `resume` */
     const struct sim_copy *verified;                       /* of the request */
@@ -96,6 +98,7 @@ static void switch_over(struct sim_mirror_operator *o, const char *topic, bool f
     selection.has_all = selection.all = topic == NULL;
     selection.n_topics = topic != NULL;
     selection.topics = names;
+    selection.has_force = selection.force = o->forces;
     rq.action_case = failover ? KVORUM__MIRROR_REQUEST__ACTION_FAILOVER
                               : KVORUM__MIRROR_REQUEST__ACTION_PROMOTE;
     rq.promote = &selection; /* or failover */
@@ -125,7 +128,9 @@ static void on_source_response(void *arg, const void *response)
     if (ok && rs->check != NULL && rs->check->cluster_id != NULL)
         o->source_cluster_id = kb_strdup(rs->check->cluster_id);
     /* A tombstone that has expired on one side only is a real difference. */
+    /* So are records that a new leader of the source has kept below its predecessor's start. */
     if (ok && rs->verify != NULL && !o->verified->doubted &&
+        rs->verify->source_start >= rs->verify->local_start &&
         !(m->short_retention && o->verified->partition == SIM_MIRROR_KEYED))
         sim_check(&m->target.checks, SIM_CHECK_P32, !rs->verify->has_differing_offset,
                   "partition %u: verify reports a difference at offset %" PRId64 ": %s",
@@ -245,6 +250,18 @@ static bool are_writable(const struct meta_image *image)
     return true;
 }
 
+static bool needs_force(const struct sim_mirror *m, const struct meta_mirror *mirror)
+{
+    for (uint32_t i = 0; i < SIM_MIRROR_NODES; i++) {
+        const struct node *n = sim_mirror_running_node(&m->target, i);
+        const struct mirror_sync_report *r = n != NULL ? node_mirror_sync_report(n, mirror->id)
+                                                       : NULL;
+        if (r != NULL && r->needs_force)
+            return true;
+    }
+    return false;
+}
+
 static void go_on_switching(struct sim_mirror_operator *o, const struct meta_image *image,
                             const struct meta_mirror *mirror, bool source_is_idle)
 {
@@ -266,7 +283,8 @@ static void go_on_switching(struct sim_mirror_operator *o, const struct meta_ima
     }
     bool begun = partial ? first->mirrored->state == META_MIRRORED_PROMOTING
                          : mirror->phase == META_MIRROR_PROMOTING;
-    if (failover || !begun || sim_mirror_one_in(m, 100))
+    o->forces |= needs_force(m, mirror);
+    if (failover || !begun || o->forces != mirror->forced || sim_mirror_one_in(m, 100))
         switch_over(o, partial ? o->first_topic : NULL, failover);
 }
 

@@ -1,5 +1,6 @@
 /* The request that asks a mirror's source: the check before `create`, and the steps of `verify`. */
 #include "broker/node/partition/offsets.h"
+#include "proto/cluster/mirror_verdict.h"
 #include "tests/unit/node/two_clusters.h"
 
 static const Kvorum__MirrorSourceResponse *check(const char *source, const char *topics, bool acls)
@@ -281,7 +282,80 @@ START_TEST(verify__names_the_offset_at_which_the_source_diverges)
 }
 END_TEST
 
-UNIT_MAIN("mirror_check", check__describes_the_source_and_changes_nothing,
-          check__finds_copies_that_do_not_fit, check__names_missing_permissions_and_hides_topics,
+static enum kc_verdict_state finish(struct kc_verdict *v)
+{
+    do {
+        Kvorum__MirrorVerifyRequest q = kc_verdict_request(v, "old", "orders", 0);
+        const Kvorum__MirrorSourceResponse *r = two_ask_source(
+            leader(),
+            (Kvorum__MirrorSourceRequest){
+                .action_case = KVORUM__MIRROR_SOURCE_REQUEST__ACTION_VERIFY, .verify = &q});
+        ck_assert_msg(r->error == KW_NONE, "%s", r->message);
+        kc_verdict_take(v, r->verify);
+    } while (v->state == KC_VERDICT_PENDING);
+    return v->state;
+}
+
+static uint32_t differing_groups(uint32_t wait_ms)
+{
+    Kvorum__MirrorInventoryRequest q = KVORUM__MIRROR_INVENTORY_REQUEST__INIT;
+    q.name = kc_str("old");
+    q.has_wait_ms = true;
+    q.wait_ms = wait_ms;
+    const Kvorum__MirrorSourceResponse *r = two_ask_source(
+        TARGET,
+        (Kvorum__MirrorSourceRequest){
+            .action_case = KVORUM__MIRROR_SOURCE_REQUEST__ACTION_INVENTORY, .inventory = &q});
+    ck_assert_msg(r->error == KW_NONE, "%s", r->message);
+    return r->inventory->groups_count;
+}
+
+START_TEST(verify__passes_only_when_records_and_offsets_have_arrived)
+{
+    struct kc_verdict v = {0};
+    two_begin(7);
+    two_create_topic(SOURCE, "orders", 1);
+    ck_assert_int_eq(two_produce(SOURCE, "orders", 0, 10), KW_NONE);
+    two_commit(SOURCE, "g", "orders", 3);
+    two_create_mirror("", "", false);
+    TWO_UNTIL(has_copied(10) && two_offset(TARGET, "g", "orders") == 3)
+    two_mirror((Kvorum__MirrorRequest){.action_case = KVORUM__MIRROR_REQUEST__ACTION_PAUSE});
+    fleet_run_for(1000);
+    ck_assert_int_eq(two_produce(SOURCE, "orders", 0, 10), KW_NONE);
+    two_commit(SOURCE, "g", "orders", 15);
+    ck_assert_int_eq(finish(&v), KC_VERDICT_BEHIND);
+    ck_assert_uint_eq(differing_groups(1000), 1);
+    two_mirror((Kvorum__MirrorRequest){.action_case = KVORUM__MIRROR_REQUEST__ACTION_RESUME});
+    ck_assert_uint_eq(differing_groups(20000), 0);
+    ck_assert_int_eq(finish(&v), KC_VERDICT_EQUAL);
+    ck_assert_uint_eq(v.records, 20);
+    kc_verdict_release(&v);
+    two_end();
+}
+END_TEST
+
+START_TEST(promote__waits_for_a_name_clash_unless_forced)
+{
+    Kvorum__MirrorRequest__Selection all = KVORUM__MIRROR_REQUEST__SELECTION__INIT;
+    two_begin(8);
+    two_create_topic(SOURCE, "orders", 1);
+    two_create_topic(SOURCE, "users", 1);
+    two_create_topic(TARGET, "users", 1);
+    two_create_mirror("", "", false);
+    two_promote();
+    fleet_run_for(TWO_POLLS_MS);
+    ck_assert(two_report()->needs_force && meta_topic_is_copying(two_copy("orders")));
+    all.has_all = all.all = all.has_force = all.force = true;
+    two_mirror((Kvorum__MirrorRequest){.action_case = KVORUM__MIRROR_REQUEST__ACTION_PROMOTE,
+                                       .promote = &all});
+    TWO_UNTIL(two_copy("orders")->mirrored->state == META_MIRRORED_WRITABLE)
+    two_end();
+}
+END_TEST
+
+UNIT_MAIN("mirror_check", verify__passes_only_when_records_and_offsets_have_arrived,
+          promote__waits_for_a_name_clash_unless_forced,
+          check__describes_the_source_and_changes_nothing, check__finds_copies_that_do_not_fit,
+          check__names_missing_permissions_and_hides_topics,
           check__refuses_bad_requests_and_sources, verify__takes_steps_and_ends_at_the_seal,
           verify__names_the_offset_at_which_the_source_diverges)

@@ -1,7 +1,7 @@
 /* The comparison behind `mirror verify`. A log is text: batches are separated by spaces, and each
  * letter is a record with that key. A capital is a tombstone, '.' a record that compaction has
  * removed, and '!' a record with another value. A batch of only '.' is absent, one of '_' a filler,
- * and one that begins with '(' is transactional. */
+ * and one that begins with '(' is an aborted transaction. With '[' it is committed. */
 #include <ctype.h>
 
 #include "broker/node/mirror/verify_compare.h"
@@ -14,7 +14,8 @@ enum { BATCHES_MAX = 16 };
 struct text_log {
     struct kb_block *blocks[BATCHES_MAX];
     struct kb_view views[BATCHES_MAX];
-    size_t count;
+    struct verify_aborted aborted[BATCHES_MAX];
+    size_t count, aborted_count;
     int64_t end;
 };
 
@@ -35,9 +36,11 @@ static void add_batch(struct text_log *log, const char *letters, size_t count, i
     struct kb_block *whole = NULL;
     struct kw_batch batch;
     kw_batch_builder_init(&b);
-    if (*letters == '(') {
+    if (*letters == '(' || *letters == '[') {
         b.attributes = KW_BATCH_TRANSACTIONAL;
-        b.producer_id = 7;
+        b.producer_id = log->end;
+        if (*letters == '(')
+            log->aborted[log->aborted_count++] = (struct verify_aborted){log->end, log->end};
         letters++;
         count--;
     }
@@ -81,13 +84,14 @@ static void log_release(struct text_log *log)
 }
 
 /* What a read of so many batches from this offset returns. */
-static void read_log(const struct text_log *log, int64_t offset, size_t count,
-                     struct verify_side *to)
+static void read_log(struct text_log *log, int64_t offset, size_t count, struct verify_side *to)
 {
     size_t i = 0;
     while (i < log->count && (int64_t)(kb_get_be64(log->views[i].data) +
                                        kb_get_be32(log->views[i].data + 23)) < offset)
         i++;
+    to->aborted = log->aborted;
+    to->aborted_count = log->aborted_count;
     to->views = &log->views[i];
     to->views_count = log->count - i < count ? log->count - i : count;
     to->complete = i + to->views_count == log->count;
@@ -101,18 +105,20 @@ static int64_t compare_logs(struct text_log source, struct text_log local, bool 
     uint32_t checksum = 0;
     for (size_t step = 1; step <= 4; step++) {
         struct verify_comparison c = {
-            .compacted = compacted, .next_offset = from, .end_offset = local.end};
+            .compacted = compacted, .stable = true, .next_offset = from, .end_offset = local.end};
         while (c.difference == NULL && c.next_offset < c.end_offset) {
             int64_t before = c.next_offset;
             read_log(&source, before, step, &c.source);
             read_log(&local, before, step == 4 ? 1 : step, &c.local);
             verify_compare(&c);
             ck_assert(c.difference != NULL || c.next_offset > before);
+            if (c.difference != NULL || c.next_offset < c.end_offset)
+                continue;
+            struct verify_keys_result keys = verify_keys_end_pass(&c.missing_keys, VERIFY_BOTH);
+            c.differing_offset = keys.offset;
+            c.next_offset = keys.again ? from : c.next_offset;
         }
-        int64_t found =
-            c.difference != NULL
-                ? c.differing_offset
-                : verify_first_missing(kb_view_of(c.missing_keys.data, c.missing_keys.size));
+        int64_t found = c.differing_offset;
         ck_assert(step == 1 || (found == first && c.source.checksum == checksum));
         ck_assert(c.difference != NULL || c.source.checksum == c.local.checksum);
         first = found;
@@ -178,7 +184,7 @@ START_TEST(compare__accepts_what_either_cleaner_may_remove)
 {
     ck_assert_int_eq(compare("ab ca b d", ".. ca b d", true), -1);
     ck_assert_int_eq(compare("a. ca b d", ".b ca b d", true), -1);
-    ck_assert_int_eq(compare(".. .. b d", "ab ca b d", true), -1);
+    ck_assert_int_eq(compare(".. .. b d", "ab bA b d", true), -1);
     ck_assert_int_eq(compare("ab A c", ".b . c", true), -1);
     ck_assert_int_eq(compare("a (bc d", "a (.. d", true), -1);
 }
@@ -190,6 +196,46 @@ START_TEST(compare__finds_a_missing_record_without_a_successor)
     ck_assert_int_eq(compare("ab cd a e", "ab .. a e", true), 2);
     ck_assert_int_eq(compare("a b a c", "a b . c", true), 2);
     ck_assert_int_eq(compare("A b a c", ". b . c", true), 2);
+}
+END_TEST
+
+START_TEST(compare__finds_a_key_that_is_live_on_one_side)
+{
+    const struct {
+        const char *one, *other;
+        int64_t offset;
+    } cases[] = {{".b . c", "ab . c", 0}, {"[.b . c", "[ab . c", 0}, {"ab A c", "ab . c", 2},
+                 {". (a c", "a (a c", 0}, {". [a c", "a [a c", -1},  {"a (A c", "a (. c", -1}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        ck_assert_int_eq(compare(cases[i].one, cases[i].other, true), cases[i].offset);
+        ck_assert_int_eq(compare(cases[i].other, cases[i].one, true), cases[i].offset);
+    }
+}
+END_TEST
+
+/* Each key is first only in the copy. All but one are then written again. */
+START_TEST(keys__are_all_followed_beyond_the_limit)
+{
+    enum { KEYS = VERIFY_KEYS_MAX + 10 };
+    for (int64_t lone = KEYS - 3; lone <= KEYS; lone++) {
+        struct verify_keys_result r = {.again = true};
+        struct kb_buf state = {0};
+        while (r.again) {
+            struct verify_keys k = verify_keys_load(&state);
+            for (int64_t offset = 0; offset < KEYS + KEYS; offset++) {
+                int64_t key = offset % KEYS;
+                const struct kw_record record = {.offset = offset,
+                                                 .key = kw_bytes_of(&key, sizeof(key)),
+                                                 .value = kw_bytes_of("v", 1)};
+                if (offset != KEYS + lone)
+                    verify_keys_see(&k, offset < KEYS ? VERIFY_LOCAL : VERIFY_BOTH, &record);
+            }
+            verify_keys_save(&k, &state);
+            r = verify_keys_end_pass(&state, VERIFY_BOTH);
+        }
+        ck_assert_int_eq(r.offset, lone < KEYS ? lone : -1);
+        kb_buf_release(&state);
+    }
 }
 END_TEST
 
@@ -207,4 +253,5 @@ UNIT_MAIN("mirror_compare", compare__ignores_epochs_check_digits_and_fillers,
           compare__names_the_first_differing_offset, compare__wants_the_same_bytes_unless_compacted,
           compare__finds_a_corrupt_batch, compare__accepts_what_either_cleaner_may_remove,
           compare__finds_a_missing_record_without_a_successor,
+          compare__finds_a_key_that_is_live_on_one_side, keys__are_all_followed_beyond_the_limit,
           compare__begins_inside_a_batch_at_the_log_start)

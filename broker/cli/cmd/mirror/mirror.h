@@ -62,10 +62,11 @@ json_t *cli_mirror_topic_json(const Kvorum__MirrorStatus *m, const Kvorum__Mirro
 void cli_mirror_print_topics(struct cli_mirror_run *run, bool only_read_only);
 /* For the same topics: each halt with its remedy. */
 void cli_mirror_print_halts(struct cli_mirror_run *run);
-/* Two new arrays of {"name", "reason"}, for the selected topics. The first has those that should
+/* New arrays of {"name", "reason"}, for the selected topics. The first has those that should
  * have a copy and have none; a null name stands for several. The second has the deleted copies. */
 json_t *cli_mirror_skipped_json(struct cli_mirror_run *run);
 json_t *cli_mirror_deleted_json(const struct cli_mirror_run *run);
+json_t *cli_mirror_groups_json(Kvorum__MirrorSyncStatus__Group *const *groups, size_t count);
 /* A new element for such an array. */
 json_t *cli_mirror_reason_json(struct kw_str name, const char *reason);
 void cli_mirror_print_reasons(const struct cli_args *args, const char *label, const json_t *list);

@@ -49,10 +49,10 @@ json_t *cli_mirror_topic_json(const Kvorum__MirrorStatus *m, const Kvorum__Mirro
     json_t *partitions = json_array();
     for (size_t i = 0; i < t->n_partitions; i++)
         (void)json_array_append_new(partitions, partition_json(m, t, t->partitions[i]));
-    json_t *o = json_pack("{s:o, s:s, s:I, s:I, s:I}", "name", cli_text_json(t->name), "state",
+    json_t *o = json_pack("{s:o, s:s, s:o, s:I, s:I}", "name", cli_text_json(t->name), "state",
                           cli_copy_state(m, t, &p), "progress_percent",
-                          (json_int_t)cli_copy_percent(&p), "size_bytes", (json_int_t)p.size_bytes,
-                          "halted_partitions", (json_int_t)p.halted);
+                          cli_number_json(p.stale == 0, cli_copy_percent(&p)), "size_bytes",
+                          (json_int_t)p.size_bytes, "halted_partitions", (json_int_t)p.halted);
     (void)json_object_set_new(cli_copy_lag_json(o, &p), "partitions", partitions);
     return o;
 }
@@ -106,6 +106,15 @@ json_t *cli_mirror_skipped_json(struct cli_mirror_run *run)
     return list;
 }
 
+json_t *cli_mirror_groups_json(Kvorum__MirrorSyncStatus__Group *const *groups, size_t count)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < count; i++)
+        (void)json_array_append_new(
+            list, cli_mirror_reason_json(cli_bytes_str(groups[i]->name), groups[i]->reason));
+    return list;
+}
+
 json_t *cli_mirror_deleted_json(const struct cli_mirror_run *run)
 {
     const Kvorum__MirrorStatus *m = run->mirror;
@@ -124,13 +133,9 @@ static json_t *mirror_json(const Kvorum__MirrorStatus *m)
     const Kvorum__MirrorSyncStatus *s = sync_of(m);
     json_t *o = cli_mirror_summary_json(m);
     json_t *topics = json_array();
-    json_t *groups = json_array();
+    json_t *groups = cli_mirror_groups_json(s->skipped_groups, s->n_skipped_groups);
     for (size_t i = 0; i < m->n_topics; i++)
         (void)json_array_append_new(topics, cli_mirror_topic_json(m, m->topics[i]));
-    for (size_t i = 0; i < s->n_skipped_groups; i++)
-        (void)json_array_append_new(
-            groups, cli_mirror_reason_json(cli_bytes_str(s->skipped_groups[i]->name),
-                                           s->skipped_groups[i]->reason));
     (void)json_object_update_new(
         o, json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o, s:I, s:o}", "poll_age_ms",
                      cli_number_json(s->has_age_ms, (int64_t)s->age_ms), "copied_groups",
@@ -166,6 +171,9 @@ static json_t *add_row(const struct cli_args *args, json_t *rows, json_t *row, b
         cli_row_cell(args, row, "PROGRESS", "-");
     if (!is_copying && json_is_integer(json_object_get(row, "lag_ms")))
         cli_row_cell(args, row, "BEHIND", "-");
+    json_int_t least = json_integer_value(json_object_get(row, "min_lag_records"));
+    if (least > 0 && json_is_null(json_object_get(row, "lag_records")))
+        cli_row_cell(args, row, "LAG", ">=%lld", least);
     cli_row_color(args, row, color_of(cli_json_text(row, "state")));
     return cli_row_add(rows, "o", row);
 }
@@ -175,7 +183,7 @@ void cli_mirror_print_topics(struct cli_mirror_run *run, bool only_read_only)
     static const struct cli_column columns[] = {{"TOPIC", "name"},
                                                 {"STATE", "state"},
                                                 {">PARTITIONS"},
-                                                {"PROGRESS", "progress_percent", bar_cell},
+                                                {"PROGRESS", "progress_percent", bar_cell, "?"},
                                                 {">LAG", "lag_records", .absent = "?"},
                                                 {">BEHIND", "lag_ms", cli_cell_duration, "?"},
                                                 {">SIZE", "size_bytes", cli_cell_bytes},
@@ -341,7 +349,7 @@ static int show(struct cli_mirror_run *run)
     static const struct cli_column columns[] = {{"MIRROR", "name"},
                                                 {"STATE", "state"},
                                                 {">TOPICS", "mirrored_topics"},
-                                                {"PROGRESS", "progress_percent", bar_cell},
+                                                {"PROGRESS", "progress_percent", bar_cell, "?"},
                                                 {">LAG", "lag_records", .absent = "?"},
                                                 {">BEHIND", "lag_ms", cli_cell_duration, "?"},
                                                 {">SIZE", "size_bytes", cli_cell_bytes},

@@ -8,6 +8,7 @@ enum { STRAGGLER_MS = 15000 }; /* for a broker in service that this command cann
 struct change {
     bool is_failover;
     bool has_offered_failover;
+    bool was_stopped;        /* paused or halted, so the last known lag says nothing */
     uint64_t begun_index;    /* of metadata in which it had begun; 0 = not seen yet */
     uint64_t writable_index; /* likewise, in which it was finished */
     uint64_t writable_ms;
@@ -46,17 +47,27 @@ static size_t read_only(const struct tally *n)
            n->in_state[CLI_COPY_SEALING];
 }
 
+static json_t *skipped_groups_json(const struct cli_mirror_run *run)
+{
+    const Kvorum__MirrorSyncStatus *s = run->mirror->sync;
+    return s != NULL ? cli_mirror_groups_json(s->skipped_groups, s->n_skipped_groups)
+                     : json_array();
+}
+
 static void print_json(struct cli_mirror_run *run, const char *status)
 {
     const Kvorum__MirrorStatus *m = run->mirror;
-    const struct tally n = tally_of(run);
+    const struct change *change = run->arg;
+    struct tally n = tally_of(run);
     json_t *topics = json_array();
+    n.total.stale += change->was_stopped;
     for (size_t i = 0; i < m->n_topics; i++) {
         if (cli_mirror_selects(run, m->topics[i]->name))
             (void)json_array_append_new(topics, cli_mirror_topic_json(m, m->topics[i]));
     }
-    json_t *o = json_pack("{s:s, s:s, s:o}", "mirror", run->name, "status", status,
-                          "skipped_topics", cli_mirror_skipped_json(run));
+    json_t *o = json_pack("{s:s, s:s, s:o, s:o}", "mirror", run->name, "status", status,
+                          "skipped_topics", cli_mirror_skipped_json(run), "skipped_groups",
+                          skipped_groups_json(run));
     (void)json_object_set_new(cli_copy_lag_json(o, &n.total), "topics", topics);
     cli_json_print(run->args, o);
 }
@@ -79,10 +90,13 @@ static void print_skipped(struct cli_mirror_run *run)
 {
     json_t *skipped = cli_mirror_skipped_json(run);
     json_t *deleted = cli_mirror_deleted_json(run);
+    json_t *groups = skipped_groups_json(run);
     cli_mirror_print_reasons(run->args, "skipped topic", skipped);
+    cli_mirror_print_reasons(run->args, "skipped group", groups);
     cli_mirror_print_reasons(run->args, "left out", deleted);
     json_decref(skipped);
     json_decref(deleted);
+    json_decref(groups);
 }
 
 static void print_plan(struct cli_mirror_run *run, const struct tally *n)
@@ -94,7 +108,9 @@ static void print_plan(struct cli_mirror_run *run, const struct tally *n)
     char age[32];
     cli_mirror_print_topics(run, true);
     print_skipped(run);
-    cli_words_lag(&n->open, &lag);
+    struct cli_copy_progress last_known = n->open;
+    last_known.stale = change->was_stopped;
+    cli_words_lag(&last_known, &lag);
     cli_age_text(s != NULL && s->has_age_ms ? (int64_t)s->age_ms : -1, age);
     if (change->is_failover) {
         cli_say(args, "last known: %.*s. Group offsets were last copied: %s.", (int)lag.size,
@@ -124,6 +140,39 @@ static int refuse_halted(const struct cli_mirror_run *run, size_t halted)
     return CLI_FAILED;
 }
 
+#define OR_FORCE "To switch without it, add --force"
+
+/* The polling broker decides. This only keeps a promotion from beginning in vain. */
+static bool skips_something(struct cli_mirror_run *run)
+{
+    const Kvorum__MirrorSyncStatus *s = run->mirror->sync;
+    for (size_t i = 0; s != NULL && i < s->n_skipped_topics; i++) {
+        const char *name = s->skipped_topics[i]->name;
+        if (name != NULL && cli_mirror_selects(run, name) &&
+            cli_mirror_topic(run->mirror, name) == NULL)
+            return true;
+    }
+    for (size_t i = 0; s != NULL && run->topics == NULL && i < s->n_skipped_groups; i++) {
+        if (s->skipped_groups[i]->used_here)
+            return true;
+    }
+    return false;
+}
+
+static int refuse_to_wait(struct cli_mirror_run *run)
+{
+    enum { NAMED_MAX = 20 };
+    const Kvorum__MirrorSyncStatus *s = run->mirror->sync;
+    for (size_t i = 0; i < s->n_waiting && i < NAMED_MAX; i++)
+        cli_error("%s%s%s", cli_mirror_text(run, kw_str_of(s->waiting[i]->name)),
+                  s->waiting[i]->name != NULL ? ": " : "",
+                  cli_mirror_text(run, kw_str_of(s->waiting[i]->reason)));
+    cli_error("%s: a topic or group is skipped, and the promotion waits for it. " OR_FORCE
+              ". To cancel the promotion: kvorum mirror resume %s",
+              run->what, run->name);
+    return CLI_FAILED;
+}
+
 static int send_request(struct cli_mirror_run *run)
 {
     const struct change *change = run->arg;
@@ -142,6 +191,7 @@ static int send_request(struct cli_mirror_run *run)
     } else {
         request.action_case = KVORUM__MIRROR_REQUEST__ACTION_PROMOTE;
         request.promote = &selection;
+        selection.has_force = selection.force = run->args->force;
     }
     int r = cli_mirror_change(run, &request);
     (void)kb_free(selection.topics);
@@ -236,7 +286,12 @@ static int look(void *arg, struct kb_buf *ret_why)
     }
     if (has_begun && change->begun_index == 0)
         change->begun_index = run->cluster.mirrors->applied_index;
-    if (has_begun && !change->is_failover && n.open.halted > 0) {
+    bool needs_all = has_begun && !change->is_failover && !run->args->force;
+    if (needs_all && run->mirror->sync != NULL && run->mirror->sync->needs_force) {
+        cli_progress_end(&change->line);
+        return refuse_to_wait(run);
+    }
+    if (needs_all && n.open.halted > 0) {
         cli_progress_end(&change->line);
         return refuse_halted(run, n.open.halted);
     }
@@ -273,17 +328,22 @@ static void print_result(struct cli_mirror_run *run)
         print_json(run, change->is_failover ? "failed_over" : "promoted");
         return;
     }
-    if (change->is_failover || n.total.lag_records > 0)
-        cli_say(args, "not copied: %" PRId64 " record%s by the last known lag%s",
-                n.total.lag_records, n.total.lag_records == 1 ? "" : "s",
-                n.total.unknown > 0 ? ", which is unknown for some partitions" : "");
+    print_skipped(run);
+    if (change->was_stopped || n.total.unknown > 0)
+        cli_say(args, "not copied: an unknown number of records, at least %" PRId64,
+                n.total.lag_records);
+    else if (change->is_failover || n.total.lag_records > 0)
+        cli_say(args,
+                "not copied: %" PRId64
+                " record%s by the last known lag, and any that the source got later",
+                n.total.lag_records, n.total.lag_records == 1 ? "" : "s");
     cli_say(args, "%zu topic%s writable. Restart the applications with this cluster's address.",
             topics, topics == 1 ? " is" : "s are");
 }
 
 static int switch_over(struct cli_mirror_run *run)
 {
-    const struct change *change = run->arg;
+    struct change *change = run->arg;
     const struct cli_args *args = run->args;
     const struct tally n = tally_of(run);
     if (run->topics == NULL && run->mirror->hidden_topics > 0) {
@@ -300,10 +360,17 @@ static int switch_over(struct cli_mirror_run *run)
     bool is_new = n.in_state[CLI_COPY_COPYING] > 0 ||
                   (change->is_failover && n.in_state[CLI_COPY_PROMOTING] > 0) ||
                   (run->topics == NULL && run->mirror->phase == CLI_MIRROR_OPEN);
+    bool needs_all = !change->is_failover && !args->force;
+    change->was_stopped = n.open.halted > 0 || (run->mirror->paused && n.open.partitions > 0);
     if (!args->json && (is_new || args->dry_run))
         print_plan(run, &n);
-    if (!change->is_failover && n.open.halted > 0)
+    if (needs_all && n.open.halted > 0)
         return refuse_halted(run, n.open.halted);
+    if (needs_all && is_new && skips_something(run)) {
+        cli_error("%s: a topic or group is skipped. " OR_FORCE ". See: kvorum mirror status %s",
+                  run->what, run->name);
+        return CLI_FAILED;
+    }
     if (args->dry_run && args->json)
         print_json(run, "planned");
     if (args->dry_run)

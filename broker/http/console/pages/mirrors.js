@@ -19,7 +19,7 @@ const stateBadge = (state) => badge(TONES[state] ?? "info", capital(state.replac
 const isWritable = (copy) => ["promoted", "failed_over", "writable"].includes(copy.state);
 
 /** @param {Copy} copy */
-const progress = (copy) => (isWritable(copy) ? "–"
+const progress = (copy) => (isWritable(copy) || copy.progress_percent === null ? "–"
   : [h("progress", { max: 100, value: copy.progress_percent, "aria-hidden": "true" }), `${copy.progress_percent} %`]);
 
 /** @param {Copy} copy */

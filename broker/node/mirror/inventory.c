@@ -1,0 +1,386 @@
+/* Consumers may still commit on the source. So a group passes once its offsets here have reached
+ * those of the first round, and none is ahead of the source. For an idle group that is equality. */
+#include "broker/node/mirror/inventory.h"
+
+#include <inttypes.h>
+
+#include "broker/node/coord/group.h"
+#include "broker/node/mirror/sync_private.h"
+#include "broker/node/share/admin_task.h"
+#include "broker/node/share/share.h"
+#include "coordinator/metadata/features.h"
+#include "proto/base/mutant.h"
+
+enum { RUNNING_MAX = 4, GROUPS_PER_STEP = 64, ROUND_PAUSE_MS = 500, WAIT_MS_MAX = 30000 };
+
+struct offset {
+    const struct sync_topic *topic;
+    int32_t partition;
+    int64_t source, local; /* -1 = none */
+};
+
+struct compared_group {
+    struct mirror_inventory *inventory;
+    const struct sync_group *listed;
+    struct offset *offsets; /* in the scratch arena */
+    size_t offsets_count;
+    uint64_t goal; /* the lowest sum of its offsets that the source has reported */
+    bool passed;
+};
+
+struct mirror_inventory {
+    struct node_task task; /* first */
+    struct mirror_inventory_caller caller;
+    uint64_t mirror_id, deadline_ms;
+    struct sync_survey survey; /* the selected topics have a copy, with the id copy_id */
+    struct kb_regex *narrowed;
+    struct compared_group *groups;
+    size_t next;
+    struct mirror_inventory_result result;
+};
+
+static struct mirror_inventory *inventory_of(struct node_task *t)
+{
+    return (struct mirror_inventory *)t;
+}
+
+void node_mirror_inventory_cancel(struct mirror_inventory *v)
+{
+    sync_state(v->task.node)->checks_count--;
+    node_task_release(&v->task);
+    (void)mirror_source_free(v->survey.client.source);
+    sync_survey_release(&v->survey);
+    (void)kb_regex_free(v->narrowed);
+    sync_notes_release(&v->result.topics);
+    sync_notes_release(&v->result.groups);
+    (void)kb_free(v);
+}
+
+static void respond(struct node_task *t)
+{
+    struct mirror_inventory *v = inventory_of(t);
+    if (t->error != NULL && v->result.error == KW_NONE)
+        v->result.error = sync_failure_code(v->survey.failure);
+    v->result.message = t->error;
+    node_task_complete(t);
+    v->caller.done(v->caller.arg, &v->result);
+    node_mirror_inventory_cancel(v);
+}
+
+static void on_exceeded(struct node_task *t, enum node_task_limit limit)
+{
+    sync_note_limit(t, limit);
+    respond(t);
+}
+
+/* ---- comparing a group ---- */
+
+static void note_group(const struct compared_group *g, const char *reason)
+{
+    sync_note(&g->inventory->result.groups, g->listed->id, reason, false);
+}
+
+static void note_offset(const struct compared_group *g, const struct offset *o, const char *remark)
+{
+    struct kb_arena *arena = &g->inventory->task.scratch;
+    const char *local = o->local < 0 ? "none" : kb_arena_printf(arena, "%" PRId64, o->local);
+    if (!g->inventory->caller.may_describe(g->inventory->caller.arg, o->topic->name)) {
+        note_group(g, "its offsets differ for a topic that you may not describe");
+        return;
+    }
+    note_group(g, kb_arena_printf(arena,
+                                  "its offset of %s-%d is %" PRId64 " on the source, and %s here%s",
+                                  o->topic->name, o->partition, o->source, local, remark));
+}
+
+static void compare_group(struct compared_group *g)
+{
+    const struct meta_image *image = g->inventory->task.node->image;
+    const struct offset *behind = NULL;
+    uint64_t sum = 0;
+    for (const struct offset *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
+        const struct sync_partition *bounds = &o->topic->partitions[o->partition];
+        const struct meta_partition *p =
+            meta_topic_partition(meta_image_topic_by_id(image, &o->topic->copy_id), o->partition);
+        /* After a promotion, the group goes on here. */
+        if (p == NULL || o->local < 0 ||
+            (o->local > o->source && o->topic->role == SYNC_TOPIC_COPIED)) {
+            note_offset(g, o, "");
+            return;
+        }
+        if (o->source < meta_mirror_start_offset(p) &&
+            bounds->start < meta_mirror_start_offset(p)) {
+            note_offset(g, o, ", but the copy starts later");
+            return;
+        }
+        /* The mirror lowers an offset that is beyond the end. */
+        bool has_arrived = o->local >= o->source || (bounds->end >= 0 && o->local >= bounds->end);
+        sum += (uint64_t)(has_arrived ? o->source : o->local);
+        behind = has_arrived || behind != NULL ? behind : o;
+    }
+    if (behind != NULL && sum < g->goal && !KB_MUTANT("mirror-verify-ignores-offsets")) {
+        note_offset(g, behind, "");
+        return;
+    }
+    g->passed = true;
+    g->inventory->result.compared_groups++;
+}
+
+/* ---- its offsets here ---- */
+
+static void on_local_offsets(struct node_task *t, void *arg, const Kvorum__MirrorPeerResponse *r)
+{
+    struct compared_group *g = arg;
+    (void)t;
+    if (r == NULL || r->n_group_offsets != g->offsets_count) {
+        note_group(g, "its coordinator here is not available");
+        return;
+    }
+    for (size_t i = 0; i < g->offsets_count; i++)
+        g->offsets[i].local = r->group_offsets[i];
+    compare_group(g);
+}
+
+static void on_local_starts(void *arg, enum kw_error error, const struct node_share_offset *summary,
+                            size_t summary_count)
+{
+    struct compared_group *g = arg;
+    if (error != KW_NONE) {
+        note_group(g, "its share coordinator here is not available");
+        return;
+    }
+    for (struct offset *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
+        for (size_t i = 0; i < summary_count; i++) {
+            if (summary[i].partition == o->partition &&
+                kb_uuid_equal(&summary[i].topic_id, &o->topic->copy_id))
+                o->local = summary[i].start_offset;
+        }
+    }
+    compare_group(g);
+}
+
+static void read_local(struct node_task *t, struct compared_group *g)
+{
+    Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
+    const struct meta_partition *home = coord_partition_of(t->node, &coord_groups, g->listed->id);
+    uint64_t sum = 0;
+    import_add_group(&q, &t->scratch, g->listed->id, false);
+    for (const struct offset *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
+        import_add_offset(
+            &q, &t->scratch,
+            (struct import_offset){.topic_id = &o->topic->copy_id, .partition = o->partition});
+        sum += (uint64_t)o->source;
+    }
+    g->goal = sum < g->goal ? sum : g->goal;
+    q.read_group = q.groups[--q.n_groups];
+    if (home == NULL || (g->listed->share && !node_share_enabled(t->node)))
+        compare_group(g);
+    else if (g->listed->share)
+        node_share_admin_call(t, (struct node_share_admin_op){NODE_SHARE_SUMMARIZE, g->listed->id},
+                              on_local_starts, g);
+    else
+        import_ask_broker(t, home->leader, &q, on_local_offsets, g);
+}
+
+/* ---- its offsets on the source ---- */
+
+/* Returns the error if it concerns a selected topic. */
+static int16_t take_offset(struct compared_group *g, struct kw_str name, int32_t partition,
+                           int64_t offset, int16_t error)
+{
+    const struct sync_topic *topic = sync_find_topic(&g->inventory->survey, name);
+    if (topic == NULL || !topic->selected || partition < 0 || partition >= topic->partitions_count)
+        return KW_NONE;
+    if (offset >= 0)
+        *NODE_PUSH(&g->inventory->task.scratch, g->offsets,
+                   g->offsets_count) = (struct offset){topic, partition, offset, -1};
+    return error;
+}
+
+static int16_t take_committed(struct compared_group *g, const struct kw_offset_fetch_response *r)
+{
+    int16_t error = r->error_code;
+    for (int32_t i = 0; i < r->topics_count; i++) {
+        for (int32_t k = 0; error == KW_NONE && k < r->topics[i].partitions_count; k++) {
+            const struct kw_offset_fetch_response_partition *o = &r->topics[i].partitions[k];
+            error = take_offset(g, r->topics[i].name, o->partition_index, o->committed_offset,
+                                o->error_code);
+        }
+    }
+    return error;
+}
+
+static int16_t take_starts(struct compared_group *g,
+                           const struct kw_describe_share_group_offsets_response *response)
+{
+    if (response->groups_count != 1)
+        return KW_UNKNOWN_SERVER_ERROR;
+    const struct kw_describe_share_group_offsets_response_group *r = response->groups;
+    int16_t error = r->error_code;
+    for (int32_t i = 0; i < r->topics_count; i++) {
+        for (int32_t k = 0; error == KW_NONE && k < r->topics[i].partitions_count; k++) {
+            const struct kw_describe_share_group_offsets_response_partition *o =
+                &r->topics[i].partitions[k];
+            error = take_offset(g, r->topics[i].topic_name, o->partition_index, o->start_offset,
+                                o->error_code);
+        }
+    }
+    return error;
+}
+
+static void on_source_offsets(struct node_task *t, void *arg, struct mirror_response *r)
+{
+    struct compared_group *g = arg;
+    if (r->result == MIRROR_UNSUPPORTED) {
+        note_group(g, "the source cannot describe its offsets");
+        return;
+    }
+    if (sync_message(t, r) == NULL)
+        return;
+    g->offsets = NULL;
+    g->offsets_count = 0;
+    int error = g->listed->share ? take_starts(g, r->message) : take_committed(g, r->message);
+    if (error != KW_NONE)
+        note_group(g, kb_arena_printf(&t->scratch, "its offsets cannot be read on the source: %s",
+                                      kw_error_name((enum kw_error)error)));
+    else if (g->offsets_count > 0)
+        read_local(t, g);
+    else
+        g->passed = true;
+}
+
+static struct sync_request offsets_request(struct kb_arena *arena, const struct sync_group *g)
+{
+    if (g->share) {
+        struct kw_describe_share_group_offsets_request *q =
+            kb_arena_new(arena, struct kw_describe_share_group_offsets_request);
+        *NODE_PUSH(arena, q->groups, q->groups_count) =
+            (struct kw_describe_share_group_offsets_request_group){.group_id = g->id,
+                                                                   .topics_count = -1};
+        return (struct sync_request){g->broker_id, KW_API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, q};
+    }
+    struct kw_offset_fetch_request *q = kb_arena_new(arena, struct kw_offset_fetch_request);
+    kw_offset_fetch_request_init(q);
+    q->group_id = g->id;
+    q->topics_count = -1;
+    return (struct sync_request){g->broker_id, KW_API_OFFSET_FETCH, 7, 7, q};
+}
+
+static void read_groups(struct node_task *t)
+{
+    struct mirror_inventory *v = inventory_of(t);
+    size_t asked = 0;
+    kb_arena_reset(&t->scratch);
+    while (t->error == NULL && v->next < v->survey.groups_count && asked < GROUPS_PER_STEP) {
+        struct compared_group *g = &v->groups[v->next++];
+        if (g->passed)
+            continue;
+        sync_ask_source(t, &v->survey.client, offsets_request(&t->scratch, g->listed),
+                        on_source_offsets, g);
+        asked++;
+    }
+    if (asked > 0) {
+        node_task_then(t, read_groups);
+    } else if (t->error != NULL || v->result.groups.total == 0 ||
+               node_now(t->node) >= v->deadline_ms) {
+        respond(t);
+    } else {
+        v->next = 0;
+        sync_notes_release(&v->result.groups);
+        node_task_after(t, ROUND_PAUSE_MS, read_groups);
+    }
+}
+
+static void after_groups_listed(struct node_task *t)
+{
+    struct mirror_inventory *v = inventory_of(t);
+    if (v->survey.groups_problem != NULL)
+        node_task_error(t, "%s", v->survey.groups_problem);
+    v->groups = kb_arena_new_array(&t->arena, struct compared_group, v->survey.groups_count);
+    for (size_t i = 0; i < v->survey.groups_count; i++)
+        v->groups[i] = (struct compared_group){
+            .inventory = v, .listed = &v->survey.groups[i], .goal = UINT64_MAX};
+    read_groups(t);
+}
+
+/* ---- topics ---- */
+
+/* Returns what is missing here, or NULL. It leaves out the same copies as the command does. */
+static const char *select_topic(struct mirror_inventory *v, const struct meta_mirror *m,
+                                struct sync_topic *topic)
+{
+    const struct meta_topic *copy = meta_image_topic(v->task.node->image, topic->name);
+    if (!sync_matches(v->narrowed, kw_str_of(topic->name)))
+        return NULL;
+    if (copy == NULL)
+        return topic->role == SYNC_TOPIC_FINISHED ? "its copy was deleted here" : "it has no copy";
+    if (copy->mirrored == NULL || copy->mirrored->mirror_id != m->id)
+        return "another topic has this name here";
+    if (copy->mirrored->failed_over ||
+        (topic->role != SYNC_TOPIC_COPIED && v->narrowed == NULL && m->phase != META_MIRROR_ENDED))
+        return NULL;
+    if (topic->problem != NULL)
+        return topic->problem;
+    if (!kb_uuid_equal(&topic->id, &copy->mirrored->source_topic_id))
+        return "the source has created it again";
+    topic->selected = true;
+    topic->copy_id = copy->id;
+    if ((size_t)topic->partitions_count == copy->mirrored->partitions_count)
+        return NULL;
+    return kb_arena_printf(&v->task.scratch,
+                           "it has %d partitions on the source, and the copy has %zu",
+                           topic->partitions_count, copy->mirrored->partitions_count);
+}
+
+static void after_topics_listed(struct node_task *t)
+{
+    struct mirror_inventory *v = inventory_of(t);
+    const struct meta_mirror *m = meta_mirror_by_id(t->node->image, v->mirror_id);
+    if (m == NULL) {
+        v->result.error = KW_RESOURCE_NOT_FOUND;
+        node_task_error(t, "the mirror does not exist");
+    }
+    if (m == NULL || !v->survey.listed) {
+        respond(t);
+        return;
+    }
+    sync_classify(&v->survey, t->node->image, m);
+    for (size_t i = 0; i < v->survey.topics_count; i++) {
+        const char *missing = select_topic(v, m, &v->survey.topics[i]);
+        if (missing != NULL)
+            sync_note(&v->result.topics, kw_str_of(v->survey.topics[i].name), missing, false);
+    }
+    v->result.has_compared_groups = meta_kvorum_at_least(t->node->image, META_KVORUM_V9);
+    if (v->result.has_compared_groups) {
+        sync_read_offsets(t, &v->survey, SYNC_START);
+        sync_read_offsets(t, &v->survey, SYNC_END);
+        sync_list_groups(t, &v->survey);
+    }
+    node_task_then(t, after_groups_listed);
+}
+
+struct mirror_inventory *node_mirror_inventory(struct node *n,
+                                               const Kvorum__MirrorInventoryRequest *q,
+                                               struct mirror_inventory_caller caller)
+{
+    const struct meta_mirror *m = meta_mirror_find(n->image, q->name);
+    if (sync_state(n)->checks_count >= RUNNING_MAX)
+        return NULL;
+    sync_state(n)->checks_count++;
+    struct mirror_inventory *v = kb_new(struct mirror_inventory);
+    *v = (struct mirror_inventory){
+        .caller = caller,
+        .mirror_id = m != NULL ? m->id : 0,
+        .deadline_ms = node_now(n) + (q->wait_ms < WAIT_MS_MAX ? q->wait_ms : WAIT_MS_MAX)};
+    node_task_init(&v->task, n);
+    v->task.exceeded = on_exceeded;
+    if (m != NULL && sync_select(&v->task, &v->survey, m) &&
+        sync_compile(&v->task, "topics", q->topics, &v->narrowed)) {
+        v->survey.client.source = mirror_source_of(n, m);
+        sync_list_topics(&v->task, &v->survey, NULL, false);
+    } else {
+        v->result.error = KW_INVALID_CONFIG;
+    }
+    node_task_then(&v->task, after_topics_listed);
+    return v;
+}

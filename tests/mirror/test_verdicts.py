@@ -1,0 +1,135 @@
+"""What verify, status, promote and failover say about a copy that lacks something."""
+import pytest
+import segments
+from data import commit, committed, delete_records, fill, values
+from load import wait_until
+from mirrors import Mirror, admin_of
+
+
+def begin(mirror, source, *configs):
+    admin_of(source)("topic", "create", "orders", "users", "-p", "1", *configs)
+    for topic in "orders", "users":
+        fill(source, topic, range(10))
+    commit(source, "billing", "users", 4)
+    mirror.create()
+    mirror.wait_copied({"orders": 10, "users": 10})
+    wait_until("the group is copied", lambda: committed(mirror.target, "billing") == [4])
+
+
+@pytest.fixture
+def halted(mirror, source):
+    """The copy of `orders` lacks 20 records."""
+    begin(mirror, source)
+    mirror("pause")
+    fill(source, "orders", range(10, 30))
+    delete_records(source, "orders", 20)
+    mirror("resume")
+    mirror.wait("a halt", lambda s: s["state"] == "halted")
+    return mirror
+
+
+def test_a_halted_copy_is_not_equal_and_needs_force(halted, source, target):
+    assert "orders-0 lacks 20 records: it has halted (records_deleted)" in halted("verify", code=1)
+    halted("verify", "--topics", "users")
+    halted("promote", "--yes", code=1)
+    fill(source, "users", [10])
+    commit(source, "billing", "users", 11)
+    assert "not copied: an unknown number" in halted("promote", "--yes", "--force")
+    assert [t["state"] for t in halted.status()["topics"]] == ["failed_over", "promoted"]
+    assert committed(target, "billing") == [11]
+
+
+def test_the_lag_of_a_halted_copy_is_unknown(halted):
+    status = halted.status()
+    for shown in status, status["topics"][0]:
+        assert (shown["lag_records"], shown["progress_percent"]) == (None, None)
+    [row] = [line for line in halted("status").splitlines() if line.startswith("orders")]
+    assert row.split()[3] == "?"
+    assert "not copied: an unknown number" in halted("failover", "--yes")
+    assert [t["lag_records"] for t in halted.status()["topics"]] == [None, 0]
+
+
+def test_all_that_a_paused_mirror_lacks(new_cluster):
+    source = new_cluster()
+    mirror = Mirror(new_cluster(3, None, "separate-mtls"), source.bootstrap())
+    begin(mirror, source)
+    mirror("pause")
+    mirror("verify")
+    commit(source, "billing", "users", 2)
+    assert "billing: its offset of users-0 is 2 on the source, and 4 here" in mirror("verify", code=1)
+    mirror("verify", "--topics", "orders")
+    fill(source, "orders", [10, 11])
+    assert "orders-0 lacks 2 records: the mirror is paused" in mirror("verify", "--topics", "orders", code=1)
+    assert "lag unknown" in mirror("status")
+    commit(source, "audit", "users", 1)
+    admin_of(source)("topic", "alter", "users", "-p", "2")
+    shown = mirror("verify", code=1)
+    assert "audit: its offset of users-0 is 1 on the source, and none here" in shown
+    assert "users: it has 2 partitions on the source, and the copy has 1" in shown
+    mirror("resume")
+    mirror.wait("the new partition", lambda s: len(s["topics"][1]["partitions"]) == 2)
+    assert mirror.admin.json("mirror", "verify", "old")["equal_groups"] == 2
+
+
+def test_what_the_source_gets_after_the_promotion(mirror, source, target):
+    begin(mirror, source)
+    mirror("promote", "--yes")
+    commit(target, "billing", "users", 6)
+    mirror("verify")
+    fill(source, "late", [0])
+    assert "late: it has no copy" in mirror("verify", code=1)
+    commit(source, "billing", "users", 8)
+    assert "is 8 on the source, and 6 here" in mirror("verify", "--topics", "users", code=1)
+
+
+def test_promote_refuses_a_name_clash(mirror, source, target):
+    fill(source, "orders", range(600))
+    fill(target, "orders", [0])
+    mirror.create()
+    assert "orders: another topic has this name" in mirror("promote", "--yes", code=1)
+    assert "skipped topic: orders" in mirror("promote", "--yes", "--force")
+    assert values(target, "orders") == ["value-0"]
+    mirror("verify", code=1)
+
+
+def test_promote_refuses_a_group_that_was_used_here(mirror, source, target):
+    begin(mirror, source)
+    commit(target, "billing", "users", 1)
+    mirror.wait("the group is skipped", lambda s: s["skipped_groups"])
+    assert "skipped group: billing" in mirror("promote", "--yes", code=1)
+    mirror("promote", "--topics", "orders", "--yes")
+    assert "skipped group: billing" in mirror("promote", "--yes", "--force")
+    assert "is 4 on the source, and 1 here" in mirror("verify", code=1)
+
+
+def test_corruption_is_named_and_other_topics_are_compared(mirror, source, target, bench):
+    begin(mirror, source, "-c", "segment.ms=1")
+    fill(source, "orders", [10])
+    mirror("promote", "--yes")  # so that the source does not repair it
+    target.stop()
+    segments.corrupt(target.brokers[0], "orders", 0)
+    bench.start(target)
+    mirror("verify", code=1)
+    wait_until("no replica can repair it", lambda: "--accept-loss" in str(mirror.admin.run("health", code=None)))
+    orders, users = mirror.admin.json("mirror", "verify", "old", code=None)["partitions"]
+    assert "kvorum log repair" in orders["message"]
+    assert users["result"] == "equal"
+
+
+def test_a_key_that_only_the_copy_has(mirror, source):
+    """The source gives up a corrupt batch, which leaves a gap as compaction does."""
+    begin(mirror, source, "-c", "segment.ms=1", "-c", "cleanup.policy=compact")
+    for key in 10, 11, 1, 12:
+        fill(source, "orders", [key])
+    mirror.wait_copied({"orders": 14})
+    mirror("verify")
+    source.stop()
+    segments.corrupt(source.brokers[0], "orders", 10)
+    source.brokers[0].start()
+
+    def has_lost_it():
+        read = admin_of(source).run("consume", "orders", "-e", code=None, timeout="2s")
+        admin_of(source).run("log", "repair", "orders:0", "--accept-loss", "--yes", code=None)
+        return read.returncode == 0 and "value-12" in read.stdout and "value-10" not in read.stdout
+    wait_until("the source has lost the record", has_lost_it)
+    assert "differs at offset 10: the record's key has a value here, but none on the source" in mirror("verify", code=1)
