@@ -56,6 +56,7 @@ cli_lib = static_library('cli', files(
     'cmd/local_retention.c',
     'cmd/recovery/log_repair.c',
     'cmd/mirror/mirror.c',
+    'cmd/mirror/mirror_alter.c',
     'cmd/mirror/mirror_create.c',
     'cmd/mirror/mirror_requests.c',
     'cmd/mirror/mirror_status.c',

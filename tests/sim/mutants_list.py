@@ -398,6 +398,12 @@ mutant("mirror-skips-ahead", "P32", "a copy continues behind records that the so
 mutant("mirror-misses-tombstones", "P32", "a copy continues although the source may have purged tombstones that it needs", "node_mirror_fetch",
        "few mirror runs pause long enough for the source to purge a tombstone")
 mutant("mirror-start-passes-source", "P32", "a copy deletes records that the source retains")
+mutant("mirror-deletes-hidden", "P32", "a copy is deleted because an ACL hides its topic", "node_mirror_deletions",
+       "a mirror run does not follow deletions")
+mutant("mirror-deletes-on-one-word", "P32", "a copy is deleted because one broker of the source lacks its topic", "node_mirror_deletions",
+       "a mirror run does not follow deletions")
+mutant("mirror-deletes-after-rebuild", "P32", "a copy is deleted because a rebuilt source lacks its topic", "node_mirror_deletions",
+       "a mirror run does not follow deletions")
 mutant("mirror-local-retention", "P32", "a copy applies its own retention")
 mutant("mirror-gap-before-epoch-saved", "P7", "a batch after a gap is written before its epoch's start is durable", "log_mirror",
        "it needs a power loss right after a leader's first append, which must begin with a gap")

@@ -108,16 +108,23 @@ static void audit_voters(const struct node_request *rq, const Kc__VotersRecord *
 static void audit_mirror(const struct node_request *rq, const Kc__MirrorRecord *r)
 {
     static const char *const PHASES[] = {"open", "promoting", "ended"};
+    char *options = kb_asprintf("exclude_topics=%s exclude_groups=%s start_ms=%lld deletions=%s",
+                                KB_QUOTE(r->exclude_topics != NULL ? r->exclude_topics : ""),
+                                KB_QUOTE(r->exclude_groups != NULL ? r->exclude_groups : ""),
+                                (long long)r->start_ms, r->follows_deletions ? "follow" : "halt");
     if (r->removed)
         node_audit(rq, "delete_mirror", "mirror=%s", r->name);
     else if (r->has_id)
-        node_audit(rq, "alter_mirror", "mirror=%s phase=%s paused=%s throttle=%llu", r->name,
-                   PHASES[r->phase], r->paused ? "true" : "false",
-                   (unsigned long long)r->throttle_bytes);
+        node_audit(rq, "alter_mirror",
+                   "mirror=%s phase=%s paused=%s throttle=%llu source=%s topics=%s groups=%s %s",
+                   r->name, PHASES[r->phase], r->paused ? "true" : "false",
+                   (unsigned long long)r->throttle_bytes, KB_QUOTE(r->source), KB_QUOTE(r->topics),
+                   KB_QUOTE(r->groups), options);
     else
-        node_audit(rq, "create_mirror", "mirror=%s source=%s topics=%s groups=%s acls=%s", r->name,
-                   KB_QUOTE(r->source), KB_QUOTE(r->topics), KB_QUOTE(r->groups),
-                   r->acls ? "true" : "false");
+        node_audit(rq, "create_mirror", "mirror=%s source=%s topics=%s groups=%s acls=%s %s",
+                   r->name, KB_QUOTE(r->source), KB_QUOTE(r->topics), KB_QUOTE(r->groups),
+                   r->acls ? "true" : "false", options);
+    (void)kb_free(options);
 }
 
 static void audit_mirrored_topic(const struct node_request *rq, const Kc__MirrorTopicRecord *r)
@@ -184,7 +191,8 @@ static void audit_record(const struct node_request *rq, const Kc__Record *r)
         audit_mirrored_topic(rq, r->mirror_topic);
         break;
     case KC__RECORD__KIND_MIRROR_ABSENT:
-        node_audit(rq, "recopy_topic", "topic=%s", r->mirror_absent->topic);
+        if (!r->mirror_absent->forgotten)
+            node_audit(rq, "recopy_topic", "topic=%s", r->mirror_absent->topic);
         break;
     case KC__RECORD__KIND_FOLDER:
         node_audit(rq, "new_folder", "folder=%016llx", (unsigned long long)r->folder->folder);

@@ -176,6 +176,7 @@ Kvorum__MirrorSyncStatus *api_mirror_sync_status(struct node_request *rq,
     ret->has_age_ms = r->reached_ms != 0;
     ret->age_ms = node_now(rq->node) - r->reached_ms;
     ret->error = r->error;
+    ret->address_error = r->error == NULL ? r->address_error : NULL;
     ret->has_skipped_topics_count = ret->has_skipped_groups_count = ret->has_waiting_count = true;
     ret->has_copied_groups = ret->has_active_groups = ret->has_acls = true;
     ret->skipped_topics_count = r->skipped_topics.total;

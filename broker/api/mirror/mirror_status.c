@@ -22,6 +22,8 @@ static void describe_recorded(const struct meta_partition *p, Kvorum__MirrorPart
     ret->leader_epoch = p->leader_epoch;
     ret->halt_reason = halt != NULL ? halt->reason : NULL;
     ret->halt_message = halt != NULL ? halt->message : NULL;
+    ret->start_offset = meta_mirror_start_offset(p);
+    ret->has_start_offset = ret->start_offset > 0;
     ret->has_sealed = ret->sealed = state->sealed;
     ret->has_recorded_source_end = ret->has_recorded_ms = state->source_end >= 0;
     /* Nobody has asked for the source's end between a halt and the failover. */
@@ -147,6 +149,11 @@ static void describe_settings(const struct meta_mirror *m, Kvorum__MirrorSetting
     kvorum__mirror_settings__init(ret);
     ret->source = m->source;
     ret->source_cluster_id = m->source_cluster_id;
+    ret->exclude_topics = m->exclude_topics;
+    ret->exclude_groups = m->exclude_groups;
+    ret->has_start_ms = m->start_ms != 0;
+    ret->start_ms = m->start_ms;
+    ret->has_follows_deletions = ret->follows_deletions = m->follows_deletions;
     ret->topics = m->topics;
     ret->groups = m->groups;
     ret->has_acls = ret->has_throttle_bytes = 1;
@@ -167,6 +174,7 @@ static Kvorum__MirrorStatus *describe_mirror(struct node_request *rq, const stru
     describe_settings(m, settings);
     ret->name = m->name;
     ret->settings = settings;
+    ret->source_brokers = m->source_brokers;
     ret->has_paused = ret->has_phase = ret->has_created_ms = ret->has_acls = 1;
     ret->paused = m->paused;
     ret->phase = m->phase;

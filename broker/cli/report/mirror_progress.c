@@ -176,5 +176,13 @@ json_t *cli_mirror_summary_json(const Kvorum__MirrorStatus *m)
         (json_int_t)p.halted, "progress_percent",
         cli_number_json(p.stale == 0, cli_copy_percent(&p)), "size_bytes", (json_int_t)p.size_bytes,
         "copied_bytes", (json_int_t)m->copied_bytes, "error", cli_text_json(cli_mirror_error(m)));
+    (void)json_object_update_new(
+        o, json_pack("{s:o, s:o, s:s, s:o, s:o}", "excluded_topic_pattern",
+                     pattern_json(s->exclude_topics), "excluded_group_pattern",
+                     pattern_json(s->exclude_groups), "deletions",
+                     s->follows_deletions ? "follow" : "halt", "source_brokers",
+                     cli_text_json(m->source_brokers), "address_error",
+                     cli_text_json(m->sync != NULL ? m->sync->address_error : NULL)));
+    (void)json_object_set_new(o, "pending_start_ms", cli_number_json(s->has_start_ms, s->start_ms));
     return cli_copy_lag_json(o, &p);
 }

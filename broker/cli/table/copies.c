@@ -6,11 +6,19 @@ static CLI_OPTION(opt_source, 0, "source", "LIST", CLI_TEXT, mirror.source,
                   "brokers of the cluster to copy from, as this cluster's brokers reach them");
 static CLI_OPTION(opt_topic_pattern, 0, "topics", "REGEX", CLI_TEXT, mirror.topic_pattern,
                   "only the topics whose whole name matches");
+static CLI_OPTION(opt_exclude_topics, 0, "exclude-topics", "REGEX", CLI_ANY_TEXT,
+                  mirror.exclude_topics, "leave out the topics whose whole name matches");
+static CLI_OPTION(opt_exclude_groups, 0, "exclude-groups", "REGEX", CLI_ANY_TEXT,
+                  mirror.exclude_groups, "leave out the groups whose whole name matches");
+static CLI_OPTION(opt_start, 0, "start", "WHEN", CLI_TEXT, mirror.start,
+                  "where the added topics begin: earliest (default), latest, or a time");
+static CLI_OPTION(opt_deletions, 0, "deletions", "MODE", CLI_TEXT, mirror.deletions,
+                  "when the source deletes a topic: halt its copy, or follow into the trash");
 static CLI_OPTION(opt_group_pattern, 0, "groups", "REGEX", CLI_TEXT, mirror.group_pattern,
                   "only the groups whose whole name matches");
 static CLI_OPTION(opt_acls, 0, "acls", NULL, CLI_SWITCH, mirror.acls, "also copy ACLs");
 static CLI_OPTION(opt_despite_errors, 0, "force", NULL, CLI_SWITCH, force,
-                  "create it although the check finds errors");
+                  "continue although the check finds errors");
 static CLI_OPTION(opt_skip_deleted, 0, "skip-deleted", NULL, CLI_SWITCH, mirror.skip_deleted,
                   "these topics skip what the source deletes before it is copied, until they are "
                   "resumed without this");
@@ -36,7 +44,8 @@ static const struct cli_command commands[] = {
     {.noun = "mirror",
      .verb = "create",
      .run = cli_mirror_create,
-     .options = {&cli_opt_yes, &opt_source, &opt_topic_pattern, &opt_group_pattern, &opt_acls,
+     .options = {&cli_opt_yes, &opt_source, &opt_topic_pattern, &opt_group_pattern,
+                 &opt_exclude_topics, &opt_exclude_groups, &opt_start, &opt_deletions, &opt_acls,
                  &opt_despite_errors, &cli_opt_dry_run, &cli_opt_throttle},
      .operands = {"NAME", 1, 1},
      .summary = "check another cluster, then copy its topics and groups with the same offsets",
@@ -67,14 +76,18 @@ static const struct cli_command commands[] = {
     {.noun = "mirror",
      .verb = "alter",
      .run = cli_mirror_alter,
-     .options = {&cli_opt_throttle},
+     .options = {&cli_opt_yes, &opt_source, &opt_topic_pattern, &opt_group_pattern,
+                 &opt_exclude_topics, &opt_exclude_groups, &opt_start, &opt_deletions,
+                 &opt_despite_errors, &cli_opt_dry_run, &cli_opt_throttle},
      .operands = {"NAME", 1, 1},
-     .summary = "change a mirror's throttle",
-     .description =
-         "The rate must be above the source's produce rate, or the copy never catches up.",
-     .examples = {"kvorum mirror alter old --throttle 50M"},
+     .summary = "change a mirror's address, filters, deletions or throttle",
+     .description = "It checks the source for a new address or filter. The throttle must be above "
+                    "the source's produce rate, or the copy never catches up.",
+     .examples = {"kvorum mirror alter old --throttle 50M",
+                  "kvorum mirror alter old --source kafka-7:9092"},
      .option_docs = {{&cli_opt_throttle,
-                      "bytes per second that the whole mirror may copy; 0 is no limit"}}},
+                      "bytes per second that the whole mirror may copy; 0 is no limit"},
+                     {&cli_opt_dry_run, "only check the source"}}},
     {.noun = "mirror",
      .verb = "pause",
      .run = cli_mirror_pause,

@@ -15,16 +15,18 @@ static const struct {
     {{"c", "co"}, "codec", COMMANDS("produce")},
     {{"c", "co"}, "config", COMMANDS("topic create", "topic alter")},
     {{"c", "co"}, "count", COMMANDS("consume")},
+    {{"d"}, "dry-run", COMMANDS("mirror create")},
     {{"k", "ke"}, "key-separator", COMMANDS("produce")}, /* cli_produce decides what --key means */
     {{"p", "pa"}, "partition", COMMANDS("produce", "consume")},
     {{"p", "pa"}, "partitions", COMMANDS("topic create", "topic alter")},
+    {{"s"}, "source", COMMANDS("mirror create")},
     {{"t"},
      "timeout",
      COMMANDS("status", "health", "topic ls", "topic create", "topic describe", "topic alter",
               "topic rm", "config get", "config set", "config unset", "config explain", "group ls",
               "group describe", "group rm", "quorum status", "quorum replication", "leader elect",
               "produce", "consume")},
-    {{"to"}, "token-file", COMMANDS("mirror resume", "produce")},
+    {{"to"}, "token-file", COMMANDS("mirror alter", "mirror resume", "produce")},
     {{"u"}, "unclean", COMMANDS("leader elect")},
 };
 

@@ -151,7 +151,9 @@ interface Copy {
   name: string; state: string; progress_percent: number | null; lag_records: number | null; lag_ms: number | null;
   halted_partitions: number; size_bytes: number;
 }
-interface MirrorSummary extends Copy { source: string; source_cluster_id: string; throttle_bytes: number; error: string | null }
+interface MirrorSummary extends Copy {
+  source: string; source_cluster_id: string; address_error: string | null; throttle_bytes: number; error: string | null;
+}
 interface MirroredTopic extends Copy {
   partitions: { partition: number; halt: { reason: string; message: string; remedy: string } | null }[];
 }

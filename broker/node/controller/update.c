@@ -1,5 +1,6 @@
 #include "broker/node/controller/update.h"
 
+#include "broker/node/base/image.h"
 #include "broker/node/controller/private.h"
 #include "broker/node/peer/rpc.h"
 #include "broker/node/quorum/quorum.h"
@@ -152,11 +153,20 @@ static void respond(void *arg, int result, uint64_t index)
     (void)kb_free(s);
 }
 
+static struct meta_trash_period trash_period(struct node *n)
+{
+    struct meta_trash_period p = {.deleted_ms = node_latest_ms(n)};
+    uint64_t ms = node_dynamic_config(n, "kvorum.trash.retention.ms", n->config.trash_retention_ms);
+    if (__builtin_add_overflow(p.deleted_ms, ms, &p.expires_ms))
+        p.expires_ms = INT64_MAX;
+    return p;
+}
+
 /* A mirror's update carries the term, and its result the error. */
-static int16_t decide_mirror(struct node_control *ctl, uint64_t broker_epoch,
-                             const struct meta_update *u)
+static int16_t decide_mirror(struct node *n, uint64_t broker_epoch, const struct meta_update *u)
 {
     enum { MESSAGES_MAX = 2000 };
+    struct node_control *ctl = n->control;
     ProtobufCMessage *message = NULL;
     Kvorum__MirrorUpdateResult verdict;
     if (kc_unpack(&kvorum__mirror_update__descriptor, u->arena, u->body, NODE_UPDATE_BYTES_MAX,
@@ -164,8 +174,8 @@ static int16_t decide_mirror(struct node_control *ctl, uint64_t broker_epoch,
         ((const Kvorum__MirrorUpdate *)message)->controller_term != ctl->term)
         return KW_NOT_CONTROLLER;
     meta_controller_mirror_update(ctl->c, (struct meta_mirror_sender){u->broker_id, broker_epoch},
-                                  (const Kvorum__MirrorUpdate *)message, u->wall_ms, u->arena,
-                                  u->result, &verdict);
+                                  (const Kvorum__MirrorUpdate *)message, u->wall_ms,
+                                  trash_period(n), u->arena, u->result, &verdict);
     verdict.has_error = 1;
     /* Refusals' messages could outgrow a frame, although the update did not. */
     for (size_t i = MESSAGES_MAX; i < verdict.n_refusals; i++)
@@ -222,7 +232,7 @@ void node_update_serve(struct node *n, const struct node_message *msg)
                                   .response = &s->response};
     kb_arena_init(&arena, ARENA_BYTES);
     if (s->mirror)
-        s->error = decide_mirror(n->control, q->broker_epoch, &u);
+        s->error = decide_mirror(n, q->broker_epoch, &u);
     else
         s->error = decide(n->control, q, node_now(n), &u);
     kb_arena_release(&arena);

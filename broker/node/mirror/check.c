@@ -299,6 +299,9 @@ static void after_listing(struct node_task *t)
     users->users_count = 0; /* means all, as null does; Kafka never responds if it refuses null */
     sync_read_offsets(t, s, SYNC_START);
     sync_read_offsets(t, s, SYNC_END);
+    s->time_ms = c->request->start_ms < 0 ? node_wall_ms(t->node) : c->request->start_ms;
+    if (s->time_ms != 0)
+        sync_read_offsets(t, s, SYNC_AT_TIME);
     sync_list_groups(t, s);
     for (size_t i = 0; i < s->brokers_count; i++)
         sync_ask_source(t, &c->survey.client,

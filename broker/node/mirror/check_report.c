@@ -114,6 +114,24 @@ static void describe_topic(struct mirror_check *c, size_t index,
     }
 }
 
+/* With a start, the size is an estimate from the share of the records. */
+static void leave_out_history(const struct sync_topic *topic, Kvorum__MirrorCheckResponse__Topic *t)
+{
+    int64_t left_out = 0;
+    if (!t->has_records || t->compacted || topic->role != SYNC_TOPIC_NEW)
+        return;
+    for (int32_t i = 0; i < topic->partitions_count; i++) {
+        const struct sync_partition *p = &topic->partitions[i];
+        int64_t start = p->at_time < p->end ? p->at_time : p->end;
+        if (p->has_at_time && start > p->start)
+            left_out = add_capped(left_out, (uint64_t)(start - p->start), 1);
+    }
+    if (left_out == 0)
+        return;
+    t->size_bytes = t->size_bytes / t->records * (t->records - left_out);
+    t->records -= left_out;
+}
+
 static void count_topic(struct mirror_check *c, const struct sync_topic *topic,
                         const Kvorum__MirrorCheckResponse__Topic *t)
 {
@@ -143,6 +161,7 @@ static void conclude_topics(struct mirror_check *c)
         Kvorum__MirrorCheckResponse__Topic *t = kb_arena_new(&c->task.arena,
                                                              Kvorum__MirrorCheckResponse__Topic);
         describe_topic(c, i, t);
+        leave_out_history(&c->survey.topics[i], t);
         if (t->skipped == NULL)
             count_topic(c, &c->survey.topics[i], t);
         size_bytes += TOPIC_BYTES + strlen(t->name) + (t->skipped != NULL ? strlen(t->skipped) : 0);

@@ -100,12 +100,24 @@ static uint32_t response_bytes_max(const struct node *n)
     return bytes < INT32_MAX ? (uint32_t)bytes : INT32_MAX;
 }
 
+static bool is_connected(const struct mirror_source *s)
+{
+    const struct mirror_connection *c = NULL;
+    TAILQ_FOREACH(c, &s->connections, entries)
+    {
+        if (c->state == MIRROR_READY || c->state == MIRROR_RENEWING)
+            break;
+    }
+    return c != NULL;
+}
+
 static void on_identity(struct mirror_connection *c, struct mirror_response *response)
 {
     struct node *n = c->source->node;
     if (!mirror_metadata_take(c, response->message))
         return;
     kb_conn_set_limits(c->conn, response_bytes_max(n), &n->client_budget);
+    c->source->session += !is_connected(c->source);
     c->state = MIRROR_READY;
 }
 
@@ -290,11 +302,7 @@ static void fail_closed(struct mirror_connection *c)
 
 static bool is_bootstrap(const struct mirror_connection *c)
 {
-    for (size_t i = 0; i < c->source->addresses_count; i++) {
-        if (mirror_address_equal(&c->source->addresses[i], &c->address))
-            return true;
-    }
-    return false;
+    return mirror_addresses_have(c->source->addresses, c->source->bootstrap_count, &c->address);
 }
 
 static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reason)

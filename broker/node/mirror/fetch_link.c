@@ -57,6 +57,14 @@ static void send_call(struct mirror_link *l, struct mirror_call call)
     mirror_call_send(l->feed->source, &l->call);
 }
 
+/* For a copy with a start offset, the source's log begins there at the earliest. */
+static int64_t visible_start(const struct mirror_copy *c, int64_t log_start)
+{
+    const struct meta_partition *m = mirror_copy_metadata(c);
+    int64_t chosen = m != NULL ? meta_mirror_start_offset(m) : 0;
+    return log_start >= 0 && log_start < chosen ? chosen : log_start;
+}
+
 /* ---- taking a Fetch response ---- */
 
 static int compare_names(const void *a, const void *b)
@@ -90,10 +98,11 @@ static void take_topic(struct mirror_link *l, const struct kw_fetch_response_top
                                                 : &t->topic_id;
     bool same_topic = metadata == NULL || (id != NULL && has_id(metadata, t->topic, id));
     for (int32_t i = 0; i < t->partitions_count; i++) {
-        const struct kw_fetch_response_partition *p = &t->partitions[i];
+        struct kw_fetch_response_partition *p = &t->partitions[i];
         struct mirror_member *m = mirror_session_find(l, id, p->partition_index);
         if (m == NULL || !m->in_session || m->changed)
             continue;
+        p->log_start_offset = visible_start(m->copy, p->log_start_offset);
         if (p->records.size > 0) {
             TAILQ_REMOVE(&l->order, m, order);
             TAILQ_INSERT_TAIL(&l->order, m, order);
@@ -251,6 +260,8 @@ static void on_offsets(struct mirror_call *call, struct mirror_response *respons
         const struct kb_uuid *id = mirror_source_topic_id(l->feed->node, t->name);
         for (int32_t k = 0; k < t->partitions_count; k++) {
             member = mirror_session_find(l, id, t->partitions[k].partition_index);
+            if (member != NULL && member->asked && member->copy->state == COPY_FINDING_START)
+                t->partitions[k].offset = visible_start(member->copy, t->partitions[k].offset);
             if (member != NULL && member->asked)
                 mirror_copy_found(member->copy, &t->partitions[k]);
         }

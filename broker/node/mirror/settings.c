@@ -18,6 +18,16 @@ bool mirror_address_equal(const struct mirror_address *a, const struct mirror_ad
     return a->port == b->port && strcasecmp(a->host, b->host) == 0;
 }
 
+bool mirror_addresses_have(const struct mirror_address *list, size_t count,
+                           const struct mirror_address *a)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (mirror_address_equal(&list[i], a))
+            return true;
+    }
+    return false;
+}
+
 /* Kafka's clients ignore a prefix such as SASL_SSL://. */
 static bool parse_address(const char *text, size_t size, struct mirror_address *ret)
 {
@@ -62,12 +72,8 @@ static char *check_bootstrap(const struct mirror_settings *s, const char *bootst
     if (allowed == NULL)
         return kb_strdup("bootstrap.servers must be a list of HOST:PORT");
     struct mirror_address *wanted = mirror_addresses_parse(bootstrap, &wanted_count);
-    for (size_t i = 0; i < wanted_count; i++) {
-        size_t k = 0;
-        while (k < allowed_count && !mirror_address_equal(&allowed[k], &wanted[i]))
-            k++;
-        found += k < allowed_count;
-    }
+    for (size_t i = 0; i < wanted_count; i++)
+        found += mirror_addresses_have(allowed, allowed_count, &wanted[i]);
     (void)kb_free(allowed);
     (void)kb_free(wanted);
     return found == wanted_count ? NULL

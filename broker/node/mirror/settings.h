@@ -16,6 +16,8 @@ struct mirror_address {
 /* False if the host or the port cannot be one. */
 bool mirror_address_set(struct mirror_address *a, struct kb_view host, int32_t port);
 bool mirror_address_equal(const struct mirror_address *a, const struct mirror_address *b);
+bool mirror_addresses_have(const struct mirror_address *list, size_t count,
+                           const struct mirror_address *a);
 /* "HOST:PORT,[IPV6]:PORT,…" as a new array. NULL if it is empty or malformed. */
 struct mirror_address *mirror_addresses_parse(const char *list, size_t *ret_count);
 

@@ -46,6 +46,65 @@ struct mirror_response *mirror_response_unref(struct mirror_response *r)
     return kb_free(r);
 }
 
+/* ---- the mirror's addresses ---- */
+
+static void set_addresses(struct mirror_source *s, const char *bootstrap, const char *remembered)
+{
+    size_t count = 0;
+    struct mirror_address *more = mirror_addresses_parse(remembered, &count);
+    (void)kb_free(s->bootstrap);
+    (void)kb_free(s->remembered);
+    (void)kb_free(s->addresses);
+    s->bootstrap = kb_strdup(bootstrap);
+    s->remembered = kb_strdup(remembered);
+    s->bootstrap_count = 0;
+    s->addresses = mirror_addresses_parse(bootstrap, &s->bootstrap_count);
+    s->addresses_count = s->bootstrap_count;
+    for (size_t i = 0, capacity = s->addresses_count; s->addresses != NULL && i < count; i++) {
+        kb_array_reserve(s->addresses, s->addresses_count, capacity);
+        if (!mirror_addresses_have(s->addresses, s->addresses_count, &more[i]))
+            s->addresses[s->addresses_count++] = more[i];
+    }
+    (void)kb_free(more);
+    /* The operator's addresses may be years old, and each could cost a timeout. */
+    s->any_address = s->addresses_count > s->bootstrap_count ? s->bootstrap_count : 0;
+}
+
+/* The properties file must allow the new addresses before they get its secrets. */
+static void leave_addresses(struct mirror_source *s)
+{
+    struct mirror_connection *c = NULL;
+    TAILQ_FOREACH(c, &s->connections, entries)
+    {
+        mirror_connection_close(c);
+        mirror_connection_fail(c, MIRROR_UNREACHABLE, "the mirror has a new source address");
+    }
+    mirror_metadata_forget_brokers(s);
+    if (s->path == NULL)
+        return;
+    s->load = mirror_load_cancel(s->load);
+    s->settings = mirror_settings_unref(s->settings);
+    s->fingerprint = 0;
+}
+
+static void follow_mirror(struct mirror_source *s)
+{
+    const struct meta_mirror *m = meta_mirror_by_id(s->node->image, s->mirror_id);
+    if (m == NULL)
+        return;
+    const char *remembered = m->source_brokers != NULL ? m->source_brokers : "";
+    bool moved = strcmp(m->source, s->bootstrap) != 0;
+    if (moved)
+        leave_addresses(s);
+    if (moved || strcmp(remembered, s->remembered) != 0)
+        set_addresses(s, m->source, remembered);
+}
+
+uint64_t mirror_source_session(const struct mirror_source *s)
+{
+    return s->session;
+}
+
 /* ---- jobs ---- */
 
 void mirror_source_wake(struct mirror_source *s)
@@ -76,6 +135,7 @@ void mirror_call_send(struct mirror_source *s, struct mirror_call *call)
     struct mirror_job *j = kb_new(struct mirror_job);
     uint64_t now_ms = node_now(s->node);
     KB_ASSERT(call->job_ == NULL);
+    follow_mirror(s);
     if (now_ms - s->rotated_ms >= ROTATE_MS)
         mirror_source_rotate(s);
     j->source = s;
@@ -99,8 +159,13 @@ void mirror_call_cancel(struct mirror_call *call)
 
 void mirror_source_rotate(struct mirror_source *s)
 {
-    s->any_address++;
     s->rotated_ms = node_now(s->node);
+    if (s->searching) /* it has moved on already, and could skip the only address that works */
+        return;
+    s->any_address++;
+    if (s->mirror_id != 0 && s->brokers_count > 0 &&
+        s->any_address % (s->addresses_count + s->brokers_count) < s->addresses_count)
+        s->any_address = s->addresses_count;
 }
 
 static struct mirror_connection *connection_to(struct mirror_source *s,
@@ -174,10 +239,12 @@ void mirror_source_lost(struct mirror_connection *c, bool was_ready,
 {
     struct mirror_source *s = c->source;
     struct mirror_job *j = NULL;
+    s->session += was_ready; /* the others may be dead too, without knowing it */
     TAILQ_FOREACH(j, &s->jobs, entries)
     {
         if (j->connection != c || (was_ready && !j->sent))
             continue;
+        s->searching |= j->to_any;
         if (j->to_any)
             s->any_address = j->first_address + j->attempts + 1;
         if (j->to_any && !j->sent)
@@ -210,6 +277,8 @@ static void on_response(struct mirror_connection *c, struct mirror_response *res
     if (c->header.api_key == KW_API_METADATA && !mirror_metadata_take(c, response->message))
         return;
     node_retry_reset(c->source->node, &c->retry);
+    if (j != NULL && j->to_any)
+        c->source->searching = false;
     if (j != NULL)
         finish(j, mirror_response_ref(response), 0);
 }
@@ -373,6 +442,7 @@ static void expire_connections(struct mirror_source *s, uint64_t now_ms)
 {
     struct mirror_connection *c = NULL;
     struct mirror_connection *next = NULL;
+    uint64_t idle_ms = (uint64_t)IDLE_MS + s->node->config.mirror_sync_interval_ms;
     TAILQ_FOREACH_SAFE(c, &s->connections, entries, next)
     {
         if (c->step != NULL && now_ms >= c->deadline_ms)
@@ -380,7 +450,7 @@ static void expire_connections(struct mirror_source *s, uint64_t now_ms)
                 c, c->state == MIRROR_READY ? MIRROR_TIMED_OUT : MIRROR_UNREACHABLE,
                 "it did not respond to %s in time. Check that broker and the network",
                 kw_api_find(c->header.api_key)->name);
-        else if (c->step == NULL && now_ms - c->used_ms >= IDLE_MS && !is_awaited(c))
+        else if (c->step == NULL && now_ms - c->used_ms >= idle_ms && !is_awaited(c))
             connection_free(c);
         else if (c->step == NULL && c->settings != s->settings)
             mirror_connection_close(c);
@@ -389,6 +459,7 @@ static void expire_connections(struct mirror_source *s, uint64_t now_ms)
 
 static struct mirror_response *timeout_of(struct mirror_job *j)
 {
+    j->source->searching |= j->to_any;
     if (j->to_any)
         j->source->any_address = j->first_address + j->attempts + 1;
     if (j->failure != NULL)
@@ -427,6 +498,7 @@ static void on_timer(void *arg)
     uint64_t now_ms = node_now(s->node);
     const struct mirror_connection *c = NULL;
     struct mirror_job *j = NULL;
+    follow_mirror(s);
     expire_connections(s, now_ms);
     uint64_t next_ms = run_jobs(s, now_ms);
     TAILQ_FOREACH(c, &s->connections, entries)
@@ -460,7 +532,6 @@ struct mirror_source *mirror_source_new(struct node *n, const char *mirror_name,
     bool valid = mirror_name_is_plain(kw_str_of(mirror_name));
     s->node = n;
     s->client_id = kb_asprintf("kvorum-mirror-%s", valid ? mirror_name : "");
-    s->bootstrap = kb_strdup(bootstrap);
     s->cluster_id = cluster_id != NULL ? kb_strdup(cluster_id) : NULL;
     s->timer = kb_timer_new(n->env, on_timer, s);
     s->rotated_ms = node_now(n);
@@ -468,7 +539,7 @@ struct mirror_source *mirror_source_new(struct node *n, const char *mirror_name,
     TAILQ_INIT(&s->connections);
     if (!valid)
         return s;
-    s->addresses = mirror_addresses_parse(bootstrap, &s->addresses_count);
+    set_addresses(s, bootstrap, "");
     s->path = mirror_settings_path(n, mirror_name);
     if (s->path != NULL) {
         s->remedy = kb_asprintf("%s on node %d", s->path, n->config.node_id);
@@ -483,7 +554,9 @@ struct mirror_source *mirror_source_new(struct node *n, const char *mirror_name,
 
 struct mirror_source *mirror_source_of(struct node *n, const struct meta_mirror *m)
 {
-    return mirror_source_new(n, m->name, m->source, m->source_cluster_id);
+    struct mirror_source *s = mirror_source_new(n, m->name, m->source, m->source_cluster_id);
+    s->mirror_id = m->id;
+    return s;
 }
 
 struct mirror_source *mirror_source_free(struct mirror_source *s)
@@ -508,6 +581,7 @@ struct mirror_source *mirror_source_free(struct mirror_source *s)
     (void)kb_timer_free(s->timer);
     (void)kb_free(s->addresses);
     (void)kb_free(s->bootstrap);
+    (void)kb_free(s->remembered);
     (void)kb_free(s->client_id);
     (void)kb_free(s->path);
     (void)kb_free(s->remedy);

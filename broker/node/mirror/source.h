@@ -29,6 +29,10 @@ struct mirror_source *mirror_source_free(struct mirror_source *s);
 /* Calls to any broker go to another one from now on, as when its metadata seems stale. */
 void mirror_source_rotate(struct mirror_source *s);
 
+/* It rises when the client loses a connection, or connects after it had none. While it
+ * stays the same, the source has kept running, so nobody has rebuilt or restored it. */
+uint64_t mirror_source_session(const struct mirror_source *s);
+
 /* ---- calls ---- */
 
 enum mirror_result {

@@ -67,7 +67,7 @@ static bool check_cluster(struct mirror_connection *c, const struct kw_metadata_
     return c->state != MIRROR_CLOSED;
 }
 
-static void forget_brokers(struct mirror_source *s)
+void mirror_metadata_forget_brokers(struct mirror_source *s)
 {
     for (size_t i = 0; i < s->brokers_count; i++)
         (void)kb_free(s->brokers[i].host);
@@ -86,7 +86,7 @@ static int compare_brokers(const void *a, const void *b)
 static void take_brokers(struct mirror_source *s, const struct kw_metadata_response *m)
 {
     int32_t count = m->brokers_count < BROKERS_MAX ? m->brokers_count : BROKERS_MAX;
-    forget_brokers(s);
+    mirror_metadata_forget_brokers(s);
     s->brokers = kb_new_array(struct mirror_source_broker, (size_t)count);
     for (int32_t i = 0; i < count; i++) {
         const struct kw_metadata_response_broker *b = &m->brokers[i];
@@ -168,7 +168,7 @@ bool mirror_metadata_take(struct mirror_connection *c, const struct kw_metadata_
 void mirror_metadata_free(struct mirror_source *s)
 {
     mirror_metadata_forget_topics(s);
-    forget_brokers(s);
+    mirror_metadata_forget_brokers(s);
     s->cluster_id = kb_free(s->cluster_id);
 }
 

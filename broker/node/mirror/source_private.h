@@ -63,12 +63,16 @@ struct mirror_source {
     char *path;   /* of its properties file; NULL = there can be none */
     char *remedy; /* "PATH", or how to provide that file, for messages */
     char *bootstrap;
-    struct mirror_address *addresses; /* of the bootstrap list; NULL = bad arguments */
-    size_t addresses_count;
+    uint64_t mirror_id;               /* whose addresses it follows; 0 = none */
+    char *remembered;                 /* its source_brokers */
+    struct mirror_address *addresses; /* of the bootstrap list, then those; NULL = bad arguments */
+    size_t bootstrap_count, addresses_count;
+    uint64_t session;
     struct kb_timer *timer;
     TAILQ_HEAD(, mirror_job) jobs; /* oldest first */
     TAILQ_HEAD(, mirror_connection) connections;
-    size_t any_address; /* counts through the bootstrap list, then the brokers */
+    size_t any_address; /* counts through the addresses, then the brokers */
+    bool searching;     /* the last attempt to reach any broker failed */
     uint64_t rotated_ms;
     uint64_t opened_count; /* connections */
 
@@ -115,6 +119,7 @@ void mirror_connection_renew(struct mirror_connection *c);
 bool mirror_name_is_plain(struct kw_str text);
 /* False: the response is not from the expected cluster, and the connection has failed. */
 bool mirror_metadata_take(struct mirror_connection *c, const struct kw_metadata_response *m);
+void mirror_metadata_forget_brokers(struct mirror_source *s);
 void mirror_metadata_forget_topics(struct mirror_source *s);
 void mirror_metadata_free(struct mirror_source *s);
 

@@ -5,6 +5,7 @@
 #include "broker/node/mirror/sync_private.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/features.h"
+#include "coordinator/metadata/features.h"
 #include "proto/base/quote.h"
 
 enum { SOON_MS = 500 };
@@ -53,6 +54,7 @@ static void report_release(struct mirror_sync_report *r)
     sync_notes_release(&r->skipped_groups);
     sync_notes_release(&r->waiting);
     r->error = kb_free(r->error);
+    r->address_error = kb_free(r->address_error);
 }
 
 void sync_wait_for(struct sync_poll *p, const char *topic, const char *format, ...)
@@ -97,6 +99,8 @@ void sync_send_update(struct sync_poll *p, node_mirror_update_fn *fn)
 {
     p->update.has_mirror_id = true;
     p->update.mirror_id = p->poller->mirror_id;
+    p->update.has_changed_index = meta_kvorum_at_least(p->task.node->image, META_KVORUM_V9);
+    p->update.changed_index = p->poller->changed_index;
     (void)node_mirror_update_send(&p->task, &p->update, fn, p);
 }
 
@@ -274,6 +278,7 @@ static void poller_free(struct sync_poller *poller)
     LIST_REMOVE(poller, entries);
     node_task_release(&poller->task);
     (void)mirror_source_free(poller->source);
+    kb_map_release(&poller->seen);
     sync_promotion_release(&poller->promotion);
     report_release(&poller->report);
     (void)kb_free(poller);
@@ -285,6 +290,8 @@ static void poller_restart(struct sync_poller *poller, const struct meta_mirror 
     poller->changed_index = m->changed_index;
     poller->phase = m->phase;
     node_task_cancel(&poller->task);
+    poller->probe_due_ms = 0;
+    poller->report.address_error = kb_free(poller->report.address_error);
     poller->copy_due_ms = 0;
     sync_promotion_release(&poller->promotion);
     sync_notes_release(&poller->report.waiting);

@@ -30,7 +30,10 @@ struct sync_poller {
     uint64_t mirror_id, changed_index;
     enum meta_mirror_phase phase;
     struct mirror_source *source;
-    uint64_t copy_due_ms; /* a promotion polls more often, but then reads only offsets */
+    uint64_t copy_due_ms;  /* a promotion polls more often, but then reads only offsets */
+    uint64_t probe_due_ms; /* sync_addresses.c */
+    struct kb_map seen; /* sync_deletions.c: topic ids that the source has listed in this session */
+    uint64_t seen_session;
     size_t configs_cursor;
     uint64_t no_coordinator_ms; /* since when every poll has missed a coordinator; 0 = none did */
     struct sync_promotion promotion;
@@ -50,6 +53,7 @@ struct sync_poll {
     node_step_fn *then; /* follows the part that is running */
     /* That part's progress. */
     size_t next;
+    struct sync_orphans *orphans;
     struct sync_topic **topics;
     size_t topics_count;
     bool more_acls; /* than fit into one update */
@@ -81,8 +85,15 @@ void sync_send_update(struct sync_poll *p, node_mirror_update_fn *fn);
 /* ---- the parts of a poll; each ends with the step p->then ---- */
 
 void sync_copy_topics(struct sync_poll *p);
+void sync_follow_deletions(struct node_task *t); /* the last step of that */
 void sync_copy_acls(struct sync_poll *p);
 void sync_copy_groups(struct sync_poll *p);
+
+/* ---- sync_addresses.c ---- */
+
+/* Keeps the report's address_error current. Returns the brokers that the mirror should remember
+ * from now on, in the task's scratch, or NULL if nothing changes. */
+char *sync_watch_addresses(struct sync_poll *p);
 
 /* ---- sync_acls.c ---- */
 

@@ -160,6 +160,7 @@ static void on_metadata(struct node_task *t, void *arg, struct mirror_response *
         }
     }
     s->listed = true;
+    s->session = mirror_source_session(s->client.source);
 }
 
 void sync_list_topics(struct node_task *t, struct sync_survey *s, const char *name,
@@ -238,13 +239,18 @@ static void on_offsets(struct node_task *t, void *arg, struct mirror_response *r
         const struct sync_topic *topic = sync_find_topic(call->survey, r->topics[i].name);
         for (int32_t k = 0; topic != NULL && k < r->topics[i].partitions_count; k++) {
             const struct kw_list_offsets_response_partition *from = &r->topics[i].partitions[k];
-            if (from->error_code != KW_NONE || from->offset < 0 || from->partition_index < 0 ||
+            if (from->error_code != KW_NONE || from->partition_index < 0 ||
                 from->partition_index >= topic->partitions_count)
                 continue;
             struct sync_partition *p = &topic->partitions[from->partition_index];
-            *(call->which == SYNC_START ? &p->start
-              : call->which == SYNC_END ? &p->end
-                                        : &p->last_stable) = from->offset;
+            if (call->which == SYNC_AT_TIME) {
+                p->has_at_time = true;
+                p->at_time = from->offset >= 0 ? from->offset : INT64_MAX;
+            } else if (from->offset >= 0) {
+                *(call->which == SYNC_START ? &p->start
+                  : call->which == SYNC_END ? &p->end
+                                            : &p->last_stable) = from->offset;
+            }
         }
     }
 }
@@ -263,7 +269,9 @@ static void add_led_partitions(struct node_task *t, struct offsets_call *call,
                    to->partitions_count) = (struct kw_list_offsets_request_partition){
             .partition_index = i,
             .current_leader_epoch = topic->partitions[i].leader_epoch,
-            .timestamp = call->which == SYNC_START ? NODE_OFFSET_EARLIEST : NODE_OFFSET_LATEST};
+            .timestamp = call->which == SYNC_AT_TIME ? call->survey->time_ms
+                         : call->which == SYNC_START ? NODE_OFFSET_EARLIEST
+                                                     : NODE_OFFSET_LATEST};
     }
 }
 

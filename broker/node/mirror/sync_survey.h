@@ -14,6 +14,8 @@ struct sync_partition {
     /* Of the copy, by its leader; -1 = unknown or halted. */
     int64_t high_watermark;
     int64_t caught_up_at; /* the source's end offset as the leader saw it, unless it is behind */
+    bool has_at_time;
+    int64_t at_time; /* the first offset from the survey's time_ms on; INT64_MAX = there is none */
 };
 
 enum sync_role {
@@ -54,11 +56,13 @@ struct sync_group {
 struct sync_survey {
     /* Set by the caller. */
     struct sync_client client;
+    int64_t time_ms; /* for SYNC_AT_TIME */
     /* By sync_select. */
     struct kb_regex *topics_regex, *groups_regex;       /* NULL matches everything */
     struct kb_regex *excluded_topics, *excluded_groups; /* NULL matches nothing */
     /* By sync_list_topics. */
     bool listed;
+    uint64_t session; /* mirror_source_session of the response */
     enum mirror_result failure;
     int32_t *brokers; /* ascending; at least one */
     size_t brokers_count;
@@ -95,7 +99,7 @@ void sync_classify(struct sync_survey *s, const struct meta_image *image,
 /* The source's or this cluster's default, whichever is higher, but at most the brokers here. */
 int32_t sync_replication_factor(const struct node *n, const struct sync_topic *topic);
 
-enum sync_offset { SYNC_START, SYNC_LAST_STABLE, SYNC_END };
+enum sync_offset { SYNC_START, SYNC_LAST_STABLE, SYNC_END, SYNC_AT_TIME };
 /* For the partitions of the selected topics that have a leader. */
 void sync_read_offsets(struct node_task *t, struct sync_survey *s, enum sync_offset which);
 /* The request lives in t->scratch. fn gets a DescribeConfigs response. */

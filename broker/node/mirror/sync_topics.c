@@ -61,6 +61,30 @@ static bool has_changed(const struct sync_topic *topic, const struct meta_topic 
            copy->partitions_count < (size_t)topic->partitions_count;
 }
 
+/* A compacted topic is copied whole, because its oldest records may be the values of live keys. A
+ * start at or below the last stable offset leaves out no part of an open transaction. */
+static void plan_creation(struct sync_poll *p, const struct sync_topic *topic,
+                          const struct sync_configs *configs)
+{
+    const char *policy = configs->values[META_CLEANUP_POLICY];
+    bool whole = p->survey.time_ms == 0 || policy == NULL || strstr(policy, "compact") != NULL;
+    int64_t *starts = NULL;
+    size_t count = 0;
+    for (int32_t i = 0; !whole && i < topic->partitions_count; i++) {
+        const struct sync_partition *s = &topic->partitions[i];
+        if (!s->has_at_time || s->last_stable < 0) {
+            skip(p, topic, "the source has not reported the offsets at which the copy starts");
+            return;
+        }
+        *NODE_PUSH(&p->task.scratch, starts, count) = s->at_time < s->last_stable ? s->at_time
+                                                                                  : s->last_stable;
+    }
+    Kvorum__MirrorTopicUpdate *u = add_update(p, topic);
+    set_configs(p, u, configs);
+    u->start_offsets = starts;
+    u->n_start_offsets = count;
+}
+
 static void plan_topic(struct sync_poll *p, const struct sync_topic *topic,
                        const struct sync_configs *configs)
 {
@@ -69,7 +93,9 @@ static void plan_topic(struct sync_poll *p, const struct sync_topic *topic,
         skip(p, topic, configs->problem);
     if (topic->role == SYNC_TOPIC_COPIED && copy == NULL)
         return;
-    if (configs->problem == NULL && (copy == NULL || !sync_configs_equal(configs, &copy->configs)))
+    if (configs->problem == NULL && copy == NULL)
+        plan_creation(p, topic, configs);
+    else if (configs->problem == NULL && !sync_configs_equal(configs, &copy->configs))
         set_configs(p, add_update(p, topic), configs);
     else if (copy != NULL && has_changed(topic, copy))
         (void)add_update(p, topic);
@@ -129,13 +155,31 @@ static void on_configs(struct node_task *t, void *arg, struct mirror_response *r
     }
 }
 
+/* After a refusal, the next poll sends them again. */
+static void on_findings_sent(void *arg, const Kvorum__MirrorUpdateResult *result)
+{
+}
+
+static void send_findings(struct sync_poll *p)
+{
+    Kvorum__MirrorUpdate *u = &p->update;
+    u->source_brokers = sync_watch_addresses(p);
+    u->started = p->survey.time_ms != 0;
+    for (size_t i = 0; u->started && i < p->survey.topics_count; i++)
+        u->started = p->survey.topics[i].role != SYNC_TOPIC_NEW;
+    u->has_started = u->started;
+    if (u->started || u->source_brokers != NULL)
+        sync_send_update(p, on_findings_sent);
+}
+
 static void next_step(struct node_task *t)
 {
     struct sync_poll *p = sync_poll_of(t);
     kb_arena_reset(&t->scratch);
     kvorum__mirror_update__init(&p->update);
     if (p->next == p->topics_count) {
-        p->then(t);
+        send_findings(p);
+        node_task_then(t, sync_follow_deletions);
         return;
     }
     for (size_t i = 0; i < step_size(p); i++)
@@ -162,18 +206,17 @@ static bool needs_update(struct sync_poll *p, const struct sync_topic *topic, bo
            (refresh || topic->promoting || has_changed(topic, copy));
 }
 
-static void note_vanished(struct sync_poll *p)
+/* In this order, so that a record that arrives in between is copied. */
+static void read_starts(struct sync_poll *p)
 {
-    const struct meta_image *image = p->task.node->image;
-    for (size_t i = 0; i < meta_image_topics_count(image); i++) {
-        const struct meta_topic *copy = meta_image_topic_at(image, i);
-        if (meta_topic_is_copying(copy) && copy->mirrored->mirror_id == p->poller->mirror_id &&
-            sync_find_topic(&p->survey, kw_str_of(copy->name)) == NULL)
-            sync_note(&p->report.skipped_topics, kw_str_of(copy->name),
-                      "the source has deleted it, or no longer lets the mirror describe it. The "
-                      "copy stays until it is failed over or deleted",
-                      false);
-    }
+    struct sync_survey *s = &p->survey;
+    s->time_ms = sync_mirror(p)->start_ms;
+    if (s->time_ms == 0)
+        return;
+    for (size_t i = 0; i < s->topics_count; i++)
+        s->topics[i].selected = s->topics[i].role == SYNC_TOPIC_NEW;
+    sync_read_offsets(&p->task, s, SYNC_LAST_STABLE);
+    sync_read_offsets(&p->task, s, SYNC_AT_TIME);
 }
 
 void sync_copy_topics(struct sync_poll *p)
@@ -182,12 +225,12 @@ void sync_copy_topics(struct sync_poll *p)
                                                                       : 0;
     p->poller->configs_cursor = first + REFRESHED_PER_POLL;
     p->next = 0;
-    note_vanished(p);
+    read_starts(p);
     for (size_t i = 0; i < p->survey.topics_count; i++) {
         struct sync_topic *topic = &p->survey.topics[i];
         topic->selected = false;
         if (needs_update(p, topic, i >= first && i < first + REFRESHED_PER_POLL))
             *NODE_PUSH(&p->task.arena, p->topics, p->topics_count) = topic;
     }
-    next_step(&p->task);
+    node_task_then(&p->task, next_step);
 }

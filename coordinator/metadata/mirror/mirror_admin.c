@@ -48,15 +48,6 @@ const struct meta_partition *meta_mirror_halted_partition(const struct meta_topi
 
 /* ---- settings ---- */
 
-static bool is_plain(const char *text, bool ascii)
-{
-    for (const unsigned char *at = (const unsigned char *)text; *at != '\0'; at++) {
-        if (*at < ' ' || *at == 0x7f || (ascii && *at > 0x7f))
-            return false;
-    }
-    return strlen(text) <= META_MIRROR_TEXT_MAX;
-}
-
 static char *or_empty(char *text)
 {
     return text != NULL ? text : kc_str("");
@@ -64,7 +55,7 @@ static char *or_empty(char *text)
 
 static bool same_settings(const struct meta_mirror *a, const struct meta_mirror *b)
 {
-    return strcmp(a->source, b->source) == 0 &&
+    return strcmp(a->source, b->source) == 0 && meta_mirror_same_options(a, b) &&
            strcmp(a->source_cluster_id, b->source_cluster_id) == 0 &&
            strcmp(a->topics, b->topics) == 0 && strcmp(a->groups, b->groups) == 0 &&
            a->acls == b->acls && a->throttle_bytes == b->throttle_bytes;
@@ -73,23 +64,27 @@ static bool same_settings(const struct meta_mirror *a, const struct meta_mirror 
 static struct meta_verdict create(struct meta_mirror_command *k, char *name,
                                   const Kvorum__MirrorSettings *s)
 {
-    const struct meta_mirror m = {.name = name,
-                                  .source = or_empty(s->source),
-                                  .source_cluster_id = or_empty(s->source_cluster_id),
-                                  .topics = or_empty(s->topics),
-                                  .groups = or_empty(s->groups),
-                                  .acls = s->acls,
-                                  .throttle_bytes = s->throttle_bytes,
-                                  .created_ms = k->wall_ms};
+    struct meta_mirror m = {.name = name,
+                            .source = or_empty(s->source),
+                            .source_cluster_id = or_empty(s->source_cluster_id),
+                            .topics = or_empty(s->topics),
+                            .groups = or_empty(s->groups),
+                            .acls = s->acls,
+                            .throttle_bytes = s->throttle_bytes,
+                            .created_ms = k->wall_ms};
     if (m.source[0] == '\0' || m.source_cluster_id[0] == '\0')
         return meta_refuse(k->arena, KW_INVALID_REQUEST,
                            "A mirror needs the address and the cluster id of its source.");
-    if (!is_plain(m.source, true) || !is_plain(m.source_cluster_id, true) ||
-        !is_plain(m.topics, false) || !is_plain(m.groups, false))
+    if (!meta_mirror_text_is_plain(m.source, true) ||
+        !meta_mirror_text_is_plain(m.source_cluster_id, true) ||
+        !meta_mirror_text_is_plain(m.topics, false) || !meta_mirror_text_is_plain(m.groups, false))
         return meta_refuse(k->arena, KW_INVALID_REQUEST,
                            "The source, its cluster id and each regular expression can have %d "
                            "printable characters.",
                            META_MIRROR_TEXT_MAX);
+    struct meta_verdict v = meta_mirror_take_options(k, s, &m);
+    if (v.error != KW_NONE)
+        return v;
     if (k->mirror != NULL && k->mirror->phase != META_MIRROR_OPEN)
         return meta_refuse(k->arena, KW_DUPLICATE_RESOURCE,
                            "Mirror %s exists, and was promoted or failed over. Choose another "
@@ -124,9 +119,13 @@ static struct meta_verdict alter(struct meta_mirror_command *k,
     struct meta_mirror next = *k->mirror;
     if (req->has_throttle_bytes)
         next.throttle_bytes = req->throttle_bytes;
-    if (!same_settings(&next, k->mirror))
+    struct meta_verdict v = req->settings != NULL
+                                ? meta_mirror_take_changes(k, req->settings, &next)
+                                : meta_fine();
+    if (v.error == KW_NONE &&
+        (!same_settings(&next, k->mirror) || next.start_ms != k->mirror->start_ms))
         meta_mirror_write(k, &next);
-    return meta_fine();
+    return v;
 }
 
 static struct meta_verdict pause_mirror(struct meta_mirror_command *k)

@@ -23,10 +23,10 @@ struct meta_mirror_sender {
     uint64_t broker_epoch;
 };
 /* A broker's update. The caller must keep each broker's updates in their order. *ret points into
- * the arena; with an error in it, there are no records. */
+ * the arena; with an error in it, there are no records. `trash` is for copies that it deletes. */
 void meta_controller_mirror_update(struct meta_controller *c, struct meta_mirror_sender sender,
                                    const Kvorum__MirrorUpdate *update, int64_t wall_ms,
-                                   struct kb_arena *arena, struct meta_result *result,
-                                   Kvorum__MirrorUpdateResult *ret);
+                                   struct meta_trash_period trash, struct kb_arena *arena,
+                                   struct meta_result *result, Kvorum__MirrorUpdateResult *ret);
 
 #endif

@@ -10,6 +10,7 @@ struct meta_mirror_command {
     struct kb_arena *arena;
     struct meta_result *result;
     int64_t wall_ms;
+    struct meta_trash_period trash;   /* only with a broker's update */
     const struct meta_mirror *mirror; /* NULL if the command concerns none, or creates it */
 };
 
@@ -43,6 +44,26 @@ struct meta_verdict meta_mirror_end_halts(struct meta_mirror_command *k,
 /* A copy gets these configs. Remember the present ones if they keep tombstones for less time. */
 void meta_mirror_note_retention(struct meta_mirror_command *k, const struct meta_topic *t,
                                 const struct meta_configs *next);
+
+/* ---- mirror_alter.c ---- */
+
+/* It has no control characters, and at most META_MIRROR_TEXT_MAX bytes. */
+bool meta_mirror_text_is_plain(const char *text, bool ascii);
+/* Sets the exclusions, start and deletions that s has, and checks all filters. m borrows from s. */
+struct meta_verdict meta_mirror_take_options(struct meta_mirror_command *k,
+                                             const Kvorum__MirrorSettings *s,
+                                             struct meta_mirror *m);
+/* The same with the address and the other filters, for a copy of k->mirror. */
+struct meta_verdict meta_mirror_take_changes(struct meta_mirror_command *k,
+                                             const Kvorum__MirrorSettings *s,
+                                             struct meta_mirror *m);
+/* It ignores the start, which does not last. */
+bool meta_mirror_same_options(const struct meta_mirror *a, const struct meta_mirror *b);
+/* The update's source_brokers and started. */
+struct meta_verdict meta_mirror_take_findings(struct meta_mirror_command *k,
+                                              const Kvorum__MirrorUpdate *update);
+/* The mirror forgets that this topic's copy was deleted, so it would copy the name again. */
+void meta_mirror_forget(struct meta_mirror_command *k, char *topic);
 
 /* ---- mirror_update.c ---- */
 

@@ -29,12 +29,19 @@ static void partition_release(struct meta_mirrored_partition *p)
     halt_release(&p->halt);
 }
 
+static void set_start_offsets(struct meta_mirrored *m, const int64_t *offsets, size_t count)
+{
+    m->start_offsets = count > 0 ? kb_memdup(offsets, count * sizeof(offsets[0])) : NULL;
+    m->start_offsets_count = count;
+}
+
 struct meta_mirrored *meta_mirrored_copy(const struct meta_mirrored *from)
 {
     if (from == NULL)
         return NULL;
     struct meta_mirrored *m = kb_memdup(from, sizeof(*from));
     m->mirror_name = kb_strdup(from->mirror_name);
+    set_start_offsets(m, from->start_offsets, from->start_offsets_count);
     m->halt = halt_new(from->halt.reason, from->halt.message);
     m->partitions = kb_new_array(struct meta_mirrored_partition, from->partitions_count);
     for (size_t i = 0; i < from->partitions_count; i++) {
@@ -57,6 +64,7 @@ struct meta_mirrored *meta_mirrored_free(struct meta_mirrored *m)
         partition_release(&m->partitions[i]);
     (void)kb_free(m->partitions);
     (void)kb_free(m->mirror_name);
+    (void)kb_free(m->start_offsets);
     halt_release(&m->halt);
     return kb_free(m);
 }
@@ -69,6 +77,9 @@ static void mirror_own_texts(struct meta_mirror *m)
     m->source_cluster_id = kb_strdup(m->source_cluster_id);
     m->topics = kb_strdup(m->topics);
     m->groups = kb_strdup(m->groups);
+    m->source_brokers = m->source_brokers != NULL ? kb_strdup(m->source_brokers) : NULL;
+    m->exclude_topics = m->exclude_topics != NULL ? kb_strdup(m->exclude_topics) : NULL;
+    m->exclude_groups = m->exclude_groups != NULL ? kb_strdup(m->exclude_groups) : NULL;
 }
 
 static void mirror_release(struct meta_mirror *m)
@@ -78,6 +89,9 @@ static void mirror_release(struct meta_mirror *m)
     (void)kb_free(m->source_cluster_id);
     (void)kb_free(m->topics);
     (void)kb_free(m->groups);
+    (void)kb_free(m->source_brokers);
+    (void)kb_free(m->exclude_topics);
+    (void)kb_free(m->exclude_groups);
 }
 
 static void entry_release(struct meta_mirror_entry *e)
@@ -184,10 +198,15 @@ int meta_mirror_apply(struct meta_image *image, uint64_t index, const Kc__Mirror
     mirror_release(m);
     *m = (struct meta_mirror){
         .id = r->has_id ? r->id : index,
-        .changed_index = snapshot ? r->changed_index : index,
+        .changed_index = snapshot || r->has_changed_index ? r->changed_index : index,
         .name = r->name,
         .source = r->source,
         .source_cluster_id = r->source_cluster_id,
+        .source_brokers = r->source_brokers,
+        .exclude_topics = r->exclude_topics,
+        .exclude_groups = r->exclude_groups,
+        .start_ms = r->start_ms,
+        .follows_deletions = r->follows_deletions,
         .topics = r->topics,
         .groups = r->groups,
         .acls = r->acls,
@@ -240,7 +259,10 @@ int meta_mirror_apply_absent(struct meta_image *image, const Kc__MirrorAbsentRec
     if (e == NULL || r->topic == NULL ||
         meta_topic_name_check(r->topic, strlen(r->topic), NULL) < 0)
         return -KB_ECORRUPT;
-    absent_set(e, r->topic, r->recopy);
+    if (r->forgotten)
+        absent_remove(e, r->topic);
+    else
+        absent_set(e, r->topic, r->recopy);
     note_change(delta);
     return 0;
 }
@@ -353,6 +375,7 @@ static void mark(struct meta_image *image, struct meta_topic *t, const Kc__Mirro
     t->mirrored = kb_new(struct meta_mirrored);
     t->mirrored->mirror_id = r->mirror_id;
     t->mirrored->mirror_name = kb_strdup(r->mirror_name);
+    set_start_offsets(t->mirrored, r->start_offsets, r->n_start_offsets);
     (void)kc_uuid_get(r->has_source_topic_id, &r->source_topic_id, &t->mirrored->source_topic_id);
     image->mirrors.topics_count++;
     if (!snapshot && r->mirror_id != 0)

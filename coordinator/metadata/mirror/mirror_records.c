@@ -13,6 +13,12 @@ Kc__MirrorRecord meta_mirror_record(const struct meta_mirror *m)
     r.source_cluster_id = m->source_cluster_id;
     r.topics = m->topics;
     r.groups = m->groups;
+    r.source_brokers = m->source_brokers;
+    r.exclude_topics = m->exclude_topics;
+    r.exclude_groups = m->exclude_groups;
+    r.has_start_ms = m->start_ms != 0;
+    r.start_ms = m->start_ms;
+    r.has_follows_deletions = r.follows_deletions = m->follows_deletions;
     r.has_acls = r.acls = m->acls;
     r.has_paused = r.paused = m->paused;
     r.has_forced = r.forced = m->forced;
@@ -121,6 +127,8 @@ void meta_mirrored_emit(const struct meta_topic *t, meta_mirror_emit_fn *emit, v
     r.mirror_id = m->mirror_id;
     r.mirror_name = m->mirror_name;
     r.source_topic_id = kc_uuid_field(&m->source_topic_id);
+    r.start_offsets = m->start_offsets;
+    r.n_start_offsets = m->start_offsets_count;
     r.state = m->state;
     r.has_failed_over = r.failed_over = m->failed_over;
     r.partitions = (uint32_t)m->partitions_count;

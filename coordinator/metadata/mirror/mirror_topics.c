@@ -18,6 +18,7 @@ struct updates {
     size_t topics_count; /* of the mirror, with absent and collected ones */
     size_t partitions;   /* collected */
     size_t planned_bytes;
+    size_t deletions, deleted_partitions;
     struct kw_create_topics_request creations;
     struct kw_create_partitions_request growths;
     size_t *creation_items; /* the position in items of each */
@@ -101,6 +102,28 @@ static struct meta_verdict halt_topic(struct meta_mirror_command *k, const struc
     return v;
 }
 
+/* Nobody has confirmed this deletion here, so it must be one that can be undone. */
+static struct meta_verdict follow_deletion(struct updates *u, const struct meta_topic *t)
+{
+    struct meta_mirror_command *k = u->k;
+    if (!k->mirror->follows_deletions || !meta_mirror_is_orphan(t))
+        return meta_refuse(k->arena, KW_POLICY_VIOLATION, "The mirror keeps the copy.");
+    if (!k->c->config.delete_topic_enable || k->trash.expires_ms <= k->trash.deleted_ms ||
+        k->c->image->trash.count + u->deletions >= META_TRASH_TOPICS_MAX ||
+        k->c->image->trash.partitions_count + u->deleted_partitions + t->partitions_count >
+            META_TRASH_PARTITIONS_MAX)
+        return meta_refuse(
+            k->arena, KW_TOPIC_DELETION_DISABLED,
+            "The source has deleted it. The copy stays, because the trash is full or "
+            "off, or delete.topic.enable is false.");
+    u->deletions++;
+    u->deleted_partitions += t->partitions_count;
+    meta_emit_topic_removal(k->result, &t->id, &k->trash);
+    meta_mirror_forget(k, t->name);
+    meta_note(k->result, "event=mirror_topic_deleted mirror=%s topic=%s", k->mirror->name, t->name);
+    return meta_fine();
+}
+
 static struct meta_verdict collect_growth(struct updates *u, size_t i, const struct meta_topic *t)
 {
     int32_t wanted = u->items[i]->partitions;
@@ -119,6 +142,8 @@ static struct meta_verdict update_copy(struct updates *u, size_t i, const struct
     const Kvorum__MirrorTopicUpdate *item = u->items[i];
     if (!reserve(u, 0, 0))
         return meta_mirror_later();
+    if (item->deleted)
+        return follow_deletion(u, t);
     if (item->halt_reason != NULL)
         return halt_topic(u->k, t, item->halt_reason, item->halt_message);
     if (item->has_source_topic_id && !kb_uuid_equal(source_id, &t->mirrored->source_topic_id))
@@ -234,6 +259,10 @@ static void mark_copy(struct meta_mirror_command *k, const Kvorum__MirrorTopicUp
     r.mirror_id = k->mirror->id;
     r.mirror_name = k->mirror->name;
     r.source_topic_id = item->source_topic_id;
+    if (k->mirror->start_ms != 0 && item->n_start_offsets == (size_t)item->partitions) {
+        r.start_offsets = item->start_offsets;
+        r.n_start_offsets = item->n_start_offsets;
+    }
     r.state = k->mirror->phase == META_MIRROR_PROMOTING ? META_MIRRORED_PROMOTING
                                                         : META_MIRRORED_COPYING;
     r.partitions = (uint32_t)item->partitions;

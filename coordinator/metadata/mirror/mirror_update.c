@@ -295,6 +295,8 @@ static struct meta_verdict check_poller(struct meta_mirror_command *k, int32_t b
         return meta_refuse(k->arena, KW_RESOURCE_NOT_FOUND, "The mirror has been removed.");
     if (k->mirror->paused || k->mirror->phase == META_MIRROR_ENDED)
         return meta_refuse(k->arena, KW_POLICY_VIOLATION, "The mirror is paused or has ended.");
+    if (update->has_changed_index && update->changed_index != k->mirror->changed_index)
+        return meta_refuse(k->arena, KW_INVALID_UPDATE_VERSION, "The mirror has been changed.");
     if (update->n_acls > 0 && !k->mirror->acls)
         return meta_refuse(k->arena, KW_POLICY_VIOLATION, "The mirror does not copy ACLs.");
     return meta_fine();
@@ -304,8 +306,9 @@ static struct meta_verdict run(struct meta_mirror_command *k, struct meta_mirror
                                const Kvorum__MirrorUpdate *update, struct meta_verdict *verdicts)
 {
     const struct meta_broker *b = meta_image_broker(k->c->image, sender.broker_id);
-    int parts = (update->n_partitions > 0) + (update->n_topics > 0) + (update->n_acls > 0) +
-                (update->ready != NULL);
+    bool has_findings = update->source_brokers != NULL || update->started;
+    int parts = has_findings + (update->n_partitions > 0) + (update->n_topics > 0) +
+                (update->n_acls > 0) + (update->ready != NULL);
     if (!meta_kvorum_at_least(k->c->image, META_KVORUM_V7))
         return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION, META_MIRROR_NEEDS_LEVEL);
     if (b == NULL || b->epoch != sender.broker_epoch)
@@ -319,6 +322,8 @@ static struct meta_verdict run(struct meta_mirror_command *k, struct meta_mirror
     struct meta_verdict v = check_poller(k, sender.broker_id, update);
     if (v.error != KW_NONE)
         return v;
+    if (has_findings)
+        return meta_mirror_take_findings(k, update);
     if (update->ready != NULL)
         return finish_promotion(k, update->ready);
     if (update->n_topics > 0)
@@ -350,10 +355,11 @@ static void list_refusals(struct kb_arena *arena, const struct meta_verdict *ver
 
 void meta_controller_mirror_update(struct meta_controller *c, struct meta_mirror_sender sender,
                                    const Kvorum__MirrorUpdate *update, int64_t wall_ms,
-                                   struct kb_arena *arena, struct meta_result *result,
-                                   Kvorum__MirrorUpdateResult *ret)
+                                   struct meta_trash_period trash, struct kb_arena *arena,
+                                   struct meta_result *result, Kvorum__MirrorUpdateResult *ret)
 {
-    struct meta_mirror_command k = {.c = c, .arena = arena, .result = result, .wall_ms = wall_ms};
+    struct meta_mirror_command k = {
+        .c = c, .arena = arena, .result = result, .wall_ms = wall_ms, .trash = trash};
     size_t count = update->n_partitions + update->n_topics + update->n_acls;
     struct meta_verdict *verdicts = kb_arena_new_array(arena, struct meta_verdict, count);
     struct meta_verdict v = meta_fine();

@@ -13,6 +13,7 @@
 static const struct kb_uuid SOURCE_ID = {{1}};
 static const struct kb_uuid OTHER_SOURCE_ID = {{2}};
 static struct toy *t;
+static struct meta_trash_period trash;
 static size_t records; /* of the last command */
 
 static struct meta_image *through_snapshot(const struct meta_image *image)
@@ -110,7 +111,7 @@ static int32_t update(int32_t broker, Kvorum__MirrorUpdate u)
     Kvorum__MirrorUpdateResult result;
     struct meta_mirror_sender sender = {broker, meta_image_broker(t->committed, broker)->epoch};
     u.mirror_id = mirror() != NULL ? mirror()->id : 0;
-    meta_controller_mirror_update(t->c, sender, &u, 5000, &t->arena, &t->result, &result);
+    meta_controller_mirror_update(t->c, sender, &u, 5000, trash, &t->arena, &t->result, &result);
     commit();
     return result.n_refusals > 0 ? result.refusals[0]->error : result.error;
 }
@@ -617,6 +618,75 @@ END_TEST
 
 /* ---- replay ---- */
 
+#define ALTER(...)                                                                                 \
+    request((Kvorum__MirrorRequest){.action_case = ACTION(ALTER),                                  \
+                                    .alter = &(Kvorum__MirrorRequest__Alter){                      \
+                                        .settings = &(Kvorum__MirrorSettings){__VA_ARGS__}}})
+
+START_TEST(alter__keeps_the_cluster_and_every_copy)
+{
+    Kvorum__MirrorUpdate found = {.source_brokers = kc_str("b:1"), .started = 1};
+    begin();
+    ck_assert_int_eq(ALTER(.source = kc_str("new:1")), KW_UNSUPPORTED_VERSION);
+    ck_assert_int_eq(update(1, found), KW_UNSUPPORTED_VERSION);
+    toy_finalize(t, META_KVORUM_V9);
+    ck_assert_int_eq(ALTER(.source = kc_str("")), KW_INVALID_REQUEST);
+    ck_assert_int_eq(ALTER(.exclude_groups = kc_str("(")), KW_INVALID_REQUEST);
+    ck_assert_int_eq(ALTER(.source_cluster_id = kc_str("other")), KW_INCONSISTENT_CLUSTER_ID);
+    ck_assert_int_eq(ALTER(.exclude_topics = kc_str("a")), KW_POLICY_VIOLATION);
+    (void)delete_topic("a");
+    ck_assert_int_eq(ALTER(.exclude_topics = kc_str("a"), .has_start_ms = 1, .start_ms = -1),
+                     KW_NONE);
+    ck_assert_str_eq(mirror()->exclude_topics, "a");
+    ck_assert_int_eq(mirror()->start_ms, 100);
+    int64_t start = 7;
+    Kvorum__MirrorTopicUpdate *item =
+        &(Kvorum__MirrorTopicUpdate){.name = kc_str("b"),
+                                     .has_source_topic_id = 1,
+                                     .source_topic_id = kc_uuid_field(&SOURCE_ID),
+                                     .partitions = 1,
+                                     .start_offsets = &start,
+                                     .n_start_offsets = 1};
+    ck_assert_int_eq(update(1, (Kvorum__MirrorUpdate){.topics = &item, .n_topics = 1}), KW_NONE);
+    ck_assert_int_eq(sync_topic("b", 2), KW_NONE);
+    ck_assert_int_eq(meta_mirror_start_offset(toy_partition(t, "b", 0)), 7);
+    ck_assert_int_eq(meta_mirror_start_offset(toy_partition(t, "b", 1)), 0);
+    found.has_changed_index = 1;
+    found.changed_index = mirror()->changed_index;
+    ck_assert_int_eq(update(1, found), KW_NONE);
+    ck_assert_str_eq(mirror()->source_brokers, "b:1");
+    ck_assert_int_eq(mirror()->start_ms, 0);
+    ck_assert_uint_eq(mirror()->changed_index, found.changed_index);
+    ck_assert_int_eq(ALTER(.source = kc_str("new:1")), KW_NONE);
+    ck_assert_int_eq(update(1, found), KW_INVALID_UPDATE_VERSION);
+    ck_assert_ptr_null(mirror()->source_brokers);
+    (void)toy_free(t);
+}
+END_TEST
+
+START_TEST(deletion__is_followed_only_into_the_trash)
+{
+    const Kvorum__MirrorPartitionUpdate gone = {.halt_reason = kc_str("deleted"),
+                                                .halt_message = kc_str("gone")};
+    begin();
+    toy_finalize(t, META_KVORUM_V9);
+    const struct kb_uuid id = topic("a")->id;
+    Kvorum__MirrorTopicUpdate *item = &(Kvorum__MirrorTopicUpdate){
+        .has_topic_id = 1, .topic_id = kc_uuid_field(&id), .deleted = 1};
+    const Kvorum__MirrorUpdate deletion = {.topics = &item, .n_topics = 1};
+    ck_assert_int_eq(ALTER(.has_follows_deletions = 1, .follows_deletions = 1), KW_NONE);
+    ck_assert_int_eq(report("a", 0, gone), KW_NONE);
+    ck_assert_int_eq(update(1, deletion), KW_POLICY_VIOLATION);
+    ck_assert_int_eq(report("a", 1, gone), KW_NONE);
+    ck_assert_int_eq(update(1, deletion), KW_TOPIC_DELETION_DISABLED);
+    trash = (struct meta_trash_period){100, 900};
+    ck_assert_int_eq(update(1, deletion), KW_NONE);
+    ck_assert_ptr_nonnull(meta_trash_find(t->committed, &id));
+    ck_assert_int_eq(sync_topic("a", 1), KW_NONE);
+    (void)toy_free(t);
+}
+END_TEST
+
 static int apply_state(enum meta_mirrored_state state)
 {
     struct meta_records batch = {0};
@@ -650,6 +720,7 @@ START_TEST(replay__refuses_a_writable_topic_without_seals_and_a_way_back)
 END_TEST
 
 UNIT_MAIN("metadata_mirror", create__needs_the_level_and_valid_settings_and_is_repeatable,
+          alter__keeps_the_cluster_and_every_copy, deletion__is_followed_only_into_the_trash,
           topics__are_never_adopted_and_never_internal,
           topics__follow_the_source_and_not_the_clients,
           topics__beyond_one_batch_wait_for_the_next_update,

@@ -63,7 +63,7 @@ void two_end(void)
     kb_arena_release(&two.arena);
 }
 
-static struct node_api *source_api(int16_t key)
+struct node_api *two_source_api(int16_t key)
 {
     struct node_api *api = two.apis;
     while (api->key != key)
@@ -85,8 +85,8 @@ static void serve_versions(struct node_request *rq)
 
 void two_limit_source(int16_t key, int16_t version_max)
 {
-    source_api(key)->version_max = version_max;
-    source_api(KW_API_API_VERSIONS)->handle = serve_versions;
+    two_source_api(key)->version_max = version_max;
+    two_source_api(KW_API_API_VERSIONS)->handle = serve_versions;
 }
 
 /* ---- requests ---- */

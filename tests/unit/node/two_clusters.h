@@ -16,6 +16,8 @@ void two_begin(uint64_t seed);
 /* The same with one bucket for both. adjust runs at each start of a node. */
 void two_begin_with_bucket(uint64_t seed, void (*adjust)(struct node_config *c));
 void two_end(void);
+/* A test may replace the source's handler. */
+struct node_api *two_source_api(int16_t key);
 /* From now on, the source knows this API only up to this version. */
 void two_limit_source(int16_t key, int16_t version_max);
 

@@ -1,9 +1,9 @@
-/* kvorum mirror alter, pause, resume, recopy and rm: one request each. */
+/* kvorum mirror pause, resume, recopy and rm: one request each. */
 #include "broker/cli/cmd/mirror/mirror.h"
 
 #include "broker/cli/report/levels.h"
 
-static int report(const struct cli_mirror_run *run, const char *status, const char *sentence)
+int cli_mirror_report(const struct cli_mirror_run *run, const char *status, const char *sentence)
 {
     if (run->args->json)
         cli_json_print(run->args, json_pack("{s:o, s:s}", "mirror", cli_text_json(run->name),
@@ -11,32 +11,6 @@ static int report(const struct cli_mirror_run *run, const char *status, const ch
     else
         cli_say(run->args, "mirror %s %s", run->name, sentence);
     return CLI_OK;
-}
-
-static int alter(struct cli_mirror_run *run)
-{
-    Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
-    Kvorum__MirrorRequest__Alter change = KVORUM__MIRROR_REQUEST__ALTER__INIT;
-    change.has_throttle_bytes = true;
-    change.throttle_bytes = (uint64_t)run->args->throttle;
-    request.action_case = KVORUM__MIRROR_REQUEST__ACTION_ALTER;
-    request.alter = &change;
-    int r = cli_mirror_change(run, &request);
-    if (r != CLI_OK)
-        return r;
-    return report(run, "altered",
-                  change.throttle_bytes == 0
-                      ? "has no throttle"
-                      : kb_arena_printf(&run->arena, "copies at most %s/s",
-                                        CLI_BYTES_TEXT(change.throttle_bytes)));
-}
-
-int cli_mirror_alter(const struct cli_args *args)
-{
-    if (CLI_GIVEN(args, throttle))
-        return cli_mirror_with(args, "cannot alter the mirror", true, alter, NULL);
-    cli_error("give --throttle, such as 50M, or 0 for no limit");
-    return CLI_USAGE;
 }
 
 /* These actions are flags that share their place in the request. */
@@ -47,7 +21,7 @@ static int act(struct cli_mirror_run *run, Kvorum__MirrorRequest__ActionCase act
     request.action_case = action;
     request.pause = true;
     int r = cli_mirror_change(run, &request);
-    return r == CLI_OK ? report(run, status, sentence) : r;
+    return r == CLI_OK ? cli_mirror_report(run, status, sentence) : r;
 }
 
 static int pause_mirror(struct cli_mirror_run *run)
@@ -96,7 +70,7 @@ static int resume(struct cli_mirror_run *run)
     if (halted > 0)
         cli_error("warning: %zu topic%s halted. Only a command that names a topic ends its halt",
                   halted, halted == 1 ? " stays" : "s stay");
-    return report(
+    return cli_mirror_report(
         run, "resumed",
         kb_arena_printf(&run->arena, "is resumed. See: kvorum mirror status %s", run->name));
 }
@@ -183,7 +157,7 @@ static int recopy(struct cli_mirror_run *run)
     if (t != NULL)
         warn_of_source(run, t);
     if (run->args->dry_run)
-        return report(run, "planned", "is not changed.");
+        return cli_mirror_report(run, "planned", "is not changed.");
     change.topic = kc_str(topic);
     change.has_topic_id = t != NULL;
     if (t != NULL)
@@ -195,9 +169,10 @@ static int recopy(struct cli_mirror_run *run)
         r = cli_mirror_change(run, &request);
     if (r != CLI_OK)
         return r;
-    return report(run, "recopying",
-                  kb_arena_printf(&run->arena, "copies %s again. See: kvorum mirror status %s",
-                                  topic, m->name));
+    return cli_mirror_report(run, "recopying",
+                             kb_arena_printf(&run->arena,
+                                             "copies %s again. See: kvorum mirror status %s", topic,
+                                             m->name));
 }
 
 int cli_mirror_recopy(const struct cli_args *args)

@@ -54,6 +54,19 @@ static inline struct kw_str cli_bytes_str(ProtobufCBinaryData bytes)
     return (struct kw_str){bytes.len > 0 ? (const char *)bytes.data : "", (int32_t)bytes.len};
 }
 
+/* ---- mirror.c, mirror_alter.c and mirror_create.c ---- */
+
+/* Prints "mirror NAME sentence", or the status as JSON. Returns CLI_OK. */
+int cli_mirror_report(const struct cli_mirror_run *run, const char *status, const char *sentence);
+/* The address, filters, start and deletions, as far as the command line gives them. */
+int cli_mirror_read_settings(struct cli_mirror_run *run, Kvorum__MirrorSettings *ret);
+/* Has a broker check the source for these settings. *ret lives in the run's arena. */
+int cli_mirror_check(struct cli_mirror_run *run, const Kvorum__MirrorSettings *s,
+                     const Kvorum__MirrorCheckResponse **ret);
+/* Prints what the check found, except with JSON. Its errors fail it, except with --force. */
+int cli_mirror_judge(struct cli_mirror_run *run, const Kvorum__MirrorSettings *s,
+                     const Kvorum__MirrorCheckResponse *found);
+
 /* ---- mirror_status.c ---- */
 
 /* A new object, with a list of the partitions. */

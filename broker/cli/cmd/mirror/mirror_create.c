@@ -5,17 +5,21 @@
 
 enum { CHECK_MS = 70000, USERS_NAMED_MAX = 20 }; /* a broker gives up after a minute */
 
-static int check(struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse **ret)
+int cli_mirror_check(struct cli_mirror_run *run, const Kvorum__MirrorSettings *s,
+                     const Kvorum__MirrorCheckResponse **ret)
 {
-    const struct cli_args *args = run->args;
     Kvorum__MirrorSourceRequest request = KVORUM__MIRROR_SOURCE_REQUEST__INIT;
     Kvorum__MirrorCheckRequest asked = KVORUM__MIRROR_CHECK_REQUEST__INIT;
     struct cli_request r = {.node_id = CLI_ANY_NODE, .message = &request.base};
     asked.name = kc_str(run->name);
-    asked.source = kc_str(args->mirror.source);
-    asked.topics = kc_str(args->mirror.topic_pattern);
-    asked.groups = kc_str(args->mirror.group_pattern);
-    asked.has_acls = asked.acls = args->mirror.acls;
+    asked.source = s->source;
+    asked.topics = s->topics;
+    asked.groups = s->groups;
+    asked.exclude_topics = s->exclude_topics;
+    asked.exclude_groups = s->exclude_groups;
+    asked.start_ms = s->start_ms;
+    asked.has_start_ms = s->start_ms != 0;
+    asked.has_acls = asked.acls = s->acls;
     request.action_case = KVORUM__MIRROR_SOURCE_REQUEST__ACTION_CHECK;
     request.check = &asked;
     run->client.deadline_ms = cli_now_ms() + (uint64_t)cli_mirror_timeout_ms(run, CHECK_MS);
@@ -107,7 +111,8 @@ static void print_users(struct cli_mirror_run *run, const Kvorum__MirrorCheckRes
     kb_buf_release(&names);
 }
 
-static void print_plan(struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *found)
+static void print_plan(struct cli_mirror_run *run, const Kvorum__MirrorSettings *s,
+                       const Kvorum__MirrorCheckResponse *found)
 {
     const struct cli_args *args = run->args;
     cli_say(args, "source: %.*s, cluster %.*s, %u broker%s", CLI_STR(kw_str_of(found->version)),
@@ -118,12 +123,14 @@ static void print_plan(struct cli_mirror_run *run, const Kvorum__MirrorCheckResp
                 found->hidden_topics == 1 ? "" : "s");
     cli_say(args, "to copy: %zu topic%s, %u group%s, %s", topics, topics == 1 ? "" : "s",
             found->groups, found->groups == 1 ? "" : "s",
-            args->mirror.acls
+            s->acls
                 ? kb_arena_printf(&run->arena, "%u ACL%s", found->acls, found->acls == 1 ? "" : "s")
                 : "no ACLs");
     cli_say(args, "disk space: %s needed with all replicas, %s free",
             found->has_needed_bytes ? CLI_BYTES_TEXT((uint64_t)found->needed_bytes) : "?",
             found->has_free_bytes ? CLI_BYTES_TEXT((uint64_t)found->free_bytes) : "?");
+    if (s->start_ms != 0)
+        cli_say(args, "not copied: the records before the start, except those of compacted topics");
     print_users(run, found);
     for (size_t i = 0; i < found->n_findings; i++) {
         const Kvorum__MirrorCheckResponse__Finding *f = found->findings[i];
@@ -133,26 +140,22 @@ static void print_plan(struct cli_mirror_run *run, const Kvorum__MirrorCheckResp
     (void)fflush(args->out);
 }
 
-static int request_creation(struct cli_mirror_run *run, const char *source_cluster_id)
+static int request_creation(struct cli_mirror_run *run, Kvorum__MirrorSettings *settings,
+                            const char *source_cluster_id)
 {
-    const struct cli_args *args = run->args;
     Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
-    Kvorum__MirrorSettings settings = KVORUM__MIRROR_SETTINGS__INIT;
-    settings.source = kc_str(args->mirror.source);
-    settings.source_cluster_id = kc_str(source_cluster_id);
-    settings.topics = kc_str(args->mirror.topic_pattern);
-    settings.groups = kc_str(args->mirror.group_pattern);
-    settings.has_acls = settings.acls = args->mirror.acls;
-    settings.has_throttle_bytes = true;
-    settings.throttle_bytes = (uint64_t)args->throttle;
+    settings->source_cluster_id = kc_str(source_cluster_id);
     request.action_case = KVORUM__MIRROR_REQUEST__ACTION_CREATE;
-    request.create = &settings;
+    request.create = settings;
     return cli_mirror_change(run, &request);
 }
 
-static int judge(const struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *found)
+int cli_mirror_judge(struct cli_mirror_run *run, const Kvorum__MirrorSettings *s,
+                     const Kvorum__MirrorCheckResponse *found)
 {
     size_t errors = 0;
+    if (!run->args->json)
+        print_plan(run, s, found);
     for (size_t i = 0; i < found->n_findings; i++)
         errors += found->findings[i]->error != 0;
     if (errors == 0 || run->args->force)
@@ -164,9 +167,9 @@ static int judge(const struct cli_mirror_run *run, const Kvorum__MirrorCheckResp
 }
 
 /* The controller accepts the same settings again, and refuses others. */
-static int create_again(struct cli_mirror_run *run)
+static int create_again(struct cli_mirror_run *run, Kvorum__MirrorSettings *settings)
 {
-    int r = request_creation(run, run->mirror->settings->source_cluster_id);
+    int r = request_creation(run, settings, run->mirror->settings->source_cluster_id);
     if (r == CLI_OK && run->args->json)
         cli_json_print(run->args, json_pack("{s:s, s:s}", "mirror", run->name, "status", "exists"));
     else if (r == CLI_OK)
@@ -179,18 +182,23 @@ static int create(struct cli_mirror_run *run)
 {
     const struct cli_args *args = run->args;
     const Kvorum__MirrorCheckResponse *found = NULL;
+    Kvorum__MirrorSettings settings;
+    int r = cli_mirror_read_settings(run, &settings);
+    if (r != CLI_OK)
+        return r;
+    settings.has_acls = settings.acls = args->mirror.acls;
+    settings.has_throttle_bytes = true;
+    settings.throttle_bytes = (uint64_t)args->throttle;
     if (run->mirror != NULL && !args->dry_run)
-        return create_again(run);
-    int r = check(run, &found);
+        return create_again(run, &settings);
+    r = cli_mirror_check(run, &settings, &found);
     if (r != CLI_OK || found == NULL)
         return r;
-    if (!args->json)
-        print_plan(run, found);
-    r = judge(run, found);
+    r = cli_mirror_judge(run, &settings, found);
     if (r == CLI_OK && !args->dry_run)
         r = cli_confirm(args, "This starts the copy. The source is only read.");
     if (r == CLI_OK && !args->dry_run)
-        r = request_creation(run, found->cluster_id);
+        r = request_creation(run, &settings, found->cluster_id);
     if (args->json)
         print_json(run, found, r != CLI_OK ? "refused" : args->dry_run ? "planned" : "created");
     else if (r == CLI_OK && !args->dry_run)

@@ -16,6 +16,14 @@ static int compile(const char *option, const char *pattern, struct kb_regex **re
     return CLI_USAGE;
 }
 
+static int check_pattern(const char *option, const char *pattern)
+{
+    struct kb_regex *regex = NULL;
+    int r = compile(option, pattern, &regex);
+    (void)kb_regex_free(regex);
+    return r;
+}
+
 bool cli_mirror_reload(struct cli_mirror_run *run)
 {
     cli_cluster_release(&run->cluster);
@@ -54,14 +62,17 @@ int cli_mirror_with(const struct cli_args *args, const char *what, bool must_exi
                     cli_mirror_fn *fn, void *arg)
 {
     struct cli_mirror_run run = {.args = args, .what = what, .arg = arg};
-    struct kb_regex *groups = NULL;
     run.name = args->operands_count > 0 ? args->operands[0] : NULL;
     kb_arena_init(&run.arena, CLI_ARENA_BYTES);
     int r = cli_client_init(&run.client, args);
     if (r == CLI_OK)
         r = compile("topics", args->mirror.topic_pattern, &run.topics);
     if (r == CLI_OK)
-        r = compile("groups", args->mirror.group_pattern, &groups);
+        r = check_pattern("groups", args->mirror.group_pattern);
+    if (r == CLI_OK)
+        r = check_pattern("exclude-topics", args->mirror.exclude_topics);
+    if (r == CLI_OK)
+        r = check_pattern("exclude-groups", args->mirror.exclude_groups);
     if (r == CLI_OK)
         r = load(&run);
     if (r == CLI_OK)
@@ -70,7 +81,6 @@ int cli_mirror_with(const struct cli_args *args, const char *what, bool must_exi
         r = refuse_name(&run);
     if (r == CLI_OK)
         r = fn(&run);
-    (void)kb_regex_free(groups);
     (void)kb_regex_free(run.topics);
     cli_cluster_release(&run.cluster);
     kb_arena_release(&run.arena);

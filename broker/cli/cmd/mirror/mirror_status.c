@@ -40,6 +40,7 @@ static json_t *partition_json(const Kvorum__MirrorStatus *m, const Kvorum__Mirro
                           cli_number_json(p->has_high_watermark, p->high_watermark), "source_end",
                           cli_number_json(p->has_source_end, p->source_end), "halt",
                           halt_json(m, t, p), "error", cli_text_json(progress.error));
+    (void)json_object_set_new(o, "start_offset", json_integer(p->start_offset));
     return cli_copy_lag_json(o, &progress);
 }
 
@@ -296,6 +297,17 @@ static void print_settings(struct cli_mirror_run *run)
             s->topics != NULL && *s->topics != '\0' ? s->topics : "all",
             s->groups != NULL && *s->groups != '\0' ? s->groups : "all",
             s->throttle_bytes > 0 ? rate : "none", s->throttle_bytes > 0 ? "/s" : "");
+    if (s->exclude_topics != NULL || s->exclude_groups != NULL || s->follows_deletions)
+        cli_say(run->args, "excluded topics: %s · excluded groups: %s · deletions: %s",
+                s->exclude_topics != NULL ? s->exclude_topics : "none",
+                s->exclude_groups != NULL ? s->exclude_groups : "none",
+                s->follows_deletions ? "follow" : "halt");
+    if (sync_of(run->mirror)->address_error != NULL)
+        cli_say(run->args,
+                "warning: the source responds, but at none of these addresses. To replace them: "
+                "kvorum mirror alter %s --source %s",
+                run->mirror->name,
+                run->mirror->source_brokers != NULL ? run->mirror->source_brokers : "HOST:PORT");
 }
 
 static void print_poll(struct cli_mirror_run *run)

@@ -99,6 +99,7 @@ export function mirrorPage(signal, params) {
       Throttle: m.throttle_bytes > 0 ? byteRate(m.throttle_bytes) : "None",
     })),
     h("p.muted", {}, "Source: ", h("code", {}, m.source), ", cluster ", h("code", {}, m.source_cluster_id)),
+    m.address_error !== null && notice("warn", "The source responds, but at none of these addresses. Replace them with kvorum mirror alter."),
     history(samples),
     topics(m.topics),
     skipped(m).length > 0 && leftOut(skipped(m)),
