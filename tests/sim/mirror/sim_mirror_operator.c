@@ -48,6 +48,10 @@ static void throttle(struct sim_mirror_operator *o, uint64_t bytes)
 {
     Kvorum__MirrorRequest rq = KVORUM__MIRROR_REQUEST__INIT;
     Kvorum__MirrorRequest__Alter alter = KVORUM__MIRROR_REQUEST__ALTER__INIT;
+    /* With one address, the mirror depends on the brokers that it remembers. */
+    Kvorum__MirrorSettings settings = KVORUM__MIRROR_SETTINGS__INIT;
+    settings.source = kc_str(bytes % 4 == 1 ? "source1:9092" : "source2:9092");
+    alter.settings = bytes % 2 == 1 ? &settings : NULL;
     alter.has_throttle_bytes = 1;
     alter.throttle_bytes = bytes;
     rq.action_case = KVORUM__MIRROR_REQUEST__ACTION_ALTER;
