@@ -61,7 +61,7 @@ struct group_image {
  * field tells its origin instead, and clients see -1. */
 enum {
     GROUP_EPOCH_MIRRORED = INT32_MIN,
-    GROUP_EPOCH_RELEASED, /* its topic is no longer mirrored, and its retention has begun */
+    GROUP_EPOCH_RELEASED, /* it is no longer mirrored, and its retention has begun */
 };
 static inline int32_t group_client_epoch(int32_t leader_epoch)
 {
@@ -382,7 +382,7 @@ void group_expiry_tick(struct group_shard *s, struct coord_now now, struct coord
 
 /* ---- mirrored.c: for the expiry pass ---- */
 
-/* The group has an offset of a mirrored topic, so none of its offsets expires. */
+/* The group has an offset that a mirror keeps, so none of its offsets expires. */
 bool group_is_mirrored(const struct group *g);
 /* If the mirror that wrote o has ended, restart o's retention and return true. */
 bool group_mirror_release(struct group *g, struct kw_str topic, const struct group_offset *o,

@@ -145,6 +145,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source. Unless this is the first copy, check its throttle and whether it is paused."
+      - alert: KvorumMirrorSkipping
+        expr: max by (env, mirror) (kvorum_mirror_skipped_groups) > 0 or max by (env, mirror) (kvorum_mirror_skipped_topics) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} skips groups or topics, which a failover would lack. kvorum mirror status names them."
+      - alert: KvorumMirrorOffsetsWaiting
+        expr: max by (env, mirror) (kvorum_mirror_offsets_wait_seconds) > 900
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The group offsets of mirror {{ $labels.mirror }} have waited {{ $value | humanizeDuration }} for their records. kvorum mirror status names the partition."
       - alert: KvorumMirrorNotMonitored
         expr: max by (env, mirror) (kvorum_mirror_hidden_topics) > 0
         for: 15m

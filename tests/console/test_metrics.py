@@ -86,6 +86,8 @@ DISASTERS = {
     "KvorumMirrorHalted": {"kvorum_mirror_halted_partitions": ("0x1500", "1x1500")},
     "KvorumMirrorRetrying": {"kvorum_mirror_retrying_partitions": ("0x1500", "1x1500"), "kvorum_mirror_poll_age_seconds": ("4x1500", "900x1500")},
     "KvorumMirrorBehind": {"kvorum_mirror_lag_seconds": ("2x1500", "600x1500")},
+    "KvorumMirrorSkipping": {"kvorum_mirror_skipped_groups": ("0x1500", "1x1500"), "kvorum_mirror_skipped_topics": ("0x1500", "1x1500")},
+    "KvorumMirrorOffsetsWaiting": {"kvorum_mirror_offsets_wait_seconds": ("5x1500", "1000x1500")},
     "KvorumMirrorNotMonitored": {"kvorum_mirror_hidden_topics": ("0x1500", "1x1500")},
     "KvorumBucketDown": {"kvorum_bucket_up": ("1x1500", "0x1500")},
     "KvorumUploadsBehind": {"kvorum_tier_upload_lag_seconds": ("20x1500", "600x1500")},

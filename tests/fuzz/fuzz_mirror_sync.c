@@ -15,10 +15,10 @@ enum { ONE_GROUP = 1, BATCHES = 2, COMPACTED = 4 };
 enum { STEPS_MAX = 4, FRAME_HEAD = 8, POLL_MS = 400, WAIT_MS = 300000 };
 
 static const int16_t apis[] = {
-    KW_API_METADATA,      KW_API_LIST_OFFSETS,      KW_API_DESCRIBE_CONFIGS,
-    KW_API_LIST_GROUPS,   KW_API_OFFSET_FETCH,      KW_API_DESCRIBE_SHARE_GROUP_OFFSETS,
-    KW_API_DESCRIBE_ACLS, KW_API_DESCRIBE_LOG_DIRS, KW_API_DESCRIBE_USER_SCRAM_CREDENTIALS,
-    KW_API_FETCH};
+    KW_API_METADATA,      KW_API_LIST_OFFSETS,          KW_API_DESCRIBE_CONFIGS,
+    KW_API_LIST_GROUPS,   KW_API_OFFSET_FETCH,          KW_API_DESCRIBE_SHARE_GROUP_OFFSETS,
+    KW_API_DESCRIBE_ACLS, KW_API_DESCRIBE_LOG_DIRS,     KW_API_DESCRIBE_USER_SCRAM_CREDENTIALS,
+    KW_API_FETCH,         KW_API_DESCRIBE_CLIENT_QUOTAS};
 
 #define TEXT(literal)                                                                              \
     {                                                                                              \
@@ -70,6 +70,11 @@ static struct kw_describe_user_scram_credentials_response_result user = {
 static const struct kw_describe_user_scram_credentials_response users = {.results = &user,
                                                                          .results_count = 1};
 
+static struct kw_describe_client_quotas_response_entity entity = {TEXT("user"), TEXT("a")};
+static struct kw_describe_client_quotas_response_entry quota = {&entity, 1};
+static const struct kw_describe_client_quotas_response quotas = {.entries = &quota,
+                                                                 .entries_count = 1};
+
 struct step {
     int16_t api_key;
     size_t position;
@@ -85,7 +90,7 @@ static void tamper(struct scripted_source *s, int16_t api_key, struct kb_buf *fr
             step->bytes.data[i];
 }
 
-static bool may_describe(void *arg, const char *name)
+static bool may_describe(void *arg, enum kw_acl_resource type, struct kw_str name)
 {
     return true;
 }
@@ -116,7 +121,8 @@ static void run_step(struct scripted_source *s, struct kb_view *in)
     s->arg = &step;
     check.name = verify.name = kc_str("old");
     check.source = kc_str(SCRIPTED_ADDRESS);
-    verify.topic = kc_str("orders");
+    check.topics = verify.topic = kc_str("orders");
+    check.acls = true;
     (void)node_mirror_check(s->solo.node, &check,
                             (struct mirror_check_caller){may_describe, on_done, &step});
     (void)node_mirror_inventory(
@@ -186,6 +192,7 @@ static void begin(struct scripted_source *s, bool one_group)
         {KW_API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, &starts},
         {KW_API_DESCRIBE_ACLS, 2, &acls},
         {KW_API_DESCRIBE_LOG_DIRS, 2, &dirs},
+        {KW_API_DESCRIBE_CLIENT_QUOTAS, 1, &quotas},
         {KW_API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, &users}};
     scripted_begin(s, 1);
     memcpy(s->canned, canned, sizeof(canned));

@@ -424,6 +424,10 @@ mutant("mirror-seal-leaves-transaction", "P36", "the seal leaves transactions op
 mutant("mirror-lost-seal-stays-lost", "P36", "a leader without the seal accepts writes after an unclean election", "node_mirror_append",
        "a mirror's target has no unclean elections there")
 mutant("mirror-offsets-not-clamped", "P37", "a group gets an offset above the copy's high watermark")
+mutant("mirror-offsets-ahead-of-records", "P37", "group offsets are applied before the records that the source had then")
+mutant("mirror-checkpoint-ignores-transactions", "P37", "group offsets are applied while earlier records are in an open transaction")
+mutant("mirror-checkpoint-ignores-new-topics", "P37", "group offsets do not wait for a topic that has no copy yet", "node_mirror_sync",
+       "the topic has its copy before the other partitions have caught up")
 mutant("mirror-overwrites-local-offsets", "P37", "the mirror overwrites the offsets of a group that is used here")
 mutant("mirror-promote-skips-offsets", "P37", "promote does not copy the group offsets once more", "node_mirror_sync",
        "the polls before it have copied the last commit too")

@@ -4,6 +4,7 @@
 
 #include "broker/api/access/access.h"
 #include "broker/api/private_api.h"
+#include "broker/node/mirror/acl_scope.h"
 #include "broker/node/mirror/check.h"
 #include "broker/node/mirror/inventory.h"
 #include "broker/node/mirror/verify.h"
@@ -26,9 +27,9 @@ static void await(struct node_request *rq, void *op, void (*cancel)(struct node_
     rq->cancel = cancel;
 }
 
-static bool may_describe(void *arg, const char *topic)
+static bool may_describe(void *arg, enum kw_acl_resource resource, struct kw_str name)
 {
-    return node_allows(arg, KW_ACL_DESCRIBE, KW_ACL_TOPIC, kw_str_of(topic));
+    return node_allows(arg, KW_ACL_DESCRIBE, resource, name);
 }
 
 static void cancel_check(struct node_request *rq)
@@ -113,7 +114,7 @@ describe_topics(struct node_request *rq, const struct mirror_notes *notes, size_
                                                              sizeof(void *));
     for (size_t i = 0; !rq->arena.failed && i < notes->count; i++) {
         const struct mirror_note *note = &notes->items[i];
-        if (note->name.data != NULL && !may_describe(rq, note->name.data))
+        if (note->name.data != NULL && !may_describe(rq, KW_ACL_TOPIC, note->name))
             continue;
         kvorum__mirror_sync_status__topic__init(&items[i]);
         items[i].name = kc_str(note->name.data);
@@ -123,12 +124,13 @@ describe_topics(struct node_request *rq, const struct mirror_notes *notes, size_
     return list;
 }
 
-static void describe_groups(struct node_request *rq, const struct mirror_notes *notes,
-                            Kvorum__MirrorSyncStatus *ret)
+static Kvorum__MirrorSyncStatus__Group **
+describe_groups(struct node_request *rq, const struct mirror_notes *notes, size_t *ret_count)
 {
     Kvorum__MirrorSyncStatus__Group *items = api_new_array(rq, Kvorum__MirrorSyncStatus__Group,
                                                            notes->count);
-    ret->skipped_groups = kb_arena_calloc(&rq->arena, notes->count, sizeof(void *));
+    Kvorum__MirrorSyncStatus__Group **list = kb_arena_calloc(&rq->arena, notes->count,
+                                                             sizeof(void *));
     for (size_t i = 0; !rq->arena.failed && i < notes->count; i++) {
         const struct mirror_note *note = &notes->items[i];
         if (!node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_GROUP, note->name))
@@ -139,7 +141,36 @@ static void describe_groups(struct node_request *rq, const struct mirror_notes *
                                               (uint8_t *)kc_str(note->name.data)};
         items[i].reason = note->reason;
         items[i].has_used_here = items[i].used_here = note->used_here;
-        ret->skipped_groups[ret->n_skipped_groups++] = &items[i];
+        list[(*ret_count)++] = &items[i];
+    }
+    return list;
+}
+
+static void describe_offsets(struct node_request *rq, const struct mirror_sync_report *r,
+                             Kvorum__MirrorSyncStatus *ret)
+{
+    size_t count = 0;
+    Kvorum__MirrorSyncStatus__Topic **held = describe_topics(rq, &r->offsets_held, &count);
+    ret->offsets_held = count > 0 ? held[0] : NULL;
+    ret->has_offsets_held_ms = r->offsets_held.count > 0;
+    ret->offsets_held_ms = node_now(rq->node) - r->held_ms;
+    ret->has_offsets_age_ms = r->offsets_ms != 0;
+    ret->offsets_age_ms = node_now(rq->node) - r->offsets_ms;
+    ret->repeating_groups = describe_groups(rq, &r->repeating_groups, &ret->n_repeating_groups);
+}
+
+/* Describe on the cluster, which the request needs, also lists ACLs. */
+static void describe_denials(struct node_request *rq, const struct meta_mirror *m,
+                             Kvorum__MirrorSyncStatus *ret)
+{
+    enum { DENIALS_MAX = 20 };
+    ret->write_denials = kb_arena_calloc(&rq->arena, DENIALS_MAX, sizeof(char *));
+    for (size_t i = 0; !rq->arena.failed && i < meta_mirror_acls_count(m); i++) {
+        const struct kw_acl *acl = meta_mirror_acl_at(m, i);
+        if (acl->permission == KW_ACL_DENY && ret->n_write_denials < DENIALS_MAX &&
+            (acl->resource == KW_ACL_TOPIC || acl->resource == KW_ACL_TRANSACTIONAL_ID) &&
+            (acl->operation == KW_ACL_WRITE || acl->operation == KW_ACL_ALL))
+            ret->write_denials[ret->n_write_denials++] = sync_acl_text(&rq->arena, acl);
     }
 }
 
@@ -148,11 +179,8 @@ static void on_inventory(void *arg, const struct mirror_inventory_result *r)
     struct node_request *rq = arg;
     Kvorum__MirrorSourceResponse response = KVORUM__MIRROR_SOURCE_RESPONSE__INIT;
     Kvorum__MirrorInventoryResponse found = KVORUM__MIRROR_INVENTORY_RESPONSE__INIT;
-    Kvorum__MirrorSyncStatus named = KVORUM__MIRROR_SYNC_STATUS__INIT;
-    describe_groups(rq, &r->groups, &named);
+    found.groups = describe_groups(rq, &r->groups, &found.n_groups);
     found.topics = describe_topics(rq, &r->topics, &found.n_topics);
-    found.groups = named.skipped_groups;
-    found.n_groups = named.n_skipped_groups;
     found.has_topics_count = found.has_groups_count = response.has_error = true;
     found.topics_count = r->topics.total;
     found.groups_count = r->groups.total;
@@ -188,6 +216,8 @@ Kvorum__MirrorSyncStatus *api_mirror_sync_status(struct node_request *rq,
     ret->acls = (uint32_t)meta_mirror_acls_count(m);
     ret->skipped_topics = describe_topics(rq, &r->skipped_topics, &ret->n_skipped_topics);
     ret->waiting = describe_topics(rq, &r->waiting, &ret->n_waiting);
-    describe_groups(rq, &r->skipped_groups, ret);
+    ret->skipped_groups = describe_groups(rq, &r->skipped_groups, &ret->n_skipped_groups);
+    describe_offsets(rq, r, ret);
+    describe_denials(rq, m, ret);
     return rq->arena.failed ? NULL : ret;
 }

@@ -158,6 +158,7 @@ static void describe_settings(const struct meta_mirror *m, Kvorum__MirrorSetting
     ret->groups = m->groups;
     ret->has_acls = ret->has_throttle_bytes = 1;
     ret->acls = m->acls;
+    ret->has_wide_acls = ret->wide_acls = m->acls && !m->narrow_acls;
     ret->throttle_bytes = m->throttle_bytes;
 }
 

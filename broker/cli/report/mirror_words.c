@@ -110,6 +110,22 @@ static void describe_first_halt(const Kvorum__MirrorStatus *m, struct kb_buf *re
     }
 }
 
+static void warn_of_groups(const char *name, const Kvorum__MirrorSyncStatus *s, json_t *list)
+{
+    enum { MINUTE_MS = 60000, HELD_MINUTES_MIN = 5 };
+    struct kb_buf text = {0};
+    if (s->skipped_groups_count > 0)
+        kb_buf_printf(&text, "mirror %s skips %u group%s. See: kvorum mirror status %s", name,
+                      s->skipped_groups_count, s->skipped_groups_count == 1 ? "" : "s", name);
+    cli_sentence_add(list, &text);
+    if (s->offsets_held_ms / MINUTE_MS >= HELD_MINUTES_MIN)
+        kb_buf_printf(&text,
+                      "the group offsets of mirror %s have waited %llu minutes for their records. "
+                      "See: kvorum mirror status %s",
+                      name, (unsigned long long)(s->offsets_held_ms / MINUTE_MS), name);
+    cli_sentence_add(list, &text);
+}
+
 static void warn_of_mirror(const Kvorum__MirrorStatus *m, json_t *list)
 {
     const struct cli_copy_progress p = cli_mirror_progress(m);
@@ -136,6 +152,8 @@ static void warn_of_mirror(const Kvorum__MirrorStatus *m, json_t *list)
                       m->sync->skipped_topics_count, m->sync->skipped_topics_count == 1 ? "" : "s",
                       m->name);
     cli_sentence_add(list, &text);
+    if (m->sync != NULL)
+        warn_of_groups(m->name, m->sync, list);
 }
 
 void cli_mirrors_warn(const struct cli_cluster *c, json_t *list)

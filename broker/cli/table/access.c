@@ -8,6 +8,8 @@ static CLI_OPTION(opt_save_password, 0, "save-password", NULL, CLI_SWITCH, acces
 static CLI_OPTION(opt_none, 0, "none", NULL, CLI_SWITCH, access.none, "have no current profile");
 static CLI_OPTION(opt_client_host, 0, "host", "ADDRESS", CLI_TEXT, access.client_host,
                   "the client's IP address; in an ACL also a subnet such as 10.0.0.0/8");
+static CLI_OPTION(opt_keep_open, 0, "keep-open", NULL, CLI_SWITCH, access.keep_open,
+                  "skip resources that are open to everyone because they have no ACLs");
 static CLI_OPTION(opt_iterations, 0, "iterations", "4096..16384", CLI_NUMBER, access.iterations,
                   "rounds of password hashing (default 4096)", KS_ITERATIONS_MIN,
                   KS_ITERATIONS_MAX);
@@ -96,7 +98,7 @@ static const struct cli_command commands[] = {
     {.noun = "acl",
      .verb = "allow",
      .with_client = cli_acl_allow,
-     .options = {&opt_client_host},
+     .options = {&opt_client_host, &opt_keep_open, &cli_opt_yes},
      .operands = {"PRINCIPAL OPERATIONS RESOURCE…", 3, CLI_OPERANDS_MAX},
      .summary = "add ACLs that allow operations",
      .description =
@@ -108,7 +110,7 @@ static const struct cli_command commands[] = {
     {.noun = "acl",
      .verb = "deny",
      .with_client = cli_acl_deny,
-     .options = {&opt_client_host},
+     .options = {&opt_client_host, &cli_opt_yes},
      .operands = {"PRINCIPAL OPERATIONS RESOURCE…", 3, CLI_OPERANDS_MAX},
      .summary = "add ACLs that deny operations",
      .description = "A denial overrides every ACL that allows the operation. The operands are "

@@ -16,7 +16,10 @@ static CLI_OPTION(opt_deletions, 0, "deletions", "MODE", CLI_TEXT, mirror.deleti
                   "when the source deletes a topic: halt its copy, or follow into the trash");
 static CLI_OPTION(opt_group_pattern, 0, "groups", "REGEX", CLI_TEXT, mirror.group_pattern,
                   "only the groups whose whole name matches");
-static CLI_OPTION(opt_acls, 0, "acls", NULL, CLI_SWITCH, mirror.acls, "also copy ACLs");
+static CLI_OPTION(opt_acls, 0, "acls", NULL, CLI_SWITCH, mirror.acls,
+                  "also copy ACLs, no wider than the selection");
+static CLI_OPTION(opt_wide_acls, 0, "wide-acls", NULL, CLI_SWITCH, mirror.wide_acls,
+                  "like --acls, but keep wildcards, prefixes and the cluster's ACLs");
 static CLI_OPTION(opt_despite_errors, 0, "force", NULL, CLI_SWITCH, force,
                   "continue although the check finds errors");
 static CLI_OPTION(opt_skip_deleted, 0, "skip-deleted", NULL, CLI_SWITCH, mirror.skip_deleted,
@@ -46,7 +49,7 @@ static const struct cli_command commands[] = {
      .run = cli_mirror_create,
      .options = {&cli_opt_yes, &opt_source, &opt_topic_pattern, &opt_group_pattern,
                  &opt_exclude_topics, &opt_exclude_groups, &opt_start, &opt_deletions, &opt_acls,
-                 &opt_despite_errors, &cli_opt_dry_run, &cli_opt_throttle},
+                 &opt_wide_acls, &opt_despite_errors, &cli_opt_dry_run, &cli_opt_throttle},
      .operands = {"NAME", 1, 1},
      .summary = "check another cluster, then copy its topics and groups with the same offsets",
      .description = "This cluster's brokers do the copying. The copied topics are read-only until "

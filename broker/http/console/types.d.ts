@@ -160,6 +160,7 @@ interface MirroredTopic extends Copy {
 interface Skipped { name: string; reason: string }
 interface Mirror extends MirrorSummary {
   topics: MirroredTopic[]; skipped_topics: Skipped[]; skipped_groups: Skipped[]; deleted_topics: string[]; hidden_topics: number;
+  offsets_wait_for: { name: string | null; reason: string } | null;
   copied_groups: number | null; waiting_for: { name: string | null; reason: string }[];
 }
 

@@ -13,8 +13,10 @@ enum value {
     RECORDS,
     ERRORS,
     HIDDEN,
-    POLL_AGE, /* this and the next only from the polling broker */
+    POLL_AGE, /* from here on only from the polling broker */
     SKIPPED,
+    SKIPPED_GROUPS,
+    OFFSETS_HELD,
     VALUES,
 };
 
@@ -40,6 +42,10 @@ static const struct {
     [POLL_AGE] = {"kvorum_mirror_poll_age_seconds", "gauge",
                   "Time since topics and group offsets were read from the source."},
     [SKIPPED] = {"kvorum_mirror_skipped_topics", "gauge", "Topics that match but are not copied."},
+    [SKIPPED_GROUPS] = {"kvorum_mirror_skipped_groups", "gauge",
+                        "Groups that match but get no offsets."},
+    [OFFSETS_HELD] = {"kvorum_mirror_offsets_wait_seconds", "gauge",
+                      "Time for which group offsets have waited for their records."},
 };
 
 /* Unlike cli_mirror_state, it is the same on all nodes. */
@@ -78,6 +84,8 @@ static void measure(const Kvorum__MirrorStatus *m, int32_t node_id, double ret[V
     ret[HIDDEN] = m->hidden_topics;
     ret[POLL_AGE] = polls && m->sync->has_age_ms ? (double)m->sync->age_ms / 1000 : -1;
     ret[SKIPPED] = polls ? (double)m->sync->skipped_topics_count : -1;
+    ret[SKIPPED_GROUPS] = polls ? (double)m->sync->skipped_groups_count : -1;
+    ret[OFFSETS_HELD] = polls ? (double)m->sync->offsets_held_ms / 1000 : -1;
 }
 
 /* Names of mirrors need no escaping: the controller accepts only letters, digits and ".-_". */

@@ -20,7 +20,8 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
         (void)kc_unpack(&kvorum__mirror_peer_response__descriptor, &arena,
                         kc_view(&m->mirror_result->body), KC_FRAME_BYTES_MAX, &response);
     node_task_complete(&c->task);
-    c->fn(c->caller, c->arg, (const Kvorum__MirrorPeerResponse *)response);
+    if (c->fn != NULL)
+        c->fn(c->caller, c->arg, (const Kvorum__MirrorPeerResponse *)response);
     kb_arena_release(&arena);
     (void)node_task_free(c);
 }

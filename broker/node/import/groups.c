@@ -53,6 +53,10 @@ void import_add_offset(Kvorum__MirrorPeerRequest *q, struct kb_arena *arena, str
     *NODE_PUSH(arena, to->partitions, to->n_partitions) = o.partition;
     *NODE_PUSH(arena, to->offsets, to->n_offsets) = o.offset;
     *NODE_PUSH(arena, to->metadata, to->n_metadata) = field_of(o.metadata);
+    while (o.at_least && to->n_at_least < to->n_offsets)
+        *NODE_PUSH(arena, to->at_least, to->n_at_least) = false;
+    if (o.at_least)
+        to->at_least[to->n_at_least - 1] = true;
 }
 
 void import_send_groups(struct node_task *t, const Kvorum__MirrorPeerRequest *q,

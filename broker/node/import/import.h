@@ -19,7 +19,7 @@ enum {
 /* The response is borrowed. It is NULL if the broker could not be reached. */
 typedef void import_response_fn(struct node_task *t, void *arg,
                                 const Kvorum__MirrorPeerResponse *response);
-/* q is borrowed for the call. */
+/* q is borrowed for the call. fn may be NULL. */
 void import_ask_broker(struct node_task *t, int32_t broker_id, const Kvorum__MirrorPeerRequest *q,
                        import_response_fn *fn, void *arg);
 
@@ -46,6 +46,7 @@ struct import_offset {
     int32_t partition;
     int64_t offset;
     struct kw_str metadata;
+    bool at_least; /* a higher offset of the group stays. Needs kvorum.version 9 */
 };
 void import_add_offset(Kvorum__MirrorPeerRequest *q, struct kb_arena *arena,
                        struct import_offset o);

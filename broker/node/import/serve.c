@@ -2,9 +2,11 @@
 #include "broker/node/base/storage.h"
 #include "broker/node/coord/group.h"
 #include "broker/node/import/import.h"
+#include "broker/node/partition/query.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/groups/mirrored.h"
 #include "coordinator/metadata/bucket/restore.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/mutant.h"
 
 enum { VOLUME_AGE_MS = 1000 };
@@ -59,7 +61,8 @@ static bool read_group(const Kvorum__MirrorGroup *from, struct kb_arena *arena,
             return false;
         for (size_t k = 0; k < t->n_partitions; k++)
             *NODE_PUSH(arena, offsets, ret->offsets_count) = (struct group_mirrored_offset){
-                id, t->partitions[k], t->offsets[k], import_str_of(&t->metadata[k])};
+                id, t->partitions[k], t->offsets[k], import_str_of(&t->metadata[k]),
+                k < t->n_at_least && t->at_least[k]};
     }
     ret->offsets = offsets;
     return true;
@@ -88,7 +91,7 @@ static void copy_offsets(struct node *n, const Kvorum__MirrorPeerRequest *q, str
     struct coord_shard *s = coord_find_writable(n, &coord_groups, first, &error);
     struct coord_effects fx;
     *c = (struct commit){.node = n, .reply = *reply, .count = q->n_groups};
-    if (error == KW_NONE && !is_from_poller(n, q, reply->peer_id))
+    if (error == KW_NONE && !q->probe && !is_from_poller(n, q, reply->peer_id))
         error = KW_NOT_COORDINATOR;
     for (size_t i = 0; error == KW_NONE && i < q->n_groups; i++) {
         if (!read_group(q->groups[i], arena, &groups[i]) ||
@@ -96,6 +99,7 @@ static void copy_offsets(struct node *n, const Kvorum__MirrorPeerRequest *q, str
                 coord_partition_of(n, &coord_groups, first))
             error = KW_INVALID_REQUEST;
         groups[i].restored = q->has_restore_id;
+        groups[i].probe = q->probe;
     }
     if (error != KW_NONE) {
         on_committed(c, error);
@@ -131,6 +135,35 @@ static void add_group_offsets(struct node *n, const Kvorum__MirrorGroup *asked,
             *NODE_PUSH(arena, ret->group_offsets,
                        ret->n_group_offsets) = r.topics[i].partitions[k].committed_offset;
     }
+}
+
+struct listed_mirror {
+    const struct meta_image *image;
+    uint64_t id;
+};
+
+static bool is_copied_by(void *arg, const struct kb_uuid *topic_id)
+{
+    const struct listed_mirror *m = arg;
+    const struct meta_topic *t = meta_image_topic_by_id(m->image, topic_id);
+    return t != NULL && meta_topic_is_copying(t) && t->mirrored->mirror_id == m->id;
+}
+
+static void take_listing(struct node *n, const Kvorum__MirrorListing *from)
+{
+    const struct meta_topic *topic = meta_image_topic(n->image, NODE_OFFSETS_TOPIC);
+    struct coord_shard *s =
+        topic != NULL ? node_partition_shard(node_partition_find(n, &topic->id, from->shard))
+                      : NULL;
+    struct listed_mirror m = {n->image, from->mirror_id};
+    struct coord_effects fx;
+    if (s == NULL || coord_machine(s) == NULL || !coord_is_writable(s))
+        return;
+    coord_effects_init(&fx);
+    group_shard_follow_listing(
+        coord_machine(s), coord_time(s),
+        (struct group_listing){from->hashes, from->n_hashes, is_copied_by, &m}, &fx);
+    coord_submit(s, &fx);
 }
 
 static bool takes_replicas(const struct node_dir *d)
@@ -184,6 +217,8 @@ void import_serve(struct node *n, const struct node_message *msg, import_describ
             describe(n, &arena, q->high_watermarks[i]);
         if (q->read_group != NULL)
             add_group_offsets(n, q->read_group, &arena, &response);
+        if (q->listing != NULL && is_from_poller(n, q, msg->reply.peer_id))
+            take_listing(n, q->listing);
         if (q->free_space)
             add_free_space(n, &response);
         respond(n, &msg->reply, &response);

@@ -1,11 +1,13 @@
 /* The requests of a check. Only the first two must succeed: what the source does not tell after
  * them becomes a finding. */
 #include "broker/node/base/image.h"
+#include "broker/node/mirror/acl_scope.h"
 #include "broker/node/mirror/check_private.h"
 #include "broker/node/mirror/sync_configs.h"
 #include "broker/node/mirror/sync_private.h"
 #include "coordinator/metadata/access/acl.h"
 #include "coordinator/metadata/access/scram.h"
+#include "coordinator/metadata/features.h"
 
 enum {
     CHECKS_MAX = 4,
@@ -58,9 +60,8 @@ static void succeed(struct node_task *t)
     node_mirror_check_cancel(c);
 }
 
-/* Returns whether the source has told it. error is that of its response, if there is one. */
-static bool was_told(struct mirror_check *c, const char *what, const struct mirror_response *r,
-                     int16_t error)
+bool check_was_told(struct mirror_check *c, const char *what, const struct mirror_response *r,
+                    int16_t error)
 {
     if (error == KW_CLUSTER_AUTHORIZATION_FAILED)
         c->cluster_denied = true;
@@ -87,7 +88,7 @@ static void on_configs(struct node_task *t, void *arg, struct mirror_response *r
     const struct kw_describe_configs_response *r = response->message;
     const struct sync_configs_context context = {t->node->image, node_static_configs(t->node),
                                                  &t->scratch, on_remark, c};
-    if (!was_told(c, "topic configs", response, KW_NONE)) {
+    if (!check_was_told(c, "topic configs", response, KW_NONE)) {
         c->next = c->survey.topics_count;
         return;
     }
@@ -124,6 +125,12 @@ static void read_configs(struct node_task *t)
 
 /* ---- groups ---- */
 
+static void read_groups(struct node_task *t)
+{
+    kb_arena_reset(&t->scratch);
+    node_task_then(t, check_next_groups(check_of(t)) ? read_groups : read_configs);
+}
+
 static void on_group_access(struct node_task *t, void *arg, struct mirror_response *response)
 {
     const struct kw_offset_fetch_response *r = response->message;
@@ -147,7 +154,7 @@ static void read_group_access(struct node_task *t)
         sync_ask_source(t, &c->survey.client,
                         (struct sync_request){SYNC_ANY_BROKER, KW_API_OFFSET_FETCH, 8, 9, q},
                         on_group_access, NULL);
-    node_task_then(t, read_configs);
+    node_task_then(t, read_groups);
 }
 
 /* ---- sizes, users and ACLs ---- */
@@ -174,7 +181,7 @@ static void on_log_dirs(struct node_task *t, void *arg, struct mirror_response *
     (void)t;
     if (r != NULL && error == KW_NONE && r->results_count == 0) /* a denial before version 3 */
         error = KW_CLUSTER_AUTHORIZATION_FAILED;
-    if (!was_told(arg, "the sizes of topics", response, error) || r == NULL)
+    if (!check_was_told(arg, "the sizes of topics", response, error) || r == NULL)
         return;
     for (int32_t i = 0; i < r->results_count; i++) {
         for (int32_t k = 0; k < r->results[i].topics_count; k++)
@@ -200,7 +207,7 @@ static void on_users(struct node_task *t, void *arg, struct mirror_response *res
     const struct kw_describe_user_scram_credentials_response *r = response->message;
     size_t missing = 0;
     if (response->result == MIRROR_UNSUPPORTED ||
-        !was_told(c, "SCRAM users", response, r != NULL ? r->error_code : (int16_t)KW_NONE) ||
+        !check_was_told(c, "SCRAM users", response, r != NULL ? r->error_code : (int16_t)KW_NONE) ||
         r == NULL)
         return;
     for (int32_t i = 0; i < r->results_count; i++) {
@@ -221,17 +228,38 @@ static void on_users(struct node_task *t, void *arg, struct mirror_response *res
                    NULL);
 }
 
-static void count_acl(struct mirror_check *c, const struct kw_acl *acl)
+static void take_acl(struct mirror_check *c, const struct kw_acl *acl, struct sync_acls *list)
 {
     const char *problem = meta_acl_problem(acl);
     if (!sync_wants_acl(&c->survey, acl))
         return;
-    c->result.acls += problem == NULL;
-    if (problem != NULL && c->request->acls)
+    if (problem == NULL)
+        *NODE_PUSH(&c->task.scratch, list->items, list->count) = *acl;
+    else if (c->request->acls)
         check_find(c, acl->permission != KW_ACL_ALLOW, "acls",
                    kb_arena_printf(&c->task.scratch,
                                    "Kvorum does not accept an ACL of the source: %s", problem),
                    NULL);
+}
+
+static void find_wide_acls(struct mirror_check *c, struct sync_acls *list)
+{
+    struct node_task *t = &c->task;
+    const struct meta_mirror *m = meta_mirror_find(t->node->image, c->request->name);
+    bool narrows = !c->request->wide_acls && meta_kvorum_at_least(t->node->image, META_KVORUM_V9);
+    if (!c->request->acls || !sync_is_partial(&c->survey, t->node->image, m))
+        return;
+    for (size_t i = 0; i < list->count; i++) {
+        if (sync_acl_is_wide(&c->survey, &list->items[i]))
+            check_name(c, "acls",
+                       narrows ? "it reaches beyond the selection, so it is copied only for the "
+                                 "selected names that it covers. --wide-acls copies it unchanged"
+                               : "it reaches beyond the selection, and will also apply to this "
+                                 "cluster and its own topics and groups",
+                       "ACL", kw_str_of(sync_acl_text(&t->scratch, &list->items[i])));
+    }
+    if (narrows && !sync_narrow_acls(t, &c->survey, m, list))
+        check_find(c, true, "acls", SYNC_TOO_MANY_ACLS, NULL);
 }
 
 static void on_acls(struct node_task *t, void *arg, struct mirror_response *response)
@@ -242,15 +270,18 @@ static void on_acls(struct node_task *t, void *arg, struct mirror_response *resp
     if (error == KW_SECURITY_DISABLED && c->request->acls)
         check_find(c, false, "acls", "the source has no authorizer, so it has no ACLs to copy",
                    NULL);
-    if (error == KW_SECURITY_DISABLED || !was_told(c, "ACLs", response, error) || r == NULL)
+    if (error == KW_SECURITY_DISABLED || !check_was_told(c, "ACLs", response, error) || r == NULL)
         return;
+    struct sync_acls list = {0};
     c->result.has_acls = true;
     for (int32_t i = 0; i < r->resources_count; i++) {
         for (int32_t k = 0; k < r->resources[i].acls_count; k++) {
             const struct kw_acl acl = sync_acl_at(&r->resources[i], k);
-            count_acl(c, &acl);
+            take_acl(c, &acl, &list);
         }
     }
+    find_wide_acls(c, &list);
+    c->result.acls = (uint32_t)list.count;
     if (c->result.acls > 0 && !c->request->acls)
         check_find(c, false, "acls", "the source has ACLs, which only --acls copies", NULL);
     if (c->result.acls > 0 && t->node->config.acl_mode == NODE_ACL_UNRESTRICTED)
@@ -258,6 +289,12 @@ static void on_acls(struct node_task *t, void *arg, struct mirror_response *resp
                    "the source enforces ACLs and this cluster does not, so every client can read "
                    "the copies. Set authorizer.class.name here",
                    NULL);
+}
+
+static void read_acls(struct node_task *t)
+{
+    sync_read_acls(t, &check_of(t)->survey.client, on_acls, t);
+    read_group_access(t);
 }
 
 static void select_topic(struct mirror_check *c, struct sync_topic *topic)
@@ -311,8 +348,8 @@ static void after_listing(struct node_task *t)
         t, &c->survey.client,
         (struct sync_request){SYNC_ANY_BROKER, KW_API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, 0, users},
         on_users, c);
-    sync_read_acls(t, &c->survey.client, on_acls, c);
-    node_task_then(t, read_group_access);
+    check_quotas(c);
+    node_task_then(t, read_acls);
 }
 
 static void on_versions(struct node_task *t, void *arg, struct mirror_response *response)
@@ -323,6 +360,9 @@ static void on_versions(struct node_task *t, void *arg, struct mirror_response *
     if (r == NULL)
         return;
     c->result.version = kc_str(check_version(r));
+    for (int32_t i = 0; i < r->api_keys_count; i++) /* Kafka 4.0 brought both */
+        c->has_group_configs |= r->api_keys[i].api_key == KW_API_METADATA &&
+                                r->api_keys[i].max_version >= 13;
     sync_list_topics(t, &c->survey, NULL, true);
 }
 

@@ -5,11 +5,12 @@
 
 #include "broker/node/base/state.h"
 #include "proto/cluster/mirror_sync.pb-c.h"
+#include "proto/kafka/acl.h"
 
 struct mirror_check;
 struct mirror_check_caller {
-    /* Whether the response may name this topic. */
-    bool (*may_describe)(void *arg, const char *topic);
+    /* Whether the response may name this topic or group. */
+    bool (*may_describe)(void *arg, enum kw_acl_resource resource, struct kw_str name);
     /* Runs once, in a later event. The response is borrowed, and the handle is void. */
     void (*done)(void *arg, const Kvorum__MirrorSourceResponse *response);
     void *arg;

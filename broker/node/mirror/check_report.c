@@ -4,8 +4,10 @@
 #include "broker/node/mirror/check_private.h"
 
 enum {
-    FINDINGS_MAX = 100, /* warnings; errors have room for as many again */
-    NAMES_MAX = 5,      /* in one finding */
+    FINDINGS_MAX = 100,  /* warnings; errors have room for as many again */
+    TOPIC_NAMES_MAX = 5, /* in one finding; the table has them all */
+    NAMES_MAX = 50,
+    NAME_BYTES_MAX = 600,
     TOPICS_BYTES_MAX = 3 << 20,
     TOPIC_BYTES = 64, /* in the response, without its texts, at most */
 };
@@ -27,16 +29,37 @@ static struct check_finding *finding_of(struct mirror_check *c, bool error, cons
     return f;
 }
 
+static void add_name(struct mirror_check *c, struct check_finding *f, const char *noun,
+                     struct kw_str name)
+{
+    f->noun = noun;
+    f->count++;
+    if (name.data != NULL && name.size <= NAME_BYTES_MAX && f->named_count < NAMES_MAX)
+        f->names = kb_arena_printf(&c->task.arena, "%s%s%.*s", f->names,
+                                   f->named_count++ > 0 ? ", " : "", name.size, name.data);
+}
+
+static bool may_name(const struct mirror_check *c, const char *topic)
+{
+    return c->caller.may_describe(c->caller.arg, KW_ACL_TOPIC, kw_str_of(topic));
+}
+
 void check_find(struct mirror_check *c, bool error, const char *kind, const char *text,
                 const struct sync_topic *topic)
 {
     struct check_finding *f = finding_of(c, error, kind, text);
     if (f == NULL || topic == NULL)
         return;
-    f->topics_count++;
-    if (f->named_count < NAMES_MAX && c->caller.may_describe(c->caller.arg, topic->name))
-        f->names = kb_arena_printf(&c->task.arena, "%s%s%s", f->names,
-                                   f->named_count++ > 0 ? ", " : "", topic->name);
+    bool is_named = f->named_count < TOPIC_NAMES_MAX && may_name(c, topic->name);
+    add_name(c, f, "topic", kw_str_of(is_named ? topic->name : NULL));
+}
+
+void check_name(struct mirror_check *c, const char *kind, const char *text, const char *noun,
+                struct kw_str name)
+{
+    struct check_finding *f = finding_of(c, false, kind, text);
+    if (f != NULL)
+        add_name(c, f, noun, name);
 }
 
 void check_skip(struct mirror_check *c, bool error, const char *kind, const char *text,
@@ -165,7 +188,7 @@ static void conclude_topics(struct mirror_check *c)
         if (t->skipped == NULL)
             count_topic(c, &c->survey.topics[i], t);
         size_bytes += TOPIC_BYTES + strlen(t->name) + (t->skipped != NULL ? strlen(t->skipped) : 0);
-        if (size_bytes <= TOPICS_BYTES_MAX && c->caller.may_describe(c->caller.arg, t->name))
+        if (size_bytes <= TOPICS_BYTES_MAX && may_name(c, t->name))
             *NODE_PUSH(&c->task.arena, r->topics, r->n_topics) = t;
         else
             r->hidden_topics++;
@@ -232,15 +255,15 @@ static void conclude_access(struct mirror_check *c)
 
 static char *finding_text(struct kb_arena *arena, const struct check_finding *f)
 {
-    const char *plural = f->topics_count == 1 ? "" : "s";
-    if (f->topics_count == 0)
+    const char *plural = f->count == 1 ? "" : "s";
+    if (f->count == 0)
         return kc_str(f->text);
     if (f->named_count == 0)
-        return kb_arena_printf(arena, "%zu topic%s: %s", f->topics_count, plural, f->text);
-    if (f->named_count == f->topics_count)
-        return kb_arena_printf(arena, "topic%s %s: %s", plural, f->names, f->text);
-    return kb_arena_printf(arena, "topics %s and %zu more: %s", f->names,
-                           f->topics_count - f->named_count, f->text);
+        return kb_arena_printf(arena, "%zu %s%s: %s", f->count, f->noun, plural, f->text);
+    if (f->named_count == f->count)
+        return kb_arena_printf(arena, "%s%s %s: %s", f->noun, plural, f->names, f->text);
+    return kb_arena_printf(arena, "%ss %s and %zu more: %s", f->noun, f->names,
+                           f->count - f->named_count, f->text);
 }
 
 void check_conclude(struct mirror_check *c)

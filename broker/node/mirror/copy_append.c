@@ -56,7 +56,7 @@ static void append(struct mirror_copy *c, struct node_mirror_append op)
     op.partition = c->partition;
     op.leader_epoch = c->leader_epoch;
     op.fetch_offset = mirror_copy_offset(c);
-    op.source_start = c->source.start;
+    op.source_start = c->allowed_start = mirror_copy_start(c);
     op.source_end = c->source.end;
     op.until_committed |= c->member != NULL && c->member->link->yields;
     op.done = on_appended;
@@ -152,7 +152,7 @@ static void take_records(struct mirror_copy *c, const struct meta_partition *m,
     } else {
         c->error = kb_free(c->error);
         c->member->confirmed = true;
-        node_mirror_follow_start(c->partition, c->source.start);
+        node_mirror_follow_start(c->partition, mirror_copy_start(c));
     }
 }
 

@@ -95,6 +95,9 @@ struct mirror_copy {
     int64_t complete_ms;       /* the copy has all that the source had then */
     int64_t final_end;         /* with COPY_SEALING: the log end offset before the seal */
 
+    /* copy_start.c */
+    int64_t allowed_start;
+
     /* report.c */
     struct {
         bool queued;
@@ -233,6 +236,8 @@ static inline bool mirror_copy_is_proving(const struct mirror_copy *c)
 }
 /* The offset to append at, and the source epoch of the record before it or -1. */
 int64_t mirror_copy_offset(const struct mirror_copy *c);
+/* The log start that it may have now: at most the source's. In copy_start.c. */
+int64_t mirror_copy_start(const struct mirror_copy *c);
 int32_t mirror_copy_last_epoch(const struct mirror_copy *c);
 /* Give up its link, and begin again with the source's metadata. */
 void mirror_copy_retry(struct mirror_copy *c, const char *format, ...)

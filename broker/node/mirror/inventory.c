@@ -84,7 +84,8 @@ static void note_offset(const struct compared_group *g, const struct offset *o, 
 {
     struct kb_arena *arena = &g->inventory->task.scratch;
     const char *local = o->local < 0 ? "none" : kb_arena_printf(arena, "%" PRId64, o->local);
-    if (!g->inventory->caller.may_describe(g->inventory->caller.arg, o->topic->name)) {
+    if (!g->inventory->caller.may_describe(g->inventory->caller.arg, KW_ACL_TOPIC,
+                                           kw_str_of(o->topic->name))) {
         note_group(g, "its offsets differ for a topic that you may not describe");
         return;
     }

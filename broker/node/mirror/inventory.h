@@ -6,6 +6,7 @@
 
 #include "broker/node/mirror/sync.h"
 #include "proto/cluster/mirror_sync.pb-c.h"
+#include "proto/kafka/acl.h"
 
 struct mirror_inventory_result {
     enum kw_error error; /* with one, only message is valid */
@@ -18,7 +19,7 @@ struct mirror_inventory_result {
 struct mirror_inventory;
 struct mirror_inventory_caller {
     /* Whether the reason of a group may name this topic. */
-    bool (*may_describe)(void *arg, const char *topic);
+    bool (*may_describe)(void *arg, enum kw_acl_resource resource, struct kw_str name);
     /* Runs once, in a later event. The result is borrowed, and the handle is void. */
     void (*done)(void *arg, const struct mirror_inventory_result *result);
     void *arg;

@@ -1,5 +1,7 @@
 node_mirror_sources = files(
+  'acl_scope.c',
   'check.c',
+  'check_leftovers.c',
   'check_report.c',
   'connection.c',
   'copy.c',
@@ -7,6 +9,7 @@ node_mirror_sources = files(
   'copy_gaps.c',
   'copy_lag.c',
   'copy_proof.c',
+  'copy_start.c',
   'fetch_link.c',
   'fetch_pace.c',
   'fetch_route.c',
@@ -22,6 +25,7 @@ node_mirror_sources = files(
   'sync.c',
   'sync_acls.c',
   'sync_addresses.c',
+  'sync_checkpoint.c',
   'sync_configs.c',
   'sync_deletions.c',
   'sync_groups.c',

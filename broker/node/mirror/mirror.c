@@ -231,6 +231,22 @@ uint64_t node_mirror_demand(const struct node *n, uint64_t mirror_id)
     return f != NULL ? f->share.demand_bytes : UINT64_MAX;
 }
 
+int64_t node_mirror_held_start(const struct node_partition *p)
+{
+    const struct mirror_copy *c = find_copy(p);
+    return c != NULL && mirror_copy_start(c) < c->source.start ? c->source.start : -1;
+}
+
+void node_mirror_allow_start(const struct node_partition *p, int64_t start)
+{
+    struct mirror_copy *c = find_copy(p);
+    if (c == NULL || start <= c->allowed_start)
+        return;
+    c->allowed_start = start;
+    if (c->state == COPY_FETCHING || c->state == COPY_APPENDING)
+        node_mirror_follow_start(c->partition, mirror_copy_start(c));
+}
+
 struct mirror_counters node_mirror_counters(struct node *n, const char *mirror_name)
 {
     const struct meta_mirror *m = meta_mirror_find(n->image, mirror_name);

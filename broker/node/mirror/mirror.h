@@ -38,6 +38,10 @@ struct mirror_progress {
 /* False unless this broker leads p and its topic is mirrored. */
 bool node_mirror_progress(const struct node_partition *p, struct mirror_progress *ret);
 
+/* For a leader. The source's log start if the copy awaits a checkpoint before it follows, or -1. */
+int64_t node_mirror_held_start(const struct node_partition *p);
+void node_mirror_allow_start(const struct node_partition *p, int64_t start);
+
 /* Of this broker, since it first led a partition of the mirror. */
 struct mirror_counters {
     uint64_t bytes, records, errors;

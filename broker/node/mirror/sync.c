@@ -52,6 +52,7 @@ static void report_release(struct mirror_sync_report *r)
 {
     sync_notes_release(&r->skipped_topics);
     sync_notes_release(&r->skipped_groups);
+    sync_notes_release(&r->repeating_groups);
     sync_notes_release(&r->waiting);
     r->error = kb_free(r->error);
     r->address_error = kb_free(r->address_error);
@@ -159,6 +160,7 @@ static void after_groups(struct node_task *t)
     struct sync_poll *p = sync_poll_of(t);
     struct mirror_sync_report *r = &p->poller->report;
     notes_move(&r->skipped_groups, &p->report.skipped_groups);
+    notes_move(&r->repeating_groups, &p->report.repeating_groups);
     r->copied_groups = p->report.copied_groups;
     r->active_groups = p->report.active_groups;
     p->poller->copy_due_ms = p->again_soon
@@ -276,6 +278,7 @@ static struct sync_poller *poller_new(struct node *n, const struct meta_mirror *
 static void poller_free(struct sync_poller *poller)
 {
     LIST_REMOVE(poller, entries);
+    sync_checkpoint_forget(poller);
     node_task_release(&poller->task);
     (void)mirror_source_free(poller->source);
     kb_map_release(&poller->seen);
@@ -292,6 +295,7 @@ static void poller_restart(struct sync_poller *poller, const struct meta_mirror 
     node_task_cancel(&poller->task);
     poller->probe_due_ms = 0;
     poller->report.address_error = kb_free(poller->report.address_error);
+    sync_checkpoint_forget(poller);
     poller->copy_due_ms = 0;
     sync_promotion_release(&poller->promotion);
     sync_notes_release(&poller->report.waiting);

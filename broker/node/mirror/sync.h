@@ -32,6 +32,10 @@ struct mirror_sync_report {
     struct mirror_notes waiting; /* what a promotion waits for */
     bool needs_force;            /* some of that is skipped until an operator acts */
     uint32_t copied_groups, active_groups;
+    uint64_t offsets_ms; /* monotonic: when the source had the groups' offsets; 0 = unknown */
+    struct mirror_notes offsets_held;     /* at most one: what newer offsets wait for */
+    uint64_t held_ms;                     /* since when */
+    struct mirror_notes repeating_groups; /* share groups with acknowledgements that are lost */
 };
 /* NULL unless this broker polls for the mirror. Valid until the next event. */
 const struct mirror_sync_report *node_mirror_sync_report(const struct node *n, uint64_t mirror_id);

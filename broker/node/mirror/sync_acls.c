@@ -1,16 +1,15 @@
 /* Makes the source's ACLs here, and removes those of the mirror that the source no longer has. */
 #include <stdlib.h>
 
+#include "broker/node/mirror/acl_scope.h"
 #include "broker/node/mirror/sync_private.h"
-#include "coordinator/groups/text.h"
 #include "coordinator/metadata/access/acl.h"
 
 enum { UPDATE_BYTES = NODE_UPDATE_BYTES_MAX / 2, ENTRY_BYTES = 100 };
 
 struct plan {
     struct sync_poll *poll;
-    struct kw_acl *source; /* sorted */
-    size_t source_count;
+    struct sync_acls source; /* sorted */
     size_t size_bytes;
 };
 
@@ -65,22 +64,6 @@ static bool follows(const struct sync_poll *p, const struct kw_acl *acl)
     return sync_wants_acl(&p->survey, acl);
 }
 
-static int acl_order(const void *left, const void *right)
-{
-    const struct kw_acl *a = left;
-    const struct kw_acl *b = right;
-    const int orders[] = {
-        a->resource - b->resource,        a->pattern - b->pattern,
-        a->operation - b->operation,      a->permission - b->permission,
-        kw_str_compare(a->name, b->name), kw_str_compare(a->principal, b->principal),
-        kw_str_compare(a->host, b->host)};
-    for (size_t i = 0; i < sizeof(orders) / sizeof(orders[0]); i++) {
-        if (orders[i] != 0)
-            return orders[i];
-    }
-    return 0;
-}
-
 static char *text_of(struct plan *plan, struct kw_str s)
 {
     plan->size_bytes += (size_t)s.size;
@@ -110,8 +93,8 @@ static void add_change(struct plan *plan, const struct kw_acl *acl, bool remove)
 
 static void plan_additions(struct plan *plan, enum kw_acl_permission permission)
 {
-    for (size_t i = 0; i < plan->source_count; i++) {
-        const struct kw_acl *acl = &plan->source[i];
+    for (size_t i = 0; i < plan->source.count; i++) {
+        const struct kw_acl *acl = &plan->source.items[i];
         if (acl->permission != (int8_t)permission)
             continue;
         struct meta_acl_scan scan = meta_acl_scan(plan->poll->task.node->image, acl);
@@ -126,8 +109,8 @@ static void plan_removals(struct plan *plan, enum kw_acl_permission permission)
     for (size_t i = 0; i < meta_mirror_acls_count(m); i++) {
         const struct kw_acl *acl = meta_mirror_acl_at(m, i);
         if (acl->permission == (int8_t)permission && follows(plan->poll, acl) &&
-            (plan->source_count == 0 ||
-             bsearch(acl, plan->source, plan->source_count, sizeof(*acl), acl_order) == NULL))
+            (plan->source.count == 0 || bsearch(acl, plan->source.items, plan->source.count,
+                                                sizeof(*acl), sync_acl_order) == NULL))
             add_change(plan, acl, true);
     }
 }
@@ -144,7 +127,7 @@ static bool collect(struct plan *plan, const struct kw_describe_acls_response *r
             if (!follows(plan->poll, &acl))
                 continue;
             if (problem == NULL) {
-                *NODE_PUSH(&t->scratch, plan->source, plan->source_count) = acl;
+                *NODE_PUSH(&t->scratch, plan->source.items, plan->source.count) = acl;
                 continue;
             }
             bool denies = acl.permission != KW_ACL_ALLOW;
@@ -157,9 +140,25 @@ static bool collect(struct plan *plan, const struct kw_describe_acls_response *r
                 return false;
         }
     }
-    if (plan->source_count > 1)
-        qsort(plan->source, plan->source_count, sizeof(plan->source[0]), acl_order);
+    if (plan->source.count > 1)
+        qsort(plan->source.items, plan->source.count, sizeof(plan->source.items[0]),
+              sync_acl_order);
     return true;
+}
+
+/* False: it cannot be done in this poll. */
+static bool narrow(struct plan *plan)
+{
+    struct sync_poll *p = plan->poll;
+    const struct meta_mirror *m = sync_mirror(p);
+    if (!m->narrow_acls || !sync_is_partial(&p->survey, p->task.node->image, m))
+        return true;
+    if (p->survey.groups_problem != NULL)
+        return false;
+    if (sync_narrow_acls(&p->task, &p->survey, m, &plan->source))
+        return true;
+    node_task_error(&p->task, SYNC_TOO_MANY_ACLS);
+    return false;
 }
 
 static void on_acls_updated(void *arg, const Kvorum__MirrorUpdateResult *result)
@@ -181,7 +180,7 @@ static void on_acls(struct node_task *t, void *arg, struct mirror_response *resp
     else if (r != NULL && r->error_code != KW_NONE && r->error_code != KW_SECURITY_DISABLED)
         node_task_error(t, "the source's ACLs cannot be read: %s",
                         kw_error_name((enum kw_error)r->error_code));
-    if (r == NULL || r->error_code != KW_NONE || !collect(&plan, r))
+    if (r == NULL || r->error_code != KW_NONE || !collect(&plan, r) || !narrow(&plan))
         return;
     /* If they take several polls, this order gives nobody an access in between that neither the
      * old ACLs nor the new ones give. */
@@ -193,11 +192,19 @@ static void on_acls(struct node_task *t, void *arg, struct mirror_response *resp
         sync_send_update(plan.poll, on_acls_updated);
 }
 
+static void read_acls(struct node_task *t)
+{
+    struct sync_poll *p = sync_poll_of(t);
+    sync_read_acls(t, &p->survey.client, on_acls, p);
+    node_task_then(t, p->then);
+}
+
 void sync_copy_acls(struct sync_poll *p)
 {
     const struct meta_mirror *m = sync_mirror(p);
+    bool copies = m->acls && m->phase == META_MIRROR_OPEN;
     kvorum__mirror_update__init(&p->update);
-    if (m->acls && m->phase == META_MIRROR_OPEN)
-        sync_read_acls(&p->task, &p->survey.client, on_acls, p);
-    node_task_then(&p->task, p->then);
+    if (copies && m->narrow_acls && sync_filters_groups(&p->survey))
+        sync_list_groups(&p->task, &p->survey);
+    node_task_then(&p->task, copies ? read_acls : p->then);
 }

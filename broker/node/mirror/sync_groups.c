@@ -1,16 +1,18 @@
-/* Copies the offsets of consumer groups. Every poll sends all of them to their coordinators, which
- * write what has changed, so the poller needs no memory of its own. */
+/* Copies the offsets of groups. Every poll reads all of them, takes a checkpoint, and sends what is
+ * due to their coordinators, which write what has changed. */
 #include <stdlib.h>
 
 #include "broker/node/coord/group.h"
 #include "broker/node/mirror/sync_private.h"
 #include "coordinator/groups/text.h"
+#include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 
 enum {
     GROUPS_PER_STEP = 128,
     GROUPS_PER_REQUEST = 64,
     COORDINATOR_GRACE_MS = 15000,
+    POLLS_PER_LISTING = 12,
 };
 
 void sync_group_failed(struct sync_poll *p, struct sync_group *g, enum kw_error error,
@@ -40,14 +42,14 @@ void sync_group_unread(struct sync_poll *p, struct sync_group *g, const struct m
     }
 }
 
-int64_t sync_group_offset(const struct sync_topic *topic, int32_t partition, int64_t source_offset)
+void sync_group_add(struct sync_poll *p, struct sync_group *g, struct sync_group_offset o)
 {
-    if (topic == NULL || partition < 0 || partition >= topic->partitions_count || source_offset < 0)
-        return -1;
-    int64_t committed = topic->partitions[partition].high_watermark;
-    if (KB_MUTANT("mirror-offsets-not-clamped") && committed >= 0)
-        return source_offset;
-    return source_offset < committed ? source_offset : committed;
+    if (o.partition < 0 || o.partition >= o.topic->partitions_count || o.offset < 0)
+        return;
+    o.metadata.data = o.metadata.size > 0 ? kb_arena_strndup(&p->task.arena, o.metadata.data,
+                                                             (size_t)o.metadata.size)
+                                          : "";
+    *NODE_PUSH(&p->task.scratch, g->offsets, g->offsets_count) = o;
 }
 
 /* ---- writing ---- */
@@ -96,7 +98,7 @@ void sync_send_groups(struct sync_poll *p, Kvorum__MirrorPeerRequest *q, struct 
     import_send_groups(&p->task, q, on_written, w);
 }
 
-/* A request to a coordinator in the making. It borrows from the source's response. */
+/* A request to a coordinator in the making. */
 struct message {
     struct sync_poll *poll;
     struct kb_arena arena;
@@ -120,42 +122,71 @@ static void message_flush(struct message *m)
     message_init(m, m->poll);
 }
 
-struct fetched {
-    int32_t partition;
-    int16_t error;
-    int64_t offset;
-    struct kw_str metadata;
-};
-
-static void take_offset(struct message *m, struct sync_group *g, const struct sync_topic *topic,
-                        struct fetched from)
+static void write_group(struct message *m, struct sync_group *g)
 {
-    if (topic == NULL || topic->role != SYNC_TOPIC_COPIED)
-        return;
-    /* An offset in an open transaction is normal. It matters only for the last copy. */
-    if (from.error == KW_UNSTABLE_OFFSET_COMMIT && topic->promoting)
-        sync_group_failed(m->poll, g, KW_UNSTABLE_OFFSET_COMMIT,
-                          "an open transaction at the source may still change its offsets");
-    else if (from.error != KW_UNSTABLE_OFFSET_COMMIT)
-        sync_group_failed(m->poll, g, (enum kw_error)from.error, NULL);
-    int64_t offset = sync_group_offset(topic, from.partition, from.offset);
-    if (from.error != KW_NONE || offset < 0)
-        return;
-    if (m->size_bytes > IMPORT_REQUEST_BYTES)
-        message_flush(m);
-    if (m->groups_count == 0 || m->groups[m->groups_count - 1] != g) {
-        import_add_group(&m->request, &m->arena, g->id, false);
-        *NODE_PUSH(&m->poll->task.scratch, m->groups, m->groups_count) = g;
-        m->size_bytes += (size_t)g->id.size;
+    for (size_t i = 0; i < g->offsets_count; i++) {
+        const struct import_offset o = sync_checkpoint_offset(m->poll, g, &g->offsets[i]);
+        if (o.offset < 0)
+            continue;
+        if (m->size_bytes > IMPORT_REQUEST_BYTES ||
+            (m->groups_count > 0 && m->groups[0]->shard != g->shard))
+            message_flush(m);
+        if (m->groups_count == 0 || m->groups[m->groups_count - 1] != g) {
+            import_add_group(&m->request, &m->arena, g->id, false);
+            *NODE_PUSH(&m->poll->task.scratch, m->groups, m->groups_count) = g;
+            m->size_bytes += (size_t)g->id.size;
+        }
+        import_add_offset(&m->request, &m->arena, o);
+        m->size_bytes += IMPORT_OFFSET_BYTES + (size_t)o.metadata.size;
+        g->has_offsets = true;
     }
-    import_add_offset(
-        &m->request, &m->arena,
-        (struct import_offset){&topic->copy_id, from.partition, offset, from.metadata});
-    m->size_bytes += IMPORT_OFFSET_BYTES + (size_t)from.metadata.size;
-    g->has_offsets = true;
+}
+
+/* Tells each coordinator which groups the source has, so that the others expire. */
+static void send_listings(struct sync_poll *p)
+{
+    struct node_task *t = &p->task;
+    const struct sync_survey *s = &p->survey;
+    const struct meta_topic *topic = meta_image_topic(t->node->image, NODE_OFFSETS_TOPIC);
+    if (topic == NULL || s->groups_problem != NULL || p->topics_count == 0 ||
+        !sync_has_checkpoints(t->node) || p->poller->listings_count++ % POLLS_PER_LISTING != 0)
+        return;
+    for (size_t i = 0, next = 0; i < topic->partitions_count; i++) {
+        Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
+        Kvorum__MirrorListing listing = KVORUM__MIRROR_LISTING__INIT;
+        q.has_applied_index = listing.has_mirror_id = listing.has_shard = true;
+        q.applied_index = p->applied_index;
+        q.listing = &listing;
+        listing.mirror_id = p->poller->mirror_id;
+        listing.shard = (int32_t)i;
+        for (; next < s->groups_count && s->groups[next].shard == listing.shard; next++)
+            *NODE_PUSH(&t->scratch, listing.hashes, listing.n_hashes) =
+                kb_crc32c(0, s->groups[next].id.data, (size_t)s->groups[next].id.size);
+        import_ask_broker(t, topic->partitions[i]->leader, &q, NULL, NULL);
+    }
 }
 
 /* ---- reading ---- */
+
+static void take_offset(struct sync_poll *p, struct sync_group *g, int16_t error,
+                        struct sync_group_offset o)
+{
+    if (o.topic == NULL || o.topic->role != SYNC_TOPIC_COPIED)
+        return;
+    if (error == KW_NONE)
+        sync_group_add(p, g, o);
+    else if (error != KW_UNSTABLE_OFFSET_COMMIT)
+        sync_group_failed(p, g, (enum kw_error)error, NULL);
+    else if (o.topic->promoting)
+        sync_group_failed(p, g, KW_UNSTABLE_OFFSET_COMMIT,
+                          "an open transaction at the source may still change its offsets");
+}
+
+/* Otherwise the last committed offset will do. A busy application may seldom have a stable one. */
+static bool requires_stable(const struct sync_poll *p)
+{
+    return p->promoting && !KB_MUTANT("mirror-copies-unstable-offsets");
+}
 
 /* Groups with the same coordinator on both sides. */
 struct read {
@@ -169,7 +200,6 @@ static void on_one_group(struct node_task *t, void *arg, struct mirror_response 
     struct sync_poll *p = sync_poll_of(t);
     struct sync_group *g = arg;
     const struct kw_offset_fetch_response *r = response->message;
-    struct message m;
     if (r == NULL || r->error_code != KW_NONE) {
         if (r != NULL)
             sync_group_failed(p, g, (enum kw_error)r->error_code, NULL);
@@ -177,17 +207,15 @@ static void on_one_group(struct node_task *t, void *arg, struct mirror_response 
             sync_group_unread(p, g, response);
         return;
     }
-    message_init(&m, p);
     for (int32_t i = 0; i < r->topics_count; i++) {
         const struct sync_topic *topic = sync_find_topic(&p->survey, r->topics[i].name);
         for (int32_t k = 0; k < r->topics[i].partitions_count; k++) {
             const struct kw_offset_fetch_response_partition *o = &r->topics[i].partitions[k];
-            take_offset(&m, g, topic,
-                        (struct fetched){o->partition_index, o->error_code, o->committed_offset,
-                                         o->metadata});
+            take_offset(p, g, o->error_code,
+                        (struct sync_group_offset){topic, o->partition_index, o->committed_offset,
+                                                   o->metadata});
         }
     }
-    message_flush(&m);
 }
 
 /* Kafka 2.8 takes one group in a request. */
@@ -197,7 +225,7 @@ static void read_one_group(struct node_task *t, struct sync_group *g)
     kw_offset_fetch_request_init(q);
     q->group_id = g->id;
     q->topics_count = -1;
-    q->require_stable = true;
+    q->require_stable = requires_stable(sync_poll_of(t));
     sync_ask_source(t, &sync_poll_of(t)->survey.client,
                     (struct sync_request){g->broker_id, KW_API_OFFSET_FETCH, 7, 7, q}, on_one_group,
                     g);
@@ -222,26 +250,25 @@ static const struct sync_topic *topic_of(const struct sync_poll *p,
     return found != NULL ? *found : NULL;
 }
 
-static void take_group(struct message *m, struct sync_group *g,
+static void take_group(struct sync_poll *p, struct sync_group *g,
                        const struct kw_offset_fetch_response *r)
 {
     const struct kw_offset_fetch_response_group *from = NULL;
     for (int32_t i = 0; from == NULL && i < r->groups_count; i++)
         from = kw_str_equal(r->groups[i].group_id, g->id) ? &r->groups[i] : NULL;
     if (from == NULL || from->error_code != KW_NONE) {
-        sync_group_failed(m->poll, g,
-                          from != NULL ? (enum kw_error)from->error_code : KW_UNKNOWN_SERVER_ERROR,
-                          NULL);
+        sync_group_failed(
+            p, g, from != NULL ? (enum kw_error)from->error_code : KW_UNKNOWN_SERVER_ERROR, NULL);
         return;
     }
     for (int32_t i = 0; i < from->topics_count; i++) {
-        const struct sync_topic *topic = topic_of(m->poll, &from->topics[i]);
+        const struct sync_topic *topic = topic_of(p, &from->topics[i]);
         for (int32_t k = 0; k < from->topics[i].partitions_count; k++) {
             const struct kw_offset_fetch_response_group_topic_partition *o =
                 &from->topics[i].partitions[k];
-            take_offset(m, g, topic,
-                        (struct fetched){o->partition_index, o->error_code, o->committed_offset,
-                                         o->metadata});
+            take_offset(p, g, o->error_code,
+                        (struct sync_group_offset){topic, o->partition_index, o->committed_offset,
+                                                   o->metadata});
         }
     }
 }
@@ -249,17 +276,14 @@ static void take_group(struct message *m, struct sync_group *g,
 static void on_groups(struct node_task *t, void *arg, struct mirror_response *response)
 {
     const struct read *read = arg;
-    struct message m;
-    message_init(&m, sync_poll_of(t));
     for (size_t i = 0; i < read->count; i++) {
         if (response->result == MIRROR_OK)
-            take_group(&m, &read->groups[i], response->message);
+            take_group(sync_poll_of(t), &read->groups[i], response->message);
         else if (response->result == MIRROR_UNSUPPORTED)
             read_one_group(t, &read->groups[i]);
         else
-            sync_group_unread(m.poll, &read->groups[i], response);
+            sync_group_unread(sync_poll_of(t), &read->groups[i], response);
     }
-    message_flush(&m);
 }
 
 static int batch_order(const void *left, const void *right)
@@ -282,11 +306,11 @@ static size_t read_groups(struct sync_poll *p)
     if (first->error != KW_NONE)
         return 1;
     if (first->share) {
-        sync_copy_share_group(p, first);
+        sync_read_share_group(p, first);
         return 1;
     }
     kw_offset_fetch_request_init(&read->request);
-    read->request.require_stable = KB_MUTANT("mirror-copies-unstable-offsets") ? false : true;
+    read->request.require_stable = requires_stable(p);
     while (read->count < GROUPS_PER_REQUEST && p->next + read->count < p->survey.groups_count) {
         const struct sync_group *g = &first[read->count];
         if (g->share || g->shard != first->shard || g->broker_id != first->broker_id)
@@ -324,11 +348,32 @@ static bool has_grace_ended(struct sync_poll *p)
     return any && now_ms - *since_ms >= COORDINATOR_GRACE_MS;
 }
 
+static bool reads_promoting_topic(const struct sync_group *g)
+{
+    for (size_t i = 0; i < g->offsets_count; i++) {
+        if (g->offsets[i].topic->promoting)
+            return true;
+    }
+    return g->offsets_count == 0; /* unknown */
+}
+
+enum wait { WAIT_PASSING, WAIT_UNLESS_FORCED, WAIT_LASTING, WAITS };
+
+static enum wait wait_of(const struct sync_group *g, bool is_overdue)
+{
+    if (g->error == KW_NON_EMPTY_GROUP || g->error == KW_UNSUPPORTED_VERSION)
+        return WAIT_LASTING;
+    return g->error == KW_UNSTABLE_OFFSET_COMMIT || g->error == KW_NETWORK_EXCEPTION ||
+                   (lacks_coordinator(g) && !is_overdue)
+               ? WAIT_PASSING
+               : WAIT_UNLESS_FORCED;
+}
+
 static void report_groups(struct sync_poll *p)
 {
     bool is_overdue = has_grace_ended(p);
-    const char *obstacle = NULL;
-    uint32_t obstacles = 0;
+    const char *first[WAITS] = {0};
+    uint32_t counts[WAITS] = {0};
     for (size_t i = 0; i < p->survey.groups_count; i++) {
         const struct sync_group *g = &p->survey.groups[i];
         if (g->error == KW_NONE) {
@@ -338,28 +383,70 @@ static void report_groups(struct sync_poll *p)
         }
         if (is_overdue || !lacks_coordinator(g))
             sync_note(&p->report.skipped_groups, g->id, g->reason, g->error == KW_NON_EMPTY_GROUP);
-        /* Waiting would not help these two. */
-        if (g->error != KW_NON_EMPTY_GROUP && g->error != KW_UNSUPPORTED_VERSION &&
-            obstacles++ == 0)
-            obstacle = g->reason;
+        enum wait wait = wait_of(g, is_overdue);
+        if ((wait != WAIT_LASTING || reads_promoting_topic(g)) && counts[wait]++ == 0)
+            first[wait] = g->reason;
     }
-    if (obstacles > 0)
-        sync_wait_for(p, NULL, "the offsets of %u group%s are not copied. The first: %s", obstacles,
-                      obstacles == 1 ? "" : "s", obstacle);
+    for (int wait = 0; wait < WAITS; wait++) {
+        if (counts[wait] == 0)
+            continue;
+        const char *text = kb_arena_printf(
+            &p->task.scratch, "the offsets of %u group%s are not copied. The first: %s",
+            counts[wait], counts[wait] == 1 ? "" : "s", first[wait]);
+        if (wait == WAIT_PASSING)
+            sync_wait_for(p, NULL, "%s", text);
+        else
+            sync_wait_unless_forced(p, NULL, text, wait == WAIT_LASTING);
+    }
 }
 
-static void next_step(struct node_task *t)
+static void write_step(struct node_task *t)
 {
     struct sync_poll *p = sync_poll_of(t);
+    struct message m;
     kb_arena_reset(&t->scratch);
     if (p->next == p->survey.groups_count) {
         report_groups(p);
+        sync_checkpoint_end(p);
         p->then(t);
+        return;
+    }
+    message_init(&m, p);
+    for (size_t end = p->next + GROUPS_PER_STEP;
+         p->next < end && p->next < p->survey.groups_count;) {
+        struct sync_group *g = &p->survey.groups[p->next++];
+        if (g->share)
+            sync_write_share_group(p, g);
+        else
+            write_group(&m, g);
+    }
+    message_flush(&m);
+    node_task_then(t, write_step);
+}
+
+/* The arrays have grown in the scratch arena, which leaves up to three quarters unused. */
+static void keep_offsets(struct node_task *t, struct sync_group *g)
+{
+    if (g->offsets_count > 0)
+        g->offsets =
+            memcpy(kb_arena_new_array(&t->arena, struct sync_group_offset, g->offsets_count),
+                   g->offsets, g->offsets_count * sizeof(g->offsets[0]));
+}
+
+static void read_step(struct node_task *t)
+{
+    struct sync_poll *p = sync_poll_of(t);
+    for (; p->kept_groups < p->next; p->kept_groups++)
+        keep_offsets(t, &p->survey.groups[p->kept_groups]);
+    kb_arena_reset(&t->scratch);
+    if (p->next == p->survey.groups_count) {
+        p->next = 0;
+        sync_checkpoint_take(p, write_step);
         return;
     }
     for (size_t end = p->next + GROUPS_PER_STEP; p->next < end && p->next < p->survey.groups_count;)
         p->next += read_groups(p);
-    node_task_then(t, next_step);
+    node_task_then(t, read_step);
 }
 
 static int id_order(const void *a, const void *b)
@@ -370,7 +457,7 @@ static int id_order(const void *a, const void *b)
     return order != 0 ? order : batch_order(a, b);
 }
 
-static void sort_groups(struct node *n, struct sync_survey *s)
+void sync_sort_groups(struct node *n, struct sync_survey *s)
 {
     size_t kept = 0;
     qsort(s->groups, s->groups_count, sizeof(s->groups[0]), id_order);
@@ -396,19 +483,21 @@ static void after_listing(struct node_task *t)
         p->next = s->groups_count;
         p->again_soon = true;
     } else if (s->groups_count > 0) {
-        sort_groups(t->node, s);
+        sync_sort_groups(t->node, s);
     }
     if (s->groups_problem != NULL) {
         node_task_error(t, "%s", s->groups_problem);
         sync_wait_for(p, NULL, "%s", s->groups_problem);
     }
-    next_step(t);
+    send_listings(p);
+    read_step(t);
 }
 
 void sync_copy_groups(struct sync_poll *p)
 {
     p->topics = NULL;
     p->topics_count = p->next = 0;
+    p->survey.groups_count = 0; /* the ACLs may have needed them */
     for (size_t i = 0; i < p->survey.topics_count; i++) {
         if (p->survey.topics[i].role == SYNC_TOPIC_COPIED)
             *NODE_PUSH(&p->task.arena, p->topics, p->topics_count) = &p->survey.topics[i];

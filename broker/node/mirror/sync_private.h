@@ -36,6 +36,8 @@ struct sync_poller {
     uint64_t seen_session;
     size_t configs_cursor;
     uint64_t no_coordinator_ms; /* since when every poll has missed a coordinator; 0 = none did */
+    struct sync_checkpoint *pending; /* it waits for its records; may be NULL */
+    uint32_t listings_count;         /* complete ones, of the source's groups */
     struct sync_promotion promotion;
     struct mirror_sync_report report;
     LIST_ENTRY(sync_poller) entries;
@@ -50,10 +52,13 @@ struct sync_poll {
     bool last_copy;         /* the promotion waits only for this poll */
     bool again_soon;        /* it has started something that the next poll can continue */
     struct mirror_sync_report report;
-    node_step_fn *then; /* follows the part that is running */
+    struct sync_checkpoint *fresh;         /* this poll's */
+    const struct sync_checkpoint *reached; /* that, the poller's pending one, or NULL */
+    node_step_fn *then;                    /* follows the part that is running */
     /* That part's progress. */
     size_t next;
     struct sync_orphans *orphans;
+    size_t kept_groups; /* their offsets are in the arena */
     struct sync_topic **topics;
     size_t topics_count;
     bool more_acls; /* than fit into one update */
@@ -111,14 +116,30 @@ void sync_group_failed(struct sync_poll *p, struct sync_group *g, enum kw_error 
                        const char *reason);
 /* The same for a failed call. After a timeout, the poll gives up on that broker's groups. */
 void sync_group_unread(struct sync_poll *p, struct sync_group *g, const struct mirror_response *r);
-/* The offset that a group gets for a partition, or -1 if it gets none in this poll. */
-int64_t sync_group_offset(const struct sync_topic *topic, int32_t partition, int64_t source_offset);
+/* Adds an offset of the source to g, unless it is invalid. Its metadata is copied. */
+void sync_group_add(struct sync_poll *p, struct sync_group *g, struct sync_group_offset o);
+/* By their shard here, and without duplicates. There is at least one, and so is the topic. */
+void sync_sort_groups(struct node *n, struct sync_survey *s);
 /* Send q to the coordinator of these groups, one for each of q. then, which may be NULL, runs for
  * each group that has no error afterwards. The array lives until then. */
 typedef void sync_group_fn(struct sync_poll *p, struct sync_group *g, void *arg);
 void sync_send_groups(struct sync_poll *p, Kvorum__MirrorPeerRequest *q, struct sync_group **groups,
                       sync_group_fn *then, void *arg);
-void sync_copy_share_group(struct sync_poll *p, struct sync_group *g);
+void sync_read_share_group(struct sync_poll *p, struct sync_group *g);
+void sync_write_share_group(struct sync_poll *p, struct sync_group *g);
+
+/* ---- sync_checkpoint.c ---- */
+
+/* All brokers know the messages for checkpoints, listings and probes. */
+bool sync_has_checkpoints(const struct node *n);
+/* After the groups are read: sets p->fresh and p->reached, and continues with `then`. */
+void sync_checkpoint_take(struct sync_poll *p, node_step_fn *then);
+/* What the group gets in this poll for o, one of its offsets. A negative offset means nothing. */
+struct import_offset sync_checkpoint_offset(const struct sync_poll *p, const struct sync_group *g,
+                                            const struct sync_group_offset *o);
+/* After the groups are written. It reorders them. */
+void sync_checkpoint_end(struct sync_poll *p);
+void sync_checkpoint_forget(struct sync_poller *poller);
 
 /* ---- sync_promote.c ---- */
 

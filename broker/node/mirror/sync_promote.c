@@ -51,6 +51,11 @@ static void take_high_watermarks(struct sync_poll *p, const Kvorum__MirrorOffset
             continue;
         topic->partitions[m->index].high_watermark = from->offsets[i];
         topic->partitions[m->index].caught_up_at = from->source_ends[i];
+        if (i < from->n_log_starts && i < from->n_last_stables && i < from->n_held_starts) {
+            topic->partitions[m->index].copy_start = from->log_starts[i];
+            topic->partitions[m->index].copy_last_stable = from->last_stables[i];
+            topic->partitions[m->index].held_start = from->held_starts[i];
+        }
     }
 }
 

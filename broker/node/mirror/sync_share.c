@@ -1,5 +1,6 @@
 /* Copies the start offsets of a share group. Its group coordinator confirms that it has never had
  * a member here. Then the offsets that differ are reset at its state coordinator. */
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "broker/node/mirror/sync_private.h"
@@ -27,18 +28,20 @@ static int offset_order(const void *left, const void *right)
 static void keep_changed(struct sync_share_copy *c, const struct node_share_offset *present,
                          size_t count)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < c->offsets_count; i++) {
-        const struct node_share_offset *o = &c->offsets[i];
+    for (size_t i = 0; i < c->group->offsets_count; i++) {
+        const struct import_offset due = sync_checkpoint_offset(c->poll, c->group,
+                                                                &c->group->offsets[i]);
+        const struct node_share_offset o = {
+            .topic_id = *due.topic_id, .partition = due.partition, .start_offset = due.offset};
         const struct node_share_offset *old =
-            count > 0 ? bsearch(o, present, count, sizeof(*o), offset_order) : NULL;
+            count > 0 ? bsearch(&o, present, count, sizeof(o), offset_order) : NULL;
         const struct meta_topic *copy = meta_image_topic_by_id(c->poll->task.node->image,
-                                                               &o->topic_id);
-        if (copy != NULL && meta_topic_is_copying(copy) &&
-            (old == NULL || old->start_offset != o->start_offset))
-            c->offsets[kept++] = *o;
+                                                               &o.topic_id);
+        if (due.offset >= 0 && copy != NULL && meta_topic_is_copying(copy) &&
+            (old == NULL || old->start_offset < due.offset ||
+             (old->start_offset > due.offset && !due.at_least)))
+            *NODE_PUSH(&c->poll->task.scratch, c->offsets, c->offsets_count) = o;
     }
-    c->offsets_count = kept;
 }
 
 static void on_reset(void *arg, enum kw_error error, const struct node_share_offset *summary,
@@ -69,10 +72,22 @@ static void on_unused(struct sync_poll *p, struct sync_group *g, void *arg)
                           on_summary, c);
 }
 
+/* The source's lag leaves out the records above the start offset that are acknowledged. */
+static uint64_t acknowledged(const struct sync_topic *topic,
+                             const struct kw_describe_share_group_offsets_response_partition *o)
+{
+    if (o->partition_index < 0 || o->partition_index >= topic->partitions_count ||
+        o->start_offset < 0 || o->lag < 0)
+        return 0;
+    int64_t lag_here = topic->partitions[o->partition_index].high_watermark - o->start_offset;
+    return lag_here > o->lag ? (uint64_t)(lag_here - o->lag) : 0;
+}
+
 static void take_offsets(struct sync_share_copy *c,
                          const struct kw_describe_share_group_offsets_response_group *from)
 {
     struct sync_poll *p = c->poll;
+    uint64_t repeated = 0;
     sync_group_failed(p, c->group, (enum kw_error)from->error_code, NULL);
     for (int32_t i = 0; i < from->topics_count; i++) {
         const struct sync_topic *topic = sync_find_topic(&p->survey, from->topics[i].topic_name);
@@ -84,22 +99,32 @@ static void take_offsets(struct sync_share_copy *c,
         for (int32_t k = 0; k < from->topics[i].partitions_count; k++) {
             const struct kw_describe_share_group_offsets_response_partition *o =
                 &from->topics[i].partitions[k];
-            int64_t offset = sync_group_offset(topic, o->partition_index, o->start_offset);
             sync_group_failed(p, c->group, (enum kw_error)o->error_code, NULL);
-            if (o->error_code == KW_NONE && offset >= 0)
-                *NODE_PUSH(&p->task.scratch, c->offsets, c->offsets_count) =
-                    (struct node_share_offset){.topic_id = topic->copy_id,
-                                               .partition = o->partition_index,
-                                               .start_offset = offset};
+            sync_group_add(p, c->group,
+                           (struct sync_group_offset){topic, o->partition_index, o->start_offset});
+            repeated += acknowledged(topic, o);
         }
     }
+    if (c->group->error != KW_NONE)
+        c->group->offsets_count = 0;
+    else if (repeated > 0)
+        sync_note(&p->report.repeating_groups, c->group->id,
+                  kb_arena_printf(&p->task.scratch,
+                                  "up to %" PRIu64
+                                  " acknowledged records are delivered again here, "
+                                  "because only its start offsets can be copied",
+                                  repeated),
+                  false);
 }
 
-static void write_offsets(struct sync_share_copy *c)
+void sync_write_share_group(struct sync_poll *p, struct sync_group *g)
 {
-    struct sync_poll *p = c->poll;
+    if (g->offsets_count == 0)
+        return;
+    struct sync_share_copy *c = kb_arena_new(&p->task.scratch, struct sync_share_copy);
     struct node *n = p->task.node;
     Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
+    *c = (struct sync_share_copy){.poll = p, .group = g};
     if (!node_share_enabled(n)) {
         sync_group_failed(p, c->group, KW_UNSUPPORTED_VERSION,
                           "share groups are not enabled here. Run: kvorum feature upgrade");
@@ -130,11 +155,9 @@ static void on_offsets(struct node_task *t, void *arg, struct mirror_response *r
         sync_group_failed(c->poll, c->group, KW_UNKNOWN_SERVER_ERROR, NULL);
     else
         take_offsets(c, &r->groups[0]);
-    if (c->group->error == KW_NONE && c->offsets_count > 0)
-        write_offsets(c);
 }
 
-void sync_copy_share_group(struct sync_poll *p, struct sync_group *g)
+void sync_read_share_group(struct sync_poll *p, struct sync_group *g)
 {
     struct sync_share_copy *c = kb_arena_new(&p->task.scratch, struct sync_share_copy);
     c->poll = p;

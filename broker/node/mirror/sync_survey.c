@@ -129,6 +129,21 @@ static int id_order(const void *a, const void *b)
            (*(const int32_t *)a < *(const int32_t *)b);
 }
 
+uint32_t sync_topics_hash(const struct kw_metadata_response *r)
+{
+    uint32_t hash = 0;
+    for (int32_t i = 0; i < r->topics_count; i++) {
+        const struct kw_metadata_response_topic *t = &r->topics[i];
+        uint32_t id = kb_crc32c(0, &t->topic_id, sizeof(t->topic_id));
+        for (int32_t k = 0; !t->is_internal && k < t->partitions_count; k++) {
+            const int32_t state[] = {t->partitions[k].partition_index,
+                                     t->partitions[k].leader_epoch};
+            hash += kb_crc32c(id, state, sizeof(state)); /* in any order */
+        }
+    }
+    return hash;
+}
+
 static void on_metadata(struct node_task *t, void *arg, struct mirror_response *response)
 {
     struct sync_survey *s = arg;
@@ -159,6 +174,7 @@ static void on_metadata(struct node_task *t, void *arg, struct mirror_response *
             return;
         }
     }
+    s->topics_hash = sync_topics_hash(r);
     s->listed = true;
     s->session = mirror_source_session(s->client.source);
 }

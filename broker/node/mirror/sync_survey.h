@@ -16,6 +16,8 @@ struct sync_partition {
     int64_t caught_up_at; /* the source's end offset as the leader saw it, unless it is behind */
     bool has_at_time;
     int64_t at_time; /* the first offset from the survey's time_ms on; INT64_MAX = there is none */
+    int64_t copy_start, copy_last_stable; /* with high_watermark, from kvorum.version 9 */
+    int64_t held_start;                   /* if positive, see node_mirror_held_start */
 };
 
 enum sync_role {
@@ -41,6 +43,13 @@ struct sync_topic {
     bool selected;
 };
 
+struct sync_group_offset {
+    const struct sync_topic *topic; /* it has that partition */
+    int32_t partition;
+    int64_t offset;
+    struct kw_str metadata;
+};
+
 struct sync_group {
     struct kw_str id;
     int32_t broker_id; /* its coordinator at the source */
@@ -48,6 +57,8 @@ struct sync_group {
     bool active; /* it has members */
     /* For the caller. */
     int32_t shard;
+    struct sync_group_offset *offsets; /* at the source */
+    size_t offsets_count;
     bool has_offsets;
     enum kw_error error;
     const char *reason;
@@ -68,6 +79,7 @@ struct sync_survey {
     size_t brokers_count;
     struct sync_topic *topics; /* by name */
     size_t topics_count;
+    uint32_t topics_hash;
     /* Of __consumer_offsets, if we may describe it. */
     bool coordinator_missing;
     uint32_t coordinators_hash;
@@ -91,6 +103,8 @@ bool sync_selects_group(const struct sync_survey *s, struct kw_str name);
  * afterwards, the task has the error. */
 void sync_list_topics(struct node_task *t, struct sync_survey *s, const char *name,
                       bool with_operations);
+/* Of all topics' ids, partitions and leader epochs. */
+uint32_t sync_topics_hash(const struct kw_metadata_response *r);
 /* NULL if it is not listed. */
 struct sync_topic *sync_find_topic(const struct sync_survey *s, struct kw_str name);
 /* Compare with the image. m is NULL for a mirror that does not exist yet. No calls. */

@@ -70,6 +70,8 @@ static struct meta_verdict create(struct meta_mirror_command *k, char *name,
                             .topics = or_empty(s->topics),
                             .groups = or_empty(s->groups),
                             .acls = s->acls,
+                            .narrow_acls = s->acls && !s->wide_acls &&
+                                           meta_kvorum_at_least(k->c->image, META_KVORUM_V9),
                             .throttle_bytes = s->throttle_bytes,
                             .created_ms = k->wall_ms};
     if (m.source[0] == '\0' || m.source_cluster_id[0] == '\0')
@@ -90,7 +92,9 @@ static struct meta_verdict create(struct meta_mirror_command *k, char *name,
                            "Mirror %s exists, and was promoted or failed over. Choose another "
                            "name, or run: kvorum mirror rm %s",
                            name, name);
-    if (k->mirror != NULL && !same_settings(k->mirror, &m))
+    /* A mirror from before kvorum.version 9 has wide ACLs without having asked for them. */
+    if (k->mirror != NULL &&
+        (!same_settings(k->mirror, &m) || (k->mirror->narrow_acls && s->wide_acls)))
         return meta_refuse(k->arena, KW_DUPLICATE_RESOURCE,
                            "Mirror %s exists with other settings. Choose another name.", name);
     if (k->mirror != NULL)

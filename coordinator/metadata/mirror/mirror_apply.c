@@ -210,6 +210,7 @@ int meta_mirror_apply(struct meta_image *image, uint64_t index, const Kc__Mirror
         .topics = r->topics,
         .groups = r->groups,
         .acls = r->acls,
+        .narrow_acls = r->narrow_acls,
         .paused = r->paused,
         .forced = r->forced,
         .phase = (enum meta_mirror_phase)r->phase,

@@ -20,6 +20,7 @@ Kc__MirrorRecord meta_mirror_record(const struct meta_mirror *m)
     r.start_ms = m->start_ms;
     r.has_follows_deletions = r.follows_deletions = m->follows_deletions;
     r.has_acls = r.acls = m->acls;
+    r.has_narrow_acls = r.narrow_acls = m->narrow_acls;
     r.has_paused = r.paused = m->paused;
     r.has_forced = r.forced = m->forced;
     r.has_throttle_bytes = r.has_phase = r.has_created_ms = 1;

@@ -18,6 +18,7 @@ struct commit {
     int64_t offset;
     bool outdated; /* it was acknowledged, and so was a later one before `promote` */
     bool acked;
+    int64_t ends[SIM_MIRROR_PARTITIONS]; /* of the source before it: its results may be there */
 };
 
 struct member {
@@ -37,6 +38,7 @@ struct sim_mirror_groups {
     bool is_used[GROUPS]; /* a commit was sent to the target */
     uint32_t fetched;     /* partitions that "moved" has fetched since they are writable */
     uint64_t early_ms;
+    const struct sim_copy *first[SIM_MIRROR_PARTITIONS]; /* before any `recopy` */
     /* The source had acknowledged a commit there before `promote`. */
     const struct sim_origin *owed[SIM_MIRROR_PARTITIONS];
 };
@@ -90,7 +92,7 @@ static void on_source_commit(void *arg, const void *response)
         gs->owed[b->partition] = o;
 }
 
-/* The offset falls at times, as after a reset. */
+/* The offset falls at times, as after a reset, or lies beyond the end. */
 static void tick_source(struct member *b)
 {
     struct sim_mirror *m = b->actor.mirror;
@@ -102,11 +104,16 @@ static void tick_source(struct member *b)
     if (o == NULL || coordinator < 0)
         return;
     int64_t offset = o->ledger.end - (int64_t)sim_mirror_draw(m, 0, BEHIND_MAX);
+    offset += sim_mirror_one_in(m, 8) ? BEHIND_MAX : 0;
     kb_array_reserve(gs->commits, gs->count, gs->capacity);
     gs->commits[gs->count] = (struct commit){.group = b->group,
                                              .partition = b->partition,
                                              .topic_id = o->topic_id,
                                              .offset = offset > 0 ? offset : 0};
+    for (uint32_t p = 0; p < SIM_MIRROR_PARTITIONS; p++) {
+        const struct sim_origin *other = sim_mirror_current(m->check, p);
+        gs->commits[gs->count].ends[p] = other != NULL ? other->ledger.end : 0;
+    }
     (void)snprintf(metadata, sizeof(metadata), "%zu", gs->count);
     commit(b, coordinator, &o->topic_id, gs->commits[gs->count++].offset, metadata,
            on_source_commit);
@@ -136,6 +143,31 @@ static const struct commit *commit_of(const struct member *b, struct kw_str meta
                : NULL;
 }
 
+/* A failover at this moment would keep all that the source had before the commit, unless the source
+ * has lost it or the operator has given it up. */
+static void check_results(struct member *b, const struct commit *c)
+{
+    const struct sim_mirror *m = b->actor.mirror;
+    for (uint32_t p = 0; p < SIM_MIRROR_PARTITIONS; p++) {
+        const struct sim_copy *copy = sim_mirror_copy_now(m, p);
+        if ((p == SIM_MIRROR_LATE && m->upset != SIM_UPSET_NONE) || copy != b->all->first[p] ||
+            (copy != NULL && copy->seal_epoch >= 0))
+            continue;
+        int64_t stable = 0;
+        if (copy != NULL) {
+            const struct sim_entry *open = sim_ledger_first_open(&copy->ledger, copy->copied_end,
+                                                                 -1);
+            stable = open != NULL && open->offset >= copy->ledger.start ? open->offset
+                                                                        : copy->copied_end;
+            stable = stable > copy->ledger.start ? stable : copy->ledger.start;
+        }
+        sim_check(&b->actor.side->checks, SIM_CHECK_P37, stable >= c->ends[p],
+                  "%s has an offset from when partition %u ended at %" PRId64
+                  ", and its copy is stable only up to %" PRId64,
+                  names[b->group], p, c->ends[p], stable);
+    }
+}
+
 static void check_copied(struct member *b,
                          const struct kw_offset_fetch_response_group_topic_partition *p)
 {
@@ -143,7 +175,11 @@ static void check_copied(struct member *b,
     const struct commit *c = commit_of(b, p->metadata);
     const struct sim_origin *owed = b->all->owed[b->partition];
     int64_t offset = p->committed_offset, end = b->copy->copied_end;
-    if (offset >= 0)
+    bool is_at_start = offset <= b->copy->ledger.start; /* it skips nothing */
+    const struct sim_origin *now = sim_mirror_current(b->actor.mirror->check, b->partition);
+    if (c != NULL && !is_at_start && now != NULL && now->promised < 0)
+        check_results(b, c);
+    if (offset >= 0 && !(is_at_start && p->metadata.size == 0))
         sim_check(checks, SIM_CHECK_P37,
                   c != NULL && offset <= c->offset && offset <= end &&
                       p->committed_leader_epoch == -1,
@@ -242,6 +278,10 @@ static void tick_target(struct member *b)
 
 void sim_mirror_groups_tick(struct sim_mirror_groups *gs)
 {
+    for (uint32_t p = 0; p < SIM_MIRROR_PARTITIONS; p++) {
+        if (gs->first[p] == NULL)
+            gs->first[p] = sim_mirror_copy_now(gs->target.actor.mirror, p);
+    }
     if (sim_mirror_actor_is_due(&gs->source.actor) && !gs->source.actor.mirror->source_stopped)
         tick_source(&gs->source);
     if (sim_mirror_actor_is_due(&gs->target.actor))

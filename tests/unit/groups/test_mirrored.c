@@ -1,6 +1,7 @@
 /* Offsets that a mirror writes: what is written, when it stops, and when they expire. The topic "m"
  * is mirrored while `mirroring` is set, and "own" never is. */
 #include "coordinator/groups/mirrored.h"
+#include "proto/base/crc32c.h"
 #include "tests/unit/groups/toy.h"
 #include "tests/unit/unit.h"
 
@@ -178,6 +179,51 @@ START_TEST(expiry__counts_from_the_promotion)
 }
 END_TEST
 
+static void list(const char *id)
+{
+    uint32_t hashes[] = {kb_crc32c(0, id, strlen(id)), 0};
+    struct coord_effects fx;
+    coord_effects_init(&fx);
+    group_shard_follow_listing(toy.shard, toy_now(&toy),
+                               (struct group_listing){hashes, 2, is_mirrored}, &fx);
+    toy_run(&toy, &fx);
+}
+
+START_TEST(expiry__counts_from_when_the_source_dropped_the_group)
+{
+    begin();
+    ck_assert_int_eq(copy(10), KW_NONE);
+    list("other");
+    list("g");
+    toy_wait(&toy, (uint64_t)3 * RETENTION_MS);
+    list("other");
+    toy_wait(&toy, RETENTION_MS - 2000);
+    fail_over();
+    list("other");
+    ck_assert_int_eq(toy_fetch(&toy, "g", "m", 0), 10);
+    toy_wait(&toy, 5000);
+    ck_assert_int_eq(toy_fetch(&toy, "g", "m", 0), -1);
+    toy_release(&toy);
+}
+END_TEST
+
+START_TEST(listing__makes_room_in_a_full_shard)
+{
+    const struct group_mirrored_offset o = {copy_id, 0, 1, KW_STR("")};
+    struct group_mirrored groups[] = {{KW_STR("a"), .offsets = &o, .offsets_count = 1},
+                                      {KW_STR("b"), .offsets = &o, .offsets_count = 1},
+                                      {KW_STR("c"), .offsets = &o, .offsets_count = 1}};
+    begin();
+    run(groups, 3);
+    list("a");
+    ck_assert_int_ne(copy(10), KW_NONE);
+    list("a");
+    ck_assert_int_eq(copy(10), KW_NONE);
+    ck_assert_int_eq(toy_fetch(&toy, "a", "m", 0), 1);
+    toy_release(&toy);
+}
+END_TEST
+
 START_TEST(mirror__keeps_the_limits)
 {
     const struct group_mirrored_offset o = {copy_id, 0, 1, KW_STR("")};
@@ -203,4 +249,5 @@ UNIT_MAIN("groups_mirrored", mirror__writes_only_changes_in_either_direction,
           mirror__ignores_topics_that_are_not_mirrored,
           mirror__stops_for_good_after_a_commit_to_any_topic,
           mirror__stops_after_a_member_until_the_group_is_deleted,
-          expiry__counts_from_the_promotion, mirror__keeps_the_limits)
+          expiry__counts_from_the_promotion, expiry__counts_from_when_the_source_dropped_the_group,
+          listing__makes_room_in_a_full_shard, mirror__keeps_the_limits)

@@ -159,6 +159,28 @@ START_TEST(offsets__are_read_one_group_at_a_time_from_an_old_source)
 }
 END_TEST
 
+START_TEST(offsets__wait_for_a_topic_that_has_no_copy)
+{
+    const struct kw_acl deny = acl_of(KW_ACL_TOPIC, "out", "User:ANONYMOUS",
+                                      KW_ACL_DESCRIBE_CONFIGS, KW_ACL_DENY);
+    begin_with_orders(21);
+    two_commit(SOURCE, "g", "orders", 2);
+    two_create_mirror("", "", false);
+    TWO_UNTIL(two_offset(TARGET, "g", "orders") == 2)
+    two_acl(SOURCE, true, acl_of(KW_ACL_TOPIC, "out", "User:ANONYMOUS", KW_ACL_ALL, KW_ACL_ALLOW));
+    two_acl(SOURCE, true, deny);
+    two_create_topic(SOURCE, "out", 1);
+    ck_assert_int_eq(two_produce(SOURCE, "out", 0, 8), KW_NONE);
+    two_commit(SOURCE, "g", "orders", 10);
+    fleet_run_for(TWO_POLLS_MS);
+    ck_assert_int_eq(two_offset(TARGET, "g", "orders"), 2);
+    ck_assert(two_noted(&two_report()->offsets_held, "out", "no copy"));
+    two_acl(SOURCE, false, deny);
+    TWO_UNTIL(two_offset(TARGET, "g", "orders") == 10)
+    two_end();
+}
+END_TEST
+
 static void on_served(void *arg, const Kvorum__PeerMessage *m, struct kb_block *frame,
                       struct kb_view payload)
 {
@@ -406,15 +428,16 @@ START_TEST(promote__shows_what_it_waits_for_and_can_be_cancelled)
 }
 END_TEST
 
-static const struct kw_init_producer_id_response *new_producer(void)
+static const struct kw_init_producer_id_response *new_producer(const char *id)
 {
-    const struct kw_init_producer_id_request q = {KW_STR("txn"), 600000, -1, -1};
+    const struct kw_init_producer_id_request q = {kw_str_of(id), 600000, -1, -1};
     (void)two_call(SOURCE, KW_API_FIND_COORDINATOR, 3,
                    &(struct kw_find_coordinator_request){.key = KW_STR("txn"), .key_type = 1});
     return two_call(SOURCE, KW_API_INIT_PRODUCER_ID, 4, &q);
 }
 
-static void open_transaction(const struct kw_init_producer_id_response *producer)
+static void write_in_transaction(const char *id,
+                                 const struct kw_init_producer_id_response *producer)
 {
     struct kw_batch_builder b;
     struct kb_block *block = NULL;
@@ -429,11 +452,37 @@ static void open_transaction(const struct kw_init_producer_id_response *producer
     struct kw_produce_request_topic t = {
         .name = KW_STR("orders"), .partition_data = &p, .partition_data_count = 1};
     const struct kw_produce_response *r = two_call(
-        SOURCE, KW_API_PRODUCE, 12, &(struct kw_produce_request){KW_STR("txn"), -1, 10000, &t, 1});
+        SOURCE, KW_API_PRODUCE, 12, &(struct kw_produce_request){kw_str_of(id), -1, 10000, &t, 1});
     ck_assert_int_eq(r->responses[0].partition_responses[0].error_code, KW_NONE);
     (void)kb_block_unref(block);
     kw_batch_builder_release(&b);
 }
+
+static void open_transaction(const struct kw_init_producer_id_response *producer)
+{
+    write_in_transaction("txn", producer);
+}
+
+/* Each transaction stays open until its id is used again, three rounds later. */
+START_TEST(offsets__advance_although_the_copy_never_catches_up)
+{
+    const char *const ids[] = {"a", "b", "c"};
+    const struct kw_init_producer_id_response *producer = NULL;
+    begin_with_orders(22);
+    two_commit(SOURCE, "g", "orders", 0);
+    two_create_mirror("", "", false);
+    TWO_UNTIL(two_offset(TARGET, "g", "orders") == 0)
+    for (int round = 1; round <= 12; round++) {
+        TWO_UNTIL((producer = new_producer(ids[round % 3]))->error_code == KW_NONE)
+        write_in_transaction(ids[round % 3], producer);
+        two_commit(SOURCE, "g", "orders", round);
+        fleet_run_for(TWO_POLLS_MS);
+        ck_assert_int_le(two_offset(TARGET, "g", "orders"), round > 3 ? round - 3 : 0);
+        ck_assert_int_ge(two_offset(TARGET, "g", "orders"), round - 6);
+    }
+    two_end();
+}
+END_TEST
 
 static void commit_in_transaction(const struct kw_init_producer_id_response *producer)
 {
@@ -459,7 +508,7 @@ static void promote_during(void (*open)(const struct kw_init_producer_id_respons
     const struct kw_init_producer_id_response *producer = NULL;
     begin_with_orders(8);
     two_commit(SOURCE, "g", "orders", 1);
-    TWO_UNTIL((producer = new_producer())->error_code == KW_NONE)
+    TWO_UNTIL((producer = new_producer("txn"))->error_code == KW_NONE)
     open(producer);
     two_create_mirror("", "", false);
     two_promote();
@@ -504,6 +553,8 @@ START_TEST(promote__of_one_topic_leaves_the_others_mirrored)
 END_TEST
 
 UNIT_MAIN("mirror_sync", topics__follow_the_source_but_for_deletions,
+          offsets__wait_for_a_topic_that_has_no_copy,
+          offsets__advance_although_the_copy_never_catches_up,
           offsets__follow_the_source_until_the_group_is_used_here,
           offsets__are_read_one_group_at_a_time_from_an_old_source,
           offsets__come_only_from_the_poller, offsets__of_ten_thousand_groups_are_copied,

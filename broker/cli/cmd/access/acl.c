@@ -2,6 +2,7 @@
 #include <libsmartcols/libsmartcols.h>
 #include <stdlib.h>
 
+#include "broker/cli/cmd/access/acl_open.h"
 #include "broker/cli/cmd/access/acl_requests.h"
 #include "broker/cli/cmd/access/acl_words.h"
 #include "broker/cli/cmd/cmd.h"
@@ -96,8 +97,10 @@ static int run_add(struct cli_client *c, struct kb_arena *arena, int8_t permissi
                 cli_acl_list_add(&list, acl);
         }
     }
-    int r = cli_acls_create(c, arena, &list);
-    if (r == CLI_OK)
+    int r = cli_acls_guard_open(c, arena, &list);
+    if (r == CLI_OK && list.count > 0)
+        r = cli_acls_create(c, arena, &list);
+    if (r == CLI_OK && (list.count > 0 || c->args->json))
         print(c->args, arena, &list);
     (void)kb_free(list.items);
     return r;

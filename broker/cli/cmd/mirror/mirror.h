@@ -84,4 +84,12 @@ json_t *cli_mirror_groups_json(Kvorum__MirrorSyncStatus__Group *const *groups, s
 json_t *cli_mirror_reason_json(struct kw_str name, const char *reason);
 void cli_mirror_print_reasons(const struct cli_args *args, const char *label, const json_t *list);
 
+/* ---- mirror_warnings.c ---- */
+
+void cli_mirror_add_offsets_json(const Kvorum__MirrorSyncStatus *s, json_t *o);
+/* What the groups' offsets wait for, if anything. */
+void cli_mirror_print_held(const struct cli_mirror_run *run);
+/* To stderr. */
+void cli_mirror_warn_of_switch(struct cli_mirror_run *run);
+
 #endif

@@ -20,6 +20,7 @@ int cli_mirror_check(struct cli_mirror_run *run, const Kvorum__MirrorSettings *s
     asked.start_ms = s->start_ms;
     asked.has_start_ms = s->start_ms != 0;
     asked.has_acls = asked.acls = s->acls;
+    asked.has_wide_acls = asked.wide_acls = s->wide_acls;
     request.action_case = KVORUM__MIRROR_SOURCE_REQUEST__ACTION_CHECK;
     request.check = &asked;
     run->client.deadline_ms = cli_now_ms() + (uint64_t)cli_mirror_timeout_ms(run, CHECK_MS);
@@ -186,7 +187,8 @@ static int create(struct cli_mirror_run *run)
     int r = cli_mirror_read_settings(run, &settings);
     if (r != CLI_OK)
         return r;
-    settings.has_acls = settings.acls = args->mirror.acls;
+    settings.has_acls = settings.acls = args->mirror.acls || args->mirror.wide_acls;
+    settings.has_wide_acls = settings.wide_acls = args->mirror.wide_acls;
     settings.has_throttle_bytes = true;
     settings.throttle_bytes = (uint64_t)args->throttle;
     if (run->mirror != NULL && !args->dry_run)

@@ -135,6 +135,7 @@ static json_t *mirror_json(const Kvorum__MirrorStatus *m)
     json_t *o = cli_mirror_summary_json(m);
     json_t *topics = json_array();
     json_t *groups = cli_mirror_groups_json(s->skipped_groups, s->n_skipped_groups);
+    cli_mirror_add_offsets_json(s, o);
     for (size_t i = 0; i < m->n_topics; i++)
         (void)json_array_append_new(topics, cli_mirror_topic_json(m, m->topics[i]));
     (void)json_object_update_new(
@@ -320,6 +321,7 @@ static void print_poll(struct cli_mirror_run *run)
             s->copied_groups, s->active_groups,
             m->settings->acls ? kb_arena_printf(&run->arena, " · ACLs: %u", m->acls) : "",
             CLI_AGE_TEXT((int64_t)s->age_ms));
+    cli_mirror_print_held(run);
 }
 
 static void print_mirror(struct cli_mirror_run *run)

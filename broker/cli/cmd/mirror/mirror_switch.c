@@ -111,10 +111,11 @@ static void print_plan(struct cli_mirror_run *run, const struct tally *n)
     struct cli_copy_progress last_known = n->open;
     last_known.stale = change->was_stopped;
     cli_words_lag(&last_known, &lag);
-    cli_age_text(s != NULL && s->has_age_ms ? (int64_t)s->age_ms : -1, age);
+    cli_age_text(s != NULL && s->has_offsets_age_ms ? (int64_t)s->offsets_age_ms : -1, age);
     if (change->is_failover) {
         cli_say(args, "last known: %.*s. Group offsets were last copied: %s.", (int)lag.size,
-                (const char *)lag.data, s != NULL && s->has_age_ms ? age : "unknown");
+                (const char *)lag.data, s != NULL && s->has_offsets_age_ms ? age : "unknown");
+        cli_mirror_print_held(run);
         cli_say(args, "Records that are not copied yet stay only on the source, and open "
                       "transactions are aborted.");
     } else {
@@ -324,6 +325,7 @@ static void print_result(struct cli_mirror_run *run)
     const struct cli_args *args = run->args;
     const struct tally n = tally_of(run);
     size_t topics = n.in_state[CLI_COPY_WRITABLE];
+    cli_mirror_warn_of_switch(run);
     if (args->json) {
         print_json(run, change->is_failover ? "failed_over" : "promoted");
         return;
@@ -364,6 +366,8 @@ static int switch_over(struct cli_mirror_run *run)
     change->was_stopped = n.open.halted > 0 || (run->mirror->paused && n.open.partitions > 0);
     if (!args->json && (is_new || args->dry_run))
         print_plan(run, &n);
+    if (args->dry_run || (is_new && !args->yes))
+        cli_mirror_warn_of_switch(run);
     if (needs_all && n.open.halted > 0)
         return refuse_halted(run, n.open.halted);
     if (needs_all && is_new && skips_something(run)) {

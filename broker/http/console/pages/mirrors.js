@@ -89,6 +89,7 @@ export function mirrorPage(signal, params) {
     m.error && notice("warn", `Retrying: ${m.error}`),
     halts(m),
     m.waiting_for.length > 0 && notice("info", `The promotion waits: ${[m.waiting_for[0].name, m.waiting_for[0].reason].filter(Boolean).join(": ")}`),
+    m.offsets_wait_for && notice("info", `Group offsets wait for ${m.offsets_wait_for.name ?? "the source"}: ${m.offsets_wait_for.reason}`),
     m.hidden_topics > 0 && notice("info", `Not shown: ${plural(m.hidden_topics, "topic")} that you may not describe.`),
     h("div.card.tiles", {}, facts({
       State: stateBadge(m.state),

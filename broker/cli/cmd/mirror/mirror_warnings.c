@@ -1,0 +1,36 @@
+/* What applications would meet after a switch: old offsets, repeated records and Deny ACLs. */
+#include "broker/cli/cmd/mirror/mirror.h"
+
+void cli_mirror_add_offsets_json(const Kvorum__MirrorSyncStatus *s, json_t *o)
+{
+    const Kvorum__MirrorSyncStatus__Topic *held = s->offsets_held;
+    (void)json_object_set_new(o, "offsets_age_ms",
+                              cli_number_json(s->has_offsets_age_ms, (int64_t)s->offsets_age_ms));
+    (void)json_object_set_new(
+        o, "offsets_wait_for",
+        held != NULL ? cli_mirror_reason_json(kw_str_of(held->name), held->reason) : json_null());
+}
+
+void cli_mirror_print_held(const struct cli_mirror_run *run)
+{
+    const Kvorum__MirrorSyncStatus *s = run->mirror->sync;
+    const Kvorum__MirrorSyncStatus__Topic *held = s != NULL ? s->offsets_held : NULL;
+    if (held != NULL)
+        cli_say(run->args, "group offsets wait for %.*s: %.*s (since %s)",
+                CLI_STR(kw_str_of(held->name != NULL ? held->name : "the source")),
+                CLI_STR(kw_str_of(held->reason)), CLI_AGE_TEXT((int64_t)s->offsets_held_ms));
+}
+
+void cli_mirror_warn_of_switch(struct cli_mirror_run *run)
+{
+    const Kvorum__MirrorSyncStatus *s = run->mirror->sync;
+    (void)fflush(run->args->out);
+    for (size_t i = 0; s != NULL && i < s->n_repeating_groups; i++)
+        cli_error("warning: share group %s: %s",
+                  cli_mirror_text(run, cli_bytes_str(s->repeating_groups[i]->name)),
+                  cli_mirror_text(run, kw_str_of(s->repeating_groups[i]->reason)));
+    for (size_t i = 0; s != NULL && i < s->n_write_denials; i++)
+        cli_error("warning: a copied ACL stops producers here: %s. If it was meant only for the "
+                  "source, remove it after the switch with: kvorum acl rm",
+                  cli_mirror_text(run, kw_str_of(s->write_denials[i])));
+}
