@@ -182,7 +182,7 @@ def test_a_secured_kafka_with_only_the_rights_of_the_manual(bench, new_cluster, 
     steps("A secured source", target, source).run_rest()
 
     plan = wait_until("the check sees the rights", lambda: mirror.admin.json(
-        "mirror", "create", "old", "--source", address, "--acls", "--dry-run", code=None), accept=lambda plan: plan.get("acls") == 5)
+        "mirror", "create", "old", "--source", address, "--acls", "--dry-run", code=None), accept=lambda plan: plan.get("acls") == 7)
     assert {t["name"] for t in plan["topics"] if not t["skipped"] and t["size_bytes"] is not None} == TOPICS.keys(), plan
     assert (plan["missing_users"], [f["kind"] for f in plan["findings"]]) == (["mirror"], ["users"]), plan
     mirror.create("--acls")
