@@ -191,6 +191,18 @@ static bool make_room(struct cache_extents *x, size_t bytes, bool ahead)
     return true;
 }
 
+bool cache_extents_admit(const struct cache_extents *x, const struct node_partition_key *key)
+{
+    struct tier_share share = {key, x->limit_bytes};
+    const struct cache_extent *e = NULL;
+    TAILQ_FOREACH(e, &x->by_use, by_use)
+    {
+        if (!e->ready)
+            tier_share_count(&share, &e->partition->key, e->charged_bytes);
+    }
+    return share.own == 0 || tier_share_has_room(&share);
+}
+
 static void charge_throttle(struct cache_extents *x, size_t bytes)
 {
     struct node *n = x->cache->node;

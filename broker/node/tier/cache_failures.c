@@ -72,7 +72,9 @@ static void report(struct cache_failures *f, const struct failure *e,
     kb_log_rate_warn(&f->rate, node_now(n), "tier",
                      "event=remote_read_failed tp=%s object=%s why=%s", node_partition_name(p),
                      e->name, KB_QUOTE(why));
-    if (e->retry.failures < NOTICE_FAILURES || node_tier_is_damage(e->error))
+    /* After one timeout, consumers have already waited long. */
+    bool timed_out = kb_bucket_stats(n->env)->last[KB_BUCKET_GET].status == KB_BUCKET_TIMEOUT;
+    if ((e->retry.failures < NOTICE_FAILURES && !timed_out) || node_tier_is_damage(e->error))
         return;
     f->noticed = e;
     (void)node_notice_set(n, NOTICE, NODE_NOTICE_WARNING,

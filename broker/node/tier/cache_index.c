@@ -3,7 +3,7 @@
 #include "broker/node/tier/findings.h"
 #include "coordinator/metadata/bucket/tier.h"
 
-enum { LOADS_MAX = 64, LOADS_BUSY = 16 };
+enum { LOADS_MAX = 64, LOADS_BUSY = 32 };
 _Static_assert((int)META_MANIFEST_NAME_MAX < (int)TIER_NAME_SIZE,
                "a cursor holds a manifest's name");
 
@@ -17,7 +17,7 @@ struct item {
     struct cache_listing listing;
     size_t bytes;
     uint64_t used_ms;
-    TAILQ_ENTRY(item) by_use; /* if it is loaded */
+    TAILQ_ENTRY(item) by_use; /* or in loading */
     UT_hash_handle hh;
 };
 
@@ -26,7 +26,7 @@ struct cache_index {
     struct item *by_name;
     TAILQ_HEAD(, item) by_use;
     size_t bytes, limit_bytes;
-    size_t loads;
+    TAILQ_HEAD(, item) loading;
 };
 
 bool cache_cursor_init(struct node *n, const struct node_partition_key *key,
@@ -58,6 +58,7 @@ struct cache_index *cache_index_new(struct node_tier_cache *c)
     struct cache_index *x = kb_new(struct cache_index);
     x->cache = c;
     TAILQ_INIT(&x->by_use);
+    TAILQ_INIT(&x->loading);
     return x;
 }
 
@@ -70,6 +71,8 @@ static void drop(struct cache_index *x, struct item *it)
 {
     if (it->bytes > 0)
         TAILQ_REMOVE(&x->by_use, it, by_use);
+    else if (it->load != NULL)
+        TAILQ_REMOVE(&x->loading, it, by_use);
     KB_ASSERT(x->by_name != NULL);
     HASH_DEL(x->by_name, it);
     x->bytes -= it->bytes;
@@ -100,7 +103,7 @@ static void loaded(struct item *it, int result)
     struct cache_index *x = it->index;
     const struct tier_entry what = node_finding_entry(it->name, it->start_offset, it->end_offset);
     it->load = NULL;
-    x->loads--;
+    TAILQ_REMOVE(&x->loading, it, by_use);
     cache_failures_note(x->cache->failures, &what, result, &it->key);
     if (result < 0) {
         drop(x, it);
@@ -129,6 +132,18 @@ static void on_footer(void *arg, int result, struct tier_footer *f)
     loaded(it, result);
 }
 
+static bool may_load(const struct cache_index *x, const struct node_partition_key *key,
+                     size_t limit)
+{
+    struct tier_share share = {key, limit};
+    const struct item *it = NULL;
+    TAILQ_FOREACH(it, &x->loading, by_use)
+    {
+        tier_share_count(&share, &it->key, 1);
+    }
+    return tier_share_has_room(&share);
+}
+
 static void start_load(struct cache_index *x, const struct cache_cursor *at)
 {
     struct node *n = x->cache->node;
@@ -140,7 +155,7 @@ static void start_load(struct cache_index *x, const struct cache_cursor *at)
     it->end_offset = at->entry.end_offset;
     memcpy(it->name, at->entry.name, sizeof(it->name));
     HASH_ADD_STR(x->by_name, name, it);
-    x->loads++;
+    TAILQ_INSERT_TAIL(&x->loading, it, by_use);
     if (at->kind == TIER_KIND_MANIFEST)
         it->load = node_tier_load_manifest(node_root_task(n), it->name, on_manifest, it);
     else if (at->kind == TIER_KIND_PAGE)
@@ -169,7 +184,7 @@ int cache_index_get(struct cache_index *x, const struct cache_cursor *at,
     HASH_FIND_STR(x->by_name, at->entry.name, it);
     if (it == NULL) {
         int r = cache_failures_pause(x->cache->failures, at->entry.name);
-        if (r == 0 && x->loads < LOADS_MAX)
+        if (r == 0 && may_load(x, &at->key, LOADS_MAX))
             start_load(x, at);
         return r < 0 ? r : CACHE_PENDING;
     }
@@ -204,9 +219,9 @@ int cache_index_locate(struct cache_index *x, struct cache_cursor *at, int64_t o
     }
 }
 
-bool cache_index_is_busy(const struct cache_index *x)
+bool cache_index_is_busy(const struct cache_index *x, const struct node_partition_key *key)
 {
-    return x->loads >= LOADS_BUSY;
+    return !may_load(x, key, LOADS_BUSY);
 }
 
 bool cache_index_trim(struct cache_index *x)

@@ -4,6 +4,7 @@
 #include "broker/node/base/state.h"
 #include "broker/node/tier/cache.h"
 #include "broker/node/tier/load.h"
+#include "broker/node/tier/share.h"
 
 enum {
     CACHE_PENDING = 1,     /* a download runs; cache_continue follows it */
@@ -75,7 +76,7 @@ int cache_index_get(struct cache_index *x, const struct cache_cursor *at,
 int cache_index_locate(struct cache_index *x, struct cache_cursor *at, int64_t offset,
                        const struct tier_footer **ret);
 /* Whether downloads that nobody waits for should be left out. */
-bool cache_index_is_busy(const struct cache_index *x);
+bool cache_index_is_busy(const struct cache_index *x, const struct node_partition_key *key);
 /* Drop what is idle or exceeds the limit. Returns whether anything remains. */
 bool cache_index_trim(struct cache_index *x);
 size_t cache_index_bytes(const struct cache_index *x);
@@ -113,6 +114,9 @@ void cache_extent_used(struct cache_extent *e, int64_t next_offset);
 /* The block of its batches, borrowed, if a response may refer to it. NULL: copy them. A client that
  * does not read its response keeps the whole block, so one extent at a time is shared. */
 struct kb_block *cache_extent_share(struct cache_extent *e);
+
+/* Whether this topic's downloads in progress leave room for another (share.h). */
+bool cache_extents_admit(const struct cache_extents *x, const struct node_partition_key *key);
 
 struct cache_download {
     struct node_partition_key key;

@@ -1,12 +1,12 @@
-/* Serves reads from the extents, and decides what to download: first what reads have missed, in
- * their order of arrival, and then what lies ahead of them. */
+/* Serves reads from the extents, and decides what to download: first what reads have missed, topic
+ * by topic in turn, and then what lies ahead of them. */
 #include "broker/node/partition/tiered.h"
 #include "broker/node/tier/cache_private.h"
 #include "proto/base/mutant.h"
 
 enum {
     MISSES_MAX = 16384,  /* a further one joins the queue when its reader asks again */
-    MISSES_ACTIVE = 32,  /* at the head of the queue; these download their footers */
+    MISSES_ACTIVE = 32,  /* at the head of a topic's queue; these download their footers */
     MISS_KEPT_MS = 5000, /* after its reader last asked */
     AHEAD_STEPS_MAX = 32,
 };
@@ -24,13 +24,27 @@ struct miss {
     bool started;
     bool served; /* from an extent that may be evicted by its turn */
     struct cache_cursor at;
+    struct topic_misses *topic;
+    TAILQ_ENTRY(miss) entries;
+    UT_hash_handle hh;
+};
+
+/* It is freed at its turn, if it is empty. */
+struct topic_misses {
+    struct kb_uuid id;
+    TAILQ_HEAD(, miss) queue;
+    size_t count;
+    bool over_share; /* at its last turn */
     UT_hash_handle hh;
 };
 
 struct cache_misses {
-    struct miss *queue; /* a table in the order of insertion */
-    bool blocked;       /* the first one waits for room or for the throttle */
+    struct miss *queue;
+    struct topic_misses *topics; /* a table in the order of their turns */
+    bool blocked;                /* the next one waits for room or for the throttle */
 };
+
+enum miss_result { MISS_OVER, MISS_DOWNLOADING, MISS_WAITS };
 
 /* ---- misses ---- */
 
@@ -43,13 +57,37 @@ static void miss_free(struct cache_misses *all, struct miss *m)
 {
     KB_ASSERT(all->queue != NULL);
     HASH_DEL(all->queue, m);
+    TAILQ_REMOVE(&m->topic->queue, m, entries);
+    m->topic->count--;
     (void)kb_free(m);
+}
+
+static void topic_free(struct cache_misses *all, struct topic_misses *t)
+{
+    KB_ASSERT(all->topics != NULL);
+    HASH_DEL(all->topics, t);
+    (void)kb_free(t);
+}
+
+static struct topic_misses *topic_of(struct cache_misses *all, const struct kb_uuid *id)
+{
+    struct topic_misses *t = NULL;
+    HASH_FIND(hh, all->topics, id, sizeof(*id), t);
+    if (t == NULL) {
+        t = kb_new(struct topic_misses);
+        t->id = *id;
+        TAILQ_INIT(&t->queue);
+        HASH_ADD(hh, all->topics, id, sizeof(t->id), t);
+    }
+    return t;
 }
 
 void cache_misses_free(struct cache_misses *m)
 {
     while (m->queue != NULL)
         miss_free(m, m->queue);
+    while (m->topics != NULL)
+        topic_free(m, m->topics);
     (void)kb_free(m);
 }
 
@@ -58,11 +96,17 @@ static void note_miss(struct node_tier_cache *c, const struct node_read_op *op, 
     const struct miss_key key = {.partition = *node_partition_key(op->partition), .offset = offset};
     struct miss *m = NULL;
     HASH_FIND(hh, c->misses->queue, &key, sizeof(key), m);
-    if (m == NULL && HASH_COUNT(c->misses->queue) >= MISSES_MAX)
+    struct topic_misses *t = topic_of(c->misses, node_partition_topic_id(op->partition));
+    const struct tier_share share = {
+        .limit = MISSES_MAX, .own = t->count, .all = HASH_COUNT(c->misses->queue)};
+    if (m == NULL && !tier_share_has_room(&share))
         return;
     if (m == NULL) {
         m = kb_new(struct miss);
         m->key = key;
+        m->topic = t;
+        t->count++;
+        TAILQ_INSERT_TAIL(&t->queue, m, entries);
         HASH_ADD(hh, c->misses->queue, key, sizeof(m->key), m);
         cache_continue_in(c, 0);
     }
@@ -91,8 +135,8 @@ static bool cursor_for(struct node *n, const struct node_partition_key *key, int
            offset < ret->entry.end_offset;
 }
 
-/* Returns whether it stays in the queue. After a failure, the reader's next request repeats it. */
-static bool continue_miss(struct node_tier_cache *c, struct miss *m)
+/* After a failure, the reader's next request repeats it. */
+static enum miss_result continue_miss(struct node_tier_cache *c, struct miss *m)
 {
     struct cache_download d = {m->key.partition, m->key.offset, m->max_bytes, false};
     const struct tier_footer *f = NULL;
@@ -100,34 +144,59 @@ static bool continue_miss(struct node_tier_cache *c, struct miss *m)
     if (m->served || node_now(c->node) >= m->asked_ms + MISS_KEPT_MS ||
         cache_extent_find(c->extents, &d.key, d.offset) != NULL ||
         !cursor_for(c->node, &d.key, d.offset, &now))
-        return false;
+        return MISS_OVER;
     if (!m->started)
         m->at = now;
     m->started = true;
     int r = cache_index_locate(c->index, &m->at, d.offset, &f);
     if (r != 0)
-        return r == CACHE_PENDING;
+        return r == CACHE_PENDING ? MISS_WAITS : MISS_OVER;
     if (cache_failures_pause(c->failures, f->name) < 0)
-        return false;
+        return MISS_OVER;
     if (cache_failures_has(c->failures, f->name))
         d.max_bytes = 0; /* a corrupt chunk must not hold back those before it */
     c->misses->blocked = cache_extent_start(c->extents, f, &d) == NULL;
-    return c->misses->blocked;
+    return c->misses->blocked ? MISS_WAITS : MISS_DOWNLOADING;
+}
+
+/* Returns whether it has started a download of records. */
+static bool take_turn(struct node_tier_cache *c, struct topic_misses *t)
+{
+    struct miss *m = TAILQ_FIRST(&t->queue);
+    struct miss *next = NULL;
+    size_t active = 0;
+    t->over_share = m != NULL && !cache_extents_admit(c->extents, &m->key.partition);
+    if (t->over_share)
+        return false;
+    TAILQ_FOREACH_SAFE(m, &t->queue, entries, next)
+    {
+        enum miss_result result = continue_miss(c, m);
+        if (result != MISS_WAITS)
+            miss_free(c->misses, m);
+        if (result == MISS_DOWNLOADING)
+            return true;
+        if (result == MISS_WAITS && (c->misses->blocked || ++active == MISSES_ACTIVE))
+            break;
+    }
+    return false;
 }
 
 bool cache_misses_continue(struct node_tier_cache *c)
 {
     struct cache_misses *all = c->misses;
-    struct miss *m = NULL;
-    struct miss *next = NULL;
-    size_t active = 0;
+    struct topic_misses *next = NULL;
     all->blocked = false;
-    HASH_ITER(hh, all->queue, m, next)
-    {
-        if (!continue_miss(c, m))
-            miss_free(all, m);
-        else if (all->blocked || ++active == MISSES_ACTIVE)
-            break;
+    for (struct topic_misses *t = all->topics; t != NULL && !all->blocked; t = next) {
+        bool started = take_turn(c, t);
+        next = t->hh.next;
+        if (t->count == 0) {
+            topic_free(all, t);
+        } else if (started) {
+            KB_ASSERT(all->topics != NULL);
+            HASH_DEL(all->topics, t);
+            HASH_ADD(hh, all->topics, id, sizeof(t->id), t);
+            next = next != NULL ? next : t;
+        }
     }
     return all->queue != NULL;
 }
@@ -143,7 +212,8 @@ static int64_t step_ahead(struct node_tier_cache *c, const struct node_partition
     const struct tier_footer *f = NULL;
     struct cache_cursor at;
     if (e == NULL) {
-        if (cache_index_is_busy(c->index) || !cursor_for(c->node, key, offset, &at))
+        if (cache_index_is_busy(c->index, key) || !cache_extents_admit(c->extents, key) ||
+            !cursor_for(c->node, key, offset, &at))
             return -1;
         int r = cache_index_locate(c->index, &at, offset, &f);
         if (r == CACHE_PENDING && at.kind == TIER_KIND_OBJECT) {
@@ -264,7 +334,7 @@ int64_t cache_read(struct node_read_op *op, int64_t bound)
         return offset;
     KB_ASSERT(last != NULL);
     note_hit(c, op);
-    if (c->misses->blocked)
+    if (c->misses->blocked || topic_of(c->misses, node_partition_topic_id(p))->over_share)
         cache_continue_in(c, 0); /* this read may have made room */
     else
         read_ahead(c, p, last);

@@ -4,8 +4,6 @@
  * it. */
 #include "broker/node/tier/cache_private.h"
 
-enum { SEARCHES_ACTIVE = 8 };
-
 struct tier_search {
     struct kb_job job; /* first */
     struct node_tier_cache *cache;
@@ -219,17 +217,18 @@ bool cache_searches_continue(struct node_tier_cache *c)
     uint64_t now_ms = node_now(c->node);
     struct tier_search *s = NULL;
     struct tier_search *next = NULL;
-    size_t active = 0;
+    struct tier_turns active = {0};
     TAILQ_FOREACH_SAFE(s, &c->searches->queue, entries, next)
     {
         if (s->request != NULL && now_ms >= s->deadline_ms)
             finish(s, KW_REQUEST_TIMED_OUT);
-        if (s->request != NULL && active < SEARCHES_ACTIVE && s->load == NULL && s->chunk == NULL)
+        bool turn = tier_turns_admit(&active, &s->key);
+        if (s->request != NULL && turn && s->load == NULL && s->chunk == NULL)
             advance(s);
         if (s->request == NULL && s->chunk == NULL)
             search_free(s);
-        else
-            active++;
+        else if (turn)
+            tier_turns_pass(&active, NULL, &s->key);
     }
     return !TAILQ_EMPTY(&c->searches->queue);
 }

@@ -5,12 +5,13 @@
 #include "broker/node/tier/heal_private.h"
 #include "proto/base/mutant.h"
 
-enum { RUNNING_MAX = 4, VALID_MS = 60000 };
+enum { VALID_MS = 60000 };
 
 static const struct node_retry_policy retry_policy = {.pause_ms = 1000};
 
 struct tier_read_back {
     struct node_task task;
+    struct node_partition_key key;
     struct node_check *check;
     int64_t wanted;       /* of that check */
     int64_t verified_end; /* from the local start on */
@@ -22,7 +23,7 @@ static void stop(struct node_task *t)
 {
     struct tier_read_back *r = (struct tier_read_back *)t;
     node_task_cancel(t);
-    t->node->tier->reading_back -= r->check != NULL;
+    tier_turns_pass(&t->node->tier->reading_back, &r->key, NULL);
     r->check = NULL;
 }
 
@@ -62,7 +63,8 @@ static void start(struct tier_read_back *r, const struct node_partition *p, int6
                       .to = wanted,
                       .fn = on_step,
                       .arg = r});
-    node_partition_node(p)->tier->reading_back++;
+    r->key = *node_partition_key(p);
+    tier_turns_pass(&node_partition_node(p)->tier->reading_back, NULL, &r->key);
 }
 
 static int64_t verified_end(struct tier_task *t, const struct node_partition *p, int64_t wanted,
@@ -79,7 +81,7 @@ static int64_t verified_end(struct tier_task *t, const struct node_partition *p,
         r->bucket_fails = false;
     }
     if (node_task_is_ready(&r->task) && r->verified_end < wanted &&
-        n->tier->reading_back < RUNNING_MAX)
+        tier_turns_admit(&n->tier->reading_back, &t->key))
         start(r, p, wanted);
     /* Otherwise an outage of the bucket would stop the producers, although it has the records. */
     return urgent && r->bucket_fails ? wanted : min_offset(r->verified_end, wanted);

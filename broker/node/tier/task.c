@@ -10,8 +10,8 @@
 #include "proto/cluster/metadata.pb-c.h"
 
 enum {
-    RUNNING_MAX = 4,
-    CHECK_MS_MAX = 1000, /* a check needs no request to the bucket */
+    RUNNING_MAX = TIER_TURNS / 2, /* of one topic */
+    CHECK_MS_MAX = 1000,          /* a check needs no request to the bucket */
     BACKOFF_MS_MIN = 250,
     BACKOFF_MS_MAX = 30000,
 };
@@ -47,7 +47,7 @@ static void stop_waiting(struct tier_task *t)
 
 static void stop_work(struct tier_task *t)
 {
-    t->task.node->tier->running -= t->upload != NULL || t->adoption != NULL;
+    tier_turns_pass(&t->task.node->tier->running, &t->key, NULL);
     t->upload = node_task_free(t->upload);
     t->claim = (struct node_folder_claim){0};
     t->claimed = false;
@@ -328,8 +328,13 @@ void tier_tasks_start_waiting(struct node *n)
 {
     struct node_tier *all = n->tier;
     struct tier_task *t = NULL;
-    while (all->running < RUNNING_MAX && node_retry_is_due(n, &all->retry) &&
-           (t = TAILQ_FIRST(&all->waiting)) != NULL) {
+    struct tier_task *next = NULL;
+    TAILQ_FOREACH_SAFE(t, &all->waiting, entries, next)
+    {
+        if (!tier_turns_admit(&all->running, &t->key))
+            continue;
+        if (!node_retry_is_due(n, &all->retry))
+            return;
         const struct meta_partition *m = tier_task_metadata(t);
         const char *why = NULL;
         bool starts = m != NULL && may_start(t, m) && has_work(t, m);
@@ -345,7 +350,8 @@ void tier_tasks_start_waiting(struct node *n)
             t->adoption = tier_adoption_start(t, meta_tier_state(m));
         else
             t->upload = tier_upload_start(t, meta_tier_state(m));
-        all->running += t->upload != NULL || t->adoption != NULL;
+        if (t->upload != NULL || t->adoption != NULL)
+            tier_turns_pass(&all->running, NULL, &t->key);
     }
 }
 

@@ -7,6 +7,7 @@
 #include "broker/node/task/calls.h"
 #include "broker/node/tier/folder.h"
 #include "broker/node/tier/loss.h"
+#include "broker/node/tier/share.h"
 #include "broker/node/tier/sweep_private.h"
 #include "broker/node/tier/tier.h"
 #include "coordinator/metadata/bucket/tier.h"
@@ -67,14 +68,14 @@ struct tier_task {
 struct node_tier {
     struct tier_task *tasks; /* uthash by key */
     TAILQ_HEAD(, tier_task) waiting;
-    size_t running;    /* uploads and adoptions */
-    unsigned failures; /* in a row, of any tasks */
+    struct tier_turns running; /* uploads and adoptions */
+    unsigned failures;         /* in a row, of any tasks */
     struct node_retry retry;
     bool notice_outdated;
     struct tier_identity *identity;
     struct tier_folder *folder;
     struct tier_findings *findings;
-    size_t reading_back; /* tasks */
+    struct tier_turns reading_back; /* tasks */
     struct tier_sweeps *sweeps;
     struct tier_cleanups *cleanups;
     struct node_tier_stats stats;

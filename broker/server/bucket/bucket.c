@@ -9,17 +9,21 @@
 #include "broker/server/base/timer.h"
 #include "broker/server/bucket/transfer_private.h"
 #include "proto/base/assert.h"
+#include "proto/base/crc32c.h"
 #include "proto/base/queue.h"
 
-enum { POOL_THREADS = 4, HALT_WAIT_S = 2, CHECKS_PER_TIMEOUT = 8, WRITE_NICENESS = 10 };
-enum pool_kind { POOL_READS, POOL_WRITES, POOLS };
-enum stage { QUEUED, RUNNING, FINISHED };
+enum { HALT_WAIT_S = 2, CHECKS_PER_TIMEOUT = 8, WRITE_NICENESS = 10, RATE_MIN_KB_PER_S = 8 };
+enum { CLIENT_THREADS = 32, OTHER_THREADS = 16 };
+enum { KEY_LEVELS = 3 }; /* an object, its partition's folder, and its topic's */
+enum pool_kind { POOL_CLIENT_READS, POOL_READS, POOL_WRITES, POOLS };
+enum stage { WAITING, QUEUED, RUNNING, FINISHED };
 
 struct request {
     struct srv_transfer transfer;
     struct pool *pool;
     enum stage stage;                /* under the lock */
-    TAILQ_ENTRY(request) stage_link; /* in the queue, or among the finished */
+    TAILQ_ENTRY(request) stage_link; /* in the list of that stage */
+    uint32_t key_hashes[KEY_LEVELS];
     TAILQ_ENTRY(request) link;
 };
 TAILQ_HEAD(request_list, request);
@@ -27,9 +31,11 @@ TAILQ_HEAD(request_list, request);
 struct pool {
     struct srv_bucket *bucket;
     pthread_cond_t wake;
-    struct request_list queue; /* these two under the lock */
-    size_t load;               /* requests that are queued or running */
-    pthread_t threads[POOL_THREADS];
+    struct request_list queue;   /* under the lock; a thread is free for each */
+    struct request_list waiting; /* for admission; the loop's, like the next three */
+    struct request *admitted[CLIENT_THREADS];
+    size_t admitted_count, admitted_max;
+    pthread_t threads[CLIENT_THREADS];
     size_t threads_count;
     _Atomic uint64_t progress_us;
 };
@@ -77,6 +83,8 @@ static void unref(struct srv_bucket *b)
 
 /* ---- results ---- */
 
+static void pass_on_thread(const struct request *r);
+
 static void deliver(void *owner, void *unused, int64_t unused_result)
 {
     struct srv_bucket *b = owner;
@@ -87,6 +95,7 @@ static void deliver(void *owner, void *unused, int64_t unused_result)
     (void)pthread_mutex_unlock(&b->lock);
     if (r == NULL)
         return;
+    pass_on_thread(r);
     kb_bucket_call_finish(&r->transfer.call, &r->transfer.result);
     request_free(b, r);
 }
@@ -95,7 +104,6 @@ static void deliver(void *owner, void *unused, int64_t unused_result)
 static void finish(struct srv_bucket *b, struct request *r)
 {
     r->stage = FINISHED;
-    r->pool->load--;
     TAILQ_INSERT_TAIL(&b->finished, r, stage_link);
     if (!b->halted)
         srv_mailbox_post(b->mailbox, &(struct srv_post){.fn = deliver, .owner = b}, 1);
@@ -106,8 +114,9 @@ static void abandon(struct srv_bucket *b, struct request *r)
 {
     r->transfer.abandoned = true;
     (void)pthread_mutex_lock(&b->lock);
-    if (r->stage == QUEUED) {
-        TAILQ_REMOVE(&r->pool->queue, r, stage_link);
+    if (r->stage == WAITING || r->stage == QUEUED) {
+        struct request_list *list = r->stage == WAITING ? &r->pool->waiting : &r->pool->queue;
+        TAILQ_REMOVE(list, r, stage_link);
         finish(b, r);
     }
     (void)pthread_mutex_unlock(&b->lock);
@@ -148,15 +157,73 @@ static void *work(void *arg)
     return NULL;
 }
 
-/* Under the lock. If no thread can be started, the request times out. */
-static void enqueue(struct srv_bucket *b, struct pool *p, struct request *r)
+/* ---- admission ---- */
+
+static void hash_key(struct request *r)
 {
+    const char *key = r->transfer.call.key;
+    size_t size = strlen(key);
+    for (size_t i = 0; i < KEY_LEVELS; i++) {
+        const char *slash = memrchr(key, '/', size);
+        r->key_hashes[i] = kb_crc32c(0, key, size);
+        size = slash != NULL ? (size_t)(slash - key) : 0;
+    }
+}
+
+static size_t common_levels(const struct request *a, const struct request *b)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < KEY_LEVELS; i++)
+        count += a->key_hashes[i] == b->key_hashes[i];
+    return count;
+}
+
+/* Of the threads that others leave, an object gets a quarter, a partition a third and a topic half.
+ * So slow requests hold up only their like. */
+static bool is_within_share(const struct request *r)
+{
+    const struct pool *p = r->pool;
+    size_t weight = 0;
+    for (size_t i = 0; i < p->admitted_count; i++)
+        weight += 1 + common_levels(r, p->admitted[i]);
+    return weight < p->admitted_max;
+}
+
+/* If no thread can be started, the request times out. */
+static void try_to_admit(struct request *r)
+{
+    struct pool *p = r->pool;
+    struct srv_bucket *b = p->bucket;
+    if (!is_within_share(r))
+        return;
+    TAILQ_REMOVE(&p->waiting, r, stage_link);
+    p->admitted[p->admitted_count++] = r;
+    (void)pthread_mutex_lock(&b->lock);
+    r->stage = QUEUED;
     TAILQ_INSERT_TAIL(&p->queue, r, stage_link);
     (void)pthread_cond_signal(&p->wake);
-    if (!b->halted && p->threads_count < p->load && p->threads_count < POOL_THREADS &&
+    if (!b->halted && p->threads_count < p->admitted_count &&
         srv_thread_start("kv-bucket", work, p, &p->threads[p->threads_count]) == 0) {
         p->threads_count++;
         b->refs++;
+    }
+    (void)pthread_mutex_unlock(&b->lock);
+}
+
+static void pass_on_thread(const struct request *r)
+{
+    struct pool *p = r->pool;
+    struct request *waiting = NULL;
+    struct request *next = NULL;
+    size_t at = 0;
+    while (at < p->admitted_count && p->admitted[at] != r)
+        at++;
+    if (at == p->admitted_count)
+        return;
+    p->admitted[at] = p->admitted[--p->admitted_count];
+    TAILQ_FOREACH_SAFE(waiting, &p->waiting, stage_link, next)
+    {
+        try_to_admit(waiting);
     }
 }
 
@@ -169,7 +236,7 @@ static bool is_overdue(struct srv_bucket *b, struct request *r)
     enum stage stage = r->stage;
     uint64_t since_us = r->transfer.progress_us;
     (void)pthread_mutex_unlock(&b->lock);
-    if (stage == QUEUED && r->pool->progress_us > since_us)
+    if (stage < RUNNING && r->pool->progress_us > since_us)
         since_us = r->pool->progress_us;
     return stage != FINISHED && srv_now_us() > since_us + b->setting->timeout_ms * UINT64_C(1000);
 }
@@ -187,8 +254,9 @@ static void on_timer(void *arg)
     struct request *r = NULL;
     char why[KB_BUCKET_WHY_BYTES];
     (void)snprintf(why, sizeof(why),
-                   "the bucket made no progress for %u ms. Check its server and the network",
-                   b->setting->timeout_ms);
+                   "the bucket made no progress for %u ms, or less than %d kB/s. Check its "
+                   "server and the network",
+                   b->setting->timeout_ms, RATE_MIN_KB_PER_S);
     TAILQ_FOREACH(r, &b->requests, link)
     {
         if (b->halted || r->transfer.abandoned || !is_overdue(b, r))
@@ -209,20 +277,23 @@ static struct kb_bucket_call *call_start(const struct kb_bucket_call *call)
     struct request *r = kb_new(struct request);
     bool writes = call->op == KB_BUCKET_PUT || call->op == KB_BUCKET_DELETE;
     srv_transfer_init(&r->transfer, call, b->setting->prefix);
-    r->pool = &b->pools[writes ? POOL_WRITES : POOL_READS];
+    enum pool_kind reads = call->for_client ? POOL_CLIENT_READS : POOL_READS;
+    r->pool = &b->pools[writes ? POOL_WRITES : reads];
+    r->transfer.step_bytes = (uint64_t)b->setting->timeout_ms * RATE_MIN_KB_PER_S;
     r->transfer.pool_progress_us = &r->pool->progress_us;
     TAILQ_INSERT_TAIL(&b->requests, r, link);
     if (b->halted)
         srv_transfer_detach(&r->transfer);
-    (void)pthread_mutex_lock(&b->lock);
-    r->pool->load++;
     if (call->key_valid) {
-        enqueue(b, r->pool, r);
+        hash_key(r);
+        TAILQ_INSERT_TAIL(&r->pool->waiting, r, stage_link);
+        try_to_admit(r);
     } else {
         (void)srv_transfer_fail(&r->transfer, KB_BUCKET_FAILED, "the key is invalid");
+        (void)pthread_mutex_lock(&b->lock);
         finish(b, r);
+        (void)pthread_mutex_unlock(&b->lock);
     }
-    (void)pthread_mutex_unlock(&b->lock);
     watch(b);
     return &r->transfer.call;
 }
@@ -250,6 +321,8 @@ struct srv_bucket *srv_bucket_new(struct srv_bucket_setting *setting, struct kb_
     (void)pthread_mutex_init(&b->lock, NULL);
     for (size_t i = 0; i < POOLS; i++) {
         b->pools[i].bucket = b;
+        b->pools[i].admitted_max = i == POOL_CLIENT_READS ? CLIENT_THREADS : OTHER_THREADS;
+        TAILQ_INIT(&b->pools[i].waiting);
         TAILQ_INIT(&b->pools[i].queue);
         (void)pthread_cond_init(&b->pools[i].wake, NULL);
     }

@@ -158,10 +158,10 @@ static int on_progress(void *arg, curl_off_t to_receive, curl_off_t received, cu
                        curl_off_t sent)
 {
     struct exchange *x = arg;
-    if (received + sent == x->moved && !x->transfer->abandoned)
-        return 0;
+    /* srv_transfer_write counts an object's bytes. A put's may wait long in libcurl's buffer. */
+    curl_off_t more = x->receiving ? 0 : received + sent - x->moved;
     x->moved = received + sent;
-    return !srv_transfer_progress(x->transfer);
+    return !srv_transfer_moved(x->transfer, more > 0 ? (uint64_t)more : 0);
 }
 
 /* ---- requests ---- */

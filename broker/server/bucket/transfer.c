@@ -63,8 +63,19 @@ bool srv_transfer_fail(struct srv_transfer *t, enum kb_bucket_status status, con
 
 bool srv_transfer_progress(struct srv_transfer *t)
 {
+    if (t->abandoned)
+        return srv_transfer_fail(t, KB_BUCKET_TIMEOUT, "the call was abandoned");
     *t->pool_progress_us = t->progress_us = srv_now_us();
-    return !t->abandoned || srv_transfer_fail(t, KB_BUCKET_TIMEOUT, "the call was abandoned");
+    return true;
+}
+
+bool srv_transfer_moved(struct srv_transfer *t, uint64_t bytes)
+{
+    t->moved_bytes += bytes;
+    if (t->moved_bytes < t->step_bytes && !t->abandoned)
+        return true;
+    t->moved_bytes = 0;
+    return srv_transfer_progress(t);
 }
 
 /* ---- puts ---- */
@@ -105,7 +116,7 @@ bool srv_transfer_read(struct srv_transfer *t, uint64_t position, void *ret, siz
     int r = t->abandoned ? 0 : read_chain(t, position, ret, size);
     (void)pthread_mutex_unlock(&t->local_lock);
     if (r == 0)
-        return srv_transfer_progress(t);
+        return srv_transfer_moved(t, size);
     t->result.local_error = r;
     return srv_transfer_fail(t, KB_BUCKET_LOCAL, "cannot read a local file: %s", kb_err_text(r));
 }
@@ -128,7 +139,7 @@ bool srv_transfer_write(struct srv_transfer *t, const void *data, size_t size)
     KB_ASSERT(size <= b->capacity - b->size);
     memcpy(b->data + b->size, data, size);
     t->result.size = b->size += (uint32_t)size;
-    return srv_transfer_progress(t);
+    return srv_transfer_moved(t, size);
 }
 
 /* ---- lists ---- */

@@ -16,15 +16,17 @@ struct srv_transfer {
     struct kb_bucket_call call;
     char *path; /* the key with the configured prefix */
     size_t prefix_size;
+    uint64_t step_bytes; /* fewer do not count as progress */
 
     pthread_mutex_t local_lock;         /* held while the chain is read */
     atomic_bool abandoned;              /* nobody waits for the result */
-    _Atomic uint64_t progress_us;       /* when it started, or last moved bytes */
+    _Atomic uint64_t progress_us;       /* when it started, or last moved step_bytes */
     _Atomic uint64_t *pool_progress_us; /* when any transfer of its pool last did */
 
     /* The thread's until the transfer is finished. */
     struct kb_bucket_result result;
     char why[KB_BUCKET_WHY_BYTES];
+    uint64_t moved_bytes; /* since its last progress */
     size_t slice;         /* where the last read ended, */
     uint64_t slice_start; /* and that slice's position in the object */
     struct kb_bucket_entry *entries;
@@ -47,6 +49,8 @@ bool srv_transfer_fail(struct srv_transfer *t, enum kb_bucket_status status, con
 void srv_transfer_reset(struct srv_transfer *t);
 /* Postpones the timeout. False if the transfer is abandoned. */
 bool srv_transfer_progress(struct srv_transfer *t);
+/* The same, but only for each step_bytes, so that a transfer that crawls times out. */
+bool srv_transfer_moved(struct srv_transfer *t, uint64_t bytes);
 /* Exactly these bytes of a put. */
 bool srv_transfer_read(struct srv_transfer *t, uint64_t position, void *ret, size_t size);
 /* Prepares a get, and returns how many bytes of such an object it takes. */

@@ -561,7 +561,7 @@ static const struct meta_key settings[] = {
          "An instance metadata service (IMDSv2) that supplies S3 credentials if nothing else does. "
          "The default is AWS_EC2_METADATA_SERVICE_ENDPOINT. Without either, none is contacted.")},
     {NUMBER("kvorum.bucket.timeout.ms", INT, "30000", 100, 3600000,
-            "A request to the bucket fails after this time without progress.")},
+            "A request to the bucket fails after this time below 8 kB/s.")},
     {KEY("remote.log.storage.system.enable", BOOLEAN, "false",
          "Allow tiered topics. Every broker then needs the bucket.")},
     {NUMBER("remote.log.manager.task.interval.ms", LONG, "30000", 1, INT64_MAX,
