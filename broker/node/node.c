@@ -15,6 +15,7 @@
 #include "broker/node/tier/pins.h"
 #include "broker/node/tier/tier.h"
 #include "broker/node/mirror/mirror.h"
+#include "broker/node/mirror/repair.h"
 #include "broker/node/mirror/sync.h"
 #include "broker/node/restore/restore.h"
 #include "broker/node/share/share.h"
@@ -80,6 +81,7 @@ struct node *node_new(struct kb_env *env, const struct node_config *config)
     node_partitions_init(n, &node_partition_wiring);
     node_producers_init(n);
     node_upkeep_init(n);
+    node_repair_set_source(n, node_mirror_refetch);
     node_watch_init(n);
     coord_runtime_init(n);
     coord_register(n, &coord_groups);
@@ -129,6 +131,7 @@ struct node *node_free(struct node *n)
     node_tier_free(n);
     node_tier_copies_free(n);
     node_tier_pins_free(n);
+    node_repair_set_source(n, NULL);
     node_mirror_sync_free(n);
     node_mirrors_free(n);
     node_yields_free(n);

@@ -404,6 +404,10 @@ mutant("mirror-deletes-on-one-word", "P32", "a copy is deleted because one broke
        "a mirror run does not follow deletions")
 mutant("mirror-deletes-after-rebuild", "P32", "a copy is deleted because a rebuilt source lacks its topic", "node_mirror_deletions",
        "a mirror run does not follow deletions")
+mutant("mirror-repair-trusts-source", "P32", "a repair takes records from another history of the source", "node_mirror_repair",
+       "no mirror run corrupts a batch on all replicas")
+mutant("mirror-repair-takes-gaps", "P32", "a repair takes a range that the source has compacted", "node_mirror_repair",
+       "no mirror run corrupts a batch on all replicas")
 mutant("mirror-local-retention", "P32", "a copy applies its own retention")
 mutant("mirror-gap-before-epoch-saved", "P7", "a batch after a gap is written before its epoch's start is durable", "log_mirror",
        "it needs a power loss right after a leader's first append, which must begin with a gap")

@@ -17,6 +17,7 @@ node_mirror_sources = files(
   'fetch_share.c',
   'inventory.c',
   'mirror.c',
+  'repair.c',
   'report.c',
   'settings.c',
   'settings_load.c',

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "broker/node/base/notices.h"
+#include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/mutant.h"
 #include "replication/log/format/scan.h"
 
@@ -49,6 +50,15 @@ static char *remedy(const struct node_repair *r)
 {
     const char *topic = node_partition_topic(r->partition);
     int32_t index = node_partition_index(r->partition);
+    const struct meta_partition *m = node_partition_metadata(r->partition);
+    if (r->obstacle == NODE_REPAIR_NO_COPY && m != NULL && meta_topic_is_copying(m->topic) &&
+        !meta_topic_is_from_backup(m->topic))
+        return kb_asprintf("No other replica has these records, so the leader asks the mirror's "
+                           "source%s%s. If this lasts and the source has all that you need, run: "
+                           "kvorum mirror recopy %s %s",
+                           r->refetch_error != NULL ? ", without success: " : "",
+                           r->refetch_error != NULL ? r->refetch_error : "",
+                           m->topic->mirrored->mirror_name, topic);
     switch (r->obstacle) {
     case NODE_REPAIR_NONE:
         break;
@@ -295,8 +305,8 @@ void node_repair_attempt_ended(struct node_repair *r, struct node_repair_outcome
     if (outcome.obstacle != r->obstacle) {
         r->obstacle = outcome.obstacle;
         log_obstacle(r);
-        update_notice(r);
     }
+    update_notice(r);
     if (node_partition_other_copies(p) == 0)
         return;
     if (outcome.obstacle == NODE_REPAIR_NEEDS_LEVEL ||
@@ -332,6 +342,7 @@ static void repair_free(struct node_repair *r)
     (void)node_task_free(r->attempt);
     node_partition_upkeep(r->partition)->repair = NULL;
     TAILQ_REMOVE(&r->node->upkeep->repairs->replicas, r, entries);
+    (void)kb_free(r->refetch_error);
     (void)kb_free(r);
 }
 

@@ -1,11 +1,12 @@
 /* One attempt to repair a replica: each other replica in turn is asked for each corrupt range, and
- * what fits the local log is installed (rules 2.14, 2.15). */
+ * what fits the local log is installed (rules 2.14, 2.15). A mirror's source comes last. */
 #include "broker/node/upkeep/repair_private.h"
 
 #include "broker/node/task/calls.h"
 #include "proto/base/mutant.h"
 
 enum {
+    MIRROR_SOURCE = -1, /* in place of a node id */
     RESPONSE_TIMEOUT_MS = 3000,
     INSTALL_BYTES = 16 << 20, /* responses are collected, because each install rewrites a segment */
 };
@@ -16,7 +17,8 @@ struct node_repair_attempt {
     struct node_partition *partition;
     const struct log *log; /* only compared: it and its generation must stay the same */
     uint32_t generation;
-    int32_t sources[REP_REPLICAS_MAX];
+    int32_t sources[REP_REPLICAS_MAX + 1];
+    struct node_task *refetch;    /* from the mirror's source, or NULL */
     size_t sources_count, source; /* the current one, as an index */
     int32_t forced_source;
     bool source_intact;           /* an ISR member with a verified log, by its last response */
@@ -101,8 +103,10 @@ static void on_installed(struct log *log, void *user, int result)
     } else if (result == -KB_EAGAIN) {
         finish(a, (struct node_repair_outcome){.obstacle = NODE_REPAIR_NONE});
     } else if (result == -KB_ECORRUPT || result == -KB_ETOOBIG) {
-        note(a, NODE_REPAIR_INCOMPATIBLE);
-        a->outcome.intact_copy |= a->source_intact;
+        if (a->sources[a->source] != MIRROR_SOURCE) {
+            note(a, NODE_REPAIR_INCOMPATIBLE);
+            a->outcome.intact_copy |= a->source_intact;
+        }
         request_from(a, a->part.to);
     } else {
         finish(a, (struct node_repair_outcome){.obstacle = NODE_REPAIR_NOT_WRITTEN});
@@ -214,6 +218,50 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
         skip_source(a);
 }
 
+/* ---- a mirror's source ---- */
+
+static node_refetched_fn on_refetched;
+
+static bool refetch(struct node_repair_attempt *a)
+{
+    node_refetch_fn *start = a->task.node->upkeep->repairs->refetch;
+    if (start != NULL && !a->task.node->freeing)
+        a->refetch = start(&a->task, a->partition, a->next, a->part.to, on_refetched, a);
+    return a->refetch != NULL;
+}
+
+static void on_refetched(void *arg, struct kb_view batches, int64_t to, const char *why)
+{
+    struct node_repair_attempt *a = arg;
+    a->refetch = NULL;
+    if (is_interrupted(a))
+        return;
+    (void)kb_free(a->repair->refetch_error);
+    a->repair->refetch_error = batches.size == 0 ? kb_strdup(why) : NULL;
+    if (batches.size > 0) {
+        kb_buf_append(&a->batches, batches.data, batches.size);
+        kb_budget_charge(&a->task.node->data_budget, batches.size);
+        a->next = to;
+        if (a->next < a->part.to && has_room(a) && refetch(a))
+            return;
+    }
+    if (a->next > a->part.from)
+        install(&a->task);
+    else /* each further range could take another timeout */
+        request_from(a, INT64_MAX);
+}
+
+void node_repair_set_source(struct node *n, node_refetch_fn *fn)
+{
+    struct node_repair *r = NULL;
+    n->upkeep->repairs->refetch = fn;
+    TAILQ_FOREACH(r, &n->upkeep->repairs->replicas, entries)
+    {
+        if (r->attempt != NULL && r->attempt->refetch != NULL)
+            (void)node_task_free(r->attempt);
+    }
+}
+
 /* ---- requests ---- */
 
 static void send_request(struct node_repair_attempt *a)
@@ -248,7 +296,10 @@ static void request_from(struct node_repair_attempt *a, int64_t offset)
             continue;
         a->next = offset > range.from ? offset : range.from;
         a->part = (struct node_offset_span){a->next, range.to};
-        send_request(a);
+        if (a->sources[a->source] != MIRROR_SOURCE)
+            send_request(a);
+        else if (!refetch(a))
+            continue;
         return;
     }
     finish(a, a->outcome);
@@ -275,7 +326,8 @@ void node_repair_attempt_start(struct node_repair *r)
         if (m->replicas[i] != n->config.node_id)
             a->sources[a->sources_count++] = m->replicas[i];
     }
-    if (a->sources_count > 0 && !meta_kvorum_at_least(n->image, META_KVORUM_V6))
+    a->sources[a->sources_count++] = MIRROR_SOURCE;
+    if (a->sources_count > 1 && !meta_kvorum_at_least(n->image, META_KVORUM_V6))
         finish(a, (struct node_repair_outcome){.obstacle = NODE_REPAIR_NEEDS_LEVEL});
     else
         request_from(a, 0);

@@ -6,6 +6,7 @@
 
 #include "broker/node/upkeep/private.h"
 #include "broker/node/upkeep/repair.h"
+#include "broker/node/upkeep/repair_source.h"
 #include "replication/log/ranges.h"
 
 /* Offsets [from, to); empty if they are equal. */
@@ -29,6 +30,7 @@ struct node_repair {
     enum node_repair_obstacle obstacle;
     bool outdated;         /* the running attempt began before the last change */
     int32_t forced_source; /* -1: none */
+    char *refetch_error;   /* why a mirror's source last failed to supply a range, or NULL */
     TAILQ_ENTRY(node_repair) entries;
 };
 
@@ -38,6 +40,7 @@ struct node_repairs {
     LIST_HEAD(, node_range_read) reads;
     size_t reads_count;
     LIST_HEAD(, node_repair_command) commands;
+    node_refetch_fn *refetch;
     uint64_t repairs, repaired_bytes;
 };
 
