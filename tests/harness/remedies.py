@@ -42,6 +42,7 @@ REMEDIES = {
     "mirror promote": {
         "a write to a copy": "mirror/test_migration.py::test_a_secured_migration_with_a_broker_killed_on_each_side"},
     "mirror recopy": {
+        "a lost object of a tiered copy": "mirror/test_storage.py::test_a_lost_object_is_copied_again",
         "a gap": "mirror/test_halts.py::test_records_that_the_source_deleted_too_early",
         "a new topic of that name": "mirror/test_halts.py::test_a_topic_that_was_created_again"},
     "mirror resume": {

@@ -4,6 +4,7 @@
 
 #include "coordinator/metadata/config/config_keys.h"
 #include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/mirror/tiering.h"
 #include "proto/base/quote.h"
 #include "proto/kafka/error.h"
 
@@ -55,13 +56,9 @@ static void remark_not_copied(const struct sync_configs_context *c, enum meta_to
 {
     const char *name = meta_topic_key_info(key)->name;
     bool on = strcmp(v.text, "true") == 0;
-    if (key == META_REMOTE_STORAGE_ENABLE && on)
-        remark(c, "config",
-               "A copy is not tiered, so the remote segments are copied to this cluster's disks. "
-               "The sizes shown do not include them");
-    else if ((key == META_UNCLEAN_LEADER_ELECTION && on) ||
-             (v.on_topic && (key == META_MIN_INSYNC_REPLICAS || key == META_FLUSH_MESSAGES ||
-                             key == META_FLUSH_MS)))
+    if ((key == META_UNCLEAN_LEADER_ELECTION && on) ||
+        (v.on_topic &&
+         (key == META_MIN_INSYNC_REPLICAS || key == META_FLUSH_MESSAGES || key == META_FLUSH_MS)))
         remark(c, "config",
                kb_arena_printf(c->arena, "%s=%s is not copied, so this cluster's default applies",
                                name, KB_QUOTE(v.text)));
@@ -85,7 +82,8 @@ static void collect(const struct sync_configs_context *c,
             difference = v;
         else if (key < 0)
             remark_unknown(c, name, v);
-        else if (meta_mirror_copies_config((enum meta_topic_key)key))
+        else if (meta_mirror_copies_config((enum meta_topic_key)key) ||
+                 meta_mirror_takes_tiering(NULL, (enum meta_topic_key)key))
             values[key] = v;
         else
             remark_not_copied(c, (enum meta_topic_key)key, v);
@@ -93,6 +91,40 @@ static void collect(const struct sync_configs_context *c,
     for (size_t i = 0; difference.text != NULL && i < sizeof(bounds) / sizeof(bounds[0]); i++) {
         if (values[bounds[i]].text == NULL || strcmp(values[bounds[i]].text, NO_LIMIT) == 0)
             values[bounds[i]] = difference;
+    }
+}
+
+/* A broker's default may exceed a topic's total retention, but a topic's own value may not. */
+static void limit_local_retention(struct value *local, struct value total)
+{
+    int64_t value = 0;
+    int64_t limit = 0;
+    local->on_topic &= local->text != NULL && strcmp(local->text, "-2") != 0;
+    if (local->text != NULL && total.text != NULL && meta_parse_long(local->text, &value) &&
+        meta_parse_long(total.text, &limit) && limit >= 0 && (value == -1 || value > limit))
+        *local = (struct value){.text = "-2"};
+}
+
+static void settle_tiering(const struct sync_configs_context *c,
+                           struct value values[META_TOPIC_KEY_COUNT_])
+{
+    const char *enabled = values[META_REMOTE_STORAGE_ENABLE].text;
+    const char *policy = values[META_CLEANUP_POLICY].text;
+    bool tiered = enabled != NULL && strcmp(enabled, "true") == 0 &&
+                  (policy == NULL || strstr(policy, "compact") == NULL);
+    if (tiered && meta_mirror_can_tier(c->image)) {
+        limit_local_retention(&values[META_LOCAL_RETENTION_MS], values[META_RETENTION_MS]);
+        limit_local_retention(&values[META_LOCAL_RETENTION_BYTES], values[META_RETENTION_BYTES]);
+        return;
+    }
+    if (tiered)
+        remark(c, "config",
+               "A copy is not tiered without kvorum.version 9 and tiered storage on every broker "
+               "here, so the remote segments are copied to this cluster's disks. The sizes shown "
+               "do not include them");
+    for (int key = 0; key < META_TOPIC_KEY_COUNT_; key++) {
+        if (meta_mirror_takes_tiering(NULL, (enum meta_topic_key)key))
+            values[key].text = NULL;
     }
 }
 
@@ -131,6 +163,7 @@ struct sync_configs sync_configs_of(const struct sync_configs_context *c,
         return out;
     }
     collect(c, source, values);
+    settle_tiering(c, values);
     for (int i = 0; i < META_TOPIC_KEY_COUNT_; i++) {
         enum meta_topic_key key = (enum meta_topic_key)i;
         const char *value = values[i].text != NULL ? acceptable(c, key, values[i].text) : NULL;
@@ -154,6 +187,8 @@ bool sync_configs_equal(const struct sync_configs *wanted, const struct meta_con
         const char *a = wanted->values[i];
         const char *b = meta_configs_get(present, meta_topic_key_info(key)->name);
         if (meta_mirror_copies_config(key) && (a != NULL && b != NULL ? strcmp(a, b) != 0 : a != b))
+            return false;
+        if (a != NULL && meta_mirror_takes_tiering(present, key))
             return false;
     }
     return true;

@@ -72,7 +72,8 @@ static void raise_start(struct node_partition *p)
         start = rep_hw(p->rep);
     if (start > rep_hw(p->rep))
         start = rep_hw(p->rep);
-    if (start > node_partition_log_start(p))
+    /* A tiered log continues a deletion by itself once its tier record allows that (15.9). */
+    if (start > node_partition_log_start(p) && start > node_log_start_deleted(p).offset)
         node_log_start_delete(p, start);
 }
 

@@ -1,6 +1,7 @@
 /* What is due for upload, and what total retention deletes. Nothing here changes anything. */
 #include "broker/node/tier/task_private.h"
 
+#include "broker/node/partition/mirror_append.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/quorum/staleness.h"
 #include "broker/node/tier/copy.h"
@@ -11,6 +12,12 @@
 static bool has_age(int64_t wall_ms, int64_t newest_ms, int64_t age_ms)
 {
     return age_ms >= 0 && wall_ms >= newest_ms && wall_ms - newest_ms >= age_ms;
+}
+
+static bool is_copying(const struct node_partition *p)
+{
+    return meta_topic_is_copying(
+        meta_image_topic_by_id(node_partition_node(p)->image, node_partition_topic_id(p)));
 }
 
 /* An estimate, unless the offset is outside the segment. */
@@ -68,6 +75,9 @@ struct tier_due tier_due_upload(const struct node_partition *p, const struct met
         struct log_segment_info s = node_partition_segment(p, i);
         due.pending_bytes += bytes_from(&s, from);
     }
+    /* With a filler in the bucket, a new copy could no longer move to its source's start. */
+    if (is_copying(p) && !node_mirror_holds_records(p))
+        return due;
     bool uploads = !node_partition_settings(p)->copy_disabled &&
                    !is_being_deleted(p, record, wall_ms);
     for (size_t i = first; i < node_partition_segment_count(p) && uploads; i++) {
@@ -115,8 +125,7 @@ bool tier_is_expired(const struct node_partition *p, const struct meta_tier *rec
     const struct meta_log_config *c = node_partition_settings(p);
     if (!c->cleanup_delete || oldest.end_offset > node_partition_last_stable(p) ||
         !node_image_is_current(node_partition_node(p), node_now(node_partition_node(p))) ||
-        meta_topic_is_copying(
-            meta_image_topic_by_id(node_partition_node(p)->image, node_partition_topic_id(p))))
+        is_copying(p))
         return false;
     if (c->retention_ms >= 0 &&
         has_age(node_due_ms(node_partition_node(p)) - 1, oldest.newest_ms, c->retention_ms))

@@ -4,6 +4,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/tier/heal_private.h"
 #include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/mirror/mirror.h"
 
 enum { RANGES_SHOWN = 5 };
 
@@ -68,13 +69,20 @@ static void advise_giving_up(const struct node *n, struct kb_buf *ret)
     for (size_t i = 0; i < all->count; i++) {
         const struct meta_scrub_entry *f = &all->items[i];
         const struct meta_topic *topic = meta_image_topic_by_id(n->image, &f->topic_id);
-        if (topic != NULL && group_of(n->image, f) == GROUP_LOST) {
+        if (topic == NULL || group_of(n->image, f) != GROUP_LOST)
+            continue;
+        if (meta_topic_is_copying(topic) && !meta_topic_is_from_backup(topic))
+            kb_buf_printf(
+                ret,
+                " If the mirror's source has all that you need, run `kvorum mirror "
+                "recopy %s %s`. This problem then stays until the old copy has left the trash.",
+                topic->mirrored->mirror_name, topic->name);
+        else
             kb_buf_printf(ret,
                           " If there is no copy, `kvorum log repair %s:%d --accept-loss` gives up "
                           "those offsets for good.",
                           topic->name, f->partition);
-            return;
-        }
+        return;
     }
 }
 

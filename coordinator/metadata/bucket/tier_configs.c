@@ -76,10 +76,16 @@ static struct meta_verdict check_enabling(const struct check *k, const char *nam
     if (meta_topic_name_internal(name))
         return meta_refuse(k->arena, KW_INVALID_CONFIG, "The internal topic %s cannot be tiered.",
                            name);
-    if (old != NULL && meta_topic_is_read_only(old))
+    if (old == NULL || !meta_topic_is_read_only(old))
+        return meta_fine();
+    if (meta_topic_is_from_backup(old))
         return meta_refuse(k->arena, KW_INVALID_CONFIG,
                            "Topic %s is still being copied. Turn tiering on when it is writable.",
                            name);
+    if (!meta_kvorum_at_least(k->c->image, META_KVORUM_V9))
+        return meta_refuse(k->arena, KW_INVALID_CONFIG,
+                           "Tiering a mirror's copy needs kvorum.version 9. Upgrade every node, "
+                           "then run: kvorum feature upgrade");
     return meta_fine();
 }
 

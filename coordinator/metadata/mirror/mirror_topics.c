@@ -2,7 +2,9 @@
  */
 #include <string.h>
 
+#include "coordinator/metadata/bucket/tier.h"
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
+#include "coordinator/metadata/mirror/tiering.h"
 #include "proto/base/assert.h"
 #include "proto/cluster/unpack.h"
 
@@ -39,6 +41,13 @@ static bool reserve(struct updates *u, size_t partitions, size_t bytes)
 
 /* ---- configs ---- */
 
+static bool takes_key(const struct meta_mirror_command *k, const struct meta_configs *own,
+                      enum meta_topic_key key)
+{
+    return meta_mirror_copies_config(key) ||
+           (meta_mirror_takes_tiering(own, key) && meta_mirror_can_tier(k->c->image));
+}
+
 /* Replaces the copied keys of *configs. A value that this cluster refuses fails the item, because
  * the local default in its place could delete records. */
 static struct meta_verdict take_configs(const struct meta_mirror_command *k,
@@ -54,7 +63,7 @@ static struct meta_verdict take_configs(const struct meta_mirror_command *k,
         const char *name = item->configs[i]->name;
         const char *value = item->configs[i]->value;
         int key = name != NULL ? meta_topic_key_find(name) : -1;
-        if (key < 0 || value == NULL || !meta_mirror_copies_config((enum meta_topic_key)key))
+        if (key < 0 || value == NULL || !takes_key(k, configs, (enum meta_topic_key)key))
             continue;
         struct meta_verdict v = meta_check_config(k->arena, name, &value);
         if (v.error != KW_NONE)
@@ -66,12 +75,29 @@ static struct meta_verdict take_configs(const struct meta_mirror_command *k,
     return meta_fine();
 }
 
+/* A tiered topic is never compacted. Its retention must not delete live keys after a failover. */
+static struct meta_verdict keep_uncompacted(const struct meta_mirror_command *k,
+                                            const struct meta_topic *t, struct meta_configs *next)
+{
+    const char *policy = meta_configs_get(next, "cleanup.policy");
+    if (!meta_topic_is_tiered(t) || policy == NULL || strstr(policy, "compact") == NULL)
+        return meta_fine();
+    meta_configs_set(next, "cleanup.policy", "delete");
+    meta_configs_set(next, "retention.ms", "-1");
+    meta_configs_set(next, "retention.bytes", "-1");
+    return meta_refuse(k->arena, KW_INVALID_CONFIG,
+                       "The source compacts the topic now, and its copy is tiered. Run: "
+                       "kvorum mirror recopy %s %s",
+                       k->mirror->name, t->name);
+}
+
 static struct meta_verdict update_configs(struct meta_mirror_command *k, const struct meta_topic *t,
                                           const Kvorum__MirrorTopicUpdate *item)
 {
     struct meta_configs next = {0};
     meta_configs_copy(&next, &t->configs);
     struct meta_verdict v = take_configs(k, item, &next);
+    struct meta_verdict compaction = keep_uncompacted(k, t, &next);
     for (int key = 0; key < META_TOPIC_KEY_COUNT_ && v.error == KW_NONE; key++) {
         const char *name = meta_topic_key_info((enum meta_topic_key)key)->name;
         if (meta_configs_differ(&t->configs, &next, name))
@@ -81,7 +107,7 @@ static struct meta_verdict update_configs(struct meta_mirror_command *k, const s
     if (v.error == KW_NONE)
         meta_mirror_note_retention(k, t, &next);
     meta_configs_release(&next);
-    return v;
+    return v.error != KW_NONE ? v : compaction;
 }
 
 /* ---- existing copies ---- */

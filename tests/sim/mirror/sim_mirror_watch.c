@@ -2,6 +2,7 @@
  * of it, and before compaction can remove it. */
 #include "broker/node/base/state.h"
 #include "broker/node/partition/partition.h"
+#include "broker/node/partition/tiered.h"
 #include "tests/sim/sim_logs.h"
 #include "tests/sim/mirror/sim_mirror_private.h"
 #include "tests/sim/sim_probe.h"
@@ -102,7 +103,9 @@ static void take_copy_log(struct watched *w, const struct sim_mirror_replica *r)
         return;
     while (sim_mirror_replica_batch(r, &w->logs[r->node][r->partition], copy->ledger.end, &b))
         sim_mirror_check_copy_batch(w->mirror->check, copy, &b);
-    sim_mirror_check_copy_start(w->mirror->check, copy, r->view.start);
+    /* A follower may adopt a local start before its image has the tier record (rule 15.9). */
+    if (r->view.leader || !node_partition_node(r->at)->config.tier.enabled)
+        sim_mirror_check_copy_start(w->mirror->check, copy, node_partition_log_start(r->at));
 }
 
 static void on_node_event(void *arg, uint32_t node)

@@ -326,7 +326,12 @@ static void adjust_config(void *arg, uint32_t node, struct node_config *config)
 
 static void adjust_standby(void *arg, uint32_t node, struct node_config *config)
 {
+    const struct node_tier_config *drawn = &((const struct run *)arg)->config;
     config->mirror_sync_interval_ms = 500;
+    config->tier.enabled = ((const struct run *)arg)->options->seed % 5 != 0;
+    config->tier.task_interval_ms = TASK_INTERVAL_MS;
+    config->tier.object_bytes = drawn->object_bytes;
+    config->tier.cache_bytes = drawn->cache_bytes;
 }
 
 static void mix(struct sim_cluster_options *co, bool standby)

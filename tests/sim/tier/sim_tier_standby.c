@@ -1,6 +1,7 @@
 /* The mirror may begin late or copy a topic again, and then reads it from the source's bucket. Its
  * checker gets the ledgers of the tiered run, because a source's disk holds only the newest
  * records. */
+#include "coordinator/metadata/bucket/tier.h"
 #include "tests/sim/tier/sim_tier_private.h"
 
 enum { CREATE_MS_MAX = 12000, NEXT_TICK_MS = 10 };
@@ -55,6 +56,14 @@ static bool has_caught_up(const struct sim_tier *t)
     return true;
 }
 
+static bool has_uploaded_if_able(const struct sim_tier *t)
+{
+    const struct meta_image *image = sim_mirror_image(&t->m.target);
+    return image != NULL &&
+           (meta_broker_without(image, META_ABILITY_TIERING) >= 0 ||
+            meta_partition_tier(sim_mirror_partition(image, SIM_MIRROR_EVENTS)) != NULL);
+}
+
 void sim_tier_standby_tick(struct sim_tier_standby *s)
 {
     struct sim_tier *t = s->tier;
@@ -62,7 +71,7 @@ void sim_tier_standby_tick(struct sim_tier_standby *s)
     follow_deletions(s);
     sim_mirror_operator_tick(s->op, idle);
     sim_mirror_readers_tick(s->readers);
-    if (s->phase == COPYING && idle && has_caught_up(t)) {
+    if (s->phase == COPYING && idle && has_caught_up(t) && has_uploaded_if_able(t)) {
         sim_mirror_operator_switch(s->op, false);
         s->phase = PROMOTING;
     } else if (s->phase == PROMOTING && sim_mirror_operator_is_done(s->op)) {
