@@ -1,4 +1,4 @@
-"""Three-broker clusters of Kvorum and of Apache Kafka behind one interface."""
+"""Clusters of Kvorum and of Apache Kafka behind one interface."""
 import shutil
 import subprocess
 import tempfile
@@ -15,6 +15,7 @@ from topics import registered_brokers
 
 # Deleted topics must leave the disk before the next run.
 COMMON = {"log.segment.delete.delay.ms": 100, "kvorum.trash.retention.ms": 0, "min.insync.replicas": 2}
+ONE_NODE = {"offsets.topic.replication.factor": 1, "min.insync.replicas": 1}  # selects a cluster of one
 
 
 class Kvorum:
@@ -33,7 +34,8 @@ class Kvorum:
             return False
         self.down()
         self.settings = settings
-        self.cluster = Cluster(self.binary)
+        nodes = 1 if ONE_NODE.items() <= settings.items() else 3
+        self.cluster = Cluster(self.binary, nodes)
         for broker, volume in zip(self.cluster.brokers, cloud.volumes() if self.on_volumes() else [], strict=False):
             broker.dir = tempfile.mkdtemp(dir=volume.path)
         for broker in self.cluster.brokers:
@@ -44,7 +46,7 @@ class Kvorum:
         self.format()
         for broker in self.cluster.brokers:
             self.start(broker)
-        wait_until("three brokers", lambda: all(registered_brokers(b) == 3 for b in self.cluster.brokers), 240)
+        wait_until("the brokers", lambda: all(registered_brokers(b) == nodes for b in self.cluster.brokers), 240)
         return True
 
     def on_volumes(self):

@@ -55,6 +55,15 @@ def main_thread_seconds(pid):
     return int(Path(f"/proc/{pid}/task/{pid}/schedstat").read_text().split()[0]) / 1e9
 
 
+def thread_seconds(pid):
+    """The CPU time of each thread, by its id."""
+    found = {}
+    for path in Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
+            found[int(path.name)] = int((path / "schedstat").read_text().split()[0]) / 1e9
+    return found
+
+
 def compiler_seconds(pid):
     """The CPU time of a JVM's JIT compiler threads."""
     ticks = 0

@@ -15,7 +15,6 @@ import cloud
 import contestants
 import machine
 import report
-import throughput
 from scenarios import GROUPS, SCENARIOS
 
 
@@ -87,7 +86,7 @@ def play(scenario, players, args, context):
         started = who.system and who.system.up(scenario.settings)
         if started and who.kind.startswith("kafka") and scenario.name not in ("failover", "tls-failover", "restart"):
             with cloud.unlimited() if who.system.on_volumes() else contextlib.nullcontext():
-                context["warm_up"] = throughput.warm(who, args.sizes)
+                context["warm_up"] = scenario.warm(who, args.sizes)
 
     def step(who):
         if sample := next(runs[who.name], None):

@@ -8,6 +8,7 @@ import disturbances
 import groups
 import mirrors
 import moves
+import production
 import quotas
 import scrape
 import sustained
@@ -35,6 +36,7 @@ class Scenario:
     rows: list
     kinds: tuple = ("kvorum", "kafka")
     settings: dict = field(default_factory=dict)
+    warm: Callable = throughput.warm  # for a Kafka that was just started
 
 
 def produce(partitions, shape, **flags):
@@ -84,6 +86,10 @@ STALL = Row("max_ms", "longest wait, ms", True)
 RSS = Row("rss_mb", "peak RSS, MB", True)
 VOLUME_ROWS = [Row("bandwidth", "share of the bandwidth"), Row("amplification", "bytes written per byte", True),
                Row("writes_per_mb", "writes per MB", True), Row("state_cpu_s", "state thread's CPU s/GB", True)]
+PRODUCTION_ROWS = [Row("cpu_s", "CPU s/GB", True), Row("mb_s", "compressed MB/s"), Row("ratio", "compression ratio"),
+                   Row("state_share", "state thread's share of the CPU", True), Row("state_cpu_s", "state thread's CPU s/GB", True),
+                   Row("state_aes", "the same, times AES-128-GCM", True), Row("other_share", "busiest other thread's share", True),
+                   Row("ceiling_mb_s", "MB/s that would fill the busiest thread")]
 PROMPT = {"log.retention.check.interval.ms": 50, "log.cleaner.backoff.ms": 50, "log.segment.delete.delay.ms": 0}
 
 SCENARIOS = [
@@ -121,6 +127,12 @@ SCENARIOS = [
              [rate(), cpu()], settings=tls.SETTINGS),
     Scenario("tls-failover", "rest", "TLS, leader killed", disturbances.failover,
              [Row("max_ms", STALL.unit, True)], settings=tls.SETTINGS),
+    Scenario("production-default", "production", "TLS, zstd, three groups, default threads", production.run, PRODUCTION_ROWS,
+             ("kvorum",), tls.SETTINGS),
+    Scenario("production-3", "production", "TLS, zstd, three groups, four threads of each kind", production.run, PRODUCTION_ROWS,
+             ("kvorum",), production.SETTINGS),
+    Scenario("production-1", "production", "The same on one node", production.run, PRODUCTION_ROWS,
+             settings=production.SINGLE_SETTINGS, warm=production.warm),
     isolation("dd", "Beside dd", disturbances.beside_dd, "one partition's rate"),
     isolation("catch-up", "While a replica catches up", disturbances.catch_up),
     Scenario("move", "isolation", "During a throttled move", moves.throttled,
@@ -165,7 +177,7 @@ SCENARIOS = [
     Scenario("volume-slow", "volumes", "One volume drops to 1 MB/s", sustained.slow_volume,
              [Row("share", "share of the calm rate after 5 s"), rate(), STALL], ("kvorum",), cloud.SETTINGS),
 ]
-GROUPS = {"volumes": "Cloud volumes", "table": "Throughput and latency", "isolation": "Isolation",
+GROUPS = {"volumes": "Cloud volumes", "table": "Throughput and latency", "production": "Production shape", "isolation": "Isolation",
           "tiering": "Tiered storage", "rest": "Other workloads"}
 # The table of the manual: scenario and metric.
 MANUAL = [("volume-1", "bandwidth"), ("volume-12", "bandwidth"), ("volume-12", "amplification"), ("volume-100", "bandwidth"),

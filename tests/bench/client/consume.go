@@ -11,8 +11,8 @@ import (
 
 // read passes the topic's records to visit, from the start, until it returns false.
 // A gap in the offsets counts as an error.
-func read(m *meter, visit func(*kgo.Record) bool) {
-	client := connect(kgo.ConsumeTopics(*topic))
+func read(m *meter, visit func(*kgo.Record) bool, options ...kgo.Opt) {
+	client := connect(append(options, kgo.ConsumeTopics(*topic))...)
 	next := make([]int64, *partitions)
 	for more := true; more; {
 		fetches := client.PollFetches(context.Background())

@@ -16,6 +16,7 @@ type meter struct {
 	sync.Mutex
 	since           time.Duration
 	records, errors int
+	total int // records since the start
 	latencies       []time.Duration
 }
 
@@ -23,6 +24,7 @@ func (m *meter) count(records int) {
 	m.Lock()
 	defer m.Unlock()
 	m.records += records
+	m.total += records
 }
 
 func (m *meter) observe(latency time.Duration) {

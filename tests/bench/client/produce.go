@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -22,6 +23,7 @@ type load struct {
 	text     []byte // values are slices of it
 	stop     atomic.Bool
 	endToEnd bool
+	timestamp time.Time // of all records, if it is set
 	unread   sync.WaitGroup // records that the end-to-end consumer has not seen yet
 }
 
@@ -106,7 +108,7 @@ func (l *load) run(client *kgo.Client, first, count int) {
 		for i := range b.records {
 			at := n * *size % (len(l.text) - *size)
 			r := &b.records[i]
-			*r = kgo.Record{Partition: int32(first + turn%count), Value: l.text[at : at+*size], Timestamp: b.sent}
+			*r = kgo.Record{Partition: int32(first + turn%count), Value: l.text[at : at+*size], Timestamp: cmp.Or(l.timestamp, b.sent)}
 			if *keys > 0 {
 				r.Key = strconv.AppendInt(nil, int64(n%*keys), 10)
 			}
