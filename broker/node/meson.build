@@ -73,6 +73,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'partition/restore.c',
     'partition/state.c',
     'partition/table.c',
+    'partition/tick.c',
     'partition/throttle.c',
     'partition/tiered.c',
     'partition/told_epochs.c',

@@ -136,7 +136,6 @@ struct node *node_free(struct node *n)
     node_mirrors_free(n);
     node_yields_free(n);
     node_validator_free(n);
-    node_producers_free(n);
     for (size_t i = 0; i < n->dirs_count; i++)
         node_storage_free(&n->dirs[i]);
     node_txn_free(n);

@@ -210,6 +210,7 @@ mutant("responses-out-of-order", "P11", "a pipelined Produce request gets its re
        "simulated clients reconnect and retry after an unexpected correlation id")
 mutant("appends-in-validation-order", "P11", "batches are appended as workers finish them, not as they arrived", "api_pipeline",
        "the sequence check refuses a simulated producer's batch that overtakes, and the producer retries")
+mutant("tick-overlooks-partition", "P21", "an idle partition stays idle although its replica has a new deadline")
 mutant("duplicate-answered-at-once", "P9 P12", "a batch sent again is answered before it is committed")
 mutant("join-below-hw", "P13", "a replica joins the ISR before it has all that is committed")
 mutant("join-below-epoch-start", "P13", "a replica joins the ISR before it has reached the epoch's start")

@@ -1,3 +1,4 @@
+#include "broker/node/partition/tick.h"
 #include "replication/log/format/offsets.h"
 #include "tests/sim/sim_cluster_private.h"
 #include "tests/sim/disks/sim_dirs_probe.h"
@@ -583,5 +584,7 @@ void sim_cluster_check_events(struct sim_cluster *c)
             continue;
         bool ok = sim_probe_events(m->node, reason);
         sim_check(c->options.checks, SIM_CHECK_RUN, ok, "events of node %u: %s", i + 1, reason);
+        sim_check(c->options.checks, SIM_CHECK_RUN, node_tick_stats(m->node).late == 0,
+                  "the ticks of node %u overlooked a partition's deadline", i + 1);
     }
 }

@@ -4,6 +4,7 @@
 #include "broker/node/lifecycle/disk_speed.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/quorum/quorum.h"
+#include "broker/node/partition/tick.h"
 #include "coordinator/metadata/disks/directory.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"
@@ -234,8 +235,7 @@ static uint64_t full_disks(const struct node *n)
         if (d->state == NODE_DIR_ONLINE && (lacks_epoch || log_dir_volume(d->store)->full))
             full |= UINT64_C(1) << d->disk;
     }
-    for (const struct node_partition *p = node_partition_first(n); p != NULL;
-         p = node_partition_next(p)) {
+    for (const struct node_partition *p = NULL; (p = node_partition_next_busy(n, p)) != NULL;) {
         if (node_partition_dir(p)->state == NODE_DIR_ONLINE && node_partition_lacks_space(p))
             full |= UINT64_C(1) << node_partition_dir(p)->disk;
     }

@@ -58,6 +58,7 @@ static void keep_unused(struct node_partition *p)
         return;
     kb_log_warn("partition", "event=log_not_adopted dir=%s", KB_QUOTE(path));
     p->leaving = true;
+    node_partition_touch(p);
     node_partition_retire(p, REP_FAIL_EPOCH_ENDED);
 }
 

@@ -60,6 +60,7 @@ static void carry_out(struct node_partition *p, const struct rep_effects *fx)
 {
     uint32_t flags = fx->flags;
     p->rep_deadline_ms = fx->deadline_ms;
+    node_partition_touch(p);
     if (flags & REP_FX_REPORT) /* also without a log */
         p->node->replicas->may_report = true;
     if (flags & REP_FX_FAIL_PARKED) {
@@ -184,6 +185,7 @@ static void on_space(struct log *log, void *user)
 {
     struct node_partition *p = user;
     (void)log;
+    node_partition_touch(p);
     if (p->mirror != NULL)
         node_mirror_continue(p);
     node_restore_abort_txns(user);
@@ -209,91 +211,6 @@ const struct log_handler node_partition_log_handler = {
     .on_space = on_space,
     .on_failed = on_failed,
 };
-
-/* ---- the clock
- * --------------------------------------------------------------------------------------------------------
- */
-
-enum { UNSTABLE_CHECK_MS = 1000 };
-
-/* For status. Record timestamps cannot tell a transaction's age, because producers choose them. */
-static void watch_unstable(struct node *n, uint64_t now_ms)
-{
-    if (now_ms < n->replicas->unstable_check_ms)
-        return;
-    n->replicas->unstable_check_ms = now_ms + UNSTABLE_CHECK_MS;
-    for (struct node_partition *p = node_partition_first(n); p != NULL;
-         p = node_partition_next(p)) {
-        bool leads = p->state == NODE_PARTITION_OPEN && p->leading;
-        int64_t offset = leads ? log_producers_first_unstable(log_producers(p->log)) : -1;
-        if (p->mirror != NULL && node_mirror_is_resealing(p))
-            node_mirror_continue(p);
-        if (offset >= 0)
-            node_restore_abort_txns(p); /* if an earlier attempt failed */
-        if (offset != p->unstable_offset)
-            p->unstable_since_ms = now_ms;
-        p->unstable_offset = offset;
-    }
-}
-
-/* Every request waits while this runs for all partitions. For an idle one it must read only *p. */
-static void partition_tick(struct node_partition *p, uint64_t now_ms)
-{
-    struct rep_effects fx;
-    if (p->state == NODE_PARTITION_MISSING && p->assigned && p->retry_ms != 0 &&
-        now_ms >= p->retry_ms) {
-        p->retry_ms = 0;
-        node_reset_forget_producers(p); /* of a later start */
-        node_partition_create(p, 0);
-        return;
-    }
-    if ((p->state == NODE_PARTITION_FAILED || p->leaving) && p->retry_ms != 0 &&
-        now_ms >= p->retry_ms) {
-        p->retry_ms = 0;
-        node_partition_try_again(p);
-        return;
-    }
-    if (p->state != NODE_PARTITION_OPEN)
-        return;
-    node_produce_expire(p, now_ms);
-    node_refused_expire(p, now_ms);
-    if (!TAILQ_EMPTY(&p->delete_waits))
-        node_deletes_check(p);
-    if (p->checkpoint_retry_ms != 0 && now_ms >= p->checkpoint_retry_ms) {
-        p->checkpoint_retry_ms = 0;
-        node_truncation_retry(p);
-        node_log_start_retry(p);
-    }
-    if (p->rep_deadline_ms <= now_ms) {
-        rep_tick(p->rep, now_ms, &fx);
-        node_partition_run(p, &fx);
-    }
-}
-
-void node_partitions_tick(struct node *n, uint64_t now_ms)
-{
-    struct node_partition *p = NULL;
-    struct node_partition *next = NULL;
-    for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
-        if (d->replicas->creations_retry_ms != 0 && now_ms >= d->replicas->creations_retry_ms) {
-            d->replicas->creations_retry_ms = 0;
-            node_creations_record(d);
-        }
-    }
-    if (n->replicas->refresh_soon && n->replicas->partitions_closed == NULL) {
-        n->replicas->refresh_soon = false;
-        node_partitions_refresh_all(n);
-    }
-    HASH_ITER(hh, n->replicas->partitions, p, next)
-    {
-        partition_tick(p, now_ms);
-    }
-    watch_unstable(n, now_ms);
-    for (size_t i = 0; i < n->dirs_count; i++) {
-        node_trash_tick(&n->dirs[i], now_ms);
-        node_origins_write(&n->dirs[i]);
-    }
-}
 
 /* ---- closing
  * ------------------------------------------------------------------------------------------------------------

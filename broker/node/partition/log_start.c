@@ -27,6 +27,7 @@ static void on_flushed(void *arg, int result)
     s->flushing = false;
     if (result < 0) {
         s->no_space = true;
+        node_partition_touch(p);
         p->checkpoint_retry_ms = node_now(p->node) + NODE_DISK_RETRY_MS;
         return;
     }

@@ -355,6 +355,7 @@ void node_partition_leave(struct node_partition *p, bool set_aside)
                 (int)p->set_aside, (int)p->to_trash);
     p->assigned = false;
     p->leaving = true;
+    node_partition_touch(p);
     p->retry_ms = 0;
     node_partition_run(p, &fx);
     node_partition_set_state(p, NODE_PARTITION_CLOSING);

@@ -33,6 +33,7 @@ static struct node_mirror_writer *writer_of(struct node_partition *p)
     KB_ASSERT(leads(p));
     if (p->mirror == NULL) {
         p->mirror = kb_new(struct node_mirror_writer);
+        node_partition_touch(p);
         p->mirror->leader_epoch = rep_leader_epoch(p->rep);
     }
     return p->mirror;
@@ -285,6 +286,7 @@ void node_mirror_lead(struct node_partition *p)
                 "replica that ends before the seal\"",
                 p->topic, p->index, (long long)log_end_offset(p->log));
     writer_of(p)->resealing = true;
+    node_partition_touch(p);
     (void)append_seal(p);
 }
 

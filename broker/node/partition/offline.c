@@ -66,6 +66,7 @@ void node_partition_withdraw(struct node_partition *p, enum rep_fail_reason reas
         .flags = REP_FX_FAIL_PARKED | REP_FX_ROLE, .fail = reason, .deadline_ms = REP_NEVER};
     node_partition_dequeue(p);
     p->leaving = true;
+    node_partition_touch(p);
     p->assigned = p->no_space = false;
     p->retry_ms = 0;
     node_partition_retire(p, reason);

@@ -121,6 +121,7 @@ void node_partition_set_shard(struct node_partition *p, struct coord_shard *shar
 {
     KB_ASSERT(p->shard == NULL || shard == NULL);
     p->shard = shard;
+    node_partition_touch(p);
 }
 
 void node_partition_free(struct node_partition *p)
@@ -142,6 +143,8 @@ void node_partition_free(struct node_partition *p)
     (void)log_free(p->log);
     node_truncation_free(p);
     node_log_start_free(p);
+    node_producers_remove(p);
+    node_tick_remove(p);
     (void)kb_free(p->topic);
     (void)kb_free(p->name);
     (void)kb_free(p);
@@ -157,6 +160,8 @@ void node_partitions_free(struct node *n)
     {
         node_partition_free(p);
     }
+    node_tick_free(n);
+    node_producers_free(n);
     node_proposals_free(n);
     (void)node_throttle_free(n->replicas->leader_throttle);
     (void)node_throttle_free(n->replicas->follower_throttle);

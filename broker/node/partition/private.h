@@ -6,6 +6,7 @@
 #include "broker/node/partition/inspect.h"
 #include "broker/node/base/state.h"
 #include "broker/node/partition/remote.h"
+#include "broker/node/partition/tick.h"
 #include "replication/log/create.h"
 #include "replication/log/queue.h"
 
@@ -36,6 +37,10 @@ struct node_partition {
     uint64_t retry_ms; /* a creation, recovery or setting aside that failed: again then */
     bool no_space;     /* it failed on a full disk */
     uint64_t rep_deadline_ms;
+    size_t tick_slot;
+    struct node_producer_count {
+        size_t ids, bytes, aborted_bytes;
+    } counted;                          /* producers.c: its part of the broker's totals */
     struct kb_view told_producers;      /* by the answer being taken: what a reset begins with */
     struct node_truncation *truncation; /* truncation.c; NULL before the first one */
     int64_t deleted_end; /* restore.c: the HW with which its log left the trash; -1: it is new */
@@ -129,8 +134,8 @@ struct node_replicas {
                           next tick */
     struct kb_log_rate create_rate;
     struct kb_log_rate sequence_rate;
-    bool may_report;            /* a partition may have a standing report, or wants to hand over */
-    uint64_t unstable_check_ms; /* when the ages of open transactions are next updated */
+    bool may_report; /* a partition may have a standing report, or wants to hand over */
+    struct node_ticks *ticks;
     size_t partitions_leaving;
     void (*partitions_closed)(struct node *);
     bool closed;              /* that has been called */

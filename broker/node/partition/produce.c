@@ -508,6 +508,7 @@ static void read_producer(struct node_append_op *op)
 static void enqueue(struct node_partition *p, struct node_append_op *op)
 {
     bool first = TAILQ_EMPTY(&p->retry_waits);
+    node_partition_touch(p);
     if (first && op->validation_ == NULL && try_append(p, op))
         return;
     op->retrying_ = true;
@@ -606,6 +607,7 @@ void node_append(struct node_append_op *op)
     op->waiting_ = false;
     op->retrying_ = false;
     op->verify_.waits_for_ = NULL;
+    node_partition_touch(p);
     read_producer(op);
     if (is_read_only(p)) {
         if (!p->leading) { /* this image may be older than the leader's */

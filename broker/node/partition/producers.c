@@ -17,13 +17,14 @@ enum {
 
 enum {
     CLEAN_INTERVAL_MS = 1000,
-    PARTITIONS_PER_MS = 40, /* limits the time that counting takes on a large broker */
+    PARTITIONS_PER_MS = 40, /* limits the time that eviction takes on a large broker */
     ABORTED_WARNING_PERCENT = 10,
 };
 
 struct node_producers {
     struct node_producer_stats stats;
     size_t coordinator_bytes;
+    int crowded_logs;
     uint64_t count_ms, clean_ms, expired_ms;
     struct node_fairness fairness;
 };
@@ -54,11 +55,37 @@ static struct log_producers *state_of(const struct node_partition *p)
     return p->state == NODE_PARTITION_OPEN && p->log != NULL ? log_producers(p->log) : NULL;
 }
 
-static void count_one(struct node_producer_stats *s, struct log_producers *state)
+static bool is_crowded(size_t ids)
 {
-    s->ids += log_producers_count(state);
-    s->bytes += log_producers_bytes(state);
-    s->aborted_bytes += log_producers_aborted(state)->capacity * sizeof(struct log_aborted_txn);
+    return ids > sixteenths(LOG_PRODUCERS_MAX, EVICT_IDLE_IN_LOG_ABOVE);
+}
+
+static void set_count(struct node_partition *p, struct node_producer_count c)
+{
+    struct node_producers *t = p->node->replicas->producers;
+    t->stats.ids += c.ids - p->counted.ids;
+    t->stats.bytes += c.bytes - p->counted.bytes;
+    t->stats.aborted_bytes += c.aborted_bytes - p->counted.aborted_bytes;
+    t->crowded_logs += is_crowded(c.ids) - is_crowded(p->counted.ids);
+    p->counted = c;
+}
+
+void node_producers_remove(struct node_partition *p)
+{
+    set_count(p, (struct node_producer_count){0});
+}
+
+void node_producers_visit(struct node_partition *p)
+{
+    struct log_producers *state = state_of(p);
+    if (state == NULL) {
+        node_producers_remove(p);
+        return;
+    }
+    log_producers_shrink(state);
+    set_count(p, (struct node_producer_count){
+                     log_producers_count(state), log_producers_bytes(state),
+                     log_producers_aborted(state)->capacity * sizeof(struct log_aborted_txn)});
 }
 
 static void update_limit(struct node *n)
@@ -66,17 +93,6 @@ static void update_limit(struct node *n)
     struct node_producers *t = n->replicas->producers;
     t->stats.limit_bytes = node_producers_share_bytes(
         &n->config, t->coordinator_bytes + (size_t)t->stats.aborted_bytes);
-}
-
-static void count_all(struct node *n)
-{
-    struct node_producer_stats *s = &n->replicas->producers->stats;
-    s->ids = s->bytes = s->aborted_bytes = 0;
-    for (struct node_partition *p = node_partition_first(n); p; p = node_partition_next(p)) {
-        if (state_of(p) != NULL)
-            count_one(s, state_of(p));
-    }
-    update_limit(n);
 }
 
 /* ---- eviction ---- */
@@ -116,13 +132,11 @@ static size_t evict(struct node *n, uint64_t idle_ms, size_t total_bytes, size_t
         if (state_of(p) == NULL)
             continue;
         size_t count = log_producers_evict(state_of(p), now_ms, idle_ms, log_bytes, ids_per_log);
-        if (count > 0) /* during recovery there is no tick that would */
-            log_producers_shrink(state_of(p));
+        if (count > 0)
+            node_producers_visit(p);
         gone += count;
     }
     s->evicted += gone;
-    if (gone > 0)
-        count_all(n);
     return gone;
 }
 
@@ -130,6 +144,8 @@ static void evict_idle(struct node *n)
 {
     uint64_t limit = n->config.evicts_eagerly ? 0 : node_producers_stats(n)->limit_bytes;
     size_t keep_bytes = (size_t)sixteenths(limit, EVICT_IDLE_ABOVE);
+    if (node_producers_stats(n)->bytes <= keep_bytes && n->replicas->producers->crowded_logs == 0)
+        return;
     if (evict(n, n->config.producer_id_min_idle_ms, keep_bytes,
               (size_t)sixteenths(LOG_PRODUCERS_MAX, EVICT_IDLE_IN_LOG_ABOVE)) > 0)
         node_limit_hit(n, NODE_LIMIT_IDLE_PRODUCERS, keep_bytes, NULL);
@@ -150,18 +166,15 @@ static void enforce_limit(struct node *n)
 
 /* ---- periodic work ---- */
 
-static void clean(struct node *n, uint64_t now_ms)
+static void expire(struct node *n, uint64_t now_ms)
 {
     struct node_producers *t = n->replicas->producers;
-    bool expire = now_ms - t->expired_ms >= n->config.producer_id_check_ms;
-    if (expire)
-        t->expired_ms = now_ms;
+    if (now_ms - t->expired_ms < n->config.producer_id_check_ms)
+        return;
+    t->expired_ms = now_ms;
     for (struct node_partition *p = node_partition_first(n); p; p = node_partition_next(p)) {
-        if (state_of(p) == NULL)
-            continue;
-        if (expire)
-            (void)log_producers_expire(state_of(p), now_ms);
-        log_producers_shrink(state_of(p));
+        if (state_of(p) != NULL && log_producers_expire(state_of(p), now_ms) > 0)
+            node_producers_visit(p);
     }
 }
 
@@ -191,8 +204,8 @@ void node_producers_tick(struct node *n, uint64_t now_ms, size_t coordinator_byt
     t->coordinator_bytes = coordinator_bytes;
     t->count_ms = now_ms + node_partitions_count(n) / PARTITIONS_PER_MS;
     if (cleans)
-        clean(n, now_ms);
-    count_all(n);
+        expire(n, now_ms);
+    update_limit(n);
     if (cleans) {
         uint32_t check_ms = n->config.producer_id_check_ms;
         t->clean_ms = now_ms + (check_ms < CLEAN_INTERVAL_MS ? check_ms : CLEAN_INTERVAL_MS);
@@ -207,7 +220,7 @@ void node_producers_opened(struct node_partition *p)
 {
     if (state_of(p) == NULL || log_producers_count(state_of(p)) == 0)
         return;
-    count_one(&p->node->replicas->producers->stats, state_of(p));
+    node_producers_visit(p);
     update_limit(p->node);
     enforce_limit(p->node);
 }
@@ -239,6 +252,7 @@ bool node_producers_admit(struct node_partition *p, const struct node_sender *se
         return false;
     }
     node_fairness_add(&t->fairness, sender, node_now(n));
-    t->stats.bytes += LOG_PRODUCER_BYTES_MIN; /* until the next count */
+    t->stats.bytes += LOG_PRODUCER_BYTES_MIN; /* until the next visit */
+    p->counted.bytes += LOG_PRODUCER_BYTES_MIN;
     return true;
 }

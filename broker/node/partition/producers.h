@@ -35,6 +35,9 @@ void node_producers_free(struct node *n);
 void node_producers_tick(struct node *n, uint64_t now_ms, size_t coordinator_bytes);
 /* p's log has been recovered or created. */
 void node_producers_opened(struct node_partition *p);
+/* Frees p's spare memory and updates its part of the totals. */
+void node_producers_visit(struct node_partition *p);
+void node_producers_remove(struct node_partition *p);
 /* May a client's batch add a producer id to p? If so, it is counted. */
 bool node_producers_admit(struct node_partition *p, const struct node_sender *sender);
 const struct node_producer_stats *node_producers_stats(const struct node *n);

@@ -357,6 +357,7 @@ void node_delete_records(struct node_delete_op *op)
         return;
     }
     op->waiting_ = true;
+    node_partition_touch(p);
     TAILQ_INSERT_TAIL(&p->delete_waits, op, waits_);
 }
 

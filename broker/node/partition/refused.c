@@ -88,6 +88,7 @@ void node_refused_add(struct node_partition *p, const struct node_sequence *sequ
     } else if (p->refused_count >= REFUSED_MAX) {
         forget(p, TAILQ_FIRST(&p->refused));
     }
+    node_partition_touch(p);
     TAILQ_INSERT_TAIL(&p->refused, r, entries); /* by time */
     p->refused_count++;
 }

@@ -72,6 +72,10 @@ static void take_partition(struct session *s, const Kvorum__FetchPartition *q)
             LIST_INSERT_HEAD(&f->partition->follows, f, of_partition);
     }
     node_follow_cancel_read(f);
+    uint64_t took_ms = node_now(n) - f->sent_ms + 1;
+    if (f->in_flight && f->position == q->fetch_offset &&
+        (s->round_trip_ms == 0 || took_ms < s->round_trip_ms))
+        s->round_trip_ms = took_ms;
     f->rewound = f->position > q->fetch_offset;
     f->refused = f->rewound && f->fetch.offset == q->fetch_offset &&
                  f->fetch.leader_epoch == q->leader_epoch;

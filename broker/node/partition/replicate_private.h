@@ -18,6 +18,7 @@ struct follow {
     int64_t sent_hw; /* the follower was told these */
     int64_t sent_start;
     int64_t position; /* up to here has been sent */
+    uint64_t sent_ms; /* of the records in flight */
     uint32_t put_off; /* answers that had no room for it, since it was last the first of one */
     bool fresh;       /* a request that was not judged yet */
     bool refused;     /* it asks again for what was sent */
@@ -53,6 +54,7 @@ struct session {
     uint64_t next_id;    /* a second one: the follower has news; the first is answered at once */
     uint64_t deadline_ms;
     uint32_t next_wait_ms;
+    uint64_t round_trip_ms; /* the shortest from records to the next request, plus 1; 0: unknown */
     size_t max_bytes;
     size_t streamed_bytes;       /* of records, since the poll arrived */
     struct kb_timer *timer;      /* time is up, or answer soon */

@@ -126,6 +126,17 @@ static bool take_turn(struct follow *f, int64_t hw)
     return !f->paused;
 }
 
+/* A partition has one read in flight, so that must grow with the link's round trip. It leaves a
+ * part of the response to the other partitions. */
+static size_t window_bytes(const struct session *s)
+{
+    enum { MS_PER_SHARE = 5, SHARES_MAX = NODE_FETCH_BYTES / NODE_FETCH_PARTITION_BYTES - 2 };
+    uint64_t shares = s->round_trip_ms / MS_PER_SHARE;
+    return NODE_FETCH_PARTITION_BYTES * (shares < 1            ? 1
+                                         : shares < SHARES_MAX ? shares
+                                                               : SHARES_MAX);
+}
+
 /* How many bytes the next read may have; 0 if it must wait. A throttle replaces the pacing. */
 static size_t read_allowance(struct follow *f, int64_t hw)
 {
@@ -140,7 +151,8 @@ static size_t read_allowance(struct follow *f, int64_t hw)
         allowed = f->max_bytes;
     if (allowed == SIZE_MAX && !take_turn(f, hw))
         return 0;
-    return allowed < NODE_FETCH_PARTITION_BYTES ? allowed : NODE_FETCH_PARTITION_BYTES;
+    size_t window = window_bytes(f->session);
+    return allowed < window ? allowed : window;
 }
 
 void node_follow_stored(struct follow *f)
@@ -332,6 +344,7 @@ static void take_records(struct follow *f, const struct rep_fetch_answer *a)
     f->in_flight = f->read.records.size > 0;
     if (f->in_flight) {
         f->position = f->read.next_offset;
+        f->sent_ms = node_now(s->link->node);
         node_throttle_charge(&f->ticket, (size_t)f->read.records.size,
                              f->position >= a->high_watermark);
         node_catch_up_sent(&s->pace, &f->catch_up, f->fetch.offset, f->position, a->high_watermark,

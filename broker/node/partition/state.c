@@ -44,6 +44,7 @@ void node_partition_set_state(struct node_partition *p, enum node_partition_stat
     if (next == NODE_PARTITION_MISSING || next == NODE_PARTITION_FAILED)
         KB_ASSERT(p->log == NULL);
     p->state = next;
+    node_partition_touch(p);
     node_partition_check_offsets(p);
     if (p->move != NULL)
         node_move_state_changed(p);

@@ -67,6 +67,7 @@ void node_partition_insert(struct node_partition *p)
     KB_ASSERT(p->hh.tbl == NULL);
     p->key = p->table_key = key_of(&p->topic_id, p->index);
     HASH_ADD(hh, p->node->replicas->partitions, table_key, sizeof(p->key), p);
+    node_tick_add(p);
 }
 
 /* uthash keeps the hash value that it computed, so p stays where it is, also for a loop that is

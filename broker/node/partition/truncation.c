@@ -81,6 +81,7 @@ static void flush_next(void *arg, int result)
     if (result < 0) {
         t->unflushed = (1U << LOG_DIR_MARK_COUNT_) - 1;
         t->no_space = true;
+        node_partition_touch(p);
         p->checkpoint_retry_ms = node_now(p->node) + NODE_DISK_RETRY_MS;
         return;
     }
@@ -141,6 +142,7 @@ static void on_saved(struct log *log, void *user, int result)
     set_notice(p, result == -KB_ENOSPC);
     if (result == -KB_ENOSPC) {
         t->no_space = true;
+        node_partition_touch(p);
         p->checkpoint_retry_ms = node_now(p->node) + NODE_DISK_RETRY_MS;
     } else if (result == 0) { /* on_failed reports any other error */
         t->must_save = false;

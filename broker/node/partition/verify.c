@@ -75,6 +75,7 @@ void node_verify(struct node_verify_op *op)
     if (v == NULL) {
         v = kb_new(struct node_verification);
         v->partition = p;
+        node_partition_touch(p);
         v->producer_id = op->producer_id;
         TAILQ_INIT(&v->ops_);
         (void)kb_map_put(&p->verifications, (uint64_t)op->producer_id, v);

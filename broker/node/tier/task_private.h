@@ -71,6 +71,7 @@ struct node_tier {
     struct tier_turns running; /* uploads and adoptions */
     unsigned failures;         /* in a row, of any tasks */
     struct node_retry retry;
+    uint64_t scan_ms; /* when the tasks' times are next looked at */
     bool notice_outdated;
     struct tier_identity *identity;
     struct tier_folder *folder;

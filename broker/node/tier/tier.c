@@ -4,6 +4,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/tier/heal_private.h"
 #include "broker/node/tier/task_private.h"
+#include "broker/node/partition/tick.h"
 
 #define NOTICE "tier:upload"
 
@@ -143,15 +144,18 @@ void node_tier_tick(struct node *n, uint64_t now_ms)
     struct tier_task *next = NULL;
     if (n->tier == NULL)
         return;
-    for (struct node_partition *p = node_partition_first(n); p != NULL && n->tier->tasks != NULL;
-         p = node_partition_next(p)) {
+    for (struct node_partition *p = NULL; (p = node_partition_next_busy(n, p)) != NULL;) {
         if (node_deletes_pending(p) && (t = tier_task_find(n, node_partition_key(p))) != NULL)
             tier_task_check(t);
     }
-    HASH_ITER(hh, n->tier->tasks, t, next)
-    {
-        if (t->check_ms <= now_ms)
-            tier_task_check(t);
+    if (now_ms >= n->tier->scan_ms) {
+        enum { TASKS_PER_MS = 20 }; /* so many idle partitions cost no more than a thousand */
+        n->tier->scan_ms = now_ms + HASH_COUNT(n->tier->tasks) / TASKS_PER_MS;
+        HASH_ITER(hh, n->tier->tasks, t, next)
+        {
+            if (t->check_ms <= now_ms)
+                tier_task_check(t);
+        }
     }
     tier_tasks_start_waiting(n);
     if (tier_has_bucket(n) && n->state == NODE_RUNNING)

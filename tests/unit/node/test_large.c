@@ -3,6 +3,8 @@
 #include "replication/log/impl.h"
 #include "tests/unit/node/scenario.h"
 #include "broker/node/partition/inspect.h"
+#include "broker/node/partition/tick.h"
+#include "tests/sim/sim_net.h"
 
 static void produce_bytes(struct scenario *s, size_t size)
 {
@@ -104,5 +106,52 @@ START_TEST(follower__gets_a_large_batch_beside_a_busy_partition)
 }
 END_TEST
 
-UNIT_MAIN("large", replicas__take_a_frame_that_needs_what_the_cache_keeps,
+START_TEST(follower__has_several_megabytes_in_flight_on_a_slow_link)
+{
+    enum { BATCHES = 13, ROUND_TRIP_MS = 40 };
+    struct scenario s;
+    struct sim_link_settings slow = {.delay_us_min = ROUND_TRIP_MS * 500,
+                                     .delay_us_max = ROUND_TRIP_MS * 500};
+    scenario_start(&s, 73);
+    uint32_t follower = scenario_bystander(&s);
+    produce_bytes(&s, 1);
+    sim_cluster_kill(s.cluster, follower, false);
+    scenario_run_for(&s, 2000);
+    for (int i = 0; i < BATCHES; i++)
+        produce_bytes(&s, 1000000);
+    sim_net_set_all(s.world, &slow);
+    sim_cluster_start(s.cluster, follower);
+    int responses = 0;
+    int64_t end = 0;
+    for (int ms = 0; ms < 10000 && end <= BATCHES; ms += ROUND_TRIP_MS) {
+        int64_t before = end;
+        scenario_run_for(&s, ROUND_TRIP_MS);
+        const struct node_partition *p = replica_of(&s, follower, "orders");
+        end = p != NULL && node_partition_is_open(p) ? node_partition_log_end(p) : 0;
+        responses += end > 1 && end > before;
+    }
+    ck_assert_int_eq(end, BATCHES + 1);
+    ck_assert_int_le(responses, 5); /* three, each of which may be appended in two steps */
+    scenario_end(&s);
+}
+END_TEST
+
+/* Twenty ticks a second, but one visit. */
+START_TEST(ticks__pass_over_idle_partitions)
+{
+    struct scenario s;
+    scenario_start(&s, 74);
+    produce_bytes(&s, 1);
+    scenario_run_for(&s, 3000);
+    const struct node *n = sim_cluster_node(s.cluster, (uint32_t)scenario_leader(&s) - 1);
+    uint64_t before = node_tick_stats(n).visits;
+    scenario_run_for(&s, 10000);
+    ck_assert_uint_le(node_tick_stats(n).visits - before, 11 * node_partitions_count(n));
+    ck_assert_uint_eq(node_tick_stats(n).late, 0);
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("large", follower__has_several_megabytes_in_flight_on_a_slow_link,
+          ticks__pass_over_idle_partitions, replicas__take_a_frame_that_needs_what_the_cache_keeps,
           follower__gets_a_large_batch_beside_a_busy_partition)
