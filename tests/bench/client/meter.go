@@ -16,7 +16,7 @@ type meter struct {
 	sync.Mutex
 	since           time.Duration
 	records, errors int
-	total int // records since the start
+	total           int // records since the start
 	latencies       []time.Duration
 }
 

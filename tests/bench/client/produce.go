@@ -20,11 +20,11 @@ import (
 // A load is what all producers share.
 type load struct {
 	meter
-	text     []byte // values are slices of it
-	stop     atomic.Bool
-	endToEnd bool
-	timestamp time.Time // of all records, if it is set
-	unread   sync.WaitGroup // records that the end-to-end consumer has not seen yet
+	text      []byte // values are slices of it
+	stop      atomic.Bool
+	endToEnd  bool
+	timestamp time.Time      // of all records, if it is set
+	unread    sync.WaitGroup // records that the end-to-end consumer has not seen yet
 }
 
 // A burst is sent, timed and reused as a whole, so the client allocates nothing per record.

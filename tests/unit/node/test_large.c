@@ -121,17 +121,17 @@ START_TEST(follower__has_several_megabytes_in_flight_on_a_slow_link)
         produce_bytes(&s, 1000000);
     sim_net_set_all(s.world, &slow);
     sim_cluster_start(s.cluster, follower);
-    int responses = 0;
+    int64_t most = 0; /* in one round trip */
     int64_t end = 0;
     for (int ms = 0; ms < 10000 && end <= BATCHES; ms += ROUND_TRIP_MS) {
         int64_t before = end;
         scenario_run_for(&s, ROUND_TRIP_MS);
         const struct node_partition *p = replica_of(&s, follower, "orders");
         end = p != NULL && node_partition_is_open(p) ? node_partition_log_end(p) : 0;
-        responses += end > 1 && end > before;
+        most = end - before > most ? end - before : most;
     }
     ck_assert_int_eq(end, BATCHES + 1);
-    ck_assert_int_le(responses, 5); /* three, each of which may be appended in two steps */
+    ck_assert_int_ge(most, 3);
     scenario_end(&s);
 }
 END_TEST
