@@ -1,6 +1,10 @@
 """What verify, status, promote and failover say about a copy that lacks something."""
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 import segments
+from compare import client_settings
+from confluent_kafka import Producer
 from data import commit, committed, delete_records, fill, values
 from load import wait_until
 from mirrors import Mirror, admin_of
@@ -71,6 +75,38 @@ def test_all_that_a_paused_mirror_lacks(new_cluster):
     assert mirror.admin.json("mirror", "verify", "old")["equal_groups"] == 2
 
 
+def test_a_busy_source_that_compacts_transactions_is_equal(new_cluster, source):
+    mirror = Mirror(new_cluster(1, {"log.cleaner.backoff.ms": 3600000}), source.bootstrap())
+    begin(mirror, source, "-c", "cleanup.policy=compact", "-c", "segment.ms=100", "-c", "min.cleanable.dirty.ratio=0.01")
+    producer = Producer(client_settings(source) | {"transactional.id": "shop"})
+    producer.init_transactions(60)
+
+    def compacted_records():
+        return mirror.admin.json("mirror", "verify", "old")["partitions"][0]["compacted_records"]
+    with ThreadPoolExecutor(1) as pool:
+        verified, n = pool.submit(wait_until, "only the source has compacted", lambda: compacted_records() >= 10), 0
+        while not verified.done():
+            n += 1
+            producer.begin_transaction()
+            producer.produce("orders", key=f"key-{n % 5}" if n % 3 else f"aborted-{n}", value="new" if n % 4 else None)
+            producer.flush()
+            (producer.commit_transaction if n % 3 else producer.abort_transaction)(60)
+            commit(source, "audit", "orders", n)
+        verified.result()
+
+
+def test_a_group_needs_records_before_the_start_of_the_copy(mirror, source):
+    admin_of(source)("topic", "create", "orders", "-p", "1")
+    fill(source, "orders", range(10))
+    mirror.create("--start", "latest")
+    mirror.wait_copied({"orders": 10})
+    assert "not compared: orders-0: the offsets below 10, which only the source has" in mirror("verify")
+    commit(source, "billing", "orders", 4)
+    wait_until("the group is copied", lambda: committed(mirror.target, "billing"))
+    mirror("pause")
+    assert "billing: its offset of orders-0 is 4 on the source" in mirror("verify", code=1)
+
+
 def test_what_the_source_gets_after_the_promotion(mirror, source, target):
     begin(mirror, source)
     mirror("promote", "--yes")
@@ -98,6 +134,7 @@ def test_promote_refuses_a_group_that_was_used_here(mirror, source, target):
     mirror.wait("the group is skipped", lambda s: s["skipped_groups"])
     assert "skipped group: billing" in mirror("promote", "--yes", code=1)
     mirror("promote", "--topics", "orders", "--yes")
+    assert "the promotion waits for it" in mirror("promote", "--topics", "users", "--yes", code=1)
     assert "skipped group: billing" in mirror("promote", "--yes", "--force")
     assert "is 4 on the source, and 1 here" in mirror("verify", code=1)
 
