@@ -109,12 +109,12 @@ static void on_inventory(void *arg, const struct mirror_inventory_result *result
     ((struct step *)arg)->pending--;
 }
 
-static void run_step(struct scripted_source *s, struct kb_view *in)
+static void run_step(struct scripted_source *s, struct kb_view *in, bool one_group)
 {
     Kvorum__MirrorCheckRequest check = KVORUM__MIRROR_CHECK_REQUEST__INIT;
     Kvorum__MirrorVerifyRequest verify = KVORUM__MIRROR_VERIFY_REQUEST__INIT;
     struct step step = {.api_key = apis[fuzz_take_byte(in) % (sizeof(apis) / sizeof(apis[0]))],
-                        .pending = 3};
+                        .pending = one_group ? 3 : 2};
     step.position = fuzz_take_be16(in);
     step.bytes = fuzz_take_bytes(in, fuzz_take_byte(in));
     s->tamper = tamper;
@@ -125,9 +125,10 @@ static void run_step(struct scripted_source *s, struct kb_view *in)
     check.acls = true;
     (void)node_mirror_check(s->solo.node, &check,
                             (struct mirror_check_caller){may_describe, on_done, &step});
-    (void)node_mirror_inventory(
-        s->solo.node, &(Kvorum__MirrorInventoryRequest){.name = check.name},
-        (struct mirror_inventory_caller){may_describe, on_inventory, &step});
+    if (one_group) /* it asks in that version, and the source has one response for each API */
+        (void)node_mirror_inventory(
+            s->solo.node, &(Kvorum__MirrorInventoryRequest){.name = check.name},
+            (struct mirror_inventory_caller){may_describe, on_inventory, &step});
     (void)node_mirror_verify(s->solo.node, &verify, on_done, &step);
     for (int waited_ms = 0; step.pending > 0; waited_ms += 2 * POLL_MS) {
         KB_ASSERT(waited_ms < WAIT_MS);
@@ -218,7 +219,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     fuzz_quiet_log();
     begin(&s, (flags & ONE_GROUP) != 0);
     for (int i = 0; i < STEPS_MAX && (i == 0 || in.size > 0); i++) {
-        run_step(&s, &in);
+        run_step(&s, &in, (flags & ONE_GROUP) != 0);
         KB_ASSERT(node_state(s.solo.node) == NODE_RUNNING);
         KB_ASSERT(copied_offset(s.solo.node) <= node_partition_high_watermark(scripted_copy(&s)));
     }
