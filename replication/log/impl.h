@@ -60,6 +60,7 @@ struct log_step {
     int64_t offset;
     int64_t *bases;
     size_t count;
+    const struct log_tail_target *target;
 };
 
 enum log_phase { LOG_OPENING, LOG_OPEN, LOG_CLOSING, LOG_CLOSED };

@@ -28,6 +28,8 @@ struct tail_job {
     bool damaged; /* the files may reach beyond the log's end and its epochs */
     int64_t gaps_below;
     struct kb_uuid topic_id;
+    struct log_tail_target target; /* without a dir: a stray log */
+    int64_t end_offset;
     struct log_epochs epochs;
     struct log_ranges ranges; /* the corrupt ones that end at or below offset */
     /* Found by the job. */
@@ -212,7 +214,9 @@ static int write_stray(struct kb_fs *fs, struct tail_job *t, const struct log_ba
     if (r == 0)
         r = write_small_files(fs, t);
     if (r == 0)
-        r = log_staging_commit(fs, &t->staging);
+        r = t->target.dir != NULL
+                ? log_staging_commit_trash(fs, &t->staging, t->target.partition, t->end_offset)
+                : log_staging_commit(fs, &t->staging);
     if (r == -KB_ENOSPC)
         log_staging_discard(fs, &t->staging);
     return r;
@@ -238,7 +242,10 @@ static int tail_run(struct kb_job *job, struct kb_fs *fs)
 
 static void tail_finish(struct log *log, struct log_job *j, int result)
 {
+    const struct tail_job *t = (const struct tail_job *)j;
     log->saving_tail = false;
+    if (result == 0 && t->target.dir != NULL && t->bytes > 0)
+        log_staging_list_trash(t->target.dir, &t->staging, t->bytes);
     if (result < 0 && result != -KB_ENOSPC)
         log_fail(log, result);
     log_step_done(log, result);
@@ -255,6 +262,12 @@ static void tail_begin(struct log *log, struct log_step *step)
     t->damaged = log->damaged;
     t->gaps_below = log->gaps_below;
     t->topic_id = log->topic_id;
+    t->end_offset = log->end;
+    if (step->target != NULL) {
+        t->target = *step->target;
+        t->topic_id = t->target.topic_id;
+        log_staging_for_trash(&t->staging, t->target.topic, t->target.partition, &t->topic_id);
+    }
     log_epochs_copy(&t->epochs, &log->epochs);
     for (size_t i = 0; i < log->corrupt.ranges.count; i++) {
         if (log->corrupt.ranges.items[i].to <= t->offset)
@@ -265,11 +278,18 @@ static void tail_begin(struct log *log, struct log_step *step)
 
 void log_save_tail(struct log *log, int64_t offset, log_done_fn *fn, void *user)
 {
+    log_trash_tail(log, offset, NULL, fn, user);
+}
+
+void log_trash_tail(struct log *log, int64_t offset, const struct log_tail_target *to,
+                    log_done_fn *fn, void *user)
+{
     KB_ASSERT(log_is_open(log));
     KB_ASSERT(!log->saving_tail);
     KB_ASSERT(offset >= 0);
     struct log_step *step = log_step_new(tail_begin, true, fn, user);
     step->offset = offset;
+    step->target = to;
     log->saving_tail = true;
     log_step_queue(log, step);
 }

@@ -12,4 +12,15 @@
  * later. Any other error is final for the log (on_failed). */
 void log_save_tail(struct log *log, int64_t offset, log_done_fn *fn, void *user);
 
+struct log_tail_target {
+    struct log_dir *dir; /* holds the log */
+    struct kb_uuid topic_id;
+    int32_t partition;
+    char topic[250];
+};
+/* The same, but it becomes the trash entry of another topic. An entry that exists stays as
+ * it is. `to` is borrowed until fn is called or the log is freed. */
+void log_trash_tail(struct log *log, int64_t offset, const struct log_tail_target *to,
+                    log_done_fn *fn, void *user);
+
 #endif

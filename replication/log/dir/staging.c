@@ -7,7 +7,7 @@
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
-#include "replication/log/dir/dir_private.h"
+#include "replication/log/dir/trash_private.h"
 
 static char *path_aside(const char *parent, const char *log_name, uint64_t random,
                         const char *suffix)
@@ -34,13 +34,17 @@ void log_staging_release(struct log_staging *s)
     s->stray = kb_free(s->stray);
 }
 
-int log_staging_commit(struct kb_fs *fs, const struct log_staging *s)
+static int commit(struct kb_fs *fs, const struct log_staging *s)
 {
     int r = kb_fs_sync_dir(fs, s->path);
     if (r == 0)
         r = kb_fs_rename(fs, s->path, s->stray);
-    if (r == 0)
-        r = kb_fs_sync_dir(fs, s->parent);
+    return r == 0 ? kb_fs_sync_dir(fs, s->parent) : r;
+}
+
+int log_staging_commit(struct kb_fs *fs, const struct log_staging *s)
+{
+    int r = commit(fs, s);
     if (r == 0)
         kb_log_warn("dir", "event=set_aside dir=%s bytes=%" PRIu64 " hint=\"%s\"", s->stray,
                     dir_log_bytes(fs, s->stray), DIR_STRAY_HINT);
@@ -50,6 +54,38 @@ int log_staging_commit(struct kb_fs *fs, const struct log_staging *s)
 void log_staging_discard(struct kb_fs *fs, const struct log_staging *s)
 {
     (void)dir_log_remove(fs, s->path);
+}
+
+void log_staging_for_trash(struct log_staging *s, const char *topic, int32_t partition,
+                           const struct kb_uuid *topic_id)
+{
+    char *name = dir_trash_name(topic, partition, topic_id);
+    (void)kb_free(s->stray);
+    s->stray = dir_join(s->parent, name);
+    (void)kb_free(name);
+}
+
+int log_staging_commit_trash(struct kb_fs *fs, const struct log_staging *s, int32_t partition,
+                             int64_t end_offset)
+{
+    struct dir_aside aside = {.partition = partition};
+    struct kb_buf text = {0};
+    for (int mark = 0; mark < LOG_DIR_MARK_COUNT_; mark++)
+        aside.marks[mark] = mark == LOG_DIR_DURABLE ? end_offset : -1;
+    dir_aside_format(&aside, &text);
+    int r = dir_aside_save(fs, s->path, &text);
+    kb_buf_release(&text);
+    if (r == 0)
+        r = commit(fs, s);
+    if (r != -KB_EEXIST)
+        return r;
+    log_staging_discard(fs, s); /* an attempt whose log was closed meanwhile has saved it */
+    return kb_fs_sync_dir(fs, s->parent);
+}
+
+void log_staging_list_trash(struct log_dir *dir, const struct log_staging *s, uint64_t size_bytes)
+{
+    dir_trash_add(dir, strrchr(s->stray, '/') + 1, size_bytes, -1);
 }
 
 /* The journal knows logs by name, and may still hold entries of one that had this name before. */

@@ -20,6 +20,14 @@ int log_staging_commit(struct kb_fs *fs, const struct log_staging *s);
 /* Remove the directory, if it exists. */
 void log_staging_discard(struct kb_fs *fs, const struct log_staging *s);
 
+/* For a trash entry instead of a stray log: name it, commit it in the job, and then enter it into
+ * the directory's list. */
+void log_staging_for_trash(struct log_staging *s, const char *topic, int32_t partition,
+                           const struct kb_uuid *topic_id);
+int log_staging_commit_trash(struct kb_fs *fs, const struct log_staging *s, int32_t partition,
+                             int64_t end_offset);
+void log_staging_list_trash(struct log_dir *dir, const struct log_staging *s, uint64_t size_bytes);
+
 /* On the state loop: make the synced directory the log of this handle, durably, then call fn. After
  * -KB_ENOSPC, -KB_EEXIST or -KB_ENOENT it is where it was. */
 void log_staging_install(struct log_dir *dir, const struct log_staging *s, struct log_dir_log *log,

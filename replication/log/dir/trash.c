@@ -59,7 +59,7 @@ struct log_trash_totals log_trash_totals(const struct log_dir *dir)
 }
 
 /* An operator's copy of an entry under another topic name is left alone. */
-static void add(struct log_dir *dir, const char *name, uint64_t size_bytes, int32_t found_epoch)
+void dir_trash_add(struct log_dir *dir, const char *name, uint64_t size_bytes, int32_t found_epoch)
 {
     struct dir_trash *t = dir->trash;
     if (dir_trash_find_named(dir, name) != NULL)
@@ -104,7 +104,7 @@ void dir_trash_start(struct log_dir *dir, const struct dir_start *s)
     dir->trash = kb_new(struct dir_trash);
     TAILQ_INIT(&dir->trash->waiting);
     for (size_t i = 0; i < s->trash_count; i++)
-        add(dir, s->trash[i].name, s->trash[i].size_bytes, s->trash[i].last_epoch);
+        dir_trash_add(dir, s->trash[i].name, s->trash[i].size_bytes, s->trash[i].last_epoch);
 }
 
 void dir_trash_free(struct log_dir *dir)
@@ -184,7 +184,7 @@ static void put_settle(struct dir_op *op, int result)
         KB_ASSERT(earlier->state == LOG_TRASH_KEPT);
         dir_trash_remove(op->dir, earlier);
     }
-    add(op->dir, base_name(op->to), op->moved_bytes, -1);
+    dir_trash_add(op->dir, base_name(op->to), op->moved_bytes, -1);
 }
 
 void log_trash_put(struct log_dir *dir, struct log_dir_log *log, const struct kb_uuid *topic_id,

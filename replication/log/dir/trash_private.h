@@ -13,6 +13,7 @@ bool dir_trash_is_enabled(const struct log_dir *dir);
 /* NULL if the name is not that of an entry. */
 struct log_trash_entry *dir_trash_find_named(struct log_dir *dir, const char *name);
 void dir_trash_set_state(struct log_dir *dir, struct log_trash_entry *e, enum log_trash_state next);
+void dir_trash_add(struct log_dir *dir, const char *name, uint64_t size_bytes, int32_t found_epoch);
 void dir_trash_remove(struct log_dir *dir, struct log_trash_entry *e);
 
 /* The contents of the file `set-aside` for this log. */
