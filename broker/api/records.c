@@ -141,7 +141,7 @@ static enum kw_error delete_one(struct delete_item *it, const struct meta_topic 
     if (meta_topic_name_internal(t->name))
         return KW_INVALID_TOPIC_EXCEPTION;
     node_topic_log_config(rq->node, &t->id, &config);
-    if ((!config.cleanup_delete && config.cleanup_compact) || meta_topic_is_read_only(t))
+    if ((!config.cleanup_delete && config.cleanup_compact) || meta_topic_refuses_clients(t))
         return KW_POLICY_VIOLATION;
     struct node_partition *p = node_partition_find(rq->node, &t->id, q->partition_index);
     if (p == NULL)

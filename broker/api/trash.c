@@ -121,6 +121,7 @@ static void describe_partition(struct node_request *rq, const struct meta_partit
     if (ret->has_size_bytes && is_outdated(e, p)) /* it is unknown which offsets it lacks */
         ret->corrupt = describe_range(rq, 0, 0);
     ret->size_bytes = e != NULL ? e->size_bytes : 0;
+    ret->has_size_bytes |= p->topic->is_tail && ret->n_eligible == 0; /* it had not diverged */
     /* The topic is not deleted, or its log is still on the way to the trash. */
     const struct node_partition *local = node_partition_find_any(rq->node, &p->topic->id, p->index);
     if (local == NULL)

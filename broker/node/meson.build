@@ -55,6 +55,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'partition/maintenance.c',
     'partition/metadata.c',
     'partition/mirror_append.c',
+    'partition/mirror_log.c',
     'partition/move.c',
     'partition/nearest.c',
     'partition/offline.c',

@@ -376,6 +376,7 @@ static int apply_topic(struct meta_image *image, uint64_t index, const Kc__Topic
     t->id = id;
     t->restored_epoch = r->restored_epoch;
     t->restored_ms = r->restored_ms;
+    t->is_tail = r->is_tail;
     meta_mirrored_restore(image, t, meta_trash_find(image, &id), delta);
     meta_tiered_restore(t, (struct meta_topic *)meta_trash_find(image, &id));
     (void)meta_trash_drop(&image->trash, &id, NULL);

@@ -137,6 +137,8 @@ struct meta_topic *meta_topic_copy(const struct meta_topic *from)
     t->created_index = from->created_index;
     t->restored_epoch = from->restored_epoch;
     t->restored_ms = from->restored_ms;
+    t->fenced_by = from->fenced_by;
+    t->is_tail = from->is_tail;
     t->deleted_ms = from->deleted_ms;
     t->expires_ms = from->expires_ms;
     meta_topic_set_strays(t, from->strays, from->strays_count);

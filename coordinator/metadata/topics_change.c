@@ -173,6 +173,11 @@ static struct meta_verdict check_growth(struct growth *g)
                            "Topic %s is being restored from a backup. Add the partitions when that "
                            "has finished.",
                            t->name);
+    if (t->fenced_by != 0)
+        return meta_refuse(g->arena, KW_POLICY_VIOLATION,
+                           "Topic %s is becoming a mirror's copy. Add the partitions on the new "
+                           "primary.",
+                           t->name);
     if (meta_topic_is_read_only(t) && !g->by_mirror)
         return meta_refuse(g->arena, KW_POLICY_VIOLATION,
                            "Topic %s is a read-only copy of mirror %s. Add the partitions at the "

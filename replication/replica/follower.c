@@ -127,6 +127,22 @@ void rep_reset_to_bucket(struct rep *r, struct rep_effects *fx)
     fx->set_aside = r->log_end > r->log_start; /* 2.17 */
 }
 
+bool rep_must_rewind(const struct rep *r)
+{
+    return r->image.rewind_epoch > 0 && r->log_state != REP_LOG_DAMAGED &&
+           r->log_end > rep_max(r->log_start, r->image.rewind_offset) &&
+           last_epoch(r) < r->image.rewind_epoch && !KB_MUTANT("mirror-reverse-keeps-tail");
+}
+
+void rep_rewind(struct rep *r, struct rep_effects *fx)
+{
+    int64_t to = r->image.rewind_offset;
+    if (r->state == REP_LEADER)
+        rep_move(r, REP_IDLE, fx);
+    start_cut(r, to < r->log_start ? REP_FX_RESET : REP_FX_TRUNCATE, to, fx);
+    fx->set_aside = KB_MUTANT("mirror-reverse-drops-tail") ? false : true;
+}
+
 /* What would remain could lack a key whose later value is truncated, so the log is fetched again.
  */
 static bool is_compacted_beyond(const struct rep *r, int64_t offset)

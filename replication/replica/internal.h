@@ -166,6 +166,10 @@ void rep_cut_damage(struct rep *r, struct rep_effects *fx);
 bool rep_contradicts_bucket(const struct rep *r);
 /* Elected with such a log: begin again at the remote end, then lead. */
 void rep_reset_to_bucket(struct rep *r, struct rep_effects *fx);
+/* Does the log hold records that a reversal has made void (14.31)? */
+bool rep_must_rewind(const struct rep *r);
+/* Truncate them before taking any role. */
+void rep_rewind(struct rep *r, struct rep_effects *fx);
 /* Is a cut log whole again? After its durable end or the leader's word moved. */
 void rep_follower_note_whole(struct rep *r);
 /* Its log begins where the leader's does, as far as high watermark and disk are by now. */

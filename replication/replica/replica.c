@@ -119,6 +119,8 @@ static enum rep_state wanted_state(const struct rep *r, enum rep_report *ret_rep
     }
     if (self == NULL)
         return REP_IDLE;
+    if (rep_must_rewind(r))
+        return REP_TRUNCATING;
     if (r->image.leader == r->config.node_id) {
         bool unclean = r->image.last_unclean_epoch == r->image.leader_epoch;
         if ((r->broker_epoch < 0 || r->image.leader_broker_epoch != r->broker_epoch) &&
@@ -196,7 +198,9 @@ void rep_judge_role(struct rep *r, bool new_epoch, uint64_t now_ms, struct rep_e
         rep_follower_enter(r, fx);
         break;
     case REP_TRUNCATING:
-        if (r->image.leader != r->config.node_id)
+        if (rep_must_rewind(r))
+            rep_rewind(r, fx);
+        else if (r->image.leader != r->config.node_id)
             rep_follower_refetch(r, fx);
         else if (r->log_state == REP_LOG_DAMAGED)
             rep_cut_damage(r, fx);

@@ -32,7 +32,7 @@ sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_clus
     'sim_logins.c', 'sim_report.c', 'sim_run.c', 'sim_security.c', 'sim_solo.c', 'txn/sim_txn_probe.c', 'txn/sim_txn_run.c', 'txn/sim_txn_watch.c',
     'disks/sim_full_disk.c', 'sim_cluster_deleted.c', 'sim_result.c',
     'mirror/sim_mirror_actor.c', 'mirror/sim_mirror_groups.c', 'mirror/sim_mirror_operator.c', 'mirror/sim_mirror_readers.c', 'mirror/sim_mirror_run.c',
-    'mirror/sim_mirror_source.c', 'mirror/sim_mirror_watch.c', 'mirror/sim_mirror_writers.c',
+    'mirror/sim_mirror_source.c', 'mirror/sim_mirror_watch.c', 'mirror/sim_mirror_writers.c', 'mirror/sim_reverse_load.c', 'mirror/sim_reverse_run.c',
     'mirror/sim_mirror_replicas.c', 'tier/sim_tier_group.c', 'tier/sim_tier_objects.c', 'tier/sim_tier_operator.c', 'tier/sim_tier_readers.c', 'tier/sim_tier_run.c',
     'tier/sim_tier_damage.c', 'tier/sim_tier_watch.c',
     'tier/sim_tier_brokers.c', 'tier/sim_tier_standby.c',
@@ -46,6 +46,7 @@ sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directo
 sim_exe = executable('sim', 'main.c', dependencies: [sim_cluster_dep, api_dep])
 test('seeds', sim_exe, args: ['--seeds', '1..500', '--jobs', '2'], suite: 'sim', timeout: 900,
   is_parallel: false)
+test('reversals', sim_exe, args: ['--seeds', '30000000001..30000000020', '--jobs', '1', '--until-failure'], suite: 'sim', timeout: 600)
 # Seeds beyond 500 that found something.
 foreach seed : ['6992', '521', '600', '1061', '1079', '2398', '477039', '3000125', '3000353', '3000450', '3000681', '3000888', '4633', '4753', '5903', '6272', '16297', '16413', '16609', '11628', '12103', '7622', '70017', '53852', '56720', '74192', '75467', '85848', '19248', '39637', '48064', '70969', '101515', '103090', '48943', '774838', '20755', '50219', '50256', '60167', '60329', '60452', '4995', '6782', '20700', '22025', '27164', '27712', '39203', '46323', '54615',
   '6491', '9837', '11189', '31980', '44002', '55514', '59528', '61534', '71072', '71472', '353334', '926030', '870979', '2346', '8076', '8337', '666', '1947',

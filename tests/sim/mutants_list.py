@@ -414,6 +414,11 @@ mutant("mirror-gap-before-epoch-saved", "P7", "a batch after a gap is written be
        "it needs a power loss right after a leader's first append, which must begin with a gap")
 mutant("mirror-seal-commits", "P33", "the seal commits the open transactions")
 mutant("mirror-accepts-clients", "P34", "clients can write to a copy")
+mutant("mirror-reverse-without-fence", "P34", "a fenced topic accepts records", "reversals", "reversals have their own seeds")
+mutant("mirror-reverse-keeps-tail", "P38", "a replica keeps its diverged records", "reversals", "reversals have their own seeds")
+mutant("mirror-reverse-drops-tail", "P35", "diverged records do not reach the trash", "reversals", "reversals have their own seeds")
+mutant("mirror-reverse-keeps-compacted", "P32", "a log is truncated after its tail has replaced keys", "reversals", "reversals have their own seeds")
+mutant("mirror-reverse-ignores-epochs", "P38", "equal offsets count as common history", "metadata_reverse", "reversals have no unclean elections")
 mutant("mirror-promote-does-not-wait", "P35", "promote does not wait for the copy to catch up")
 mutant("mirror-promote-ignores-transactions", "P35", "promote does not wait for open transactions")
 mutant("mirror-promote-ignores-clashes", "P35", "promote leaves out a topic whose name is taken", "node_mirror_check",

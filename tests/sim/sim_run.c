@@ -713,7 +713,9 @@ void sim_run(const struct sim_run_options *options, struct sim_result *ret)
     uint64_t cpu_start = cpu_ms();
     memset(ret, 0, sizeof(*ret));
     ret->seed = options->seed;
-    if (sim_mirror_wanted(options->seed))
+    if (sim_reverse_wanted(options->seed))
+        sim_reverse_run(options, ret);
+    else if (sim_mirror_wanted(options->seed))
         sim_mirror_run(options, ret);
     else if (sim_tier_wanted(options->seed))
         sim_tier_run(options, ret);

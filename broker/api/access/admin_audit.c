@@ -130,7 +130,9 @@ static void audit_mirror(const struct node_request *rq, const Kc__MirrorRecord *
 static void audit_mirrored_topic(const struct node_request *rq, const Kc__MirrorTopicRecord *r)
 {
     char id[KB_UUID_TEXT_SIZE];
-    const char *action = r->failed_over                        ? "fail_over_topic"
+    const char *action = r->has_fenced_by                      ? "fence_topic"
+                         : r->has_mirror_id                    ? "reverse_topic"
+                         : r->failed_over                      ? "fail_over_topic"
                          : r->state == META_MIRRORED_PROMOTING ? "promote_topic"
                                                                : "resume_topic";
     node_audit(rq, action, "topic=%s", topic_name(rq, &r->topic_id, id));

@@ -4,8 +4,10 @@
 #include "broker/api/private_api.h"
 #include "broker/api/trash.h"
 #include "broker/node/controller/controller.h"
+#include "broker/node/partition/mirror_log.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin.h"
+#include "proto/cluster/reversal.h"
 
 /* ---- at any broker ---- */
 
@@ -27,6 +29,56 @@ static void describe(struct node_request *rq, const Kvorum__MirrorRequest *req)
     api_respond(rq, &resp);
 }
 
+/* Void if the arena fails. */
+static Kvorum__MirrorTopicLogs *describe_topic_logs(struct node_request *rq, char *name)
+{
+    const struct meta_topic *t = meta_image_topic(rq->node->image, name);
+    Kvorum__MirrorTopicLogs *ret = kb_arena_new(&rq->arena, Kvorum__MirrorTopicLogs);
+    if (ret == NULL)
+        return NULL;
+    kvorum__mirror_topic_logs__init(ret);
+    ret->name = name;
+    if (t == NULL)
+        return ret;
+    ret->has_topic_id = ret->has_partitions = 1;
+    ret->topic_id = kc_uuid_field(&t->id);
+    ret->partitions = (uint32_t)t->partitions_count;
+    ret->has_fenced = ret->fenced = t->fenced_by != 0;
+    ret->has_read_only = ret->read_only = meta_topic_is_read_only(t);
+    ret->has_source_topic_id = t->mirrored != NULL;
+    if (t->mirrored != NULL)
+        ret->source_topic_id = kc_uuid_field(&t->mirrored->source_topic_id);
+    ret->logs = kb_arena_calloc(&rq->arena, t->partitions_count, sizeof(void *));
+    for (size_t i = 0; !rq->arena.failed && i < t->partitions_count; i++) {
+        const struct node_partition *p = node_partition_find(rq->node, &t->id, (int32_t)i);
+        if (node_partition_is_open(p) && node_partition_status(p).assigned &&
+            !node_partition_status(p).leaving && node_partition_role(p) != REP_TRUNCATING)
+            ret->logs[ret->n_logs++] = node_mirror_describe_log(p, &rq->arena);
+    }
+    return ret;
+}
+
+static void describe_logs(struct node_request *rq, const Kvorum__MirrorTopicNames *req)
+{
+    Kvorum__MirrorResponse resp = KVORUM__MIRROR_RESPONSE__INIT;
+    Kvorum__MirrorTopicLogs *topics[KC_REVERSAL_NAMES_MAX];
+    if (!api_private_admit(rq, KW_ACL_ALTER, "Reversing a mirror"))
+        return;
+    if (req->n_names > KC_REVERSAL_NAMES_MAX) {
+        api_private_fail(rq, KW_INVALID_REQUEST, "The request names too many topics.");
+        return;
+    }
+    resp.has_error = resp.has_applied_index = 1;
+    resp.applied_index = meta_image_last_index(rq->node->image);
+    resp.logs = topics;
+    for (; resp.n_logs < req->n_names; resp.n_logs++)
+        topics[resp.n_logs] = describe_topic_logs(rq, req->names[resp.n_logs]);
+    if (rq->arena.failed)
+        node_request_reject_no_memory(rq);
+    else
+        api_respond(rq, &resp);
+}
+
 bool api_mirror_locally(struct node_request *rq)
 {
     const Kvorum__MirrorRequest *req = rq->message;
@@ -35,6 +87,8 @@ bool api_mirror_locally(struct node_request *rq)
                          "The request has no action that this broker knows.");
     else if (req->action_case == KVORUM__MIRROR_REQUEST__ACTION_STATUS)
         describe(rq, req);
+    else if (req->action_case == KVORUM__MIRROR_REQUEST__ACTION_LOGS)
+        describe_logs(rq, req->logs);
     else
         return false;
     return true;

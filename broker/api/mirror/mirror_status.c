@@ -49,6 +49,7 @@ static void describe_led(struct node_request *rq, const struct node_partition *p
         return;
     ret->has_activity = ret->has_lag_ms = 1;
     ret->activity = progress.activity;
+    ret->has_unproved = ret->unproved = progress.unproved;
     ret->has_source_start = progress.source_start >= 0;
     ret->has_source_last_stable = progress.source_last_stable >= 0;
     ret->has_source_end = ret->has_source_age_ms = progress.source_end >= 0;
@@ -154,6 +155,8 @@ static void describe_settings(const struct meta_mirror *m, Kvorum__MirrorSetting
     ret->has_start_ms = m->start_ms != 0;
     ret->start_ms = m->start_ms;
     ret->has_follows_deletions = ret->follows_deletions = m->follows_deletions;
+    ret->has_reverses_ms = m->reverses_ms != 0;
+    ret->reverses_ms = m->reverses_ms;
     ret->topics = m->topics;
     ret->groups = m->groups;
     ret->has_acls = ret->has_throttle_bytes = 1;
@@ -179,6 +182,8 @@ static Kvorum__MirrorStatus *describe_mirror(struct node_request *rq, const stru
     ret->has_paused = ret->has_phase = ret->has_created_ms = ret->has_acls = 1;
     ret->paused = m->paused;
     ret->phase = m->phase;
+    ret->has_reversal = m->reversal != META_REVERSAL_NONE;
+    ret->reversal = m->reversal;
     ret->created_ms = m->created_ms;
     ret->acls = (uint32_t)meta_mirror_acls_count(m);
     describe_topics(rq, m, req, ret);

@@ -89,7 +89,7 @@ static enum kw_error check_partition(struct node_request *rq, const struct txn_p
     const struct meta_topic *t = api_topic(rq, p->topic, NULL);
     if (meta_topic_partition(t, p->index) == NULL)
         return KW_UNKNOWN_TOPIC_OR_PARTITION;
-    if (meta_topic_is_read_only(t))
+    if (meta_topic_refuses_clients(t))
         return KW_POLICY_VIOLATION;
     /* Offsets join through AddOffsetsToTxn, and nothing else of an internal topic may. */
     bool offsets = rq->header.api_version >= 4 && kw_str_is(p->topic, NODE_OFFSETS_TOPIC);

@@ -128,6 +128,8 @@ const char *cli_mirror_error(const Kvorum__MirrorStatus *m)
 
 const char *cli_mirror_state(const Kvorum__MirrorStatus *m)
 {
+    if (m->reversal != CLI_REVERSAL_NONE)
+        return m->reversal == CLI_REVERSAL_PREPARING ? "reversing" : "reversed";
     if (m->phase == CLI_MIRROR_ENDED) {
         size_t failed_over = 0;
         for (size_t i = 0; i < m->n_topics; i++)

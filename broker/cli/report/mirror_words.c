@@ -143,6 +143,11 @@ static void warn_of_mirror(const Kvorum__MirrorStatus *m, json_t *list)
     if (error != NULL)
         kb_buf_printf(&text, "mirror %s is retrying (%s). See: kvorum mirror status %s", m->name,
                       error, m->name);
+    else if (m->reversal == CLI_REVERSAL_PREPARING)
+        kb_buf_printf(&text,
+                      "the reversal of mirror %s is unfinished, and its topics refuse writes. "
+                      "Repeat it on the other cluster: kvorum mirror reverse %s",
+                      m->name, m->name);
     else if (m->paused)
         kb_buf_printf(&text, "mirror %s is paused. To continue: kvorum mirror resume %s", m->name,
                       m->name);

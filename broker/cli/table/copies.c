@@ -25,6 +25,10 @@ static CLI_OPTION(opt_despite_errors, 0, "force", NULL, CLI_SWITCH, force,
 static CLI_OPTION(opt_skip_deleted, 0, "skip-deleted", NULL, CLI_SWITCH, mirror.skip_deleted,
                   "these topics skip what the source deletes before it is copied, until they are "
                   "resumed without this");
+static CLI_OPTION(opt_source_config, 0, "source-config", "FILE", CLI_TEXT, mirror.source_config,
+                  "client properties for the old primary; by default, this cluster's login");
+static CLI_OPTION(opt_address, 0, "address", "LIST", CLI_TEXT, mirror.address,
+                  "this cluster's brokers, as the old primary's brokers reach them");
 static CLI_OPTION(opt_latest, 0, "latest", NULL, CLI_SWITCH, backup.latest,
                   "the newest backup, instead of an id");
 static CLI_OPTION(opt_full, 0, "full", NULL, CLI_SWITCH, backup.full,
@@ -140,6 +144,20 @@ static const struct cli_command commands[] = {
      .description = "Use it when the source is lost. While the source works, kvorum mirror promote "
                     "loses nothing.",
      .examples = {"kvorum mirror failover old --dry-run"}},
+    {.noun = "mirror",
+     .verb = "reverse",
+     .run = cli_mirror_reverse,
+     .options = {&cli_opt_quiet, &cli_opt_yes, &opt_source, &opt_source_config, &opt_address,
+                 &opt_despite_errors, &cli_opt_dry_run},
+     .operands = {"NAME", 1, 1},
+     .summary = "make this cluster the primary, and the mirror's source its standby",
+     .description = "Use it for a planned switch, or after a failover. The old primary keeps the "
+                    "common history and refuses writes. If the command is interrupted, repeat it.",
+     .examples = {"kvorum mirror reverse standby --dry-run"},
+     .option_docs =
+         {{&opt_source, "the old primary's brokers, as this command reaches them"},
+          {&opt_despite_errors,
+           "continue despite the check's errors, halts, skips and groups with members"}}},
     {.noun = "mirror",
      .verb = "recopy",
      .run = cli_mirror_recopy,

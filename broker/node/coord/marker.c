@@ -8,7 +8,8 @@ static void on_appended(struct node_append_op *append)
 {
     struct coord_marker_op *op =
         (struct coord_marker_op *)((char *)append - offsetof(struct coord_marker_op, append_));
-    op->error = append->error;
+    /* The transaction began before a reversal, and the new source has ended it (rule 14.31). */
+    op->error = append->error == KW_POLICY_VIOLATION ? KW_NONE : append->error;
     op->done(op);
 }
 

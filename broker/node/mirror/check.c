@@ -301,6 +301,9 @@ static void select_topic(struct mirror_check *c, struct sync_topic *topic)
 {
     bool may_read = topic->operations == INT32_MIN || (topic->operations & 1 << KW_ACL_READ) != 0;
     topic->selected = topic->problem == NULL && topic->role != SYNC_TOPIC_FINISHED;
+    if (!may_read && (topic->role == SYNC_TOPIC_FINISHED || topic->role == SYNC_TOPIC_CLASH))
+        check_find(c, false, "unreadable", /* a reversal would copy it */
+                   "its records cannot be read. Grant Read on it at the source", topic);
     if (topic->role == SYNC_TOPIC_FINISHED)
         c->topics[topic - c->survey.topics].skipped = "the mirror has finished with it";
     else if (topic->role == SYNC_TOPIC_CLASH)

@@ -2,6 +2,7 @@
  * None is repeated: if it fails, its copy meets the same condition again. */
 #include "broker/node/mirror/update.h"
 #include "broker/node/mirror/fetch_private.h"
+#include "broker/node/partition/mirror_log.h"
 
 enum {
     POLL_MS = 10,
@@ -109,6 +110,7 @@ static void describe(struct mirror_copy *c, Kvorum__MirrorPartitionUpdate *u)
         u->halt_message = c->error;
     } else if (c->state == COPY_SEALING) {
         u->has_sealed = u->sealed = true;
+        node_mirror_report_end(c->partition, u);
     }
     add_progress(c, u);
     c->report.sent = true;

@@ -133,6 +133,7 @@ bool node_image_partition(struct node *n, const struct kb_uuid *topic_id, int32_
         };
     }
     const struct meta_tier *tier = meta_tier_state(p);
+    const struct meta_mirrored_partition *copy = meta_mirrored_partition(p);
     *ret = (struct rep_image){
         .leader = p->leader,
         .leader_broker_epoch = p->leader >= 0 ? (int64_t)p->leader_broker_epoch : -1,
@@ -148,6 +149,8 @@ bool node_image_partition(struct node *n, const struct kb_uuid *topic_id, int32_
         .has_remote = tier->manifest != NULL,
         .remote_epoch = tier->last_epoch,
         .remote_stale = meta_tier_is_stale(p),
+        .rewind_epoch = copy != NULL ? copy->rewind.epoch : 0,
+        .rewind_offset = copy != NULL ? copy->rewind.offset : 0,
     };
     return true;
 }

@@ -64,6 +64,13 @@ static void report_appended(struct node_partition *p)
 
 /* ---- the log start offset ---- */
 
+static int64_t kept_below(const struct node_partition *p)
+{
+    const struct meta_partition *m = node_partition_metadata(p);
+    const struct meta_mirrored_partition *copy = m != NULL ? meta_mirrored_partition(m) : NULL;
+    return copy != NULL ? copy->rewind.kept_below : 0;
+}
+
 static void raise_start(struct node_partition *p)
 {
     if (p->mirror == NULL || !leads(p))
@@ -74,7 +81,8 @@ static void raise_start(struct node_partition *p)
     if (start > rep_hw(p->rep))
         start = rep_hw(p->rep);
     /* A tiered log continues a deletion by itself once its tier record allows that (15.9). */
-    if (start > node_partition_log_start(p) && start > node_log_start_deleted(p).offset)
+    if (start > node_partition_log_start(p) && start > node_log_start_deleted(p).offset &&
+        start > kept_below(p))
         node_log_start_delete(p, start);
 }
 

@@ -52,14 +52,18 @@ static int64_t view_first_base(void *arg)
 /* Any gap counts, because nothing records which later record replaced the missing one. The cleaner
  * offset rises only after a pass has swapped all its segments, so it is too low during a pass and
  * after an interrupted one. A log that was copied from a compacted one has none. */
-static bool view_compacted_beyond(void *arg, int64_t offset)
+bool node_partition_may_be_compacted(const struct node_partition *p)
 {
-    const struct node_partition *p = arg;
     int64_t gaps_below = log_gaps_below(p->log);
     int64_t start = log_start_offset(p->log);
     return node_upkeep_hooks(p)->is_compacting(p) ||
            log_dir_mark_get(p->dir_log, LOG_DIR_CLEANER) > start ||
            (gaps_below != INT64_MAX && gaps_below > start);
+}
+
+static bool view_compacted_beyond(void *arg, int64_t offset)
+{
+    return node_partition_may_be_compacted(arg);
 }
 
 static uint64_t view_controller_heard(void *arg)

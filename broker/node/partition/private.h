@@ -164,6 +164,7 @@ static inline const struct node_upkeep_handler *node_upkeep_hooks(const struct n
 }
 /* What a consumer gets for an offset that cannot be read (2.16). */
 enum kw_error node_partition_read_error(const struct node_partition *p, int64_t offset);
+bool node_partition_may_be_compacted(const struct node_partition *p); /* it needs a log */
 /* Another replica of the partition may enter the table. */
 void node_partition_hide(struct node_partition *p);
 /* offline.c: hides it and ends its role, without showing it the image. */

@@ -393,8 +393,37 @@ static bool check_sequence(struct node_partition *p, struct node_append_op *op)
     return false;
 }
 
+/* Rules 14.1 and 14.30. False: the operation has ended. */
+static bool check_writable(struct node_partition *p, struct node_append_op *op)
+{
+    const struct meta_image *image = p->node->image;
+    if (meta_mirrored_topics_count(image) + meta_mirrors_count(image) == 0)
+        return true;
+    const struct meta_topic *t = meta_image_topic_by_id(image, &p->topic_id);
+    if (t == NULL || !meta_topic_refuses_clients(t) || KB_MUTANT("mirror-accepts-clients"))
+        return true;
+    if (t->fenced_by != 0 && (op->internal || KB_MUTANT("mirror-reverse-without-fence")))
+        return true;
+    if (!p->leading) { /* this image may be older than the leader's */
+        refuse(p, op, KW_NOT_LEADER_OR_FOLLOWER);
+        return false;
+    }
+    op->error_text = "The topic is a mirror's read-only copy. Write to the source cluster, or "
+                     "make the copy writable with: kvorum mirror promote";
+    if (t->fenced_by != 0)
+        op->error_text =
+            "The topic is becoming a mirror's read-only copy. Write to the new primary.";
+    else if (meta_topic_is_from_backup(t))
+        op->error_text = "The topic is being restored from a backup. Write to it when that has "
+                         "finished.";
+    finish(op, KW_POLICY_VIOLATION);
+    return false;
+}
+
 static bool try_append(struct node_partition *p, struct node_append_op *op)
 {
+    if (!check_writable(p, op)) /* it may have been fenced while the batch waited */
+        return true;
     enum kw_error error = check_role(p, op->acks, node_now(p->node));
     if (error != KW_NONE) {
         refuse(p, op, error);
@@ -583,15 +612,6 @@ static void note_marker(const struct node_append_op *op)
 
 /* ---- entry points ---- */
 
-/* Rule 14.1. A topic never becomes read-only, so a batch that waits needs no second check. */
-static bool is_read_only(const struct node_partition *p)
-{
-    if (meta_mirrored_topics_count(p->node->image) == 0)
-        return false;
-    const struct meta_topic *t = meta_image_topic_by_id(p->node->image, &p->topic_id);
-    return t != NULL && meta_topic_is_read_only(t) && !KB_MUTANT("mirror-accepts-clients");
-}
-
 void node_append(struct node_append_op *op)
 {
     struct node_partition *p = op->partition;
@@ -609,19 +629,8 @@ void node_append(struct node_append_op *op)
     op->verify_.waits_for_ = NULL;
     node_partition_touch(p);
     read_producer(op);
-    if (is_read_only(p)) {
-        if (!p->leading) { /* this image may be older than the leader's */
-            refuse(p, op, KW_NOT_LEADER_OR_FOLLOWER);
-            return;
-        }
-        op->error_text = "The topic is a mirror's read-only copy. Write to the source cluster, or "
-                         "make the copy writable with: kvorum mirror promote";
-        if (meta_topic_is_from_backup(meta_image_topic_by_id(p->node->image, &p->topic_id)))
-            op->error_text = "The topic is being restored from a backup. Write to it when that has "
-                             "finished.";
-        finish(op, KW_POLICY_VIOLATION);
+    if (!check_writable(p, op))
         return;
-    }
     enum kw_error error = check_role(p, op->acks, node_now(p->node));
     if (error != KW_NONE) {
         refuse(p, op, error);

@@ -2,10 +2,14 @@
  * checkpoints that lie above its new end. */
 #include "broker/node/partition/truncation.h"
 
+#include <stdio.h>
+
 #include "broker/node/base/notices.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/tiered.h"
+#include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/trash.h"
 #include "replication/log/tail.h"
 
 /* The latest truncation or reset. The replica asks for one at a time. */
@@ -18,6 +22,7 @@ struct node_truncation {
     bool no_space;           /* waits for node_truncation_retry */
     uint32_t unflushed;      /* lowered checkpoints, as bits by enum log_dir_mark */
     struct kb_buf producers; /* the state that a reset log starts with */
+    struct log_tail_target target;
 };
 
 static void on_truncated(struct log *log, void *user, int result)
@@ -150,10 +155,29 @@ static void on_saved(struct log *log, void *user, int result)
     }
 }
 
+/* The topic in the trash that waits for this tail (14.31), or NULL. */
+static const struct meta_topic *tail_topic(const struct node_partition *p)
+{
+    const struct meta_partition *m = node_partition_metadata(p);
+    const struct meta_mirrored_partition *copy = m != NULL ? meta_mirrored_partition(m) : NULL;
+    if (copy == NULL || p->truncation->is_reset || p->truncation->offset != copy->rewind.offset ||
+        log_last_epoch(p->log) >= copy->rewind.epoch || node_partition_is_damaged(p))
+        return NULL;
+    return meta_trash_find(p->node->image, &copy->rewind.tail_topic_id);
+}
+
 static void save_tail(struct node_partition *p)
 {
-    const struct node_truncation *t = p->truncation;
-    log_save_tail(p->log, t->is_reset ? 0 : t->offset, on_saved, p);
+    struct node_truncation *t = p->truncation;
+    const struct meta_topic *tail = tail_topic(p);
+    if (tail == NULL || !tail->is_tail) {
+        log_save_tail(p->log, t->is_reset ? 0 : t->offset, on_saved, p);
+        return;
+    }
+    t->target =
+        (struct log_tail_target){.dir = p->dir->store, .topic_id = tail->id, .partition = p->index};
+    (void)snprintf(t->target.topic, sizeof(t->target.topic), "%s", tail->name);
+    log_trash_tail(p->log, t->offset, &t->target, on_saved, p);
 }
 
 static void begin(struct node_partition *p, const struct rep_effects *fx, bool is_reset)

@@ -153,7 +153,7 @@ static const char *choose_target(struct dead_letter_writer *w, struct node *n, c
     if (meta_topic_is_read_only(t) && meta_topic_is_from_backup(t))
         return "errors.deadletterqueue.topic.name names a topic that is being restored. Wait for "
                "the restore";
-    if (meta_topic_is_read_only(t))
+    if (meta_topic_refuses_clients(t))
         return "errors.deadletterqueue.topic.name names a mirror's read-only copy. Name another "
                "topic, or promote the mirror";
     node_topic_log_config(n, &t->id, &config);

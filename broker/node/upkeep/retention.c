@@ -57,7 +57,8 @@ static bool awaits_election(const struct node_partition *p)
 bool node_retention_must_wait(const struct node_partition *p)
 {
     struct node *n = node_partition_node(p);
-    return awaits_election(p) ||
+    const struct meta_partition *m = node_partition_metadata(p);
+    return awaits_election(p) || (m != NULL && m->topic->fenced_by != 0) /* rule 14.30 */ ||
            !(node_image_is_current(n, node_now(n)) || node_partition_dir(p)->full);
 }
 

@@ -73,6 +73,10 @@ static struct meta_verdict create(struct meta_mirror_command *k, char *name,
                             .narrow_acls = s->acls && !s->wide_acls &&
                                            meta_kvorum_at_least(k->c->image, META_KVORUM_V9),
                             .throttle_bytes = s->throttle_bytes,
+                            .reverses_ms = s->reverses_ms,
+                            .reversal = s->reverses_ms != 0 ? META_REVERSAL_PREPARING
+                                                            : META_REVERSAL_NONE,
+                            .paused = s->reverses_ms != 0,
                             .created_ms = k->wall_ms};
     if (m.source[0] == '\0' || m.source_cluster_id[0] == '\0')
         return meta_refuse(k->arena, KW_INVALID_REQUEST,
@@ -87,6 +91,8 @@ static struct meta_verdict create(struct meta_mirror_command *k, char *name,
     struct meta_verdict v = meta_mirror_take_options(k, s, &m);
     if (v.error != KW_NONE)
         return v;
+    if (m.reverses_ms != 0 && !meta_kvorum_at_least(k->c->image, META_KVORUM_V9))
+        return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION, META_REVERSAL_NEEDS_LEVEL);
     if (k->mirror != NULL && k->mirror->phase != META_MIRROR_OPEN)
         return meta_refuse(k->arena, KW_DUPLICATE_RESOURCE,
                            "Mirror %s exists, and was promoted or failed over. Choose another "
@@ -298,6 +304,7 @@ struct meta_verdict meta_mirror_stop(struct meta_mirror_command *k,
     }
     if (end) {
         next.phase = META_MIRROR_ENDED;
+        next.reversal = META_REVERSAL_NONE;
         next.paused = false;
     }
     meta_mirror_write(k, &next);
@@ -434,7 +441,19 @@ static struct meta_verdict run(struct meta_mirror_command *k, const Kvorum__Mirr
     if (k->mirror == NULL)
         return meta_refuse(k->arena, KW_RESOURCE_NOT_FOUND,
                            "There is no mirror %s. See: kvorum mirror status", req->name);
+    if (k->mirror->reversal == META_REVERSAL_PREPARING &&
+        (req->action_case == KVORUM__MIRROR_REQUEST__ACTION_PROMOTE ||
+         req->action_case == KVORUM__MIRROR_REQUEST__ACTION_RESUME))
+        return meta_refuse(k->arena, KW_POLICY_VIOLATION,
+                           "The reversal of mirror %s is unfinished. Repeat it on the other "
+                           "cluster: kvorum mirror reverse %s",
+                           req->name, req->name);
     switch (req->action_case) {
+    case KVORUM__MIRROR_REQUEST__ACTION_FENCE:
+    case KVORUM__MIRROR_REQUEST__ACTION_REWIND:
+    case KVORUM__MIRROR_REQUEST__ACTION_START:
+    case KVORUM__MIRROR_REQUEST__ACTION_RETIRE:
+        return meta_mirror_reverse(k, req, period);
     case KVORUM__MIRROR_REQUEST__ACTION_PROMOTE:
         return promote(k, req->promote);
     case KVORUM__MIRROR_REQUEST__ACTION_FAILOVER:

@@ -65,6 +65,15 @@ struct meta_verdict meta_mirror_take_findings(struct meta_mirror_command *k,
 /* The mirror forgets that this topic's copy was deleted, so it would copy the name again. */
 void meta_mirror_forget(struct meta_mirror_command *k, char *topic);
 
+/* ---- mirror_reverse.c ---- */
+
+#define META_REVERSAL_NEEDS_LEVEL                                                                  \
+    "A reversal needs kvorum.version 9. Upgrade every node, then run: kvorum feature upgrade"
+/* The actions fence, rewind, start and retire. */
+struct meta_verdict meta_mirror_reverse(struct meta_mirror_command *k,
+                                        const Kvorum__MirrorRequest *req,
+                                        const struct meta_trash_period *period);
+
 /* ---- mirror_update.c ---- */
 
 /* A halt whose texts are fit for the image and for logs. The message lives in the arena. */

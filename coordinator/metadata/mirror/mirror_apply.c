@@ -162,7 +162,7 @@ static bool mirror_valid(const struct meta_image *image, uint64_t index, const K
 {
     if (meta_mirror_name_problem(r->name) != NULL || !text_valid(r->source) ||
         !text_valid(r->source_cluster_id) || !text_valid(r->topics) || !text_valid(r->groups) ||
-        r->phase > META_MIRROR_ENDED)
+        r->phase > META_MIRROR_ENDED || r->reversal > META_REVERSAL_RETIRED)
         return false;
     const struct meta_mirror *old = meta_mirror_find(image, r->name);
     if (old == NULL) {
@@ -177,6 +177,15 @@ static bool mirror_valid(const struct meta_image *image, uint64_t index, const K
     return old->phase != META_MIRROR_ENDED;
 }
 
+/* Rule 14.30: a fence lasts only while its mirror prepares. */
+static void lift_fences(struct meta_image *image, uint64_t mirror_id)
+{
+    for (size_t i = 0; i < image->topics_count; i++) {
+        if (image->topics[i]->fenced_by == mirror_id)
+            image->topics[i]->fenced_by = 0;
+    }
+}
+
 int meta_mirror_apply(struct meta_image *image, uint64_t index, const Kc__MirrorRecord *r,
                       bool snapshot, struct meta_delta *delta)
 {
@@ -185,6 +194,8 @@ int meta_mirror_apply(struct meta_image *image, uint64_t index, const Kc__Mirror
         return -KB_ECORRUPT;
     size_t at = meta_mirrors_lower_bound(all, r->name);
     note_change(delta);
+    if (r->removed || r->reversal != META_REVERSAL_PREPARING)
+        lift_fences(image, r->id);
     if (r->removed) {
         entry_release(&all->entries[at]);
         meta_array_remove(all->entries, at, all->count);
@@ -216,6 +227,8 @@ int meta_mirror_apply(struct meta_image *image, uint64_t index, const Kc__Mirror
         .phase = (enum meta_mirror_phase)r->phase,
         .throttle_bytes = r->throttle_bytes,
         .created_ms = r->created_ms,
+        .reversal = (enum meta_mirror_reversal)r->reversal,
+        .reverses_ms = r->reverses_ms,
     };
     mirror_own_texts(m);
     return 0;
@@ -373,6 +386,10 @@ static bool change_valid(const struct meta_topic *t, const Kc__MirrorTopicRecord
 static void mark(struct meta_image *image, struct meta_topic *t, const Kc__MirrorTopicRecord *r,
                  bool snapshot)
 {
+    image->mirrors.topics_count -= t->mirrored != NULL;
+    (void)meta_mirrored_free(t->mirrored);
+    if (!snapshot)
+        t->fenced_by = 0;
     t->mirrored = kb_new(struct meta_mirrored);
     t->mirrored->mirror_id = r->mirror_id;
     t->mirrored->mirror_name = kb_strdup(r->mirror_name);
@@ -409,16 +426,32 @@ static struct meta_topic *topic_of(struct meta_image *image, bool has,
     return (struct meta_topic *)meta_image_topic_by_id(image, &id);
 }
 
+static int apply_fence(struct meta_image *image, struct meta_topic *t, uint64_t mirror_id,
+                       bool snapshot)
+{
+    const struct meta_mirror *m = meta_mirror_by_id(image, mirror_id);
+    if (!snapshot &&
+        (m == NULL || m->reversal != META_REVERSAL_PREPARING || meta_topic_is_read_only(t)))
+        return -KB_ECORRUPT;
+    t->fenced_by = mirror_id;
+    return 0;
+}
+
 int meta_mirror_apply_topic(struct meta_image *image, const Kc__MirrorTopicRecord *r, bool snapshot,
                             struct meta_delta *delta)
 {
     struct meta_topic *t = topic_of(image, r->has_topic_id, &r->topic_id);
-    if (t == NULL || r->state > META_MIRRORED_WRITABLE || r->partitions > META_PARTITIONS_MAX ||
+    if (t == NULL)
+        return -KB_ECORRUPT;
+    if (r->has_fenced_by)
+        return apply_fence(image, t, r->fenced_by, snapshot);
+    bool is_first = t->mirrored == NULL || (t->fenced_by != 0 && t->fenced_by == r->mirror_id);
+    if (r->state > META_MIRRORED_WRITABLE || r->partitions > META_PARTITIONS_MAX ||
         (!snapshot && r->partitions > t->partitions_count) ||
         !halt_valid(r->halt_reason, r->halt_message) ||
-        !(t->mirrored == NULL ? mark_valid(image, t, r, snapshot) : change_valid(t, r)))
+        !(is_first ? mark_valid(image, t, r, snapshot) : change_valid(t, r)))
         return -KB_ECORRUPT;
-    if (t->mirrored == NULL)
+    if (is_first)
         mark(image, t, r, snapshot);
     struct meta_mirrored *m = t->mirrored;
     if (r->has_partitions)
@@ -470,7 +503,10 @@ int meta_mirror_apply_partition(struct meta_image *image, const Kc__MirrorPartit
 {
     struct meta_topic *t = topic_of(image, r->has_topic_id, &r->topic_id);
     const struct meta_partition *p = meta_topic_partition(t, r->partition);
-    if (p == NULL || !partition_valid(p, r, snapshot))
+    struct kb_uuid tail_id;
+    if (p == NULL || !partition_valid(p, r, snapshot) || r->rewind_offset < 0 ||
+        r->rewind_epoch > p->leader_epoch ||
+        kc_uuid_get(r->has_tail_topic_id, &r->tail_topic_id, &tail_id) < 0)
         return -KB_ECORRUPT;
     struct meta_mirrored_partition *state = &t->mirrored->partitions[p->index];
     partition_release(state);
@@ -483,6 +519,9 @@ int meta_mirror_apply_partition(struct meta_image *image, const Kc__MirrorPartit
         .complete_as_of_ms = r->complete_as_of_ms,
         .seal_epoch = r->seal_epoch,
         .sealed = r->sealed,
+        .copied_end = r->copied_end,
+        .stable_end = r->stable_end,
+        .rewind = {r->rewind_epoch, r->rewind_offset, tail_id, r->kept_below},
     };
     if (state->epochs_count > 0)
         state->epochs = kb_new_array(struct meta_source_epoch, state->epochs_count);

@@ -71,6 +71,8 @@ void meta_mirror_emit_topic(Kc__MirrorTopicRecord *r, meta_mirror_emit_fn *emit,
 void meta_mirror_emit_partition(const struct meta_partition *p,
                                 const struct meta_mirrored_partition *state,
                                 meta_mirror_emit_fn *emit, void *arg);
+void meta_mirror_emit_fence(const struct meta_topic *t, uint64_t mirror_id,
+                            meta_mirror_emit_fn *emit, void *arg);
 void meta_mirror_emit_absent(const struct meta_mirror *m, struct meta_mirror_absent absent,
                              meta_mirror_emit_fn *emit, void *arg);
 /* For snapshots: the mirrors precede all topics, and a copy's records follow its partitions. */

@@ -27,6 +27,10 @@ Kc__MirrorRecord meta_mirror_record(const struct meta_mirror *m)
     r.throttle_bytes = m->throttle_bytes;
     r.phase = m->phase;
     r.created_ms = m->created_ms;
+    r.has_reversal = m->reversal != META_REVERSAL_NONE;
+    r.reversal = m->reversal;
+    r.has_reverses_ms = m->reverses_ms != 0;
+    r.reverses_ms = m->reverses_ms;
     return r;
 }
 
@@ -85,10 +89,28 @@ void meta_mirror_emit_partition(const struct meta_partition *p,
     r.has_seal_epoch = state->seal_epoch >= 0;
     r.seal_epoch = state->seal_epoch;
     r.has_sealed = r.sealed = state->sealed;
+    r.has_copied_end = r.has_stable_end = state->copied_end > 0;
+    r.copied_end = state->copied_end;
+    r.stable_end = state->stable_end;
+    r.has_rewind_epoch = r.has_rewind_offset = r.has_kept_below = state->rewind.epoch > 0;
+    r.rewind_epoch = state->rewind.epoch;
+    r.rewind_offset = state->rewind.offset;
+    r.kept_below = state->rewind.kept_below;
+    r.has_tail_topic_id = !kb_uuid_is_zero(&state->rewind.tail_topic_id);
+    r.tail_topic_id = kc_uuid_field(&state->rewind.tail_topic_id);
     Kc__Record record = KC__RECORD__INIT;
     record.kind_case = KC__RECORD__KIND_MIRROR_PARTITION;
     record.mirror_partition = &r;
     emit(arg, &record);
+}
+
+void meta_mirror_emit_fence(const struct meta_topic *t, uint64_t mirror_id,
+                            meta_mirror_emit_fn *emit, void *arg)
+{
+    Kc__MirrorTopicRecord r = meta_mirror_topic_record(&t->id);
+    r.has_fenced_by = 1;
+    r.fenced_by = mirror_id;
+    meta_mirror_emit_topic(&r, emit, arg);
 }
 
 void meta_mirror_emit_absent(const struct meta_mirror *m, struct meta_mirror_absent absent,
@@ -121,6 +143,8 @@ void meta_mirrors_emit(const struct meta_image *image, meta_mirror_emit_fn *emit
 void meta_mirrored_emit(const struct meta_topic *t, meta_mirror_emit_fn *emit, void *arg)
 {
     const struct meta_mirrored *m = t->mirrored;
+    if (t->fenced_by != 0)
+        meta_mirror_emit_fence(t, t->fenced_by, emit, arg);
     if (m == NULL)
         return;
     Kc__MirrorTopicRecord r = meta_mirror_topic_record(&t->id);

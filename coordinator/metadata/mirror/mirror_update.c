@@ -153,6 +153,8 @@ static struct meta_verdict update_partition(struct partition_updates *all,
             return v;
     } else {
         next.changed = next.state.sealed = u->sealed;
+        next.state.copied_end = u->copied_end;
+        next.state.stable_end = u->stable_end;
     }
     take_progress(&next, u);
     if (next.changed)

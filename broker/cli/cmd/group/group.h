@@ -68,6 +68,9 @@ static inline struct kw_str cli_member_address(const struct kw_describe_groups_r
                                                 : host;
 }
 
+/* 0, a Kafka error, or a negative errno with the request in *r. Prints nothing. */
+int cli_group_delete(struct cli_client *c, struct kb_arena *arena, const char *name,
+                     struct cli_request *r);
 /* "group does not exist", with the nearest name. CLI_NOT_FOUND. */
 int cli_group_missing(struct cli_client *c, struct kb_arena *arena, const char *name);
 /* The groups of all brokers by name, in the arena. CLI_OK; or the exit code, told on stderr, and

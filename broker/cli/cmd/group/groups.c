@@ -280,29 +280,38 @@ int cli_group_describe(const struct cli_args *args)
 /* ---- rm ---------------------------------------------------------------------------------------
  */
 
-static int rm_one(struct cli_client *c, struct kb_arena *arena, const char *name,
-                  const char **ret_status)
+int cli_group_delete(struct cli_client *c, struct kb_arena *arena, const char *name,
+                     struct cli_request *r)
 {
     struct kw_delete_groups_request request;
     struct kw_str id = kw_str_of(name);
-    char what[320];
     int result = 0;
-    struct cli_request r = {.api_key = KW_API_DELETE_GROUPS, .request = &request};
+    *r = (struct cli_request){.api_key = KW_API_DELETE_GROUPS, .request = &request};
     kw_delete_groups_request_init(&request);
     request.groups_names = &id;
     request.groups_names_count = 1;
-    (void)snprintf(what, sizeof(what), "cannot delete group \"%s\"", name);
-    *ret_status = "failed";
     do {
-        r.node_id = CLI_ANY_NODE;
-        result = r.result = cli_client_coordinator(c, name, &r.node_id);
+        r->node_id = CLI_ANY_NODE;
+        result = r->result = cli_client_coordinator(c, name, &r->node_id);
         if (result != 0)
             break;
-        result = cli_client_call(c, arena, &r, 1);
-        const struct kw_delete_groups_response *got = r.response;
+        result = cli_client_call(c, arena, r, 1);
+        const struct kw_delete_groups_response *got = r->response;
         if (result == 0)
             result = got->results_count == 1 ? got->results[0].error_code : KW_UNKNOWN_SERVER_ERROR;
     } while (result != 0 && cli_retriable(result) && cli_client_pause(c));
+    r->request = NULL;
+    return result;
+}
+
+static int rm_one(struct cli_client *c, struct kb_arena *arena, const char *name,
+                  const char **ret_status)
+{
+    char what[320];
+    struct cli_request r;
+    int result = cli_group_delete(c, arena, name, &r);
+    (void)snprintf(what, sizeof(what), "cannot delete group \"%s\"", name);
+    *ret_status = "failed";
     if (result < 0)
         return cli_client_fail(c, what, &r);
     if (result == KW_GROUP_ID_NOT_FOUND)

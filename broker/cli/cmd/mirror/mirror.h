@@ -17,6 +17,7 @@ int cli_mirror_resume(const struct cli_args *args);
 int cli_mirror_verify(const struct cli_args *args);
 int cli_mirror_promote(const struct cli_args *args);
 int cli_mirror_failover(const struct cli_args *args);
+int cli_mirror_reverse(const struct cli_args *args);
 int cli_mirror_recopy(const struct cli_args *args);
 int cli_mirror_rm(const struct cli_args *args);
 

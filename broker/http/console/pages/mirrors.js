@@ -9,14 +9,14 @@ import { badge, empty, facts, link, loaded, notice } from "../lib/widgets.js";
 const HALTS_SHOWN = 10;
 /** @type {Record<string, Tone>} */
 const TONES = {
-  caught_up: "good", halted: "bad", retrying: "warn", paused: "warn", promoted: "plain", failed_over: "plain", writable: "plain",
+  caught_up: "good", halted: "bad", retrying: "warn", paused: "warn", promoted: "plain", failed_over: "plain", writable: "plain", reversing: "warn", reversed: "plain",
 };
 
 /** @param {string} state */
 const stateBadge = (state) => badge(TONES[state] ?? "info", capital(state.replace("_", " ")));
 
 /** @param {Copy} copy */
-const isWritable = (copy) => ["promoted", "failed_over", "writable"].includes(copy.state);
+const isWritable = (copy) => ["promoted", "failed_over", "writable", "reversed"].includes(copy.state);
 
 /** @param {Copy} copy */
 const progress = (copy) => (isWritable(copy) || copy.progress_percent === null ? "–"

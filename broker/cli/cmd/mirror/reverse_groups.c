@@ -1,0 +1,87 @@
+/* The old primary's groups are deleted, so that the new mirror copies theirs (rule 14.12). Their
+ * offsets may also point into a diverged tail. */
+#include "broker/cli/cmd/group/group.h"
+#include "broker/cli/cmd/mirror/reverse.h"
+
+static void consider(struct cli_reversal *r, const struct cli_group *g, bool exists_here)
+{
+    size_t reversed = 0;
+    for (size_t i = 0; i < g->count; i++)
+        reversed += cli_mirror_topic(r->here->mirror, cli_mirror_text(r->here, g->rows[i].topic)) !=
+                    NULL;
+    if (reversed == 0 && !exists_here)
+        return;
+    if (reversed < g->count)
+        cli_reversal_leave_out(r, "group", g->id,
+                               "it also reads other topics on the old primary. Its offsets are "
+                               "copied once you delete it there");
+    else
+        (void)json_array_append_new(r->groups, json_string_nocheck(g->name));
+}
+
+int cli_reversal_find_groups(struct cli_reversal *r)
+{
+    struct cli_listed_group *listed = NULL;
+    size_t count = 0;
+    size_t selected = 0;
+    json_t *here = json_object();
+    (void)json_array_clear(r->groups);
+    cli_client_renew(&r->here->client);
+    cli_client_renew(&r->there->client);
+    int code = cli_groups_list(&r->here->client, &r->arena, &listed, &count);
+    for (size_t i = 0; i < count; i++)
+        (void)json_object_set_new_nocheck(here, cli_mirror_text(r->here, listed[i].group->group_id),
+                                          json_true());
+    if (code == CLI_OK)
+        code = cli_groups_list(&r->there->client, &r->arena, &listed, &count);
+    for (size_t i = 0; code == CLI_OK && i < count; i++) {
+        if (cli_reversal_selects(r->settings->groups, r->settings->exclude_groups,
+                                 listed[i].group->group_id))
+            listed[selected++] = listed[i];
+    }
+    struct cli_group *groups = cli_groups_load(&r->there->client, &r->arena, listed, selected,
+                                               false);
+    for (size_t i = 0; code == CLI_OK && i < selected; i++) {
+        const char *name = cli_mirror_text(r->here, groups[i].id);
+        if (groups[i].result == 0) {
+            consider(r, &groups[i], json_object_get(here, name) != NULL);
+            continue;
+        }
+        cli_error("%s: the old primary does not describe group %s. Repeat the command",
+                  r->here->what, name);
+        code = CLI_FAILED;
+    }
+    (void)cli_groups_free(groups, selected);
+    json_decref(here);
+    return code;
+}
+
+int cli_reversal_delete_groups(void *arg, struct kb_buf *ret_why)
+{
+    static const char what[] = "cannot delete a group on the old primary";
+    struct cli_reversal *r = arg;
+    struct cli_client *c = &r->there->client;
+    for (size_t i = json_array_size(r->groups); i-- > 0;) {
+        const char *name = json_string_value(json_array_get(r->groups, i));
+        struct cli_request request;
+        cli_client_renew(c);
+        int result = cli_group_delete(c, &r->arena, name, &request);
+        if (result == KW_NON_EMPTY_GROUP && !c->args->force) {
+            kb_buf_printf(ret_why,
+                          "waiting: group %s has members on the old primary. Stop them, or add "
+                          "--force to leave the group out",
+                          cli_mirror_text(r->here, kw_str_of(name)));
+            return CLI_WAITING;
+        }
+        if (result == KW_NON_EMPTY_GROUP)
+            cli_reversal_leave_out(r, "group", kw_str_of(name),
+                                   "it has members on the old primary. Its offsets are copied "
+                                   "once you delete it there");
+        else if (result < 0)
+            return cli_client_fail(c, what, &request);
+        else if (result != 0 && result != KW_GROUP_ID_NOT_FOUND)
+            return cli_kafka_fail(what, (int16_t)result, kw_str_null());
+        (void)json_array_remove(r->groups, i);
+    }
+    return CLI_OK;
+}

@@ -1,0 +1,241 @@
+/* What a reversal finds on both clusters, and the plan that it shows. */
+#include <sys/param.h>
+
+#include "broker/cli/cmd/mirror/reverse.h"
+
+enum { LOGS_MS = 10000 };
+
+static bool matches(const char *pattern, struct kw_str name, bool if_empty)
+{
+    struct kb_regex *regex = NULL;
+    struct kb_regex_error error = {0};
+    if (pattern == NULL || pattern[0] == '\0')
+        return if_empty;
+    bool found = kb_regex_compile(pattern, strlen(pattern), &regex, &error) == 0 &&
+                 kb_regex_match(regex, name.data, (size_t)name.size, NULL) == 1;
+    (void)kb_regex_free(regex);
+    return found;
+}
+
+bool cli_reversal_selects(const char *pattern, const char *excluded, struct kw_str name)
+{
+    return name.data != NULL && matches(pattern, name, true) && !matches(excluded, name, false);
+}
+
+void cli_reversal_leave_out(struct cli_reversal *r, const char *kind, struct kw_str name,
+                            const char *why)
+{
+    char *key = kb_asprintf("%s %s", kind, cli_mirror_text(r->here, name));
+    (void)json_object_set_new_nocheck(
+        r->left_out, key,
+        json_pack("{s:s, s:o, s:s}", "kind", kind, "name", cli_str_json(name), "reason", why));
+    (void)kb_free(key);
+}
+
+/* ---- the logs ---- */
+
+/* The names are those of r->topics from `first` on. */
+static int read_logs(struct cli_reversal *r, struct cli_mirror_run *side,
+                     Kvorum__MirrorTopicNames *names, size_t first)
+{
+    struct cli_client *c = &side->client;
+    Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
+    int code = CLI_OK;
+    request.action_case = KVORUM__MIRROR_REQUEST__ACTION_LOGS;
+    request.logs = names;
+    c->deadline_ms = cli_now_ms() + LOGS_MS;
+    size_t count = cli_client_refresh(c, NULL, 0) == 0 ? (size_t)c->metadata->brokers_count : 0;
+    struct cli_request *calls = kb_new_array(struct cli_request, count + 1);
+    const Kvorum__MirrorResponse **got = kb_calloc(count + 1, sizeof(void *));
+    for (size_t i = 0; i < count; i++)
+        calls[i] = (struct cli_request){.node_id = c->metadata->brokers[i].node_id,
+                                        .message = &request.base};
+    (void)cli_client_call(c, &r->arena, calls, count);
+    for (size_t i = 0; i < count && code == CLI_OK; i++) {
+        got[i] = calls[i].response;
+        if (got[i] != NULL && !cli_retriable(got[i]->error))
+            code = cli_kafka_check(side->what, (int16_t)got[i]->error, kw_str_of(got[i]->message));
+    }
+    for (size_t i = 0; i < names->n_names; i++) {
+        struct cli_reversed_topic *t = &r->topics[first + i];
+        *(side == r->here ? &t->here : &t->there) = kc_topic_logs_merge(&r->arena, got, count, i);
+    }
+    (void)kb_free(got);
+    (void)kb_free(calls);
+    return code;
+}
+
+static int survey_some(struct cli_reversal *r, size_t first)
+{
+    const Kvorum__MirrorStatus *m = r->here->mirror;
+    Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
+    Kvorum__MirrorTopicNames names = KVORUM__MIRROR_TOPIC_NAMES__INIT;
+    char *list[KC_REVERSAL_NAMES_MAX];
+    names.names = list;
+    names.n_names = MIN(m->n_topics - first, KC_REVERSAL_NAMES_MAX);
+    for (size_t i = 0; i < names.n_names; i++)
+        list[i] = m->topics[first + i]->name;
+    request.action_case = KVORUM__MIRROR_REQUEST__ACTION_FENCE;
+    request.fence = &names;
+    int code = r->fences ? cli_mirror_change(r->there, &request) : CLI_OK;
+    if (code == CLI_OK)
+        code = read_logs(r, r->there, &names, first);
+    return code == CLI_OK ? read_logs(r, r->here, &names, first) : code;
+}
+
+/* Returns what it waits for, or NULL. */
+static const char *plan_topic(struct cli_reversal *r, struct cli_reversed_topic *t,
+                              const Kvorum__MirrorTopicStatus *status)
+{
+    if (!t->here.complete || t->here.topic->partitions == 0)
+        return "has a partition without a leader here";
+    if (!t->there.complete)
+        return "has a partition without a leader on the old primary";
+    if (r->here->mirror->phase == CLI_MIRROR_ENDED &&
+        (t->here.topic->read_only || status->state != CLI_COPY_WRITABLE))
+        return "is being sealed here";
+    if (!t->there.topic->has_topic_id || t->there.topic->read_only)
+        return NULL;
+    if (r->fences && !t->there.topic->fenced)
+        return "still accepts writes on the old primary";
+    if (!t->here.topic->read_only)
+        t->plan = kc_reversal_plan(&r->arena, &t->there, &t->here, status->state_ms);
+    return r->arena.failed ? "has too many partitions" : NULL;
+}
+
+int cli_reversal_survey(void *arg, struct kb_buf *ret_why)
+{
+    struct cli_reversal *r = arg;
+    int code = CLI_OK;
+    if (!cli_mirror_reload(r->here)) {
+        kb_buf_append_str(ret_why, "waiting: no broker reports the state of the mirror");
+        return CLI_WAITING;
+    }
+    const Kvorum__MirrorStatus *m = r->here->mirror;
+    if (m == NULL || m->created_ms != r->settings->reverses_ms) {
+        cli_error("%s: the mirror was removed while this command waited", r->here->what);
+        return CLI_NOT_FOUND;
+    }
+    kb_arena_reset(&r->arena);
+    r->topics = kb_arena_new_array(&r->arena, struct cli_reversed_topic, m->n_topics);
+    for (size_t i = 0; i < m->n_topics && code == CLI_OK; i += KC_REVERSAL_NAMES_MAX)
+        code = survey_some(r, i);
+    for (size_t i = 0; i < m->n_topics && code == CLI_OK; i++) {
+        const char *why = plan_topic(r, &r->topics[i], m->topics[i]);
+        if (why == NULL)
+            continue;
+        kb_buf_printf(ret_why, "waiting: topic %s %s",
+                      cli_mirror_text(r->here, kw_str_of(m->topics[i]->name)), why);
+        code = CLI_WAITING;
+    }
+    return code;
+}
+
+/* ---- the check ---- */
+
+static int note_own_topics(struct cli_reversal *r)
+{
+    struct cli_client *c = &r->there->client;
+    cli_client_renew(c);
+    int code = cli_refresh_for(c, r->there->what, NULL, 0);
+    for (int32_t i = 0; code == CLI_OK && i < c->metadata->topics_count; i++) {
+        const struct kw_metadata_response_topic *t = &c->metadata->topics[i];
+        if (!t->is_internal &&
+            cli_reversal_selects(r->settings->topics, r->settings->exclude_topics, t->name) &&
+            cli_mirror_topic(r->here->mirror, cli_mirror_text(r->here, t->name)) == NULL)
+            cli_reversal_leave_out(r, "topic", t->name,
+                                   "it has no copy here, and stays writable on the old primary");
+    }
+    return code;
+}
+
+static int judge(struct cli_reversal *r, const Kvorum__MirrorCheckResponse *found)
+{
+    size_t errors = 0;
+    size_t visible = 0;
+    if (!kw_str_is(kw_str_of(found->cluster_id), r->settings->source_cluster_id)) {
+        cli_error("%s: the old primary finds another cluster at %s. Give this one's with --address",
+                  r->here->what, r->settings->source);
+        return CLI_FAILED;
+    }
+    for (size_t i = 0; i < found->n_topics; i++)
+        visible += found->topics[i]->name != NULL &&
+                   cli_mirror_topic(r->here->mirror, found->topics[i]->name) != NULL;
+    for (size_t i = 0; i < found->n_findings; i++) {
+        bool is_error = found->findings[i]->error ||
+                        kw_str_is(kw_str_of(found->findings[i]->kind), "unreadable");
+        errors += is_error;
+        if (is_error)
+            cli_error("the new mirror: %.*s", CLI_STR(kw_str_of(found->findings[i]->text)));
+    }
+    if (visible < r->here->mirror->n_topics) {
+        cli_error("the new mirror sees %zu of %zu topics. Grant its user Read and DescribeConfigs "
+                  "on them here",
+                  visible, r->here->mirror->n_topics);
+        errors++;
+    }
+    if (errors == 0 || r->here->args->force)
+        return note_own_topics(r);
+    cli_error("%s: the old primary could not copy everything. Correct that, or add --force",
+              r->here->what);
+    return CLI_FAILED;
+}
+
+int cli_reversal_check(struct cli_reversal *r)
+{
+    const Kvorum__MirrorCheckResponse *found = NULL;
+    int code = cli_mirror_check(r->there, r->settings, &found);
+    if (code == CLI_OK)
+        return judge(r, found);
+    cli_error("the old primary must copy from this cluster. Its brokers connect to %s, with their "
+              "file %s.properties. For another address, add --address",
+              r->settings->source, r->here->name);
+    return code;
+}
+
+/* ---- printing ---- */
+
+static const char *action_of(const struct cli_reversed_topic *t)
+{
+    if (!t->there.topic->has_topic_id)
+        return "create";
+    if (t->plan.replaced != NULL)
+        return "replace";
+    return t->plan.trashed > 0 ? "truncate" : "keep";
+}
+
+json_t *cli_reversal_rows(const struct cli_reversal *r)
+{
+    const Kvorum__MirrorStatus *m = r->here->mirror;
+    json_t *rows = json_array();
+    for (size_t i = 0; i < m->n_topics; i++) {
+        const struct kc_reversal *p = &r->topics[i].plan;
+        bool known = p->rewind.has_topic_id;
+        cli_row_add(rows, "{s:o, s:s, s:o, s:I, s:o, s:o}", "name",
+                    cli_text_json(m->topics[i]->name), "action", action_of(&r->topics[i]),
+                    "kept_records", cli_number_json(known, p->kept), "trashed_records",
+                    (json_int_t)p->trashed, "missing_records", cli_number_json(known, p->missing),
+                    "reason", cli_text_json(p->replaced));
+    }
+    return rows;
+}
+
+void cli_reversal_print(const struct cli_reversal *r, json_t *rows)
+{
+    static const struct cli_column columns[] = {{"TOPIC", "name", cli_cell_escaped},
+                                                {"ACTION", "action"},
+                                                {">KEPT", "kept_records"},
+                                                {">TO TRASH", "trashed_records"},
+                                                {">TO COPY", "missing_records"},
+                                                {"REASON", "reason", .absent = ""},
+                                                {NULL}};
+    const struct cli_args *args = r->here->args;
+    if (args->json)
+        return;
+    cli_say(args, "The old primary (%s) will refuse writes to these topics, and copy them from %s:",
+            r->there->args->bootstrap, r->settings->source);
+    cli_rows_print(args, json_incref(rows), columns);
+    for (size_t i = 0; i < json_array_size(r->groups); i++)
+        cli_say(args, "group %s: its offsets there are replaced by those here",
+                json_string_value(json_array_get(r->groups, i)));
+}
