@@ -41,6 +41,8 @@ REMEDIES = {
         "the source has lost records": "mirror/test_halts.py::test_a_source_that_lost_records"},
     "mirror promote": {
         "a write to a copy": "mirror/test_migration.py::test_a_secured_migration_with_a_broker_killed_on_each_side"},
+    "mirror reverse": {
+        "an unfinished reversal": "mirror/test_standby.py::test_a_planned_switch_waits_and_can_be_given_up"},
     "mirror recopy": {
         "a lost object of a tiered copy": "mirror/test_storage.py::test_a_lost_object_is_copied_again",
         "a gap": "mirror/test_halts.py::test_records_that_the_source_deleted_too_early",

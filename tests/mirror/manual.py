@@ -13,8 +13,7 @@ def steps(heading: str, target: Cluster, source: Cluster, address: str | None = 
     """`address` is where the mirror reaches the source, if not at its usual listener."""
     flags = source.credentials.command_flags()
     return Steps(target, heading, {"-b kafka-1:9092": f"-b {source.bootstrap()}", "kafka-1:9092": address or source.bootstrap(),
-                                   "--command-config kafka-admin.properties": " ".join(flags),
-                                   "primary-1:9092": source.bootstrap(), "standby-1:9092": target.bootstrap()})
+                                   "--command-config kafka-admin.properties": " ".join(flags)})
 
 
 def secrets(source: Cluster, address: str) -> dict[str, str]:

@@ -2,9 +2,11 @@
 import pytest
 from manual import Steps
 from page import commands_run, read_page
+from pairs import StandbySteps
 
 
 @pytest.mark.after_all
-def test_every_command_of_the_page_was_run():
-    assert [(heading, command) for heading, commands in read_page(Steps.page).items() for index, command in enumerate(commands)
+@pytest.mark.parametrize("page", [Steps.page, StandbySteps.page], ids=lambda page: page.stem)
+def test_every_command_of_the_page_was_run(page):
+    assert [(heading, command) for heading, commands in read_page(page).items() for index, command in enumerate(commands)
             if (heading, index) not in commands_run] == []
