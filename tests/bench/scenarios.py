@@ -6,6 +6,7 @@ from functools import partial
 import cloud
 import disturbances
 import groups
+import idle
 import mirrors
 import moves
 import production
@@ -17,6 +18,7 @@ import tiering
 import tls
 import transactions
 import two_volumes
+from contestants import ONE_NODE
 from light import BATCHES, LARGE, PACED, SINGLE
 
 
@@ -133,6 +135,8 @@ SCENARIOS = [
              ("kvorum",), production.SETTINGS),
     Scenario("production-1", "production", "The same on one node", production.run, PRODUCTION_ROWS,
              settings=production.SINGLE_SETTINGS, warm=production.warm),
+    Scenario("idle", "production", "50,000 idle partitions on one node", idle.run, [Row("percent", "% of a core", True)],
+             ("kvorum",), idle.SETTINGS | ONE_NODE),
     isolation("dd", "Beside dd", disturbances.beside_dd, "one partition's rate"),
     isolation("catch-up", "While a replica catches up", disturbances.catch_up),
     Scenario("move", "isolation", "During a throttled move", moves.throttled,
