@@ -114,6 +114,7 @@ static struct srv_conn *carrier_new(struct srv_relay *r)
     static const struct kb_conn_options options = {.send_high_bytes = UINT32_MAX};
     struct srv_conn *c = srv_conn_new(r->thread->net, &options, r->transport);
     c->relay = r;
+    c->carries_client = r->of_client;
     c->stream.state = r->stream.state;
     srv_conn_set_handler(&c->base, &handler, r);
     if (srv_conn_attach(c, r->stream.fd) < 0) {

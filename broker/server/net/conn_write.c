@@ -1,4 +1,6 @@
 #include <event2/event.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
 #include <sys/uio.h>
 
 #include "broker/server/net/private.h"
@@ -514,12 +516,28 @@ size_t srv_conn_buffer_bytes_expected(const struct srv_conn *c)
     return c->transport->sendfile != NULL ? 0 : WINDOW_SHORT_BYTES;
 }
 
+/* The kernel would take megabytes for a client that asks without reading, so the loop would build
+ * hundreds of responses for it before it noticed. One that reads first never meets this limit. */
+static void limit_kernel_output(struct srv_conn *c)
+{
+    enum { BYTES_MIN = 32 << 10, BYTES_MAX = 1 << 30 };
+    if ((c->options.answers == NULL && !c->carries_client) || c->writing_on)
+        return;
+    int bytes = c->unsent_bytes_max > 0 ? c->unsent_bytes_max : BYTES_MIN;
+    while (bytes < BYTES_MAX && (uint64_t)bytes < 2 * c->queued_bytes)
+        bytes *= 2;
+    if (bytes != c->unsent_bytes_max)
+        (void)setsockopt(c->stream.fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
+    c->unsent_bytes_max = bytes;
+}
+
 void srv_conn_flush(struct srv_conn *c)
 {
     uint64_t before = c->queued_bytes;
     enum step r = STEP_ON;
     if (c->waiting_disk)
         return;
+    limit_kernel_output(c);
     while (r == STEP_ON && c->queued_bytes > 0 && before - c->queued_bytes < FLUSH_BYTES_MAX) {
         if (c->window == NULL && !is_sent_as_file(c, &c->out.slices[c->out_head]))
             r = send_gathered(c);

@@ -115,6 +115,8 @@ struct srv_conn {
      */
     struct kb_block *window;
     size_t window_sent;
+    bool carries_client;  /* a carrier has no options to tell that */
+    int unsent_bytes_max; /* TCP_NOTSENT_LOWAT; 0 until it is set */
 
     /* Dialling. */
     char *host;

@@ -50,6 +50,7 @@ bool srv_proxy_try_start(struct srv_conn *c)
     r->thread = least_loaded(c->net->threads, r->proxy.is_link);
     r->thread->relays[r->proxy.is_link]++;
     r->transport = c->transport;
+    r->of_client = !r->proxy.is_link;
     r->stream = c->stream;
     STAILQ_INIT(&r->shared.arrivals);
     STAILQ_INIT(&r->proxy.arrivals);

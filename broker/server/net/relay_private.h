@@ -46,6 +46,7 @@ struct srv_relay {
     struct srv_net_thread *thread;
     const struct srv_transport *transport;
     struct srv_stream stream; /* the thread closes the socket; the loop releases the state */
+    bool of_client;           /* when the relay began */
     _Atomic size_t ahead_bytes;
 
     struct { /* under thread->lock */
