@@ -12,6 +12,7 @@ enum {
     WINDOW_MAX = 16,
     WINDOW_PARTS = 4, /* a request costs a server about as much as sending 2 MB */
     UNREAD_MS = 5000,
+    UNREAD_IDLE_MS = 300000, /* while there is room; the default of max.poll.interval.ms */
     THROTTLE_BURST_US = 100000,
 };
 
@@ -147,8 +148,7 @@ static bool may_evict(const struct cache_extent *e, uint64_t now_ms)
     return e->ready && (!e->unread || now_ms >= e->used_ms + UNREAD_MS);
 }
 
-/* Until so many more bytes fit, or nothing else may go. */
-static void evict(struct cache_extents *x, size_t bytes)
+static void evict_some(struct cache_extents *x, size_t bytes, bool unread)
 {
     uint64_t now_ms = node_now(x->cache->node);
     struct cache_extent *e = NULL;
@@ -157,9 +157,17 @@ static void evict(struct cache_extents *x, size_t bytes)
     {
         if (x->bytes + bytes <= x->limit_bytes)
             break;
-        if (may_evict(e, now_ms))
+        if (e->unread == unread && may_evict(e, now_ms))
             drop(e);
     }
+}
+
+/* Until so many more bytes fit, or nothing else may go. A fast reader replaces what it has read
+ * before what a slow one has yet to read. */
+static void evict(struct cache_extents *x, size_t bytes)
+{
+    evict_some(x, bytes, false);
+    evict_some(x, bytes, true);
 }
 
 static size_t throttled_bytes(const struct cache_extents *x)
@@ -334,7 +342,8 @@ bool cache_extents_expire(struct cache_extents *x)
             continue;
         if (now_ms < e->used_ms + CACHE_IDLE_MS)
             break;
-        drop(e);
+        if (!e->unread || now_ms >= e->used_ms + UNREAD_IDLE_MS)
+            drop(e);
     }
     return !TAILQ_EMPTY(&x->by_use);
 }
