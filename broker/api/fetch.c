@@ -1,27 +1,30 @@
-/* Fetch: partitions are read one after the other against the limits; too little data parks the
- * request until a high watermark moves or its time is up. */
+/* Fetch: a round reads the session's due partitions one after the other against the limits. Too
+ * little data parks the request until a partition changes or its time is up. */
 #include "broker/api/access/access.h"
 #include "broker/api/fetch_session.h"
 #include "broker/api/leader_wait.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/request/isolation.h"
 #include "broker/node/partition/offsets.h"
+#include "broker/node/request/pressure.h"
 #include "broker/node/request/quota.h"
 
 enum {
     NO_MEMORY_RETRY_MS = 50,
     DOWNLOAD_RETRY_MS = 100, /* only a read repeats a download that has failed */
     SLICE_BYTES = 8 << 20,
+    WIDE_PARTITIONS = 256,
+    SLOW_CONSUMER_MS = 4000, /* a full cache keeps an unread download only a little longer */
 };
 
 struct fetch_op;
 
 struct fetch_item {
     struct node_read_op read;
-    struct node_fetch_wait wait;
+    struct fetch_item *next; /* in its list */
     struct fetch_op *op;
     struct fetch_partition *session;
-    bool wanted; /* part of the answer */
+    bool served; /* the answer has records of it */
     bool moved;  /* the answer names the newest leader */
     int32_t leader_id;
     int32_t leader_epoch;
@@ -33,16 +36,18 @@ struct fetch_op {
     struct kw_fetch_request *req;
     struct api_leader_wait leaders;
     struct fetch_session *session;
-    struct fetch_item *items;
-    size_t count;
-    size_t at; /* item being read */
+    struct node_waiting waiting;
+    struct fetch_item *items; /* of this round's partitions that stay due, the last one first */
+    struct fetch_item *spare;
+    size_t count; /* of items */
     size_t bytes;
     size_t bytes_max;
     bool any_data;
     bool over_quota;  /* it gets no records */
     bool no_memory;   /* for something that could be read */
     bool downloading; /* a partition's records are on their way from the bucket */
-    bool answer_now;  /* an error, a divergence, or more than it can carry */
+    bool more;        /* there is more than it can carry */
+    bool answer_now;  /* an error, a divergence or a redirection */
     bool reading;     /* a read is under way */
     bool in_loop;
     bool parked;
@@ -90,12 +95,28 @@ static bool fill_aborted(struct fetch_item *it, struct kw_fetch_response_partiti
     return true;
 }
 
+static void note_sent(const struct fetch_item *it)
+{
+    it->session->sent_hw = it->read.high_watermark;
+    it->session->sent_last_stable = it->read.last_stable_offset;
+    it->session->sent_log_start = it->read.log_start_offset;
+}
+
+static void fill_quiet(const struct fetch_op *op, const struct fetch_partition *p,
+                       struct kw_fetch_response_partition *w)
+{
+    static const struct kb_chain no_records;
+    w->high_watermark = p->sent_hw;
+    w->last_stable_offset = p->sent_last_stable;
+    w->log_start_offset = p->sent_log_start;
+    w->aborted_transactions_count = op->req->isolation_level == 1 ? 0 : -1;
+    w->records_chain = &no_records;
+}
+
 static void fill_partition(struct fetch_item *it, struct kw_fetch_response_partition *w)
 {
     const struct fetch_op *op = it->op;
     int16_t version = op->rq->header.api_version;
-    kw_fetch_response_partition_init(w);
-    w->partition_index = it->session->index;
     w->error_code = (int16_t)it->read.error;
     if (it->read.error == KW_KAFKA_STORAGE_ERROR && version <= 5)
         w->error_code = KW_NOT_LEADER_OR_FOLLOWER;
@@ -111,128 +132,136 @@ static void fill_partition(struct fetch_item *it, struct kw_fetch_response_parti
         w->current_leader.leader_epoch = it->leader_epoch;
     }
     w->preferred_read_replica = it->nearest;
-    w->records_chain = &it->read.records;
-    it->session->sent_hw = it->read.high_watermark;
-    it->session->sent_log_start = it->read.log_start_offset;
+    note_sent(it);
 }
 
 /* Incremental answers name only what changed. The last stable offset moves only with the high
  * watermark or the log start offset. */
-static bool is_news(const struct fetch_op *op, const struct fetch_item *it)
+static bool is_news(const struct fetch_item *it)
 {
-    return !op->session->incremental || it->read.error != KW_NONE || it->read.records.size > 0 ||
-           it->nearest >= 0 || it->read.diverging_epoch >= 0 ||
-           it->read.high_watermark != it->session->sent_hw ||
+    return it->read.error != KW_NONE || it->read.records.size > 0 || it->nearest >= 0 ||
+           it->read.diverging_epoch >= 0 || it->read.high_watermark != it->session->sent_hw ||
            it->read.log_start_offset != it->session->sent_log_start;
 }
 
-static bool same_topic(const struct kw_fetch_response_topic *t, const struct fetch_partition *p)
+/* A full response lists all partitions in the request's order. after is NULL for the first. */
+static struct fetch_partition *next_listed(const struct fetch_session *s,
+                                           const struct fetch_partition *after)
 {
-    return p->topic.data != NULL ? kw_str_equal(t->topic, p->topic)
-                                 : kb_uuid_equal(&t->topic_id, &p->topic_id);
+    if (!s->incremental)
+        return after != NULL ? after->hh.next : s->map;
+    struct fetch_partition *p = after != NULL ? TAILQ_NEXT(after, order) : TAILQ_FIRST(&s->due);
+    while (p != NULL && !is_news(p->item))
+        p = TAILQ_NEXT(p, order);
+    return p;
 }
 
-/* Neighbours of one topic share an entry. */
-static bool build(struct fetch_op *op, struct kw_fetch_response *resp)
+/* Neighbours of one topic share an entry. Moves the records to chains, one for each item. */
+static bool build(struct fetch_op *op, struct kb_chain *chains, struct kw_fetch_response *resp)
 {
     struct node_request *rq = op->rq;
-    struct kw_fetch_response_partition *parts =
-        api_new_array(rq, struct kw_fetch_response_partition, op->count);
-    size_t used = 0;
-    resp->responses = api_new_array(rq, struct kw_fetch_response_topic, op->count);
-    if (resp->responses == NULL || parts == NULL)
+    const struct fetch_session *s = op->session;
+    size_t count = s->incremental ? op->count : s->count;
+    struct kw_fetch_response_partition *w = api_new_array(rq, struct kw_fetch_response_partition,
+                                                          count);
+    struct kw_fetch_response_topic *t = NULL;
+    const struct fetch_partition *last = NULL;
+    resp->responses = api_new_array(rq, struct kw_fetch_response_topic, count);
+    if (resp->responses == NULL || w == NULL)
         return false;
-    for (size_t i = 0; i < op->count; i++) {
-        struct fetch_item *it = &op->items[i];
-        struct kw_fetch_response_topic *t = resp->responses_count > 0
-                                                ? &resp->responses[resp->responses_count - 1]
-                                                : NULL;
-        if (!is_news(op, it))
-            continue;
-        if (t == NULL || !same_topic(t, it->session)) {
+    for (const struct fetch_partition *p = NULL; (p = next_listed(s, last)) != NULL;
+         last = p, w++) {
+        struct fetch_item *it = p->item;
+        if (last == NULL || !kb_uuid_equal(&last->key.topic_id, &p->key.topic_id)) {
             t = &resp->responses[resp->responses_count++];
-            KB_ASSERT(t != NULL);
             kw_fetch_response_topic_init(t);
-            t->topic_id = it->session->topic_id;
-            if (it->session->topic.data != NULL)
-                t->topic = it->session->topic;
-            t->partitions = &parts[used];
+            if (s->uses_ids)
+                t->topic_id = p->key.topic_id;
+            else
+                t->topic = fetch_partition_topic(p);
+            t->partitions = w;
         }
-        fill_partition(it, &parts[used]);
-        if (!fill_aborted(it, &parts[used++]))
-            return false;
         t->partitions_count++;
+        kw_fetch_response_partition_init(w);
+        w->partition_index = p->key.index;
+        if (it == NULL) {
+            fill_quiet(op, p, w);
+            continue;
+        }
+        fill_partition(it, w);
+        *chains = it->read.records;
+        it->read.records = (struct kb_chain){0};
+        it->served = chains->size > 0;
+        w->records_chain = chains++;
+        if (!fill_aborted(it, w))
+            return false;
         if (it->moved && rq->header.api_version >= 16 && resp->node_endpoints_count == 0)
             add_endpoints(rq, resp);
     }
     return true;
 }
 
-/* What the request's arena does not free. */
+static void drop_last_item(struct fetch_op *op)
+{
+    struct fetch_item *it = op->items;
+    node_read_cancel(&it->read);
+    node_read_release(&it->read);
+    it->session->item = NULL;
+    op->items = it->next;
+    op->count--;
+    it->next = op->spare;
+    op->spare = it;
+}
+
+static void drop_items(struct fetch_op *op)
+{
+    while (op->items != NULL)
+        drop_last_item(op);
+}
+
+/* What the request's arena does not free, except for the session. */
 static void op_release(struct fetch_op *op)
 {
-    for (size_t i = 0; i < op->count; i++) {
-        node_read_cancel(&op->items[i].read);
-        node_fetch_wait_remove(&op->items[i].wait);
-        node_read_release(&op->items[i].read);
-    }
+    drop_items(op);
+    node_waiting_end(&op->waiting);
     op->timer = kb_timer_free(op->timer);
-    if (op->session != NULL)
-        fetch_session_done(op->rq->node, op->session);
-    op->session = NULL;
-    op->count = 0;
+    op->session->on_change = NULL;
+    op->rq->op = NULL;
+    op->rq->cancel = NULL;
 }
 
-static void rotate_and_detach(struct fetch_op *op, struct kb_chain *chains)
+static void rotate_served(struct fetch_op *op)
 {
-    for (size_t i = 0; i < op->count; i++) {
-        if (op->items[i].read.records.size > 0)
-            fetch_session_rotate(op->session, op->items[i].session);
-        chains[i] = op->items[i].read.records;
-        op->items[i].read.records = (struct kb_chain){0};
-        node_read_release(&op->items[i].read);
+    struct fetch_partition *next = TAILQ_FIRST(&op->session->due);
+    for (size_t i = 0; i < op->count && next != NULL; i++) {
+        struct fetch_partition *p = next;
+        next = TAILQ_NEXT(p, order);
+        if (p->item->served)
+            fetch_session_rotate(op->session, p);
     }
 }
 
-static void repoint(struct kw_fetch_response *resp, struct fetch_op *op, struct kb_chain *chains)
-{
-    for (int32_t i = 0; i < resp->responses_count; i++) {
-        for (int32_t k = 0; k < resp->responses[i].partitions_count; k++) {
-            struct kw_fetch_response_partition *w = &resp->responses[i].partitions[k];
-            struct fetch_item *it =
-                (struct fetch_item *)((char *)(uintptr_t)w->records_chain -
-                                      offsetof(struct fetch_item, read.records));
-            w->records_chain = &chains[it - op->items];
-        }
-    }
-}
-
+/* Each due partition has an item, unless the arena is full. */
 static void answer(struct fetch_op *op)
 {
     struct node_request *rq = op->rq;
+    struct node *n = rq->node;
+    struct fetch_session *session = op->session;
     struct kw_fetch_response resp;
     size_t count = op->count;
-    kw_fetch_response_init(&resp);
-    resp.session_id = op->session->id;
-    if (!build(op, &resp)) {
-        op_release(op);
-        node_request_reject_no_memory(rq);
-        return;
-    }
     struct kb_chain *chains = kb_new_array(struct kb_chain, count);
-    repoint(&resp, op, chains);
-    rotate_and_detach(op, chains);
-    rq->op = NULL;
-    rq->cancel = NULL;
-    for (size_t i = 0; i < count; i++)
-        node_fetch_wait_remove(&op->items[i].wait);
-    /* Topic names belong to the session: encode before it is given back. */
-    struct fetch_session *session = op->session;
-    struct node *n = rq->node;
-    op->session = NULL;
-    op->timer = kb_timer_free(op->timer);
-    node_request_respond(rq, &resp);
-    fetch_session_done(n, session);
+    kw_fetch_response_init(&resp);
+    /* If the session was evicted meanwhile, the client's next request finds that out. */
+    resp.session_id = session->incremental ? op->req->session_id : session->id;
+    bool built = build(op, chains, &resp);
+    rotate_served(op);
+    node_request_note_left_out(rq, op->downloading);
+    op_release(op);
+    if (built)
+        node_request_respond(rq, &resp);
+    else
+        node_request_reject_no_memory(rq);
+    fetch_session_done(n, session); /* only now, because it owns the topic names */
     for (size_t i = 0; i < count; i++)
         kb_chain_release(&chains[i]);
     (void)kb_free(chains);
@@ -248,8 +277,7 @@ static void park(struct fetch_op *op, uint64_t deadline_ms)
 {
     struct node *n = op->rq->node;
     uint64_t now_ms = node_now(n);
-    for (size_t i = 0; i < op->count; i++)
-        node_read_release(&op->items[i].read);
+    drop_items(op);
     op->parked = true;
     uint64_t wait_ms = op->stale || deadline_ms <= now_ms ? 0 : deadline_ms - now_ms;
     if (op->downloading && wait_ms > DOWNLOAD_RETRY_MS)
@@ -260,19 +288,24 @@ static void park(struct fetch_op *op, uint64_t deadline_ms)
 }
 
 /* A fetch that has nothing else waits for the bucket as it would for a disk, whatever its own
- * limits. One that has records is sent without those of the bucket, which the next one gets. */
+ * limits. One that has records is sent without those of the bucket, which the next one gets.
+ * A slow consumer may always return after the cache has evicted them, so it waits the second time.
+ */
 static void round_over(struct fetch_op *op)
 {
-    const struct node_request *rq = op->rq;
+    struct node_request *rq = op->rq;
+    const struct fetch_session *s = op->session;
     uint64_t deadline_ms = op->deadline_ms;
     bool enough = op->bytes >= (size_t)(op->req->min_bytes > 0 ? op->req->min_bytes : 0) ||
-                  op->req->max_wait_ms <= 0;
-    if (op->downloading && op->bytes == 0) {
+                  op->req->max_wait_ms <= 0 || op->more;
+    if (op->downloading &&
+        ((op->bytes == 0 && !op->more) || node_request_left_out_ms(rq) >= SLOW_CONSUMER_MS)) {
         deadline_ms = rq->received_us / 1000 + rq->node->config.tier.fetch_max_wait_ms;
         enough = false;
     }
-    if (enough || op->answer_now || op->count == 0 || node_now(rq->node) >= deadline_ms ||
-        rq->node->state == NODE_STOPPING)
+    if (enough || op->answer_now || s->count == 0 || s->dropped ||
+        node_now(rq->node) >= deadline_ms || rq->node->state == NODE_STOPPING ||
+        !node_waiting_admit(&op->waiting, rq, s->charged_bytes, deadline_ms))
         answer(op);
     else
         park(op, deadline_ms);
@@ -298,9 +331,26 @@ static bool show_end_if_isolated(struct fetch_item *it)
     return true;
 }
 
+/* Whether another read would give the same result until the partition wakes its waits. */
+static bool is_at_end(const struct fetch_item *it)
+{
+    const struct node_read_op *read = &it->read;
+    return it->session->wait.registered && read->error == KW_NONE && read->diverging_epoch < 0 &&
+           it->nearest < 0 && read->records.size == 0 &&
+           read->offset == (read->read_committed ? read->last_stable_offset : read->high_watermark);
+}
+
 static void item_done(struct fetch_item *it)
 {
     struct fetch_op *op = it->op;
+    KB_ASSERT(it == op->items);
+    /* A full response also lists the quiet partitions. */
+    if (is_at_end(it) && (!op->session->incremental || !is_news(it))) {
+        note_sent(it);
+        fetch_session_set_quiet(op->session, it->session);
+        drop_last_item(op);
+        return;
+    }
     if (it->read.records.size > 0)
         node_isolated_fetch_progressed(op->rq);
     if (it->read.error == KW_NOT_LEADER_OR_FOLLOWER && !show_end_if_isolated(it))
@@ -309,9 +359,9 @@ static void item_done(struct fetch_item *it)
     op->any_data = op->any_data || it->read.records.size > 0;
     op->no_memory = op->no_memory || it->read.no_memory;
     op->downloading = op->downloading || it->read.downloading;
-    if (it->read.error != KW_NONE || it->read.diverging_epoch >= 0 || it->read.more)
+    if (it->read.error != KW_NONE || it->read.diverging_epoch >= 0)
         op->answer_now = true;
-    op->at++;
+    op->more = op->more || it->read.more;
 }
 
 static void on_read(struct node_read_op *read)
@@ -327,8 +377,9 @@ static void on_read(struct node_read_op *read)
 static void name_leader(struct fetch_item *it)
 {
     struct node *n = it->op->rq->node;
-    const struct meta_topic *t = api_topic(it->op->rq, it->session->topic, &it->session->topic_id);
-    const struct meta_partition *m = meta_topic_partition(t, it->session->index);
+    const struct meta_topic *t = api_topic(it->op->rq, fetch_partition_topic(it->session),
+                                           &it->session->key.topic_id);
+    const struct meta_partition *m = meta_topic_partition(t, it->session->key.index);
     if (m == NULL || m->leader < 0 || node_leader_dead(n, m->leader))
         return;
     it->moved = true;
@@ -339,22 +390,24 @@ static void name_leader(struct fetch_item *it)
 static enum kw_error find_partition(struct fetch_item *it)
 {
     struct node *n = it->op->rq->node;
-    const struct fetch_partition *s = it->session;
-    const struct meta_topic *t = api_topic(it->op->rq, s->topic, &s->topic_id);
-    if (t == NULL && s->topic.data == NULL)
+    struct fetch_partition *s = it->session;
+    const struct kw_str name = fetch_partition_topic(s);
+    node_fetch_wait_remove(&s->wait);
+    const struct meta_topic *t = api_topic(it->op->rq, name, &s->key.topic_id);
+    if (t == NULL && name.data == NULL)
         return KW_UNKNOWN_TOPIC_ID;
     /* On every read, so that a revocation also ends sessions and waiting fetches. */
     if (node_request_is_restricted(it->op->rq) &&
         !node_authorize(it->op->rq, KW_ACL_READ, KW_ACL_TOPIC,
-                        t != NULL ? kw_str_of(t->name) : s->topic))
+                        t != NULL ? kw_str_of(t->name) : name))
         return KW_TOPIC_AUTHORIZATION_FAILED;
-    if (meta_topic_partition(t, s->index) == NULL)
+    if (meta_topic_partition(t, s->key.index) == NULL)
         return api_no_partition(n);
-    it->read.partition = node_partition_find(n, &t->id, s->index);
+    it->read.partition = node_partition_find(n, &t->id, s->key.index);
     if (it->read.partition == NULL)
-        return api_no_replica(n, t, s->index);
+        return api_no_replica(n, t, s->key.index);
     /* Before it is read: other partitions may take long, and this one may move or go meanwhile. */
-    node_fetch_wait_add(it->read.partition, &it->wait);
+    node_fetch_wait_add(it->read.partition, &s->wait);
     return KW_NONE;
 }
 
@@ -384,7 +437,6 @@ static void start_read(struct fetch_item *it)
     struct fetch_op *op = it->op;
     size_t left = op->bytes < op->bytes_max ? op->bytes_max - op->bytes : 0;
     size_t max = it->session->max_bytes > 0 ? (size_t)it->session->max_bytes : 0;
-    node_read_release(&it->read);
     it->read = (struct node_read_op){
         .offset = it->session->offset,
         .max_bytes = (uint32_t)(max < left ? max : left),
@@ -421,20 +473,62 @@ static void resume(struct node_request *rq)
     run(rq->op);
 }
 
+/* NULL at the end of the round. */
+static struct fetch_partition *next_due(const struct fetch_op *op)
+{
+    return op->items != NULL ? TAILQ_NEXT(op->items->session, order)
+                             : TAILQ_FIRST(&op->session->due);
+}
+
+/* False if the arena is full. */
+static bool add_item(struct fetch_op *op, struct fetch_partition *p)
+{
+    struct fetch_item *it = op->spare != NULL ? op->spare
+                                              : kb_arena_new(&op->rq->arena, struct fetch_item);
+    if (it == NULL)
+        return false;
+    op->spare = it->next;
+    it->op = op;
+    it->session = p;
+    it->next = op->items;
+    op->items = p->item = it;
+    op->count++;
+    return true;
+}
+
 static void run(struct fetch_op *op)
 {
-    size_t items_end = op->at + NODE_SLICE_ITEMS;
     size_t bytes_end = op->bytes + SLICE_BYTES;
     op->in_loop = true;
-    while (op->at < op->count && !op->reading && op->at < items_end && op->bytes < bytes_end)
-        start_read(&op->items[op->at]);
+    for (int i = 0; i < NODE_SLICE_ITEMS && !op->reading && op->bytes < bytes_end; i++) {
+        struct fetch_partition *p = next_due(op);
+        if (p == NULL || !add_item(op, p))
+            break;
+        start_read(p->item);
+    }
     op->in_loop = false;
     if (op->reading)
         return;
-    if (op->at < op->count)
+    if (op->rq->arena.failed)
+        answer(op);
+    else if (next_due(op) != NULL)
         node_request_yield(op->rq, resume);
     else
         round_over(op);
+}
+
+static void start_round(struct node_request *rq)
+{
+    struct fetch_op *op = rq->op;
+    op->stale = false;
+    op->bytes = 0;
+    op->any_data = false;
+    op->no_memory = false;
+    op->downloading = false;
+    op->more = false;
+    op->answer_now = false;
+    fetch_session_refresh(op->session, rq, op->leaders.from_follower);
+    run(op);
 }
 
 /* Something moved, or the time is up: look again. */
@@ -444,29 +538,26 @@ static void on_timer(void *arg)
     if (!op->parked)
         return;
     op->parked = false;
-    op->stale = false;
-    for (size_t i = 0; i < op->count; i++)
-        node_fetch_wait_remove(&op->items[i].wait);
-    op->at = 0;
-    op->bytes = 0;
-    op->any_data = false;
-    op->no_memory = false;
-    op->downloading = false;
-    op->answer_now = false;
-    run(op);
+    /* One record may wake many fetches whose responses list all their partitions. */
+    if (!op->session->incremental && op->session->count > WIDE_PARTITIONS)
+        node_request_yield(op->rq, start_round);
+    else
+        start_round(op->rq);
 }
 
-static void on_wake(struct node_fetch_wait *w)
+static void on_change(void *arg)
 {
-    struct fetch_item *it = (struct fetch_item *)((char *)w - offsetof(struct fetch_item, wait));
-    it->op->stale = true;
-    if (it->op->parked)
-        kb_timer_arm(it->op->timer, 0);
+    struct fetch_op *op = arg;
+    if (op->parked && !op->stale)
+        kb_timer_arm(op->timer, 0);
+    op->stale = true;
 }
 
 static void cancel(struct node_request *rq)
 {
-    op_release(rq->op);
+    struct fetch_op *op = rq->op;
+    op_release(op);
+    fetch_session_done(rq->node, op->session);
     node_request_free(rq);
 }
 
@@ -493,7 +584,6 @@ static void serve(void *arg)
     struct fetch_op *op = arg;
     struct node_request *rq = op->rq;
     struct node *n = rq->node;
-    struct fetch_partition *p = NULL;
     enum kw_error error = fetch_session_open(rq, op->req, &op->session);
     if (error == KW_UNKNOWN_SERVER_ERROR) {
         node_request_reject_no_memory(rq);
@@ -503,19 +593,8 @@ static void serve(void *arg)
         top_error(rq, error);
         return;
     }
-    op->items = api_new_array(rq, struct fetch_item, op->session->count);
-    if (op->items == NULL) {
-        op_release(op);
-        node_request_reject_no_memory(rq);
-        return;
-    }
-    TAILQ_FOREACH(p, &op->session->partitions, order)
-    {
-        struct fetch_item *it = &op->items[op->count++];
-        it->op = op;
-        it->session = p;
-        it->wait.fn = on_wake;
-    }
+    op->session->on_change = on_change;
+    op->session->arg = op;
     uint32_t wait_ms = op->req->max_wait_ms > 0 ? (uint32_t)op->req->max_wait_ms : 0;
     op->deadline_ms = rq->received_us / 1000 + wait_ms;
     op->bytes_max = op->req->max_bytes > 0 ? (size_t)op->req->max_bytes : 0;
@@ -525,7 +604,7 @@ static void serve(void *arg)
     op->timer = kb_timer_new(n->env, on_timer, op);
     rq->op = op;
     rq->cancel = cancel;
-    run(op);
+    start_round(rq);
 }
 
 void api_fetch(struct node_request *rq)

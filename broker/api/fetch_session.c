@@ -8,14 +8,24 @@ struct api_fetch_sessions {
     struct fetch_session *by_id;
     TAILQ_HEAD(, fetch_session) lru; /* least recently used first */
     size_t count;
-    size_t bytes; /* of all of them */
+    size_t bytes;             /* of all of them */
+    uint32_t top_application; /* that holds the most */
+    uint64_t next_tally_ms;
 };
 
-enum { PARTITION_BYTES_MORE = 64 }; /* hash table, allocator */
+enum {
+    PARTITION_BYTES_MORE = 32, /* hash table, allocator */
+    CLIENT_ID_BYTES_MAX = 128,
+    TALLY_MS = 1000,
+    /* Some results change with time alone: whether a leader is sure enough to report a divergence,
+     * and above all whether a follower may serve a consumer. */
+    SCAN_MS = 5000,
+    FOLLOWER_SCAN_MS = 400,
+};
 
 static size_t partition_bytes(const struct fetch_partition *p)
 {
-    return sizeof(*p) + PARTITION_BYTES_MORE + (size_t)p->topic.size;
+    return sizeof(*p) + PARTITION_BYTES_MORE + (size_t)p->topic_size;
 }
 
 static size_t kept_bytes_max(const struct node *n)
@@ -25,18 +35,17 @@ static size_t kept_bytes_max(const struct node *n)
 
 /* Ids are part of the key where the session speaks ids; of names a hash stands in, so long that no
  * two share it. */
-static void make_key(uint8_t key[20], const struct kb_uuid *id, struct kw_str topic, int32_t index)
+static struct kb_uuid key_id(const struct fetch_session *s, const struct kb_uuid *id,
+                             struct kw_str topic)
 {
-    memset(key, 0, 20);
-    if (topic.data == NULL) {
-        memcpy(key, id->bytes, 16);
-    } else {
-        static const uint64_t seed[2] = {0}; /* no secret: the names are all of one client */
+    static const uint64_t seed[2] = {0}; /* no secret: the names are all of one client */
+    struct kb_uuid key = *id;
+    if (!s->uses_ids) {
         uint64_t hash[2];
         kb_siphash(seed, kw_str_view(topic), hash);
-        memcpy(key, hash, 16);
+        memcpy(key.bytes, hash, sizeof(key.bytes));
     }
-    memcpy(key + 16, &index, 4);
+    return key;
 }
 
 static struct api_fetch_sessions *sessions_of(struct node *n)
@@ -52,19 +61,22 @@ static void partition_drop(struct fetch_session *s, struct fetch_partition *p)
 {
     /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): it is in the map */
     HASH_DEL(s->map, p);
-    TAILQ_REMOVE(&s->partitions, p, order);
+    node_fetch_wait_remove(&p->wait);
+    if (p->due)
+        TAILQ_REMOVE(&s->due, p, order);
     s->count--;
     s->bytes -= partition_bytes(p);
-    (void)kb_free((void *)p->topic.data);
     (void)kb_free(p);
 }
 
 static void session_free(struct node *n, struct fetch_session *s)
 {
     kb_budget_give(&n->answer_budget, s->charged_bytes);
-    while (!TAILQ_EMPTY(&s->partitions))
-        partition_drop(s, TAILQ_FIRST(&s->partitions));
-    (void)kb_free(s->principal);
+    while (s->map != NULL)
+        partition_drop(s, s->map);
+    (void)kb_free((void *)s->owner.principal);
+    (void)kb_free((void *)s->owner.host);
+    (void)kb_free((void *)s->owner.client_id.data);
     (void)kb_free(s);
 }
 
@@ -76,9 +88,10 @@ static void session_remove(struct node *n, struct fetch_session *s)
     t->count--;
     t->bytes -= s->bytes;
     s->id = 0;
-    if (s->in_use)
-        s->dropped = true;
-    else
+    s->dropped = true;
+    if (s->on_change != NULL)
+        s->on_change(s->arg);
+    if (!s->in_use)
         session_free(n, s);
 }
 
@@ -87,8 +100,54 @@ static struct fetch_session *session_new(bool uses_ids)
     struct fetch_session *s = kb_new(struct fetch_session);
     s->uses_ids = uses_ids;
     s->in_use = true;
-    TAILQ_INIT(&s->partitions);
+    TAILQ_INIT(&s->due);
     return s;
+}
+
+static void set_owner(struct fetch_session *s, const struct node_request *rq)
+{
+    const struct kw_str id = rq->header.client_id;
+    size_t size = id.size < CLIENT_ID_BYTES_MAX ? (size_t)id.size : CLIENT_ID_BYTES_MAX;
+    char *copy = id.size > 0 ? kb_strndup(id.data, size) : NULL;
+    s->owner = (struct node_sender){.principal = kb_strdup(rq->principal),
+                                    .host = kb_strdup(rq->client_host),
+                                    .client_id = kw_str_of(copy)};
+    s->application = node_sender_application(&s->owner);
+}
+
+/* The application that holds most of a full cache. */
+struct top_holder {
+    const struct node_sender *sender; /* NULL: none stands out */
+    bool gives_way; /* it has so much that the one that replaces it will not give way next */
+};
+
+static struct top_holder find_top_holder(struct node *n, bool by_count)
+{
+    struct api_fetch_sessions *t = sessions_of(n);
+    const struct fetch_session *s = NULL;
+    const struct node_sender *sender = NULL;
+    size_t held = 0;
+    size_t count = 0;
+    if (node_now(n) >= t->next_tally_ms) {
+        struct node_tally tally = {0};
+        TAILQ_FOREACH(s, &t->lru, lru)
+        {
+            node_tally_add(&tally, &s->owner, by_count ? 1 : s->bytes);
+        }
+        const struct node_sender *top = node_tally_top(&tally);
+        t->top_application = top != NULL ? node_sender_application(top) : 0;
+        t->next_tally_ms = node_now(n) + TALLY_MS;
+    }
+    TAILQ_FOREACH(s, &t->lru, lru)
+    {
+        if (s->application != t->top_application)
+            continue;
+        sender = &s->owner;
+        held += by_count ? 1 : s->bytes;
+        count++;
+    }
+    return (struct top_holder){sender,
+                               count > 1 && held * 3 > (by_count ? t->count : t->bytes) * 2};
 }
 
 /* KIP-227. Evicting sessions in use would make all clients rebuild theirs in turn. */
@@ -112,26 +171,32 @@ static bool make_room(struct node *n, const struct fetch_session *by)
     if (slots == 0)
         return false; /* turned off */
     if (by->count > FETCH_SESSION_PARTITIONS_MAX) {
-        node_limit_hit(n, NODE_LIMIT_FETCH_SESSION_PARTITIONS, FETCH_SESSION_PARTITIONS_MAX, NULL);
+        node_limit_hit_by(n, NODE_LIMIT_FETCH_SESSION_PARTITIONS, FETCH_SESSION_PARTITIONS_MAX,
+                          &by->owner);
         return false;
     }
+    if (count <= slots && bytes <= kept_bytes_max(n))
+        return true;
+    struct top_holder top = find_top_holder(n, count > slots);
+    bool displaces = top.gives_way && by->application != t->top_application;
     struct fetch_session *end = TAILQ_FIRST(&t->lru);
     for (; count > slots || bytes > kept_bytes_max(n); end = TAILQ_NEXT(end, lru)) {
         if (end == NULL) {
             if (count > slots)
-                node_limit_hit(n, NODE_LIMIT_FETCH_SESSIONS, slots, NULL);
+                node_limit_hit_by(n, NODE_LIMIT_FETCH_SESSIONS, slots, top.sender);
             else
-                node_limit_hit(n, NODE_LIMIT_FETCH_SESSION_MEMORY, kept_bytes_max(n), NULL);
+                node_limit_hit_by(n, NODE_LIMIT_FETCH_SESSION_MEMORY, kept_bytes_max(n),
+                                  top.sender);
             return false;
         }
-        if (may_evict(end, by, now_ms)) {
+        if (may_evict(end, by, now_ms) || (displaces && end->application == t->top_application)) {
             count--;
             bytes -= end->bytes;
         }
     }
     for (struct fetch_session *s = TAILQ_FIRST(&t->lru), *next = NULL; s != end; s = next) {
         next = TAILQ_NEXT(s, lru);
-        if (may_evict(s, by, now_ms))
+        if (may_evict(s, by, now_ms) || (displaces && s->application == t->top_application))
             session_remove(n, s);
     }
     return true;
@@ -156,29 +221,74 @@ static void session_keep(struct node *n, struct fetch_session *s)
     t->bytes += s->bytes;
 }
 
+/* ---- due and quiet partitions ---- */
+
+static void set_due(struct fetch_partition *p)
+{
+    if (!p->due)
+        TAILQ_INSERT_TAIL(&p->session->due, p, order);
+    p->due = true;
+}
+
+static void on_wake(struct node_fetch_wait *w)
+{
+    struct fetch_partition *p = (struct fetch_partition *)w;
+    set_due(p);
+    if (p->session->on_change != NULL)
+        p->session->on_change(p->session->arg);
+}
+
+void fetch_session_set_quiet(struct fetch_session *s, struct fetch_partition *p)
+{
+    KB_ASSERT(p->due);
+    KB_ASSERT(p->wait.registered);
+    TAILQ_REMOVE(&s->due, p, order);
+    p->due = false;
+}
+
+void fetch_session_refresh(struct fetch_session *s, const struct node_request *rq,
+                           bool from_follower)
+{
+    const struct kw_fetch_request *req = rq->message;
+    /* The metadata has the ACLs and the start of a tiered log. ACLs also depend on the host. */
+    const struct fetch_scan now = {node_now(rq->node), meta_image_last_index(rq->node->image),
+                                   node_request_connection(rq), req->isolation_level,
+                                   from_follower};
+    /* Rule 3.7 may then apply to any leader, before the tick at which it wakes its waits. */
+    bool may_be_isolated = now.at_ms >
+                           rq->node->heartbeat_ms + rq->node->config.times.broker_session;
+    if (!may_be_isolated &&
+        now.at_ms < s->scan.at_ms + (from_follower ? FOLLOWER_SCAN_MS : SCAN_MS) &&
+        now.metadata_index == s->scan.metadata_index && now.connection == s->scan.connection &&
+        now.isolation_level == s->scan.isolation_level && from_follower == s->scan.from_follower)
+        return;
+    s->scan = now;
+    for (struct fetch_partition *p = s->map; p != NULL; p = p->hh.next)
+        set_due(p);
+}
+
 /* ---- what a request changes
  * --------------------------------------------------------------------------- */
 
 static bool take_partition(struct fetch_session *s, struct node_request *rq,
-                           const struct kw_fetch_request_topic *t,
+                           const struct kb_uuid *id, struct kw_str topic,
                            const struct kw_fetch_request_partition *q)
 {
     struct fetch_partition *p = NULL;
-    uint8_t key[20];
-    struct kw_str topic = s->uses_ids ? kw_str_null() : t->topic;
-    make_key(key, &t->topic_id, topic, q->partition);
-    HASH_FIND(hh, s->map, key, sizeof(key), p);
+    const struct fetch_key key = {*id, q->partition};
+    HASH_FIND(hh, s->map, &key, sizeof(key), p);
     if (p == NULL) {
-        p = kb_new(struct fetch_partition);
-        p->topic_id = t->topic_id;
-        if (topic.data != NULL)
-            p->topic = (struct kw_str){kb_strndup(topic.data, (size_t)topic.size), topic.size};
-        p->index = q->partition;
-        p->sent_hw = -1;
-        p->sent_log_start = -1;
-        memcpy(p->key, key, sizeof(key));
+        int32_t topic_size = s->uses_ids ? 0 : topic.size;
+        p = kb_realloc(NULL, sizeof(*p) + (size_t)topic_size);
+        *p = (struct fetch_partition){.wait.fn = on_wake,
+                                      .session = s,
+                                      .key = key,
+                                      .sent_hw = -1,
+                                      .sent_log_start = -1,
+                                      .topic_size = topic_size};
+        if (topic_size > 0)
+            memcpy(p->topic, topic.data, (size_t)topic_size);
         HASH_ADD(hh, s->map, key, sizeof(p->key), p);
-        TAILQ_INSERT_TAIL(&s->partitions, p, order);
         s->count++;
         s->bytes += partition_bytes(p);
     }
@@ -187,6 +297,7 @@ static bool take_partition(struct fetch_session *s, struct node_request *rq,
     p->last_fetched_epoch = q->last_fetched_epoch >= 0 ? q->last_fetched_epoch : -1;
     p->offset = q->fetch_offset;
     p->max_bytes = q->partition_max_bytes;
+    set_due(p);
     return s->bytes <= rq->arena.limit_bytes;
 }
 
@@ -195,8 +306,10 @@ static bool take_all(struct fetch_session *s, struct node_request *rq,
                      const struct kw_fetch_request *req)
 {
     for (int32_t i = 0; i < req->topics_count; i++) {
-        for (int32_t k = 0; k < req->topics[i].partitions_count; k++)
-            if (!take_partition(s, rq, &req->topics[i], &req->topics[i].partitions[k]))
+        const struct kw_fetch_request_topic *t = &req->topics[i];
+        const struct kb_uuid id = key_id(s, &t->topic_id, t->topic);
+        for (int32_t k = 0; k < t->partitions_count; k++)
+            if (!take_partition(s, rq, &id, t->topic, &t->partitions[k]))
                 return false;
     }
     return true;
@@ -208,9 +321,8 @@ static void forget(struct fetch_session *s, const struct kw_fetch_request *req)
         const struct kw_fetch_request_forgotten_topic *t = &req->forgotten_topics_data[i];
         for (int32_t k = 0; k < t->partitions_count; k++) {
             struct fetch_partition *p = NULL;
-            uint8_t key[20];
-            make_key(key, &t->topic_id, s->uses_ids ? kw_str_null() : t->topic, t->partitions[k]);
-            HASH_FIND(hh, s->map, key, sizeof(key), p);
+            const struct fetch_key key = {key_id(s, &t->topic_id, t->topic), t->partitions[k]};
+            HASH_FIND(hh, s->map, &key, sizeof(key), p);
             if (p != NULL)
                 partition_drop(s, p);
         }
@@ -224,7 +336,7 @@ static enum kw_error continue_session(struct node_request *rq, const struct kw_f
     struct api_fetch_sessions *t = sessions_of(n);
     struct fetch_session *s = NULL;
     HASH_FIND(hh, t->by_id, &req->session_id, sizeof(req->session_id), s);
-    if (s == NULL || s->in_use || strcmp(s->principal, rq->principal) != 0)
+    if (s == NULL || s->in_use || strcmp(s->owner.principal, rq->principal) != 0)
         return KW_FETCH_SESSION_ID_NOT_FOUND;
     if (s->uses_ids != (rq->header.api_version >= 13))
         return KW_FETCH_SESSION_TOPIC_ID_ERROR;
@@ -258,7 +370,7 @@ enum kw_error fetch_session_open(struct node_request *rq, const struct kw_fetch_
         return continue_session(rq, req, ret);
     if (req->session_id != 0) {
         HASH_FIND(hh, sessions_of(n)->by_id, &req->session_id, sizeof(req->session_id), old);
-        if (old != NULL && strcmp(old->principal, rq->principal) == 0)
+        if (old != NULL && strcmp(old->owner.principal, rq->principal) == 0)
             session_remove(n, old);
     }
     struct fetch_session *s = session_new(rq->header.api_version >= 13);
@@ -266,13 +378,13 @@ enum kw_error fetch_session_open(struct node_request *rq, const struct kw_fetch_
         session_free(n, s);
         return KW_UNKNOWN_SERVER_ERROR;
     }
-    if (rq->header.api_version >= 7 && req->session_epoch == 0 && s->count > 0)
+    if (rq->header.api_version >= 7 && req->session_epoch == 0 && s->count > 0) {
+        set_owner(s, rq);
         session_keep(n, s);
+    }
     if (s->id == 0) {
         s->charged_bytes = s->bytes;
         kb_budget_charge(&n->answer_budget, s->bytes);
-    } else {
-        s->principal = kb_strdup(rq->principal);
     }
     *ret = s;
     return KW_NONE;
@@ -289,8 +401,9 @@ void fetch_session_done(struct node *n, struct fetch_session *s)
 
 void fetch_session_rotate(struct fetch_session *s, struct fetch_partition *p)
 {
-    TAILQ_REMOVE(&s->partitions, p, order);
-    TAILQ_INSERT_TAIL(&s->partitions, p, order);
+    KB_ASSERT(p->due);
+    TAILQ_REMOVE(&s->due, p, order);
+    TAILQ_INSERT_TAIL(&s->due, p, order);
 }
 
 void api_fetch_sessions_free(struct node *n)

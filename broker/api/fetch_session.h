@@ -4,52 +4,84 @@
 #include <uthash.h>
 
 #include "broker/api/internal.h"
+#include "broker/node/partition/partition.h"
 #include "broker/node/request/client.h"
 
 /* Fetch sessions (KIP-227): what a consumer asked for is remembered, requests name only changes,
  * answers leave out what has not changed. The cache is bounded in sessions and in bytes. When it is
- * full, a new session evicts only idle ones and old, smaller ones; otherwise its client goes on
- * with full requests. */
+ * full, a new session evicts only idle ones, old and smaller ones, and those of a client that has
+ * most of the cache; otherwise its client goes on with full requests.
+ *
+ * Each partition of a session is either due or quiet. A fetch reads only those that are due. A
+ * quiet one had nothing to report at its last read, and has a registered wait that makes it due
+ * again. */
 
 enum {
     FETCH_SESSION_PARTITIONS_MAX = 10000, /* of one session; larger requests get no session */
     FETCH_SESSION_PROTECTED_MS = 120000,
 };
 
-struct fetch_partition {
-    struct kb_uuid topic_id;
-    struct kw_str topic; /* owned; null when the session uses topic ids */
+struct fetch_key {
+    struct kb_uuid topic_id; /* a hash of the name, if the session uses names */
     int32_t index;
+};
+
+struct fetch_partition {
+    struct node_fetch_wait wait; /* first */
+    struct fetch_session *session;
+    struct fetch_item *item; /* what the current round has read of a due partition, or NULL */
+    struct fetch_key key;
     int32_t current_leader_epoch;
     int32_t last_fetched_epoch;
-    int64_t offset;
     int32_t max_bytes;
+    int64_t offset;
     /* As last answered. */
     int64_t sent_hw;
+    int64_t sent_last_stable;
     int64_t sent_log_start;
-    TAILQ_ENTRY(fetch_partition) order;
+    TAILQ_ENTRY(fetch_partition) order; /* while it is due */
     UT_hash_handle hh;
-    uint8_t key[20];
+    int32_t topic_size;
+    bool due;
+    char topic[]; /* not terminated */
 };
 
 struct fetch_session {
     int32_t id; /* 0 = only for this request */
     int32_t epoch;
-    char *principal; /* of a cached session: nobody else may use or close it */
+    /* Of a cached session, with its own strings. No other principal may use or close it. */
+    struct node_sender owner;
+    uint32_t application;
     bool uses_ids;
     bool incremental; /* this request was */
     bool in_use;      /* a request is being answered */
-    bool dropped;     /* free it when that one is done */
+    bool dropped;     /* that request must not wait, and the session ends with it */
+    /* Set by that request. Runs when a partition may have changed, or the session is dropped. */
+    void (*on_change)(void *arg);
+    void *arg;
+    struct fetch_scan { /* when all partitions last became due */
+        uint64_t at_ms;
+        uint64_t metadata_index;
+        uint64_t connection;
+        int8_t isolation_level;
+        bool from_follower;
+    } scan;
     uint64_t created_ms;
     uint64_t used_ms;
     size_t count;
     size_t bytes;
-    size_t charged_bytes;        /* to the budget of answers: of one that is not kept */
-    struct fetch_partition *map; /* of named topics: keyed by position; see key */
-    TAILQ_HEAD(, fetch_partition) partitions; /* in answering order */
+    size_t charged_bytes;              /* to the budget of answers: of one that is not kept */
+    struct fetch_partition *map;       /* iterates in the order of the requests */
+    TAILQ_HEAD(, fetch_partition) due; /* in answering order */
     TAILQ_ENTRY(fetch_session) lru;
     UT_hash_handle hh;
 };
+
+/* Null if the session uses topic ids. */
+static inline struct kw_str fetch_partition_topic(const struct fetch_partition *p)
+{
+    return p->session->uses_ids ? kw_str_null() : (struct kw_str){p->topic, p->topic_size};
+}
 
 /* The session this request belongs to, updated by it: KW_NONE and *ret (an in-use session: give it
  * back with fetch_session_done), or the top-level error; KW_UNKNOWN_SERVER_ERROR: it asks for more
@@ -59,5 +91,10 @@ enum kw_error fetch_session_open(struct node_request *rq, const struct kw_fetch_
 void fetch_session_done(struct node *n, struct fetch_session *s);
 /* A partition that gave data goes to the end, so that others come first next time. */
 void fetch_session_rotate(struct fetch_session *s, struct fetch_partition *p);
+/* p must be due, and its wait registered. */
+void fetch_session_set_quiet(struct fetch_session *s, struct fetch_partition *p);
+/* Before each round of reads: makes all partitions due after a change that wakes none of them. */
+void fetch_session_refresh(struct fetch_session *s, const struct node_request *rq,
+                           bool from_follower);
 
 #endif

@@ -134,6 +134,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'request/kerberos.c',
     'request/login.c',
     'request/pipeline.c',
+    'request/pressure.c',
     'request/quota.c',
     'request/request.c',
     'request/session.c',

@@ -17,6 +17,7 @@
 #include "broker/node/mirror/mirror.h"
 #include "broker/node/mirror/repair.h"
 #include "broker/node/mirror/sync.h"
+#include "broker/node/request/pressure.h"
 #include "broker/node/restore/restore.h"
 #include "broker/node/share/share.h"
 #include "broker/node/tier/cache.h"
@@ -208,7 +209,9 @@ int32_t node_id(const struct node *n)
  * fit beside them would wait for ever. Frames of replication are not cached. */
 static void make_room_for_frames(struct node *n, struct kb_budget *b, enum node_limit limit)
 {
-    if (b->awaited_bytes > 0)
+    if (b->awaited_bytes > 0 && b == &n->client_budget)
+        node_pressure_report(n, limit, b->limit_bytes);
+    else if (b->awaited_bytes > 0)
         node_limit_hit(n, limit, b->limit_bytes, NULL);
     if (b == &n->client_budget && b->awaited_bytes + log_cache_bytes(n->cache) > b->limit_bytes)
         log_cache_clear(n->cache);
@@ -221,6 +224,7 @@ static void make_room_for_state(struct node *n, uint64_t now_ms)
     size_t used = coord_memory_bytes(n) + node_share_memory_bytes(n);
     node_producers_tick(n, now_ms, used);
     used += (size_t)(producers->bytes + producers->aborted_bytes);
+    used += node_waiting_bytes(n);
     used += node_tier_cache_fit(n, used);
     n->data_budget.limit_bytes = node_share_bytes(&n->config, NODE_SHARE_REPLICATION, used);
     n->read_budget.limit_bytes = node_share_bytes(&n->config, NODE_SHARE_READS, used);
@@ -251,7 +255,7 @@ static void on_tick(void *arg)
     make_room_for_frames(n, &n->data_budget, NODE_LIMIT_REPLICATION_MEMORY);
     make_room_for_frames(n, &n->client_budget, NODE_LIMIT_REQUEST_MEMORY);
     if (kb_budget_above(&n->answer_budget, 2))
-        node_limit_hit(n, NODE_LIMIT_RESPONSE_MEMORY, n->answer_budget.limit_bytes / 2, NULL);
+        node_pressure_report(n, NODE_LIMIT_RESPONSE_MEMORY, n->answer_budget.limit_bytes / 2);
     node_links_tick(n, now_ms, gap_ms);
     node_quorum_tick(n, now_ms, gap_ms);
     node_voters_tick(n, now_ms);

@@ -15,6 +15,7 @@ void share_fetch_release(struct share_fetch *f, bool delivered)
         node_share_op_end(&f->items[i].share, delivered);
         node_share_partition_unref(f->items[i].share.partition);
     }
+    node_waiting_end(&f->waiting);
     f->timer = kb_timer_free(f->timer);
     f->rq->op = NULL;
     f->rq->cancel = NULL;
@@ -102,7 +103,7 @@ static void on_read(struct node_read_op *read)
 static bool start_read(struct share_fetch *f, struct share_fetch_item *it)
 {
     struct node_share_demand demand = demand_of(f);
-    /* In every round, so that a revoked ACL also ends a waiting fetch. */
+    /* Again after each change of the metadata, so that a revoked ACL also ends a waiting fetch. */
     it->error = share_fetch_check(it);
     if (it->error != KW_NONE) {
         f->round.failed = true;
@@ -111,8 +112,10 @@ static bool start_read(struct share_fetch *f, struct share_fetch_item *it)
     if (!it->wait.registered)
         node_fetch_wait_add(node_partition_find(f->rq->node, &it->key.topic_id, it->key.partition),
                             &it->wait);
+    it->quiet = demand.records_max > 0; /* first, because planning may raise an event */
     if (!node_share_plan_read(&it->share, &demand, &f->read))
         return false;
+    it->quiet = false;
     f->read.min_one = f->round.bytes == 0;
     f->read.done = on_read;
     f->round.read_pending = true;
@@ -126,13 +129,18 @@ static void end_round(struct share_fetch *f)
     struct node *n = f->rq->node;
     uint64_t now_ms = node_now(n);
     bool over = r->failed || now_ms >= f->deadline_ms || n->state == NODE_STOPPING;
-    if (!f->measuring && (over || r->records > 0)) {
+    bool found = f->measuring ? r->more || r->bytes >= (size_t)f->req.min_bytes : r->records > 0;
+    if (!over && !found && !node_waiting_admit(&f->waiting, f->rq, 0, f->deadline_ms)) {
+        f->deadline_ms = now_ms;
+        over = true;
+    }
+    if (!f->measuring && (over || found)) {
         f->state = SHARE_FETCH_COMMITTING;
         f->deadline_ms = now_ms + commit_timeout_ms(f);
         respond_if_committed(f);
         return;
     }
-    bool enough = f->measuring && (over || r->more || r->bytes >= (size_t)f->req.min_bytes);
+    bool enough = f->measuring && (over || found);
     uint64_t wait_ms = enough || r->stale ? 0 : f->deadline_ms - now_ms;
     f->measuring = !enough && f->req.min_bytes > 1;
     f->state = SHARE_FETCH_WAITING;
@@ -144,7 +152,7 @@ static void continue_round(struct share_fetch *f)
     f->round.in_loop = true;
     while (f->round.done < f->count && !f->round.read_pending) {
         struct share_fetch_item *it = current_item(f);
-        if (!it->in_session || !start_read(f, it))
+        if (!it->in_session || (it->quiet && !f->round.all) || !start_read(f, it))
             f->round.done++;
     }
     f->round.in_loop = false;
@@ -154,8 +162,12 @@ static void continue_round(struct share_fetch *f)
 
 static void start_round(struct share_fetch *f)
 {
+    struct node *n = f->rq->node;
+    uint64_t index = meta_image_last_index(n->image);
     f->state = SHARE_FETCH_READING;
-    f->round = (struct share_fetch_round){0};
+    f->round = (struct share_fetch_round){.all = index != f->metadata_index ||
+                                                 node_now(n) >= f->deadline_ms};
+    f->metadata_index = index;
     continue_round(f);
 }
 
@@ -175,6 +187,7 @@ static void on_share_event(struct node_share_op *op, bool may_acquire)
 {
     struct share_fetch_item *it = (struct share_fetch_item *)op;
     struct share_fetch *f = it->fetch;
+    it->quiet = false;
     if (!may_acquire) {
         if (f->state == SHARE_FETCH_COMMITTING)
             kb_timer_arm(f->timer, 0);

@@ -5,6 +5,7 @@
 
 #include "broker/api/leader_wait.h"
 #include "broker/api/share/share_fetch.h"
+#include "broker/node/request/pressure.h"
 #include "broker/node/share/session.h"
 
 struct share_fetch_item {
@@ -15,6 +16,7 @@ struct share_fetch_item {
     struct share_acks acks;
     bool in_session; /* it is fetched */
     bool in_request;
+    bool quiet; /* it had nothing to read, and no event since */
     enum kw_error error;
 };
 
@@ -37,13 +39,16 @@ struct share_fetch {
         SHARE_FETCH_COMMITTING, /* it acquires no more */
     } state;
     struct kb_timer *timer;
-    uint64_t deadline_ms; /* of the wait, or of the commit */
-    bool measuring;       /* rounds acquire nothing until min_bytes are there */
+    struct node_waiting waiting;
+    uint64_t metadata_index; /* at the last round */
+    uint64_t deadline_ms;    /* of the wait, or of the commit */
+    bool measuring;          /* rounds acquire nothing until min_bytes are there */
     /* Of the current round. */
     struct share_fetch_round {
         size_t done; /* items */
         size_t bytes;
         int32_t records;
+        bool all; /* it also reads the quiet ones */
         bool failed;
         bool more;  /* a read left records behind */
         bool stale; /* an item may have changed since it was read */

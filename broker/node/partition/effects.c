@@ -66,6 +66,7 @@ static void carry_out(struct node_partition *p, const struct rep_effects *fx)
     if (flags & REP_FX_FAIL_PARKED) {
         node_produce_fail_all(p, fx->fail);
         node_deletes_fail_all(p);
+        node_partition_wake(p);
         if (fx->fail != REP_FAIL_CUT_OFF && p->leading) {
             p->leading = false;
             p->node->replicas->handler->leadership_changed(p, false);
@@ -94,7 +95,8 @@ static void carry_out(struct node_partition *p, const struct rep_effects *fx)
         if (p->mirror != NULL)
             node_mirror_continue(p);
         p->node->replicas->handler->high_watermark_advanced(p);
-        node_partition_wake(p);
+        if (!KB_MUTANT("fetch-misses-high-watermark"))
+            node_partition_wake(p);
         node_replicate_wake(p);
     }
     if (flags & REP_FX_DURABLE)
@@ -254,7 +256,6 @@ void node_partitions_close(struct node *n, void (*done)(struct node *))
         node_partition_set_state(p, NODE_PARTITION_CLOSING);
         node_produce_fail_all(p, REP_FAIL_EPOCH_ENDED);
         node_deletes_fail_all(p);
-        node_partition_wake(p);
         p->dir->replicas->close_failed |= p->log != NULL && log_failure(p->log) != 0;
         if (p->log == NULL || !open || log_failure(p->log) != 0)
             continue;

@@ -4,6 +4,7 @@
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/partition/truncation.h"
+#include "proto/base/mutant.h"
 #include "coordinator/metadata/bucket/tier.h"
 #include "replication/log/dir/copies.h"
 
@@ -54,6 +55,8 @@ void node_partition_start_moved(struct node_partition *p)
     struct node *n = p->node;
     struct rep_effects fx;
     int64_t start = log_start_offset(p->log);
+    if (!KB_MUTANT("fetch-misses-log-start"))
+        node_partition_wake(p);
     if (node_reset_in_progress(p))
         return; /* the checkpoint was lowered for the new log */
     struct node_log_start *s = state_of(p);

@@ -138,6 +138,7 @@ void node_partition_free(struct node_partition *p)
         log_dir_forget(p->dir->store, p); /* a flush of its marks may be on its way */
     node_pending_fx_free(p);
     p->leaving = true; /* also when the node is freed as it stands: links must not point here */
+    node_partition_wake(p);
     node_replicate_forget(p);
     node_fetcher_forget(p);
     node_verify_fail_all(p);

@@ -45,6 +45,7 @@ void node_partition_set_state(struct node_partition *p, enum node_partition_stat
         KB_ASSERT(p->log == NULL);
     p->state = next;
     node_partition_touch(p);
+    node_partition_wake(p);
     node_partition_check_offsets(p);
     if (p->move != NULL)
         node_move_state_changed(p);

@@ -134,6 +134,7 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
                                                c->visitor_host != NULL ? c->visitor_host : c->host,
                                                c->listener->config->name);
     rq->listener = c->listener;
+    node_pressure_note_request(c, rq);
     if (c->principal != NULL) {
         rq->principal_ = kb_block_ref(c->principal);
         rq->principal = (const char *)c->principal->data;
@@ -350,6 +351,7 @@ void node_clients_tick(struct node *n, uint64_t now_ms)
         return;
     node_address_limits_refresh(n->clients->address_limits);
     close_idle(n, now_ms);
+    node_pressure_tick(n);
 }
 
 int node_clients_start(struct node *n, char **ret_reason)

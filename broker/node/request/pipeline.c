@@ -13,6 +13,7 @@ enum { OVERHEAD_BYTES = 2048 };
 static void charge(struct node_request *rq, size_t size)
 {
     kb_budget_charge(&rq->node->answer_budget, size + OVERHEAD_BYTES);
+    rq->node->clients->pipelines_bytes += size + OVERHEAD_BYTES;
     rq->slot_.charged_bytes += size + OVERHEAD_BYTES;
 }
 
@@ -33,6 +34,13 @@ static void note_duration(struct node_client *c, const struct node_request *rq)
     c->produce_us = (c->produce_us * (AVERAGED_REQUESTS - 1) + took_us) / AVERAGED_REQUESTS;
 }
 
+/* Slow readers can keep about half of it in use, which must not slow the producers down. */
+static bool has_response_memory(const struct node *n)
+{
+    size_t quarter = n->answer_budget.limit_bytes / 4;
+    return n->clients->pipelines_bytes <= quarter && n->answer_budget.used_bytes <= 3 * quarter;
+}
+
 static bool has_room(const struct node_client *c)
 {
     const struct node_request *last = TAILQ_LAST(&c->requests, node_pipeline);
@@ -43,13 +51,13 @@ static bool has_room(const struct node_client *c)
     /* Writes that wait for a dead follower must leave memory for the requests of a failover. */
     return last->slot_.admits_next && c->requests_count < NODE_PIPELINE_REQUESTS_MAX &&
            c->node->clients->appended_bytes < NODE_PIPELINE_BYTES_MAX &&
-           !kb_budget_above(&c->node->client_budget, 2) &&
-           !kb_budget_above(&c->node->answer_budget, 4);
+           !kb_budget_above(&c->node->client_budget, 2) && has_response_memory(c->node);
 }
 
 void node_pipeline_resume(struct node_client *c)
 {
-    if (!c->closing && !c->muted && !c->node->freeing && has_room(c) && !kb_conn_congested(c->conn))
+    if (!c->closing && !c->muted && !c->node->freeing && has_room(c) &&
+        !kb_conn_congested(c->conn) && !node_pressure_holds(c))
         kb_conn_resume(c->conn);
 }
 
@@ -97,13 +105,26 @@ void node_pipeline_reject(struct node_client *c, struct node_request *rq, const 
     node_request_reject(rq, why);
 }
 
+/* Many connections can send these at once and for ever: wide fetches, and requests behind a large
+ * response that is still unsent. If each ran on arrival, other clients would wait for all of them.
+ */
+static bool takes_turns(const struct node_request *rq)
+{
+    enum { LARGE_BYTES = 8 << 10 };
+    return (rq->header.api_key == KW_API_FETCH && rq->body.size > LARGE_BYTES) ||
+           (rq->header.api_key != KW_API_PRODUCE &&
+            kb_conn_queued_bytes(rq->client->conn) > LARGE_BYTES);
+}
+
 void node_pipeline_add(struct node_client *c, struct node_request *rq)
 {
     bool alone = c->requests_count == 0;
     enqueue(c, rq);
     if (!alone)
         charge(rq, 0);
-    if (alone || rq->header.api_key == KW_API_PRODUCE)
+    if (alone && takes_turns(rq))
+        node_request_yield(rq, start_queued);
+    else if (alone || rq->header.api_key == KW_API_PRODUCE)
         start(rq);
 }
 
@@ -115,6 +136,7 @@ void node_pipeline_remove(struct node_request *rq)
     TAILQ_REMOVE(&c->requests, rq, slot_.entries);
     c->requests_count--;
     c->node->clients->appended_bytes -= rq->slot_.weight_bytes;
+    c->node->clients->pipelines_bytes -= rq->slot_.charged_bytes;
     kb_budget_give(&rq->node->answer_budget, rq->slot_.charged_bytes);
     kb_chain_release(&rq->slot_.response);
     rq->client = NULL;

@@ -3,6 +3,7 @@
 
 #include "broker/node/base/state.h"
 #include "broker/node/request/client.h"
+#include "broker/node/request/pressure.h"
 
 enum { NODE_SPARE_CONNECTIONS = 64 };
 
@@ -35,6 +36,7 @@ struct node_client {
     bool send_away;               /* after the answer that is being made */
     uint64_t at_end_ms;           /* isolation.c: has found no records since; 0 = no */
     struct node_host *counted_at; /* admission.c; NULL once it is no longer counted */
+    struct node_client_pressure pressure;
     LIST_HEAD(, node_close_watch) watches;
     TAILQ_ENTRY(node_client) entries;
 };
@@ -65,6 +67,8 @@ struct node_client_table {
     struct node_address_limits *address_limits;
     uint64_t accepted;       /* ever */
     uint64_t appended_bytes; /* weights of the Produce requests in all pipelines */
+    size_t pipelines_bytes;  /* what they have charged to answer_budget */
+    struct node_pressure pressure;
     struct node_forwards *forwards;
     struct node_refusal refusals[NODE_REFUSALS];
     struct node_quotas *quotas; /* NULL until a quota applies */

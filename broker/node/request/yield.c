@@ -1,9 +1,13 @@
-/* Requests that do their work in slices. One slice runs per round of the loop, in turn, so
- * heartbeats and other clients wait for one slice at most (rule 7.7). */
+/* Requests that do their work in slices. In each round of the loop they take turns for a
+ * millisecond, so heartbeats and other clients wait for that and one slice at most (rule 7.7). */
 #include "broker/node/base/state.h"
 #include "broker/node/request/quota.h"
 
+enum { TURNS_US = 1000 };
+
 struct node_yields {
+    struct kb_env *env;
+    size_t count;
     TAILQ_HEAD(, node_request) waiting;
     struct kb_timer *timer;
 };
@@ -11,11 +15,14 @@ struct node_yields {
 static void on_turn(void *arg)
 {
     struct node_yields *t = arg;
-    struct node_request *rq = TAILQ_FIRST(&t->waiting);
-    if (rq != NULL) {
+    uint64_t end_us = kb_env_now_us(t->env) + TURNS_US;
+    for (size_t left = t->count; left > 0 && t->count > 0; left--) {
+        struct node_request *rq = TAILQ_FIRST(&t->waiting);
         void (*resume)(struct node_request *) = rq->resume_;
         node_yields_forget(rq);
         node_quota_run(rq, resume);
+        if (kb_env_now_us(t->env) >= end_us)
+            break;
     }
     if (!TAILQ_EMPTY(&t->waiting))
         kb_timer_arm(t->timer, 0);
@@ -27,10 +34,12 @@ void node_request_yield(struct node_request *rq, void (*resume)(struct node_requ
     KB_ASSERT(rq->resume_ == NULL);
     if (n->yields == NULL) {
         n->yields = kb_new(struct node_yields);
+        n->yields->env = n->env;
         TAILQ_INIT(&n->yields->waiting);
         n->yields->timer = kb_timer_new(n->env, on_turn, n->yields);
     }
     rq->resume_ = resume;
+    n->yields->count++;
     TAILQ_INSERT_TAIL(&n->yields->waiting, rq, yielded_);
     if (!kb_timer_armed(n->yields->timer))
         kb_timer_arm(n->yields->timer, 0);
@@ -38,8 +47,10 @@ void node_request_yield(struct node_request *rq, void (*resume)(struct node_requ
 
 void node_yields_forget(struct node_request *rq)
 {
-    if (rq->resume_ != NULL)
-        TAILQ_REMOVE(&rq->node->yields->waiting, rq, yielded_);
+    if (rq->resume_ == NULL)
+        return;
+    rq->node->yields->count--;
+    TAILQ_REMOVE(&rq->node->yields->waiting, rq, yielded_);
     rq->resume_ = NULL;
 }
 

@@ -117,9 +117,10 @@ START_TEST(pipeline__is_off_while_memory_is_short)
         start(&s);
         struct node *n = call_node(&s, 1);
         struct kb_budget *budget = i == 0 ? &n->client_budget : &n->answer_budget;
-        kb_budget_charge(budget, budget->limit_bytes / 2 + 1);
+        size_t bytes = budget->limit_bytes * (i == 0 ? 2 : 3) / 4 + 1;
+        kb_budget_charge(budget, bytes);
         ck_assert_int_eq(depth(&s, 5, NULL), 1);
-        kb_budget_give(budget, budget->limit_bytes / 2 + 1);
+        kb_budget_give(budget, bytes);
         scenario_end(&s);
     }
 }

@@ -487,6 +487,45 @@ START_TEST(slow_bucket__delays_no_local_partition_and_its_download_outlives_the_
 }
 END_TEST
 
+START_TEST(slow_consumer__finds_its_downloads_when_it_returns)
+{
+    struct consumer c = {.max_bytes = 100000, .with_orders = true};
+    struct shape roomy = large_objects;
+    roomy.cache_bytes = 5 << 20;
+    begin(roomy);
+    faults->delay_us_min = faults->delay_us_max = 400000; /* more in all than a fetch waits */
+    (void)fetch(&c);
+    ck_assert_int_eq(c.offset, 0);
+    scenario_run_for(&s, 20000);
+    ck_assert_uint_lt(fetch(&c), 50);
+    ck_assert_int_gt(c.offset, 0);
+    for (int i = 0; i < 100 && c.offset < model.end; i++) {
+        scenario_run_for(&s, 5000);
+        (void)fetch(&c);
+    }
+    ck_assert_int_eq(c.offset, model.end);
+    ck_assert_uint_eq(node_partition_node(partition())->counters.remote_fetch_bytes,
+                      model.bytes.size);
+    end();
+}
+END_TEST
+
+START_TEST(slow_consumer__waits_for_the_bucket_after_an_eviction)
+{
+    struct consumer c = {.max_bytes = 1000, .with_orders = true};
+    begin(small_objects);
+    struct node *n = node_partition_node(partition());
+    faults->delay_us_min = faults->delay_us_max = 20000;
+    (void)fetch(&c);
+    ck_assert_int_eq(c.offset, 0);
+    scenario_run_for(&s, 6000);
+    node_tier_cache_applied(n, &(struct meta_delta){.all = true});
+    ck_assert_uint_lt(fetch(&c), 500);
+    ck_assert(c.offset > 0 && c.orders_bytes > 0);
+    end();
+}
+END_TEST
+
 START_TEST(read_ahead__overlaps_the_downloads_and_repeats_none)
 {
     struct shape roomy = large_objects;
@@ -757,6 +796,8 @@ UNIT_MAIN("api_remote_reads", fetch__gives_the_same_batches_and_transactions_fro
           fetch__continues_while_local_retention_overtakes_it,
           fetch__from_a_follower_is_sent_to_the_leader,
           slow_bucket__delays_no_local_partition_and_its_download_outlives_the_fetch,
+          slow_consumer__finds_its_downloads_when_it_returns,
+          slow_consumer__waits_for_the_bucket_after_an_eviction,
           read_ahead__overlaps_the_downloads_and_repeats_none, throttle__limits_the_downloads,
           many_consumers__all_advance_within_the_bound,
           cache__takes_its_memory_from_the_other_shares,
