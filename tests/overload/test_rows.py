@@ -151,7 +151,7 @@ def test_slow(bench, long, note):
     stage = Stage(bench, limit)
     stage.large_topic()
     stage.topic("many", 300)
-    readers = 400 if long else 60
+    readers = 400 if long else 150
     large = [crowd.fetch("large", [0, 1]), crowd.fetch("large", [1, 0])]
     small = [crowd.fetch("load", range(6), 0, 200000)]
     never = [stage.crowd(1, readers, large, window=8, read=0, receive_buffer=8192, reopen=True),
@@ -164,6 +164,8 @@ def test_slow(bench, long, note):
     taken = sum(c.figures()["bytes_read"] for c in slowly)
     expect(written["answers"] >= 10, "writers beside them got only %d answers", written["answers"])
     expect(taken > 0, "slow readers got nothing")
+    hits = [limit for node in stage.watch.status()["node_list"] for limit in node.get("limits", []) if limit["name"] == "response_memory"]
+    expect(all('client_id="crowd"' in (hit["client"] or "") for hit in hits), "status does not name the readers: %s", hits)
     stage.figures.update(readers=len(never) * readers + readers // 2, written=written["answers"])
     note(stage.end("%d readers that never read, %d that do slowly; beside them %d batches of 4 MB were written" % (
         len(never) * readers, readers // 2, written["answers"])))

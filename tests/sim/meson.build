@@ -8,7 +8,8 @@ sim_dep = declare_dependency(link_with: sim_lib, include_directories: root_inc,
 
 # Kafka clients in it, and what judges a run.
 sim_clients_lib = static_library('sim_clients',
-  files('sim_admin.c', 'sim_admin_check.c', 'sim_audit_check.c', 'sim_auditor.c', 'sim_checks.c', 'sim_client.c',
+  files('sim_admin.c', 'sim_admin_check.c', 'sim_audit_check.c', 'sim_auditor.c', 'sim_session_check.c',
+    'sim_checks.c', 'sim_client.c',
     'sim_compact_check.c', 'sim_consumer.c', 'sim_deleter.c', 'sim_epoch_check.c', 'sim_group_check.c', 'sim_group_member.c',
     'sim_group_offsets.c', 'sim_group_wire.c', 'sim_heal_check.c', 'sim_history.c', 'sim_logs.c', 'sim_metadata_check.c',
     'sim_peer_check.c', 'sim_producer.c', 'sim_raft_check.c', 'sim_recovery_check.c', 'sim_replica_check.c', 'sim_return_check.c',

@@ -238,6 +238,8 @@ mutant("purged-range-fetched", "P17", "a follower keeps its log although the lea
        "few seeds restore a disk from before a purge")
 mutant("cache-outlives-compaction", "P17", "the tail cache goes on serving what compaction has removed")
 mutant("compaction-past-hw", "P17", "compaction takes what is not committed for the last value")
+mutant("fetch-misses-high-watermark", "P5", "a new high watermark does not wake the partition's fetches")
+mutant("fetch-misses-log-start", "P5", "a new log start offset does not wake the partition's fetches")
 mutant("latest-is-log-end", "P18", "ListOffsets tells the log's end")
 mutant("epoch-ends-at-log-end", "P19", "every epoch is said to end at the log's end")
 mutant("recovery-cuts-at-mark", "P20", "recovery drops all that lies above the durable mark")

@@ -16,6 +16,7 @@
 #include "tests/sim/sim_group_run.h"
 #include "tests/sim/sim_impostor.h"
 #include "tests/sim/sim_life.h"
+#include "tests/sim/sim_session_check.h"
 #include "tests/sim/recovery/sim_majority.h"
 #include "tests/sim/mirror/sim_mirror_run.h"
 #include "tests/sim/tier/sim_tier_run.h"
@@ -68,6 +69,7 @@ struct run {
     uint64_t forgotten;         /* producers that went on nevertheless */
     struct sim_audit_check *audit;
     struct sim_auditor *auditor;
+    struct sim_session_check *sessions;
     struct sim_life *life; /* what is deleted, expires and is compacted */
     const char *reader;    /* the final reader whose records come in */
     int64_t *ends;         /* per partition: where its log ends, and nothing comes behind it */
@@ -361,6 +363,9 @@ static void start_auditor(struct run *run)
                                      .arg = run};
     sim_client_set_timeout(run->admin, RUN_AUDIT_LIMIT_MS);
     run->auditor = sim_auditor_new(&ao);
+    struct sim_client_options options = client_options(run);
+    run->sessions = sim_session_check_new(sim_env_kb(run->clients[0]), &options, ao.brokers,
+                                          &run->checks);
 }
 
 static void on_scanned(void *arg, uint32_t partition, int64_t offset, int32_t epoch,
@@ -571,6 +576,7 @@ static void outlast_producers(struct run *run)
 static void settle(struct run *run)
 {
     sim_auditor_stop(run->auditor);
+    run->sessions = sim_session_check_free(run->sessions);
     outlast_producers(run);
     for (uint32_t i = 0; i < RUN_PRODUCERS; i++)
         run->producers[i] = sim_producer_free(run->producers[i]);
@@ -640,6 +646,7 @@ static void end_clients(struct run *run)
         run->producers[i] = sim_producer_free(run->producers[i]);
     for (uint32_t i = 0; i < 2; i++)
         run->consumers[i] = sim_consumer_free(run->consumers[i]);
+    run->sessions = sim_session_check_free(run->sessions);
     run->auditor = sim_auditor_free(run->auditor);
     run->admin = sim_client_free(run->admin);
     (void)sim_workloads_step(run->workloads, SIM_PHASE_END);
