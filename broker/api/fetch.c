@@ -97,7 +97,8 @@ static bool fill_aborted(struct fetch_item *it, struct kw_fetch_response_partiti
 
 static void note_sent(const struct fetch_item *it)
 {
-    it->session->sent_hw = it->read.high_watermark;
+    /* As in Kafka, the end of an error is news too. */
+    it->session->sent_hw = it->read.error == KW_NONE ? it->read.high_watermark : -1;
     it->session->sent_last_stable = it->read.last_stable_offset;
     it->session->sent_log_start = it->read.log_start_offset;
 }
