@@ -37,7 +37,7 @@ endforeach
 foreach name : ['restore', 'restore_logs', 'restore_recovered']
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c', 'restore_kit.c', dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
 endforeach
-foreach name : ['mirror_gaps']
+foreach name : ['mirror_gaps', 'mirror_property']
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c',
     dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
 endforeach

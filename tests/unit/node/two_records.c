@@ -114,7 +114,8 @@ void two_delete_records(int node, const char *topic, int64_t offset)
 
 /* ---- reading ---- */
 
-static const struct kw_fetch_response_partition *fetch(int node, const char *topic, int64_t offset)
+static const struct kw_fetch_response_partition *fetch(int node, const char *topic, int64_t offset,
+                                                       bool committed)
 {
     struct kw_fetch_request_partition p;
     struct kw_fetch_request_topic t = {
@@ -126,7 +127,7 @@ static const struct kw_fetch_response_partition *fetch(int node, const char *top
     p.partition_max_bytes = 1 << 20;
     q.topics = &t;
     q.topics_count = q.min_bytes = 1;
-    q.isolation_level = 1;
+    q.isolation_level = committed ? 1 : 0;
     q.max_wait_ms = 100;
     const struct kw_fetch_response *r = two_call(leader_of(node, topic), KW_API_FETCH, 11, &q);
     return &r->responses[0].partitions[0];
@@ -181,15 +182,37 @@ const char *two_read_committed_from(int node, const char *topic, int64_t offset)
     const struct kw_fetch_response_partition *p = NULL;
     struct kb_buf records = {0};
     TWO_UNTIL(leader_of(node, topic) >= 0 &&
-              (p = fetch(node, topic, offset))->error_code == KW_NONE)
+              (p = fetch(node, topic, offset, true))->error_code == KW_NONE)
     const int64_t end = p->last_stable_offset;
     for (int fetches = 0; offset < end; fetches++) {
         ck_assert_int_lt(fetches, FETCHES_MAX);
-        take_batches(fetch(node, topic, offset), &offset, &records);
+        take_batches(fetch(node, topic, offset, true), &offset, &records);
     }
     ck_assert_uint_lt(records.size, sizeof(text));
     (void)snprintf(text, sizeof(text), "%.*s", (int)records.size,
                    records.size > 0 ? (const char *)records.data : "");
     kb_buf_release(&records);
     return text;
+}
+
+static const struct kw_fetch_response_partition *fetch_uncommitted(int node, const char *topic,
+                                                                   int64_t offset)
+{
+    const struct kw_fetch_response_partition *p = NULL;
+    TWO_UNTIL(leader_of(node, topic) >= 0 &&
+              (p = fetch(node, topic, offset, false))->error_code == KW_NONE)
+    return p;
+}
+
+void two_read_held_back(int node, const char *topic, struct kb_buf *to)
+{
+    const struct kw_fetch_response_partition *first = fetch_uncommitted(node, topic, 0);
+    struct kw_batch b = {0};
+    for (int64_t offset = first->last_stable_offset; offset < first->high_watermark;
+         offset = kw_batch_last_offset(&b) + 1) {
+        struct kb_view bytes = kw_bytes_view(fetch_uncommitted(node, topic, offset)->records);
+        ck_assert_int_eq(kw_batch_parse(bytes.data, bytes.size, &b), KW_BATCH_WHOLE);
+        if (!kw_batch_is(&b, KW_BATCH_TRANSACTIONAL))
+            print_records(&b, to);
+    }
 }

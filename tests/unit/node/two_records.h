@@ -25,5 +25,7 @@ void two_delete_records(int node, const char *topic, int64_t offset);
  * record. Valid until the next call. */
 const char *two_read_committed(int node, const char *topic);
 const char *two_read_committed_from(int node, const char *topic, int64_t offset);
+/* Appends the records outside transactions that lie above the last stable offset, in that form. */
+void two_read_held_back(int node, const char *topic, struct kb_buf *to);
 
 #endif
