@@ -89,8 +89,8 @@ void api_offset_commit(struct node_request *rq)
     kw_offset_commit_response_init(resp);
     struct coord_now now = coord_time(g);
     coord_effects_init(&fx);
-    if (group_shard_commit(coord_machine(g), now, rq->header.api_version, req, &rq->arena, resp,
-                           &fx) < 0 ||
+    if (group_shard_commit(coord_group_for(g, rq, req->group_id), now, rq->header.api_version, req,
+                           &rq->arena, resp, &fx) < 0 ||
         add_denied_commits(rq, &denied, resp) < 0) {
         coord_effects_release(&fx);
         node_request_reject_no_memory(rq);

@@ -155,6 +155,8 @@ struct group {
     enum group_state state;
     bool initial; /* PREPARING that began in EMPTY: ends by its timer alone */
     bool new_member_added;
+    bool in_reserve; /* it counts towards the rations of its creator */
+    struct group_sender creator;
     uint32_t joining_count;
     uint32_t initial_left_ms; /* how much the initial delay may still be extended */
     struct kw_str protocol_type;
@@ -177,6 +179,13 @@ struct group_parked {
     enum group_reply_kind kind;
 };
 
+/* On whose behalf a command takes memory. */
+struct group_claim {
+    bool exists; /* implies options.memory */
+    uint32_t family;
+    struct group_sender sender;
+};
+
 struct group_shard {
     struct group_options options;
     struct kb_prng prng;
@@ -194,6 +203,7 @@ struct group_shard {
     size_t pending_count;
     size_t bytes;
     size_t charged_bytes; /* of options.memory */
+    struct group_claim claim, next_claim;
     bool loaded;
     uint64_t topics_version;   /* starts at 1; rises when topics or partitions come or go */
     struct group *expiry_next; /* where the pass over the offsets goes on; NULL: none under way */
@@ -212,17 +222,28 @@ struct group *group_add(struct group_shard *s, struct kw_str id);
 void group_drop_if_nothing(struct group *g);
 /* Every handler begins with it. */
 void group_handler_begin(struct group_shard *s);
-/* Is there room for this many bytes more of g (NULL: a new group)? The last eighth is for groups
- * that are in the log: who comes with a new one stops no other. */
-bool group_has_room(struct group_shard *s, const struct group *g, size_t bytes);
-/* The same for members and assignments. Loads are never refused and may have taken that eighth:
- * then they have one above what was loaded, or no group could end a rebalance. */
-bool group_has_room_for_members(struct group_shard *s, const struct group *g, size_t bytes);
-/* Bring the memory that all shards share up to date with this one. */
-void group_charge(struct group_shard *s);
 struct kw_str group_str_dup(struct kw_str s);
 void group_str_free(struct kw_str *s);
 bool group_id_valid(struct kw_str id); /* neither null nor empty */
+
+/* ---- memory.c ---- */
+
+/* Change the shard's bytes on behalf of g. */
+void group_bytes_add(const struct group *g, size_t bytes);
+void group_bytes_remove(const struct group *g, size_t bytes);
+/* Call once, before the group has any bytes. */
+void group_set_creator(struct group *g);
+/* Bring the memory that all shards share up to date with this one. */
+void group_charge(struct group_shard *s);
+/* Do this many more bytes fit without the reserve? */
+bool group_has_spare_room(struct group_shard *s, size_t bytes);
+/* May the present command add this many bytes to g (NULL: a new group)? */
+bool group_has_room(struct group_shard *s, const struct group *g, size_t bytes);
+/* The same for members and assignments. A group in the log may use the whole reserve for them, or
+ * it could not end a rebalance. */
+bool group_has_room_for_members(struct group_shard *s, const struct group *g, size_t bytes);
+/* The same for one more member, without which a rebalance can end. */
+bool group_has_room_for_newcomer(struct group_shard *s, const struct group *g, size_t bytes);
 
 /* ---- heap.c: groups by deadline
  * -------------------------------------------------------------------- */

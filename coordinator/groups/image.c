@@ -51,7 +51,7 @@ void group_image_remove(struct group *g)
     struct group_image *im = g->image;
     if (im == NULL)
         return;
-    g->shard->bytes -= im->bytes;
+    group_bytes_remove(g, im->bytes);
     while (im->members != NULL)
         member_free(im, im->members);
     group_str_free(&im->protocol_type);
@@ -77,7 +77,7 @@ void group_image_replace(struct group *g, const struct kw_group_metadata_value *
         add_member(im, &value->members[i]);
     group_image_remove(g);
     g->image = im;
-    g->shard->bytes += im->bytes;
+    group_bytes_add(g, im->bytes);
 }
 
 const struct group_image_member *group_image_member(const struct group *g, struct kw_str id)

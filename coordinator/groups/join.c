@@ -66,20 +66,39 @@ static bool accepts(const struct join *j)
     return false;
 }
 
+/* An estimate of what the next generation adds to the image for the members so far, whose chosen
+ * protocol it repeats. */
+static size_t image_growth(const struct group *g)
+{
+    size_t protocols = g->members != NULL ? g->members->protocols_count : 0;
+    size_t next = protocols > 0 ? g->protocols_bytes / protocols : 0;
+    size_t now = g->image != NULL ? g->image->bytes : 0;
+    return next > now ? next - now : 0;
+}
+
 static enum kw_error check_room(const struct join *j)
 {
     struct group_shard *s = j->shard;
     const struct group_member *m = group_member_find(j->group, j->req->member_id);
+    if (m == NULL)
+        m = group_member_find_static(j->group, j->req->group_instance_id);
     size_t bytes = group_protocols_bytes(j->req);
     size_t others = j->group->protocols_bytes - (m != NULL ? m->protocols_bytes : 0);
     if (!accepts(j))
         return group_limit_hit(j->fx, GROUP_LIMIT_MEMBERS, s->options.members_max);
-    if (bytes > s->options.group_bytes_max || others > s->options.group_bytes_max - bytes)
+    if (bytes > s->options.group_bytes_max)
         return group_limit_hit(j->fx, GROUP_LIMIT_METADATA, s->options.group_bytes_max);
+    if (others + bytes > s->options.protocols_bytes_max)
+        return group_limit_hit(j->fx, GROUP_LIMIT_METADATA, s->options.protocols_bytes_max);
     /* Protocols are kept twice: of the live member and of the image. */
-    if (!group_has_room_for_members(s, j->group, 2 * bytes + 1024))
+    size_t needed = 2 * bytes + 1024;
+    if (m != NULL ? !group_has_room_for_members(s, j->group, needed)
+                  : !group_has_room_for_newcomer(s, j->group, needed + image_growth(j->group)))
         return group_limit_hit(j->fx, GROUP_LIMIT_MEMORY, s->options.shard_bytes_max);
-    if (s->parked.count + s->pending_count >= s->options.parked_max)
+    /* A client that never returns with its member id must leave room for other groups. */
+    bool hoards_ids = j->req->member_id.size == 0 &&
+                      HASH_COUNT(j->group->pending) > s->options.parked_max / 2;
+    if (hoards_ids || s->parked.count + s->pending_count >= s->options.parked_max)
         return group_limit_hit(j->fx, GROUP_LIMIT_JOINS, s->options.parked_max);
     return KW_NONE;
 }

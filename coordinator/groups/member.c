@@ -53,7 +53,7 @@ static void protocols_release(struct group_member *m)
         group_str_free(&m->protocols[i].name);
         free((void *)m->protocols[i].metadata.data);
     }
-    m->group->shard->bytes -= m->protocols_bytes;
+    group_bytes_remove(m->group, m->protocols_bytes);
     m->group->protocols_bytes -= m->protocols_bytes;
     m->protocols = kb_free(m->protocols);
     m->protocols_count = 0;
@@ -72,7 +72,7 @@ static void protocols_set(struct group_member *m, const struct kw_join_group_req
                                                (size_t)metadata.size);
     }
     m->protocols_bytes = group_protocols_bytes(req);
-    m->group->shard->bytes += m->protocols_bytes;
+    group_bytes_add(m->group, m->protocols_bytes);
     m->group->protocols_bytes += m->protocols_bytes;
 }
 
@@ -191,7 +191,7 @@ static void insert(struct group *g, struct group_member *m)
     if (g->leader == NULL)
         g->leader = m;
     g->shard->members_count++;
-    g->shard->bytes += member_bytes(m);
+    group_bytes_add(g, member_bytes(m));
 }
 
 void group_member_update(struct group_member *m, int16_t version,
@@ -257,7 +257,7 @@ static void answer_parked(struct group_member *m, enum kw_error error, struct co
 static void take_out(struct group_member *m)
 {
     struct group *g = m->group;
-    g->shard->bytes -= member_bytes(m);
+    group_bytes_remove(g, member_bytes(m));
     g->shard->members_count--;
     HASH_DEL(g->members, m);
     if (m->instance_id.data != NULL)
@@ -367,7 +367,7 @@ void group_pending_add(struct group *g, struct kw_str id, uint64_t deadline_ms)
     p->deadline_ms = deadline_ms;
     HASH_ADD_KEYPTR(hh, g->pending, p->id.data, (size_t)p->id.size, p);
     g->shard->pending_count++;
-    g->shard->bytes += sizeof(*p) + (size_t)p->id.size;
+    group_bytes_add(g, sizeof(*p) + (size_t)p->id.size);
     group_heap_want(g, deadline_ms);
 }
 
@@ -375,7 +375,7 @@ void group_pending_remove(struct group *g, struct group_pending *p)
 {
     HASH_DEL(g->pending, p);
     g->shard->pending_count--;
-    g->shard->bytes -= sizeof(*p) + (size_t)p->id.size;
+    group_bytes_remove(g, sizeof(*p) + (size_t)p->id.size);
     group_str_free(&p->id);
     (void)kb_free(p);
 }

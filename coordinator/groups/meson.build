@@ -25,6 +25,7 @@ group_lib = static_library('group', files(
     'image.c',
     'join.c',
     'member.c',
+  'memory.c',
     'mirrored.c',
     'offset_table.c',
     'offsets.c',

@@ -167,7 +167,7 @@ void group_shard_follow_listing(struct group_shard *s, struct coord_now now,
     size_t changes = 0;
     group_handler_begin(s);
     bool is_full = HASH_COUNT(s->groups) >= s->options.groups_max - s->options.groups_max / 8 ||
-                   !group_has_room(s, NULL, s->bytes / 8 + SPARE_BYTES);
+                   !group_has_spare_room(s, s->bytes / 8 + SPARE_BYTES);
     if (listing.count > 1)
         qsort(listing.hashes, listing.count, sizeof(listing.hashes[0]), hash_order);
     for (struct group *g = TAILQ_FIRST(&s->list); g != NULL && changes < LISTING_CHANGES_MAX;

@@ -87,12 +87,12 @@ static size_t extra_bytes(const struct group_offset_extra *x)
 /* Unused capacity is charged too, so the arrays grow by an eighth instead of doubling. */
 static void topic_resize(struct group *g, struct group_topic *t)
 {
-    g->shard->bytes -= topic_bytes(t);
+    group_bytes_remove(g, topic_bytes(t));
     t->capacity = t->count + t->count / 8 + 1;
     t->entries = kb_realloc(t->entries, t->capacity * sizeof(t->entries[0]));
     if (t->extras != NULL)
         t->extras = kb_realloc(t->extras, t->capacity * sizeof(void *));
-    g->shard->bytes += topic_bytes(t);
+    group_bytes_add(g, topic_bytes(t));
 }
 
 static struct group_topic *topic_add(struct group *g, struct kw_str name, const struct kb_uuid *id)
@@ -104,14 +104,14 @@ static struct group_topic *topic_add(struct group *g, struct kw_str name, const 
     t->name = group_str_dup(name);
     t->id = *id;
     HASH_ADD_KEYPTR(hh, g->topics, t->name.data, (size_t)t->name.size, t);
-    g->shard->bytes += topic_bytes(t);
+    group_bytes_add(g, topic_bytes(t));
     return t;
 }
 
 static void topic_free(struct group *g, struct group_topic *t)
 {
     HASH_DEL(g->topics, t);
-    g->shard->bytes -= topic_bytes(t);
+    group_bytes_remove(g, topic_bytes(t));
     group_str_free(&t->name);
     (void)kb_free(t->entries);
     (void)kb_free(t->extras);
@@ -140,13 +140,13 @@ static void extra_set(struct group *g, struct group_topic *t, size_t index,
 {
     if (t->extras == NULL && x == NULL)
         return;
-    g->shard->bytes -= topic_bytes(t);
+    group_bytes_remove(g, topic_bytes(t));
     if (t->extras == NULL)
         t->extras = kb_calloc(t->capacity, sizeof(void *));
-    g->shard->bytes -= extra_bytes(t->extras[index]);
+    group_bytes_remove(g, extra_bytes(t->extras[index]));
     (void)kb_free(t->extras[index]);
     t->extras[index] = x;
-    g->shard->bytes += topic_bytes(t) + extra_bytes(x);
+    group_bytes_add(g, topic_bytes(t) + extra_bytes(x));
 }
 
 /* Move all offsets from index `from` on so that they start at index `to`. */

@@ -21,6 +21,7 @@ void group_options_init(struct group_options *o)
         .consumer = consumer_options_default(),
         .streams = streams_options_default(),
         .group_bytes_max = 8U << 20,
+        .protocols_bytes_max = 64U << 20, /* the group's record must fit a segment */
         .shard_bytes_max = 256U << 20,
         .commit_bytes_max = 16U << 20,
         .groups_max = 100000,
@@ -89,7 +90,8 @@ struct group *group_add(struct group_shard *s, struct kw_str id)
     g->heap_index = SIZE_MAX;
     HASH_ADD_KEYPTR(hh, s->groups, g->id.data, (size_t)g->id.size, g);
     TAILQ_INSERT_TAIL(&s->list, g, entries);
-    s->bytes += group_bytes(g);
+    group_set_creator(g);
+    group_bytes_add(g, group_bytes(g));
     return g;
 }
 
@@ -113,7 +115,7 @@ void group_note_rebalance(struct group *g, struct coord_now now, const char *rea
 {
     if (g->last_rebalance == NULL) {
         g->last_rebalance = kb_new(struct group_rebalance_info);
-        g->shard->bytes += REBALANCE_INFO_BYTES;
+        group_bytes_add(g, REBALANCE_INFO_BYTES);
     }
     g->last_rebalance->reason = reason;
     g->last_rebalance->wall_ms = now.wall_ms;
@@ -153,7 +155,7 @@ static void group_free(struct group *g, enum kw_error error, struct coord_effect
         s->expiry_next = TAILQ_NEXT(g, entries);
     HASH_DEL(s->groups, g);
     TAILQ_REMOVE(&s->list, g, entries);
-    s->bytes -= group_bytes(g) + (g->last_rebalance != NULL ? REBALANCE_INFO_BYTES : 0);
+    group_bytes_remove(g, group_bytes(g) + (g->last_rebalance != NULL ? REBALANCE_INFO_BYTES : 0));
     (void)kb_free(g->last_rebalance);
     group_str_free(&g->protocol_type);
     group_str_free(&g->id);
@@ -187,49 +189,9 @@ void group_handler_begin(struct group_shard *s)
 {
     KB_ASSERT(s->loaded);
     KB_ASSERT(s->owed_records == 0); /* the last call's records were not replayed */
+    s->claim = s->next_claim;
+    s->next_claim = (struct group_claim){0};
     group_charge(s);
-}
-
-void group_charge(struct group_shard *s)
-{
-    struct group_memory *m = s->options.memory;
-    if (m == NULL)
-        return;
-    KB_ASSERT(m->used_bytes >= s->charged_bytes);
-    m->used_bytes = m->used_bytes - s->charged_bytes + s->bytes;
-    s->charged_bytes = s->bytes;
-    if (m->used_bytes < m->floor_bytes)
-        m->floor_bytes = m->used_bytes;
-}
-
-static bool fits(size_t used, size_t bytes, size_t limit, bool known)
-{
-    if (!known)
-        limit -= limit / 8;
-    return used < limit && bytes < limit - used;
-}
-
-static bool is_known(const struct group *g)
-{
-    return g != NULL && (g->image != NULL || g->type != NULL || g->offsets_count > 0);
-}
-
-bool group_has_room(struct group_shard *s, const struct group *g, size_t bytes)
-{
-    const struct group_memory *m = s->options.memory;
-    bool known = is_known(g);
-    group_charge(s);
-    return fits(s->bytes, bytes, s->options.shard_bytes_max, known) &&
-           (m == NULL || fits(m->used_bytes, bytes, m->limit_bytes, known));
-}
-
-bool group_has_room_for_members(struct group_shard *s, const struct group *g, size_t bytes)
-{
-    const struct group_memory *m = s->options.memory;
-    if (group_has_room(s, g, bytes))
-        return true;
-    return m != NULL && is_known(g) &&
-           fits(m->used_bytes, bytes, m->floor_bytes + m->limit_bytes / 8, true);
 }
 
 /* ---- time

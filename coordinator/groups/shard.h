@@ -14,6 +14,7 @@
 #include "proto/kafka/error.h"
 #include "proto/kafka/messages.h"
 #include "coordinator/common/clock.h"
+#include "coordinator/common/holdings.h"
 
 /* The groups and offsets of one led partition of __consumer_offsets. Pure: no
  * clock, I/O, threads or rand. One owner; not thread-safe.
@@ -54,7 +55,16 @@ typedef const char *group_config_fn(void *arg, struct kw_str group_id, const cha
 struct group_memory {
     size_t used_bytes;
     size_t limit_bytes;
-    size_t floor_bytes; /* the least that was used since a shard was last loaded */
+    size_t floor_bytes;             /* the least that was used since a shard was last loaded */
+    struct coord_holdings families; /* bytes of all groups */
+    /* Bytes of the groups that were created in the reserve: by family, application and address. */
+    struct coord_holdings reserve;
+};
+
+/* Two hashes of who sent a command. */
+struct group_sender {
+    uint32_t application;
+    uint32_t address;
 };
 
 struct group_options {
@@ -84,7 +94,8 @@ struct group_options {
     struct consumer_options consumer;
     struct streams_options streams;
     /* Limits on what clients can make us keep. */
-    size_t group_bytes_max;      /* protocols or assignments of one group: GROUP_MAX_SIZE_REACHED */
+    size_t group_bytes_max;      /* members or assignments of one group: GROUP_MAX_SIZE_REACHED */
+    size_t protocols_bytes_max;  /* the same for the protocols of all its classic members */
     size_t shard_bytes_max;      /* of all groups and offsets: COORDINATOR_NOT_AVAILABLE */
     struct group_memory *memory; /* the same over all shards; NULL: no such limit */
     size_t commit_bytes_max;     /* records of one OffsetCommit: INVALID_COMMIT_OFFSET_SIZE */
@@ -101,6 +112,13 @@ struct group_shard *group_shard_new(const struct group_options *options);
  * accepted; returns NULL. */
 struct group_shard *group_shard_free(struct group_shard *s, enum kw_error error,
                                      struct coord_effects *fx);
+
+/* Say who sends the next command, and for which group. Only then can that command create a group in
+ * the reserve of the memory. */
+void group_shard_set_sender(struct group_shard *s, struct kw_str group_id,
+                            struct group_sender sender);
+/* Whether the sender of the last command has more than its part of the memory. */
+bool group_shard_sender_is_hoarding(const struct group_shard *s);
 
 enum group_replay_result {
     GROUP_REPLAY_DONE = 0,

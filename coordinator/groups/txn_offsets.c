@@ -70,7 +70,7 @@ static void pending_free(struct pending *p)
     struct group_unstable *slot = p->slot;
     struct transaction *t = p->transaction;
     struct group *g = slot->group;
-    g->shard->bytes -= pending_bytes(p);
+    group_bytes_remove(g, pending_bytes(p));
     TAILQ_REMOVE(&slot->offsets, p, of_slot);
     TAILQ_REMOVE(&t->offsets, p, of_transaction);
     group_str_free(&p->value.metadata);
@@ -117,7 +117,7 @@ void group_txn_offset_put(struct group *g, int64_t producer_id, struct kw_str to
     p->value.metadata = group_str_dup(value->metadata);
     TAILQ_INSERT_TAIL(&slot->offsets, p, of_slot);
     TAILQ_INSERT_TAIL(&t->offsets, p, of_transaction);
-    g->shard->bytes += pending_bytes(p);
+    group_bytes_add(g, pending_bytes(p));
     if (replaced != NULL)
         pending_free(replaced);
 }

@@ -378,7 +378,7 @@ static void do_set(struct stage *s)
     else if (strcmp(s->script.words[1], "metadata-max") == 0)
         o->offset_metadata_max = value;
     else if (strcmp(s->script.words[1], "group-bytes") == 0)
-        o->group_bytes_max = value;
+        o->group_bytes_max = o->protocols_bytes_max = value;
     else if (strcmp(s->script.words[1], "groups-max") == 0)
         o->groups_max = value;
     else if (strcmp(s->script.words[1], "parked-max") == 0)

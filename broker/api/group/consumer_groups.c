@@ -76,7 +76,8 @@ void api_consumer_group_heartbeat(struct node_request *rq)
         .arg = rq,
     };
     coord_effects_init(&fx);
-    consumer_heartbeat(coord_machine(s), coord_time(s), &caller, req, &rq->arena, resp, &fx);
+    consumer_heartbeat(coord_group_for(s, rq, req->group_id), coord_time(s), &caller, req,
+                       &rq->arena, resp, &fx);
     coord_respond(s, &fx, rq, resp, fail_heartbeat);
 }
 

@@ -110,7 +110,8 @@ void api_streams_group_heartbeat(struct node_request *rq)
         .read_only = !coord_is_writable(s),
     };
     coord_effects_init(&fx);
-    streams_heartbeat(coord_machine(s), coord_time(s), &caller, req, &rq->arena, result, &fx);
+    streams_heartbeat(coord_group_for(s, rq, req->group_id), coord_time(s), &caller, req,
+                      &rq->arena, result, &fx);
     rq->op = result;
     coord_respond(s, &fx, rq, NULL, finish_heartbeat);
 }

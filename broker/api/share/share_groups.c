@@ -43,7 +43,8 @@ enum kw_error api_prepare_share_group(struct node_request *rq, struct kw_str gro
     if (s == NULL)
         return error;
     coord_effects_init(&fx);
-    error = group_share_prepare(coord_machine(s), coord_time(s), group_id, change, &fx);
+    error = group_share_prepare(coord_group_for(s, rq, group_id), coord_time(s), group_id, change,
+                                &fx);
     if (error == KW_NONE) {
         coord_respond(s, &fx, rq, NULL, done);
     } else {
@@ -87,8 +88,8 @@ void api_share_group_heartbeat(struct node_request *rq)
         .client_id = rq->header.client_id.data != NULL ? rq->header.client_id : KW_STR(""),
         .client_host = kw_str_of(rq->client_host)};
     coord_effects_init(&fx);
-    if (resp == NULL || group_share_heartbeat(coord_machine(s), coord_time(s), &caller, req,
-                                              &rq->arena, resp, &fx) < 0) {
+    if (resp == NULL || group_share_heartbeat(coord_group_for(s, rq, req->group_id), coord_time(s),
+                                              &caller, req, &rq->arena, resp, &fx) < 0) {
         coord_effects_release(&fx);
         node_request_reject_no_memory(rq);
         return;

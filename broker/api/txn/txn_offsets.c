@@ -133,8 +133,8 @@ static void commit(struct node_request *rq)
         return;
     }
     coord_effects_init(&fx);
-    if (group_shard_commit_txn(coord_machine(s), coord_time(s), version, producer, &op->commit,
-                               &rq->arena, &result, &fx) < 0) {
+    if (group_shard_commit_txn(coord_group_for(s, rq, op->commit.group_id), coord_time(s), version,
+                               producer, &op->commit, &rq->arena, &result, &fx) < 0) {
         coord_effects_release(&fx);
         node_request_reject_no_memory(rq);
         return;

@@ -91,6 +91,7 @@ static void *create(struct node *n, void *shared)
     o.memory = shared;
     o.memory->limit_bytes = (size_t)(n->config.memory_max_bytes / 100 * NODE_GROUPS_PERCENT);
     o.shard_bytes_max = o.memory->limit_bytes;
+    o.groups_max = UINT32_MAX; /* the memory bounds them, and is shared fairly */
     o.session_min_ms = n->config.group_session_min_ms;
     o.session_max_ms = n->config.group_session_max_ms;
     o.initial_delay_ms = n->config.group_initial_delay_ms;
@@ -199,6 +200,25 @@ static void metadata_changed(struct node *n, const struct meta_delta *delta)
     }
 }
 
+/* ---- who uses the memory ---- */
+
+struct group_shard *coord_group_for(const struct coord_shard *s, const struct node_request *rq,
+                                    struct kw_str group_id)
+{
+    struct node_sender client = node_request_sender(rq, kw_str_null());
+    struct node_sender address = {.principal = client.principal, .host = client.host};
+    /* Inverted, so that the two differ even without a client id. */
+    struct group_sender sender = {node_sender_application(&client),
+                                  ~node_sender_application(&address)};
+    group_shard_set_sender(coord_machine(s), group_id, sender);
+    return coord_machine(s);
+}
+
+static bool fills_limit(const void *machine, int limit)
+{
+    return limit == GROUP_LIMIT_MEMORY && group_shard_sender_is_hoarding(machine);
+}
+
 /* ---- JoinGroup and SyncGroup ---- */
 
 static void cancel(void *machine, struct coord_now now, uint64_t token, struct coord_effects *fx)
@@ -251,7 +271,7 @@ void coord_group_join(struct coord_shard *s, struct node_request *rq,
     if (!park(s, rq, &caller))
         return;
     coord_effects_init(&fx);
-    group_shard_join(coord_machine(s), coord_time(s), &caller, req, &fx);
+    group_shard_join(coord_group_for(s, rq, req->group_id), coord_time(s), &caller, req, &fx);
     coord_report_limit(s, &fx, rq);
     coord_submit(s, &fx);
 }
@@ -281,6 +301,7 @@ const struct coord_type coord_groups = {
     .shared_bytes = sizeof(struct group_memory),
     .memory_bytes = memory_bytes,
     .limits = limits,
+    .fills_limit = fills_limit,
     .create = create,
     .destroy = destroy,
     .replay = replay,

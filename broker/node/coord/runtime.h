@@ -29,6 +29,8 @@ struct coord_type {
     size_t shared_bytes;
     size_t (*memory_bytes)(const void *shared); /* optional: what those shards use */
     const enum node_limit *limits;              /* indexed by coord_effects.limit */
+    /* Optional. Whether the client that this limit has just refused is one that fills it. */
+    bool (*fills_limit)(const void *machine, int limit);
 
     /* An empty machine, which accepts only replay until loaded is called. */
     void *(*create)(struct node *n, void *shared);

@@ -197,7 +197,12 @@ void coord_shard_submit_marker(struct coord_shard *s, struct coord_marker_op *op
 void coord_report_limit(const struct coord_shard *s, const struct coord_effects *fx,
                         const struct node_request *rq)
 {
-    if (fx->limit != 0)
+    if (fx->limit == 0)
+        return;
+    struct node_sender sender = node_request_sender(rq, kw_str_null());
+    if (s->type->fills_limit != NULL && s->type->fills_limit(s->machine, fx->limit))
+        node_limit_hit_by(s->node, s->type->limits[fx->limit], fx->limit_value, &sender);
+    else
         node_limit_hit(s->node, s->type->limits[fx->limit], fx->limit_value, rq->client_host);
 }
 

@@ -213,7 +213,7 @@ static void free_member(struct consumer_group *c, struct consumer_member *m)
     consumer_set_release(&m->current.revoking);
     HASH_DEL(c->members, m);
     c->shard->members_count--;
-    c->shard->bytes -= m->bytes;
+    group_bytes_remove(c->group, m->bytes);
     group_str_free(&m->id);
     (void)kb_free(m);
 }
@@ -234,11 +234,11 @@ static void apply_to_member(struct consumer_group *c, const struct record *r)
         set_target(c, &m->target, &r->target);
     else
         set_current(c, &m->current, &r->current);
-    c->shard->bytes -= m->bytes;
+    group_bytes_remove(c->group, m->bytes);
     m->bytes = consumer_info_bytes(&m->info) + (size_t)m->id.size +
                m->target.count * sizeof(struct consumer_partition) +
                (m->current.assigned.count + m->current.revoking.count) * CONSUMER_OWNED_BYTES;
-    c->shard->bytes += m->bytes;
+    group_bytes_add(c->group, m->bytes);
     note_record(&m->records, r);
     if (m->records == 0)
         free_member(c, m);
@@ -254,7 +254,7 @@ void consumer_release(struct group *g)
     while (c->patterns != NULL)
         consumer_pattern_apply(c, c->patterns->text, NULL);
     kb_map_release(&c->owners);
-    c->shard->bytes -= GROUP_BYTES;
+    group_bytes_remove(c->group, GROUP_BYTES);
     (void)kb_free(c);
 }
 
@@ -268,7 +268,7 @@ static void apply(struct group_shard *s, const struct record *r)
         g = group_add(s, r->group_id);
         added->group = g;
         added->shard = s;
-        s->bytes += GROUP_BYTES;
+        group_bytes_add(g, GROUP_BYTES);
         group_set_type(g, &consumer_group_type, added);
     }
     struct consumer_group *c = g->typed;

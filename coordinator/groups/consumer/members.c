@@ -45,12 +45,15 @@ enum kw_error consumer_check_room(struct group_shard *s, const struct group *g,
         return group_limit_hit(fx, GROUP_LIMIT_GROUPS, o->groups_max);
     if (c != NULL && old == NULL && HASH_COUNT(c->members) >= o->consumer.members_max)
         return group_limit_hit(fx, GROUP_LIMIT_CONSUMERS, o->consumer.members_max);
-    if (bytes + names_bytes + others_bytes > o->group_bytes_max)
+    if (bytes + names_bytes + others_bytes > o->protocols_bytes_max)
+        return group_limit_hit(fx, GROUP_LIMIT_METADATA, o->protocols_bytes_max);
+    if (bytes + names_bytes > o->group_bytes_max)
         return group_limit_hit(fx, GROUP_LIMIT_METADATA, o->group_bytes_max);
     if (c == NULL || consumer_subscription_find(c, info) == NULL)
         bytes += 3 * names_bytes; /* with the key of the subscription */
-    if ((old == NULL || bytes > consumer_info_bytes(&old->info)) &&
-        !group_has_room_for_members(s, g, bytes))
+    if (old == NULL
+            ? !group_has_room_for_newcomer(s, g, bytes)
+            : bytes > consumer_info_bytes(&old->info) && !group_has_room_for_members(s, g, bytes))
         return group_limit_hit(fx, GROUP_LIMIT_MEMORY, o->shard_bytes_max);
     return KW_NONE;
 }

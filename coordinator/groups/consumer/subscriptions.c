@@ -87,7 +87,7 @@ static struct consumer_pattern *pattern_ref(struct consumer_group *c, struct kw_
         p = kb_new(struct consumer_pattern);
         p->text = group_str_dup(text);
         HASH_ADD_KEYPTR(hh, c->patterns, p->text.data, (size_t)p->text.size, p);
-        c->shard->bytes += pattern_bytes(p);
+        group_bytes_add(c->group, pattern_bytes(p));
     }
     p->users++;
     return p;
@@ -98,7 +98,7 @@ static void pattern_unref(struct consumer_group *c, struct consumer_pattern *p)
     if (--p->users > 0 || p->resolved)
         return;
     HASH_DEL(c->patterns, p);
-    c->shard->bytes -= pattern_bytes(p);
+    group_bytes_remove(c->group, pattern_bytes(p));
     consumer_names_set(c->shard, &p->found, NULL, 0);
     group_str_free(&p->resume_at);
     group_str_free(&p->text);
@@ -168,7 +168,7 @@ consumer_subscription_ref(struct consumer_group *c,
         if (info->subscribed_topic_regex.size > 0)
             sub->pattern = pattern_ref(c, info->subscribed_topic_regex);
         HASH_ADD_KEYPTR(hh, c->subscriptions, sub->key.data, sub->key.size, sub);
-        c->shard->bytes += subscription_bytes(sub);
+        group_bytes_add(c->group, subscription_bytes(sub));
     }
     sub->users++;
     return sub;
@@ -179,7 +179,7 @@ void consumer_subscription_unref(struct consumer_group *c, struct consumer_subsc
     if (--sub->users > 0)
         return;
     HASH_DEL(c->subscriptions, sub);
-    c->shard->bytes -= subscription_bytes(sub);
+    group_bytes_remove(c->group, subscription_bytes(sub));
     if (sub->pattern != NULL)
         pattern_unref(c, sub->pattern);
     consumer_names_set(c->shard, &sub->topics, NULL, 0);

@@ -51,7 +51,7 @@ struct group *group_share_add(struct group_shard *s, struct kw_str id)
     struct group *g = group_add(s, id);
     if (group_share_of(g) == NULL) {
         group_set_type(g, &group_share_type, kb_new(struct group_share));
-        s->bytes += SHARE_BYTES;
+        group_bytes_add(g, SHARE_BYTES);
     }
     return g;
 }
@@ -61,7 +61,7 @@ static void charge(struct group *g, const struct group_share_member *m)
     struct group_share *share = g->typed;
     size_t bytes = group_share_member_bytes(m);
     share->members_bytes += bytes;
-    g->shard->bytes += bytes;
+    group_bytes_add(g, bytes);
 }
 
 static void refund(struct group *g, const struct group_share_member *m)
@@ -69,7 +69,7 @@ static void refund(struct group *g, const struct group_share_member *m)
     struct group_share *share = g->typed;
     size_t bytes = group_share_member_bytes(m);
     share->members_bytes -= bytes;
-    g->shard->bytes -= bytes;
+    group_bytes_remove(g, bytes);
 }
 
 /* The member, found or created, with nothing charged for it. */
@@ -156,6 +156,6 @@ void group_share_release(struct group *g)
     struct group_share *share = g->typed;
     while (share->members != NULL)
         group_share_remove_member(g, share->members);
-    g->shard->bytes -= SHARE_BYTES;
+    group_bytes_remove(g, SHARE_BYTES);
     (void)kb_free(share);
 }

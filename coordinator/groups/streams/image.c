@@ -125,7 +125,7 @@ static void account(struct streams_group *sg, const struct streams_member *m, in
         active += streams_role_of(&m->target.items[i]) == STREAMS_ACTIVE;
     count_holders(sg, m, &m->current.assigned, change);
     count_holders(sg, m, &m->current.revoking, change);
-    sg->shard->bytes += bytes * (size_t)change;
+    (change > 0 ? group_bytes_add : group_bytes_remove)(sg->group, bytes);
     sg->targets_count += m->target.count * (size_t)change;
     sg->active_targets_count += active * (size_t)change;
     sg->endpoints_hash += endpoint_hash(m) * (uint64_t)change;
@@ -288,10 +288,10 @@ static void apply_to_member(struct streams_group *sg, const struct record *r)
 
 static void set_topology(struct streams_group *sg, struct streams_topology *t)
 {
-    sg->shard->bytes -= streams_topology_bytes(sg->topology);
+    group_bytes_remove(sg->group, streams_topology_bytes(sg->topology));
     (void)streams_topology_free(sg->topology);
     sg->topology = t;
-    sg->shard->bytes += streams_topology_bytes(t);
+    group_bytes_add(sg->group, streams_topology_bytes(t));
 }
 
 void streams_release(struct group *g)
@@ -302,7 +302,7 @@ void streams_release(struct group *g)
     set_topology(sg, NULL);
     kb_map_release(&sg->holders);
     group_str_free(&sg->shutdown_by);
-    sg->shard->bytes -= GROUP_BYTES;
+    group_bytes_remove(sg->group, GROUP_BYTES);
     (void)kb_free(sg);
 }
 
@@ -330,7 +330,7 @@ static void apply(struct group_shard *s, const struct record *r)
         sg = kb_new(struct streams_group);
         sg->group = group_add(s, r->group_id);
         sg->shard = s;
-        s->bytes += GROUP_BYTES;
+        group_bytes_add(sg->group, GROUP_BYTES);
         group_set_type(sg->group, &streams_group_type, sg);
     }
     if (r->member_id.data != NULL)

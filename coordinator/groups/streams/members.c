@@ -92,7 +92,7 @@ void streams_note_offsets(struct streams_group *sg, struct streams_offsets *offs
         return;
     streams_offsets_release(sg->shard, offsets);
     if (count > STREAMS_TASKS_MAX ||
-        !group_has_room(sg->shard, NULL, (size_t)count * sizeof(*offsets->items)))
+        !group_has_spare_room(sg->shard, (size_t)count * sizeof(*offsets->items)))
         return;
     offsets->items = kb_new_array(struct streams_offset, (size_t)count);
     for (int32_t i = 0; i < count; i++) {

@@ -126,7 +126,7 @@ START_TEST(limits__refuse_growth_and_spare_the_members)
     struct member m[] = {{.id = "a"}, {.id = "b"}, {.id = "c"}};
     w->toy.options.consumer.members_max = 2;
     w->toy.options.shard_bytes_max = 100000;
-    w->toy.options.group_bytes_max = 2000;
+    w->toy.options.group_bytes_max = w->toy.options.protocols_bytes_max = 2000;
     toy_take_over(&w->toy);
     members_settle(w, m, 2);
     ck_assert_int_eq(member_beat(w, &m[2]), KW_GROUP_MAX_SIZE_REACHED);

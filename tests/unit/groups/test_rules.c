@@ -265,6 +265,46 @@ START_TEST(memory__overdrawn_by_a_load_stops_no_rebalance)
 }
 END_TEST
 
+/* Adds groups until one is refused, and returns their number. Each id is of a new family unless
+ * there is a prefix. A part of the sender that is 0 changes with each group. */
+static int add_groups(struct toy *t, const char *prefix, uint32_t application, uint32_t address)
+{
+    static uint32_t serial;
+    struct toy_client *c = toy_client(t, "other");
+    for (int count = 0;; count++) {
+        uint32_t any = ++serial * 0x9e3779b1U;
+        (void)snprintf(c->group, sizeof(c->group), "%s%u", prefix, serial);
+        for (char *digit = c->group; prefix[0] == 0 && *digit != 0; digit++)
+            *digit = (char)(*digit - '0' + 'g');
+        group_shard_set_sender(t->shard, kw_str_of(c->group),
+                               (struct group_sender){application != 0 ? application : any,
+                                                     address != 0 ? address : ~any});
+        if (toy_commit(t, c, "t", 0, 5, "") != KW_NONE)
+            return count;
+    }
+}
+
+START_TEST(memory__reserve_is_rationed)
+{
+    struct group_memory memory = {.limit_bytes = 200000};
+    struct toy t;
+    toy_init(&t);
+    t.options.memory = &memory;
+    toy_take_over(&t);
+    ck_assert_int_gt(add_groups(&t, "job-", 0, 0), 200);
+    toy_take_over(&t);
+    ck_assert_int_eq(add_groups(&t, "job-", 0, 0), 0);
+    ck_assert_int_gt(add_groups(&t, "run-", 0, 0), 0);
+    ck_assert_int_gt(add_groups(&t, "", 0x10001, 0), 0);
+    ck_assert_int_gt(add_groups(&t, "", 0, 0x20002), 0);
+    ck_assert_int_gt(add_groups(&t, "", 0, 0), 0);
+    ck_assert(!group_shard_sender_is_hoarding(t.shard));
+    ck_assert_uint_lt(memory.used_bytes, memory.limit_bytes);
+    toy_release(&t);
+    ck_assert_mem_eq(&memory, &(struct group_memory){.limit_bytes = 200000}, sizeof(memory));
+}
+END_TEST
+
 /* Old versions say how long an offset is to be kept; some say for ever. */
 START_TEST(commit__kept_for_ever)
 {
@@ -407,6 +447,6 @@ UNIT_MAIN("groups_rules", group_partition_for__is_javas_hash, group_clock_read__
           replay__ignores_what_is_not_ours, records__have_kafkas_bytes, prove__changes_nothing,
           fetch__leaves_out_offsets_of_a_former_topic,
           loaded__drops_offsets_of_topics_that_are_gone, memory__is_bounded_over_all_shards,
-          memory__full_of_new_groups_is_none_to_others,
+          memory__reserve_is_rationed, memory__full_of_new_groups_is_none_to_others,
           memory__overdrawn_by_a_load_stops_no_rebalance, free__answers_what_is_parked,
           commit__kept_for_ever, list__of_many_shards, subscription__later_fields_do_not_matter)
