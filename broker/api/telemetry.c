@@ -3,6 +3,7 @@
 #include "broker/api/internal.h"
 #include "broker/api/otlp.h"
 #include "broker/node/base/state.h"
+#include "coordinator/common/holdings.h"
 #include "coordinator/metadata/config/client_metrics.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/siphash.h"
@@ -36,7 +37,8 @@ struct api_telemetry {
     struct kb_map instances;
     TAILQ_HEAD(, instance) by_use; /* least recent first */
     struct api_pushes waiting;
-    size_t queued_bytes; /* including those that the process has taken */
+    struct coord_holdings applications; /* bytes of the waiting pushes */
+    size_t queued_bytes;                /* including those that the process has taken */
 };
 
 /* The sender of a request. The strings are in its arena or belong to its connection. */
@@ -81,11 +83,17 @@ static void enqueue(struct node_request *rq, const struct kb_buf *push)
     struct node *n = rq->node;
     struct api_telemetry *t = n->api->telemetry;
     size_t bytes = push->size + PUSH_OVERHEAD_BYTES;
-    if (t->queued_bytes + bytes > queue_bytes_max(n)) {
-        node_limit_hit(n, NODE_LIMIT_TELEMETRY_QUEUE, queue_bytes_max(n), rq->client_host);
+    struct node_sender sender = node_request_sender(rq, kw_str_null());
+    uint32_t application = node_sender_application(&sender);
+    bool hoards = coord_holdings_hoards(&t->applications, application, t->queued_bytes + bytes,
+                                        queue_bytes_max(n));
+    if (hoards || t->queued_bytes + bytes > queue_bytes_max(n)) {
+        node_limit_hit_by(n, NODE_LIMIT_TELEMETRY_QUEUE, queue_bytes_max(n),
+                          hoards ? &sender : NULL);
         return;
     }
     t->queued_bytes += bytes;
+    coord_holdings_add(&t->applications, application, bytes);
     kb_budget_charge(&n->client_budget, bytes);
     kb_array_reserve(t->waiting.items, t->waiting.count, t->waiting.capacity);
     t->waiting.items[t->waiting.count++] = kb_block_copy(push->data, push->size);
@@ -95,6 +103,7 @@ struct api_pushes api_telemetry_take(struct node *n)
 {
     struct api_pushes pushes = n->api->telemetry->waiting;
     n->api->telemetry->waiting = (struct api_pushes){0};
+    n->api->telemetry->applications = (struct coord_holdings){0};
     return pushes;
 }
 

@@ -24,12 +24,14 @@ struct entry {
 struct group {
     struct entry *entries; /* at least one */
     int32_t id_size;
+    uint32_t family;
     UT_hash_handle hh;
     char id[];
 };
 
 struct share_shard {
     struct kb_budget *memory;
+    struct coord_holdings *families;
     struct group *groups;
     /* Each new epoch is written to a record, so it never exceeds that record's offset. Epochs are
      * therefore unique across coordinators, even after a deletion and compaction. */
@@ -56,16 +58,28 @@ static size_t group_bytes(const struct group *g)
     return sizeof(*g) + (size_t)g->id_size + TABLE_BYTES;
 }
 
+static void charge(struct share_shard *s, const struct group *g, size_t bytes)
+{
+    kb_budget_charge(s->memory, bytes);
+    coord_holdings_add(s->families, g->family, bytes);
+}
+
+static void give(struct share_shard *s, const struct group *g, size_t bytes)
+{
+    kb_budget_give(s->memory, bytes);
+    coord_holdings_remove(s->families, g->family, bytes);
+}
+
 static void remove_entry(struct share_shard *s, struct group *g, struct entry *e)
 {
     HASH_DEL(g->entries, e);
-    kb_budget_give(s->memory, sizeof(*e) + e->stored.snapshot.size);
+    give(s, g, sizeof(*e) + e->stored.snapshot.size);
     (void)kb_free(e->snapshot);
     (void)kb_free(e);
     if (g->entries != NULL)
         return;
     HASH_DEL(s->groups, g);
-    kb_budget_give(s->memory, group_bytes(g));
+    give(s, g, group_bytes(g));
     (void)kb_free(g);
 }
 
@@ -76,28 +90,30 @@ static void put_entry(struct share_shard *s, struct kw_str id, const struct shar
     if (g == NULL) {
         g = kb_alloc(sizeof(*g) + (size_t)id.size);
         g->id_size = id.size;
+        g->family = coord_family(id);
         memcpy(g->id, id.data, (size_t)id.size);
         HASH_ADD_KEYPTR(hh, s->groups, g->id, (unsigned)id.size, g);
-        kb_budget_charge(s->memory, group_bytes(g));
+        charge(s, g, group_bytes(g));
     }
     if (e == NULL) {
         e = kb_new(struct entry);
         e->stored.key = stored->key;
         HASH_ADD(hh, g->entries, stored.key, sizeof(e->stored.key), e);
-        kb_budget_charge(s->memory, sizeof(*e));
+        charge(s, g, sizeof(*e));
     }
-    kb_budget_give(s->memory, e->stored.snapshot.size);
-    kb_budget_charge(s->memory, stored->snapshot.size);
+    give(s, g, e->stored.snapshot.size);
+    charge(s, g, stored->snapshot.size);
     (void)kb_free(e->snapshot);
     e->snapshot = kb_memdup(stored->snapshot.data, stored->snapshot.size);
     e->stored = *stored;
     e->stored.snapshot.data = e->snapshot;
 }
 
-struct share_shard *share_shard_new(struct kb_budget *memory)
+struct share_shard *share_shard_new(struct kb_budget *memory, struct coord_holdings *families)
 {
     struct share_shard *s = kb_new(struct share_shard);
     s->memory = memory;
+    s->families = families;
     return s;
 }
 
@@ -199,18 +215,26 @@ void share_add_no_op(struct coord_effects *fx)
 
 /* ---- commands ---- */
 
-/* The records of fx are not charged yet. */
-static bool has_room(const struct share_shard *s, const struct coord_effects *fx)
+bool share_shard_family_is_full(const struct share_shard *s, struct kw_str group)
 {
-    return s->memory->used_bytes + (fx->records_count + 1) * sizeof(struct entry) <=
-           s->memory->limit_bytes;
+    return find_group(s, group) == NULL &&
+           coord_holdings_of(s->families, coord_family(group)) > s->memory->limit_bytes / 3;
+}
+
+/* The records of fx are not charged yet. */
+static bool has_room(const struct share_shard *s, struct kw_str group,
+                     const struct coord_effects *fx)
+{
+    return !share_shard_family_is_full(s, group) &&
+           s->memory->used_bytes + (fx->records_count + 1) * sizeof(struct entry) <=
+               s->memory->limit_bytes;
 }
 
 enum kw_error share_shard_load(struct share_shard *s, struct kw_str group,
                                struct share_stored *state, struct coord_effects *fx)
 {
     const struct entry *e = find_entry(find_group(s, group), &state->key);
-    if (e == NULL && !has_room(s, fx))
+    if (e == NULL && !has_room(s, group, fx))
         return KW_COORDINATOR_NOT_AVAILABLE;
     if (e != NULL && state->leader_epoch < e->stored.leader_epoch)
         return KW_FENCED_LEADER_EPOCH;
@@ -245,7 +269,7 @@ enum kw_error share_shard_reset(struct share_shard *s, struct kw_str group,
     const struct entry *e = find_entry(find_group(s, group), key);
     struct kb_buf snapshot = {0};
     struct share_partition p;
-    if (e == NULL && !has_room(s, fx))
+    if (e == NULL && !has_room(s, group, fx))
         return KW_COORDINATOR_NOT_AVAILABLE;
     share_partition_init(&p, start_offset);
     if (start_offset >= 0)

@@ -6,6 +6,7 @@
  * records so far are committed. Group ids have 1 to INT16_MAX bytes. */
 
 #include "coordinator/common/effects.h"
+#include "coordinator/common/holdings.h"
 #include "proto/kafka/codec.h"
 #include "proto/kafka/error.h"
 
@@ -24,14 +25,18 @@ struct share_stored {
 };
 
 struct share_shard;
-/* memory outlives the shard. Replay charges it even beyond its limit. */
-struct share_shard *share_shard_new(struct kb_budget *memory);
+/* Both outlive the shard. Replay charges memory even beyond its limit, and counts the same bytes
+ * in families. */
+struct share_shard *share_shard_new(struct kb_budget *memory, struct coord_holdings *families);
 struct share_shard *share_shard_free(struct share_shard *s);
 /* 0, 1 for a record of an unknown version, or -KB_ECORRUPT. */
 int share_shard_replay(struct share_shard *s, struct kb_view key, struct kb_view value);
 /* Call after the log is replayed, before the first command. */
 void share_shard_loaded(struct share_shard *s, int64_t log_end_offset);
 void share_add_no_op(struct coord_effects *fx);
+/* Whether the group gets no state because it has none yet, and its family has a third of the
+ * memory. State never expires, and a failover can double it. Sessions need the rest. */
+bool share_shard_family_is_full(const struct share_shard *s, struct kw_str group);
 
 /* A partition leader takes over the state, which is created if necessary, and fences all earlier
  * writers. Reads key and leader_epoch of *state and fills in the rest; the snapshot is borrowed

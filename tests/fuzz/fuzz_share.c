@@ -39,7 +39,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct kb_view in = kb_view_of(data, size);
     struct kb_view key = fuzz_take_bytes(&in, fuzz_take_byte(&in));
     struct kb_budget memory = {0};
-    struct share_shard *s = share_shard_new(&memory);
+    struct coord_holdings families = {0};
+    struct share_shard *s = share_shard_new(&memory, &families);
     (void)share_shard_replay(s, key, in);
     (void)share_shard_replay(s, key, (struct kb_view){0});
     KB_ASSERT(memory.used_bytes == 0);

@@ -58,6 +58,9 @@ class Flood:
     def limits_hit(self) -> set[str]:
         return {limit["name"] for n in self.node_states() for limit in n["limits"]}
 
+    def clients_named(self, name: str) -> str:
+        return " ".join(limit.get("client") or "" for n in self.node_states() for limit in n["limits"] if limit["name"] == name)
+
 
 # ---- producer ids ----
 
@@ -113,6 +116,8 @@ def test_producer_ids(bench: Bench, long: bool, note: Callable) -> None:
         return len(counters) == nodes and all(c.get("producer_ids_evicted", 0) > 0 and
                                           c["producer_memory_bytes"] <= c["producer_memory_limit_bytes"] for c in counters)
     wait_until("every replica has evicted ids", within_share, 60, 0.3)
+    if "producer_memory" in flood.limits_hit():
+        expect("client_id=" in flood.clients_named("producer_memory"), "status does not name the client")
     expect("recent_producers" not in flood.limits_hit(), "ids were evicted before the minimum idle time")
     flood.cluster.brokers[-1].kill()
     flood.cluster.brokers[-1].start()
@@ -228,7 +233,7 @@ def test_tls_connections(bench: Bench, long: bool, note: Callable) -> None:
     flood = Flood(bench, 64, nodes=1, settings=None if long else {"kvorum.connections.memory.max.bytes": limit_mb * MB})
     accepted = lock_out(flood, count)
     expect(accepted >= limit_mb * MB // (30 << 10), "only %d connections were accepted", accepted)
-    expect("connection_memory" in flood.limits_hit(), "status does not name the limit")
+    expect(flood.clients_named("connection_memory") == 'host="127.0.0.1"', "status does not name the limit and the address")
     note(f"{accepted} of {count} accepted; {flood.check_peak('peak_mb')}")
 
 

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "broker/node/base/fairness.h"
+#include "broker/node/base/limit_holder.h"
 #include "broker/node/base/state.h"
 #include "proto/base/quote.h"
 
@@ -184,5 +185,16 @@ void node_limit_hit_by(struct node *n, enum node_limit limit, uint64_t value,
     (void)snprintf(n->limits[limit].client, sizeof(n->limits[limit].client),
                    "client_id=%.70s\" principal=%.90s\" host=%.63s", open_quote(&id, by->client_id),
                    open_quote(&principal, kw_str_of(by->principal)), by->host);
+    count_hit(n, limit, value, NULL);
+}
+
+void node_limit_hit_named(struct node *n, enum node_limit limit, uint64_t value, const char *field,
+                          struct kw_str name)
+{
+    struct kb_quoted quoted;
+    n->limits[limit].client[0] = 0;
+    if (name.data != NULL)
+        (void)snprintf(n->limits[limit].client, sizeof(n->limits[limit].client), "%.20s=%.200s\"",
+                       field, open_quote(&quoted, name));
     count_hit(n, limit, value, NULL);
 }

@@ -244,11 +244,11 @@ bool node_producers_admit(struct node_partition *p, const struct node_sender *se
     struct node_producers *t = n->replicas->producers;
     update_limit(n);
     if (is_refused(n, sender, t->stats.bytes, t->stats.limit_bytes)) {
-        node_limit_hit(n, NODE_LIMIT_PRODUCER_MEMORY, t->stats.limit_bytes, sender->host);
+        node_limit_hit_by(n, NODE_LIMIT_PRODUCER_MEMORY, t->stats.limit_bytes, sender);
         return false;
     }
     if (is_refused(n, sender, log_producers_count(state_of(p)), LOG_PRODUCERS_MAX)) {
-        node_limit_hit(n, NODE_LIMIT_PRODUCERS, LOG_PRODUCERS_MAX, p->topic);
+        node_limit_hit_by(n, NODE_LIMIT_PRODUCERS, LOG_PRODUCERS_MAX, sender);
         return false;
     }
     node_fairness_add(&t->fairness, sender, node_now(n));

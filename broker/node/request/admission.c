@@ -6,6 +6,7 @@
 #include "broker/node/base/image.h"
 #include "broker/node/base/shares.h"
 #include "broker/node/request/address_limits.h"
+#include "broker/node/base/limit_holder.h"
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
 
@@ -99,14 +100,19 @@ static const struct node_host *largest_host(struct node_admission *a, uint64_t n
     return a->largest;
 }
 
-bool node_admission_displace(struct node *n, const char *host)
+bool node_admission_displace(struct node *n, enum node_limit limit, uint64_t value,
+                             const char *host)
 {
     struct node_client_table *t = n->clients;
     const struct node_host *largest = largest_host(t->admission, node_now(n));
     const struct node_host *own = find_host(t->admission, host);
     size_t wanted = own != NULL ? own->connections + 1 : 1;
-    if (largest == NULL || largest->connections <= 2 * wanted ||
-        largest->connections * DOMINANT_PARTS < t->admission->connections)
+    if (largest == NULL || largest->connections * DOMINANT_PARTS < t->admission->connections) {
+        node_limit_hit(n, limit, value, host);
+        return false;
+    }
+    node_limit_hit_named(n, limit, value, "host", kw_str_of(largest->name));
+    if (largest->connections <= 2 * wanted)
         return false;
     struct node_client *c = TAILQ_FIRST(&t->clients);
     while (c->counted_at != largest)
@@ -138,14 +144,10 @@ bool node_admission_check(struct node_listener *l, const char *host)
     uint64_t count_max = node_dynamic_config(n, "max.connections", n->config.connections_max);
     uint64_t bytes_max = n->config.connection_memory_bytes;
     bool admitted = address_may_connect(n, host);
-    if (admitted && a->connections >= count_max) {
-        node_limit_hit(n, NODE_LIMIT_CONNECTIONS, count_max, host);
-        admitted = node_admission_displace(n, host);
-    }
-    while (admitted && a->bytes + connection_bytes(l) > bytes_max) {
-        node_limit_hit(n, NODE_LIMIT_CONNECTION_MEMORY, bytes_max, host);
-        admitted = node_admission_displace(n, host);
-    }
+    if (admitted && a->connections >= count_max)
+        admitted = node_admission_displace(n, NODE_LIMIT_CONNECTIONS, count_max, host);
+    while (admitted && a->bytes + connection_bytes(l) > bytes_max)
+        admitted = node_admission_displace(n, NODE_LIMIT_CONNECTION_MEMORY, bytes_max, host);
     if (!admitted)
         kb_log_rate_warn(&n->clients->rate, node_now(n), "client",
                          "event=connection_refused host=%s open=%zu", host, a->connections);

@@ -236,8 +236,7 @@ static const struct kb_conn_handler client_handler = {
 static bool on_full(void *arg, size_t conns_max, const char *peer_host)
 {
     const struct node_listener *l = arg;
-    node_limit_hit(l->node, NODE_LIMIT_DESCRIPTORS, conns_max, peer_host);
-    return node_admission_displace(l->node, peer_host);
+    return node_admission_displace(l->node, NODE_LIMIT_DESCRIPTORS, conns_max, peer_host);
 }
 
 /* Clients that fill the limits must not stop replication. */

@@ -4,6 +4,7 @@
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
+#include "coordinator/common/holdings.h"
 
 enum {
     FORWARD_TIMEOUT_MS = 10000, /* of requests that carry none */
@@ -21,6 +22,7 @@ struct forward {
     struct node_calls call;
     struct kb_timer *deadline;
     uint64_t retry_ms;
+    uint32_t application;
     TAILQ_ENTRY(forward) entries;
 };
 
@@ -28,6 +30,7 @@ struct node_forwards {
     struct node *node;
     TAILQ_HEAD(, forward) list;
     size_t count;
+    struct coord_holdings applications;
     struct kb_timer *timer; /* of the next retry */
 };
 
@@ -69,6 +72,7 @@ static void forward_free(struct forward *f)
     struct node_forwards *t = f->node->clients->forwards;
     TAILQ_REMOVE(&t->list, f, entries);
     t->count--;
+    coord_holdings_remove(&t->applications, f->application, 1);
     node_calls_cancel(&f->call);
     node_quorum_forget(f->node, f);
     (void)kb_timer_free(f->deadline);
@@ -228,8 +232,11 @@ void node_forward_start(struct node_request *rq)
 {
     struct node *n = rq->node;
     struct node_forwards *t = n->clients->forwards;
-    if (t->count >= FORWARDS_MAX) {
-        node_limit_hit(n, NODE_LIMIT_ADMIN_REQUESTS, FORWARDS_MAX, rq->client_host);
+    struct node_sender sender = node_request_sender(rq, kw_str_null());
+    uint32_t application = node_sender_application(&sender);
+    bool hoards = coord_holdings_hoards(&t->applications, application, t->count, FORWARDS_MAX);
+    if (hoards || t->count >= FORWARDS_MAX) {
+        node_limit_hit_by(n, NODE_LIMIT_ADMIN_REQUESTS, FORWARDS_MAX, hoards ? &sender : NULL);
         node_request_reject(rq, "too many requests are waiting for the controller. Try again");
         return;
     }
@@ -242,6 +249,8 @@ void node_forward_start(struct node_request *rq)
     rq->cancel = forward_cancel;
     TAILQ_INSERT_TAIL(&t->list, f, entries);
     t->count++;
+    f->application = application;
+    coord_holdings_add(&t->applications, application, 1);
     if (node_quorum_is_leader(n) && node_controller_get(n) != NULL) {
         /* Our own controller has just refused it: in transfer, or too much is uncommitted. */
         forward_try_later(f);

@@ -96,8 +96,10 @@ struct node_admission *node_admission_new(void);
 struct node_admission *node_admission_free(struct node_admission *a);
 /* May host open a connection on this listener? Logs a refusal, and may close other connections. */
 bool node_admission_check(struct node_listener *l, const char *host);
-/* Close a connection of the address that has the most, if it has far more than host. */
-bool node_admission_displace(struct node *n, const char *host);
+/* Report the limit. Close a connection of the address that has the most, if it has far more than
+ * host. */
+bool node_admission_displace(struct node *n, enum node_limit limit, uint64_t value,
+                             const char *host);
 void node_admission_add(struct node_client *c);
 /* Accepts a connection that was displaced. */
 void node_admission_remove(struct node_client *c);

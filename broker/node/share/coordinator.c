@@ -46,10 +46,13 @@ struct command {
     struct coord_effects fx;
 };
 
-static enum kw_error report_memory(struct node *n, enum kw_error error)
+static enum kw_error report_memory(const struct command *cmd, enum kw_error error)
 {
+    const struct coordinator *c = cmd->coordinator;
     if (error == KW_COORDINATOR_NOT_AVAILABLE)
-        node_limit_hit(n, NODE_LIMIT_SHARE_MEMORY, n->share_groups->memory.limit_bytes, NULL);
+        node_limit_hit_named(
+            c->node, NODE_LIMIT_SHARE_MEMORY, c->node->share_groups->memory.limit_bytes, "group",
+            share_shard_family_is_full(c->state, cmd->group) ? cmd->group : kw_str_null());
     return error;
 }
 
@@ -63,7 +66,7 @@ static enum kw_error load(struct command *cmd, struct share_stored *state)
         return KW_COORDINATOR_NOT_AVAILABLE;
     if (state->leader_epoch < m->leader_epoch)
         return KW_FENCED_LEADER_EPOCH;
-    return report_memory(c->node, share_shard_load(c->state, cmd->group, state, &cmd->fx));
+    return report_memory(cmd, share_shard_load(c->state, cmd->group, state, &cmd->fx));
 }
 
 static void sync_item(struct command *cmd, const Kvorum__ShareItem *item)
@@ -109,7 +112,7 @@ static enum kw_error reset(struct command *cmd)
             return KW_UNKNOWN_TOPIC_OR_PARTITION;
         error = share_shard_reset(c->state, cmd->group, &key, item->offset, &cmd->fx);
     }
-    return report_memory(c->node, error);
+    return report_memory(cmd, error);
 }
 
 static bool is_requested(const void *request, const struct kb_uuid *topic_id)
@@ -183,7 +186,7 @@ static void *create(struct node *n, void *shared)
     struct coordinator *c = kb_new(struct coordinator);
     (void)shared;
     c->node = n;
-    c->state = share_shard_new(&n->share_groups->memory);
+    c->state = share_shard_new(&n->share_groups->memory, &n->share_groups->stored);
     TAILQ_INIT(&c->responses);
     return c;
 }

@@ -77,7 +77,7 @@ void node_share_acknowledge(struct node_share_op *op, struct share_acks acks)
 static struct share_rules acquire_rules(struct node_share_partition *sp)
 {
     struct share_rules rules = node_share_group_config(sp->group)->rules;
-    if (!node_share_memory_take(sp->group->node, 0))
+    if (!node_share_memory_take(sp->group->node, sp->group->id, 0))
         rules.locks_max = 1;
     return rules;
 }

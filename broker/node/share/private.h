@@ -1,6 +1,7 @@
 #ifndef NODE_SHARE_PRIVATE_H
 #define NODE_SHARE_PRIVATE_H
 
+#include "broker/node/base/limit_holder.h"
 #include "broker/node/base/state.h"
 #include "broker/node/coord/runtime.h"
 #include "broker/node/peer/rpc.h"
@@ -28,7 +29,10 @@ enum share_call_kind {
 };
 
 struct node_share_groups {
-    struct kb_budget memory; /* of sessions, share partitions and shards */
+    struct kb_budget memory;            /* of sessions, share partitions and shards */
+    struct coord_holdings stored;       /* bytes of the shards, by family of groups */
+    struct coord_holdings served;       /* bytes of sessions and share partitions, likewise */
+    struct coord_holdings applications; /* sessions */
     struct node_share_group *groups;
     struct kb_map sessions; /* by owner */
     uint64_t last_serial;
@@ -92,7 +96,8 @@ struct node_share_partition {
 /* ---- table.c ---- */
 
 /* Charge the budget, or report the limit and return false. */
-bool node_share_memory_take(struct node *n, size_t bytes);
+bool node_share_memory_take(struct node *n, struct kw_str group, size_t bytes);
+void node_share_memory_give(const struct node_share_group *g, size_t bytes);
 struct node_share_group *node_share_group_find(const struct node *n, struct kw_str id);
 /* Creates it if necessary; NULL if the memory is used up. */
 struct node_share_group *node_share_group_get(struct node *n, struct kw_str id);

@@ -9,6 +9,7 @@ struct node_share_session {
     struct node_share_group *group;
     uint64_t owner;
     int32_t epoch; /* of the next request */
+    uint32_t application;
     size_t turn;
     struct kb_map partitions; /* by serial; referenced */
     UT_hash_handle hh;
@@ -21,7 +22,7 @@ static void forget_all(struct node_share_session *s)
     size_t cursor = 0;
     while ((sp = node_share_session_next(s, &cursor)) != NULL)
         node_share_partition_unref(sp);
-    kb_budget_give(&s->group->node->share_groups->memory, s->partitions.count * PARTITION_BYTES);
+    node_share_memory_give(s->group, s->partitions.count * PARTITION_BYTES);
     kb_map_release(&s->partitions);
 }
 
@@ -39,7 +40,8 @@ void node_share_session_close(struct node_share_session *s)
     forget_all(s);
     node_close_watch_remove(&s->watch);
     (void)kb_map_remove(&t->sessions, s->owner);
-    kb_budget_give(&t->memory, sizeof(*s) + s->hh.keylen);
+    coord_holdings_remove(&t->applications, s->application, 1);
+    node_share_memory_give(g, sizeof(*s) + s->hh.keylen);
     HASH_DEL(g->sessions, s);
     (void)kb_free(s);
 }
@@ -56,17 +58,24 @@ static struct node_share_session *session_new(struct node_request *rq, struct kw
     struct node *n = rq->node;
     struct node_share_groups *t = n->share_groups;
     size_t bytes = sizeof(struct node_share_session) + (size_t)member.size;
-    if (t->sessions.count >= n->config.share_sessions_max) {
-        node_limit_hit(n, NODE_LIMIT_SHARE_SESSIONS, n->config.share_sessions_max, rq->client_host);
+    size_t count_max = n->config.share_sessions_max;
+    struct node_sender sender = node_request_sender(rq, kw_str_null());
+    uint32_t application = node_sender_application(&sender);
+    bool hoards = coord_holdings_hoards(&t->applications, application, t->sessions.count,
+                                        count_max);
+    if (hoards || t->sessions.count >= count_max) {
+        node_limit_hit_by(n, NODE_LIMIT_SHARE_SESSIONS, count_max, hoards ? &sender : NULL);
         return NULL;
     }
     struct node_share_group *g = node_share_group_get(n, group);
-    if (g == NULL || !node_share_memory_take(n, bytes))
+    if (g == NULL || !node_share_memory_take(n, group, bytes))
         return NULL;
     struct node_share_session *s = kb_alloc(bytes);
     memcpy(s->member, member.data, (size_t)member.size);
     s->watch.fn = on_disconnect;
     s->group = g;
+    s->application = application;
+    coord_holdings_add(&t->applications, application, 1);
     s->owner = ++t->last_serial;
     HASH_ADD_KEYPTR(hh, g->sessions, s->member, (unsigned)member.size, s);
     (void)kb_map_put(&t->sessions, s->owner, s);
@@ -123,7 +132,7 @@ bool node_share_session_add(struct node_share_session *s, const struct share_key
     sp = node_share_partition_get(n, s->group->id, key);
     if (sp == NULL)
         return false;
-    if (!node_share_memory_take(n, PARTITION_BYTES)) {
+    if (!node_share_memory_take(n, s->group->id, PARTITION_BYTES)) {
         node_share_partition_unref(sp);
         return false;
     }
@@ -139,7 +148,7 @@ void node_share_session_forget(struct node_share_session *s, const struct share_
     if (sp == NULL || kb_map_remove(&s->partitions, sp->serial) == NULL)
         return;
     node_share_partition_unref(sp);
-    kb_budget_give(&s->group->node->share_groups->memory, PARTITION_BYTES);
+    node_share_memory_give(s->group, PARTITION_BYTES);
 }
 
 size_t node_share_session_count(const struct node_share_session *s)

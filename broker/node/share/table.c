@@ -19,15 +19,27 @@ size_t node_share_memory_bytes(const struct node *n)
     return n->share_groups->memory.used_bytes;
 }
 
-bool node_share_memory_take(struct node *n, size_t bytes)
+bool node_share_memory_take(struct node *n, struct kw_str group, size_t bytes)
 {
-    struct kb_budget *memory = &n->share_groups->memory;
-    if (memory->used_bytes + bytes > memory->limit_bytes) {
-        node_limit_hit(n, NODE_LIMIT_SHARE_MEMORY, memory->limit_bytes, NULL);
+    struct node_share_groups *t = n->share_groups;
+    uint32_t family = coord_family(group);
+    size_t used = t->memory.used_bytes + bytes;
+    bool hoards = coord_holdings_hoards(&t->served, family, used, t->memory.limit_bytes);
+    if (hoards || used > t->memory.limit_bytes) {
+        node_limit_hit_named(n, NODE_LIMIT_SHARE_MEMORY, t->memory.limit_bytes, "group",
+                             hoards ? group : kw_str_null());
         return false;
     }
-    kb_budget_charge(memory, bytes);
+    kb_budget_charge(&t->memory, bytes);
+    coord_holdings_add(&t->served, family, bytes);
     return true;
+}
+
+void node_share_memory_give(const struct node_share_group *g, size_t bytes)
+{
+    struct node_share_groups *t = g->node->share_groups;
+    kb_budget_give(&t->memory, bytes);
+    coord_holdings_remove(&t->served, coord_family(g->id), bytes);
 }
 
 /* ---- settings ---- */
@@ -84,7 +96,7 @@ struct node_share_group *node_share_group_get(struct node *n, struct kw_str id)
 {
     struct node_share_groups *t = n->share_groups;
     struct node_share_group *g = node_share_group_find(n, id);
-    if (g != NULL || !node_share_memory_take(n, group_bytes(id)))
+    if (g != NULL || !node_share_memory_take(n, id, group_bytes(id)))
         return g;
     g = kb_alloc(sizeof(*g) + (size_t)id.size);
     memcpy(g->id_bytes, id.data, (size_t)id.size);
@@ -102,7 +114,7 @@ static void group_free(struct node_share_groups *t, struct node_share_group *g)
 {
     KB_ASSERT(g->sessions == NULL);
     HASH_DEL(t->groups, g);
-    kb_budget_give(&t->memory, group_bytes(g->id));
+    node_share_memory_give(g, group_bytes(g->id));
     (void)kb_timer_free(g->send_timer);
     (void)kb_free(g);
 }
@@ -122,7 +134,7 @@ struct node_share_partition *node_share_partition_get(struct node *n, struct kw_
     struct node_share_partition *sp = g != NULL ? node_share_partition_find(g, key) : NULL;
     if (sp != NULL)
         return node_share_partition_ref(sp);
-    if (g == NULL || !node_share_memory_take(n, sizeof(*sp)))
+    if (g == NULL || !node_share_memory_take(n, group, sizeof(*sp)))
         return NULL;
     sp = kb_new(struct node_share_partition);
     sp->group = g;
@@ -155,7 +167,7 @@ static void partition_free(struct node_share_group *g, struct node_share_partiti
     KB_ASSERT(sp->refs == 0);
     node_share_unload(sp);
     HASH_DEL(g->partitions, sp);
-    kb_budget_give(&g->node->share_groups->memory, sizeof(*sp));
+    node_share_memory_give(g, sizeof(*sp));
     (void)kb_free(sp);
 }
 

@@ -84,7 +84,7 @@ static size_t id_bytes_max(const struct node *n, unsigned sixteenths)
 }
 
 /* Clients that add few ids may use a reserve that the others cannot. */
-static void limit_new_id(struct node *n, struct node_txn_op *op)
+static enum node_demand limit_new_id(struct node *n, struct node_txn_op *op)
 {
     static const unsigned sixteenths[] = {
         [NODE_DEMAND_HIGH] = 7, [NODE_DEMAND_HIGH_AT_ADDRESS] = 8, [NODE_DEMAND_LOW] = 9};
@@ -94,6 +94,7 @@ static void limit_new_id(struct node *n, struct node_txn_op *op)
                                         ? 0
                                         : id_bytes_max(n, sixteenths[NODE_DEMAND_HIGH]);
     op->command.refuse_above_bytes = id_bytes_max(n, sixteenths[demand]);
+    return demand;
 }
 
 static void execute(struct node_txn_driver *d, struct node_txn_op *op)
@@ -102,13 +103,14 @@ static void execute(struct node_txn_driver *d, struct node_txn_op *op)
     struct txn_record known;
     bool is_new = op->command.kind == TXN_INIT &&
                   !txn_shard_describe(d->state, op->command.id, &known);
-    if (is_new)
-        limit_new_id(d->node, op);
+    enum node_demand demand = is_new ? limit_new_id(d->node, op) : NODE_DEMAND_LOW;
     coord_effects_init(&fx);
     op->result = txn_shard_run(d->state, coord_time(d->shard), &op->command, &fx);
     if (is_new && op->result.error == KW_NONE)
         node_fairness_add(&d->node->transactions->fairness, &op->sender, node_now(d->node));
-    if (fx.limit != TXN_LIMIT_NONE)
+    if (fx.limit != TXN_LIMIT_NONE && demand == NODE_DEMAND_HIGH)
+        node_limit_hit_by(d->node, limits[fx.limit], fx.limit_value, &op->sender);
+    else if (fx.limit != TXN_LIMIT_NONE)
         node_limit_hit(d->node, limits[fx.limit], fx.limit_value, op->client_host);
     coord_submit(d->shard, &fx);
 }

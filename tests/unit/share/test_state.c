@@ -311,7 +311,8 @@ START_TEST(shard__fences_earlier_writers)
     const struct kw_str group = KW_STR("g");
     const struct kb_view snapshot = kb_view_of("\x02\x0a", 2);
     struct kb_budget memory = {0};
-    struct share_shard *s = share_shard_new(&memory);
+    struct coord_holdings families = {0};
+    struct share_shard *s = share_shard_new(&memory, &families);
     struct share_stored old = {.leader_epoch = 1};
     struct share_stored next = {.leader_epoch = 2};
     struct coord_effects fx;
