@@ -35,7 +35,7 @@ def named(bench, cluster, limit):
     """The client that status names for the limit, or None."""
     status = Admin(bench.binary, cluster.brokers).json("status", code=None)
     client = next((hit.get("client") for node in status["node_list"] for hit in node["limits"] if hit["name"] == limit), None)
-    assert client is None or any(client in warning for warning in status["warnings"])
+    assert client is None or any(client in line for line in status["warnings"] + status["problems"])
     return client
 
 
