@@ -1,5 +1,7 @@
 /* A connection's half on a network thread. It reads and writes with the ordinary code, but leaves
  * every decision about limits, budgets and pauses to its proxy. */
+#include <stdatomic.h>
+
 #include "broker/server/net/relay_private.h"
 #include "proto/base/mutant.h"
 
@@ -27,7 +29,7 @@ static bool reserve_read_ahead(struct srv_relay *r, size_t size)
     struct srv_net_threads *all = r->thread->all;
     if (r->ahead_bytes + size > AHEAD_BYTES_MAX)
         return false;
-    if ((all->ahead_bytes += size) > SRV_READ_AHEAD_BYTES / 2) {
+    if (atomic_fetch_add(&all->ahead_bytes, size) + size > SRV_READ_AHEAD_BYTES / 2) {
         all->ahead_bytes -= size;
         return false;
     }
