@@ -131,7 +131,7 @@ static inline void client_write(struct service *s, int fd, const void *data, siz
     }
 }
 
-/* Bytes read: size, or fewer at the end of the stream. */
+/* Bytes read: size, or fewer at the end of the stream. Fails after 10 s without a byte. */
 static inline size_t client_read(struct service *s, int fd, void *ret, size_t size)
 {
     size_t done = 0;
@@ -141,8 +141,10 @@ static inline size_t client_read(struct service *s, int fd, void *ret, size_t si
         ssize_t n = recv(fd, (uint8_t *)ret + done, size - done, 0);
         if (n == 0 || (n < 0 && errno != EAGAIN))
             break;
-        if (n > 0)
+        if (n > 0) {
             done += (size_t)n;
+            end_ms = kb_env_now_ms(s->w->env) + 10000;
+        }
         ck_assert_uint_lt(kb_env_now_ms(s->w->env), end_ms);
     }
     return done;
