@@ -15,6 +15,8 @@
 
 #define BACKLOG 1024
 #define ACCEPT_RETRY_MS 100 /* after running out of descriptors */
+#define DISPLACED_MAX 8
+#define DISPLACED_RETRY_MS 1
 
 /* ---- dialling ---- */
 
@@ -209,13 +211,23 @@ void srv_listener_announce(struct srv_listener *l, struct srv_conn *c, const cha
     KB_ASSERT(c->handler != NULL || c->state == SRV_CONN_CLOSED || c->ending);
 }
 
+/* A connection that on_full has displaced keeps its descriptor until its thread has closed it. */
+static bool awaits_displaced(struct srv_listener *l)
+{
+    const struct srv_net *net = l->net;
+    if (net->threads == NULL || l->options.control ||
+        net->n_clients < net->options.conns_max + DISPLACED_MAX)
+        return false;
+    kb_timer_arm(l->retry, DISPLACED_RETRY_MS);
+    return true;
+}
+
 static void on_accept(struct evconnlistener *ev, evutil_socket_t fd, struct sockaddr *address,
                       int address_size, void *arg)
 {
     struct srv_listener *l = arg;
     struct srv_net *net = l->net;
     char host[INET6_ADDRSTRLEN] = "";
-    (void)ev;
     (void)address_size;
     uint16_t port = address_text(address, host, sizeof(host));
     size_t conns_max = l->options.control ? net->options.controls_max : net->options.conns_max;
@@ -230,6 +242,8 @@ static void on_accept(struct evconnlistener *ev, evutil_socket_t fd, struct sock
     c->incoming = true;
     net->n_clients += !l->options.control;
     net->n_controls += l->options.control;
+    if (awaits_displaced(l))
+        (void)evconnlistener_disable(ev);
     if (srv_conn_attach(c, fd) < 0) {
         srv_conn_fail(c, KB_CLOSE_ERROR);
         return;
@@ -243,6 +257,8 @@ static void on_accept(struct evconnlistener *ev, evutil_socket_t fd, struct sock
 static void on_retry(void *arg)
 {
     struct srv_listener *l = arg;
+    if (awaits_displaced(l))
+        return;
     for (size_t i = 0; i < l->n_sockets; i++)
         (void)evconnlistener_enable(l->sockets[i]);
 }

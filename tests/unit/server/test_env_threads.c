@@ -60,7 +60,8 @@ static void start(const struct kb_conn_options *options)
     state_thread = pthread_self();
     bytes_on_loop = bytes_on_threads = 0;
     saw_end = false;
-    world_open(&world, &(struct srv_env_options){.network_threads = 2, .transport = &transport});
+    world_open(&world, &(struct srv_env_options){
+                           .network_threads = 1, .conns_max = 1, .transport = &transport});
     service_open(&service, &world, options);
     client = client_open(&service);
     WORLD_UNTIL(&world, service.last != NULL);
@@ -233,7 +234,32 @@ START_TEST(range__truncated_during_sendfile_is_never_completed)
 }
 END_TEST
 
-UNIT_MAIN("env_threads", wakeup__is_never_lost_and_is_free_while_awake,
+static bool displace_newest(void *arg, size_t conns_max, const char *host)
+{
+    kb_conn_close(service.last);
+    return true;
+}
+
+START_TEST(accept__waits_for_the_descriptors_of_displaced_connections)
+{
+    enum { COUNT = 50 };
+    int fds[COUNT];
+    start(&(struct kb_conn_options){.on_full = displace_newest});
+    hold_thread();
+    for (int i = 0; i < COUNT; i++)
+        fds[i] = client_open(&service);
+    rounds(&service, 30);
+    ck_assert_uint_lt(service.n_accepted, 10);
+    hold_read = false;
+    until_closed(&service, COUNT);
+    for (int i = 0; i < COUNT; i++)
+        (void)close(fds[i]);
+    finish();
+}
+END_TEST
+
+UNIT_MAIN("env_threads", accept__waits_for_the_descriptors_of_displaced_connections,
+          wakeup__is_never_lost_and_is_free_while_awake,
           control__stays_on_the_loop_until_it_is_bulk,
           pause__keeps_the_order_of_frames_and_of_the_end, pause__bounds_the_read_ahead,
           send__wakes_an_idle_loop_to_release_the_output,
