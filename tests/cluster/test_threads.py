@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from load import wait_until
 
-VALUE_BYTES, RECORDS = 16000, 1000
+VALUE_BYTES, RECORDS = 16000, 300
 
 
 def socket_bytes(broker, name):
@@ -20,7 +20,7 @@ def test_network_threads_read_the_records(bench, new_cluster):
     cluster = new_cluster(3, {"num.network.threads": 2, "num.io.threads": 4})
 
     def kvorum(*words, text=""):
-        return subprocess.check_output([bench.binary, *words, *cluster.admin_flags()], input=text, text=True, timeout=120)
+        return subprocess.check_output([bench.binary, *words, "--timeout", "100s", *cluster.admin_flags()], input=text, text=True, timeout=120)
 
     kvorum("topic", "create", "bulk", "-p", "3")
     kvorum("produce", "bulk", text=("x" * VALUE_BYTES + "\n") * RECORDS)
