@@ -3,6 +3,7 @@ import json
 import shutil
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -111,7 +112,7 @@ def test_a_standby_takes_over_and_hands_back(source, target, bench):
 
 
 def test_a_secured_pair_keeps_its_configs_and_a_stopped_replica_follows(new_cluster):
-    source, target = new_cluster(3, None, "separate-mtls"), new_cluster(3, None, "separate-mtls")
+    source, target = new_cluster(3, None, "separate-mtls"), new_cluster(1, None, "combined-mtls")
     primary = admin_of(source)
     primary("topic", "create", "orders", "-p", "3")
     primary("topic", "create", "strict", "-p", "1", "-c", "min.insync.replicas=3")
@@ -119,7 +120,7 @@ def test_a_secured_pair_keeps_its_configs_and_a_stopped_replica_follows(new_clus
     mirror("failover", "--yes")
     fill(source, "orders", range(100, 105), "-p", "1")
     fill(target, "orders", range(10, 40))
-    assert "--source-config" in mirror.admin.run("mirror", "reverse", "standby", timeout="5s", code=None).stderr
+    assert "--source-config" in mirror.admin.run("mirror", "reverse", "standby", code=5).stderr
     mirror.admin("acl", "deny", "User:mirror", "read", "topic:orders")
     login = ("--source-config", source.credentials.command_flags()[1])
     assert "Grant Read" in mirror("reverse", "--yes", *login, code=1)
@@ -128,10 +129,11 @@ def test_a_secured_pair_keeps_its_configs_and_a_stopped_replica_follows(new_clus
 
     stopped = source.broker(describe(source, "orders")["partitions"][1]["leader"])
     stopped.kill()
-    wait_until("only `strict` cannot be copied", lambda: mirror.admin.run("mirror", "reverse", "standby", "--yes", *login, timeout="3s", code=None),
-               accept=lambda done: "has not begun to copy" in done.stderr)
-    stopped.start()
-    reverse(mirror, source)
+    with ThreadPoolExecutor(1) as pool:
+        reversal = pool.submit(reverse, mirror, source)  # it waits until `strict` can be copied
+        back.wait("the logs are truncated", lambda s: s["state"] != "reversing")
+        stopped.start()
+        assert reversal.result() == {"orders": ("truncate", 5), "strict": ("keep", 0)}
     primary.run("health", "--wait", timeout="60s")
     wait_equal(back, target, "orders", "strict")
     assert reverse(back, target) == {"orders": ("keep", 0), "strict": ("keep", 0)}
@@ -273,25 +275,29 @@ def test_the_primary_keeps_what_its_standby_left_out(source, target):
     assert (values(source, "orders"), values(source, "idle")) == (numbered(range(12)), numbered(range(10)))
 
 
-def test_a_tiered_primary_stays_tiered(new_cluster, target, tmp_path):
-    source = new_cluster(1, {"remote.log.storage.system.enable": "true", "kvorum.bucket.dir": tmp_path,
-                             "remote.log.manager.task.interval.ms": 50, "log.retention.check.interval.ms": 50})
+@pytest.mark.parametrize("standby", ["local", "tiered"])
+def test_a_tiered_primary_stays_tiered(new_cluster, tmp_path, standby):
+    tiering = {"remote.log.storage.system.enable": "true", "kvorum.bucket.dir": tmp_path,
+               "remote.log.manager.task.interval.ms": 50, "log.retention.check.interval.ms": 50}
+    source, target = new_cluster(1, tiering), new_cluster(1, tiering if standby == "tiered" else None)
     topics = ("history", "uploaded")
     wanted = {"remote.storage.enable": "true", "local.retention.bytes": "0"}
 
-    def wait_remote(topic):
-        wait_until(f"{topic} is only in the bucket", lambda: describe(source, topic)["partitions"][0],
+    def wait_remote(cluster, topic):
+        wait_until(f"{topic} is only in the bucket", lambda: describe(cluster, topic)["partitions"][0],
                    accept=lambda p: p["tier"] and p["tier"]["local_start"] == p["high_watermark"])
     admin_of(source)("topic", "create", *topics, "-p", "1", *(f"--config={key}={value}" for key, value in wanted.items()))
     mirror, back = start_pair(source, target, *topics)
     mirror("failover", "--yes")
     fill(source, "uploaded", [100])
     for topic in topics:
-        wait_remote(topic)
+        wait_remote(source, topic)
         fill(target, topic, [10])
+        if standby == "tiered":
+            wait_remote(target, topic)
     assert reverse(mirror, source) == {"history": ("keep", 0), "uploaded": ("replace", 11)}
-    reverse(back, target)
+    assert reverse(back, target) == dict.fromkeys(topics, ("keep", 0))
     for topic in topics:
         assert wanted.items() <= configs(source, topic).items()
-        wait_remote(topic)
+        wait_remote(source, topic)
         assert values(source, topic) == numbered(range(11))

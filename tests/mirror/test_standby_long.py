@@ -1,6 +1,7 @@
 """Reversals with Kafka Streams, and with 2 GB."""
 import contextlib
 import select
+import signal
 import socket
 import socketserver
 import subprocess
@@ -15,6 +16,7 @@ from pairs import COMMITTED, mirror_of, reverse, wait_equal
 from programs import ROOT
 
 pytestmark = pytest.mark.long
+ONE_REPLICA = dict.fromkeys(["offsets.topic.replication.factor", "transaction.state.log.replication.factor", "transaction.state.log.min.isr"], 1)
 
 
 @contextlib.contextmanager
@@ -24,9 +26,10 @@ def word_count(cluster, state):
     with (state / "log").open("w") as log, subprocess.Popen(
             ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", f"-Djava.io.tmpdir={state}", "-cp", class_path, "WordCount",
              f"bootstrap.servers={cluster.bootstrap()}", f"state.dir={state}", "repartition.purge.interval.ms=3000",
+             "commit.interval.ms=1000", "transaction.timeout.ms=30000",
              *(f"{key}={value}" for key, value in cluster.credentials.java("app").items())], stdout=log, stderr=log) as application:
         try:
-            yield
+            yield application
         finally:
             application.kill()
 
@@ -45,24 +48,26 @@ def wait_results(cluster):
         found.clear()
         found.update(value.split()[0] for value in values(cluster, "word-counts", *COMMITTED))
         return len(inputs - set(found))
-    wait_until("every input has its result", missing, 300, 1, accept=lambda count: count == 0)
+    wait_until("every input has its result", missing, 300, 3, accept=lambda count: count == 0)
+    print(f"{len(inputs)} inputs have their results", flush=True)
     return found
 
 
 def test_streams_runs_through_a_failover_and_two_reversals(new_cluster, bench, tmp_path, note):
-    first, second = new_cluster(3, None, "separate-mtls"), new_cluster(3, None, "separate-mtls")
+    first, second = new_cluster(1, ONE_REPLICA, "separate-mtls"), new_cluster(1, ONE_REPLICA, "separate-mtls")
     mirror, back = mirror_of(first, second), mirror_of(second, first)
     admin_of(first)("topic", "create", "lines", "word-counts", "-p", "2")
     mirror.create("--acls")
-    with word_count(first, tmp_path / "1"):
+    with word_count(first, tmp_path / "1") as application:
         write(first, "early", 200)
         wait_results(first)
         wait_until("the group is copied", lambda: sum(committed(second, "word-count")) >= 400)
-    # The standby gets these inputs, but few of their results.
-    write(first, "lagging", 5000)
-    mirror.wait("the inputs are copied", lambda _: ends(second, "lines") == {"lines": 5200})
-    mirror("alter", "--throttle", "1K")
-    with word_count(first, tmp_path / "2"):
+        # The standby gets these inputs, but few of their results.
+        application.send_signal(signal.SIGSTOP)
+        write(first, "lagging", 5000)
+        wait_until("the inputs are copied", lambda: ends(second, "lines") == {"lines": 5200})
+        mirror("alter", "--throttle", "1K")
+        application.send_signal(signal.SIGCONT)
         wait_results(first)
         for node in first.nodes:
             node.kill()
@@ -71,14 +76,14 @@ def test_streams_runs_through_a_failover_and_two_reversals(new_cluster, bench, t
     copied = len(values(second, "word-counts", *COMMITTED))
     assert copied < 5200
 
-    with word_count(second, tmp_path / "3"):
+    with word_count(second, tmp_path / "2"):
         write(second, "outage", 200)
         wait_results(second)
         bench.start(first)
         actions = reverse(mirror, first)
         write(second, "switch", 2000)
     assert {action for action, _ in reverse(back, second).values()} == {"keep"}
-    with word_count(first, tmp_path / "4"):
+    with word_count(first, tmp_path / "3"):
         write(first, "home", 200)
         found = wait_results(first)
     assert len(found) == 7600
