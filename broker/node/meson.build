@@ -165,6 +165,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'upkeep/repair_fetch.c',
     'upkeep/repair_serve.c',
     'upkeep/retention.c',
+    'upkeep/savepoints.c',
     'upkeep/scrub.c',
     'upkeep/trim.c',
     'upkeep/upkeep.c',

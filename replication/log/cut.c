@@ -4,6 +4,7 @@
 
 #include "proto/base/log.h"
 #include "proto/base/mutant.h"
+#include "replication/log/format/savepoint.h"
 #include "replication/log/ranges_impl.h"
 
 struct cut_job {
@@ -22,6 +23,7 @@ struct cut_job {
     uint32_t generation;
     bool keep_ranges;
     struct log_ranges known;
+    bool resumes; /* from the savepoint, which then stays; the job clears it if it cannot */
     /* out */
     struct log_ranges ranges;   /* those that stay in the segment */
     bool rolled;                /* it ends in one, so a new segment follows */
@@ -75,8 +77,6 @@ static int scan_kept(struct kb_fs *fs, struct kb_fd *fd, struct cut_job *c)
     struct log_scan *scan = &c->rebuild.scan;
     struct log_crossing crossing = {
         .known = &c->known, .bound = c->keep_ranges, .end_offset = c->offset, .met = &c->ranges};
-    log_rebuild_init(&c->rebuild, c->base_offset, c->rebuild.index.interval_bytes);
-    scan->stop_offset = c->offset;
     scan->check_crc = c->check_crc || c->keep_ranges;
     scan->gaps_below = c->gaps_below;
     if (c->keep_ranges) {
@@ -126,6 +126,9 @@ static int cut_run(struct kb_job *job, struct kb_fs *fs)
     int r = KB_MUTANT("journal-fence-before-sync") ? 0 : log_journal_debt_sync(fs, &c->debt);
     if (r == 0 && !KB_MUTANT("journal-outlives-truncation"))
         r = log_journal_debt_fence(fs, &c->debt, c->dir);
+    c->resumes = r == 0 && c->resumes && log_rebuild_resume(fs, c->dir, &c->rebuild);
+    if (r == 0 && !c->resumes)
+        r = log_savepoint_remove(fs, c->dir);
     if (r < 0)
         return r;
     if (c->reset)
@@ -180,7 +183,12 @@ static void adopt_cut(struct log *log, struct cut_job *c)
     s->age_check.needed = false;
     s->max_timestamp = b->index.max_timestamp;
     s->max_timestamp_offset = s->base_offset + b->index.max_timestamp_relative;
-    s->first_timestamp = b->first_timestamp;
+    if (c->resumes) {
+        log->saves.last.generation = log->generation;
+    } else {
+        log->saves.last.position = 0;
+        s->first_timestamp = b->first_timestamp;
+    }
     log_index_release(&log->index);
     log->index = b->index;
     log_index_init(&b->index, 0);
@@ -265,7 +273,11 @@ static void cut_begin(struct log *log, struct log_step *step)
     c->failure = log->failure;
     c->generation = log->generation;
     log_epochs_copy(&c->epochs, &log->epochs);
-    log_rebuild_init(&c->rebuild, step->offset, log->config.index_interval_bytes);
+    log_rebuild_init(&c->rebuild, c->base_offset, log->config.index_interval_bytes);
+    c->rebuild.scan.stop_offset = c->offset;
+    const struct log_saved *saved = &log->saves.last;
+    c->resumes = saved->position != 0 && saved->serial == log_active(log)->serial &&
+                 saved->offset <= c->offset && c->known.count == 0;
     log_job_lane(log, &c->j, cut_run, cut_finish, cut_release);
 }
 

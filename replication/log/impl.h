@@ -92,6 +92,19 @@ struct log_corruption {
     STAILQ_HEAD(, log_range_op) ops;
 };
 
+/* Where a savepoint ends. It counts while that segment is active in that generation. */
+struct log_saved {
+    uint32_t serial, generation;
+    uint64_t position;
+    int64_t offset;
+};
+/* See save.h. */
+struct log_saves {
+    struct log_saved last;
+    uint64_t duration_ms;
+    bool running;
+};
+
 struct log {
     struct kb_env *env;
     char *dir;
@@ -150,6 +163,7 @@ struct log {
     struct log_producers *producers;
     uint32_t aborted_removals;
     struct log_corruption corrupt;
+    struct log_saves saves;
     struct kb_buf producers_below; /* of a reset under way: what its files get */
 
     LIST_HEAD(, log_work) works;

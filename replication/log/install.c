@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "replication/log/compact/compact.h"
+#include "replication/log/format/savepoint.h"
 #include "replication/log/ranges_impl.h"
 
 void log_install_release(struct log_install *in)
@@ -89,6 +90,8 @@ static int prepare_run(struct log_range_op *op, struct kb_fs *fs)
     if (r == 0 && in->gaps_below >= 0)
         r = log_metadata_save(fs, dir, &in->topic_id, in->gaps_below);
     if (r == 0 && in->voids_snapshots)
+        r = log_savepoint_remove(fs, dir);
+    if (r == 0 && in->voids_snapshots)
         r = log_snapshots_unlink_above(fs, dir, in->range.from);
     if (r < 0)
         return r;
@@ -155,6 +158,8 @@ static void swap_listed(struct log_install *in)
     log->segments[at] = log_segment_new(log, &in->facts);
     log->segments[at]->sound_from = in->facts.size_bytes;
     log_cache_trim(log, in->view.segments[0].end_offset);
+    if (in->voids_snapshots)
+        log->saves.last.position = 0;
     if (in->voids_snapshots && log->producers != NULL)
         log_replay_gaps_add(&log->corrupt.gaps, in->to, INT64_MAX);
     log_ranges_adopt(log, in->facts.base_offset, &in->ranges);

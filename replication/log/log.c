@@ -308,6 +308,8 @@ static void open_adopt(struct log *log, struct open_job *o)
         s->sound_from = s->size_bytes;
         log_segments_push(log, s);
     }
+    log->saves.last = (struct log_saved){log_active(log)->serial, log->generation,
+                                         rc->resumed.position, rc->resumed.offset};
     log->index = rc->index;
     log_index_init(&rc->index, 0);
     log->index_valid = true;

@@ -374,13 +374,25 @@ static int end_after_range(struct recover_try *t, const struct log_rebuild *b, b
     return r == 0 ? RECOVER_NEW_SEGMENT : r;
 }
 
-/* Everything from the segment's start, with CRCs; cuts a torn tail. */
+static void skip_to_savepoint(struct recover_try *t, struct log_rebuild *b)
+{
+    struct log_recovery *rc = t->rc;
+    b->scan.position = rc->resumed.position;
+    b->scan.next_offset = rc->resumed.offset;
+    b->index = rc->index;
+    log_index_init(&rc->index, 0);
+    t->epoch = rc->resumed.epoch;
+}
+
+/* Everything from the savepoint or else the segment's start, with CRCs; cuts a torn tail. */
 static int recover_newest_whole(struct recover_try *t, struct kb_fd *fd, struct log_rebuild *b)
 {
     struct log_scan *s = &b->scan;
     struct log_epochs known = {0};
     log_epochs_copy(&known, &t->rc->epochs);
-    log_epochs_truncate_end(&t->rc->epochs, s->segment_base);
+    if (t->rc->resumed.position != 0)
+        skip_to_savepoint(t, b);
+    log_epochs_truncate_end(&t->rc->epochs, s->next_offset);
     prepare_rebuild(t, b);
     b->epochs = &t->rc->epochs;
     if (s->known != NULL)
@@ -437,6 +449,8 @@ static int recover_newest(struct recover_try *t)
     if (r == 0) {
         b.first_timestamp = first.max_timestamp;
         add_segment(t->rc, &b, t->trust);
+        if (t->rc->resumed.age_check.needed)
+            t->rc->segments[t->rc->segment_count - 1].age_check = t->rc->resumed.age_check;
         t->rc->found.end_offset = b.scan.next_offset;
         log_index_release(&t->rc->index);
         t->rc->index = b.index;
@@ -474,11 +488,26 @@ static int check_epochs(struct recover_try *t)
     return r;
 }
 
+static int load_producers(struct recover_try *t)
+{
+    struct log_recovery *rc = t->rc;
+    int64_t newest = t->bases->bases[t->bases->count - 1];
+    /* cut-tail may stand for a lost journal entry, which leaves a hole below the savepoint. */
+    bool doubt = t->suspect || t->epochs_bad || t->closer || rc->cut_noted;
+    if (!rc->clean && (!doubt || KB_MUTANT("savepoint-hides-known-damage")) &&
+        log_recovery_resume(t->fs, rc, t->bases)) {
+        t->snapshot = rc->resumed.offset;
+        return 0;
+    }
+    return log_snapshot_load(t->fs, rc->dir, t->trust ? INT64_MAX : newest, t->bases->bases[0],
+                             rc->gaps_below, rc->producers, &t->snapshot);
+}
+
 static int recover_once(struct recover_try *t)
 {
     struct log_recovery *rc = t->rc;
     KB_ASSERT(t->bases->count > 0);
-    int64_t newest = t->bases->bases[t->bases->count - 1];
+    rc->resumed = (struct log_resumption){0};
     rc->segment_count = 0;
     rc->ranges.count = 0;
     rc->gaps = (struct log_replay_gaps){0};
@@ -491,12 +520,13 @@ static int recover_once(struct recover_try *t)
     if (r == 0 && t->closer && t->trust)
         return RECOVER_AGAIN;
     if (r == 0 && rc->producers != NULL)
-        r = log_snapshot_load(t->fs, rc->dir, t->trust ? INT64_MAX : newest, t->bases->bases[0],
-                              rc->gaps_below, rc->producers, &t->snapshot);
+        r = load_producers(t);
     for (size_t i = 0; r == 0 && t->damaged_from < 0 && i + 1 < t->bases->count; i++)
         r = recover_closed(t, i);
     if (r == 0 && t->damaged_from < 0)
         r = recover_newest(t);
+    else if (rc->resumed.position != 0) /* the index is not that of the last intact segment */
+        log_index_release(&rc->index);
     return r;
 }
 
@@ -508,6 +538,7 @@ static void judge(struct log_recovery *rc, const struct recover_try *t)
     if (t->damaged_from >= 0) {
         f->state = LOG_DAMAGED;
         f->end_offset = t->damaged_from;
+        rc->resumed.position = 0;
     } else if (rc->cut_noted || t->end_hidden) {
         f->state = LOG_CUT;
     }
@@ -629,6 +660,8 @@ static int recover_segments(struct kb_fs *fs, struct log_recovery *rc, bool susp
     }
     if (r == 0 && !suspect && rc->ranges.count != 0)
         r = log_suspect_save(fs, rc->dir);
+    if (r == 0 && !t.trust && rc->producers != NULL && rc->resumed.position == 0)
+        r = log_savepoint_remove_stale(fs, rc->dir, bases.bases[bases.count - 1]);
     if (r == 0)
         r = read_write_times(fs, rc);
     if (r == 0)

@@ -43,6 +43,14 @@ struct log_segment_facts {
     struct log_age_check age_check;
 };
 
+/* The end of the savepoint from which the newest segment was read. */
+struct log_resumption {
+    uint64_t position; /* 0: none was used */
+    int64_t offset;
+    int32_t epoch;
+    struct log_age_check age_check;
+};
+
 struct log_recovery {
     /* in */
     const char *dir;
@@ -66,6 +74,7 @@ struct log_recovery {
     bool cut_noted;                 /* there is a cut-tail file */
     struct log_ranges ranges;
     struct log_replay_gaps gaps;
+    struct log_resumption resumed;
 };
 /* 0 and found, or an error of the file calls. */
 int log_recovery_run(struct kb_fs *fs, struct log_recovery *rc);
@@ -115,6 +124,17 @@ int log_reset_finish(struct kb_fs *fs, const char *dir, int64_t start_offset);
  * from where batches must follow. Also loads the aborted transactions below that offset. */
 int log_snapshot_load(struct kb_fs *fs, const char *dir, int64_t offset_max, int64_t floor,
                       int64_t gaps_below, struct log_producers *p, int64_t *ret_offset);
+/* The same for a snapshot in memory, into rc->producers. False: they must be loaded again. */
+bool log_snapshot_adopt(struct kb_fs *fs, const struct log_recovery *rc, int64_t floor,
+                        int64_t offset, const struct kb_buf *bytes);
+/* If the savepoint is of this segment and ends at or below b's stop offset, moves b to its end. */
+bool log_rebuild_resume(struct kb_fs *fs, const char *dir, struct log_rebuild *b);
+/* Removes a savepoint whose last batch the newest segment lacks. Once that batch is fetched again,
+ * the file would claim that it is durable. */
+int log_savepoint_remove_stale(struct kb_fs *fs, const char *dir, int64_t newest_base);
+/* If the savepoint agrees with the newest segment and rc->epochs, this sets rc->resumed, rc->index
+ * and rc->producers from it. False: the producers must be loaded again. */
+bool log_recovery_resume(struct kb_fs *fs, struct log_recovery *rc, const struct log_bases *bases);
 /* The index of aborted transactions; does nothing without bytes. */
 int log_aborted_save(struct kb_fs *fs, const char *dir, const struct kb_buf *bytes);
 int log_snapshot_save(struct kb_fs *fs, const char *dir, int64_t offset, struct kb_view bytes);

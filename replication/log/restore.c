@@ -79,12 +79,9 @@ static int load_producers(const struct restore *s, int64_t offset)
     return r;
 }
 
-static int load(struct restore *s, int64_t offset)
+static int load_transactions(struct restore *s, int64_t offset)
 {
     struct log_producer_info open;
-    int r = load_producers(s, offset);
-    if (r != 1)
-        return r;
     /* Compaction may since have purged the marker of a transaction that was open here, and the
      * replay would never end it. From the first segment on, the batches show all that matters. */
     if (offset < s->gaps_below && log_producers_oldest_open(s->producers, &open)) {
@@ -93,6 +90,25 @@ static int load(struct restore *s, int64_t offset)
         log_producers_forget_open(s->producers);
     }
     return load_aborted(s, offset);
+}
+
+static int load(struct restore *s, int64_t offset)
+{
+    int r = load_producers(s, offset);
+    return r == 1 ? load_transactions(s, offset) : r;
+}
+
+bool log_snapshot_adopt(struct kb_fs *fs, const struct log_recovery *rc, int64_t floor,
+                        int64_t offset, const struct kb_buf *bytes)
+{
+    struct log_producers *p = rc->producers;
+    struct restore s = {
+        .fs = fs, .dir = rc->dir, .floor = floor, .gaps_below = rc->gaps_below, .producers = p};
+    if (log_producers_load(p, bytes->data, bytes->size, offset, kb_fs_now_ms(fs)) < 0 ||
+        load_transactions(&s, offset) != 1)
+        return false;
+    (void)log_aborted_truncate_start(log_producers_aborted(p), floor);
+    return true;
 }
 
 int log_snapshot_load(struct kb_fs *fs, const char *dir, int64_t offset_max, int64_t floor,

@@ -1,8 +1,10 @@
-/* Looking for damage before anybody needs what is damaged: closed segments, a piece at a time, read
- * from the disk and judged as a start would judge them (rule 8.2). */
+/* Looking for damage before anybody needs what is damaged: closed segments and the active one up to
+ * its savepoint, a piece at a time, read from the disk and judged as a start would judge them
+ * (rule 8.2). */
 #include <stdlib.h>
 
 #include "replication/log/ranges_impl.h"
+#include "replication/log/save.h"
 
 struct log_scrub_op {
     struct log_job j;
@@ -89,7 +91,8 @@ int log_scrub(struct log *log, struct log_scrub *s)
     if (log->cutting || log->replacing)
         return LOG_SCRUB_STALE;
     size_t i = log_segment_find(log, s->offset);
-    if (i + 1 == log->segment_count)
+    bool active = i + 1 == log->segment_count;
+    if (active && (log_saved_bytes(log) == 0 || s->offset >= log->saves.last.offset))
         return LOG_SCRUB_END;
     const struct log_segment *segment = log->segments[i];
     bool goes_on = s->segment_ == segment->serial && s->generation_ == log->generation;
@@ -100,6 +103,10 @@ int log_scrub(struct log *log, struct log_scrub *s)
     op->max_bytes = s->max_bytes;
     op->scan = (struct log_scan){.fn = stop_when_read, .arg = op};
     log_view_take(log, i, 1, &op->view);
+    if (active) {
+        op->view.segments[0].size_bytes = log->saves.last.position;
+        op->view.segments[0].end_offset = log->saves.last.offset;
+    }
     log_view_prepare(&op->view, 0, &op->scan, &op->crossing);
     if (op->begin != 0) {
         op->scan.position = op->begin;

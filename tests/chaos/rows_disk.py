@@ -340,9 +340,12 @@ def longer(bench, times):
     return "%d tails; %s" % (times, stage.verdict())
 
 
+SCRUB_SOON = {"kvorum.scrub.interval.ms": 2000}  # a start leaves the batches below a savepoint to the scrub
+
+
 @row(38, "a hole of zeros before sound batches at the end", times=4, long=20)
 def holes(bench, times):
-    stage = bench.stage()
+    stage = bench.stage(settings=SCRUB_SOON)
     for _ in range(times):
         victim = stage.pick()
 
@@ -401,7 +404,7 @@ def flipped(bench, stage, victim, partition, closed=False):
 @row(39, "a flipped bit below the high watermark of a follower", times=4, long=20,
      layouts=("combined-plaintext", "separate-plaintext", "separate-sasl"))
 def flip_follower(bench, times):
-    stage = bench.stage(nodes=5, assignments=[[1, 2, 3], [2, 1, 3]] * 3)
+    stage = bench.stage(nodes=5, assignments=[[1, 2, 3], [2, 1, 3]] * 3, settings=SCRUB_SOON)
     for number in range(times):
         time.sleep(1)
         flipped(bench, stage, stage.cluster.broker(3), number % 6)
@@ -410,7 +413,7 @@ def flip_follower(bench, times):
 
 @row(40, "a flipped bit below the high watermark of a leader", times=4, long=20)
 def flip_leader(bench, times):
-    stage = bench.stage(nodes=5)
+    stage = bench.stage(nodes=5, settings=SCRUB_SOON)
     for _ in range(times):
         time.sleep(1)
         leaders = stage.ready()["leaders"]

@@ -7,6 +7,7 @@
 #include "replication/log/compact/compact.h"
 #include "replication/log/dir/copies.h"
 #include "replication/log/format/head.h"
+#include "replication/log/save.h"
 #include "tests/crash/store.h"
 #include "tests/crash/crash_main.h"
 
@@ -407,6 +408,42 @@ START_TEST(aborted__go_after_their_records_and_before_their_markers)
 }
 END_TEST
 
+static void save(struct store *s)
+{
+    log_save(s->lw.log);
+    lw_run(&s->lw, 200);
+    store_settle(s);
+    ck_assert_uint_eq(log_save_status(s->lw.log).unsaved_bytes, 0);
+}
+
+START_TEST(savepoint__gives_what_the_batches_would)
+{
+    struct store s;
+    store_init(&s, 11);
+    s.lw.options.first_epoch = 1;
+    s.dir_options.journal_file_bytes = 1024;
+    s.dir_options.journal_interval_ms = 5000;
+    store_open(&s);
+    create_log_with_offsets(&s);
+    lw_run(&s.lw, 100);
+    append_keyed(&s, 0, 1);
+    store_settle(&s);
+    lw_run(&s.lw, 1100); /* the journal starts */
+    end_txn(&s, 1, KW_CONTROL_ABORT);
+    append_keyed(&s, 0, 2); /* still under way */
+    save(&s);
+    end_txn(&s, 2, KW_CONTROL_COMMIT);
+    store_cut(&s, 3); /* keeps the savepoint */
+    end_txn(&s, 2, KW_CONTROL_ABORT);
+    lw_run(&s.lw, 200);
+    save(&s);
+    store_cut(&s, 3); /* removes it */
+    end_txn(&s, 2, KW_CONTROL_COMMIT);
+    store_walk(&s, "savepoints", &txn_limits);
+    store_release(&s);
+}
+END_TEST
+
 START_TEST(close__clean_is_said_last)
 {
     struct store s;
@@ -439,4 +476,5 @@ CRASH_MAIN("crash_log", append__what_was_durable_stays, roll__segments_join_with
            truncate__what_was_cut_never_comes_back, reset__begins_anew_or_is_as_it_was,
            delete__the_start_never_falls, retention__is_no_loss_with_unsynced_log_offsets,
            compact__old_or_new_and_never_both, aborted__follow_roll_truncation_and_deletion,
-           aborted__go_after_their_records_and_before_their_markers, close__clean_is_said_last)
+           aborted__go_after_their_records_and_before_their_markers,
+           savepoint__gives_what_the_batches_would, close__clean_is_said_last)

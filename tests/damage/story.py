@@ -67,6 +67,13 @@ def transact(stage, name):
     retry("the markers are written", lambda: checks.list_offset(stage, name, checks.LATEST) == topic.end)
 
 
+def save(stage, name):
+    """Appends enough for a savepoint, which holds the header of its last batch. The journal does not take so large a batch."""
+    batch, _ = stage.write(name, key=bytes(130 << 10))
+    path = folder(stage, name) / "savepoint"
+    wait_until(f"{name} has a savepoint", lambda: path.exists() and batch[17:61] in path.read_bytes(), 90)
+
+
 def commit_offset(stage, offset):
     retry("an offset commit", lambda: stage.lead(INTERNAL[0]) and stage.ask(
         "OffsetCommit", 7, group_id=checks.GROUP, generation_id_or_member_epoch=-1,
@@ -118,6 +125,7 @@ def first_run(stage):
     create(stage, "prices", {"cleanup.policy": "compact", "delete.retention.ms": "1", "min.cleanable.dirty.ratio": "0"})
     create(stage, "events", {"remote.storage.enable": "true", "local.retention.bytes": "0", "local.retention.ms": "1"})
     create(stage, "ledger")
+    create(stage, "saved")
     create(stage, "deleted")
     create(stage, "alone", replicas=[1])
     for name in INTERNAL:
@@ -127,6 +135,7 @@ def first_run(stage):
     for name in "orders", "deleted":
         trim(stage, name, 1)
     transact(stage, "ledger")
+    save(stage, "saved")
     write_idempotently(stage)
     commit_offset(stage, 3)
     delete_key(stage, b"key-1")
@@ -151,6 +160,8 @@ def second_run(stage):
         write_segments(stage, name, 1)
         trim(stage, name, 2)
     transact(stage, "ledger")
+    transact(stage, "saved")
+    save(stage, "saved")
     commit_offset(stage, 5)
     tier(stage, 6)
     delete_topic(stage)

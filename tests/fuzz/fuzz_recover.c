@@ -21,6 +21,7 @@
 #define DIR "/data/orders-0"
 
 enum { FILES_MAX = 12, WAIT_MS = 60000, READS_MAX = 64, LOSSES_MAX = 4, EPOCH = 40 };
+enum { SAVEPOINT = 254 }; /* a kind of file that has its CRC where a snapshot does */
 
 struct bench {
     struct sim_world *world;
@@ -41,17 +42,20 @@ static void put_file(struct bench *w, struct kb_view *in, bool seal)
         LOG_FILE_EPOCHS,   LOG_FILE_CUT_LIMIT, LOG_FILE_METADATA,       LOG_FILE_EPOCHS_COPY,
         LOG_FILE_CUT_TAIL, LOG_FILE_SUSPECT,   LOG_FILE_RESET_PRODUCERS};
     char path[128];
-    uint8_t kind = fuzz_take_byte(in) % (8 + sizeof(plain) / sizeof(plain[0]));
+    uint8_t choice = fuzz_take_byte(in);
+    uint8_t kind = choice % (8 + sizeof(plain) / sizeof(plain[0]));
     unsigned base = fuzz_take_byte(in);
     struct kb_view given = fuzz_take_bytes(in, fuzz_take_be16(in));
     struct kb_buf bytes = {0};
     kb_buf_append(&bytes, given.data, given.size);
-    if (kind < 8)
+    if (choice == SAVEPOINT)
+        (void)snprintf(path, sizeof(path), DIR "/%s", LOG_FILE_SAVEPOINT);
+    else if (kind < 8)
         (void)snprintf(path, sizeof(path), DIR "/%020u.%s", base, based[kind]);
     else
         (void)snprintf(path, sizeof(path), DIR "/%s", plain[kind - 8]);
-    if (seal &&
-        (strstr(path, ".snapshot") != NULL || strstr(path, LOG_FILE_RESET_PRODUCERS) != NULL))
+    if (seal && (choice == SAVEPOINT || strstr(path, ".snapshot") != NULL ||
+                 strstr(path, LOG_FILE_RESET_PRODUCERS) != NULL))
         fuzz_seal_producers(bytes.data, bytes.size);
     if (seal && strstr(path, ".log") != NULL)
         fuzz_seal_batches(bytes.data, bytes.size);

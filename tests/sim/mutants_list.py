@@ -392,6 +392,11 @@ mutant("lost-segments-raise-start", "P16", "a log starts at the first segment th
 mutant("deletion-not-recorded", "P20", "retention deletes segments that log-offsets still expects", "log_side_files", ONE_FILE)
 mutant("time-index-end-unchecked", "P16", "a truncated time index gives the age of its segment", "log_side_files", ONE_FILE)
 mutant("unverified-age-expires", "P16", "a segment expires although some of its timestamps are unknown", "log_side_files", ONE_FILE)
+mutant("savepoint-crc-ignored", "P20", "a savepoint is believed without its checksum", "log_savepoint", ONE_FILE)
+mutant("savepoint-of-other-history", "P20", "a savepoint is not compared with its segment", "log_savepoint", ONE_FILE)
+mutant("savepoint-hides-known-damage", "P20", "a start skips saved batches although some may be corrupt", "log_savepoint", ONE_FILE)
+mutant("spill-crc-ignored", "P17", "compaction believes its spill files without their checksums", "log_compact", "no bit flips inside a job")
+mutant("spill-forgets-clean-keys", "P17", "a compaction that spills drops the records that were compacted before")
 mutant("old-swap-installed", "P17", "a .swap file replaces segments that are complete", "log_side_files", ONE_FILE)
 mutant("outsider-accuses-leader", "P1", "a replica outside the ISR takes out each leader (rule 2.6)", "replica_leader", ONE_FILE)
 

@@ -1,5 +1,7 @@
 #include "tests/sim/sim_cluster_private.h"
 
+#include "broker/node/upkeep/upkeep.h"
+
 #define STOP_TIMEOUT_MS 3000
 
 /* ---- nodes ---- */
@@ -92,6 +94,8 @@ void sim_member_configure(const struct member *m, struct node_config *c)
     configure_idle_ids(&cluster->options, c);
     c->transactional_id_check_ms = 1000;
     c->cleaner_backoff_ms = 1000;
+    if (cluster->options.small_buffers)
+        c->cleaner_dedupe_bytes = 100;
     c->retention_check_ms = 700;
     c->scrub_interval_ms = 5000;
     c->group_session_min_ms = 500;
@@ -201,6 +205,8 @@ void sim_cluster_start(struct sim_cluster *c, uint32_t i)
     sim_member_configure(m, &config);
     m->node = node_new(sim_env_kb(m->env), &config);
     node_config_release(&config);
+    if (c->options.small_buffers)
+        node_savepoints_set_unit(m->node, 4);
     node_start(m->node, on_started, m);
 }
 

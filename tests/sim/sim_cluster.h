@@ -47,6 +47,7 @@ struct sim_cluster_options {
     /* Brokers evict as if memory were short: producer ids after producers_kept_ms instead of
      * expiring them, and transactional ids long before txn_ids_kept_ms. */
     bool evicts;
+    bool small_buffers; /* even tiny logs get savepoints, and their compactions spill */
     /* Changes a node's configuration at each of its starts; may be NULL. */
     void (*adjust)(void *arg, uint32_t node, struct node_config *config);
     void *adjust_arg;

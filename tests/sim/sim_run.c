@@ -211,6 +211,7 @@ static void make_world(struct run *run)
     co.starts = sim_life_starts(run->life);
     co.producers_kept_ms = run->producers_kept_ms = draw_producers_kept_ms(run->options->seed);
     co.evicts = draw_evicts(run->options->seed);
+    co.small_buffers = run->options->seed % 7 < 3;
     co.right_clocks = sim_life_right_clocks(run->life) || co.offsets_retention_ms != 0;
     run->nodes = co.nodes;
     run->voters = co.voters;

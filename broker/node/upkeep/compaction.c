@@ -97,13 +97,14 @@ static void cleaner_end(struct cleaner *c, bool complete)
         if (r->first_dirty > c->input.first_dirty)
             c->node->upkeep->compaction->due_ms = 0; /* another log may wait for its turn */
         node_partition_upkeep(p)->compaction.unfinished = r->map_full;
-        if (r->map_full || r->passes > 1)
+        if (r->map_full)
             log_map_limit(c, p);
         kb_log_info("cleaner",
-                    "event=compacted tp=%s read=%llu kept=%llu bytes_read=%llu bytes_written=%llu",
+                    "event=compacted tp=%s read=%llu kept=%llu bytes_read=%llu bytes_written=%llu "
+                    "bytes_spilled=%llu",
                     node_partition_name(p), (unsigned long long)r->records_read,
                     (unsigned long long)r->records_kept, (unsigned long long)r->bytes_read,
-                    (unsigned long long)r->bytes_written);
+                    (unsigned long long)r->bytes_written, (unsigned long long)r->bytes_spilled);
     }
     cleaner_free(c);
 }

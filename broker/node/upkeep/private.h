@@ -22,6 +22,11 @@ struct upkeep_replica {
         int32_t leader_epoch;
         uint64_t first_ms, last_ms; /* last_ms 0: nowhere */
     } read_errors;
+    struct upkeep_savepoints {
+        int64_t end_offset;           /* at the last visit */
+        bool tried;                   /* a save began at that offset */
+        uint64_t idle_ms, overdue_ms; /* from when the log counts as such */
+    } savepoints;
     uint32_t scrub_round;       /* the last one that met it */
     struct node_repair *repair; /* NULL unless corruption is known or suspected */
 };
@@ -31,11 +36,13 @@ struct node_upkeep {
     struct node_task task;
     struct node_retention *retention;
     struct node_compaction *compaction;
+    struct node_savepoints *savepoints;
     struct node_scrub *scrub;
     struct node_repairs *repairs;
 };
 void node_retention_start(struct node_upkeep *u);
 void node_compaction_start(struct node_upkeep *u);
+void node_savepoints_start(struct node_upkeep *u);
 void node_scrub_start(struct node_upkeep *u);
 void node_repairs_start(struct node_upkeep *u);
 
@@ -59,6 +66,7 @@ void node_scrub_progress(const struct node *n, uint64_t *ret_bytes, uint64_t *re
 /* The work in progress on p's log no longer counts. */
 void node_retention_forget(const struct node_partition *p);
 void node_compaction_forget(struct node_partition *p);
+void node_savepoints_forget(const struct node_partition *p);
 void node_scrub_forget(const struct node_partition *p);
 
 enum { UPKEEP_UNREADABLE_MS = 5000 }; /* read errors that last this long count as corruption */

@@ -1,7 +1,8 @@
-/* Closed segments are read once per kvorum.scrub.interval.ms, a piece at a time, so that damage is
- * found while others still have what it took (fault row 41). Which log comes next is left to
- * chance: brokers that restart often get round, too. */
+/* The bytes that a start does not read are read once per kvorum.scrub.interval.ms, a piece at a
+ * time, so that damage is found while others still have what it took (fault row 41). Which log
+ * comes next is left to chance: brokers that restart often get round, too. */
 #include "broker/node/upkeep/private.h"
+#include "replication/log/save.h"
 
 enum {
     PIECE_BYTES = 1 << 20,
@@ -18,24 +19,27 @@ struct node_scrub {
     struct node_wait reading;
     struct log_scrub read;
     struct node_partition *partition; /* NULL between two logs */
+    int64_t end_offset; /* of its log when it was chosen; appends must not keep the scrub there */
     int64_t suspect;
     uint64_t due_ms;
     uint64_t round_ms; /* when this round began; 0: none is under way */
     uint32_t round;
-    uint64_t closed_bytes; /* of all logs, when the round began */
+    uint64_t covered_bytes; /* of all logs, when the round began */
     uint64_t read_bytes;
     uint64_t total_bytes; /* of all rounds */
 };
 
-static uint64_t closed_bytes(const struct node_partition *p)
+static uint64_t covered_bytes(const struct node_partition *p)
 {
     size_t active = node_partition_segment_count(p) - 1;
-    return node_partition_size_bytes(p) - node_partition_segment(p, active).size_bytes;
+    return node_partition_size_bytes(p) - node_partition_segment(p, active).size_bytes +
+           log_saved_bytes(log_of(p));
 }
 
 static bool can_be_read(const struct node_partition *p)
 {
-    return node_partition_in_service(p) && log_segment_count(log_of(p)) > 1;
+    return node_partition_in_service(p) &&
+           (log_segment_count(log_of(p)) > 1 || log_saved_bytes(log_of(p)) != 0);
 }
 
 /* Any of those that this round has not met yet. */
@@ -57,10 +61,10 @@ static void round_begin(struct node_scrub *s, uint64_t now_ms)
     struct node_partition *p = NULL;
     s->round++;
     s->round_ms = now_ms;
-    s->closed_bytes = s->read_bytes = 0;
+    s->covered_bytes = s->read_bytes = 0;
     for (p = node_partition_first(s->task.node); p != NULL; p = node_partition_next(p)) {
         if (can_be_read(p))
-            s->closed_bytes += closed_bytes(p);
+            s->covered_bytes += covered_bytes(p);
     }
 }
 
@@ -78,7 +82,7 @@ static void round_end(struct node_scrub *s, uint64_t now_ms)
 /* A round is through in half its time, and no piece waits longer than PAUSE_MS_MAX. */
 static uint64_t pause_ms(const struct node_scrub *s)
 {
-    double share = (double)s->read.bytes_read / ((double)s->closed_bytes + 1);
+    double share = (double)s->read.bytes_read / ((double)s->covered_bytes + 1);
     double ms = share * (double)s->task.node->config.scrub_interval_ms / 2;
     return ms < PAUSE_MS_MAX ? (uint64_t)ms : PAUSE_MS_MAX;
 }
@@ -137,13 +141,14 @@ static void cancel_read(void *read)
 static void read_piece(struct node_scrub *s, uint64_t now_ms)
 {
     struct node_partition *p = s->partition;
-    if (p == NULL || !can_be_read(p)) {
+    if (p == NULL || !can_be_read(p) || s->read.offset >= s->end_offset) {
         p = s->partition = choose(s);
         if (p == NULL) {
             round_end(s, now_ms);
             return;
         }
         node_partition_upkeep(p)->scrub_round = s->round;
+        s->end_offset = log_end_offset(log_of(p));
         s->suspect = -1;
         s->read = (struct log_scrub){.offset = log_segment_info(log_of(p), 0).base_offset,
                                      .max_bytes = PIECE_BYTES,
@@ -192,7 +197,7 @@ void node_scrub_forget(const struct node_partition *p)
 void node_scrub_progress(const struct node *n, uint64_t *ret_bytes, uint64_t *ret_percent)
 {
     const struct node_scrub *s = n->upkeep->scrub;
-    bool unfinished = s->round_ms != 0 && s->read_bytes < s->closed_bytes;
+    bool unfinished = s->round_ms != 0 && s->read_bytes < s->covered_bytes;
     *ret_bytes = s->total_bytes;
-    *ret_percent = unfinished ? s->read_bytes * 100 / s->closed_bytes : 100;
+    *ret_percent = unfinished ? s->read_bytes * 100 / s->covered_bytes : 100;
 }

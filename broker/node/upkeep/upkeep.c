@@ -7,6 +7,7 @@ void node_upkeep_init(struct node *n)
     node_task_init(&n->upkeep->task, n);
     node_retention_start(n->upkeep);
     node_compaction_start(n->upkeep);
+    node_savepoints_start(n->upkeep);
     node_scrub_start(n->upkeep);
     node_repairs_start(n->upkeep);
 }
@@ -25,6 +26,7 @@ static struct upkeep_replica *on_added(struct node_partition *p)
 static void on_removed(struct node_partition *p)
 {
     node_scrub_forget(p);
+    node_savepoints_forget(p);
     node_repair_forget(p);
     node_retention_forget(p);
     (void)kb_free(node_partition_upkeep(p));

@@ -20,4 +20,7 @@ void node_compaction_resume(struct node *n, const struct node_partition_key *key
 /* One that began before a pause continues. */
 bool node_compaction_is_running(const struct node_partition *p);
 
+/* The fewest new bytes for which a log writes a savepoint. Simulated logs need a lower value. */
+void node_savepoints_set_unit(struct node *n, uint64_t bytes);
+
 #endif

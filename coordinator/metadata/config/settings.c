@@ -610,7 +610,7 @@ static const struct meta_key settings[] = {
     {NUMBER("kvorum.slow.disk.recovery.ms", INT, "30000", 1000, 3600000,
             "How long a slow disk must be fast again before it returns. Each relapse doubles it.")},
     {NUMBER("kvorum.scrub.interval.ms", LONG, "604800000", 0, INT64_MAX,
-            "Time between scans of all closed segments for corruption. 0 turns them off.")},
+            "Time between scans of all local logs for corruption. 0 turns them off.")},
     {KEY("kvorum.http.listener", STRING, NULL,
          "Serve the web console, metrics and probes at HOST:PORT or https://HOST:PORT. Off if "
          "unset.")},

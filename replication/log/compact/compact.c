@@ -152,6 +152,15 @@ int compact_scan(struct compact *c, const struct log_compact_segment *segment, b
     return r < 0 ? r : scan.stopped;
 }
 
+int compact_scan_from(struct compact *c, int64_t offset, bool check_crc, log_scan_fn *fn, void *arg)
+{
+    int r = 0;
+    for (size_t i = 0; i < c->in->segment_count && r == 0; i++)
+        if (segment_end(c->in, i) > offset)
+            r = compact_scan(c, &c->in->segments[i], check_crc, fn, arg);
+    return r < 0 ? r : 0;
+}
+
 struct txn_scan {
     struct compact *compact;
     struct compact_open_list open;
@@ -191,98 +200,20 @@ static int note_txn(void *arg, const struct log_head *h, const uint8_t *data, ui
     return 0;
 }
 
-/* Which transactions aborted, and up to where all is decided: beyond the first record of a
- * transaction that is still open nothing is cleaned. */
-static int find_txns(struct compact *c, int64_t *ret_decided_end)
+int compact_find_txns(struct compact *c, int64_t from)
 {
     struct txn_scan t = {.compact = c};
-    const struct log_compact_input *in = c->in;
-    int64_t end = in->end_offset;
-    int r = 0;
-    for (size_t i = 0; i < in->segment_count && r == 0; i++)
-        if (segment_end(in, i) > in->first_dirty)
-            r = compact_scan(c, &in->segments[i], false, note_txn, &t);
+    if (c->txns_found)
+        return 0;
+    c->txns_found = true;
+    int r = compact_scan_from(c, from, false, note_txn, &t);
     for (size_t i = 0; i < t.open.count; i++)
-        if (t.open.all[i].first_offset < end)
-            end = t.open.all[i].first_offset;
+        if (t.open.all[i].first_offset < c->map_end)
+            c->map_end = t.open.all[i].first_offset;
     (void)kb_free(t.open.all);
     if (c->aborted_count != 0)
         qsort(c->aborted, c->aborted_count, sizeof(*c->aborted), compare_aborted);
-    *ret_decided_end = end;
     return r;
-}
-
-/* ---- the map ---- */
-
-enum {
-    MAP_STOP = 1,
-    PASSES_MAX = 16,     /* a run cannot be interrupted, and each pass reads more than the last */
-    BITMAP_FRACTION = 8, /* of map_bytes */
-};
-
-static int note_keys(struct compact *c, const struct kw_batch *b)
-{
-    struct kw_records *it = NULL;
-    struct kw_record record;
-    int r = kw_records_open(b, KW_BATCH_BYTES_MAX, &it);
-    while (r == 0 && (r = kw_records_next_key(it, &record)) == 1) {
-        r = 0;
-        if (record.offset >= c->map_end)
-            r = MAP_STOP;
-        else if (record.key.data == NULL || record.offset < c->map_start)
-            continue;
-        else if (!compact_map_put(&c->map, kb_view_of(record.key.data, (size_t)record.key.size),
-                                  record.offset)) {
-            c->map_end = record.offset;
-            c->result->map_full = true;
-            r = MAP_STOP;
-        }
-    }
-    (void)kw_records_close(it);
-    return r;
-}
-
-static int note_batch(void *arg, const struct log_head *h, const uint8_t *data, uint64_t position)
-{
-    struct compact *c = arg;
-    struct kw_batch b;
-    (void)position;
-    if (h->base_offset >= c->map_end)
-        return MAP_STOP;
-    if (h->last_offset < c->map_start || (h->attributes & KW_BATCH_CONTROL) != 0)
-        return 0;
-    if (kw_batch_parse(data, h->size, &b) != KW_BATCH_WHOLE)
-        return -KB_ECORRUPT;
-    return compact_is_aborted(c, &b) ? 0 : note_keys(c, &b);
-}
-
-static int build_map(struct compact *c)
-{
-    const struct log_compact_input *in = c->in;
-    int r = 0;
-    for (size_t i = 0; i < in->segment_count && r == 0; i++)
-        if (segment_end(in, i) > c->map_start)
-            r = compact_scan(c, &in->segments[i], true, note_batch, c);
-    return r == MAP_STOP ? 0 : r;
-}
-
-/* Lowers map_end to where the passes got. */
-static int find_superseded(struct compact *c)
-{
-    int64_t end = c->map_end;
-    for (;;) {
-        bool marked = false;
-        int r = build_map(c);
-        c->result->passes++;
-        if (r == 0 && c->result->map_full && c->result->passes < PASSES_MAX)
-            r = compact_superseded_mark(c, &marked);
-        if (r < 0 || !marked)
-            return r;
-        compact_map_clear(&c->map);
-        c->result->map_full = false;
-        c->map_start = c->map_end;
-        c->map_end = end;
-    }
 }
 
 /* ---- groups ---- */
@@ -340,30 +271,40 @@ int compact_wrote(struct compact *c, int result)
     return result;
 }
 
+static int attempt(struct compact *c)
+{
+    const struct log_compact_input *in = c->in;
+    *c->result = (struct log_compact_result){.first_dirty = in->first_dirty, .damaged_from = -1};
+    c->map_end = in->end_offset;
+    int r = compact_wrote(c, compact_clear_cleaned(c->fs, in->dir));
+    if (r == 0)
+        r = compact_keys_find(c);
+    if (r == 0 && c->map_end > in->first_dirty) {
+        c->result->first_dirty = c->map_end;
+        r = clean_groups(c);
+    }
+    compact_keys_release(c);
+    if (r == 0 && c->result->disk_failed)
+        r = -KB_EIO;
+    if (r == 0 && c->result->group_count != 0)
+        r = compact_wrote(c, kb_fs_sync_dir(c->fs, in->dir));
+    if (r < 0 && r != -KB_ECRASHED)
+        (void)compact_wrote(c, compact_clear_cleaned(c->fs, in->dir));
+    (void)kb_free(c->aborted);
+    return r;
+}
+
 int log_compact_run(struct kb_fs *fs, const struct log_compact_input *in,
                     struct log_compact_result *ret)
 {
-    struct log_compact_result result = {.first_dirty = in->first_dirty, .damaged_from = -1};
-    struct compact c = {.fs = fs, .in = in, .result = &result, .map_start = in->first_dirty};
-    c.superseded.size_bytes = in->config.map_bytes / BITMAP_FRACTION;
-    compact_map_init(&c.map, in->config.map_bytes - c.superseded.size_bytes,
-                     (uint64_t)in->end_offset - (uint64_t)in->first_dirty, in->hash_seed);
-    int r = compact_wrote(&c, compact_clear_cleaned(fs, in->dir));
-    if (r == 0)
-        r = find_txns(&c, &c.map_end);
-    if (r == 0)
-        r = find_superseded(&c);
-    if (r == 0 && c.map_end > in->first_dirty) {
-        result.first_dirty = c.map_end;
-        r = clean_groups(&c);
-        if (r == 0 && result.group_count != 0)
-            r = compact_wrote(&c, kb_fs_sync_dir(fs, in->dir));
+    struct log_compact_result result;
+    struct compact c = {.fs = fs, .in = in, .result = &result, .may_spill = true};
+    int r = attempt(&c);
+    if (r == -KB_ENOSPC && c.spilled && !result.disk_failed) {
+        /* One map's worth of keys needs less space, and may free some. */
+        log_compact_result_release(&result);
+        r = attempt(&(struct compact){.fs = fs, .in = in, .result = &result});
     }
-    if (r < 0 && r != -KB_ECRASHED)
-        (void)compact_wrote(&c, compact_clear_cleaned(fs, in->dir));
-    compact_map_release(&c.map);
-    (void)kb_free(c.superseded.bits);
-    (void)kb_free(c.aborted);
     if (r < 0) {
         const struct log_compact_result why = {
             .damaged_from = r == -KB_ECORRUPT ? result.damaged_from : -1,

@@ -40,7 +40,7 @@ struct log_compact_config {
     double min_cleanable_ratio;
     uint64_t segment_bytes; /* neighbours are merged up to this size */
     uint32_t index_interval_bytes;
-    uint64_t map_bytes;       /* for the key map and its bitmap: about 34 bytes a key */
+    uint64_t map_bytes;       /* for the key map, 30 bytes a key; more keys spill to disk */
     uint32_t batch_bytes_max; /* compaction fails if a rewritten batch is larger */
     int codec;                /* batches keep their codec; those with this one … */
     int compression_level;    /* … are rewritten at this level; 0 = default */
@@ -102,16 +102,16 @@ struct log_compact_result {
     int64_t *purged_aborts; /* offsets of the abort markers among them, for log_forget_aborted */
     size_t purged_aborts_count, purged_aborts_capacity;
     uint64_t records_read, records_kept, bytes_read, bytes_written;
-    uint32_t passes;      /* how often the map was filled */
-    bool map_full;        /* more is dirty than all passes could hold: run again */
+    uint64_t bytes_spilled;
+    bool map_full;        /* and the disk had no space to spill it: run again */
     int64_t damaged_from; /* with -KB_ECORRUPT: the first offset that cannot be read; -1: none */
     bool disk_failed;     /* with an error: a write, sync or removal failed (9.3), not a read */
 };
 /* One run per log at a time, swaps included: it first removes what an unfinished one has left.
  * 0, or a negative error; the log is untouched then and the .cleaned files are gone (after
  * -KB_ECRASHED recovery removes them). -KB_ECORRUPT: a batch is not what was
- * written (ret->damaged_from), or its records are malformed. With an error nothing of *ret is set
- * but this and disk_failed. */
+ * written (ret->damaged_from), its records are malformed, or a spill file is corrupt. With an error
+ * nothing of *ret is set but this and disk_failed. */
 int log_compact_run(struct kb_fs *fs, const struct log_compact_input *in,
                     struct log_compact_result *ret);
 void log_compact_result_release(struct log_compact_result *r);

@@ -309,11 +309,13 @@ static int clean_batch(void *arg, const struct log_head *h, const uint8_t *data,
     struct compact *c = cl->compact;
     struct kw_batch b;
     c->result->bytes_read += h->size;
-    compact_superseded_enter(&c->superseded, h);
     if (h->base_offset >= c->map_end)
         return put(cl, data, h->size);
     if (kw_batch_parse(data, h->size, &b) != KW_BATCH_WHOLE)
         return -KB_ECORRUPT;
+    int r = compact_keys_enter(c, h);
+    if (r < 0)
+        return r;
     /* The last batch says where the segment ends, with or without records. */
     bool needed = (cl->last_segment && position + h->size == cl->segment->size_bytes) ||
                   is_last_of_producer(c, &b);

@@ -7,7 +7,7 @@
 #include "replication/log/format/index.h"
 #include "replication/log/format/scan.h"
 
-/* Inside of a compaction run: compact.c finds out what is newest (the map, the transactions),
+/* Inside of a compaction run: compact.c finds the transactions, compact_keys.c what is newest,
  * compact_clean.c judges batch by batch and writes the new segments. */
 
 /* A transaction that aborted: its producer's data in [first, last] is void. */
@@ -30,32 +30,28 @@ struct compact_open *compact_open_find(struct compact_open_list *list, int64_t p
 void compact_open_add(struct compact_open_list *list, int64_t producer_id, int64_t first_offset);
 void compact_open_remove(struct compact_open_list *list, struct compact_open *open);
 
-/* One bit per offset of each batch, in log order. Gaps between batches take none. */
-struct compact_superseded {
-    uint8_t *bits; /* NULL until the map is first full */
-    uint64_t size_bytes;
-    uint64_t batch_bit, next_bit; /* the range of the current batch */
-    int64_t batch_offset;
-};
-/* A scan from the first segment on calls this for every batch. */
-void compact_superseded_enter(struct compact_superseded *s, const struct log_head *h);
-
 struct compact {
     struct kb_fs *fs;
     const struct log_compact_input *in;
     struct log_compact_result *result;
-    struct compact_map map;
-    struct compact_superseded superseded; /* by keys of earlier passes */
-    int64_t map_start;                    /* the map has the keys from here on */
-    int64_t map_end;                      /* records below it are judged; the rest stays as it is */
-    struct compact_aborted *aborted;      /* by producer, then marker */
+    struct compact_keys *keys;
+    bool may_spill, spilled;
+    bool txns_found;
+    int64_t map_end;                 /* records below it are judged; the rest stays as it is */
+    struct compact_aborted *aborted; /* by producer, then marker */
     size_t aborted_count, aborted_capacity;
 };
+/* Reads the keys. Lowers map_end at an open transaction, or if a map that may not spill is full. */
+int compact_keys_find(struct compact *c);
+void compact_keys_release(struct compact *c);
+/* The cleaner calls this for each batch below map_end, in order. 0 or an error of the spill file.
+ */
+int compact_keys_enter(struct compact *c, const struct log_head *h);
 /* Does a later record below map_end have the key of this one, which is in the current batch? */
 bool compact_is_superseded(const struct compact *c, const struct kw_record *record);
-/* Set the bits of all records that the map supersedes. 0 or a read error. *ret_complete: the bitmap
- * was large enough, so the map may be cleared. */
-int compact_superseded_mark(struct compact *c, bool *ret_complete);
+/* Finds the aborted transactions, and lowers map_end to the first open one. No dirty segment has a
+ * transactional batch below `from`. Only the first call reads. */
+int compact_find_txns(struct compact *c, int64_t from);
 /* What a call that changes the disk returned: notes whether the disk failed. */
 int compact_wrote(struct compact *c, int result);
 /* Does this data batch belong to an aborted transaction? */
@@ -64,6 +60,9 @@ bool compact_is_aborted(const struct compact *c, const struct kw_batch *b);
 /* Walk the batches of one segment; a batch that is not good is damage. */
 int compact_scan(struct compact *c, const struct log_compact_segment *segment, bool check_crc,
                  log_scan_fn *fn, void *arg);
+/* The same from the segment that holds offset on, until fn stops it. 0 or an error. */
+int compact_scan_from(struct compact *c, int64_t offset, bool check_crc, log_scan_fn *fn,
+                      void *arg);
 
 /* Clean the segments of g into BASE.log.cleaned and its indexes, synced (the directory is not).
  * *ret_changed false: nothing would change, and nothing was left behind. */

@@ -5,7 +5,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/siphash.h"
 
-enum { MAP_CAPACITY_MIN = 64 };
+enum { MAP_CAPACITY_MIN = 4 };
 
 void compact_map_init(struct compact_map *m, uint64_t bytes_max, uint64_t keys_max,
                       const uint64_t seed[2])
@@ -28,6 +28,14 @@ void compact_map_clear(struct compact_map *m)
     for (size_t i = 0; i < m->capacity; i++)
         m->slots[i].offset = -1;
     m->count = 0;
+}
+
+void compact_map_pack(struct compact_map *m)
+{
+    size_t used = 0;
+    for (size_t i = 0; i < m->capacity; i++)
+        if (m->slots[i].offset >= 0)
+            m->slots[used++] = m->slots[i];
 }
 
 void compact_map_release(struct compact_map *m)

@@ -24,6 +24,8 @@ struct compact_map {
 void compact_map_init(struct compact_map *m, uint64_t bytes_max, uint64_t keys_max,
                       const uint64_t seed[2]);
 void compact_map_clear(struct compact_map *m);
+/* Moves the `count` used slots to the front. The map must be cleared before its next use. */
+void compact_map_pack(struct compact_map *m);
 void compact_map_release(struct compact_map *m);
 /* Set key's offset. False when key is new and the map is full: nothing changed. */
 bool compact_map_put(struct compact_map *m, struct kb_view key, int64_t offset);

@@ -40,14 +40,23 @@ static bool is_segment_suffix(const char *suffix)
 bool log_file_is_ours(const char *name)
 {
     /* The quorum keeps its vote and its snapshots in the metadata log's directory. */
-    static const char *const fixed[] = {LOG_FILE_METADATA,        LOG_FILE_EPOCHS,
-                                        LOG_FILE_EPOCHS_COPY,     LOG_FILE_CUT_LIMIT,
-                                        LOG_FILE_CUT_TAIL,        LOG_FILE_SUSPECT,
-                                        LOG_FILE_RESET_PRODUCERS, LOG_FILE_JOURNAL_FENCE_COPY,
-                                        LOG_FILE_JOURNAL_FENCE,   LOG_FILE_ABORTED,
-                                        LOG_FILE_SET_ASIDE,       LOG_FILE_OFFSETS,
-                                        LOG_FILE_ORIGIN_COPY,     LOG_FILE_ORIGIN,
-                                        "quorum-state",           NULL};
+    static const char *const fixed[] = {LOG_FILE_METADATA,
+                                        LOG_FILE_EPOCHS,
+                                        LOG_FILE_EPOCHS_COPY,
+                                        LOG_FILE_CUT_LIMIT,
+                                        LOG_FILE_CUT_TAIL,
+                                        LOG_FILE_SUSPECT,
+                                        LOG_FILE_RESET_PRODUCERS,
+                                        LOG_FILE_JOURNAL_FENCE_COPY,
+                                        LOG_FILE_JOURNAL_FENCE,
+                                        LOG_FILE_ABORTED,
+                                        LOG_FILE_SET_ASIDE,
+                                        LOG_FILE_OFFSETS,
+                                        LOG_FILE_ORIGIN_COPY,
+                                        LOG_FILE_ORIGIN,
+                                        LOG_FILE_SAVEPOINT,
+                                        "quorum-state",
+                                        NULL};
     static const char *const quorum_snapshot[] = {".checkpoint", NULL};
     if (digits(name) != OFFSET_DIGITS)
         return is_final_or_tmp(skip_any(name, fixed));

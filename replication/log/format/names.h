@@ -17,6 +17,7 @@
 #define LOG_FILE_ORIGIN "origin"
 #define LOG_FILE_ORIGIN_COPY "origin-copy"
 #define LOG_FILE_SET_ASIDE "set-aside"
+#define LOG_FILE_SAVEPOINT "savepoint"
 #define LOG_FILE_SUSPECT "suspect"
 #define LOG_FILE_RESET_PRODUCERS "reset-producers"
 

@@ -9,6 +9,7 @@
 #include "proto/base/mutant.h"
 
 #define SCAN_WINDOW_BYTES (256u << 10)
+#define SCAN_PAIR_BYTES_MAX (4u << 20)
 
 enum { SECTOR_BYTES = 4096, SECTOR_TRIES = 2, FILLER = 0xa5 };
 
@@ -67,24 +68,43 @@ struct scan_window {
     size_t size;
 };
 
+/* Moves the window to position, and keeps the bytes that would otherwise be read twice. */
+static void window_slide(struct scan_window *w, uint64_t position, size_t wanted)
+{
+    const struct log_scan *s = w->scan;
+    uint64_t end = w->start + w->size;
+    /* Unreadable sectors are told from a failing disk by the others in the same read. */
+    bool keeps = position >= w->start && position <= end && !s->fills_unreadable;
+    /* After a look at the next batch, the scan returns to the current one. */
+    if (keeps && !s->bad && s->position >= w->start &&
+        position - s->position + wanted <= SCAN_PAIR_BYTES_MAX)
+        position = s->position;
+    w->size = keeps ? (size_t)(end - position) : 0;
+    if (w->size != 0)
+        memmove(w->data, w->data + (position - w->start), w->size);
+    w->start = position;
+}
+
 /* Bytes available at position, at most wanted, or negative. */
 static int64_t window_fill(struct kb_fs *fs, struct kb_fd *fd, struct scan_window *w,
                            uint64_t position, size_t wanted, uint64_t limit)
 {
     uint64_t end = w->start + w->size;
     if (position < w->start || position > end || end - position < wanted) {
-        size_t capacity = wanted > SCAN_WINDOW_BYTES ? wanted : SCAN_WINDOW_BYTES;
+        window_slide(w, position, wanted);
+        size_t needed = (size_t)(position - w->start) + wanted;
+        size_t capacity = needed > SCAN_WINDOW_BYTES ? needed : SCAN_WINDOW_BYTES;
         if (capacity > w->capacity) {
             w->data = kb_realloc(w->data, capacity);
             w->capacity = capacity;
         }
-        uint64_t left = limit > position ? limit - position : 0;
-        size_t size = left < w->capacity ? (size_t)left : w->capacity;
-        int64_t got = log_scan_read(fs, fd, w->scan, w->data, size, position);
+        end = w->start + w->size;
+        uint64_t left = limit > end ? limit - end : 0;
+        size_t size = left < w->capacity - w->size ? (size_t)left : w->capacity - w->size;
+        int64_t got = log_scan_read(fs, fd, w->scan, w->data + w->size, size, end);
         if (got < 0)
             return got;
-        w->start = position;
-        w->size = (size_t)got;
+        w->size += (size_t)got;
         end = w->start + w->size;
     }
     uint64_t there = end - position;

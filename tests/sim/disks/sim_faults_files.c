@@ -34,7 +34,7 @@ static const struct kind {
     {"partition.metadata", OLDER}, {"leader-epoch-checkpoint", OLDER},
     {"leader-epoch-copy", OLDER},  {"aborted-transactions", OLDER},
     {".snapshot", OLDER},          {".index", OLDER},
-    {".timeindex", OLDER},
+    {".timeindex", OLDER},         {"savepoint", OLDER},
 };
 
 static struct sim_disk *disk_at(const struct episode *e, uint32_t disk)

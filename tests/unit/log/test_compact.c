@@ -231,6 +231,7 @@ static void run_twin(uint64_t seed, bool transactions, uint64_t map_bytes, size_
 {
     struct bench b;
     bench_init(&b, seed);
+    uint64_t spilled = 0;
     b.writer.transactions = transactions;
     b.config.map_bytes = map_bytes;
     b.no_producers = seed % 3 == 0;
@@ -248,8 +249,9 @@ static void run_twin(uint64_t seed, bool transactions, uint64_t map_bytes, size_
         struct log_compact_result result;
         compact(&b, &before, &result, &after);
         int64_t end = decided_end(&before);
+        spilled += result.bytes_spilled;
         ck_assert_int_le(result.first_dirty, end);
-        ck_assert(result.map_full || end <= b.first_dirty || result.first_dirty == end);
+        ck_assert(end <= b.first_dirty || result.first_dirty == end);
         ck_assert_int_eq(after.end_offset, before.end_offset);
         for (size_t i = 0; i < before.count; i++)
             if (result.first_dirty > b.first_dirty)
@@ -261,6 +263,7 @@ static void run_twin(uint64_t seed, bool transactions, uint64_t map_bytes, size_
         kit_release(&after);
         log_compact_result_release(&result);
     }
+    ck_assert_int_eq(spilled != 0, map_bytes < 10000);
     bench_release(&b);
 }
 
@@ -276,15 +279,55 @@ START_TEST(run__equals_naive_pass)
 }
 END_TEST
 
-START_TEST(run__small_map_goes_on_where_it_stopped)
+START_TEST(run__with_spills_equals_naive_pass)
 {
     size_t seen[SEEN_COUNT] = {0};
-    for (uint64_t seed = 21; seed <= 26; seed++) /* with 200 bytes the bitmap fills up, too */
+    for (uint64_t seed = 21; seed <= 28; seed++)
         run_twin(seed, seed % 2 == 0, seed <= 24 ? 1000 : 200, seen);
-    /* Until all is clean: then each key is there once. */
+}
+END_TEST
+
+/* Faults of the spill files, which are the only ones that a run both writes and reads. */
+static struct {
+    const struct kb_fs_ops *real;
+    struct kb_fs_ops ops;
+    char name[32];
+    uint64_t reads_until_flip;
+    bool full;
+} spill;
+
+static int spill_open(struct kb_fs *fs, const char *path, int flags, struct kb_fd **ret)
+{
+    return spill.full && strstr(path, spill.name) != NULL ? -KB_ENOSPC
+                                                          : spill.real->open(fs, path, flags, ret);
+}
+
+static int64_t spill_pread(struct kb_fs *fs, struct kb_fd *fd, void *ret, size_t size, uint64_t at)
+{
+    int64_t got = spill.real->pread(fs, fd, ret, size, at);
+    if (size < LOG_HEAD_SIZE && --spill.reads_until_flip == 0) /* no segment is so small */
+        ((uint8_t *)ret)[at % size] ^= 1;
+    return got;
+}
+
+static void disturb_spills(struct bench *b, bool full)
+{
+    spill.real = b->fs->ops;
+    spill.ops = *spill.real;
+    spill.ops.open = spill_open;
+    spill.ops.pread = spill_pread;
+    spill.full = full;
+    spill.reads_until_flip = UINT64_MAX;
+    snprintf(spill.name, sizeof(spill.name), "%020lld", (long long)b->writer.next_offset);
+    b->fs->ops = &spill.ops;
+}
+
+/* The disk has no space to spill. In the end each key is there once all the same. */
+START_TEST(run__small_map_goes_on_where_it_stopped)
+{
     struct bench b;
     bench_init(&b, 25);
-    b.config.map_bytes = 200;
+    b.config.map_bytes = 1500;
     b.writer.key_count = 300;
     for (int i = 0; i < 300; i++) {
         kit_write_batch(&b.writer);
@@ -292,6 +335,7 @@ START_TEST(run__small_map_goes_on_where_it_stopped)
             kit_roll(&b.writer);
     }
     kit_roll(&b.writer);
+    disturb_spills(&b, true);
     int runs = 0;
     while (b.first_dirty < b.writer.next_offset) {
         struct kit_log after;
@@ -526,6 +570,36 @@ static size_t litter(struct bench *b)
     return count;
 }
 
+START_TEST(run__a_corrupt_spill_file_changes_nothing)
+{
+    struct bench b;
+    struct kit_log before;
+    struct log_compact_input in;
+    struct log_compact_result result;
+    bench_init(&b, 36);
+    b.config.map_bytes = 200;
+    b.no_producers = true;
+    for (int i = 0; i < 30; i++)
+        kit_write_record(&b.writer, (char[]){(char)('a' + i % 20), 0}, "1");
+    kit_roll(&b.writer);
+    kit_read(b.disk, &before);
+    input_of(&b, &before, &in);
+    disturb_spills(&b, false);
+    ck_assert_int_eq(log_compact_run(b.fs, &in, &result), 0);
+    log_compact_result_release(&result);
+    uint64_t reads = UINT64_MAX - spill.reads_until_flip;
+    ck_assert_uint_gt(reads, 25);
+    for (uint64_t i = 1; i <= reads; i++) {
+        spill.reads_until_flip = i;
+        ck_assert_int_eq(log_compact_run(b.fs, &in, &result), -KB_ECORRUPT);
+        ck_assert_int_eq(result.damaged_from, -1); /* the log is not blamed */
+        ck_assert_uint_eq(litter(&b), 0);
+    }
+    kit_release(&before);
+    bench_release(&b);
+}
+END_TEST
+
 /* Row 31: a full disk or a failing one at any point: the original is untouched, no litter. */
 START_TEST(run__full_disk_leaves_the_log_as_it_was)
 {
@@ -571,6 +645,7 @@ START_TEST(run__a_failed_write_or_sync_is_told_apart_from_a_failed_read)
 {
     struct bench b;
     bench_init(&b, 35);
+    b.config.map_bytes = 300;
     for (int i = 0; i < 60; i++) {
         kit_write_batch(&b.writer);
         if (b.writer.segment.size > 1000)
@@ -634,6 +709,7 @@ static int crash_run(struct kb_job *job, struct kb_fs *fs)
     kb_free((void *)in.producers);
     if (r < 0)
         return r;
+    ck_assert_uint_gt(result.bytes_spilled, 0);
     for (size_t i = 0; i < result.group_count && r == 0; i++) {
         const struct log_compact_group *g = &result.groups[i];
         int64_t bases[100] = {0};
@@ -735,6 +811,7 @@ static void write_for_crash(struct bench *b, uint64_t seed)
     kit_end_txns(&b->writer);
     kit_roll(&b->writer);
     b->config.segment_bytes = 1500;
+    b->config.map_bytes = 300;
 }
 
 START_TEST(swap__survives_a_crash_at_each_file_call)
@@ -809,6 +886,7 @@ START_TEST(recover__damaged_swap_is_dropped_while_the_old_are_whole)
 END_TEST
 
 UNIT_MAIN("compact", run__equals_naive_pass, run__small_map_goes_on_where_it_stopped,
+          run__with_spills_equals_naive_pass, run__a_corrupt_spill_file_changes_nothing,
           run__an_empty_batch_loses_its_codec, run__nothing_to_do_leaves_nothing,
           run__tombstone_lives_until_its_horizon,
           run__keeps_remembered_batches_for_an_absent_replica,

@@ -6,6 +6,7 @@
 #include "replication/log/compact/compact.h"
 #include "replication/log/format/names.h"
 #include "replication/log/format/scan.h"
+#include "replication/log/save.h"
 #include "tests/unit/log/log_world.h"
 #include "tests/unit/unit.h"
 
@@ -238,6 +239,10 @@ START_TEST(consumer__sees_exactly_the_committed_records)
             for (uint64_t i = kb_prng_below(&prng, 16); i > 0; i--) {
                 int producer = (int)kb_prng_below(&prng, PRODUCERS);
                 append(&m, producer, kinds[kb_prng_below(&prng, 5)]);
+                if (i % 4 == 2 && seed % 2 == 0 && log_save_status(m.l.log).possible) {
+                    log_save(m.l.log);
+                    lw_run(&m.l, 100);
+                }
             }
             disturb(&m, &prng);
             check(&m, 1 + kb_prng_below(&prng, 900));

@@ -297,8 +297,7 @@ static void keep_cleaner_line(void *arg, enum kb_log_level level, const char *co
         kb_buf_printf(&cleaner_lines, "%s\n", text);
 }
 
-/* Each key is written twice. With the larger map one run rewrites the log once. The smaller one
- * needs many runs, and they go on although the dirty ratio falls below its minimum. */
+/* Each key is written twice. One run rewrites the log once, however small the map is. */
 START_TEST(compaction__of_more_keys_than_the_map_holds_completes)
 {
     enum { RECORDS = 600 };
@@ -322,8 +321,8 @@ START_TEST(compaction__of_more_keys_than_the_map_holds_completes)
         ck_assert_int_eq(clean_to(&s, "keys"), RECORDS);
         kb_buf_append(&cleaner_lines, "", 1);
         const char *lines = (const char *)cleaner_lines.data;
-        ck_assert_ptr_nonnull(strstr(lines, larger ? " read=600 kept=300 " : " kept=300 "));
-        ck_assert_ptr_nonnull(strstr(lines, "key=log.cleaner.dedupe.buffer.size"));
+        ck_assert_ptr_nonnull(strstr(lines, " read=600 kept=300 "));
+        ck_assert_ptr_null(strstr(lines, "event=limit_reached"));
         kb_buf_release(&cleaner_lines);
         scenario_end(&s);
     }
