@@ -12,9 +12,9 @@ from throughput import limit_run
 from topics import Topic
 
 
-def under_load(topic, work, prepare=None):
+def under_load(topic, work, prepare=None, **flags):
     """What 24 clients with one record in flight each achieve while work() runs. prepare() is not measured."""
-    with light.Client(topic, clients=24, records=20_000_000, **light.SINGLE) as client:
+    with light.Client(topic, clients=24, records=20_000_000, **light.SINGLE, **flags) as client:
         if prepare:
             prepare()
             client.lap()

@@ -12,6 +12,7 @@ import moves
 import production
 import quotas
 import scrape
+import storage
 import sustained
 import throughput
 import tiering
@@ -74,6 +75,20 @@ def on_two_volumes(name: str, title: str, shape: dict[str, int]) -> Scenario:
 
 def tiered(name: str, title: str, run: Callable, *rows: Row) -> Scenario:
     return Scenario(f"tier-{name}", "tiering", title, run, rows, ("kvorum",))
+
+
+def compacting(millions: int) -> Scenario:
+    rows = [Row("read_per_byte", "bytes read per byte", True), Row("seconds", "s", True), p99(), Row("calm_p99_ms", "calm p99 ms", True),
+            Row("p99_times", "times the calm p99", True), RSS]
+    return Scenario(f"compact-{millions}m", "storage", f"Compacting {millions} million keys",
+                    partial(storage.compaction, keys=millions * 10**6), rows, ("kvorum",), storage.SETTINGS)
+
+
+def crash_start(partitions: int, title: str) -> Scenario:
+    rows = [Row("idle_percent", "% read, killed when idle", True), Row("busy_percent", "% read, killed at once", True),
+            Row("journaled_percent", "% read, idle after 16 KB batches", True)]
+    return Scenario(f"crash-start-{partitions}", "storage", f"A start after a kill, 1 GB in {title}",
+                    partial(storage.crash_start, partitions=partitions), rows, ("kvorum",), storage.SETTINGS)
 
 
 def rest(name, title, run, *rows):
@@ -162,6 +177,10 @@ SCENARIOS = [
               Row("delete_seconds", "s until deleted", True),
               Row("delete_share", "share of the calm rate, deletion"),
               Row("delete_max_ms", STALL.unit, True)], ("kvorum", "release", "limit")),
+    crash_start(1, "one segment"),
+    crash_start(100, "100 segments"),
+    compacting(3),
+    compacting(30),
     tiered("produce", "Producing to a tiered topic", tiering.produce, Row("share", "share of the rate without tiering"),
            rate(), Row("uploaded", "share uploaded by the end"), cpu(), Row("plain_cpu_us", "CPU µs/record without", True), RSS),
     tiered("read", "Cold read from the bucket", tiering.read, Row("share", "share of a plain download"),
@@ -182,7 +201,7 @@ SCENARIOS = [
              [Row("share", "share of the calm rate after 5 s"), rate(), STALL], ("kvorum",), cloud.SETTINGS),
 ]
 GROUPS = {"volumes": "Cloud volumes", "table": "Throughput and latency", "production": "Production shape", "isolation": "Isolation",
-          "tiering": "Tiered storage", "rest": "Other workloads"}
+          "storage": "Reads of local logs", "tiering": "Tiered storage", "rest": "Other workloads"}
 # The table of the manual: scenario and metric.
 MANUAL = [("volume-1", "bandwidth"), ("volume-12", "bandwidth"), ("volume-12", "amplification"), ("volume-100", "bandwidth"),
           ("volume-1000", "bandwidth"), ("volume-large", "bandwidth"), ("volume-latency", "p50_ms"), ("volume-latency", "p99_ms"),

@@ -63,6 +63,11 @@ class Broker:
             self.process.send_signal(sig)
         self.process.wait()
 
+    def read_bytes(self):
+        """What the process has read from files, also from the page cache, and with read() from sockets."""
+        with open(f"/proc/{self.process.pid}/io") as io:
+            return int(io.readline().removeprefix("rchar:"))
+
     def rss_bytes(self):
         with open("/proc/%d/status" % self.process.pid) as f:
             for line in f:

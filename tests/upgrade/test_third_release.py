@@ -1,5 +1,6 @@
 """Upgrades from release 0.5.0, which has tiered topics, several disks, the trash, mirrors and backups."""
 import shutil
+import time
 from pathlib import Path
 
 import contents
@@ -185,3 +186,28 @@ def test_offline_copy(bench, old, note):
     admin("backup", "restore", newer, "--topic", "orders", "--as", "newer", "--yes")
     expect_records(admin, {"orders": lines(1), "newer": lines(2)})
     note("an offline copy of the release leaves its newer backup alone, and restores it")
+
+
+def test_rollback_after_a_kill_meets_no_savepoint_and_removes_spill_files(bench, old):
+    cluster = bench.cluster(1)
+    broker, admin, values = cluster.broker(1), Admin(bench.binary, cluster.brokers), ["x" * 1000] * 200
+    folder = Path(broker.dir, "orders-0")
+
+    def restart(binary):
+        broker.kill()
+        start(broker, binary)
+        wait_healthy(bench, cluster)
+    start(broker, old)
+    wait_healthy(bench, cluster)
+    admin("topic", "create", "orders", "-p", "1")
+    restart(bench.binary)
+    admin("produce", "orders", lines=values)
+    time.sleep(3)  # an idle log would be saved by now
+    for suffix in "index", "timeindex":  # as a kill during a compaction leaves them
+        (folder / f"{0:020}.{suffix}.cleaned").write_bytes(b"spilled")
+    restart(old)
+    assert not [*folder.glob("savepoint"), *folder.glob("*.cleaned")]
+    expect_records(admin, {"orders": values})
+    restart(bench.binary)
+    finalize(admin)
+    wait_until("a savepoint", (folder / "savepoint").exists, 90)
