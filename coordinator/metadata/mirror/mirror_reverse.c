@@ -235,7 +235,7 @@ static struct meta_verdict take_over(struct meta_mirror_command *k, const Kvorum
     if (o.topic->fenced_by != k->mirror->id)
         return changed_meanwhile(&o);
     struct meta_verdict v = req->n_partitions == 0 ? replace(&o) : rewind_logs(&o);
-    if (meta_records_bytes(&k->result->records) > META_BATCH_BYTES_MAX / 4 * 3)
+    if (meta_records_bytes(&k->result->records) > (size_t)META_BATCH_BYTES_MAX / 4 * 3)
         return meta_refuse(k->arena, KW_POLICY_VIOLATION, "Topic %s has too many replicas.",
                            o.topic->name);
     return v;
