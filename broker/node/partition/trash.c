@@ -124,7 +124,7 @@ bool node_trash_is_short_of_space(struct node *n)
     return false;
 }
 
-/* Whole topics, oldest first. */
+/* Whole topics, oldest first. Nobody has deleted a diverged tail, so it becomes a stray log. */
 static void give_way(struct node_dir *d, uint64_t bytes)
 {
     struct node *n = d->node;
@@ -136,6 +136,10 @@ static void give_way(struct node_dir *d, uint64_t bytes)
             struct log_trash_entry *e = log_trash_find(d->store, &t->id, (int32_t)k);
             if (e == NULL || !is_idle(d, e))
                 continue;
+            if (t->is_tail && t->restored_epoch == 0) {
+                log_trash_release(d->store, e);
+                continue;
+            }
             freed += e->size_bytes;
             log_trash_erase(d->store, e);
         }
