@@ -154,11 +154,21 @@ static void add(int64_t *sum, int64_t value)
 static void count_offsets(const struct kc_topic_logs *source, const struct kc_topic_logs *copy,
                           struct kc_reversal *plan)
 {
+    bool is_same = same_id(source->topic->topic_id, copy->topic->source_topic_id);
     for (size_t i = 0; i < source->topic->partitions || i < copy->topic->partitions; i++) {
         int64_t common = i < plan->rewind.n_partitions ? plan->rewind.partitions[i]->offset : 0;
         if (i < source->topic->partitions) {
             const Kvorum__MirrorLog *log = source->partitions[i].leader;
-            add(&plan->kept, common - log->start);
+            int64_t start = log->start;
+            if (is_same && i < copy->topic->partitions) {
+                const Kvorum__MirrorLog *other = copy->partitions[i].leader;
+                if (other->start <= other->start_offset)
+                    add(&plan->before_start, lower(other->start_offset, log->end) - log->start);
+                else
+                    start = higher(start, other->start); /* it will follow that deletion */
+                plan->cuts_transaction |= log->end > common && other->stable_end < common;
+            }
+            add(&plan->kept, common - start);
             add(&plan->trashed, log->end - higher(common, log->start));
         }
         if (i < copy->topic->partitions) {

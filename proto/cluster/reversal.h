@@ -28,6 +28,8 @@ struct kc_reversal {
     Kvorum__MirrorRewind rewind;
     const char *replaced;           /* why nothing can be kept, as a static text; or NULL */
     int64_t kept, trashed, missing; /* offsets */
+    int64_t before_start;           /* those that the copy's start position has left out */
+    bool cuts_transaction;          /* a tail may commit records that the copy has aborted */
 };
 /* Both topics exist and are complete. `copy` has been writable since writable_ms. The result is
  * void if the arena fails, and final only if `source` is fenced. */

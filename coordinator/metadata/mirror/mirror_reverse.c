@@ -96,8 +96,8 @@ static struct meta_verdict replace(const struct takeover *o)
     if (!k->c->config.delete_topic_enable || !trash_has_room(o))
         return meta_refuse(k->arena, KW_POLICY_VIOLATION,
                            "Topic %s must be copied again, but deletion or the trash is disabled, "
-                           "or the trash is full. Delete the topic on the old primary, and repeat "
-                           "the command.",
+                           "or the trash is full. Correct that on the old primary, or read the "
+                           "records that you need and delete the topic. Then repeat the command.",
                            t->name);
     for (size_t i = 0; i < t->partitions_count; i++) {
         const struct meta_partition *p = t->partitions[i];

@@ -116,6 +116,8 @@ static size_t count_action(const json_t *rows, const char *action)
 static int rewind_topics(struct cli_reversal *r, json_t *rows)
 {
     int code = await(r, look_at_promoted);
+    if (code == CLI_OK)
+        code = cli_reversal_check_losses(r);
     if (code != CLI_OK)
         return code;
     json_t *final = cli_reversal_rows(r);
@@ -183,7 +185,7 @@ static int show_plan(struct cli_reversal *r, json_t *rows)
     json_decref(planned);
     cli_reversal_print(r, rows);
     report(r, rows, r->here->args->dry_run ? "planned" : NULL);
-    return CLI_OK;
+    return cli_reversal_check_losses(r);
 }
 
 /* Each leader compares its last batch with this cluster's before it copies. */
@@ -233,8 +235,11 @@ static int finish(struct cli_reversal *r, json_t *rows)
     if (!args->json)
         cli_say(args, "Mirror %s is reversed. On %s, see: kvorum mirror status %s", r->here->name,
                 r->there->args->bootstrap, r->here->name);
-    if (!args->json && count_action(rows, "truncate") + count_action(rows, "replace") > 0)
-        cli_say(args, "For the records that it has given up, see there: kvorum trash ls");
+    bool may_have_lost = count_action(rows, "truncate") + count_action(rows, "replace") > 0;
+    for (size_t i = 0; i < r->here->mirror->n_topics; i++) /* in an earlier run */
+        may_have_lost |= r->here->mirror->topics[i]->failed_over;
+    if (!args->json && may_have_lost)
+        cli_say(args, "For records that only it had, see there: kvorum trash ls, kvorum stray ls");
     return CLI_OK;
 }
 
@@ -257,7 +262,7 @@ static const char *obstacle(const struct cli_reversal *r, const char *id_there)
     const Kvorum__MirrorStatus *other = r->there->mirror;
     if (!kw_str_is(kw_str_of(m->settings->source_cluster_id), id_there))
         return "another cluster responds at the source's address. Give the old primary's with "
-               "--source";
+               "--source. If that was rebuilt, run `kvorum mirror create` there instead";
     if (m->reversal == CLI_REVERSAL_PREPARING)
         return "a reversal to the other cluster is unfinished. Repeat the command there";
     if (m->reversal == CLI_REVERSAL_RETIRED && successor(r) == NULL)

@@ -16,7 +16,8 @@ struct cli_reversed_topic {
 
 struct cli_reversal {
     struct cli_mirror_run *here, *there;
-    Kvorum__MirrorSettings *settings; /* of the new mirror */
+    Kvorum__MirrorSettings *settings;           /* of the new mirror */
+    const Kvorum__MirrorCheckResponse *checked; /* this cluster, as the new mirror sees it */
     struct cli_progress line;
     bool fences;                       /* the operator has confirmed */
     struct kb_arena arena;             /* of the last survey */
@@ -39,9 +40,14 @@ bool cli_reversal_selects(const char *pattern, const char *excluded, struct kw_s
 void cli_reversal_leave_out(struct cli_reversal *r, const char *kind, struct kw_str name,
                             const char *why);
 
+/* ---- reverse_losses.c ---- */
+
+/* Fails if the last survey replaces a topic whose records would not be safe in the trash. */
+int cli_reversal_check_losses(struct cli_reversal *r);
+
 /* ---- reverse_groups.c ---- */
 
-/* Fills r->groups. */
+/* Fills r->groups, by the last survey. Fails if a group that stays would later skip records. */
 int cli_reversal_find_groups(struct cli_reversal *r);
 /* Empties it. */
 int cli_reversal_delete_groups(void *arg, struct kb_buf *ret_why);

@@ -3,20 +3,54 @@
 #include "broker/cli/cmd/group/group.h"
 #include "broker/cli/cmd/mirror/reverse.h"
 
-static void consider(struct cli_reversal *r, const struct cli_group *g, bool exists_here)
+/* The offset will lie among other records than those that the group has read. */
+static bool is_diverged(const struct cli_reversed_topic *t, const struct cli_group_row *row)
+{
+    const Kvorum__MirrorRewind *plan = &t->plan.rewind;
+    if (t->plan.replaced != NULL && (uint32_t)row->partition < t->here.topic->partitions)
+        return row->committed > t->here.partitions[row->partition].leader->copied_end;
+    return (size_t)row->partition < plan->n_partitions &&
+           plan->partitions[row->partition]->tail > 0 &&
+           row->committed > plan->partitions[row->partition]->offset;
+}
+
+/* `topics` maps names to indexes in r->topics. False if the group stops the reversal. */
+static bool consider(struct cli_reversal *r, const json_t *topics, const struct cli_group *g,
+                     bool exists_here)
 {
     size_t reversed = 0;
-    for (size_t i = 0; i < g->count; i++)
-        reversed += cli_mirror_topic(r->here->mirror, cli_mirror_text(r->here, g->rows[i].topic)) !=
-                    NULL;
+    bool has_offsets = false;
+    const char *diverged = NULL;
+    for (size_t i = 0; i < g->count; i++) {
+        const char *topic = cli_mirror_text(r->here, g->rows[i].topic);
+        const json_t *index = json_object_get(topics, topic);
+        reversed += index != NULL;
+        has_offsets |= g->rows[i].committed >= 0;
+        if (index != NULL && is_diverged(&r->topics[json_integer_value(index)], &g->rows[i]))
+            diverged = topic;
+    }
+    const char *name = cli_mirror_text(r->here, g->id);
+    char *key = kb_asprintf("group %s", name);
+    (void)json_object_del(r->left_out, key); /* the promotion may have copied it since the plan */
+    (void)kb_free(key);
     if (reversed == 0 && !exists_here)
-        return;
-    if (reversed < g->count)
-        cli_reversal_leave_out(r, "group", g->id,
-                               "it also reads other topics on the old primary. Its offsets are "
-                               "copied once you delete it there");
-    else
+        return true;
+    if (reversed == g->count && (exists_here || !has_offsets || diverged != NULL)) {
         (void)json_array_append_new(r->groups, json_string_nocheck(g->name));
+        return true;
+    }
+    cli_reversal_leave_out(r, "group", g->id,
+                           reversed < g->count
+                               ? "it also reads other topics on the old primary. Its offsets are "
+                                 "copied once you delete it there"
+                               : "it does not exist here, so the old primary keeps its offsets");
+    if (diverged == NULL || r->here->args->force)
+        return true;
+    cli_error("%s: group %s has read diverged records of %s, and would skip as many new ones after "
+              "the next failover. It also reads topics that have no copy here. On the old primary, "
+              "delete those or the group, or reset its offsets. Or add --force",
+              r->here->what, name, diverged);
+    return false;
 }
 
 int cli_reversal_find_groups(struct cli_reversal *r)
@@ -24,7 +58,12 @@ int cli_reversal_find_groups(struct cli_reversal *r)
     struct cli_listed_group *listed = NULL;
     size_t count = 0;
     size_t selected = 0;
+    bool safe = true;
     json_t *here = json_object();
+    json_t *topics = json_object();
+    for (size_t i = 0; i < r->here->mirror->n_topics; i++)
+        (void)json_object_set_new_nocheck(topics, r->here->mirror->topics[i]->name,
+                                          json_integer((json_int_t)i));
     (void)json_array_clear(r->groups);
     cli_client_renew(&r->here->client);
     cli_client_renew(&r->there->client);
@@ -44,7 +83,7 @@ int cli_reversal_find_groups(struct cli_reversal *r)
     for (size_t i = 0; code == CLI_OK && i < selected; i++) {
         const char *name = cli_mirror_text(r->here, groups[i].id);
         if (groups[i].result == 0) {
-            consider(r, &groups[i], json_object_get(here, name) != NULL);
+            safe &= consider(r, topics, &groups[i], json_object_get(here, name) != NULL);
             continue;
         }
         cli_error("%s: the old primary does not describe group %s. Repeat the command",
@@ -53,7 +92,8 @@ int cli_reversal_find_groups(struct cli_reversal *r)
     }
     (void)cli_groups_free(groups, selected);
     json_decref(here);
-    return code;
+    json_decref(topics);
+    return code == CLI_OK && !safe ? CLI_FAILED : code;
 }
 
 int cli_reversal_delete_groups(void *arg, struct kb_buf *ret_why)

@@ -133,18 +133,35 @@ int cli_reversal_survey(void *arg, struct kb_buf *ret_why)
 
 /* ---- the check ---- */
 
-static int note_own_topics(struct cli_reversal *r)
+static bool exists_here(const struct cli_reversal *r, struct kw_str name)
+{
+    for (size_t i = 0; i < r->checked->n_topics; i++) {
+        if (kw_str_equal(kw_str_of(r->checked->topics[i]->name), name))
+            return true;
+    }
+    return false;
+}
+
+/* Counts those as errors that keep a topic of this cluster from being copied. */
+static int note_own_topics(struct cli_reversal *r, size_t *errors)
 {
     struct cli_client *c = &r->there->client;
     cli_client_renew(c);
     int code = cli_refresh_for(c, r->there->what, NULL, 0);
     for (int32_t i = 0; code == CLI_OK && i < c->metadata->topics_count; i++) {
         const struct kw_metadata_response_topic *t = &c->metadata->topics[i];
-        if (!t->is_internal &&
-            cli_reversal_selects(r->settings->topics, r->settings->exclude_topics, t->name) &&
-            cli_mirror_topic(r->here->mirror, cli_mirror_text(r->here, t->name)) == NULL)
-            cli_reversal_leave_out(r, "topic", t->name,
-                                   "it has no copy here, and stays writable on the old primary");
+        const char *name = cli_mirror_text(r->here, t->name);
+        if (t->is_internal || cli_mirror_topic(r->here->mirror, name) != NULL ||
+            !cli_reversal_selects(r->settings->topics, r->settings->exclude_topics, t->name))
+            continue;
+        cli_reversal_leave_out(r, "topic", t->name,
+                               "it has no copy here, and stays writable on the old primary");
+        if (!exists_here(r, t->name))
+            continue;
+        cli_error("each cluster has its own topic %s, so the one here would have no standby. "
+                  "Delete the one that you do not need",
+                  name);
+        (*errors)++;
     }
     return code;
 }
@@ -165,7 +182,7 @@ static int judge(struct cli_reversal *r, const Kvorum__MirrorCheckResponse *foun
         bool is_error = found->findings[i]->error ||
                         kw_str_is(kw_str_of(found->findings[i]->kind), "unreadable");
         errors += is_error;
-        if (is_error)
+        if (is_error || kw_str_is(kw_str_of(found->findings[i]->kind), "permission"))
             cli_error("the new mirror: %.*s", CLI_STR(kw_str_of(found->findings[i]->text)));
     }
     if (visible < r->here->mirror->n_topics) {
@@ -174,8 +191,9 @@ static int judge(struct cli_reversal *r, const Kvorum__MirrorCheckResponse *foun
                   visible, r->here->mirror->n_topics);
         errors++;
     }
-    if (errors == 0 || r->here->args->force)
-        return note_own_topics(r);
+    int code = note_own_topics(r, &errors);
+    if (code != CLI_OK || errors == 0 || r->here->args->force)
+        return code;
     cli_error("%s: the old primary could not copy everything. Correct that, or add --force",
               r->here->what);
     return CLI_FAILED;
@@ -183,10 +201,9 @@ static int judge(struct cli_reversal *r, const Kvorum__MirrorCheckResponse *foun
 
 int cli_reversal_check(struct cli_reversal *r)
 {
-    const Kvorum__MirrorCheckResponse *found = NULL;
-    int code = cli_mirror_check(r->there, r->settings, &found);
+    int code = cli_mirror_check(r->there, r->settings, &r->checked);
     if (code == CLI_OK)
-        return judge(r, found);
+        return judge(r, r->checked);
     cli_error("the old primary must copy from this cluster. Its brokers connect to %s, with their "
               "file %s.properties. For another address, add --address",
               r->settings->source, r->here->name);
@@ -211,11 +228,15 @@ json_t *cli_reversal_rows(const struct cli_reversal *r)
     for (size_t i = 0; i < m->n_topics; i++) {
         const struct kc_reversal *p = &r->topics[i].plan;
         bool known = p->rewind.has_topic_id;
+        const char *reason = p->cuts_transaction
+                                 ? "aborted transactions may have committed there, and their "
+                                   "copied records do not go to the trash"
+                                 : p->replaced;
         cli_row_add(rows, "{s:o, s:s, s:o, s:I, s:o, s:o}", "name",
                     cli_text_json(m->topics[i]->name), "action", action_of(&r->topics[i]),
                     "kept_records", cli_number_json(known, p->kept), "trashed_records",
                     (json_int_t)p->trashed, "missing_records", cli_number_json(known, p->missing),
-                    "reason", cli_text_json(p->replaced));
+                    "reason", cli_text_json(reason));
     }
     return rows;
 }
@@ -236,6 +257,6 @@ void cli_reversal_print(const struct cli_reversal *r, json_t *rows)
             r->there->args->bootstrap, r->settings->source);
     cli_rows_print(args, json_incref(rows), columns);
     for (size_t i = 0; i < json_array_size(r->groups); i++)
-        cli_say(args, "group %s: its offsets there are replaced by those here",
+        cli_say(args, "group %s: it is deleted there, and gets any offsets that it has here",
                 json_string_value(json_array_get(r->groups, i)));
 }
