@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
@@ -41,12 +42,28 @@ struct process {
 
 /* ---- limits ---- */
 
-/* As many descriptors as the hard limit grants. Few malloc arenas: idle memory counts, and only the
- * state thread and the network threads allocate often. */
-static void set_limits(unsigned network_threads)
+/* Few malloc arenas: idle memory counts, and only the state thread and the network threads allocate
+ * often. glibc would let each keep up to 64 MiB free at its end, which malloc_trim leaves there. */
+static void limit_heap(const struct srv_config *config, unsigned network_threads)
+{
+    enum {
+        KEPT_PARTS = 8, /* of the memory limit, for all further arenas */
+        KEPT_BYTES_MIN = 2 << 20,
+        KEPT_BYTES_MAX = 64 << 20,
+        MAPPED_BYTES_MIN = 9 << 20, /* above a full replication response */
+    };
+    (void)mallopt(M_ARENA_MAX, MALLOC_ARENAS + (int)network_threads);
+    if (network_threads == 0)
+        return;
+    int64_t kept = srv_config_int(config, "kvorum.memory.max.bytes") / KEPT_PARTS / network_threads;
+    (void)mallopt(M_TRIM_THRESHOLD, (int)MIN(MAX(kept, KEPT_BYTES_MIN), KEPT_BYTES_MAX));
+    (void)mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN); /* it no longer adapts by itself */
+}
+
+/* As many descriptors as the hard limit grants. */
+static void set_limits(void)
 {
     struct rlimit limit;
-    (void)mallopt(M_ARENA_MAX, MALLOC_ARENAS + (int)network_threads);
     if (getrlimit(RLIMIT_NOFILE, &limit) < 0)
         return;
     rlim_t wanted = limit.rlim_max < OPEN_FILES_WANTED ? limit.rlim_max : OPEN_FILES_WANTED;
@@ -308,7 +325,8 @@ int srv_run(const struct srv_config *config, const struct srv_service *service, 
         .json = strcmp(srv_config_text(config, "kvorum.log.format"), "json") == 0,
         .node_id = config->node_id,
     };
-    set_limits(options.network_threads);
+    limit_heap(config, options.network_threads);
+    set_limits();
     (void)kb_log_level_parse(srv_config_text(config, "kvorum.log.level"), &log.level);
     int r = srv_log_open(&log);
     if (r == 0)

@@ -1,5 +1,7 @@
 #include "broker/node/partition/validate.h"
 
+#include <sys/param.h>
+
 #include "broker/node/partition/private.h"
 
 enum {
@@ -11,6 +13,7 @@ enum {
     CODEC_SETUP_BYTES = 16 << 10,
     RUN_BYTES = 256 << 10, /* batches share a handover up to this size */
     RESULTS_PERCENT = 10,  /* of the memory limit */
+    CODECS_PERCENT = 10,   /* of it too, for the running jobs of each queue */
     MEMORY_RETRY_MS = 20,
 };
 
@@ -19,6 +22,7 @@ TAILQ_HEAD(job_list, node_validation_job);
 struct queue {
     struct job_list waiting;
     unsigned running;
+    uint64_t codec_bytes; /* of those runs */
 };
 
 /* What one thread does in one turn. */
@@ -27,6 +31,7 @@ struct run {
     struct node_validator *validator;
     struct queue *queue;
     struct job_list jobs;
+    uint64_t codec_bytes;
     LIST_ENTRY(run) entries;
 };
 
@@ -42,6 +47,7 @@ struct node_validation_job {
     struct node_validation v;
     struct node_validator *validator;
     struct queue *queue; /* NULL: it waits to be started */
+    bool dense;          /* it is small, but exceeds ORDINARY_RATIO_MAX */
     bool started;
     bool running;
     node_validated_fn *done; /* NULL: cancelled while running */
@@ -128,14 +134,17 @@ bool node_validate_inline(const struct kb_env *env, struct node_validation *v)
     return true;
 }
 
-/* A check costs no more than a multiple of what its client sent, which the pipelines bound. */
+/* A first check costs no more than a multiple of what its client sent, which the pipelines bound.
+ * A dense batch gets a second one in its partition's turn, so that it waits for no large batch. */
 static int run_checks(struct kb_job *job, struct kb_fs *fs)
 {
     struct node_validation_job *j = NULL;
     TAILQ_FOREACH(j, &((struct run *)job)->jobs, entries)
     {
-        uint64_t bytes = (uint64_t)j->v.size * ORDINARY_RATIO_MAX;
-        check(&j->v, bytes < ORDINARY_BYTES_MAX ? bytes : ORDINARY_BYTES_MAX);
+        uint64_t bytes = j->dense ? INLINE_BYTES : (uint64_t)j->v.size * ORDINARY_RATIO_MAX;
+        check(&j->v, MIN(bytes, ORDINARY_BYTES_MAX));
+        j->dense = j->v.large && bytes < INLINE_BYTES;
+        j->v.large &= !j->dense;
     }
     return 0;
 }
@@ -165,7 +174,7 @@ static void enqueue(struct node_validation_job *j)
 {
     struct node_validator *t = j->validator;
     struct queue *q = j->v.large ? &t->large : j->v.checked ? &t->rewrites : &t->checks;
-    if (j->queue != NULL || (q != &t->checks && !j->started))
+    if (j->queue != NULL || ((q != &t->checks || j->dense) && !j->started))
         return;
     j->queue = q;
     if (TAILQ_EMPTY(&q->waiting))
@@ -202,6 +211,7 @@ static void run_end(struct run *r, void (*each)(struct node_validation_job *j))
         each(j);
     }
     r->queue->running--;
+    r->queue->codec_bytes -= r->codec_bytes;
     LIST_REMOVE(r, entries);
     (void)kb_free(r);
 }
@@ -213,6 +223,23 @@ static void run_done(struct kb_job *job, int result)
     struct node_validator *t = ((struct run *)job)->validator;
     run_end((struct run *)job, job_done);
     run_queues(t);
+}
+
+/* An estimate of the memory that the job's next step takes while it runs. */
+static uint64_t codec_bytes(const struct node_validation *v)
+{
+    enum { COPIES = 4, ZSTD_DEFAULT_LEVEL = 3, ZSTD_TABLES_FACTOR = 20 };
+    if (!v->checked)
+        return expected_bytes(v) - v->size;
+    bool has_tables = v->codec == KW_CODEC_ZSTD && v->level > ZSTD_DEFAULT_LEVEL;
+    return v->verdict.unpacked_bytes * (has_tables ? ZSTD_TABLES_FACTOR : COPIES);
+}
+
+static bool may_begin(const struct node_validator *t, const struct queue *q)
+{
+    const struct node_validation_job *j = TAILQ_FIRST(&q->waiting);
+    uint64_t limit = t->node->config.memory_max_bytes / 100 * CODECS_PERCENT;
+    return j != NULL && (q->running == 0 || q->codec_bytes + codec_bytes(&j->v) <= limit);
 }
 
 static void run_begin(struct node_validator *t, struct queue *q)
@@ -228,9 +255,11 @@ static void run_begin(struct node_validator *t, struct queue *q)
         TAILQ_REMOVE(&q->waiting, j, entries);
         TAILQ_INSERT_TAIL(&r->jobs, j, entries);
         j->running = true;
-        bytes += j->v.size;
+        bytes += j->dense ? INLINE_BYTES / ORDINARY_RATIO_MAX : j->v.size;
+        r->codec_bytes = MAX(r->codec_bytes, codec_bytes(&j->v));
     } while (q == &t->checks && bytes < RUN_BYTES && !TAILQ_EMPTY(&q->waiting));
     q->running++;
+    q->codec_bytes += r->codec_bytes;
     LIST_INSERT_HEAD(&t->runs, r, entries);
     kb_cpu_job(t->node->env, &r->job);
 }
@@ -242,7 +271,7 @@ static void run_queues(void *arg)
     unsigned threads = kb_cpu_jobs_max(n->env);
     if (n->freeing)
         return;
-    while (!TAILQ_EMPTY(&t->checks.waiting) && t->checks.running < threads)
+    while (may_begin(t, &t->checks) && t->checks.running < threads)
         run_begin(t, &t->checks);
     if (TAILQ_EMPTY(&t->large.waiting) && TAILQ_EMPTY(&t->rewrites.waiting))
         return;
@@ -256,8 +285,7 @@ static void run_queues(void *arg)
     if (!TAILQ_EMPTY(&t->large.waiting) && t->large.running == 0 &&
         t->rewrites.running < threads - 1)
         run_begin(t, &t->large);
-    while (!TAILQ_EMPTY(&t->rewrites.waiting) &&
-           t->rewrites.running + t->large.running < threads - 1)
+    while (may_begin(t, &t->rewrites) && t->rewrites.running + t->large.running < threads - 1)
         run_begin(t, &t->rewrites);
 }
 

@@ -648,8 +648,7 @@ static const struct meta_key settings[] = {
             "but large ones. If unset, it follows the cores as num.network.threads does. It is "
             "read only from the node's own configuration, at the start.")},
     {NUMBER("kvorum.job.threads", INT, "4", 1, 16,
-            "Threads for recovery, compaction, snapshots, and validating or recompressing large "
-            "batches.")},
+            "Threads for recovery, compaction and snapshots.")},
     {NUMBER("kvorum.reader.threads", INT, "2", 1, 16,
             "Threads that read records that are not in the page cache.")},
 };
