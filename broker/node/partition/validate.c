@@ -1,7 +1,5 @@
 #include "broker/node/partition/validate.h"
 
-#include <sys/param.h>
-
 #include "broker/node/partition/private.h"
 
 enum {
@@ -142,7 +140,7 @@ static int run_checks(struct kb_job *job, struct kb_fs *fs)
     TAILQ_FOREACH(j, &((struct run *)job)->jobs, entries)
     {
         uint64_t bytes = j->dense ? INLINE_BYTES : (uint64_t)j->v.size * ORDINARY_RATIO_MAX;
-        check(&j->v, MIN(bytes, ORDINARY_BYTES_MAX));
+        check(&j->v, bytes < ORDINARY_BYTES_MAX ? bytes : ORDINARY_BYTES_MAX);
         j->dense = j->v.large && bytes < INLINE_BYTES;
         j->v.large &= !j->dense;
     }
@@ -256,7 +254,8 @@ static void run_begin(struct node_validator *t, struct queue *q)
         TAILQ_INSERT_TAIL(&r->jobs, j, entries);
         j->running = true;
         bytes += j->dense ? INLINE_BYTES / ORDINARY_RATIO_MAX : j->v.size;
-        r->codec_bytes = MAX(r->codec_bytes, codec_bytes(&j->v));
+        if (r->codec_bytes < codec_bytes(&j->v))
+            r->codec_bytes = codec_bytes(&j->v);
     } while (q == &t->checks && bytes < RUN_BYTES && !TAILQ_EMPTY(&q->waiting));
     q->running++;
     q->codec_bytes += r->codec_bytes;

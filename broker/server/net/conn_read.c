@@ -15,10 +15,11 @@
 #define STALL_LIMIT_US (10 * 1000000ull)      /* a frame that does not grow for so long is closed */
 #define STALL_SMALL_LIMIT_US (2 * 1000000ull) /* also if small frames wait, */
 #define FRAME_LIMIT_US (30 * 1000000ull)      /* and one that is not whole after this */
-/* Frames above it leave an eighth of the budget to the others, and queue by themselves: whoever
- * announces 64 MB and sends nothing holds up those who do likewise, not heartbeats. */
+/* Each class of frames has its own queue, and leaves a part of the budget to each smaller class.
+ * So neither a backlog of batches nor a client that only announces 64 MB holds up heartbeats. */
+#define MEDIUM_FRAME_BYTES ((size_t)32 * 1024)
 #define LARGE_FRAME_BYTES ((size_t)256 * 1024)
-#define LARGE_LEAVES_PARTS 8
+#define RESERVE_PARTS 16
 /* Of the first frame on an accepted control connection: no budget bounds what strangers send. */
 #define FIRST_FRAME_BYTES ((uint32_t)64 * 1024)
 
@@ -33,15 +34,17 @@ void srv_conn_reading(struct srv_conn *c, bool on)
     c->reading_off = !on;
 }
 
-static bool is_large(const struct srv_conn *c)
+static enum srv_frame_class class_of(const struct srv_conn *c)
 {
-    return c->frame_size > LARGE_FRAME_BYTES;
+    if (c->frame_size > LARGE_FRAME_BYTES)
+        return SRV_FRAME_LARGE;
+    return c->frame_size > MEDIUM_FRAME_BYTES ? SRV_FRAME_MEDIUM : SRV_FRAME_SMALL;
 }
 
 /* Its place in the queue of frames like the one whose size it knows. */
 static struct srv_conn_list *queue_of(const struct srv_conn *c)
 {
-    return &c->net->blocked[is_large(c)];
+    return &c->net->blocked[class_of(c)];
 }
 
 static struct kb_block *rest_free(struct srv_net *net, struct kb_block *rest)
@@ -73,7 +76,7 @@ bool srv_conn_deliverable(const struct srv_conn *c)
 static size_t frames_limit(const struct srv_conn *c)
 {
     size_t limit = c->options.budget->limit_bytes;
-    return is_large(c) ? limit - limit / LARGE_LEAVES_PARTS : limit;
+    return limit - limit / RESERVE_PARTS * class_of(c);
 }
 
 /* Somebody has been refused by this budget and waits: no overtaking, or a large frame would
@@ -406,9 +409,15 @@ void srv_conn_continue(struct srv_conn *c)
         srv_conn_reading(c, true);
 }
 
+static bool ordinary_frames_wait(const struct srv_net *net)
+{
+    return !TAILQ_EMPTY(&net->blocked[SRV_FRAME_SMALL]) ||
+           !TAILQ_EMPTY(&net->blocked[SRV_FRAME_MEDIUM]);
+}
+
 bool srv_conns_blocked(const struct srv_net *net)
 {
-    return !TAILQ_EMPTY(&net->blocked[0]) || !TAILQ_EMPTY(&net->blocked[1]);
+    return ordinary_frames_wait(net) || !TAILQ_EMPTY(&net->blocked[SRV_FRAME_LARGE]);
 }
 
 static bool unblock(struct srv_conn_list *queue)
@@ -437,15 +446,17 @@ static bool unblock(struct srv_conn_list *queue)
 /* The large ones first: they leave a part to the small ones. */
 bool srv_conns_unblock(struct srv_net *net)
 {
-    bool moved = unblock(&net->blocked[1]);
-    return unblock(&net->blocked[0]) || moved;
+    bool moved = false;
+    for (int i = SRV_FRAME_LARGE; i >= SRV_FRAME_SMALL; i--)
+        moved |= unblock(&net->blocked[i]);
+    return moved;
 }
 
 void srv_conns_evict_stalled(struct srv_net *net, uint64_t now_us)
 {
     struct srv_conn *c = NULL;
     struct srv_conn *next = NULL;
-    uint64_t stall_us = !TAILQ_EMPTY(&net->blocked[0]) ? STALL_SMALL_LIMIT_US : STALL_LIMIT_US;
+    uint64_t stall_us = ordinary_frames_wait(net) ? STALL_SMALL_LIMIT_US : STALL_LIMIT_US;
     for (c = TAILQ_FIRST(&net->conns); c != NULL; c = next) {
         next = TAILQ_NEXT(c, all);
         if (c->frame == NULL || c->options.budget == NULL || c->state != SRV_CONN_OPEN ||

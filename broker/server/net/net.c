@@ -14,8 +14,8 @@ struct srv_net *srv_net_new(const struct srv_net_options *options, struct kb_env
     net->disk = disk;
     net->rest_bytes_max = SRV_READ_AHEAD_BYTES;
     TAILQ_INIT(&net->conns);
-    TAILQ_INIT(&net->blocked[0]);
-    TAILQ_INIT(&net->blocked[1]);
+    for (int i = 0; i < SRV_FRAME_CLASSES; i++)
+        TAILQ_INIT(&net->blocked[i]);
     TAILQ_INIT(&net->owing);
     for (int i = 0; i < SRV_PRIORITIES; i++)
         TAILQ_INIT(&net->ready[i]);
@@ -74,7 +74,7 @@ struct srv_net_stats srv_net_stats(const struct srv_net *net)
     if (net->threads != NULL)
         srv_net_threads_add_stats(net->threads, &stats);
     stats.connections = net->n_conns;
-    for (int i = 0; i < 2; i++) {
+    for (int i = 0; i < SRV_FRAME_CLASSES; i++) {
         TAILQ_FOREACH(c, &net->blocked[i], blocked_link)
         {
             stats.reading_stopped++;

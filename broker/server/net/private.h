@@ -12,6 +12,8 @@
 /* Input that all connections together may hold before it is charged to a budget. */
 #define SRV_READ_AHEAD_BYTES ((size_t)8 * 1024 * 1024)
 
+enum srv_frame_class { SRV_FRAME_SMALL, SRV_FRAME_MEDIUM, SRV_FRAME_LARGE, SRV_FRAME_CLASSES };
+
 TAILQ_HEAD(srv_conn_list, srv_conn);
 LIST_HEAD(srv_listener_list, srv_listener);
 
@@ -30,8 +32,7 @@ struct srv_net {
     struct srv_net_threads *threads; /* NULL if there are none */
     bool of_carriers;                /* it belongs to a network thread */
     struct srv_conn_list conns;
-    struct srv_conn_list blocked[2];            /* in the order in which the budget refused them:
-                                                   small frames, large ones */
+    struct srv_conn_list blocked[SRV_FRAME_CLASSES]; /* in the order of their refusals */
     struct srv_conn_list owing;                 /* have output charged to a budget of answers */
     struct srv_conn_list ready[SRV_PRIORITIES]; /* have input to look at, or output to send */
     struct srv_conn_list closing;               /* on_close is due */

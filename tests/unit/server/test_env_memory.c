@@ -302,12 +302,12 @@ int clock_gettime(clockid_t clock, struct timespec *ret)
     return r;
 }
 
-/* Three take all the memory with frames of 200 KB that come a byte at a time. */
+/* Three take all the memory with frames of 20 KB that come a byte at a time. */
 START_TEST(budget__frames_that_trickle_make_room_for_others)
 {
     struct world w;
     struct service s;
-    struct kb_budget budget = {.limit_bytes = (size_t)3 * 256 * 1024};
+    struct kb_budget budget = {.limit_bytes = (size_t)3 * 32 * 1024};
     struct kb_budget answers = {.limit_bytes = 1 << 20};
     struct kb_conn_options o = {.frame_bytes_max = 1 << 20,
                                 .send_high_bytes = 1 << 20,
@@ -317,12 +317,12 @@ START_TEST(budget__frames_that_trickle_make_room_for_others)
     int fds[4];
     world_open(&w, NULL);
     service_open(&s, &w, &o);
-    kb_put_be32(buffer, 200 * 1024);
+    kb_put_be32(buffer, 20 * 1024);
     for (int i = 0; i < 4; i++) {
         fds[i] = client_open(&s);
         client_write(&s, fds[i], buffer, i < 3 ? 5 : make_frame(buffer, "heartbeat"));
         WORLD_UNTIL(&w,
-                    i < 3 ? budget.used_bytes > (size_t)i * 256 * 1024 : budget.awaited_bytes > 0);
+                    i < 3 ? budget.used_bytes > (size_t)i * 32 * 1024 : budget.awaited_bytes > 0);
     }
     ck_assert_uint_eq(s.n_frames, 0);
     skipped_s = 31;
