@@ -44,8 +44,8 @@ HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h", "sys/auxv.h"}
                "coordinator/metadata/access/acl.c": {"arpa/inet.h"},  # inet_pton only parses text
                "coordinator/metadata/address.c": {"arpa/inet.h"},
                "proto/base/arena.c": {"sanitizer/asan_interface.h"}}
-# Static variables that change: the log sink, tables filled once, and zstd contexts that were reset for reuse.
-GLOBALS = {"libsrv.a": {"sink", "expat"}, "libktls.a": {"libcurl"}, "libkerb.a": {"libgssapi"}, "libkw.a": {"spares"},
+# Static variables that change: the log sink, the list of threads, tables filled once, and zstd contexts that were reset for reuse.
+GLOBALS = {"libsrv.a": {"sink", "expat", "census"}, "libktls.a": {"libcurl"}, "libkerb.a": {"libgssapi"}, "libkw.a": {"spares"},
            "libkb.a": {"sink", "table", "table_once", "lane_shift", "lane_once"}}
 # The command line and the world's own room may touch the world; so may programs that stand outside the broker.
 WORLDLY = ("broker/tls/", "broker/kerberos/", "broker/server/", "broker/cli/", "broker/http/", "broker/main.c", "tests/")

@@ -34,12 +34,12 @@ struct cli_copy_progress {
     size_t partitions;
     size_t halted;
     size_t retrying;
-    size_t unreported; /* their leader has not heard from the source, or has not responded */
-    size_t unknown;    /* of those, the ones for which no leader has recorded a lag either */
-    size_t stale;      /* the source may have got anything since their lag was measured */
+    size_t unreported;   /* their leader has not heard from the source, or has not responded */
+    size_t unknown;      /* of those, the ones for which no leader has recorded a lag either */
+    size_t stale;        /* the source may have got anything since their lag was measured */
     int64_t lag_records; /* a lower bound with unknown or stale ones */
-    int64_t lag_ms;  /* the largest */
-    int64_t offsets; /* that the copy holds */
+    int64_t lag_ms;      /* the largest */
+    int64_t offsets;     /* that the copy holds */
     uint64_t size_bytes;
     const char *error; /* of the first that is retrying, or NULL */
 };
