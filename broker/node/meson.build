@@ -37,6 +37,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'import/call.c',
     'import/groups.c',
     'import/serve.c',
+    'import/share_expiry.c',
     'lifecycle/dir_health.c',
     'lifecycle/disk_speed.c',
     'lifecycle/lifecycle.c',

@@ -8,7 +8,7 @@
 #include "proto/base/mutant.h"
 
 enum { OFFSET_BYTES = 128 }; /* of an offset in memory, without its metadata, at most */
-enum { LISTING_CHANGES_MAX = 10000, SPARE_BYTES = 64 << 10 };
+enum { LISTING_CHANGES_MAX = 10000, SHARE_EXPIRIES_MAX = 16, SPARE_BYTES = 64 << 10 };
 
 struct command {
     struct group_shard *shard;
@@ -130,7 +130,7 @@ static int hash_order(const void *a, const void *b)
            (*(const uint32_t *)a < *(const uint32_t *)b);
 }
 
-/* Returns the number of records. */
+/* Returns its part of LISTING_CHANGES_MAX. */
 static size_t follow_listing(struct command *c, struct group *g, const struct group_listing *l,
                              bool is_full)
 {
@@ -140,6 +140,10 @@ static size_t follow_listing(struct command *c, struct group *g, const struct gr
     bool evicts = is_full && !listed && !is_used_here(g);
     int32_t epoch = listed ? GROUP_EPOCH_MIRRORED : GROUP_EPOCH_RELEASED;
     size_t changes = 0;
+    if (group_share_follow_listing(g, c->now, listed)) {
+        l->share_expired(l->arg, g->id);
+        return LISTING_CHANGES_MAX / SHARE_EXPIRIES_MAX;
+    }
     for (const struct group_topic *t = g->topics; t != NULL; t = t->hh.next) {
         for (size_t i = 0; i < t->count; i++) {
             struct group_offset o = group_offset_at(t, i);

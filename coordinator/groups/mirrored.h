@@ -37,6 +37,9 @@ struct group_listing {
     size_t count;
     bool (*copies)(void *arg, const struct kb_uuid *topic_id); /* that mirror writes the topic */
     void *arg;
+    /* The retention of an unused share group has ended. Another coordinator has its state, so the
+     * caller deletes it, in a later event. */
+    void (*share_expired)(void *arg, struct kw_str id);
 };
 /* Begins the retention of the mirror's offsets in all other groups, and ends it in these. If the
  * shard is nearly full, it deletes those whose retention had begun. One call changes about 10,000

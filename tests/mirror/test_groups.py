@@ -2,7 +2,7 @@
 import time
 
 import pytest
-from applications import Consumer, ShareConsumer, Transactions
+from applications import GROUP, Application, Consumer, ShareConsumer, Transactions
 from data import commit, committed, delete_records, describe, fill, values
 from load import wait_until
 from mirrors import Mirror, admin_of
@@ -18,6 +18,10 @@ def after_a_poll(mirror, source):
 
 def wait_offset(target, group, offset):
     wait_until(f"{group} is at {offset}", lambda: committed(target, group) == [offset])
+
+
+def group_ids(cluster):
+    return {line.split()[0] for line in admin_of(cluster)("group", "ls", "--no-headers").splitlines()}
 
 
 def begin(mirror, source, *configs):
@@ -85,8 +89,15 @@ def test_a_dropped_group_expires(new_cluster, source):
     begin(Mirror(target, source.bootstrap()), source)
     commit(source, "gone", "in", 5)
     wait_offset(target, "gone", 5)
-    admin_of(source)("group", "rm", "gone", "--yes")
+    fill(target, "own", [1])
+    for cluster, group, topic in (target, "prepared", "own"), (source, "queue", "in"), (source, "old-queue", "in"):
+        Application(cluster, topic, group).to_coordinator(GROUP, "AlterShareGroupOffsets", group_id=group, topics=[
+            {"topic_name": topic, "partitions": [{"partition_index": 0, "start_offset": 1}]}])
+    wait_until("the share group is copied", lambda: "old-queue" in group_ids(target))
+    admin_of(source)("group", "rm", "gone", "old-queue", "--yes")
     wait_until("the group expires", lambda: not committed(target, "gone"), 100, 2)
+    wait_until("the share group expires", lambda: "old-queue" not in group_ids(target), 100, 2)
+    assert group_ids(target) >= {"prepared", "queue"}
     assert committed(target, "app") == [10]
 
 

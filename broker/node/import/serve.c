@@ -2,6 +2,7 @@
 #include "broker/node/base/storage.h"
 #include "broker/node/coord/group.h"
 #include "broker/node/import/import.h"
+#include "broker/node/import/share_expiry.h"
 #include "broker/node/partition/query.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/groups/mirrored.h"
@@ -138,15 +139,21 @@ static void add_group_offsets(struct node *n, const Kvorum__MirrorGroup *asked,
 }
 
 struct listed_mirror {
-    const struct meta_image *image;
+    struct node *node;
     uint64_t id;
 };
 
 static bool is_copied_by(void *arg, const struct kb_uuid *topic_id)
 {
     const struct listed_mirror *m = arg;
-    const struct meta_topic *t = meta_image_topic_by_id(m->image, topic_id);
+    const struct meta_topic *t = meta_image_topic_by_id(m->node->image, topic_id);
     return t != NULL && meta_topic_is_copying(t) && t->mirrored->mirror_id == m->id;
+}
+
+static void expire_share(void *arg, struct kw_str id)
+{
+    const struct listed_mirror *m = arg;
+    import_expire_share_group(m->node, m->id, id);
 }
 
 static void take_listing(struct node *n, const Kvorum__MirrorListing *from)
@@ -155,14 +162,14 @@ static void take_listing(struct node *n, const Kvorum__MirrorListing *from)
     struct coord_shard *s =
         topic != NULL ? node_partition_shard(node_partition_find(n, &topic->id, from->shard))
                       : NULL;
-    struct listed_mirror m = {n->image, from->mirror_id};
+    struct listed_mirror m = {n, from->mirror_id};
     struct coord_effects fx;
     if (s == NULL || coord_machine(s) == NULL || !coord_is_writable(s))
         return;
     coord_effects_init(&fx);
     group_shard_follow_listing(
         coord_machine(s), coord_time(s),
-        (struct group_listing){from->hashes, from->n_hashes, is_copied_by, &m}, &fx);
+        (struct group_listing){from->hashes, from->n_hashes, is_copied_by, &m, expire_share}, &fx);
     coord_submit(s, &fx);
 }
 

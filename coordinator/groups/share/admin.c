@@ -115,13 +115,37 @@ enum kw_error group_share_prepare(struct group_shard *s, struct coord_now now,
     return KW_NONE;
 }
 
+/* The first member begins epoch 2. */
+static bool is_unused(const struct group *g)
+{
+    const struct group_share *share = group_share_of(g);
+    return share != NULL && share->epoch == 1 && is_empty(g);
+}
+
+bool group_share_is_unused(struct group_shard *s, struct kw_str group_id)
+{
+    return is_unused(group_find(s, group_id));
+}
+
+bool group_share_follow_listing(struct group *g, struct coord_now now, bool listed)
+{
+    if (!is_unused(g))
+        return false;
+    struct group_share *share = group_share_of(g);
+    bool expired = !listed && share->expires_ms != 0 && now.mono_ms >= share->expires_ms;
+    if (listed || expired)
+        share->expires_ms = 0;
+    else if (share->expires_ms == 0)
+        share->expires_ms = now.mono_ms + g->shard->options.offset_retention_ms;
+    return expired;
+}
+
 enum kw_error group_share_mirror(struct group_shard *s, struct kw_str group_id,
                                  struct coord_effects *fx)
 {
     struct group *g = group_find(s, group_id);
-    const struct group_share *share = group_share_of(g);
-    if (g != NULL) /* the first member begins epoch 2 */
-        return share != NULL && share->epoch == 1 && is_empty(g) ? KW_NONE : KW_NON_EMPTY_GROUP;
+    if (g != NULL)
+        return is_unused(g) ? KW_NONE : KW_NON_EMPTY_GROUP;
     enum kw_error error = group_share_reserve(s, group_id, 0, &g, fx);
     if (error == KW_NONE)
         group_share_record_epoch(g, 1, fx);

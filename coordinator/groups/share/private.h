@@ -22,6 +22,7 @@ struct group_share {
     struct group_share_member *members;
     size_t members_bytes;
     uint64_t deleting_until_ms; /* not replicated */
+    uint64_t expires_ms;        /* not replicated; 0 unless a mirror's source has dropped it */
 };
 
 /* ---- image.c: only replay calls the functions that change something ---- */

@@ -1,6 +1,7 @@
 /* Offsets that a mirror writes: what is written, when it stops, and when they expire. The topic "m"
  * is mirrored while `mirroring` is set, and "own" never is. */
 #include "coordinator/groups/mirrored.h"
+#include "coordinator/groups/share/share.h"
 #include "proto/base/crc32c.h"
 #include "tests/unit/groups/toy.h"
 #include "tests/unit/unit.h"
@@ -179,13 +180,21 @@ START_TEST(expiry__counts_from_the_promotion)
 }
 END_TEST
 
+static int expired_count;
+
+static void count_expired(void *arg, struct kw_str id)
+{
+    expired_count++;
+}
+
 static void list(const char *id)
 {
     uint32_t hashes[] = {kb_crc32c(0, id, strlen(id)), 0};
     struct coord_effects fx;
     coord_effects_init(&fx);
     group_shard_follow_listing(toy.shard, toy_now(&toy),
-                               (struct group_listing){hashes, 2, is_mirrored}, &fx);
+                               (struct group_listing){hashes, 2, is_mirrored, NULL, count_expired},
+                               &fx);
     toy_run(&toy, &fx);
 }
 
@@ -203,6 +212,25 @@ START_TEST(expiry__counts_from_when_the_source_dropped_the_group)
     ck_assert_int_eq(toy_fetch(&toy, "g", "m", 0), 10);
     toy_wait(&toy, 5000);
     ck_assert_int_eq(toy_fetch(&toy, "g", "m", 0), -1);
+    toy_release(&toy);
+}
+END_TEST
+
+START_TEST(expiry__names_a_dropped_share_group)
+{
+    begin();
+    run(&(struct group_mirrored){KW_STR("g"), .share = true}, 1);
+    ck_assert(group_share_is_unused(toy.shard, KW_STR("g")));
+    list("other");
+    list("g");
+    toy_wait(&toy, RETENTION_MS);
+    list("other");
+    list("other");
+    ck_assert_int_eq(expired_count, 0);
+    toy_wait(&toy, RETENTION_MS);
+    list("other");
+    list("other");
+    ck_assert_int_eq(expired_count, 1);
     toy_release(&toy);
 }
 END_TEST
@@ -250,4 +278,5 @@ UNIT_MAIN("groups_mirrored", mirror__writes_only_changes_in_either_direction,
           mirror__stops_for_good_after_a_commit_to_any_topic,
           mirror__stops_after_a_member_until_the_group_is_deleted,
           expiry__counts_from_the_promotion, expiry__counts_from_when_the_source_dropped_the_group,
-          listing__makes_room_in_a_full_shard, mirror__keeps_the_limits)
+          expiry__names_a_dropped_share_group, listing__makes_room_in_a_full_shard,
+          mirror__keeps_the_limits)
