@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from applications import Transactions
 from brokers import free_ports
 from confluent_kafka import Producer
-from data import commit, committed, fill, records
+from data import commit, committed, delete_records, fill, records
 from growth import is_healthy, new_node
 from load import wait_until
 from mirrors import Mirror, admin_of
@@ -114,6 +114,17 @@ def test_a_start_at_a_time(source, new_cluster):
     mirror("verify", "--topics", "orders|idle|prices")
     mirror("promote", "--topics", "orders|idle|prices", "--yes")
     assert [offsets(target, topic) for topic in ("idle", "orders", "prices")] == [[10], [*range(10, 15)], [*range(10)]]
+
+
+def test_a_group_below_the_start_reads_the_whole_copy(mirror, source, target):
+    create(source, "orders")
+    commit(source, "slow", "orders", 3)
+    mirror.create("--start", "latest")
+    fill(source, "orders", range(10, 20))
+    mirror.wait_copied({"orders": 20})
+    wait_until("auto.offset.reset does not apply", lambda: committed(target, "slow") == [10])
+    delete_records(source, "orders", 10)
+    mirror("verify")
 
 
 def test_a_start_inside_a_batch(mirror, source, target, bench):

@@ -105,13 +105,14 @@ static void compare_group(struct compared_group *g)
             meta_topic_partition(meta_image_topic_by_id(image, &o->topic->copy_id), o->partition);
         /* After a promotion, the group goes on here. */
         if (p == NULL || o->local < 0 ||
-            (o->local > o->source && o->topic->role == SYNC_TOPIC_COPIED)) {
+            (o->local > o->source && o->local > meta_mirror_start_offset(p) &&
+             o->topic->role == SYNC_TOPIC_COPIED)) {
             note_offset(g, o, "");
             return;
         }
         if (o->source < meta_mirror_start_offset(p) &&
             bounds->start < meta_mirror_start_offset(p)) {
-            note_offset(g, o, ", but the copy starts later");
+            note_offset(g, o, ", because the copy starts later");
             return;
         }
         /* The mirror lowers an offset that is beyond the end. */

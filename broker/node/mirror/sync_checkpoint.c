@@ -307,6 +307,11 @@ struct import_offset sync_checkpoint_offset(const struct sync_poll *p, const str
         to.offset = old->offset;
         to.metadata = old->metadata;
     }
+    /* The same holds for an offset among the records that --start has left out. */
+    const struct meta_partition *m = meta_image_partition(p->task.node->image, to.topic_id,
+                                                          to.partition);
+    if (m != NULL && to.offset >= 0 && to.offset < meta_mirror_start_offset(m))
+        to.offset = meta_mirror_start_offset(m);
     if (KB_MUTANT("mirror-offsets-not-clamped") && here->high_watermark >= 0)
         return to;
     to.offset = to.offset < here->high_watermark ? to.offset : here->high_watermark;

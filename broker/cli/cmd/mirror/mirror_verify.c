@@ -452,6 +452,8 @@ static void print_text(const struct verification *v, enum outcome outcome)
     cli_mirror_print_reasons(args, "not compared", v->left_out);
     cli_mirror_print_reasons(args, "skipped topic", v->skipped);
     cli_mirror_print_reasons(args, "group", v->groups);
+    if (json_array_size(v->groups) > 0)
+        cli_mirror_print_held(v->run);
     if (v->inventory.outcome != EQUAL)
         cli_say(args, "topics and groups are not verified: %s", v->inventory.text);
     else if (v->compared_groups >= 0)
