@@ -86,3 +86,29 @@ def test_acl_commands_on_a_cluster_that_allows_everyone(bench, new_cluster, prod
     admin("produce", "orders", lines=["one"])
 
     assert "locks out" in admin.run("acl", "deny", "User:*", "write", "topic:orders").stderr
+
+
+def test_an_application_that_has_moved_keeps_its_group(mirror, source, target):
+    grant(source)
+    fill(source, "later", [1])
+    mirror.create("--acls", "--exclude-groups", "console-.*")
+    wait_until("the ACLs are copied", lambda: "Allow User:etl Read group:billing" in acls(target))
+    mirror("promote", "--topics", "orders", "--yes")
+    admin_of(source)("group", "rm", "billing", "--yes")
+    commit(source, "next", "later", 1)
+    wait_until("a poll", lambda: "Allow User:etl Read group:next" in acls(target))
+    assert "Allow User:etl Read group:billing" in acls(target)
+    admin_of(source)("acl", "rm", "User:etl", "--yes")
+    wait_until("a revocation still arrives", lambda: "Allow User:etl Read group:billing" not in acls(target))
+
+
+def test_a_new_filter_narrows_acls_only_on_request(mirror, source, target):
+    grant(source)
+    mirror.create()
+    mirror("alter", "--acls")
+    wait_until("the ACLs are copied", lambda: acls(target) == acls(source))
+    assert "Add --wide-acls" in mirror("alter", "--exclude-groups", "console-.*", code=1)
+    mirror("alter", "--exclude-groups", "console-.*", "--acls")
+    wait_until("they are narrowed", lambda: "Allow User:etl Read group:*" not in acls(target))
+    mirror("alter", "--wide-acls")
+    wait_until("they are whole again", lambda: acls(target) == acls(source))

@@ -84,8 +84,8 @@ static const struct cli_command commands[] = {
      .verb = "alter",
      .run = cli_mirror_alter,
      .options = {&cli_opt_yes, &opt_source, &opt_topic_pattern, &opt_group_pattern,
-                 &opt_exclude_topics, &opt_exclude_groups, &opt_start, &opt_deletions,
-                 &opt_despite_errors, &cli_opt_dry_run, &cli_opt_throttle},
+                 &opt_exclude_topics, &opt_exclude_groups, &opt_start, &opt_deletions, &opt_acls,
+                 &opt_wide_acls, &opt_despite_errors, &cli_opt_dry_run, &cli_opt_throttle},
      .operands = {"NAME", 1, 1},
      .summary = "change a mirror's address, filters, deletions or throttle",
      .description = "It checks the source for a new address or filter. The throttle must be above "

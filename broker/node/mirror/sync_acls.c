@@ -10,6 +10,7 @@ enum { UPDATE_BYTES = NODE_UPDATE_BYTES_MAX / 2, ENTRY_BYTES = 100 };
 struct plan {
     struct sync_poll *poll;
     struct sync_acls source; /* sorted */
+    struct sync_acls kept;   /* sorted; what these cover is not removed */
     size_t size_bytes;
 };
 
@@ -103,14 +104,32 @@ static void plan_additions(struct plan *plan, enum kw_acl_permission permission)
     }
 }
 
+static bool contains(const struct sync_acls *list, const struct kw_acl *acl)
+{
+    return list->count > 0 &&
+           bsearch(acl, list->items, list->count, sizeof(*acl), sync_acl_order) != NULL;
+}
+
+/* The list has that entry for a prefix of its name, or for all names. */
+static bool covers(const struct sync_acls *list, struct kw_acl acl)
+{
+    for (acl.pattern = KW_ACL_PREFIXED; acl.name.size > 0; acl.name.size--) {
+        if (contains(list, &acl))
+            return true;
+    }
+    acl.pattern = KW_ACL_LITERAL;
+    acl.name = KW_STR("*");
+    return contains(list, &acl);
+}
+
 static void plan_removals(struct plan *plan, enum kw_acl_permission permission)
 {
     const struct meta_mirror *m = sync_mirror(plan->poll);
     for (size_t i = 0; i < meta_mirror_acls_count(m); i++) {
         const struct kw_acl *acl = meta_mirror_acl_at(m, i);
         if (acl->permission == (int8_t)permission && follows(plan->poll, acl) &&
-            (plan->source.count == 0 || bsearch(acl, plan->source.items, plan->source.count,
-                                                sizeof(*acl), sync_acl_order) == NULL))
+            !contains(&plan->source, acl) && !contains(&plan->kept, acl) &&
+            (acl->resource == KW_ACL_TOPIC || !covers(&plan->kept, *acl)))
             add_change(plan, acl, true);
     }
 }
@@ -146,6 +165,16 @@ static bool collect(struct plan *plan, const struct kw_describe_acls_response *r
     return true;
 }
 
+static bool has_switched_topics(const struct meta_image *image, const struct meta_mirror *m)
+{
+    for (size_t i = 0; i < meta_image_topics_count(image); i++) {
+        const struct meta_mirrored *copy = meta_image_topic_at(image, i)->mirrored;
+        if (copy != NULL && copy->mirror_id == m->id && copy->state != META_MIRRORED_COPYING)
+            return true;
+    }
+    return false;
+}
+
 /* False: it cannot be done in this poll. */
 static bool narrow(struct plan *plan)
 {
@@ -155,6 +184,9 @@ static bool narrow(struct plan *plan)
         return true;
     if (p->survey.groups_problem != NULL)
         return false;
+    /* An application that has moved here needs its rights after its group has left the source. */
+    if (has_switched_topics(p->task.node->image, m))
+        plan->kept = plan->source;
     if (sync_narrow_acls(&p->task, &p->survey, m, &plan->source))
         return true;
     node_task_error(&p->task, SYNC_TOO_MANY_ACLS);

@@ -133,7 +133,8 @@ static struct meta_verdict alter(struct meta_mirror_command *k,
                                 ? meta_mirror_take_changes(k, req->settings, &next)
                                 : meta_fine();
     if (v.error == KW_NONE &&
-        (!same_settings(&next, k->mirror) || next.start_ms != k->mirror->start_ms))
+        (!same_settings(&next, k->mirror) || next.start_ms != k->mirror->start_ms ||
+         next.narrow_acls != k->mirror->narrow_acls))
         meta_mirror_write(k, &next);
     return v;
 }

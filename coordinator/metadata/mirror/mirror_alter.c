@@ -140,6 +140,10 @@ struct meta_verdict meta_mirror_take_changes(struct meta_mirror_command *k,
         m->source = s->source;
         m->source_brokers = NULL; /* they may belong to another listener */
     }
+    if (s->acls) {
+        m->acls = true;
+        m->narrow_acls = !s->wide_acls;
+    }
     m->topics = s->topics != NULL ? s->topics : m->topics;
     m->groups = s->groups != NULL ? s->groups : m->groups;
     return meta_mirror_take_options(k, s, m);

@@ -113,9 +113,11 @@ static const struct {
     {"demo", "keep max-failover-ms quiet rounds script"},
     {"topic ls", PROFILED "internal"},
     {"topic create", PROFILED "config if-not-exists partitions replication-factor"},
-    {"topic describe", PROFILED "at-min-isr internal unavailable under-min-isr under-replicated watch"},
+    {"topic describe",
+     PROFILED "at-min-isr internal unavailable under-min-isr under-replicated watch"},
     {"topic sizes", PROFILED "internal node"},
-    {"topic alter", PROFILED "all cancel config dry-run partitions quiet replication-factor throttle yes"},
+    {"topic alter",
+     PROFILED "all cancel config dry-run partitions quiet replication-factor throttle yes"},
     {"topic trim", PROFILED "before-offset before-time dry-run yes"},
     {"topic rm", PROFILED "dry-run if-exists purge yes"},
     {"topic restore", PROFILED "as dry-run yes"},
@@ -127,7 +129,8 @@ static const struct {
     {"config explain", PROFILED},
     {"produce", PROFILED "acks codec header key key-separator partition quiet raw tombstone value"},
     {"consume", PROFILED "count exit format from-timestamp group isolation offset partition quiet"},
-    {"perf", PROFILED "acks codec config consume count duration interval partitions quiet rate replication-factor size"},
+    {"perf", PROFILED "acks codec config consume count duration interval partitions quiet rate "
+                      "replication-factor size"},
     {"group ls", PROFILED},
     {"group describe", PROFILED "watch"},
     {"group reset", PROFILED "shift-by to-datetime to-earliest to-latest to-offset topic yes"},
@@ -137,7 +140,8 @@ static const struct {
     {"txn describe", PROFILED "topic"},
     {"txn find-hanging", PROFILED},
     {"txn abort", PROFILED "topic yes"},
-    {"profile create", "bootstrap-server command-config force mechanism password-file save-password tls tls-ca tls-cert tls-key token-file user"},
+    {"profile create", "bootstrap-server command-config force mechanism password-file "
+                       "save-password tls tls-ca tls-cert tls-key token-file user"},
     {"profile ls", ""},
     {"profile use", "none"},
     {"profile rm", ""},
@@ -178,7 +182,8 @@ static const struct {
     {"backup ls", PROFILED},
     {"backup status", PROFILED},
     {"backup verify", PROFILED "latest quiet"},
-    {"backup restore", PROFILED "as cancel copy-history dry-run groups latest quiet skip-existing topic unlimited-retention yes"},
+    {"backup restore", PROFILED "as cancel copy-history dry-run groups latest quiet skip-existing "
+                                "topic unlimited-retention yes"},
     {"backup rm", PROFILED "dry-run quiet yes"},
 };
 

@@ -21,6 +21,8 @@ int cli_mirror_read_settings(struct cli_mirror_run *run, Kvorum__MirrorSettings 
     ret->groups = kc_str(o->group_pattern);
     ret->exclude_topics = kc_str(o->exclude_topics);
     ret->exclude_groups = kc_str(o->exclude_groups);
+    ret->has_acls = ret->acls = o->acls || o->wide_acls;
+    ret->has_wide_acls = ret->wide_acls = o->wide_acls;
     ret->has_start_ms = o->start != NULL;
     ret->has_follows_deletions = o->deletions != NULL;
     ret->follows_deletions = o->deletions != NULL && strcmp(o->deletions, "follow") == 0;
@@ -47,12 +49,25 @@ static bool changes_topics(const struct cli_mirror_options *o)
 static bool needs_check(const struct cli_mirror_options *o)
 {
     return changes_topics(o) || o->source != NULL || o->group_pattern != NULL ||
-           o->exclude_groups != NULL;
+           o->exclude_groups != NULL || o->acls || o->wide_acls;
 }
 
 static char *either(char *given, char *present)
 {
     return given != NULL ? given : present;
+}
+
+static bool filters(const char *selected, const char *excluded)
+{
+    return kw_str_of(selected).size > 0 || kw_str_of(excluded).size > 0;
+}
+
+/* The first filter narrows all ACLs but those of groups, and the first one of groups those too. */
+static int acl_narrowness(const Kvorum__MirrorSettings *s)
+{
+    if (!s->acls || s->wide_acls)
+        return 0;
+    return filters(s->groups, s->exclude_groups) ? 2 : filters(s->topics, s->exclude_topics);
 }
 
 static int check(struct cli_mirror_run *run, Kvorum__MirrorSettings *changes)
@@ -65,6 +80,16 @@ static int check(struct cli_mirror_run *run, Kvorum__MirrorSettings *changes)
     next.exclude_topics = either(changes->exclude_topics, next.exclude_topics);
     next.exclude_groups = either(changes->exclude_groups, next.exclude_groups);
     next.start_ms = changes->has_start_ms ? changes->start_ms : next.start_ms;
+    next.acls |= changes->acls;
+    next.wide_acls = changes->acls ? changes->wide_acls : next.wide_acls;
+    if (!changes->acls && acl_narrowness(&next) > acl_narrowness(run->mirror->settings)) {
+        cli_error(
+            "%s: this filter would remove the copied ACLs that reach beyond it, such as those "
+            "on transactional-id:* or group:*. Add --wide-acls to copy all ACLs, or --acls to "
+            "narrow them",
+            run->what);
+        return CLI_FAILED;
+    }
     int r = cli_mirror_check(run, &next, &found);
     if (r != CLI_OK || found == NULL)
         return r;

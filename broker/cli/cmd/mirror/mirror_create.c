@@ -187,8 +187,6 @@ static int create(struct cli_mirror_run *run)
     int r = cli_mirror_read_settings(run, &settings);
     if (r != CLI_OK)
         return r;
-    settings.has_acls = settings.acls = args->mirror.acls || args->mirror.wide_acls;
-    settings.has_wide_acls = settings.wide_acls = args->mirror.wide_acls;
     settings.has_throttle_bytes = true;
     settings.throttle_bytes = (uint64_t)args->throttle;
     if (run->mirror != NULL && !args->dry_run)
