@@ -65,6 +65,24 @@ def test_tombstones_that_expire_during_a_pause(mirror, source, before, after):
     assert "Only recopy or failover" in mirror("resume", "--topics", "orders", code=1)
 
 
+@pytest.mark.long
+def test_tombstones_that_an_unclean_election_here_loses(source, new_cluster):
+    target = new_cluster(2, {"default.replication.factor": 2, "min.insync.replicas": 1}, "separate-plaintext")
+    mirror = Mirror(target, source.bootstrap())
+    begin(mirror, source, *COMPACTED, "-c", "delete.retention.ms=30000")
+    leader = target.broker(describe(target, "orders")["partitions"][0]["leader"])
+    stale = next(broker for broker in target.brokers if broker is not leader)
+    stale.kill()
+    purge_key(source)
+    mirror.wait_copied(ends(source, "orders"))
+    leader.kill()
+    stale.start()
+    wait_until("the election", lambda: mirror.admin.run("leader", "elect", "orders", "--unclean", "--yes", code=None) and
+               any(t["partitions"][0]["leader"] == stale.id
+                   for t in mirror.admin.json("topic", "describe", "orders", code=None).get("topics", [])))
+    assert outcome(mirror, source) == "tombstones_lost"
+
+
 @pytest.mark.parametrize("layout", ["combined-plaintext", "separate-mtls"])
 def test_a_restored_source_that_uses_its_epochs_again(source, new_cluster, bench, layout):
     mirror = Mirror(new_cluster(layout=layout), source.bootstrap())

@@ -38,6 +38,14 @@ static void inherit_progress(struct mirror_copy *c)
     c->complete_ms = former->complete_ms;
 }
 
+/* The recorded time of completeness holds only for a log that reaches the end recorded with it. */
+static bool has_lost_records(const struct node_partition *p, const struct meta_partition *m)
+{
+    const struct meta_mirrored_partition *recorded = meta_mirrored_partition(m);
+    return m->last_unclean_epoch >= 0 && recorded->source_end >= 0 &&
+           node_partition_log_end(p) < recorded->source_end - recorded->lag_records;
+}
+
 static struct mirror_copy *copy_new(struct node_partition *p, const struct meta_partition *m)
 {
     struct node *n = node_partition_node(p);
@@ -55,6 +63,8 @@ static struct mirror_copy *copy_new(struct node_partition *p, const struct meta_
     HASH_ADD(hh, n->mirrors->copies, key, sizeof(c->key), c);
     if (mirror == NULL)
         return c;
+    if (has_lost_records(p, m) && mirror->created_ms < c->complete_ms)
+        c->complete_ms = mirror->created_ms;
     c->feed = find_feed(n, mirror->id);
     if (c->feed == NULL)
         c->feed = mirror_feed_new(n, mirror);

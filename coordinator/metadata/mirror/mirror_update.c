@@ -65,7 +65,8 @@ static void add_epoch(struct next_state *next, struct meta_source_epoch e)
     next->changed = true;
 }
 
-static void take_progress(struct next_state *next, const Kvorum__MirrorPartitionUpdate *u)
+static void take_progress(struct next_state *next, const struct meta_partition *p,
+                          const Kvorum__MirrorPartitionUpdate *u)
 {
     struct meta_mirrored_partition *s = &next->state;
     if (u->has_source_end && u->source_end >= 0 &&
@@ -76,7 +77,9 @@ static void take_progress(struct next_state *next, const Kvorum__MirrorPartition
         s->source_ms = u->source_ms;
         next->changed = true;
     }
-    if (u->has_complete_as_of_ms && u->complete_as_of_ms > s->complete_as_of_ms) {
+    /* Only an unclean election takes it back. */
+    if (u->has_complete_as_of_ms && u->complete_as_of_ms != s->complete_as_of_ms &&
+        (u->complete_as_of_ms > s->complete_as_of_ms || p->last_unclean_epoch >= 0)) {
         s->complete_as_of_ms = u->complete_as_of_ms;
         next->changed = true;
     }
@@ -156,7 +159,7 @@ static struct meta_verdict update_partition(struct partition_updates *all,
         next.state.copied_end = u->copied_end;
         next.state.stable_end = u->stable_end;
     }
-    take_progress(&next, u);
+    take_progress(&next, p, u);
     if (next.changed)
         meta_mirror_emit_partition(p, &next.state, meta_mirror_add_record, k->result);
     if (next.state.sealed)
