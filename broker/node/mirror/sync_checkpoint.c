@@ -303,8 +303,9 @@ struct import_offset sync_checkpoint_offset(const struct sync_poll *p, const str
     if (!is_due && (old == NULL || old->offset < here->copy_start)) {
         /* Without a valid offset, auto.offset.reset=latest would skip all that is here. */
         to = (struct import_offset){to.topic_id, to.partition, here->copy_start, KW_STR(""), true};
-    } else if (old->offset < o->offset) {
-        to.offset = old->offset;
+    } else {
+        /* A lower offset skips nothing, but newer metadata may record progress too. */
+        to.offset = old->offset < o->offset ? old->offset : o->offset;
         to.metadata = old->metadata;
     }
     /* The same holds for an offset among the records that --start has left out. */
