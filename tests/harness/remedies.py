@@ -30,6 +30,8 @@ REMEDIES = {
         "an old feature level": "upgrade/test_first_release.py::test_rolling"},
     "group reset": {
         "offsets beyond the end": "recovery/test_remedies.py::test_an_unclean_election_comes_after_starting_the_node_and_keeps_the_tail"},
+    "group rm": {
+        "a mirror skips the group": "mirror/test_groups.py::test_the_check_names_what_it_leaves_behind"},
     "leader elect": {
         "the last in-sync replica is down": "recovery/test_remedies.py::test_an_unclean_election_comes_after_starting_the_node_and_keeps_the_tail",
         "several replicas are behind": "recovery/test_unclean.py::test_the_longest_live_log_wins"},
@@ -60,6 +62,8 @@ REMEDIES = {
         "an interrupted recovery": "recovery/test_quorum.py::test_the_command_can_be_killed_at_each_step"},
     "quorum rejoin": {
         "obsolete metadata": "recovery/test_quorum.py::test_two_of_three_separate_controllers_are_lost"},
+    "quota set": {
+        "a quota of a mirror's source": "mirror/test_groups.py::test_the_check_names_what_it_leaves_behind"},
     "rebalance": {
         "group offsets with one replica": "recovery/test_remedies.py::test_offsets_with_one_replica_get_more"},
     "stray restore": {

@@ -6,6 +6,7 @@ from applications import GROUP, Application, Consumer, ShareConsumer, Transactio
 from data import commit, committed, delete_records, describe, fill, values
 from load import wait_until
 from mirrors import Mirror, admin_of
+from remedies import advised
 
 
 def after_a_poll(mirror, source):
@@ -122,6 +123,11 @@ def test_the_check_names_what_it_leaves_behind(mirror, source, target):
     assert "group audit: its configs are not copied" in shown
     assert "quota user=etl: it is not copied" in shown
     assert "audit" not in mirror.admin("group", "ls")
+    mirror.admin(*advised(shown, "group rm").split()[1:], "billing", "--yes")
+    mirror.admin(*advised(shown, "quota set").split()[1:], "user:etl", "produce=1M")
+    assert "etl" in mirror.admin("quota", "ls")
+    mirror.create()
+    wait_until("the group is copied", lambda: committed(target, "billing") == committed(source, "billing"))
 
 
 def test_a_share_group_that_would_repeat_records_is_named(mirror, source):
