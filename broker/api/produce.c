@@ -74,7 +74,7 @@ static void finish(struct produce_op *op)
     if (rq == NULL || !op->started)
         return;
     /* Not after a refused batch: its error is sent before more is appended. */
-    if (op->in_order == op->count && op->acks != 0 && !op->failed)
+    if (op->in_order == op->count && !op->failed && (op->acks != 0 || op->pending > 0))
         node_request_admit_next(rq, op->work_bytes, op->may_duplicate);
     if (op->pending > 0)
         return;

@@ -206,6 +206,32 @@ START_TEST(pipeline__checks_ahead_and_appends_in_order)
 }
 END_TEST
 
+START_TEST(pipeline__checks_ahead_with_acks_0)
+{
+    struct scenario s;
+    struct call calls[] = {produce, produce, list};
+    start_with_workers(&s);
+    struct kb_block *large = zeros(&s, 6 << 20);
+    calls[0].batch = large;
+    calls[0].no_acks = calls[1].no_acks = true;
+    struct node *n = call_node(&s, 1);
+    kb_budget_charge(&n->rewrite_budget, 1 << 30);
+    send_all(&s, calls, 3);
+    int requests = 0;
+    const struct node_request *rq = NULL;
+    LIST_FOREACH(rq, &n->requests, entries_)
+    {
+        requests++;
+    }
+    ck_assert_int_eq(requests, 3);
+    kb_budget_give(&n->rewrite_budget, 1 << 30);
+    ck_assert_int_eq(call_wait(&s, &calls[2]), KW_NONE);
+    ck_assert_int_eq(appended(&s), 2);
+    (void)kb_block_unref(large);
+    scenario_end(&s);
+}
+END_TEST
+
 START_TEST(pipeline__checks_are_freed_with_their_connection)
 {
     for (uint64_t ms = 0; ms < 5; ms++) {
@@ -264,7 +290,8 @@ UNIT_MAIN("pipeline", pipeline__appends_up_to_the_request_limit,
           pipeline__without_idempotence_stops_growing_in_a_stall,
           pipeline__limits_decompressed_bytes, pipeline__is_off_while_memory_is_short,
           pipeline__other_requests_see_exactly_the_earlier_writes,
-          pipeline__errors_keep_their_place, pipeline__checks_ahead_and_appends_in_order,
+          pipeline__errors_keep_their_place, pipeline__checks_ahead_with_acks_0,
+          pipeline__checks_ahead_and_appends_in_order,
           pipeline__checks_are_freed_with_their_connection,
           pipeline__keeps_order_across_a_validation_job_and_acks_0,
           pipeline__rejection_closes_after_earlier_responses,
