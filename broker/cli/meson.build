@@ -63,6 +63,7 @@ cli_lib = static_library('cli', files(
     'cmd/mirror/reverse.c',
     'cmd/mirror/reverse_groups.c',
     'cmd/mirror/reverse_losses.c',
+    'cmd/mirror/reverse_offsets.c',
     'cmd/mirror/reverse_plan.c',
     'cmd/mirror/mirror_status.c',
     'cmd/mirror/mirror_switch.c',

@@ -112,9 +112,25 @@ static Kvorum__MirrorEpochs *epochs_below(struct kb_arena *arena, const Kvorum__
     return ret;
 }
 
+/* The tail may commit transactions that the seal has aborted, so it takes their records along. What
+ * it takes of the common history is copied again. */
+static int64_t tail_start(const Kvorum__MirrorLog *source, const Kvorum__MirrorLog *copy,
+                          int64_t common)
+{
+    return source->end > common && copy->has_stable_end ? higher(0, lower(common, copy->stable_end))
+                                                        : common;
+}
+
+/* Whether records that the source keeps would be followed by compacted ones. */
+static bool meets_gaps(const struct kc_partition_logs *source, const struct kc_partition_logs *copy,
+                       int64_t offset)
+{
+    return source->leader->start < offset && copy->compacted_below > offset;
+}
+
 /* Returns why the log cannot be truncated and continued, or NULL. */
 static const char *plan_partition(struct kb_arena *arena, const struct kc_partition_logs *replicas,
-                                  const Kvorum__MirrorLog *copy,
+                                  const Kvorum__MirrorLog *copy, int64_t common,
                                   Kvorum__MirrorRewind__Partition *ret)
 {
     const Kvorum__MirrorLog *source = replicas->leader;
@@ -122,13 +138,13 @@ static const char *plan_partition(struct kb_arena *arena, const struct kc_partit
     ret->has_leader_epoch = ret->has_offset = ret->has_tail = ret->has_remote_end_max = true;
     ret->has_start_offset = ret->has_kept_below = true;
     ret->leader_epoch = source->leader_epoch;
-    ret->offset = common_end(source, copy);
+    ret->offset = tail_start(source, copy, common);
     ret->tail = source->end - ret->offset;
     ret->start_offset = source->start > copy->start ? source->start : 0;
     ret->kept_below = copy->start <= copy->start_offset ? copy->start : 0;
     ret->source_epochs = epochs_below(arena, copy->epochs, ret->offset);
     /* Compaction and uploads also rely on the outcome of transactions, which the tail may hold. */
-    int64_t stable = ret->offset == copy->copied_end ? lower(copy->stable_end, ret->offset) : 0;
+    int64_t stable = common == copy->copied_end ? lower(copy->stable_end, ret->offset) : 0;
     ret->remote_end_max = ret->tail > 0 ? stable : ret->offset;
     if (source->start > ret->offset)
         return "it has deleted the common history";
@@ -166,7 +182,8 @@ static void count_offsets(const struct kc_topic_logs *source, const struct kc_to
                     add(&plan->before_start, lower(other->start_offset, log->end) - log->start);
                 else
                     start = higher(start, other->start); /* it will follow that deletion */
-                plan->cuts_transaction |= log->end > common && other->stable_end < common;
+                plan->cuts_transaction |= i < plan->rewind.n_partitions && log->end > common &&
+                                          other->stable_end < plan->common_ends[i];
             }
             add(&plan->kept, common - start);
             add(&plan->trashed, log->end - higher(common, log->start));
@@ -179,7 +196,8 @@ static void count_offsets(const struct kc_topic_logs *source, const struct kc_to
 }
 
 struct kc_reversal kc_reversal_plan(struct kb_arena *arena, const struct kc_topic_logs *source,
-                                    const struct kc_topic_logs *copy, int64_t writable_ms)
+                                    const struct kc_topic_logs *copy, int64_t writable_ms,
+                                    int64_t purged_ms)
 {
     KB_ASSERT(source->complete);
     KB_ASSERT(copy->complete);
@@ -188,6 +206,7 @@ struct kc_reversal kc_reversal_plan(struct kb_arena *arena, const struct kc_topi
     size_t count = source->topic->partitions;
     Kvorum__MirrorRewind__Partition *items = kb_arena_calloc(arena, count, sizeof(*items));
     r->partitions = kb_arena_calloc(arena, count, sizeof(void *));
+    plan.common_ends = kb_arena_new_array(arena, int64_t, count);
     if (arena->failed)
         return plan;
     r->has_topic_id = r->has_source_topic_id = true;
@@ -203,9 +222,16 @@ struct kc_reversal kc_reversal_plan(struct kb_arena *arena, const struct kc_topi
     for (size_t i = 0; i < count && plan.replaced == NULL; i++) {
         const Kvorum__MirrorLog *log = copy->partitions[i].leader;
         r->partitions[i] = &items[i];
-        plan.replaced = plan_partition(arena, &source->partitions[i], log, &items[i]);
-        if (items[i].offset < log->copied_end) /* it has lost records of an unknown age */
+        plan.common_ends[i] = common_end(source->partitions[i].leader, log);
+        plan.replaced = plan_partition(arena, &source->partitions[i], log, plan.common_ends[i],
+                                       &items[i]);
+        if (plan.common_ends[i] < log->copied_end) /* it has lost records of an unknown age */
             r->complete_as_of_ms = 0;
+    }
+    for (size_t i = 0; i < count && plan.replaced == NULL; i++) {
+        if (r->complete_as_of_ms < purged_ms &&
+            meets_gaps(&source->partitions[i], &copy->partitions[i], items[i].offset))
+            plan.replaced = "it is compacted, and further behind than delete.retention.ms";
     }
     r->n_partitions = plan.replaced == NULL ? count : 0;
     count_offsets(source, copy, &plan);

@@ -29,11 +29,14 @@ struct kc_reversal {
     const char *replaced;           /* why nothing can be kept, as a static text; or NULL */
     int64_t kept, trashed, missing; /* offsets */
     int64_t before_start;           /* those that the copy's start position has left out */
+    int64_t *common_ends;           /* for each of rewind.partitions; its offset may be lower */
     bool cuts_transaction;          /* a tail may commit records that the copy has aborted */
 };
-/* Both topics exist and are complete. `copy` has been writable since writable_ms. The result is
- * void if the arena fails, and final only if `source` is fenced. */
+/* Both topics exist and are complete. `copy` has been writable since writable_ms, and may have
+ * removed the tombstones from before purged_ms. The result is void if the arena fails, and final
+ * only if `source` is fenced. */
 struct kc_reversal kc_reversal_plan(struct kb_arena *arena, const struct kc_topic_logs *source,
-                                    const struct kc_topic_logs *copy, int64_t writable_ms);
+                                    const struct kc_topic_logs *copy, int64_t writable_ms,
+                                    int64_t purged_ms);
 
 #endif

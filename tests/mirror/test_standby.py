@@ -92,15 +92,15 @@ def test_a_standby_takes_over_and_hands_back(source, target, bench):
     assert "group billing" in steps.run("reverse").out
     assert refuses_writes(source)
     back.wait_copied(ends(target, "orders"))
-    wait_until("the group is copied back", lambda: committed(source, "billing") == [9])
+    assert committed(source, "billing") == [9]
     steps.run("verify")
     assert records(source, "orders", *COMMITTED) == records(target, "orders", *COMMITTED)
-    assert back.status()["copied_bytes"] < 1000
+    assert back.status()["copied_bytes"] < 1000 + (50 - lag) * 100100  # from the open transaction on
     assert standby.status()["state"] == "reversed"
     assert "is reversed" in standby("reverse")
 
     steps.run("topic restore")
-    assert values(source, "orders-diverged") == ["x" * 100000] * lag + ["forgotten"]
+    assert values(source, "orders-diverged", *COMMITTED) == ["x" * 100000] * 50 + ["forgotten"]
     steps.run("reverse")
     assert refuses_writes(target)
     successor = Transactions(source, "orders", "shop")

@@ -1,11 +1,12 @@
 """A reversal keeps what only the old primary has, or refuses."""
 import os
 
+import pytest
 from applications import Transactions
-from data import commit, committed, delete_records, ends, fill, values
+from data import commit, committed, delete_records, ends, fill, records, values
 from load import wait_until
 from mirrors import admin_of
-from pairs import mirror_of, reverse, wait_equal
+from pairs import COMMITTED, mirror_of, reverse, wait_equal
 
 
 def copy_of(source, target, *topics, flags=()):
@@ -49,7 +50,7 @@ def test_topics_and_groups_that_changed_during_the_outage(source, target):
     assert "group billing has read diverged records of orders" in mirror("reverse", "--yes", code=1)
     primary("topic", "rm", "deleted", "--yes")
     (row,) = mirror.admin.json("mirror", "reverse", "standby", "--dry-run")["topics"]
-    assert row["kept_records"] == 9 and "may have committed" in row["reason"]
+    assert row["kept_records"] == 8 and "may have committed" in row["reason"]
     reverse(mirror, source)
     wait_equal(mirror_of(target, source), target, "orders", "recreated")
     wait_until("the group is copied back", lambda: committed(source, "billing") == [5])
@@ -87,3 +88,73 @@ def test_diverged_records_survive_a_shortage_of_space(bench, target):
     wait_until("the tail is a stray log", lambda: "orders-diverged" in primary("stray", "ls"))
     primary("stray", "restore", "orders-diverged", "--as", "saved", "--yes")
     assert values(source, "saved") == ["value-100"]
+
+
+def test_the_command_waits_for_the_groups_that_it_deleted(source, target):
+    mirror = copy_of(source, target, "orders")
+    commit(source, "billing", "orders", 4)
+    mirror("failover", "--yes")
+    commit(target, "billing", "orders", 9)
+    producer = Transactions(target, "orders", "shop")
+    producer.write("holds the offsets back")
+
+    def is_held():
+        return "open transaction" in mirror.admin.run("mirror", "reverse", "standby", "--yes", timeout="3s", code=6).stderr
+    for run in "first", "repeated":
+        wait_until(f"the {run} command waits", is_held)
+    producer.end(True)
+    reverse(mirror, source)
+    assert committed(source, "billing") == [9]
+    assert "Write to the new primary" in admin_of(source)("produce", "orders", lines=["forgotten"], code=1)
+
+
+def test_a_transaction_whose_commit_marker_was_not_copied_is_saved(source, target):
+    primary, mirror = admin_of(source), copy_of(source, target, "orders")
+    early, paid, cancelled = (Transactions(source, "orders", name) for name in ("early", "paid", "cancelled"))
+    for producer in early, paid, cancelled:
+        producer.write(producer.name)
+    early.end(True)
+    mirror.wait_copied({"orders": 14})
+    mirror("failover", "--yes")
+    paid.end(True)
+    cancelled.end(False)
+    wait_until("the markers are written", lambda: ends(source, "orders") == {"orders": 16})
+    commit(source, "audit", "orders", 14)
+    plan = reverse(mirror, source)
+    primary("topic", "restore", "orders-diverged", "--yes")
+    assert values(source, "orders-diverged", *COMMITTED) == ["paid"]
+    assert plan == {"orders": ("truncate", 5)}
+    wait_equal(mirror_of(target, source), target, "orders")
+    assert values(source, "orders", *COMMITTED)[10:] == ["early"]
+    assert committed(source, "audit") == [14]
+
+
+def test_an_outage_outlasts_the_tombstones(source, target):
+    for topic, retention in ("brief", 1), ("lasting", 86400000):
+        admin_of(source)("topic", "create", topic, "-p", "1", "-c", "cleanup.policy=compact", "-c", "segment.ms=100",
+                         "-c", "min.cleanable.dirty.ratio=0.01", "-c", f"delete.retention.ms={retention}")
+        fill(source, topic, range(100, 110))
+    topics, mirror = ("brief", "lasting"), mirror_of(source, target)
+    mirror.create()
+    mirror.wait_copied(ends(source, *topics))
+    mirror("failover", "--yes")
+
+    def is_compacted(topic):
+        fill(target, topic, [1])
+        return records(target, topic)[10]["offset"] > 11
+    for topic in topics:
+        wait_until(f"{topic} is compacted", lambda topic=topic: is_compacted(topic))
+    mirror.admin("topic", "alter", "brief", "-c", "delete.retention.ms=86400000", "--yes")  # too late
+    assert reverse(mirror, source) == {"brief": ("replace", 10), "lasting": ("keep", 0)}
+    wait_equal(mirror_of(target, source), target, *topics)
+
+
+@pytest.mark.long
+def test_a_group_that_the_new_mirror_cannot_see_fails_the_command(new_cluster):
+    source, target = new_cluster(), new_cluster(1, None, "combined-mtls")
+    mirror = copy_of(source, target, "orders")
+    mirror_of(target, source)
+    mirror("failover", "--yes")
+    commit(target, "billing", "orders", 9)
+    mirror.admin("acl", "deny", "User:mirror", "describe", "group:billing", "cluster")
+    assert "does not copy group billing" in mirror("reverse", "--yes", "--source-config", os.devnull, code=1)

@@ -79,9 +79,10 @@ static void describe_copied(const struct node_partition *p, const struct meta_pa
     int64_t end = epoch_start(p, state->seal_epoch);
     if (end <= ret->start || node_partition_epoch_at(p, end - 1) < 0)
         end = lower(end, state->copied_end);
-    ret->has_copied_end = ret->has_stable_end = ret->has_start_offset = true;
+    ret->has_copied_end = ret->has_start_offset = true;
     ret->copied_end = end;
-    ret->stable_end = end == state->copied_end ? state->stable_end : 0;
+    ret->has_stable_end = end == state->copied_end;
+    ret->stable_end = ret->has_stable_end ? state->stable_end : 0;
     ret->start_offset = meta_mirror_start_offset(m);
     ret->copied = epochs_new(arena, state->epochs_count + 1);
     for (size_t i = 0; i <= state->epochs_count; i++) {

@@ -410,9 +410,14 @@ static bool check_writable(struct node_partition *p, struct node_append_op *op)
     }
     op->error_text = "The topic is a mirror's read-only copy. Write to the source cluster, or "
                      "make the copy writable with: kvorum mirror promote";
+    const struct meta_mirror *mirror =
+        t->mirrored != NULL ? meta_mirror_by_id(p->node->image, t->mirrored->mirror_id) : NULL;
     if (t->fenced_by != 0)
         op->error_text =
             "The topic is becoming a mirror's read-only copy. Write to the new primary.";
+    else if (mirror != NULL && mirror->reverses_ms != 0) /* a promotion would make two primaries */
+        op->error_text = "The topic is a read-only copy since its mirror was reversed. Write to "
+                         "the new primary.";
     else if (meta_topic_is_from_backup(t))
         op->error_text = "The topic is being restored from a backup. Write to it when that has "
                          "finished.";

@@ -174,7 +174,9 @@ struct reading {
     bool responded, done;
     int64_t offset;
     bool present[SERIALS_MAX]; /* aborted or not */
-    uint64_t visible_sum;      /* of the committed records and their offsets */
+    bool visible[SERIALS_MAX];
+    uint32_t first;       /* the serial of the first record */
+    uint64_t visible_sum; /* of the committed records and their offsets */
     uint32_t latest[KEYS];
 };
 
@@ -196,9 +198,12 @@ static void on_fetched(void *arg, const void *response)
         if (sim_entries_of(&b, entries) != 1)
             continue;
         r->present[entries->serial] = true;
+        if (r->first == 0)
+            r->first = entries->serial;
         if (sim_consumer_drops(p, ended, entries) || sim_entry_is_marker(entries))
             continue;
         r->visible_sum = (r->visible_sum * 31 + entries->sum) * 31 + (uint64_t)entries->offset;
+        r->visible[entries->serial] = true;
         r->latest[entries->key] = entries->serial;
     }
     (void)kb_free(ended);
@@ -239,13 +244,17 @@ static void check_promises(struct sim_pair_load *l, const struct reading *primar
 {
     struct sim_pair *p = l->pair;
     struct reading *trash = tail != NULL ? read_replica(p, p->standby, tail, 1) : NULL;
+    /* A tail reaches into the common history only from a transaction that the seal has aborted. */
+    bool overlaps = trash != NULL && primary->present[trash->first] &&
+                    !primary->visible[trash->first];
     for (uint32_t serial = 1; serial <= p->m.serials; serial++) {
         bool trashed = trash != NULL && trash->present[serial];
         sim_check(&p->m.target.checks, SIM_CHECK_P35,
                   l->promises[serial] == UNACKNOWLEDGED || primary->present[serial] ||
                       (l->promises[serial] == MAY_DIVERGE && trashed),
                   "record %u is lost", serial);
-        sim_check(&p->m.target.checks, SIM_CHECK_P32, !trashed || !primary->present[serial],
+        sim_check(&p->m.target.checks, SIM_CHECK_P32,
+                  overlaps || !trashed || !primary->present[serial],
                   "record %u of the common history is in the trash", serial);
         l->promises[serial] = primary->present[serial] ? KEPT : UNACKNOWLEDGED;
     }

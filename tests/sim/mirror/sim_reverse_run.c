@@ -181,7 +181,7 @@ static bool take_over_topics(struct sim_pair *p)
         if (!old[t].topic->fenced)
             continue;
         struct kc_reversal plan = kc_reversal_plan(&p->arena, &old[t], &copy[t],
-                                                   sim_world_wall_ms(p->m.world));
+                                                   sim_world_wall_ms(p->m.world), 0);
         sim_world_note(p->m.world, "%s keeps %" PRId64 " and trashes %" PRId64 " offsets",
                        sim_pair_topics[t], plan.kept, plan.trashed);
         sim_check(&p->m.target.checks, SIM_CHECK_P38, t > 0 || plan.replaced == NULL,

@@ -15,6 +15,7 @@ static size_t records; /* of the last request */
 
 /* The source has the epochs 0 and 2, and its copy failed over at offset 80. */
 static int32_t source_epochs[2];
+static int64_t purged_ms;
 static Kvorum__MirrorLog source, copy;
 
 static const struct meta_topic *topic(void)
@@ -68,7 +69,7 @@ static struct kc_reversal plan(void)
                                    .source_topic_id = old.topic_id};
     const struct kc_topic_logs a = merge(&old, &logs[0]);
     const struct kc_topic_logs b = merge(&new, &logs[1]);
-    return kc_reversal_plan(&arena, &a, &b, 77);
+    return kc_reversal_plan(&arena, &a, &b, 77, purged_ms);
 }
 
 static int16_t carry_out(void)
@@ -91,6 +92,7 @@ static void setup(void)
     Kvorum__MirrorSettings s = {
         .source = kc_str("b:1"), .source_cluster_id = kc_str("b"), .reverses_ms = 5};
     source_epochs[1] = 2;
+    purged_ms = 0;
     source = (Kvorum__MirrorLog){.has_leader_epoch = 1, .replicas = 1, .end = 100, .epochs = &own};
     copy = (Kvorum__MirrorLog){.has_leader_epoch = 1,
                                .end = 85,
@@ -126,6 +128,35 @@ START_TEST(plan__ends_the_common_history_where_the_epochs_part)
     source_epochs[1] = 3; /* an unclean election */
     ck_assert_int_eq(plan().kept, 50);
     ck_assert_int_eq(plan().rewind.complete_as_of_ms, 0);
+    teardown();
+}
+END_TEST
+
+START_TEST(plan__begins_the_tail_at_the_first_open_transaction)
+{
+    setup();
+    copy.has_stable_end = 1;
+    ck_assert_int_eq(plan().kept, 70);
+    ck_assert_int_eq(plan().common_ends[0], 80);
+    ck_assert_int_eq(plan().rewind.complete_as_of_ms, 77);
+    copy.start = 71;
+    ck_assert_ptr_nonnull(plan().replaced);
+    source.end = 80;
+    ck_assert_int_eq(plan().trashed, 0);
+    teardown();
+}
+END_TEST
+
+START_TEST(plan__replaces_a_topic_that_may_miss_tombstones)
+{
+    setup();
+    copy.compacted_below = 81;
+    purged_ms = 77;
+    ck_assert_ptr_null(plan().replaced);
+    purged_ms++;
+    ck_assert_ptr_nonnull(plan().replaced);
+    copy.compacted_below--;
+    ck_assert_ptr_null(plan().replaced);
     teardown();
 }
 END_TEST
@@ -210,6 +241,8 @@ START_TEST(rewind__replaces_a_topic_only_through_the_trash)
 END_TEST
 
 UNIT_MAIN("metadata_reverse", plan__ends_the_common_history_where_the_epochs_part,
+          plan__begins_the_tail_at_the_first_open_transaction,
+          plan__replaces_a_topic_that_may_miss_tombstones,
           plan__replaces_what_a_truncation_would_spoil, fence__lasts_while_the_mirror_prepares,
           rewind__makes_a_copy_and_a_topic_in_the_trash_once,
           rewind__replaces_a_topic_only_through_the_trash)

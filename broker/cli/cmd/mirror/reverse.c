@@ -4,7 +4,7 @@
  * 1. There: create the new mirror, which prepares, and fence the topics.
  * 2. Here: promote, unless the mirror was failed over.
  * 3. There: delete the groups, make each topic a copy, and start the new mirror.
- * 4. Here: retire the old mirror. */
+ * 4. Here: retire the old mirror. Wait until the new one has copied the groups. */
 #include "broker/cli/cmd/mirror/reverse.h"
 
 #include <stdlib.h>
@@ -215,7 +215,9 @@ static int look_at_copy(void *arg, struct kb_buf *ret_why)
         return CLI_FAILED;
     }
     if (cli_mirror_error(m) == NULL)
-        return p.unreported + p.stale == 0 && is_proved(m) ? CLI_OK : CLI_WAITING;
+        return p.unreported + p.stale == 0 && is_proved(m)
+                   ? cli_reversal_look_at_offsets(r, ret_why)
+                   : CLI_WAITING;
     kb_buf_printf(ret_why, ": %s", cli_mirror_text(r->here, kw_str_of(cli_mirror_error(m))));
     return CLI_WAITING;
 }
@@ -368,6 +370,7 @@ static int connect_there(struct cli_mirror_run *here)
     if (options->source_config != NULL)
         (void)cli_security_free(args.security);
     json_decref(r.groups);
+    json_decref(r.offsets);
     json_decref(r.left_out);
     kb_arena_release(&r.arena);
     return code;

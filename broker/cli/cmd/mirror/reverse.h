@@ -24,6 +24,8 @@ struct cli_reversal {
     struct cli_reversed_topic *topics; /* in it, in the order of here->mirror->topics */
     json_t *groups;                    /* the names of those to delete there */
     json_t *left_out;                  /* from "KIND NAME" to {"kind", "name", "reason"} */
+    json_t *offsets;                   /* that the new mirror must copy; NULL until they are read */
+    uint64_t offsets_ms;               /* when they were read */
 };
 
 /* ---- reverse_plan.c ---- */
@@ -47,9 +49,18 @@ int cli_reversal_check_losses(struct cli_reversal *r);
 
 /* ---- reverse_groups.c ---- */
 
+struct cli_group;
+/* The selected groups of one side, for cli_groups_free. */
+int cli_reversal_load_groups(const struct cli_reversal *r, struct cli_mirror_run *side,
+                             struct kb_arena *arena, struct cli_group **ret, size_t *ret_count);
 /* Fills r->groups, by the last survey. Fails if a group that stays would later skip records. */
 int cli_reversal_find_groups(struct cli_reversal *r);
 /* Empties it. */
 int cli_reversal_delete_groups(void *arg, struct kb_buf *ret_why);
+
+/* ---- reverse_offsets.c ---- */
+
+/* r->there->mirror is the new mirror, just reloaded. Replaces the text in ret_why. */
+int cli_reversal_look_at_offsets(struct cli_reversal *r, struct kb_buf *ret_why);
 
 #endif

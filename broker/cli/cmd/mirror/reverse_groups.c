@@ -11,7 +11,7 @@ static bool is_diverged(const struct cli_reversed_topic *t, const struct cli_gro
         return row->committed > t->here.partitions[row->partition].leader->copied_end;
     return (size_t)row->partition < plan->n_partitions &&
            plan->partitions[row->partition]->tail > 0 &&
-           row->committed > plan->partitions[row->partition]->offset;
+           row->committed > t->plan.common_ends[row->partition];
 }
 
 /* `topics` maps names to indexes in r->topics. False if the group stops the reversal. */
@@ -53,6 +53,26 @@ static bool consider(struct cli_reversal *r, const json_t *topics, const struct 
     return false;
 }
 
+int cli_reversal_load_groups(const struct cli_reversal *r, struct cli_mirror_run *side,
+                             struct kb_arena *arena, struct cli_group **ret, size_t *ret_count)
+{
+    struct cli_listed_group *listed = NULL;
+    size_t count = 0;
+    size_t selected = 0;
+    cli_client_renew(&side->client);
+    int code = cli_groups_list(&side->client, arena, &listed, &count);
+    if (code != CLI_OK)
+        return code;
+    for (size_t i = 0; i < count; i++) {
+        if (cli_reversal_selects(r->settings->groups, r->settings->exclude_groups,
+                                 listed[i].group->group_id))
+            listed[selected++] = listed[i];
+    }
+    *ret = cli_groups_load(&side->client, arena, listed, selected, false);
+    *ret_count = selected;
+    return CLI_OK;
+}
+
 int cli_reversal_find_groups(struct cli_reversal *r)
 {
     struct cli_listed_group *listed = NULL;
@@ -66,20 +86,13 @@ int cli_reversal_find_groups(struct cli_reversal *r)
                                           json_integer((json_int_t)i));
     (void)json_array_clear(r->groups);
     cli_client_renew(&r->here->client);
-    cli_client_renew(&r->there->client);
     int code = cli_groups_list(&r->here->client, &r->arena, &listed, &count);
     for (size_t i = 0; i < count; i++)
         (void)json_object_set_new_nocheck(here, cli_mirror_text(r->here, listed[i].group->group_id),
                                           json_true());
+    struct cli_group *groups = NULL;
     if (code == CLI_OK)
-        code = cli_groups_list(&r->there->client, &r->arena, &listed, &count);
-    for (size_t i = 0; code == CLI_OK && i < count; i++) {
-        if (cli_reversal_selects(r->settings->groups, r->settings->exclude_groups,
-                                 listed[i].group->group_id))
-            listed[selected++] = listed[i];
-    }
-    struct cli_group *groups = cli_groups_load(&r->there->client, &r->arena, listed, selected,
-                                               false);
+        code = cli_reversal_load_groups(r, r->there, &r->arena, &groups, &selected);
     for (size_t i = 0; code == CLI_OK && i < selected; i++) {
         const char *name = cli_mirror_text(r->here, groups[i].id);
         if (groups[i].result == 0) {

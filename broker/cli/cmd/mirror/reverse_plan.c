@@ -2,6 +2,7 @@
 #include <sys/param.h>
 
 #include "broker/cli/cmd/mirror/reverse.h"
+#include "broker/cli/cmd/topic.h"
 
 enum { LOGS_MS = 10000 };
 
@@ -83,9 +84,39 @@ static int survey_some(struct cli_reversal *r, size_t first)
     return code == CLI_OK ? read_logs(r, r->here, &names, first) : code;
 }
 
+/* Lowers *retention_ms to the topic's delete.retention.ms, if that side compacts it. */
+static int read_retention(struct cli_mirror_run *side, const struct kc_topic_logs *logs,
+                          int64_t *retention_ms)
+{
+    const struct kw_describe_configs_response_result *all = NULL;
+    struct kb_arena arena;
+    bool compacted = false;
+    for (size_t i = 0; logs->complete && i < logs->topic->partitions; i++)
+        compacted |= logs->partitions[i].leader->compacted;
+    if (!compacted)
+        return CLI_OK;
+    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    cli_client_renew(&side->client);
+    int code = cli_topic_configs(&side->client, &arena,
+                                 cli_mirror_text(side, kw_str_of(logs->topic->name)), &all);
+    if (code == CLI_OK) {
+        const struct kw_describe_configs_response_config *policy =
+            cli_config_find(all, "cleanup.policy");
+        const struct kw_describe_configs_response_config *limit =
+            cli_config_find(all, "delete.retention.ms");
+        int64_t ms = 0;
+        if (policy != NULL && limit != NULL &&
+            strstr(cli_mirror_text(side, policy->value), "compact") != NULL &&
+            cli_parse_number(cli_mirror_text(side, limit->value), 0, INT64_MAX, &ms))
+            *retention_ms = MIN(*retention_ms, ms);
+    }
+    kb_arena_release(&arena);
+    return code;
+}
+
 /* Returns what it waits for, or NULL. */
 static const char *plan_topic(struct cli_reversal *r, struct cli_reversed_topic *t,
-                              const Kvorum__MirrorTopicStatus *status)
+                              const Kvorum__MirrorTopicStatus *status, int64_t retention_ms)
 {
     if (!t->here.complete || t->here.topic->partitions == 0)
         return "has a partition without a leader here";
@@ -99,7 +130,8 @@ static const char *plan_topic(struct cli_reversal *r, struct cli_reversed_topic 
     if (r->fences && !t->there.topic->fenced)
         return "still accepts writes on the old primary";
     if (!t->here.topic->read_only)
-        t->plan = kc_reversal_plan(&r->arena, &t->there, &t->here, status->state_ms);
+        t->plan = kc_reversal_plan(&r->arena, &t->there, &t->here, status->state_ms,
+                                   cli_wall_ms() - retention_ms);
     return r->arena.failed ? "has too many partitions" : NULL;
 }
 
@@ -121,7 +153,12 @@ int cli_reversal_survey(void *arg, struct kb_buf *ret_why)
     for (size_t i = 0; i < m->n_topics && code == CLI_OK; i += KC_REVERSAL_NAMES_MAX)
         code = survey_some(r, i);
     for (size_t i = 0; i < m->n_topics && code == CLI_OK; i++) {
-        const char *why = plan_topic(r, &r->topics[i], m->topics[i]);
+        struct cli_reversed_topic *t = &r->topics[i];
+        int64_t retention_ms = INT64_MAX;
+        code = read_retention(r->here, &t->here, &retention_ms);
+        if (code == CLI_OK)
+            code = read_retention(r->there, &t->there, &retention_ms);
+        const char *why = code == CLI_OK ? plan_topic(r, t, m->topics[i], retention_ms) : NULL;
         if (why == NULL)
             continue;
         kb_buf_printf(ret_why, "waiting: topic %s %s",
@@ -229,8 +266,7 @@ json_t *cli_reversal_rows(const struct cli_reversal *r)
         const struct kc_reversal *p = &r->topics[i].plan;
         bool known = p->rewind.has_topic_id;
         const char *reason = p->cuts_transaction
-                                 ? "aborted transactions may have committed there, and their "
-                                   "copied records do not go to the trash"
+                                 ? "transactions that the failover aborted may have committed there"
                                  : p->replaced;
         cli_row_add(rows, "{s:o, s:s, s:o, s:I, s:o, s:o}", "name",
                     cli_text_json(m->topics[i]->name), "action", action_of(&r->topics[i]),
@@ -257,6 +293,6 @@ void cli_reversal_print(const struct cli_reversal *r, json_t *rows)
             r->there->args->bootstrap, r->settings->source);
     cli_rows_print(args, json_incref(rows), columns);
     for (size_t i = 0; i < json_array_size(r->groups); i++)
-        cli_say(args, "group %s: it is deleted there, and gets any offsets that it has here",
+        cli_say(args, "group %s: the old primary replaces its offsets with this cluster's",
                 json_string_value(json_array_get(r->groups, i)));
 }
