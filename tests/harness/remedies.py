@@ -30,6 +30,8 @@ REMEDIES = {
         "an old feature level": "upgrade/test_first_release.py::test_rolling"},
     "group reset": {
         "offsets beyond the end": "recovery/test_remedies.py::test_an_unclean_election_comes_after_starting_the_node_and_keeps_the_tail"},
+    "group rm-offsets": {
+        "the source has deleted them": "mirror/test_groups.py::test_verify_names_offsets_that_the_source_deleted"},
     "group rm": {
         "a mirror skips the group": "mirror/test_groups.py::test_the_check_names_what_it_leaves_behind"},
     "leader elect": {

@@ -84,6 +84,45 @@ def test_offsets_wait_for_a_halted_partition(mirror, source, target):
     wait_offset(target, "app", 30)
 
 
+def test_a_forced_promotion_skips_no_input(mirror, source, target):
+    begin(mirror, source)
+    mirror("pause")
+    mirror.wait("it is paused", lambda status: status["state"] == "paused")
+    fill(source, "out", range(10, 30))
+    delete_records(source, "out", 15)
+    commit(source, "app", "in", 30)
+    mirror("resume")
+    mirror.wait("a halt", lambda status: status["state"] == "halted")
+    done = mirror.admin.run("mirror", "promote", mirror.name, "--yes", "--force")
+    assert committed(target, "app") == [len(values(target, "out"))] == [10]
+    assert "all groups keep the last offsets for which the copy was complete" in done.stderr
+
+
+def test_verify_names_offsets_that_the_source_deleted(new_cluster, source):
+    target = new_cluster(3, layout="separate-mtls")
+    mirror = Mirror(target, source.bootstrap())
+    begin(mirror, source)
+    commit(source, "app", "out", 3)
+    commit(source, "gone", "in", 5)
+    Application(source, "in", "queue").to_coordinator(GROUP, "AlterShareGroupOffsets", group_id="queue", topics=[
+        {"topic_name": "in", "partitions": [{"partition_index": 0, "start_offset": 1}]}])
+    wait_until("all is copied", lambda: mirror.admin.run("mirror", "verify", mirror.name, code=None).returncode == 0)
+    mirror("pause")    # so that verify does not wait
+    admin_of(source)("group", "rm", "gone", "--yes")
+    assert "not compared: group gone, which the source does not list" in mirror("verify")
+    for group, offset in ("app", 10), ("queue", 1):
+        admin_of(source)("group", "rm-offsets", group, "in", "--yes")
+        shown = mirror("verify", code=1)
+        assert f"{group}: its offset of in-0 is none on the source, and {offset} here" in shown
+        assert "gone" not in mirror("verify", "--topics", "out")
+        mirror.admin(*advised(shown, "group rm-offsets", GROUP=group, TOPIC="in").split()[1:], "--yes")
+    mirror.admin("group", "rm", "gone", "--yes")
+    mirror("resume")
+    commit(source, "app", "out", 4)
+    wait_offset(target, "app", 4)
+    assert "gone" not in mirror("verify")
+
+
 @pytest.mark.long
 def test_a_dropped_group_expires(new_cluster, source):
     target = new_cluster(settings={"offsets.retention.minutes": 1, "offsets.retention.check.interval.ms": 500})

@@ -174,12 +174,37 @@ static void describe_denials(struct node_request *rq, const struct meta_mirror *
     }
 }
 
+/* They follow the other groups, without a reason. An entry without a name stands for any others. */
+static void add_dropped(struct node_request *rq, const struct mirror_inventory_result *r,
+                        Kvorum__MirrorInventoryResponse *ret)
+{
+    size_t count = 0;
+    Kvorum__MirrorSyncStatus__Group **dropped = describe_groups(rq, &r->dropped, &count);
+    Kvorum__MirrorSyncStatus__Group *others = kb_arena_new(&rq->arena,
+                                                           Kvorum__MirrorSyncStatus__Group);
+    Kvorum__MirrorSyncStatus__Group **all = kb_arena_calloc(&rq->arena, ret->n_groups + count + 1,
+                                                            sizeof(void *));
+    if (rq->arena.failed)
+        return;
+    for (size_t i = 0; i < ret->n_groups; i++)
+        all[i] = ret->groups[i];
+    ret->groups = all;
+    for (size_t i = 0; i < count; i++) {
+        dropped[i]->reason = NULL;
+        all[ret->n_groups++] = dropped[i];
+    }
+    kvorum__mirror_sync_status__group__init(others);
+    if (r->may_lack_dropped || count < r->dropped.total)
+        all[ret->n_groups++] = others;
+}
+
 static void on_inventory(void *arg, const struct mirror_inventory_result *r)
 {
     struct node_request *rq = arg;
     Kvorum__MirrorSourceResponse response = KVORUM__MIRROR_SOURCE_RESPONSE__INIT;
     Kvorum__MirrorInventoryResponse found = KVORUM__MIRROR_INVENTORY_RESPONSE__INIT;
     found.groups = describe_groups(rq, &r->groups, &found.n_groups);
+    add_dropped(rq, r, &found);
     found.topics = describe_topics(rq, &r->topics, &found.n_topics);
     found.has_topics_count = found.has_groups_count = response.has_error = true;
     found.topics_count = r->topics.total;

@@ -113,7 +113,15 @@ static void copy_offsets(struct node *n, const Kvorum__MirrorPeerRequest *q, str
     coord_commit(s, &fx, on_committed, c);
 }
 
-/* Adds nothing after an error. */
+static Kvorum__MirrorOffsets *add_entry(struct kb_arena *arena, Kvorum__MirrorPeerResponse *ret)
+{
+    Kvorum__MirrorOffsets *o = kb_arena_new(arena, Kvorum__MirrorOffsets);
+    kvorum__mirror_offsets__init(o);
+    *NODE_PUSH(arena, ret->high_watermarks, ret->n_high_watermarks) = o;
+    return o;
+}
+
+/* Adds nothing after an error. ../mirror/SYNC.md describes the response. */
 static void add_group_offsets(struct node *n, const Kvorum__MirrorGroup *asked,
                               struct kb_arena *arena, Kvorum__MirrorPeerResponse *ret)
 {
@@ -136,6 +144,54 @@ static void add_group_offsets(struct node *n, const Kvorum__MirrorGroup *asked,
             *NODE_PUSH(arena, ret->group_offsets,
                        ret->n_group_offsets) = r.topics[i].partitions[k].committed_offset;
     }
+    q.topics_count = -1;
+    if (group_shard_fetch(coord_machine(s), &q, true, arena, &r) < 0)
+        return;
+    for (int32_t i = 0; i < r.topics_count; i++) {
+        Kvorum__MirrorOffsets *o = add_entry(arena, ret);
+        o->has_topic_id = true;
+        o->topic_id = kc_uuid_field(&r.topics[i].topic_id);
+        for (int32_t k = 0; k < r.topics[i].partitions_count; k++) {
+            const struct kw_offset_fetch_response_group_topic_partition *p =
+                &r.topics[i].partitions[k];
+            *NODE_PUSH(arena, o->partitions, o->n_partitions) = p->partition_index;
+            *NODE_PUSH(arena, o->offsets, o->n_offsets) = p->committed_offset;
+        }
+    }
+    *NODE_PUSH(arena, ret->group_errors, ret->n_group_errors) = KW_NONE;
+}
+
+/* NULL unless it is loaded here. */
+static struct coord_shard *shard_at(struct node *n, int32_t index)
+{
+    const struct meta_topic *topic = meta_image_topic(n->image, NODE_OFFSETS_TOPIC);
+    struct coord_shard *s = topic != NULL
+                                ? node_partition_shard(node_partition_find(n, &topic->id, index))
+                                : NULL;
+    return s != NULL && coord_machine(s) != NULL ? s : NULL;
+}
+
+static void add_group_ids(const struct coord_shard *s, struct kb_arena *arena,
+                          Kvorum__MirrorPeerResponse *ret)
+{
+    const struct kw_list_groups_request all = {0};
+    struct kw_list_groups_response_group *groups = NULL;
+    int32_t count = 0;
+    size_t size_bytes = 0;
+    if (s == NULL || group_shard_list(coord_machine(s), &all, arena, &groups, &count) < 0)
+        return;
+    Kvorum__MirrorOffsets *others = add_entry(arena, ret);
+    Kvorum__MirrorOffsets *shares = add_entry(arena, ret);
+    for (int32_t i = 0; i < count; i++) {
+        Kvorum__MirrorOffsets *o = kw_str_is(groups[i].group_type, "share") ? shares : others;
+        struct kw_str id = groups[i].group_id;
+        size_bytes += (size_t)id.size;
+        if (size_bytes > IMPORT_REQUEST_BYTES)
+            return;
+        *NODE_PUSH(arena, o->metadata, o->n_metadata) =
+            (ProtobufCBinaryData){(size_t)id.size, (uint8_t *)kc_str(id.data)};
+    }
+    *NODE_PUSH(arena, ret->group_errors, ret->n_group_errors) = KW_NONE;
 }
 
 struct listed_mirror {
@@ -158,13 +214,10 @@ static void expire_share(void *arg, struct kw_str id)
 
 static void take_listing(struct node *n, const Kvorum__MirrorListing *from)
 {
-    const struct meta_topic *topic = meta_image_topic(n->image, NODE_OFFSETS_TOPIC);
-    struct coord_shard *s =
-        topic != NULL ? node_partition_shard(node_partition_find(n, &topic->id, from->shard))
-                      : NULL;
+    struct coord_shard *s = shard_at(n, from->shard);
     struct listed_mirror m = {n, from->mirror_id};
     struct coord_effects fx;
-    if (s == NULL || coord_machine(s) == NULL || !coord_is_writable(s))
+    if (s == NULL || !coord_is_writable(s))
         return;
     coord_effects_init(&fx);
     group_shard_follow_listing(
@@ -218,13 +271,16 @@ void import_serve(struct node *n, const struct node_message *msg, import_describ
     if (q->n_groups > 0) {
         copy_offsets(n, q, &arena, &msg->reply);
     } else {
-        response.high_watermarks = q->high_watermarks;
-        response.n_high_watermarks = q->n_high_watermarks;
-        for (size_t i = 0; i < q->n_high_watermarks; i++)
+        for (size_t i = 0; i < q->n_high_watermarks; i++) {
             describe(n, &arena, q->high_watermarks[i]);
+            *NODE_PUSH(&arena, response.high_watermarks,
+                       response.n_high_watermarks) = q->high_watermarks[i];
+        }
         if (q->read_group != NULL)
             add_group_offsets(n, q->read_group, &arena, &response);
-        if (q->listing != NULL && is_from_poller(n, q, msg->reply.peer_id))
+        if (q->listing != NULL && q->probe)
+            add_group_ids(shard_at(n, q->listing->shard), &arena, &response);
+        else if (q->listing != NULL && is_from_poller(n, q, msg->reply.peer_id))
             take_listing(n, q->listing);
         if (q->free_space)
             add_free_space(n, &response);

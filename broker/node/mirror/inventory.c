@@ -3,11 +3,13 @@
 #include "broker/node/mirror/inventory.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "broker/node/coord/group.h"
 #include "broker/node/mirror/sync_private.h"
 #include "broker/node/share/admin_task.h"
 #include "broker/node/share/share.h"
+#include "coordinator/groups/text.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/mutant.h"
 
@@ -25,6 +27,7 @@ struct compared_group {
     struct offset *offsets; /* in the scratch arena */
     size_t offsets_count;
     uint64_t goal; /* the lowest sum of its offsets that the source has reported */
+    bool dropped;  /* only this cluster lists it */
     bool passed;
 };
 
@@ -35,6 +38,7 @@ struct mirror_inventory {
     struct sync_survey survey; /* the selected topics have a copy, with the id copy_id */
     struct kb_regex *narrowed;
     struct compared_group *groups;
+    size_t source_groups; /* the first of survey.groups, by id; the dropped ones follow */
     size_t next;
     struct mirror_inventory_result result;
 };
@@ -53,6 +57,7 @@ void node_mirror_inventory_cancel(struct mirror_inventory *v)
     (void)kb_regex_free(v->narrowed);
     sync_notes_release(&v->result.topics);
     sync_notes_release(&v->result.groups);
+    sync_notes_release(&v->result.dropped);
     (void)kb_free(v);
 }
 
@@ -80,18 +85,60 @@ static void note_group(const struct compared_group *g, const char *reason)
     sync_note(&g->inventory->result.groups, g->listed->id, reason, false);
 }
 
+static void note_unavailable(struct compared_group *g, const char *reason)
+{
+    if (g->dropped)
+        g->passed = g->inventory->result.may_lack_dropped = true;
+    else
+        note_group(g, reason);
+}
+
+static const char *offset_text(struct kb_arena *arena, int64_t offset)
+{
+    return offset < 0 ? "none" : kb_arena_printf(arena, "%" PRId64, offset);
+}
+
 static void note_offset(const struct compared_group *g, const struct offset *o, const char *remark)
 {
     struct kb_arena *arena = &g->inventory->task.scratch;
-    const char *local = o->local < 0 ? "none" : kb_arena_printf(arena, "%" PRId64, o->local);
     if (!g->inventory->caller.may_describe(g->inventory->caller.arg, KW_ACL_TOPIC,
                                            kw_str_of(o->topic->name))) {
         note_group(g, "its offsets differ for a topic that you may not describe");
         return;
     }
-    note_group(g, kb_arena_printf(arena,
-                                  "its offset of %s-%d is %" PRId64 " on the source, and %s here%s",
-                                  o->topic->name, o->partition, o->source, local, remark));
+    note_group(g, kb_arena_printf(arena, "its offset of %s-%d is %s on the source, and %s here%s",
+                                  o->topic->name, o->partition, offset_text(arena, o->source),
+                                  offset_text(arena, o->local), remark));
+}
+
+static int offset_order(const void *left, const void *right)
+{
+    const struct offset *a = left;
+    const struct offset *b = right;
+    return a->topic != b->topic ? strcmp(a->topic->name, b->topic->name)
+                                : (a->partition > b->partition) - (a->partition < b->partition);
+}
+
+/* Notes the group and returns true if the source lacks this offset of a read-only copy. */
+static bool note_if_left_over(struct compared_group *g, const struct kb_uuid *topic_id,
+                              int32_t partition, int64_t local)
+{
+    struct mirror_inventory *v = g->inventory;
+    const struct meta_topic *copy = meta_image_topic_by_id(v->task.node->image, topic_id);
+    if (local < 0 || copy == NULL || !meta_topic_is_copying(copy))
+        return false;
+    const struct offset o = {sync_find_topic(&v->survey, kw_str_of(copy->name)), partition, -1,
+                             local};
+    if (o.topic == NULL || !o.topic->selected ||
+        (g->offsets_count > 0 &&
+         bsearch(&o, g->offsets, g->offsets_count, sizeof(o), offset_order) != NULL))
+        return false;
+    g->passed = g->dropped;
+    if (g->dropped)
+        sync_note(&v->result.dropped, g->listed->id, "", false);
+    else
+        note_offset(g, &o, ". Delete it here too: kvorum group rm-offsets GROUP TOPIC");
+    return true;
 }
 
 static void compare_group(struct compared_group *g)
@@ -99,6 +146,10 @@ static void compare_group(struct compared_group *g)
     const struct meta_image *image = g->inventory->task.node->image;
     const struct offset *behind = NULL;
     uint64_t sum = 0;
+    if (g->offsets_count == 0) {
+        g->passed = true;
+        return;
+    }
     for (const struct offset *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
         const struct sync_partition *bounds = &o->topic->partitions[o->partition];
         const struct meta_partition *p =
@@ -134,12 +185,21 @@ static void on_local_offsets(struct node_task *t, void *arg, const Kvorum__Mirro
 {
     struct compared_group *g = arg;
     (void)t;
-    if (r == NULL || r->n_group_offsets != g->offsets_count) {
-        note_group(g, "its coordinator here is not available");
+    if (import_group_error(r, 0, 1) != KW_NONE || r->n_group_offsets != g->offsets_count) {
+        note_unavailable(g, "its coordinator here is not available");
         return;
     }
     for (size_t i = 0; i < g->offsets_count; i++)
         g->offsets[i].local = r->group_offsets[i];
+    for (size_t i = 0; i < r->n_high_watermarks; i++) {
+        const Kvorum__MirrorOffsets *all = r->high_watermarks[i];
+        struct kb_uuid id = {0};
+        (void)kc_uuid_get(all->has_topic_id, &all->topic_id, &id);
+        for (size_t k = 0; k < all->n_partitions && k < all->n_offsets; k++) {
+            if (note_if_left_over(g, &id, all->partitions[k], all->offsets[k]))
+                return;
+        }
+    }
     compare_group(g);
 }
 
@@ -148,11 +208,15 @@ static void on_local_starts(void *arg, enum kw_error error, const struct node_sh
 {
     struct compared_group *g = arg;
     if (error != KW_NONE) {
-        note_group(g, "its share coordinator here is not available");
+        note_unavailable(g, "its share coordinator here is not available");
         return;
     }
-    for (struct offset *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
-        for (size_t i = 0; i < summary_count; i++) {
+    for (size_t i = 0; i < summary_count; i++) {
+        if (note_if_left_over(g, &summary[i].topic_id, summary[i].partition,
+                              summary[i].start_offset))
+            return;
+        for (size_t k = 0; k < g->offsets_count; k++) {
+            struct offset *o = &g->offsets[k];
             if (summary[i].partition == o->partition &&
                 kb_uuid_equal(&summary[i].topic_id, &o->topic->copy_id))
                 o->local = summary[i].start_offset;
@@ -167,7 +231,10 @@ static void read_local(struct node_task *t, struct compared_group *g)
     const struct meta_partition *home = coord_partition_of(t->node, &coord_groups, g->listed->id);
     uint64_t sum = 0;
     import_add_group(&q, &t->scratch, g->listed->id, false);
-    for (const struct offset *o = g->offsets; o < g->offsets + g->offsets_count; o++) {
+    if (g->offsets_count > 1)
+        qsort(g->offsets, g->offsets_count, sizeof(g->offsets[0]), offset_order);
+    for (size_t i = 0; i < g->offsets_count; i++) {
+        const struct offset *o = &g->offsets[i];
         import_add_offset(
             &q, &t->scratch,
             (struct import_offset){.topic_id = &o->topic->copy_id, .partition = o->partition});
@@ -245,10 +312,8 @@ static void on_source_offsets(struct node_task *t, void *arg, struct mirror_resp
     if (error != KW_NONE)
         note_group(g, kb_arena_printf(&t->scratch, "its offsets cannot be read on the source: %s",
                                       kw_error_name((enum kw_error)error)));
-    else if (g->offsets_count > 0)
-        read_local(t, g);
     else
-        g->passed = true;
+        read_local(t, g);
 }
 
 static struct sync_request offsets_request(struct kb_arena *arena, const struct sync_group *g)
@@ -277,8 +342,11 @@ static void read_groups(struct node_task *t)
         struct compared_group *g = &v->groups[v->next++];
         if (g->passed)
             continue;
-        sync_ask_source(t, &v->survey.client, offsets_request(&t->scratch, g->listed),
-                        on_source_offsets, g);
+        if (g->dropped)
+            read_local(t, g);
+        else
+            sync_ask_source(t, &v->survey.client, offsets_request(&t->scratch, g->listed),
+                            on_source_offsets, g);
         asked++;
     }
     if (asked > 0) {
@@ -293,16 +361,63 @@ static void read_groups(struct node_task *t)
     }
 }
 
-static void after_groups_listed(struct node_task *t)
+static void compare_groups(struct node_task *t)
 {
     struct mirror_inventory *v = inventory_of(t);
     if (v->survey.groups_problem != NULL)
         node_task_error(t, "%s", v->survey.groups_problem);
     v->groups = kb_arena_new_array(&t->arena, struct compared_group, v->survey.groups_count);
     for (size_t i = 0; i < v->survey.groups_count; i++)
-        v->groups[i] = (struct compared_group){
-            .inventory = v, .listed = &v->survey.groups[i], .goal = UINT64_MAX};
+        v->groups[i] = (struct compared_group){.inventory = v,
+                                               .listed = &v->survey.groups[i],
+                                               .goal = UINT64_MAX,
+                                               .dropped = i >= v->source_groups};
     read_groups(t);
+}
+
+/* ---- groups that only this cluster has ---- */
+
+static int group_order(const void *a, const void *b)
+{
+    return kw_str_compare(((const struct sync_group *)a)->id, ((const struct sync_group *)b)->id);
+}
+
+static void on_local_groups(struct node_task *t, void *arg, const Kvorum__MirrorPeerResponse *r)
+{
+    struct mirror_inventory *v = arg;
+    struct sync_survey *s = &v->survey;
+    v->result.may_lack_dropped |= import_group_error(r, 0, 1) != KW_NONE;
+    for (size_t i = 0; r != NULL && i < r->n_high_watermarks; i++) {
+        for (size_t k = 0; k < r->high_watermarks[i]->n_metadata; k++) {
+            struct sync_group g = {.id = import_str_of(&r->high_watermarks[i]->metadata[k]),
+                                   .share = i == 1};
+            if (!sync_selects_group(s, g.id) ||
+                (v->source_groups > 0 &&
+                 bsearch(&g, s->groups, v->source_groups, sizeof(g), group_order) != NULL))
+                continue;
+            g.id.data = kb_arena_strndup(&t->arena, g.id.data, (size_t)g.id.size);
+            *NODE_PUSH(&t->arena, s->groups, s->groups_count) = g;
+        }
+    }
+}
+
+static void after_groups_listed(struct node_task *t)
+{
+    struct mirror_inventory *v = inventory_of(t);
+    const struct meta_topic *topic = meta_image_topic(t->node->image, NODE_OFFSETS_TOPIC);
+    v->source_groups = v->survey.groups_count;
+    if (v->source_groups > 1)
+        qsort(v->survey.groups, v->source_groups, sizeof(v->survey.groups[0]), group_order);
+    for (size_t i = 0;
+         v->result.has_compared_groups && topic != NULL && i < topic->partitions_count; i++) {
+        Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
+        Kvorum__MirrorListing listing = KVORUM__MIRROR_LISTING__INIT;
+        q.has_probe = q.probe = listing.has_shard = true;
+        q.listing = &listing;
+        listing.shard = (int32_t)i;
+        import_ask_broker(t, topic->partitions[i]->leader, &q, on_local_groups, v);
+    }
+    node_task_then(t, compare_groups);
 }
 
 /* ---- topics ---- */

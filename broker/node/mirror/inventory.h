@@ -12,6 +12,8 @@ struct mirror_inventory_result {
     enum kw_error error; /* with one, only message is valid */
     const char *message;
     struct mirror_notes topics, groups; /* that are missing or differ */
+    struct mirror_notes dropped;        /* groups with offsets here that the source does not list */
+    bool may_lack_dropped;              /* a coordinator here has not reported all of its groups */
     bool has_compared_groups;
     uint32_t compared_groups;
 };

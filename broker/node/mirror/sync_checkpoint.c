@@ -19,6 +19,7 @@ struct sync_checkpoint {
     uint32_t witnessed[WITNESSES_MAX];
     size_t witnesses_count;
     bool complete;                /* all ends are known */
+    bool is_final;                /* due for the promoting topics, even if others lag */
     const char *topic, *obstacle; /* why it cannot be applied in this poll; topic may be NULL */
     node_step_fn *then;
 };
@@ -198,10 +199,25 @@ static void proceed(struct sync_poll *p, const struct sync_checkpoint *reached)
     node_task_then(&p->task, p->fresh->then);
 }
 
+static bool has_halt(const struct sync_poll *p)
+{
+    for (size_t i = 0; i < p->survey.topics_count; i++) {
+        const struct meta_topic *copy = meta_image_topic_by_id(p->task.node->image,
+                                                               &p->survey.topics[i].copy_id);
+        for (size_t k = 0; copy != NULL && k < copy->partitions_count; k++) {
+            if (meta_mirror_halt(copy->partitions[k]) != NULL)
+                return true;
+        }
+    }
+    return false;
+}
+
 static void after_ends(struct node_task *t)
 {
     struct sync_poll *p = sync_poll_of(t);
     p->fresh->complete = is_complete(p, p->fresh);
+    /* A forced promotion gives up halted partitions, which may lack the results of any group. */
+    p->fresh->is_final = p->last_copy && !(sync_mirror(p)->forced && has_halt(p));
     /* No older offsets may follow those of a promotion. */
     if (p->poller->pending != NULL && (p->last_copy || is_obsolete(p->poller->pending, p->fresh)))
         drop_pending(p->poller);
@@ -297,7 +313,7 @@ struct import_offset sync_checkpoint_offset(const struct sync_poll *p, const str
 {
     const struct sync_partition *here = &o->topic->partitions[o->partition];
     struct import_offset to = {&o->topic->copy_id, o->partition, o->offset, o->metadata};
-    bool is_due = p->reached == p->fresh || (p->last_copy && o->topic->promoting) ||
+    bool is_due = p->reached == p->fresh || (p->fresh->is_final && o->topic->promoting) ||
                   o->offset <= here->copy_start;
     const struct sync_group_offset *old = is_due ? o : find_offset(p->reached, g, o);
     if (!is_due && (old == NULL || old->offset < here->copy_start)) {

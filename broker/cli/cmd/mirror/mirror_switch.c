@@ -8,6 +8,7 @@ enum { STRAGGLER_MS = 15000 }; /* for a broker in service that this command cann
 struct change {
     bool is_failover;
     bool has_offered_failover;
+    bool has_warned_of_offsets;
     bool was_stopped;        /* paused or halted, so the last known lag says nothing */
     uint64_t begun_index;    /* of metadata in which it had begun; 0 = not seen yet */
     uint64_t writable_index; /* likewise, in which it was finished */
@@ -84,6 +85,26 @@ static void offer_failover(struct cli_mirror_run *run)
     cli_progress_end(&change->line);
     cli_error("a promotion needs the source. If that is lost, use `kvorum mirror failover` "
               "instead, which gives up the records that are not copied yet");
+}
+
+/* A halt outside --topics counts too. */
+static void warn_of_offsets(struct cli_mirror_run *run)
+{
+    struct change *change = run->arg;
+    struct cli_copy_progress all = {0};
+    if (change->is_failover || !run->args->force || change->has_warned_of_offsets)
+        return;
+    for (size_t i = 0; i < run->mirror->n_topics; i++) {
+        const Kvorum__MirrorTopicStatus *t = run->mirror->topics[i];
+        for (size_t k = 0; t->state != CLI_COPY_WRITABLE && k < t->n_partitions; k++)
+            cli_copy_add(&all, t->partitions[k]);
+    }
+    if (all.halted == 0)
+        return;
+    change->has_warned_of_offsets = true;
+    cli_progress_end(&change->line);
+    cli_error("warning: a partition has halted, so all groups keep the last offsets for which the "
+              "copy was complete, as in a failover. Applications may repeat work");
 }
 
 static void print_skipped(struct cli_mirror_run *run)
@@ -274,6 +295,7 @@ static int look(void *arg, struct kb_buf *ret_why)
         return CLI_WAITING;
     }
     const struct tally n = tally_of(run);
+    warn_of_offsets(run);
     bool is_whole = run->topics == NULL;
     if (is_whole ? run->mirror->phase == CLI_MIRROR_ENDED && read_only(&n) == 0
                  : read_only(&n) == 0)
@@ -366,6 +388,7 @@ static int switch_over(struct cli_mirror_run *run)
     change->was_stopped = n.open.halted > 0 || (run->mirror->paused && n.open.partitions > 0);
     if (!args->json && (is_new || args->dry_run))
         print_plan(run, &n);
+    warn_of_offsets(run);
     if (args->dry_run || (is_new && !args->yes))
         cli_mirror_warn_of_switch(run);
     if (needs_all && n.open.halted > 0)

@@ -313,6 +313,18 @@ static void add_unnamed(struct verification *v, json_t *list, size_t count)
     (void)json_array_append_new(list, cli_mirror_reason_json(kw_str_null(), text));
 }
 
+static void leave_out_dropped(struct verification *v, const Kvorum__MirrorSyncStatus__Group *g)
+{
+    const char *text = "any other groups that only this cluster has";
+    if (g->has_name)
+        text = kb_arena_printf(
+            &v->run->arena,
+            "group %s, which the source does not list. Its offsets apply here until they expire. "
+            "To delete them now: kvorum group rm GROUP",
+            cli_mirror_text(v->run, cli_bytes_str(g->name)));
+    leave_out(v, NULL, text);
+}
+
 static void take_inventory(struct verification *v, const Kvorum__MirrorInventoryResponse *got)
 {
     v->inventory = (struct partition){.outcome = EQUAL};
@@ -322,7 +334,12 @@ static void take_inventory(struct verification *v, const Kvorum__MirrorInventory
             v->skipped,
             cli_mirror_reason_json(kw_str_of(got->topics[i]->name), got->topics[i]->reason));
     json_decref(v->groups);
-    v->groups = cli_mirror_groups_json(got->groups, got->n_groups);
+    size_t differing = 0;
+    while (differing < got->n_groups && got->groups[differing]->reason != NULL)
+        differing++;
+    v->groups = cli_mirror_groups_json(got->groups, differing);
+    for (size_t i = differing; i < got->n_groups; i++)
+        leave_out_dropped(v, got->groups[i]);
     add_unnamed(v, v->skipped, got->topics_count);
     add_unnamed(v, v->groups, got->groups_count);
     if (got->has_compared_groups)
