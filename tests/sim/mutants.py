@@ -30,10 +30,10 @@ TEST_CPU_S = 120  # of any of its processes; none is left spinning when its test
 
 
 def known_tests():
-    """Name of each unit and crash test -> its command."""
+    """Name of each unit, crash and simulator test -> its command."""
     need_build("build.ninja")
     told = subprocess.run(["meson", "introspect", "--tests", BUILD], capture_output=True, text=True, check=True)
-    return {t["name"]: t["cmd"] for t in json.loads(told.stdout) if any(s.endswith(("unit", "crash")) for s in t["suite"])}
+    return {t["name"]: t["cmd"] for t in json.loads(told.stdout) if any(s.endswith(("unit", "crash", "sim")) for s in t["suite"])}
 
 
 def limit_cpu():
