@@ -79,7 +79,12 @@ def test_a_secured_migration_with_a_broker_killed_on_each_side(new_cluster, benc
         broker.start()
     for cluster in source, target:
         admin_of(cluster).run("health", "--wait", timeout="60s")
+    # The open transaction could hold the group's results, so its offset waits.
+    wait_until("status says why", lambda: "open transaction" in mirror.admin("mirror", "status", "old"))
+    assert committed(target, "billing") == [0]
+    producer.end(False)
     assert "The copy equals the source" in copy.run("verify").out
+    producer.write("last")
 
     # The promotion outlasts a command that gives up, and waits for the producers and the open transaction.
     wait_until("promote times out", lambda: mirror.admin.run("mirror", "promote", "old", "--yes", timeout="1s", code=None),
