@@ -113,15 +113,7 @@ static void copy_offsets(struct node *n, const Kvorum__MirrorPeerRequest *q, str
     coord_commit(s, &fx, on_committed, c);
 }
 
-static Kvorum__MirrorOffsets *add_entry(struct kb_arena *arena, Kvorum__MirrorPeerResponse *ret)
-{
-    Kvorum__MirrorOffsets *o = kb_arena_new(arena, Kvorum__MirrorOffsets);
-    kvorum__mirror_offsets__init(o);
-    *NODE_PUSH(arena, ret->high_watermarks, ret->n_high_watermarks) = o;
-    return o;
-}
-
-/* Adds nothing after an error. ../mirror/SYNC.md describes the response. */
+/* Adds nothing after an error. */
 static void add_group_offsets(struct node *n, const Kvorum__MirrorGroup *asked,
                               struct kb_arena *arena, Kvorum__MirrorPeerResponse *ret)
 {
@@ -148,7 +140,9 @@ static void add_group_offsets(struct node *n, const Kvorum__MirrorGroup *asked,
     if (group_shard_fetch(coord_machine(s), &q, true, arena, &r) < 0)
         return;
     for (int32_t i = 0; i < r.topics_count; i++) {
-        Kvorum__MirrorOffsets *o = add_entry(arena, ret);
+        Kvorum__MirrorOffsets *o = kb_arena_new(arena, Kvorum__MirrorOffsets);
+        kvorum__mirror_offsets__init(o);
+        *NODE_PUSH(arena, ret->all_offsets, ret->n_all_offsets) = o;
         o->has_topic_id = true;
         o->topic_id = kc_uuid_field(&r.topics[i].topic_id);
         for (int32_t k = 0; k < r.topics[i].partitions_count; k++) {
@@ -180,17 +174,16 @@ static void add_group_ids(const struct coord_shard *s, struct kb_arena *arena,
     size_t size_bytes = 0;
     if (s == NULL || group_shard_list(coord_machine(s), &all, arena, &groups, &count) < 0)
         return;
-    Kvorum__MirrorOffsets *others = add_entry(arena, ret);
-    Kvorum__MirrorOffsets *shares = add_entry(arena, ret);
+    Kvorum__MirrorPeerRequest list = KVORUM__MIRROR_PEER_REQUEST__INIT;
     for (int32_t i = 0; i < count; i++) {
-        Kvorum__MirrorOffsets *o = kw_str_is(groups[i].group_type, "share") ? shares : others;
-        struct kw_str id = groups[i].group_id;
-        size_bytes += (size_t)id.size;
+        size_bytes += (size_t)groups[i].group_id.size;
         if (size_bytes > IMPORT_REQUEST_BYTES)
             return;
-        *NODE_PUSH(arena, o->metadata, o->n_metadata) =
-            (ProtobufCBinaryData){(size_t)id.size, (uint8_t *)kc_str(id.data)};
+        import_add_group(&list, arena, groups[i].group_id,
+                         kw_str_is(groups[i].group_type, "share"));
     }
+    ret->listed_groups = list.groups;
+    ret->n_listed_groups = list.n_groups;
     *NODE_PUSH(arena, ret->group_errors, ret->n_group_errors) = KW_NONE;
 }
 
@@ -278,8 +271,8 @@ void import_serve(struct node *n, const struct node_message *msg, import_describ
         }
         if (q->read_group != NULL)
             add_group_offsets(n, q->read_group, &arena, &response);
-        if (q->listing != NULL && q->probe)
-            add_group_ids(shard_at(n, q->listing->shard), &arena, &response);
+        if (q->has_list_shard)
+            add_group_ids(shard_at(n, q->list_shard), &arena, &response);
         else if (q->listing != NULL && is_from_poller(n, q, msg->reply.peer_id))
             take_listing(n, q->listing);
         if (q->free_space)

@@ -191,8 +191,8 @@ static void on_local_offsets(struct node_task *t, void *arg, const Kvorum__Mirro
     }
     for (size_t i = 0; i < g->offsets_count; i++)
         g->offsets[i].local = r->group_offsets[i];
-    for (size_t i = 0; i < r->n_high_watermarks; i++) {
-        const Kvorum__MirrorOffsets *all = r->high_watermarks[i];
+    for (size_t i = 0; i < r->n_all_offsets; i++) {
+        const Kvorum__MirrorOffsets *all = r->all_offsets[i];
         struct kb_uuid id = {0};
         (void)kc_uuid_get(all->has_topic_id, &all->topic_id, &id);
         for (size_t k = 0; k < all->n_partitions && k < all->n_offsets; k++) {
@@ -387,17 +387,15 @@ static void on_local_groups(struct node_task *t, void *arg, const Kvorum__Mirror
     struct mirror_inventory *v = arg;
     struct sync_survey *s = &v->survey;
     v->result.may_lack_dropped |= import_group_error(r, 0, 1) != KW_NONE;
-    for (size_t i = 0; r != NULL && i < r->n_high_watermarks; i++) {
-        for (size_t k = 0; k < r->high_watermarks[i]->n_metadata; k++) {
-            struct sync_group g = {.id = import_str_of(&r->high_watermarks[i]->metadata[k]),
-                                   .share = i == 1};
-            if (!sync_selects_group(s, g.id) ||
-                (v->source_groups > 0 &&
-                 bsearch(&g, s->groups, v->source_groups, sizeof(g), group_order) != NULL))
-                continue;
-            g.id.data = kb_arena_strndup(&t->arena, g.id.data, (size_t)g.id.size);
-            *NODE_PUSH(&t->arena, s->groups, s->groups_count) = g;
-        }
+    for (size_t i = 0; r != NULL && i < r->n_listed_groups; i++) {
+        struct sync_group g = {.id = import_str_of(&r->listed_groups[i]->name),
+                               .share = r->listed_groups[i]->share};
+        if (!sync_selects_group(s, g.id) ||
+            (v->source_groups > 0 &&
+             bsearch(&g, s->groups, v->source_groups, sizeof(g), group_order) != NULL))
+            continue;
+        g.id.data = kb_arena_strndup(&t->arena, g.id.data, (size_t)g.id.size);
+        *NODE_PUSH(&t->arena, s->groups, s->groups_count) = g;
     }
 }
 
@@ -411,10 +409,8 @@ static void after_groups_listed(struct node_task *t)
     for (size_t i = 0;
          v->result.has_compared_groups && topic != NULL && i < topic->partitions_count; i++) {
         Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
-        Kvorum__MirrorListing listing = KVORUM__MIRROR_LISTING__INIT;
-        q.has_probe = q.probe = listing.has_shard = true;
-        q.listing = &listing;
-        listing.shard = (int32_t)i;
+        q.has_list_shard = true;
+        q.list_shard = (int32_t)i;
         import_ask_broker(t, topic->partitions[i]->leader, &q, on_local_groups, v);
     }
     node_task_then(t, compare_groups);
