@@ -86,7 +86,8 @@ def compacting(millions: int) -> Scenario:
 
 def crash_start(partitions: int, title: str) -> Scenario:
     rows = [Row("idle_percent", "% read, killed when idle", True), Row("busy_percent", "% read, killed at once", True),
-            Row("journaled_percent", "% read, idle after 16 KB batches", True)]
+            Row("journaled_percent", "% read, idle after 16 KB batches", True),
+            Row("journaled_busy_percent", "% read, at once after 16 KB batches", True)]
     return Scenario(f"crash-start-{partitions}", "storage", f"A start after a kill, 1 GB in {title}",
                     partial(storage.crash_start, partitions=partitions), rows, ("kvorum",), storage.SETTINGS)
 

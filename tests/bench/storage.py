@@ -43,8 +43,9 @@ def compaction(who, sizes, keys):
 
 def crash_start(who, sizes, partitions):
     broker, sample = who.system.cluster.broker(3), {}
+    small = light.BATCHES | {"batch": 16384}
     for name, pause, shape in (("idle_percent", IDLE_SECONDS, {}), ("busy_percent", 0, {}),
-                               ("journaled_percent", IDLE_SECONDS, light.BATCHES | {"batch": 16384})):
+                               ("journaled_percent", IDLE_SECONDS, small), ("journaled_busy_percent", 0, small)):
         with Topic(who, min(partitions, sizes.count), ALONE, [3]) as topic:
             light.fill(topic, max(scaled(10**9, sizes), 24_000_000), **shape)
             time.sleep(min(pause, 3 * sizes.seconds))

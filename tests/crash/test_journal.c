@@ -214,6 +214,23 @@ START_TEST(checkpoint__pauses_unless_the_journal_fills_quickly)
 }
 END_TEST
 
+START_TEST(checkpoint__is_repeated_if_a_file_has_filled_meanwhile)
+{
+    struct store s;
+    struct log *logs[LOGS];
+    begin(&s, LARGE_FILE);
+    create_others(&s, logs);
+    append_to_others(logs, VALUE);
+    lw_run(&s.lw, INTERVAL_MS + 1);
+    append_to_others(logs, LARGE_FILE / LOGS);
+    lw_run(&s.lw, 1000);
+    ck_assert_uint_gt(start_sequence(&s), LOGS);
+    for (int i = 0; i < LOGS; i++)
+        (void)log_free(logs[i]);
+    store_release(&s);
+}
+END_TEST
+
 START_TEST(append__large_batch_is_written_once)
 {
     struct store s;
@@ -381,6 +398,49 @@ START_TEST(replay__a_missing_entry_marks_every_log)
 }
 END_TEST
 
+/* Leaves the start point in the second file. */
+static void make_first_file_obsolete(struct store *s)
+{
+    begin(s, LARGE_FILE);
+    while (start_sequence(s) == 0) {
+        append(s, 1, 1, VALUE);
+        lw_run(&s->lw, 20);
+    }
+}
+
+START_TEST(replay__skips_obsolete_files)
+{
+    struct store s;
+    make_first_file_obsolete(&s);
+    append(&s, 1, 2, VALUE);
+    ck_assert_int_eq(sim_disk_spoil(disk(&s), FIRST_FILE, LARGE_FILE - 1), 0);
+    expect_whole_after_power_loss(&s, log_end_offset(s.lw.log));
+}
+END_TEST
+
+START_TEST(replay__reads_a_reused_file_that_has_its_old_first_header)
+{
+    struct store s;
+    uint8_t bytes[LARGE_FILE];
+    size_t header = log_journal_header_size(strlen("orders-0"));
+    make_first_file_obsolete(&s);
+    memcpy(bytes, file(&s, FIRST_FILE).data, header);
+    while (memcmp(bytes, file(&s, FIRST_FILE).data, header) == 0)
+        append(&s, 1, 1, VALUE);
+    append(&s, 1, 8, VALUE);
+    lw_run(&s.lw, 2 * (uint64_t)INTERVAL_MS); /* the start point passes the file's head */
+    append(&s, 1, 1, VALUE);
+    int64_t end = log_end_offset(s.lw.log);
+    lose_power(&s);
+    memcpy(bytes + header, file(&s, FIRST_FILE).data + header, sizeof(bytes) - header);
+    sim_disk_put(disk(&s), FIRST_FILE, bytes, sizeof(bytes));
+    recover(&s, 0);
+    ck_assert_int_eq(s.lw.found.state, LOG_WHOLE);
+    ck_assert_int_eq(s.lw.found.end_offset, end);
+    store_release(&s);
+}
+END_TEST
+
 START_TEST(replay__lost_files_are_reported)
 {
     static const char *const garbled[] = {START_POINT, LW_DIR "/journal-fence"};
@@ -416,10 +476,12 @@ END_TEST
 CRASH_MAIN("crash_journal", append__survives_checkpoints_reuse_and_shutdown,
            truncate__voids_entries_also_across_a_roll, replay__does_not_follow_an_older_start_point,
            append__many_logs_share_one_sync, checkpoint__pauses_unless_the_journal_fills_quickly,
+           checkpoint__is_repeated_if_a_file_has_filled_meanwhile,
            append__large_batch_is_written_once, append__is_written_once_while_the_disk_is_saturated,
            append__covers_earlier_unsynced_appends, append__small_volume_gets_no_journal,
            enable__raises_both_versions, replay__skips_entries_of_a_deleted_log_with_the_same_name,
            replay__skips_entries_from_before_a_reset,
            replay__restores_what_a_failed_segment_sync_dropped,
            replay__a_bit_flip_is_repaired_or_reported, replay__a_missing_entry_marks_every_log,
+           replay__skips_obsolete_files, replay__reads_a_reused_file_that_has_its_old_first_header,
            replay__lost_files_are_reported, replay__survives_a_power_loss_at_each_of_its_calls)

@@ -64,6 +64,38 @@ def test_a_start_after_a_kill_reads_little(new_cluster, note, partitions, count)
     assert len(admin.read("orders")) == partitions * count
 
 
+def test_records_and_producers_survive_a_kill_after_a_move_a_trim_and_the_trash(bench):
+    cluster = bench.cluster(1)
+    node, admin = cluster.broker(1), Admin(cluster.binary, cluster.brokers)
+    disks = [Path(node.dir) / name for name in "ab"]
+    node.write_config(bench.settings({"log.dirs": ",".join(map(str, disks))}))
+    bench.start(cluster)
+    admin("topic", "create", "orders", "-p", "1", "-r", "1")
+    values = [str(i) * 70_000 for i in range(4)]
+
+    def send(batch, offset):
+        with node.connect(60) as client:
+            wait_until(f"the batch is at {offset}", lambda: client.produce("orders", 0, batch)[:2] == (wire.NONE, offset), 60)
+
+    def append_and_kill(offset, start, *commands):
+        batch = wire.batch([values[offset].encode()], producer=(7, 0, offset))
+        send(batch, offset)
+        wait_until("the savepoint", lambda: any(batch[17:61] in p.read_bytes() for p in Path(node.dir).glob("*/orders-0/savepoint")), 120)
+        for command in commands:
+            admin(*command, "--yes")
+        node.kill()
+        node.start()
+        admin.run("health", "--wait", timeout="120s")
+        send(batch, offset)
+        assert admin.read("orders") == values[start:offset + 1]
+
+    append_and_kill(0, 0)
+    other = next(disk for disk in disks if not (disk / "orders-0").exists())
+    append_and_kill(1, 0, ("dir", "move", "1", str(other), "orders:0"))
+    append_and_kill(2, 1, ("topic", "trim", "orders", "--before-offset", "1"))
+    append_and_kill(3, 1, ("topic", "rm", "orders"), ("topic", "restore", "orders"))
+
+
 @pytest.mark.parametrize("layout", ["separate-mtls"])
 def test_the_scrub_repairs_what_the_start_has_skipped(bench, new_cluster):
     cluster = new_cluster(3, {"kvorum.scrub.interval.ms": 2000})

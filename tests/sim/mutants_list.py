@@ -322,6 +322,7 @@ mutant("journal-outlives-deletion", "P20", "a deleted log's entries are replayed
 mutant("journal-after-unsynced", "P20", "an entry counts as a sync of earlier appends", "crash_journal", NARROW)
 mutant("journal-dropped-after-failure", "P20", "checkpoints go on after a failed sync", "crash_journal", NARROW)
 mutant("journal-corruption-hidden", "P20", "a corrupt entry is skipped silently", "crash_journal", UNTOUCHED)
+mutant("journal-skips-reused-file", "P20", "a journal file is judged by its first header alone", "crash_journal", UNTOUCHED)
 mutant("journal-gap-hidden", "P20", "a missing entry is not reported", "crash_journal", UNTOUCHED)
 mutant("journal-crc-ignored", "P20", "corrupt entries are replayed", "crash_journal", UNTOUCHED)
 

@@ -149,6 +149,16 @@ static int advance_run(struct kb_job *job, struct kb_fs *fs)
     return save_start(j, fs, j->checkpoint.sequence);
 }
 
+static bool is_filled(const struct log_journal *j)
+{
+    size_t filled = 0;
+    for (size_t i = 0; i < j->file_count; i++)
+        filled += (i != j->current || j->position == j->options.file_bytes) &&
+                  j->files[i].end > j->start && j->files[i].end <= j->committed;
+    size_t limit = kb_timer_armed(j->no_growth) ? j->file_count : LOG_JOURNAL_FILES_MAX;
+    return filled > HASH_COUNT(j->members) / LOGS_PER_FILE || 2 * filled >= limit;
+}
+
 static void advance_done(struct kb_job *job, int result)
 {
     struct log_journal *j = journal_of(job);
@@ -159,8 +169,9 @@ static void advance_done(struct kb_job *job, int result)
     } else {
         log_journal_pause(j);
     }
+    /* A burst may have ended meanwhile, and a start would have to replay all of it. */
     if (j->members != NULL)
-        kb_timer_arm(j->interval, j->options.interval_ms);
+        kb_timer_arm(j->interval, result == 0 && is_filled(j) ? 0 : j->options.interval_ms);
     task_end(&j->checkpoint.task, result);
 }
 
@@ -254,14 +265,7 @@ static void interval_due(void *arg)
 
 static void checkpoint_if_filled(struct log_journal *j)
 {
-    if (!may_checkpoint(j))
-        return;
-    size_t filled = 0;
-    for (size_t i = 0; i < j->file_count; i++)
-        filled += (i != j->current || j->position == j->options.file_bytes) &&
-                  j->files[i].end > j->start && j->files[i].end <= j->committed;
-    size_t limit = kb_timer_armed(j->no_growth) ? j->file_count : LOG_JOURNAL_FILES_MAX;
-    if (filled > HASH_COUNT(j->members) / LOGS_PER_FILE || 2 * filled >= limit)
+    if (may_checkpoint(j) && is_filled(j))
         checkpoint_start(j);
 }
 

@@ -11,6 +11,9 @@
 #include "replication/log/format/scan.h"
 #include "replication/log/journal/files.h"
 
+/* The head of a file of the full size has room for the largest entry. */
+enum { HEADS_PER_FILE = 64, HEAD_BYTES_MIN = 512 };
+
 struct target {
     char *dir;
     char *segment; /* the newest; NULL until an entry names this log */
@@ -111,6 +114,76 @@ static int replay_file(struct replay *p, const char *root, size_t index)
     return r;
 }
 
+struct head {
+    bool exists;
+    uint64_t first, last; /* sequence numbers; UINT64_MAX if it has no entry */
+};
+
+/* The first header alone may be a leftover, if the disk has lost a write to a reused file. */
+static void parse_head(uint64_t id, struct kb_view bytes, struct head *h)
+{
+    struct log_journal_reader reader = {bytes, {id, 0}, 0};
+    struct log_journal_entry e;
+    while (log_journal_read(&reader, &e)) {
+        if (h->first == UINT64_MAX)
+            h->first = e.point.sequence;
+        h->last = KB_MUTANT("journal-skips-reused-file") ? h->first : e.point.sequence;
+        if (!e.intact) /* newer entries may lie in its place */
+            reader.position -= e.data.size;
+    }
+}
+
+static int read_head(const struct replay *p, const char *root, size_t index, struct head *ret)
+{
+    struct kb_fd *fd = NULL;
+    char *path = log_journal_file_path(root, index);
+    int r = kb_fs_open(p->fs, path, KB_FS_READ, &fd);
+    (void)kb_free(path);
+    *ret = (struct head){.exists = r == 0, .first = UINT64_MAX, .last = UINT64_MAX};
+    if (r < 0)
+        return r == -KB_ENOENT ? 0 : r;
+    int64_t size = kb_fs_size(p->fs, fd);
+    if (size >= HEAD_BYTES_MIN && size <= LOG_JOURNAL_FILE_BYTES) {
+        size_t wanted = HEAD_BYTES_MIN + (size_t)size / HEADS_PER_FILE;
+        uint8_t *bytes = kb_alloc(wanted);
+        size = kb_fs_pread(p->fs, fd, bytes, wanted, 0);
+        if (size > 0)
+            parse_head(p->start.id, kb_view_of(bytes, (size_t)size), ret);
+        (void)kb_free(bytes);
+    }
+    (void)kb_fs_close(p->fs, fd);
+    return size < 0 ? (int)size : 0;
+}
+
+static bool has_gap(const struct replay *p)
+{
+    return p->found != p->end - p->start.sequence;
+}
+
+/* Files are filled one at a time. So a file is obsolete if a later one begins at or before the
+ * start point. It is read only if an entry is missing: the disk may have lost its new head. */
+static int replay_files(struct replay *p, const char *root)
+{
+    struct head heads[LOG_JOURNAL_FILES_MAX];
+    uint64_t needed_from = 0;
+    for (size_t i = 0; i < LOG_JOURNAL_FILES_MAX; i++) {
+        int r = read_head(p, root, i, &heads[i]);
+        if (r < 0)
+            return r;
+        if (heads[i].first <= p->start.sequence && heads[i].first > needed_from)
+            needed_from = heads[i].first;
+    }
+    int r = 0;
+    for (size_t i = 0; i < LOG_JOURNAL_FILES_MAX && r == 0; i++)
+        if (heads[i].exists && heads[i].last >= needed_from)
+            r = replay_file(p, root, i);
+    bool gap = has_gap(p);
+    for (size_t i = 0; i < LOG_JOURNAL_FILES_MAX && r == 0 && gap; i++)
+        if (heads[i].last < needed_from)
+            r = replay_file(p, root, i);
+    return r;
+}
+
 static int finish(struct kb_fs *fs, const struct target *t, bool gap)
 {
     int r = 0;
@@ -130,14 +203,12 @@ static int replay_all(struct replay *p, const char *root, struct target *targets
     if (r < 0 && r != -KB_ECORRUPT)
         return r == -KB_ENOENT ? 0 : r;
     bool gap = r < 0;
-    r = 0;
     (void)log_journal_point_raise(p->fs, root, LOG_JOURNAL_START_COPY, &p->start);
     p->end = p->start.sequence;
-    for (size_t i = 0; i < LOG_JOURNAL_FILES_MAX && r == 0 && !gap; i++)
-        r = replay_file(p, root, i);
+    r = gap ? 0 : replay_files(p, root);
     p->fd = kb_fs_close(p->fs, p->fd);
     /* A missing entry could have been any log's. */
-    gap = gap || (p->found != p->end - p->start.sequence && !KB_MUTANT("journal-gap-hidden"));
+    gap = gap || (has_gap(p) && !KB_MUTANT("journal-gap-hidden"));
     size_t incomplete = 0;
     for (size_t i = 0; i < count && r == 0; i++) {
         incomplete += gap || targets[i].incomplete;
