@@ -16,7 +16,6 @@ from pairs import COMMITTED, mirror_of, reverse, wait_equal
 from programs import ROOT
 
 pytestmark = pytest.mark.long
-ONE_REPLICA = dict.fromkeys(["offsets.topic.replication.factor", "transaction.state.log.replication.factor", "transaction.state.log.min.isr"], 1)
 
 
 @contextlib.contextmanager
@@ -54,7 +53,7 @@ def wait_results(cluster):
 
 
 def test_streams_runs_through_a_failover_and_two_reversals(new_cluster, bench, tmp_path, note):
-    first, second = new_cluster(1, ONE_REPLICA, "separate-mtls"), new_cluster(1, ONE_REPLICA, "separate-mtls")
+    first, second = new_cluster(3, None, "separate-mtls"), new_cluster(3, None, "separate-mtls")
     mirror, back = mirror_of(first, second), mirror_of(second, first)
     admin_of(first)("topic", "create", "lines", "word-counts", "-p", "2")
     mirror.create("--acls")
