@@ -121,6 +121,7 @@ static void mock_free(struct mock *m)
 
 static void expect_sent(const struct mock *m, size_t index, const char *part)
 {
+    ck_assert_uint_lt(index, m->count); /* also orders this read after the peer thread's write */
     ck_assert_msg(strstr(m->requests[index], part) != NULL, "no \"%s\" in: %s", part,
                   m->requests[index]);
 }
