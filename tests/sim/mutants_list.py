@@ -208,7 +208,7 @@ for name, what in {
     mutant(name, "", what, "env_threads", "the simulator has no threads")
 mutant("responses-out-of-order", "P11", "a pipelined Produce request gets its response before earlier ones", "api_pipeline",
        "simulated clients reconnect and retry after an unexpected correlation id")
-mutant("appends-in-validation-order", "P11", "batches are appended as workers finish them, not as they arrived", "api_pipeline",
+mutant("appends-in-validation-order", "P11", "a small batch overtakes an earlier one that a worker checks", "api_pipeline",
        "the sequence check refuses a simulated producer's batch that overtakes, and the producer retries")
 mutant("tick-overlooks-partition", "P21", "an idle partition stays idle although its replica has a new deadline")
 mutant("duplicate-answered-at-once", "P9 P12", "a batch sent again is answered before it is committed")

@@ -501,9 +501,6 @@ static void on_validated(void *arg, const struct node_validation *v)
     if (error != KW_NONE) {
         node_append_cancel(op); /* it may still wait for its transaction coordinator */
         finish(op, error);
-    } else if (op->retrying_ && KB_MUTANT("appends-in-validation-order")) {
-        TAILQ_REMOVE(&p->retry_waits, op, waits_);
-        TAILQ_INSERT_HEAD(&p->retry_waits, op, waits_);
     }
     node_produce_retry(p);
 }
@@ -541,7 +538,7 @@ static void read_producer(struct node_append_op *op)
 /* Append now, or behind the operations that wait. */
 static void enqueue(struct node_partition *p, struct node_append_op *op)
 {
-    bool first = TAILQ_EMPTY(&p->retry_waits);
+    bool first = TAILQ_EMPTY(&p->retry_waits) || KB_MUTANT("appends-in-validation-order");
     node_partition_touch(p);
     if (first && op->validation_ == NULL && try_append(p, op))
         return;

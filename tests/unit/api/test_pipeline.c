@@ -180,11 +180,12 @@ static void start_with_workers(struct scenario *s)
 }
 
 /* The first batch turns out to be large, so it finishes last. */
-START_TEST(pipeline__checks_ahead_and_appends_in_order)
+static void check_order(size_t handover_bytes)
 {
     struct scenario s;
     struct call calls[] = {produce, produce, produce, produce, list};
     start_with_workers(&s);
+    call_node(&s, 1)->env->handover_bytes = handover_bytes;
     struct kb_block *large = zeros(&s, 6 << 20);
     struct kb_block *corrupt = zeros(&s, 100);
     corrupt->data[corrupt->size - 1] ^= 1;
@@ -203,6 +204,12 @@ START_TEST(pipeline__checks_ahead_and_appends_in_order)
     (void)kb_block_unref(large);
     (void)kb_block_unref(corrupt);
     scenario_end(&s);
+}
+
+START_TEST(pipeline__checks_ahead_and_appends_in_order)
+{
+    check_order(0);
+    check_order(200); /* the uncompressed batches stay on the loop */
 }
 END_TEST
 
