@@ -400,9 +400,13 @@ static bool check_writable(struct node_partition *p, struct node_append_op *op)
     if (meta_mirrored_topics_count(image) + meta_mirrors_count(image) == 0)
         return true;
     const struct meta_topic *t = meta_image_topic_by_id(image, &p->topic_id);
-    if (t == NULL || !meta_topic_refuses_clients(t) || KB_MUTANT("mirror-accepts-clients"))
+    if (KB_MUTANT("mirror-accepts-clients"))
         return true;
-    if (t->fenced_by != 0 && (op->internal || KB_MUTANT("mirror-reverse-without-fence")))
+    if (t == NULL || !meta_topic_refuses_clients(t))
+        return true;
+    if (KB_MUTANT("mirror-reverse-without-fence") && t->fenced_by != 0)
+        return true;
+    if (t->fenced_by != 0 && op->internal)
         return true;
     if (!p->leading) { /* this image may be older than the leader's */
         refuse(p, op, KW_NOT_LEADER_OR_FOLLOWER);
