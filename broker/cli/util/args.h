@@ -71,7 +71,8 @@ struct cli_records_options {
     size_t headers_count;
     const char *from_timestamp;
     const char *group;
-    bool stop_at_end, tombstone, raw, read_committed;
+    const char *schema, *key_schema; /* SUBJECT[:VERSION[:MESSAGE]] */
+    bool stop_at_end, tombstone, raw, read_committed, decode;
 };
 
 struct cli_perf_options {
