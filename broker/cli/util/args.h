@@ -100,6 +100,12 @@ struct cli_mirror_options {
     bool wide_acls;
 };
 
+struct cli_schema_options {
+    int64_t version, id;                     /* 0 = not given */
+    const char *type, *compatibility, *mode; /* NULL: not given */
+    bool normalize, deleted, permanent;
+};
+
 struct cli_backup_options {
     bool latest, full, with_groups, skip_existing, copy_history, unlimited_retention;
 };
@@ -155,6 +161,7 @@ struct cli_args {
     struct cli_perf_options perf;
     struct cli_demo_options demo;
     struct cli_mirror_options mirror;
+    struct cli_schema_options schema;
     struct cli_backup_options backup;
 };
 #define CLI_AT(member) offsetof(struct cli_args, member)

@@ -86,11 +86,12 @@ struct srv_topic_setting {
 };
 #define SRV_HTTP_URLS_MAX 16
 struct srv_http_setting {
-    const struct srv_listener_setting *client; /* which the console reads from; NULL = no HTTP */
-    struct srv_url listener;
+    const struct srv_listener_setting *client; /* which queries connect to; NULL = no HTTP */
+    struct srv_url listener;                   /* of the console; port 0 = off */
+    struct srv_url registry;                   /* of the schema registry; port 0 = off */
     struct srv_url urls[SRV_HTTP_URLS_MAX]; /* peers learn the first */
     size_t urls_count;
-    struct tls_settings tls; /* if listener.tls */
+    struct tls_settings tls; /* if listener.tls or registry.tls */
     const char *mechanisms;  /* of SASL; NULL = no login */
     const char *host_check;  /* ssl.endpoint.identification.algorithm, or NULL */
 };
