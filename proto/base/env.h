@@ -180,6 +180,8 @@ void kb_conn_certificate(const struct kb_conn *conn, int32_t node_id, struct kb_
 bool kb_conn_certificate_names(const struct kb_conn *conn, const char *host);
 /* When the certificate chain of this listener expires, in ms since 1970. 0 without TLS. */
 int64_t kb_env_certificate_expiry_ms(struct kb_env *env, const char *listener);
+/* The TLS handshakes of accepted connections that have failed since the start. */
+uint64_t kb_env_failed_handshakes(struct kb_env *env);
 
 /* Why the TLS handshake failed, in on_close with KB_CLOSE_HANDSHAKE. NULL if it is unknown. */
 const char *kb_conn_failure(const struct kb_conn *conn);
@@ -483,6 +485,7 @@ struct kb_env_ops {
     void (*conn_certificate)(const struct kb_conn *, int32_t node_id, struct kb_certificate *);
     bool (*conn_certificate_names)(const struct kb_conn *, const char *host);
     int64_t (*certificate_expiry_ms)(struct kb_env *, const char *listener);
+    uint64_t (*failed_handshakes)(struct kb_env *);
     void (*file_release)(struct kb_file *); /* last reference gone: close descriptors, free */
     struct kb_file *(*file_new)(struct kb_env *, unsigned disk, const char *path);
     void (*file_set_path)(struct kb_file *, const char *path);

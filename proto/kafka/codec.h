@@ -137,11 +137,14 @@ struct kw_writer {
     uint8_t *frame;     /* size field of the open frame, or NULL */
     uint64_t frame_start;
     int32_t throttle_time_ms; /* if not 0, written instead of the response's field of this name */
+    int16_t first_error_code; /* the first Kafka error in the message; 0 if it has none */
     int error;
 };
 void kw_writer_init(struct kw_writer *w, struct kb_chain *chain);
 /* A writer that only counts bytes in w->size. */
 void kw_writer_init_measure(struct kw_writer *w);
+/* An int16 that also sets first_error_code. */
+void kw_put_error_code(struct kw_writer *w, int16_t code);
 void kw_writer_fail(struct kw_writer *w, int negative_error);
 /* Hand everything to the chain. 0; or the negative error, and the chain is as it was before
  * kw_writer_init: -KB_EUNSUPPORTED when a message held a value that its version cannot carry,

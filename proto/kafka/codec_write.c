@@ -16,6 +16,13 @@ void kw_writer_init_measure(struct kw_writer *w)
     *w = (struct kw_writer){0};
 }
 
+void kw_put_error_code(struct kw_writer *w, int16_t code)
+{
+    if (w->first_error_code == 0)
+        w->first_error_code = code;
+    kw_put_int16(w, code);
+}
+
 void kw_writer_fail(struct kw_writer *w, int negative_error)
 {
     KB_ASSERT(negative_error < 0);

@@ -298,6 +298,8 @@ def write_field(c, f):
         c.depth -= 1
     elif f.is_struct:
         c.add(f'write_{f.struct.stem}(w, version, &{x});')
+    elif f.name in ('error_code', 'partition_error_code', 'acknowledge_error_code'):
+        c.add(f'kw_put_error_code(w, {x});')
     elif f.name == 'throttle_time_ms':
         c.add(put_value(f, f'w->{f.name} != 0 ? w->{f.name} : {x}', nullable))
     else:

@@ -74,6 +74,8 @@ static const struct node_limit_info limits[NODE_LIMIT_COUNT_] = {
                                              "records that decompress to more are refused", false},
     [NODE_LIMIT_SEGMENT_SIZE] = {"segment_size", "segment.bytes",
                                  "record batches larger than a segment are refused", false},
+    [NODE_LIMIT_STORED_BATCH_SIZE] = {"stored_batch_size", NULL,
+                                      "larger record batches are refused", false},
     [NODE_LIMIT_PRODUCERS] = {"producers", NULL,
                               "new producers of the clients that start the most must wait", true},
     [NODE_LIMIT_IDLE_PRODUCERS] = {"idle_producers", MEMORY_KEY,

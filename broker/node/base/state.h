@@ -57,6 +57,8 @@ enum {
 struct node_counters {
     uint64_t requests;
     uint64_t requests_rejected;
+    uint64_t failed_logins; /* by SASL, of clients and nodes */
+    uint64_t denials;
     uint64_t produce_bytes;
     uint64_t produce_records;
     uint64_t fetch_bytes;
@@ -101,6 +103,7 @@ struct node {
     uint64_t still_ms;        /* when the last one was seen; 0 none */
     struct node_limit_hits limits[NODE_LIMIT_COUNT_];
     struct node_notice *notices; /* oldest first */
+    struct node_expiry *expiries;
 
     /* Written by quorum/. */
     struct meta_image *image; /* committed */
