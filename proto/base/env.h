@@ -478,7 +478,7 @@ struct kb_env_ops {
     void (*conn_close)(struct kb_conn *, bool after_send);
     struct kb_lookup *(*lookup)(struct kb_env *, const char *host, kb_lookup_fn *fn, void *arg);
     void (*lookup_cancel)(struct kb_lookup *);
-    /* These six are NULL in an environment without TLS. */
+    /* These seven are NULL in an environment without TLS. */
     struct kb_tls *(*tls_new)(struct kb_env *, const struct kb_tls_settings *, char **ret_why);
     uint64_t (*tls_fingerprint)(const struct kb_tls_settings *);
     void (*tls_free)(struct kb_tls *);
