@@ -57,9 +57,20 @@ struct node_link {
     LIST_ENTRY(node_link) accepted_links;
 };
 
+/* Where a peer connects from. Private to address_hint.c and route.c. */
+struct node_address_hint {
+    char address[48];        /* numeric; empty = none */
+    uint64_t valid_until_ms; /* for a first attempt */
+    uint64_t abort_after_ms; /* when it may next abort a connection attempt */
+    bool host_proven;        /* this node or another has reached the peer by its host name */
+};
+
+enum node_hint_use { NODE_HINT_UNUSED, NODE_HINT_TRIED, NODE_HINT_WORKED };
+
 /* How this node's attempts to connect to a peer are going. Private to route.c. */
 struct node_route {
     unsigned address;          /* which of the peer's addresses is tried */
+    enum node_hint_use hint;   /* whether the hint is used in its place */
     uint64_t failing_since_ms; /* 0 = the last attempt succeeded */
     uint64_t logged_ms;        /* 0 = this failure has not been logged */
     char failure[384];         /* "host:port: reason" */
@@ -79,6 +90,7 @@ struct node_peer {
     struct kb_timer *redial[NODE_PURPOSE_COUNT_];
     uint32_t redial_ms[NODE_PURPOSE_COUNT_];
     struct node_route routes[NODE_PURPOSE_COUNT_];
+    struct node_address_hint hint;
     /* Failure detection of our own control link (rules 7.2, 7.3). */
     uint64_t incarnation; /* as last seen in a hello, 0 = never */
     uint64_t heard_ms;    /* last control frame, either direction of dialling */
