@@ -74,6 +74,8 @@ struct meta_image {
     size_t features_count;
     size_t features_capacity;
     int64_t next_producer_id;
+    int32_t highest_schema_id; /* schema_ids.h */
+    uint64_t schema_ids_origin;
     struct meta_deleted_topics deleted;
     struct meta_trash trash;
     struct meta_acls acls;

@@ -113,6 +113,7 @@ enum kw_api_key {
     KW_API_KVORUM_BACKUP = 32010,         /* likewise: create, list, verify and remove backups */
     KW_API_KVORUM_RESTORE = 32012,        /* likewise: restore a backup */
     KW_API_KVORUM_REMOVE_LOG_DIR = 32013, /* likewise: give up an offline log directory */
+    KW_API_KVORUM_REGISTRY = 32014,       /* likewise: read and change the schema registry */
 };
 
 /* One API with a schema, as Apache Kafka 4.4 supports it. Generated from schema/. */

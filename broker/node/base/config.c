@@ -118,6 +118,8 @@ static const struct binding bindings[] = {
     {BIND("kvorum.scrub.interval.ms", scrub_interval_ms)},
     {BIND("kvorum.mirror.config.dir", mirror_config_dir)},
     {BIND("kvorum.mirror.sync.interval.ms", mirror_sync_interval_ms)},
+    {BIND("kvorum.registry.listener", registry_listener)},
+    {BIND("kvorum.registry.max.bytes", registry_bytes_max)},
     {BIND("remote.log.storage.system.enable", tier.enabled)},
     {BIND("remote.log.manager.task.interval.ms", tier.task_interval_ms)},
     {BIND("remote.fetch.max.wait.ms", tier.fetch_max_wait_ms)},

@@ -246,6 +246,8 @@ struct node_config {
     uint64_t scrub_interval_ms; /* kvorum.scrub.interval.ms; 0 = never */
     char *mirror_config_dir;    /* may be NULL */
     uint32_t mirror_sync_interval_ms;
+    char *registry_listener; /* may be NULL */
+    uint64_t registry_bytes_max;
     struct node_tier_config tier;
     struct node_backup_config backup;
     struct node_topic_default *topic_defaults;

@@ -130,6 +130,8 @@ static const struct node_limit_info limits[NODE_LIMIT_COUNT_] = {
                                "a topic or request with more partitions is refused", false},
     [NODE_LIMIT_BROKER_REPLICAS] = {"broker_replicas", NULL, "new partitions are refused", false},
     [NODE_LIMIT_ACLS] = {"acls", NULL, "new ACLs are refused", false},
+    [NODE_LIMIT_SCHEMAS] = {"schemas", "kvorum.registry.max.bytes", "new schemas are refused",
+                            false},
     [NODE_LIMIT_BROKERS] = {"brokers", NULL, "further brokers are refused", false},
     [NODE_LIMIT_PEER_REQUESTS] = {"peer_requests", NULL, "requests to another broker are delayed",
                                   false},

@@ -15,6 +15,7 @@ enum node_update_kind {
     NODE_UPDATE_RESTORE,
     NODE_UPDATE_DIRECTORY,
     NODE_UPDATE_SCRUB,
+    NODE_UPDATE_SCHEMA_IDS,
 };
 
 struct node_update;

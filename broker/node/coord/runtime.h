@@ -39,6 +39,11 @@ struct coord_type {
     /* value.data is NULL for a tombstone. Returns 0 when applied, a positive value for a record of
      * an unknown version, or a negative error; the last two change nothing. */
     int (*replay)(void *machine, struct kb_view key, struct kb_view value);
+    /* In place of replay, for a topic that others write too. The shard follows their committed
+     * appends, transactional or not, and counts as loading meanwhile. */
+    int (*replay_at)(void *machine, int64_t offset, struct kb_view key, struct kb_view value);
+    /* Optional. If false, a new leader has no shard until coord_open. */
+    bool (*opens_at_once)(const struct node_partition *p);
     /* Add a record that changes nothing. Its commit confirms the leadership (rule 6.10). */
     void (*no_op)(void *machine, struct coord_effects *fx);
 
@@ -92,6 +97,9 @@ struct coord_shard *coord_find(struct node *n, const struct coord_type *type, st
 /* The same for a command that may append: COORDINATOR_NOT_AVAILABLE unless coord_is_writable. */
 struct coord_shard *coord_find_writable(struct node *n, const struct coord_type *type,
                                         struct kw_str key, enum kw_error *ret_error);
+/* The shard of a coordinator's partition, which is opened if need be. NULL unless p is led here;
+ * p may be NULL. */
+struct coord_shard *coord_open(struct node_partition *p);
 /* The next active shard of this type; previous is NULL for the first. Walks all partitions. */
 struct coord_shard *coord_next(struct node *n, const struct coord_type *type,
                                const struct coord_shard *previous);

@@ -627,6 +627,11 @@ static const struct meta_key settings[] = {
         "kvorum.http.query.memory.max.bytes", LONG, "3221225472", 32 << 20, INT64_MAX,
         "The memory of all processes that serve the console and /metrics. The default shrinks to "
         "a quarter of the memory limit.")},
+    {KEY("kvorum.registry.listener", STRING, NULL,
+         "Serve the schema registry at HOST:PORT or https://HOST:PORT. Set it on every broker. "
+         "Clients can then no longer write to _schemas. Off if unset.")},
+    {NUMBER("kvorum.registry.max.bytes", LONG, "67108864", 1, INT32_MAX,
+            "The memory for schemas on the leader of _schemas. Beyond it, new ones are refused.")},
     {KEY("kvorum.telemetry.collector.url", PASSWORD, NULL,
          "Where the metrics of clients are sent with OTLP over HTTP, as in "
          "http://collector:4318/v1/metrics. It may contain USER:PASSWORD@. If unset, clients push "
