@@ -386,6 +386,11 @@ struct srv_certificates *srv_env_certificates(struct srv_env *e)
     return e->certificates;
 }
 
+struct srv_mailbox *srv_env_mailbox(struct srv_env *e)
+{
+    return &e->loop.mailbox;
+}
+
 struct event_base *srv_env_loop(struct srv_env *e)
 {
     return e->loop.events;

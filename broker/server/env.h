@@ -53,6 +53,8 @@ struct kb_env *srv_env_base(struct srv_env *e);
 struct srv_certificates *srv_env_certificates(struct srv_env *e);
 /* For events of the process around the broker, such as signals. */
 struct event_base *srv_env_loop(struct srv_env *e);
+/* For helper threads that the env does not own. */
+struct srv_mailbox *srv_env_mailbox(struct srv_env *e);
 /* Look a host name up and call back on the loop: 0, -KB_EUNREACHABLE when it has no address,
  * or -KB_ECLOSED when the env is freed first. */
 typedef void srv_env_resolved_fn(void *arg, int result);

@@ -107,7 +107,9 @@ struct cli_schema_options {
 };
 
 struct cli_backup_options {
-    bool latest, full, with_groups, skip_existing, copy_history, unlimited_retention;
+    bool latest, full, with_groups, skip_existing, copy_history, unlimited_retention, roll_forward;
+    const char *until;
+    const char *from, *to, *folder; /* of `copy` */
 };
 
 struct cli_args {

@@ -10,6 +10,10 @@
 typedef json_t *cli_recover_fn(const char *action, bool force, int argc, char *const *argv,
                                bool (*approve)(void *arg, const json_t *plan), void *arg);
 
+/* As described for srv_backup_copy. */
+typedef json_t *cli_copy_fn(json_t *request, void (*progress)(void *arg, const json_t *report),
+                            void *arg);
+
 /* What the admin command needs to know about the broker in the same program. main supplies it, so
  * that this folder does not depend on the server. Every result is new and owned by the caller. */
 struct cli_local {
@@ -19,6 +23,7 @@ struct cli_local {
     const char *(*probe)(const char *host, uint16_t port, int32_t *ret_node_id,
                          bool *ret_in_sync); /* static */
     cli_recover_fn *recover;
+    cli_copy_fn *copy;
 };
 /* local must outlive all commands. Without it there is no address and no key. */
 void cli_local_set(const struct cli_local *local);
@@ -33,5 +38,6 @@ json_t *cli_local_keys(void);
 /* A new string: the key that word sets if it is an environment variable, else word. */
 char *cli_local_key_name(const char *word);
 cli_recover_fn cli_local_recover;
+cli_copy_fn cli_local_copy;
 
 #endif

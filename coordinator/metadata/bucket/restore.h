@@ -33,7 +33,8 @@ struct meta_restore_options {
     char *backup;
     char *topic;    /* NULL: the whole cluster */
     char *new_name; /* may be NULL */
-    bool groups, skip_existing, copy_history, unlimited_retention;
+    bool groups, skip_existing, copy_history, unlimited_retention, roll_forward;
+    int64_t until_ms; /* 0: none */
 };
 /* The results of both borrow from o. */
 struct Kvorum__RestoreOptions;

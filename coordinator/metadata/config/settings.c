@@ -557,6 +557,18 @@ static const struct meta_key settings[] = {
          "The S3 access key. The default is AWS_ACCESS_KEY_ID, then that of the AWS profile.")},
     {KEY("rsm.config.storage.aws.secret.access.key", PASSWORD, NULL,
          "The secret of the S3 access key.")},
+    {KEY("rsm.config.storage.aws.session.token", PASSWORD, NULL,
+         "The session token of a temporary S3 access key.")},
+    {KEY("rsm.config.storage.aws.credentials.file", STRING, NULL,
+         "A properties file with the access key, its secret and the session token. Changes apply "
+         "without a restart.")},
+    {KEY("kvorum.bucket.aws.profile", STRING, NULL,
+         "The AWS profile. Unlike AWS_PROFILE, it overrides credentials in the environment.")},
+    {KEY("rsm.config.storage.s3.storage.class", STRING, NULL,
+         "The storage class of objects that hold records, such as STANDARD_IA.")},
+    {KEY("kvorum.bucket.sse", STRING, NULL, "The server-side encryption that uploads request."),
+     .choices = "AES256|aws:kms|aws:kms:dsse"},
+    {KEY("kvorum.bucket.sse.kms.key.id", STRING, NULL, "The KMS key for kvorum.bucket.sse.")},
     {KEY("kvorum.bucket.metadata.url", STRING, NULL,
          "An instance metadata service (IMDSv2) that supplies S3 credentials if nothing else does. "
          "The default is AWS_EC2_METADATA_SERVICE_ENDPOINT. Without either, none is contacted.")},
