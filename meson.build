@@ -9,7 +9,7 @@ if host_machine.endian() != 'little' or host_machine.system() != 'linux'
   error('kvorum runs on little-endian Linux')
 endif
 
-# Only proto/base/regex.cc is C++, but that makes the C++ compiler link the programs.
+# Only the users of RE2 and libprotobuf are C++, but that makes the C++ compiler link the programs.
 languages = ['c', 'cpp']
 cc = meson.get_compiler('c')
 add_project_arguments(cc.get_supported_arguments([
@@ -76,7 +76,7 @@ zstd_dep = dependency('libzstd')
 lz4_dep = dependency('liblz4')
 zlib_dep = dependency('zlib')
 snappy_dep = cc.find_library('snappy')
-jansson_dep = dependency('jansson')
+jansson_dep = dependency('jansson', version: '>=2.14')
 smartcols_dep = dependency('smartcols')
 
 subdir('proto')

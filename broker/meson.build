@@ -3,6 +3,7 @@ subdir('api')
 subdir('tls')
 subdir('kerberos')
 subdir('server')
+subdir('schema')
 subdir('cli')
 subdir('http')
 

@@ -13,5 +13,6 @@ subdir('chaos')
 subdir('overload')
 subdir('server')
 subdir('bench')
+subdir('registry')
 # The tables of what is shown where name what is there.
 test('evidence', python, args: [files('evidence.py'), meson.project_source_root()], suite: 'unit')

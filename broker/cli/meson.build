@@ -193,7 +193,7 @@ cli_lib = static_library('cli', files(
     'util/watch.c',
   ),
   c_args: '-DKVORUM_VERSION="' + meson.project_version() + '"',
-  include_directories: root_inc, dependencies: [log_dep, kw_dep, kc_dep, kcl_dep, tls_dep, kerb_dep, jansson_dep, smartcols_dep],
+  include_directories: root_inc, dependencies: [log_dep, kw_dep, kc_dep, kcl_dep, tls_dep, kerb_dep, sch_dep, jansson_dep, smartcols_dep],
   implicit_include_directories: false)
 cli_dep = declare_dependency(link_with: cli_lib, include_directories: root_inc,
-  dependencies: [log_dep, kw_dep, kc_dep, kcl_dep, tls_dep, kerb_dep, jansson_dep, smartcols_dep])
+  dependencies: [log_dep, kw_dep, kc_dep, kcl_dep, tls_dep, kerb_dep, sch_dep, jansson_dep, smartcols_dep])

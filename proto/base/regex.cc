@@ -1,4 +1,4 @@
-/* RE2 has no C interface, so this is the product's only C++ file. */
+/* RE2 has no C interface, so this file is C++. */
 extern "C" {
 #include "proto/base/regex.h"
 

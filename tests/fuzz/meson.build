@@ -30,6 +30,7 @@ fuzz_targets = {
   'roster': [node_dep],
   's3': [srv_dep],
   'sasl': [ks_dep],
+  'formats': [sch_dep],
   'share': [share_dep],
   'start': [sim_cluster_dep, api_dep],
   'stream': [srv_dep],

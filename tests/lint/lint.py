@@ -22,10 +22,10 @@ ROOMS = ["proto/base", "proto/kafka", "proto/cluster", "proto/sasl", "proto/clie
          "replication/tier",
          "coordinator/raft", "coordinator/metadata", "coordinator/common", "coordinator/groups",
          "coordinator/transactions", "coordinator/share", "broker/node", "broker/api",
-         "broker/tls", "broker/kerberos", "broker/server", "broker/cli", "broker/http"]
+         "broker/tls", "broker/kerberos", "broker/server", "broker/schema", "broker/cli", "broker/http"]
 # Rooms of one of these never include the other.
 APART = ("replication/", "coordinator/")
-PURE = ["coordinator/", "replication/replica", "replication/tier"]
+PURE = ["broker/schema", "coordinator/", "replication/replica", "replication/tier"]
 FUNCTION_LINES_MAX = 70
 FILE_LINES_MAX = 900
 BANNED = r"\b(strcpy|strcat|sprintf|vsprintf|gets|strtok|system|rand|srand|atoi|alloca|setjmp|longjmp)\s*\("
@@ -36,16 +36,18 @@ WORLD = (r"\b(time|gettimeofday|clock_gettime|clock|localtime\w*|gmtime\w*|socke
          r"RAND_\w+)\s*\(")
 # Other rooms see the world only through env.h, so they have no use for its headers.
 TAME_HEADERS = re.compile(r"(std(arg|bool|def|int|io|lib)|strings?|inttypes|limits|errno|endian|ctype|math|sys/queue)\.h$|"
-                          r"(protobuf-c|jansson|openssl|uthash|zstd|lz4|zlib|snappy)")
+                          r"(algorithm|charconv|cmath|map|memory|set|string|vector)$|"
+                          r"(google/protobuf|pcre2|protobuf-c|jansson|openssl|uthash|zstd|lz4|zlib|snappy)")
 HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h", "sys/auxv.h"},
                "proto/base/log.c": {"stdatomic.h"},
                "proto/kafka/decompress.c": {"stdatomic.h"},
-               "proto/base/regex.cc": {"re2/re2.h", "algorithm", "string"},
+               "proto/base/regex.cc": {"re2/re2.h"},
                "coordinator/metadata/access/acl.c": {"arpa/inet.h"},  # inet_pton only parses text
                "coordinator/metadata/address.c": {"arpa/inet.h"},
                "proto/base/arena.c": {"sanitizer/asan_interface.h"}}
 # Static variables that change: the log sink, the list of threads, tables filled once, and zstd contexts that were reset for reuse.
 GLOBALS = {"libsrv.a": {"sink", "expat", "census"}, "libktls.a": {"libcurl"}, "libkerb.a": {"libgssapi"}, "libkw.a": {"spares"},
+           "libsch.a": {"_ZStL8__ioinit"},  # from <iostream>, which libprotobuf includes
            "libkb.a": {"sink", "table", "table_once", "lane_shift", "lane_once"}}
 # The command line and the world's own room may touch the world; so may programs that stand outside the broker.
 WORLDLY = ("broker/tls/", "broker/kerberos/", "broker/server/", "broker/cli/", "broker/http/", "broker/main.c", "tests/")
@@ -74,7 +76,7 @@ def room_of(path):
 
 def layers():
     """A room includes only rooms above it; replication and coordinator never each other."""
-    for path in files(".c", ".cc", ".h"):
+    for path in files(".c", ".cc", ".h", ".hh"):
         room = room_of(path)
         if room is None:
             continue
@@ -92,13 +94,14 @@ def layers():
                     yield "%s:%d: %s includes %s" % (path, number, room, other)
                 if any(room.startswith(p) for p in PURE) and m.group(1) == "proto/base/env.h":
                     yield "%s:%d: a pure room includes env.h" % (path, number)
-                if room == "broker/cli" and not other.startswith(("proto/", "broker/tls", "broker/kerberos", "replication/log")):  # log dump reads files
+                if room == "broker/cli" and not other.startswith(("proto/", "broker/tls", "broker/kerberos", "broker/schema",
+                                                                  "replication/log")):  # log dump reads files
                     yield "%s:%d: the admin command knows brokers by their protocol and their logs" % (path, number)
 
 
 def banned():
     """Calls that are never right, and calls to the world outside the rooms that may."""
-    for path in files(".c", ".cc", ".h"):
+    for path in files(".c", ".cc", ".h", ".hh"):
         if path.startswith("tests/"):
             continue
         code = code_of(path)
@@ -113,7 +116,7 @@ def banned():
 
 def world_headers():
     """Rooms behind env.h include nothing of the system but plain C."""
-    for path in files(".c", ".cc", ".h"):
+    for path in files(".c", ".cc", ".h", ".hh"):
         if room_of(path) is None or path.startswith(WORLDLY):
             continue
         with open(path, encoding="utf-8") as f:
@@ -125,7 +128,7 @@ def world_headers():
 
 def types():
     """No typedefs of structs, unions and enums."""
-    for path in files(".c", ".cc", ".h"):
+    for path in files(".c", ".cc", ".h", ".hh"):
         for number, line in enumerate(code_of(path).split("\n"), 1):
             if room_of(path) and re.search(r"\btypedef\s+(struct|union|enum)\b", line):
                 yield "%s:%d: %s" % (path, number, line.strip()[:80])
@@ -181,7 +184,7 @@ def system_headers(build):
 
 def sizes():
     """Functions and files stay readable."""
-    for path in files(".c", ".cc", ".h"):
+    for path in files(".c", ".cc", ".h", ".hh"):
         lines = code_of(path).split("\n")
         if len(lines) > FILE_LINES_MAX:
             yield "%s: %d lines" % (path, len(lines))
@@ -202,7 +205,7 @@ def formatted():
         found = ["%s: not as clang-format would have it" % path for path in paths if path + ":" in r.stderr]
         return (found or ["clang-format failed: " + r.stderr[-200:]]) if r.returncode != 0 else []
 
-    paths = files(".c", ".cc", ".h")
+    paths = files(".c", ".cc", ".h", ".hh")
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         for found in pool.map(check, [paths[i:i + 100] for i in range(0, len(paths), 100)]):
             yield from found
@@ -210,7 +213,7 @@ def formatted():
 
 def unfinished():
     """Nothing is left for later without saying so."""
-    for path in files(".c", ".cc", ".h", ".py", ".sh"):
+    for path in files(".c", ".cc", ".h", ".hh", ".py", ".sh"):
         if path == "tests/lint/lint.py":
             continue
         with open(path, encoding="utf-8") as f:
@@ -224,7 +227,7 @@ def main():
     rules = [("layers", layers()), ("banned", banned()), ("world", world_headers()), ("types", types()),
              ("variables", variables(build)), ("headers", headers(build)), ("sizes", sizes()), ("format", formatted()),
              ("system", system_headers(build)),
-             ("unfinished", unfinished()), ("includes", sublayers.check_includes(files(".c", ".cc", ".h"))),
+             ("unfinished", unfinished()), ("includes", sublayers.check_includes(files(".c", ".cc", ".h", ".hh"))),
              ("calls", sublayers.check_calls(build)), ("ruff", new_code.ruff()), ("mypy", new_code.mypy(build)),
              ("shellcheck", new_code.shellcheck()), ("links", references.check_links(files(""))),
              ("citations", references.check_citations(files("")))]

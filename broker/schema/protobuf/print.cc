@@ -1,0 +1,424 @@
+/* A record names its message by position, and the implicit types of maps and groups have positions
+ * too. libprotobuf's own printer moves them, so this one keeps the order of all messages. */
+#include "broker/schema/protobuf/protobuf.hh"
+
+#include <cmath>
+#include <google/protobuf/descriptor.pb.h>
+#include <google/protobuf/dynamic_message.h>
+#include <google/protobuf/text_format.h>
+#include <memory>
+
+namespace sch
+{
+
+bool is_utf8(const std::string &text)
+{
+    json_t *string = json_stringn(text.data(), text.size());
+    bool valid = string != nullptr;
+    json_decref(string);
+    return valid;
+}
+
+namespace
+{
+
+using std::string;
+using std::to_string;
+using Texts = std::vector<string>;
+
+string quote(const string &text)
+{
+    bool utf8 = is_utf8(text);
+    string out = "\"";
+    for (unsigned char c : text) {
+        if (c < ' ' || c == 0x7f || (c > 0x7f && !utf8))
+            out += {'\\', char('0' + (c >> 6)), char('0' + (c >> 3 & 7)), char('0' + (c & 7))};
+        else if (c == '"' || c == '\\')
+            out += {'\\', char(c)};
+        else
+            out += char(c);
+    }
+    return out + "\"";
+}
+
+string bracketed(const Texts &options)
+{
+    string out;
+    for (const string &option : options)
+        out += (out.empty() ? " [" : ", ") + option;
+    return out.empty() ? out : out + "]";
+}
+
+string range(int first, int last, int max)
+{
+    return to_string(first) +
+           (last == first ? "" : " to " + (last == max ? "max" : to_string(last)));
+}
+
+string default_json_name(const string &name)
+{
+    string out;
+    for (size_t i = 0; i < name.size(); i++)
+        if (name[i] != '_')
+            out += i > 0 && name[i - 1] == '_' ? (char)toupper(name[i]) : name[i];
+    return out;
+}
+
+string option_value(const pb::Message &options, const Field *field, int index)
+{
+    pb::TextFormat::Printer printer;
+    string text;
+    printer.SetSingleLineMode(true);
+    printer.SetHideUnknownFields(true);
+    for (bool utf8 : {true, false}) {
+        printer.SetUseUtf8StringEscaping(utf8);
+        printer.PrintFieldValueToString(options, field, index, &text);
+        if (is_utf8(text))
+            break;
+    }
+    return field->message_type() != nullptr ? "{ " + text + "}" : text;
+}
+
+/* One that no import defines. */
+string unknown_option(const pb::UninterpretedOption &option)
+{
+    string out;
+    for (const auto &part : option.name())
+        out += (out.empty() ? "" : ".") +
+               (part.is_extension() ? "(" + part.name_part() + ")" : part.name_part());
+    out += " = ";
+    if (option.has_identifier_value())
+        return out + option.identifier_value();
+    if (option.has_aggregate_value())
+        return out + "{ " + option.aggregate_value() + " }";
+    if (option.has_string_value())
+        return out + quote(option.string_value());
+    if (std::isinf(option.double_value()))
+        return out + (option.double_value() < 0 ? "-1e999" : "1e999");
+    std::vector<const Field *> set;
+    pb::UninterpretedOption::GetReflection()->ListFields(option, &set);
+    return set.back()->is_repeated() ? out : out + option_value(option, set.back(), -1);
+}
+
+void list_options(const pb::Message &options, bool custom, Texts *to)
+{
+    const pb::Reflection *reflection = options.GetReflection();
+    std::vector<const Field *> fields;
+    reflection->ListFields(options, &fields);
+    for (const Field *field : fields) {
+        if (field->is_extension() != custom)
+            continue;
+        string name = custom ? "(" + field->full_name() + ")" : field->name();
+        int count = field->is_repeated() ? reflection->FieldSize(options, field) : 0;
+        for (int i = count > 0 ? 0 : -1; i < count; i++) {
+            if (name == "uninterpreted_option")
+                to->push_back(unknown_option(static_cast<const pb::UninterpretedOption &>(
+                    reflection->GetRepeatedMessage(options, field, i))));
+            else
+                to->push_back(name + " = " + option_value(options, field, i));
+        }
+    }
+}
+
+struct Printer {
+    const Schema &schema;
+    bool normalize;
+    pb::DynamicMessageFactory factory{};
+    string out = {};
+    size_t indent = 0;
+    std::map<const pb::Descriptor *, int> printed = {}; /* how many of its nested types */
+
+    void line(const string &text);
+    void lines(Texts texts);
+    void gap();
+    void begin(const string &head);
+    void end();
+    Texts options(const pb::Message &from);
+    void option_lines(const pb::Message &from);
+    template <class Type> void reserved(const Type *type, int end_offset, int max);
+    template <class Scope> void enums_and_extensions(const Scope *scope);
+    string type_name(const Field *f) const;
+    void nested_types(const pb::Descriptor *type, int count);
+    bool declares_type(const Field *f);
+    void field(const Field *f);
+    void oneof(const pb::OneofDescriptor *group, const std::vector<const Field *> &members);
+    void message(const pb::Descriptor *type, const string &head);
+    void enumeration(const pb::EnumDescriptor *type);
+    void service(const pb::ServiceDescriptor *s);
+    void file(const pb::FileDescriptor *f);
+};
+
+void Printer::line(const string &text)
+{
+    out.append(indent, ' ').append(text) += '\n';
+}
+
+/* Their order has no meaning. */
+void Printer::lines(Texts texts)
+{
+    if (normalize)
+        std::sort(texts.begin(), texts.end());
+    for (const string &text : texts)
+        line(text);
+}
+
+void Printer::gap()
+{
+    if (out[out.size() - 2] == ';')
+        out += '\n';
+}
+
+void Printer::begin(const string &head)
+{
+    gap();
+    line(head + " {");
+    indent += 2;
+}
+
+void Printer::end()
+{
+    indent -= 2;
+    line("}");
+}
+
+Texts Printer::options(const pb::Message &from)
+{
+    Texts texts;
+    list_options(from, false, &texts);
+    /* Only the schema's own pool knows its custom options. */
+    const pb::Descriptor *type = schema.pool.FindMessageTypeByName(from.GetTypeName());
+    if (type != nullptr && type->extension_range_count() > 0 &&
+        !from.GetReflection()->GetUnknownFields(from).empty()) {
+        std::unique_ptr<pb::Message> custom(factory.GetPrototype(type)->New());
+        if (custom->ParsePartialFromString(from.SerializeAsString()))
+            list_options(*custom, true, &texts);
+    }
+    return texts;
+}
+
+void Printer::option_lines(const pb::Message &from)
+{
+    for (const string &option : options(from))
+        line("option " + option + ";");
+}
+
+template <class Type> void Printer::reserved(const Type *type, int end_offset, int max)
+{
+    Texts texts;
+    texts.reserve(type->reserved_range_count() + type->reserved_name_count());
+    for (int i = 0; i < type->reserved_range_count(); i++) {
+        const auto *r = type->reserved_range(i);
+        texts.push_back("reserved " + range(r->start, (int)((int64_t)r->end - end_offset), max) +
+                        ";");
+    }
+    for (int i = 0; i < type->reserved_name_count(); i++)
+        texts.push_back("reserved " + quote(type->reserved_name(i)) + ";");
+    lines(texts);
+}
+
+template <class Scope> void Printer::enums_and_extensions(const Scope *scope)
+{
+    for (int i = 0; i < scope->enum_type_count(); i++)
+        enumeration(scope->enum_type(i));
+    for (int i = 0; i < scope->extension_count(); i++) {
+        begin("extend ." + scope->extension(i)->containing_type()->full_name());
+        field(scope->extension(i));
+        end();
+    }
+}
+
+string Printer::type_name(const Field *f) const
+{
+    if (f->message_type() == nullptr && f->enum_type() == nullptr)
+        return f->type_name();
+    if (!normalize)
+        return schema.written_types.at(f);
+    return "." + (f->enum_type() != nullptr ? f->enum_type()->full_name()
+                                            : f->message_type()->full_name());
+}
+
+void Printer::nested_types(const pb::Descriptor *type, int count)
+{
+    for (int &next = printed[type]; next < count; next++)
+        message(type->nested_type(next), "message " + type->nested_type(next)->name());
+}
+
+/* If so, it first prints the types before that one. A map whose entry had to be printed earlier
+ * becomes a repeated field of it, which means the same. */
+bool Printer::declares_type(const Field *f)
+{
+    if (f->is_extension() || (!f->is_map() && f->type() != Field::TYPE_GROUP))
+        return false;
+    nested_types(f->containing_type(), f->message_type()->index());
+    return printed[f->containing_type()] == f->message_type()->index();
+}
+
+void Printer::field(const Field *f)
+{
+    pb::FieldDescriptorProto proto;
+    f->CopyTo(&proto);
+    Texts all = options(f->options());
+    if (f->has_json_name() && f->json_name() != default_json_name(f->name()))
+        all.push_back("json_name = " + quote(f->json_name()));
+    if (f->has_default_value())
+        all.push_back("default = " + (f->cpp_type() == Field::CPPTYPE_STRING
+                                          ? quote(f->default_value_string())
+                                          : proto.default_value()));
+    string tail = " = " + to_string(f->number()) + bracketed(all);
+    string label = f->is_repeated()            ? "repeated "
+                   : f->is_required()          ? "required "
+                   : f->has_optional_keyword() ? "optional "
+                                               : "";
+    const pb::Descriptor *type = f->message_type();
+    bool declares = declares_type(f);
+    printed[f->containing_type()] += declares;
+    if (f->type() == Field::TYPE_GROUP && declares)
+        message(type, label + "group " + type->name() + tail);
+    else if (declares)
+        line("map<" + type_name(type->field(0)) + ", " + type_name(type->field(1)) + "> " +
+             f->name() + tail + ";");
+    else
+        line(label + type_name(f) + " " + f->name() + tail + ";");
+}
+
+void Printer::oneof(const pb::OneofDescriptor *group, const std::vector<const Field *> &members)
+{
+    for (const Field *f : members)
+        if (declares_type(f)) /* a oneof cannot contain the types before it */
+            break;
+    begin("oneof " + group->name());
+    option_lines(group->options());
+    for (const Field *f : members)
+        field(f);
+    end();
+}
+
+void Printer::message(const pb::Descriptor *type, const string &head)
+{
+    std::vector<const Field *> fields;
+    std::map<const pb::OneofDescriptor *, std::vector<const Field *>> members;
+    bool sorted = normalize;
+    for (int i = 0; i < type->field_count(); i++) {
+        fields.push_back(type->field(i));
+        sorted = sorted && type->field(i)->type() != Field::TYPE_GROUP;
+    }
+    if (sorted)
+        std::sort(fields.begin(), fields.end(),
+                  [](const Field *a, const Field *b) { return a->number() < b->number(); });
+    for (const Field *f : fields)
+        members[f->real_containing_oneof()].push_back(f);
+    begin(head);
+    option_lines(type->options());
+    reserved(type, 1, Field::kMaxNumber);
+    for (const Field *f : fields) {
+        const pb::OneofDescriptor *group = f->real_containing_oneof();
+        if (group == nullptr)
+            field(f);
+        else if (f == members[group][0])
+            oneof(group, members[group]);
+    }
+    for (int i = 0; i < type->extension_range_count(); i++) {
+        pb::DescriptorProto::ExtensionRange r;
+        type->extension_range(i)->CopyTo(&r);
+        line("extensions " + range(r.start(), r.end() - 1, Field::kMaxNumber) +
+             bracketed(options(r.options())) + ";");
+    }
+    nested_types(type, type->nested_type_count());
+    enums_and_extensions(type);
+    end();
+}
+
+void Printer::enumeration(const pb::EnumDescriptor *type)
+{
+    std::vector<const pb::EnumValueDescriptor *> values(type->value_count());
+    for (int i = 0; i < type->value_count(); i++)
+        values[i] = type->value(i);
+    if (normalize) /* the first is the default */
+        std::sort(values.begin() + 1, values.end(), [](auto *a, auto *b) {
+            return std::pair(a->number(), a->index()) < std::pair(b->number(), b->index());
+        });
+    begin("enum " + type->name());
+    option_lines(type->options());
+    reserved(type, 0, INT32_MAX);
+    for (const auto *value : values)
+        line(value->name() + " = " + to_string(value->number()) +
+             bracketed(options(value->options())) + ";");
+    end();
+}
+
+void Printer::service(const pb::ServiceDescriptor *s)
+{
+    begin("service " + s->name());
+    option_lines(s->options());
+    for (int i = 0; i < s->method_count(); i++) {
+        const pb::MethodDescriptor *m = s->method(i);
+        begin("rpc " + m->name() + (m->client_streaming() ? " (stream ." : " (.") +
+              m->input_type()->full_name() +
+              (m->server_streaming() ? ") returns (stream ." : ") returns (.") +
+              m->output_type()->full_name() + ")");
+        option_lines(m->options());
+        end();
+    }
+    end();
+}
+
+void Printer::file(const pb::FileDescriptor *f)
+{
+    std::set<const pb::FileDescriptor *> exported;
+    Texts imports(f->dependency_count());
+    for (int i = 0; i < f->public_dependency_count(); i++)
+        exported.insert(f->public_dependency(i));
+    for (int i = 0; i < f->dependency_count(); i++)
+        imports[i] = (exported.count(f->dependency(i)) > 0 ? "import public " : "import ") +
+                     quote(f->dependency(i)->name()) + ";";
+    line("syntax = " + quote(pb::FileDescriptor::SyntaxName(f->syntax())) + ";");
+    if (!f->package().empty())
+        line("package " + f->package() + ";");
+    gap();
+    lines(imports);
+    gap();
+    option_lines(f->options());
+    for (int i = 0; i < f->message_type_count(); i++)
+        message(f->message_type(i), "message " + f->message_type(i)->name());
+    enums_and_extensions(f);
+    for (int i = 0; i < f->service_count(); i++)
+        service(f->service(i));
+}
+
+/* Clients link the descriptor, and would refuse options that nothing defines. */
+void drop_unknown_options(pb::Message *element)
+{
+    const pb::Reflection *reflection = element->GetReflection();
+    std::vector<const Field *> parts;
+    reflection->ListFields(*element, &parts);
+    for (const Field *part : parts) {
+        if (part->name() == "uninterpreted_option")
+            reflection->ClearField(element, part);
+        else if (part->message_type() != nullptr && !part->is_repeated())
+            drop_unknown_options(reflection->MutableMessage(element, part));
+        else if (part->message_type() != nullptr)
+            for (int i = 0; i < reflection->FieldSize(*element, part); i++)
+                drop_unknown_options(reflection->MutableRepeatedMessage(element, part, i));
+    }
+}
+
+} // namespace
+
+void print(const void *schema, sch_form form, kb_buf *to)
+{
+    pb::LogSilencer no_warnings;
+    Printer printer{*static_cast<const Schema *>(schema), form == SCH_NORMALIZED};
+    if (form == SCH_SERIALIZED) {
+        pb::FileDescriptorProto proto;
+        printer.schema.file->CopyTo(&proto);
+        printer.schema.file->CopyJsonNameTo(&proto);
+        drop_unknown_options(&proto);
+        string bytes = proto.SerializeAsString();
+        kb_base64_encode(KB_BASE64, kb_view_of(bytes.data(), bytes.size()), to);
+    } else {
+        printer.file(printer.schema.file);
+        kb_buf_append(to, printer.out.data(), printer.out.size());
+    }
+}
+
+} // namespace sch

@@ -1,0 +1,1 @@
+executable('schema_tool', 'schema_tool.c', dependencies: sch_dep)

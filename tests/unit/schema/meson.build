@@ -1,0 +1,5 @@
+schema_cases = static_library('schema_cases', 'cases.c', dependencies: [sch_dep, check_dep])
+foreach name : ['avro', 'json', 'protobuf']
+  test('schema_' + name, executable('test_' + name, 'test_' + name + '.c', link_with: schema_cases,
+    dependencies: [sch_dep, check_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)
+endforeach
