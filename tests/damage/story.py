@@ -57,6 +57,8 @@ def trim(stage, name, offset):
 
 def transact(stage, name):
     """One transaction is aborted, and one committed."""
+    # A coordinator that moves to its preferred replica meanwhile would write a marker again, at an offset that the model lacks.
+    retry("node 1 coordinates", lambda: stage.lead(INTERNAL[1]))
     topic, producer = stage.model.topics[name], Transactions(stage.cluster, name, "bookkeeper")
     for value, commit in ("aborted", False), ("committed", True):
         producer.write(value)
@@ -64,7 +66,8 @@ def transact(stage, name):
         if commit:
             topic.records[topic.end] = (b"", value.encode())
         topic.end += 2
-    retry("the markers are written", lambda: checks.list_offset(stage, name, checks.LATEST) == topic.end)
+    retry("the markers are written", lambda: checks.list_offset(stage, name, checks.LATEST) >= topic.end)
+    assert checks.list_offset(stage, name, checks.LATEST) == topic.end, "a marker was written twice"
 
 
 def save(stage, name):
