@@ -7,13 +7,13 @@
 enum {
     UNIT_BYTES = 64 << 10,     /* less is read faster than it is saved */
     UNIT_COST_BYTES = 8 << 10, /* a large state waits for one more unit per this many bytes */
-    BUSY_UNITS = 256,          /* so many are saved at once */
+    BUSY_UNITS = 768,          /* so many are saved at once */
     IDLE_MS = 1000,
     AGE_MS = 30000,
     VISITS_PER_TICK = 256,
     IDLE_SAVES_PER_TICK = 4,
     /* The pause after a save, in multiples of its duration. Syncs compete with appends. */
-    BUSY_PAUSE = 16,
+    BUSY_PAUSE = 32,
     IDLE_PAUSE = 4,
     PAUSE_MS_MAX = 2000,
 };
