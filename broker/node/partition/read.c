@@ -162,6 +162,11 @@ static void read_local(struct node_read_op *op, int64_t offset, int64_t bound)
         op->log_read.offset = bound - 1;
     op->aborted_version_ = log_aborted_version(p->log);
     int result = log_read(p->log, &op->log_read);
+    if (result == -KB_ELIMIT && !op->parsed && !op->log_read.as_files) {
+        /* Readers that wait for the disk must not hold up those of the page cache. */
+        op->log_read.as_files = true;
+        result = log_read(p->log, &op->log_read);
+    }
     op->pending_ = result == LOG_READ_PENDING;
     if (op->pending_)
         node_disk_wait_begin(p, &op->disk_wait_, give_up);

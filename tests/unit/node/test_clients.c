@@ -354,6 +354,13 @@ START_TEST(fetch__is_tried_again_when_there_is_memory)
     budget->used_bytes -= budget->limit_bytes;
     scenario_run_for(&s, 500);
     ck_assert_uint_gt(fetched, 0);
+    /* Now it is in the page cache, and needs no memory. */
+    fetched = 0;
+    budget->used_bytes += budget->limit_bytes;
+    scenario_ask(&s, 1, KW_API_FETCH, &rq, on_fetched, &fetched);
+    scenario_run_for(&s, 5000);
+    ck_assert_uint_gt(fetched, 0);
+    budget->used_bytes -= budget->limit_bytes;
     scenario_end(&s);
 }
 END_TEST
