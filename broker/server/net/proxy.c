@@ -21,17 +21,6 @@ static void end_orders(struct srv_relay *r)
 
 /* ---- moving to a thread ---- */
 
-/* Links are few and heavy, so they are spread by themselves, starting at the other end. */
-static struct srv_net_thread *least_loaded(struct srv_net_threads *all, bool is_link)
-{
-    struct srv_net_thread *best = all->list;
-    for (struct srv_net_thread *t = all->list; t < all->list + all->count; t++) {
-        if (t->relays[is_link] < best->relays[is_link] + is_link)
-            best = t;
-    }
-    return best;
-}
-
 /* Nothing is half read or half written. */
 static bool is_at_rest(const struct srv_conn *c)
 {
@@ -44,10 +33,14 @@ bool srv_proxy_try_start(struct srv_conn *c)
 {
     if (c->net->threads == NULL || (c->options.control && !c->base.bulk) || !is_at_rest(c))
         return false;
+    bool is_link = c->options.answers == NULL;
+    struct srv_net_thread *thread = srv_net_threads_choose(c->net->threads, is_link);
+    if (thread == NULL)
+        return false;
     struct srv_relay *r = kb_new(struct srv_relay);
     r->proxy.conn = c;
-    r->proxy.is_link = c->options.answers == NULL;
-    r->thread = least_loaded(c->net->threads, r->proxy.is_link);
+    r->proxy.is_link = is_link;
+    r->thread = thread;
     r->thread->relays[r->proxy.is_link]++;
     r->transport = c->transport;
     r->of_client = !r->proxy.is_link;

@@ -3,6 +3,7 @@
 
 #include "broker/server/base/wakeup.h"
 #include "broker/server/net/private.h"
+#include "proto/base/log.h"
 
 /* What the state loop and the network threads share. See "Network threads" in README.md. */
 
@@ -82,6 +83,7 @@ struct srv_net_thread {
     pthread_t id;
     struct srv_wakeup wakeup;
     _Atomic bool stopping;
+    _Atomic uint64_t woken_ms; /* since when it has not reacted to a wake-up; 0 if it has */
 
     pthread_mutex_t lock; /* never held during I/O */
     TAILQ_HEAD(, srv_relay) queues[SRV_DIRECTIONS];
@@ -105,7 +107,11 @@ struct srv_net_threads {
     _Atomic size_t ahead_bytes;
     struct srv_net_thread *list;
     unsigned count;
+    struct kb_log_rate blocked_rate;
 };
+
+/* On the loop: the thread for a new connection. NULL if all are blocked. */
+struct srv_net_thread *srv_net_threads_choose(struct srv_net_threads *all, bool is_link);
 
 /* threads.c. Both need the thread's lock, and do nothing if the relay is already in or out. */
 void srv_relay_enqueue(struct srv_relay *r, enum srv_direction direction);

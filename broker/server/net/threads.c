@@ -9,6 +9,7 @@
 enum {
     POOL_KEEP_BYTES = 512 * 1024,
     STEPS_PER_ROUND = 2,
+    BLOCKED_MS = 5000,
     REPORT_DELAY_MS = 20, /* a report that is not urgent waits this long for the loop to wake */
 };
 
@@ -58,6 +59,7 @@ static bool finish_round(struct srv_net_thread *t)
     srv_loop_slice_reset(&t->loop);
     for (int i = 0; i < STEPS_PER_ROUND && moved; i++) {
         srv_wakeup_clear(&t->wakeup);
+        t->woken_ms = 0;
         for (size_t n = t->queued[SRV_TO_THREAD]; n > 0; n--)
             srv_carrier_take_orders(t);
         moved = srv_net_step(t->net);
@@ -85,6 +87,36 @@ static void *run(void *arg)
 
 /* ---- on the state loop ---- */
 
+/* sendfile waits for the disk if a page was evicted just before, and that disk may hang. */
+static bool is_blocked(struct srv_net_thread *t)
+{
+    uint64_t woken_ms = t->woken_ms;
+    uint64_t now_ms = kb_env_now_ms(t->net->owner);
+    if (woken_ms == 0 || now_ms < woken_ms + BLOCKED_MS)
+        return false;
+    kb_log_rate_warn(&t->all->blocked_rate, now_ms, "server", "event=network_thread_blocked ms=%llu",
+                     (unsigned long long)(now_ms - woken_ms));
+    return true;
+}
+
+/* Links are few and heavy, so they are spread by themselves, starting at the other end. */
+struct srv_net_thread *srv_net_threads_choose(struct srv_net_threads *all, bool is_link)
+{
+    struct srv_net_thread *best = NULL;
+    for (struct srv_net_thread *t = all->list; t < all->list + all->count; t++) {
+        if (!is_blocked(t) && (best == NULL || t->relays[is_link] < best->relays[is_link] + is_link))
+            best = t;
+    }
+    return best;
+}
+
+static void wake(struct srv_net_thread *t)
+{
+    if (t->woken_ms == 0)
+        t->woken_ms = kb_env_now_ms(t->net->owner);
+    srv_wakeup_signal(&t->wakeup);
+}
+
 void srv_net_threads_collect(struct srv_net_threads *all)
 {
     srv_wakeup_clear(&all->wakeup);
@@ -98,7 +130,7 @@ bool srv_net_threads_notify(struct srv_net_threads *all, bool busy)
 {
     for (struct srv_net_thread *t = all->list; t < all->list + all->count; t++) {
         if (t->has_orders && t->queued[SRV_TO_THREAD] > 0 && !KB_MUTANT("orders-wake-nobody"))
-            srv_wakeup_signal(&t->wakeup);
+            wake(t);
         t->has_orders = false;
     }
     return busy || !srv_wakeup_may_sleep(&all->wakeup);
