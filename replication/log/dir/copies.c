@@ -201,6 +201,8 @@ void dir_copies_start(struct log_dir *dir)
                                          : TAILQ_FIRST(&c->queue)->copy.queued - 1;
     op->settle = write_settle;
     c->writing = op->version;
+    /* Any other job would end the pauses of the retention that caused this one. */
+    c->paced = op->job.housekeeping = c->urgent <= c->file.saved;
     dir_op_submit_to(op, KB_LANE_FILES);
 }
 

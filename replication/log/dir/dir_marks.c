@@ -27,6 +27,22 @@ static void wait_for(struct dir_checkpoint *c, log_dir_done_fn *fn, void *arg)
     TAILQ_INSERT_TAIL(&c->waiters, w, link);
 }
 
+static int nothing_run(struct dir_op *op, struct kb_fs *fs)
+{
+    (void)op;
+    (void)fs;
+    return 0;
+}
+
+/* Housekeeping does not pause while an ordinary job is queued behind it. */
+static void hurry_copies(struct log_dir *dir)
+{
+    dir->copies.urgent = dir->copies.file.changed;
+    if (dir->copies.writing != 0 && dir->copies.paced)
+        dir_op_submit_to(dir_op_new(dir, "flush", nothing_run, NULL, NULL), KB_LANE_FILES);
+    dir->copies.paced = false;
+}
+
 static void pass_on_to_copies(struct log_dir *dir, struct dir_checkpoint *c)
 {
     struct dir_waiter *w = NULL;
@@ -34,6 +50,8 @@ static void pass_on_to_copies(struct log_dir *dir, struct dir_checkpoint *c)
         TAILQ_REMOVE(&c->waiters, w, link);
         w->version = dir->copies.file.changed;
         TAILQ_INSERT_TAIL(&dir->copies.file.waiters, w, link);
+        if (c != &dir->checkpoints[LOG_DIR_START])
+            hurry_copies(dir);
     }
 }
 
@@ -78,13 +96,6 @@ void dir_checkpoint_start(struct log_dir *dir, enum log_dir_mark mark)
     dir_op_submit(op);
 }
 
-static int nothing_run(struct dir_op *op, struct kb_fs *fs)
-{
-    (void)op;
-    (void)fs;
-    return 0;
-}
-
 void log_dir_mark_flush(struct log_dir *dir, enum log_dir_mark mark, log_dir_done_fn *fn, void *arg)
 {
     struct dir_checkpoint *c = &dir->checkpoints[mark];
@@ -94,6 +105,8 @@ void log_dir_mark_flush(struct log_dir *dir, enum log_dir_mark mark, log_dir_don
             dir_checkpoint_start(dir, mark);
     } else if (dir_copies_pending(dir)) {
         wait_for(&dir->copies.file, fn, arg);
+        if (mark != LOG_DIR_START)
+            hurry_copies(dir);
         dir_copies_start(dir);
     } else {
         dir_op_submit(dir_op_new(dir, "flush", nothing_run, fn, arg));
@@ -203,6 +216,7 @@ bool log_dir_marks_gone(struct log_dir *dir, const struct log_dir_log *log, log_
     if (dir->copies.file.saved >= log->copy.gone)
         return true;
     wait_for(&dir->copies.file, fn, arg);
+    hurry_copies(dir);
     return false;
 }
 

@@ -54,6 +54,8 @@ struct dir_copies {
     struct dir_checkpoint file; /* all of them as one: only its changes and waiters are used */
     TAILQ_HEAD(, log_dir_log) queue;
     uint64_t writing; /* the change that the running batch completes; 0: none */
+    uint64_t urgent;  /* appends may wait for the changes up to this one */
+    bool paced;       /* the running batch is housekeeping */
     bool enabled;
 };
 
