@@ -94,7 +94,8 @@ static bool is_blocked(struct srv_net_thread *t)
     uint64_t now_ms = kb_env_now_ms(t->net->owner);
     if (woken_ms == 0 || now_ms < woken_ms + BLOCKED_MS)
         return false;
-    kb_log_rate_warn(&t->all->blocked_rate, now_ms, "server", "event=network_thread_blocked ms=%llu",
+    kb_log_rate_warn(&t->all->blocked_rate, now_ms, "server",
+                     "event=network_thread_blocked ms=%llu",
                      (unsigned long long)(now_ms - woken_ms));
     return true;
 }
@@ -104,7 +105,8 @@ struct srv_net_thread *srv_net_threads_choose(struct srv_net_threads *all, bool 
 {
     struct srv_net_thread *best = NULL;
     for (struct srv_net_thread *t = all->list; t < all->list + all->count; t++) {
-        if (!is_blocked(t) && (best == NULL || t->relays[is_link] < best->relays[is_link] + is_link))
+        if (!is_blocked(t) &&
+            (best == NULL || t->relays[is_link] < best->relays[is_link] + is_link))
             best = t;
     }
     return best;
