@@ -14,6 +14,7 @@ struct coord_batch {
     struct coord_shard *shard;
     struct kb_block *block;
     int64_t producer_id;            /* -1 outside a transaction */
+    int64_t replayed_at;            /* the offset that replay_at got for its first record */
     struct coord_marker_op *marker; /* waits for this batch; may be NULL */
     bool in_log;
     bool done;
@@ -143,6 +144,8 @@ static void on_appended(struct node_append_op *op)
     struct coord_batch *b = (struct coord_batch *)op;
     struct coord_shard *s = b->shard;
     b->done = true;
+    if (op->error == KW_NONE && s->type->replay_at != NULL && op->base_offset != b->replayed_at)
+        op->error = KW_OFFSET_OUT_OF_RANGE; /* another writer's batch came first */
     if (op->error == KW_NONE) {
         kb_timer_arm(s->timer, 0); /* respond outside the partition's effects */
         return;
@@ -216,8 +219,10 @@ static struct coord_batch *queue_batches(struct coord_shard *s, const struct coo
     struct coord_batch *first = NULL;
     size_t bytes_max = batch_bytes_max(s, fx);
     for (size_t next = 0; next < fx->records_count;) {
+        int64_t offset = s->load_end + (int64_t)next;
         struct coord_batch *b = queue_batch(s, encode(s, fx, bytes_max, &next),
                                             fx->transactional ? fx->producer.id : -1);
+        b->replayed_at = offset;
         first = first != NULL ? first : b;
         if (b->block == NULL)
             break;
@@ -248,8 +253,13 @@ static void replay(struct coord_shard *s, const struct coord_effects *fx)
         struct kb_view key;
         struct kb_view value;
         coord_effects_record(fx, i, &key, &value);
-        int r = fx->transactional ? s->type->replay_txn(s->machine, fx->producer.id, key, value)
-                                  : s->type->replay(s->machine, key, value);
+        int r = 0;
+        if (s->type->replay_at != NULL)
+            r = s->type->replay_at(s->machine, s->load_end++, key, value);
+        else if (fx->transactional)
+            r = s->type->replay_txn(s->machine, fx->producer.id, key, value);
+        else
+            r = s->type->replay(s->machine, key, value);
         KB_ASSERT(r == 0); /* the machine has just written this record */
     }
 }

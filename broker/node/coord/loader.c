@@ -17,12 +17,28 @@ void coord_load_finish(struct coord_shard *s)
         return;
     coord_shard_set_state(s, COORD_ACTIVE);
     coord_effects_init(&fx);
-    if (s->type->loaded != NULL)
-        s->type->loaded(s->machine, coord_time(s), &fx);
-    kb_log_info(s->type->name, "event=loaded tp=%s end=%lld", node_partition_name(s->partition),
-                (long long)s->load_end);
+    if (!s->loaded) {
+        if (s->type->loaded != NULL)
+            s->type->loaded(s->machine, coord_time(s), &fx);
+        kb_log_info(s->type->name, "event=loaded tp=%s end=%lld", node_partition_name(s->partition),
+                    (long long)s->load_end);
+    }
+    s->loaded = true;
     coord_submit(s, &fx);
+    coord_load_follow(s);
     node_holds_run(s->node);
+}
+
+void coord_load_follow(struct coord_shard *s)
+{
+    if (s->type->replay_at == NULL || coord_machine(s) == NULL || !TAILQ_EMPTY(&s->batches) ||
+        node_partition_high_watermark(s->partition) <= s->load_end ||
+        KB_MUTANT("schemas-not-followed"))
+        return;
+    coord_shard_set_state(s, COORD_REPLAYING);
+    s->read.offset = s->load_end;
+    s->load_end = node_partition_high_watermark(s->partition);
+    kb_timer_arm(s->timer, 0);
 }
 
 static int replay_marker(struct coord_shard *s, const struct kw_batch *b)
@@ -39,6 +55,8 @@ static int replay_record(struct coord_shard *s, const struct kw_batch *b,
 {
     struct kb_view key = kw_bytes_view(record->key);
     struct kb_view value = kw_bytes_view(record->value);
+    if (s->type->replay_at != NULL)
+        return s->type->replay_at(s->machine, record->offset, key, value);
     if (!kw_batch_is(b, KW_BATCH_TRANSACTIONAL))
         return s->type->replay(s->machine, key, value);
     if (s->type->replay_txn == NULL)
@@ -147,6 +165,7 @@ void coord_load_start(struct coord_shard *s)
 {
     const struct node_partition *p = s->partition;
     s->machine = s->type->create(s->node, s->shared);
+    s->loaded = false;
     if (s->type->attach != NULL)
         s->type->attach(s->machine, s);
     coord_shard_set_state(s, COORD_REPLAYING);

@@ -43,7 +43,8 @@ struct coord_shard {
     LIST_ENTRY(coord_shard) orphans;
 
     /* loader.c */
-    int64_t load_end;
+    int64_t load_end; /* with replay_at, it also passes the shard's own records */
+    bool loaded;      /* this machine has been active */
     struct log_read read;
     bool reading;
     struct node_load load;
@@ -94,6 +95,8 @@ void coord_load_start(struct coord_shard *s);
 void coord_load_next(struct coord_shard *s);
 /* Activate a replayed shard if the high watermark has reached its end. */
 void coord_load_finish(struct coord_shard *s);
+/* If others' records are committed after those of an active shard, go back to replaying. */
+void coord_load_follow(struct coord_shard *s);
 
 /* ---- commit.c ---- */
 

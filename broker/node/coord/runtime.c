@@ -37,6 +37,7 @@ void coord_register(struct node *n, const struct coord_type *type)
     struct coord_runtime *r = n->coord;
     KB_ASSERT(registration_of(n, type->topic) == NULL);
     KB_ASSERT(coord_type_of_key(n, type->key_type) == NULL);
+    KB_ASSERT((type->replay == NULL) != (type->replay_at == NULL));
     KB_ASSERT((type->tick == NULL) == (type->deadline == NULL));
     KB_ASSERT((type->replay_txn == NULL) == (type->replay_marker == NULL));
     kb_array_reserve(r->types, r->types_count, r->types_capacity);
@@ -66,8 +67,16 @@ void coord_leadership_changed(struct node_partition *p, bool leading)
                                                                     node_partition_topic(p));
     if (node_partition_shard(p) != NULL)
         coord_shard_close(p);
-    if (registration != NULL && (leading || KB_MUTANT("group-served-after-resigning")))
+    if (registration != NULL && (leading || KB_MUTANT("group-served-after-resigning")) &&
+        (registration->type->opens_at_once == NULL || registration->type->opens_at_once(p)))
         coord_shard_open(p, registration);
+}
+
+struct coord_shard *coord_open(struct node_partition *p)
+{
+    if (node_partition_leads(p) && node_partition_shard(p) == NULL)
+        coord_shard_open(p, registration_of(node_partition_node(p), node_partition_topic(p)));
+    return node_partition_shard(p);
 }
 
 void coord_high_watermark_advanced(struct node_partition *p)
@@ -75,6 +84,8 @@ void coord_high_watermark_advanced(struct node_partition *p)
     struct coord_shard *s = node_partition_shard(p);
     if (s != NULL && s->state == COORD_REPLAYED)
         coord_load_finish(s);
+    else if (s != NULL)
+        coord_load_follow(s);
 }
 
 size_t coord_memory_bytes(const struct node *n)

@@ -3,7 +3,8 @@
 
 void coord_shard_set_state(struct coord_shard *s, enum coord_state state)
 {
-    KB_ASSERT(state == COORD_UNLOADED || state == s->state + 1);
+    bool follows = s->state == COORD_ACTIVE && state == COORD_REPLAYING;
+    KB_ASSERT(state == COORD_UNLOADED || state == s->state + 1 || follows);
     KB_ASSERT((state == COORD_UNLOADED) == (s->machine == NULL));
     KB_ASSERT(TAILQ_EMPTY(&s->batches));
     s->state = state;
@@ -26,6 +27,8 @@ struct coord_now coord_time(const struct coord_shard *s)
 
 bool coord_is_writable(const struct coord_shard *s)
 {
+    if (s->type->replay_at != NULL && node_partition_log_end(s->partition) > s->load_end)
+        return false; /* another writer's records are not replayed yet */
     return !s->failed && node_partition_is_writable(s->partition) && !coord_commit_is_stuck(s);
 }
 
@@ -127,6 +130,7 @@ static void on_timer(void *arg)
     case COORD_ACTIVE:
         coord_commit_poll(s);
         tick(s);
+        coord_load_follow(s);
         break;
     }
 }
