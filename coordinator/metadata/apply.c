@@ -12,6 +12,7 @@
 #include "coordinator/metadata/bucket/restore_private.h"
 #include "coordinator/metadata/bucket/scrub_private.h"
 #include "coordinator/metadata/bucket/tier_private.h"
+#include "coordinator/metadata/schema_ids.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/arena.h"
 #include "proto/base/err.h"
@@ -708,6 +709,8 @@ int meta_image_apply_unpacked(struct meta_image *image, uint64_t index, const Kc
         return meta_backup_apply(image, index, kc_view(&record->backup), snapshot, delta);
     case KC__RECORD__KIND_SCRUB:
         return meta_scrub_apply(image, kc_view(&record->scrub));
+    case KC__RECORD__KIND_SCHEMA_IDS:
+        return meta_schema_ids_apply(image, record->schema_ids);
     case KC__RECORD__KIND_RESTORE:
         return meta_restore_apply(image, index, kc_view(&record->restore), snapshot, delta);
     default:

@@ -11,6 +11,7 @@
 #include "coordinator/metadata/bucket/restore_private.h"
 #include "coordinator/metadata/bucket/scrub_private.h"
 #include "coordinator/metadata/bucket/tier_private.h"
+#include "coordinator/metadata/schema_ids.h"
 #include "proto/base/arena.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/err.h"
@@ -347,6 +348,7 @@ static void emit_all(const struct meta_image *image, meta_emit_fn *emit, void *a
                      image->resources[i].name, emit, arg);
     meta_cleanups_emit(&image->trash.cleanups, emit, arg);
     meta_bucket_id_emit(image, emit, arg);
+    meta_schema_ids_emit(image, emit, arg);
     meta_folders_emit(image, emit, arg);
     meta_backups_emit(image, emit, arg);
     meta_scrub_emit(image, emit, arg);

@@ -6,6 +6,7 @@
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin.h"
+#include "coordinator/metadata/schema_ids.h"
 #include "coordinator/metadata/update.h"
 
 enum { UPDATE_TIMEOUT_MS = 10000, ARENA_BYTES = 64 << 20 };
@@ -206,6 +207,8 @@ static int16_t decide(struct node_control *ctl, const Kvorum__UpdateRequest *q, 
         return meta_controller_restore_update(ctl->c, u);
     case NODE_UPDATE_SCRUB:
         return meta_controller_scrub_update(ctl->c, u);
+    case NODE_UPDATE_SCHEMA_IDS:
+        return meta_controller_schema_ids_update(ctl->c, u);
     case NODE_UPDATE_DIRECTORY:
         return meta_controller_directory_update(ctl->c, now_ms, u);
     default:

@@ -1,0 +1,21 @@
+#ifndef META_SCHEMA_IDS_H
+#define META_SCHEMA_IDS_H
+
+/* The controller gives out the schema registry's ids, so that a loss of records in _schemas cannot
+ * make it give one again (rules 18.2 and 18.3). */
+
+#include "coordinator/metadata/update.h"
+
+enum { META_SCHEMA_IDS_GAP = 100000 }; /* the least that rule 18.3 skips */
+
+/* Later ids are higher. It never falls. INT32_MAX is no id, and means that none is left. */
+int32_t meta_highest_schema_id(const struct meta_image *image);
+/* The body is a RegistryIdsUpdate, and the response a SchemaIdsRecord. A repeat wastes an id. */
+int16_t meta_controller_schema_ids_update(struct meta_controller *c, const struct meta_update *u);
+
+/* For apply.c and snapshot.c. */
+int meta_schema_ids_apply(struct meta_image *image, const Kc__SchemaIdsRecord *r);
+void meta_schema_ids_emit(const struct meta_image *image,
+                          void (*emit)(void *arg, const Kc__Record *record), void *arg);
+
+#endif
