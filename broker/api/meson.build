@@ -42,6 +42,7 @@ api_lib = static_library('api', files(
     'access/quotas.c',
     'reassign.c',
     'records.c',
+    'registry.c',
     'replica_dirs.c',
     'access/scram.c',
     'share/share_fetch.c',

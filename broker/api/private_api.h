@@ -16,6 +16,7 @@ void api_backup(struct node_request *rq);
 bool api_backup_locally(struct node_request *rq);
 void api_elect(struct node_request *rq);
 void api_log_repair(struct node_request *rq);
+void api_registry(struct node_request *rq);
 void api_restore(struct node_request *rq);
 
 #endif

@@ -318,6 +318,12 @@ static struct node_api table[] = {
      .access = NEEDS_CLUSTER(ALTER, NULL),
      .fail = api_private_fail,
      .handle = api_remove_log_dir},
+    {.key = KW_API_KVORUM_REGISTRY,
+     .access = NEEDS(DESCRIBE, TOPIC,
+                     "to change a subject, Write, AlterConfigs or Delete; for global settings and "
+                     "imports, Alter on Cluster"),
+     .fail = api_private_fail,
+     .handle = api_registry},
     {.key = KW_API_KVORUM_MIRROR_SOURCE,
      .access = NEEDS_CLUSTER(DESCRIBE, "to check a source, also Alter; to verify, Read on Topic"),
      .fail = api_private_fail,

@@ -16,6 +16,7 @@ cli_lib = static_library('cli', files(
     'client/partitioner.c',
     'client/producer.c',
     'client/producer_send.c',
+    'client/registry.c',
     'client/security.c',
     'client/token.c',
     'client/tunnel.c',

@@ -121,6 +121,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'quorum/relocation.c',
     'quorum/staleness.c',
     'quorum/start_plan.c',
+    'registry/registry.c',
     'request/address_limits.c',
     'request/admission.c',
     'request/audit.c',
@@ -173,7 +174,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'watch.c',
     'wiring.c',
   ),
-  include_directories: root_inc, dependencies: [kcl_dep, rep_dep, tier_dep, raft_dep, meta_dep, group_dep, txn_dep, share_dep],
+  include_directories: root_inc, dependencies: [kcl_dep, rep_dep, tier_dep, raft_dep, meta_dep, group_dep, txn_dep, share_dep, reg_dep],
   implicit_include_directories: false)
 node_dep = declare_dependency(link_with: node_lib, include_directories: root_inc,
-  dependencies: [kcl_dep, rep_dep, tier_dep, raft_dep, meta_dep, group_dep, txn_dep, share_dep])
+  dependencies: [kcl_dep, rep_dep, tier_dep, raft_dep, meta_dep, group_dep, txn_dep, share_dep, reg_dep])

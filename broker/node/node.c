@@ -10,6 +10,7 @@
 #include "broker/node/private.h"
 #include "broker/node/coord/group.h"
 #include "broker/node/backup/backup.h"
+#include "broker/node/registry/registry.h"
 #include "broker/node/task/task.h"
 #include "broker/node/tier/copy.h"
 #include "broker/node/tier/pins.h"
@@ -86,6 +87,7 @@ struct node *node_new(struct kb_env *env, const struct node_config *config)
     node_watch_init(n);
     coord_runtime_init(n);
     coord_register(n, &coord_groups);
+    coord_register(n, &coord_schemas);
     node_txn_init(n);
     node_share_init(n);
     return n;

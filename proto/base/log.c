@@ -14,11 +14,11 @@ static const char *const level_names[] = {"debug", "info", "warn", "error"};
 
 /* A component that is missing here follows the root. */
 static const char *const loggers[] = {
-    "root",       "api",    "audit",   "backup", "cleaner", "client",
-    "controller", "dir",    "fetcher", "groups", "http",    "identity",
-    "lifecycle",  "link",   "log",     "mirror", "node",    "partition",
-    "produce",    "quorum", "raft",    "repair", "replica", "replicate",
-    "retention",  "scrub",  "server",  "share",  "tier",    "transactions"};
+    "root",     "api",     "audit",       "backup",    "cleaner",   "client",    "controller",
+    "dir",      "fetcher", "groups",      "http",      "identity",  "lifecycle", "link",
+    "log",      "mirror",  "node",        "partition", "produce",   "quorum",    "raft",
+    "registry", "repair",  "replica",     "replicate", "retention", "scrub",     "server",
+    "share",    "tier",    "transactions"};
 enum { LOGGERS = sizeof(loggers) / sizeof(loggers[0]) };
 
 enum { INHERITED, FIRST_LEVEL };

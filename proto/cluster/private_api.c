@@ -6,6 +6,7 @@
 #include "proto/cluster/election.pb-c.h"
 #include "proto/cluster/log_repair.pb-c.h"
 #include "proto/cluster/mirror.pb-c.h"
+#include "proto/cluster/registry.pb-c.h"
 #include "proto/cluster/restore.pb-c.h"
 #include "proto/cluster/status.pb-c.h"
 #include "proto/cluster/trash.pb-c.h"
@@ -25,6 +26,7 @@ static const struct kc_private_api apis[] = {
     {KW_API_KVORUM_BACKUP, TYPE(backup_request), TYPE(backup_response)},
     {KW_API_KVORUM_RESTORE, TYPE(restore_request), TYPE(restore_response)},
     {KW_API_KVORUM_REMOVE_LOG_DIR, TYPE(directory_removal), TYPE(directory_result)},
+    {KW_API_KVORUM_REGISTRY, TYPE(registry_request), TYPE(registry_response)},
 };
 enum { APIS = sizeof(apis) / sizeof(apis[0]) };
 

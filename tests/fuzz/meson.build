@@ -32,6 +32,7 @@ fuzz_targets = {
   'sasl': [ks_dep],
   'formats': [sch_dep],
   'share': [share_dep],
+  'schema_records': [reg_dep],
   'start': [sim_cluster_dep, api_dep],
   'stream': [srv_dep],
   'tier': [tier_dep],

@@ -21,7 +21,7 @@ import tidy
 ROOMS = ["proto/base", "proto/kafka", "proto/cluster", "proto/sasl", "proto/client", "replication/log", "replication/replica",
          "replication/tier",
          "coordinator/raft", "coordinator/metadata", "coordinator/common", "coordinator/groups",
-         "coordinator/transactions", "coordinator/share", "broker/node", "broker/api",
+         "coordinator/transactions", "coordinator/share", "coordinator/schemas", "broker/node", "broker/api",
          "broker/tls", "broker/kerberos", "broker/server", "broker/schema", "broker/cli", "broker/http"]
 # Rooms of one of these never include the other.
 APART = ("replication/", "coordinator/")

@@ -6,7 +6,7 @@ import subprocess
 
 # Lowest layer first. "." stands for the files directly in the module's folder.
 ORDER = {
-    "broker/node": ["base", "peer", "quorum", "controller", "task", "partition", "upkeep", "lifecycle", "tier", "request", "coord", "txn", "share", "import", "mirror", "backup", "restore", "."],
+    "broker/node": ["base", "peer", "quorum", "controller", "task", "partition", "upkeep", "lifecycle", "tier", "request", "coord", "txn", "share", "registry", "import", "mirror", "backup", "restore", "."],
     "broker/server": ["base", "config", "disk", "net", "bucket", "."],
     "broker/cli": ["util", "client", "report", "plan", "scale", "cmd", "dump", "demo", "table", "compat", "."],
     "broker/http": ["query", "listener", "."],

@@ -6,7 +6,8 @@
 
 /* Sends a request to the leader of _schemas, for which the user needs no ACL on that topic. It is
  * repeated until the client's deadline while the registry loads or has no leader. The pages of a
- * long list are joined; a dependency may then appear more than once. Prints nothing.
+ * long list are joined; a dependency may then appear more than once. A deletion that may have run
+ * is not repeated. Prints nothing, and may replace c->metadata.
  *
  * The response is in the arena and never NULL. Test only its `code`; unless that is 0, it has a
  * `message`. With KC_REGISTRY_UNAVAILABLE, `error` is a Kafka error or a negative errno, as from

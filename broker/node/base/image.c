@@ -3,6 +3,7 @@
 
 #include "coordinator/metadata/config/dynamic_config.h"
 #include "coordinator/metadata/config/settings.h"
+#include "coordinator/metadata/features.h"
 
 struct meta_static_configs node_static_configs(const struct node *n)
 {
@@ -42,6 +43,11 @@ void node_topic_log_config(struct node *n, const struct kb_uuid *topic_id,
 {
     struct meta_static_configs statics = node_static_configs(n);
     meta_log_config(n->image, meta_image_topic_by_id(n->image, topic_id), &statics, ret);
+}
+
+bool node_writes_schemas(const struct node *n)
+{
+    return n->config.registry_listener != NULL && meta_kvorum_at_least(n->image, META_KVORUM_V9);
 }
 
 bool node_image_assigns(struct node *n, const struct kb_uuid *topic_id, int32_t index)

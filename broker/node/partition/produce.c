@@ -1,6 +1,8 @@
 /* Appends of clients and of this broker's own coordinators: checks, the append, and who waits for
  * what. */
 #include "broker/node/partition/tiered.h"
+#include "broker/node/base/image.h"
+#include "proto/cluster/registry.h"
 #include "replication/log/format/head.h"
 #include "proto/base/mutant.h"
 #include "broker/node/partition/mirror_append.h"
@@ -429,6 +431,18 @@ static bool check_writable(struct node_partition *p, struct node_append_op *op)
     return false;
 }
 
+/* Rule 18.1. False: the operation has ended. */
+static bool check_single_writer(struct node_partition *p, struct node_append_op *op)
+{
+    if (op->internal || !node_writes_schemas(p->node) || strcmp(p->topic, KC_REGISTRY_TOPIC) != 0 ||
+        KB_MUTANT("schemas-two-writers"))
+        return true;
+    op->error_text = "Only the built-in schema registry writes to this topic. To use another "
+                     "registry, unset kvorum.registry.listener on every broker.";
+    finish(op, KW_POLICY_VIOLATION);
+    return false;
+}
+
 static bool try_append(struct node_partition *p, struct node_append_op *op)
 {
     if (!check_writable(p, op)) /* it may have been fenced while the batch waited */
@@ -438,7 +452,7 @@ static bool try_append(struct node_partition *p, struct node_append_op *op)
         refuse(p, op, error);
         return true;
     }
-    if (!check_sequence(p, op))
+    if (!check_sequence(p, op) || !check_single_writer(p, op))
         return true;
     return append_now(p, op);
 }

@@ -144,6 +144,7 @@ static const struct {
     {KW_API_KVORUM_BACKUP, "backup"},
     {KW_API_KVORUM_RESTORE, "restore"},
     {KW_API_KVORUM_REMOVE_LOG_DIR, "dir remove"},
+    {KW_API_KVORUM_REGISTRY, "schema registry"},
 };
 
 static const char introduction[] =

@@ -1,0 +1,19 @@
+#ifndef NODE_REGISTRY_H
+#define NODE_REGISTRY_H
+
+/* Runs coordinator/schemas on the leader of _schemas-0, gets its ids from the controller, and tells
+ * the operator what is wrong with the topic (rules 18.x). */
+
+#include "broker/node/coord/runtime.h"
+#include "coordinator/schemas/shard.h"
+
+extern const struct coord_type coord_schemas;
+
+/* Why this broker may not write the topic, as static sentences, or NULL. t may be NULL. */
+const char *node_registry_read_only(struct node *n, const struct meta_topic *t);
+
+/* Runs a command on an active shard, and fills in its limits and ids first. False: it has no result
+ * yet. Holds run when it is worth another try. */
+bool node_registry_run(struct coord_shard *s, struct reg_command *c);
+
+#endif

@@ -1,0 +1,279 @@
+/* Reads, who may make them, and the parts of a response. */
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "coordinator/schemas/private.h"
+
+enum {
+    PAGE_BYTES = 1 << 20, /* of the arena; a response ends with the schema that passes it */
+    DEPTH_MAX = 1000,     /* of references. Other registries have no limit */
+};
+
+/* ---- responses ---- */
+
+static char *copy(const struct reg_command *c, const char *text)
+{
+    return text != NULL ? kb_arena_strndup(c->arena, text, strlen(text)) : NULL;
+}
+
+bool reg_refuse(const struct reg_command *c, enum kc_registry_code code, const char *format, ...)
+{
+    char text[4 * KC_REGISTRY_SUBJECT_BYTES_MAX];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
+    c->response->has_code = true;
+    c->response->code = (int32_t)code;
+    c->response->message = copy(c, text);
+    return false;
+}
+
+static void copy_contents(const struct reg_command *c, Kvorum__RegistrySchema *to,
+                          const Kvorum__RegistrySchema *from)
+{
+    to->text = copy(c, from->text);
+    to->metadata = copy(c, from->metadata);
+    to->rule_set = copy(c, from->rule_set);
+    to->references = kb_arena_new_array(c->arena, Kvorum__RegistryReference *, from->n_references);
+    for (size_t i = 0; to->references != NULL && i < from->n_references; i++) {
+        Kvorum__RegistryReference *r = kb_arena_memdup(c->arena, from->references[i], sizeof(*r));
+        if (r == NULL)
+            return;
+        r->name = copy(c, r->name);
+        r->subject = copy(c, r->subject);
+        to->references[to->n_references++] = r;
+    }
+}
+
+/* A response waits for a commit, so it cannot point into the shard. The list doubles when its count
+ * is a power of two. */
+static void append(const struct reg_command *c, Kvorum__RegistrySchema ***list, size_t *count,
+                   const Kvorum__RegistrySchema *from, bool with_text)
+{
+    Kvorum__RegistrySchema **items = *list;
+    Kvorum__RegistrySchema *to = kb_arena_memdup(c->arena, from, sizeof(*to));
+    if ((*count & (*count - 1)) == 0)
+        items = kb_arena_new_array(c->arena, Kvorum__RegistrySchema *, 2 * *count + 1);
+    if (to == NULL || items == NULL)
+        return;
+    if (items != *list && *count > 0)
+        memcpy(items, *list, *count * sizeof(void *));
+    to->subject = copy(c, from->subject);
+    to->type = copy(c, from->type);
+    to->text = to->metadata = to->rule_set = NULL;
+    to->references = NULL;
+    to->n_references = 0;
+    if (with_text)
+        copy_contents(c, to, from);
+    items[(*count)++] = to;
+    *list = items;
+}
+
+void reg_respond_schema(const struct reg_command *c, const Kvorum__RegistrySchema *schema,
+                        bool with_text)
+{
+    append(c, &c->response->schemas, &c->response->n_schemas, schema, with_text);
+}
+
+void reg_respond_settings(const struct reg_shard *s, const struct reg_command *c,
+                          const char *subject)
+{
+    Kvorum__RegistrySettings *to = kb_arena_new(c->arena, Kvorum__RegistrySettings);
+    if (to == NULL)
+        return;
+    kvorum__registry_settings__init(to);
+    if (subject != NULL) {
+        to->config = copy(c, reg_setting_get(s, subject, REG_CONFIG)->value);
+        to->mode = copy(c, reg_setting_get(s, subject, REG_MODE)->value);
+    }
+    to->global_config = copy(c, s->global.settings[REG_CONFIG].value);
+    to->global_mode = copy(c, s->global.settings[REG_MODE].value);
+    c->response->settings = to;
+    c->response->has_changed_at = true;
+    c->response->changed_at = reg_changed_at(s, subject);
+}
+
+/* ---- references ---- */
+
+/* Visits each version once: inherited references may form a cycle. */
+struct walk {
+    const struct reg_shard *shard;
+    const struct reg_command *command;
+    struct kb_map seen;
+};
+
+static bool is_first_visit(struct walk *w, struct reg_version *v)
+{
+    return kb_map_put(&w->seen, (uintptr_t)v, v) == NULL;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it */
+static void add_dependencies(struct walk *w, const Kvorum__RegistrySchema *schema, int depth)
+{
+    Kvorum__RegistryResponse *response = w->command->response;
+    for (size_t i = 0; depth < DEPTH_MAX && i < schema->n_references; i++) {
+        const Kvorum__RegistryReference *r = schema->references[i];
+        struct reg_version *v = reg_version_find(w->shard, r->subject, r->version, true);
+        if (v == NULL || !is_first_visit(w, v))
+            continue;
+        add_dependencies(w, &v->schema, depth + 1);
+        append(w->command, &response->dependencies, &response->n_dependencies, &v->schema, true);
+    }
+}
+
+/* ---- authorization ---- */
+
+struct kw_str reg_subject_topic(const char *subject)
+{
+    const char *suffix = strrchr(subject, '-');
+    if (suffix == NULL || suffix == subject ||
+        (strcmp(suffix, "-key") != 0 && strcmp(suffix, "-value") != 0))
+        return kw_str_of(subject);
+    return (struct kw_str){subject, (int32_t)(suffix - subject)};
+}
+
+bool reg_authorize(const struct reg_command *c, enum kw_acl_operation operation,
+                   const char *subject)
+{
+    const char *name = kw_acl_operation_name((int)operation);
+    if (c->allows(c->arg, operation, subject, true))
+        return true;
+    if (subject == NULL)
+        return reg_refuse(c, KC_REGISTRY_DENIED,
+                          "Global settings and imports need the %s permission on the cluster.",
+                          name);
+    return reg_refuse(c, KC_REGISTRY_DENIED,
+                      "For subject '%s', this needs the %s permission on topic '%.*s'.", subject,
+                      name, reg_subject_topic(subject).size, subject);
+}
+
+/* A deserializer fetches the references of a schema one by one.
+ * NOLINTNEXTLINE(misc-no-recursion): DEPTH_MAX bounds it */
+static bool is_readable(struct walk *w, const char *subject, int32_t version, int depth)
+{
+    if (w->command->allows(w->command->arg, KW_ACL_DESCRIBE, subject, false))
+        return true;
+    struct reg_list list = reg_referrers(w->shard, subject, version);
+    for (size_t i = 0; depth < DEPTH_MAX && i < list.count; i++) {
+        const Kvorum__RegistrySchema *m = &list.items[i]->schema;
+        if (is_first_visit(w, list.items[i]) && is_readable(w, m->subject, m->version, depth + 1))
+            return true;
+    }
+    return false;
+}
+
+bool reg_authorize_read(const struct reg_shard *s, const struct reg_command *c, const char *subject,
+                        int32_t version)
+{
+    struct walk w = {.shard = s, .command = c};
+    bool readable = version > 0 && is_readable(&w, subject, version, 0);
+    kb_map_release(&w.seen);
+    return readable || reg_authorize(c, KW_ACL_DESCRIBE, subject);
+}
+
+/* ---- finding ---- */
+
+const struct reg_version *reg_need_version(const struct reg_shard *s, const struct reg_command *c,
+                                           const char *subject, int32_t version, bool also_deleted)
+{
+    const struct reg_version *v = reg_version_find(s, subject, version, also_deleted);
+    if (v != NULL)
+        return v;
+    if (reg_version_find(s, subject, KC_REGISTRY_LATEST, also_deleted) == NULL)
+        (void)reg_refuse(c, KC_REGISTRY_NO_SUBJECT, "Subject '%s' not found.", subject);
+    else
+        (void)reg_refuse(c, KC_REGISTRY_NO_VERSION, "Version %d not found.", version);
+    return NULL;
+}
+
+/* The first position that can match. */
+static size_t start_of(struct reg_list list, const Kvorum__RegistryFind *q)
+{
+    size_t first = q->subject_prefix != NULL ? reg_list_position(list, q->subject_prefix, 0) : 0;
+    size_t next = q->after_subject != NULL
+                      ? reg_list_position(list, q->after_subject, (int64_t)q->after_version + 1)
+                      : 0;
+    return first > next ? first : next;
+}
+
+/* Returns a subject that would match if the caller could read it, or NULL. */
+static const char *collect(struct walk *w, struct reg_list list, const Kvorum__RegistryFind *q)
+{
+    const struct reg_command *c = w->command;
+    const char *prefix = q->subject_prefix != NULL ? q->subject_prefix : "";
+    const char *subject = NULL;
+    const char *denied = NULL;
+    const struct reg_version *wanted = NULL;
+    size_t full_bytes = c->arena->used_bytes + PAGE_BYTES;
+    for (size_t i = start_of(list, q); i < list.count && !c->arena->failed; i++) {
+        const Kvorum__RegistrySchema *m = &list.items[i]->schema;
+        if (strncmp(m->subject, prefix, strlen(prefix)) != 0 ||
+            (q->limit > 0 && c->response->n_schemas == q->limit))
+            break;
+        if ((m->deleted && !q->deleted) || (q->text != NULL && strcmp(q->text, m->text) != 0))
+            continue;
+        if (subject == NULL || strcmp(subject, m->subject) != 0) {
+            subject = m->subject;
+            if (q->subject == NULL && !c->allows(c->arg, KW_ACL_DESCRIBE, subject, false))
+                denied = subject;
+            if (q->has_version)
+                wanted = reg_version_find(w->shard, subject, q->version, q->deleted);
+        }
+        if (subject == denied || (q->has_version && wanted != list.items[i]))
+            continue;
+        if (c->arena->used_bytes > full_bytes) {
+            c->response->has_more = c->response->more = true;
+            break;
+        }
+        reg_respond_schema(c, m, q->with_text);
+        if (q->with_dependencies)
+            add_dependencies(w, m, 0);
+    }
+    return denied;
+}
+
+/* Narrows the list to the query's subject, and adapts the query to it. False: refused. */
+static bool select_subject(const struct reg_shard *s, const struct reg_command *c,
+                           Kvorum__RegistryFind *q, struct reg_list *list)
+{
+    int32_t version = q->has_version ? q->version : KC_REGISTRY_LATEST;
+    const struct reg_version *v = reg_need_version(s, c, q->subject, version, q->deleted);
+    if (v == NULL)
+        return false;
+    *list = reg_list_of_subject(*list, q->subject);
+    if (q->referenced_by) {
+        *list = reg_referrers(s, q->subject, v->schema.version);
+        q->subject = NULL;
+        q->has_version = q->has_id = q->deleted = false;
+    } else if (q->has_version && !q->has_id) {
+        list->items += reg_list_position(*list, q->subject, v->schema.version);
+        list->count = 1;
+    }
+    return true;
+}
+
+void reg_find(const struct reg_shard *s, const struct reg_command *c)
+{
+    Kvorum__RegistryFind q = *c->request->find;
+    struct reg_list list = q.has_id ? reg_with_id(s, q.id) : s->all;
+    struct walk w = {.shard = s, .command = c};
+    if (q.subject != NULL && !reg_authorize_read(s, c, q.subject, q.has_version ? q.version : 0))
+        return;
+    reg_respond_settings(s, c, q.subject);
+    if (q.subject != NULL && !select_subject(s, c, &q, &list))
+        return;
+    const char *denied = collect(&w, list, &q);
+    kb_map_release(&w.seen);
+    if (c->response->n_schemas > 0 || q.after_subject != NULL)
+        return;
+    if (q.has_id && denied != NULL && !c->allows(c->arg, KW_ACL_DESCRIBE, denied, true))
+        (void)reg_refuse(c, KC_REGISTRY_DENIED,
+                         "Reading schema %d needs the Describe permission on the topic of one of "
+                         "its subjects.",
+                         q.id);
+    else if (q.has_id)
+        (void)reg_refuse(c, KC_REGISTRY_NO_SCHEMA, "Schema %d not found", q.id);
+    else if (q.subject != NULL)
+        (void)reg_refuse(c, KC_REGISTRY_NO_SCHEMA, "Schema not found");
+}

@@ -1,0 +1,64 @@
+#ifndef REG_SHARD_H
+#define REG_SHARD_H
+
+/* The schema registry's state: what the records of _schemas say. It changes only by replay, and
+ * treats a schema as text. Owned by one thread. */
+
+#include "coordinator/common/effects.h"
+#include "proto/cluster/registry.h"
+#include "proto/kafka/acl.h"
+
+struct reg_shard;
+
+struct reg_shard *reg_shard_new(void);
+/* Accepts NULL; returns NULL. */
+struct reg_shard *reg_shard_free(struct reg_shard *s);
+/* Accepts any bytes, and counts what it skips. value.data is NULL for a tombstone. */
+void reg_shard_replay(struct reg_shard *s, int64_t offset, struct kb_view key,
+                      struct kb_view value);
+void reg_shard_no_op(struct coord_effects *fx);
+
+struct reg_stats {
+    size_t versions;
+    size_t bytes;       /* of memory */
+    int32_t highest_id; /* of all that were replayed, also deleted and unreadable ones */
+    /* Records that were skipped. */
+    uint64_t unreadable;
+    int64_t unreadable_offset; /* of the last one */
+    uint64_t in_contexts;
+    uint64_t misplaced;   /* Redpanda's, at another offset than their key names */
+    int32_t ambiguous_id; /* the last one that was replayed with two contents, or -1 */
+};
+const struct reg_stats *reg_shard_stats(const struct reg_shard *s);
+
+enum { REG_LIMIT_BYTES = 1 }; /* in coord_effects.limit */
+
+/* One request. The response lies in the arena, and is incomplete if that has failed. */
+struct reg_command {
+    const Kvorum__RegistryRequest *request;
+    Kvorum__RegistryResponse *response;
+    struct kb_arena *arena;
+    struct coord_effects *fx;
+    /* A NULL subject is the cluster. `decisive`: a denial fails the request. */
+    bool (*allows)(void *arg, enum kw_acl_operation operation, const char *subject, bool decisive);
+    void *arg;
+    const char *read_only; /* why nothing may be written, or NULL */
+    size_t bytes_max;
+    size_t record_bytes_max;
+    /* Rule 18.2. The controller has reserved this id for the shard, or 0; it is used up once
+     * highest_id has reached it. The controller reserves none up to recorded_id any more. */
+    int32_t reserved_id;
+    int32_t recorded_id;
+};
+/* After the last two there is neither a response nor a record: run the command again later. */
+enum reg_outcome {
+    REG_DONE,
+    REG_NEEDS_RESERVED_ID,
+    REG_NEEDS_RECORDED_ID, /* it must reach the id of the request */
+};
+enum reg_outcome reg_shard_run(const struct reg_shard *s, const struct reg_command *c);
+
+/* The topic whose ACLs apply to a subject: a prefix of it. */
+struct kw_str reg_subject_topic(const char *subject);
+
+#endif
