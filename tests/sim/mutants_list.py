@@ -581,6 +581,23 @@ mutant("share-delivers-aborted", "S4", "a read_committed share group gets aborte
 mutant("share-count-lost-at-load", "S5", "a new leader forgets delivery counts")
 mutant("share-epoch-lost-at-load", "S6", "a new coordinator forgets a share group's epoch")
 
+# ---- the schema registry
+OWN_SEEDS, NO_FAULT, ONE_CLUSTER = "the registry has its own seeds", "it needs particular requests and no fault", "its seeds restore nothing"
+mutant("schemas-two-writers", "P34", "clients can produce beside the built-in registry", "schemas", OWN_SEEDS)
+mutant("schemas-not-followed", "P1", "the shard misses the appends of another registry", "schemas", OWN_SEEDS)
+mutant("schemas-unknown-id-unconfirmed", "P1", "a deposed leader reports its successor's id as unknown", "schemas", OWN_SEEDS)
+mutant("schemas-id-from-topic", "R18", "a new id follows the highest in the topic", "schemas", OWN_SEEDS)
+mutant("schemas-inherited-ids-unrecorded", "R18", "the controller learns of inherited ids only with a new schema", "schemas", OWN_SEEDS)
+mutant("snapshot-forgets-schema-ids", "R18", "a snapshot lacks the highest schema id", "metadata_schema_ids", "later records usually restore it")
+mutant("schemas-no-skip", "R18", "ids continue after a restore, promotion or recovery", "metadata_schema_ids", ONE_CLUSTER)
+mutant("schemas-skip-without-clock", "R18", "two restores of a backup skip to the same id", "metadata_schema_ids", ONE_CLUSTER)
+mutant("schemas-import-unrecorded", "R18", "an import does not wait for the controller", "schemas_shard", NO_FAULT)
+mutant("schemas-import-overwrites-id", "R18", "an import takes the id of another schema", "schemas_shard", NO_FAULT)
+mutant("schemas-highest-id-not-stored", "R18", "compaction removes the highest id from the topic", "schemas_shard", NO_FAULT)
+mutant("schemas-replace-lost-reference", "", "a new version takes the number of a lost one that is referenced", "schemas_shard", NO_FAULT)
+mutant("schemas-forget-key-spellings", "", "a deletion misses another registry's key", "schemas_shard", NO_FAULT)
+mutant("schemas-stale-check-accepted", "", "a version is added although its subject has changed since the check", "schemas_shard", NO_FAULT)
+
 
 def in_sources(root):
     """Name of each mutant in the sources."""

@@ -19,6 +19,7 @@
 #include "tests/sim/sim_session_check.h"
 #include "tests/sim/recovery/sim_majority.h"
 #include "tests/sim/mirror/sim_mirror_run.h"
+#include "tests/sim/schemas/sim_schemas_run.h"
 #include "tests/sim/tier/sim_tier_run.h"
 #include "tests/sim/sim_producer.h"
 #include "tests/sim/sim_result.h"
@@ -723,6 +724,8 @@ void sim_run(const struct sim_run_options *options, struct sim_result *ret)
     ret->seed = options->seed;
     if (sim_reverse_wanted(options->seed))
         sim_reverse_run(options, ret);
+    else if (sim_schemas_wanted(options->seed))
+        sim_schemas_run(options, ret);
     else if (sim_mirror_wanted(options->seed))
         sim_mirror_run(options, ret);
     else if (sim_tier_wanted(options->seed))
