@@ -12,13 +12,9 @@
 
 enum { CONFIGS_BYTES_MAX = 1 << 20 };
 
-const struct cli_section *const cli_sections[] = {&cli_section_cluster,
-                                                  &cli_section_topics,
-                                                  &cli_section_groups,
-                                                  &cli_section_access,
-                                                  &cli_section_storage,
-                                                  &cli_section_copies,
-                                                  NULL};
+const struct cli_section *const cli_sections[] = {
+    &cli_section_cluster, &cli_section_topics,  &cli_section_schemas, &cli_section_groups,
+    &cli_section_access,  &cli_section_storage, &cli_section_copies,  NULL};
 const char *const cli_main_commands[] = {"server", "format", "version", "completion",
                                          "man",    "help",   NULL};
 

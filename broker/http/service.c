@@ -17,16 +17,25 @@ enum { PUBLISH_MS = 100 };
 struct service {
     const struct srv_config *config;
     void *broker;
-    struct http_listener *listener;
+    struct http_listener *console, *registry; /* NULL if off */
     struct kb_timer *timer;
     uint32_t replicas_catching_up; /* counted only when the metadata has changed */
     uint64_t counted_index;
 };
 
-static void publish(void *arg)
+/* Takes peers. */
+static void publish_to(struct service *s, struct http_listener *l, const char *name, json_t *peers)
 {
-    struct service *s = arg;
     struct node *n = srv_service_node(s->broker);
+    char *refusal = NULL;
+    http_listener_publish(l, node_state(n), s->replicas_catching_up, peers);
+    if (http_listener_refusal(l, &refusal))
+        srv_certificates_report_refusal(n, name, refusal);
+    (void)kb_free(refusal);
+}
+
+static json_t *console_peers(struct node *n)
+{
     json_t *peers = json_array();
     const char *text = NULL;
     size_t cursor = 0;
@@ -36,15 +45,21 @@ static void publish(void *arg)
         if (strstr(text, "://") != NULL && srv_url_parse(text, strlen(text), &url))
             (void)json_array_append_new(peers, json_pack("{s:i, s:s}", "node_id", id, "url", text));
     }
+    return peers;
+}
+
+static void publish(void *arg)
+{
+    struct service *s = arg;
+    struct node *n = srv_service_node(s->broker);
     uint64_t index = n->image != NULL ? meta_image_last_index(n->image) : 0;
     if (index != s->counted_index)
         s->replicas_catching_up = node_replicas_catching_up(n);
     s->counted_index = index;
-    http_listener_publish(s->listener, node_state(n), s->replicas_catching_up, peers);
-    char *refusal = NULL;
-    if (http_listener_refusal(s->listener, &refusal))
-        srv_certificates_report_refusal(n, "HTTP", refusal);
-    (void)kb_free(refusal);
+    if (s->console != NULL)
+        publish_to(s, s->console, "HTTP", console_peers(n));
+    if (s->registry != NULL)
+        publish_to(s, s->registry, "REGISTRY", json_array());
     kb_timer_arm(s->timer, PUBLISH_MS);
 }
 
@@ -59,26 +74,37 @@ static void *service_open(struct kb_env *env, const struct srv_config *config, v
     return s;
 }
 
-/* The listener opens first, so that probes get a response during a long recovery. */
+/* The listeners open first, so that probes get a response during a long recovery. */
 static void service_start(void *service, srv_started_fn *started, void *arg)
 {
     struct service *s = service;
+    const struct srv_http_setting *http = &s->config->http;
+    uint64_t key = node_visitor_key(srv_service_node(s->broker));
     char *why = NULL;
-    if (s->config->http.client != NULL)
-        s->listener = http_listener_open(s->config, node_visitor_key(srv_service_node(s->broker)),
+    if (http->listener.port != 0)
+        s->console = http_listener_open(&http_console_site, &http->listener, s->config, key, &why);
+    if (http->registry.port != 0 && why == NULL)
+        s->registry = http_listener_open(&http_registry_site, &http->registry, s->config, key,
                                          &why);
     if (why != NULL) {
         started(arg, -KB_EINVAL, why);
         (void)kb_free(why);
         return;
     }
-    if (s->config->http.client != NULL) {
-        char *url = srv_url_format(&s->config->http.urls[0]);
+    if (s->console != NULL) {
+        char *url = srv_url_format(&http->urls[0]);
         kb_log_info("http", "event=http_listening url=%s client_listener=%s", url,
-                    s->config->http.client->name);
+                    http->client->name);
         (void)kb_free(url);
-        kb_timer_arm(s->timer, PUBLISH_MS);
     }
+    if (s->registry != NULL) {
+        char *url = srv_url_format(&http->registry);
+        kb_log_info("http", "event=registry_listening url=%s client_listener=%s", url,
+                    http->client->name);
+        (void)kb_free(url);
+    }
+    if (http->client != NULL)
+        kb_timer_arm(s->timer, PUBLISH_MS);
     srv_node_service.start(s->broker, started, arg);
 }
 
@@ -92,7 +118,8 @@ static void service_close(void *service)
 {
     struct service *s = service;
     (void)kb_timer_free(s->timer);
-    (void)http_listener_close(s->listener);
+    (void)http_listener_close(s->console);
+    (void)http_listener_close(s->registry);
     srv_node_service.close(s->broker);
     (void)kb_free(s);
 }

@@ -3,7 +3,7 @@
 
 #include "broker/server/server.h"
 
-/* srv_node_service, plus the HTTP listener if kvorum.http.listener is set. */
+/* srv_node_service, plus the listeners of the console and the schema registry that are set. */
 extern const struct srv_service http_node_service;
 
 #endif

@@ -193,7 +193,7 @@ void srv_node_config(const struct srv_config *c, struct node_config *ret)
                             : NODE_ACL_DENY_BY_DEFAULT;
     copy_listeners(c, ret);
     ret->sasl = node_sasl_ref(c->sasl);
-    if (c->http.client != NULL) {
+    if (c->http.urls_count > 0) {
         char *url = srv_url_format(&c->http.urls[0]);
         (void)snprintf(ret->console_url, sizeof(ret->console_url), "%s", url);
         (void)kb_free(url);

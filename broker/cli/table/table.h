@@ -14,6 +14,7 @@ struct cli_section {
 
 extern const struct cli_section cli_section_cluster;
 extern const struct cli_section cli_section_topics;
+extern const struct cli_section cli_section_schemas;
 extern const struct cli_section cli_section_groups;
 extern const struct cli_section cli_section_access;
 extern const struct cli_section cli_section_storage;

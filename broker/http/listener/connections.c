@@ -8,13 +8,14 @@
 #include "broker/http/listener/private.h"
 #include "proto/base/assert.h"
 
-enum { INPUT_BYTES_MAX = 4 * HTTP_HEADER_BYTES_MAX };
+enum { SMALL_REQUEST_BYTES = 16 << 10 }; /* is never closed for its memory */
 
 struct http_connection {
     struct http_listener *listener;
     struct bufferevent *stream;
     struct event *adopt; /* while it is set, we hold a reference to stream */
     uint64_t deadline_ms;
+    size_t received_bytes; /* of the next request */
     bool closing;
     TAILQ_ENTRY(http_connection) entries;
 };
@@ -26,15 +27,25 @@ static void shut_down(struct bufferevent *stream)
 }
 
 /* evhttp keeps reading, without a limit, while it sends a response. */
-static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *stream)
+static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info, void *arg)
 {
-    if (info->n_added > 0 && evbuffer_get_length(input) > INPUT_BYTES_MAX)
-        shut_down(stream);
+    struct http_connection *c = arg;
+    if (info->n_added == 0)
+        return;
+    size_t before = c->received_bytes;
+    c->received_bytes += info->n_added;
+    if (evbuffer_get_length(input) >
+        c->listener->site->body_bytes_max + (size_t)2 * HTTP_HEADER_BYTES_MAX)
+        shut_down(c->stream);
+    else if (before / SMALL_REQUEST_BYTES != c->received_bytes / SMALL_REQUEST_BYTES)
+        http_connections_trim(c->listener);
 }
 
 static void on_close(struct evhttp_connection *connection, void *arg)
 {
     struct http_connection *c = arg;
+    if (connection != NULL)
+        (void)evbuffer_remove_cb(bufferevent_get_input(c->stream), on_input, c);
     TAILQ_REMOVE(&c->listener->connections, c, entries);
     (void)kb_free(c);
 }
@@ -71,7 +82,7 @@ struct bufferevent *http_connection_new(struct event_base *base, void *listener)
     c->adopt = event_new(base, -1, 0, on_adopt, c);
     KB_ASSERT(c->stream != NULL); /* evhttp would fall back to plaintext */
     KB_ASSERT(c->adopt != NULL);
-    (void)evbuffer_add_cb(bufferevent_get_input(c->stream), on_input, c->stream);
+    (void)evbuffer_add_cb(bufferevent_get_input(c->stream), on_input, c);
     bufferevent_incref(c->stream);
     event_active(c->adopt, 0, 0);
     TAILQ_INSERT_TAIL(&l->connections, c, entries);
@@ -88,6 +99,7 @@ void http_connection_touch(struct http_listener *l, struct evhttp_request *rq)
     if (c == NULL)
         return;
     c->deadline_ms = cli_now_ms() + HTTP_EXCHANGE_MS;
+    c->received_bytes = evbuffer_get_length(bufferevent_get_input(c->stream));
     TAILQ_REMOVE(&l->connections, c, entries);
     TAILQ_INSERT_TAIL(&l->connections, c, entries);
 }
@@ -105,14 +117,18 @@ void http_connections_trim(struct http_listener *l)
     struct http_connection *c = NULL;
     size_t count = 0;
     size_t bytes = 0;
+    size_t received = 0;
     TAILQ_FOREACH(c, &l->connections, entries)
     {
         count += !c->closing;
         bytes += c->closing ? 0 : unsent_bytes(c);
+        received += c->closing ? 0 : c->received_bytes;
     }
     TAILQ_FOREACH(c, &l->connections, entries)
     {
-        bool excess = count > HTTP_CONNECTIONS_MAX || (bytes > bytes_max && unsent_bytes(c) > 0);
+        bool excess = count > l->connections_max || (bytes > bytes_max && unsent_bytes(c) > 0) ||
+                      (received > HTTP_REQUESTS_BYTES_MAX &&
+                       c->received_bytes >= SMALL_REQUEST_BYTES);
         if (c->closing || c->adopt != NULL || (!excess && now_ms < c->deadline_ms))
             continue;
         if (excess)
@@ -121,6 +137,7 @@ void http_connections_trim(struct http_listener *l)
                              bytes);
         count--;
         bytes -= unsent_bytes(c);
+        received -= c->received_bytes;
         c->closing = true;
         shut_down(c->stream);
     }

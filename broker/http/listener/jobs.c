@@ -1,6 +1,6 @@
 /* Runs queries in child processes, a few at a time. Equal queries, which includes their
  * credentials and the browser's address, share one process and one copy of the response. Changes
- * never do. */
+ * never do, nor do requests to the registry, whose clients must read what they have written. */
 #include <signal.h>
 #include <spawn.h>
 #include <stdlib.h>
@@ -12,7 +12,7 @@
 #include "broker/http/listener/private.h"
 #include "proto/base/quote.h"
 
-enum { WAITING_MAX = HTTP_CONNECTIONS_MAX / 2, STATUS_DIGITS = 3 };
+enum { SHARING_MAX = HTTP_CONNECTIONS_MAX / 2, STATUS_DIGITS = 3 };
 enum { CHANGE_QUEUE_MS = 8000 }; /* once it runs, a change gets all of HTTP_QUERY_MS */
 enum { PROCESSES_MAX = 3, AMPLE_BYTES = 64 << 20 };
 
@@ -20,7 +20,7 @@ struct http_job {
     struct http_listener *listener;
     json_t *query;
     /* evhttp keeps a request until we respond, even if its connection closes. */
-    struct evhttp_request *requests[WAITING_MAX];
+    struct evhttp_request *requests[SHARING_MAX];
     size_t requests_count;
     uint64_t deadline_ms;
     pid_t pid;                  /* 0 while it is queued */
@@ -52,6 +52,11 @@ static bool is_change(const json_t *query)
     return json_object_get(query, "change") != NULL;
 }
 
+static bool is_console(const struct http_listener *l)
+{
+    return l->site == &http_console_site;
+}
+
 static void fail(struct http_job *j, const char *why)
 {
     bool started = j->stream != NULL;
@@ -64,7 +69,7 @@ static void fail(struct http_job *j, const char *why)
     if (is_change(j->query) && started)
         http_change_log(j->listener, j->query, HTTP_STATUS_UNAVAILABLE);
     for (size_t i = 0; i < j->requests_count; i++)
-        http_reply_error(j->requests[i], HTTP_STATUS_UNAVAILABLE, text);
+        j->listener->site->refuse(j->requests[i], HTTP_STATUS_UNAVAILABLE, text);
     (void)kb_free(text);
     job_free(j);
 }
@@ -78,7 +83,8 @@ static void log_refusal(struct http_job *j, enum http_status status, const char 
         &j->listener->audit_rate, cli_now_ms(), "audit", "event=%s user=%s host=%s path=%s",
         status == HTTP_STATUS_FORBIDDEN ? "http_denied" : "http_login_failed",
         KB_QUOTE(user != NULL ? user : ""),
-        json_string_value(json_object_get(json_object_get(j->query, "visitor"), "host")), path);
+        json_string_value(json_object_get(json_object_get(j->query, "visitor"), "host")),
+        is_console(j->listener) ? path : KB_QUOTE(path));
 }
 
 static void succeed(struct http_job *j, enum http_status status, struct evbuffer *body)
@@ -88,7 +94,7 @@ static void succeed(struct http_job *j, enum http_status status, struct evbuffer
     bool payload = status == HTTP_STATUS_OK && strcmp(path, "/api/v1/payload") == 0;
     const char *type = metrics   ? "text/plain; version=0.0.4; charset=utf-8"
                        : payload ? "application/octet-stream"
-                                 : "application/json";
+                                 : j->listener->site->content_type;
     if (status == HTTP_STATUS_UNAUTHORIZED || status == HTTP_STATUS_FORBIDDEN)
         log_refusal(j, status, path);
     if (is_change(j->query))
@@ -108,7 +114,7 @@ static void on_output(struct bufferevent *stream, void *arg)
     struct http_listener *l = j->listener;
     if (evbuffer_get_length(bufferevent_get_input(stream)) <= HTTP_RESPONSE_BYTES_MAX)
         return;
-    fail(j, "the response exceeds 64 MiB. Use the admin command, or /metrics?partitions=false");
+    fail(j, l->site->too_large);
     start_queued(l);
 }
 
@@ -203,7 +209,8 @@ static bool start(struct http_job *j)
 static bool is_monitoring(const struct http_job *j)
 {
     const char *path = json_string_value(json_object_get(j->query, "path"));
-    return strncmp(path, "/api/", 5) != 0 || strcmp(path, "/api/v1/overview") == 0;
+    return is_console(j->listener) &&
+           (strncmp(path, "/api/", 5) != 0 || strcmp(path, "/api/v1/overview") == 0);
 }
 
 static void start_queued(struct http_listener *l)
@@ -222,20 +229,27 @@ static void start_queued(struct http_listener *l)
     }
 }
 
+static size_t body_bytes(const json_t *query)
+{
+    return json_string_length(json_object_get(query, "body"));
+}
+
 void http_job_submit(struct http_listener *l, struct evhttp_request *rq, json_t *query)
 {
     struct http_job *same = NULL;
     struct http_job *j = NULL;
     size_t waiting = 0;
+    size_t bytes = body_bytes(query);
     TAILQ_FOREACH(j, &l->jobs, entries)
     {
         waiting += j->requests_count;
-        if (!is_change(query) && json_equal(j->query, query))
+        bytes += body_bytes(j->query);
+        if (is_console(l) && !is_change(query) && json_equal(j->query, query))
             same = j;
     }
-    if (waiting >= WAITING_MAX) {
+    if (waiting >= l->connections_max / 2 || bytes > HTTP_REQUESTS_BYTES_MAX) {
         http_add_header(rq, "Retry-After", "1");
-        http_reply_error(rq, HTTP_STATUS_UNAVAILABLE, "too many requests are waiting. Try again");
+        l->site->refuse(rq, HTTP_STATUS_UNAVAILABLE, "too many requests are waiting. Try again");
     } else if (same != NULL) {
         same->requests[same->requests_count++] = rq;
     } else {

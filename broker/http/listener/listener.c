@@ -5,10 +5,11 @@
 #include <netinet/tcp.h>
 #include <openssl/ssl.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "broker/http/listener/private.h"
-#include "broker/http/query/change.h"
 #include "broker/server/base/thread.h"
 #include "broker/server/config/config_text.h"
 #include "broker/tls/trial.h"
@@ -20,6 +21,8 @@ static char *check_renewal(const struct http_listener *l, SSL_CTX *next)
     char *why = tls_trial_certificate(l->tls, next, NULL);
     for (size_t i = 0; why == NULL && i < http->urls_count; i++)
         why = tls_trial_certificate(l->tls, next, http->urls[i].host);
+    if (why == NULL && l->site == &http_registry_site)
+        why = tls_trial_certificate(l->tls, next, http->client->advertised_host);
     return why;
 }
 
@@ -27,7 +30,7 @@ static char *check_renewal(const struct http_listener *l, SSL_CTX *next)
 static char *load_certificate(struct http_listener *l)
 {
     char *why = NULL;
-    if (!l->config->http.listener.tls)
+    if (!l->url->tls)
         return NULL;
     struct tls_settings settings = l->config->http.tls;
     uint64_t fingerprint = tls_settings_fingerprint(&settings);
@@ -86,7 +89,7 @@ static void *run(void *arg)
 
 /* A bound socket, or -1 with errno set. An IPv6 socket also takes IPv4, whatever the system's
  * default. */
-static int bind_socket(const struct addrinfo *address)
+static int bind_socket(const struct addrinfo *address, int backlog)
 {
     int on = 1;
     int off = 0;
@@ -97,8 +100,7 @@ static int bind_socket(const struct addrinfo *address)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
     if (address->ai_family == AF_INET6)
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off));
-    if (bind(fd, address->ai_addr, address->ai_addrlen) == 0 &&
-        listen(fd, HTTP_CONNECTIONS_MAX) == 0)
+    if (bind(fd, address->ai_addr, address->ai_addrlen) == 0 && listen(fd, backlog) == 0)
         return fd;
     int error = errno;
     (void)close(fd);
@@ -113,11 +115,11 @@ static const char *listen_on(struct http_listener *l, const char *host)
                                    .ai_socktype = SOCK_STREAM};
     struct addrinfo *address = NULL;
     char port[8];
-    (void)snprintf(port, sizeof(port), "%u", l->config->http.listener.port);
+    (void)snprintf(port, sizeof(port), "%u", l->url->port);
     int r = getaddrinfo(host, port, &hints, &address);
     if (r != 0)
         return gai_strerror(r);
-    int fd = bind_socket(address);
+    int fd = bind_socket(address, (int)l->connections_max);
     int error = errno;
     freeaddrinfo(address);
     if (fd < 0)
@@ -135,7 +137,7 @@ static const char *listen_on(struct http_listener *l, const char *host)
 static const char *start(struct http_listener *l)
 {
     const struct timeval second = {.tv_sec = 1};
-    const char *host = l->config->http.listener.host;
+    const char *host = l->url->host;
     l->base = event_base_new();
     if (l->base == NULL || l->stop_fd < 0)
         return strerror(EMFILE);
@@ -146,7 +148,7 @@ static const char *start(struct http_listener *l)
         event_add(l->tick, &second) < 0)
         return strerror(ENOMEM);
     evhttp_set_max_headers_size(l->http, HTTP_HEADER_BYTES_MAX);
-    evhttp_set_max_body_size(l->http, HTTP_CHANGE_BYTES_MAX);
+    evhttp_set_max_body_size(l->http, (ev_ssize_t)l->site->body_bytes_max);
     evhttp_set_allowed_methods(l->http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_OPTIONS |
                                             EVHTTP_REQ_POST | EVHTTP_REQ_PUT | EVHTTP_REQ_DELETE);
     evhttp_set_timeout(l->http, HTTP_EXCHANGE_MS / 1000);
@@ -159,15 +161,27 @@ static const char *start(struct http_listener *l)
         why = listen_on(l, "0.0.0.0");
     if (why != NULL)
         return why;
-    l->running = srv_thread_start("http", run, l, &l->thread) == 0;
+    l->running = srv_thread_start(l->site->name, run, l, &l->thread) == 0;
     return l->running ? NULL : "cannot start a thread";
 }
 
-struct http_listener *http_listener_open(const struct srv_config *config, uint64_t visitor_key,
+/* The broker leaves an eighth of the descriptors in reserve. A site takes up to half of that. */
+static size_t connections_max(const struct http_site *site)
+{
+    struct rlimit files = {0};
+    (void)getrlimit(RLIMIT_NOFILE, &files);
+    return MIN(site->connections_max, MAX(files.rlim_cur / 16, HTTP_CONNECTIONS_MAX));
+}
+
+struct http_listener *http_listener_open(const struct http_site *site, const struct srv_url *url,
+                                         const struct srv_config *config, uint64_t visitor_key,
                                          char **ret_why)
 {
     struct http_listener *l = kb_new(struct http_listener);
     json_object_seed(0); /* before a second thread uses jansson */
+    l->site = site;
+    l->url = url;
+    l->connections_max = connections_max(site);
     l->config = config;
     l->limits = http_query_limits(config);
     l->visitor_key = visitor_key;
@@ -182,9 +196,8 @@ struct http_listener *http_listener_open(const struct srv_config *config, uint64
     const char *why = tls_error != NULL ? tls_error : start(l);
     if (why == NULL)
         return l;
-    *ret_why =
-        kb_asprintf("cannot serve HTTP on %s: %s. Correct this, or change kvorum.http.listener",
-                    srv_config_text(config, "kvorum.http.listener"), why);
+    *ret_why = kb_asprintf("cannot serve HTTP on %s: %s. Correct this, or change %s",
+                           srv_config_text(config, site->key), why, site->key);
     (void)kb_free(tls_error);
     return http_listener_close(l);
 }

@@ -5,11 +5,16 @@
 
 #include "broker/server/config/config.h"
 
-/* The HTTP listener and its thread. The broker's state thread calls these functions. */
+/* What a listener serves. */
+struct http_site;
+extern const struct http_site http_console_site, http_registry_site;
+
+/* An HTTP listener and its thread. The broker's state thread calls these functions. */
 struct http_listener;
 
-/* config outlives the listener. On failure, returns NULL and a sentence that the caller frees. */
-struct http_listener *http_listener_open(const struct srv_config *config, uint64_t visitor_key,
+/* url and config outlive the listener. On failure, returns NULL and a sentence to be freed. */
+struct http_listener *http_listener_open(const struct http_site *site, const struct srv_url *url,
+                                         const struct srv_config *config, uint64_t visitor_key,
                                          char **ret_why);
 /* Ends the thread and its queries. Accepts NULL; returns NULL. */
 struct http_listener *http_listener_close(struct http_listener *l);

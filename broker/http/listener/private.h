@@ -18,7 +18,8 @@
 #define HTTP_CHANGES_KEY "kvorum.http.changes.enable"
 
 enum {
-    HTTP_CONNECTIONS_MAX = 128,
+    HTTP_CONNECTIONS_MAX = 128,         /* of the console */
+    HTTP_REQUESTS_BYTES_MAX = 16 << 20, /* of all incomplete requests, and of all queued ones */
     HTTP_HEADER_BYTES_MAX = 32 << 10,
     HTTP_RESPONSE_BYTES_MAX = 64 << 20, /* of one response, and at most of all unsent ones */
     HTTP_EXCHANGE_MS = 30000,           /* from one request of a connection to the next */
@@ -35,7 +36,7 @@ struct http_snapshot {
 
 /* How kvorum.http.query.memory.max.bytes is divided. */
 struct http_query_limits {
-    size_t processes;     /* for monitoring, and as many for browsing */
+    size_t processes;     /* for monitoring, and as many for browsing and for the registry */
     int64_t memory_bytes; /* of each */
 };
 
@@ -45,7 +46,23 @@ struct http_changes {
     struct kb_log_rate refusal_rate;
 };
 
+struct http_site {
+    const char *name; /* of the thread */
+    const char *key;  /* the setting with its address */
+    const char *content_type;
+    const char *too_large; /* the error for such a response */
+    size_t connections_max;
+    size_t body_bytes_max;
+    void (*route)(struct http_listener *l, struct evhttp_request *rq, const char *path,
+                  const struct http_snapshot *s);
+    /* Ends a request with an error in the site's format. */
+    void (*refuse)(struct evhttp_request *rq, enum http_status status, const char *text);
+};
+
 struct http_listener {
+    const struct http_site *site;
+    const struct srv_url *url;
+    size_t connections_max; /* the site's, or fewer if descriptors are scarce */
     const struct srv_config *config;
     struct http_query_limits limits;
     uint64_t visitor_key; /* secret: see broker/node/request/visitor.h */
@@ -76,6 +93,9 @@ struct http_listener {
 void http_add_header(struct evhttp_request *rq, const char *name, const char *value);
 /* The body is in the request's output buffer. */
 void http_reply(struct evhttp_request *rq, enum http_status status, const char *type);
+void http_reply_value(struct evhttp_request *rq, enum http_status status, const char *type,
+                      json_t *taken);
+/* These two have the format of the console. */
 void http_reply_json(struct evhttp_request *rq, enum http_status status, json_t *taken);
 void http_reply_error(struct evhttp_request *rq, enum http_status status, const char *text);
 
@@ -115,6 +135,9 @@ json_t *http_query_new(const struct http_listener *l, struct evhttp_request *rq,
 
 /* ---- routes.c ---- */
 
+bool http_is_probe(const char *path);
+void http_reply_probe(struct evhttp_request *rq, const struct http_snapshot *s, const char *path);
+/* Passes a request to the listener's site. */
 void http_route(struct evhttp_request *rq, void *listener);
 
 #endif

@@ -29,15 +29,21 @@ void http_reply(struct evhttp_request *rq, enum http_status status, const char *
     evhttp_send_reply(rq, (int)status, NULL, NULL);
 }
 
-void http_reply_json(struct evhttp_request *rq, enum http_status status, json_t *taken)
+void http_reply_value(struct evhttp_request *rq, enum http_status status, const char *type,
+                      json_t *taken)
 {
-    (void)json_object_set_new(taken, "schema_version", json_integer(CLI_SCHEMA_VERSION));
     char *text = json_dumps(taken, JSON_COMPACT);
     if (text != NULL)
         (void)evbuffer_add_printf(evhttp_request_get_output_buffer(rq), "%s\n", text);
     free(text);
     json_decref(taken);
-    http_reply(rq, status, "application/json");
+    http_reply(rq, status, type);
+}
+
+void http_reply_json(struct evhttp_request *rq, enum http_status status, json_t *taken)
+{
+    (void)json_object_set_new(taken, "schema_version", json_integer(CLI_SCHEMA_VERSION));
+    http_reply_value(rq, status, "application/json", taken);
 }
 
 void http_reply_error(struct evhttp_request *rq, enum http_status status, const char *text)

@@ -65,18 +65,22 @@ json_t *http_query_new(const struct http_listener *l, struct evhttp_request *rq,
     json_t *params = http_parse_params(evhttp_uri_get_query(evhttp_request_get_evhttp_uri(rq)));
     json_t *login = offered != NULL ? http_parse_authorization(http_header(rq, "Authorization"))
                                     : NULL;
+    json_t *text = json_string(path);
     json_t *query = NULL;
     if (offered != NULL && login == NULL)
-        http_reply_error(rq, HTTP_STATUS_UNAUTHORIZED,
-                         "sign in with a Kafka user's password or token");
+        l->site->refuse(rq, HTTP_STATUS_UNAUTHORIZED,
+                        "sign in with a Kafka user's password or token");
     else if (params == NULL)
-        http_reply_error(rq, HTTP_STATUS_BAD_REQUEST,
-                         "parameters must be NAME=VALUE pairs in UTF-8");
+        l->site->refuse(rq, HTTP_STATUS_BAD_REQUEST,
+                        "parameters must be NAME=VALUE pairs in UTF-8");
+    else if (text == NULL)
+        l->site->refuse(rq, HTTP_STATUS_BAD_REQUEST, "the path must be in UTF-8");
     else
-        query = json_pack("{s:s, s:O, s:o, s:O*, s:o, s:I, s:b}", "path", path, "params", params,
+        query = json_pack("{s:O, s:O, s:o, s:O*, s:o, s:I, s:b}", "path", text, "params", params,
                           "client", client_properties(l->config), "login", login, "visitor",
                           visitor_of(l, rq), "memory_bytes", (json_int_t)l->limits.memory_bytes,
                           "controller_only", l->config->controller_only);
+    json_decref(text);
     json_decref(params);
     json_decref(login);
     return query;

@@ -2,16 +2,17 @@
 #include "broker/http/listener/assets.h"
 #include "broker/http/listener/guard.h"
 #include "broker/http/listener/private.h"
+#include "broker/http/query/change.h"
 
 enum { STALLED_MS = 10000 };
 
-static bool is_probe(const char *path)
+bool http_is_probe(const char *path)
 {
     return strcmp(path, "/livez") == 0 || strcmp(path, "/readyz") == 0 ||
            strcmp(path, "/readyz/in-sync") == 0;
 }
 
-static void reply_probe(struct evhttp_request *rq, const struct http_snapshot *s, const char *path)
+void http_reply_probe(struct evhttp_request *rq, const struct http_snapshot *s, const char *path)
 {
     bool live = cli_now_ms() < s->at_ms + STALLED_MS;
     bool ok = live && (strcmp(path, "/livez") == 0 || s->state == NODE_RUNNING);
@@ -75,8 +76,8 @@ static void route(struct http_listener *l, struct evhttp_request *rq, const char
         http_add_header(rq, "Allow", "GET, HEAD, OPTIONS");
         http_reply_error(rq, HTTP_STATUS_BAD_METHOD,
                          "this path needs the method GET. Changes go to " HTTP_CHANGE_PATH);
-    } else if (is_probe(path)) {
-        reply_probe(rq, s, path); /* load balancers send any Host */
+    } else if (http_is_probe(path)) {
+        http_reply_probe(rq, s, path); /* load balancers send any Host */
     } else if (refusal != NULL) {
         http_reply_error(rq, HTTP_STATUS_FORBIDDEN, refusal);
     } else if (method == EVHTTP_REQ_OPTIONS) {
@@ -95,6 +96,17 @@ static void route(struct http_listener *l, struct evhttp_request *rq, const char
     }
 }
 
+const struct http_site http_console_site = {
+    .name = "http",
+    .key = "kvorum.http.listener",
+    .content_type = "application/json",
+    .too_large = "the response exceeds 64 MiB. Use the admin command, or /metrics?partitions=false",
+    .connections_max = HTTP_CONNECTIONS_MAX,
+    .body_bytes_max = HTTP_CHANGE_BYTES_MAX,
+    .route = route,
+    .refuse = http_reply_error,
+};
+
 void http_route(struct evhttp_request *rq, void *listener)
 {
     struct http_listener *l = listener;
@@ -104,6 +116,6 @@ void http_route(struct evhttp_request *rq, void *listener)
     s.peers = json_deep_copy(s.peers);
     (void)pthread_mutex_unlock(&l->lock);
     http_connection_touch(l, rq);
-    route(l, rq, path != NULL ? path : "", &s);
+    l->site->route(l, rq, path != NULL ? path : "", &s);
     json_decref(s.peers);
 }

@@ -12,6 +12,7 @@
 #include "broker/cli/client/security.h"
 #include "broker/cli/command.h"
 #include "broker/http/query/private.h"
+#include "broker/http/registry/registry.h"
 
 enum { TIMEOUT_MS = 8000, NICENESS = 5, ERROR_BYTES = 2048 };
 
@@ -111,6 +112,18 @@ static json_t *error_json(void)
     return json_pack("{s:o}", "error", cli_str_json(kw_str_of(text + strlen(prefix))));
 }
 
+/* Returns an exit code. The caller frees args->security in any case. */
+static int init_args(const json_t *request, const char *client_id, struct cli_args *args)
+{
+    cli_args_init(args);
+    args->json = args->json_lines = args->internal = true;
+    args->timeout_ms = TIMEOUT_MS;
+    args->client_id = client_id;
+    args->bootstrap = http_param(json_object_get(request, "client"), "bootstrap.servers");
+    args->security = cli_security_new();
+    return http_security_of(request, args->security);
+}
+
 /* q is NULL for a change. */
 static void respond(const struct query *q, const json_t *request)
 {
@@ -118,16 +131,10 @@ static void respond(const struct query *q, const json_t *request)
     struct kb_buf brokers = {0};
     char *body = NULL;
     size_t size = 0;
-    cli_args_init(&args);
+    int code = init_args(request, "kvorum-console", &args);
     args.out = open_memstream(&body, &size);
     if (args.out == NULL)
         abort();
-    args.json = args.json_lines = args.internal = true;
-    args.timeout_ms = TIMEOUT_MS;
-    args.client_id = "kvorum-console";
-    args.bootstrap = http_param(json_object_get(request, "client"), "bootstrap.servers");
-    args.security = cli_security_new();
-    int code = http_security_of(request, args.security);
     if (code == CLI_OK)
         code = http_check_login(&args);
     if (code == CLI_OK && json_is_true(json_object_get(request, "controller_only")) &&
@@ -154,6 +161,39 @@ static void respond(const struct query *q, const json_t *request)
         cli_json_print(&args, error_json());
     free(body);
     kb_buf_release(&brokers);
+    (void)cli_security_free(args.security);
+}
+
+static void respond_as_registry(const json_t *request)
+{
+    const struct http_registry_request rest = {
+        cli_json_text(request, "method"), cli_json_text(request, "path"),
+        json_object_get(request, "params"), cli_json_text(request, "body")};
+    struct cli_args args;
+    struct cli_client client;
+    struct kb_arena arena;
+    struct cli_registry r = {.client = &client, .arena = &arena};
+    json_t *body = NULL;
+    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    if (init_args(request, "kvorum-registry", &args) == CLI_OK) {
+        if (cli_client_init(&client, &args) == CLI_OK)
+            body = http_registry_serve(&r, &rest);
+        cli_client_release(&client);
+    }
+    if (body == NULL && r.code == 0) {
+        json_t *error = error_json();
+        (void)cli_registry_refuse(&r, HTTP_STATUS_BAD_REQUEST, "%s", cli_json_text(error, "error"));
+        json_decref(error);
+    }
+    (void)printf("%03d", body != NULL ? HTTP_STATUS_OK : cli_registry_status(&r));
+    if (body == NULL)
+        body = json_pack("{s:i, s:o}", "error_code", r.code, "message", cli_text_json(r.message));
+    if (json_is_string(body))
+        (void)fputs(json_string_value(body), stdout);
+    else
+        (void)json_dumpf(body, stdout, JSON_COMPACT | JSON_ENCODE_ANY);
+    json_decref(body);
+    kb_arena_release(&arena);
     (void)cli_security_free(args.security);
 }
 
@@ -197,14 +237,18 @@ int http_query_main(void)
     yield_to_broker();
     json_t *request = isatty(STDIN_FILENO) ? NULL : json_loadf(stdin, JSON_DISABLE_EOF_CHECK, NULL);
     const struct query *q = find_query(http_param(request, "path"));
+    bool of_registry = http_param(request, "method") != NULL;
     int code = CLI_FAILED;
-    if ((q == NULL && json_object_get(request, "change") == NULL) ||
+    if ((q == NULL && !of_registry && json_object_get(request, "change") == NULL) ||
         http_param(json_object_get(request, "client"), "bootstrap.servers") == NULL ||
         !limit_memory(json_integer_value(json_object_get(request, "memory_bytes")))) {
         cli_error(HTTP_QUERY_COMMAND " is internal to the broker. See: kvorum help");
         code = CLI_USAGE;
     } else if (dup2(memfd_create("errors", MFD_CLOEXEC), STDERR_FILENO) >= 0) {
-        respond(q, request);
+        if (of_registry)
+            respond_as_registry(request);
+        else
+            respond(q, request);
         code = fflush(stdout) == 0 && !ferror(stdout) ? CLI_OK : CLI_FAILED;
     }
     json_decref(request);

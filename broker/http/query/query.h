@@ -11,8 +11,9 @@
  *    "visitor": {"host": the browser's address, "node_id": …, "signature": …}, "memory_bytes": …,
  *    "controller_only": whether the serving node is no broker}
  *
- * in which a change also has "change" (change.h), and writes the three digits of the HTTP status,
- * then the body, to stdout. */
+ * in which a change also has "change" (change.h), and a request to the schema registry has the
+ * strings "method" and "body". It writes the three digits of the HTTP status, then the body, to
+ * stdout. */
 
 #define HTTP_QUERY_COMMAND "http-query"
 

@@ -1,10 +1,11 @@
-/* The HTTP listener: where it listens, under which URLs, and how it reads the cluster. */
+/* The console and the schema registry: where they listen, and how they reach the cluster. */
 #include <stdio.h>
 #include <string.h>
 
 #include "broker/server/config/config_steps.h"
 
 #define LISTENER "kvorum.http.listener"
+#define REGISTRY "kvorum.registry.listener"
 #define URLS "kvorum.http.advertised.urls"
 #define CLIENT "kvorum.http.client.listener"
 
@@ -57,7 +58,7 @@ static int rank(const struct srv_config *c, const struct srv_listener_setting *l
     return srv_is_loopback(l->advertised_host) ? 2 : 3;
 }
 
-static void choose_client_listener(struct srv_config *c)
+static void choose_client_listener(struct srv_config *c, const char *key)
 {
     int best = 0;
     for (size_t i = 0; i < c->listeners_count; i++) {
@@ -71,18 +72,16 @@ static void choose_client_listener(struct srv_config *c)
                          srv_config_text(c, CLIENT));
     else if (c->listeners_count == 1)
         srv_config_error(
-            c, LISTENER
-            " needs a client listener, also on a controller-only node. Add one to listeners");
+            c, "%s needs a client listener, also on a controller-only node. Add one to listeners",
+            key);
     else if (best == 0)
-        srv_config_error(c, LISTENER " needs a login on a secured cluster, but no listener uses "
-                                     "SASL. Add one, or name a listener in " CLIENT
-                                     " to give every visitor the rights of User:ANONYMOUS");
+        srv_config_error(c,
+                         "%s needs a login on a secured cluster, but no listener uses "
+                         "SASL. Add one, or name a listener in " CLIENT
+                         " to give every visitor the rights of User:ANONYMOUS",
+                         key);
     else if (c->http.client->port == 0)
-        srv_config_error(c, LISTENER " needs a fixed port for listener %s", c->http.client->name);
-    else if (node_protocol_has_sasl(c->http.client->protocol) && !c->http.listener.tls &&
-             !srv_is_loopback(c->http.listener.host))
-        srv_config_warn(c, "the console receives passwords without encryption. Set " LISTENER
-                           "=https://HOST:PORT");
+        srv_config_error(c, "%s needs a fixed port for listener %s", key, c->http.client->name);
 }
 
 static void finish_urls(struct srv_config *c)
@@ -110,42 +109,62 @@ static void finish_urls(struct srv_config *c)
         (void)snprintf(h->urls[0].host, sizeof(h->urls[0].host), "%s", h->client->advertised_host);
 }
 
-static void finish_tls(struct srv_config *c)
+static void finish_tls(struct srv_config *c, const char *key)
 {
     c->http.tls = srv_config_tls(c, "HTTP");
     /* The plain key is meant for Kafka clients. Browsers and probes rarely have a certificate. */
     if (srv_config_listener_value(c, "HTTP", "ssl.client.auth") == NULL)
         c->http.tls.client_auth = "none";
     if (!tls_settings_have_key(&c->http.tls))
-        srv_config_error(c, LISTENER
-                         " uses https, but there is no certificate. Set ssl.keystore.location or "
-                         "listener.name.http.ssl.keystore.location");
+        srv_config_error(c,
+                         "%s uses https, but there is no certificate. Set ssl.keystore.location or "
+                         "listener.name.http.ssl.keystore.location",
+                         key);
+}
+
+static void parse_listener(struct srv_config *c, const char *key, int example, struct srv_url *ret)
+{
+    const char *text = srv_config_text(c, key);
+    if (srv_config_has(c, key) &&
+        (strchr(text, ':') == NULL || !srv_url_parse(text, strlen(text), ret)))
+        srv_config_error(c,
+                         "%s: \"%s\" is not HOST:PORT or https://HOST:PORT, as in 127.0.0.1:%d%s",
+                         key, text, example, srv_template_hint(text));
+}
+
+static void check_logins(struct srv_config *c, const char *site, const char *key,
+                         const struct srv_url *url)
+{
+    if (url->port == 0 || c->http.mechanisms == NULL)
+        return;
+    if (!url->tls && !srv_is_loopback(url->host))
+        srv_config_warn(c, "the %s receives passwords without encryption. Set %s=https://HOST:PORT",
+                        site, key);
+    if (has_only_kerberos(c, c->http.client))
+        srv_config_warn(c,
+                        "nobody can sign in to the %s, because listener %s has only Kerberos. "
+                        "Add a mechanism such as SCRAM-SHA-512 to sasl.enabled.mechanisms",
+                        site, c->http.client->name);
 }
 
 void srv_config_finish_http(struct srv_config *c)
 {
-    if (!srv_config_has(c, LISTENER))
+    struct srv_http_setting *h = &c->http;
+    parse_listener(c, LISTENER, 8080, &h->listener);
+    if (!c->controller_only) /* which may share its settings with the brokers */
+        parse_listener(c, REGISTRY, 8081, &h->registry);
+    if (h->listener.port != 0 || h->registry.port != 0)
+        choose_client_listener(c, h->listener.port != 0 ? LISTENER : REGISTRY);
+    if (h->client == NULL)
         return;
-    const char *text = srv_config_text(c, LISTENER);
-    if (strchr(text, ':') == NULL || !srv_url_parse(text, strlen(text), &c->http.listener)) {
-        srv_config_error(
-            c, LISTENER ": \"%s\" is not HOST:PORT or https://HOST:PORT, as in 127.0.0.1:8080%s",
-            text, srv_template_hint(text));
-        return;
-    }
-    choose_client_listener(c);
-    if (c->http.client == NULL)
-        return;
-    finish_urls(c);
-    c->http.host_check = srv_config_listener_text(c, c->http.client->name,
-                                                  "ssl.endpoint.identification.algorithm");
-    if (node_protocol_has_sasl(c->http.client->protocol))
-        c->http.mechanisms = srv_config_mechanisms(c, c->http.client->name);
-    if (has_only_kerberos(c, c->http.client))
-        srv_config_warn(c,
-                        "nobody can sign in to the console, because listener %s has only Kerberos. "
-                        "Add a mechanism such as SCRAM-SHA-512 to sasl.enabled.mechanisms",
-                        c->http.client->name);
-    if (c->http.listener.tls)
-        finish_tls(c);
+    if (h->listener.port != 0)
+        finish_urls(c);
+    h->host_check = srv_config_listener_text(c, h->client->name,
+                                             "ssl.endpoint.identification.algorithm");
+    if (node_protocol_has_sasl(h->client->protocol))
+        h->mechanisms = srv_config_mechanisms(c, h->client->name);
+    check_logins(c, "console", LISTENER, &h->listener);
+    check_logins(c, "schema registry", REGISTRY, &h->registry);
+    if (h->listener.tls || h->registry.tls)
+        finish_tls(c, h->listener.tls ? LISTENER : REGISTRY);
 }

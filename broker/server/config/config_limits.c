@@ -16,15 +16,20 @@
 #define QUERIES_BYTES_MIN (INT64_C(32) << 20)
 #define UNBUDGETED_BYTES (INT64_C(16) << 20) /* code, stacks and metadata */
 
-/* The console's query processes count towards the same memory limit as the broker. */
+/* Query processes count towards the same memory limit as the broker. The console's get the whole
+ * setting, and the registry's another half of it. */
 static int64_t finish_query_memory(struct srv_config *c, int64_t limit)
 {
     int64_t share = MAX(limit / 4, QUERIES_BYTES_MIN);
-    if (!srv_config_has(c, "kvorum.http.listener"))
+    bool console = srv_config_has(c, "kvorum.http.listener");
+    bool registry = srv_config_has(c, "kvorum.registry.listener");
+    if (!console && !registry)
         return 0;
     if (!srv_config_is_set(c, QUERIES) && share < srv_config_int(c, QUERIES))
         srv_config_derive_int(c, QUERIES, share);
-    return MIN(srv_config_int(c, QUERIES), limit);
+    int64_t bytes = srv_config_int(c, QUERIES);
+    int64_t taken = console ? MIN(bytes, limit) : 0;
+    return taken + (registry ? MIN(bytes / 2, limit - taken) : 0);
 }
 
 static void derive_memory(struct srv_config *c, int64_t limit)

@@ -157,14 +157,15 @@ static bool is_overridden(const struct srv_config *c, const char *key)
 static bool has_effect(const struct srv_config *c, const char *key, bool failed)
 {
     if (is_checked_by_use(key))
-        return failed && (has_listener(c, node_protocol_has_tls) || c->http.listener.tls);
+        return failed && (has_listener(c, node_protocol_has_tls) || c->http.listener.tls ||
+                          c->http.registry.tls);
     if (strstr(key, "sasl.") != NULL || srv_key_is_secret(key) ||
         srv_is_choice("client.users|controller.user|inter.broker.user", key, strlen(key)))
         return has_listener(c, node_protocol_has_sasl);
     if (strcmp(key, "super.users") == 0)
         return srv_config_has(c, "authorizer.class.name");
     if (srv_starts_with(key, "kvorum.http."))
-        return srv_config_has(c, "kvorum.http.listener");
+        return srv_config_has(c, "kvorum.http.listener") || c->http.registry.port != 0;
     return !is_overridden(c, key);
 }
 

@@ -1,0 +1,74 @@
+/* The schema registry's site. Everything but the probes goes to a query process, unparsed. */
+#include "broker/http/listener/private.h"
+#include "proto/cluster/registry.h"
+
+#define CONTENT_TYPE "application/vnd.schemaregistry.v1+json"
+
+static void refuse(struct evhttp_request *rq, enum http_status status, const char *text)
+{
+    int code = status == HTTP_STATUS_UNAVAILABLE ? KC_REGISTRY_UNAVAILABLE : (int)status;
+    http_reply_value(rq, status, CONTENT_TYPE,
+                     json_pack("{s:i, s:s}", "error_code", code, "message", text));
+}
+
+static const char *method_of(struct evhttp_request *rq)
+{
+    enum evhttp_cmd_type method = evhttp_request_get_command(rq);
+    return method == EVHTTP_REQ_POST      ? "POST"
+           : method == EVHTTP_REQ_PUT     ? "PUT"
+           : method == EVHTTP_REQ_DELETE  ? "DELETE"
+           : method == EVHTTP_REQ_OPTIONS ? "OPTIONS"
+                                          : "GET";
+}
+
+/* A new string, or NULL if the body is not text. */
+static json_t *take_body(struct evhttp_request *rq)
+{
+    struct evbuffer *buffer = evhttp_request_get_input_buffer(rq);
+    size_t size = evbuffer_get_length(buffer);
+    const char *text = size > 0 ? (const char *)evbuffer_pullup(buffer, -1) : "";
+    json_t *body = text != NULL && memchr(text, 0, size) == NULL ? json_stringn(text, size) : NULL;
+    (void)evbuffer_drain(buffer, size);
+    return body;
+}
+
+static void submit(struct http_listener *l, struct evhttp_request *rq, const char *path)
+{
+    /* A base URL that ends with a slash gives "//subjects/S", in which evhttp sees a host. */
+    const char *target = evhttp_request_get_uri(rq);
+    char *whole = *target == '/' ? kb_strndup(target, strcspn(target, "?#")) : kb_strdup(path);
+    json_t *query = http_query_new(l, rq, whole);
+    (void)kb_free(whole);
+    if (query == NULL)
+        return;
+    (void)json_object_set_new(query, "method", json_string(method_of(rq)));
+    if (json_object_set_new(query, "body", take_body(rq)) == 0)
+        http_job_submit(l, rq, json_incref(query));
+    else
+        refuse(rq, HTTP_STATUS_BAD_REQUEST, "the body must be JSON in UTF-8");
+    json_decref(query);
+}
+
+/* Applications reach a registry under any name, so Host is not checked. A browser sends Origin with
+ * every request that could change something. */
+static void route(struct http_listener *l, struct evhttp_request *rq, const char *path,
+                  const struct http_snapshot *s)
+{
+    if (http_is_probe(path))
+        http_reply_probe(rq, s, path);
+    else if (http_header(rq, "Origin") != NULL)
+        refuse(rq, HTTP_STATUS_FORBIDDEN, "web pages may not use the registry. Send no Origin");
+    else
+        submit(l, rq, path);
+}
+
+const struct http_site http_registry_site = {
+    .name = "registry",
+    .key = "kvorum.registry.listener",
+    .content_type = CONTENT_TYPE,
+    .too_large = "the response exceeds 64 MiB. Use subjectPrefix, or offset and limit",
+    .connections_max = 1024,
+    .body_bytes_max = (size_t)4 * KC_REGISTRY_SCHEMA_BYTES_MAX, /* with room for JSON's escapes */
+    .route = route,
+    .refuse = refuse,
+};

@@ -1,0 +1,19 @@
+#ifndef HTTP_REGISTRY_H
+#define HTTP_REGISTRY_H
+
+/* The REST API of Confluent's schema registry. It runs in a query process. */
+
+#include "broker/cli/registry/registry.h"
+
+struct http_registry_request {
+    const char *method;
+    const char *path;     /* still percent-encoded */
+    const json_t *params; /* an object of strings */
+    const char *body;
+};
+
+/* Logs in, and returns the response as a new value. A string is the body itself, and any other
+ * value is sent as JSON. After a failure it returns NULL, and r has the reason. */
+json_t *http_registry_serve(struct cli_registry *r, const struct http_registry_request *request);
+
+#endif

@@ -1,0 +1,104 @@
+/* The table of routes, and the steps that all of them share. */
+#include <event2/http.h>
+
+#include "broker/http/registry/private.h"
+#include "broker/http/registry/registry.h"
+
+enum { UNAUTHORIZED = 401 };
+
+static const struct route {
+    const char *method;
+    const char *pattern;
+    /* One of these. */
+    http_rest_fn *run;
+    http_rest_schema_fn *with_schema;
+    const char *constant;
+} routes[] = {
+    {"GET", "/", .constant = "{}"},
+    {"GET", "/schemas", http_rest_schemas},
+    {"GET", "/schemas/types", .constant = "[\"JSON\",\"PROTOBUF\",\"AVRO\"]"},
+    {"GET", "/schemas/ids/N", http_rest_get},
+    {"GET", "/schemas/ids/N/schema", http_rest_get_text},
+    {"GET", "/schemas/ids/N/subjects", http_rest_subjects},
+    {"GET", "/schemas/ids/N/versions", http_rest_uses},
+    {"GET", "/subjects", http_rest_subjects},
+    {"POST", "/subjects/S", .with_schema = http_rest_look_up},
+    {"DELETE", "/subjects/S", http_rest_delete},
+    {"GET", "/subjects/S/versions", http_rest_versions},
+    {"POST", "/subjects/S/versions", .with_schema = http_rest_register},
+    {"GET", "/subjects/S/versions/V", http_rest_get},
+    {"DELETE", "/subjects/S/versions/V", http_rest_delete},
+    {"GET", "/subjects/S/versions/V/schema", http_rest_get_text},
+    {"GET", "/subjects/S/versions/V/referencedby", http_rest_referrers},
+    {"POST", "/compatibility/subjects/S/versions", .with_schema = http_rest_check},
+    {"POST", "/compatibility/subjects/S/versions/V", .with_schema = http_rest_check},
+    {"GET", "/config", http_rest_get_config},
+    {"PUT", "/config", http_rest_put_config},
+    {"DELETE", "/config", http_rest_delete_config},
+    {"GET", "/config/S", http_rest_get_config},
+    {"PUT", "/config/S", http_rest_put_config},
+    {"DELETE", "/config/S", http_rest_delete_config},
+    {"GET", "/mode", http_rest_get_mode},
+    {"PUT", "/mode", http_rest_put_mode},
+    {"DELETE", "/mode", http_rest_delete_mode},
+    {"GET", "/mode/S", http_rest_get_mode},
+    {"PUT", "/mode/S", http_rest_put_mode},
+    {"DELETE", "/mode/S", http_rest_delete_mode},
+    /* Kvorum has neither contexts nor associations, but consoles and serializers ask for them. */
+    {"GET", "/contexts", .constant = "[\".\"]"},
+    {"GET", "/associations/resources/*", .constant = "[]"},
+};
+
+static const struct route *find_route(struct cli_registry *r,
+                                      const struct http_registry_request *request)
+{
+    int status = HTTP_NOTFOUND;
+    for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
+        if (!http_rest_matches(routes[i].pattern, request->path))
+            continue;
+        if (strcmp(routes[i].method, request->method) == 0)
+            return &routes[i];
+        status = HTTP_BADMETHOD;
+    }
+    return cli_registry_refuse(r, status, "This registry does not serve %s %s", request->method,
+                               request->path);
+}
+
+/* Connects to the serving broker, so that nothing is parsed for a wrong password. */
+static bool log_in(struct cli_registry *r)
+{
+    struct cli_request any = {.node_id = CLI_ANY_NODE, .api_key = KW_API_METADATA};
+    cli_client_prepare(r->client, &any, 1);
+    const char *refusal = cli_wire_refusal(r->client->wire);
+    if (any.result < 0 && refusal != NULL)
+        (void)cli_registry_refuse(r, UNAUTHORIZED, "Cannot log in at %s", refusal);
+    else if (any.result < 0)
+        (void)cli_registry_refuse(r, KC_REGISTRY_UNAVAILABLE,
+                                  "Cannot reach this node's broker at %s",
+                                  r->client->args->bootstrap);
+    return any.result == 0;
+}
+
+static json_t *run(const struct route *route, struct http_rest *q)
+{
+    struct cli_candidate c;
+    if (route->with_schema == NULL)
+        return route->run != NULL ? route->run(q) : json_string(route->constant);
+    cli_candidate_init(&c);
+    json_t *response = http_rest_read_schema(q, &c) ? route->with_schema(q, &c) : NULL;
+    cli_candidate_release(&c);
+    return response;
+}
+
+json_t *http_registry_serve(struct cli_registry *r, const struct http_registry_request *request)
+{
+    struct http_rest q = {.registry = r, .params = request->params};
+    const struct route *route = log_in(r) ? find_route(r, request) : NULL;
+    if (route == NULL || !http_rest_read_path(&q, route->pattern, request->path) ||
+        !http_rest_read_page(&q))
+        return NULL;
+    bool has_body = strcmp(route->method, "POST") == 0 || strcmp(route->method, "PUT") == 0;
+    json_t *response = !has_body || http_rest_read_body(&q, request->body) ? run(route, &q) : NULL;
+    json_decref(q.body);
+    return response;
+}

@@ -1,0 +1,217 @@
+/* The routes under /schemas, /subjects and /compatibility. */
+#include "broker/http/registry/private.h"
+
+/* ---- one schema ---- */
+
+static json_t *version_json(const Kvorum__RegistrySchema *s)
+{
+    return json_pack("{s:o, s:i, s:i, s:o*, s:o*, s:o*, s:o*, s:o, s:o*}", "subject",
+                     cli_text_json(s->subject), "version", s->version, "id", s->id, "schemaType",
+                     strcmp(s->type, "AVRO") != 0 ? cli_text_json(s->type) : NULL, "references",
+                     s->n_references > 0 ? cli_schema_references_json(s) : NULL, "metadata",
+                     cli_registry_object(s->metadata), "ruleSet", cli_registry_object(s->rule_set),
+                     "schema", cli_text_json(s->text), "deleted", s->deleted ? json_true() : NULL);
+}
+
+/* Stored text is served as it is. Only Protobuf has another format. */
+static json_t *formatted_json(struct http_rest *q, const Kvorum__RegistrySchema *s)
+{
+    if (strcasecmp(cli_json_text(q->params, "format"), "serialized") != 0 ||
+        strcmp(s->type, "PROTOBUF") != 0)
+        return version_json(s);
+    /* A user may have the right to a referenced schema by its subject, and not by its id alone. */
+    const struct cli_schema_filter filter = {
+        .subject = s->subject, .version = s->version, .id = s->id};
+    struct sch_schema *parsed = cli_registry_load(q->registry, filter, NULL);
+    if (parsed == NULL)
+        return NULL;
+    Kvorum__RegistrySchema serialized = *s;
+    serialized.text = sch_print(parsed, SCH_SERIALIZED);
+    json_t *o = version_json(&serialized);
+    (void)kb_free(serialized.text);
+    (void)sch_free(parsed);
+    return o;
+}
+
+static struct cli_schema_filter filter_of(const struct http_rest *q)
+{
+    return (struct cli_schema_filter){.subject = q->subject,
+                                      .version = q->version,
+                                      .id = q->id,
+                                      .subject_prefix = http_rest_prefix(q),
+                                      .deleted = http_rest_flag(q, "deleted")};
+}
+
+json_t *http_rest_get(struct http_rest *q)
+{
+    static const char *const of_version[] = {"subject", "version", "id", "deleted"};
+    struct cli_schema_filter filter = filter_of(q);
+    filter.deleted |= q->id != 0;
+    filter.with_text = true;
+    filter.limit = 1;
+    const Kvorum__RegistryResponse *found = cli_registry_find(q->registry, filter);
+    json_t *o = found != NULL ? formatted_json(q, found->schemas[0]) : NULL;
+    for (size_t i = 0; q->id != 0 && i < sizeof(of_version) / sizeof(of_version[0]); i++)
+        (void)json_object_del(o, of_version[i]);
+    return o;
+}
+
+json_t *http_rest_get_text(struct http_rest *q)
+{
+    json_t *o = http_rest_get(q);
+    json_t *text = json_incref(json_object_get(o, "schema"));
+    json_decref(o);
+    return text;
+}
+
+json_t *http_rest_look_up(struct http_rest *q, struct cli_candidate *c)
+{
+    c->schema.has_id = c->schema.has_version = false; /* they may be those of another subject */
+    const Kvorum__RegistrySchema *s = cli_candidate_look_up(q->registry, c,
+                                                            http_rest_flag(q, "deleted"));
+    return s != NULL ? formatted_json(q, s) : NULL;
+}
+
+json_t *http_rest_register(struct http_rest *q, struct cli_candidate *c)
+{
+    const Kvorum__RegistrySchema *s = cli_candidate_register(q->registry, c);
+    return s != NULL ? json_pack("{s:i}", "id", s->id) : NULL;
+}
+
+json_t *http_rest_check(struct http_rest *q, struct cli_candidate *c)
+{
+    if (!cli_candidate_check(q->registry, c, q->version))
+        return NULL;
+    return json_pack("{s:b, s:O*}", "is_compatible", json_array_size(c->conflicts) == 0, "messages",
+                     http_rest_flag(q, "verbose") ? c->conflicts : NULL);
+}
+
+json_t *http_rest_delete(struct http_rest *q)
+{
+    const Kvorum__RegistryResponse *deleted =
+        cli_registry_remove(q->registry, q->subject, q->version, http_rest_flag(q, "permanent"));
+    if (deleted == NULL)
+        return NULL;
+    if (q->version != 0)
+        return json_integer(deleted->n_schemas > 0 ? deleted->schemas[0]->version : q->version);
+    json_t *list = json_array();
+    for (size_t i = 0; i < deleted->n_schemas; i++)
+        (void)json_array_append_new(list, json_integer(deleted->schemas[i]->version));
+    return list;
+}
+
+/* ---- lists ---- */
+
+typedef json_t *item_fn(const Kvorum__RegistrySchema *s);
+
+/* Takes the array. */
+static json_t *page_of(const struct http_rest *q, json_t *items)
+{
+    json_t *page = json_array();
+    size_t end = q->limit < 0 ? SIZE_MAX : (size_t)(q->offset + q->limit);
+    for (size_t i = (size_t)q->offset; i < end && i < json_array_size(items); i++)
+        (void)json_array_append(page, json_array_get(items, i));
+    json_decref(items);
+    return page;
+}
+
+static bool lists_only_deleted(const struct http_rest *q)
+{
+    return http_rest_flag(q, "deletedOnly") || http_rest_flag(q, "deleted_only"); /* Python's */
+}
+
+/* Adjacent versions that give equal items count as one, which is deleted if all of them are. */
+static json_t *list(struct http_rest *q, struct cli_schema_filter filter, item_fn *item_of)
+{
+    bool only_deleted = lists_only_deleted(q);
+    bool with_deleted = filter.deleted || only_deleted;
+    filter.deleted = with_deleted || filter.id != 0; /* an id outlives its versions */
+    const Kvorum__RegistryResponse *found = cli_registry_find(q->registry, filter);
+    if (found == NULL)
+        return NULL;
+    json_t *items = json_array();
+    json_t *item = NULL;
+    bool live = false;
+    for (size_t i = 0; i <= found->n_schemas; i++) {
+        json_t *next = i < found->n_schemas ? item_of(found->schemas[i]) : NULL;
+        if (item != NULL && !json_equal(item, next)) {
+            if (live ? !only_deleted : with_deleted)
+                (void)json_array_append(items, item);
+            live = false;
+        }
+        live |= next != NULL && !found->schemas[i]->deleted;
+        json_decref(item);
+        item = next;
+    }
+    return page_of(q, items);
+}
+
+static json_t *subject_json(const Kvorum__RegistrySchema *s)
+{
+    return cli_text_json(s->subject);
+}
+
+json_t *http_rest_subjects(struct http_rest *q)
+{
+    struct cli_schema_filter filter = filter_of(q);
+    if (q->id == 0 && !lists_only_deleted(q))
+        filter.version = KC_REGISTRY_LATEST;
+    return list(q, filter, subject_json);
+}
+
+static json_t *number_json(const Kvorum__RegistrySchema *s)
+{
+    return json_integer(s->version);
+}
+
+json_t *http_rest_versions(struct http_rest *q)
+{
+    return list(q, filter_of(q), number_json);
+}
+
+json_t *http_rest_schemas(struct http_rest *q)
+{
+    struct cli_schema_filter filter = filter_of(q);
+    filter.version = http_rest_flag(q, "latestOnly") ? KC_REGISTRY_LATEST : 0;
+    filter.with_text = true;
+    /* All texts together may not fit into a query's memory, so read no more than the page needs. */
+    filter.limit = q->limit < 0 || lists_only_deleted(q) ? 0 : (uint32_t)(q->offset + q->limit);
+    return list(q, filter, version_json);
+}
+
+static json_t *use_json(const Kvorum__RegistrySchema *s)
+{
+    return json_pack("{s:o, s:i}", "subject", cli_text_json(s->subject), "version", s->version);
+}
+
+json_t *http_rest_uses(struct http_rest *q)
+{
+    return list(q, filter_of(q), use_json);
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+    int32_t x = *(const int32_t *)a;
+    int32_t y = *(const int32_t *)b;
+    return (x > y) - (x < y);
+}
+
+json_t *http_rest_referrers(struct http_rest *q)
+{
+    struct cli_schema_filter filter = filter_of(q);
+    filter.referenced_by = true;
+    const Kvorum__RegistryResponse *found = cli_registry_find(q->registry, filter);
+    if (found == NULL)
+        return NULL;
+    int32_t *ids = kb_new_array(int32_t, found->n_schemas);
+    json_t *items = json_array();
+    for (size_t i = 0; i < found->n_schemas; i++)
+        ids[i] = found->schemas[i]->id;
+    qsort(ids, found->n_schemas, sizeof(*ids), compare_ids);
+    for (size_t i = 0; i < found->n_schemas; i++) {
+        if (i == 0 || ids[i] != ids[i - 1])
+            (void)json_array_append_new(items, json_integer(ids[i]));
+    }
+    (void)kb_free(ids);
+    return page_of(q, items);
+}
