@@ -1,10 +1,11 @@
 /* Any bytes as an HTTP header, a query string, a change, a list of offsets or of partitions, a
- * search text and a metric label. */
+ * search text, a metric label and a request to the schema registry. */
 #include "broker/http/listener/guard.h"
 #include "broker/http/query/change.h"
 #include "broker/http/query/exposition.h"
 #include "broker/http/query/match.h"
 #include "broker/http/query/page.h"
+#include "broker/http/registry/input.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/input.h"
 
@@ -117,10 +118,32 @@ static void check_label(struct kw_str value)
     (void)kb_free(label);
 }
 
+static void check_registry(const char *text)
+{
+    static const char pattern[] = "/subjects/S/versions/V";
+    struct kb_arena arena;
+    struct cli_registry r = {.arena = &arena};
+    struct http_rest q = {.registry = &r};
+    struct cli_candidate c;
+    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    cli_candidate_init(&c);
+    if (http_rest_matches(pattern, text) && http_rest_read_path(&q, pattern, text)) {
+        KB_ASSERT(*q.subject != '\0');
+        KB_ASSERT(q.version != 0); /* which would delete the whole subject */
+    }
+    r.code = 0;
+    bool valid = http_rest_read_body(&q, text) && http_rest_read_schema(&q, &c);
+    KB_ASSERT(valid == (r.code == 0));
+    cli_candidate_release(&c);
+    json_decref(q.body);
+    kb_arena_release(&arena);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char *text = kb_strndup((const char *)data, size);
     check_login(text);
+    check_registry(text);
     check_change(data, size);
     json_decref(http_parse_params(text));
     check_origin(text);

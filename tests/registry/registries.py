@@ -115,3 +115,10 @@ class Registry:
     def register(self, subject, schema, schema_type=None, **members):
         """Returns the id."""
         return self.ok("POST", f"/subjects/{quote(subject, safe='')}/versions", body_of(schema, schema_type, **members))["id"]
+
+    def leader(self):
+        """The broker that leads _schemas."""
+        def find():
+            [topic] = self.admin.json("topic", "describe", "_schemas")["topics"]
+            return max(topic["partitions"][0]["leader"] or 0, 0)
+        return self.cluster.broker(wait_until("_schemas has a leader", find))

@@ -1,0 +1,115 @@
+"""The registry's port: its settings, logins and limits."""
+import base64
+import contextlib
+import socket
+import subprocess
+import urllib.request
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from claims import free_ports
+from load import wait_until
+from registries import PATIENCE, Registry, body_of, record
+
+
+def connect(registry):
+    broker = registry.cluster.broker(1)
+    return socket.create_connection((broker.host, broker.registry_port), PATIENCE)
+
+
+def test_any_host_is_served_but_no_web_page(registry):
+    assert registry.ok("GET", "/", headers={"Host": "registry.test"}) == {}
+    assert registry.error("POST", "/subjects/page/versions", body_of('"int"'), headers={"Origin": registry.url()}) == 403
+    assert registry.error("GET", "/subjects/page/versions") == 40401
+
+
+def test_malformed_and_large_requests_are_refused_at_once(registry):
+    for request, status in (b"GET /subjects/\xff HTTP/1.1", b"400"), (b"POST /subjects/s HTTP/1.1\r\nContent-Length: 4194305", b"413"):
+        with connect(registry) as connection:
+            connection.sendall(request + b"\r\n\r\n")
+            assert connection.recv(100).split()[1] == status
+
+
+@pytest.mark.parametrize("framing", [b"Content-Length: 4000000\r\n\r\n", b"Transfer-Encoding: chunked\r\n\r\n"], ids=["sized", "chunked"])
+def test_stalled_uploads_are_closed_beyond_their_memory(registry, framing):
+    def dropped():
+        return Path(registry.cluster.broker(1).log).read_text().count("event=http_connection_dropped")
+
+    def is_open(connection):
+        try:
+            return bool(connection.recv(1))
+        except OSError as error:
+            return isinstance(error, BlockingIOError)
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(connect(registry)) for _ in range(12)]
+        for connection in connections:
+            with contextlib.suppress(ConnectionError):
+                connection.sendall(b"POST /subjects/s HTTP/1.1\r\n" + framing + (b"1000\r\n" + b" " * 4096 + b"\r\n") * 900)
+            connection.setblocking(False)
+        wait_until("at most 16 MiB are kept", lambda: sum(map(is_open, connections)) <= 4)
+        assert dropped() and registry.register("beside-uploads", '"int"')
+
+
+def test_many_applications_start_at_once(registry):
+    with ThreadPoolExecutor(100) as pool:
+        ids = set(pool.map(lambda _: registry.register("crowd", record("a")), range(100)))
+    assert len(ids) == 1 and registry.ok("GET", "/subjects/crowd/versions") == [1]
+
+
+def test_it_runs_beside_the_console_in_the_least_memory(new_registry):
+    [port] = free_ports(1)
+    registry = new_registry(1, {"kvorum.http.listener": f"127.0.0.1:{port}", "kvorum.http.query.memory.max.bytes": 32 << 20})
+    registry.register("p", 'syntax = "proto3"; import "google/protobuf/any.proto"; message A { google.protobuf.Any a = 1; }', "PROTOBUF")
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f"http://127.0.0.1:{port}/", timeout=PATIENCE) as page:
+        assert b"<html" in page.read()
+    assert registry.cluster.stop()
+
+
+@pytest.mark.parametrize(("settings", "words"), [
+    ({"kvorum.registry.listener": "8081"}, 'kvorum.registry.listener: "8081" is not HOST:PORT'),
+    ({"kvorum.registry.listener": "https://127.0.0.1:8081"}, "kvorum.registry.listener uses https, but there is no certificate"),
+    ({"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}, "kvorum.registry.listener needs a login")])
+def test_a_wrong_setting_ends_the_start(bench, settings, words):
+    config = Registry(bench, 1, settings).cluster.broker(1).config
+    done = subprocess.run([bench.binary, "server", "--config", config], capture_output=True, text=True, timeout=PATIENCE, check=False)
+    assert done.returncode == 2 and words in done.stderr
+
+
+@pytest.mark.layouts(["separate-mtls"])
+def test_each_request_has_the_rights_of_its_login(new_registry):
+    r = new_registry()
+    schema_id = r.register("orders-value", record("a"))
+    r.register("secret-value", record("secret"))
+    wrong = {"Authorization": "Basic " + base64.b64encode(b"app:wrong").decode()}
+    assert r.error("GET", "/subjects", user=None) == r.error("GET", "/schemas/types", headers=wrong) == 401
+    assert r.ok("GET", "/readyz", user=None)["ok"]
+    assert 'event=http_login_failed user="app"' in Path(r.cluster.broker(1).log).read_text()
+    assert r.ok("GET", "/subjects", user="stranger") == []
+    assert r.error("GET", f"/schemas/ids/{schema_id}", user="stranger") == 40301
+    r.admin("acl", "allow", "User:stranger", "read", "topic:orders")
+    wait_until("the ACL applies", lambda: r.ok("GET", "/subjects", user="stranger") == ["orders-value"])
+    for node in 1, 2, 3:
+        assert r.ok("POST", "/subjects/orders-value", body_of(record("a")), user="stranger", node=node)["id"] == schema_id
+    referring = body_of('"Order"', references=[{"name": "Order", "subject": "secret-value", "version": 1}])
+    for request in [("POST", "/subjects/orders-value/versions", body_of(record("b"))), ("DELETE", "/subjects/orders-value"),
+                    ("PUT", "/config/orders-value", {"compatibility": "NONE"}), ("GET", "/subjects/secret-value/versions/1"),
+                    ("POST", "/compatibility/subjects/orders-value/versions?verbose=true", referring)]:
+        assert r.error(*request, user="stranger") == 40301, request
+    assert r.error("PUT", "/config", {"compatibility": "NONE"}, user="app") == 40301
+    r.register("m.proto", 'syntax = "proto3"; message M {}', "PROTOBUF")
+    r.register("orders-key", 'syntax = "proto3"; import "m.proto"; message K { M m = 1; }', "PROTOBUF",
+               references=[{"name": "m.proto", "subject": "m.proto", "version": 1}])
+    assert r.ok("GET", "/subjects/m.proto/versions/1?deleted=true&format=serialized", user="stranger")["schema"]
+
+
+def test_without_a_leader_the_response_is_503(new_registry):
+    r = new_registry()
+    schema_id = r.register("s", record("a"))
+    leader = r.leader()
+    survivor, other = (b for b in r.cluster.brokers if b is not leader)
+    other.kill()
+    leader.kill()
+    with ThreadPoolExecutor(2) as pool:
+        responses = pool.map(lambda path: r.request("GET", path, node=survivor.id), [f"/schemas/ids/{schema_id}", "/subjects"])
+    assert [(response.status, response.json()["error_code"]) for response in responses] == [(503, 50301)] * 2
