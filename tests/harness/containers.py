@@ -47,14 +47,15 @@ class Compose:
     def __init__(self, project, file="deploy/docker-compose.yml", command=COMPOSE_COMMANDS[0]):
         self.project = project
         self.command = command + ["-p", project, "-f", str(file)]
-        ports = free_ports(6)
-        self.ports, self.http_ports = ports[:3], ports[3:]
+        ports = free_ports(9)
+        self.ports, self.http_ports, self.registry_ports = ports[:3], ports[3:6], ports[6:]
         self.env = dict(os.environ, KVORUM_IMAGE=IMAGE, COMPOSE_ANSI="never")
         if not HAS_IPV6:
             self.env["KVORUM_BIND_2"] = "127.0.0.2"
         for i, port in enumerate(self.ports):
             self.env["KVORUM_PORT_%d" % (i + 1)] = str(port)
             self.env["KVORUM_HTTP_PORT_%d" % (i + 1)] = str(self.http_ports[i])
+            self.env["KVORUM_REGISTRY_PORT_%d" % (i + 1)] = str(self.registry_ports[i])
 
     def __call__(self, *words, timeout=COMMAND_S):
         return run(self.command + list(words), timeout=timeout, env=self.env)

@@ -9,7 +9,7 @@ ORDER = {
     "broker/node": ["base", "peer", "quorum", "controller", "task", "partition", "upkeep", "lifecycle", "tier", "request", "coord", "txn", "share", "registry", "import", "mirror", "backup", "restore", "."],
     "broker/server": ["base", "config", "disk", "net", "bucket", "."],
     "broker/cli": ["util", "client", "report", "registry", "plan", "scale", "cmd", "dump", "demo", "table", "compat", "."],
-    "broker/http": ["query", "listener", "."],
+    "broker/http": ["registry", "query", "listener", "."],
     "replication/log": ["format", "journal", "dir", "compact", "."],
 }
 # Their sub-folders sort features and are no layers. The features share the private headers.
