@@ -48,22 +48,9 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {app: kvorum}
-      # A new pod has a new address. If it took over partitions or the quorum while the others still dial the
-      # old one, writes would stall. Sleep for as long as your DNS caches a pod's address.
-      initContainers:
-        - name: wait-for-dns
-          image: &image kvorum:compat
-          command: [sleep, "30"]
-          resources:
-            requests: {cpu: 10m, memory: 32Mi}
-            limits: {memory: 32Mi}
-          securityContext: &restricted
-            readOnlyRootFilesystem: true
-            allowPrivilegeEscalation: false
-            capabilities: {drop: [ALL]}
       containers:
         - name: kvorum
-          image: *image
+          image: kvorum:0.6.0-compat
           command:
             - sh
             - -c
@@ -83,6 +70,8 @@ spec:
               value: 0@kvorum-0.$(DOMAIN):9093,1@kvorum-1.$(DOMAIN):9093,2@kvorum-2.$(DOMAIN):9093
             - name: KAFKA_KVORUM_HTTP_LISTENER
               value: 0.0.0.0:8080
+            - name: KAFKA_LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS
+              value: "30" # a new pod leads again when the clients' DNS caches have its address
           livenessProbe: # passes during log recovery and without a quorum
             httpGet: {path: /livez, port: 8080}
             timeoutSeconds: 5
@@ -91,12 +80,16 @@ spec:
           readinessProbe:
             exec:
               command: [kvorum, health, --local, --in-sync, --quiet]
+            initialDelaySeconds: 30 # and when clients can know its new address
             periodSeconds: 2
             timeoutSeconds: 5
           resources: # the broker derives its memory bound from the limit
             requests: {cpu: 500m, memory: 1Gi}
             limits: {memory: 1Gi}
-          securityContext: *restricted
+          securityContext:
+            readOnlyRootFilesystem: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kvorum}
   volumeClaimTemplates:

@@ -2,18 +2,19 @@
 
 import json
 import os
+import re
 import subprocess
 from pathlib import Path
 
 import yaml
 
 ROOT = Path(__file__).parents[2]
-CHART = ROOT / "deploy/helm/kvorum"
+CHART = Path(os.environ.get("KVORUM_CHART") or ROOT / "deploy/helm/kvorum")
 TLS = {"tls": {"enabled": True, "secret": "kvorum-tls"}}
 AUTH = TLS | {"auth": {"enabled": True, "adminSecret": "kvorum-admin"}}
 # Text that a shell, Kubernetes, YAML or a template would change if it got the chance.
 ODD = "-a \"b\" 'c' $(POD_NAME) $$ `id`; {{ .Chart }}: #é"
-EVERYTHING = AUTH | {
+RELEASED_VALUES = AUTH | {
     "replicas": 4,
     "auth": AUTH["auth"] | {"users": [{"name": ODD, "secret": "login", "acls": [{"operations": ["describe"], "resources": ["cluster"]}]}]},
     "controllers": {"separate": True, "storage": {"className": "small"}},
@@ -36,6 +37,33 @@ EVERYTHING = AUTH | {
     "podLabels": {"team": "123"},
     "podAnnotations": {"note": ODD},
 }
+EVERYTHING = RELEASED_VALUES | {
+    "auth": RELEASED_VALUES["auth"] | {"superUsers": ["$(POD_NAME): #"]},
+    "resources": RELEASED_VALUES["resources"] | {"limits": {"cpu": 4}},
+    "external": RELEASED_VALUES["external"] | {"externalTrafficPolicy": "Local"},
+    "console": {"changes": True, "ingress": {"enabled": True, "host": "console.test", "className": "nginx", "tlsSecret": "console"}},
+    "schemaRegistry": {"enabled": True},
+    "networkPolicy": {"enabled": True, "console": [{"namespaceSelector": {"matchLabels": {"team": "platform"}}}]},
+    "serviceAccount": {"create": True, "annotations": {"note": ODD}},
+    "extraEnv": [{"name": "AWS_CA_BUNDLE", "value": "/etc/s3/ca.crt"}],
+    "extraVolumes": [{"name": "s3-ca", "configMap": {"name": "s3-ca"}}, {"name": "scratch", "emptyDir": {}}],
+    "extraVolumeMounts": [{"name": "s3-ca", "mountPath": "/etc/s3"}],
+    "extraObjects": [{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "s3-ca"}, "data": {"ca.crt": ODD}}],
+    "initContainers": [{"name": "prepare", "image": "images.test/agent"}],
+    "sidecars": [{"name": "agent", "image": "images.test/agent", "volumeMounts": [{"name": "scratch", "mountPath": "/tmp"}]}],
+}
+
+
+def released_chart(directory):
+    """Chart 0.5.0, from the Git history."""
+    archive = subprocess.check_output(["git", "-C", ROOT, "archive", "23c87794:deploy/helm"])
+    subprocess.run(["tar", "-xC", directory], input=archive, check=True)
+    return directory / "kvorum"
+
+
+def expand(text, variables):
+    """$(NAME) and $$, as in a container's command, args and env."""
+    return re.sub(r"\$\$|\$\(([^)]*)\)", lambda match: "$" if match[0] == "$$" else variables.get(match[1], match[0]), text)
 
 
 def helm(*words, values=None, kubeconfig=os.devnull):
@@ -56,7 +84,8 @@ def render(values, *flags):
 class Release:
     """The release "kvorum" in a namespace. It remembers the values of its last successful upgrade."""
 
-    def __init__(self, namespace, values, *flags, user="operator"):
+    def __init__(self, namespace, values, *flags, user="operator", chart=CHART):
+        self.chart = chart
         self.namespace = namespace
         self.values = values
         self.flags = flags
@@ -66,7 +95,7 @@ class Release:
         return helm(*words, "--namespace", self.namespace.name, values=values, kubeconfig=self.kubeconfig)
 
     def attempt(self, changes):
-        return self.helm("upgrade", "--install", "kvorum", CHART, *self.flags, values=self.values | changes)
+        return self.helm("upgrade", "--install", "kvorum", self.chart, *self.flags, values=self.values | changes)
 
     def apply(self, **changes):
         status, text = self.attempt(changes)

@@ -1,8 +1,12 @@
 """The chart without a cluster: lint, refused values, and what the values become."""
 
+import contextlib
+import http.client
+import re
+
 import pytest
-from chart import AUTH, CHART, EVERYTHING, ODD, TLS, helm, render
-from kubelet import expand
+from chart import AUTH, CHART, EVERYTHING, ODD, ROOT, TLS, expand, helm, render
+from claims import free_ports
 
 
 def with_users(*users):
@@ -30,7 +34,6 @@ REFUSALS = [
     ({"replicas": 2}, "replicas is 2, but the first 3 brokers are the voters"),
     ({"replicas": 2, "controllers": {"separate": True}}, "internal topics need three brokers"),
     ({"resources": {"memory": "256Mi"}}, "resources.memory is 256Mi"),
-    ({"tls": {"enabled": True}}, "Set tls.secret"),
     ({"tls": {"secret": "s"}}, "Set tls.enabled=true"),
     ({"auth": AUTH["auth"]}, "auth.enabled needs TLS"),
     (TLS | {"auth": {"enabled": True}}, "Set auth.adminSecret"),
@@ -51,6 +54,16 @@ REFUSALS = [
     ({"config": {"listener.name.client.plain.sasl.jaas.config": "s"}}, "Move it to secretConfig"),
     ({"config": {"rsm.config.storage.aws.secret.access.key": "s"}}, "Move it to secretConfig"),
     ({"podLabels": {"app.kubernetes.io/component": "x"}}, "by which the chart selects its pods"),
+    ({"imageRepository": "images.test/kvorum:compat"}, "/imageRepository"),
+    ({"bucket": {"s3": {"name": "b", "secret": "s", "roleArn": "arn:role"}}}, "the keys instead of the role"),
+    ({"serviceAccount": {"name": "kafka", "annotations": {"a": "b"}}}, "Set serviceAccount.create=true"),
+    (AUTH | {"auth": AUTH["auth"] | {"superUsers": ["User:ops"]}}, "auth.superUsers takes names"),
+    ({"extraEnv": [{"name": "KAFKA_LOG_DIR", "value": "/tmp"}]}, "extraEnv has KAFKA_LOG_DIR"),
+    (AUTH | {"console": {"ingress": {"enabled": True}}}, "Set console.ingress.host"),
+    ({"console": EVERYTHING["console"]}, "console.ingress.allowUnauthenticated"),
+    (EVERYTHING | {"config": {"kvorum.http.advertised.urls": "https://other.test"}}, "without console.ingress.host"),
+    (EVERYTHING | {"networkPolicy": {"enabled": True}}, "List them in networkPolicy.console"),
+    ({"networkPolicy": {"clients": [{"podSelector": {}}]}}, "Set networkPolicy.enabled=true"),
 ]
 
 
@@ -100,7 +113,7 @@ def test_values_become_settings():
     }.items() <= broker.items()
     assert broker["KAFKA_ADVERTISED_LISTENERS"].endswith(",EXTERNAL://kvorum-1.kafka.test:9094")
     assert (controller["KAFKA_NODE_ID"], controller["KAFKA_LOG_DIRS"]) == ("9001", "/var/lib/kvorum")
-    assert not [name for name in controller if name.startswith(("AWS_", "KAFKA_RSM_"))]
+    assert not [name for name in controller if name.startswith(("AWS_ACCESS_", "AWS_SECRET_", "KAFKA_RSM_"))]
 
 
 def test_the_replica_count_changes_neither_the_voters_nor_the_pods():
@@ -114,3 +127,81 @@ def test_the_platform_may_choose_the_user():
 
 def test_racks_need_no_further_value_from_1_35():
     assert "KAFKA_BROKER_RACK" in environment(render({"racks": {"enabled": True}}, "--kube-version=1.35.0"), "kvorum")
+
+
+def pod_specs(objects):
+    return [item["spec"]["template"]["spec"] for (kind, _), item in objects.items() if kind in ("StatefulSet", "Job")]
+
+
+def test_the_image_has_the_version_of_the_source():
+    def images(values):
+        return {spec["containers"][0]["image"] for spec in pod_specs(render(values))}
+
+    version = re.search(r"\n  version: '(.*)'", (ROOT / "meson.build").read_text())[1]
+    assert images({}) == {f"kvorum:{version}-compat"}
+    assert images({"imageRepository": "images.test:5000/kvorum"}) == {f"images.test:5000/kvorum:{version}-compat"}
+    assert images({"image": "images.test/own"}) == {"images.test/own"}
+    assert f"image: kvorum:{version}-compat\n" in (ROOT / "deploy/kubernetes.yaml").read_text()
+
+
+def test_no_job_waits_forever_or_for_an_object_of_its_release():
+    assert all(item["spec"].get("activeDeadlineSeconds") for (kind, _), item in render(with_users({"name": "shop"})).items() if kind == "Job")
+    objects = render(EVERYTHING)
+    for name in ("kvorum-check", "kvorum-check-cluster"):
+        spec = objects["Job", name]["spec"]["template"]["spec"]
+        sources = [volume.get("secret") or volume["configMap"] for volume in spec["volumes"]]
+        sources += [item["valueFrom"]["secretKeyRef"] for item in spec["containers"][0]["env"] if "valueFrom" in item]
+        assert all(source["optional"] for source in sources) and "serviceAccountName" not in spec
+    assert "optional" not in str(pod(objects))
+    assert len(pod_specs(render({"checks": {"settings": False, "cluster": False}}))) == 1
+
+
+def test_additions_reach_every_pod():
+    objects = render(EVERYTHING)
+    for spec in pod_specs(objects):
+        container = spec["containers"][0]
+        assert EVERYTHING["extraEnv"][0] in container["env"] and EVERYTHING["extraVolumeMounts"][0] in container["volumeMounts"]
+        assert container["resources"]["limits"]["cpu"] == "4"
+    spec = pod(objects)["spec"]
+    assert [item["name"] for item in spec["initContainers"] + spec["containers"]] == ["prepare", "kvorum", "agent"]
+    assert objects["ServiceAccount", spec["serviceAccountName"]]["metadata"]["annotations"] == {"note": ODD}
+    assert environment(objects, "kvorum")["KAFKA_SUPER_USERS"] == "User:admin;User:$(POD_NAME): #"
+    assert objects["Service", "kvorum-0-external"]["spec"]["externalTrafficPolicy"] == "Local"
+
+
+def test_a_role_needs_no_keys():
+    objects = render({"serviceAccount": {"name": "kafka"}, "bucket": {"s3": {"name": "history", "roleArn": "arn:role"}}})
+    for spec in (pod(objects)["spec"], objects["Job", "kvorum-check"]["spec"]["template"]["spec"]):
+        [container], [volume] = spec["containers"], spec["volumes"]
+        token = f"{container['volumeMounts'][-1]['mountPath']}/{volume['projected']['sources'][0]['serviceAccountToken']['path']}"
+        assert {item["name"]: item["value"] for item in container["env"] if item["name"].startswith("AWS_")} == {
+            "AWS_ROLE_ARN": "arn:role", "AWS_WEB_IDENTITY_TOKEN_FILE": token}
+        assert spec["serviceAccountName"] == "kafka"
+
+
+def test_the_registry_gets_a_listener_a_service_and_an_opening_in_the_policy():
+    objects = render(EVERYTHING)
+    assert environment(objects, "kvorum")["KAFKA_KVORUM_REGISTRY_LISTENER"] == "https://0.0.0.0:8081"
+    assert "KAFKA_KVORUM_REGISTRY_LISTENER" not in environment(objects, "kvorum-controller")
+    [port] = objects["Service", "kvorum-registry"]["spec"]["ports"]
+    assert {"name": port["targetPort"], "containerPort": 8081} in pod(objects)["spec"]["containers"][0]["ports"]
+    own, *rules = objects["NetworkPolicy", "kvorum"]["spec"]["ingress"]
+    assert {port["port"]: rule.get("from") for rule in rules for port in rule["ports"]} == {
+        9092: [{"podSelector": {}}], 8081: [{"podSelector": {}}], 8080: EVERYTHING["networkPolicy"]["console"], 9094: None}
+    for (kind, _), item in objects.items():
+        if kind in ("StatefulSet", "Job"):
+            assert own["from"][0]["podSelector"]["matchLabels"].items() <= item["spec"]["template"]["metadata"]["labels"].items()
+    assert "8081" not in str(render({"networkPolicy": {"enabled": True}}))
+
+
+@pytest.mark.parametrize(("values", "host"), [({}, "kvorum.default.svc.cluster.local:8080"), (EVERYTHING, "console.test")], ids=["service", "ingress"])
+def test_the_console_accepts_the_names_that_lead_to_it(new_cluster, values, host):
+    def status(name):
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=60)) as connection:
+            connection.request("GET", "/", headers={"Host": name} | ({"Origin": f"https://{host}"} if values else {}))
+            return connection.getresponse().status
+
+    [port] = free_ports(1)
+    urls = environment(render(values), "kvorum").get("KAFKA_KVORUM_HTTP_ADVERTISED_URLS", "")
+    new_cluster(1, {"kvorum.http.listener": f"127.0.0.1:{port}", "kvorum.http.advertised.urls": urls})
+    assert [status(name) for name in (host, "kvorum:8080", "kvorum-console.default.svc:8080", "other.test")] == [200, 200, 200, 403]

@@ -1,9 +1,13 @@
-# The manual is deploy/docs/kubernetes.md. Every Secret named here must exist in the release's namespace.
+# The manual is deploy/docs/kubernetes.md. Every Secret named here is in the release's namespace.
 
-# The compat image (deploy/README.md), because the hooks need its shell.
-image: kvorum:compat
+# The compat image (deploy/README.md), because the hooks need its shell. Its tag is VERSION-compat, with the chart's appVersion.
+imageRepository: kvorum
+image: "" # a full name, which overrides both. Never reuse its tag: upgrades and rollbacks rely on a change of the name.
 imagePullPolicy: IfNotPresent
 imagePullSecrets: [] # names of Secrets
+
+# The name of the StatefulSet and the prefix of all other names, instead of RELEASE-kvorum. Fixed at installation.
+fullnameOverride: ""
 
 # The number of brokers. A pod's ordinal is its node id.
 replicas: 3
@@ -20,6 +24,7 @@ controllers:
 resources:
   cpu: 500m
   memory: 1Gi
+  limits: {} # such as {cpu: 2}; also for the hooks, and for controllers without their own
 
 storage:
   volumes: 1 # per broker; each is a directory of log.dirs
@@ -35,12 +40,13 @@ racks:
 tls:
   # TLS for clients and the console, and mutual TLS between nodes. Fixed at installation.
   enabled: false
-  secret: "" # with tls.crt, tls.key and ca.crt
+  secret: "" # with tls.crt, tls.key and ca.crt; if empty, the chart generates them
 
 auth:
   # SCRAM logins and ACLs. Needs TLS. Fixed at installation.
   enabled: false
   adminSecret: "" # its key "password" is that of the super user "admin"
+  superUsers: [] # the names of further super users
   users: []
   # - name: shop
   #   secret: shop-password # with the key "password"
@@ -56,6 +62,8 @@ external:
   domain: ""
   firstNodePort: 30094 # of broker 0; the others follow
   sourceRanges: [] # the networks that a LoadBalancer admits
+  # Local shows the client's address to ACLs and the audit log. A node port then works only on its broker's node.
+  externalTrafficPolicy: ""
   annotations: {}
   allowUnauthenticated: false
 
@@ -67,7 +75,14 @@ bucket:
     endpoint: "" # for a server other than Amazon's
     prefix: ""
     secret: "" # with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+    roleArn: "" # instead, a role that the brokers assume with a token of their service account
   claim: "" # an existing PersistentVolumeClaim with ReadWriteMany
+
+# The account of the nodes. It needs no rights in Kubernetes.
+serviceAccount:
+  create: false
+  name: "" # if empty, the StatefulSet's name for a created account, else the namespace's default account
+  annotations: {}
 
 tiering:
   enabled: false # lets topics set remote.storage.enable; needs the bucket
@@ -77,6 +92,23 @@ console:
   # Let the console create and delete topics, edit configs, produce records and reset offsets.
   # Without auth.enabled, everyone who reaches the port may do so.
   changes: false
+  ingress:
+    enabled: false
+    host: ""
+    className: ""
+    tlsSecret: "" # the certificate for the host. Without TLS, browsers send passwords in the clear.
+    annotations: {}
+    allowUnauthenticated: false
+
+schemaRegistry:
+  enabled: false # every broker serves it on port 8081, with the console's TLS and logins
+
+# Limits who may connect to the nodes. Each list has NetworkPolicy peers, and an empty one means the pods of this namespace.
+networkPolicy:
+  enabled: false
+  clients: [] # Kafka's protocol and the schema registry
+  console: [] # the console and /metrics
+  # - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
 
 metrics:
   annotations: false # prometheus.io/scrape and its companions
@@ -86,11 +118,21 @@ metrics:
     labels: {}
     secret: "" # with auth: "username" and "password" of a user who may describe the cluster
 
+# What is checked before a release changes anything.
+checks:
+  secrets: true # they exist. Turn it off if the same release creates a Secret or ConfigMap that the nodes use.
+  settings: true # a Job loads the settings and certificates, and lists the bucket
+  cluster: true # a Job refuses to remove nodes that are in use, and applies updates.requireHealthy
+  timeoutSeconds: 280 # of each Job, including the pull of its image
+
 updates:
   # Refuse "helm upgrade" unless the cluster is healthy. Turn it off for an upgrade that repairs the cluster.
   requireHealthy: true
-  # How long a new pod waits before its node starts. Set it to the time for which your DNS caches a pod's address.
+  # The time for which DNS caches a pod's address. A new pod replicates at once, but gets ready and takes back its
+  # leaderships only after this time.
   startDelaySeconds: 30
+  # A new pod sleeps for that time instead, as nodes before 0.6.0 require. "helm upgrade" from chart 0.5.0 implies it.
+  oldNodes: false
   # How long a pod delays its stop while the quorum or min.insync.replicas depends on it.
   stopWaitSeconds: 300
 
@@ -100,6 +142,16 @@ config: {}
 secretConfig: {}
 # Secrets to mount at /etc/kvorum/secrets/NAME, such as a keytab or the settings of a mirror.
 extraSecrets: []
+
+# For nodes and hooks, in Kubernetes' own format.
+extraEnv: [] # such as {name: AWS_CA_BUNDLE, value: /etc/kvorum/secrets/s3-ca/ca.crt}
+extraVolumes: []
+extraVolumeMounts: []
+# For nodes only. A container without a securityContext gets that of the node.
+sidecars: []
+initContainers: []
+# Further objects of the release, such as a Certificate or an ExternalSecret.
+extraObjects: []
 
 scheduling:
   onePodPerNode: false # true never puts two brokers, or two controllers, on one node; false only avoids it

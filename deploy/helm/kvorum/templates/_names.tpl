@@ -1,15 +1,73 @@
+{{/* "helm upgrade --reuse-values" brings the defaults of the installed chart. So all templates must work without the values that
+chart 0.5.0 lacks, as in (.Values.serviceAccount).create, and the schema must not require them. */}}
+
 {{/* The name of the brokers' StatefulSet and of the bootstrap Service, and the prefix of all other names. */}}
 {{- define "kvorum.name" -}}
-{{ .Release.Name }}{{ if not (contains "kvorum" .Release.Name) }}-kvorum{{ end }}
+{{ with .Values.fullnameOverride }}{{ . }}{{ else }}{{ .Release.Name }}{{ if not (contains "kvorum" .Release.Name) }}-kvorum{{ end }}{{ end }}
+{{- end }}
+
+{{- define "kvorum.serviceDomain" -}}
+{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
 {{- define "kvorum.bootstrapHost" -}}
-{{ include "kvorum.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ include "kvorum.name" . }}.{{ include "kvorum.serviceDomain" . }}
 {{- end }}
 
 {{/* Brokers and controllers share this domain, so that one wildcard certificate covers them all. */}}
 {{- define "kvorum.podDomain" -}}
-{{ include "kvorum.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ include "kvorum.name" . }}-nodes.{{ include "kvorum.serviceDomain" . }}
+{{- end }}
+
+{{- define "kvorum.scheme" -}}
+http{{ if .Values.tls.enabled }}s{{ end }}
+{{- end }}
+
+{{/* Without SERVICE.NAMESPACE, which could be a stranger's web site, such as kvorum.dev. */}}
+{{- define "kvorum.consoleUrls" -}}
+{{- $scheme := include "kvorum.scheme" . -}}
+{{ $scheme }}://$(POD_NAME).{{ include "kvorum.podDomain" . }}:8080
+{{- range $service := list "" "-console" }}
+  {{- range list "" (printf ".%s.svc" $.Release.Namespace) (print "." (include "kvorum.serviceDomain" $)) -}}
+    ,{{ $scheme }}://{{ include "kvorum.name" $ }}{{ $service }}{{ . }}:8080
+  {{- end }}
+{{- end }}
+{{- with .Values.console.ingress }}
+  {{- if .enabled }},https://{{ .host }}{{ if not .tlsSecret }},http://{{ .host }}{{ end }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{- define "kvorum.certificateNames" -}}
+*.{{ include "kvorum.podDomain" . }},localhost
+{{- range $service := list "" "-console" "-registry" }}
+  {{- range list "" (print "." $.Release.Namespace) (printf ".%s.svc" $.Release.Namespace) (print "." (include "kvorum.serviceDomain" $)) -}}
+    ,{{ include "kvorum.name" $ }}{{ $service }}{{ . }}
+  {{- end }}
+{{- end }}
+{{- with .Values.external.domain }},*.{{ . }}{{ end }}
+{{- end }}
+
+{{- define "kvorum.tlsSecret" -}}
+{{ .Values.tls.secret | default (print (include "kvorum.name" .) "-certificate") }}
+{{- end }}
+
+{{/* Empty for the namespace's default account. */}}
+{{- define "kvorum.serviceAccount" -}}
+{{ with .Values.serviceAccount }}{{ if .name }}{{ .name }}{{ else if .create }}{{ include "kvorum.name" $ }}{{ end }}{{ end }}
+{{- end }}
+
+{{/* Takes (list ROOT CHECK). Empty if that check is off. */}}
+{{- define "kvorum.checks" -}}
+{{ if (first .).Values.checks | default dict | dig (last .) true }}on{{ end }}
+{{- end }}
+
+{{- define "kvorum.checkSeconds" -}}
+{{ (.Values.checks).timeoutSeconds | default 280 | int }}
+{{- end }}
+
+{{/* Takes (list ROOT NAME...), and joins these scripts. */}}
+{{- define "kvorum.scripts" -}}
+{{ range rest . }}{{ printf "scripts/%s.sh" . | (first $).Files.Get }}{{ end }}
 {{- end }}
 
 {{- define "kvorum.voters" -}}
@@ -24,8 +82,9 @@
 {{- end -}}
 {{- end }}
 
+{{/* Two clusters of one parent chart differ in their alias, which becomes the chart's name. */}}
 {{- define "kvorum.releaseLabels" -}}
-app.kubernetes.io/name: kvorum
+app.kubernetes.io/name: {{ if .Values.fullnameOverride }}{{ .Chart.Name }}{{ else }}kvorum{{ end }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 

@@ -27,12 +27,28 @@ imagePullSecrets:
 {{- end }}
 
 {{- define "kvorum.containerBasics" -}}
-image: {{ toJson .Values.image }}
+image: {{ .Values.image | default (printf "%s:%s-compat" (.Values.imageRepository | default "kvorum") .Chart.AppVersion) | toJson }}
 imagePullPolicy: {{ .Values.imagePullPolicy }}
+{{ include "kvorum.restricted" . }}
+{{- end }}
+
+{{- define "kvorum.restricted" -}}
 securityContext:
   readOnlyRootFilesystem: true
   allowPrivilegeEscalation: false
   capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* Takes a list of the user's containers. */}}
+{{- define "kvorum.containers" -}}
+{{- range . }}
+- {{ hasKey . "securityContext" | ternary (dict) (include "kvorum.restricted" . | fromYaml) | merge (deepCopy .) | toJson }}
+{{- end }}
+{{- end }}
+
+{{/* Takes the value "resources". */}}
+{{- define "kvorum.limits" -}}
+{memory: {{ .memory }}{{ with (.limits).cpu }}, cpu: {{ quote . }}{{ end }}}
 {{- end }}
 
 {{/* The volumes that kvorum.clientEnv and kvorum.nodeEnv refer to. Takes (list ROOT ROLE). */}}
@@ -40,7 +56,7 @@ securityContext:
 {{- $v := (first .).Values -}}
 {{- if $v.tls.enabled }}
 - name: tls
-  secret: {secretName: {{ quote $v.tls.secret }}, defaultMode: 288} # 0440
+  secret: {secretName: {{ include "kvorum.tlsSecret" (first .) | quote }}, defaultMode: 288} # 0440
 {{- end }}
 {{- if $v.auth.enabled }}
 - name: admin
@@ -53,6 +69,15 @@ securityContext:
 {{- if and $v.bucket.claim (eq (last .) "broker") }}
 - name: bucket
   persistentVolumeClaim: {claimName: {{ quote $v.bucket.claim }}}
+{{- end }}
+{{- if and $v.bucket.s3.roleArn (eq (last .) "broker") }}
+- name: web-identity
+  projected:
+    sources:
+      - serviceAccountToken: {audience: sts.amazonaws.com, path: token}
+{{- end }}
+{{- range $v.extraVolumes }}
+- {{ toJson . }}
 {{- end }}
 {{- end }}
 
@@ -70,6 +95,12 @@ securityContext:
 {{- if and $v.bucket.claim (eq (last .) "broker") }}
 - {name: bucket, mountPath: /mnt/bucket, subPath: {{ include "kvorum.name" (first .) }}}
 {{- end }}
+{{- if and $v.bucket.s3.roleArn (eq (last .) "broker") }}
+- {name: web-identity, mountPath: /etc/kvorum/web-identity, readOnly: true}
+{{- end }}
+{{- range $v.extraVolumeMounts }}
+- {{ toJson . }}
+{{- end }}
 {{- end }}
 
 {{/* For the admin command, in hooks and under "kubectl exec". */}}
@@ -81,6 +112,9 @@ securityContext:
 {{- if .Values.auth.enabled }}
 - {name: KVORUM_USER, value: admin}
 - {name: KVORUM_PASSWORD_FILE, value: /etc/kvorum/admin/password}
+{{- end }}
+{{- range .Values.extraEnv }}
+- {{ toJson . }}
 {{- end }}
 {{- end }}
 
@@ -110,6 +144,9 @@ advertised.listeners: CLIENT://{{ $host }}:9092,CONTROLLER://{{ $host }}:9093
 listener.security.protocol.map: CLIENT:{{ $clients }},CONTROLLER:{{ $nodes }}{{ if $external }},EXTERNAL:{{ $clients }}{{ end }}
 log.dirs: {{ range $i := until ($broker | ternary (int $v.storage.volumes) 1) }}{{ if $i }},{{ end }}{{ include "kvorum.dataDir" $i }}{{ end }}
 kvorum.http.listener: {{ if $v.tls.enabled }}https://{{ end }}0.0.0.0:8080
+{{- if and $broker ($v.schemaRegistry).enabled }}
+kvorum.registry.listener: {{ if $v.tls.enabled }}https://{{ end }}0.0.0.0:8081
+{{- end }}
 {{- if $v.console.changes }}
 kvorum.http.changes.enable: "true"
 {{- end }}
@@ -126,7 +163,7 @@ kvorum.peer.certificate.names: "*@{{ include "kvorum.bootstrapHost" $root }}"
 kvorum.initial.user: admin
 kvorum.initial.password.file: /etc/kvorum/admin/password
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
-super.users: User:admin
+super.users: {{ prepend ($v.auth.superUsers | default list) "User:admin" | join ";User:" | include "kvorum.literal" }}
 {{- end }}
 {{- if $broker }}
 {{- if $v.bucket.claim }}
@@ -145,6 +182,9 @@ remote.log.storage.system.enable: "true"
 
 {{/* The settings that "config" may override. */}}
 {{- define "kvorum.defaults" -}}
+kvorum.http.advertised.urls: {{ include "kvorum.consoleUrls" . }}
+{{- /* A new pod gets its leaderships back when clients can know its address. */}}
+leader.imbalance.check.interval.seconds: "{{ max 2 .Values.updates.startDelaySeconds }}"
 {{- if ge (int .Values.voters) 3 }}
 {{- /* Otherwise a topic that is created before the third broker has registered gets fewer. */}}
 default.replication.factor: "3"
@@ -170,6 +210,10 @@ replica.selector.class: org.apache.kafka.common.replica.RackAwareReplicaSelector
 {{- range $key, $source := $v.secretConfig }}
 - name: {{ include "kvorum.variable" $key }}
   valueFrom: {secretKeyRef: {name: {{ quote $source.secret }}, key: {{ quote $source.key }}}}
+{{- end }}
+{{- if and $v.bucket.s3.roleArn (eq (last .) "broker") }}
+- {name: AWS_ROLE_ARN, value: {{ include "kvorum.literal" $v.bucket.s3.roleArn }}}
+- {name: AWS_WEB_IDENTITY_TOKEN_FILE, value: /etc/kvorum/web-identity/token}
 {{- end }}
 {{- if and $v.bucket.s3.secret (eq (last .) "broker") }}
 {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}

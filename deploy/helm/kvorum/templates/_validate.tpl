@@ -4,7 +4,7 @@
 {{- $v := .Values -}}
 {{- $name := include "kvorum.name" . -}}
 {{- if not (regexMatch "^[a-z][-a-z0-9]{0,39}$" $name) }}
-  {{- fail (printf "%s cannot name the Services and pods. Choose a release name that starts with a letter, has no dot and has up to 33 characters" $name) }}
+  {{- fail (printf "%s cannot name the Services and pods. Choose a release name that starts with a letter, has no dot and has up to 33 characters, or set fullnameOverride" $name) }}
 {{- end }}
 {{- if eq (mod $v.voters 2) 0 }}
   {{- fail (printf "voters is %d, but an even number tolerates no more failures than one less. Set it to 1, 3, 5, 7 or 9" (int $v.voters)) }}
@@ -32,6 +32,12 @@
 {{- if and (not $v.bucket.s3.name) (values $v.bucket.s3 | compact) }}
   {{- fail "bucket.s3 has settings but no bucket. Set bucket.s3.name" }}
 {{- end }}
+{{- if and $v.bucket.s3.roleArn $v.bucket.s3.secret }}
+  {{- fail "the brokers would use the keys instead of the role. Remove bucket.s3.secret or bucket.s3.roleArn" }}
+{{- end }}
+{{- if and ($v.serviceAccount).annotations (not ($v.serviceAccount).create) }}
+  {{- fail "the chart annotates only an account that it creates. Set serviceAccount.create=true" }}
+{{- end }}
 {{- range keys $v.podLabels }}
   {{- if hasKey (print (include "kvorum.nodeLabels" $) "\napp.kubernetes.io/component: x" | fromYaml) . }}
     {{- fail (printf "podLabels has %s, by which the chart selects its pods. Remove it" .) }}
@@ -41,20 +47,20 @@
 
 {{- define "kvorum.validateSecurity" -}}
 {{- $v := .Values -}}
-{{- if and $v.tls.enabled (not $v.tls.secret) }}
-  {{- fail "tls.enabled needs a certificate. Set tls.secret to a Secret with tls.crt, tls.key and ca.crt" }}
-{{- end }}
 {{- if and $v.tls.secret (not $v.tls.enabled) }}
   {{- fail "tls.secret is set, but TLS is off. Set tls.enabled=true" }}
 {{- end }}
 {{- if and $v.auth.enabled (not $v.tls.enabled) }}
-  {{- fail "auth.enabled needs TLS, by which the nodes recognize each other. Set tls.enabled and tls.secret" }}
+  {{- fail "auth.enabled needs TLS, by which the nodes recognize each other. Set tls.enabled=true" }}
 {{- end }}
 {{- if and $v.auth.enabled (not $v.auth.adminSecret) }}
   {{- fail "auth.enabled needs the password of admin. Set auth.adminSecret to a Secret with the key password" }}
 {{- end }}
-{{- if and (or $v.auth.users $v.auth.adminSecret) (not $v.auth.enabled) }}
+{{- if and (or $v.auth.users $v.auth.superUsers $v.auth.adminSecret) (not $v.auth.enabled) }}
   {{- fail "auth has users, but nobody has to log in. Set auth.enabled=true" }}
+{{- end }}
+{{- range $v.auth.superUsers }}
+  {{- if hasPrefix "User:" . }}{{ fail (printf "auth.superUsers takes names. Remove \"User:\" from %q" .) }}{{ end }}
 {{- end }}
 {{- $taken := list "admin" "*" }}
 {{- range $v.auth.users }}
@@ -76,6 +82,30 @@
   {{- end }}
   {{- if and .sourceRanges (ne .type "LoadBalancer") }}
     {{- fail "external.sourceRanges has no effect on a NodePort. Remove it, or set external.type=LoadBalancer" }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "kvorum.validateConsole" -}}
+{{- $v := .Values -}}
+{{- $ingress := $v.console.ingress | default dict }}
+{{- if $ingress.enabled }}
+  {{- if not $ingress.host }}
+    {{- fail "the console responds only to names that it knows. Set console.ingress.host" }}
+  {{- end }}
+  {{- if not (or $v.auth.enabled $ingress.allowUnauthenticated) }}
+    {{- fail "console.ingress would let anyone who reaches it read all records. Set auth.enabled, or console.ingress.allowUnauthenticated=true" }}
+  {{- end }}
+  {{- if not (dig "kvorum.http.advertised.urls" $ingress.host $v.config | contains $ingress.host) }}
+    {{- fail "config has kvorum.http.advertised.urls without console.ingress.host. Add its URL there, or remove the setting" }}
+  {{- end }}
+{{- end }}
+{{- with $v.networkPolicy }}
+  {{- if and (or .clients .console) (not .enabled) }}
+    {{- fail "networkPolicy has peers, but is off. Set networkPolicy.enabled=true" }}
+  {{- end }}
+  {{- if and .enabled (not .console) (or $ingress.enabled $v.metrics.podMonitor.enabled $v.metrics.annotations) }}
+    {{- fail "the network policy would shut out Prometheus or the ingress controller. List them in networkPolicy.console" }}
   {{- end }}
 {{- end }}
 {{- end }}
@@ -104,6 +134,14 @@
     {{- fail (printf "the chart derives the setting %s from its other values. Remove it from config and secretConfig" .) }}
   {{- end }}
 {{- end }}
+{{- $variables := list "POD_NAME" "POD_INDEX" }}
+{{- range include "kvorum.nodeEnv" (list . "broker") | fromYamlArray }}{{ $variables = append $variables .name }}{{ end }}
+{{- range $own }}{{ $variables = append $variables (include "kvorum.variable" .) }}{{ end }}
+{{- range $v.extraEnv }}
+  {{- if gt (sub (len $variables) (len (without $variables .name))) 1 }}
+    {{- fail (printf "extraEnv has %s twice, or the chart derives it from its other values. Remove it" .name) }}
+  {{- end }}
+{{- end }}
 {{- range keys $v.config }}
   {{- if regexMatch "(passwords?|secret|secret\\.key|access\\.key|jaas\\.config|keystore\\.key)$" . }}
     {{- fail (printf "config has %s, whose value everyone who may view pods could read. Move it to secretConfig" .) }}
@@ -128,7 +166,7 @@
   {{- range $needs }}
     {{- $name := first . }}
     {{- if and $name (not (hasKey $found $name)) }}
-      {{- fail (printf "the namespace %s has no Secret %s. Create it first" $.Release.Namespace $name) }}
+      {{- fail (printf "the namespace %s has no Secret %s. Create it first. If this release does, set checks.secrets=false" $.Release.Namespace $name) }}
     {{- end }}
     {{- range $name | empty | ternary list (rest .) }}
       {{- if not (get (get $found $name) .) }}
@@ -140,6 +178,14 @@
 {{- end }}
 
 {{- define "kvorum.validateUpgrade" -}}
+{{- range (lookup "v1" "Service" .Release.Namespace "").items }}
+  {{- $name := trimSuffix "-nodes" .metadata.name }}
+  {{- $ours := and (eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name)
+    (dig "labels" "helm.sh/chart" "" .metadata | regexMatch (printf "^%s-\\d+\\." $.Chart.Name)) }}
+  {{- if and $ours (dig "annotations" "kvorum/layout" "" .metadata) (ne $name (include "kvorum.name" $)) }}
+    {{- fail (printf "a new name would replace the cluster with an empty one. Keep fullnameOverride as it was, so that the name stays %s" $name) }}
+  {{- end }}
+{{- end }}
 {{- with include "kvorum.installedLayout" . }}
   {{- $old := fromJson . }}
   {{- $new := include "kvorum.layout" $ | fromJson }}

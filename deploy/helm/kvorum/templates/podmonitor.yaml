@@ -15,7 +15,7 @@ spec:
       scheme: https
       tlsConfig:
         serverName: {{ include "kvorum.bootstrapHost" $ }}
-        ca: {secret: {name: {{ quote $.Values.tls.secret }}, key: ca.crt}}
+        ca: {secret: {name: {{ include "kvorum.tlsSecret" $ | quote }}, key: ca.crt}}
       {{- end }}
       {{- with .secret }}
       basicAuth:

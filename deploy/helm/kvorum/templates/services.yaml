@@ -1,5 +1,5 @@
 {{- $name := include "kvorum.name" . }}
-{{- /* Pods serve clients and each other before they are ready, so every Service publishes them at once. */}}
+{{- /* Pods serve clients and each other before they are ready, so the Services for Kafka's protocol publish them at once. */}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -12,6 +12,21 @@ spec:
   ports:
     - {name: client, port: 9092}
     - {name: http, port: 8080}
+{{- $scheme := include "kvorum.scheme" . }}
+{{- range $suffix, $port := dict "console" 8080 "registry" 8081 }}
+{{- if or (eq $suffix "console") ($.Values.schemaRegistry).enabled }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-{{ $suffix }}
+  labels: {{- include "kvorum.labels" $ | nindent 4 }}
+spec:
+  selector: {{- include "kvorum.selector" (list $ "broker") | nindent 4 }}
+  ports: # by its name, the target port leaves out pods that an update has not given it yet
+    - {name: {{ $scheme }}, appProtocol: {{ $scheme }}, port: {{ $port }}, targetPort: {{ eq $suffix "console" | ternary "http" $suffix }}}
+{{- end }}
+{{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -46,6 +61,9 @@ metadata:
 spec:
   type: {{ $external.type }}
   publishNotReadyAddresses: true
+  {{- with $external.externalTrafficPolicy }}
+  externalTrafficPolicy: {{ . }}
+  {{- end }}
   {{- with $external.sourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}

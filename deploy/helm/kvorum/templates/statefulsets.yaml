@@ -1,14 +1,17 @@
 {{- $v := .Values }}
 {{- $sets := list (dict "role" "broker" "suffix" "" "replicas" $v.replicas "resources" $v.resources "storage" $v.storage) }}
 {{- if $v.controllers.separate }}
-{{- $sets = append $sets (dict "role" "controller" "suffix" "-controller" "replicas" $v.voters "resources" $v.controllers.resources "storage" $v.controllers.storage) }}
+{{- $sets = append $sets (dict "role" "controller" "suffix" "-controller" "replicas" $v.voters "resources" (merge (deepCopy $v.controllers.resources) $v.resources) "storage" $v.controllers.storage) }}
 {{- end }}
+{{- /* Nodes before 0.6.0 dial a new pod's old address until their DNS cache expires. If it took over the quorum meanwhile, it would fence them. */}}
+{{- $installedChart := lookup "v1" "Service" .Release.Namespace (include "kvorum.name" .) | dig "metadata" "labels" "helm.sh/chart" "" }}
+{{- $oldNodes := or $v.updates.oldNodes (hasSuffix "-0.5.0" $installedChart) }}
 {{- range $sets }}
 {{- $name := print (include "kvorum.name" $) .suffix }}
 {{- $role := list $ .role }}
 {{- $broker := eq .role "broker" }}
 {{- $volumes := until (int (.storage.volumes | default 1)) }}
-{{- $scheme := $v.tls.enabled | ternary "HTTPS" "HTTP" }}
+{{- $scheme := include "kvorum.scheme" $ | upper }}
 {{- $nodePort := and $broker $v.external.enabled (eq $v.external.type "NodePort") }}
 {{- $storage := toJson .storage }}
 {{- if lookup "apps/v1" "StatefulSet" $.Release.Namespace $name | dig "metadata" "annotations" "kvorum/storage" $storage | ne $storage }}
@@ -50,6 +53,10 @@ spec:
       {{- end }}
     spec:
       {{- include "kvorum.podBasics" $ | nindent 6 }}
+      {{- with include "kvorum.serviceAccount" $ }}
+      serviceAccountName: {{ quote . }}
+      serviceAccount: {{ quote . }} # or Kubernetes sets this alias itself, and restores the name from it in a rollback
+      {{- end }}
       # The hook's wait, its last check, and 25 s for the controlled shutdown.
       terminationGracePeriodSeconds: {{ add $v.updates.stopWaitSeconds 60 }}
       {{- if or $v.scheduling.nodeAffinity $v.scheduling.onePodPerNode }}
@@ -78,15 +85,18 @@ spec:
           labelSelector:
             matchLabels: {{- include "kvorum.selector" $role | nindent 14 }}
         {{- end }}
-      # A new pod has a new address. If it took over partitions or the quorum while the others still dial the
-      # old one, writes would stall.
+      {{- if or $oldNodes $v.initContainers }}
       initContainers:
+        {{- if $oldNodes }}
         - name: wait-for-dns
           {{- include "kvorum.containerBasics" $ | nindent 10 }}
           command: [sleep, "{{ int $v.updates.startDelaySeconds }}"]
           resources:
             requests: {cpu: 10m, memory: 32Mi}
-            limits: {memory: 32Mi}
+            limits: {{ include "kvorum.limits" .resources }}
+        {{- end }}
+        {{- with $v.initContainers }}{{ include "kvorum.containers" . | trim | nindent 8 }}{{ end }}
+      {{- end }}
       containers:
         - name: kvorum
           {{- include "kvorum.containerBasics" $ | nindent 10 }}
@@ -118,6 +128,9 @@ spec:
             - {name: client, containerPort: 9092}
             - {name: controller, containerPort: 9093}
             - {name: http, containerPort: 8080}
+            {{- if and $broker ($v.schemaRegistry).enabled }}
+            - {name: registry, containerPort: 8081}
+            {{- end }}
             {{- if and $broker $v.external.enabled }}
             - {name: external, containerPort: 9094}
             {{- end }}
@@ -125,9 +138,11 @@ spec:
             httpGet: {path: /livez, port: http, scheme: {{ $scheme }}}
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 30 # the preStop hook must not keep a node that hangs
           # Updates and drains stop the next pod only when this one is back in its ISRs.
           readinessProbe:
             httpGet: {path: /readyz/in-sync, port: http, scheme: {{ $scheme }}}
+            initialDelaySeconds: {{ $oldNodes | ternary 0 (int $v.updates.startDelaySeconds) }} # and when clients can know its new address
             periodSeconds: 2
             timeoutSeconds: 5
           lifecycle:
@@ -136,18 +151,20 @@ spec:
                 command:
                   - bash
                   - -c
-                  - {{ $.Files.Get "scripts/pre-stop.sh" | toJson }}
+                  - {{ include "kvorum.scripts" (list $ "lib" "pre-stop") | toJson }}
                   - pre-stop
                   - "{{ int $v.updates.stopWaitSeconds }}"
-                  - {{ include "kvorum.bootstrapHost" $ }}
+                  - {{ include "kvorum.name" $ | quote }}
+                  - {{ include "kvorum.serviceDomain" $ }}
           resources:
             requests: {cpu: {{ quote .resources.cpu }}, memory: {{ .resources.memory }}}
-            limits: {memory: {{ .resources.memory }}}
+            limits: {{ include "kvorum.limits" .resources }}
           volumeMounts:
             {{- range $volumes }}
             - {name: data{{ with . }}{{ . }}{{ end }}, mountPath: {{ include "kvorum.dataDir" . }}}
             {{- end }}
             {{- with include "kvorum.mounts" $role }}{{ trim . | nindent 12 }}{{ end }}
+        {{- with $v.sidecars }}{{ include "kvorum.containers" . | trim | nindent 8 }}{{ end }}
       {{- with include "kvorum.volumes" $role }}
       volumes: {{- trim . | nindent 8 }}
       {{- end }}

@@ -2,5 +2,6 @@
 {{- include "kvorum.validateValues" . }}
 {{- include "kvorum.validateSecurity" . }}
 {{- include "kvorum.validateConfig" . }}
-{{- include "kvorum.validateSecrets" . }}
+{{- include "kvorum.validateConsole" . }}
+{{- if include "kvorum.checks" (list . "secrets") }}{{ include "kvorum.validateSecrets" . }}{{ end }}
 {{- include "kvorum.validateUpgrade" . }}

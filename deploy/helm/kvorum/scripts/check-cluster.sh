@@ -1,5 +1,5 @@
 #!/bin/bash
-# check CHECK...: refuse a release before it changes anything. The environment is that of its first broker, and:
+# check-cluster CHECK...: refuse a release unless the running cluster is known to survive it. The environment has:
 #   BROKERS                              the release's brokers have the node ids below this
 #   FIRST_CONTROLLER, LAST_CONTROLLER    the ids of its nodes that can vote
 set -u
@@ -7,15 +7,6 @@ set -u
 refuse() {
     echo "Nothing was changed, because $*${note:+$'\n'$note}"
     exit 1
-}
-
-check_settings() {
-    local output
-    output=$(kvorum server --check-config 2>&1)
-    # Exit code 1 is a passing fault, such as a bucket that does not respond.
-    if [ $? -eq 2 ] || [[ $output == *"unknown key"* ]]; then
-        refuse "the brokers cannot use these settings. Correct the values or the Secrets:"$'\n'"$output"
-    fi
 }
 
 check_health() {
@@ -37,27 +28,37 @@ list_nodes() {
         }'
 }
 
+unknown_members() {
+    [ -n "${keeps_pods:-}" ] || refuse "$1, so it is unknown whether this release removes a node that is in use." \
+        "If it has no fewer replicas and voters, add --no-hooks, or under Argo CD set checks.cluster=false."
+}
+
 check_members() {
-    local nodes id up voter cordoned replicas
-    nodes=$(kvorum status -o json | list_nodes)
-    [ -n "$nodes" ] || refuse "no node responds, so it is unknown whether this release removes one that is in use." \
-        "If it has no fewer replicas and voters, add --no-hooks."
+    local status nodes id up voter cordoned replicas
+    status=$(kvorum status -o json)
+    nodes=$(list_nodes <<<"$status")
+    if [ -z "$nodes" ]; then
+        unknown_members "no node responds"
+        return
+    fi
     while read -r id up voter cordoned replicas; do
-        if [ "$id" -ge "$BROKERS" ] && [[ $replicas == [1-9]* || ($up == true && $cordoned == 0) ]]; then
+        if [ "$id" -ge "$BROKERS" ] && [[ $replicas != 0 || ($up == true && $cordoned == 0) ]]; then
             refuse "this release has no pod for broker $id, which is not drained. First run: kvorum node drain $id"
         fi
         if [ "$voter" != false ] && ((id < FIRST_CONTROLLER || id > LAST_CONTROLLER)); then
             refuse "this release has no controller for node $id, which is a voter. First run: kvorum quorum remove $id"
         fi
     done <<<"$nodes"
+    # Without a controller, the list may be out of date.
+    has_controller <<<"$status" || absent "$SERVICE-$BROKERS.$SERVICE-nodes" || unknown_members "no controller is active"
 }
 
 for check; do
     case $check in
-    settings) check_settings ;;
+    keeps-pods) keeps_pods=1 ;;
     health) check_health ;;
     members) check_members ;;
     rollback) note="Helm now refuses upgrades until a rollback succeeds. To cancel this one, roll back to the deployed revision." ;;
-    if-running) getent hosts "${KVORUM_BOOTSTRAP%:*}" >/dev/null || exit 0 ;;
+    if-running) if uninstalled; then exit 0; fi ;;
     esac
 done

@@ -1,0 +1,151 @@
+"""The commands of the rendered hooks, as Argo CD would get them, against real nodes and a DNS server that fails. No Kubernetes runs here."""
+
+import os
+import socket
+import socketserver
+import struct
+import subprocess
+import threading
+from pathlib import Path
+
+import pytest
+from chart import expand, render
+from claims import claim
+from load import wait_until
+from programs import KVORUM, kvorum
+
+DOMAIN = "default.svc.cluster.local"
+API, CONSOLE = f"kubernetes.{DOMAIN}", f"kvorum-console.{DOMAIN}"
+SERVFAIL, NXDOMAIN = 2, 3
+WAITS = "The stop of this pod waits"
+REPAIR = {"updates": {"requireHealthy": False}}
+
+
+class Dns(socketserver.UDPServer):
+    """Each of `names` is 127.0.0.1. Other names get the response code `otherwise`, or no response for None."""
+
+    names = (API, CONSOLE, f"kvorum.{DOMAIN}", f"kvorum-nodes.{DOMAIN}")
+    otherwise = NXDOMAIN
+
+    def finish_request(self, request, client_address):
+        query, labels, at = request[0], [], 12
+        while size := query[at]:
+            labels.append(query[at + 1:at + 1 + size].decode())
+            at += 1 + size
+        code = 0 if ".".join(labels) in self.names else self.otherwise
+        if code is not None:
+            count = code == 0 and query[at + 2] == 1  # type A
+            record = struct.pack(">HHHIH4s", 0xc00c, 1, 1, 0, 4, socket.inet_aton("127.0.0.1"))
+            self.socket.sendto(query[:2] + struct.pack(">5H", 0x8580 | code, 1, count, 0, 0) + query[12:at + 5] + record * count, client_address)
+
+
+class Pod:
+    """Runs a command as process 1, with its own resolv.conf and hosts. Its node is the one that listens on `port`."""
+
+    def __init__(self, directory, dns):
+        self.dir, self.dns, self.port = directory, dns, None
+        (directory / "resolv.conf").write_text(f"nameserver {dns.server_address[0]}\noptions timeout:1 attempts:1\n")
+        (directory / "hosts").write_text(f"127.0.0.1 localhost kvorum-1.kvorum-nodes.{DOMAIN}\n")
+
+    def run(self, command, env):
+        env = env | {"PATH": f"{Path(KVORUM).parent}:{os.defpath}", "KVORUM_BOOTSTRAP": f"kvorum.{DOMAIN}:{self.port}", "HOME": str(self.dir),
+                     "AWS_EC2_METADATA_DISABLED": "true"}
+        mount = 'mount --bind resolv.conf /etc/resolv.conf; mount --bind hosts /etc/hosts; exec "$@"'
+        network = ["--net"] if "check-settings" in command else []  # it must reach no bucket
+        done = subprocess.run(["unshare", *network, "--pid", "--kill-child", "--mount-proc", "bash", "-ec", mount, "pod", *command], env=env, cwd=self.dir,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=200, check=False)
+        return done.returncode, done.stdout
+
+    def waits_to_stop(self):
+        [container] = render({})["StatefulSet", "kvorum"]["spec"]["template"]["spec"]["containers"]
+        status, text = self.run(container["lifecycle"]["preStop"]["exec"]["command"], {
+            "POD_NAME": "kvorum-1", "KAFKA_NODE_ID": "1", "KAFKA_LISTENERS": f"PLAINTEXT://127.0.0.1:{self.port}",
+            "BASH_FUNC_sleep%%": "() { exit 0; }"})  # one round is enough
+        assert status == 0, text
+        return WAITS in text
+
+    def sync(self, values):
+        """Runs the Jobs that precede a sync, without any Secret. Returns why one has refused, or an empty string."""
+        for (kind, _), job in render(values).items():
+            if kind == "Job" and "pre-upgrade" in job["metadata"]["annotations"]["helm.sh/hook"]:
+                [container], env = job["spec"]["template"]["spec"]["containers"], {}
+                for item in container["env"]:
+                    if "value" in item:
+                        env[item["name"]] = expand(item["value"], env)
+                command = [expand(word, env) for word in container["command"] + (container["args"] or [])]
+                status, text = self.run(command, env | {"KAFKA_LOG_DIRS": str(self.dir / "data")})
+                if status != 0:
+                    assert "Nothing was changed" in text
+                    return text
+        return ""
+
+
+@pytest.fixture
+def pod(tmp_path):
+    with Dns((f"127.53.0.{claim('dns', range(1, 255))}", 53), None) as dns:
+        threading.Thread(target=dns.serve_forever, daemon=True).start()
+        yield Pod(tmp_path, dns)
+        dns.shutdown()
+
+
+@pytest.fixture
+def nodes(new_cluster, pod):
+    """Their ids are 1 to 3, so a release needs four replicas for them."""
+    cluster = new_cluster(3)
+    pod.port = cluster.broker(1).port
+    assert kvorum("topic", "create", "orders", "-r", 3, "--timeout=60s", *cluster.admin_flags()).returncode == 0
+    return cluster
+
+
+FAULTS = pytest.mark.parametrize(("names", "otherwise"), [([], None), ([], SERVFAIL), ([], NXDOMAIN), ([API], SERVFAIL), ([API, CONSOLE], NXDOMAIN)],
+                                 ids=["silent", "failing", "without-the-zone", "partly-cached", "without-endpoints"])
+
+
+@FAULTS
+def test_a_second_pod_waits_while_dns_fails(nodes, pod, names, otherwise):
+    nodes.broker(3).kill()
+    pod.dns.names, pod.dns.otherwise = names, otherwise
+    assert pod.waits_to_stop()
+
+
+@FAULTS
+def test_a_sync_is_refused_while_dns_fails(nodes, pod, names, otherwise):
+    pod.dns.names, pod.dns.otherwise = names, otherwise
+    assert "no node responds" in pod.sync({})
+
+
+def test_a_pod_stops_if_the_cluster_can_spare_it_or_is_uninstalled(nodes, pod):
+    wait_until("the stop", lambda: not pod.waits_to_stop())
+    nodes.broker(3).kill()
+    assert pod.waits_to_stop()
+    pod.dns.names = [API]
+    assert not pod.waits_to_stop()
+
+
+def test_a_silent_node_waits_and_one_that_cannot_join_does_not(nodes, pod):
+    for node in nodes.brokers:
+        node.kill()
+    assert pod.waits_to_stop()
+    nodes.broker(1).start()
+    wait_until("the stop", lambda: not pod.waits_to_stop())
+
+
+def test_a_repair_removes_no_broker_that_is_in_use(nodes, pod):
+    nodes.broker(2).kill()
+    wait_until("the repair", lambda: not pod.sync(REPAIR | {"replicas": 4}))
+    wait_until("the refusal", lambda: "First run: kvorum node drain 3" in pod.sync(REPAIR), 20)
+    nodes.broker(1).kill()
+    assert "checks.cluster=false" in pod.sync(REPAIR | {"replicas": 4})
+    assert not pod.sync({"replicas": 4, "checks": {"cluster": False}})
+
+
+def test_the_first_sync_needs_nothing_that_the_release_creates(pod):
+    pod.dns.names = [API]
+    assert not pod.sync({})
+    for values in ({"tls": {"enabled": True, "secret": "later"}}, {"secretConfig": {"ssl.key.password": {"secret": "later", "key": "k"}}}):
+        assert "needs the Secret later" in pod.sync(values)
+        assert not pod.sync(values | {"checks": {"secrets": False}})
+    role = {"serviceAccount": {"create": True}, "tiering": {"enabled": True},
+            "bucket": {"s3": {"name": "history", "region": "eu-west-1", "roleArn": "arn:aws:iam::111122223333:role/kvorum"}}}
+    assert not pod.sync(role)
+    assert "Did you mean num.partitions?" in pod.sync(role | {"config": {"num.partiton": 3}, "checks": {"secrets": False}})
