@@ -84,6 +84,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'partition/validate.c',
     'partition/verify.c',
     'peer/address_check.c',
+    'peer/address_hint.c',
     'peer/admission.c',
     'peer/certificates.c',
     'peer/discovery.c',

@@ -84,7 +84,7 @@ struct node_address_check *node_address_check_voter(struct node_link *l,
 
 /* ---- the origin of a connection ---- */
 
-static bool is_loopback(const char *address)
+bool node_address_is_loopback(const char *address)
 {
     return strncmp(address, "127.", strlen("127.")) == 0 || strcmp(address, "::1") == 0;
 }
@@ -97,7 +97,7 @@ static void on_resolved(void *arg, const char *const *addresses, size_t count)
     /* The system sends from 127.0.0.1, whichever loopback address a node listens on. */
     for (size_t i = 0; i < count && !c->passed; i++)
         c->passed = strcmp(addresses[i], origin) == 0 ||
-                    (is_loopback(addresses[i]) && is_loopback(origin));
+                    (node_address_is_loopback(addresses[i]) && node_address_is_loopback(origin));
     c->fn(c->link, c->passed);
 }
 

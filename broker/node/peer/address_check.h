@@ -19,4 +19,6 @@ struct node_address_check *node_address_check_origin(struct node_link *l, const 
 /* Accepts NULL; returns NULL. */
 struct node_address_check *node_address_check_free(struct node_address_check *c);
 
+bool node_address_is_loopback(const char *address); /* a numeric one */
+
 #endif

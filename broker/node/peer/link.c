@@ -1,6 +1,7 @@
 /* Links between brokers: dialling, accepting and closing them, and the evidence of rule 7.2. */
 #include <stdio.h>
 
+#include "broker/node/peer/address_hint.h"
 #include "broker/node/peer/admission.h"
 #include "broker/node/peer/frame.h"
 #include "broker/node/peer/discovery.h"
@@ -94,6 +95,7 @@ struct node_peer *node_peer_get(struct node *n, int32_t id, const char *host, ui
         (void)kb_free(p->host);
         p->host = kb_strdup(host);
         p->port = port;
+        node_route_drop_hint(p);
         if (id != n->config.node_id) {
             for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++) {
                 if (p->dialled[purpose] == NULL)
@@ -257,13 +259,20 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
 /* ---- closing
  * ---------------------------------------------------------------------------------------- */
 
+/* A refusal then comes from whoever has the peer's former address. */
+static bool has_connected_since_close(const struct node_peer *p)
+{
+    const struct node_link *l = p->accepted[NODE_CONTROL];
+    return l != NULL && l->opened_ms > p->closed_ms;
+}
+
 /* Our own control link closed: the only evidence there is (rule 7.2). */
 static void control_evidence(struct node_peer *p, enum kb_close_reason reason, bool was_open)
 {
     struct node *n = p->node;
     if (reason == KB_CLOSE_REFUSED) {
         p->refused = true;
-        if (p->incarnation != 0 && p->closed_ms != 0)
+        if (p->incarnation != 0 && p->closed_ms != 0 && !has_connected_since_close(p))
             node_peer_judge_dead(p, "refused");
         return;
     }
@@ -294,6 +303,7 @@ void node_peer_drop_address(struct node_peer *p)
     p->host = kb_free(p->host);
     p->fallback_host = kb_free(p->fallback_host);
     p->data_open_ms = 0;
+    node_route_drop_hint(p);
     node_route_forget(p, NODE_DATA);
     if (node_peer_link(p, NODE_CONTROL) == NULL) /* otherwise it is about to register */
         p->console_url[0] = '\0';
@@ -443,7 +453,7 @@ static void link_dial(struct node_peer *p, enum node_purpose purpose)
     l->number = ++p->link_number[purpose];
     l->state = NODE_LINK_CONNECTING;
     l->shared_port = shared != NULL;
-    l->elsewhere = to.host != p->host;
+    l->elsewhere = node_route_is_guess(p, purpose);
     p->dialled[purpose] = l;
     l->conn = kb_env_connect(n->env, to.host, to.port, CONNECT_TIMEOUT_MS, &options, &link_handler,
                              l);
@@ -542,8 +552,10 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
     while ((p = node_peer_next(n, &cursor)) != NULL) {
         if (gap_ms > 0 && p->heard_ms != 0)
             p->heard_ms += gap_ms;
-        if (pings)
+        if (pings) {
             node_peer_announce_leader(p);
+            node_hint_refresh(p);
+        }
         for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++) {
             l = p->dialled[purpose];
             if (l == NULL)

@@ -1,5 +1,6 @@
 /* Pings show that a node is alive. They also carry the Raft leader's address, so that a node whose
  * voters are all outdated finds it through any peer (rule 11.6). */
+#include "broker/node/peer/address_hint.h"
 #include "broker/node/peer/private.h"
 #include "coordinator/metadata/recover.h"
 #include "proto/base/mutant.h"
@@ -25,13 +26,22 @@ static bool voters_may_change(const struct node *n)
            meta_image_previous_founding_ids(n->image, &ids) > 0;
 }
 
-static void send_ping(struct node_link *l, uint64_t sequence, bool answer)
+/* received: the ping that this one responds to, or NULL. A response gets one only if that has
+ * hints, which a node without any outgoing link can get in no other way. */
+static void send_ping(struct node_link *l, uint64_t sequence, const Kvorum__Ping *received)
 {
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__Ping body = KVORUM__PING__INIT;
+    struct node_ping_hints hints;
+    if (received != NULL)
+        node_hints_respond(l->node, received, &hints, &body);
+    if (received == NULL || !received->answer)
+        node_hints_request(l->node, &hints, &body);
+    else if (body.n_hints == 0)
+        return;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_PING;
     m.ping = &body;
-    body.has_answer = body.answer = answer;
+    body.has_answer = body.answer = received != NULL;
     body.has_sequence = sequence != 0;
     body.sequence = sequence;
     body.has_leader_id = 1;
@@ -45,7 +55,7 @@ static void send_ping(struct node_link *l, uint64_t sequence, bool answer)
 
 void node_link_ping(struct node_link *l, uint64_t sequence)
 {
-    send_ping(l, sequence, false);
+    send_ping(l, sequence, NULL);
 }
 
 void node_links_take_ping(struct node *n, const struct node_message *msg)
@@ -58,9 +68,9 @@ void node_links_take_ping(struct node *n, const struct node_message *msg)
     if (ping->commit_index > meta_image_last_index(n->image) &&
         !KB_MUTANT("leader-address-ignored"))
         node_peer_add_voter(n, ping->leader_id, ping->leader_host, (uint16_t)ping->leader_port);
-    if (!ping->answer)
-        send_ping(msg->link, ping->sequence, true);
-    else if (ping->has_sequence)
+    node_hints_take(n, ping);
+    send_ping(msg->link, ping->answer ? 0 : ping->sequence, ping);
+    if (ping->answer && ping->has_sequence)
         node_leader_proven(n, msg->peer, ping->sequence);
 }
 

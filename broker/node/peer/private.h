@@ -62,6 +62,10 @@ struct node_dial_address {
 };
 /* Where the next connection of this purpose goes. p->host must be known. */
 struct node_dial_address node_route_address(const struct node_peer *p, enum node_purpose purpose);
+/* That address is neither the peer's first nor a hint that has worked. */
+bool node_route_is_guess(const struct node_peer *p, enum node_purpose purpose);
+/* The peer's host or port has changed. */
+void node_route_drop_hint(struct node_peer *p);
 /* The connection closed before its hello was accepted: note why, and try the next address. */
 void node_route_failed(struct node_peer *p, enum node_purpose purpose, enum kb_close_reason reason);
 void node_route_opened(struct node_peer *p, enum node_purpose purpose);

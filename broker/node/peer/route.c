@@ -1,4 +1,5 @@
-/* A peer may have several addresses, which are tried in turn until one works. */
+/* A peer may have several addresses, which are tried in turn until one works. Its hint
+ * (address_hint.h) is tried after each of them. */
 #include "broker/node/peer/route.h"
 
 #include <stdio.h>
@@ -28,8 +29,23 @@ static size_t list_addresses(const struct node_peer *p, struct node_dial_address
 struct node_dial_address node_route_address(const struct node_peer *p, enum node_purpose purpose)
 {
     struct node_dial_address addresses[ADDRESSES_MAX];
+    if (p->routes[purpose].hint != NODE_HINT_UNUSED)
+        return (struct node_dial_address){p->hint.address, p->port};
     size_t count = list_addresses(p, addresses);
     return addresses[p->routes[purpose].address % count];
+}
+
+bool node_route_is_guess(const struct node_peer *p, enum node_purpose purpose)
+{
+    return p->routes[purpose].hint != NODE_HINT_WORKED &&
+           node_route_address(p, purpose).host != p->host;
+}
+
+void node_route_drop_hint(struct node_peer *p)
+{
+    p->hint = (struct node_address_hint){0};
+    for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++)
+        p->routes[purpose].hint = NODE_HINT_UNUSED;
 }
 
 const char *node_close_reason_text(enum kb_close_reason reason)
@@ -82,7 +98,9 @@ void node_route_failed(struct node_peer *p, enum node_purpose purpose, enum kb_c
     bool refused = reason == KB_CLOSE_LOCAL && p->refusal_ms != 0 &&
                    p->refusal_ms >= p->dialled[purpose]->opened_ms;
     const char *why = refused ? p->refusal : node_close_reason_text(reason);
-    r->address++;
+    bool was_hint = r->hint != NODE_HINT_UNUSED;
+    r->address += !was_hint;
+    r->hint = !was_hint && now_ms < p->hint.valid_until_ms ? NODE_HINT_TRIED : NODE_HINT_UNUSED;
     if (!wanted) {
         node_route_forget(p, purpose);
         return;
@@ -104,6 +122,13 @@ void node_route_failed(struct node_peer *p, enum node_purpose purpose, enum kb_c
 
 void node_route_opened(struct node_peer *p, enum node_purpose purpose)
 {
+    if (p->routes[purpose].hint == NODE_HINT_TRIED) {
+        p->routes[purpose].hint = NODE_HINT_WORKED;
+        kb_log_info("link", "event=peer_found peer=%d link=%s host=%s address=%s", p->id,
+                    purpose_name(purpose), p->host, p->hint.address);
+    }
+    if (!p->dialled[purpose]->elsewhere)
+        p->hint.host_proven = true;
     if (p->routes[purpose].logged_ms != 0)
         kb_log_info("link", "event=peer_reachable peer=%d link=%s", p->id, purpose_name(purpose));
     node_route_forget(p, purpose);
