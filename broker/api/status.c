@@ -13,6 +13,7 @@
 #include "broker/node/peer/discovery.h"
 #include "broker/node/peer/route.h"
 
+#include "broker/node/request/stats.h"
 #include "broker/node/request/visitor.h"
 #include "broker/node/restore/restore.h"
 #include "broker/node/upkeep/repair.h"
@@ -448,6 +449,11 @@ static void fill_counters(struct status_build *b)
     } all[] = {
         {"requests", c->requests},
         {"requests_rejected", c->requests_rejected},
+        {"connections", node_client_stats(b->n).connections},
+        {"connections_accepted", node_client_stats(b->n).accepted},
+        {"failed_handshakes", kb_env_failed_handshakes(b->n->env)},
+        {"failed_logins", c->failed_logins},
+        {"denials", c->denials},
         {"produce_bytes", c->produce_bytes},
         {"produce_records", c->produce_records},
         {"fetch_bytes", c->fetch_bytes},

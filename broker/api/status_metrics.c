@@ -3,10 +3,12 @@
 #include "broker/api/status_metrics.h"
 
 #include "broker/api/bucket/status_bucket.h"
+#include "broker/node/base/expiries.h"
 #include "broker/node/base/state.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/request/quota.h"
+#include "broker/node/request/stats.h"
 
 static Kvorum__StatusHistogram *make_histogram(struct kb_arena *arena, const char *name,
                                                const struct kb_histogram *from)
@@ -44,6 +46,52 @@ static void fill_histograms(struct node *n, struct kb_arena *arena, Kvorum__Stat
          kind++)
         m->throttles[m->n_throttles++] = make_histogram(arena, meta_quota_key(kind),
                                                         node_quota_throttles(n, kind));
+}
+
+static void fill_errors(const struct node *n, struct kb_arena *arena, Kvorum__StatusMetrics *m)
+{
+    const struct node_client_stats stats = node_client_stats(n);
+    Kvorum__StatusErrors *all = kb_arena_new_array(arena, Kvorum__StatusErrors, stats.errors_count);
+    m->errors = kb_arena_calloc(arena, stats.errors_count, sizeof(void *));
+    for (size_t i = 0; all != NULL && m->errors != NULL && i < stats.errors_count; i++) {
+        Kvorum__StatusErrors *w = m->errors[m->n_errors++] = &all[i];
+        kvorum__status_errors__init(w);
+        w->has_api_key = w->has_error = w->has_count = true;
+        w->api_key = stats.errors[i].api_key;
+        w->error = stats.errors[i].error;
+        w->count = stats.errors[i].count;
+    }
+}
+
+static void add_certificate(struct kb_arena *arena, const struct node_expiry *e,
+                            Kvorum__StatusMetrics *m)
+{
+    Kvorum__StatusCertificate *w = kb_arena_new(arena, Kvorum__StatusCertificate);
+    if (w == NULL || m->certificates == NULL || e->expiry_ms == 0)
+        return;
+    kvorum__status_certificate__init(w);
+    w->has_node_id = w->has_expiry_ms = true;
+    w->node_id = e->node_id;
+    w->listener = kc_str(e->listener);
+    w->expiry_ms = e->expiry_ms;
+    m->certificates[m->n_certificates++] = w;
+}
+
+static void fill_certificates(struct node *n, struct kb_arena *arena, Kvorum__StatusMetrics *m)
+{
+    size_t count = n->config.listeners_count;
+    for (const struct node_expiry *e = n->expiries; e != NULL; e = e->next)
+        count++;
+    m->certificates = kb_arena_calloc(arena, count, sizeof(void *));
+    for (size_t i = 0; i < n->config.listeners_count; i++) {
+        const char *name = n->config.listeners[i].name;
+        const struct node_expiry own = {.node_id = n->config.node_id,
+                                        .listener = name,
+                                        .expiry_ms = kb_env_certificate_expiry_ms(n->env, name)};
+        add_certificate(arena, &own, m);
+    }
+    for (const struct node_expiry *e = n->expiries; e != NULL; e = e->next)
+        add_certificate(arena, e, m);
 }
 
 static void fill_log(Kvorum__StatusLog *w, const struct meta_partition *p,
@@ -112,6 +160,8 @@ Kvorum__StatusMetrics *api_status_metrics(struct node_request *rq, const Kvorum_
     m->has_topics_total = true;
     m->topics_total = (uint32_t)meta_image_topics_count(image);
     fill_histograms(rq->node, &rq->arena, m);
+    fill_errors(rq->node, &rq->arena, m);
+    fill_certificates(rq->node, &rq->arena, m);
     m->topics = kb_arena_calloc(&rq->arena, count, sizeof(void *));
     for (size_t i = 0; !rq->arena.failed && i < count; i++)
         m->topics[m->n_topics++] = make_topic(rq, meta_image_topic_at(image, i), req->log_metrics);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/http/listener/listener.h"
+#include "broker/node/base/expiries.h"
 #include "broker/node/base/state.h"
 #include "broker/node/node.h"
 #include "broker/node/request/visitor.h"
@@ -32,6 +33,7 @@ static void publish_to(struct service *s, struct http_listener *l, const char *n
     if (http_listener_refusal(l, &refusal))
         srv_certificates_report_refusal(n, name, refusal);
     (void)kb_free(refusal);
+    node_expiry_set(n, n->config.node_id, name, http_listener_expiry_ms(l));
 }
 
 static json_t *console_peers(struct node *n)

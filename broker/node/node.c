@@ -1,5 +1,6 @@
 /* The life of a node: start, clock, stop. */
 #include "broker/node/base/controller_settings.h"
+#include "broker/node/base/expiries.h"
 #include "broker/node/base/notices.h"
 #include "broker/node/base/shares.h"
 #include "broker/node/base/storage.h"
@@ -163,6 +164,7 @@ struct node *node_free(struct node *n)
     node_tasks_free(n);
     (void)kb_pool_free(n->read_pool);
     node_notices_free(n);
+    node_expiries_free(n);
     node_controller_settings_free(n);
     (void)kb_free(n->cluster_id);
     (void)kb_free(n->process->fail_reason);

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "broker/node/base/expiries.h"
 #include "broker/node/base/notices.h"
 #include "broker/node/peer/link.h"
 #include "broker/node/peer/probe.h"
@@ -52,6 +53,7 @@ static void report(struct node *n, const struct controller *c)
     int64_t left_ms = c->expiry_ms - kb_env_wall_ms(n->env);
     int days = (int)(left_ms / DAY_MS);
     (void)snprintf(key, sizeof(key), "controller-expiry:%d", c->id);
+    node_expiry_set(n, c->id, "CONTROLLER", c->expiry_ms);
     if (c->expiry_ms == 0 || days >= TLS_EXPIRY_WARNING_DAYS) {
         (void)node_notice_clear(n, key);
         return;

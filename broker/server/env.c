@@ -103,6 +103,11 @@ static int64_t certificate_expiry_ms(struct kb_env *ke, const char *listener)
     return srv_certificates_expiry_ms(env_of(ke)->certificates, listener);
 }
 
+static uint64_t failed_handshakes(struct kb_env *ke)
+{
+    return srv_net_failed_handshakes(env_of(ke)->net);
+}
+
 static int env_listen(struct kb_env *ke, const char *host, uint16_t port,
                       const struct kb_conn_options *options, kb_accept_fn *fn, void *arg,
                       struct kb_listener **ret)
@@ -225,6 +230,7 @@ static const struct kb_env_ops ops = {
     .conn_certificate = conn_certificate,
     .conn_certificate_names = conn_certificate_names,
     .certificate_expiry_ms = certificate_expiry_ms,
+    .failed_handshakes = failed_handshakes,
     .file_release = file_release,
     .file_new = file_new,
     .file_set_path = file_set_path,

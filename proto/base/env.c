@@ -244,6 +244,11 @@ bool kb_conn_certificate_names(const struct kb_conn *conn, const char *host)
            ops->conn_certificate_names(conn, host);
 }
 
+uint64_t kb_env_failed_handshakes(struct kb_env *env)
+{
+    return env->ops->failed_handshakes != NULL ? env->ops->failed_handshakes(env) : 0;
+}
+
 int64_t kb_env_certificate_expiry_ms(struct kb_env *env, const char *listener)
 {
     const struct kb_env_ops *ops = env->ops;

@@ -49,6 +49,7 @@ static char *load_certificate(struct http_listener *l)
     (void)SSL_CTX_set_read_ahead(context, 0);
     SSL_CTX_free(l->tls);
     l->tls = context;
+    l->tls_expiry_ms = tls_context_expiry_ms(context);
     return NULL;
 }
 
@@ -251,4 +252,9 @@ bool http_listener_refusal(struct http_listener *l, char **ret_why)
     *ret_why = l->tls_refusal != NULL ? kb_strdup(l->tls_refusal) : NULL;
     (void)pthread_mutex_unlock(&l->lock);
     return true;
+}
+
+int64_t http_listener_expiry_ms(const struct http_listener *l)
+{
+    return l->tls_expiry_ms;
 }

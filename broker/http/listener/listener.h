@@ -24,5 +24,7 @@ void http_listener_publish(struct http_listener *l, enum node_state state,
 /* Why changed stores are not in use, in a new string, or NULL. Never waits: returns false, without
  * a result, if the HTTP thread is in the way. */
 bool http_listener_refusal(struct http_listener *l, char **ret_why);
+/* When the certificate chain in use expires, in ms since 1970. 0 without TLS. */
+int64_t http_listener_expiry_ms(const struct http_listener *l);
 
 #endif

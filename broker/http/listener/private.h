@@ -72,6 +72,7 @@ struct http_listener {
     pthread_mutex_t lock;
     struct http_snapshot snapshot; /* under lock */
     char *tls_refusal;             /* may be NULL; the HTTP thread changes it under lock */
+    _Atomic int64_t tls_expiry_ms;
 
     /* The rest belongs to the HTTP thread. */
     struct event_base *base;

@@ -199,6 +199,13 @@ static void print_counters(FILE *out, const Kvorum__StatusResponse *s)
         {"scrub_percent", {"kvorum_scrub_progress_percent", "gauge", "Progress of the scrub."}},
         {"requests_rejected",
          {"kvorum_requests_rejected_total", "counter", "Requests that closed their connection."}},
+        {"connections", {"kvorum_connections", "gauge", "Open client connections."}},
+        {"connections_accepted",
+         {"kvorum_connections_accepted_total", "counter", "Accepted client connections."}},
+        {"failed_handshakes",
+         {"kvorum_failed_handshakes_total", "counter", "Incoming TLS handshakes that failed."}},
+        {"failed_logins", {"kvorum_failed_logins_total", "counter", "SASL logins that failed."}},
+        {"denials", {"kvorum_denials_total", "counter", "Operations that the ACLs denied."}},
         {"client_memory_bytes",
          {"kvorum_request_memory_bytes", "gauge", "Memory held by client requests."}},
         {"client_memory_limit_bytes",
@@ -371,6 +378,32 @@ static void print_histograms(FILE *out, const Kvorum__StatusMetrics *m)
     }
 }
 
+static void print_errors(FILE *out, const Kvorum__StatusMetrics *m)
+{
+    const char *name = "kafka_network_requestmetrics_errorspersec";
+    http_metric_family(out, name, "counter", "Responses with errors, by their first one.");
+    for (size_t i = 0; i < m->n_errors; i++) {
+        const Kvorum__StatusErrors *e = m->errors[i];
+        const struct kw_api *api = kw_api_find((int16_t)e->api_key);
+        if (api != NULL)
+            (void)fprintf(out, "%s{request=\"%s\",error=\"%s\"} %" PRIu64 "\n", name, api->name,
+                          kw_error_name((int16_t)e->error), e->count);
+    }
+}
+
+static void print_certificates(FILE *out, const Kvorum__StatusMetrics *m)
+{
+    const char *name = "kvorum_certificate_expiry_timestamp_seconds";
+    http_metric_family(out, name, "gauge", "The earliest expiry in a certificate chain.");
+    for (size_t i = 0; i < m->n_certificates; i++) {
+        const Kvorum__StatusCertificate *c = m->certificates[i];
+        char *listener = http_metric_label("listener", kw_str_of(c->listener));
+        (void)fprintf(out, "%s{node_id=\"%d\",%s} %" PRId64 "\n", name, c->node_id, listener,
+                      c->expiry_ms / 1000);
+        (void)kb_free(listener);
+    }
+}
+
 /* Topic names need no escaping: the controller accepts only letters, digits and ".-_". */
 static void print_topics(FILE *out, const Kvorum__StatusResponse *s)
 {
@@ -461,6 +494,8 @@ static int print_all(const struct cli_args *args, const Kvorum__StatusResponse *
     print_controller(args->out, s);
     print_replicas(args->out, s);
     print_histograms(args->out, s->metrics);
+    print_errors(args->out, s->metrics);
+    print_certificates(args->out, s->metrics);
     print_topics(args->out, s);
     if (partitions)
         print_partitions(args->out, s);

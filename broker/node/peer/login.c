@@ -125,6 +125,7 @@ static void refuse(struct node_peer_login *x)
     struct node *n = x->link->node;
     Kvorum__PeerLogin body = KVORUM__PEER_LOGIN__INIT;
     uint64_t suppressed = 0;
+    n->counters.failed_logins++;
     if (kb_log_rate_allow(&n->network->login_rate, node_now(n), FAILURE_LOG_MS, &suppressed))
         kb_log_warn("audit",
                     "event=peer_login_failed peer=%d user=%s host=%s listener=%s why=\"%s\" "

@@ -53,6 +53,11 @@ static struct node_host *find_host(const struct node_admission *a, const char *n
     return h;
 }
 
+size_t node_admission_connections(const struct node_admission *a)
+{
+    return a->connections;
+}
+
 void node_admission_add(struct node_client *c)
 {
     struct node_admission *a = c->node->clients->admission;

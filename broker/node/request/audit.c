@@ -30,6 +30,7 @@ void node_audit_denial(const struct node_request *rq, enum kw_acl_operation oper
     hash = kb_crc32c(hash, rq->client_host, strlen(rq->client_host));
     if (name.size > 0)
         hash = kb_crc32c(hash, name.data, (size_t)name.size);
+    rq->node->counters.denials++;
     if (second != d->second)
         *d = (struct node_denials){.second = second, .suppressed = d->suppressed};
     /* A topic is checked once for each partition, and clients retry. */

@@ -415,5 +415,6 @@ void node_clients_free(struct node *n)
     for (size_t i = 0; i < t->listeners_count; i++)
         (void)kb_listener_close(t->listeners[i].listener);
     (void)kb_free(t->listeners);
+    kb_buf_release(&t->errors);
     n->clients = kb_free(t);
 }

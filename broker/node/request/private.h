@@ -72,6 +72,7 @@ struct node_client_table {
     struct node_forwards *forwards;
     struct node_refusal refusals[NODE_REFUSALS];
     struct node_quotas *quotas; /* NULL until a quota applies */
+    struct kb_buf errors; /* an array of struct node_error_count */
     struct node_denials denials;
     struct node_denials failed_logins;
     struct node_denials kerberos_logins;
@@ -100,6 +101,7 @@ bool node_admission_check(struct node_listener *l, const char *host);
  * host. */
 bool node_admission_displace(struct node *n, enum node_limit limit, uint64_t value,
                              const char *host);
+size_t node_admission_connections(const struct node_admission *a);
 void node_admission_add(struct node_client *c);
 /* Accepts a connection that was displaced. */
 void node_admission_remove(struct node_client *c);

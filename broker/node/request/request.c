@@ -6,6 +6,7 @@
 #include "broker/node/request/authorize.h"
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
+#include "broker/node/request/stats.h"
 #include "proto/base/quote.h"
 #include "proto/cluster/private_api.h"
 #include "proto/kafka/messages_table.h"
@@ -88,6 +89,7 @@ void node_request_reply(struct node_request *rq, node_body_write_fn *encode, con
                              rq->header.correlation_id);
     encode(&w, rq->header.api_version, body);
     kw_frame_end(&w);
+    node_request_count_error(rq, w.first_error_code);
     int r = kw_writer_finish(&w);
     if (r < 0) {
         kb_log_error("client", "event=answer_not_encodable api=%d version=%d error=%s",

@@ -61,6 +61,7 @@ void node_session_log_failure(const struct node_client *c, const char *why)
 {
     const struct node_login *l = c->session->login;
     struct node_denials *d = &c->node->clients->failed_logins;
+    c->node->counters.failed_logins++;
     if (!may_log(c->node, d))
         return;
     char *details = l != NULL && l->kerberos != NULL

@@ -138,8 +138,14 @@ static void fail(struct srv_handshake *h, struct kb_log_rate *rate, const char *
     kb_log_rate_warn(rate, now_ms(), "server",
                      "event=tls_handshake_failed listener=%s %s=%s why=%s", h->transport->name,
                      h->listener != NULL ? "from" : "to", h->address->host, KB_QUOTE(why));
+    h->pool->net->failed_handshakes += h->listener != NULL;
     h->conn->base.failure = kb_strdup(why);
     srv_conn_fail(h->conn, KB_CLOSE_HANDSHAKE);
+}
+
+uint64_t srv_net_failed_handshakes(const struct srv_net *net)
+{
+    return net->failed_handshakes;
 }
 
 /* ---- steps ---- */

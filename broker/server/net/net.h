@@ -39,6 +39,7 @@ struct srv_net *srv_net_free(struct srv_net *net);
 bool srv_net_step(struct srv_net *net);
 struct srv_resolver *srv_net_resolver(struct srv_net *net);
 struct srv_net_stats srv_net_stats(const struct srv_net *net);
+uint64_t srv_net_failed_handshakes(const struct srv_net *net);
 
 int srv_net_listen(struct srv_net *net, const struct srv_transport *transport, const char *host,
                    uint16_t port, const struct kb_conn_options *options, kb_accept_fn *fn,
