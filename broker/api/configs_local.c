@@ -45,7 +45,6 @@ static struct outcome change_level(struct node_request *rq,
         return (struct outcome){KW_INVALID_REQUEST,
                                 "the root logger needs a level: set it instead"};
     if (apply) {
-        /* First, because the new level may hide this line. */
         node_audit(rq, "set_log_level", "logger=%s value=%s", name, set ? level : "inherited");
         kb_logger_set_level((size_t)logger, level);
     }

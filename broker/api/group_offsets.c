@@ -1,6 +1,7 @@
 /* OffsetCommit, OffsetFetch, OffsetDelete. */
 #include "broker/api/access/access.h"
 #include "coordinator/groups/effects.h"
+#include "coordinator/groups/offsets.h"
 #include "coordinator/groups/shard.h"
 #include "broker/node/coord/group.h"
 #include "broker/node/coord/gather.h"
@@ -53,6 +54,30 @@ static int add_denied_commits(struct node_request *rq, const struct api_denied *
     return rq->arena.failed ? -KB_ENOMEM : 0;
 }
 
+/* Call it before the commit's records are replayed. resp starts with the request's topics. */
+static void audit_set_offsets(const struct node_request *rq, struct group_shard *s,
+                              const struct kw_offset_commit_response *resp)
+{
+    const struct kw_offset_commit_request *req = rq->message;
+    for (int32_t i = 0; i < req->topics_count; i++) {
+        const struct kw_offset_commit_request_topic *t = &req->topics[i];
+        const struct meta_topic *by_id = meta_image_topic_by_id(rq->node->image, &t->topic_id);
+        struct kw_str name = by_id != NULL ? kw_str_of(by_id->name) : t->name;
+        for (int32_t k = 0; k < t->partitions_count; k++) {
+            const struct kw_offset_commit_request_partition *p = &t->partitions[k];
+            if (resp->topics[i].partitions[k].error_code != KW_NONE)
+                continue;
+            int64_t previous = group_shard_offset(s, req->group_id, name, p->partition_index);
+            if (previous != p->committed_offset)
+                node_audit(rq, "set_offset",
+                           "group=%s topic=%.*s partition=%d previous_offset=%lld offset=%lld",
+                           KB_QUOTE_BYTES(req->group_id.data, req->group_id.size), name.size,
+                           name.data, p->partition_index, (long long)previous,
+                           (long long)p->committed_offset);
+        }
+    }
+}
+
 void api_offset_commit(struct node_request *rq)
 {
     struct kw_offset_commit_request *req = rq->message;
@@ -96,6 +121,9 @@ void api_offset_commit(struct node_request *rq)
         node_request_reject_no_memory(rq);
         return;
     }
+    if (req->generation_id_or_member_epoch < 0 && fx.records_count > 0 &&
+        node_audit_wants_commit(rq, req->group_id))
+        audit_set_offsets(rq, coord_machine(g), resp);
     coord_respond(g, &fx, rq, resp, fail_commit);
 }
 

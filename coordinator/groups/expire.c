@@ -2,6 +2,7 @@
  * takes as many ticks as it needs. */
 #include "coordinator/groups/deleted.h"
 #include "proto/base/mutant.h"
+#include "proto/base/quote.h"
 
 enum { SLICE_OFFSETS_MAX = 2000, SLICE_GROUPS_MAX = 200 };
 
@@ -111,7 +112,7 @@ static void expire_group(struct group *g, struct coord_now now, struct coord_eff
     if (left == 0 && (g->image != NULL || typed) && is_empty(g) && g->pending == NULL &&
         g->unstable == NULL &&
         now.mono_ms - g->empty_since_ms >= g->shard->options.expiry_interval_ms) {
-        kb_log_info("groups", "event=group_expired group=%.*s", g->id.size, g->id.data);
+        kb_log_info("groups", "event=group_expired group=%s", KB_QUOTE_BYTES(g->id.data, g->id.size));
         if (typed)
             (void)g->type->remove(g, fx);
         else

@@ -1,4 +1,6 @@
 /* OffsetCommit, OffsetFetch, OffsetDelete. */
+#include "coordinator/groups/offsets.h"
+
 #include "coordinator/groups/deleted.h"
 #include "proto/base/mutant.h"
 
@@ -188,6 +190,14 @@ bool group_shard_rewinds(struct group_shard *s, int16_t version,
     const struct group *g = group_find(s, req->group_id);
     return g != NULL && check_committer(g, version, false, req) == KW_NONE &&
            any_partition(s, g, version, req, rewinds);
+}
+
+int64_t group_shard_offset(struct group_shard *s, struct kw_str group, struct kw_str topic,
+                           int32_t partition)
+{
+    const struct group *g = group_find(s, group);
+    struct group_offset o;
+    return g != NULL && group_offset_find(g, topic, partition, &o) ? o.offset : -1;
 }
 
 static struct group_committer *find_committer(struct group_shard *s,

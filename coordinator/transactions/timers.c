@@ -1,6 +1,8 @@
 /* What time does: timeouts, delayed Complete records, and the expiry of ids. */
 #include "coordinator/transactions/internal.h"
+#include "proto/base/loggers.h"
 #include "proto/base/mutant.h"
+#include "proto/base/quote.h"
 
 enum {
     TICK_RECORDS_MAX = 1000,
@@ -45,6 +47,14 @@ uint64_t txn_shard_deadline(const struct txn_shard *s)
                    t != NULL ? t->deadline_ms : UINT64_MAX);
 }
 
+static void time_out(const struct txn *t, struct coord_now now, struct coord_effects *fx)
+{
+    kb_log_change("event=abort_transaction transactional_id=%s producer_id=%lld reason=timeout",
+                  KB_QUOTE_BYTES(t->record.id.data, t->record.id.size),
+                  (long long)t->record.producer.id);
+    txn_write_fence(t, true, now, fx);
+}
+
 static void abort_timed_out(struct txn_shard *s, struct coord_now now, struct coord_effects *fx)
 {
     struct txn *t = NULL;
@@ -54,7 +64,7 @@ static void abort_timed_out(struct txn_shard *s, struct coord_now now, struct co
         t->timed_out = t->deadline_ms <= now.mono_ms && !KB_MUTANT("txn-never-times-out") &&
                        fx->records_count < TICK_RECORDS_MAX;
         if (t->timed_out)
-            txn_write_fence(t, true, now, fx);
+            time_out(t, now, fx);
         else
             s->next_timeout_ms = earlier(s->next_timeout_ms, t->deadline_ms);
     }

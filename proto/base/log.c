@@ -9,6 +9,7 @@
 #include "proto/base/loggers.h"
 
 #define LINE_BYTES_MAX 2048
+#define BURST_LINES 100
 
 static const char *const level_names[] = {"debug", "info", "warn", "error"};
 
@@ -43,6 +44,7 @@ static void sink_stderr(void *arg, enum kb_log_level level, const char *componen
 static struct {
     kb_log_sink_fn *fn;
     void *arg;
+    _Atomic bool protects_audit;
     _Atomic int level_min;           /* of all loggers */
     _Atomic int thresholds[LOGGERS]; /* positions in the table above */
 } sink = {.fn = sink_stderr, .level_min = KB_LOG_INFO, .thresholds = {FIRST_LEVEL + KB_LOG_INFO}};
@@ -50,6 +52,8 @@ static struct {
 static int threshold_of(size_t logger)
 {
     int own = sink.thresholds[logger];
+    if (own == INHERITED && sink.protects_audit && strcmp(loggers[logger], "audit") == 0)
+        return FIRST_LEVEL + KB_LOG_INFO;
     return own != INHERITED ? own : sink.thresholds[KB_LOGGER_ROOT];
 }
 
@@ -111,6 +115,7 @@ void kb_log_set_sink(kb_log_sink_fn *fn, void *arg, enum kb_log_level level_min)
 {
     sink.fn = fn != NULL ? fn : sink_stderr;
     sink.arg = arg;
+    sink.protects_audit = false;
     kb_log_set_level(level_min);
 }
 
@@ -135,17 +140,54 @@ int kb_log_level_parse(const char *text, enum kb_log_level *ret)
     return -KB_EINVAL;
 }
 
+static bool is_enabled(enum kb_log_level level, const char *component)
+{
+    int logger = kb_logger_find(component);
+    return level >= thresholds[threshold_of(logger >= 0 ? (size_t)logger : KB_LOGGER_ROOT)].level;
+}
+
 void kb_log_write(enum kb_log_level level, const char *component, const char *format, ...)
 {
     char text[LINE_BYTES_MAX];
     va_list args;
-    int logger = kb_logger_find(component);
-    if (level < thresholds[threshold_of(logger >= 0 ? (size_t)logger : KB_LOGGER_ROOT)].level)
+    if (!is_enabled(level, component))
         return;
     va_start(args, format);
     (void)vsnprintf(text, sizeof(text), format, args);
     va_end(args);
     sink.fn(sink.arg, level, component, text);
+}
+
+void kb_log_change(const char *format, ...)
+{
+    char text[LINE_BYTES_MAX];
+    va_list args;
+    if (!sink.protects_audit && !is_enabled(KB_LOG_INFO, "audit"))
+        return;
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
+    sink.fn(sink.arg, KB_LOG_INFO, "audit", text);
+}
+
+void kb_log_protect_audit(void)
+{
+    sink.protects_audit = true;
+    set_threshold((size_t)kb_logger_find("audit"), INHERITED);
+}
+
+bool kb_log_burst_allow(struct kb_log_burst *b, uint64_t now_ms, uint64_t *ret_suppressed)
+{
+    if (now_ms / 1000 != b->second)
+        *b = (struct kb_log_burst){.second = now_ms / 1000, .suppressed = b->suppressed};
+    if (b->lines == BURST_LINES) {
+        b->suppressed++;
+        return false;
+    }
+    b->lines++;
+    *ret_suppressed = b->suppressed;
+    b->suppressed = 0;
+    return true;
 }
 
 int kb_log_rate_allow(struct kb_log_rate *r, uint64_t now_ms, uint64_t interval_ms,

@@ -79,12 +79,15 @@ static void log_refusal(struct http_job *j, enum http_status status, const char 
 {
     const char *user =
         json_string_value(json_object_get(json_object_get(j->query, "login"), "user"));
-    kb_log_rate_warn(
-        &j->listener->audit_rate, cli_now_ms(), "audit", "event=%s user=%s host=%s path=%s",
-        status == HTTP_STATUS_FORBIDDEN ? "http_denied" : "http_login_failed",
-        KB_QUOTE(user != NULL ? user : ""),
-        json_string_value(json_object_get(json_object_get(j->query, "visitor"), "host")),
-        is_console(j->listener) ? path : KB_QUOTE(path));
+    const char *host =
+        json_string_value(json_object_get(json_object_get(j->query, "visitor"), "host"));
+    uint64_t suppressed = 0;
+    if (kb_log_burst_allow(&j->listener->refusals, cli_now_ms(), &suppressed))
+        kb_log_warn("audit", "event=%s user=%s host=%s path=%s suppressed=%llu",
+                    status == HTTP_STATUS_FORBIDDEN ? "http_denied" : "http_login_failed",
+                    KB_QUOTE(user != NULL ? user : ""), host,
+                    is_console(j->listener) ? path : KB_QUOTE(path),
+                    (unsigned long long)suppressed);
 }
 
 static void succeed(struct http_job *j, enum http_status status, struct evbuffer *body)

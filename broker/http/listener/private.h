@@ -12,6 +12,7 @@
 #include "broker/http/query/query.h"
 #include "broker/tls/context.h"
 #include "proto/base/log.h"
+#include "proto/base/loggers.h"
 #include "proto/base/queue.h"
 
 #define HTTP_CHANGE_PATH "/api/v1/change"
@@ -43,7 +44,6 @@ struct http_query_limits {
 struct http_changes {
     bool enabled;
     json_t *ids; /* of the latest changes, oldest first */
-    struct kb_log_rate refusal_rate;
 };
 
 struct http_site {
@@ -85,7 +85,7 @@ struct http_listener {
     TAILQ_HEAD(, http_connection) connections; /* least recently used first */
     TAILQ_HEAD(, http_job) jobs;               /* oldest first */
     struct kb_log_rate rate;
-    struct kb_log_rate audit_rate;
+    struct kb_log_burst refusals;
     struct http_changes changes;
 };
 

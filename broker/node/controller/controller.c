@@ -11,6 +11,7 @@
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/access/scram.h"
 #include "coordinator/metadata/trash.h"
+#include "proto/base/loggers.h"
 
 enum { COMMAND_ARENA_BYTES = 16 << 20 };
 
@@ -28,6 +29,7 @@ struct submission {
 
 static void log_notes(struct kb_buf *notes)
 {
+    static const char unclean[] = "event=unclean_election ";
     char *line = (char *)notes->data;
     if (line == NULL)
         return;
@@ -40,6 +42,8 @@ static void log_notes(struct kb_buf *notes)
             kb_log_warn("controller", "%s", line);
         else
             kb_log_info("controller", "%s", line);
+        if (strncmp(line, unclean, strlen(unclean)) == 0)
+            kb_log_change("event=elect_unclean_leader %s", line + strlen(unclean));
         line = end + 1;
     }
 }

@@ -4,8 +4,17 @@
 #include "broker/node/base/state.h"
 #include "broker/node/request/client.h"
 #include "broker/node/request/pressure.h"
+#include "proto/base/loggers.h"
 
 enum { NODE_SPARE_CONNECTIONS = 64 };
+
+/* audit.c: a connection's commits for a group of which it is no member, without a long pause. */
+enum { NODE_COMMIT_STREAKS = 4 };
+struct node_commit_streak {
+    uint32_t group_hash;
+    uint32_t commits;
+    uint64_t last_ms;
+};
 
 struct node_client {
     struct node *node;
@@ -31,6 +40,7 @@ struct node_client {
     uint64_t number;            /* from 1, in the order of arrival */
     bool has_committed;         /* offsets: last to this partition, in this leader epoch */
     int32_t commit_partition, commit_epoch;
+    struct node_commit_streak streaks[NODE_COMMIT_STREAKS];
     uint64_t leaderless_ms;       /* has only asked for leaders since, in vain; 0 = no ... */
     uint64_t leaderless_index;    /* ... and of this image */
     bool send_away;               /* after the answer that is being made */
@@ -39,14 +49,6 @@ struct node_client {
     struct node_client_pressure pressure;
     LIST_HEAD(, node_close_watch) watches;
     TAILQ_ENTRY(node_client) entries;
-};
-
-/* The rate limit of logged denials. */
-struct node_denials {
-    uint64_t second;
-    uint32_t lines; /* written in that second */
-    uint32_t last_hash;
-    uint64_t suppressed;
 };
 
 /* isolation.c: a client that needs a real leader. A newer one may take its slot. */
@@ -73,9 +75,10 @@ struct node_client_table {
     struct node_refusal refusals[NODE_REFUSALS];
     struct node_quotas *quotas; /* NULL until a quota applies */
     struct kb_buf errors; /* an array of struct node_error_count */
-    struct node_denials denials;
-    struct node_denials failed_logins;
-    struct node_denials kerberos_logins;
+    struct kb_log_burst denials;
+    uint32_t denial_hash; /* of the last one that was logged */
+    struct kb_log_burst failed_logins;
+    struct kb_log_burst kerberos_logins;
     struct node_kerberos *kerberos; /* NULL until a client logs in with it */
     struct node_address *addresses; /* of the connections that have not logged in yet */
     struct kb_budget login_budget;  /* their frames */

@@ -7,7 +7,6 @@
 
 enum {
     EARLY_REQUESTS_MAX = 4, /* a client may repeat ApiVersions with a lower version */
-    LINES_PER_SECOND = 100,
     LOGIN_MEMORY_PARTS = 16,
 };
 
@@ -45,24 +44,12 @@ static void address_leave(struct node_client *c)
     }
 }
 
-/* Whether a line may be written now. The writer then resets d->suppressed. */
-static bool may_log(struct node *n, struct node_denials *d)
-{
-    uint64_t second = node_now(n) / 1000;
-    if (second != d->second)
-        *d = (struct node_denials){.second = second, .suppressed = d->suppressed};
-    if (d->lines++ < LINES_PER_SECOND)
-        return true;
-    d->suppressed++;
-    return false;
-}
-
 void node_session_log_failure(const struct node_client *c, const char *why)
 {
     const struct node_login *l = c->session->login;
-    struct node_denials *d = &c->node->clients->failed_logins;
+    uint64_t suppressed = 0;
     c->node->counters.failed_logins++;
-    if (!may_log(c->node, d))
+    if (!kb_log_burst_allow(&c->node->clients->failed_logins, node_now(c->node), &suppressed))
         return;
     char *details = l != NULL && l->kerberos != NULL
                         ? kb_asprintf(" kerberos_principal=%s cause=%s",
@@ -75,23 +62,21 @@ void node_session_log_failure(const struct node_client *c, const char *why)
                 KB_QUOTE(l != NULL ? l->exchange.user : ""), KB_QUOTE(c->host),
                 c->listener->config->name,
                 l != NULL ? ks_mechanism_name(l->exchange.mechanism) : "none", why,
-                (unsigned long long)d->suppressed, details != NULL ? details : "");
+                (unsigned long long)suppressed, details != NULL ? details : "");
     (void)kb_free(details);
-    d->suppressed = 0;
 }
 
 /* Rules may give many principals one name, and all other audit lines have only that name. */
 static void log_kerberos_login(const struct node_client *c, const struct ks_gssapi_login *l)
 {
-    struct node_denials *d = &c->node->clients->kerberos_logins;
-    if (!may_log(c->node, d))
+    uint64_t suppressed = 0;
+    if (!kb_log_burst_allow(&c->node->clients->kerberos_logins, node_now(c->node), &suppressed))
         return;
     kb_log_info(
         "audit",
         "event=kerberos_login user=%s host=%s listener=%s kerberos_principal=%s suppressed=%llu",
         KB_QUOTE(l->user), KB_QUOTE(c->host), c->listener->config->name, KB_QUOTE(l->principal),
-        (unsigned long long)d->suppressed);
-    d->suppressed = 0;
+        (unsigned long long)suppressed);
 }
 
 static void on_deadline(void *arg)

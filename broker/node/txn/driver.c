@@ -2,6 +2,8 @@
 #include "broker/node/base/shares.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/txn/private.h"
+#include "proto/base/loggers.h"
+#include "proto/base/quote.h"
 
 static const enum node_limit limits[TXN_LIMIT_COUNT_] = {
     [TXN_LIMIT_MEMORY] = NODE_LIMIT_TRANSACTION_MEMORY,
@@ -100,12 +102,17 @@ static enum node_demand limit_new_id(struct node *n, struct node_txn_op *op)
 static void execute(struct node_txn_driver *d, struct node_txn_op *op)
 {
     struct coord_effects fx;
-    struct txn_record known;
+    struct txn_record known = {.state = TXN_EMPTY};
     bool is_new = op->command.kind == TXN_INIT &&
                   !txn_shard_describe(d->state, op->command.id, &known);
     enum node_demand demand = is_new ? limit_new_id(d->node, op) : NODE_DEMAND_LOW;
     coord_effects_init(&fx);
     op->result = txn_shard_run(d->state, coord_time(d->shard), &op->command, &fx);
+    if (known.state == TXN_ONGOING && fx.records_count > 0) /* only TXN_INIT has looked it up */
+        kb_log_change("event=abort_transaction principal=%s host=%s transactional_id=%s "
+                      "producer_id=%lld reason=fenced",
+                      KB_QUOTE(op->sender.principal), KB_QUOTE(op->sender.host),
+                      KB_QUOTE_BYTES(known.id.data, known.id.size), (long long)known.producer.id);
     if (is_new && op->result.error == KW_NONE)
         node_fairness_add(&d->node->transactions->fairness, &op->sender, node_now(d->node));
     if (fx.limit != TXN_LIMIT_NONE && demand == NODE_DEMAND_HIGH)

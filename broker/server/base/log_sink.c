@@ -12,6 +12,7 @@
 #include "broker/server/base/timer.h"
 #include "proto/base/bytes.h"
 #include "proto/base/err.h"
+#include "proto/base/loggers.h"
 #include "proto/base/mem.h"
 
 #define RING_BYTES ((size_t)64 * 1024)
@@ -251,6 +252,7 @@ int srv_log_open(const struct srv_log_options *options)
         return r;
     sink.running = true;
     kb_log_set_sink(on_line, NULL, options->level);
+    kb_log_protect_audit();
     return 0;
 }
 
