@@ -2,6 +2,7 @@
 expat_headers_dep = dependency('expat').partial_dependency(compile_args: true, includes: true)
 srv_lib = static_library('srv',
   files(
+    'base/log_format.c',
     'base/log_sink.c',
     'base/loop.c',
     'base/mailbox.c',

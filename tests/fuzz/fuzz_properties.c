@@ -1,10 +1,12 @@
 /* Any bytes as server.properties, and as a container's environment with one variable per line.
  * The verdict must be repeatable, messages printable, and an accepted configuration usable.
  * The file may use the provider env, whose secret no message may show. */
+#include <jansson.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
 
+#include "broker/server/base/log_sink.h"
 #include "broker/server/config/config.h"
 #include "broker/server/config/initial_users.h"
 #include "proto/base/assert.h"
@@ -111,11 +113,26 @@ static void check_credential(const uint8_t *data, size_t size)
     (void)kb_free(text);
 }
 
+/* Warnings repeat parts of the settings in the log, where any text must give valid JSON. */
+static void check_log_line(const uint8_t *data, size_t size)
+{
+    struct kb_buf line = {0};
+    char *text = kb_strndup((const char *)data, size < 2048 ? size : 2048);
+    srv_log_format(&line, true, 0, KB_LOG_WARN, "server", 1, text);
+    json_t *parsed = json_loadb((const char *)line.data, line.size,
+                                JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, NULL);
+    KB_ASSERT(json_integer_value(json_object_get(parsed, "node")) == 1);
+    json_decref(parsed);
+    kb_buf_release(&line);
+    (void)kb_free(text);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size > 65536)
         return 0;
     check_credential(data, size);
+    check_log_line(data, size);
     for (int environment = 0; environment < 2; environment++) {
         size_t warnings = 0;
         size_t warnings_again = 0;

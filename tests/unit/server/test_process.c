@@ -290,6 +290,14 @@ static void check_line(bool json, const char *text, const char *expected)
     kb_buf_release(&b);
 }
 
+static void check_fields(const char *text, const char *fields)
+{
+    char *expected = kb_asprintf("{\"time\":\"2026-11-22T12:04:11.302Z\",\"level\":\"info\","
+                                 "\"component\":\"raft\",\"node\":3,%s}\n", fields);
+    check_line(true, text, expected);
+    (void)kb_free(expected);
+}
+
 START_TEST(log__lines_have_the_documented_form)
 {
     check_line(false, "event=became_leader term=8\nx",
@@ -303,10 +311,14 @@ START_TEST(log__lines_have_the_documented_form)
                "\"tp\":\"orders-3\"}\n");
     check_line(true, "event=x not a pair \"\t\\",
                "{\"time\":\"2026-11-22T12:04:11.302Z\",\"level\":\"info\",\"component\":\"raft\","
-               "\"node\":3,\"event\":\"x\",\"text\":\"not a pair \\\"\\u0009\\\\\"}\n");
-    check_line(true, "a=007 b=-5 c=- d=",
-               "{\"time\":\"2026-11-22T12:04:11.302Z\",\"level\":\"info\",\"component\":\"raft\","
-               "\"node\":3,\"a\":\"007\",\"b\":-5,\"c\":\"-\",\"d\":\"\"}\n");
+               "\"node\":3,\"event\":\"x\",\"text\":\"not a pair \\\"\\t\\\\\"}\n");
+    check_fields("name=7 value=\"8\" a= wait_ms=-5 term=none",
+                 "\"name\":\"7\",\"value\":\"8\",\"a\":\"\",\"wait_ms\":-5,\"term_text\":\"none\"");
+    check_fields("node=4 level=9 a=1 a=2",
+                 "\"subject_node\":4,\"feature_level\":9,\"a\":\"1\",\"text\":\"a=2\"");
+    check_fields("a=\"\\x22 node=3 \\xc3\\xa9\\x5cx22\" b=\"\\xff\" why=\"no \"x\" here\"",
+                 "\"a\":\"\\\" node=3 \\u00E9\\\\x22\",\"b\":\"\\\\xff\","
+                 "\"why\":\"no \\\"x\\\" here\"");
 }
 END_TEST
 
