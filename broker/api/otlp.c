@@ -153,3 +153,24 @@ int api_otlp_label(struct kb_view metrics, const struct api_label *labels, size_
     kb_buf_release(&l.message);
     return r;
 }
+
+/* { 1: { 1: rejected_data_points, 2: error_message } } */
+struct api_otlp_rejection api_otlp_rejection(struct kb_view response)
+{
+    struct api_otlp_rejection r = {0};
+    struct kb_view partial = {0};
+    struct field f;
+    while (response.size > 0 && take_field(&response, &f)) {
+        if (f.tag == FIRST)
+            partial = f.content;
+    }
+    while (partial.size > 0) {
+        if (!take_field(&partial, &f))
+            return (struct api_otlp_rejection){0};
+        if (f.tag == SECOND)
+            r.message = f.content;
+        else if (f.tag == (1 << 3 | WIRE_VARINT) && take_varint(&f.whole, &f.tag))
+            (void)take_varint(&f.whole, &r.points);
+    }
+    return r;
+}

@@ -18,4 +18,11 @@ struct api_label {
 int api_otlp_label(struct kb_view metrics, const struct api_label *labels, size_t count,
                    size_t bytes_max, struct kb_buf *out);
 
+/* The partial_success of an ExportMetricsServiceResponse. Zero if it has none or is malformed. */
+struct api_otlp_rejection {
+    uint64_t points;
+    struct kb_view message; /* in the response; a mere warning if no points are rejected */
+};
+struct api_otlp_rejection api_otlp_rejection(struct kb_view response);
+
 #endif

@@ -2,7 +2,7 @@
 #define SRV_COLLECTOR_H
 
 /* Sends the metrics that clients push to kvorum.telemetry.collector.url, on a thread of its own.
- * What the collector does not take is dropped. Called on the loop. */
+ * What the collector does not take within 10 s is dropped. Called on the loop. */
 
 #include "broker/server/config/config.h"
 

@@ -143,6 +143,11 @@ static char *perform(struct transfer *t, const char *proxy, long *ret_status)
     (void)t->curl->easy_getinfo(t->easy, CURLINFO_RESPONSE_CODE, ret_status);
     if (t->fetch->ret_status != NULL)
         *t->fetch->ret_status = *ret_status;
+    if (t->fetch->ret_retry_after_s != NULL) {
+        curl_off_t seconds = 0;
+        (void)t->curl->easy_getinfo(t->easy, CURLINFO_RETRY_AFTER, &seconds);
+        *t->fetch->ret_retry_after_s = seconds;
+    }
     bool uploads = t->fetch->protobuf.size > 0;
     if (uploads && *ret_status / 100 == 2) /* receivers also send 202 and 204 */
         *ret_status = HTTP_OK;

@@ -15,6 +15,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     r = api_otlp_label(kb_view_of(once.data, once.size), labels, 2, BYTES_MAX, &twice);
     KB_ASSERT(r == 0);
     KB_ASSERT(kb_view_equal(kb_view_of(once.data, once.size), kb_view_of(twice.data, twice.size)));
+    KB_ASSERT(api_otlp_rejection(kb_view_of(data, size)).message.size <= size);
     kb_buf_release(&once);
     kb_buf_release(&twice);
     return 0;
