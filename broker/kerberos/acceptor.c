@@ -240,7 +240,9 @@ struct ks_gssapi_acceptor *kerb_acceptor_new(const struct kerb_acceptor_settings
     a->principal = settings->principal != NULL ? kb_strdup(settings->principal) : NULL;
     a->service = kb_strdup(settings->service);
     a->rules = rules;
-    char *why = a->library != NULL ? check_keytab(a) : kb_strdup(missing);
+    char *why = a->library != NULL ? kerb_check_configuration(a->library) : kb_strdup(missing);
+    if (why == NULL && a->library != NULL)
+        why = check_keytab(a);
     if (why == NULL)
         return &a->base;
     *ret_why = why;

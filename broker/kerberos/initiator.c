@@ -119,7 +119,9 @@ struct kerb_initiator *kerb_initiator_start(const struct kerb_identity *identity
     KB_ASSERT(identity->use_ticket_cache || identity->use_keytab);
     struct kerb_initiator *c = kb_new(struct kerb_initiator);
     c->library = kerb_library(&missing);
-    char *why = c->library != NULL ? start(c, identity, service, host, to) : kb_strdup(missing);
+    char *why = c->library != NULL ? kerb_check_configuration(c->library) : kb_strdup(missing);
+    if (why == NULL && c->library != NULL)
+        why = start(c, identity, service, host, to);
     if (why == NULL)
         return c;
     *ret_why = why;

@@ -25,6 +25,8 @@
     X(gss_wrap)                                                                                    \
     X(krb5_free_context)                                                                           \
     X(krb5_free_default_realm)                                                                     \
+    X(krb5_free_error_message) \
+    X(krb5_get_error_message) \
     X(krb5_get_default_realm)                                                                      \
     X(krb5_init_context)                                                                           \
     X(gss_mech_krb5)                                                                               \
@@ -40,6 +42,9 @@ struct kerb_library {
 /* The library, which stays loaded. The first call may set KRB5_CONFIG, so it must precede other
  * threads. On failure, returns NULL and a static sentence with the remedy. */
 const struct kerb_library *kerb_library(const char **ret_why);
+
+/* NULL, or a new error message if the library cannot load krb5.conf. */
+char *kerb_check_configuration(const struct kerb_library *k);
 
 /* The name of this process's replay cache, as a static string. NULL if it cannot be created. */
 const char *kerb_replay_cache(void);

@@ -233,6 +233,21 @@ def test_settings(kdc, valid, tmp_path):
         assert (result.returncode, message in result.stderr) == (code, True), (settings, result.stderr)
 
 
+@pytest.mark.parametrize(("text", "message"), [
+    ("includedir {0}/absent/", "cannot read {0}/absent/, which {0}/krb5.conf includes: No such file"),
+    ("includedir {0}/parts", "cannot read {0}/policy, which {0}/parts/crypto includes"),
+    ("[libdefaults", "cannot load the Kerberos configuration {0}/krb5.conf: Improper format")], ids=["folder", "nested", "syntax"])
+def test_a_broken_krb5_conf_is_named(valid, tmp_path, monkeypatch, text, message):
+    (tmp_path / "parts").mkdir()
+    (tmp_path / "parts/crypto").write_text(f"include {tmp_path}/policy\n")
+    (tmp_path / "krb5.conf").write_text(text.format(tmp_path) + "\n")
+    monkeypatch.setenv("KRB5_CONFIG", str(tmp_path / "krb5.conf"))
+    result = check_config(valid)
+    assert result.returncode == 2
+    assert message.format(tmp_path) in result.stderr
+    assert "keytab" not in result.stderr
+
+
 def test_files_from_kafka_opts(kdc, valid, tmp_path, monkeypatch):
     (tmp_path / "jaas").write_text(f"KafkaServer {{ {kdc.jaas(SERVICE)} {PLAIN_MODULE} required user_a=b; }};")
     (tmp_path / "krb5.conf").write_text("[libdefaults]\ndns_lookup_realm = false\n")

@@ -85,10 +85,10 @@ static char *create_acceptor(const struct srv_sasl_scope *s, const struct ks_jaa
     (void)kb_free(realm);
     if (rules == NULL)
         return why;
-    if (kerb_rules_warning(rules) != NULL)
+    s->listener->kerberos = kerb_acceptor_new(&settings, rules, &why);
+    if (s->listener->kerberos != NULL && kerb_rules_warning(rules) != NULL) /* it owns the rules */
         srv_config_notice(s->config, "listener %s: %s", s->listener->name,
                           kerb_rules_warning(rules));
-    s->listener->kerberos = kerb_acceptor_new(&settings, rules, &why);
     return why;
 }
 
