@@ -1,6 +1,28 @@
 groups:
   - name: kvorum-alerts
     rules:
+      - alert: KvorumClusterDown
+        expr: max by (env) (up{job="kafka-broker"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node of {{ $labels.env }} responds. Run kvorum status."
+      # The first line names the cluster for a day. The second takes over if no cluster is left.
+      - alert: KvorumClusterVanished
+        expr: >-
+          (group by (env) (last_over_time(up{job="kafka-broker"}[1d])) unless on (env) up{job="kafka-broker"})
+          or on () absent(up{job="kafka-broker"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus has no target of {{ or $labels.env `any cluster` }}. Check the pods and the service discovery."
+      # Targets are counted, because a node may return under another address.
+      - alert: KvorumNodeVanished
+        expr: max_over_time(count by (env) (up{job="kafka-broker"})[1d:5m]) - count by (env) (up{job="kafka-broker"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.env }} has lost {{ $value }} targets. Unless you have removed nodes, run kvorum status."
       - alert: KvorumNodeDown
         expr: up{job="kafka-broker"} == 0
         for: 30s
@@ -222,6 +244,47 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot report the lag of some groups. Run kvorum health, and check the ACLs of the scraping user."
+      - alert: KvorumCertificateExpiring
+        expr: min by (env, node_id, listener) (kvorum_certificate_expiry_timestamp_seconds) - time() < 21 * 86400 >= 3 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate chain of listener {{ $labels.listener }} on node {{ $labels.node_id }} expires in {{ $value | humanizeDuration }}. Renew it."
+      - alert: KvorumCertificateExpiryImminent
+        expr: min by (env, node_id, listener) (kvorum_certificate_expiry_timestamp_seconds) - time() < 3 * 86400
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The certificate chain of listener {{ $labels.listener }} on node {{ $labels.node_id }} expires within 3 days, or has expired. Renew it now."
+      - alert: KvorumLoginsFailing
+        expr: sum by (env) (increase(kvorum_failed_logins_total[10m])) > 20
+        labels: {severity: warning}
+        annotations:
+          summary: "Logins to {{ $labels.env }} fail. The log event login_failed names the users and addresses."
+      - alert: KvorumHandshakesFailing
+        expr: sum by (env) (increase(kvorum_failed_handshakes_total[10m])) > 20
+        labels: {severity: warning}
+        annotations:
+          summary: "TLS handshakes with {{ $labels.env }} fail. The log event tls_handshake_failed names the addresses and causes."
+      - alert: KvorumAccessDenied
+        expr: sum by (env) (increase(kvorum_denials_total[10m])) > 20
+        labels: {severity: warning}
+        annotations:
+          summary: "The ACLs of {{ $labels.env }} deny requests. The log event access_denied names the principals and resources."
+      - alert: KvorumRequestsFailing
+        expr: >-
+          sum by (env, request) (rate(kafka_network_requestmetrics_errorspersec{request=~"Produce|Fetch|ShareFetch|ShareAcknowledge|OffsetCommit|TxnOffsetCommit|EndTxn"}[5m]))
+          / sum by (env, request) (rate(kafka_network_requestmetrics_requestspersec[5m])) > 0.05
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the {{ $labels.request }} requests to {{ $labels.env }} fail. The dashboard shows the errors."
+      - alert: KvorumRequestsRejected
+        expr: sum by (env) (increase(kvorum_requests_rejected_total[5m])) > 10
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.env }} keeps closing connections instead of responding. The log event request_rejected says why."
   # Kafka reports request times as quantiles in ms. These rules derive them from the histograms.
   - name: kafka-names
     rules:
