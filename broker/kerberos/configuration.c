@@ -40,8 +40,9 @@ static char *check_includes(const char *path, int depth)
         if (!directory && !kb_view_equal(word, kb_view_str("include")))
             continue;
         if (access(included, R_OK) != 0)
-            why = kb_asprintf("cannot read %s, which %s includes: %s. Provide it, or remove that line",
-                              included, path, strerror(errno));
+            why = kb_asprintf(
+                "cannot read %s, which %s includes: %s. Provide it, or remove that line", included,
+                path, strerror(errno));
         else
             why = (directory ? check_directory : check_includes)(included, depth + 1);
     }

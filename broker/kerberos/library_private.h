@@ -25,8 +25,8 @@
     X(gss_wrap)                                                                                    \
     X(krb5_free_context)                                                                           \
     X(krb5_free_default_realm)                                                                     \
-    X(krb5_free_error_message) \
-    X(krb5_get_error_message) \
+    X(krb5_free_error_message)                                                                     \
+    X(krb5_get_error_message)                                                                      \
     X(krb5_get_default_realm)                                                                      \
     X(krb5_init_context)                                                                           \
     X(gss_mech_krb5)                                                                               \

@@ -38,8 +38,8 @@ struct srv_collector {
     /* The thread's until it has set done. */
     struct api_pushes pushes;
     size_t dropped;
-    char *why;        /* of the last failure */
-    bool unavailable; /* that failure was not about the content */
+    char *why;          /* of the last failure */
+    bool unavailable;   /* that failure was not about the content */
     uint64_t resume_ms; /* nothing is sent before this time */
     atomic_bool done;
     atomic_bool cancelled;
@@ -62,7 +62,8 @@ static void log_rejection(struct srv_collector *c, const struct kb_buf *response
     uint64_t suppressed = 0;
     if ((r.points > 0 || r.message.size > 0) &&
         kb_log_rate_allow(&c->rejection_rate, now_ms(), LOG_INTERVAL_MS, &suppressed))
-        kb_log_warn("server", "event=telemetry_rejected rejected_points=%llu why=%s suppressed=%llu",
+        kb_log_warn("server",
+                    "event=telemetry_rejected rejected_points=%llu why=%s suppressed=%llu",
                     (unsigned long long)r.points,
                     KB_QUOTE_BYTES((const char *)r.message.data, r.message.size),
                     (unsigned long long)suppressed);

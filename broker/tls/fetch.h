@@ -13,11 +13,11 @@
 struct tls_fetch {
     const char *url; /* https://, http:// or file: */
     struct tls_settings tls;
-    const char *form;          /* URL-encoded body of a POST; NULL = GET */
-    struct kb_view protobuf;   /* unless empty, the body of a POST in place of a form */
-    long *ret_status;          /* gets the HTTP status, or 0; may be NULL */
+    const char *form;           /* URL-encoded body of a POST; NULL = GET */
+    struct kb_view protobuf;    /* unless empty, the body of a POST in place of a form */
+    long *ret_status;           /* gets the HTTP status, or 0; may be NULL */
     int64_t *ret_retry_after_s; /* gets the header Retry-After, or 0; may be NULL */
-    const char *authorization; /* only with a form; may be NULL */
+    const char *authorization;  /* only with a form; may be NULL */
     size_t bytes_max;
     unsigned timeout_s;           /* for each request */
     const atomic_bool *cancelled; /* ends the request within a second; may be NULL */

@@ -112,7 +112,8 @@ static void expire_group(struct group *g, struct coord_now now, struct coord_eff
     if (left == 0 && (g->image != NULL || typed) && is_empty(g) && g->pending == NULL &&
         g->unstable == NULL &&
         now.mono_ms - g->empty_since_ms >= g->shard->options.expiry_interval_ms) {
-        kb_log_info("groups", "event=group_expired group=%s", KB_QUOTE_BYTES(g->id.data, g->id.size));
+        kb_log_info("groups", "event=group_expired group=%s",
+                    KB_QUOTE_BYTES(g->id.data, g->id.size));
         if (typed)
             (void)g->type->remove(g, fx);
         else

@@ -21,7 +21,9 @@ void group_set_state(struct group *g, enum group_state to)
         [GROUP_STABLE] = {[GROUP_PREPARING] = true},
     };
     KB_ASSERT(legal[g->state][to]);
-    kb_log_debug("groups", "event=state group=%s from=%s to=%s generation=%d", KB_QUOTE_BYTES(g->id.data, g->id.size), group_state_name(g->state), group_state_name(to), group_generation(g));
+    kb_log_debug("groups", "event=state group=%s from=%s to=%s generation=%d",
+                 KB_QUOTE_BYTES(g->id.data, g->id.size), group_state_name(g->state),
+                 group_state_name(to), group_generation(g));
     g->state = to;
 }
 
@@ -56,7 +58,8 @@ void group_rebalance(struct group *g, struct coord_now now, const char *reason,
     if (g->state == GROUP_PREPARING)
         return;
     kb_log_debug("groups", "event=rebalance group=%s generation=%d members=%zu reason=\"%s\"",
-                 KB_QUOTE_BYTES(g->id.data, g->id.size), group_generation(g), group_members_count(g), reason);
+                 KB_QUOTE_BYTES(g->id.data, g->id.size), group_generation(g),
+                 group_members_count(g), reason);
     group_note_rebalance(g, now, reason);
     cancel_syncs(g, now, fx);
     g->initial = g->state == GROUP_EMPTY;
@@ -243,7 +246,8 @@ static void expire_sessions(struct group *g, struct coord_now now, struct coord_
             KB_MUTANT("dead-member-stays"))
             continue;
         kb_log_info("groups", "event=member_expired group=%s member=%s session_ms=%d",
-                    KB_QUOTE_BYTES(g->id.data, g->id.size), KB_QUOTE_BYTES(m->id.data, m->id.size), m->session_timeout_ms);
+                    KB_QUOTE_BYTES(g->id.data, g->id.size), KB_QUOTE_BYTES(m->id.data, m->id.size),
+                    m->session_timeout_ms);
         group_member_remove(m, KW_UNKNOWN_MEMBER_ID, fx);
         gone++;
     }

@@ -74,6 +74,19 @@ def test_no_level_hides_a_change(new_cluster):
     assert {line["component"] for line in lines(cluster) if line["level"] != "error"} == {"audit"}
 
 
+@pytest.mark.parametrize("layout", [LAYOUTS["separate-plaintext"]], ids=str)
+def test_an_automatic_unclean_election_is_audited(new_cluster):
+    cluster = new_cluster(2, SETTINGS | {"kvorum.log.level": "error"})
+    first, second = cluster.brokers
+    admin = Admin(cluster.binary, [first])
+    admin("topic", "create", "orders", "-p", "1", "-r", "2", "-c", "unclean.leader.election.enable=true", "-c", "min.insync.replicas=1")
+    second.kill()
+    admin("produce", "orders", lines=["lost"])
+    first.kill()
+    second.start()
+    logged(cluster, "elect_unclean_leader", component="audit", tp="orders-0", leader=2)
+
+
 def test_consumers_do_not_flood_the_audit_log(new_cluster):
     cluster = new_cluster(1, SETTINGS)
     with_orders(cluster)

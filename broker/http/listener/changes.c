@@ -68,8 +68,10 @@ void http_change_route(struct http_listener *l, struct evhttp_request *rq, const
         char *host = http_peer_address(rq);
         uint64_t suppressed = 0;
         if (kb_log_burst_allow(&l->refusals, cli_now_ms(), &suppressed))
-            kb_log_warn("audit", "event=http_change_refused host=%s origin=%s why=%s suppressed=%llu", host,
-                        KB_QUOTE(origin != NULL ? origin : ""), KB_QUOTE(refusal), (unsigned long long)suppressed);
+            kb_log_warn("audit",
+                        "event=http_change_refused host=%s origin=%s why=%s suppressed=%llu", host,
+                        KB_QUOTE(origin != NULL ? origin : ""), KB_QUOTE(refusal),
+                        (unsigned long long)suppressed);
         (void)kb_free(host);
         http_reply_error(rq, HTTP_STATUS_FORBIDDEN, refusal);
         return;
@@ -101,8 +103,8 @@ void http_change_log(const struct http_listener *l, const json_t *query, enum ht
                                : kb_strdup("ANONYMOUS");
     char *summary = http_change_summary(json_object_get(query, "change"));
     kb_log_change("event=http_change user=%s host=%s status=%d %s", KB_QUOTE(user),
-                json_string_value(json_object_get(json_object_get(query, "visitor"), "host")),
-                (int)status, summary);
+                  json_string_value(json_object_get(json_object_get(query, "visitor"), "host")),
+                  (int)status, summary);
     (void)kb_free(summary);
     (void)kb_free(user);
 }

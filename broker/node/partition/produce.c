@@ -219,7 +219,8 @@ static bool append_now(struct node_partition *p, struct node_append_op *op)
         if (op->size_ > LOG_BATCH_BYTES_MAX)
             node_limit_hit(p->node, NODE_LIMIT_STORED_BATCH_SIZE, LOG_BATCH_BYTES_MAX, p->topic);
         else
-            node_limit_hit(p->node, NODE_LIMIT_SEGMENT_SIZE, (uint64_t)p->config.segment_bytes, p->topic);
+            node_limit_hit(p->node, NODE_LIMIT_SEGMENT_SIZE, (uint64_t)p->config.segment_bytes,
+                           p->topic);
         finish(op, KW_RECORD_LIST_TOO_LARGE);
         return true;
     default:

@@ -16,7 +16,7 @@ void node_audit(const struct node_request *rq, const char *event, const char *fo
     (void)vsnprintf(details, sizeof(details), format, args);
     va_end(args);
     kb_log_change("event=%s principal=%s host=%s %s", event, KB_QUOTE(rq->principal),
-                KB_QUOTE(rq->client_host), details);
+                  KB_QUOTE(rq->client_host), details);
 }
 
 void node_audit_denial(const struct node_request *rq, enum kw_acl_operation operation,

@@ -12,9 +12,9 @@ void node_audit(const struct node_request *rq, const char *event, const char *fo
 /* Rate-limited. The next line that is written counts those that were left out. */
 void node_audit_denial(const struct node_request *rq, enum kw_acl_operation operation,
                        enum kw_acl_resource resource, struct kw_str name, const char *reason);
-/* Counts a commit by a client that is not a member of the group, and says whether to log it. A reset
- * of offsets looks like the commit of a consumer that assigns its own partitions, except that the
- * consumer repeats it. */
+/* Counts a commit by a client that is not a member of the group, and says whether to log it. A
+ * reset of offsets looks like the commit of a consumer that assigns its own partitions, except that
+ * the consumer repeats it. */
 bool node_audit_wants_commit(const struct node_request *rq, struct kw_str group);
 
 #endif

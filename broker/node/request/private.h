@@ -74,7 +74,7 @@ struct node_client_table {
     struct node_forwards *forwards;
     struct node_refusal refusals[NODE_REFUSALS];
     struct node_quotas *quotas; /* NULL until a quota applies */
-    struct kb_buf errors; /* an array of struct node_error_count */
+    struct kb_buf errors;       /* an array of struct node_error_count */
     struct kb_log_burst denials;
     uint32_t denial_hash; /* of the last one that was logged */
     struct kb_log_burst failed_logins;

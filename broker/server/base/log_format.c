@@ -165,8 +165,8 @@ static bool add_field(json_t *line, const struct pair *p)
     }
     bool is_new = json_object_get(line, key) == NULL;
     if (is_new)
-        (void)json_object_set_new(line, key,
-                                  json_is_integer(value) ? json_incref(value) : string_of(p->value));
+        (void)json_object_set_new(
+            line, key, json_is_integer(value) ? json_incref(value) : string_of(p->value));
     json_decref(value);
     return is_new;
 }
@@ -179,7 +179,8 @@ static void add_fields(json_t *line, const char *text)
         text = next;
     text += strspn(text, " ");
     if (*text != '\0')
-        (void)json_object_set_new(line, json_object_get(line, "text") == NULL ? "text" : "more_text",
+        (void)json_object_set_new(line,
+                                  json_object_get(line, "text") == NULL ? "text" : "more_text",
                                   string_of(kb_view_str(text)));
 }
 

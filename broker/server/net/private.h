@@ -38,7 +38,7 @@ struct srv_net {
     struct srv_conn_list closing;               /* on_close is due */
     struct srv_listener_list listeners;
     struct srv_handshakes *handshakes[2]; /* of clients, of nodes; NULL until needed */
-    uint64_t failed_handshakes; /* of accepted connections */
+    uint64_t failed_handshakes;           /* of accepted connections */
     size_t n_conns;
     size_t n_clients;  /* accepted, without the control flag */
     size_t n_controls; /* and with it */

@@ -293,7 +293,8 @@ static void check_line(bool json, const char *text, const char *expected)
 static void check_fields(const char *text, const char *fields)
 {
     char *expected = kb_asprintf("{\"time\":\"2026-11-22T12:04:11.302Z\",\"level\":\"info\","
-                                 "\"component\":\"raft\",\"node\":3,%s}\n", fields);
+                                 "\"component\":\"raft\",\"node\":3,%s}\n",
+                                 fields);
     check_line(true, text, expected);
     (void)kb_free(expected);
 }
