@@ -1,5 +1,5 @@
-/* Any bytes as an S3 listing, an S3 error and an AWS profile. A listing yields only valid keys
- * with the prefix that was asked for. */
+/* Any bytes as an S3 listing, an S3 error, an STS response and an AWS profile. A listing yields
+ * only valid keys with the prefix that was asked for. */
 #include "broker/server/bucket/s3_private.h"
 #include "proto/base/assert.h"
 #include "tests/fuzz/input.h"
@@ -34,6 +34,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         KB_ASSERT(value == NULL || strpbrk(value, "\r\n") == NULL);
         (void)kb_free(value);
     }
+    (void)kb_free(srv_aws_services_value(text, "store", "s3.endpoint_url"));
+    (void)kb_free(srv_aws_services_value(text, "store", NULL));
     (void)kb_free(text);
+    struct srv_grant g = srv_s3_parse_grant(kb_view_of(data, size));
+    srv_aws_keys_release(&g.keys);
     return 0;
 }

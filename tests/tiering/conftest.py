@@ -1,13 +1,16 @@
 """Fixtures for all tests of tiering and backups."""
+import contextlib
 import os
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import aws
 import pytest
 import s3
 from brokers import Cluster
 from layouts import LAYOUTS
 
+SERVERS = os.environ.get("KVORUM_S3_SERVERS", "minio").split()
 # Small internal topics and segments and short intervals, so that everything happens within seconds.
 SMALL = {"offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3, "group.initial.rebalance.delay.ms": 0,
          "kvorum.reserve.bytes": 1 << 20, "kvorum.bootstrap.delay.ms": 0, "log.cleaner.backoff.ms": 100, "log.segment.bytes": 1 << 20,
@@ -26,10 +29,19 @@ def bucket(tmp_path) -> Path:
     return tmp_path / "bucket"
 
 
-@pytest.fixture(params=os.environ.get("KVORUM_S3_SERVERS", "minio").split())
+@pytest.fixture(params=SERVERS)
 def server(request, tmp_path) -> Iterator[s3.Server]:
     with s3.Server(request.param, tmp_path) as started:
         yield started
+
+
+@pytest.fixture
+def cloud(tmp_path) -> Iterator[aws.Cloud]:
+    """Moves the test into a network that has only loopback, so name it before fixtures that start a server."""
+    for kind in {"minio", *SERVERS}:
+        s3.program(kind)  # it may have to be installed
+    with aws.only_loopback(str(tmp_path)), contextlib.closing(aws.Cloud()) as servers:
+        yield servers
 
 
 @pytest.fixture

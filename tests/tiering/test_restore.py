@@ -18,9 +18,16 @@ from data import (
 )
 from load import wait_until
 from mirrors import admin_of
-from tiers import COMMITTED, TIERED, BackupSteps, objects, partitions, wait_remote, wipe
-
-REMOTE = (*TIERED, "-c", "local.retention.ms=1")  # the active segment too
+from tiers import (
+    COMMITTED,
+    REMOTE,
+    TIERED,
+    BackupSteps,
+    objects,
+    partitions,
+    wait_remote,
+    wipe,
+)
 
 
 def numbered(count):

@@ -12,6 +12,7 @@ from page import PAGE, Procedure
 
 COMMITTED = ("--isolation", "read_committed")
 TIERED = ("-c", "remote.storage.enable=true", "-c", "retention.ms=-1", "-c", "local.retention.bytes=0")
+REMOTE = (*TIERED, "-c", "local.retention.ms=1")  # the active segment too
 
 
 class TieringSteps(Procedure):

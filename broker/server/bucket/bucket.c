@@ -7,7 +7,7 @@
 
 #include "broker/server/base/thread.h"
 #include "broker/server/base/timer.h"
-#include "broker/server/bucket/transfer_private.h"
+#include "broker/server/bucket/s3_private.h"
 #include "proto/base/assert.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/queue.h"
@@ -43,6 +43,7 @@ struct pool {
 struct srv_bucket {
     struct kb_bucket base;
     struct srv_bucket_setting *setting;
+    struct srv_credentials *credentials;
     struct srv_mailbox *mailbox;
     struct kb_timer *timer;
     struct request_list requests; /* all of them; the loop's */
@@ -77,6 +78,7 @@ static void unref(struct srv_bucket *b)
     for (size_t i = 0; i < POOLS; i++)
         (void)pthread_cond_destroy(&b->pools[i].wake);
     (void)pthread_mutex_destroy(&b->lock);
+    (void)srv_credentials_free(b->credentials);
     (void)srv_bucket_setting_free(b->setting);
     (void)kb_free(b);
 }
@@ -133,7 +135,7 @@ static void *work(void *arg)
     /* No client waits for an upload, so its digest yields the CPU. On Linux this is per thread. */
     if (p == &b->pools[POOL_WRITES])
         (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + WRITE_NICENESS);
-    void *session = backend->open(b->setting);
+    void *session = backend->open(b->setting, b->credentials);
     (void)pthread_mutex_lock(&b->lock);
     while (!b->halted) {
         struct request *r = TAILQ_FIRST(&p->queue);
@@ -313,6 +315,7 @@ struct srv_bucket *srv_bucket_new(struct srv_bucket_setting *setting, struct kb_
     b->base.ops = &ops;
     b->base.name = setting->name;
     b->setting = setting;
+    b->credentials = srv_credentials_new(setting);
     b->mailbox = mailbox;
     b->timer = kb_timer_new(env, on_timer, b);
     b->refs = 1;

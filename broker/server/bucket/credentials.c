@@ -1,178 +1,117 @@
-/* Finds the S3 credentials: fixed keys, the AWS profile, or a configured metadata service. */
-#include <errno.h>
-#include <jansson.h>
+/* Keeps the credentials of a bucket current. One thread renews them, and the others use the former
+ * ones meanwhile. After a failure, those stay until they expire. */
+#include <sys/param.h>
 
 #include "broker/server/base/timer.h"
 #include "broker/server/bucket/s3_private.h"
-#include "broker/tls/curl.h"
-#include "proto/base/assert.h"
-
-#define ROLES_PATH "/latest/meta-data/iam/security-credentials/"
 
 enum {
-    FILE_RELOAD_US = 1000000,
-    METADATA_RELOAD_US = 60000000, /* the service has new keys five minutes before they expire */
-    METADATA_TIMEOUT_S = 2,
-    METADATA_BYTES_MAX = 64 << 10,
-    HTTP_OK = 200,
+    FILE_RELOAD_MS = 1000,
+    SERVICE_RELOAD_MS = 60000, /* an instance has new keys five minutes before they expire */
+    RENEW_AHEAD_MS = 900000,
+    PAUSE_MS_MIN = 250,
+    PAUSE_MS_MAX = 10000, /* after a failure */
 };
 
-static char *copy(const char *text)
+struct srv_credentials {
+    const struct srv_bucket_setting *setting;
+    pthread_mutex_t lock;
+    pthread_cond_t renewed;
+    struct srv_aws_keys keys;
+    int64_t renew_ms, expires_ms; /* monotonic */
+    bool renewing, rejected;
+    uint64_t renewals;
+    struct kb_bucket_outcome failure; /* of the last renewal that failed */
+};
+
+static int64_t now_ms(void)
 {
-    return text != NULL ? kb_strdup(text) : NULL;
+    return (int64_t)(srv_now_us() / 1000);
 }
 
-static bool fits_header(const char *text)
+static bool asks_service(const struct srv_credentials *c)
 {
-    for (; text != NULL && *text != '\0'; text++) {
-        if ((unsigned char)*text <= ' ' || (unsigned char)*text > '~')
-            return false;
+    return c->setting->identity.url != NULL || c->setting->identity.roles_count > 0;
+}
+
+static void accept_grant(struct srv_credentials *c, struct srv_grant g)
+{
+    int64_t life_ms = g.expires_wall_ms - (int64_t)time(NULL) * 1000;
+    int64_t pause_ms = asks_service(c) ? SERVICE_RELOAD_MS : FILE_RELOAD_MS;
+    srv_aws_keys_release(&c->keys);
+    c->keys = g.keys;
+    c->rejected = false;
+    c->expires_ms = INT64_MAX;
+    /* If new keys seem to have expired, a clock is wrong, and the server decides. */
+    if (life_ms > 0) {
+        c->expires_ms = now_ms() + life_ms;
+        pause_ms = MAX(life_ms / 2, life_ms - RENEW_AHEAD_MS);
     }
-    return true;
+    c->renew_ms = now_ms() + MAX(pause_ms, PAUSE_MS_MIN);
 }
 
-/* ---- files ---- */
-
-/* *ret_error becomes the reason why an existing file cannot be read. */
-static struct srv_aws_keys from_files(const struct srv_bucket_setting *s, int *ret_error)
+/* Releases the lock meanwhile. */
+static void renew(struct srv_credentials *c, struct srv_transfer *t)
 {
-    const struct srv_host machine = {.root = ""};
-    struct srv_aws_keys k = {0};
-    for (enum srv_aws_file f = 0; f < SRV_AWS_FILES && k.id == NULL; f++) {
-        int error = 0;
-        char *text = srv_aws_file_read(&machine, s->files[f], &error);
-        k = (struct srv_aws_keys){
-            srv_aws_profile_value(text, f, s->profile, "aws_access_key_id"),
-            srv_aws_profile_value(text, f, s->profile, "aws_secret_access_key"),
-            srv_aws_profile_value(text, f, s->profile, "aws_session_token")};
-        if (k.id == NULL || k.secret == NULL)
-            srv_aws_keys_release(&k);
-        if (error != 0 && error != ENOENT)
-            *ret_error = error;
-        (void)kb_free(text);
-    }
-    return k;
-}
-
-/* ---- the instance metadata service, version 2 ---- */
-
-static size_t on_body(char *data, size_t one, size_t size, void *arg)
-{
-    struct kb_buf *body = arg;
-    if (size > METADATA_BYTES_MAX - body->size)
-        return 0;
-    kb_buf_append(body, data, size);
-    return size;
-}
-
-/* The body as a new string, or NULL. It goes through no proxy and follows no redirect. */
-static char *ask(const char *service, const char *method, const char *path, const char *header)
-{
-    const char *missing = NULL;
-    const struct tls_curl *curl = tls_curl(&missing);
-    struct kb_buf body = {0};
-    long status = 0;
-    char *url = kb_asprintf("%s%s", service, path);
-    CURL *easy = curl->easy_init();
-    struct curl_slist *headers = curl->slist_append(NULL, header);
-    KB_ASSERT(easy != NULL);
-    (void)curl->easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
-    (void)curl->easy_setopt(easy, CURLOPT_URL, url);
-    (void)curl->easy_setopt(easy, CURLOPT_PROXY, "");
-    (void)curl->easy_setopt(easy, CURLOPT_CUSTOMREQUEST, method);
-    (void)curl->easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
-    (void)curl->easy_setopt(easy, CURLOPT_TIMEOUT, (long)METADATA_TIMEOUT_S);
-    (void)curl->easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
-    (void)curl->easy_setopt(easy, CURLOPT_WRITEDATA, &body);
-    if (curl->easy_perform(easy) == CURLE_OK)
-        (void)curl->easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
-    curl->easy_cleanup(easy);
-    curl->slist_free_all(headers);
-    (void)kb_free(url);
-    kb_buf_append(&body, "", 1);
-    return status == HTTP_OK ? (char *)body.data : kb_free(body.data);
-}
-
-/* NULL unless the first line can go into a request. Takes the text. */
-static char *first_line(char *text)
-{
-    if (text != NULL)
-        text[strcspn(text, "\r\n")] = '\0';
-    return text != NULL && text[0] != '\0' && fits_header(text) ? text : kb_free(text);
-}
-
-static struct srv_aws_keys from_service(const char *service)
-{
-    char *token = first_line(
-        ask(service, "PUT", "/latest/api/token", "X-aws-ec2-metadata-token-ttl-seconds: 60"));
-    char *header = token != NULL ? kb_asprintf("X-aws-ec2-metadata-token: %s", token) : NULL;
-    char *role = header != NULL ? first_line(ask(service, "GET", ROLES_PATH, header)) : NULL;
-    char *path = role != NULL ? kb_asprintf(ROLES_PATH "%s", role) : NULL;
-    char *text = path != NULL ? ask(service, "GET", path, header) : NULL;
-    json_t *json = text != NULL ? json_loads(text, 0, NULL) : NULL;
-    struct srv_aws_keys k = {copy(json_string_value(json_object_get(json, "AccessKeyId"))),
-                             copy(json_string_value(json_object_get(json, "SecretAccessKey"))),
-                             copy(json_string_value(json_object_get(json, "Token")))};
-    if (k.id == NULL || k.secret == NULL)
-        srv_aws_keys_release(&k);
-    json_decref(json);
-    char *texts[] = {token, header, role, path, text};
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
-        (void)kb_free(texts[i]);
-    return k;
-}
-
-/* ---- the chain ---- */
-
-static bool fail_without_keys(const struct srv_bucket_setting *s, int file_error,
-                              struct srv_transfer *t)
-{
-    char text[128];
-    if (s->metadata_url != NULL)
-        return srv_transfer_fail(t, KB_BUCKET_DENIED,
-                                 "the instance metadata service at %s supplied no credentials. "
-                                 "Check the URL, and give the instance a role",
-                                 s->metadata_url);
-    if (file_error != 0)
-        return srv_transfer_fail(t, KB_BUCKET_DENIED,
-                                 "there are no S3 credentials, because an AWS credentials or "
-                                 "config file cannot be read: %s",
-                                 strerror_r(file_error, text, sizeof(text)));
-    return srv_transfer_fail(t, KB_BUCKET_DENIED,
-                             "there are no S3 credentials. Set AWS_ACCESS_KEY_ID and "
-                             "AWS_SECRET_ACCESS_KEY, or put keys in the profile %s of the AWS "
-                             "credentials file",
-                             s->profile);
-}
-
-bool srv_credentials_refresh(struct srv_credentials *c, const struct srv_bucket_setting *s,
-                             struct srv_transfer *t)
-{
-    int file_error = 0;
-    if (c->keys.id == NULL || srv_now_us() >= c->reload_us) {
-        struct srv_credentials next = {
-            {copy(s->keys.id), copy(s->keys.secret), copy(s->keys.session_token)},
-            s->keys_source,
-            UINT64_MAX};
-        if (next.keys.id == NULL) {
-            srv_aws_keys_release(&next.keys);
-            next = (struct srv_credentials){from_files(s, &file_error), "the AWS profile",
-                                            srv_now_us() + FILE_RELOAD_US};
-        }
-        if (next.keys.id == NULL && s->metadata_url != NULL)
-            next = (struct srv_credentials){from_service(s->metadata_url), "the instance's role",
-                                            srv_now_us() + METADATA_RELOAD_US};
-        c->reload_us = next.reload_us;
-        if (next.keys.id != NULL) {
+    struct srv_grant g;
+    c->renewing = true;
+    (void)pthread_mutex_unlock(&c->lock);
+    bool fetched = srv_credentials_fetch(c->setting, t, &g);
+    (void)pthread_mutex_lock(&c->lock);
+    if (fetched) {
+        accept_grant(c, g);
+    } else {
+        int64_t pause_ms = asks_service(c) ? PAUSE_MS_MAX : FILE_RELOAD_MS;
+        int64_t now = now_ms();
+        c->failure.status = t->result.status;
+        memcpy(c->failure.why, t->why, sizeof(t->why));
+        c->renew_ms = now + MIN((c->expires_ms - now) / 4, pause_ms);
+        if (c->rejected || now >= c->expires_ms)
             srv_aws_keys_release(&c->keys);
-            *c = next;
-        }
+        srv_transfer_reset(t);
     }
-    if (c->keys.id == NULL)
-        return fail_without_keys(s, file_error, t);
-    return (fits_header(c->keys.id) && fits_header(c->keys.session_token)) ||
-           srv_transfer_fail(t, KB_BUCKET_DENIED,
-                             "the access key or the session token has spaces or control "
-                             "characters. Check %s",
-                             c->source);
+    c->renewing = false;
+    c->renewals++;
+    (void)pthread_cond_broadcast(&c->renewed);
+}
+
+bool srv_credentials_get(struct srv_credentials *c, struct srv_transfer *t,
+                         struct srv_aws_keys *ret)
+{
+    (void)pthread_mutex_lock(&c->lock);
+    bool usable = c->keys.id != NULL && !c->rejected && now_ms() < c->expires_ms;
+    uint64_t renewals = c->renewals;
+    if (!c->renewing && (!usable || now_ms() >= c->renew_ms))
+        renew(c, t);
+    while (!usable && c->renewals == renewals)
+        (void)pthread_cond_wait(&c->renewed, &c->lock);
+    *ret = srv_aws_keys_copy(&c->keys);
+    if (ret->id == NULL)
+        (void)srv_transfer_fail(t, c->failure.status, "%s", c->failure.why);
+    (void)pthread_mutex_unlock(&c->lock);
+    return ret->id != NULL;
+}
+
+void srv_credentials_reject(struct srv_credentials *c, const struct srv_aws_keys *keys)
+{
+    (void)pthread_mutex_lock(&c->lock);
+    c->rejected |= c->keys.id != NULL && strcmp(c->keys.id, keys->id) == 0;
+    (void)pthread_mutex_unlock(&c->lock);
+}
+
+struct srv_credentials *srv_credentials_new(const struct srv_bucket_setting *s)
+{
+    struct srv_credentials *c = kb_new(struct srv_credentials);
+    c->setting = s;
+    (void)pthread_mutex_init(&c->lock, NULL);
+    (void)pthread_cond_init(&c->renewed, NULL);
+    return c;
+}
+
+struct srv_credentials *srv_credentials_free(struct srv_credentials *c)
+{
+    srv_aws_keys_release(&c->keys);
+    (void)pthread_cond_destroy(&c->renewed);
+    (void)pthread_mutex_destroy(&c->lock);
+    return kb_free(c);
 }

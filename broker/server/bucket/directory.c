@@ -188,7 +188,7 @@ static void delete_object(int root, struct srv_transfer *t)
 
 /* ---- the back end ---- */
 
-static void *session_open(const struct srv_bucket_setting *setting)
+static void *session_open(const struct srv_bucket_setting *setting, struct srv_credentials *unused)
 {
     struct session *s = kb_new(struct session);
     s->setting = setting;

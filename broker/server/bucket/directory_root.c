@@ -32,7 +32,8 @@ static bool is_recorded(const struct srv_bucket_setting *s)
 {
     const struct srv_host machine = {.root = ""};
     struct kb_buf text = {0};
-    bool same = srv_host_read(&machine, s->record_path, PATH_MAX, &text) == 0 &&
+    bool same = s->record_path != NULL &&
+                srv_host_read(&machine, s->record_path, PATH_MAX, &text) == 0 &&
                 strcmp((const char *)text.data, s->directory) == 0;
     kb_buf_release(&text);
     return same;
@@ -103,7 +104,7 @@ static bool check_mounted(const struct srv_bucket_setting *s, int root, struct s
         if (!mark(root, t))
             return false;
     }
-    if (!recorded && !s->check_only)
+    if (!recorded && !s->check_only && s->record_path != NULL)
         record(s);
     return true;
 }

@@ -40,13 +40,14 @@ struct session {
     const char *unavailable; /* why a library is missing */
     CURL *easy;
     char *host;
-    struct srv_credentials credentials;
+    struct srv_credentials *credentials;
 };
 
 /* One request and its response. */
 struct exchange {
     struct session *session;
     struct srv_transfer *transfer;
+    struct srv_aws_keys keys;
     const char *md5; /* of a put */
     uint64_t sent;
     curl_off_t moved;
@@ -251,6 +252,9 @@ static CURLcode perform(struct exchange *x)
     uint64_t last = call->size <= INT64_MAX - first ? first + call->size - 1 : INT64_MAX;
     char *range = kb_asprintf("bytes=%llu-%llu", (unsigned long long)first,
                               (unsigned long long)last);
+    bool put = call->op == KB_BUCKET_PUT;
+    /* The other objects are small and short-lived, which the cheaper classes charge for. */
+    bool has_records = put && strstr(call->key, ".object") != NULL;
     /* The signature covers Content-MD5, so a second pass over the body for SHA-256 is saved. */
     const struct srv_s3_request rq = {
         .method = methods[call->op],
@@ -261,11 +265,15 @@ static CURLcode perform(struct exchange *x)
         .range = call->op == KB_BUCKET_GET ? range : NULL,
         .payload_hash = x->md5 != NULL ? "UNSIGNED-PAYLOAD" : EMPTY_SHA256,
         .region = s->setting->region,
+        .service = "s3",
+        .sse = put ? s->setting->sse : NULL,
+        .kms_key_id = put ? s->setting->kms_key_id : NULL,
+        .storage_class = has_records ? s->setting->storage_class : NULL,
         .now = time(NULL),
     };
     char *lines[SRV_S3_HEADERS_MAX];
     struct curl_slist *headers = NULL;
-    for (size_t i = 0, count = srv_s3_sign(&rq, &s->credentials.keys, lines); i < count; i++) {
+    for (size_t i = 0, count = srv_s3_sign(&rq, &x->keys, lines); i < count; i++) {
         headers = s->curl->slist_append(headers, lines[i]);
         KB_ASSERT(headers != NULL);
         (void)kb_free(lines[i]);
@@ -293,26 +301,29 @@ static bool has_code(const struct exchange *x, const char *codes)
 static enum verdict explain_denial(struct exchange *x, const char *response)
 {
     struct srv_transfer *t = x->transfer;
-    struct srv_credentials *c = &x->session->credentials;
-    bool reloads = c->reload_us != UINT64_MAX;
+    const struct srv_aws_identity *who = &x->session->setting->identity;
+    bool expired = has_code(x, "ExpiredToken|TokenRefreshRequired");
     if (has_code(x, "RequestTimeTooSkewed")) {
         (void)srv_transfer_fail(t, KB_BUCKET_DENIED,
                                 "this machine's clock differs too much from the server's (%s). "
                                 "Correct it",
                                 response);
-    } else if (has_code(x, "AccessDenied|AllAccessDisabled")) {
-        (void)srv_transfer_fail(t, KB_BUCKET_DENIED,
-                                "the credentials may not %s objects (%s). Check %s, and the "
-                                "bucket's policy",
-                                kb_bucket_op_name(t->call.op), response, c->source);
-    } else {
+    } else if (expired || x->status == HTTP_UNAUTHORIZED ||
+               has_code(x, "InvalidAccessKeyId|SignatureDoesNotMatch|InvalidToken|InvalidTokenId|"
+                           "InvalidSecurity")) {
         (void)srv_transfer_fail(t, KB_BUCKET_DENIED,
                                 "the server rejects the credentials (%s). Check %s", response,
-                                c->source);
+                                who->name);
+        srv_credentials_reject(x->session->credentials, &x->keys);
+    } else {
+        (void)srv_transfer_fail(
+            t, KB_BUCKET_DENIED,
+            "the credentials may not %s objects (%s). Check %s, and the "
+            "bucket's policy%s",
+            kb_bucket_op_name(t->call.op), response, who->name,
+            t->call.op == KB_BUCKET_PUT ? ". If it demands encryption, see kvorum.bucket.sse" : "");
     }
-    if (reloads)
-        c->reload_us = 0;
-    return reloads && has_code(x, "ExpiredToken|TokenRefreshRequired") ? RETRY : FINAL;
+    return expired && (who->source != SRV_AWS_FIXED || who->roles_count > 0) ? RETRY : FINAL;
 }
 
 /* Only S3's own code says that an object is absent; any web server can send 404. */
@@ -342,6 +353,24 @@ static enum verdict explain_status(struct exchange *x)
                                 "and set rsm.config.storage.s3.region to %s",
                                 s->endpoint.host, s->region, response,
                                 e.region[0] != '\0' ? e.region : "the bucket's region");
+    else if (has_code(x, "InvalidObjectState"))
+        (void)srv_transfer_fail(t, KB_BUCKET_FAILED,
+                                "the object %s is archived (%s). Restore it, and remove the "
+                                "lifecycle rule that archives objects",
+                                t->path, response);
+    else if (has_code(x, "RetentionPolicyNotMet|ObjectLocked|ObjectUnderActiveHold"))
+        (void)srv_transfer_fail(t, KB_BUCKET_FAILED,
+                                "the bucket's retention policy or a hold protects %s (%s). Use "
+                                "such a bucket only for copies of backups",
+                                t->path, response);
+    else if (has_code(x, "InvalidStorageClass") || srv_starts_with(e.code, "KMS.") ||
+             (s->sse != NULL && t->call.op == KB_BUCKET_PUT &&
+              has_code(x, "NotImplemented|InvalidArgument")))
+        (void)srv_transfer_fail(
+            t, KB_BUCKET_FAILED,
+            "the server refuses the encryption or the storage class (%s). Check kvorum.bucket.sse, "
+            "its key and rsm.config.storage.s3.storage.class",
+            response);
     else if (x->status == HTTP_UNAUTHORIZED || x->status == HTTP_FORBIDDEN ||
              has_code(x, "ExpiredToken|InvalidToken|TokenRefreshRequired"))
         return explain_denial(x, response);
@@ -443,13 +472,18 @@ static void session_run(void *session, struct srv_transfer *t)
     }
     if (put && !digest(t, md5))
         return;
-    for (unsigned attempt = 1; srv_credentials_refresh(&s->credentials, s->setting, t); attempt++) {
+    for (unsigned attempt = 1;; attempt++) {
         struct exchange x = {.session = s,
                              .transfer = t,
                              .md5 = put ? md5 : NULL,
                              .range_first = -1,
                              .object_size = -1};
-        enum verdict verdict = conclude(&x, perform(&x));
+        enum verdict verdict = FINAL;
+        if (srv_credentials_get(s->credentials, t, &x.keys))
+            verdict = conclude(&x, perform(&x));
+        else if (t->result.status == KB_BUCKET_UNREACHABLE)
+            verdict = RETRY;
+        srv_aws_keys_release(&x.keys);
         kb_buf_release(&x.body);
         s->curl->easy_reset(s->easy); /* forgets the pointers to x, and keeps the connection */
         if (verdict == FINAL || attempt == ATTEMPTS ||
@@ -459,13 +493,12 @@ static void session_run(void *session, struct srv_transfer *t)
     }
 }
 
-static void *session_open(const struct srv_bucket_setting *setting)
+static void *session_open(const struct srv_bucket_setting *setting,
+                          struct srv_credentials *credentials)
 {
     struct session *s = kb_new(struct session);
-    const struct srv_url *e = &setting->endpoint;
-    char *address = kb_address_format(e->host, e->port);
-    if (e->port == (e->tls ? 443 : 80))
-        *strrchr(address, ':') = '\0';
+    char *address = srv_s3_host(&setting->endpoint);
+    s->credentials = credentials;
     s->setting = setting;
     s->host = setting->path_style ? kb_strdup(address)
                                   : kb_asprintf("%s.%s", setting->s3_name, address);
@@ -484,7 +517,6 @@ static void session_close(void *session)
     struct session *s = session;
     if (s->curl != NULL)
         s->curl->easy_cleanup(s->easy);
-    srv_aws_keys_release(&s->credentials.keys);
     (void)kb_free(s->host);
     (void)kb_free(s);
 }

@@ -5,11 +5,17 @@
 
 #include "broker/server/bucket/transfer_private.h"
 
-/* The parts of the S3 back end that need no libcurl. */
+/* The parts of the S3 back end. */
+
+/* Credentials as a source has supplied them. It owns the keys. */
+struct srv_grant {
+    struct srv_aws_keys keys;
+    int64_t expires_wall_ms; /* 0 or less: unknown */
+};
 
 /* ---- s3_sign.c: AWS Signature Version 4 ---- */
 
-enum { SRV_S3_HEADERS_MAX = 8 };
+enum { SRV_S3_HEADERS_MAX = 12, SRV_S3_HASH_BYTES = 65 };
 
 struct srv_s3_request {
     const char *method;
@@ -20,8 +26,13 @@ struct srv_s3_request {
     const char *range;       /* may be NULL */
     const char *payload_hash;
     const char *region;
+    const char *service;
+    const char *sse, *kms_key_id, *storage_class; /* each may be NULL */
     time_t now;
 };
+/* The Host header for a server, as a new string. */
+char *srv_s3_host(const struct srv_url *server);
+void srv_s3_hash(struct kb_view bytes, char ret[SRV_S3_HASH_BYTES]);
 /* Fills ret with the request's headers, each a new string "name:value" and Authorization last.
  * Returns their number. */
 size_t srv_s3_sign(const struct srv_s3_request *rq, const struct srv_aws_keys *keys,
@@ -39,17 +50,29 @@ struct srv_s3_error {
 struct srv_s3_error srv_s3_parse_error(struct kb_view body);
 /* Adds the entries and the token of a ListObjectsV2 response. False with the result set. */
 bool srv_s3_parse_list(struct kb_view body, struct srv_transfer *t);
+/* Of an STS response. What it lacks stays NULL. */
+struct srv_grant srv_s3_parse_grant(struct kb_view body);
+/* Such as 2026-01-31T12:00:00.250Z. -1 if it is not. */
+int64_t srv_s3_parse_time_ms(const char *text);
 
-/* ---- credentials.c ---- */
+/* ---- credential_sources.c ---- */
 
-/* One thread's copy. Zero-initialise it, and release its keys. */
-struct srv_credentials {
-    struct srv_aws_keys keys;
-    const char *source; /* static; names them in messages */
-    uint64_t reload_us; /* 0 = at the next use */
-};
-/* Makes c->keys current. If a source fails, the former keys stay. False with the result set. */
-bool srv_credentials_refresh(struct srv_credentials *c, const struct srv_bucket_setting *s,
-                             struct srv_transfer *t);
+struct srv_aws_keys srv_aws_keys_copy(const struct srv_aws_keys *k);
+void srv_aws_keys_release(struct srv_aws_keys *k);
+/* Reads the identity's source, and assumes its roles. False with the result set; the status
+ * KB_BUCKET_UNREACHABLE is worth a retry. */
+bool srv_credentials_fetch(const struct srv_bucket_setting *s, struct srv_transfer *t,
+                           struct srv_grant *ret);
+
+/* ---- credentials.c: shared by the threads of a bucket ---- */
+
+/* Borrows the setting. */
+struct srv_credentials *srv_credentials_new(const struct srv_bucket_setting *s);
+struct srv_credentials *srv_credentials_free(struct srv_credentials *c);
+/* A copy of the current keys, which the caller releases. Fails as srv_credentials_fetch does. */
+bool srv_credentials_get(struct srv_credentials *c, struct srv_transfer *t,
+                         struct srv_aws_keys *ret);
+/* The server has rejected these keys, so they are fetched again unless that has happened. */
+void srv_credentials_reject(struct srv_credentials *c, const struct srv_aws_keys *keys);
 
 #endif

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "broker/server/bucket/s3_private.h"
+#include "proto/base/address.h"
 #include "proto/base/assert.h"
 
 enum { HEX_BYTES = 2 * SHA256_DIGEST_LENGTH + 1 };
@@ -13,6 +14,20 @@ static void to_hex(const uint8_t digest[SHA256_DIGEST_LENGTH], char ret[HEX_BYTE
 {
     for (size_t i = 0; i < SHA256_DIGEST_LENGTH; i++)
         (void)snprintf(ret + 2 * i, 3, "%02x", digest[i]);
+}
+
+void srv_s3_hash(struct kb_view bytes, char ret[SRV_S3_HASH_BYTES])
+{
+    uint8_t digest[SHA256_DIGEST_LENGTH];
+    to_hex(SHA256(bytes.data, bytes.size, digest), ret);
+}
+
+char *srv_s3_host(const struct srv_url *server)
+{
+    char *address = kb_address_format(server->host, server->port);
+    if (server->port == (server->tls ? 443 : 80))
+        *strrchr(address, ':') = '\0';
+    return address;
 }
 
 /* Each part is signed with the result of the one before. */
@@ -37,7 +52,6 @@ size_t srv_s3_sign(const struct srv_s3_request *rq, const struct srv_aws_keys *k
 {
     struct tm utc;
     char moment[32], day[16], hash[HEX_BYTES], result[HEX_BYTES];
-    uint8_t digest[SHA256_DIGEST_LENGTH];
     (void)strftime(moment, sizeof(moment), "%Y%m%dT%H%M%SZ", gmtime_r(&rq->now, &utc));
     (void)strftime(day, sizeof(day), "%Y%m%d", &utc);
     const char *const sorted[][2] = {
@@ -47,6 +61,9 @@ size_t srv_s3_sign(const struct srv_s3_request *rq, const struct srv_aws_keys *k
         {"x-amz-content-sha256", rq->payload_hash},
         {"x-amz-date", moment},
         {"x-amz-security-token", keys->session_token},
+        {"x-amz-server-side-encryption", rq->sse},
+        {"x-amz-server-side-encryption-aws-kms-key-id", rq->kms_key_id},
+        {"x-amz-storage-class", rq->storage_class},
     };
     struct kb_buf request = {0};
     struct kb_buf names = {0};
@@ -60,11 +77,11 @@ size_t srv_s3_sign(const struct srv_s3_request *rq, const struct srv_aws_keys *k
         kb_buf_printf(&request, "%s\n", ret[count++]);
     }
     kb_buf_printf(&request, "\n%s\n%s", (const char *)names.data, rq->payload_hash);
-    to_hex(SHA256(request.data, request.size, digest), hash);
+    srv_s3_hash(kb_view_of(request.data, request.size), hash);
 
-    char *scope = kb_asprintf("%s/%s/s3/aws4_request", day, rq->region);
+    char *scope = kb_asprintf("%s/%s/%s/aws4_request", day, rq->region, rq->service);
     char *text = kb_asprintf("AWS4-HMAC-SHA256\n%s\n%s\n%s", moment, scope, hash);
-    const char *const parts[] = {day, rq->region, "s3", "aws4_request", text};
+    const char *const parts[] = {day, rq->region, rq->service, "aws4_request", text};
     signature(keys->secret, parts, sizeof(parts) / sizeof(parts[0]), result);
     ret[count++] = kb_asprintf(
         "Authorization: AWS4-HMAC-SHA256 Credential=%s/%s,SignedHeaders=%s,Signature=%s", keys->id,

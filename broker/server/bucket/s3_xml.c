@@ -1,4 +1,4 @@
-/* Reads S3's listings and error responses. */
+/* Reads S3's listings and error responses, and the credentials from STS. */
 #include <dlfcn.h>
 #include <expat.h>
 #include <stdio.h>
@@ -132,7 +132,7 @@ static void on_error_element(void *arg, const char *path, const char *text)
     struct srv_s3_error *e = arg;
     if (!kb_bucket_key_valid(text))
         return;
-    if (strcmp(path, "/Error/Code") == 0)
+    if (strcmp(path, "/Error/Code") == 0 || strcmp(path, "/ErrorResponse/Error/Code") == 0)
         (void)snprintf(e->code, sizeof(e->code), "%s", text);
     else if (strcmp(path, "/Error/Region") == 0)
         (void)snprintf(e->region, sizeof(e->region), "%s", text);
@@ -157,8 +157,7 @@ struct listing {
     bool invalid;
 };
 
-/* Such as 2026-01-31T12:00:00.250Z. -1 if it is not. */
-static int64_t parse_time_ms(const char *text)
+int64_t srv_s3_parse_time_ms(const char *text)
 {
     struct tm utc = {0};
     const char *rest = strptime(text, "%Y-%m-%dT%H:%M:%S", &utc);
@@ -189,7 +188,7 @@ static void on_list_element(void *arg, const char *path, const char *text)
     } else if (strcmp(path, "Contents/Size") == 0) {
         l->invalid |= !srv_parse_int(text, &l->size);
     } else if (strcmp(path, "Contents/LastModified") == 0) {
-        l->modified_wall_ms = parse_time_ms(text);
+        l->modified_wall_ms = srv_s3_parse_time_ms(text);
     } else if (strcmp(path, "Contents") == 0) {
         /* Without its time, a new object could be taken for old garbage. */
         l->invalid |= l->key == NULL || l->size < 0 || l->modified_wall_ms < 0;
@@ -222,4 +221,29 @@ bool srv_s3_parse_list(struct kb_view body, struct srv_transfer *t)
     return valid || srv_transfer_fail(t, KB_BUCKET_FAILED,
                                       "the server's response is not an S3 listing. Check "
                                       "rsm.config.storage.s3.endpoint.url");
+}
+
+/* ---- STS ---- */
+
+static void on_grant_element(void *arg, const char *path, const char *text)
+{
+    struct srv_grant *g = arg;
+    const char *name = strstr(path, "Result/Credentials/");
+    name = name != NULL ? name + strlen("Result/Credentials/") : "";
+    if (strcmp(name, "AccessKeyId") == 0)
+        replace(&g->keys.id, text);
+    else if (strcmp(name, "SecretAccessKey") == 0)
+        replace(&g->keys.secret, text);
+    else if (strcmp(name, "SessionToken") == 0)
+        replace(&g->keys.session_token, text);
+    else if (strcmp(name, "Expiration") == 0)
+        g->expires_wall_ms = srv_s3_parse_time_ms(text);
+}
+
+struct srv_grant srv_s3_parse_grant(struct kb_view body)
+{
+    struct srv_grant g = {0};
+    if (!parse(body, on_grant_element, &g))
+        srv_aws_keys_release(&g.keys);
+    return g;
 }

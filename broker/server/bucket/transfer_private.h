@@ -62,9 +62,10 @@ void srv_transfer_add_entry(struct srv_transfer *t, const char *path, uint64_t s
                             int64_t modified_wall_ms);
 void srv_transfer_set_next(struct srv_transfer *t, const char *token);
 
-/* Each thread opens a session of its own, which borrows the setting. */
+/* Each thread opens a session of its own, which borrows the arguments. */
+struct srv_credentials;
 struct srv_backend {
-    void *(*open)(const struct srv_bucket_setting *setting);
+    void *(*open)(const struct srv_bucket_setting *setting, struct srv_credentials *credentials);
     void (*run)(void *session, struct srv_transfer *t);
     void (*close)(void *session);
 };

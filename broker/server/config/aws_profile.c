@@ -18,18 +18,21 @@ char *srv_aws_file_read(const struct srv_host *host, const char *path, int *ret_
     return kb_strdup("");
 }
 
-/* header is what follows the '['. The config file writes "profile NAME", except for the default. */
-static bool is_section_of(const char *header, enum srv_aws_file file, const char *profile)
+/* header is what follows the '['. It has the kind before the name, unless kind is NULL or this is
+ * the default profile. */
+static bool is_section_of(const char *header, const char *kind, const char *wanted)
 {
     char *name = srv_trimmed(header, strcspn(header, "]"));
-    const char *rest = name;
-    bool named = file == SRV_AWS_CREDENTIALS || strcmp(name, "default") == 0;
-    if (!named && (srv_starts_with(name, "profile ") || srv_starts_with(name, "profile\t"))) {
-        rest += strlen("profile");
+    char *rest = name;
+    bool named = kind == NULL || (strcmp(kind, "profile") == 0 && strcmp(name, "default") == 0);
+    if (!named && srv_starts_with(name, kind) && strcspn(name, BLANKS) == strlen(kind)) {
+        rest += strlen(kind);
         rest += strspn(rest, BLANKS);
+        rest += strspn(rest, "\"'");
+        rest[strcspn(rest, "\"'")] = '\0';
         named = true;
     }
-    bool same = named && strcmp(rest, profile) == 0;
+    bool same = named && strcmp(rest, wanted) == 0;
     (void)kb_free(name);
     return same;
 }
@@ -45,31 +48,56 @@ static char *value_of(const char *text)
     return value[0] != '\0' ? value : kb_free(value);
 }
 
-char *srv_aws_profile_value(const char *text, enum srv_aws_file file, const char *profile,
-                            const char *key)
+/* Compares the key up to its first dot. */
+static bool sets(const char *line, const char *key)
+{
+    size_t size = strcspn(key, ".");
+    return strcspn(line, BLANKS "=:") == size && strncasecmp(line, key, size) == 0;
+}
+
+static char *find(const char *text, const char *kind, const char *name, const char *key)
 {
     char *copy = kb_strdup(srv_starts_with(text, "\xef\xbb\xbf") ? text + 3 : text);
+    const char *dot = key != NULL ? strchr(key, '.') : NULL;
     char *found = NULL;
-    bool in_profile = false;
+    bool in_section = false;
+    bool in_key = false;
     size_t key_indent = SIZE_MAX; /* lines that are indented further belong to that key */
     for (char *rest = copy; rest != NULL;) {
         const char *line = strsep(&rest, "\r\n");
         size_t indent = strspn(line, BLANKS);
-        const char *equals = strchr(line, '=');
+        const char *equals = strpbrk(line, "=:");
         line += indent;
         if (line[0] == '[') {
-            in_profile = is_section_of(line + 1, file, profile);
+            in_section = is_section_of(line + 1, kind, name);
             key_indent = SIZE_MAX;
-        } else if (in_profile && equals != NULL && indent <= key_indent && line[0] != '#' &&
-                   line[0] != ';') {
+            if (in_section && key == NULL && found == NULL)
+                found = kb_strdup(name);
+            continue;
+        }
+        if (!in_section || key == NULL || equals == NULL || line[0] == '#' || line[0] == ';')
+            continue;
+        bool nested = indent > key_indent;
+        if (!nested) {
             key_indent = indent;
-            if (strcspn(line, BLANKS "=") != strlen(key) ||
-                strncasecmp(line, key, strlen(key)) != 0)
-                continue;
+            in_key = sets(line, key);
+        }
+        if (in_key && (dot != NULL ? nested && sets(line, dot + 1) : !nested)) {
             (void)kb_free(found);
             found = value_of(equals + 1);
         }
     }
     (void)kb_free(copy);
     return found;
+}
+
+char *srv_aws_profile_value(const char *text, enum srv_aws_file file, const char *profile,
+                            const char *key)
+{
+    return find(text, file == SRV_AWS_CONFIG ? "profile" : NULL, profile, key);
+}
+
+char *srv_aws_services_value(const char *text, const char *name, const char *key)
+{
+    return find(text, "services", name, key);
 }

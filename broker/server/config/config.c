@@ -383,12 +383,8 @@ static void warn_of_unused_keys(struct srv_config *c)
                             "%s: %.200s is ignored, because this node has no listener of that name",
                             c->others[i].value.where, name);
         bool named = no_listener && without_listener <= UNKNOWN_KEYS_NAMED;
-        if (srv_refused_key_find(name) == NULL)
-            name = srv_ignored_key_find(name)->name;
-        if (!c->others[i].used && !named &&
-            (list.size == 0 || strchr(name, '*') == NULL ||
-             strstr((const char *)list.data, name) == NULL))
-            kb_buf_printf(&list, "%s%s", list.size > 0 ? ", " : "", name);
+        if (!c->others[i].used && !named)
+            kb_buf_printf(&list, "%s%.200s", list.size > 0 ? ", " : "", name);
         if (list.size > LIST_BYTES_MAX || (list.size > 0 && i + 1 == c->others_count)) {
             srv_config_warn(c, "these Kafka keys have no effect here: %s", (const char *)list.data);
             list.size = 0;

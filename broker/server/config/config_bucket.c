@@ -1,7 +1,8 @@
-/* The bucket's settings. Static functions that return a char * named why return NULL or a new
- * error message. Nothing here contacts the bucket, because a broker must start while it is down. */
-#include "broker/server/config/bucket_setting.h"
-#include "broker/server/config/config_steps.h"
+/* The bucket's settings. Nothing here contacts the bucket, because a broker must start while it is
+ * down. */
+#include <stdio.h>
+
+#include "broker/server/config/bucket_private.h"
 #include "proto/base/bucket.h"
 
 #define DIRECTORY "kvorum.bucket.dir"
@@ -9,206 +10,127 @@
 #define BACKEND "rsm.config.storage.backend.class"
 #define PREFIX "rsm.config.key.prefix"
 #define S3_NAME "rsm.config.storage.s3.bucket.name"
-#define REGION "rsm.config.storage.s3.region"
-#define ENDPOINT "rsm.config.storage.s3.endpoint.url"
-#define PATH_STYLE "rsm.config.storage.s3.path.style.access.enabled"
-#define KEY_ID "rsm.config.storage.aws.access.key.id"
-#define SECRET "rsm.config.storage.aws.secret.access.key"
-#define METADATA "kvorum.bucket.metadata.url"
-#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
+#define STORAGE_CLASS "rsm.config.storage.s3.storage.class"
+#define SSE "kvorum.bucket.sse"
+#define KMS_KEY "kvorum.bucket.sse.kms.key.id"
 
-enum { PREFIX_BYTES_MAX = 256, NAME_BYTES_MAX = 255 };
-
-void srv_aws_keys_release(struct srv_aws_keys *k)
-{
-    k->id = kb_free(k->id);
-    k->secret = kb_free(k->secret);
-    k->session_token = kb_free(k->session_token);
-}
+enum { PREFIX_BYTES_MAX = 256 };
 
 struct srv_bucket_setting *srv_bucket_setting_free(struct srv_bucket_setting *s)
 {
-    if (s == NULL)
-        return NULL;
-    char *texts[] = {s->name,     s->prefix,   s->directory,   s->record_path,
-                     s->s3_name,  s->region,   s->ca_file,     s->profile,
-                     s->files[0], s->files[1], s->metadata_url};
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
-        (void)kb_free(texts[i]);
-    srv_aws_keys_release(&s->keys);
+    if (s != NULL)
+        kb_arena_release(&s->arena);
     return kb_free(s);
-}
-
-/* ---- sources: each returns a new string, or NULL if the value is missing or blank ---- */
-
-static char *unless_blank(const char *text)
-{
-    char *value = text != NULL ? srv_trimmed(text, strlen(text)) : NULL;
-    return value != NULL && value[0] != '\0' ? value : kb_free(value);
-}
-
-static char *setting(const struct srv_config *c, const char *key)
-{
-    return unless_blank(srv_config_text(c, key));
-}
-
-static char *variable(const struct srv_config *c, const char *name)
-{
-    return c->environment != NULL ? unless_blank(srv_config_variable(c->environment, name)) : NULL;
-}
-
-static char *either(char *first, char *second)
-{
-    if (first == NULL)
-        return second;
-    (void)kb_free(second);
-    return first;
-}
-
-static char *aws_file(const struct srv_config *c, const char *name, const char *in_home)
-{
-    char *home = variable(c, "HOME");
-    char *path = either(variable(c, name), kb_strdup(in_home));
-    if (srv_starts_with(path, "~/")) {
-        char *expanded = home != NULL ? kb_asprintf("%s%s", home, path + 1) : NULL;
-        (void)kb_free(path);
-        path = expanded;
-    }
-    (void)kb_free(home);
-    return path;
 }
 
 /* ---- S3 ---- */
 
-static bool is_name(const char *text)
+static void choose_upload_headers(struct srv_choice *x)
 {
-    return text[strspn(text, NAME_CHARACTERS)] == '\0' && text[0] != '.' &&
-           strlen(text) <= NAME_BYTES_MAX;
+    struct srv_bucket_setting *s = x->s;
+    const char *class = s->storage_class = srv_choice_setting(x, STORAGE_CLASS).text;
+    const char *key = s->kms_key_id = srv_choice_setting(x, KMS_KEY).text;
+    s->sse = srv_choice_setting(x, SSE).text;
+    if (class != NULL &&
+        (!srv_choice_is_name(class) || srv_is_choice("GLACIER|DEEP_ARCHIVE", class, strlen(class))))
+        SRV_REFUSE(x, STORAGE_CLASS " must be a class that can be read at once, such as "
+                                    "STANDARD_IA or GLACIER_IR");
+    if (key != NULL && (s->sse == NULL || !srv_starts_with(s->sse, "aws:kms")))
+        SRV_REFUSE(x, KMS_KEY " needs " SSE "=aws:kms");
+    if (key != NULL && key[strspn(key, SRV_NAME_CHARACTERS ":/")] != '\0')
+        SRV_REFUSE(x, KMS_KEY " must be a key's id, alias or ARN");
 }
 
-static bool parse_origin(const char *text, struct srv_url *ret)
+/* Ignoring these would send requests to another server, or with another identity. */
+static void refuse_unknown_keys(struct srv_choice *x)
 {
-    return strstr(text, "://") != NULL && srv_url_parse(text, strlen(text), ret) &&
-           ret->host[0] != '\0' && ret->host[strspn(ret->host, NAME_CHARACTERS ":")] == '\0';
-}
-
-static char *choose_endpoint(const struct srv_config *c, const char *aws_config,
-                             struct srv_bucket_setting *s)
-{
-    char *url = either(setting(c, ENDPOINT), variable(c, "AWS_ENDPOINT_URL_S3"));
-    url = either(url, variable(c, "AWS_ENDPOINT_URL"));
-    url = either(url,
-                 srv_aws_profile_value(aws_config, SRV_AWS_CONFIG, s->profile, "endpoint_url"));
-    url = either(url, kb_asprintf("https://s3.%s.amazonaws.com%s", s->region,
-                                  srv_starts_with(s->region, "cn-") ? ".cn" : ""));
-    bool valid = parse_origin(url, &s->endpoint);
-    (void)kb_free(url);
-    if (!valid) /* the text is not shown, since it may hold a password */
-        return kb_strdup(ENDPOINT " or AWS_ENDPOINT_URL must be https://HOST[:PORT] or "
-                                  "http://HOST[:PORT], without a user or a path");
-    /* Amazon's certificate does not cover a bucket name with dots. */
-    s->path_style = srv_config_has(c, PATH_STYLE)
-                        ? srv_config_bool(c, PATH_STYLE)
-                        : strstr(s->endpoint.host, ".amazonaws.com") == NULL ||
-                              strpbrk(s->s3_name, "._") != NULL;
-    return NULL;
-}
-
-static char *choose_credentials(const struct srv_config *c, struct srv_bucket_setting *s)
-{
-    s->keys = (struct srv_aws_keys){setting(c, KEY_ID), setting(c, SECRET), NULL};
-    s->keys_source = KEY_ID " and " SECRET;
-    if (s->keys.id == NULL && s->keys.secret == NULL) {
-        s->keys = (struct srv_aws_keys){variable(c, "AWS_ACCESS_KEY_ID"),
-                                        variable(c, "AWS_SECRET_ACCESS_KEY"),
-                                        variable(c, "AWS_SESSION_TOKEN")};
-        s->keys_source = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";
+    for (size_t i = 0; i < x->c->others_count; i++) {
+        const struct srv_other_setting *o = &x->c->others[i];
+        if (o->used || o->value.text[0] == '\0' || !srv_starts_with(o->key, "rsm.config."))
+            continue;
+        const char *nearest = srv_key_nearest(o->key);
+        if (srv_starts_with(o->key, "rsm.config.storage.aws.") &&
+            strstr(o->key, ".check.enabled") == NULL)
+            SRV_REFUSE(x,
+                       "%s: %.200s is not supported, and may be meant to choose the S3 "
+                       "credentials. Correct or remove it",
+                       o->value.where, o->key);
+        else if (nearest != NULL && strcmp(nearest, SRV_S3_ENDPOINT) == 0 &&
+                 !srv_config_has(x->c, nearest))
+            SRV_REFUSE(x, "%s: unknown key %s looks like %s. Correct or remove it", o->value.where,
+                       o->key, nearest);
     }
-    if ((s->keys.id == NULL) != (s->keys.secret == NULL))
-        return kb_asprintf("only one of %s is set. Set both", s->keys_source);
-
-    char *disabled = variable(c, "AWS_EC2_METADATA_DISABLED");
-    char *url = setting(c, METADATA);
-    struct srv_url service;
-    if (disabled == NULL || strcasecmp(disabled, "true") != 0)
-        url = either(url, variable(c, "AWS_EC2_METADATA_SERVICE_ENDPOINT"));
-    bool valid = url == NULL || parse_origin(url, &service);
-    if (url != NULL && valid)
-        s->metadata_url = srv_url_format(&service);
-    (void)kb_free(url);
-    (void)kb_free(disabled);
-    return valid ? NULL
-                 : kb_strdup(METADATA " or AWS_EC2_METADATA_SERVICE_ENDPOINT must be "
-                                      "http://HOST[:PORT], without a path");
 }
 
-static char *choose_s3(const struct srv_config *c, struct srv_bucket_setting *s)
+static void choose_s3(struct srv_choice *x)
 {
-    int error = 0;
-    if (!is_name(s->s3_name))
-        return kb_strdup(S3_NAME " must be only the bucket's name. Set a folder in " PREFIX
-                                 " and the server in " ENDPOINT);
-    s->name = kb_asprintf("s3://%s%s%s", s->s3_name, s->prefix[0] != '\0' ? "/" : "", s->prefix);
-    s->profile = either(variable(c, "AWS_PROFILE"), kb_strdup("default"));
-    s->files[SRV_AWS_CREDENTIALS] = aws_file(c, "AWS_SHARED_CREDENTIALS_FILE",
-                                             "~/.aws/credentials");
-    s->files[SRV_AWS_CONFIG] = aws_file(c, "AWS_CONFIG_FILE", "~/.aws/config");
-    char *text = srv_aws_file_read(c->host, s->files[SRV_AWS_CONFIG], &error);
-    s->ca_file = either(variable(c, "AWS_CA_BUNDLE"),
-                        srv_aws_profile_value(text, SRV_AWS_CONFIG, s->profile, "ca_bundle"));
-    s->region = either(setting(c, REGION), variable(c, "AWS_REGION"));
-    s->region = either(s->region, variable(c, "AWS_DEFAULT_REGION"));
-    s->region = either(s->region,
-                       srv_aws_profile_value(text, SRV_AWS_CONFIG, s->profile, "region"));
-    s->region = either(s->region, kb_strdup("us-east-1"));
-    char *why = is_name(s->region)
-                    ? choose_endpoint(c, text, s)
-                    : kb_strdup(REGION " or AWS_REGION must be a name such as eu-west-1");
-    (void)kb_free(text);
-    return why != NULL ? why : choose_credentials(c, s);
+    struct srv_bucket_setting *s = x->s;
+    if (!srv_choice_is_name(s->s3_name))
+        SRV_REFUSE(x, S3_NAME " must be only the bucket's name. Set a folder in " PREFIX
+                              " and the server in " SRV_S3_ENDPOINT);
+    s->name = kb_arena_printf(&s->arena, "s3://%s%s%s", s->s3_name, s->prefix[0] != '\0' ? "/" : "",
+                              s->prefix);
+    srv_choice_read_files(x);
+    srv_choose_identity(x);
+    srv_choose_endpoints(x);
+    choose_upload_headers(x);
+    refuse_unknown_keys(x);
 }
 
 /* ---- both kinds ---- */
 
-static char *choose_directory(const struct srv_config *c, struct srv_bucket_setting *s)
+static void choose_directory(struct srv_choice *x)
 {
+    const struct srv_config *c = x->c;
+    struct srv_bucket_setting *s = x->s;
     bool slash = s->prefix[0] != '\0' && s->directory[strlen(s->directory) - 1] != '/';
-    s->name = kb_asprintf("%s%s%s", s->directory, slash ? "/" : "", s->prefix);
-    s->record_path = kb_asprintf("%s/kvorum.bucket", c->log_dir);
+    s->name = kb_arena_printf(&s->arena, "%s%s%s", s->directory, slash ? "/" : "", s->prefix);
     s->check_only = c->check_only;
     if (strstr(s->directory, "://") != NULL)
-        return kb_strdup(DIRECTORY " must be a path. For an S3 bucket, set " S3_NAME);
+        SRV_REFUSE(x, DIRECTORY " must be a path. For an S3 bucket, set " S3_NAME);
+    if (srv_config_has(c, SSE))
+        SRV_REFUSE(x, SSE " needs an S3 bucket. Remove it, and encrypt the directory's disk");
+    if (c->log_dir == NULL)
+        return;
+    s->record_path = kb_arena_printf(&s->arena, "%s/kvorum.bucket", c->log_dir);
     bool inside = srv_path_is_within(s->directory, c->log_dir);
     for (size_t i = 0; i < c->log_dirs_count; i++)
         inside |= srv_path_is_within(s->directory, c->log_dirs[i]);
     if (inside)
-        return kb_strdup(DIRECTORY " is inside the data directory, so it would be lost with it. "
-                                   "Name a directory that all brokers share");
-    return NULL;
+        SRV_REFUSE(x, DIRECTORY " is inside the data directory, so it would be lost with it. "
+                                "Name a directory that all brokers share");
 }
 
-static char *choose(const struct srv_config *c, struct srv_bucket_setting *s)
+static void choose(struct srv_choice *x)
 {
-    char *key = kb_asprintf("%skey", s->prefix);
-    bool prefix_valid = kb_bucket_key_valid(key) && strlen(s->prefix) <= PREFIX_BYTES_MAX;
-    (void)kb_free(key);
+    struct srv_bucket_setting *s = x->s;
+    const char *prefix = srv_choice_setting(x, PREFIX).text;
+    s->prefix = prefix != NULL ? prefix : "";
+    s->timeout_ms = (uint32_t)srv_config_int(x->c, "kvorum.bucket.timeout.ms");
+    s->directory =
+        srv_either(srv_choice_setting(x, DIRECTORY), srv_choice_setting(x, AIVEN_DIRECTORY)).text;
+    s->s3_name = srv_choice_setting(x, S3_NAME).text;
     if (s->directory != NULL && s->s3_name != NULL)
-        return kb_strdup("both " DIRECTORY " and " S3_NAME " are set, but a cluster has one "
-                         "bucket. Remove one of them");
-    if (!prefix_valid)
-        return kb_asprintf(PREFIX " must be a relative path of up to %d letters, digits and "
-                                  "\"-_.=+\", such as production/",
-                           PREFIX_BYTES_MAX);
-    return s->directory != NULL ? choose_directory(c, s) : choose_s3(c, s);
+        SRV_REFUSE(x, "both " DIRECTORY " and " S3_NAME " are set, but a cluster has one "
+                      "bucket. Remove one of them");
+    if (!kb_bucket_key_valid(kb_arena_printf(&s->arena, "%skey", s->prefix)) ||
+        strlen(s->prefix) > PREFIX_BYTES_MAX)
+        SRV_REFUSE(x,
+                   PREFIX " must be a relative path of up to %d letters, digits and "
+                          "\"-_.=+\", such as production/",
+                   PREFIX_BYTES_MAX);
+    if (s->directory != NULL)
+        choose_directory(x);
+    else if (s->s3_name != NULL)
+        choose_s3(x);
+    else
+        SRV_REFUSE(x, "the bucket's name is blank. Set " DIRECTORY " or " S3_NAME);
 }
 
 static bool has_bucket(const struct srv_config *c)
 {
-    char *place = either(either(setting(c, DIRECTORY), setting(c, AIVEN_DIRECTORY)),
-                         setting(c, S3_NAME));
-    bool found = place != NULL;
-    (void)kb_free(place);
-    return found;
+    return srv_config_has(c, DIRECTORY) || srv_config_has(c, AIVEN_DIRECTORY) ||
+           srv_config_has(c, S3_NAME);
 }
 
 struct srv_bucket_setting *srv_bucket_setting_new(const struct srv_config *c, char **ret_why)
@@ -216,13 +138,13 @@ struct srv_bucket_setting *srv_bucket_setting_new(const struct srv_config *c, ch
     *ret_why = NULL;
     if (c->controller_only || !has_bucket(c))
         return NULL;
-    struct srv_bucket_setting *s = kb_new(struct srv_bucket_setting);
-    s->prefix = either(setting(c, PREFIX), kb_strdup(""));
-    s->timeout_ms = (uint32_t)srv_config_int(c, "kvorum.bucket.timeout.ms");
-    s->directory = either(setting(c, DIRECTORY), setting(c, AIVEN_DIRECTORY));
-    s->s3_name = setting(c, S3_NAME);
-    *ret_why = choose(c, s);
-    return *ret_why == NULL ? s : srv_bucket_setting_free(s);
+    struct srv_choice x = {.c = c, .s = kb_new(struct srv_bucket_setting)};
+    kb_arena_init(&x.s->arena, SIZE_MAX / 2);
+    choose(&x);
+    for (size_t i = 0; i < SRV_AWS_FILES; i++)
+        (void)kb_free(x.texts[i]);
+    *ret_why = x.why;
+    return x.why == NULL ? x.s : srv_bucket_setting_free(x.s);
 }
 
 /* ---- the step ---- */
@@ -236,6 +158,22 @@ static void check_backend(struct srv_config *c)
                        v->text, strlen(v->text)))
         srv_config_error(c, "%s: " BACKEND " is %s. %s", v->where, v->text,
                          srv_refused_key_find(BACKEND)->remedy);
+}
+
+/* The plug-in's other keys are ignored, so a typo does not count as an unknown key. */
+static void note_typos(struct srv_config *c)
+{
+    for (size_t i = 0; i < c->others_count; i++) {
+        struct srv_other_setting *o = &c->others[i];
+        const char *nearest = srv_starts_with(o->key, "rsm.config.") ? srv_key_nearest(o->key)
+                                                                     : NULL;
+        if (o->used || nearest == NULL || meta_setting_index(nearest) < 0 ||
+            srv_config_has(c, nearest))
+            continue;
+        srv_config_warn(c, "%s: unknown key %s is ignored. Did you mean %s?", o->value.where,
+                        o->key, nearest);
+        o->used = true;
+    }
 }
 
 void srv_config_check_bucket(struct srv_config *c)
@@ -253,5 +191,64 @@ void srv_config_check_bucket(struct srv_config *c)
     (void)srv_bucket_setting_free(srv_bucket_setting_new(c, &why));
     if (why != NULL)
         srv_config_error(c, "%s", why);
+    else
+        note_typos(c);
     (void)kb_free(why);
+}
+
+/* ---- for commands ---- */
+
+static void load_place(struct srv_config *c, const char *place)
+{
+    struct stat st;
+    if (srv_starts_with(place, "s3://")) {
+        char *name = kb_asprintf("%s%s", place + strlen("s3://"),
+                                 place[strlen(place) - 1] == '/' ? "" : "/");
+        char *prefix = name;
+        srv_config_set(c, S3_NAME, strsep(&prefix, "/"), SRV_FROM_FLAG, "the URL");
+        srv_config_set(c, PREFIX, prefix != NULL ? prefix : "", SRV_FROM_FLAG, "the URL");
+        (void)kb_free(name);
+    } else if (srv_host_stat(c->host, place, &st) != 0) {
+        srv_config_error(
+            c, "%s is not an existing directory, a properties file or s3://NAME/PREFIX", place);
+    } else if (S_ISDIR(st.st_mode)) {
+        srv_config_set(c, DIRECTORY, place, SRV_FROM_FLAG, "the path");
+    } else {
+        srv_config_load_file(c, place);
+    }
+}
+
+struct srv_bucket_setting *srv_bucket_setting_of(const char *place, char *const *environment,
+                                                 char **ret_why)
+{
+    const struct srv_host machine = {.root = ""};
+    struct srv_bucket_setting *s = NULL;
+    struct srv_config c;
+    char name[] = "server";
+    srv_config_init(&c);
+    c.host = &machine;
+    if (place == NULL) {
+        srv_config_load(&c, &machine, 1, (char *[]){name, NULL}, environment);
+    } else { /* the KAFKA_ variables describe the broker's bucket, and not this one */
+        c.environment = srv_config_copy_environment(environment);
+        load_place(&c, place);
+    }
+    srv_config_expand(&c);
+    srv_config_finish_threads(&c);
+    srv_config_check_values(&c);
+    check_backend(&c);
+    if (!has_bucket(&c) && place == NULL)
+        srv_config_error(
+            &c, "the environment names no bucket. Give the broker's properties file or its bucket");
+    else if (!has_bucket(&c))
+        srv_config_error(&c, "%s sets neither " DIRECTORY " nor " S3_NAME, place);
+    if (c.errors_count > 0)
+        *ret_why = kb_strdup(c.errors[0]);
+    else
+        s = srv_bucket_setting_new(&c, ret_why);
+    note_typos(&c);
+    for (size_t i = 0; i < c.warnings_count; i++)
+        (void)fprintf(stderr, "kvorum: warning: %s\n", c.warnings[i]);
+    srv_config_release(&c);
+    return s;
 }

@@ -134,7 +134,7 @@ static void set_variable(struct srv_config *c, const char *variable, const char 
         srv_config_set(c, key, value, SRV_FROM_ENVIRONMENT, variable);
 }
 
-static char **copy_environment(char *const *environment)
+char **srv_config_copy_environment(char *const *environment)
 {
     size_t count = 0;
     while (environment[count] != NULL)
@@ -148,7 +148,7 @@ static char **copy_environment(char *const *environment)
 void srv_config_load_env(struct srv_config *c, char *const *environment)
 {
     KB_ASSERT(c->environment == NULL);
-    c->environment = copy_environment(environment);
+    c->environment = srv_config_copy_environment(environment);
     c->container = srv_config_in_container(environment);
     srv_config_load_jaas_path(c, environment);
     for (; *environment != NULL; environment++) {

@@ -32,6 +32,8 @@ void srv_config_release_hidden(struct srv_config *c);
 
 /* The value of a variable, borrowed from environment, or NULL. */
 const char *srv_config_variable(char *const *environment, const char *name);
+/* For srv_config.environment. */
+char **srv_config_copy_environment(char *const *environment);
 bool srv_config_in_container(char *const *environment);
 /* Set kvorum.sasl.jaas.file from the JVM's options. */
 void srv_config_load_jaas_path(struct srv_config *c, char *const *environment);

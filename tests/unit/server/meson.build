@@ -13,5 +13,6 @@ test('bucket', executable('test_server_bucket', 'test_bucket.c', dependencies: [
 test('transport', executable('test_server_transport', 'test_transport.c',
   dependencies: [srv_dep, check_dep, dependency('libssl')]), suite: 'unit', protocol: 'exitcode')
 
+executable('bucket_choice', 'bucket_choice.c', dependencies: srv_dep)
 test('config_reference', executable('config_reference', 'config_reference.c', dependencies: srv_dep),
   args: meson.project_source_root() / 'deploy/docs/configuration.md', suite: 'unit')

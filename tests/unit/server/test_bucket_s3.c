@@ -149,6 +149,7 @@ START_TEST(sign__matches_the_published_example)
         .range = "bytes=0-9",
         .payload_hash = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855",
         .region = "us-east-1",
+        .service = "s3",
         .now = 1369353600};
     char *headers[SRV_S3_HEADERS_MAX];
     size_t count = srv_s3_sign(&rq, &(struct srv_aws_keys){id, secret, NULL}, headers);

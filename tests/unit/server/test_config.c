@@ -161,8 +161,8 @@ START_TEST(config__unknown_and_ignored_keys_are_named)
     ck_assert_str_eq(c.warnings[3], "f:5: listener.name.x.ssl.key.location is ignored, because "
                                     "this node has no listener of that name");
     ck_assert_str_eq(c.warnings[4],
-                     "these Kafka keys have no effect here: background.threads, zookeeper.*, "
-                     "offsets.topic.segment.bytes, listener.name.*");
+                     "these Kafka keys have no effect here: background.threads, zookeeper.set.acl, "
+                     "offsets.topic.segment.bytes, listener.name.plaintext.num.network.threads");
     srv_config_release(&c);
 }
 END_TEST

@@ -66,9 +66,9 @@ static void expect_resolved(const char *text, const char *variables, const char 
     ck_assert_ptr_nonnull(s);
     char *got = kb_asprintf("%s %s:%u %s %s %s", s->region, s->endpoint.host, s->endpoint.port,
                             s->path_style ? "path" : "host", s->ca_file != NULL ? s->ca_file : "-",
-                            s->keys.id != NULL ? s->keys.id : "-");
+                            s->identity.keys.id != NULL ? s->identity.keys.id : "-");
     ck_assert_str_eq(got, expect);
-    ck_assert_ptr_null(s->metadata_url);
+    ck_assert_ptr_null(s->identity.url);
     srv_node_config(&c, &n); /* what DescribeConfigs shows */
     for (size_t i = 0; i < meta_settings_count(); i++)
         ck_assert(n.settings[i].value == NULL || strstr(n.settings[i].value, "hidden") == NULL);
