@@ -14,6 +14,7 @@
 #include "broker/http/service.h"
 #include "broker/server/config/catalog.h"
 #include "broker/server/config/local.h"
+#include "broker/server/copy/copy.h"
 #include "broker/server/format.h"
 #include "broker/server/probe.h"
 #include "broker/server/recovery.h"
@@ -112,8 +113,8 @@ static char *local_address(void)
     return srv_local_address("", environ);
 }
 
-static const struct cli_local local = {local_address, srv_key_catalog, srv_config_env_key,
-                                       srv_probe_ask, srv_recovery_run};
+static const struct cli_local local = {local_address, srv_key_catalog,  srv_config_env_key,
+                                       srv_probe_ask, srv_recovery_run, srv_backup_copy};
 
 int main(int argc, char **argv)
 {

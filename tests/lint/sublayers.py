@@ -7,7 +7,7 @@ import subprocess
 # Lowest layer first. "." stands for the files directly in the module's folder.
 ORDER = {
     "broker/node": ["base", "peer", "quorum", "controller", "task", "partition", "upkeep", "lifecycle", "tier", "request", "coord", "txn", "share", "registry", "import", "mirror", "backup", "restore", "."],
-    "broker/server": ["base", "config", "disk", "net", "bucket", "."],
+    "broker/server": ["base", "config", "disk", "net", "bucket", ".", "copy"],
     "broker/cli": ["util", "client", "report", "registry", "plan", "scale", "cmd", "dump", "demo", "table", "compat", "."],
     "broker/http": ["registry", "query", "listener", "."],
     "replication/log": ["format", "journal", "dir", "compact", "."],

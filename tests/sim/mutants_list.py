@@ -566,6 +566,13 @@ mutant("restore-purges-tombstones", "P17", "a restored topic loses its expired t
        "nobody writes to a restored topic there")
 mutant("restore-locks-out", "P50", "restored ACLs lock the operator out", RESTORE, "a tiered run has no ACLs")
 mutant("restore-replaces-users", "P50", "a restore replaces existing users", RESTORE, "a tiered run has no users")
+ENDS = "node_restore_ends", "a tiered run restores exactly its backup"
+mutant("restore-inherits-past-its-end", "P50", "a restore to a point in time inherits later records", *ENDS)
+mutant("restore-rolls-over-gap", "P50", "a restore accepts later objects that do not continue the backup", *ENDS)
+COPY = "copy", "the admin command copies a backup, without a cluster"
+mutant("copy-summary-first", "P50", "a copy is listed before it has its objects", *COPY)
+mutant("copy-skips-checksums", "P50", "a copy takes corrupt batches", *COPY)
+mutant("copy-trusts-listing", "P50", "a copy reuses objects that nobody has verified", *COPY)
 mutant("restore-skips-groups", "P51", "a restore leaves out the group offsets")
 mutant("restore-offsets-not-clamped", "P51", "a group gets an offset above the backup's end", RESTORE,
        "the group of a tiered run commits only offsets that the backup has")

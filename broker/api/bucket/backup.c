@@ -4,6 +4,7 @@
 #include "broker/api/private_api.h"
 #include "broker/node/backup/backup.h"
 #include "broker/node/backup/former.h"
+#include "broker/node/backup/needs.h"
 #include "broker/node/backup/verify.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/quorum/quorum.h"
@@ -106,6 +107,22 @@ static void cancel_task(struct node_request *rq)
 {
     (void)node_task_free(rq->op);
     node_request_free(rq);
+}
+
+static void on_needs(void *arg, Kvorum__BackupResponse *resp)
+{
+    reply(arg, resp);
+}
+
+static void report_folders(struct node_request *rq, const Kvorum__BackupRequest *req)
+{
+    struct meta_backup_id id;
+    if (!api_private_admit(rq, KW_ACL_ALTER, "The request") ||
+        (req->id != NULL && !read_id(rq, req, &id)))
+        return;
+    rq->op = node_backup_needs(node_root_task(rq->node), req->id != NULL ? &id : NULL, on_needs,
+                               rq);
+    rq->cancel = cancel_task;
 }
 
 /* ---- describe and verify ---- */
@@ -296,6 +313,9 @@ bool api_backup_locally(struct node_request *rq)
     case KVORUM__BACKUP_REQUEST__ACTION_LIST:
         rq->op = node_backup_list(node_root_task(rq->node), on_listed, rq);
         rq->cancel = cancel_task;
+        break;
+    case KVORUM__BACKUP_REQUEST__ACTION_FOLDERS:
+        report_folders(rq, req);
         break;
     case KVORUM__BACKUP_REQUEST__ACTION_DESCRIBE:
         inspect(rq, req, NULL);

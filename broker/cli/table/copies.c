@@ -44,6 +44,15 @@ static CLI_OPTION(opt_copy_history, 0, "copy-history", NULL, CLI_SWITCH, backup.
 static CLI_OPTION(opt_unlimited_retention, 0, "unlimited-retention", NULL, CLI_SWITCH,
                   backup.unlimited_retention,
                   "set retention.ms=-1, so that old records do not expire");
+static CLI_OPTION(opt_until, 0, "until", "TIME", CLI_TEXT, backup.until,
+                  "end each partition before its first batch with a later timestamp");
+static CLI_OPTION(opt_roll_forward, 0, "roll-forward", NULL, CLI_SWITCH, backup.roll_forward,
+                  "add the records that were tiered after the backup");
+static CLI_OPTION(opt_from_place, 0, "from", "PLACE", CLI_TEXT, backup.from,
+                  "the cluster's bucket; in a broker's container, that is the default");
+static CLI_OPTION(opt_to_place, 0, "to", "PLACE", CLI_TEXT, backup.to, "where the copy goes");
+static CLI_OPTION(opt_folder, 0, "folder", "FOLDER", CLI_TEXT, backup.folder,
+                  "only the backups whose ids begin with this folder");
 static CLI_OPTION(opt_cancel_restore, 0, "cancel", NULL, CLI_SWITCH, cancel,
                   "end the running restore and delete its unfinished topics");
 
@@ -211,13 +220,34 @@ static const struct cli_command commands[] = {
      .run = cli_backup_restore,
      .options = {&cli_opt_quiet, &cli_opt_yes, &cli_opt_as, &opt_latest, &opt_one_topic,
                  &opt_with_groups, &opt_skip_existing, &opt_copy_history, &opt_unlimited_retention,
-                 &opt_cancel_restore, &cli_opt_dry_run},
+                 &opt_until, &opt_roll_forward, &opt_cancel_restore, &cli_opt_dry_run},
      .operands = {"[ID]", 0, 1},
      .summary = "fill an empty cluster from a backup, or bring one topic back",
      .description =
          "It shows a plan, asks and waits. The restore continues after a timeout or Ctrl-C.",
      .examples = {"kvorum backup restore --latest --dry-run",
                   "kvorum backup restore --latest --topic orders --as orders-old"}},
+    {.noun = "backup",
+     .verb = "copy",
+     .run = cli_backup_copy,
+     .offline = true,
+     .options = {&cli_opt_quiet, &opt_latest, &opt_from_place, &opt_to_place, &opt_folder,
+                 &opt_full},
+     .operands = {"[ID]", 0, 1},
+     .summary = "copy a backup and its tiered objects to a second bucket or directory",
+     .description =
+         "A PLACE is a directory, s3://NAME/PREFIX, or a properties file with a bucket's "
+         "settings. Only what the destination lacks is copied. Repeat the command after an "
+         "interruption.",
+     .examples = {"kvorum backup copy --latest --from server.properties --to /mnt/vault"},
+     .option_docs = {{&opt_full, "also verify the objects of earlier copies again"}}},
+    {.noun = "backup",
+     .verb = "folders",
+     .run = cli_backup_folders,
+     .summary = "show which folders of the bucket this cluster needs",
+     .description =
+         "After a restore, tiered topics and their backups may read the old cluster's folder.",
+     .examples = {"kvorum backup folders"}},
     {.noun = "backup",
      .verb = "rm",
      .alias = "delete",

@@ -28,6 +28,7 @@ static const struct {
               "produce", "consume")},
     {{"to"}, "token-file", COMMANDS("mirror alter", "mirror resume", "produce")},
     {{"u"}, "unclean", COMMANDS("leader elect")},
+    {{"un"}, "unlimited-retention", COMMANDS("backup restore")},
 };
 
 static bool lists(const char *const *names, const char *name)

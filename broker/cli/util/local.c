@@ -48,3 +48,11 @@ json_t *cli_local_recover(const char *action, bool force, int argc, char *const 
         return json_pack("{ss ss}", "outcome", "failed", "reason", "this program has no broker");
     return broker->recover(action, force, argc, argv, approve, arg);
 }
+
+json_t *cli_local_copy(json_t *request, void (*progress)(void *arg, const json_t *report),
+                       void *arg)
+{
+    if (broker == NULL || broker->copy == NULL)
+        return json_pack("{ss ss}", "status", "failed", "error", "this program has no broker");
+    return broker->copy(request, progress, arg);
+}

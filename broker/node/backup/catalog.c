@@ -311,6 +311,31 @@ struct backup_index *backup_index_unref(struct backup_index *index)
     return kb_free(index);
 }
 
+struct backup_index *backup_index_copy(const struct backup_index *index)
+{
+    struct backup_index *copy = backup_index_ref(kb_new(struct backup_index));
+    struct kb_buf packed = {0};
+    ProtobufCMessage *contents = NULL;
+    kb_arena_init(&copy->arena_, SIZE_MAX / 2);
+    (void)kc_pack(&packed, &index->contents->base);
+    int r = kc_unpack(&kvorum__backup_index__descriptor, &copy->arena_,
+                      kb_view_of(packed.data, packed.size), SIZE_MAX, &contents);
+    KB_ASSERT(r == 0);
+    kb_buf_release(&packed);
+    copy->contents = (const Kvorum__BackupIndex *)contents;
+    copy->budget_ = index->budget_;
+    kb_budget_charge(copy->budget_, copy->arena_.used_bytes);
+    return copy;
+}
+
+void *backup_index_alloc(struct backup_index *copy, size_t size_bytes)
+{
+    size_t before = copy->arena_.used_bytes;
+    void *p = kb_arena_alloc(&copy->arena_, size_bytes);
+    kb_budget_charge(copy->budget_, copy->arena_.used_bytes - before);
+    return p;
+}
+
 void node_backup_catalog_free(struct node *n)
 {
     if (n->backups == NULL)

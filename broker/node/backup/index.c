@@ -78,7 +78,8 @@ bool backup_partition_is_valid(const Kvorum__BackupPartition *p)
 {
     if (p->start_offset < 0 || p->end_offset < p->start_offset || p->leader_epoch < 0 ||
         p->last_epoch < -1 || p->last_epoch > p->leader_epoch || !epochs_are_valid(p) ||
-        p->tiered_bytes > p->data_bytes || (p->missing && p->end_offset != 0))
+        p->tiered_bytes > p->data_bytes || (p->missing && p->end_offset != 0) || p->has_saved_end ||
+        p->later_manifest != NULL)
         return false;
     if (p->has_tiered_end && (p->tiered_end <= p->start_offset || p->tiered_end > p->end_offset))
         return false;

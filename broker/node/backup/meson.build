@@ -8,6 +8,7 @@ node_backup_sources = files(
   'duties.c',
   'former.c',
   'index.c',
+  'needs.c',
   'offsets.c',
   'reuse.c',
   'run.c',

@@ -39,6 +39,7 @@ struct restore_download {
     uint64_t remaining_bytes;              /* UINT64_MAX: unknown */
     struct restore_attempts attempts;
     /* While it is active. */
+    const char *manifest_name;
     struct tier_manifest manifest;
     struct node_tier_scan *scan;
     struct node_mirror_append append;
@@ -115,6 +116,8 @@ static void note_position(struct restore_download *d, int64_t offset)
     d->remaining_bytes = 0;
     for (size_t i = tier_manifest_find(&d->manifest, offset); i < d->manifest.count; i++) {
         const struct tier_entry *e = &d->manifest.entries[i];
+        if (e->start_offset >= d->source->end_offset)
+            break;
         double part = (double)(e->end_offset - offset) / (double)(e->end_offset - e->start_offset);
         d->remaining_bytes += part < 1 ? (uint64_t)(part * (double)e->data_bytes) : e->data_bytes;
     }
@@ -150,6 +153,14 @@ static void on_appended(struct node_mirror_append *op)
     }
 }
 
+/* Of the records that come from the present manifest. */
+static int64_t end_of(const struct restore_download *d)
+{
+    const Kvorum__BackupPartition *p = d->source;
+    bool continues = p->later_manifest != NULL && d->manifest_name != p->later_manifest;
+    return continues && p->saved_end < p->end_offset ? p->saved_end : p->end_offset;
+}
+
 /* Without a piece, it moves the log over a final gap, or to the offset of an empty partition. */
 static void append(struct restore_download *d, struct node_partition *p,
                    const struct node_tier_piece *piece)
@@ -164,7 +175,7 @@ static void append(struct restore_download *d, struct node_partition *p,
         .position = piece != NULL ? piece->position : 0,
         .size = piece != NULL ? piece->size : 0,
         .source_start = d->source->start_offset,
-        .empty_until = piece != NULL ? 0 : d->source->end_offset,
+        .empty_until = piece != NULL ? 0 : end_of(d),
         .source_end = d->source->end_offset,
         .done = on_appended,
         .user = d,
@@ -192,7 +203,13 @@ static void on_piece(void *arg, int result, const struct node_tier_piece *piece)
         node_tier_scan_next(d->scan, on_piece, d);
     } else {
         note_position(d, piece->next_offset);
-        append(d, p, piece);
+        struct node_tier_piece part = *piece;
+        part.size = tier_batches_select(kb_view_of(block->data + piece->position, piece->size), 0,
+                                        end_of(d), SIZE_MAX, true)
+                        .size;
+        if (part.size < piece->size) /* what follows is a gap, or the end */
+            d->scan = node_task_free(d->scan);
+        append(d, p, part.size > 0 ? &part : NULL);
     }
     (void)kb_block_unref(block);
 }
@@ -201,14 +218,18 @@ static void on_manifest(void *arg, int result, struct tier_manifest *m)
 {
     struct restore_download *d = arg;
     if (result < 0) {
-        retry_load(d, d->source->manifest, result);
+        retry_load(d, d->manifest_name, result);
         return;
     }
     struct tier_entry total = tier_manifest_total(m);
+    tier_manifest_release(&d->manifest);
     d->manifest = *m;
-    if (m->count == 0 || total.start_offset > d->source->start_offset ||
-        total.end_offset != d->source->end_offset) {
-        retry(d, true, d->source->manifest, "it does not list the offsets that the backup has");
+    bool later = d->manifest_name == d->source->later_manifest;
+    if (m->count == 0 ||
+        total.start_offset > (later ? d->source->saved_end : d->source->start_offset) ||
+        total.end_offset < end_of(d) ||
+        (total.end_offset > end_of(d) && !d->source->has_saved_end)) {
+        retry(d, true, d->manifest_name, "it does not list the offsets that the backup has");
         return;
     }
     set_state(d, READY);
@@ -236,15 +257,20 @@ static void advance(struct restore_download *d)
     if (p == NULL || n->freeing)
         return;
     int64_t end = node_partition_log_end(p);
+    if (d->manifest_name != restore_manifest_at(d->source, end)) {
+        d->manifest_name = restore_manifest_at(d->source, end);
+        d->scan = node_task_free(d->scan);
+        tier_manifest_truncate_end(&d->manifest, 0);
+    }
     if (end >= d->source->end_offset) {
         d->remaining_bytes = 0;
         set_state(d, APPENDED);
         node_task_wake(&d->all->task);
-    } else if (d->source->manifest == NULL) {
+    } else if (d->manifest_name == NULL) {
         append(d, p, NULL);
     } else if (d->manifest.count == 0) {
         set_state(d, LOADING);
-        node_tier_load_manifest(&d->task, d->source->manifest, on_manifest, d);
+        node_tier_load_manifest(&d->task, d->manifest_name, on_manifest, d);
     } else if (!waits_for_upload(d, p)) {
         int64_t start = d->source->start_offset;
         if (d->scan == NULL)

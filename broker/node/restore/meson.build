@@ -1,6 +1,7 @@
 node_restore_sources = files(
   'download.c',
   'drive.c',
+  'ends.c',
   'groups.c',
   'inherited.c',
   'latest.c',

@@ -16,6 +16,7 @@ struct tally {
 struct survey {
     struct restore_target target;
     struct tally fewer_replicas, no_data, untiered, inheriting, expiring, changed_unlisted;
+    struct tally cut_compacted, extended;
     size_t changed;
     uint64_t certain_bytes; /* of needed_bytes: what tiering cannot move off the disks */
     struct kb_uuid *ids;    /* in the backup, of the topics to create */
@@ -73,6 +74,18 @@ static bool expires(const struct restore_planner *p, const Kvorum__BackupTopic *
            t->retention_ms >= 0 && age_ms > t->retention_ms / 2;
 }
 
+static void count_ends(struct survey *s, const Kvorum__BackupTopic *t, const char *name)
+{
+    bool cut = false;
+    bool extended = false;
+    for (size_t i = 0; i < t->n_partitions && t->partitions[i]->has_saved_end; i++) {
+        cut |= t->partitions[i]->end_offset < t->partitions[i]->saved_end;
+        extended |= t->partitions[i]->end_offset > t->partitions[i]->saved_end;
+    }
+    count_if(&s->cut_compacted, cut && t->cleanup_compact, name);
+    count_if(&s->extended, extended, name);
+}
+
 static void count_topic(struct restore_planner *p, struct survey *s,
                         const Kvorum__BackupTopic *from, const Kvorum__RestoreNewTopic *t,
                         const Kvorum__RestorePlan__Topic *item)
@@ -89,6 +102,7 @@ static void count_topic(struct restore_planner *p, struct survey *s,
     count_if(&s->no_data, restore_missing_partitions(from) > 0, item->name);
     count_if(&s->untiered, !item->tiered && restore_is_tiered(from->configs, from->n_configs),
              item->name);
+    count_ends(s, from, item->name);
     count_if(&s->inheriting, t->n_inherited > 0, item->name);
     count_if(&s->expiring, item->records > 0 && expires(p, from), item->name);
 }
@@ -168,6 +182,17 @@ static void find_about_topics(struct restore_planner *p, const struct survey *s)
     find_about(p, s->inheriting, false, "inherited",
                "the history stays in the other cluster's objects, which this cluster only reads. "
                "If that cluster still runs, keep this backup there, or use --copy-history.");
+    find_about(p, s->cut_compacted, false, "until",
+               "compaction may have removed values that were overwritten after --until. A backup "
+               "from before that time has them.");
+    find_about(p, s->extended, false, "roll_forward",
+               "records that were tiered after the backup are added. Group offsets and other "
+               "topics stay as old as the backup.");
+    if (p->options->roll_forward && s->extended.count == 0)
+        restore_find(p, false, "roll_forward", "The bucket has no later tiered records to add.");
+    if (p->options->until_ms > p->index->summary->started_ms)
+        restore_find(p, false, "until",
+                     "The backup began before --until, so records up to that time may be missing.");
     find_about(p, s->expiring, false, "retention",
                "many or all records are older than retention.ms by now, and will be deleted right "
                "after the restore. To keep them, use --unlimited-retention.");

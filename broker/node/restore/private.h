@@ -85,6 +85,15 @@ void restore_omit(struct restore_driver *d, char *text);
  * writes, and has an error if they are to be repeated. */
 void restore_write_groups(struct restore_driver *d, const Kvorum__BackupIndex *index);
 
+/* ---- ends.c ---- */
+
+/* Takes the reference, and gives fn the index with the end offsets that the options ask for: at
+ * once if they move none, and otherwise from a child task. */
+void restore_move_ends(struct node_task *parent, struct backup_index *index,
+                       const struct meta_restore_options *o, node_backup_load_fn *fn, void *arg);
+/* The manifest that has the partition's records from this offset on. NULL if it is empty. */
+const char *restore_manifest_at(const Kvorum__BackupPartition *p, int64_t offset);
+
 /* ---- inherited.c ---- */
 
 /* Continues the check of the objects that the created topics inherit. True once it has ended. */

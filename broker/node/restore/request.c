@@ -1,6 +1,7 @@
 /* An operator's request: find the backup, load its index, ask for free space, make the plan, and
  * then start or cancel the restore at the controller. */
 #include "broker/node/restore/private.h"
+#include "coordinator/metadata/features.h"
 
 struct node_restore_request {
     struct node_task task; /* first */
@@ -165,9 +166,14 @@ static bool is_flawed_for(const struct node_restore_request *r, const struct res
     return c->damaged || (c->incomplete && (gaps.records || gaps.groups || gaps.commits));
 }
 
-static void choose(struct node_restore_request *r, struct backup_index *index)
+static void on_chosen(void *arg, enum kw_error error, const char *why, struct backup_index *index)
 {
+    struct node_restore_request *r = arg;
     struct kb_arena *arena = &r->task.arena;
+    if (error != KW_NONE) {
+        finish(r, error, why);
+        return;
+    }
     r->index = index;
     r->wanted.backup = index->contents->summary->id;
     if (r->flawed.newest != NULL)
@@ -199,7 +205,7 @@ static void on_index(void *arg, enum kw_error error, const char *why, struct bac
     if (error != KW_NONE || (t != NULL && is_flawed_for(r, c, index->contents))) {
         pass_over(r, c);
     } else if (t != NULL || r->wanted.topic == NULL) {
-        choose(r, index);
+        restore_move_ends(&r->task, index, &r->options, on_chosen, r);
         return;
     }
     (void)backup_index_unref(index);
@@ -253,6 +259,8 @@ static const char *check_options(const Kvorum__RestoreOptions *o)
 {
     const char *why = NULL;
     const char *name = o->new_name != NULL ? o->new_name : o->topic;
+    if (o->until_ms < 0)
+        return "--until must be after 1970.";
     if (o->topic == NULL)
         return o->new_name != NULL ? "--as needs --topic." : NULL;
     if (meta_topic_name_check(o->topic, strlen(o->topic), &why) < 0 ||
@@ -288,6 +296,9 @@ static void begin(struct node_task *t)
         send_cancel(r);
     else if (problem != NULL)
         finish(r, KW_INVALID_REQUEST, problem);
+    else if ((r->wanted.has_until_ms || r->wanted.roll_forward) &&
+             !meta_kvorum_at_least(t->node->image, META_KVORUM_V9))
+        finish(r, KW_UNSUPPORTED_VERSION, "--until and --roll-forward need kvorum.version 9.");
     else if (is_repeat(r))
         finish(r, KW_NONE, NULL);
     else if (kb_bucket_name(t->node->env) == NULL)

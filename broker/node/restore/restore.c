@@ -72,6 +72,17 @@ static void on_index(void *arg, enum kw_error error, const char *why, struct bac
     node_task_wake(&all->task);
 }
 
+static void on_stored_index(void *arg, enum kw_error error, const char *why,
+                            struct backup_index *index)
+{
+    struct node_restores *all = arg;
+    const struct meta_restore *r = restore_of(all);
+    if (error == KW_NONE && r != NULL)
+        restore_move_ends(&all->loader, index, &r->options, on_index, all);
+    else
+        on_index(all, error, why, index);
+}
+
 const Kvorum__BackupIndex *restore_index(struct node_restores *all)
 {
     struct node *n = all->task.node;
@@ -89,7 +100,7 @@ const Kvorum__BackupIndex *restore_index(struct node_restores *all)
     else if (meta_backup_id_parse(r->options.backup, 0, &id) < 0)
         restore_failed(n, &all->load_attempts, true, "The backup's id is invalid.");
     else
-        node_backup_load(&all->loader, id, on_index, all);
+        node_backup_load(&all->loader, id, on_stored_index, all);
     return NULL;
 }
 

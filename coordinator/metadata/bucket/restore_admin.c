@@ -334,5 +334,6 @@ bool meta_restore_is_repeat(const struct meta_restore *r, const Kvorum__RestoreO
     if (request_id != 0 && request_id == r->request_id)
         return true;
     return r->phase < META_RESTORE_DONE && same_text(r->options.backup, o->backup) &&
-           same_text(r->options.topic, o->topic) && same_text(r->options.new_name, o->new_name);
+           same_text(r->options.topic, o->topic) && same_text(r->options.new_name, o->new_name) &&
+           r->options.until_ms == o->until_ms && r->options.roll_forward == (o->roll_forward != 0);
 }

@@ -272,7 +272,9 @@ struct meta_restore_options meta_restore_options_of(const Kvorum__RestoreOptions
                                          .groups = o->groups,
                                          .skip_existing = o->skip_existing,
                                          .copy_history = o->copy_history,
-                                         .unlimited_retention = o->unlimited_retention};
+                                         .unlimited_retention = o->unlimited_retention,
+                                         .roll_forward = o->roll_forward,
+                                         .until_ms = o->until_ms};
 }
 
 void meta_restore_options_fill(const struct meta_restore_options *o, Kvorum__RestoreOptions *ret)
@@ -285,6 +287,9 @@ void meta_restore_options_fill(const struct meta_restore_options *o, Kvorum__Res
     ret->has_skip_existing = ret->skip_existing = o->skip_existing;
     ret->has_copy_history = ret->copy_history = o->copy_history;
     ret->has_unlimited_retention = ret->unlimited_retention = o->unlimited_retention;
+    ret->has_roll_forward = ret->roll_forward = o->roll_forward;
+    ret->has_until_ms = o->until_ms != 0;
+    ret->until_ms = o->until_ms;
 }
 
 static void emit_topic(const struct meta_restore_topic *t, meta_emit_fn *emit, void *arg)

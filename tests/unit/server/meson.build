@@ -1,6 +1,6 @@
 # Unit tests of this room: one executable per module.
 foreach name : ['broker', 'bucket_s3', 'config', 'config_bucket', 'config_container', 'config_local', 'config_setups',
-                'config_values', 'env_dial', 'env_frames', 'env_lanes', 'env_memory', 'env_ranges', 'kerberos_rules',
+                'config_values', 'copy', 'env_dial', 'env_frames', 'env_lanes', 'env_memory', 'env_ranges', 'kerberos_rules',
                 'env_threads', 'pace', 'process', 'tls']
   program = executable('test_server_' + name, 'test_' + name + '.c', dependencies: [srv_dep, check_dep])
   test(name, program, suite: 'unit', protocol: 'exitcode')

@@ -1,7 +1,7 @@
 #ifndef CLI_BACKUP_H
 #define CLI_BACKUP_H
 
-/* kvorum backup, and what its commands share. The brokers do all the work, so a command may end at
+/* kvorum backup, and what its commands share. A command may end at
  * any time. Functions that return an exit code have printed their errors. */
 
 #include "broker/cli/report/client_text.h"
@@ -16,6 +16,8 @@ int cli_backup_status(const struct cli_args *args);
 int cli_backup_verify(const struct cli_args *args);
 int cli_backup_rm(const struct cli_args *args);
 int cli_backup_new_folder(const struct cli_args *args);
+int cli_backup_folders(const struct cli_args *args);
+int cli_backup_copy(const struct cli_args *args);
 int cli_backup_restore(const struct cli_args *args);
 
 /* The numbers in BackupSummary.state. */
@@ -53,7 +55,7 @@ int cli_restore_ask(struct cli_backup_run *run, Kvorum__RestoreRequest *request,
                     const Kvorum__RestoreResponse **ret);
 /* CLI_OK for KW_NONE. */
 int cli_backup_check(struct cli_backup_run *run, int32_t error, const char *message);
-/* cli_backup_ask and cli_backup_check for `status`, `list`, `describe` or `remove`. */
+/* cli_backup_ask and cli_backup_check for `status`, `list`, `describe`, `remove` or `folders`. */
 int cli_backup_call(struct cli_backup_run *run, Kvorum__BackupRequest__ActionCase action,
                     const char *id, const Kvorum__BackupResponse **ret);
 /* These three print nothing, and return NULL after any failure. The first prefers the response of

@@ -9,6 +9,7 @@
 
 enum {
     LEVEL_WITH_BACKUPS = 8, /* of kvorum.version */
+    LEVEL_WITH_ENDS = 9,    /* an earlier broker would ignore --until */
     REQUEST_MS = 120000,    /* a broker may wait for the bucket's timeouts */
     POLL_REQUEST_MS = 5000,
 };
@@ -16,6 +17,7 @@ enum {
 static int check_cluster(const struct cli_backup_run *run)
 {
     struct cli_cluster c;
+    bool moves_ends = run->args->backup.until != NULL || run->args->backup.roll_forward;
     bool has_broker = false;
     int r = cli_cluster_await(run->args, false, run->client.deadline_ms, &c);
     if (r == CLI_FAILED)
@@ -23,7 +25,7 @@ static int check_cluster(const struct cli_backup_run *run)
                   "--help",
                   run->what);
     if (r == CLI_OK)
-        r = cli_need_level(&c, run->what, LEVEL_WITH_BACKUPS);
+        r = cli_need_level(&c, run->what, moves_ends ? LEVEL_WITH_ENDS : LEVEL_WITH_BACKUPS);
     for (size_t i = 0; i < c.nodes_count; i++)
         has_broker |= cli_node_serves(&c.nodes[i]) && !c.nodes[i].controller_only;
     if (r == CLI_OK && has_broker && !cli_has_bucket(&c)) {
@@ -99,7 +101,7 @@ int cli_backup_check(struct cli_backup_run *run, int32_t error, const char *mess
     return r != CLI_OK ? r : CLI_FAILED;
 }
 
-/* These four actions are flags that share their place in the request. */
+/* These actions are flags that share their place in the request. */
 static Kvorum__BackupRequest simple_request(Kvorum__BackupRequest__ActionCase action)
 {
     Kvorum__BackupRequest request = KVORUM__BACKUP_REQUEST__INIT;

@@ -156,6 +156,9 @@ static Kvorum__RestoreOptions options_of(const struct cli_args *args)
     o.has_skip_existing = o.skip_existing = args->backup.skip_existing;
     o.has_copy_history = o.copy_history = args->backup.copy_history;
     o.has_unlimited_retention = o.unlimited_retention = args->backup.unlimited_retention;
+    o.has_roll_forward = o.roll_forward = args->backup.roll_forward;
+    o.has_until_ms = args->backup.until != NULL &&
+                     cli_parse_datetime(args->backup.until, &o.until_ms);
     return o;
 }
 
@@ -169,7 +172,8 @@ static bool same_options(const Kvorum__RestoreOptions *a, const Kvorum__RestoreO
     return a != NULL && same_text(a->backup, b->backup) && same_text(a->topic, b->topic) &&
            same_text(a->new_name, b->new_name) && a->groups == b->groups &&
            a->skip_existing == b->skip_existing && a->copy_history == b->copy_history &&
-           a->unlimited_retention == b->unlimited_retention;
+           a->unlimited_retention == b->unlimited_retention && a->until_ms == b->until_ms &&
+           a->roll_forward == b->roll_forward;
 }
 
 static int make_plan(struct cli_backup_run *run, Kvorum__RestoreOptions *options,
@@ -299,11 +303,13 @@ static const char *misuse(const struct cli_args *args)
     const struct cli_backup_options *o = &args->backup;
     const bool chooses = o->latest || args->topics_count > 0 || args->as != NULL ||
                          o->with_groups || o->skip_existing || o->copy_history ||
-                         o->unlimited_retention;
+                         o->unlimited_retention || o->until != NULL || o->roll_forward;
     if (args->cancel)
         return args->operands_count > 0 || chooses ? "--cancel takes no backup and no topic" : NULL;
     if (args->backup.latest == (args->operands_count > 0))
         return "give either a backup's id or --latest. List: kvorum backup ls";
+    if (o->until != NULL && options_of(args).until_ms <= 0)
+        return "--until needs a time such as 2026-01-31T12:00:00Z";
     if (args->topics_count > 1)
         return "give --topic once, or leave it out to restore all topics";
     if (args->topics_count == 0 && (args->as != NULL || args->backup.with_groups))

@@ -1,0 +1,79 @@
+/* kvorum backup copy. This process does the work, so the brokers never have the destination's
+ * credentials. */
+#include "broker/cli/cmd/backup/backup.h"
+#include "broker/cli/util/local.h"
+
+static const char *text_of(const json_t *report, const char *key)
+{
+    return cli_backup_str(json_string_value(json_object_get(report, key)));
+}
+
+static uint64_t number_of(const json_t *report, const char *key)
+{
+    return (uint64_t)json_integer_value(json_object_get(report, key));
+}
+
+/* arg is NULL with --quiet. */
+static void on_progress(void *arg, const json_t *report)
+{
+    struct kb_buf line = {0};
+    if (arg == NULL)
+        return;
+    kb_buf_printf(&line, "copying backup %s: %s of %s", text_of(report, "backup"),
+                  CLI_BYTES_TEXT(number_of(report, "done_bytes")),
+                  CLI_BYTES_TEXT(number_of(report, "data_bytes")));
+    cli_progress_draw(arg, &line);
+    kb_buf_release(&line);
+}
+
+static int conclude(const struct cli_args *args, json_t *report)
+{
+    const char *status = text_of(report, "status");
+    const json_t *warnings = json_object_get(report, "warnings");
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        cli_error("warning: %s", json_string_value(json_array_get(warnings, i)));
+    if (args->json)
+        cli_json_print(args, json_incref(report));
+    if (strcmp(status, "incomplete") == 0) {
+        cli_error("the backup is incomplete, and so is its copy. See: kvorum backup ls %s",
+                  text_of(report, "backup"));
+        return CLI_FAILED;
+    }
+    if (strcmp(status, "copied") != 0) {
+        cli_error("cannot copy the backup: %s", text_of(report, "error"));
+        return strcmp(status, "invalid") == 0     ? CLI_USAGE
+               : strcmp(status, "not_found") == 0 ? CLI_NOT_FOUND
+                                                  : CLI_FAILED;
+    }
+    if (!args->json)
+        cli_say(
+            args,
+            "Backup %s is complete in %s. Objects: %" PRIu64 " copied and verified (%s), %" PRIu64
+            " already there.",
+            text_of(report, "backup"), text_of(report, "to"), number_of(report, "copied_objects"),
+            CLI_BYTES_TEXT(number_of(report, "copied_bytes")), number_of(report, "reused_objects"));
+    return CLI_OK;
+}
+
+int cli_backup_copy(const struct cli_args *args)
+{
+    const struct cli_backup_options *o = &args->backup;
+    struct cli_progress line = {.drawn_ms = cli_now_ms()};
+    if (o->latest == (args->operands_count > 0) || o->to == NULL) {
+        cli_error("give --to, and either a backup's id or --latest");
+        return CLI_USAGE;
+    }
+    json_t *request = json_pack("{s:s?, s:s, s:s?, s:s?, s:b}", "from", o->from, "to", o->to,
+                                "backup", o->latest ? NULL : args->operands[0], "folder", o->folder,
+                                "full", o->full);
+    if (request == NULL) {
+        cli_error("an argument is not valid UTF-8");
+        return CLI_USAGE;
+    }
+    json_t *report = cli_local_copy(request, on_progress, args->quiet ? NULL : &line);
+    cli_progress_end(&line);
+    int r = conclude(args, report);
+    json_decref(report);
+    json_decref(request);
+    return r;
+}

@@ -1,0 +1,66 @@
+#ifndef SRV_COPY_PRIVATE_H
+#define SRV_COPY_PRIVATE_H
+
+#include "broker/node/backup/index.h"
+#include "broker/server/bucket/bucket.h"
+#include "broker/server/copy/copy.h"
+#include "broker/server/env.h"
+#include "proto/base/err.h"
+#include "replication/tier/object.h"
+#include "replication/tier/pins.h"
+
+/* One run of a copy. Its functions run the loop until their work is done. After the first error,
+ * they start nothing and return empty results. */
+
+struct copy_place {
+    struct srv_bucket *bucket;
+    struct kb_env env; /* has only the bucket */
+};
+
+struct copy {
+    struct srv_env *env;
+    struct copy_place from, to;
+    struct kb_arena arena;
+    bool full;
+    const char *status;
+    char *error;
+    json_t *warnings;
+    void (*progress)(void *arg, const json_t *report);
+    void *arg;
+    uint64_t progress_us;
+
+    Kvorum__BackupSummary *summary;
+    struct tier_pins verified; /* by earlier copies */
+    struct tier_pins needed;
+    const char *lost; /* an object that is intact in neither place */
+    uint64_t copied_objects, copied_bytes, reused_objects, done_bytes;
+};
+
+/* ---- copy.c ---- */
+
+/* Takes why. */
+void copy_fail(struct copy *c, const char *status, char *why);
+#define COPY_FAIL(c, ...) copy_fail((c), "failed", kb_asprintf(__VA_ARGS__))
+/* Whether the bucket has served the call. A missing object is no failure. */
+bool copy_check_call(struct copy *c, const struct copy_place *p, const struct kb_bucket_result *r);
+void copy_round(struct copy *c);
+
+/* ---- catalog.c ---- */
+
+typedef void copy_entry_fn(void *arg, const struct kb_bucket_entry *e);
+void copy_list(struct copy *c, struct copy_place *p, const char *prefix, bool folders,
+               copy_entry_fn *fn, void *arg);
+/* Sets c->summary. id and folder may be NULL. */
+void copy_choose(struct copy *c, const char *id, const char *folder);
+/* Copies the chosen backup. */
+void copy_backup(struct copy *c);
+
+/* ---- objects.c ---- */
+
+/* Makes every manifest, page and object of the index intact at the destination, and adds their
+ * names to c->needed. */
+void copy_objects(struct copy *c, const Kvorum__BackupIndex *index);
+/* For a result of a parser, or -KB_ENOENT. */
+const char *copy_damage_text(int result);
+
+#endif

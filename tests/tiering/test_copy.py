@@ -1,0 +1,222 @@
+"""`backup copy`, `backup folders`, and restores that end before or after their backup."""
+import itertools
+import json
+import os
+import shutil
+import subprocess
+import time
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+from aws import SECRET, error
+from data import commit, committed, fill, records, values
+from mirrors import admin_of
+from programs import KVORUM, kvorum
+from tiers import REMOTE, BackupSteps, objects, wait_remote, wipe
+
+SHAPES = pytest.mark.parametrize("shape", [pytest.param((1, "combined-plaintext"), id="one"),
+                                           pytest.param((3, "separate-mtls"), id="six", marks=pytest.mark.long)])
+
+
+def write_properties(path, settings):
+    Path(path).write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
+    return path
+
+
+def copy(source, to, *words, code=0):
+    done = kvorum("backup", "copy", "--from", source, "--to", to, "-o", "json", *(words or ["--latest"]))
+    assert done.returncode == code, done.stderr
+    return json.loads(done.stdout)
+
+
+def add(cluster, numbers):
+    for topic in "orders", "events":
+        fill(cluster, topic, numbers)
+    wait_remote(cluster, "events")
+
+
+def stock(cluster, partitions="1"):
+    """A plain topic, a tiered one and a group, with a backup."""
+    admin_of(cluster)("topic", "create", "orders", "-p", partitions)
+    admin_of(cluster)("topic", "create", "events", "-p", "1", *REMOTE)
+    add(cluster, range(100))
+    commit(cluster, "billing", "events", 40)
+    admin_of(cluster)("backup", "create")
+    return cluster
+
+
+def corrupt(data):
+    return data[:70] + bytes([data[70] ^ 1]) + data[71:]
+
+
+def folders(cluster):
+    return {row["folder"]: row for row in admin_of(cluster).json("backup", "folders")["folders"]}
+
+
+@pytest.fixture
+def vault(tmp_path):
+    (tmp_path / "vault").mkdir()
+    return tmp_path / "vault"
+
+
+@pytest.fixture
+def remote(cloud, tmp_path):
+    return write_properties(tmp_path / "vault.properties", cloud.settings() | {
+        "rsm.config.storage.aws.access.key.id": "vault", "rsm.config.storage.aws.secret.access.key": SECRET})
+
+
+@SHAPES
+def test_a_copy_restores_with_the_first_bucket_gone(cloud, server, new_cluster, shape):
+    keys = {"rsm.config.storage.aws.access.key.id": "broker", "rsm.config.storage.aws.secret.access.key": SECRET}
+    cluster = stock(new_cluster(cloud, *shape, keys), "3")
+    vault = {"rsm.config.key.prefix": "copies/"}
+    write_properties(f"{cluster.dir}/vault.properties", server.settings() | vault)
+    steps = BackupSteps(cluster, "A copy in a second place", {"server.properties": "node1.properties"})
+    assert ", 0 already there" in steps.run("copy").out
+    had = {key.removeprefix("copies/") for key in server.objects() if key.endswith(".object")}
+    for start in range(100, 200, 10):
+        fill(cluster, "events", range(start, start + 10))
+        wait_remote(cluster, "events")
+    add(cluster, range(200, 210))
+    admin_of(cluster)("backup", "create")
+    saved = [records(cluster, topic) for topic in ("orders", "events")]
+    for node in cluster.nodes:
+        node.kill()
+    cloud.requests.clear()
+    steps.run("copy")
+    assert had and not had & {r.key for r in cloud.requests}
+    assert any(key.endswith(".page") for key in server.objects())
+    assert "Objects: 0 copied" in steps.run("copy").out
+    cloud.objects.clear()
+
+    heir = new_cluster(server, settings=vault)
+    admin = admin_of(heir)
+    assert [admin.json("backup", "verify", b["id"])["intact"] for b in admin.json("backup", "ls")["backups"]] == [True, True]
+    admin("backup", "restore", "--latest", "--yes")
+    assert [records(heir, topic) for topic in ("orders", "events")] == saved and committed(heir, "billing") == [40]
+
+
+def test_a_kill_at_any_request_leaves_no_false_backup(cloud, remote, new_cluster, bucket, note):
+    assert stock(new_cluster(bucket)).stop()
+    copy(bucket, remote)
+    whole, count = dict(cloud.objects), len(cloud.requests)
+    assert all((bucket / key).read_bytes() == data for key, data in whole.items())
+    for fatal in range(count):
+        with cloud.lock:
+            cloud.objects.clear()
+            process = subprocess.Popen([KVORUM, "backup", "copy", "--latest", "--from", bucket, "--to", remote])
+            left = itertools.count(fatal, -1)
+            cloud.hook = lambda request, process=process, left=left: process.kill() if next(left) == 0 else None
+        assert process.wait(60) == -9
+        cloud.wait_idle()
+        if not any(key.endswith(".summary") for key in cloud.objects):  # so nothing there is known to be intact
+            cloud.objects = {key: corrupt(data) if fatal % 2 else data for key, data in cloud.objects.items()}
+            copy(bucket, remote)
+        assert cloud.objects == whole
+    note(f"killed at each of {count} requests")
+
+
+def test_a_destination_that_fails_gets_no_backup(cloud, remote, new_cluster, bucket):
+    assert stock(new_cluster(bucket)).stop()
+    faults = [lambda r: setattr(r, "body", corrupt(r.body)), lambda r: (200, b"", {"ETag": "lost"}), lambda r: error(403, "AccessDenied")]
+    for kind, fault in itertools.product([".object", ".manifest", ".index", ".pins"], faults):
+        cloud.objects.clear()
+        cloud.hook = lambda r, kind=kind, fault=fault: fault(r) if r.method == "PUT" and r.key.endswith(kind) else None
+        assert "destination" in copy(bucket, remote, code=1)["error"]
+        assert not [key for key in cloud.objects if key.endswith(".summary")]
+
+
+def test_damage_is_not_copied_and_a_copy_is_repaired(new_cluster, bucket, vault):
+    assert stock(new_cluster(bucket)).stop()
+    original = next(bucket.glob("*/tier/*/*/*.object"))
+    intact, copied = original.read_bytes(), vault / original.relative_to(bucket)
+    original.write_bytes(corrupt(intact))
+    assert "events-0 needs, is corrupt at the source" in copy(bucket, vault, code=1)["error"]
+    admin = admin_of(new_cluster(vault))
+    assert admin.json("backup", "ls")["backups"] == []
+    original.write_bytes(intact)
+    copy(bucket, vault)
+    copied.unlink()
+    assert copy(bucket, vault)["copied_objects"] == 1
+    copied.write_bytes(corrupt(intact))
+    original.unlink()
+    for words in ["1", "--full"], ["1"]:
+        assert "missing at the source" in copy(bucket, vault, *words, code=1)["error"]
+        assert [b["state"] for b in admin.json("backup", "ls")["backups"]] == ["damaged"]
+    original.write_bytes(intact)
+    assert copy(bucket, vault)["copied_objects"] == 1
+    assert admin.json("backup", "verify", "--latest")["intact"]
+
+
+def test_mistaken_places_are_refused(new_cluster, bucket, vault, tmp_path):
+    assert stock(new_cluster(bucket)).stop()
+    before = objects(bucket)
+    assert "same place" in copy(bucket, f"{bucket}/.", code=2)["error"]
+    assert "not an existing directory" in copy(bucket, tmp_path / "unmounted", code=2)["error"]
+    assert "no such backup" in copy(bucket, vault, "7", code=3)["error"]
+    assert "no complete backup" in copy(vault, bucket, code=3)["error"]
+    place = write_properties(tmp_path / "place", {"kvorum.bucket.dir": vault})
+    done = kvorum("backup", "copy", "1", "--to", place, env=os.environ | {"KAFKA_KVORUM_BUCKET_DIR": str(bucket)})  # as in a container
+    assert f"is complete in {vault}" in done.stdout, done.stderr
+    assert "has a marker" in copy(vault, bucket, code=1)["error"]
+    assert objects(bucket) == before
+
+
+def test_a_restored_cluster_names_the_folders_that_it_needs(new_cluster, bucket, vault):
+    cluster = stock(new_cluster(bucket))
+    admin = admin_of(cluster)
+    [old] = folders(cluster)
+    wipe(cluster)
+    assert not folders(cluster)[old]["needed"]
+    admin("backup", "restore", "--latest", "--yes")
+    add(cluster, range(100, 110))
+    backup = admin.json("backup", "create")["backup"]["id"]
+    assert f"{old} yes - yes {backup}" in " ".join(BackupSteps(cluster, "Inherited history").run("folders").out.split())
+    assert "several clusters" in copy(bucket, vault, code=2)["error"]
+    assert copy(bucket, vault, "--latest", "--folder", backup[:16])["backup"] == backup
+    admin("topic", "rm", "events", "--yes")
+    assert folders(cluster)[old]["tiered_topics"]  # in the trash
+    admin("topic", "restore", "events", "--yes")
+    admin("topic", "rm", "events", "--purge", "--yes")
+    assert folders(cluster)[old] == {"folder": old, "needed": True, "current": False, "tiered_topics": False, "backups": [backup]}
+    admin("backup", "rm", "1", "--yes")
+    assert not folders(cluster)[old]["needed"]
+    assert cluster.stop()
+    shutil.rmtree(bucket)
+    heir = new_cluster(vault)
+    admin_of(heir)("backup", "restore", "--latest", "--yes")
+    assert values(heir, "events") == [f"value-{i}" for i in range(110)]
+
+
+def pause():
+    """A whole second between the records before and after it."""
+    moment = int(time.time()) + 1
+    time.sleep(moment + 0.01 - time.time())
+    return datetime.fromtimestamp(moment, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+
+
+@SHAPES
+def test_a_restore_ends_at_a_time_or_at_the_last_tiered_record(new_cluster, bucket, shape):
+    cluster = stock(new_cluster(bucket, *shape))
+    admin = admin_of(cluster)
+    early = pause()
+    add(cluster, range(100, 120))
+    commit(cluster, "billing", "events", 110)
+    admin("backup", "create")
+    add(cluster, range(120, 130))
+    late = pause()
+    add(cluster, range(130, 140))
+    saved = records(cluster, "events")
+    steps = BackupSteps(cluster, "A point in time", {"2026-01-31T12:00:00Z": early})
+    steps.run("--until")
+    assert values(cluster, "orders-old") == values(cluster, "orders")[:100]
+    assert "needs a time" in admin("backup", "restore", "2", "--until", "noon", code=2)
+
+    wipe(cluster)
+    assert "Topic events: records that were tiered after" in steps.run("--roll-forward", timeout="90s").out
+    assert records(cluster, "events") == saved and len(values(cluster, "orders")) == 120
+    for until, count in (late, 130), (early, 100), ("2001-01-01T00:00:00Z", 0):
+        admin("topic", "rm", "events", "--purge", "--yes")
+        admin("backup", "restore", "--latest", "--topic", "events", "--groups", "--roll-forward", "--until", until, "--yes")
+        assert records(cluster, "events") == saved[:count] and committed(cluster, "billing") == [min(count, 110)]

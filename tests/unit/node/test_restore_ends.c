@@ -1,0 +1,87 @@
+/* Restores that end before or after their backup. */
+#include "coordinator/metadata/bucket/tier.h"
+#include "tests/unit/node/restore_kit.h"
+
+static void tier_all(int64_t end_offset)
+{
+    two_set_config(SOURCE, "ledger", "remote.storage.enable", "true");
+    two_set_config(SOURCE, "ledger", "local.retention.ms", "1000");
+    TWO_UNTIL(meta_tier_state(kit_topic(SOURCE, "ledger")->partitions[0])->end_offset == end_offset)
+    two_set_config(SOURCE, "ledger", "local.retention.ms", "3600000");
+}
+
+static int64_t pause_ms(void)
+{
+    fleet_run_for(1000);
+    int64_t wall_ms = kb_env_wall_ms(fleet_node(SOURCE)->env);
+    fleet_run_for(1000);
+    return wall_ms;
+}
+
+START_TEST(until__aborts_the_transactions_that_were_open_then)
+{
+    kit_begin(1, "2345");
+    two_create_topic(SOURCE, "ledger", 1);
+    struct two_producer p = two_producer(SOURCE, "slow");
+    two_write(SOURCE, "ledger", "open", "1", &p);
+    two_write(SOURCE, "ledger", "early", "1", NULL);
+    int64_t until_ms = pause_ms();
+    two_write(SOURCE, "ledger", "late", "1", NULL);
+    two_end_txn(&p, true);
+    tier_all(4);
+    two_create_topic(SOURCE, "_schemas", 1);
+    two_write(SOURCE, "_schemas", "late", "1", NULL);
+    (void)kit_backup(SOURCE);
+    kit_restore(TARGET, OPTIONS(.until_ms = until_ms));
+    ck_assert_str_eq(two_read_committed(TARGET, "ledger"), "1:early=1 ");
+    ck_assert_str_eq(two_read_committed(TARGET, "_schemas"), "0:late=1 ");
+    two_end();
+}
+END_TEST
+
+START_TEST(roll_forward__ends_the_backups_open_transactions_through_restarts)
+{
+    kit_begin(2, "2345");
+    two_create_topic(SOURCE, "ledger", 1);
+    two_write(SOURCE, "ledger", "inherited", "1", NULL);
+    tier_all(1);
+    struct two_producer kept = two_producer(SOURCE, "kept");
+    struct two_producer dropped = two_producer(SOURCE, "dropped");
+    two_write(SOURCE, "ledger", "committed", "1", &kept);
+    two_write(SOURCE, "ledger", "aborted", "1", &dropped);
+    (void)kit_backup(SOURCE);
+    two_write(SOURCE, "ledger", "committed", "2", &kept);
+    two_end_txn(&kept, true);
+    two_end_txn(&dropped, false);
+    int64_t until_ms = pause_ms();
+    two_write(SOURCE, "ledger", "late", "1", NULL);
+    tier_all(7);
+    ck_assert_int_eq(
+        kit_start(TARGET, OPTIONS(.roll_forward = true, .until_ms = until_ms), 1)->error, KW_NONE);
+    fleet_start("234");
+    fleet_expect_cluster("1234");
+    ck_assert_uint_eq(kit_await(TARGET)->omissions_count, 0);
+    ck_assert_str_eq(two_read_committed(TARGET, "ledger"),
+                     "0:inherited=1 1:committed=1 3:committed=2 ");
+    two_end();
+}
+END_TEST
+
+START_TEST(roll_forward__refuses_to_skip_records)
+{
+    kit_begin(3, "2345");
+    two_create_topic(SOURCE, "ledger", 1);
+    kit_fill(SOURCE, "ledger", 1);
+    (void)kit_backup(SOURCE);
+    kit_fill(SOURCE, "ledger", 2);
+    kit_delete_records(SOURCE, "ledger", 200);
+    tier_all(300);
+    ck_assert_int_eq(kit_start(TARGET, OPTIONS(.roll_forward = true), 1)->error,
+                     KW_POLICY_VIOLATION);
+    two_end();
+}
+END_TEST
+
+UNIT_MAIN("restore_ends", until__aborts_the_transactions_that_were_open_then,
+          roll_forward__ends_the_backups_open_transactions_through_restarts,
+          roll_forward__refuses_to_skip_records)
