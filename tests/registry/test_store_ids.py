@@ -1,0 +1,143 @@
+"""Schemas get lost in every way that the cluster allows. Their ids are not given again."""
+import json
+import shutil
+import signal
+import subprocess
+import time
+
+import pytest
+from admin_command import Admin
+from data import describe, ends, fill
+from layouts import LAYOUTS
+from load import wait_until
+from mirrors import Mirror
+from registries import body_of, record
+from stores import TOPIC, new_id, restart
+
+GAP = 100000
+
+
+def name_of(registry, schema_id):
+    """None if the id is unknown."""
+    response = registry.call("GET", f"/schemas/ids/{schema_id}")
+    assert response.status in (200, 404), response.text
+    return json.loads(response.json()["schema"])["name"] if response.status == 200 else None
+
+
+def test_the_topic_is_trimmed_deleted_and_erased(new_registry):
+    registry = new_registry(1)
+    assert name_of(registry, 1) is None
+    assert TOPIC not in registry.admin("topic", "ls")
+    trimmed = new_id(registry, "trimmed")
+    registry.admin("config", "set", "topic", TOPIC, "cleanup.policy=delete", "--yes")
+    registry.admin("topic", "trim", TOPIC, "--before-offset", "end", "--yes")
+    registry.admin("config", "set", "topic", TOPIC, "cleanup.policy=compact", "--yes")
+    restart(registry)
+    deleted = new_id(registry, "deleted")
+    assert deleted > trimmed and name_of(registry, trimmed) is None
+
+    registry.admin("topic", "rm", TOPIC, "--yes")
+    assert f"kvorum topic restore {TOPIC}" in registry.call("POST", "/subjects/new/versions", body_of(record())).text
+    registry.admin("topic", "restore", TOPIC)
+    assert name_of(registry, deleted) == "deleted"
+
+    registry.admin("topic", "rm", TOPIC, "--yes")
+    registry.admin("trash", "rm", TOPIC, "--yes")
+    assert new_id(registry, "new") > deleted and name_of(registry, deleted) is None
+
+
+def test_an_unclean_election_and_an_import_of_what_it_lost(bench, new_registry):
+    bench.layout = LAYOUTS["separate-mtls"]
+    registry = new_registry(2, {"min.insync.replicas": 1})
+    first, second = registry.cluster.brokers
+    kept = new_id(registry, "kept")
+    registry.admin("config", "set", "topic", TOPIC, "min.insync.replicas=1", "unclean.leader.election.enable=true", "--yes")
+    wait_until("two replicas", lambda: len(describe(registry.cluster, TOPIC)["partitions"][0]["isr"]) == 2)
+    first.kill()
+    lost = registry.ok("POST", "/subjects/lost/versions", body_of(record(name="lost")), node=2)["id"]
+    second.kill()
+    first.start()
+    wait_until("the election", lambda: Admin(bench.binary, [first]).run("schema", "ls", code=None).returncode == 0, pause=0.2)
+    assert new_id(registry, "new") > lost
+    assert [name_of(registry, n) for n in (kept, lost)] == ["kept", None]
+    registry.ok("PUT", "/mode/lost", {"mode": "IMPORT"})
+    assert registry.register("lost", record(name="lost"), id=lost) == lost
+    assert name_of(registry, lost) == "lost"
+
+
+def test_a_quorum_recovery_from_an_old_disk(bench, new_registry):
+    registry = new_registry(1)
+    broker = registry.cluster.broker(1)
+    kept = new_id(registry, "kept")
+    broker.kill()
+    shutil.copytree(broker.dir, broker.dir + ".old")
+    restart(registry)
+    lost = new_id(registry, "lost")
+    broker.kill()
+    shutil.rmtree(broker.dir)
+    shutil.move(broker.dir + ".old", broker.dir)
+    subprocess.run([bench.binary, "quorum", "recover", "--config", broker.config, "--yes"], check=True, timeout=60)
+    restart(registry)
+    assert new_id(registry, "new") > GAP
+    assert [name_of(registry, n) for n in (kept, lost)] == ["kept", None]
+
+
+@pytest.mark.parametrize("has_schemas", [True, False])
+def test_an_older_backup_is_restored_twice(new_registry, tmp_path, has_schemas):
+    settings = {"kvorum.bucket.dir": tmp_path}
+    registry = new_registry(1, settings)
+    registry.admin("topic", "create", "orders")
+    fill(registry.cluster, "orders", range(3))
+    kept = new_id(registry, "kept") if has_schemas else None
+    registry.admin("backup", "create")
+    given = [new_id(registry, "lost")]
+    for name in ("second", "third"):
+        registry.cluster.broker(1).kill()
+        time.sleep(2)  # the clock parts two restores by one id a second
+        registry = new_registry(1, settings)
+        registry.admin("backup", "restore", "--latest", "--yes")
+        given.append(new_id(registry, name))
+        assert given[-1] > max(GAP, given[-2]) and name_of(registry, given[-2]) is None
+        assert kept is None or name_of(registry, kept) == "kept"
+    restart(registry, settings)
+    assert new_id(registry, "next") - given[-1] < 10
+
+
+def test_a_lagging_mirror_fails_over_and_back(new_registry):
+    primary, standby = new_registry(1), new_registry(1)
+    kept = [new_id(primary, "kept0")]
+    mirror = Mirror(standby.cluster, primary.cluster.bootstrap())
+    mirror.create()
+    for n in range(2):
+        mirror.wait_copied(ends(primary.cluster, TOPIC))
+        assert name_of(standby, kept[n]) == f"kept{n}"
+        if n == 0:
+            kept.append(new_id(primary, "kept1"))
+    assert new_id(standby, "kept1") == kept[1]
+    assert "mirror" in standby.call("POST", "/subjects/new/versions", body_of(record())).text
+    mirror("pause")
+    lost = new_id(primary, "lost")
+    mirror("failover", "--yes")
+    promoted = new_id(standby, "promoted")
+    assert promoted > GAP and name_of(standby, lost) is None
+
+    mirror("reverse", "--yes")
+    back = Mirror(primary.cluster, standby.cluster.bootstrap())
+    back.wait_copied(ends(standby.cluster, TOPIC))
+    assert [name_of(primary, n) for n in (kept[1], lost, promoted)] == ["kept1", None, "promoted"]
+    back("pause")
+    lost = new_id(standby, "lost_too")
+    back("failover", "--yes")
+    assert new_id(primary, "home") > promoted + GAP > lost
+
+
+def test_a_silent_leader_is_replaced_within_one_request(new_registry):
+    registry = new_registry(3)
+    kept = new_id(registry, "kept")
+    leader = registry.cluster.broker(describe(registry.cluster, TOPIC)["partitions"][0]["leader"])
+    others = Admin(registry.bench.binary, [broker for broker in registry.cluster.brokers if broker is not leader])
+    leader.process.send_signal(signal.SIGSTOP)
+    try:
+        assert "kept" in others("schema", "get", "--id", str(kept))
+    finally:
+        leader.process.send_signal(signal.SIGCONT)

@@ -1,0 +1,126 @@
+"""The brokers read the topic of another registry, take it over, and give it back."""
+import itertools
+import json
+from pathlib import Path
+
+import pytest
+from data import records
+from load import wait_until
+from registries import body_of, record
+from stores import (
+    COMPACT_AT_ONCE,
+    OFF,
+    TO_MONEY,
+    TOPIC,
+    WRITERS,
+    Writer,
+    create_topic,
+    history,
+    new_id,
+    produce,
+    restart,
+    wait_for_warning,
+)
+
+CLEANER = {"log.cleaner.backoff.ms": 50, "log.retention.check.interval.ms": 50}
+
+
+def inherit(new_registry, written, *configs, settings=None):
+    registry = new_registry(1, OFF)
+    create_topic(registry, *configs)
+    produce(registry, written)
+    restart(registry, settings)
+    return registry
+
+
+def log_of(registry):
+    return Path(registry.cluster.broker(1).log).read_text()
+
+
+@pytest.mark.parametrize("writer", WRITERS)
+def test_takeover_and_compaction(new_registry, writer):
+    registry = inherit(new_registry, history(writer), settings=CLEANER)
+    assert registry.ok("GET", "/subjects") == ["broken", "money", "orders-value", "payments-value"]
+    assert registry.register("orders-value", record("a", "b")) == 2
+    assert registry.ok("GET", "/schemas/ids/5")["references"] == TO_MONEY
+    assert registry.ok("GET", "/schemas/ids/6")["schema"] == "{ no schema"
+    assert json.loads(registry.ok("GET", "/schemas/ids/7")["schema"]) == record("c")
+    assert registry.error("GET", "/schemas/ids/9") == 40403
+    assert [registry.ok("GET", path)["compatibilityLevel"] for path in ("/config", "/config/orders-value")] == ["FULL", "FORWARD"]
+    highest = registry.register("orders-value", record("a", "b", "c"))
+    assert 9 < highest < 20
+    assert "registry" not in registry.admin("status")
+
+    for path in ("/config", "/subjects/orders-value/versions/1", "/subjects/orders-value", "/subjects/orders-value?permanent=true"):
+        registry.ok("DELETE", path)
+    registry.admin("config", "set", "topic", TOPIC, *COMPACT_AT_ONCE, "--yes")
+    levels = itertools.cycle(["NONE", "FULL"])
+
+    def has_tombstones():
+        registry.ok("PUT", "/config/money", {"compatibility": next(levels)})
+        return any(found["value"] is None for found in records(registry.cluster, TOPIC))
+    wait_until("the tombstones are gone", lambda: not has_tombstones(), pause=0.2)
+    restart(registry)
+    assert registry.ok("GET", "/subjects?deleted=true") == ["broken", "money", "payments-value", "retired"]
+    assert registry.ok("GET", "/config/orders-value?defaultToGlobal=true")["compatibilityLevel"] == "BACKWARD"
+    assert new_id(registry, "later") > highest
+
+
+def test_only_one_registry_writes(new_registry, tmp_path):
+    registry = new_registry(1, OFF)
+    other = Writer("karapace")
+    create_topic(registry)
+    for version, field in enumerate(["first", "second"], 1):
+        other.schema("orders-value", version, version, record(field))
+        produce(registry, other.records[-1:])
+        assert (f"event=loaded tp={TOPIC}" in log_of(registry)) == (version > 1)  # only once somebody has asked
+        assert field in registry.admin("schema", "get", "orders-value")
+    (tmp_path / "new.avsc").write_text(json.dumps(record("third")))
+    assert "kvorum.registry.listener" in registry.admin("schema", "add", "orders-value", str(tmp_path / "new.avsc"), code=1)
+    assert "not found" in registry.admin.run("schema", "get", "--id", "99", code=None).stderr
+    assert len(records(registry.cluster, TOPIC)) == 2
+
+    restart(registry)
+    assert "POLICY_VIOLATION" in registry.admin("produce", TOPIC, "--key", "k", "--value", "v", code=1)
+    third = registry.register("orders-value", record("third"))
+    assert f'subject="orders-value" version=3 id={third}' in log_of(registry)
+
+    restart(registry, OFF)
+    other.schema("orders-value", 4, 30, record("fourth"))
+    produce(registry, other.records[-1:])
+    restart(registry)
+    assert new_id(registry, "back") > 30
+
+
+def test_status_names_what_is_wrong_with_the_topic(new_registry):
+    other = Writer("confluent")
+    other.schema("a", 1, 1, record("a"))
+    other.schema("b", 1, 1, record("b"))
+    other.schema(":.test:a", 1, 50, record("c"))
+    registry = inherit(new_registry, [*other.records, ("some", "text")])
+    registry.admin("config", "set", "topic", TOPIC, "cleanup.policy=delete", "--yes")
+    remedy = f"config set topic {TOPIC} cleanup.policy=compact"
+    for words in (remedy, "the last at offset 3", "contexts", "different schemas with id 1"):
+        wait_for_warning(registry, words)
+    assert registry.ok("GET", "/subjects") == ["a", "b"]
+    assert registry.error("POST", "/subjects/c/versions", body_of(record())) == 42205
+    registry.admin(*remedy.split(), "--yes")
+    for path in ("/subjects/b", "/subjects/b?permanent=true"):
+        registry.ok("DELETE", path)
+    for words in (remedy, "different schemas"):
+        wait_for_warning(registry, words, present=False)
+    registry.admin("topic", "alter", TOPIC, "-p", "2", "--yes")
+    wait_for_warning(registry, "more than one partition")
+    assert registry.error("POST", "/subjects/c/versions", body_of(record())) == 42205
+
+
+def test_a_full_registry_serves_all_that_it_has(new_registry):
+    other = Writer("confluent")
+    for n in range(1, 301):
+        other.schema(f"s{n:03}", 1, n, record() | {"doc": f"{n:10000}"})
+    registry = inherit(new_registry, other.records, settings={"kvorum.registry.max.bytes": 1 << 20})
+    assert [found["id"] for found in registry.ok("GET", "/schemas?limit=-1")] == list(range(1, 301))  # several pages
+    assert [found["id"] for found in registry.ok("GET", "/schemas?offset=240&limit=10")] == list(range(241, 251))
+    assert registry.error("POST", "/subjects/new/versions", body_of(record())) == 42205
+    wait_for_warning(registry, "kvorum.registry.max.bytes")
+    assert registry.ok("DELETE", "/subjects/s001") == [1]
