@@ -11,6 +11,7 @@ import mirrors
 import moves
 import production
 import quotas
+import schemas
 import scrape
 import storage
 import sustained
@@ -145,6 +146,10 @@ SCENARIOS = [
              [rate(), cpu()], settings=tls.SETTINGS),
     Scenario("tls-failover", "rest", "TLS, leader killed", disturbances.failover,
              [Row("max_ms", STALL.unit, True)], settings=tls.SETTINGS),
+    Scenario("registry", "rest", "A schema registry with 20,000 schemas", schemas.run,
+             [Row("failover_s", "s without lookups after a kill", True), Row("rate", "lookups by id/s"),
+              Row("id_times", "times the time with 200, by id", True), Row("text_times", "the same by text", True),
+              Row("idle_mb", "RSS of three nodes with 200, MB", True), Row("large_mb", "the same with 20,000", True)], ("kvorum",)),
     Scenario("production-default", "production", "TLS, zstd, three groups, default threads", production.run, PRODUCTION_ROWS,
              ("kvorum",), tls.SETTINGS),
     Scenario("production-3", "production", "TLS, zstd, three groups, four threads of each kind", production.run, PRODUCTION_ROWS,
