@@ -371,7 +371,7 @@ static void run_stages(struct run *r, struct sim_faults **ret_faults)
     if (!restart_all(r))
         return;
     run_for(r, CALL_MS);
-    if (below(r, 4) == 0 && !erase_topic(r)) /* it has only inherited ids */
+    if (sim_cluster_seed(r->cluster) % 4 == 0 && !erase_topic(r)) /* it has only inherited ids */
         return;
     if (endure_faults(r, ret_faults))
         (void)erase_topic(r);
