@@ -35,6 +35,53 @@ static json_t *parse(struct kb_view bytes)
     return NULL;
 }
 
+/* Copies the rest of a JSON string that has only common escapes. Returns its closing quote, or NULL
+ * for any other text. */
+static const uint8_t *unescape(const uint8_t *at, const uint8_t *end, char *to)
+{
+    static const char escapes[256] = {['"'] = '"', ['\\'] = '\\', ['n'] = '\n', ['t'] = '\t'};
+    for (; at + 1 < end && *at != '"'; at++, to++) {
+        *to = (char)(*at == '\\' ? escapes[*++at] : *at);
+        if (*at < ' ' || *to == '\0')
+            return NULL;
+    }
+    return at < end && *at == '"' ? at : NULL;
+}
+
+/* The same result as parse. jansson reads about 20 MB/s, which would be most of a failover's time,
+ * so it gets the value with a placeholder for the schema's text. */
+static json_t *parse_value(struct kb_view bytes)
+{
+    static const char name[] = "\"schema\":";
+    static const char placeholder[] = "-7654321";
+    if (bytes.size == 0 || bytes.size > JSON_BYTES_MAX)
+        return NULL;
+    const uint8_t *end = bytes.data + bytes.size;
+    const uint8_t *first = memmem(bytes.data, bytes.size, name, strlen(name));
+    if (first == NULL || memmem(bytes.data, bytes.size, placeholder, strlen(placeholder)) != NULL)
+        return parse(bytes);
+    for (first += strlen(name); first < end && *first == ' ';)
+        first++;
+    char *text = kb_alloc(bytes.size);
+    const uint8_t *last = first < end && *first == '"' ? unescape(first + 1, end, text) : NULL;
+    struct kb_buf rest = {0};
+    if (last != NULL) {
+        kb_buf_append(&rest, bytes.data, (size_t)(first - bytes.data));
+        kb_buf_printf(&rest, "%s ", placeholder);
+        kb_buf_append(&rest, last + 1, (size_t)(end - last - 1));
+    }
+    json_t *value = parse(kb_view_of(rest.data, rest.size));
+    /* What was cut out may have been in a nested object. */
+    if (json_integer_value(json_object_get(value, "schema")) != strtol(placeholder, NULL, 10) ||
+        json_object_set_new(value, "schema", json_string(text)) != 0) {
+        json_decref(value);
+        value = parse(bytes);
+    }
+    kb_buf_release(&rest);
+    (void)kb_free(text);
+    return value;
+}
+
 static char *print(const json_t *object, size_t flags)
 {
     char *text = json_dumps(object, JSON_COMPACT | flags);
@@ -218,7 +265,7 @@ static bool replay_record(struct reg_shard *s, const struct record *r, const cha
 void reg_shard_replay(struct reg_shard *s, int64_t offset, struct kb_view key, struct kb_view value)
 {
     struct record r = {
-        .offset = offset, .key_bytes = key, .key = parse(key), .value = parse(value)};
+        .offset = offset, .key_bytes = key, .key = parse(key), .value = parse_value(value)};
     const char *type = text_member(r.key, "keytype");
     r.subject = text_member(r.key, "subject");
     /* Karapace writes an empty value as its tombstone. */
@@ -299,7 +346,7 @@ struct reg_version *reg_version_as_stored(const Kvorum__RegistrySchema *schema, 
     if (written == NULL)
         return NULL;
     char *text = print(written, 0);
-    json_t *value = parse(kb_view_str(text));
+    json_t *value = parse_value(kb_view_str(text));
     struct reg_version *v = read_version(schema->subject, schema->version, value);
     *ret_bytes = strlen(text) + 2 * strlen(schema->subject) + KEY_AND_NUMBERS_BYTES;
     json_decref(value);

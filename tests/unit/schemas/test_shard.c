@@ -1,5 +1,7 @@
 /* coordinator/schemas on a log that commits at once. JSON is written with ' for ". A result is its
  * code, or its versions as "subject/version=id", with "!" after a soft-deleted one. */
+#include <jansson.h>
+
 #include "coordinator/schemas/shard.h"
 #include "proto/base/mem.h"
 #include "proto/base/prng.h"
@@ -390,6 +392,48 @@ START_TEST(replay__counts_what_it_skips)
     end();
 }
 
+START_TEST(replay__reads_the_same_text_as_jansson)
+{
+    static const char *const parts[] = {"x",
+                                        "\\'",
+                                        "\\\\",
+                                        "\\n",
+                                        "\\t",
+                                        "\\u00e9",
+                                        "\xc3\xa9",
+                                        "\xc3",
+                                        "\\",
+                                        "\n",
+                                        "'",
+                                        "','schema':'",
+                                        "'},'schema':'",
+                                        "'},'schema':-7654321,'a':'",
+                                        "'0,'a':'"};
+    static const char *const starts[] = {"'schema':'", "'schema': '", "'m':{'schema':'",
+                                         "'\\'schema':'"};
+    struct kb_prng prng;
+    size_t accepted = 0;
+    kb_prng_init(&prng, 1);
+    begin();
+    for (int32_t id = 1; id <= 4000; id++) {
+        const char *value = starts[id % 4];
+        for (uint64_t n = kb_prng_range(&prng, 0, 3); n > 0; n--)
+            value = kb_arena_printf(
+                &arena, "%s%s", value,
+                parts[kb_prng_range(&prng, 0, sizeof(parts) / sizeof(parts[0]) - 1)]);
+        value = json(kb_arena_printf(&arena, "{'id':%d,%s%s", id, value, id % 7 != 0 ? "'}" : ""));
+        append("{'keytype':'SCHEMA','subject':'a','version':1}", value);
+        (void)FIND(ID(id), .with_text = true);
+        json_t *parsed = json_loads(value, 0, NULL);
+        ck_assert_pstr_eq(response.n_schemas > 0 ? response.schemas[0]->text : NULL,
+                          json_string_value(json_object_get(parsed, "schema")));
+        accepted += response.n_schemas;
+        json_decref(parsed);
+    }
+    ck_assert_uint_gt(accepted, 500);
+    end();
+}
+
 START_TEST(references__keep_their_meaning)
 {
     begin();
@@ -530,6 +574,7 @@ UNIT_MAIN("schemas_shard", add__gives_equal_contents_one_id, add__refuses_bad_in
           add__is_stale_after_a_change_of_the_subject_or_the_defaults,
           limits__refuse_only_what_is_new, remove__is_soft_and_then_permanent,
           records__are_those_of_confluent, remove__writes_a_tombstone_for_each_spelling,
-          replay__counts_what_it_skips, references__keep_their_meaning,
-          modes__allow_imports_or_nothing, rights__cover_subjects_and_their_references,
-          find__looks_only_at_what_it_returns, compaction__changes_nothing)
+          replay__counts_what_it_skips, replay__reads_the_same_text_as_jansson,
+          references__keep_their_meaning, modes__allow_imports_or_nothing,
+          rights__cover_subjects_and_their_references, find__looks_only_at_what_it_returns,
+          compaction__changes_nothing)
