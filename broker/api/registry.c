@@ -197,7 +197,7 @@ static void serve(struct node_hold *hold)
         postpone(op, "This broker's metadata is not current.");
     else if (!supported)
         api_private_fail(rq, KW_UNSUPPORTED_VERSION,
-                         "The schema registry needs kvorum.version 9. Finalize the upgrade.");
+                         "The schema registry needs kvorum.version 9. Run: kvorum feature upgrade");
     else if (n->config.controller_only)
         redirect(rq, api_controller_id(rq));
     else

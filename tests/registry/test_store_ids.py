@@ -1,6 +1,5 @@
 """Schemas get lost in every way that the cluster allows. Their ids are not given again."""
 import json
-import shutil
 import signal
 import subprocess
 import time
@@ -38,7 +37,7 @@ def test_the_topic_is_trimmed_deleted_and_erased(new_registry):
 
     registry.admin("topic", "rm", TOPIC, "--yes")
     assert f"kvorum topic restore {TOPIC}" in registry.call("POST", "/subjects/new/versions", body_of(record())).text
-    registry.admin("topic", "restore", TOPIC)
+    registry.admin("topic", "restore", TOPIC, "--yes")
     assert name_of(registry, deleted) == "deleted"
 
     registry.admin("topic", "rm", TOPIC, "--yes")
@@ -65,19 +64,19 @@ def test_an_unclean_election_and_an_import_of_what_it_lost(bench, new_registry):
     assert name_of(registry, lost) == "lost"
 
 
-def test_a_quorum_recovery_from_an_old_disk(bench, new_registry):
-    registry = new_registry(1)
-    broker = registry.cluster.broker(1)
+def test_a_quorum_recovery_on_a_node_that_was_behind(bench, new_registry):
+    registry = new_registry(3)
+    survivor, *others = registry.cluster.brokers
     kept = new_id(registry, "kept")
-    broker.kill()
-    shutil.copytree(broker.dir, broker.dir + ".old")
-    restart(registry)
-    lost = new_id(registry, "lost")
-    broker.kill()
-    shutil.rmtree(broker.dir)
-    shutil.move(broker.dir + ".old", broker.dir)
-    subprocess.run([bench.binary, "quorum", "recover", "--config", broker.config, "--yes"], check=True, timeout=60)
-    restart(registry)
+    wait_until("three replicas", lambda: len(describe(registry.cluster, TOPIC)["partitions"][0]["isr"]) == 3)
+    survivor.kill()
+    lost = registry.ok("POST", "/subjects/lost/versions", body_of(record(name="lost")), node=2)["id"]
+    for broker in others:
+        broker.kill()
+    subprocess.run([bench.binary, "quorum", "recover", "--config", survivor.config, "--yes"], check=True, timeout=60)
+    survivor.start()
+    for words in (("config", "set", "topic", TOPIC, "min.insync.replicas=1"), ("leader", "elect", "--unclean", "--all")):
+        wait_until(words[0], lambda words=words: registry.admin.run(*words, "--yes", code=None), pause=0.2, accept=lambda done: done.returncode == 0)
     assert new_id(registry, "new") > GAP
     assert [name_of(registry, n) for n in (kept, lost)] == ["kept", None]
 
@@ -134,7 +133,7 @@ def test_a_lagging_mirror_fails_over_and_back(new_registry):
 def test_a_silent_leader_is_replaced_within_one_request(new_registry):
     registry = new_registry(3)
     kept = new_id(registry, "kept")
-    leader = registry.cluster.broker(describe(registry.cluster, TOPIC)["partitions"][0]["leader"])
+    leader = registry.leader()
     others = Admin(registry.bench.binary, [broker for broker in registry.cluster.brokers if broker is not leader])
     leader.process.send_signal(signal.SIGSTOP)
     try:

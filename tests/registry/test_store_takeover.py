@@ -124,3 +124,18 @@ def test_a_full_registry_serves_all_that_it_has(new_registry):
     assert registry.error("POST", "/subjects/new/versions", body_of(record())) == 42205
     wait_for_warning(registry, "kvorum.registry.max.bytes")
     assert registry.ok("DELETE", "/subjects/s001") == [1]
+
+
+def test_a_topic_beyond_the_memory_is_not_loaded(new_registry):
+    other = Writer("confluent")
+    for n in range(1, 41):
+        other.schema(f"s{n}", 1, n, record() | {"doc": f"{n:500000}"})
+    small = {"kvorum.memory.max.bytes": 64 << 20}
+    registry = inherit(new_registry, other.records, settings=small)
+    assert len(registry.ok("GET", "/subjects")) == 40
+    broker = registry.cluster.broker(1)
+    broker.kill()
+    registry.configure(broker, small | {"kvorum.registry.max.bytes": 1})
+    broker.start()
+    wait_for_warning(registry, "Raise kvorum.registry.max.bytes")
+    assert registry.request("GET", "/schemas/ids/40").status == 503
