@@ -52,6 +52,7 @@ http_lib = static_library('http', http_assets, files(
     'listener/reply.c',
     'listener/request.c',
     'listener/routes.c',
+    'listener/spares.c',
     'query/bootstrap.c',
     'query/broker.c',
     'query/bucket_metrics.c',

@@ -80,14 +80,15 @@ class Registry:
         return ({"url": ",".join(self.urls)} | ({"ssl.ca.location": str(self.authority)} if self.tls else {}) |
                 ({"basic.auth.user.info": f"{user}:{password(user)}"} if self.has_logins else {}))
 
-    def request(self, method, path, body=None, node=1, user="admin", headers=None):
-        """One attempt. body is bytes, or a value to write as JSON. With user=None it sends no login."""
+    def request(self, method, path, body=None, node=1, user="admin", headers=None, source=None):
+        """One attempt. body is bytes, or a value to write as JSON. With user=None it sends no login. source is our address."""
         broker = self.cluster.broker(node)
         sent = {"Content-Type": CONTENT_TYPE}
         if self.has_logins and user:
             sent["Authorization"] = "Basic " + base64.b64encode(f"{user}:{password(user)}".encode()).decode()
         connection = (http.client.HTTPSConnection(broker.host, broker.registry_port, timeout=PATIENCE, context=self.tls) if self.tls
                       else http.client.HTTPConnection(broker.host, broker.registry_port, timeout=PATIENCE))
+        connection.source_address = source and (source, 0)
         with contextlib.closing(connection):
             connection.request(method, path, body if body is None or isinstance(body, bytes) else json.dumps(body), sent | (headers or {}))
             response = connection.getresponse()

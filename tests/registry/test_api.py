@@ -173,7 +173,7 @@ def test_bad_requests_get_their_codes_and_store_nothing(registry):
     add = "POST", "/subjects/bad/versions"
     for code, requests in {
         400: [(*add, b""), (*add, b"{"), (*add, b"[]"), (*add, b"\xff"), (*add, b"{}\0"), (*add, b"[" * 100000),
-              ("GET", "/subjects?limit=x"), ("GET", "/subjects?offset=-1"), ("GET", "/subjects?a=%ff")],
+              ("GET", "/subjects?limit=x"), ("GET", "/subjects?offset=-1"), ("GET", "/subjects?a=%ff"), ("GET", "/subjects?mechanism=GSSAPI")],
         404: [("GET", "/metrics"), ("GET", "/api/v1/status"), ("GET", "/index.html"), ("GET", "/subjects/bad/versions/1/x")],
         405: [("PUT", "/subjects", {}), ("OPTIONS", "/config")],
         40401: [("GET", "/subjects/bad/versions"), ("DELETE", "/subjects/bad")],

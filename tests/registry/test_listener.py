@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from claims import free_ports
 from load import wait_until
+from needs import need
 from registries import PATIENCE, Registry, body_of, record
 
 
@@ -57,6 +58,19 @@ def test_many_applications_start_at_once(registry):
     assert len(ids) == 1 and registry.ok("GET", "/subjects/crowd/versions") == [1]
 
 
+def test_query_processes_are_reused_limited_and_ended(registry):
+    def children():
+        return set(subprocess.run(["pgrep", "-P", str(registry.cluster.broker(1).process.pid)], capture_output=True, check=False).stdout.split())
+
+    def after_request(source):
+        assert registry.ok("GET", "/mode", source=source) == {"mode": "READWRITE"}
+        return children()
+    need("need_packages procps")
+    wait_until("a process serves two requests", lambda: after_request("127.0.0.2") == after_request("127.0.0.2") != set())
+    assert all(len(after_request(f"127.0.0.{n}")) <= 3 for n in range(3, 9))
+    wait_until("idle processes end", lambda: not children())
+
+
 def test_it_runs_beside_the_console_in_the_least_memory(new_registry):
     [port] = free_ports(1)
     registry = new_registry(1, {"kvorum.http.listener": f"127.0.0.1:{port}", "kvorum.http.query.memory.max.bytes": 32 << 20})
@@ -101,6 +115,10 @@ def test_each_request_has_the_rights_of_its_login(new_registry):
     r.register("orders-key", 'syntax = "proto3"; import "m.proto"; message K { M m = 1; }', "PROTOBUF",
                references=[{"name": "m.proto", "subject": "m.proto", "version": 1}])
     assert r.ok("GET", "/subjects/m.proto/versions/1?deleted=true&format=serialized", user="stranger")["schema"]
+    r.admin("acl", "allow", "User:stranger", "read", "topic:secret", "--host", "127.0.0.7")
+    wait_until("the ACL applies", lambda: "secret-value" in r.ok("GET", "/subjects", user="stranger", source="127.0.0.7"))
+    assert "secret-value" not in r.ok("GET", "/subjects", user="stranger", source="127.0.0.8")
+    assert r.ok("GET", "/subjects", user="app") and r.error("GET", "/subjects", headers=wrong) == 401
 
 
 def test_without_a_leader_the_response_is_503(new_registry):

@@ -1,7 +1,6 @@
 /* Runs queries in child processes, a few at a time. Equal queries, which includes their
  * credentials and the browser's address, share one process and one copy of the response. Changes
  * never do, nor do requests to the registry, whose clients must read what they have written. */
-#include <signal.h>
 #include <spawn.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -23,8 +22,7 @@ struct http_job {
     struct evhttp_request *requests[SHARING_MAX];
     size_t requests_count;
     uint64_t deadline_ms;
-    pid_t pid;                  /* 0 while it is queued */
-    struct bufferevent *stream; /* the child's stdin and stdout */
+    struct http_process process; /* none while it is queued */
     TAILQ_ENTRY(http_job) entries;
 };
 
@@ -41,8 +39,7 @@ struct http_query_limits http_query_limits(const struct srv_config *config)
 static void job_free(struct http_job *j)
 {
     TAILQ_REMOVE(&j->listener->jobs, j, entries);
-    if (j->stream != NULL)
-        bufferevent_free(j->stream);
+    http_process_end(&j->process);
     json_decref(j->query);
     (void)kb_free(j);
 }
@@ -59,13 +56,12 @@ static bool is_console(const struct http_listener *l)
 
 static void fail(struct http_job *j, const char *why)
 {
-    bool started = j->stream != NULL;
+    bool started = j->process.stream != NULL;
     const char *outcome = !is_change(j->query) ? ""
                           : started            ? ". The change may have been made"
                                                : ". Nothing was changed";
     char *text = kb_asprintf("%s%s", why, outcome);
-    if (j->pid > 0 && kill(j->pid, SIGKILL) == 0)
-        (void)waitpid(j->pid, NULL, 0);
+    http_process_end(&j->process);
     if (is_change(j->query) && started)
         http_change_log(j->listener, j->query, HTTP_STATUS_UNAVAILABLE);
     for (size_t i = 0; i < j->requests_count; i++)
@@ -111,13 +107,47 @@ static void succeed(struct http_job *j, enum http_status status, struct evbuffer
     job_free(j);
 }
 
+/* Responds with the first `size` bytes of the process's output, and ends the job. */
+static bool finish(struct http_job *j, size_t size)
+{
+    struct evbuffer *output = bufferevent_get_input(j->process.stream);
+    char digits[STATUS_DIGITS + 1] = "";
+    if (size < STATUS_DIGITS)
+        return false;
+    struct evbuffer *body = evbuffer_new(); /* references to it outlive the stream */
+    if (body == NULL)
+        return false;
+    (void)evbuffer_remove(output, digits, STATUS_DIGITS);
+    (void)evbuffer_remove_buffer(output, body, size - STATUS_DIGITS);
+    (void)evbuffer_drain(output, SIZE_MAX);
+    enum http_status status = (enum http_status)strtol(digits, NULL, 10);
+    /* After these two, its client may have given up on a broker. */
+    if (j->process.pid > 0 && status != HTTP_STATUS_UNAUTHORIZED &&
+        status != HTTP_STATUS_UNAVAILABLE)
+        http_spare_keep(j->listener, j->query, &j->process);
+    succeed(j, status, body);
+    evbuffer_free(body);
+    return true;
+}
+
+static bool ends_with_nul(struct evbuffer *output)
+{
+    struct evbuffer_ptr at;
+    char last = 1;
+    return evbuffer_ptr_set(output, &at, evbuffer_get_length(output) - 1, EVBUFFER_PTR_SET) == 0 &&
+           evbuffer_copyout_from(output, &at, &last, 1) == 1 && last == '\0';
+}
+
 static void on_output(struct bufferevent *stream, void *arg)
 {
     struct http_job *j = arg;
     struct http_listener *l = j->listener;
-    if (evbuffer_get_length(bufferevent_get_input(stream)) <= HTTP_RESPONSE_BYTES_MAX)
+    struct evbuffer *output = bufferevent_get_input(stream);
+    if (evbuffer_get_length(output) > HTTP_RESPONSE_BYTES_MAX)
+        fail(j, l->site->too_large);
+    else if (is_console(l) || !ends_with_nul(output) || !finish(j, evbuffer_get_length(output) - 1))
         return;
-    fail(j, l->site->too_large);
+    http_connections_trim(l);
     start_queued(l);
 }
 
@@ -125,25 +155,18 @@ static void on_end(struct bufferevent *stream, short what, void *arg)
 {
     struct http_job *j = arg;
     struct http_listener *l = j->listener;
-    struct evbuffer *body = evbuffer_new(); /* references to it outlive the stream */
-    char digits[STATUS_DIGITS + 1] = "";
     int exit_status = 0;
     if ((what & BEV_EVENT_EOF) != 0) { /* the child is exiting */
-        (void)waitpid(j->pid, &exit_status, 0);
-        j->pid = 0;
+        (void)waitpid(j->process.pid, &exit_status, 0);
+        j->process.pid = 0;
     }
-    if (j->pid == 0 && exit_status == 0 && body != NULL &&
-        bufferevent_read(stream, digits, STATUS_DIGITS) == STATUS_DIGITS &&
-        bufferevent_read_buffer(stream, body) == 0) {
-        succeed(j, (enum http_status)strtol(digits, NULL, 10), body);
-    } else {
+    if (j->process.pid != 0 || exit_status != 0 ||
+        !finish(j, evbuffer_get_length(bufferevent_get_input(stream)))) {
         kb_log_rate_warn(&l->rate, cli_now_ms(), "http", "event=http_query_failed wait_status=%d",
                          exit_status);
         fail(j, "the query process failed. If the cluster or its records are large, raise "
                 "kvorum.http.query.memory.max.bytes");
     }
-    if (body != NULL)
-        evbuffer_free(body);
     http_connections_trim(l);
     start_queued(l);
 }
@@ -187,24 +210,36 @@ static int write_json(const char *text, size_t size, void *stream)
     return bufferevent_write(stream, text, size);
 }
 
-static bool start(struct http_job *j)
+static bool start_process(struct http_job *j)
 {
     int fds[2];
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds) < 0)
         return false;
-    j->pid = spawn(fds[1]);
+    j->process.pid = spawn(fds[1]);
     (void)close(fds[1]);
-    if (j->pid > 0 && evutil_make_socket_nonblocking(fds[0]) == 0)
-        j->stream = bufferevent_socket_new(j->listener->base, fds[0], BEV_OPT_CLOSE_ON_FREE);
-    if (j->stream == NULL) {
+    if (j->process.pid > 0 && evutil_make_socket_nonblocking(fds[0]) == 0)
+        j->process.stream = bufferevent_socket_new(j->listener->base, fds[0],
+                                                   BEV_OPT_CLOSE_ON_FREE);
+    if (j->process.stream == NULL)
         (void)close(fds[0]);
-        return false;
+    j->process.started_ms = cli_now_ms();
+    return j->process.stream != NULL;
+}
+
+/* `running` other jobs of its share have a process. */
+static bool start(struct http_job *j, size_t running)
+{
+    struct http_listener *l = j->listener;
+    if (!http_spare_take(l, j->query, &j->process)) {
+        http_spares_trim(l, l->limits.processes - running - 1, cli_now_ms());
+        if (!start_process(j))
+            return false;
     }
     if (is_change(j->query))
         j->deadline_ms = cli_now_ms() + HTTP_QUERY_MS;
-    bufferevent_setcb(j->stream, on_output, NULL, on_end, j);
-    return json_dump_callback(j->query, write_json, j->stream, JSON_COMPACT) == 0 &&
-           bufferevent_enable(j->stream, EV_READ) == 0;
+    bufferevent_setcb(j->process.stream, on_output, NULL, on_end, j);
+    return json_dump_callback(j->query, write_json, j->process.stream, JSON_COMPACT) == 0 &&
+           bufferevent_enable(j->process.stream, EV_READ) == 0;
 }
 
 /* Browsing can block until its timeout when the cluster is down, which is when monitoring matters.
@@ -225,7 +260,7 @@ static void start_queued(struct http_listener *l)
         next = TAILQ_NEXT(j, entries);
         if (*count == l->limits.processes)
             continue;
-        if (j->pid > 0 || start(j))
+        if (j->process.pid > 0 || start(j, *count))
             ++*count;
         else
             fail(j, "cannot start a query process. Check the limits on processes and open files");
@@ -277,5 +312,6 @@ void http_jobs_expire(struct http_listener *l, uint64_t now_ms)
         if (j->deadline_ms <= now_ms)
             fail(j, "the cluster did not respond in time");
     }
+    http_spares_trim(l, SIZE_MAX, now_ms);
     start_queued(l);
 }

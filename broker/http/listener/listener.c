@@ -189,6 +189,7 @@ struct http_listener *http_listener_open(const struct http_site *site, const str
     l->changes.enabled = srv_config_bool(config, HTTP_CHANGES_KEY);
     l->changes.ids = json_array();
     l->stop_fd = eventfd(0, EFD_CLOEXEC);
+    TAILQ_INIT(&l->spares);
     TAILQ_INIT(&l->connections);
     TAILQ_INIT(&l->jobs);
     (void)pthread_mutex_init(&l->lock, NULL);

@@ -83,6 +83,7 @@ struct http_listener {
     SSL_CTX *tls; /* NULL without TLS */
     uint64_t tls_fingerprint;
     TAILQ_HEAD(, http_connection) connections; /* least recently used first */
+    TAILQ_HEAD(, http_spare) spares;           /* most recently used first */
     TAILQ_HEAD(, http_job) jobs;               /* oldest first */
     struct kb_log_rate rate;
     struct kb_log_burst refusals;
@@ -116,6 +117,23 @@ struct http_query_limits http_query_limits(const struct srv_config *config);
 void http_job_submit(struct http_listener *l, struct evhttp_request *rq, json_t *query);
 /* Fail the jobs whose deadline is not after now_ms. */
 void http_jobs_expire(struct http_listener *l, uint64_t now_ms);
+
+/* ---- spares.c ---- */
+
+/* A query process. All is zero without one. */
+struct http_process {
+    pid_t pid;
+    struct bufferevent *stream; /* its stdin and stdout */
+    uint64_t started_ms;
+};
+/* Kills it if it runs. */
+void http_process_end(struct http_process *p);
+/* Takes the process that has responded to this query. */
+void http_spare_keep(struct http_listener *l, const json_t *query, struct http_process *p);
+/* A kept process with the query's login and address. The caller sets its stream's callbacks. */
+bool http_spare_take(struct http_listener *l, const json_t *query, struct http_process *ret);
+/* Ends those that are too old or too many. */
+void http_spares_trim(struct http_listener *l, size_t count_max, uint64_t now_ms);
 
 /* ---- changes.c ---- */
 

@@ -164,36 +164,56 @@ static void respond(const struct query *q, const json_t *request)
     (void)cli_security_free(args.security);
 }
 
-static void respond_as_registry(const json_t *request)
+static void print_registry_error(int status, int code, const char *message)
+{
+    json_t *body = json_pack("{s:i, s:o}", "error_code", code, "message", cli_text_json(message));
+    (void)printf("%03d", status);
+    (void)json_dumpf(body, stdout, JSON_COMPACT);
+    json_decref(body);
+}
+
+static void respond_as_registry(struct cli_client *client, const json_t *request)
 {
     const struct http_registry_request rest = {
         cli_json_text(request, "method"), cli_json_text(request, "path"),
         json_object_get(request, "params"), cli_json_text(request, "body")};
-    struct cli_args args;
-    struct cli_client client;
     struct kb_arena arena;
-    struct cli_registry r = {.client = &client, .arena = &arena};
-    json_t *body = NULL;
+    struct cli_registry r = {.client = client, .arena = &arena};
     kb_arena_init(&arena, CLI_ARENA_BYTES);
-    if (init_args(request, "kvorum-registry", &args) == CLI_OK) {
-        if (cli_client_init(&client, &args) == CLI_OK)
-            body = http_registry_serve(&r, &rest);
-        cli_client_release(&client);
-    }
-    if (body == NULL && r.code == 0) {
-        json_t *error = error_json();
-        (void)cli_registry_refuse(&r, HTTP_STATUS_BAD_REQUEST, "%s", cli_json_text(error, "error"));
-        json_decref(error);
-    }
-    (void)printf("%03d", body != NULL ? HTTP_STATUS_OK : cli_registry_status(&r));
-    if (body == NULL)
-        body = json_pack("{s:i, s:o}", "error_code", r.code, "message", cli_text_json(r.message));
-    if (json_is_string(body))
-        (void)fputs(json_string_value(body), stdout);
-    else
+    cli_client_renew(client);
+    json_t *body = http_registry_serve(&r, &rest);
+    if (body == NULL) {
+        print_registry_error(cli_registry_status(&r), r.code, r.message);
+    } else if (json_is_string(body)) {
+        (void)printf("%d%s", HTTP_STATUS_OK, json_string_value(body));
+    } else {
+        (void)printf("%d", HTTP_STATUS_OK);
         (void)json_dumpf(body, stdout, JSON_COMPACT | JSON_ENCODE_ANY);
+    }
     json_decref(body);
     kb_arena_release(&arena);
+}
+
+static void serve_registry(json_t *first)
+{
+    struct cli_args args;
+    struct cli_client client;
+    bool secured = init_args(first, "kvorum-registry", &args) == CLI_OK;
+    json_t *request = cli_client_init(&client, &args) == CLI_OK && secured ? json_incref(first)
+                                                                           : NULL;
+    if (request == NULL) {
+        json_t *error = error_json();
+        print_registry_error(HTTP_STATUS_BAD_REQUEST, HTTP_STATUS_BAD_REQUEST,
+                             cli_json_text(error, "error"));
+        json_decref(error);
+    }
+    while (request != NULL) {
+        respond_as_registry(&client, request);
+        json_decref(request);
+        bool sent = putchar('\0') != EOF && fflush(stdout) == 0;
+        request = sent ? json_loadf(stdin, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
+    }
+    cli_client_release(&client);
     (void)cli_security_free(args.security);
 }
 
@@ -246,7 +266,7 @@ int http_query_main(void)
         code = CLI_USAGE;
     } else if (dup2(memfd_create("errors", MFD_CLOEXEC), STDERR_FILENO) >= 0) {
         if (of_registry)
-            respond_as_registry(request);
+            serve_registry(request);
         else
             respond(q, request);
         code = fflush(stdout) == 0 && !ferror(stdout) ? CLI_OK : CLI_FAILED;

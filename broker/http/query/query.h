@@ -13,7 +13,8 @@
  *
  * in which a change also has "change" (change.h), and a request to the schema registry has the
  * strings "method" and "body". It writes the three digits of the HTTP status, then the body, to
- * stdout. */
+ * stdout. For the registry, it may end the response with a NUL instead of exiting. It then reads
+ * another request, and serves it with the login and address of the first. */
 
 #define HTTP_QUERY_COMMAND "http-query"
 
