@@ -87,7 +87,7 @@ size_t sch_push(struct sch_walk *w, const char *name)
 
 size_t sch_push_index(struct sch_walk *w, size_t index)
 {
-    char text[24];
+    char text[SHOWN_NAME_BYTES];
     (void)snprintf(text, sizeof(text), "[%zu]", index);
     return sch_push(w, text);
 }

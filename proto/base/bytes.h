@@ -15,7 +15,7 @@ struct kb_view {
 };
 static inline struct kb_view kb_view_of(const void *data, size_t size)
 {
-    return (struct kb_view){data, size};
+    return (struct kb_view){(const uint8_t *)data, size};
 }
 static inline struct kb_view kb_view_str(const char *s)
 {
@@ -101,12 +101,12 @@ void kb_chain_release(struct kb_chain *c);
 /* Big-endian and little-endian access at any alignment. */
 static inline uint16_t kb_get_be16(const void *p)
 {
-    const uint8_t *b = p;
+    const uint8_t *b = (const uint8_t *)p;
     return (uint16_t)(b[0] << 8 | b[1]);
 }
 static inline uint32_t kb_get_be32(const void *p)
 {
-    const uint8_t *b = p;
+    const uint8_t *b = (const uint8_t *)p;
     return (uint32_t)b[0] << 24 | (uint32_t)b[1] << 16 | (uint32_t)b[2] << 8 | b[3];
 }
 static inline uint64_t kb_get_be64(const void *p)
@@ -115,7 +115,7 @@ static inline uint64_t kb_get_be64(const void *p)
 }
 static inline void kb_put_be16(void *p, uint16_t v)
 {
-    uint8_t *b = p;
+    uint8_t *b = (uint8_t *)p;
     b[0] = (uint8_t)(v >> 8);
     b[1] = (uint8_t)v;
 }
