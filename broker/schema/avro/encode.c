@@ -126,6 +126,8 @@ static enum preference preference(const struct avro_type *type, const json_t *va
     case AVRO_BYTES:
     case AVRO_FIXED:
         return json_is_string(value) ? CONVERTED : ROUNDED;
+    case AVRO_RECORD:
+        return json_object_size(value) == type->count ? EXACT : CONVERTED;
     default:
         return EXACT;
     }

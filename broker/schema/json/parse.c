@@ -152,7 +152,8 @@ static struct scope enter(struct parser *p, json_t *node, struct scope scope)
         scope.modern = strstr(draft, "/draft/20") != NULL;
     if (id == NULL)
         id = sch_text(json_object_get(node, "id"));
-    if (id != NULL) {
+    bool only_ref_counts = !scope.modern && json_object_get(node, "$ref") != NULL;
+    if (id != NULL && (node == scope.resource || !only_ref_counts)) {
         const char *url = join_url(p, scope.base, id);
         publish(p, url, node);
         if (strchr(url, '#') == NULL && strcmp(url, scope.base) != 0) {

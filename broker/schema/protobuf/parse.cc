@@ -204,7 +204,10 @@ void Loader::check_message(const pb::Descriptor *type, const pb::DescriptorProto
         if (w->stopped || (!field->is_map() && field->type() != Field::TYPE_GROUP))
             continue;
         const pb::Descriptor *own = field->message_type();
-        if (!field->is_map() && (own->containing_type() != type || own->index() < declared))
+        bool named_alike = strcasecmp(own->name().c_str(), field->name().c_str()) == 0 &&
+                           field->name() == field->lowercase_name();
+        if (!field->is_map() &&
+            (!named_alike || own->containing_type() != type || own->index() < declared))
             sch_stop(w, "no text can describe the group %s", field->full_name().c_str());
         declared = std::max(declared, own->index() + 1);
     }

@@ -17,6 +17,7 @@ START_TEST(parse__names_the_mistake)
     prints("\xef\xbb\xbf{'title': 'a b',\r\n 'maximum': 18446744073709551615}", SCH_CANONICAL,
            "{'title':'a b','maximum':18446744073709551615}");
     prints("{'title':'a','multipleOf':0.01}", SCH_NORMALIZED, "{'multipleOf':0.01,'title':'a'}");
+    parses("{'items':{'$id':'ignored','$ref':'#/n'},'n':{}}", NULL);
     use_inherited();
     decodes("{'$ref':'gone','type':7}", "5b315d", "[1]");
     evolves("{'$ref':'gone'}", INTEGER, "NOT_COMPARABLE");
