@@ -94,7 +94,7 @@ def test_browsing_by_offset_and_time(page, cluster):
     page.goto(f"{cluster.url()}/#/topics?name=orders")
     expect(values(page).first).to_have_text("order-119")
     page.get_by_role("button", name="Older").click()
-    expect(values(page).first).to_have_text("order-71")
+    expect(values(page).first).to_have_text("order-69")
     page.get_by_label("Start at").select_option("time")
     page.get_by_label("Local time").fill("1970-01-01T00:01:59")
     page.get_by_role("button", name="Show").click()

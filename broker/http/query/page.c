@@ -123,16 +123,3 @@ bool http_page_narrow(struct http_range *ranges, size_t count, const char *list,
     }
     return true;
 }
-
-void http_page_share(struct http_range *ranges, size_t count, int64_t limit)
-{
-    for (int64_t before = 0; limit != before;) {
-        before = limit;
-        for (size_t i = 0; i < count && limit > 0; i++) {
-            if (ranges[i].share < ranges[i].end - ranges[i].begin) {
-                ranges[i].share++;
-                limit--;
-            }
-        }
-    }
-}

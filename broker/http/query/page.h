@@ -30,8 +30,6 @@ bool http_page_next_offset(const char **at, int64_t *ret_partition, int64_t *ret
 /* Apply such a list to the begin or the end of the ranges that it names. A range
  * only ever shrinks. NULL changes nothing. False if the list is malformed. */
 bool http_page_narrow(struct http_range *ranges, size_t count, const char *list, bool end);
-/* Share `limit` records evenly among the ranges; what a short one leaves goes to the others. */
-void http_page_share(struct http_range *ranges, size_t count, int64_t limit);
 
 static inline bool http_range_is_empty(const struct http_range *r)
 {

@@ -75,6 +75,7 @@ int http_reader_open(struct http_reader *rd, const struct cli_args *args, const 
 {
     *rd = (struct http_reader){.offset = -1, .time_ms = -1, .limit = RECORDS_DEFAULT};
     rd->errors = json_array();
+    rd->errors_seen = json_object();
     int r = cli_client_init(&rd->client, args);
     if (r == CLI_OK)
         r = read_params(rd, params);
@@ -84,6 +85,7 @@ int http_reader_open(struct http_reader *rd, const struct cli_args *args, const 
 int http_reader_close(struct http_reader *rd, int code)
 {
     json_decref(rd->errors);
+    json_decref(rd->errors_seen);
     (void)kb_free(rd->ranges);
     cli_client_release(&rd->client);
     if (!rd->denied)
@@ -95,8 +97,12 @@ int http_reader_close(struct http_reader *rd, int code)
 
 void http_reader_add_error(struct http_reader *rd, int32_t partition, bool retriable, json_t *text)
 {
-    (void)json_array_append_new(rd->errors, json_pack("{s:i, s:o, s:b}", "partition", partition,
-                                                      "error", text, "retriable", retriable));
+    char *key = kb_asprintf("%d %s", partition, json_string_value(text));
+    if (json_object_get(rd->errors_seen, key) == NULL)
+        (void)json_array_append_new(rd->errors, json_pack("{s:i, s:O, s:b}", "partition", partition,
+                                                          "error", text, "retriable", retriable));
+    (void)json_object_set_new(rd->errors_seen, key, text);
+    (void)kb_free(key);
 }
 
 /* result: a negative errno or a Kafka error. Returns whether it is retriable. */
@@ -113,7 +119,13 @@ static bool add_failure(struct http_reader *rd, int32_t partition, int result)
 
 bool http_reader_fetch_failed(struct http_reader *rd, const struct http_fetch *f)
 {
-    KB_ASSERT(f->result != 0);
+    if (f->result == 0) {
+        http_reader_add_error(rd, f->partition, true,
+                              json_sprintf("the leader has not sent offset %" PRId64 " yet. It may "
+                                           "be waiting for the bucket, for memory or for a quota",
+                                           f->offset));
+        return true;
+    }
     if (f->result == KW_CORRUPT_MESSAGE) {
         http_reader_add_error(
             rd, f->partition, false,

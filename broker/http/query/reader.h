@@ -10,8 +10,11 @@
 
 enum {
     HTTP_RECORDS_MAX = 500,
-    HTTP_PARTITIONS_MAX = 256, /* read at once: their offsets must fit into the next URL */
-    HTTP_FETCHES_MAX = 4,      /* at once */
+    /* Read at once by a search and by a page. Their offsets must fit into the next URL. */
+    HTTP_PARTITIONS_MAX = 256,
+    HTTP_PAGE_PARTITIONS_MAX = 1024,
+    HTTP_PAGE_FETCH_BYTES = 256 << 10,
+    HTTP_FETCHES_MAX = 4, /* at once */
 };
 
 /* Must not be moved once it is open. */
@@ -25,6 +28,7 @@ struct http_reader {
     struct http_range *ranges; /* of the chosen partitions */
     size_t count;
     json_t *errors; /* what could not be read: partition, error, retriable */
+    json_t *errors_seen;
     bool denied;
 };
 
@@ -39,7 +43,7 @@ bool http_param_number(const json_t *params, const char *name, int64_t min, int6
 /* Look up the offsets of those of the first `count` ranges that have none. A range for which that
  * fails gets an error. It stays without offsets if a retry can help, and else becomes empty. */
 void http_reader_locate(struct http_reader *rd, size_t count);
-/* Takes the text. */
+/* Takes the text. A repeated error is dropped. */
 void http_reader_add_error(struct http_reader *rd, int32_t partition, bool retriable, json_t *text);
 
 struct http_fetch {
@@ -55,7 +59,7 @@ struct http_fetch {
 /* Send up to HTTP_FETCHES_MAX fetches side by side. They do not wait for new records. */
 void http_reader_fetch(struct http_reader *rd, struct kb_arena *arena, struct http_fetch *fetches,
                        size_t count);
-/* Add the error of a failed fetch. Returns whether a retry can help. */
+/* Add the error of a fetch that failed or brought nothing. Returns whether a retry can help. */
 bool http_reader_fetch_failed(struct http_reader *rd, const struct http_fetch *f);
 
 typedef bool http_record_fn(void *arg, const struct kw_record *record);
@@ -74,6 +78,11 @@ struct http_collector {
 /* Pass the batches in the order of their offsets. */
 void http_reader_collect(struct http_reader *rd, const struct http_collector *c,
                          const struct kw_batch *b);
+
+/* ---- merge.c ---- */
+
+/* Narrow the ranges to the rd->limit newest or oldest records of all, and set their shares. */
+void http_reader_merge(struct http_reader *rd);
 
 /* ---- outcomes.c ---- */
 

@@ -2,7 +2,7 @@
 #include "broker/http/query/private.h"
 #include "broker/http/query/reader.h"
 
-enum { FETCH_BYTES = 256 << 10, WAIT_MS = 4000 };
+enum { WAIT_MS = 4000 };
 
 /* Keeps the first partitions that have records. Returns how many more there are. */
 static size_t drop_empty(struct http_reader *rd)
@@ -12,35 +12,32 @@ static size_t drop_empty(struct http_reader *rd)
         if (rd->ranges[i].log_start < rd->ranges[i].log_end)
             rd->ranges[kept++] = rd->ranges[i];
     }
-    rd->count = kept < HTTP_PARTITIONS_MAX ? kept : HTTP_PARTITIONS_MAX;
+    rd->count = kept < HTTP_PAGE_PARTITIONS_MAX ? kept : HTTP_PAGE_PARTITIONS_MAX;
     return kept - rd->count;
 }
 
-/* Reading narrows the range to the offsets that the page really covers. */
+/* A failure narrows the range to the offsets that the page really covers. */
 static void read_range(struct http_reader *rd, struct http_range *r, json_t *records)
 {
     struct kb_arena arena;
-    if (rd->newest) /* twice the share, because transaction markers take offsets too */
-        r->begin = http_range_clamp(r, r->end - 2 * r->share);
-    else if (r->share == 0)
-        r->end = r->begin;
-    const struct http_collector collector = {.range = r, .records = json_array()};
+    struct http_range left = *r;
+    const struct http_collector collector = {.range = &left, .records = json_array()};
     kb_arena_init(&arena, CLI_ARENA_BYTES);
-    for (int64_t position = r->begin; position < r->end;) {
+    for (int64_t position = r->begin; r->share > 0 && position < left.end;) {
         struct http_fetch f = {
-            .partition = r->partition, .offset = position, .bytes_max = FETCH_BYTES};
+            .partition = r->partition, .offset = position, .bytes_max = HTTP_PAGE_FETCH_BYTES};
         struct kw_batch b;
         http_reader_fetch(rd, &arena, &f, 1);
-        if (f.result != 0)
-            (void)http_reader_fetch_failed(rd, &f);
-        while (position < r->end && kw_batches_next(&f.batches, &b) == KW_BATCHES_ONE) {
+        while (position < left.end && kw_batches_next(&f.batches, &b) == KW_BATCHES_ONE) {
             if (kw_batch_last_offset(&b) < position)
                 continue;
             http_reader_collect(rd, &collector, &b);
             position = kw_batch_last_offset(&b) + 1;
         }
-        if (position == f.offset)
-            r->end = position;
+        if (position == f.offset) {
+            (void)http_reader_fetch_failed(rd, &f);
+            r->end = left.end = position;
+        }
         kb_arena_reset(&arena);
     }
     kb_arena_release(&arena);
@@ -57,7 +54,7 @@ static int print_page(struct http_reader *rd, const json_t *params)
         cli_error("\"begin\" and \"end\" must be lists of PARTITION:OFFSET, such as 0:120,1:98");
         return CLI_USAGE;
     }
-    http_page_share(rd->ranges, rd->count, rd->limit);
+    http_reader_merge(rd);
     json_t *records = json_array();
     json_t *ranges = json_array();
     for (size_t i = 0; i < rd->count && !rd->denied; i++) {

@@ -135,14 +135,8 @@ static void take_fetch(struct search *s, struct lane *lane, struct http_fetch *f
         if (kw_batch_last_offset(&b) >= f->offset)
             batches[count++] = b;
     }
-    if (f->result != 0) {
+    if (count == 0) {
         take_failure(s, lane, f);
-    } else if (count == 0) {
-        lane->waiting = true;
-        http_reader_add_error(&s->reader, f->partition, true,
-                              json_sprintf("the leader has not sent offset %" PRId64 " yet. It may "
-                                           "be waiting for the bucket, for memory or for a quota",
-                                           f->offset));
     } else if (s->reader.newest) {
         search_backwards(s, lane, f->offset, batches, count);
     } else {

@@ -66,7 +66,7 @@ START_TEST(parse__credentials_and_parameters)
 }
 END_TEST
 
-START_TEST(page__short_ranges_leave_their_share)
+START_TEST(narrow__only_shrinks_ranges)
 {
     struct http_range r[] = {{.partition = 0, .end = 100},
                              {.partition = 7, .begin = 5, .end = 100}};
@@ -74,10 +74,9 @@ START_TEST(page__short_ranges_leave_their_share)
     ck_assert(http_page_narrow(r, 2, "0:500", true));
     ck_assert(!http_page_narrow(r, 2, "0:99999999999999999999", true));
     ck_assert(!http_page_narrow(r, 2, "0", true));
-    http_page_share(r, 2, 10);
     ck_assert_int_eq(r[1].begin, 5);
-    ck_assert_int_eq(r[0].share, 2);
-    ck_assert_int_eq(r[1].share, 8);
+    ck_assert_int_eq(r[0].begin, 98);
+    ck_assert_int_eq(r[0].end, 100);
 }
 END_TEST
 
@@ -224,7 +223,7 @@ START_TEST(timeline__merges_the_nodes_events)
 END_TEST
 
 UNIT_MAIN("http", host__only_addresses_and_own_names, origin__scheme_host_and_port_must_match,
-          parse__credentials_and_parameters, page__short_ranges_leave_their_share,
+          parse__credentials_and_parameters, narrow__only_shrinks_ranges,
           select__keeps_the_order_and_drops_repeats, match__each_field_and_mode,
           match__ignores_the_case_of_ascii_letters_only, match__finds_text_across_chunks,
           label__stays_one_valid_value, histogram__bounds_are_inclusive,
