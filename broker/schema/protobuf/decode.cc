@@ -219,8 +219,17 @@ const pb::Descriptor *take_type(sch_walk *w, const pb::FileDescriptor *file, kb_
 
 json_t *decode(sch_walk *w, const void *schema, kb_view in)
 {
-    const pb::Descriptor *type =
-        take_type(w, with_messages(static_cast<const Schema *>(schema)->file), &in);
+    const pb::FileDescriptor *file = with_messages(static_cast<const Schema *>(schema)->file);
+    kb_view rest = in;
+    w->quiet++;
+    const pb::Descriptor *type = take_type(w, file, &rest);
+    w->quiet--;
+    /* @kafkajs/confluent-schema-registry writes no positions. A field's tag is at least 8, which as
+     * a count would name a message that is nested four deep. */
+    if (type != nullptr)
+        in = rest;
+    else if (in.size > 0 && in.data[0] >= 8 && file->message_type_count() > 0)
+        type = file->message_type(0);
     if (type != nullptr)
         return decode_message(w, type, {Item{0, SIZED, 0, in}});
     sch_fail(w, "the schema has no message at the position that the record names");

@@ -93,6 +93,8 @@ START_TEST(records__convert_both_ways)
     validates(M("uint64 a = 1;"), "{'a':18446744073709551615}", "in a string");
     validates(M("oneof o { M a = 1; M b = 2; }"), "{'a':{},'b':{}}", "more than one field");
     validates(M(""), "{'a':1}", "M has no field 'a'");
+    decodes(M("int32 a = 1;"), "0800", "{'a':0}"); /* without positions */
+    decodes(M("string a = 1;"), "0a0178", "{'a':'x'}");
     decodes(M(""), "0202", "!no message at the position");
     decodes(M("M a = 1;"), "000a0108", "!a: the record ends too early");
     use_message("M.N");
