@@ -24,6 +24,7 @@ struct consume {
     struct cli_consumer *consumer;
     struct cli_membership *group; /* NULL without -G */
     struct cli_format *format;
+    struct cli_decoding *decoding; /* NULL without --decode */
     struct cli_start start;
     size_t topics[CLI_OPERANDS_MAX];
     uint64_t began_ms;
@@ -50,6 +51,8 @@ static bool on_record(void *arg, const struct cli_consumed *r)
     c->printed = true;
     if (c->style->print != NULL)
         c->style->print(c->style->arg, r);
+    else if (c->decoding != NULL)
+        cli_decoding_print(c->decoding, topic, r);
     else if (c->args->json)
         cli_record_json_print(topic, r->partition, r->record, c->args->out);
     else
@@ -404,11 +407,13 @@ int cli_consume_with(const struct cli_args *args, const struct cli_consume_style
         cli_loop_init(&c.loop);
         c.loop.on_signal = on_signal;
         c.loop.arg = &c;
+        c.decoding = args->records.decode ? cli_decoding_new(args, c.format) : NULL;
         start(&c);
         code = c.loop.interrupted ? CLI_INTERRUPTED : c.code;
         (void)cli_wire_free(c.wire);
         (void)cli_membership_free(c.group);
         (void)cli_consumer_free(c.consumer);
+        (void)cli_decoding_free(c.decoding);
         cli_loop_release(&c.loop);
     }
     (void)cli_format_free(c.format);

@@ -398,6 +398,9 @@ static const char *conflict_of(const struct cli_args *args, bool one_record)
         return "--key needs --value or --tombstone. For keys on stdin, use --key-separator";
     if (args->records.key_separator != NULL && one_record)
         return "--key-separator applies only to stdin. With --value or --tombstone, use --key";
+    if (args->records.key_schema != NULL && args->records.key == NULL &&
+        args->records.key_separator == NULL)
+        return "--schema-key needs keys. Give --key-separator, or --key with --value";
     return NULL;
 }
 
@@ -431,7 +434,8 @@ int cli_produce(const struct cli_args *args)
     keys.written = one_record ? NULL : separator_of(args);
     if (keys.written != NULL)
         cli_unescape(keys.written, &keys.separator);
-    int code = cli_produce_with(args, &style);
+    bool encoded = args->records.schema != NULL || args->records.key_schema != NULL;
+    int code = (encoded ? cli_produce_encoded : cli_produce_with)(args, &style);
     if (keys.missing > WARNINGS_MAX && !args->quiet)
         cli_error("warning: %" PRIu64 " lines in total had no key separator", keys.missing);
     kb_buf_release(&keys.separator);

@@ -27,6 +27,8 @@ struct cli_produce_style {
     uint32_t delivery_ms;
 };
 int cli_produce_with(const struct cli_args *args, const struct cli_produce_style *style);
+/* The same, but the parsed keys and values are JSON, to encode with the schemas that args name. */
+int cli_produce_encoded(const struct cli_args *args, const struct cli_produce_style *plain);
 
 struct cli_consume_style {
     void (*print)(void *arg, const struct cli_consumed *c); /* NULL: as args says */
@@ -38,5 +40,13 @@ struct cli_consume_style {
     bool consumer_protocol; /* join the group by KIP-848 */
 };
 int cli_consume_with(const struct cli_args *args, const struct cli_consume_style *style);
+
+/* Prints records for --decode, and warns of those that stay raw. It borrows args and format. */
+struct cli_decoding;
+struct cli_format;
+struct cli_decoding *cli_decoding_new(const struct cli_args *args, const struct cli_format *format);
+/* Reports the total if warnings were left out. Accepts NULL and returns NULL. */
+struct cli_decoding *cli_decoding_free(struct cli_decoding *d);
+void cli_decoding_print(struct cli_decoding *d, const char *topic, const struct cli_consumed *c);
 
 #endif

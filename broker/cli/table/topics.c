@@ -61,6 +61,12 @@ static CLI_OPTION(opt_group, 'G', "group", "NAME", CLI_TEXT, records.group,
                   "join this consumer group and commit offsets");
 static CLI_OPTION(opt_isolation, 0, "isolation", "read_uncommitted|read_committed", CLI_ISOLATION,
                   records.read_committed, "read_committed skips aborted and open transactions");
+static CLI_OPTION(opt_decode, 0, "decode", NULL, CLI_SWITCH, records.decode,
+                  "print keys and values that have a registered schema as JSON");
+static CLI_OPTION(opt_schema, 0, "schema", "SUBJECT", CLI_TEXT, records.schema,
+                  "encode JSON values with this schema: SUBJECT[:VERSION[:MESSAGE]]");
+static CLI_OPTION(opt_schema_key, 0, "schema-key", "SUBJECT", CLI_TEXT, records.key_schema,
+                  "the same for keys");
 static CLI_OPTION(opt_rate, 0, "rate", "0..100000000", CLI_NUMBER, perf.rate,
                   "records per second; 0 is as fast as possible (default 1000)", 0, 100000000);
 static CLI_OPTION(opt_size, 0, "size", "0..16777216", CLI_NUMBER, perf.size_bytes,
@@ -219,7 +225,7 @@ static const struct cli_command commands[] = {
     {.noun = "produce",
      .run = cli_produce,
      .options = {&cli_opt_quiet, &opt_key, &opt_value, &opt_tombstone, &opt_key_separator, &opt_raw,
-                 &opt_acks, &opt_into, &opt_codec, &opt_header},
+                 &opt_acks, &opt_into, &opt_codec, &opt_header, &opt_schema, &opt_schema_key},
      .operands = {"TOPIC", 1, 1},
      .summary = "write each line of stdin as a record",
      .description = "Keys map to the same partitions as in Kafka's Java client. A record is "
@@ -230,7 +236,7 @@ static const struct cli_command commands[] = {
     {.noun = "consume",
      .run = cli_consume,
      .options = {&cli_opt_quiet, &opt_partition, &opt_offset, &opt_count, &opt_exit, &opt_format,
-                 &opt_from_timestamp, &opt_group, &opt_isolation},
+                 &opt_from_timestamp, &opt_group, &opt_isolation, &opt_decode},
      .operands = {"TOPIC…", 1, CLI_OPERANDS_MAX},
      .summary = "print records, alone or as a member of a group",
      .description = "It starts at the beginning, or at the group's offsets, and waits for new "

@@ -95,6 +95,15 @@ struct cli_format *cli_format_new(const char *text)
     return f;
 }
 
+bool cli_format_has(const struct cli_format *f, char verb)
+{
+    for (size_t i = 0; i < f->count; i++) {
+        if (f->pieces[i].verb == verb)
+            return true;
+    }
+    return false;
+}
+
 static void print_bytes(struct kw_bytes b, FILE *out)
 {
     if (b.size > 0)

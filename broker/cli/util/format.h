@@ -14,6 +14,7 @@ struct cli_format;
 /* NULL, and a sentence on stderr. */
 struct cli_format *cli_format_new(const char *text);
 struct cli_format *cli_format_free(struct cli_format *f);
+bool cli_format_has(const struct cli_format *f, char verb);
 void cli_format_print(const struct cli_format *f, const char *topic, int32_t partition,
                       const struct kw_record *record, FILE *out);
 /* One object on one line. Bytes that are no UTF-8 are given in base64, under NAME_base64. */
