@@ -1,13 +1,17 @@
 import { type KafkaOptions, Transport } from '@nestjs/microservices';
-import kafkajs from 'kafkajs';
+import kafkajs, { type SASLOptions } from 'kafkajs';
 
 const BOOTSTRAP = process.env.KVORUM_BOOTSTRAP ?? 'localhost:19092,localhost:29092,localhost:39092';
+const { KVORUM_USER: username, KVORUM_PASSWORD: password = '', KVORUM_MECHANISM: mechanism = 'SCRAM-SHA-512' } = process.env;
+
+export const login = username ? { username, password } : undefined;
+const security = login && { ssl: true, sasl: { mechanism: mechanism.toLowerCase(), ...login } as SASLOptions };
 
 export function kafkaOptions(service: string): KafkaOptions {
   return {
     transport: Transport.KAFKA,
     options: {
-      client: { clientId: service, brokers: BOOTSTRAP.split(',') },
+      client: { clientId: service, brokers: BOOTSTRAP.split(','), ...security },
       producer: { createPartitioner: kafkajs.Partitioners.DefaultPartitioner },
       // With kafkajs's defaults a group can pause for 30 s after its coordinator dies.
       consumer: {
