@@ -194,6 +194,8 @@ def test_signing_in_and_failing_over(page, secured):
     sign_in(page, "admin", "wrong")
     expect(page.locator(".login .notice.bad")).to_contain_text("Authentication failed")
     sign_in(page, "nobody")
+    expect(page.locator("h1")).to_have_text("Topics")  # the overview needs Describe on the cluster
+    page.get_by_role("link", name="Overview").click()
     expect(page.get_by_role("alert")).to_contain_text("Not authorized")
     page.goto(f"{secured.url(3)}/#/topics?name=payroll")
     expect(page.get_by_role("alert")).to_contain_text("TOPIC_AUTHORIZATION_FAILED")

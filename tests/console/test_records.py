@@ -1,4 +1,5 @@
-"""Pages of records against a model: partitions are merged by time."""
+"""Pages of records against a model, and filters by a JSON field."""
+import json
 import random
 
 import pytest
@@ -79,3 +80,58 @@ def test_pages_cross_a_compacted_gap(node):
     wait_for(compacted, "compaction")
     for params in {"end": "0:7000"}, {"offset": 1996}:
         assert [r["offset"] for r in node.api("records", topic="gap", limit=5, **params)["records"]] == [1996, 1997, 1998, 1999, 6999]
+
+
+@pytest.fixture(scope="module")
+def shop(node):
+    node.produce("shop", [{"partition": 0, "key": json.dumps({"n": i}), "value": v} for i, v in enumerate([
+        '{"id": 9007199254740993, "to": {"city": "New York"}, "total": 19.99, "paid": true, "items": [{"n": 7}, {"n": 8}], "a.b": ""}',
+        '{"id": 9007199254740992, "to": {"city": "Москва"}, "total": "100.50", "paid": "true", "coupon": null, "tags": ["x", "ΟΔΟΣ"]}',
+        '{"id": "123456789012345678901234567890", "huge": 123456789012345678901234567890, "total": 5, "coupon": "Việt", "day": "2026-02-01"}',
+        "total = 5", None, "[" * 100000])])
+    return lambda **params: node.get("/api/v1/search", topic="shop", offset=0, **params)
+
+
+def test_conditions(shop):
+    for text, offsets in {
+        "id = 9007199254740993": [0], "id=123456789012345678901234567891": [], "id == 123456789012345678901234567890": [2],
+        'to.city = "New York"': [0], "$.to.city != 'New York'": [1], ".to.city ~ моск": [1], "to.city = New": [], "city": [],
+        "total = 19.99": [0], "total > 19.99": [1], "total <= 19.99": [0, 2], 'total = "5"': [], "total>=5 AND total<20 && paid": [0],
+        "paid = true": [0, 1], 'paid = "true"': [1], "coupon": [2], "coupon = null": [1], "coupon != null": [2], "day > 2026-01-31": [2],
+        "items.n = 8": [0], "items[0].n = 8": [], "items[1].n = 8": [0], "tags = x": [1], '"a.b" = ""': [0], "n = 4": [4],
+    }.items():
+        assert [r["offset"] for r in shop(match="field", text=text).json()["records"]] == offsets, text
+    assert shop(match="field", text="n = 4", **{"in": "value"}).json()["records"] == []
+
+
+def test_bad_conditions(shop):
+    for text in "", "= 1", "a =", "a === 1", "a = New York", 'a = "x', "a[x]", "a..b", "a or b", "a and", 'a ~ ""', "a and " * 16 + "a", "a" * 1025:
+        assert shop(match="field", text=text).status == 400, text
+    assert shop(match="field", text="a", **{"in": "header"}).status == 400
+
+
+def test_a_search_ignores_case_beyond_ascii(shop):
+    for text, offsets in {"москва": [1], "МОСКВА": [1], "οδος": [1], "VIỆT": [2], "масква": []}.items():
+        assert [r["offset"] for r in shop(match="ignore-case", text=text).json()["records"]] == offsets, text
+
+
+def test_a_filter_follows_a_topic_and_skips_nothing(page, node):
+    def order(n, city, partition):
+        return {"value": json.dumps({"n": n, "city": city}), "partition": partition, "timestamp": n}
+    node.admin("topic", "create", "live", "-p", 3)
+    page.goto(f"{node.url()}/#/topics?name=live")
+    page.locator("[name=match]").select_option("field")
+    page.get_by_label("Search for").fill("city = New York")
+    page.get_by_role("button", name="Live tail").click()
+    expect(page.get_by_role("alert")).to_contain_text("quote text that has blanks")
+    node.produce("live", [order(1, "Oslo", 0), order(2, "Rome", 0)])
+    page.get_by_label("Search for").fill("city = Oslo")
+    page.keyboard.press("Enter")
+    expect(values(page)).to_have_text(['{"n": 1, "city": "Oslo"}'])
+    node.produce("live", [order(n, "Oslo" if n in (3, 1500) else "Rome", 2) for n in range(3, 3000)])
+    expect(values(page)).to_have_text([order(n, "Oslo", 0)["value"] for n in (1500, 3, 1)])
+    node.produce("live", [order(n, "Oslo", 1) for n in range(3000, 3450)])
+    expect(values(page)).to_have_text([order(3449 - i, "Oslo", 0)["value"] for i in range(200)])
+    values(page).first.click()
+    expect(page.get_by_role("button", name="Live tail")).to_have_attribute("aria-pressed", "false")
+    expect(page.locator("pre").last).to_contain_text("3449")

@@ -3,6 +3,7 @@
 #include "broker/http/listener/guard.h"
 #include "broker/http/query/change.h"
 #include "broker/http/query/exposition.h"
+#include "broker/http/query/fields.h"
 #include "broker/http/query/match.h"
 #include "broker/http/query/page.h"
 #include "broker/http/registry/input.h"
@@ -108,6 +109,21 @@ static void check_search(const char *text, struct kw_bytes bytes)
     (void)kb_free(sought);
 }
 
+/* The first line has conditions, and the rest is a value. */
+static void check_fields(const char *text)
+{
+    char *conditions = kb_strndup(text, strcspn(text, "\n"));
+    json_t *value = json_loads(text + strlen(conditions), JSON_ALLOW_NUL, NULL);
+    const char *error = NULL;
+    struct http_fields *f = http_fields_new(conditions, &error);
+    KB_ASSERT((f == NULL) == (error != NULL));
+    if (f != NULL && http_fields_match(f, value))
+        KB_ASSERT(value != NULL);
+    (void)http_fields_free(f);
+    json_decref(value);
+    (void)kb_free(conditions);
+}
+
 /* Prometheus's escapes are a subset of JSON's, so the value must be exactly one JSON string. */
 static void check_label(struct kw_str value)
 {
@@ -149,6 +165,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_origin(text);
     check_offsets(text);
     check_partitions(text);
+    check_fields(text);
     check_search(text, kw_bytes_of(data, size));
     check_label((struct kw_str){.data = text, .size = (int32_t)size});
     (void)kb_free(text);

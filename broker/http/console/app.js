@@ -3,7 +3,7 @@
 import { recordForm } from "./forms/record.js";
 import { resetForm } from "./forms/reset.js";
 import { createTopicForm, deleteTopicForm } from "./forms/topic.js";
-import { findNode, poll, session } from "./lib/api.js";
+import { findNode, get, once, poll, session } from "./lib/api.js";
 import { changeButton, closeDialog, overlays, showToast } from "./lib/change.js";
 import { cluster, watchCluster } from "./lib/cluster.js";
 import { h, mount } from "./lib/dom.js";
@@ -17,6 +17,7 @@ import { loginPage } from "./pages/login.js";
 import { mirrorPage, mirrorsPage } from "./pages/mirrors.js";
 import { overviewPage, VERDICT_TONES } from "./pages/overview.js";
 import { quorumPage } from "./pages/quorum.js";
+import { schemasPage, subjectPage } from "./pages/schemas.js";
 import { securityPage } from "./pages/security.js";
 import { topicPage } from "./pages/topic.js";
 import { topicsPage } from "./pages/topics.js";
@@ -41,7 +42,9 @@ const SECTIONS = [
   { id: "backups", page: backupsPage },
   { id: "brokers", page: brokersPage, detail: brokerPage },
   { id: "security", page: securityPage },
+  { id: "schemas", page: schemasPage, detail: subjectPage },
 ];
+const SECTION_KEYS = [..."1234567890"];
 
 let visit = new AbortController();
 /** Lasts while a user is signed in. @type {AbortController | undefined} */
@@ -67,8 +70,8 @@ function signOut() {
 const sidebar = (current) => h("aside", {},
   brand(),
   h("nav", { "aria-label": "Sections" }, SECTIONS.map(({ id }, i) =>
-    h("a", { href: `#/${id}`, "aria-current": id === current && "page", "aria-keyshortcuts": i + 1 },
-      icon(id), capital(id), h("kbd", { "aria-hidden": "true" }, i + 1)))),
+    h("a", { href: `#/${id}`, "aria-current": id === current && "page", "aria-keyshortcuts": SECTION_KEYS[i] },
+      icon(id), capital(id), h("kbd", { "aria-hidden": "true" }, SECTION_KEYS[i])))),
   h("div.account", {},
     cluster.overview.data?.cluster_id && h("p", {}, "Cluster", h("code", {}, cluster.overview.data.cluster_id)),
     session.user && h("button.button", { onclick: signOut }, `Sign out ${session.user.name}`),
@@ -84,6 +87,12 @@ function connection() {
   ];
 }
 
+/** The overview needs Describe on the cluster, and the list of topics does not. @param {AbortSignal} signal */
+const landOnAllowedPage = (signal) => once(signal, () => get("overview").catch((error) => {
+  if (error.status !== 403) throw error;
+  if (!signal.aborted) location.replace("#/topics");
+}));
+
 function navigate() {
   visit.abort();
   visit = new AbortController();
@@ -94,6 +103,7 @@ function navigate() {
   if (!watching) {
     watching = new AbortController();
     watchCluster(watching.signal);
+    if (!location.hash.slice(2)) landOnAllowedPage(visit.signal);
   }
   const route = location.hash;
   const [path, query] = route.slice(2).split("?");
@@ -119,7 +129,7 @@ function navigate() {
 function onKey(event) {
   if (event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog")) return;
   if (/** @type {Element} */ (event.target).matches("input, select")) return;
-  const section = SECTIONS[Number(event.key) - 1];
+  const section = SECTIONS[SECTION_KEYS.indexOf(event.key)];
   if (section) location.hash = `#/${section.id}`;
   if (event.key === "t") toggleTheme();
   if (event.key === "/") {

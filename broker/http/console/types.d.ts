@@ -111,16 +111,23 @@ interface KeyValue { key?: string | null; key_base64?: string; value?: string | 
 interface Outcome { partition: number; offset: number; transaction: "committed" | "aborted" | "open" | null }
 interface KafkaRecord extends KeyValue, Outcome {
   timestamp: number; headers: KeyValue[]; key_bytes: number; value_bytes: number; truncated: boolean; transactional: boolean;
+  key_schema_id?: number; key_json?: string; key_decode_error?: string;
+  value_schema_id?: number; value_json?: string; value_decode_error?: string;
 }
+interface Undecoded { count: number; error: string | null }
 interface ReadError { partition: number; error: string; retriable: boolean }
 interface SearchSlice {
-  records: KafkaRecord[]; next: string | null; errors: ReadError[];
+  records: KafkaRecord[]; next: string | null; errors: ReadError[]; undecoded?: Undecoded;
   searched_offsets: number; searched_bytes: number; remaining_offsets: number; partitions: number; partitions_not_started: number;
 }
 interface RecordPage {
   records: KafkaRecord[]; partitions_omitted: number; errors: ReadError[];
   partitions: { partition: number; log_start: number; log_end: number; begin: number; end: number }[];
 }
+
+interface SchemaVersion { subject: string; version: number; id: number; type: string; deleted: boolean }
+interface Schema extends SchemaVersion { schema: string; parse_error: string | null; references: { name: string; subject: string; version: number }[] }
+interface Subject { versions: SchemaVersion[]; compatibility: string; mode: string }
 
 interface GroupSummary {
   group: string; type: string; state: string; coordinator_id: number; members: number;

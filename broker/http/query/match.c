@@ -1,6 +1,8 @@
 #include "broker/http/query/match.h"
 
+#include <locale.h>
 #include <string.h>
+#include <wctype.h>
 
 #include "broker/cli/util/args.h"
 #include "proto/base/mem.h"
@@ -15,6 +17,7 @@ struct http_match {
     enum how how;
     uint8_t text[HTTP_MATCH_BYTES_MAX];
     size_t size;
+    locale_t letters; /* only if the case of a text beyond ASCII is ignored */
     bool is_number;
     int64_t number;
     struct kb_buf header; /* NAME=VALUE */
@@ -23,7 +26,7 @@ struct http_match {
 _Static_assert(CHUNK_BYTES > 2 * HTTP_MATCH_BYTES_MAX, "chunks overlap by less than half");
 
 /* Lower-cases ASCII letters, eight bytes at a time: every byte of a topic passes here. */
-static void fold(uint8_t *to, const uint8_t *from, size_t size)
+static void fold_ascii(uint8_t *to, const uint8_t *from, size_t size)
 {
     const uint64_t ones = UINT64_MAX / 0xff;
     size_t i = 0;
@@ -37,6 +40,35 @@ static void fold(uint8_t *to, const uint8_t *from, size_t size)
     }
     for (; i < size; i++)
         to[i] = from[i] >= 'A' && from[i] <= 'Z' ? (uint8_t)(from[i] | 0x20) : from[i];
+}
+
+/* The size of the UTF-8 character of two or three bytes that starts here, or 0. */
+static size_t read_character(const uint8_t *at, size_t left, wint_t *ret)
+{
+    size_t size = *at < 0xc2 || *at > 0xef ? 0 : *at < 0xe0 ? 2 : 3;
+    *ret = *at & 0x1f;
+    for (size_t i = 1; i < size; i++) {
+        if (i == left || (at[i] & 0xc0) != 0x80)
+            return 0;
+        *ret = *ret << 6 | (at[i] & 0x3f);
+    }
+    return size;
+}
+
+/* A letter whose cases differ in size stays as it is. Going through upper case joins σ and ς. */
+static void fold(const struct http_match *m, uint8_t *to, const uint8_t *from, size_t size)
+{
+    fold_ascii(to, from, size);
+    for (size_t i = 0; m->letters != NULL && i < size; i++) {
+        wint_t c = 0;
+        size_t n = read_character(to + i, size - i, &c);
+        c = n > 0 ? towlower_l(towupper_l(c, m->letters), m->letters) : 0;
+        if (c < 0x80 || c > 0xffff || (c < 0x800) != (n == 2))
+            continue;
+        for (size_t k = n - 1; k > 0; k--, c >>= 6)
+            to[i + k] = (uint8_t)(0x80 | (c & 0x3f));
+        to[i] = (uint8_t)((n == 2 ? 0xc0 : 0xe0) | c);
+    }
 }
 
 /* ---- parsing ---- */
@@ -70,14 +102,19 @@ static const char *parse(struct http_match *m, const char *text, const char *whe
     if (m->where == WHERE_COUNT)
         return "\"in\" must be any, key, value or header";
     if (m->how == HOW_COUNT)
-        return "\"match\" must be contains, ignore-case, equals or hex";
+        return "\"match\" must be contains, ignore-case, equals, hex or field";
     if (text == NULL || *text == '\0' || strlen(text) > HTTP_MATCH_BYTES_MAX)
         return "\"text\", the text to search for, must have 1 to 1,024 bytes";
     if (m->how == HEX)
         return read_hex(m, text) ? NULL : "write each byte as two hex digits, such as 00 2a ff";
     m->size = strlen(text);
+    size_t ascii = 0;
+    while (ascii < m->size && (uint8_t)text[ascii] < 0x80)
+        ascii++;
+    if (m->how == IGNORE_CASE && ascii < m->size)
+        m->letters = newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
     if (m->how == IGNORE_CASE)
-        fold(m->text, (const uint8_t *)text, m->size);
+        fold(m, m->text, (const uint8_t *)text, m->size);
     else
         memcpy(m->text, text, m->size);
     m->is_number = cli_parse_number(text, INT64_MIN, INT64_MAX, &m->number);
@@ -96,6 +133,8 @@ struct http_match *http_match_free(struct http_match *m)
 {
     if (m != NULL)
         kb_buf_release(&m->header);
+    if (m != NULL && m->letters != NULL)
+        freelocale(m->letters);
     return kb_free(m);
 }
 
@@ -105,7 +144,7 @@ static bool contains_folded(struct http_match *m, const uint8_t *data, size_t si
 {
     for (size_t at = 0;; at += CHUNK_BYTES - (m->size - 1)) {
         size_t part = size - at < CHUNK_BYTES ? size - at : CHUNK_BYTES;
-        fold(m->folded, data + at, part);
+        fold(m, m->folded, data + at, part);
         if (memmem(m->folded, part, m->text, m->size) != NULL)
             return true;
         if (at + part == size)
@@ -121,6 +160,11 @@ static bool matches_text(struct http_match *m, const uint8_t *data, size_t size)
         return size == m->size && memcmp(data, m->text, size) == 0;
     return m->how == IGNORE_CASE ? contains_folded(m, data, size)
                                  : memmem(data, size, m->text, m->size) != NULL;
+}
+
+bool http_match_text(struct http_match *m, struct kb_view text)
+{
+    return matches_text(m, text.data, text.size);
 }
 
 static bool matches(struct http_match *m, struct kw_bytes field)

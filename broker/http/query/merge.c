@@ -85,7 +85,9 @@ static bool read_window(struct http_reader *rd, struct lane *l, bool may_wait)
         if (position > f.offset)
             continue;
         l->failed = f.result != 0 || !may_wait;
-        if (!l->failed || (http_reader_fetch_failed(rd, &f) && rd->newest)) {
+        bool lasting = l->failed && !http_reader_fetch_failed(rd, &f);
+        /* Going back, a page ends before corrupt records, and the next one steps over them. */
+        if (!l->failed || (rd->newest && (!lasting || l->range->share > 0))) {
             l->count = 0;
             return l->failed;
         }

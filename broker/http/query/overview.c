@@ -38,9 +38,40 @@ static json_t *view_json(const Kvorum__StatusResponse *s)
                      "leaderless", (json_int_t)s->partitions_leaderless);
 }
 
-static json_t *overview_json(const struct cli_cluster *c)
+/* The query reaches its own node by loopback, which means nothing to a visitor. */
+static json_t *status_json(const struct cli_cluster *c)
 {
     json_t *o = cli_status_json(c);
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const Kvorum__StatusEndpoint *e = cli_node_advertised(&c->nodes[i]);
+        if (e != NULL)
+            (void)json_object_update_new(
+                json_array_get(json_object_get(o, "node_list"), i),
+                json_pack("{s:s, s:i}", "host", e->host, "port", (int)e->port));
+    }
+    return o;
+}
+
+static void print_status(const struct cli_args *args, const struct cli_cluster *c)
+{
+    json_t *o = status_json(c);
+    cli_reach_check_advertised(c, json_object_get(o, "warnings"));
+    cli_json_print(args, o);
+}
+
+static int render_status(const struct cli_args *args, FILE *key)
+{
+    return cli_cluster_render(args, key, print_status, print_status);
+}
+
+int http_query_status(const struct cli_args *args, const json_t *params)
+{
+    return cli_show(args, render_status);
+}
+
+static json_t *overview_json(const struct cli_cluster *c)
+{
+    json_t *o = status_json(c);
     json_t *bounds = json_array();
     for (size_t i = 0; i < c->nodes_count; i++) {
         const Kvorum__StatusResponse *s = c->nodes[i].status;

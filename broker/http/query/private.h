@@ -9,6 +9,7 @@
 typedef int http_query_fn(const struct cli_args *args, const json_t *params);
 
 http_query_fn http_query_login;
+http_query_fn http_query_status;
 http_query_fn http_query_overview;
 http_query_fn http_query_traffic;
 http_query_fn http_query_lag;
@@ -16,6 +17,9 @@ http_query_fn http_query_records;
 http_query_fn http_query_search;
 http_query_fn http_query_payload;
 http_query_fn http_query_outcomes;
+http_query_fn http_query_subjects;
+http_query_fn http_query_subject;
+http_query_fn http_query_schema;
 http_query_fn http_query_contents;
 http_query_fn http_query_open_transactions;
 http_query_fn http_query_metrics;

@@ -11,6 +11,7 @@ enum {
     PAGE_BYTES = 2 << 20,      /* of all values together; the same for keys and for headers */
     HEADER_COST_BYTES = 128,   /* so that empty headers count too */
     UNPACKED_BYTES = 64 << 20, /* of one batch */
+    REGISTRY_WAIT_MS = 3000,
     FETCH_BY_NAME_CAP = 12,
 };
 
@@ -76,6 +77,7 @@ int http_reader_open(struct http_reader *rd, const struct cli_args *args, const 
     *rd = (struct http_reader){.offset = -1, .time_ms = -1, .limit = RECORDS_DEFAULT};
     rd->errors = json_array();
     rd->errors_seen = json_object();
+    rd->decoder = cli_decoder_new(args, REGISTRY_WAIT_MS);
     int r = cli_client_init(&rd->client, args);
     if (r == CLI_OK)
         r = read_params(rd, params);
@@ -87,6 +89,7 @@ int http_reader_close(struct http_reader *rd, int code)
     json_decref(rd->errors);
     json_decref(rd->errors_seen);
     (void)kb_free(rd->ranges);
+    (void)cli_decoder_free(rd->decoder);
     cli_client_release(&rd->client);
     if (!rd->denied)
         return code;
@@ -293,6 +296,25 @@ static bool truncate_bytes(struct kw_bytes *b, int32_t size)
     return true;
 }
 
+/* As text, which can be truncated and which a browser does not round. Returns whether it is cut. */
+static bool add_decoded(const struct http_reader *rd, const struct kw_record *r, bool key,
+                        json_t *o)
+{
+    struct cli_decoded decoded = cli_decode(rd->decoder, key ? r->key : r->value, key);
+    struct kb_buf buffer = {0};
+    bool truncated = false;
+    cli_decoded_describe(&decoded, key ? "key" : "value", o);
+    if (decoded.value != NULL) {
+        struct kw_bytes text = cli_decoded_text(&decoded, &buffer);
+        truncated = truncate_bytes(&text, (int32_t)(PAGE_BYTES / rd->limit));
+        (void)json_object_set_new(o, key ? "key_json" : "value_json",
+                                  json_stringn((const char *)text.data, (size_t)text.size));
+    }
+    cli_decoded_release(&decoded);
+    kb_buf_release(&buffer);
+    return truncated;
+}
+
 static json_t *record_json(const struct http_reader *rd, int32_t partition,
                            const struct kw_batch *b, const struct kw_record *whole)
 {
@@ -305,6 +327,8 @@ static json_t *record_json(const struct http_reader *rd, int32_t partition,
         shown.header_count = size / HEADER_COST_BYTES;
     json_t *o = cli_record_json(rd->topic, partition, &shown);
     truncated |= json_array_size(json_object_get(o, "headers")) < (size_t)whole->header_count;
+    truncated |= add_decoded(rd, whole, true, o);
+    truncated |= add_decoded(rd, whole, false, o);
     (void)json_object_del(o, "schema_version");
     (void)json_object_update_new(
         o, json_pack("{s:i, s:i, s:b, s:b, s:n}", "key_bytes", whole->key.size, "value_bytes",

@@ -1,6 +1,7 @@
 #ifndef HTTP_READER_H
 #define HTTP_READER_H
 
+#include "broker/cli/registry/decoder.h"
 #include "broker/cli/report/client_text.h"
 #include "broker/http/query/page.h"
 #include "proto/kafka/batch.h"
@@ -20,6 +21,7 @@ enum {
 /* Must not be moved once it is open. */
 struct http_reader {
     struct cli_client client;
+    struct cli_decoder *decoder;
     const char *topic;
     int64_t offset; /* -1: not given, like the time */
     int64_t time_ms;

@@ -88,6 +88,8 @@ struct payload {
     int64_t header; /* the index, if that is the field */
     bool found;     /* the record */
     bool written;
+    struct cli_decoder *decoder; /* NULL: the bytes as they are stored */
+    bool undecodable;
 };
 
 /* Null if the record has fewer headers. */
@@ -103,6 +105,23 @@ static struct kw_bytes header_value(const struct kw_record *record, int64_t inde
     return (struct kw_bytes){0};
 }
 
+static bool write_decoded(struct payload *p, struct kw_bytes bytes)
+{
+    struct cli_decoded decoded = cli_decode(p->decoder, bytes, strcmp(p->field, "key") == 0);
+    struct kb_buf buffer = {0};
+    bool ok = decoded.value != NULL;
+    if (ok) {
+        bytes = cli_decoded_text(&decoded, &buffer);
+        (void)fwrite(bytes.data, 1, (size_t)bytes.size, p->out);
+    } else {
+        cli_error("cannot decode the %s: %s", p->field,
+                  decoded.id != 0 ? decoded.why : "it has no schema id");
+    }
+    cli_decoded_release(&decoded);
+    kb_buf_release(&buffer);
+    return ok;
+}
+
 static bool write_payload(void *arg, const struct kw_record *record)
 {
     struct payload *p = arg;
@@ -113,7 +132,9 @@ static bool write_payload(void *arg, const struct kw_record *record)
                                                              : header_value(record, p->header);
     p->found = true;
     p->written = bytes.data != NULL;
-    if (p->written)
+    if (p->written && p->decoder != NULL)
+        p->undecodable = !write_decoded(p, bytes);
+    else if (p->written)
         (void)fwrite(bytes.data, 1, (size_t)bytes.size, p->out);
     return false;
 }
@@ -154,10 +175,12 @@ static int print_payload(struct http_reader *rd, const json_t *params)
         cli_error("give one \"partition\", an \"offset\", and key, value or header as \"field\"");
         return CLI_USAGE;
     }
+    if (strcmp(cli_json_text(params, "decode"), "true") == 0)
+        p.decoder = rd->decoder;
     bool arrived = read_payload(rd, &p);
     const char *error = http_param(json_array_get(rd->errors, 0), "error");
     if (p.written || rd->denied)
-        return CLI_OK;
+        return p.undecodable ? CLI_FAILED : CLI_OK;
     if (error != NULL || !arrived) {
         cli_error("%s",
                   error != NULL ? error : "the leader did not send the record in time. Retry");

@@ -5,7 +5,7 @@
  * The partitions take turns, one fetch each. */
 #include <sys/param.h>
 
-#include "broker/http/query/match.h"
+#include "broker/http/query/filter.h"
 #include "broker/http/query/private.h"
 #include "broker/http/query/reader.h"
 #include "proto/base/assert.h"
@@ -21,7 +21,7 @@ struct lane {
 
 struct search {
     struct http_reader reader;
-    struct http_match *match;
+    struct http_filter *filter;
     int64_t bytes_max;
     uint64_t until_ms;
     struct lane lanes[HTTP_PARTITIONS_MAX];
@@ -46,9 +46,9 @@ static bool is_over(const struct search *s)
            (s->searched_offsets > 0 && cli_now_ms() >= s->until_ms);
 }
 
-static bool is_match(void *match, const struct kw_record *record)
+static bool is_match(void *filter, const struct kw_record *record)
 {
-    return http_match_record(match, record);
+    return http_filter_passes(filter, record);
 }
 
 /* Search the batch for up to *share matches, and take what that covered off the range. */
@@ -57,7 +57,7 @@ static void search_batch(struct search *s, struct http_range *left, const struct
 {
     struct http_range part = *left;
     const struct http_collector c = {
-        .range = &part, .filter = is_match, .arg = s->match, .records = json_array()};
+        .range = &part, .filter = is_match, .arg = s->filter, .records = json_array()};
     part.begin = http_range_clamp(left, b->base_offset);
     part.end = http_range_clamp(left, kw_batch_last_offset(b) + 1);
     part.share = MIN(*share, room(s));
@@ -217,25 +217,21 @@ static void print_slice(const struct search *s)
         remaining = MIN(remaining + (uint64_t)MAX(0, r->end - r->begin), INT64_MAX);
     }
     cli_json_print(s->reader.client.args,
-                   json_pack("{s:O, s:o, s:I, s:I, s:I, s:I, s:I, s:O}", "records", s->records,
+                   json_pack("{s:O, s:o, s:I, s:I, s:I, s:I, s:I, s:O, s:o}", "records", s->records,
                              "next", next_json(s), "searched_offsets",
                              (json_int_t)s->searched_offsets, "searched_bytes",
                              (json_int_t)s->searched_bytes, "remaining_offsets",
                              (json_int_t)remaining, "partitions", (json_int_t)s->reader.count,
-                             "partitions_not_started", waiting, "errors", s->reader.errors));
+                             "partitions_not_started", waiting, "errors", s->reader.errors,
+                             "undecoded", http_filter_undecoded_json(s->filter)));
 }
 
 static int read_params(struct search *s, const json_t *params)
 {
-    const char *error = NULL;
     if (!http_param_number(params, "bytes", 1, INT64_MAX, &s->bytes_max))
         return CLI_USAGE;
-    s->match = http_match_new(http_param(params, "text"), http_param(params, "in"),
-                              http_param(params, "match"), &error);
-    if (s->match != NULL)
-        return CLI_OK;
-    cli_error("%s", error);
-    return CLI_USAGE;
+    s->filter = http_filter_new(params, s->reader.decoder);
+    return s->filter != NULL ? CLI_OK : CLI_USAGE;
 }
 
 int http_query_search(const struct cli_args *args, const json_t *params)
@@ -250,6 +246,6 @@ int http_query_search(const struct cli_args *args, const json_t *params)
         print_slice(&s);
     }
     json_decref(s.records);
-    (void)http_match_free(s.match);
+    (void)http_filter_free(s.filter);
     return http_reader_close(&s.reader, r);
 }

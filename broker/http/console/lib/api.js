@@ -150,3 +150,13 @@ export function poll(signal, load, pauseMs = (tookMs) => Math.min(10000, Math.ma
   })();
   return resource;
 }
+
+/** Tries until it succeeds. @template T @param {AbortSignal} signal @param {() => Promise<T>} load */
+export function once(signal, load) {
+  const done = new AbortController();
+  return poll(AbortSignal.any([signal, done.signal]), async () => {
+    const data = await load();
+    done.abort();
+    return data;
+  });
+}

@@ -5,15 +5,23 @@ import { card, empty } from "./widgets.js";
 
 const collator = new Intl.Collator("en", { numeric: true });
 
+/** Keeps a choice in history.state, where Back finds it again. @param {string} name @param {unknown} value */
+export const remember = (name, value) => history.replaceState({ ...history.state, [name]: value }, "");
+
 /** Returns a view that remembers its order, filter and page.
  * @template T @param {string} title @param {Column<T>[]} columns
  * @param {{none?: View, pageSize?: number, searchable?: boolean}} options */
 export function table(title, columns, { none = () => empty("None"), pageSize = 50, searchable = true } = {}) {
-  /** @type {Column<T> | undefined} */
-  let sorted;
-  let descending = false;
-  let filter = "";
-  let page = 0;
+  /** @type {{sortedBy?: string, descending?: boolean, filter?: string, page?: number}} */
+  const kept = history.state?.[title] ?? {};
+  let sorted = columns.find((column) => column.title === kept.sortedBy);
+  let { descending = false, filter = "", page = 0 } = kept;
+
+  /** @param {number} to */
+  function turnTo(to) {
+    page = to;
+    remember(title, { sortedBy: sorted?.title, descending, filter, page });
+  }
 
   /** @param {T[]} all */
   function select(all) {
@@ -31,7 +39,7 @@ export function table(title, columns, { none = () => empty("None"), pageSize = 5
     const onclick = () => {
       descending = sorted === column ? !descending : Boolean(column.numeric);
       sorted = column;
-      page = 0;
+      turnTo(0);
     };
     const order = sorted === column && (descending ? "descending" : "ascending");
     return h(column.numeric ? "th.numeric" : "th", { scope: "col", "aria-sort": order }, h("button", { onclick }, column.title));
@@ -46,12 +54,12 @@ export function table(title, columns, { none = () => empty("None"), pageSize = 5
   /** @param {number} count */
   const pager = (count) => h("footer", {},
     h("span", {}, `${number(page * pageSize + 1)}–${number(Math.min(count, (page + 1) * pageSize))} of ${number(count)}`),
-    h("button.button", { disabled: page === 0, onclick: () => page-- }, "Previous"),
-    h("button.button", { disabled: (page + 1) * pageSize >= count, onclick: () => page++ }, "Next"));
+    h("button.button", { disabled: page === 0, onclick: () => turnTo(page - 1) }, "Previous"),
+    h("button.button", { disabled: (page + 1) * pageSize >= count, onclick: () => turnTo(page + 1) }, "Next"));
 
   const oninput = withValue((value) => {
     filter = value;
-    page = 0;
+    turnTo(0);
   });
 
   return (/** @type {T[]} */ all, /** @type {Child} */ tools = null) => {

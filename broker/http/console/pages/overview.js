@@ -50,7 +50,7 @@ function nodeCard(node) {
     h("p.summary", {}, `${node.host ?? "?"}:${node.port} · ${detail}`),
     facts({
       Leaders: number(node.leaders),
-      "In sync": `${short(node.up ? node.in_isr : 0)} / ${short(node.assigned)}`,
+      "In sync": `${number(node.up ? node.in_isr : 0)} / ${number(node.assigned)}`,
       ...(node.responded
         ? { Data: bytes(node.disk_bytes), Free: bytes(node.storage.free_bytes ?? undefined), Uptime: duration(node.uptime_ms) }
         : { "Last seen": node.seen_age_ms === undefined ? "never" : `${duration(node.seen_age_ms)} ago` }),

@@ -1,5 +1,5 @@
 // Records as rows and in detail, with their link, copy and download.
-import { get, HttpError, poll, session } from "../lib/api.js";
+import { get, HttpError, once, poll, session } from "../lib/api.js";
 import { h, redraw } from "../lib/dom.js";
 import { bytes, capital, dateTime, number, plural } from "../lib/format.js";
 import { bytesOf, payload, plainText, preview } from "../lib/payload.js";
@@ -13,7 +13,7 @@ const ERRORS_SHOWN = 3;
 /** @type {Record<string, Tone>} */
 const OUTCOME_TONES = { committed: "good", aborted: "bad", open: "warn" };
 
-/** A key, a value or a header's value, in the parameters of /api/v1/payload. @typedef {{field: string, header?: string}} Part */
+/** A key, a value or a header's value, in the parameters of /api/v1/payload. @typedef {{field: string, header?: string, decode?: string}} Part */
 
 /** @param {Outcome} record */
 const idOf = (record) => `${record.partition}:${record.offset}`;
@@ -93,6 +93,18 @@ export class RecordView {
     return new Uint8Array(await response.arrayBuffer());
   }
 
+  /** Undefined unless the page shows it decoded. @param {KafkaRecord} record @param {"key" | "value"} field */
+  decoded(record, field) {
+    const text = record[`${field}_json`];
+    return this.format === "json" && text !== undefined ? { [field]: text } : undefined;
+  }
+
+  /** Every small int64 starts like a record with a schema, so it gets no badge. @param {KafkaRecord} record @param {"key" | "value"} field */
+  cell(record, field) {
+    const error = record[`${field}_bytes`] !== 8 && record[`${field}_decode_error`];
+    return h("td", { title: error }, error && [badge("warn", "Not decoded"), " "], h("code", {}, preview(this.decoded(record, field) ?? record, field, this)));
+  }
+
   /** @param {KafkaRecord} record */
   linkTo(record) {
     return href("topics", { name: this.topic, partition: String(record.partition), record: String(record.offset) });
@@ -117,11 +129,18 @@ export class RecordView {
     const field = part.field === "key" ? "key" : "value";
     const name = part.header ? `header ${Number(part.header) + 1}` : field;
     const file = `${this.topic}-${record.partition}-${record.offset}-${name.replace(" ", "")}.bin`;
+    const decoded = part.header ? undefined : this.decoded(record, field);
+    const error = !part.header && record[`${field}_decode_error`];
+    const id = !part.header && record[`${field}_schema_id`];
+    const text = async () => (!decoded ? plainText(await this.bytesOf(record, part), this.format)
+      : record.truncated ? plainText(await this.bytesOf(record, { field, decode: "true" }), "text") : decoded[field]);
     return [
       h("header", {}, h("h3", {}, title), holder[field] !== null && [
-        this.button(record, `Copy ${name}`, "Copy", async () => copyText(plainText(await this.bytesOf(record, part), this.format))),
+        id && h("a.action", { href: href("schemas", { id: String(id) }) }, `Schema ${id}`),
+        this.button(record, `Copy ${name}`, "Copy", async () => copyText(await text())),
         this.button(record, `Download ${name}`, "Download", async () => save(await this.bytesOf(record, part), file))]),
-      payload(holder, field, this),
+      error && notice("warn", `Not decoded: ${error}`),
+      payload(decoded ?? holder, field, this),
     ];
   }
 
@@ -163,8 +182,8 @@ export class RecordView {
         h("td", {}, h("button.expand", { "aria-expanded": String(open) }, dateTime(record.timestamp))),
         h("td.numeric", {}, record.partition),
         h("td.numeric", {}, h("a.name", { href: this.linkTo(record) }, record.offset)),
-        h("td", {}, h("code", {}, preview(record, "key", this))),
-        h("td", {}, h("code", {}, preview(record, "value", this))),
+        this.cell(record, "key"),
+        this.cell(record, "value"),
         outcomes && h("td.outcome", {}, record.transactional && outcome(record)),
         h("td.numeric", {}, bytes(record.value_bytes))),
       open && h("tr.details", {}, h("td", { colspan: outcomes ? 7 : 6 },
@@ -188,13 +207,11 @@ export class RecordView {
 /** What a record's link opens. @type {Page} */
 export function recordPage(signal, params) {
   const [name, partition, offset] = ["name", "partition", "record"].map((key) => params.get(key) ?? "");
-  const done = new AbortController();
   /** @type {Resource<KafkaRecord[]>} */
   let found = {};
   const view = new RecordView(signal, name, () => found.data ?? []);
-  found = poll(AbortSignal.any([signal, done.signal]), async () => {
+  found = once(signal, async () => {
     const record = await view.fetchOne(partition, offset);
-    done.abort();
     return record ? [record] : [];
   });
   const browse = () => h("a.action", { href: href("topics", { name, partition, offset }) }, "Browse from here");

@@ -4,13 +4,13 @@ import { h, withFields, withValue } from "../lib/dom.js";
 import { dateTime, plural } from "../lib/format.js";
 import { card, empty, href, loaded, notice } from "../lib/widgets.js";
 import { errorNotice, recordPage, RecordView } from "./record.js";
-import { Search, soughtBy } from "./search.js";
+import { Search, soughtBy, undecodedNotice } from "./search.js";
+import { Tail } from "./tail.js";
 
-const TAIL_RECORDS = 200;
 /** The choices of each list, with the default first. @type {Record<string, [string, string][]>} */
 const CHOICES = {
   in: [["any", "Anywhere"], ["key", "Key"], ["value", "Value"], ["header", "Header"]],
-  match: [["ignore-case", "Contains"], ["contains", "Contains, same case"], ["equals", "Equals"], ["hex", "Hex bytes"]],
+  match: [["ignore-case", "Contains"], ["contains", "Contains, same case"], ["equals", "Equals"], ["hex", "Hex bytes"], ["field", "JSON field"]],
   bound: [["1000", "1 GB"], ["10", "10 MB"], ["100", "100 MB"], ["10000", "10 GB"], ["none", "No limit"]],
   start: [["newest", "Newest"], ["oldest", "Oldest"], ["offset", "Offset"], ["time", "Time"]],
 };
@@ -36,6 +36,8 @@ class RecordBrowser {
   page = {};
   /** It takes the place of the page. @type {Search | undefined} */
   search;
+  /** It fills the page, and stays while that is paused. @type {Tail | undefined} */
+  tail;
   loading = new AbortController();
   partition = "";
   newestFirst = true;
@@ -64,21 +66,25 @@ class RecordBrowser {
     this.live = false;
     this.loading.abort();
     this.search?.stop("");
-    this.search = this.records.sought = undefined;
     this.page = { data: this.page.data }; // a late response goes to the old object
+  }
+
+  reset() {
+    this.stopLoading();
+    this.search = this.tail = this.records.sought = undefined;
   }
 
   /** The current page stays until the first result. @param {(done: AbortController) => Promise<RecordPage>} load */
   repeat(load) {
     const shown = this.page.data;
     const done = (this.loading = new AbortController());
-    this.page = poll(AbortSignal.any([this.signal, done.signal]), () => load(done), () => 1000);
+    this.page = poll(AbortSignal.any([this.signal, done.signal]), () => load(done), () => this.tail?.pauseMs ?? 1000);
     this.page.data = shown;
   }
 
   /** Tries until it succeeds. @param {Record<string, string>} params */
   load(params) {
-    this.stopLoading();
+    this.reset();
     this.repeat(async (done) => {
       const page = await this.fetch(params);
       done.abort();
@@ -87,18 +93,15 @@ class RecordBrowser {
   }
 
   startTail() {
-    this.stopLoading();
-    /** Where each partition continues, also while its leader is away. @type {Map<number, number>} */
-    const next = new Map();
-    /** @type {KafkaRecord[]} */
-    let records = [];
+    const { text, in: where, match } = this.form;
+    const filter = text ? { text, in: where, match } : undefined;
+    this.reset();
+    this.partition = this.form.partition.trim();
+    const tail = (this.tail = new Tail({ topic: this.topic, ...(this.partition && { partition: this.partition }) }, filter));
     this.live = this.newestFirst = true;
-    this.repeat(async () => {
-      const page = await this.fetch({ limit: String(TAIL_RECORDS), begin: [...next].map((entry) => entry.join(":")).join() });
-      for (const { partition, end } of page.partitions) next.set(partition, end);
-      records = [...page.records, ...records].slice(0, TAIL_RECORDS);
-      return { ...page, records };
-    });
+    this.records.sought = filter && soughtBy(filter);
+    if (filter) this.page = {};
+    this.repeat(() => tail.step());
   }
 
   /** @param {Record<string, string>} form */
@@ -111,7 +114,7 @@ class RecordBrowser {
       return;
     }
     const query = { topic: this.topic, ...(this.partition && { partition: this.partition }), ...from, text, in: where, match };
-    this.stopLoading();
+    this.reset();
     this.search = new Search(this.signal, query, bound === "none" ? Infinity : Number(bound) * 1e6);
     this.records.sought = soughtBy(query);
   }
@@ -121,7 +124,8 @@ class RecordBrowser {
     const form = { ...fields, ...(fields.time && { time: String(new Date(fields.time).getTime()) }) };
     const chosen = Object.entries(form).filter(([name, value]) => value !== (CHOICES[name]?.[0][0] ?? ""));
     history.replaceState(null, "", href("topics", { name: this.topic, ...Object.fromEntries(chosen) }));
-    this.show(form);
+    if (this.live && fields.text && fields.start === "newest") this.startTail();
+    else this.show(form);
   }
 
   controls() {
@@ -129,14 +133,14 @@ class RecordBrowser {
     /** @param {string} name */
     const select = (name) => h("select", { name, onchange: withValue((value) => (form[name] = value)) },
       CHOICES[name].map(([value, label]) => h("option", { value, selected: value === form[name] }, label)));
-    const placeholder = form.match === "hex" ? "00 2a ff" : HINTS[form.in];
+    const placeholder = { hex: "00 2a ff", field: "customer.city = Berlin and total > 100" }[form.match] ?? HINTS[form.in];
     return h("form.card.controls", { role: "search", onsubmit: withFields((fields) => this.submit(fields)) },
       field("Search for", h("input", { name: "text", type: "search", placeholder, value: form.text, oninput: withValue((text) => (form.text = text)) }), "label.field.wide"),
       field("Look in", select("in")),
       field("Match", select("match")),
       field("Pause after", select("bound")),
       h("div.break"),
-      field("Partitions", h("input.list", { name: "partition", placeholder: "All, or 0,2,5-7", value: form.partition })),
+      field("Partitions", h("input.list", { name: "partition", placeholder: "All, or 0,2,5-7", value: form.partition, oninput: withValue((list) => (form.partition = list)) })),
       field("Start at", select("start")),
       form.start === "offset" && field("First offset", h("input", { name: "offset", type: "number", min: 0, required: true, value: form.offset })),
       form.start === "time" && field("Local time", h("input", {
@@ -144,12 +148,13 @@ class RecordBrowser {
       })),
       h("button.button.primary", {}, form.text ? "Search" : "Show"),
       h("button.button.live", {
-        type: "button", disabled: Boolean(form.text) && !this.live, "aria-pressed": String(this.live), onclick: () => (this.live ? this.stopLoading() : this.startTail()),
+        type: "button", "aria-pressed": String(this.live), onclick: () => (this.live ? this.stopLoading() : this.startTail()),
       }, "Live tail"));
   }
 
   /** @param {RecordPage} page */
   tools(page) {
+    if (this.tail?.filter) return this.records.formats();
     return [
       this.records.formats(),
       h("button.button", {
@@ -167,13 +172,17 @@ class RecordBrowser {
   results(page) {
     const { records, errors, partitions_omitted: omitted } = page;
     const unknown = records.length === 0 && errors.length > 0;
+    const { tail } = this;
     return [
       errorNotice(errors),
+      tail && undecodedNotice(tail.undecoded),
+      tail && tail.behind > 0 && notice("info", `The filter is ${plural(tail.behind, "offset")} behind.`),
       omitted > 0 && notice("info", `This list leaves out ${plural(omitted, "partition")}. Enter their numbers to read them. A search reads all.`),
       card(unknown ? "Records" : plural(records.length, "record"), this.tools(page), records.length > 0
         ? this.records.table(records, () => this.live && this.stopLoading()) // or the record would scroll away
         : unknown ? empty("No record could be read")
-          : empty(this.live ? "Waiting for records" : "No records here", ["Write some with ", h("code", {}, `kvorum produce ${this.topic}`)])),
+          : tail?.filter ? empty("No match so far")
+            : empty(this.live ? "Waiting for records" : "No records here", ["Write some with ", h("code", {}, `kvorum produce ${this.topic}`)])),
     ];
   }
 }

@@ -14,7 +14,13 @@ const RETRIES_MAX = 15;
 
 /** What to highlight in the matches. @param {Record<string, string>} query */
 export const soughtBy = ({ text, match }) =>
-  (match === "hex" ? undefined : new RegExp(text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"), match === "ignore-case" ? "gi" : "g"));
+  (match === "hex" || match === "field" ? undefined : new RegExp(text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"), match === "ignore-case" ? "gi" : "g"));
+
+/** A node of an earlier release reports none. @param {Undecoded} total @param {SearchSlice} slice */
+export const addUndecoded = (total, { undecoded }) => (undecoded ? { count: total.count + undecoded.count, error: total.error ?? undecoded.error } : total);
+
+/** @param {Undecoded} undecoded */
+export const undecodedNotice = ({ count, error }) => count > 0 && notice("warn", `${plural(count, "record")} could not be decoded, and may match too: ${error}`);
 
 export class Search {
   /** The latest matches, in the order in which they were found. @type {KafkaRecord[]} */
@@ -29,6 +35,8 @@ export class Search {
   skipped = [];
   /** What the last slice waited for. @type {ReadError[]} */
   obstacles = [];
+  /** @type {Undecoded} */
+  undecoded = { count: 0, error: null };
   /** @type {Error | undefined} */
   error;
   /** Why it is not running. */
@@ -62,6 +70,7 @@ export class Search {
     this.progress = slice.next === null ? 1 : started * this.offsets / Math.max(1, this.offsets + slice.remaining_offsets);
     this.skipped = [...this.skipped, ...slice.errors.filter((e) => !e.retriable)].slice(0, ERRORS_KEPT);
     this.obstacles = slice.errors.filter((e) => e.retriable);
+    this.undecoded = addUndecoded(this.undecoded, slice);
     this.finished = slice.next === null;
     this.query = { ...this.query, partition: slice.next ?? "" };
   }
@@ -110,6 +119,7 @@ export class Search {
       this.status(),
       this.error && notice("warn", capital(this.error.message)),
       errorNotice([...this.obstacles, ...this.skipped]),
+      undecodedNotice(this.undecoded),
       this.matches > records.length && notice("info", `The page keeps the ${number(records.length)} matches that it found last.`),
       card(title, view.formats(), records.length > 0 ? view.table(records) : this.finished
         ? empty("No record matches", ["Nothing was found for ", h("code", {}, this.query.text)])

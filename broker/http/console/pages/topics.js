@@ -2,7 +2,7 @@
 import { get, poll } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { byteRate, bytes, number, sum } from "../lib/format.js";
-import { table } from "../lib/table.js";
+import { remember, table } from "../lib/table.js";
 import { badge, empty, facts, link, loaded } from "../lib/widgets.js";
 
 /** @param {Traffic | undefined} before @param {Traffic} after */
@@ -52,7 +52,7 @@ export const recordCount = (offsets, policy) => h("span",
 export function topicsPage(signal) {
   /** @type {Traffic | undefined} */
   let traffic;
-  let internal = false;
+  let internal = Boolean(history.state?.internal);
   /** @type {Resource<{topics: TopicSummary[]}>} */
   const topics = poll(signal, () => get("topics"));
   const usage = poll(signal, async () => {
@@ -94,7 +94,7 @@ export function topicsPage(signal) {
         "Size of all replicas": sizeOf(usage.data && sum(shown.map((t) => used(t)?.size ?? 0)), shown.some((t) => !used(t) || lacksReplicas(t))),
       })),
       list(shown, h("label.check", {},
-        h("input", { type: "checkbox", checked: internal, onchange: () => (internal = !internal) }), "Internal topics")),
+        h("input", { type: "checkbox", checked: internal, onchange: () => remember("internal", internal = !internal) }), "Internal topics")),
     ];
   });
 }
