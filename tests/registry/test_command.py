@@ -47,7 +47,8 @@ def test_a_file_from_windows_or_from_get_is_the_same_schema(registry, tmp_path, 
     assert "no versions" in registry.admin("schema", "check", name, str(file))
     added = registry.admin.json("schema", "add", name, str(file))
     assert (added["status"], added["version"]) == ("added", 1)
-    for text in "\ufeff" + FILES[name].replace("\n", "\r\n"), registry.admin("schema", "get", "--id", str(added["id"])):
+    printed = registry.admin("schema", "get", "--id", str(added["id"]))
+    for text in "\ufeff" + FILES[name].replace("\n", "\r\n"), FILES[name].replace("\n", "\r"), printed:
         file.write_text(text)
         assert registry.admin.json("schema", "add", name, str(file)) == added | {"status": "exists"}
         assert registry.admin.json("schema", "add", f"copy-{name}", str(file))["id"] == added["id"]
@@ -86,5 +87,5 @@ def test_mistakes_exit_with_2(registry, tmp_path):
             ("get", "", "--id"), ("get s --id 1", "", "--id"), (f"add s {tmp_path}/absent.avsc", "", "cannot read"),
             ("add s -", '{"type": "string"}', "--type"), ("add s - --type xml", "{}", "--type"), ("check s - --type avro", "{", "Invalid schema"),
             ("add s - --type avro --reference A=absent", '"A"', "absent"), ("config s --compatibility most", "", "FULL_TRANSITIVE"),
-            ("config s --mode off", "", "READONLY")]:
+            ("config s --mode off", "", "READONLY"), ("add s -", '{"type": "object",\n}', ":2: invalid JSON")]:
         assert message in registry.admin("schema", *words.split(), lines=[text], code=2)

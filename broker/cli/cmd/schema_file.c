@@ -5,12 +5,21 @@
 #include "proto/cluster/unpack.h"
 
 /* Both Avro and JSON Schema are kept in .json files, and much of one is valid in the other. */
-static const char *type_of_json(const char *text)
+static const char *type_of_json(const char *path, const char *text)
 {
-    json_t *o = json_loads(text, JSON_DECODE_INT_AS_REAL, NULL);
+    json_error_t error;
+    json_t *o = json_loads(text, JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL,
+                           &error);
     const char *type = cli_json_text(o, "type");
     bool avro = strcmp(type, "record") == 0 || strcmp(type, "enum") == 0;
     bool json = strcmp(type, "object") == 0 || json_object_get(o, "$schema") != NULL;
+    if (o == NULL)
+        cli_error("%s:%d: invalid JSON: %s. Correct it, or give --type", path, error.line,
+                  error.text);
+    else if (!avro && !json)
+        cli_error(
+            "%s: \"type\" is not \"record\", \"enum\" or \"object\". Give --type avro or json",
+            path);
     json_decref(o);
     return avro ? "AVRO" : json ? "JSON" : NULL;
 }
@@ -25,10 +34,11 @@ static bool read_type(const struct cli_args *args, Kvorum__RegistrySchema *s)
     if (name == NULL && extension != NULL && strcasecmp(extension, ".proto") == 0)
         name = "PROTOBUF";
     if (name == NULL)
-        name = type_of_json(s->text);
-    if (name == NULL || !sch_type_parse(name, &type)) {
-        cli_error("the type of the schema in %s is unknown. Give --type avro, protobuf or json",
-                  args->operands[1]);
+        name = type_of_json(args->operands[1], s->text);
+    if (name == NULL)
+        return false;
+    if (!sch_type_parse(name, &type)) {
+        cli_error("--type: \"%s\" is not avro, protobuf or json", name);
         return false;
     }
     s->type = kc_str(sch_type_name(type));

@@ -67,6 +67,11 @@ bool screen_text(sch_walk *w, kb_view text)
 
 bool parse_text(sch_walk *w, kb_view text, pb::FileDescriptorProto *ret)
 {
+    /* If all lines end with CR, the first comment would hide the rest of the file. */
+    std::string lines(text.data, text.data + text.size);
+    if (lines.find('\n') == std::string::npos)
+        std::replace(lines.begin(), lines.end(), '\r', '\n');
+    text = kb_view_of(lines.data(), lines.size());
     Errors errors(w);
     pb::io::ArrayInputStream stream(text.data, (int)text.size);
     pb::io::Tokenizer tokens(&stream, &errors);
