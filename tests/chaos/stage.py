@@ -1,10 +1,8 @@
 """What a row of the fault matrix plays on: a cluster under load with consumer groups, and the tools that hurt it."""
-import glob
 import os
 import random
 import signal
 import subprocess
-import sysconfig
 import time
 
 import disk
@@ -14,7 +12,7 @@ import proxy
 import wire
 from bench import Bench
 from faults_crash import status
-from load import Failure, expect, wait_until
+from load import Failure, expect, newest_librdkafka, wait_until
 
 GROUPS = (3, 2)  # consumer groups and members of each; the third is cooperative
 INTERVAL_MS = 20
@@ -74,10 +72,7 @@ class ChaosBench(Bench):
         return load
 
     def use_newest_librdkafka(self):
-        """Loads get the one that comes with its makers' Python package, in the version of tests/requirements.txt."""
-        found = glob.glob(os.path.join(glob.escape(sysconfig.get_path("platlib")), "*.libs/librdkafka*"))
-        expect(found, "the package confluent-kafka has brought no librdkafka")
-        self.library = found[0]
+        self.library = newest_librdkafka()
 
     def check_disks(self):
         """All stopped, the disks are read: for each cluster that still runs."""

@@ -52,10 +52,3 @@ def free_ports(count):
             if is_free(port := unused_ports.pop(0)):
                 ports.append(port)
     return ports
-
-
-def free_port_range(count):
-    """The first of `count` consecutive ports."""
-    while (ports := free_ports(count)) != list(range(ports[0], ports[0] + count)):
-        pass
-    return ports[0]

@@ -1,8 +1,10 @@
 """Load by the independent client (judge.c) for the fault tests, and the verdict on it."""
+import glob
 import json
 import os
 import queue
 import subprocess
+import sysconfig
 import threading
 import time
 
@@ -34,6 +36,13 @@ def wait_until(what, probe, timeout=60, pause=0.05, accept=bool):
         last = "" if accept is bool else "; last: " + str(value)[-1500:]
         raise Failure("%s: not within %d s%s" % (what() if callable(what) else what, timeout, last))
     return value
+
+
+def newest_librdkafka():
+    """The path of the one that comes with its makers' Python package, in the version of tests/requirements.txt."""
+    found = glob.glob(os.path.join(glob.escape(sysconfig.get_path("platlib")), "*.libs/librdkafka*"))
+    expect(found, "the package confluent-kafka has brought no librdkafka")
+    return found[0]
 
 
 class Load:

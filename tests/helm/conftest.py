@@ -1,5 +1,13 @@
+import contextlib
+import os
+from pathlib import Path
+
 import pytest
 from control_plane import ControlPlane, Namespace
+from installation import Installation
+from kubernetes import Kubernetes, started
+from plugin.fixtures import FAILED
+from programs import KVORUM
 
 
 @pytest.fixture(scope="session")
@@ -15,3 +23,25 @@ def plane(tmp_path_factory):
 @pytest.fixture
 def namespace(plane):
     return Namespace(plane)
+
+
+@pytest.fixture(scope="session")
+def kubernetes():
+    running = os.environ.get("KVORUM_KUBERNETES")
+    with contextlib.nullcontext(Kubernetes(Path(running).resolve())) if running else started() as made:
+        made.add_image(KVORUM, "kvorum:test")
+        if archive := os.environ.get("KVORUM_IMAGE_ARCHIVE"):
+            made.import_images(archive)
+        yield made
+
+
+@pytest.fixture
+def cluster(request, kubernetes, tmp_path, monkeypatch):
+    """An Installation that has not been applied yet. The test runs in the hub's network, so it cannot download anything."""
+    monkeypatch.setenv("NO_PROXY", "*")
+    with kubernetes.network(), contextlib.ExitStack() as cleanup:
+        made = Installation(kubernetes, tmp_path, cleanup)
+        yield made
+        if FAILED in request.node.stash:
+            print(made.describe())
+        made.check_restarts()

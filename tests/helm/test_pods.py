@@ -1,198 +1,149 @@
-"""Helm and Kubernetes' own controllers install, update and scale the chart's pods, which run in containers under load."""
+"""Installs, updates and scales the chart on real kubelets, under load."""
 
-import contextlib
 import json
 import os
 import re
-import shlex
 import ssl
+import subprocess
 import urllib.request
 from base64 import b64encode
 
 import pytest
 import s3
-import yaml
-from chart import AUTH, ODD, ROOT, TLS, Release
-from claims import free_port_range
-from containers import COMPAT_IMAGE, Portable, run
-from control_plane import ApiError
-from kubelet import NODE_ADDRESS, Kubelet
-from load import FILE, Load, wait_until
-from pki import Authority
-from setup_tools import container, create_topic_in_console, output
+from chart import AUTH, CHART, ODD, ROOT, TLS, released_chart
+from installation import BROKERS, IMAGE, PASSWORD, QUICK, values_of_the_manual
+from machines import HUB, NODES
+from needs import need
+from setup_tools import create_topic_in_console
 
-IMAGE = os.environ.get("KVORUM_IMAGE") or COMPAT_IMAGE
-BROKERS = ["kvorum-2", "kvorum-1", "kvorum-0"]  # in the order of an update
-QUICK = {"startDelaySeconds": 2}  # Docker's DNS has no cache
-PASSWORD = "pa$$, \"w'ord\" $(x)"
+CONTROLLERS = [f"kvorum-controller-{i}" for i in (2, 1, 0)]
+NODE_ADDRESS, NODE_PORT = NODES["node-0"], 30094
 
 
-class Cluster:
-    def __init__(self, namespace, directory, cleanup):
-        self.namespace, self.dir, self.cleanup = namespace, directory, cleanup
-        self.kubelet = Kubelet(namespace, directory)
-        cleanup.callback(self.kubelet.close)
-        self.release = Release(namespace, {"image": IMAGE, "updates": QUICK}, "--timeout=2m")
-        self.host = f"kvorum.{namespace.name}.svc.cluster.local"
-
-    def wait(self, what, probe):
-        def checked():
-            assert not self.kubelet.faults, "\n".join(self.kubelet.faults)
-            return probe()
-
-        return wait_until(lambda: "\n".join([what, *(pod.logs()[-2500:] for pod in self.kubelet.pods.values())]), checked, 240, 0.3)
-
-    def wait_for_rollout(self):
-        def done(statefulset):
-            status, replicas = statefulset["status"], statefulset["spec"]["replicas"]
-            return (status.get("observedGeneration") == statefulset["metadata"]["generation"]
-                    and status.get("currentRevision") == status.get("updateRevision")
-                    and status["replicas"] == status.get("updatedReplicas") == status.get("readyReplicas") == replicas)
-
-        self.wait("the rollout", lambda: all(map(done, self.namespace.all("statefulsets").values())))
-
-    def apply(self, **changes):
-        self.release.apply(**changes)
-        self.wait_for_rollout()
-
-    def kvorum(self, *words, pod="kvorum-0", stdin=""):
-        """As "kubectl exec" runs it."""
-        return output("docker", "exec", "-i", self.kubelet.pods[pod].container_name, "kvorum", *words, "--timeout=60s", stdin=stdin)
-
-    def status(self, pod="kvorum-0"):
-        return json.loads(self.kvorum("status", "-o", "json", pod=pod))
-
-    def voters(self):
-        return [node["node_id"] for node in self.status()["node_list"] if node["voter"]]
-
-    def add_secrets(self, *more_names):
-        """The certificate and the password of admin. Returns the CA."""
-        authority = Authority(self.dir)
-        identity = authority.issue("CN=kvorum", [self.host, f"*.kvorum-nodes.{self.namespace.name}.svc.cluster.local", *more_names])
-        self.namespace.add_secret("kvorum-tls", {"tls.crt": identity.cert.read_text(), "tls.key": identity.key.read_text(),
-                                                 "ca.crt": authority.cert.read_text()})
-        self.namespace.add_secret("kvorum-admin", {"password": f"admin {PASSWORD}"})
-        return authority
-
-    def start_load(self, topic="load", settings=None, files=()):
-        """librdkafka in a container of the pods' network."""
-        self.kvorum("topic", "create", topic, "-p", "6")
-        judge = Portable(f"{os.environ['BUILD']}/tests/cluster/judge", FILE)
-        self.cleanup.callback(judge.remove)
-        name, script = f"{self.kubelet.network}-judge", self.dir / "judge"
-        command = ["docker", "run", "-i", f"--name={name}", *self.kubelet.network_flags, f"--volume={judge.dir}:/judge:ro",
-                   *(f"--volume={file}:{file}:ro" for file in files), f"--entrypoint=/judge/{judge.loader}", IMAGE,
-                   "--library-path", "/judge", "/judge/judge"]
-        script.write_text(f'#!/bin/sh\nexec {shlex.join(command)} "$@"\n')
-        script.chmod(0o755)
-        self.cleanup.callback(run, ["docker", "rm", "-f", "-v", name])
-        load = Load(script, f"{self.host}:9092", topic, file="/judge/words", settings=settings)
-        self.cleanup.callback(load.end)
-        load.start()
-        return load
-
-    def roll(self, load):
-        """Changes a setting. When Kubernetes deletes a broker's pod, the broker before it must be back in its ISRs."""
-        def check_isrs(pod):
-            if pod.pod_name in BROKERS:
-                nodes = [node for node in self.status(pod.pod_name)["node_list"] if node["node_id"] < len(BROKERS)]
-                assert all(node["in_isr"] == node["assigned"] >= 6 for node in nodes), json.dumps(nodes)
-
-        self.kubelet.on_delete = check_isrs
-        self.apply(config={"log.retention.ms": 86_400_001_000})
-        self.kubelet.on_delete = lambda pod: None
-        assert [name for name in self.kubelet.stopped if name in BROKERS] == BROKERS
-        assert "86400001000" in self.kvorum("config", "get", "broker", "0", "log.retention.ms", "-o", "json")
-        load.wait_full()
-        print(load.verdict())
-        self.kvorum("health", "--wait")
-        assert self.status()["warnings"] == []
-
-    def outside(self, *words, flags=()):
-        """The admin command in this machine's network, where the pods' names mean nothing."""
-        return output("docker", "run", "--rm", "--network=host", *flags, IMAGE, *words, "--timeout=60s")
+def roll(cluster, *groups):
+    """Changes a setting under load."""
+    load = cluster.start_load()
+    cluster.apply(config={"log.retention.ms": 86_400_001_000})
+    cluster.check_rolled(*groups)
+    verdict = cluster.verdict(load)
+    assert "86400001000" in cluster.kvorum("config", "get", "broker", "0", "log.retention.ms", "-o", "json")
+    cluster.wait("a status without warnings", lambda: cluster.status()["warnings"] == [], 90)
+    return verdict
 
 
-@pytest.fixture
-def cluster(namespace, tmp_path):
-    with contextlib.ExitStack() as cleanup:
-        made = Cluster(namespace, tmp_path, cleanup)
-        yield made
-        assert not made.kubelet.faults, "\n".join(made.kubelet.faults)
+@pytest.mark.smoke
+def test_three_pods_form_a_cluster_with_generated_certificates(cluster):
+    cluster.apply(tls={"enabled": True}, scheduling={"onePodPerNode": True})
+    assert {cluster.pod(name)["spec"]["nodeName"] for name in BROKERS} == NODES.keys()
+    cluster.kvorum("health", "--wait")
+    cluster.kvorum("produce", "kept", stdin="one\n")
+    assert cluster.kvorum("consume", "kept", "-O", "beginning", "-e", pod="kvorum-1") == "one\n"
 
 
-def values_of_the_manual(heading):
-    manual = (ROOT / "deploy/docs/kubernetes.md").read_text()
-    return yaml.safe_load(re.search(f"## {heading}\n.*?```yaml\n(.*?)```", manual, re.DOTALL)[1])
-
-
-def test_default_values_survive_an_update_and_a_reinstallation(cluster):
+@pytest.mark.long
+def test_default_values_survive_an_update_and_a_reinstallation(cluster, note):
     assert "Did you mean num.partitions?" in cluster.release.refusal(config={"num.partiton": 3})
     assert "num.partitions" in cluster.release.refusal(config={"num.partitions": "many"})
     assert not cluster.namespace.all("statefulsets")
-    cluster.apply()
     del cluster.release.values["updates"]
-    cluster.roll(cluster.start_load())
+    cluster.apply()
+    note(roll(cluster, BROKERS))
 
     cluster.kvorum("produce", "kept", stdin="one\n")
     assert cluster.release.helm("uninstall", "kvorum")[0] == 0
-    cluster.wait("the end of all nodes", lambda: not cluster.namespace.all("pods").keys() & set(BROKERS))
+    cluster.wait("the end of all nodes, before their hooks time out", lambda: not cluster.namespace.all("pods").keys() & set(BROKERS), 150)
     cluster.apply(updates=QUICK)
     assert cluster.kvorum("consume", "kept", "-O", "beginning", "-e") == "one\n"
 
 
-def test_secured_values_survive_an_update(cluster):
-    values = values_of_the_manual("TLS and users") | values_of_the_manual("Access from outside")
-    values["auth"]["users"].append({"name": ODD, "secret": "shop-password", "acls": [{"operations": ["describe"], "resources": ["cluster"]}]})
-    port, domain = free_port_range(3), values["external"]["domain"]
-    values["external"] |= {"type": "NodePort", "firstNodePort": port, "sourceRanges": []}
-    authority = cluster.add_secrets(f"*.{domain}")
-    cluster.namespace.add_secret("shop-password", {"password": f"{PASSWORD}\r\n"})
-    cluster.apply(**values)
+@pytest.fixture(scope="session")
+def last_release(kubernetes, tmp_path_factory):
+    """Its chart and image."""
+    binary = need('. tests/upgrade/release.sh; release_binary "$THIRD_RELEASE" plain "${KVORUM_THIRD_RELEASE_BINARY:-}"')
+    kubernetes.add_image(binary, "kvorum:released")
+    return released_chart(tmp_path_factory.mktemp("release")), "kvorum:released"
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+def test_upgrade_from_the_last_release_and_rollback(last_release, cluster, note):
+    def versions():
+        return {cluster.kubectl("exec", name, "--", "sha256sum", "/usr/bin/kvorum") for name in BROKERS}
+
+    cluster.secure()
+    del cluster.release.values["updates"]
+    cluster.release.chart, image = last_release
+    cluster.apply(image=image)
+    load, old = cluster.start_load(), versions()
+    cluster.release.chart = CHART
+    cluster.apply(image=IMAGE)
+    cluster.check_rolled(BROKERS)
+    assert not versions() & old
+
+    status, text = cluster.release.helm("rollback", "kvorum")
+    assert status == 0, text
+    cluster.wait_for_rollout()
+    cluster.check_rolled(BROKERS)
+    assert versions() == old
+
+    cluster.kvorum("health", "--wait")
+    cluster.apply()
+    cluster.check_rolled(BROKERS)
+    cluster.kvorum("feature", "upgrade", "--yes")
+    note(cluster.verdict(load))
+
+
+@pytest.mark.long
+def test_secured_values_survive_an_update(cluster, note):
+    external = values_of_the_manual("Access from outside")["external"] | {"type": "NodePort", "sourceRanges": []}
+    domain = external["domain"]
+    authority = cluster.secure(f"*.{domain}")
+    cluster.release.values["auth"]["users"].append(
+        {"name": ODD, "secret": "shop-password", "acls": [{"operations": ["describe"], "resources": ["cluster"]}]})
+    cluster.apply(external=external)
     assert ODD in cluster.kvorum("acl", "ls")
     assert {user["name"] for user in json.loads(cluster.kvorum("user", "ls", "-o", "json"))["users"]} == {"admin", "shop", ODD}
+    note(roll(cluster, BROKERS))
 
-    cluster.roll(cluster.start_load("orders", files=[authority.cert], settings={
-        "security.protocol": "SASL_SSL", "ssl.ca.location": authority.cert, "sasl.mechanism": "SCRAM-SHA-512",
-        "sasl.username": "shop", "sasl.password": PASSWORD}))
-
-    flags = [*(f"--add-host=kvorum-{i}.{domain}:{NODE_ADDRESS}" for i in range(3)), f"--volume={authority.cert}:/ca.crt:ro",
-             f"--env=KVORUM_BOOTSTRAP=kvorum-1.{domain}:{port + 1}", "--env=KVORUM_TLS_CA=/ca.crt", "--env=KVORUM_USER=shop",
-             f"--env=KVORUM_PASSWORD={PASSWORD}"]
-    assert cluster.outside("consume", "orders", "-O", "beginning", "-e", flags=flags).count("\n") >= 100
+    client = {"hosts": "".join(f"{NODE_ADDRESS} {name}.{domain}\n" for name in BROKERS),
+              "env": {"KVORUM_BOOTSTRAP": f"kvorum-1.{domain}:{NODE_PORT + 1}", "KVORUM_TLS_CA": str(authority.cert),
+                      "KVORUM_USER": "shop", "KVORUM_PASSWORD": PASSWORD}}
+    assert cluster.outside("consume", "orders", "-O", "beginning", "-e", **client).count("\n") >= 100
     with pytest.raises(AssertionError, match="(?i)authoriz|permission|denied"):
-        cluster.outside("topic", "create", "other", flags=flags)
+        cluster.outside("topic", "create", "other", **client)
 
     # Prometheus addresses a pod by its IP address.
     context = ssl.create_default_context(cafile=authority.cert)
     context.check_hostname = False
     opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
-    url = f"https://{cluster.kubelet.pods['kvorum-1'].address}:8080/metrics"
+    url = f"https://{cluster.pod('kvorum-1')['status']['podIP']}:8080/metrics"
     with pytest.raises(urllib.error.HTTPError, match="401"):
         opener.open(url)
     opener.addheaders = [("Authorization", f"Basic {b64encode(f'admin:admin {PASSWORD}'.encode()).decode()}")]
     assert b"kvorum_node_info" in opener.open(url).read()
 
 
-def test_separate_controllers_survive_an_update(cluster):
-    port = free_port_range(3)
+@pytest.mark.long
+def test_separate_controllers_survive_an_update(cluster, note):
+    cluster.kubernetes.add_volume(list(NODES), "ReadWriteMany")
+    cluster.namespace.call("POST", "persistentvolumeclaims", {"metadata": {"name": "shared"}, "spec": {
+        "accessModes": ["ReadWriteMany"], "resources": {"requests": {"storage": "1Gi"}}}})
     cluster.apply(controllers={"separate": True}, racks={"enabled": True, "podsHaveZoneLabel": True},
                   storage={"volumes": 2}, bucket={"claim": "shared"}, tiering={"enabled": True},
-                  external={"enabled": True, "type": "NodePort", "firstNodePort": port, "allowUnauthenticated": True})
+                  external={"enabled": True, "type": "NodePort", "allowUnauthenticated": True})
+    note(roll(cluster, BROKERS, CONTROLLERS))
     assert cluster.voters() == [9000, 9001, 9002]
-    cluster.roll(cluster.start_load())
-    assert [name for name in cluster.kubelet.stopped if name not in BROKERS] == [f"kvorum-controller-{i}" for i in (2, 1, 0)]
 
     nodes = json.loads(cluster.kvorum("rebalance", "--dry-run", "-o", "json"))["nodes"]
-    assert {node["node_id"]: node["rack"] for node in nodes}.items() >= {(i, f"zone-{i}") for i in range(3)}
-    assert cluster.outside("consume", "load", "-O", "beginning", "-e", "-b", f"{NODE_ADDRESS}:{port}").count("\n") >= 100
+    assert {node["rack"] for node in nodes if node["node_id"] < len(BROKERS)} == {f"zone-{i}" for i in range(3)}
+    assert cluster.outside("consume", "orders", "-O", "beginning", "-e", "-b", f"{NODE_ADDRESS}:{NODE_PORT}").count("\n") >= 100
     cluster.kvorum("topic", "create", "tiered", "-c", "remote.storage.enable=true")
     cluster.kvorum("backup", "create")
-    assert "kvorum_node_info" in output("docker", "exec", cluster.kubelet.pods["kvorum-controller-0"].container_name,
-                                        "wget", "-qO-", "http://localhost:8080/metrics")
+    assert "kvorum_node_info" in cluster.kubectl("exec", "kvorum-controller-0", "--", "wget", "-qO-", "http://localhost:8080/metrics")
     assert "First run: kvorum quorum remove 900" in cluster.release.refusal(voters=1)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("security", [TLS, AUTH], ids=["tls", "auth"])
 def test_a_separate_controller_can_be_secured(cluster, security):
     cluster.add_secrets()
@@ -202,11 +153,11 @@ def test_a_separate_controller_can_be_secured(cluster, security):
     assert cluster.status()["warnings"] == []
 
 
-@pytest.mark.smoke
+@pytest.mark.long
 def test_the_console_makes_changes_only_if_the_values_allow_it(cluster):
     def create_topic():
         """As from a page that was opened through "kubectl port-forward"."""
-        return create_topic_in_console(cluster.kubelet.pods["kvorum-0"].address, 8080, "made", page="localhost:8080")
+        return create_topic_in_console(cluster.pod("kvorum-0")["status"]["podIP"], 8080, "made", page="localhost:8080")
 
     cluster.apply(replicas=1, voters=1)
     assert create_topic() == 403
@@ -215,41 +166,24 @@ def test_the_console_makes_changes_only_if_the_values_allow_it(cluster):
     assert "made" in cluster.kvorum("topic", "ls")
 
 
-def test_nothing_stops_a_second_pod_while_one_is_down(cluster):
-    cluster.apply()
-    load = cluster.start_load()
-    pods = dict(cluster.kubelet.pods)
+@pytest.mark.long
+def test_the_services_of_the_console_and_the_registry(cluster):
+    def get(url):
+        return cluster.kubectl("exec", "kvorum-0", "--", "wget", "-qO-", url, code=None)
 
-    def evict(name):
-        return cluster.namespace.call("POST", f"pods/{name}/eviction?dryRun=All",
-                                      {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}})
-
-    def wait_for_budget(count):
-        cluster.wait("the budget", lambda: cluster.namespace.get("poddisruptionbudgets/kvorum")["status"]["disruptionsAllowed"] == count)
-
-    wait_for_budget(1)
-    evict("kvorum-2")
-    pods["kvorum-0"].held = True
-    wait_for_budget(0)
-    with pytest.raises(ApiError, match="429"):
-        evict("kvorum-2")
-    assert "updates.requireHealthy=false" in cluster.release.refusal(podLabels={"new": "yes"})
-
-    cluster.release.apply(podLabels={"new": "yes"}, updates=QUICK | {"requireHealthy": False})
-    cluster.wait("the preStop hook", lambda: "The stop of this pod waits" in pods["kvorum-2"].logs())
-    cluster.kvorum("topic", "create", "has-a-quorum", "-r", "2", pod="kvorum-2")
-    assert cluster.kubelet.stopped == []
-    pods["kvorum-0"].held = False
-    cluster.wait_for_rollout()
-    load.wait_full()
-    print(load.verdict())
+    cluster.apply(replicas=1, voters=1, schemaRegistry={"enabled": True}, serviceAccount={"create": True})
+    cluster.wait("the console", lambda: "kvorum_node_info" in get("http://kvorum-console:8080/metrics"), 90)
+    cluster.wait("the registry", lambda: get("http://kvorum-registry:8081/subjects").strip() == "[]", 90)
 
 
-def test_scaling_keeps_the_quorum_and_the_data(cluster):
+@pytest.mark.long
+def test_scaling_keeps_the_quorum_and_the_data(cluster, note):
+    cluster.secure()
     cluster.apply(replicas=1, voters=1)
     cluster.kvorum("topic", "create", "kept")
     cluster.kvorum("produce", "kept", stdin="one\n")
     cluster.apply(replicas=3, voters=3)
+    cluster.kvorum("health", "--wait")
     cluster.kvorum("quorum", "add", "1", "2", "--yes")
     load = cluster.start_load()
     cluster.apply(replicas=4)
@@ -260,42 +194,57 @@ def test_scaling_keeps_the_quorum_and_the_data(cluster):
     status, text = cluster.release.helm("rollback", "kvorum", "2")
     assert status != 0 and "First run: kvorum node drain 3" in text, text
     assert cluster.release.helm("rollback", "kvorum", "3")[0] == 0  # the deployed revision
-    assert cluster.kubelet.stopped == ["kvorum-0"]  # for the new list of voters
+    assert [name for name, _ in cluster.history.stops] == ["kvorum-0"]  # for the new list of voters
 
     cluster.kvorum("node", "drain", "3", "--yes")
     cluster.apply(replicas=3)
     cluster.kvorum("node", "remove", "3", "--yes")
-    cluster.kvorum("health", "--wait")
-    print(load.verdict())
+    note(cluster.verdict(load))
     assert cluster.kvorum("consume", "kept", "-O", "beginning", "-e") == "one\n"
 
 
-def test_brokers_get_a_second_volume(cluster):
+@pytest.mark.long
+def test_brokers_get_a_second_volume(cluster, note):
     cluster.apply()
     load = cluster.start_load()
-    cluster.namespace.call("DELETE", "statefulsets/kvorum", {"propagationPolicy": "Orphan"})
-    cluster.wait("the end of the StatefulSet", lambda: not cluster.namespace.all("statefulsets"))
+    cluster.kubectl("delete", "statefulset", "kvorum", "--cascade=orphan")
     cluster.release.apply(storage={"volumes": 2})
     for name in sorted(BROKERS):
-        old = cluster.kubelet.pods[name]
-        cluster.namespace.call("DELETE", f"pods/{name}")
-        cluster.wait(name, lambda name=name, old=old: cluster.kubelet.pods[name] is not old and cluster.kubelet.pods[name].ready)
+        cluster.replace(name)
     cluster.wait_for_rollout()
     cluster.kvorum("topic", "create", "later", "-p", "6")
     cluster.kvorum("produce", "later", stdin="one\n")
-    cluster.wait("replicas on the new volumes", lambda: all(any((cluster.dir / f"data1-{name}").glob("later-*")) for name in BROKERS))
-    print(load.verdict())
+    cluster.wait("replicas on the new volumes", lambda: all(any(cluster.volume(f"data1-{name}").glob("later-*")) for name in BROKERS))
+    note(cluster.verdict(load))
 
 
-def test_an_s3_bucket_with_credentials_from_a_secret(cluster):
+@pytest.mark.long
+def test_the_plain_manifest_survives_a_restart(cluster, note):
+    manifest = re.sub("image: .*", f"image: {IMAGE}", (ROOT / "deploy/kubernetes.yaml").read_text())
+    cluster.kubectl("apply", "-f", "-", stdin=manifest)
+    cluster.wait_for_rollout()
+    load = cluster.start_load()
+    cluster.kubectl("rollout", "restart", "statefulset/kvorum")
+    cluster.wait_for_rollout()
+    cluster.check_rolled(BROKERS)
+    note(cluster.verdict(load))
+
+
+@pytest.fixture(scope="session")
+def minio():
+    return s3.program("minio")
+
+
+@pytest.mark.long
+def test_an_s3_bucket_with_credentials_from_a_secret(minio, cluster):
     (cluster.dir / "minio" / s3.BUCKET).mkdir(parents=True)
-    cluster.cleanup.enter_context(container(
-        *cluster.kubelet.network_flags, "--network-alias=s3", "--user=0", f"--volume={s3.program('minio')}:/minio:ro",
-        f"--volume={cluster.dir}/minio:/data", f"--env=MINIO_ROOT_USER={s3.ACCESS_KEY}", f"--env=MINIO_ROOT_PASSWORD={s3.SECRET_KEY}",
-        "--env=MINIO_UPDATE=off", "--env=MINIO_BROWSER=off", "--env=MINIO_CI_CD=on", IMAGE, "/minio", "server", "/data"))
+    server = cluster.cleanup.enter_context(subprocess.Popen([minio, "server", "--quiet", cluster.dir / "minio"], env=os.environ | {
+        "MINIO_ROOT_USER": s3.ACCESS_KEY, "MINIO_ROOT_PASSWORD": s3.SECRET_KEY, "MINIO_UPDATE": "off", "MINIO_BROWSER": "off",
+        "MINIO_CI_CD": "on", "HOME": str(cluster.dir)}))
+    cluster.cleanup.callback(server.kill)
     cluster.namespace.add_secret("s3", {"AWS_ACCESS_KEY_ID": s3.ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": s3.SECRET_KEY})
     cluster.namespace.add_secret("wrong", {"AWS_ACCESS_KEY_ID": s3.ACCESS_KEY, "AWS_SECRET_ACCESS_KEY": "wrong"})
-    bucket = {"name": s3.BUCKET, "region": s3.REGION, "endpoint": "http://s3:9000", "prefix": "shop/", "secret": "s3"}
+    bucket = {"name": s3.BUCKET, "region": s3.REGION, "endpoint": f"http://{HUB}:9000", "prefix": "shop/", "secret": "s3"}
     cluster.apply(replicas=1, voters=1, bucket={"s3": bucket}, tiering={"enabled": True})
     cluster.kvorum("topic", "create", "tiered", "-c", "remote.storage.enable=true")
     cluster.kvorum("backup", "create")
