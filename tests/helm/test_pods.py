@@ -10,6 +10,7 @@ from base64 import b64encode
 
 import pytest
 import s3
+from aws import Cloud
 from chart import AUTH, CHART, ODD, ROOT, TLS, released_chart
 from installation import BROKERS, IMAGE, PASSWORD, QUICK, values_of_the_manual
 from machines import HUB, NODES
@@ -250,3 +251,27 @@ def test_an_s3_bucket_with_credentials_from_a_secret(minio, cluster):
     cluster.kvorum("backup", "create")
     assert any((cluster.dir / "minio" / s3.BUCKET / "shop").iterdir())
     assert "cannot use these settings" in cluster.release.refusal(bucket={"s3": bucket | {"secret": "wrong"}})
+
+
+@pytest.mark.long
+def test_a_role_with_an_account_and_a_secret_of_the_same_release(cluster):
+    cloud = Cloud(HUB)
+    cluster.cleanup.callback(cloud.close)
+    values = values_of_the_manual("A cloud role for the bucket")
+    values["bucket"]["s3"] |= {"name": "bucket", "endpoint": cloud.url()}
+    env = {"AWS_ENDPOINT_URL_STS": cloud.url(), "AWS_EC2_METADATA_DISABLED": "true"}
+    cluster.apply(**values, replicas=1, voters=1, tls={"enabled": True}, auth=AUTH["auth"], checks={"secrets": False},
+                  schemaRegistry={"enabled": True}, extraEnv=[{"name": name, "value": value} for name, value in env.items()],
+                  extraObjects=[{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "kvorum-admin"}, "stringData": {"password": PASSWORD}}],
+                  sidecars=[{"name": "agent", "image": IMAGE, "command": ["bash", "-c", "trap exit TERM; sleep 3600 & wait"]}])
+    cluster.kvorum("produce", "kept", stdin="one\n")
+    cluster.kvorum("backup", "create")
+    assert cloud.objects and not cloud.rejected and cluster.status()["warnings"] == []
+    review = cluster.kubernetes.call("POST", "apis/authentication.k8s.io/v1/tokenreviews",
+                                     {"spec": {"token": cloud.requests[-1].who.split()[0], "audiences": ["sts.amazonaws.com"]}})
+    assert review["status"]["user"]["username"] == f"system:serviceaccount:{cluster.namespace.name}:kvorum"
+
+    cluster.apply()
+    assert not cluster.history.stops
+    cloud.sts_error = (403, "AccessDenied")
+    assert "cannot use these settings" in cluster.release.refusal()

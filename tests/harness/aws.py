@@ -77,7 +77,8 @@ class Request:
 class Cloud:
     """Servers with one bucket `bucket` and one set of credentials. A response from `hook` replaces that of S3."""
 
-    def __init__(self) -> None:
+    def __init__(self, host: str = "127.0.0.1") -> None:
+        self.host = host
         self.servers: dict[str, ThreadingHTTPServer] = {}
         self.objects: dict[str, bytes] = {}
         self.grants: dict[str, Grant] = {}
@@ -120,10 +121,10 @@ class Cloud:
             do_GET = do_PUT = do_POST = do_DELETE = serve
 
         if name not in self.servers:
-            server = self.servers[name] = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+            server = self.servers[name] = ThreadingHTTPServer((self.host, 0), Handler)
             server.socket.listen(socket.SOMAXCONN)
             threading.Thread(target=server.serve_forever, args=[0.05], daemon=True).start()
-        return f"http://127.0.0.1:{self.servers[name].server_port}"
+        return f"http://{self.host}:{self.servers[name].server_port}"
 
     def wait_idle(self) -> None:
         """Until the requests of a killed client have taken effect. Connections are accepted in their order."""
