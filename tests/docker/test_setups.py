@@ -240,3 +240,8 @@ def test_tools_answer_at_every_usual_path():
     """
     assert output("docker", "run", "--rm", COMPAT_IMAGE, "bash", "-c", script) == "ok\n" * 80
     assert output("docker", "run", "--rm", COMPAT_IMAGE, "version").startswith("kvorum ")
+
+
+@pytest.mark.parametrize("user", [[], ["--user=appuser"]], ids=["default", "appuser"])
+def test_the_home_of_kafkas_images_is_writable(user):
+    assert output("docker", "run", "--rm", *user, COMPAT_IMAGE, "bash", "-c", "mkdir /home/appuser/x && ls ~appuser") == "x\n"
