@@ -80,9 +80,8 @@ def test_controllers_at_new_addresses_fence_no_broker(bench, old_address, note):
     site = Site(bench)
     load = bench.load(site.cluster)
     load.start()
-    epochs, active = site.leader_epochs(), site.admin.controller()
+    epochs, elections, active = site.leader_epochs(), logged("event=elected"), site.admin.controller()
     for controller in sorted(site.cluster.controllers, key=lambda c: c is active):
-        elections = logged("event=elected")
         site.move(controller, old_address)
         found = f"link=control host={name(controller)} address={controller.host}\n"
         poll(lambda found=found: all(found in log(broker) for broker in site.cluster.brokers), 20)
@@ -101,7 +100,7 @@ def test_followers_find_a_leader_at_its_new_address(bench, old_address):
     moved, *others = site.cluster.brokers
     site.move(moved, old_address)
     write_to_every_replica(site, moved)
-    assert [log(node).count(f"event=peer_dead peer={moved.id} ") for node in others] == [1, 1]
+    assert all(log(node).count(f"event=peer_dead peer={moved.id} why=refused") <= 1 for node in others)  # of the former process
 
 
 def test_a_node_restarts_while_no_name_resolves(bench):

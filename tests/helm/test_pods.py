@@ -164,6 +164,7 @@ def test_the_console_makes_changes_only_if_the_values_allow_it(cluster):
     assert create_topic() == 403
     cluster.apply(console={"changes": True})
     assert create_topic() == 200
+    cluster.kvorum("health", "--wait")  # DNS may still have the former pod
     assert "made" in cluster.kvorum("topic", "ls")
 
 
