@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "broker/node/peer/address_check.h"
+#include "broker/node/peer/route.h"
 
 enum {
     VALID_MS = 1000,       /* a link that is silent for longer may come from the former address */
@@ -78,6 +79,14 @@ void node_hint_refresh(struct node_peer *p)
 {
     if (needs_hint(p))
         take(p, origin_of(p));
+}
+
+bool node_hint_is_pending(const struct node_peer *p)
+{
+    const struct node_link *l = p->accepted[NODE_CONTROL];
+    return l != NULL && l->opened_ms > p->closed_ms &&
+           node_now(p->node) < l->opened_ms + NODE_UNREACHABLE_MS && p->hint.host_proven &&
+           needs_hint(p) && origin_of(p) != NULL;
 }
 
 void node_hints_request(struct node *n, struct node_ping_hints *memory, Kvorum__Ping *ping)

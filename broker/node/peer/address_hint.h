@@ -25,5 +25,8 @@ void node_hints_respond(struct node *n, const Kvorum__Ping *request, struct node
 void node_hints_take(struct node *n, const Kvorum__Ping *ping);
 /* Take the hint that the peer's own connection to this node gives. */
 void node_hint_refresh(struct node_peer *p);
+/* The peer has just returned, and its hint may yet work. A refused connection may then come from
+ * whoever has its former address. */
+bool node_hint_is_pending(const struct node_peer *p);
 
 #endif

@@ -259,20 +259,13 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
 /* ---- closing
  * ---------------------------------------------------------------------------------------- */
 
-/* A refusal then comes from whoever has the peer's former address. */
-static bool has_connected_since_close(const struct node_peer *p)
-{
-    const struct node_link *l = p->accepted[NODE_CONTROL];
-    return l != NULL && l->opened_ms > p->closed_ms;
-}
-
 /* Our own control link closed: the only evidence there is (rule 7.2). */
 static void control_evidence(struct node_peer *p, enum kb_close_reason reason, bool was_open)
 {
     struct node *n = p->node;
     if (reason == KB_CLOSE_REFUSED) {
         p->refused = true;
-        if (p->incarnation != 0 && p->closed_ms != 0 && !has_connected_since_close(p))
+        if (p->incarnation != 0 && p->closed_ms != 0 && !node_hint_is_pending(p))
             node_peer_judge_dead(p, "refused");
         return;
     }
