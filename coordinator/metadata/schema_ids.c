@@ -92,8 +92,9 @@ int16_t meta_controller_schema_ids_update(struct meta_controller *c, const struc
         return KW_FENCED_LEADER_EPOCH;
     int64_t highest = q->highest > image->highest_schema_id ? q->highest : image->highest_schema_id;
     uint64_t origin = origin_of(image, p);
-    /* Copied records may name schemas although the backup or mirror had no _schemas yet. */
-    bool came_without = image->highest_schema_id == 0 && meta_mirrored_topics_count(image) > 0;
+    /* Copied records may name schemas although _schemas was not copied with them. */
+    bool came_without = image->highest_schema_id < META_SCHEMA_IDS_GAP &&
+                        meta_mirrored_topics_count(image) > 0;
     if ((origin != image->schema_ids_origin || came_without) && !KB_MUTANT("schemas-no-skip"))
         highest = skip_unknown_ids(highest, u->wall_ms);
     highest += q->reserve != 0;
