@@ -3,6 +3,7 @@
 
 #include "broker/api/initial_topics.h"
 #include "broker/api/private_api.h"
+#include "broker/node/base/image.h"
 #include "broker/node/quorum/staleness.h"
 #include "broker/node/request/audit.h"
 #include "broker/node/request/authorize.h"
@@ -152,6 +153,12 @@ static void serve_without_topic(struct registry_op *op)
     struct reg_command command = command_of(op, NULL, &fx);
     struct reg_shard *empty = reg_shard_new();
     if (reg_shard_run(empty, &command) == REG_DONE && fx.records_count == 0) {
+        /* The topic is in the trash. A consumer would give up on a record whose id is unknown. */
+        if (op->response.code == KC_REGISTRY_NO_SCHEMA && command.read_only != NULL &&
+            node_writes_schemas(op->rq->node)) {
+            op->response.code = KC_REGISTRY_UNAVAILABLE;
+            op->response.message = kc_str(command.read_only);
+        }
         api_respond(op->rq, &op->response);
     } else {
         create_topic(op->rq->node);

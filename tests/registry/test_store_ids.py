@@ -36,6 +36,7 @@ def test_the_topic_is_trimmed_deleted_and_erased(new_registry):
     assert deleted > trimmed and name_of(registry, trimmed) is None
 
     registry.admin("topic", "rm", TOPIC, "--yes")
+    assert registry.request("GET", f"/schemas/ids/{deleted}").status == 503
     assert f"kvorum topic restore {TOPIC}" in registry.call("POST", "/subjects/new/versions", body_of(record())).text
     registry.admin("topic", "restore", TOPIC, "--yes")
     assert name_of(registry, deleted) == "deleted"
@@ -100,6 +101,12 @@ def test_an_older_backup_is_restored_twice(new_registry, tmp_path, has_schemas):
         assert kept is None or name_of(registry, kept) == "kept"
     restart(registry, settings)
     assert new_id(registry, "next") - given[-1] < 10
+
+    registry.cluster.broker(1).kill()
+    registry = new_registry(1, settings)
+    new_id(registry, "too_early")
+    registry.admin("backup", "restore", "--latest", "--skip-existing", "--yes")
+    assert new_id(registry, "beside_restored_records") > GAP
 
 
 def test_a_lagging_mirror_fails_over_and_back(new_registry):
