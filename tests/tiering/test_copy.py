@@ -10,7 +10,8 @@ from pathlib import Path
 
 import pytest
 from aws import SECRET, error
-from data import commit, committed, fill, records, values
+from data import commit, committed, describe, fill, records, values
+from load import wait_until
 from mirrors import admin_of
 from programs import KVORUM, kvorum
 from tiers import REMOTE, BackupSteps, objects, wait_remote, wipe
@@ -220,3 +221,15 @@ def test_a_restore_ends_at_a_time_or_at_the_last_tiered_record(new_cluster, buck
         admin("topic", "rm", "events", "--purge", "--yes")
         admin("backup", "restore", "--latest", "--topic", "events", "--groups", "--roll-forward", "--until", until, "--yes")
         assert records(cluster, "events") == saved[:count] and committed(cluster, "billing") == [min(count, 110)]
+
+    add(cluster, range(10))
+    backup = admin.json("backup", "create")["backup"]["id"]
+    admin("topic", "alter", "events", "-p", "4")
+    for partition in "0", "1", "3":
+        fill(cluster, "events", range(10), "-p", partition)
+    wait_until("the uploads", lambda: [(p["tier"] or {}).get("local_start") == p["high_watermark"] for p in describe(cluster, "events")["partitions"]
+                                       if p["high_watermark"]] == [True] * 3)
+    saved = records(cluster, "events")
+    wipe(cluster)
+    admin("backup", "restore", backup, "--roll-forward", "--yes")
+    assert records(cluster, "events") == saved

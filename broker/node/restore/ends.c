@@ -1,6 +1,7 @@
 /* Moves the end offsets in a private copy of the index: forward to the last tiered record, and then
  * back to a point in time (rule 17.7). Each broker derives them from the same objects. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "broker/node/restore/private.h"
 #include "broker/node/tier/load.h"
@@ -17,14 +18,15 @@ struct ends {
     void *arg;
     struct backup_index *index;
     size_t next_topic, next_partition, searches;
+    bool counting;       /* a first pass finds the partitions that were added after the backup */
     enum kw_error error; /* with task.error */
 };
 
-/* Of one partition. */
+/* Of one partition. While counting, of a topic: `number` is then its highest partition so far. */
 struct search {
     struct node_task task;
     struct ends *all;
-    const Kvorum__BackupTopic *topic;
+    Kvorum__BackupTopic *topic;
     size_t number;
     Kvorum__BackupPartition *p;
     struct tier_name latest;
@@ -258,6 +260,42 @@ static void on_listed(void *arg, const struct kb_bucket_result *r)
         go_back(s);
 }
 
+/* As if they had been empty during the backup. */
+static void add_partitions(struct backup_index *index, Kvorum__BackupTopic *t, size_t count)
+{
+    if (count <= t->n_partitions)
+        return;
+    t->partitions = memcpy(backup_index_alloc(index, count * sizeof(void *)), t->partitions,
+                           t->n_partitions * sizeof(void *));
+    while (t->n_partitions < count) {
+        Kvorum__BackupPartition *p = backup_index_alloc(index, sizeof(*p));
+        kvorum__backup_partition__init(p);
+        t->partitions[t->n_partitions++] = p;
+    }
+}
+
+static void on_partitions_listed(void *arg, const struct kb_bucket_result *r)
+{
+    struct search *s = arg;
+    size_t prefix = strlen(s->name);
+    for (size_t i = 0; i < r->entries_count; i++) {
+        char *end = NULL;
+        if (strncmp(r->entries[i].key, s->name, prefix) != 0)
+            continue;
+        size_t number = strtoul(r->entries[i].key + prefix, &end, 10);
+        if (*end == '/' && number > s->number && number < META_PARTITIONS_MAX)
+            s->number = number;
+    }
+    if (r->status != KB_BUCKET_OK) {
+        fail(s, KW_KAFKA_STORAGE_ERROR, r->why);
+    } else if (r->next != NULL) {
+        node_task_list(&s->task, s->name, true, r->next, on_partitions_listed, s);
+    } else {
+        add_partitions(s->all->index, s->topic, s->number + 1);
+        end_search(s);
+    }
+}
+
 static void begin_search(struct node_task *t)
 {
     struct search *s = (struct search *)t;
@@ -267,8 +305,10 @@ static void begin_search(struct node_task *t)
                                    .area = TIER_AREA_TIER,
                                    .partition = (int32_t)s->number};
     (void)kc_uuid_get(true, &s->topic->topic_id, &s->latest.topic_id);
-    tier_name_prefix(&s->latest, TIER_NAME_PARTITION, s->name);
-    if (s->all->options.roll_forward && !s->p->missing)
+    tier_name_prefix(&s->latest, s->all->counting ? TIER_NAME_TOPIC : TIER_NAME_PARTITION, s->name);
+    if (s->all->counting)
+        node_task_list(t, s->name, true, NULL, on_partitions_listed, s);
+    else if (s->all->options.roll_forward && !s->p->missing)
         node_task_list(t, s->name, false, NULL, on_listed, s);
     else
         go_back(s);
@@ -304,9 +344,9 @@ static void advance(struct node_task *t)
     const Kvorum__BackupIndex *index = all->index->contents;
     while (all->error == KW_NONE && all->searches < SEARCHES_MAX &&
            all->next_topic < index->n_topics) {
-        const Kvorum__BackupTopic *topic = index->topics[all->next_topic];
+        Kvorum__BackupTopic *topic = index->topics[all->next_topic];
         size_t number = all->next_partition++;
-        if (number == topic->n_partitions || !is_restored(all, topic)) {
+        if (number == (all->counting ? 1 : topic->n_partitions) || !is_restored(all, topic)) {
             all->next_topic++;
             all->next_partition = 0;
             continue;
@@ -318,8 +358,13 @@ static void advance(struct node_task *t)
         node_task_after(&s->task, 0, begin_search);
         all->searches++;
     }
-    if (all->searches == 0 || all->error != KW_NONE)
+    if (all->error != KW_NONE || (all->searches == 0 && !all->counting)) {
         finish(all);
+    } else if (all->searches == 0) {
+        all->counting = false;
+        all->next_topic = 0;
+        node_task_after(t, 0, advance);
+    }
 }
 
 static void release(struct node_task *t)
@@ -337,6 +382,7 @@ void restore_move_ends(struct node_task *parent, struct backup_index *index,
     struct ends *all = kb_new(struct ends);
     *all = (struct ends){.options = *o, .fn = fn, .arg = arg, .index = backup_index_copy(index)};
     node_task_start(&all->task, parent, release);
+    all->counting = o->roll_forward;
     all->options.topic = o->topic != NULL ? kb_arena_printf(&all->task.arena, "%s", o->topic)
                                           : NULL;
     (void)backup_index_unref(index);

@@ -87,9 +87,11 @@ static void take_next(struct restore_inherited *all, struct check *c)
             meta_topic_awaits_backup(t)
                 ? restore_source_topic(restores, &t->mirrored->source_topic_id)
                 : NULL;
-        if (source == NULL || source->n_partitions != state->partitions_count)
+        if (source == NULL)
             continue;
-        while (all->next_partition < source->n_partitions) {
+        /* The counts differ if a roll-forward has found other partitions since the topic began. */
+        while (all->next_partition < source->n_partitions &&
+               all->next_partition < state->partitions_count) {
             size_t i = all->next_partition++;
             if (source->partitions[i]->tiered_manifest != NULL &&
                 state->partitions[i].size_bytes < source->partitions[i]->data_bytes) {
