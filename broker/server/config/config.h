@@ -89,7 +89,7 @@ struct srv_http_setting {
     const struct srv_listener_setting *client; /* which queries connect to; NULL = no HTTP */
     struct srv_url listener;                   /* of the console; port 0 = off */
     struct srv_url registry;                   /* of the schema registry; port 0 = off */
-    struct srv_url urls[SRV_HTTP_URLS_MAX]; /* peers learn the first */
+    struct srv_url urls[SRV_HTTP_URLS_MAX];    /* peers learn the first */
     size_t urls_count;
     struct tls_settings tls; /* if listener.tls or registry.tls */
     const char *mechanisms;  /* of SASL; NULL = no login */
