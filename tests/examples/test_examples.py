@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -74,7 +75,7 @@ def post(port, order):
 @pytest.mark.smoke
 def test_the_examples_run_with_the_versions_that_they_name():
     named, installed = (set((ROOT / folder / "requirements.txt").read_text().splitlines()) for folder in ("deploy/examples/python", "tests"))
-    assert named <= installed
+    assert named <= {re.sub(r"\[.*]", "", line) for line in installed}  # extras do not change the version
 
 
 def test_python_types():
