@@ -34,6 +34,7 @@ struct cli_topic_options {
 struct cli_reset_options {
     int64_t to_offset;
     const char *to_datetime;
+    const char *to_group, *to_file;
     int64_t shift_by;
     bool to_earliest, to_latest;
 };
@@ -72,6 +73,9 @@ struct cli_records_options {
     const char *from_timestamp;
     const char *group;
     const char *schema, *key_schema; /* SUBJECT[:VERSION[:MESSAGE]] */
+    const char *partitions;          /* a list such as 0,2,5-7; NULL: not given */
+    const char *fixed_key, *input;
+    bool keep_partition, keep_timestamp;
     bool stop_at_end, tombstone, raw, read_committed, decode;
 };
 
