@@ -13,6 +13,7 @@ struct ks_jwt_policy {
     char *issuer;         /* NULL = any */
     char *audiences;      /* separated by commas; NULL = tokens must name none */
     char *subject_claim;  /* NULL = "sub" */
+    char *roles_claim;    /* NULL = tokens give no roles */
     int64_t clock_skew_ms;
     bool any_audience; /* if audiences is NULL, tokens may name any */
     bool allow_unsigned;
@@ -23,6 +24,7 @@ struct ks_jwt_result {
     char subject[KS_NAME_BYTES_MAX + 1]; /* empty unless the signature is valid */
     int64_t expires_wall_ms;             /* including the clock skew */
     const char *why;                     /* static; NULL if the token is accepted */
+    char *roles; /* of an accepted token, as in proto/kafka/roles.h; the caller frees them */
 };
 /* KS_ACCEPTED, KS_REFUSED or KS_UNKNOWN_KEY. *ret is always written. */
 enum ks_step ks_jwt_verify(const struct ks_jwt_policy *p, struct kb_view token, int64_t wall_ms,

@@ -36,6 +36,7 @@ struct ks_exchange {
 
     char user[KS_NAME_BYTES_MAX + 1]; /* only a claim until KS_ACCEPTED; may be empty */
     int64_t expires_wall_ms;          /* of a token; 0 = never */
+    char *roles;                      /* of a token, as in proto/kafka/roles.h */
     const char *why;                  /* static; a refusal's reason, which the client may see */
 
     /* The refusal is about the token. RFC 7628 (3.2.2) then has the server send KS_INVALID_TOKEN

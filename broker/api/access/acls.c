@@ -110,7 +110,7 @@ static void explain(const struct node_request *rq, const Kvorum__AclCheckRequest
     const char *principal = req->principal != NULL ? req->principal : rq->principal;
     enum kw_acl_operation operation = (enum kw_acl_operation)req->operation;
     enum kw_acl_resource resource = (enum kw_acl_resource)req->resource_type;
-    enum node_acl_mode mode = node_acl_mode_of(rq->node, principal);
+    enum node_acl_mode mode = node_acl_mode_of(rq->node, principal, NULL);
     const struct meta_acl_client client = {.principal = principal,
                                            .host = req->host != NULL ? req->host : rq->client_host,
                                            .allow_if_no_acl = mode == NODE_ACL_ALLOW_BY_DEFAULT};

@@ -49,5 +49,7 @@ void node_realm_add_user(struct node_realm *r, const char *name, const char *pas
 
 /* Whether a list in the form of super.users (may be NULL) has the principal PREFIX + name. */
 bool node_principals_contain(const char *list, const char *prefix, const char *name);
+/* Remove and return the first principal of such a list. It is empty at the end. */
+struct kb_view node_principals_next(const char **list);
 
 #endif

@@ -9,7 +9,7 @@
 
 enum { ACL_WAIT_MS = 5000 };
 
-enum node_acl_mode node_acl_mode_of(const struct node *n, const char *principal)
+enum node_acl_mode node_acl_mode_of(const struct node *n, const char *principal, const char *roles)
 {
     if (n->config.acl_mode == NODE_ACL_UNRESTRICTED ||
         strcmp(principal, NODE_PRINCIPAL_BROKER) == 0 ||
@@ -133,7 +133,7 @@ bool node_request_admit(struct node_request *rq, const struct node_api *api)
     struct node *n = rq->node;
     const struct node_access *access = &api->access;
     /* While a change of settings is rolled out, the stricter of broker and controller counts. */
-    enum node_acl_mode mode = node_acl_mode_of(n, rq->principal);
+    enum node_acl_mode mode = node_acl_mode_of(n, rq->principal, rq->roles);
     if (mode > rq->acl_mode)
         rq->acl_mode = mode;
     if (!node_request_is_restricted(rq) || access->check == NODE_CHECK_NONE)

@@ -11,8 +11,11 @@
  * over, and is denied, or dispatched again once this node's ACLs are current. */
 bool node_request_admit(struct node_request *rq, const struct node_api *api);
 
-/* How this node's settings treat a principal. */
-enum node_acl_mode node_acl_mode_of(const struct node *n, const char *principal);
+/* How this node's settings treat a principal with these roles (may be NULL). */
+enum node_acl_mode node_acl_mode_of(const struct node *n, const char *principal, const char *roles);
+/* Whether the controller might ignore a Deny entry for one of the request's roles, because the
+ * upgrade is not finalized. Such a request must not be forwarded. Logs the denial. */
+bool node_controller_may_miss_denial(const struct node_request *rq);
 /* Whether the image has every ACL that was committed before this node started. Until then all
  * checks of restricted requests fail. */
 bool node_acls_are_current(const struct node *n);

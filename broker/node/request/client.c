@@ -92,7 +92,7 @@ void node_request_note_software(struct node_request *rq, struct kw_str name, str
     keep_text(&rq->client->software_version, version);
 }
 
-void node_client_set_user(struct node_client *c, const char *name)
+void node_client_set_user(struct node_client *c, const char *name, const char *roles)
 {
     char *principal = kb_asprintf("User:%s", name);
     (void)kb_block_unref(c->principal);
@@ -268,7 +268,7 @@ static struct node_client *client_new(struct node_listener *l, struct kb_conn *c
     c->number = ++t->accepted;
     (void)snprintf(c->host, sizeof(c->host), "%s", host);
     if (kb_conn_principal(conn) != NULL)
-        node_client_set_user(c, kb_conn_principal(conn));
+        node_client_set_user(c, kb_conn_principal(conn), NULL);
     c->active_ms = node_now(l->node);
     TAILQ_INSERT_TAIL(&t->clients, c, entries);
     t->admins += l->config->controller;

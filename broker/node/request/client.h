@@ -44,7 +44,8 @@ struct node_request {
     char client_host[64];
     /* Of the connection when the request arrived. "" if forwarded without one. */
     const char *principal;
-    struct kb_block *principal_; /* owns that text, unless it is a constant */
+    const char *roles;           /* likewise; as in proto/kafka/roles.h */
+    struct kb_block *principal_; /* owns both texts, unless the principal is a constant */
     enum node_acl_mode acl_mode; /* set before the handler runs */
     struct kw_request_header header;
     struct kb_block *frame; /* the whole frame; owned reference */
@@ -159,8 +160,9 @@ void node_close_watch_add(struct node_client *c, struct node_close_watch *w);
 /* Accepts a watch that is not registered. */
 void node_close_watch_remove(struct node_close_watch *w);
 
-/* Later requests of this connection act as "User:" followed by name, which is copied. */
-void node_client_set_user(struct node_client *c, const char *name);
+/* Later requests of this connection act as "User:" followed by name, with these roles (may be
+ * NULL). Both are copied. */
+void node_client_set_user(struct node_client *c, const char *name, const char *roles);
 
 int node_clients_start(struct node *n, char **ret_reason);
 void node_clients_tick(struct node *n, uint64_t now_ms);

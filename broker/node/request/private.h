@@ -34,7 +34,7 @@ struct node_client {
     char *software_name; /* these two may be NULL */
     char *software_version;
     char *visitor_host;         /* replaces host in requests (visitor.h); usually NULL */
-    struct kb_block *principal; /* NUL-terminated; NULL: anonymous */
+    struct kb_block *principal; /* from node_principal_new; NULL: anonymous */
     uint64_t active_ms;         /* last frame, answer, or look at what is still to be sent */
     uint64_t queued_bytes;      /* at that look */
     uint64_t number;            /* from 1, in the order of arrival */
@@ -113,6 +113,10 @@ void node_admission_remove(struct node_client *c);
 /* References frame, in which bytes lie. The API key is -1 if the header is malformed. */
 struct node_request *node_request_new(struct node *n, struct kb_block *frame, struct kb_view bytes,
                                       const char *host, const char *listener);
+/* The principal and then its roles (may be NULL), each with a terminator. */
+struct kb_block *node_principal_new(const char *principal, const char *roles);
+/* Takes a reference to such a block. */
+void node_request_set_principal(struct node_request *rq, struct kb_block *principal);
 /* Respond with a whole frame. Takes the frame and the request. */
 void node_request_send(struct node_request *rq, struct kb_chain *frame);
 /* While the node is freed: cancel the requests that wait without a connection, because it closed

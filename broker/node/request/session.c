@@ -160,7 +160,7 @@ void node_session_end_login(struct node_client *c, uint64_t lifetime_ms)
     struct node_session *s = c->session;
     if (s->login->kerberos != NULL)
         log_kerberos_login(c, s->login->kerberos);
-    node_client_set_user(c, s->login->exchange.user);
+    node_client_set_user(c, s->login->exchange.user, s->login->exchange.roles);
     s->mechanism = s->login->exchange.mechanism;
     s->status_only = s->login->early;
     s->expires_ms = lifetime_ms > 0 ? node_now(c->node) + lifetime_ms : 0;

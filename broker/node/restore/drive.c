@@ -117,7 +117,7 @@ static void take_settings(struct restore_driver *d, const struct meta_restore *r
                           const Kvorum__BackupIndex *index)
 {
     const struct meta_image *image = d->task.node->image;
-    const struct meta_acl_client client = {r->principal, r->host, false};
+    const struct meta_acl_client client = {r->principal, r->host, false, r->roles};
     const struct meta_acl_client *admin = r->principal != NULL && !KB_MUTANT("restore-locks-out")
                                               ? &client
                                               : NULL;

@@ -94,6 +94,8 @@ struct srv_http_setting {
     struct tls_settings tls; /* if listener.tls or registry.tls */
     const char *mechanisms;  /* of SASL; NULL = no login */
     const char *host_check;  /* ssl.endpoint.identification.algorithm, or NULL */
+    const struct ks_jwt_policy *tokens;      /* of the client listener; NULL = no OAUTHBEARER */
+    const char *oidc_client_id, *oidc_scope; /* NULL = no single sign-on */
 };
 #define SRV_LISTENERS_MAX 16
 #define SRV_VOTERS_MAX 15

@@ -13,6 +13,7 @@ struct consumer_caller {
     /* Filters the matches of a pattern. NULL allows every topic. */
     bool (*may_describe)(const void *arg, struct kw_str topic);
     const void *arg;
+    uint32_t roles_hash; /* when it changes, may_describe may have other results */
 };
 
 /* Fills *ret from the arena. If the arena refuses, *ret has COORDINATOR_NOT_AVAILABLE. The caller

@@ -66,6 +66,7 @@ struct meta_restore {
     struct meta_restore_options options;
     uint64_t request_id;
     char *principal, *host; /* of the operator; NULL if no ACL restricts them */
+    char *roles;            /* of the operator; may be NULL */
     enum meta_restore_phase phase;
     uint32_t next_item; /* in the backup's list for this phase */
     int64_t started_ms, ended_ms;

@@ -150,6 +150,9 @@ static const struct meta_key settings[] = {
     {KEY("sasl.oauthbearer.allow.unverified.audience", BOOLEAN, "false",
          "Without an expected audience, accept any audience.")},
     {KEY("sasl.oauthbearer.sub.claim.name", STRING, "sub", "The claim that holds the user name.")},
+    {KEY("kvorum.sasl.oauthbearer.roles.claim", STRING, NULL,
+         "The claim that lists the user's roles, such as groups or realm_access.roles. Each gives "
+         "the principal Role:NAME, for ACLs and super.users.")},
     {NUMBER("sasl.oauthbearer.clock.skew.seconds", INT, "30", 0, INT32_MAX,
             "The tolerance for a token's start and expiry.")},
     {KEY("kvorum.sasl.oauthbearer.allow.unsigned", BOOLEAN, "false",
@@ -629,6 +632,11 @@ static const struct meta_key settings[] = {
     {KEY("kvorum.http.advertised.urls", LIST, NULL,
          "The URLs at which browsers and Prometheus reach this node, if they differ from the "
          "listener. An open page moves to the first when its own node fails.")},
+    {KEY("kvorum.http.oidc.client.id", STRING, NULL,
+         "The console's public client at the OpenID Connect provider that "
+         "sasl.oauthbearer.expected.issuer names. It turns on single sign-on.")},
+    {KEY("kvorum.http.oidc.scope", STRING, "openid",
+         "The scopes that the console requests from that provider, separated by spaces.")},
     {KEY("kvorum.http.client.listener", STRING, NULL,
          "The listener through which the console reads the cluster. If unset, a secured cluster "
          "uses one with SASL. Without SASL, every visitor is User:ANONYMOUS.")},

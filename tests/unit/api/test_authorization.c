@@ -223,9 +223,9 @@ START_TEST(super_users__match_whole_entries)
     static const struct node n = {
         .config = {.acl_mode = NODE_ACL_DENY_BY_DEFAULT, .super_users = list}};
     for (size_t i = 0; i < sizeof(supers) / sizeof(supers[0]); i++)
-        ck_assert_int_eq(node_acl_mode_of(&n, supers[i]), NODE_ACL_UNRESTRICTED);
+        ck_assert_int_eq(node_acl_mode_of(&n, supers[i], NULL), NODE_ACL_UNRESTRICTED);
     for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
-        ck_assert_int_eq(node_acl_mode_of(&n, others[i]), NODE_ACL_DENY_BY_DEFAULT);
+        ck_assert_int_eq(node_acl_mode_of(&n, others[i], NULL), NODE_ACL_DENY_BY_DEFAULT);
 }
 END_TEST
 
