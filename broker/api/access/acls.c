@@ -115,6 +115,7 @@ static void explain(const struct node_request *rq, const Kvorum__AclCheckRequest
                                            .host = req->host != NULL ? req->host : rq->client_host,
                                            .allow_if_no_acl = mode == NODE_ACL_ALLOW_BY_DEFAULT};
     resp->host = kc_str(client.host);
+    resp->principal = kc_str(client.principal);
     resp->has_allowed = resp->allowed = true;
     if (mode == NODE_ACL_UNRESTRICTED) {
         resp->reason = kc_str(has_authorizer(rq) ? "super_user" : "no_authorizer");

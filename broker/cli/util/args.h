@@ -144,6 +144,7 @@ struct cli_args {
     int64_t node_id; /* -1 = not given */
     bool force;
     bool accept_loss;
+    bool check;
     int64_t count; /* -1 = no limit */
     int64_t interval_ms;
     bool dry_run;
