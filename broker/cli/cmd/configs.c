@@ -342,7 +342,7 @@ int cli_config_read_resource(struct cli_client *c, size_t at, bool to_change,
         *ret = (struct cli_config_resource){
             .type = CLI_CONFIG_TOPIC, .name = name, .node_id = CLI_ANY_NODE};
         int r = cli_refresh_for(c, "cannot find the topic", &name, 1);
-        return r != CLI_OK ? r : cli_need_topic(c, name) != NULL ? CLI_OK : CLI_NOT_FOUND;
+        return r != CLI_OK ? r : cli_need_topic(c, name);
     }
     *ret = (struct cli_config_resource){
         .type = CLI_CONFIG_BROKER, .name = name, .node_id = CLI_ANY_NODE};

@@ -3,7 +3,7 @@
 #include "proto/base/assert.h"
 
 struct selection {
-    const struct cli_client *client;
+    struct cli_client *client;
     struct kb_arena *arena;
     struct cli_group *rows;
     int code;
@@ -16,25 +16,26 @@ static void add_rows(void *arg, struct kw_str topic, int32_t partition)
         return;
     const char *name = kb_arena_strndup(s->arena, topic.data, (size_t)topic.size);
     KB_ASSERT(name != NULL);
-    const struct kw_metadata_response_topic *t = cli_need_topic(s->client, name);
-    if (t == NULL)
-        s->code = CLI_NOT_FOUND;
-    else if (partition >= 0 && cli_client_partition(t, partition) == NULL)
+    s->code = cli_need_topic(s->client, name);
+    if (s->code != CLI_OK)
+        return;
+    const struct kw_metadata_response_topic *t = cli_client_topic(s->client, topic);
+    if (partition >= 0 && cli_client_partition(t, partition) == NULL)
         s->code = cli_partition_missing(name, partition, t->partitions_count);
     else if (partition >= 0)
         (void)cli_group_row(s->rows, kw_str_of(name), partition);
-    for (int32_t i = 0; t != NULL && partition < 0 && i < t->partitions_count; i++)
+    for (int32_t i = 0; partition < 0 && i < t->partitions_count; i++)
         (void)cli_group_row(s->rows, kw_str_of(name), t->partitions[i].partition_index);
 }
 
-int cli_select_text(const struct cli_client *c, struct kb_arena *arena, const char *text,
+int cli_select_text(struct cli_client *c, struct kb_arena *arena, const char *text,
                     struct cli_group *ret)
 {
     struct selection s = {c, arena, ret, CLI_OK};
     return cli_parse_topic(text, add_rows, &s) ? s.code : CLI_USAGE;
 }
 
-int cli_select_partitions(const struct cli_client *c, struct kb_arena *arena,
+int cli_select_partitions(struct cli_client *c, struct kb_arena *arena,
                           const char *const *texts, size_t count, struct cli_group *ret)
 {
     int r = CLI_OK;

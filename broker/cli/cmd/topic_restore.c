@@ -276,6 +276,9 @@ int cli_topic_restore(struct cli_client *c, struct kb_arena *arena)
     if (is_repeat(&r, live))
         return cli_restore_repeat(c, arena, r.name);
     if (r.topic == NULL) {
+        result = cli_check_not_hidden(c, operand);
+        if (result != CLI_OK)
+            return result;
         cli_error("\"%s\" is not in the trash. See: kvorum trash ls, and kvorum stray ls", operand);
         return CLI_NOT_FOUND;
     }

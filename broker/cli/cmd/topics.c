@@ -403,15 +403,15 @@ int cli_topic_alter(const struct cli_args *args)
  */
 
 /* CLI_OK when all of them exist (or need not). */
-static int check_names(const struct cli_client *c)
+static int check_names(struct cli_client *c)
 {
-    int r = CLI_OK;
-    for (size_t i = 0; i < c->args->operands_count; i++) {
-        const char *name = c->args->operands[i];
-        if (c->args->topic.if_exists && cli_client_topic(c, kw_str_of(name)) == NULL)
-            continue;
-        if (cli_need_topic(c, name) == NULL)
-            r = CLI_NOT_FOUND;
+    const struct cli_args *args = c->args;
+    if (!args->topic.if_exists)
+        return cli_need_topics(c, "cannot delete");
+    int r = cli_refresh_for(c, "cannot delete", args->operands, args->operands_count);
+    for (size_t i = 0; r == CLI_OK && i < args->operands_count; i++) {
+        if (cli_client_topic(c, kw_str_of(args->operands[i])) == NULL)
+            r = cli_check_not_hidden(c, args->operands[i]);
     }
     return r;
 }
@@ -549,9 +549,7 @@ static int plan_and_ask(struct cli_client *c, struct kb_arena *arena)
 static int rm(struct cli_client *c, struct kb_arena *arena)
 {
     struct doomed d;
-    int r = cli_refresh_for(c, "cannot delete", c->args->operands, c->args->operands_count);
-    if (r == CLI_OK)
-        r = check_names(c);
+    int r = check_names(c);
     if (r != CLI_OK)
         return r;
     find_doomed(c, &d);

@@ -30,6 +30,9 @@ static int select_topics(struct cli_client *c, struct kb_arena *arena, struct se
     for (size_t k = 0; k < args->operands_count; k++) {
         if (matched[k])
             continue;
+        r = cli_check_not_hidden(c, args->operands[k]);
+        if (r != CLI_OK)
+            return r;
         cli_error("\"%s\" is not in the trash. See: kvorum trash ls", args->operands[k]);
         r = CLI_NOT_FOUND;
     }

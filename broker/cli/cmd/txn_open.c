@@ -239,11 +239,11 @@ static void check_selected(void *arg, struct kw_str topic, int32_t partition)
     if (s->code != CLI_OK)
         return;
     char *name = kb_strndup(topic.data, (size_t)topic.size);
-    const struct kw_metadata_response_topic *t = cli_need_topic(s->client, name);
-    if (t != NULL && partition >= t->partitions_count)
+    s->code = cli_need_topic(s->client, name);
+    if (s->code == CLI_OK && partition >= cli_client_topic(s->client, topic)->partitions_count) {
         cli_error("topic \"%s\" has no partition %d (UNKNOWN_TOPIC_OR_PARTITION)", name, partition);
-    if (t == NULL || partition >= t->partitions_count)
         s->code = CLI_NOT_FOUND;
+    }
     (void)kb_free(name);
 }
 

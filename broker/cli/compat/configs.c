@@ -68,6 +68,8 @@ static int list_topics(struct cli_client *c, const char *wanted, json_t *names)
 {
     size_t count = 0;
     int r = cli_refresh_for(c, "cannot list topics", &wanted, wanted != NULL);
+    if (r == CLI_OK && wanted != NULL && cli_client_topic(c, kw_str_of(wanted)) == NULL)
+        r = cli_check_not_hidden(c, wanted);
     if (r != CLI_OK)
         return r;
     const struct kw_metadata_response_topic **topics = cli_topics_sorted(c, true, &count);

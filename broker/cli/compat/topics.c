@@ -181,8 +181,11 @@ static int select_topics(const struct compat_line *line, struct cli_client *c, j
     r = cli_refresh_for(c, "cannot list topics", &pattern, 1);
     if (r == CLI_OK)
         r = compat_match_topics(c, pattern, internal, names);
-    if (r != CLI_OK || json_array_size(names) > 0 || line->action == LIST ||
-        c->args->topic.if_exists)
+    if (r != CLI_OK || json_array_size(names) > 0 || line->action == LIST)
+        return r;
+    if (strpbrk(pattern, "*+?|,^$\\([{") == NULL) /* a name, and not a regular expression */
+        r = cli_check_not_hidden(c, pattern);
+    if (r != CLI_OK || c->args->topic.if_exists)
         return r;
     (void)printf(ERROR_PREFIX "Topic '%s' does not exist as expected\n", pattern);
     return CLI_NOT_FOUND;

@@ -166,14 +166,36 @@ bool cli_tell_no_quorum(const struct cli_args *args)
     return told;
 }
 
-const struct kw_metadata_response_topic *cli_need_topic(const struct cli_client *c,
-                                                        const char *name)
+int cli_check_not_hidden(struct cli_client *c, const char *name)
+{
+    struct kw_metadata_request_topic topic = {.name = kw_str_of(name)};
+    const struct kw_metadata_request request = {.topics = &topic, .topics_count = 1};
+    struct cli_request call = {.api_key = KW_API_METADATA, .request = &request};
+    struct kb_arena arena;
+    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    cli_client_renew(c);
+    int r = cli_admin(c, &arena, "cannot find the topic", &call);
+    const struct kw_metadata_response *got = call.response;
+    if (r == CLI_OK && got->topics_count == 1 &&
+        got->topics[0].error_code == KW_TOPIC_AUTHORIZATION_FAILED) {
+        cli_error("you lack the Describe permission on topic \"%s\" (TOPIC_AUTHORIZATION_FAILED)",
+                  name);
+        r = CLI_UNAUTHORIZED;
+    }
+    kb_arena_release(&arena);
+    return r;
+}
+
+int cli_need_topic(struct cli_client *c, const char *name)
 {
     const struct kw_metadata_response_topic *t = cli_client_topic(c, kw_str_of(name));
     struct cli_nearest near = {.word = name};
     char *names[2] = {NULL, NULL}; /* the best one, and the one that is offered */
     if (t != NULL && t->error_code != KW_UNKNOWN_TOPIC_OR_PARTITION)
-        return t;
+        return CLI_OK;
+    int r = t == NULL ? cli_check_not_hidden(c, name) : CLI_OK;
+    if (r != CLI_OK)
+        return r;
     for (int32_t i = 0; i < c->metadata->topics_count; i++) {
         struct kw_str other = c->metadata->topics[i].name;
         if (other.data == NULL || c->metadata->topics[i].error_code != KW_NONE)
@@ -187,16 +209,15 @@ const struct kw_metadata_response_topic *cli_need_topic(const struct cli_client 
     cli_error("topic \"%s\" does not exist (UNKNOWN_TOPIC_OR_PARTITION).%s List: kvorum topic ls",
               name, cli_nearest_text(&near));
     (void)kb_free(names[0]);
-    return NULL;
+    return CLI_NOT_FOUND;
 }
 
 int cli_need_topics(struct cli_client *c, const char *what)
 {
     int r = cli_refresh_for(c, what, c->args->operands, c->args->operands_count);
-    bool refreshed = r == CLI_OK;
-    for (size_t i = 0; refreshed && i < c->args->operands_count; i++) {
-        if (cli_need_topic(c, c->args->operands[i]) == NULL)
-            r = CLI_NOT_FOUND;
+    for (size_t i = 0; (r == CLI_OK || r == CLI_NOT_FOUND) && i < c->args->operands_count; i++) {
+        int one = cli_need_topic(c, c->args->operands[i]);
+        r = one != CLI_OK ? one : r;
     }
     return r;
 }

@@ -38,9 +38,12 @@ int cli_denied_or_failed(int16_t error);
 /* When metadata changes are stopped: say so on stderr (true). */
 bool cli_tell_no_quorum(const struct cli_args *args);
 
-/* The topic of the metadata at hand, or NULL and told on stderr, with the most similar name. */
-const struct kw_metadata_response_topic *cli_need_topic(const struct cli_client *c,
-                                                        const char *name);
+/* CLI_OK if cli_client_topic has this topic. Otherwise prints why not: CLI_NOT_FOUND with the most
+ * similar name, or a failure of cli_check_not_hidden. */
+int cli_need_topic(struct cli_client *c, const char *name);
+/* A list lacks the topics that the user may not describe, so this asks a broker for the name.
+ * CLI_OK, CLI_UNAUTHORIZED or the request's failure. c->metadata stays valid. */
+int cli_check_not_hidden(struct cli_client *c, const char *name);
 /* Refresh the metadata, and check that each operand is a topic. CLI_OK or the exit code. */
 int cli_need_topics(struct cli_client *c, const char *what);
 /* Whether an operand is this name, or there are no operands. */

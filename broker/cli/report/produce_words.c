@@ -21,8 +21,8 @@ static int offer_similar(struct cli_client *c, struct kb_arena *arena)
     const char *name = c->args->operands[0];
     (void)arena;
     int r = cli_refresh_for(c, "cannot find the topic", &name, 1);
-    if (r == CLI_OK && cli_need_topic(c, name) == NULL)
-        return CLI_NOT_FOUND;
+    if (r == CLI_OK)
+        r = cli_need_topic(c, name);
     if (r == CLI_OK)
         cli_error("topic \"%s\" has only just been created. Run the command again", name);
     return r == CLI_OK ? CLI_FAILED : r;

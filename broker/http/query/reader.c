@@ -49,9 +49,11 @@ static int choose_partitions(struct http_reader *rd, const char *list)
 {
     if (cli_client_refresh(&rd->client, &rd->topic, 1) < 0)
         return cli_unreachable_fail(rd->client.wire);
-    const struct kw_metadata_response_topic *t = cli_need_topic(&rd->client, rd->topic);
-    if (t == NULL)
-        return CLI_NOT_FOUND;
+    int r = cli_need_topic(&rd->client, rd->topic);
+    if (r != CLI_OK)
+        return r;
+    const struct kw_metadata_response_topic *t = cli_client_topic(&rd->client,
+                                                                  kw_str_of(rd->topic));
     if (t->error_code == KW_INVALID_TOPIC_EXCEPTION) {
         cli_error("\"%s\" is not a valid topic name. List: kvorum topic ls", rd->topic);
         return CLI_USAGE;
