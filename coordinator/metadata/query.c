@@ -422,7 +422,8 @@ int meta_query_describe_topic_configs(const struct meta_query *q,
         return -KB_ENOMEM;
     for (int i = 0; i < META_TOPIC_KEY_COUNT_; i++) {
         struct meta_config_line line;
-        if (!key_wanted(resource, meta_topic_key_info((enum meta_topic_key)i)->name))
+        if (!key_wanted(resource, meta_topic_key_info((enum meta_topic_key)i)->name) ||
+            !meta_topic_key_is_listed(&t->configs, (enum meta_topic_key)i))
             continue;
         meta_config_describe(q->image, t, statics, (enum meta_topic_key)i, &line);
         if (meta_query_fill_config(q->arena, &line, synonyms, documentation,

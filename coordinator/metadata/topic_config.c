@@ -187,6 +187,13 @@ static const struct meta_key KEYS[META_TOPIC_KEY_COUNT_] = {
         BOOL_KEY("unclean.leader.election.enable", "unclean.leader.election.enable",
                  "When no eligible replica is left, elect one that may lack acknowledged records. "
                  "As a default for all topics it needs kvorum.version 2."),
+    [META_DELIVERY_DELAY_MS] =
+        {.info = {.name = "kvorum.delivery.delay.ms",
+                  .type = META_TYPE_LONG,
+                  .default_value = "0",
+                  .doc = "Consumers get a record only this long after its append, up to 365 days. "
+                         "Implies LogAppendTime, and is added to the retention time."},
+         .max = INT64_C(365) * 24 * 3600 * 1000},
 };
 
 const struct meta_topic_key_info *meta_topic_key_info(enum meta_topic_key key)
@@ -198,6 +205,11 @@ const struct meta_topic_key_info *meta_topic_key_info(enum meta_topic_key key)
 const struct meta_key *meta_topic_key_def(enum meta_topic_key key)
 {
     return &KEYS[key];
+}
+
+bool meta_topic_key_is_listed(const struct meta_configs *configs, enum meta_topic_key key)
+{
+    return key != META_DELIVERY_DELAY_MS || meta_configs_get(configs, KEYS[key].info.name) != NULL;
 }
 
 int meta_topic_key_find(const char *name)

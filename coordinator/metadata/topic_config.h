@@ -55,6 +55,7 @@ enum meta_topic_key {
     META_SEGMENT_JITTER_MS,
     META_SEGMENT_MS,
     META_UNCLEAN_LEADER_ELECTION,
+    META_DELIVERY_DELAY_MS,
     META_TOPIC_KEY_COUNT_
 };
 
@@ -117,6 +118,9 @@ const char *meta_topic_value(const struct meta_image *image, const struct meta_t
                              const struct meta_static_configs *statics, enum meta_topic_key key,
                              enum meta_config_source *ret_source);
 
+/* A key that Kafka lacks is described only while it is set, because tools copy what they see. */
+bool meta_topic_key_is_listed(const struct meta_configs *configs, enum meta_topic_key key);
+
 /* The value recorded at bootstrap if it still replaces the built-in default, otherwise NULL. */
 const char *meta_bootstrap_value(const struct meta_image *image, enum meta_topic_key key);
 /* Checks over several keys of one topic (min.compaction.lag.ms <= max.compaction.lag.ms). 0, or
@@ -156,6 +160,7 @@ struct meta_log_config {
     int64_t segment_ms;
     int32_t min_insync_replicas; /* as configured; the effective one is meta_min_isr */
     bool unclean_leader_election;
+    int64_t delivery_delay_ms; /* 0 = none. retention_ms and local_retention_ms include it */
     bool tiered; /* remote.storage.enable; such a topic is never compacted */
     /* The rest count only for a tiered topic. Defaults that refer to other keys are resolved, and
      * -1 = no limit. */

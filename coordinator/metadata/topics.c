@@ -352,12 +352,14 @@ static void answer_configs(struct creation *cr, struct kw_create_topics_response
                                       META_TOPIC_KEY_COUNT_);
     if (ret->configs == NULL)
         return;
-    ret->configs_count = META_TOPIC_KEY_COUNT_;
+    ret->configs_count = 0;
     for (int i = 0; i < META_TOPIC_KEY_COUNT_; i++) {
+        if (!meta_topic_key_is_listed(&cr->configs, (enum meta_topic_key)i))
+            continue;
         enum meta_config_source source;
         const char *value = meta_topic_value(cr->c->image, &topic, &cr->c->config.statics,
                                              (enum meta_topic_key)i, &source);
-        struct kw_create_topics_response_config *line = &ret->configs[i];
+        struct kw_create_topics_response_config *line = &ret->configs[ret->configs_count++];
         kw_create_topics_response_config_init(line);
         line->name = kw_str_of(meta_topic_key_info((enum meta_topic_key)i)->name);
         line->value = kw_str_of(kb_arena_strndup(cr->arena, value, strlen(value)));

@@ -23,7 +23,7 @@ enum share_state {
 
 struct share_range {
     int64_t first, last;
-    uint64_t owner;       /* 0 unless acquired */
+    uint64_t owner;       /* 0 unless acquired. A lock without an owner is a retry backoff */
     uint64_t deadline_ms; /* of the lock; 0 unless acquired */
     int16_t deliveries;
     enum share_state state;
@@ -40,6 +40,7 @@ struct share_rules {
     int16_t delivery_limit;
     uint32_t lock_ms;
     uint32_t locks_max;
+    uint32_t backoff_ms; /* after the first failed delivery; 0 = none */
     bool renewable;
     bool dead_letters;
 };

@@ -414,6 +414,8 @@ struct log_time_query {
     int64_t timestamp; /* first record with a timestamp >= this; LOG_TIME_MAX: the record with the
                           largest one (the first of equals) */
     int64_t bound_offset; /* only records below it count */
+    int64_t from_offset;  /* ... and none below this one */
+    bool append_times;    /* ... and only those with LogAppendTime */
     void (*done)(struct log_time_query *q, int result);
     void *user;
     struct log_time_offset found;

@@ -39,7 +39,7 @@ static const char *const names[SIM_CHECK_MAX_] = {
     [SIM_CHECK_P45] = "P45",   [SIM_CHECK_P46] = "P46", [SIM_CHECK_P47] = "P47",
     [SIM_CHECK_P48] = "P48",   [SIM_CHECK_P49] = "P49", [SIM_CHECK_P50] = "P50",
     [SIM_CHECK_P51] = "P51",   [SIM_CHECK_P39] = "P39", [SIM_CHECK_P40] = "P40",
-    [SIM_CHECK_P41] = "P41",   [SIM_CHECK_P42] = "P42",
+    [SIM_CHECK_P41] = "P41",   [SIM_CHECK_P42] = "P42", [SIM_CHECK_P52] = "P52",
 };
 
 const char *sim_check_name(enum sim_check_id id)

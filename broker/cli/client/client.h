@@ -100,6 +100,7 @@ struct cli_offset {
     int64_t timestamp; /* one of those, or ms */
     int result;        /* 0, negative errno, or a Kafka error */
     int64_t offset;    /* -1: no record is that young */
+    int64_t waiting;   /* how many offsets below an end a delivery delay holds back */
 };
 /* Ask the leaders of the metadata at hand, side by side. The list is ordered by topic and names no
  * partition twice. patient: while leaders change ask again until the deadline. */

@@ -31,10 +31,13 @@ struct node_list_offset_op {
     bool read_committed;
     bool whole_log;      /* of any replica, also beyond the high watermark */
     uint32_t timeout_ms; /* of a search in the bucket; 0 = remote.list.offsets.request.timeout.ms */
+    int64_t from_offset; /* a search by time ignores the records below it */
+    bool append_times;   /* ... and local ones without LogAppendTime */
     void (*done)(struct node_list_offset_op *op);
     /* Results; -1 where there is none. OFFSET_NOT_AVAILABLE: a new leader's high watermark lags. */
     enum kw_error error;
     int64_t offset, found_timestamp;
+    int64_t waiting; /* with NODE_OFFSET_LATEST: how many offsets below it are not due */
     int32_t leader_epoch;
     /* Private. */
     struct log_time_query query_;

@@ -153,6 +153,7 @@ struct node_read_op {
     bool parsed;  /* each slice of the result is in memory and holds whole batches */
     bool read_committed;
     bool from_follower;           /* an in-sync follower may serve it (KIP-392) */
+    bool only_due;                /* it obeys the topic's delivery delay */
     int32_t current_leader_epoch; /* -1 = unchecked */
     int32_t last_fetched_epoch;   /* -1 = unchecked */
     void (*done)(struct node_read_op *op);
@@ -168,6 +169,7 @@ struct node_read_op {
     int64_t diverging_end_offset;
     bool no_memory;   /* there may be records, but they cannot be brought from the disk now */
     bool downloading; /* the records are in the bucket; fetch waits are woken when they arrive */
+    bool not_due;     /* the next record is delayed; fetch waits are woken when it is due */
     /* Private. */
     struct log_read log_read;
     bool pending_;

@@ -48,6 +48,7 @@ struct node_partition {
     uint64_t checkpoint_retry_ms;      /* one of these two found no space: retry then; 0 = no */
     struct node_mirror_writer *mirror; /* mirror_append.c; NULL unless it leads a copy */
     struct node_move *move;            /* move.c; NULL unless it is moving to another directory */
+    struct node_delay *delay;          /* delay.c; NULL unless the topic has a delivery delay */
     struct {
         struct log_origin file;
         bool unwritten;

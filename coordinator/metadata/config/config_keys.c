@@ -93,6 +93,11 @@ static const struct meta_key group_keys[] = {
     {.info = {"errors.deadletterqueue.topic.name", META_TYPE_STRING, "", NULL,
               "The topic for records that a share group gives up on. Empty means none."},
      .check = check_dead_letter_topic},
+    {.info = {"kvorum.share.retry.backoff.ms", META_TYPE_INT, "0", NULL,
+              "Wait before a record's second delivery. It doubles for each further one, up to 15 "
+              "minutes."},
+     .max = 900000,
+     .internal = true},
     BOUNDED("share", "assignment.interval.ms", "1000", 0, 15000, NO_EFFECT),
     {.info = {"share.assignor.offload.enable", META_TYPE_BOOLEAN, "true",
               "group.share.assignor.offload.enable", NO_EFFECT},

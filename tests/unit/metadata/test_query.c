@@ -143,7 +143,7 @@ START_TEST(describe_configs__topic)
     resource.resource_name = KW_STR("a");
     (void)toy_topic(t, "a", "1,2,3", "retention.ms=5");
     ck_assert_int_eq(meta_query_describe_topic_configs(&q, NULL, &resource, true, true, &r), 0);
-    ck_assert_int_eq(r.configs_count, META_TOPIC_KEY_COUNT_);
+    ck_assert_int_eq(r.configs_count, META_TOPIC_KEY_COUNT_ - 1); /* the delay is not set */
     resource.configuration_keys = keys;
     resource.configuration_keys_count = 2;
     ck_assert_int_eq(meta_query_describe_topic_configs(&q, NULL, &resource, true, true, &r), 0);

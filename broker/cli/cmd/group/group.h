@@ -12,6 +12,7 @@ struct cli_group_row {
     int64_t committed; /* -1: nothing */
     int64_t log_start; /* -1: not known */
     int64_t log_end;   /* -1: not known */
+    int64_t waiting;   /* offsets below log_end that are not due */
     struct kw_str metadata;
     const struct kw_describe_groups_response_member *member; /* to whom it is assigned; or NULL */
     int32_t members; /* how many it is assigned to; a share group's rows name none of them */
@@ -56,6 +57,12 @@ json_t *cli_group_rebalance_json(const struct cli_group *g);
 /* Records between the committed offset and the log end, without those that a share group has
  * finished; -1 if unknown. */
 int64_t cli_group_lag(const struct cli_group_row *row);
+/* The part of a known lag that the topic's delivery delay holds back. */
+static inline int64_t cli_group_waiting(const struct cli_group_row *row)
+{
+    int64_t lag = cli_group_lag(row);
+    return lag < 0 ? 0 : lag < row->waiting ? lag : row->waiting;
+}
 void cli_group_sort(struct cli_group *g);
 /* Fill log_start and log_end of all rows, as far as leaders answer. patient: wait for them. */
 void cli_group_ends(struct cli_client *c, struct kb_arena *arena, struct cli_group *g,
