@@ -77,7 +77,7 @@ struct cli_records_options {
     const char *partitions;          /* a list such as 0,2,5-7; NULL: not given */
     const char *fixed_key, *input;
     bool keep_partition, keep_timestamp;
-    bool stop_at_end, tombstone, raw, read_committed, decode;
+    bool stop_at_end, tombstone, raw, read_committed, include_waiting, decode;
 };
 
 struct cli_perf_options {
