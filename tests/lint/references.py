@@ -6,6 +6,7 @@ from pathlib import Path
 RULES = "replication/RULES.md"
 EVIDENCE = "tests/evidence.md"
 ALERTS = "deploy/docs/alerts.md"
+INDEX = "deploy/docs/README.md"
 ALERT_RULES = "deploy/monitoring/rules.yml"
 
 FENCED = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
@@ -90,10 +91,10 @@ def citation_problems(path, text, defined):
 
 
 def manual_problems(texts):
-    """The README lists every page of the manual, and the manual explains exactly the shipped alerts."""
+    """The index lists every page of the manual, and the manual explains exactly the shipped alerts."""
     for path in texts:
-        if path.startswith("deploy/docs/") and f"]({path}" not in texts["README.md"]:
-            yield f"README.md does not link to {path}"
+        if path.startswith("deploy/docs/") and path != INDEX and f"]({Path(path).name}" not in texts[INDEX]:
+            yield f"{INDEX} does not link to {path}"
     shipped = set(re.findall(r"alert: (\w+)", Path(ALERT_RULES).read_text(encoding="utf-8")))
     explained = set(re.findall(r"^\| \**`(\w+)`", texts[ALERTS], re.MULTILINE))
     yield from (f"{ALERTS} has no row for the alert {name}" for name in sorted(shipped - explained))

@@ -209,7 +209,7 @@ def main():
             results.append(r)
             show(r)
     alive = sum(r["message"] is None for r in results)
-    whole = len(mutants) == len(mutants_list.MUTANTS)
+    whole = not args.names and args.share is None
     tripped = {p: trip(p, results, args.seeds) for p in mutants_list.PROMISES} if whole else {}
     silent = [p for p, name in tripped.items() if name is None]
     if whole:
