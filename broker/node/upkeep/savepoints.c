@@ -7,14 +7,15 @@
 enum {
     UNIT_BYTES = 64 << 10,     /* less is read faster than it is saved */
     UNIT_COST_BYTES = 8 << 10, /* a large state waits for one more unit per this many bytes */
-    BUSY_UNITS = 768,          /* so many are saved at once */
+    BUSY_UNITS = 512,          /* so many are saved at once */
     IDLE_MS = 1000,
     AGE_MS = 30000,
     VISITS_PER_TICK = 256,
     IDLE_SAVES_PER_TICK = 4,
-    /* The pause after a save, in multiples of its duration. Syncs compete with appends. */
-    BUSY_PAUSE = 32,
-    IDLE_PAUSE = 4,
+    /* The pause after a save, in multiples of its duration. Syncs compete with appends, so it is
+     * long after a busy log that was only overdue. BUSY_UNITS already spaces the others' saves. */
+    LONG_PAUSE = 32,
+    SHORT_PAUSE = 4,
     PAUSE_MS_MAX = 2000,
 };
 
@@ -24,6 +25,7 @@ struct node_savepoints {
     struct node_partition *next;   /* to visit; NULL: the first */
     struct node_partition *saving; /* the last one that began; may be NULL */
     bool saving_idle;
+    uint64_t pause_factor;
     uint64_t due_ms;
 };
 
@@ -54,6 +56,7 @@ static bool visit(struct node_savepoints *t, struct node_partition *p, uint64_t 
     u->tried = true;
     t->saving = p;
     t->saving_idle = idle;
+    t->pause_factor = idle || units >= BUSY_UNITS ? SHORT_PAUSE : LONG_PAUSE;
     log_save(log_of(p));
     return true;
 }
@@ -64,7 +67,7 @@ static bool must_wait(struct node_savepoints *t, uint64_t now_ms)
         struct log_save_status s = log_save_status(log_of(t->saving));
         if (s.running)
             return true;
-        uint64_t pause_ms = s.duration_ms * (t->saving_idle ? IDLE_PAUSE : BUSY_PAUSE);
+        uint64_t pause_ms = s.duration_ms * t->pause_factor;
         t->due_ms += s.duration_ms + (pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX);
     }
     t->saving = NULL;
