@@ -9,6 +9,8 @@
 #include "replication/log/dir/trash_private.h"
 #include "replication/log/format/names.h"
 
+enum { SWEEP_PATHS_BYTES = 1024 }; /* about ten logs share the wait for a worker */
+
 static int move_run(struct dir_op *op, struct kb_fs *fs)
 {
     int r = kb_fs_rename(fs, op->path, op->to);
@@ -87,10 +89,17 @@ bool log_dir_is_leaving(const struct log_dir *dir, const char *topic, int32_t pa
     return leaving;
 }
 
+/* The operation's data holds the paths, each with its NUL. */
 static int remove_run(struct dir_op *op, struct kb_fs *fs)
 {
-    int r = dir_log_remove(fs, op->path);
-    return r == -KB_ENOENT ? 0 : r;
+    for (size_t at = 0; at < op->data.size;) {
+        const char *path = (const char *)op->data.data + at;
+        int r = dir_log_remove(fs, path);
+        if (r < 0 && r != -KB_ENOENT)
+            return r;
+        at += strlen(path) + 1;
+    }
+    return 0;
 }
 
 /* The rename found no space. */
@@ -116,30 +125,36 @@ static void sweep_settle(struct dir_op *op, int result)
     sweep_next(op->dir);
 }
 
+static void sweep_add(struct log_dir *dir, const char *path)
+{
+    struct dir_op *sweep = TAILQ_LAST(&dir->sweeps, dir_op_list);
+    if (sweep == NULL || sweep->data.size >= SWEEP_PATHS_BYTES) {
+        sweep = dir_op_new(dir, "removal of a log", remove_run, NULL, NULL);
+        sweep->path = kb_strdup(dir->path);
+        sweep->job.housekeeping = true;
+        sweep->settle = sweep_settle;
+        TAILQ_INSERT_TAIL(&dir->sweeps, sweep, link);
+    }
+    kb_buf_append(&sweep->data, path, strlen(path) + 1);
+    if (!dir->sweeping)
+        sweep_next(dir);
+}
+
 /* The rename is durable: the bytes may go in their own time, off the Raft lane. Without space for
  * it they go where they are, and the log is leaving until then. */
 static void delete_settle(struct dir_op *op, int result)
 {
-    struct log_dir *dir = op->dir;
-    if (result < 0 && result != -KB_ENOSPC)
+    if (result == 0)
+        sweep_add(op->dir, op->to);
+    if (result != -KB_ENOSPC)
         return;
-    struct dir_op *sweep = dir_op_new(dir, "removal of a log", remove_run, NULL, NULL);
-    sweep->path = kb_strdup(result == 0 ? op->to : op->path);
-    if (result < 0) {
-        sweep->work = remove_in_place_run;
-        sweep->moves = true;
-        sweep->parent = kb_strdup(op->parent);
-        sweep->fn = op->fn;
-        sweep->arg = op->arg;
-        op->fn = NULL;
-        dir_op_submit_background(sweep);
-        return;
-    }
-    sweep->job.housekeeping = true;
-    sweep->settle = sweep_settle;
-    TAILQ_INSERT_TAIL(&dir->sweeps, sweep, link);
-    if (!dir->sweeping)
-        sweep_next(dir);
+    struct dir_op *sweep = dir_op_new(op->dir, "removal of a log", remove_in_place_run, op->fn,
+                                      op->arg);
+    sweep->path = kb_strdup(op->path);
+    sweep->moves = true;
+    sweep->parent = kb_strdup(op->parent);
+    op->fn = NULL;
+    dir_op_submit_background(sweep);
 }
 
 void log_dir_delete(struct log_dir *dir, struct log_dir_log *log, log_dir_done_fn *fn, void *arg)
