@@ -43,6 +43,7 @@ struct fetch_op {
     size_t bytes;
     size_t bytes_max;
     bool any_data;
+    bool only_due;
     bool over_quota;  /* it gets no records */
     bool no_memory;   /* for something that could be read */
     bool downloading; /* a partition's records are on their way from the bucket */
@@ -338,7 +339,7 @@ static bool is_at_end(const struct fetch_item *it)
     const struct node_read_op *read = &it->read;
     return it->session->wait.registered && read->error == KW_NONE && read->diverging_epoch < 0 &&
            it->nearest < 0 && read->records.size == 0 &&
-           read->offset == (read->read_committed ? read->last_stable_offset : read->high_watermark);
+           (read->not_due || read->offset == (read->read_committed ? read->last_stable_offset : read->high_watermark));
 }
 
 static void item_done(struct fetch_item *it)
@@ -443,6 +444,7 @@ static void start_read(struct fetch_item *it)
         .max_bytes = (uint32_t)(max < left ? max : left),
         .read_committed = op->req->isolation_level == 1,
         .from_follower = op->leaders.from_follower,
+        .only_due = op->only_due,
         .min_one = !op->any_data && !op->over_quota,
         .current_leader_epoch = it->session->current_leader_epoch,
         .last_fetched_epoch = it->session->last_fetched_epoch,
@@ -608,6 +610,17 @@ static void serve(void *arg)
     start_round(rq);
 }
 
+/* Rule 10.8. A standby needs every acknowledged record, and an operator wants to see them. */
+static bool reads_waiting_records(struct kw_str client_id)
+{
+    const struct kw_str mirror = KW_STR("kvorum-mirror-");
+    if (KB_MUTANT("delay-holds-mirrors"))
+        return false;
+    return kw_str_is(client_id, "kvorum-console") ||
+           (client_id.size >= mirror.size &&
+            kw_str_equal((struct kw_str){client_id.data, mirror.size}, mirror));
+}
+
 void api_fetch(struct node_request *rq)
 {
     struct fetch_op *op = kb_arena_new(&rq->arena, struct fetch_op);
@@ -622,6 +635,7 @@ void api_fetch(struct node_request *rq)
     }
     const struct kw_fetch_request *req = op->req;
     op->rq = rq;
+    op->only_due = !reads_waiting_records(rq->header.client_id);
     api_leader_wait_init(&op->leaders, rq);
     /* Any other consumer is here by outdated metadata, and is better off at the leader. */
     op->leaders.from_follower = req->replica_id == API_DEBUGGING_REPLICA_ID ||

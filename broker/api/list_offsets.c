@@ -38,6 +38,7 @@ static void on_found(struct node_list_offset_op *lookup)
     it->answer->timestamp = lookup->found_timestamp;
     it->answer->offset = lookup->offset;
     it->answer->leader_epoch = version >= 4 ? lookup->leader_epoch : -1;
+    it->answer->waiting = it->op->req->include_waiting ? lookup->waiting : 0;
     api_item_loop_done(&it->op->loop);
 }
 

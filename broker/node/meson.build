@@ -48,6 +48,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'partition/assign_directory.c',
     'partition/assignment.c',
     'partition/catch_up.c',
+    'partition/delay.c',
     'partition/effects.c',
     'partition/fetcher.c',
     'partition/local_retention.c',

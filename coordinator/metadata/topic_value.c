@@ -9,6 +9,7 @@
 #include "coordinator/metadata/v1_ignored.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
+#include "proto/base/mutant.h"
 
 enum { OF_TOPIC, OF_BROKER, OF_CLUSTER, OF_FILE, OF_BOOTSTRAP, BUILT_IN, LEVELS };
 struct level {
@@ -111,6 +112,14 @@ static bool deletes_sooner(enum meta_topic_key key, const char *value, const cha
     }
 }
 
+static int64_t delay_of(const struct meta_topic *topic)
+{
+    const char *name = meta_topic_key_info(META_DELIVERY_DELAY_MS)->name;
+    const char *value = topic != NULL ? meta_configs_get(&topic->configs, name) : NULL;
+    int64_t delay_ms = 0;
+    return value != NULL && meta_parse_long(value, &delay_ms) && delay_ms > 0 ? delay_ms : 0;
+}
+
 /* Highest first; the last is always set. */
 static void levels_fill(const struct meta_image *image, const struct meta_topic *topic,
                         const struct meta_static_configs *statics, enum meta_topic_key key,
@@ -140,6 +149,12 @@ static void levels_fill(const struct meta_image *image, const struct meta_topic 
     if (key == META_UNCLEAN_LEADER_ELECTION && topic != NULL &&
         !meta_kvorum_at_least(image, META_KVORUM_V2))
         levels[OF_CLUSTER].value = levels[OF_FILE].value = levels[OF_BOOTSTRAP].value = NULL;
+    /* A delayed topic needs append times, whatever the brokers' defaults are or become. */
+    if (key == META_TIMESTAMP_TYPE && delay_of(topic) > 0) {
+        for (int i = OF_BROKER; i < BUILT_IN; i++)
+            levels[i].value = NULL;
+        levels[BUILT_IN].value = "LogAppendTime";
+    }
 }
 
 const char *meta_topic_value(const struct meta_image *image, const struct meta_topic *topic,
@@ -290,6 +305,24 @@ static void fill_tiering(const struct asker *a, struct meta_log_config *ret)
     ret->copy_lag_ms = ask_limit(a, META_REMOTE_COPY_LAG_MS, -1, ms);
 }
 
+static void extend_retention(int64_t *retention_ms, int64_t delay_ms)
+{
+    if (*retention_ms >= 0 && __builtin_add_overflow(*retention_ms, delay_ms, retention_ms))
+        *retention_ms = INT64_MAX;
+}
+
+/* Retention counts from the time when a record is due, so that none expires while it waits. */
+static void fill_delay(const struct asker *a, struct meta_log_config *ret)
+{
+    ret->delivery_delay_ms = delay_of(a->topic);
+    if (ret->delivery_delay_ms == 0)
+        return;
+    ret->cleanup_compact = false; /* a broker's default may ask for it */
+    if (!KB_MUTANT("delay-outlasts-retention"))
+        extend_retention(&ret->retention_ms, ret->delivery_delay_ms);
+    extend_retention(&ret->local_retention_ms, ret->delivery_delay_ms);
+}
+
 static int32_t segment_bytes(const struct asker *a)
 {
     const char *internal = a->topic != NULL
@@ -336,6 +369,7 @@ void meta_log_config(const struct meta_image *image, const struct meta_topic *to
     };
     fill_compression(&a, ret);
     fill_tiering(&a, ret);
+    fill_delay(&a, ret);
 }
 
 int32_t meta_min_isr(const struct meta_image *image, const struct meta_partition *p)
@@ -364,6 +398,15 @@ int meta_topic_configs_check(const struct meta_image *image,
     struct asker a = {.image = image, .topic = &topic, .statics = statics};
     if (ask_long(&a, META_MIN_COMPACTION_LAG_MS) > ask_long(&a, META_MAX_COMPACTION_LAG_MS)) {
         *ret_why = "min.compaction.lag.ms cannot be above max.compaction.lag.ms";
+        return -KB_EINVAL;
+    }
+    if (delay_of(&topic) > 0 && strcmp(ask(&a, META_TIMESTAMP_TYPE), "LogAppendTime") != 0) {
+        *ret_why = "kvorum.delivery.delay.ms needs message.timestamp.type=LogAppendTime";
+        return -KB_EINVAL;
+    }
+    if (delay_of(&topic) > 0 && list_has(ask(&a, META_CLEANUP_POLICY), "compact")) {
+        *ret_why = "kvorum.delivery.delay.ms needs a cleanup.policy without compact, because "
+                   "compaction could remove a record while it waits";
         return -KB_EINVAL;
     }
     return 0;

@@ -49,7 +49,7 @@ static struct share_range acknowledged(const struct walk *w, struct share_range 
 {
     switch (type) {
     case SHARE_RELEASE:
-        return share_range_released(r, w->rules);
+        return share_range_released(r, w->rules, w->acks->now_ms);
     case SHARE_REJECT:
         return share_range_as(r, w->rules->dead_letters ? SHARE_REJECTED : SHARE_FINISHED);
     case SHARE_RENEW:

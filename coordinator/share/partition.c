@@ -1,6 +1,9 @@
 /* The list of unfinished ranges, and the changes that no consumer asks for. */
 #include "coordinator/share/internal.h"
 #include "proto/base/assert.h"
+#include "proto/base/mutant.h"
+
+enum { BACKOFF_MS_MAX = 15 * 60 * 1000, DOUBLINGS_MAX = 20 };
 
 struct share_range share_range_take(struct share_range *r, int64_t last)
 {
@@ -18,11 +21,17 @@ struct share_range share_range_as(struct share_range r, enum share_state state)
     return r;
 }
 
-struct share_range share_range_released(struct share_range r, const struct share_rules *rules)
+struct share_range share_range_released(struct share_range r, const struct share_rules *rules, uint64_t now_ms)
 {
-    if (r.deliveries < rules->delivery_limit)
+    if (r.deliveries >= rules->delivery_limit)
+        return share_range_as(r, rules->dead_letters ? SHARE_EXHAUSTED : SHARE_FINISHED);
+    if (r.owner == 0 || rules->backoff_ms == 0) /* without an owner, its backoff has just ended */
         return share_range_as(r, SHARE_AVAILABLE);
-    return share_range_as(r, rules->dead_letters ? SHARE_EXHAUSTED : SHARE_FINISHED);
+    KB_ASSERT(r.deliveries > 0);
+    int64_t wait_ms = (int64_t)rules->backoff_ms << share_min(r.deliveries - 1, DOUBLINGS_MAX);
+    r.owner = 0;
+    r.deadline_ms = now_ms + (uint64_t)share_min(wait_ms, BACKOFF_MS_MAX);
+    return r;
 }
 
 static bool same_state(const struct share_range *a, const struct share_range *b)
@@ -104,8 +113,9 @@ void share_partition_unlock(struct share_partition *p, const struct share_rules 
         return;
     for (size_t i = 0; i < p->ranges.count; i++) {
         struct share_range r = p->ranges.items[i];
-        bool ends = r.state == SHARE_ACQUIRED && (r.owner == owner || r.deadline_ms <= now_ms);
-        share_ranges_add(&list, ends ? share_range_released(r, rules) : r);
+        bool owned = r.owner == owner && (owner != 0 || KB_MUTANT("share-backoffs-end-together"));
+        bool ends = r.state == SHARE_ACQUIRED && (owned || r.deadline_ms <= now_ms);
+        share_ranges_add(&list, ends ? share_range_released(r, rules, now_ms) : r);
         changed |= ends;
     }
     if (changed)

@@ -227,7 +227,9 @@ groups:
         annotations:
           summary: "The last complete backup is {{ $value | humanizeDuration }} old, although backups are scheduled. Run kvorum backup status."
       - alert: KvorumConsumerFallingBehind
-        expr: kafka_consumergroup_lag_sum > 10000 and deriv(kafka_consumergroup_lag_sum[10m]) > 0
+        expr: >-
+          (kafka_consumergroup_lag_sum - kvorum_consumergroup_waiting_records or kafka_consumergroup_lag_sum) > 10000
+          and deriv((kafka_consumergroup_lag_sum - kvorum_consumergroup_waiting_records or kafka_consumergroup_lag_sum)[10m:1m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations:

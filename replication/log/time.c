@@ -14,6 +14,7 @@ struct time_segment {
     bool active;
     struct log_index_time entry; /* active: from whose batch on to look for the timestamp */
     uint64_t position;           /* active: where to look for that batch */
+    uint64_t from_position;      /* active: where to look for from_offset */
 };
 
 struct log_time_op {
@@ -24,6 +25,8 @@ struct log_time_op {
     int64_t timestamp; /* LOG_TIME_MAX as in the query */
     int64_t bound;
     int64_t start_offset;
+    int64_t from_offset;
+    bool append_times;
     struct log_ranges ranges;
     uint32_t generation, layout;
     unsigned tries;
@@ -95,19 +98,34 @@ static int search_step(void *arg, const struct log_head *h, const uint8_t *bytes
     if (h->base_offset >= s->op->bound)
         return SEARCH_STOP;
     if (h->max_timestamp < s->at_least || h->last_offset < s->op->start_offset ||
-        h->record_count == 0)
+        h->record_count == 0 || (s->op->append_times && (h->attributes & KW_BATCH_APPEND_TIME) == 0))
         return 0;
     s->error = search_batch(s, h, bytes);
     return s->error < 0 || is_over(s) ? SEARCH_STOP : 0;
 }
 
+static uint64_t position_of(const struct log_index *ix, const struct time_segment *g, int64_t offset)
+{
+    return offset > g->base_offset ? log_index_lookup(ix, (uint32_t)(offset - g->base_offset)) : 0;
+}
+
+/* An index may be corrupt, and must not make the search skip the offset. */
+static bool is_batch_up_to(struct kb_fs *fs, struct kb_fd *fd, uint64_t position, int64_t offset)
+{
+    uint8_t bytes[LOG_HEAD_SIZE];
+    struct log_head h;
+    return kb_fs_pread(fs, fd, bytes, sizeof(bytes), position) == (int64_t)sizeof(bytes) &&
+           log_head_parse(bytes, sizeof(bytes), &h) && h.base_offset <= offset;
+}
+
 /* Where to look from for the timestamp: as the index says (a closed segment's own files), where the
  * batches say the same, else the start. A position, or negative. */
 static int64_t begin_at(struct kb_fs *fs, struct kb_fd *fd, const struct time_segment *g,
-                        uint64_t size, int64_t timestamp)
+                        uint64_t size, int64_t timestamp, int64_t from_offset)
 {
     struct log_index_time entry = g->entry;
     uint64_t position = g->position;
+    uint64_t from_position = g->from_position;
     if (!g->active) {
         struct log_index ix;
         log_index_init(&ix, 0);
@@ -115,9 +133,13 @@ static int64_t begin_at(struct kb_fs *fs, struct kb_fd *fd, const struct time_se
         if (log_index_load(fs, g->dir, g->base_offset, size, &ix) == 0) {
             entry = log_index_lookup_time(&ix, timestamp);
             position = log_index_lookup(&ix, entry.relative_offset);
+            from_position = position_of(&ix, g, from_offset);
         }
         log_index_release(&ix);
     }
+    /* After one timestamp from the future, the time index always leads back to that batch. */
+    if (from_position > position && is_batch_up_to(fs, fd, from_position, from_offset))
+        return (int64_t)from_position;
     if (entry.timestamp < 0)
         return 0;
     int r = log_index_check_time(fs, fd, g->base_offset, position, &entry);
@@ -134,7 +156,7 @@ static int search_segment(struct kb_fs *fs, struct time_search *s, const struct 
         r = (int)size;
         goto out;
     }
-    int64_t position = indexed ? begin_at(fs, fd, g, (uint64_t)size, s->at_least) : 0;
+    int64_t position = indexed ? begin_at(fs, fd, g, (uint64_t)size, s->at_least, s->op->from_offset) : 0;
     if (position < 0) {
         r = (int)position;
         goto out;
@@ -228,7 +250,7 @@ static int mind_ranges(const struct log *log, struct log_time_op *op)
 {
     bool maximum = op->timestamp == LOG_TIME_MAX;
     int64_t end = maximum || op->found.offset < 0 ? op->bound : op->found.offset;
-    struct log_range range = {0};
+    struct log_range range = {.to = op->from_offset};
     while (log_range_next(log, range.to, &range) && range.from < end) {
         if (maximum && range.max_timestamp > op->found.timestamp)
             return -KB_ECORRUPT;
@@ -280,6 +302,7 @@ static void note_segment(struct log *log, struct log_time_op *op, size_t i)
     if (g->active && log->index_valid) {
         g->entry = log_index_lookup_time(&log->index, timestamp);
         g->position = log_index_lookup(&log->index, g->entry.relative_offset);
+        g->from_position = position_of(&log->index, g, op->from_offset);
     }
 }
 
@@ -289,7 +312,9 @@ static void time_start(struct log *log, struct log_time_query *q, unsigned tries
     op->q = q;
     op->timestamp = q->timestamp;
     op->bound = q->bound_offset < log->written ? q->bound_offset : log->written;
-    op->start_offset = log->start;
+    op->start_offset = q->from_offset > log->start ? q->from_offset : log->start;
+    op->from_offset = q->from_offset;
+    op->append_times = q->append_times;
     op->generation = log->generation;
     op->layout = log->layout;
     op->tries = tries;
@@ -299,7 +324,8 @@ static void time_start(struct log *log, struct log_time_query *q, unsigned tries
     op->segments = kb_new_array(struct time_segment, log->segment_count);
     for (size_t i = 0; i < log->segment_count; i++) {
         const struct log_segment *g = log->segments[i];
-        if (g->max_timestamp >= q->timestamp && g->base_offset < op->bound)
+        bool passed = i + 1 < log->segment_count && log->segments[i + 1]->base_offset <= q->from_offset;
+        if (!passed && g->max_timestamp >= q->timestamp && g->base_offset < op->bound)
             note_segment(log, op, i);
     }
     q->op_ = op;

@@ -38,6 +38,8 @@ CASES = [
     ("KvorumSlowDisk", {f'kvorum_sync_duration_seconds_bucket{{le="{le}"}}': ("0+100", slow)
                         for le, slow in (("0.256", "0+90"), ("1.024", "0+100"), ("+Inf", "0+100"))}),
     ("KvorumConsumerFallingBehind", {"kafka_consumergroup_lag_sum": ("20000-10", "20000+10")}),
+    ("KvorumConsumerFallingBehind", {"kafka_consumergroup_lag_sum": ("20000+10", "20000+10"),
+                                     "kvorum_consumergroup_waiting_records": ("19000+10", "5000")}),
     ("KvorumCertificateExpiring", {EXPIRY: (f"{22 * DAY}", f"{20 * DAY}")}),
     ("KvorumCertificateExpiryImminent", {EXPIRY: (f"{DAY}x2 {90 * DAY}", f"{DAY}")}),
     ("KvorumCertificateExpiryImminent", {EXPIRY: (f"{90 * DAY}", "1")}),

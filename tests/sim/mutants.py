@@ -25,6 +25,7 @@ from mutants_build import BUILD, ROOT, build, need_build, program
 SIM = mutants_list.SIM
 SEEDS = "1..2000"
 SEEDS_SOUND = "1..20"
+DELAY_SEEDS = 32000000000
 TEST_LIMIT_S = 600
 TEST_CPU_S = 120  # of any of its processes; none is left spinning when its test is given up
 
@@ -59,8 +60,9 @@ def by_seeds(name, seeds):
         only = ["--only-tiers"]
     if any(m["name"] == name and set(m["promises"]) & set(mutants_list.DISK_PROMISES) for m in mutants_list.MUTANTS):
         only = ["--only-disks"]
-    r = run([program("tests/sim/sim"), "--seeds", seeds, "--jobs", "1", "--replay-every", "0", "--until-failure", *only], name)
-    first, last = (int(n) for n in seeds.split(".."))
+    base = DELAY_SEEDS if name is not None and name.startswith("delay-") else 0
+    first, last = (base + int(n) for n in seeds.split(".."))
+    r = run([program("tests/sim/sim"), "--seeds", f"{first}..{last}", "--jobs", "1", "--replay-every", "0", "--until-failure", *only], name)
     failed = re.search(r"^FAILED seed (\d+): (.*)$", r.stdout, re.M)
     said = failed.group(2) if failed else None
     bug = re.search(r"assertion_failed at=(?:\.\./)*(\S+) what=(.*)$", r.stderr, re.M)
@@ -121,7 +123,7 @@ def show(r):
 def check_sound(mutants, tests, args):
     """Without a mutant nobody may complain: a test that fails anyway notices nothing."""
     bad = []
-    if by_seeds(None, SEEDS_SOUND)[1] is not None:
+    if any(by_seeds(None, seeds)[1] is not None for seeds in (SEEDS_SOUND, f"{DELAY_SEEDS + 1}..{DELAY_SEEDS + 5}")):
         bad.append("sim")
     names = sorted({t for m in mutants if m["killer"] != SIM for t in m["killer"].split()})
     with ThreadPoolExecutor(args.jobs) as pool:

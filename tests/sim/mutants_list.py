@@ -10,7 +10,7 @@ BUCKET_PROMISES = [f"P{n}" for n in range(45, 52)]
 # Those that only runs with several disks check.
 DISK_PROMISES = [f"P{n}" for n in range(39, 43)]
 # The invariants in the table of tests/evidence.md.
-PROMISES = ([f"R{n}" for n in range(1, 21)] + [f"P{n}" for n in range(1, 39)] + DISK_PROMISES + BUCKET_PROMISES
+PROMISES = ([f"R{n}" for n in range(1, 21)] + [f"P{n}" for n in range(1, 39)] + DISK_PROMISES + BUCKET_PROMISES + ["P52"]
             + [f"G{n}" for n in range(1, 13)]
             + [f"T{n}" for n in range(1, 14)] + [f"S{n}" for n in range(1, 7)])
 ROOMS = ("proto", "replication", "coordinator", "broker")
@@ -604,6 +604,20 @@ mutant("schemas-highest-id-not-stored", "R18", "compaction removes the highest i
 mutant("schemas-replace-lost-reference", "", "a new version takes the number of a lost one that is referenced", "schemas_shard", NO_FAULT)
 mutant("schemas-forget-key-spellings", "", "a deletion misses another registry's key", "schemas_shard", NO_FAULT)
 mutant("schemas-stale-check-accepted", "", "a version is added although its subject has changed since the check", "schemas_shard", NO_FAULT)
+
+# ---- delayed topics and the retry backoff
+mutant("delay-checks-first-batch", "P52", "a read that begins at a due record runs to the high watermark")
+mutant("delay-only-on-leader", "P52", "a follower serves waiting records")
+mutant("delay-forgotten-at-start", "P52", "all committed records are due after a restart")
+mutant("delay-follows-clock-jump", "P52", "a clock that jumps ahead releases records")
+mutant("delay-stamps-clock-jump", "P52", "a clock that jumps back makes new records look old")
+mutant("delay-trusts-append-times", "P52", "an append time in the future blocks the partition")
+mutant("delay-sample-keeps-time", "P52", "records join an earlier sample of the high watermark")
+mutant("delay-wakes-nobody", "P52", "a waiting fetch misses that a record is due")
+mutant("delay-holds-mirrors", "P52", "a mirror gets only due records")
+mutant("delay-survives-truncation", "P52", "offsets stay due when other records get them", "share_delay", "its seeds have no unclean election")
+mutant("delay-outlasts-retention", "P52", "a record expires while it waits", "share_delay", NO_FAULT)
+mutant("share-backoffs-end-together", "", "one expired lock ends every backoff", "share_state", NO_FAULT)
 
 
 def in_sources(root):

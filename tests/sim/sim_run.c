@@ -11,6 +11,7 @@
 #include "proto/kafka/messages.h"
 #include "replication/log/ranges.h"
 #include "tests/sim/sim_auditor.h"
+#include "tests/sim/delay/sim_delay_run.h"
 #include "tests/sim/disks/sim_cluster_disks.h"
 #include "tests/sim/sim_consumer.h"
 #include "tests/sim/sim_group_run.h"
@@ -726,6 +727,8 @@ void sim_run(const struct sim_run_options *options, struct sim_result *ret)
         sim_reverse_run(options, ret);
     else if (sim_schemas_wanted(options->seed))
         sim_schemas_run(options, ret);
+    else if (sim_delay_wanted(options->seed))
+        sim_delay_run(options, ret);
     else if (sim_mirror_wanted(options->seed))
         sim_mirror_run(options, ret);
     else if (sim_tier_wanted(options->seed))

@@ -27,6 +27,7 @@ static struct kw_list_offsets_request *make_request(struct kb_arena *arena, stru
         return NULL;
     kw_list_offsets_request_init(r);
     r->replica_id = -1;
+    r->include_waiting = true;
     r->topics = kb_arena_new_array(arena, struct kw_list_offsets_request_topic, count);
     struct kw_list_offsets_request_partition *p =
         kb_arena_new_array(arena, struct kw_list_offsets_request_partition, count);
@@ -83,8 +84,10 @@ static void take_answers(struct cli_offset *list, const int32_t *leaders, size_t
         if (r->result == 0)
             p = find_answer(r->response, o, &at);
         o->result = r->result < 0 ? r->result : p == NULL ? -EPROTO : p->error_code;
-        if (o->result == 0)
-            o->offset = p->offset;
+        if (o->result != 0)
+            continue;
+        o->offset = p->offset;
+        o->waiting = p->waiting;
     }
 }
 

@@ -73,6 +73,7 @@ static void load_log_ends(struct cli_client *c, struct kb_arena *arena, struct h
             const struct cli_offset *end = bsearch(&key, ends, count, sizeof(key), by_partition);
             KB_ASSERT(end != NULL);
             row->log_end = end->result == 0 ? end->offset : -1;
+            row->waiting = end->waiting;
             all->incomplete |= row->log_end < 0 || row->failed;
         }
     }

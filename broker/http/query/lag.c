@@ -25,14 +25,24 @@ static int64_t topic_lag(const struct cli_group *g, size_t *row)
     return known && (committed || !written) ? sum : -1;
 }
 
+static int64_t waiting_in(const struct cli_group *g, size_t from_row, size_t to_row)
+{
+    int64_t sum = 0;
+    for (size_t i = from_row; i < to_row; i++)
+        sum += cli_group_waiting(&g->rows[i]);
+    return sum;
+}
+
 static json_t *group_json(const struct cli_group *g)
 {
     json_t *topics = json_array();
     for (size_t row = 0; row < g->count;) {
         json_t *name = cli_str_json(g->rows[row].topic);
+        size_t first = row;
         int64_t lag = topic_lag(g, &row);
-        (void)json_array_append_new(topics, json_pack("{s:o, s:o}", "topic", name, "lag",
-                                                      lag >= 0 ? json_integer(lag) : json_null()));
+        json_int_t waiting = lag >= 0 ? waiting_in(g, first, row) : 0;
+        (void)json_array_append_new(topics, json_pack("{s:o, s:o, s:I}", "topic", name, "lag",
+                                                      lag >= 0 ? json_integer(lag) : json_null(), "waiting", waiting));
     }
     return json_pack("{s:o, s:o, s:i, s:i, s:o, s:s, s:o}", "group",
                      cli_str_json(kw_str_of(g->name)), "state", cli_str_json(g->about->group_state),
@@ -121,6 +131,16 @@ static void print_lag_sums(FILE *out, const char *series, const struct cli_group
     }
 }
 
+static void print_waiting_sums(FILE *out, const char *series, const struct cli_group *g)
+{
+    for (size_t row = 0; row < g->count;) {
+        size_t first = row;
+        int64_t waiting = topic_lag(g, &row) >= 0 ? waiting_in(g, first, row) : 0;
+        if (waiting > 0)
+            print_sample(out, series, g->rows[first].topic, -1, waiting);
+    }
+}
+
 static void print_lags(FILE *out, const char *series, const struct cli_group *g)
 {
     for (size_t i = 0; i < g->count; i++)
@@ -183,6 +203,8 @@ void http_group_metrics(const struct cli_args *args, int32_t node_id, bool parti
                        "0 if a group or a log end is missing from this scrape.", !all.incomplete);
     print_family(out, &all, "kafka_consumergroup_members", "Members of the group.", print_members);
     print_family(out, &all, "kafka_consumergroup_lag_sum", "Lag in the topic.", print_lag_sums);
+    print_family(out, &all, "kvorum_consumergroup_waiting_records",
+                 "The part of the lag that a delivery delay holds back, unless it is 0.", print_waiting_sums);
     print_family(out, &all, "kvorum_consumergroup_info", "The group's type and state.", print_info);
     print_family(out, &all, "kvorum_consumergroup_last_rebalance_timestamp_seconds",
                  "When and why the last rebalance began.", print_rebalance);

@@ -1,5 +1,6 @@
 /* Carrying out what a replica's state machine asks for, and feeding it what its log reports. */
 #include "proto/base/mutant.h"
+#include "broker/node/partition/delay.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/mirror_append.h"
 #include "broker/node/partition/origin.h"
@@ -76,6 +77,7 @@ static void carry_out(struct node_partition *p, const struct rep_effects *fx)
         run_role(p);
     if (p->log == NULL)
         return;
+    node_delay_update(p);
     if ((flags & REP_FX_ASSIGN_EPOCH) != 0 && !KB_MUTANT("epoch-not-entered"))
         log_epoch_assign(p->log, fx->epoch_start.epoch);
     if (flags & REP_FX_TRUNCATE)

@@ -95,6 +95,8 @@ void node_partition_batch_rules(struct node_partition *p, struct kw_batch_rules 
     if (!meta_kvorum_at_least(p->node->image, META_KVORUM_V2) || meta_topic_name_internal(p->topic))
         ret->output_bytes_max = p->node->config.request_bytes_max;
     ret->now_ms = kb_env_wall_ms(p->node->env);
+    if (c->delivery_delay_ms > 0 && !KB_MUTANT("delay-stamps-clock-jump"))
+        ret->now_ms = node_latest_ms(p->node); /* rule 10.8 */
     ret->before_ms_max = c->timestamp_before_max_ms;
     ret->after_ms_max = c->timestamp_after_max_ms;
     ret->append_time = c->timestamp_type == META_LOG_APPEND_TIME;

@@ -3,6 +3,7 @@
 
 #include <stddef.h>
 
+#include "broker/node/partition/delay.h"
 #include "broker/node/partition/mirror_append.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/tiered.h"
@@ -77,6 +78,8 @@ static bool search_remote(struct node_list_offset_op *op)
     bool maximum = op->timestamp == NODE_OFFSET_MAX_TIMESTAMP;
     int64_t from = node_partition_log_start(p);
     int64_t to = node_partition_remote_only_end(p);
+    if (from < op->from_offset)
+        from = op->from_offset;
     if (op->query_.bound_offset < to)
         to = op->query_.bound_offset;
     if (!maximum && op->offset >= 0 && op->offset < to)
@@ -161,8 +164,11 @@ static bool answer_from_memory(struct node_list_offset_op *op, int64_t *ret_end)
     if (op->error == KW_NONE && op->timestamp != NODE_OFFSET_LATEST)
         return true;
     op->leader_epoch = rep_leader_epoch(p->rep);
-    if (op->error == KW_NONE)
-        op->offset = *ret_end;
+    if (op->error != KW_NONE)
+        return false;
+    int64_t due_end = node_delay_due_end(op->partition);
+    op->offset = *ret_end;
+    op->waiting = due_end < op->offset ? op->offset - due_end : 0;
     return false;
 }
 
@@ -178,6 +184,8 @@ void node_list_offset(struct node_list_offset_op *op)
     op->query_ = (struct log_time_query){
         .timestamp = op->timestamp == NODE_OFFSET_MAX_TIMESTAMP ? LOG_TIME_MAX : op->timestamp,
         .bound_offset = end,
+        .from_offset = op->from_offset,
+        .append_times = op->append_times,
         .done = on_time_found,
     };
     op->pending_ = true;

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "broker/node/base/hold.h"
+#include "broker/node/partition/delay.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/mirror_append.h"
 #include "broker/node/partition/move.h"
@@ -144,6 +145,7 @@ void node_partition_free(struct node_partition *p)
     node_verify_fail_all(p);
     node_mirror_fail(p);
     node_refused_free(p);
+    node_delay_free(p);
     (void)rep_free(p->rep);
     (void)log_free(p->log);
     node_truncation_free(p);

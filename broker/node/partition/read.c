@@ -1,4 +1,5 @@
 /* Client reads of one partition: the replica's bounds, then the log's bytes or the bucket's. */
+#include "broker/node/partition/delay.h"
 #include "broker/node/partition/local_retention.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/mirror_append.h"
@@ -193,6 +194,20 @@ static void read_remote(struct node_read_op *op, int64_t bound)
         finish_with_records(op, next, bound);
 }
 
+static void read_below(struct node_read_op *op, int64_t bound)
+{
+    int64_t due_end = op->only_due ? node_delay_due_end(op->partition) : INT64_MAX;
+    if (due_end < bound && !KB_MUTANT("delay-checks-first-batch"))
+        bound = due_end;
+    op->not_due = op->offset >= due_end;
+    if (op->not_due)
+        finish(op, KW_NONE);
+    else if (op->offset < node_partition_local_start(op->partition))
+        read_remote(op, bound);
+    else
+        read_local(op, op->offset, bound);
+}
+
 void node_read(struct node_read_op *op)
 {
     struct node_partition *p = op->partition;
@@ -208,6 +223,7 @@ void node_read(struct node_read_op *op)
     op->diverging_end_offset = -1;
     op->no_memory = false;
     op->downloading = false;
+    op->not_due = false;
     op->pending_ = false;
     if (p->state != NODE_PARTITION_OPEN) {
         finish(op, p->state == NODE_PARTITION_FAILED ? KW_KAFKA_STORAGE_ERROR
@@ -247,10 +263,7 @@ void node_read(struct node_read_op *op)
         finish(op, read_error(r));
         return;
     }
-    if (op->offset < node_partition_local_start(p))
-        read_remote(op, answer.bound);
-    else
-        read_local(op, op->offset, answer.bound);
+    read_below(op, answer.bound);
 }
 
 void node_read_release(struct node_read_op *op)

@@ -1,4 +1,5 @@
 /* The states of a local replica's log. Every change of state passes through this file. */
+#include "broker/node/partition/delay.h"
 #include "broker/node/partition/move.h"
 #include "broker/node/partition/private.h"
 
@@ -44,6 +45,7 @@ void node_partition_set_state(struct node_partition *p, enum node_partition_stat
     if (next == NODE_PARTITION_MISSING || next == NODE_PARTITION_FAILED)
         KB_ASSERT(p->log == NULL);
     p->state = next;
+    node_delay_free(p);
     node_partition_touch(p);
     node_partition_wake(p);
     node_partition_check_offsets(p);

@@ -106,11 +106,13 @@ static void add_former_defaults(const struct restore_target *target, const Kvoru
 static void add_recorded_defaults(const struct restore_target *target, struct kb_arena *arena,
                                   Kvorum__RestoreNewTopic *to)
 {
+    const char *delay = restore_config(to->configs, to->n_configs, "kvorum.delivery.delay.ms");
+    bool delayed = delay != NULL && strcmp(delay, "0") != 0;
     for (size_t i = 0; i < target->index->n_topic_defaults; i++) {
         const Kc__ConfigEntry *e = target->index->topic_defaults[i];
         int key = e->name != NULL && e->value != NULL ? meta_topic_key_find(e->name) : -1;
         enum meta_config_source source = META_SOURCE_DEFAULT;
-        if (key < 0)
+        if (key < 0 || (key == META_TIMESTAMP_TYPE && delayed))
             continue;
         const char *here = meta_topic_value(target->image, NULL, &target->defaults,
                                             (enum meta_topic_key)key, &source);

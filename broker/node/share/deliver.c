@@ -113,6 +113,7 @@ bool node_share_plan_read(struct node_share_op *op, const struct node_share_dema
         .offset = offset,
         .max_bytes = read_bytes(sp, demand),
         .parsed = true,
+        .only_due = true,
         .read_committed = node_share_group_config(sp->group)->read_committed,
         .current_leader_epoch = -1,
         .last_fetched_epoch = -1,

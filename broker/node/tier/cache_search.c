@@ -48,6 +48,8 @@ void cache_searches_free(struct cache_searches *s)
     struct tier_search *next = NULL;
     TAILQ_FOREACH_SAFE(search, &s->queue, entries, next)
     {
+        if (search->request != NULL) /* its owner is freed later */
+            cache_search_cancel(search->request);
         search_free(search);
     }
     (void)kb_free(s);

@@ -28,6 +28,8 @@ static struct meta_verdict need_level(const struct meta_config_target *t, int16_
 struct meta_verdict meta_check_topic_level(const struct meta_image *image, struct kb_arena *arena,
                                            const struct meta_configs *configs)
 {
+    if (meta_configs_get(configs, meta_topic_key_info(META_DELIVERY_DELAY_MS)->name) != NULL)
+        return meta_need_level(image, arena, META_KVORUM_V9);
     return meta_configs_get(configs, META_INTERNAL_SEGMENT_BYTES) != NULL
                ? meta_need_level(image, arena, META_KVORUM_V8)
                : meta_fine();
@@ -210,6 +212,9 @@ struct meta_verdict meta_config_check_one(const struct meta_config_target *t, co
                            "%s needs kvorum.version 8: upgrade every node, then run kvorum feature "
                            "upgrade",
                            name);
+    if (strcmp(name, "kvorum.share.retry.backoff.ms") == 0 &&
+        !meta_kvorum_at_least(t->c->image, META_KVORUM_V9))
+        return need_level(t, META_KVORUM_V9);
     if (t->type == META_RESOURCE_BROKER)
         return check_for_broker(t, k, name, value);
     struct meta_key bounded = *k;

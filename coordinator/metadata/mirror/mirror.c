@@ -158,6 +158,7 @@ bool meta_mirror_copies_config(enum meta_topic_key key)
     case META_COMPRESSION_ZSTD_LEVEL:
     case META_DELETE_RETENTION_MS:
     case META_DEAD_LETTER_QUEUE_ENABLE:
+    case META_DELIVERY_DELAY_MS:
     case META_INDEX_INTERVAL_BYTES:
     case META_MAX_COMPACTION_LAG_MS:
     case META_MAX_DECOMPRESSED_MESSAGE_BYTES:

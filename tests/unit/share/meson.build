@@ -3,3 +3,6 @@ test('share_state', executable('test_share_state', 'test_state.c',
 test('share_delivery', executable('test_share_delivery', 'test_delivery.c', 'queue.c',
   '../transactions/producer.c', dependencies: [scenario_dep]),
   suite: 'unit', protocol: 'exitcode', timeout: 120)
+test('share_delay', executable('test_share_delay', 'test_delay.c', 'queue.c',
+  '../transactions/producer.c', dependencies: [scenario_dep]),
+  suite: 'unit', protocol: 'exitcode', timeout: 120)

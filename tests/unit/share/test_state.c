@@ -385,7 +385,42 @@ START_TEST(dead_letters__fit_the_topic_and_stop_where_the_read_ends)
 }
 END_TEST
 
-UNIT_MAIN("share_state", acquire__follows_the_mode_and_the_lock_limit, acquire__splits_a_huge_batch,
+static const char *acquire_at(uint64_t at_ms)
+{
+    now_ms = at_ms;
+    share_partition_unlock(&p, &rules, 0, now_ms);
+    return acquire(ANN, 2, true);
+}
+
+START_TEST(backoff__doubles_up_to_its_limit_and_ends_with_the_leader)
+{
+    const uint64_t minute = 60000;
+    begin();
+    rules = (struct share_rules){.delivery_limit = 5, .lock_ms = LOCK_MS, .locks_max = 2, .backoff_ms = 5 * 60000, .dead_letters = true};
+    ck_assert_str_eq(acquire_at(0), "0-1:1");
+    ck_assert_int_eq(ack(ANN, 0, 0, "r"), KW_NONE);
+    ck_assert_int_eq(ack(ANN, 0, 0, "a"), KW_INVALID_RECORD_STATE);
+    ck_assert_str_eq(acquire_at(minute), ""); /* the other lock expires */
+    ck_assert_str_eq(acquire_at(5 * minute - 1), "");
+    ck_assert_str_eq(acquire_at(5 * minute), "0-0:2");
+    share_partition_unlock(&p, &rules, ANN, now_ms);
+    ck_assert_str_eq(acquire_at(6 * minute), "1-1:2");
+    ck_assert_int_eq(ack(ANN, 1, 1, "a"), KW_NONE);
+    rules.locks_max = 1;
+    ck_assert_str_eq(acquire_at(15 * minute - 1), "");
+    ck_assert_str_eq(acquire_at(15 * minute), "0-0:3");
+    ck_assert_int_eq(ack(ANN, 0, 0, "r"), KW_NONE);
+    ck_assert_str_eq(acquire_at(30 * minute - 1), "");
+    ck_assert_str_eq(acquire_at(30 * minute), "0-0:4");
+    ck_assert_int_eq(ack(ANN, 0, 0, "r"), KW_NONE);
+    fail_over();
+    ck_assert_str_eq(acquire_at(30 * minute), "0-0:5");
+    ck_assert_int_eq(ack(ANN, 0, 0, "r"), KW_NONE);
+    ck_assert(p.has_dead_letters);
+}
+END_TEST
+
+UNIT_MAIN("share_state", backoff__doubles_up_to_its_limit_and_ends_with_the_leader, acquire__follows_the_mode_and_the_lock_limit, acquire__splits_a_huge_batch,
           acquire__finishes_markers_and_compacted_offsets,
           acquire__isolates_a_record_that_keeps_failing, acknowledge__is_all_or_nothing,
           log_bounds__keep_locks_and_dead_letters, partition__matches_the_reference,

@@ -79,6 +79,7 @@ void cli_group_ends(struct cli_client *c, struct kb_arena *arena, struct cli_gro
                 g->rows[i].log_start = list[i].offset;
             else if (list[i].result == 0)
                 g->rows[i].log_end = list[i].offset;
+            g->rows[i].waiting = list[i].waiting;
         }
     }
     (void)kb_free(list);
