@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from functools import partial
 
 import cloud
+import delays
 import disturbances
 import groups
 import idle
@@ -146,6 +147,8 @@ SCENARIOS = [
              [rate(), cpu()], settings=tls.SETTINGS),
     Scenario("tls-failover", "rest", "TLS, leader killed", disturbances.failover,
              [Row("max_ms", STALL.unit, True)], settings=tls.SETTINGS),
+    Scenario("delay", "rest", "A delayed topic, 1,000 records/s", delays.run,
+             [Row(f"{name}_ms", f"{name} lateness, ms", True) for name in ("p99", "p50", "max")], ("kvorum",)),
     Scenario("registry", "rest", "A schema registry with 20,000 schemas", schemas.run,
              [Row("failover_s", "s without lookups after a kill", True), Row("rate", "lookups by id/s"),
               Row("id_times", "times the time with 200, by id", True), Row("text_times", "the same by text", True),

@@ -14,6 +14,9 @@ from pathlib import Path
 
 import pytest
 from claims import free_ports
+from data import records
+from load import wait_until
+from mirrors import admin_of
 from needs import need, need_node
 from programs import BUILD, KVORUM, ROOT
 
@@ -124,3 +127,36 @@ def test_nestjs(nestjs, cluster):
             reply = f'{{"item":"{item}","quantity":{quantity},"totalCents":{cents}}}'
             expect(f"request and reply: {item}", post(port, {"item": item, "quantity": quantity}), (201, reply))
             expect(f"event: {item}", worker.readline(), f"shipping {quantity} x {item} for {cents} cents\n")
+
+
+def test_nestjs_retries_through_kills(nestjs, bench, new_cluster, tmp_path, note):
+    expect("tsc", run("npm", "run", "--silent", "build", cwd=NESTJS), "")
+    cluster = new_cluster(3, {"offsets.topic.num.partitions": 3, "group.initial.rebalance.delay.ms": 0})
+    admin, output, names, delay_ms = admin_of(cluster), tmp_path / "output", [], 1000
+    admin("topic", "create", "emails", "emails.dead", "-p", "3")
+    admin("topic", "create", "emails.retry", "-p", "3", "-c", f"kvorum.delivery.delay.ms={delay_ms}")
+
+    def is_done():
+        text = output.read_text()
+        return (all(f"{name}@busy.example, attempt 2: sent" in text for name in names)
+                and set(admin.read("emails.dead")) == {f"{name}@down.example" for name in names})
+
+    env = os.environ | {"KVORUM_BOOTSTRAP": cluster.bootstrap()}
+    with output.open("w") as out, subprocess.Popen(["node", "dist/mailer.js"], cwd=NESTJS, env=env, stdout=out) as mailer:
+        try:
+            for broker in cluster.brokers:
+                new = [f"user{broker.id}-{i}" for i in range(20)]
+                names += new
+                admin("produce", "emails", "-K", ":", lines=[f"{name}:{name}@{host}.example" for name in new for host in ("busy", "down")])
+                wait_until("a first attempt", lambda name=new[0]: name in output.read_text(), TIMEOUT_S)
+                broker.kill()
+                wait_until("each email is sent or a dead letter", is_done, TIMEOUT_S, pause=0.3)
+                broker.start()
+                wait_until("a healthy cluster", lambda: bench.healthy(cluster), pause=0.2)
+        finally:
+            mailer.kill()
+    retries = records(cluster, "emails.retry")
+    for letter in records(cluster, "emails.dead"):
+        assert letter["timestamp"] - min(r["timestamp"] for r in retries if r["value"] == letter["value"]) >= 2 * delay_ms
+        assert "the mail server refused" in json.dumps(letter["headers"])
+    note(f"{2 * len(names)} emails and {len(retries)} retries through 3 kills")

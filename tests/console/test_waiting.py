@@ -1,0 +1,15 @@
+"""The lag and the metrics tell the waiting records of a delayed topic from late ones."""
+from served import ServedCluster, wait_for
+
+
+def test_waiting_records_are_counted_and_shown():
+    with ServedCluster().running() as c:
+        c.admin("topic", "create", "retry", "-p", 1, "-c", "kvorum.delivery.delay.ms=3600000")
+        c.produce("retry", [{"value": "later"}] * 5)
+        c.commit("g", "retry", 1)
+        assert c.api("lag")["groups"][0]["topics"] == [{"topic": "retry", "lag": 4, "waiting": 4}]
+        series = 'kvorum_consumergroup_waiting_records{consumergroup="g",topic="retry"} 4\n'
+        wait_for(lambda: any(series in c.get("/metrics", node=b.id).text for b in c.brokers), "the metric")
+        assert len(c.api("records", topic="retry")["records"]) == 5
+        c.admin("config", "set", "topic", "retry", "kvorum.delivery.delay.ms=1")
+        wait_for(lambda: c.api("lag")["groups"][0]["topics"] == [{"topic": "retry", "lag": 4, "waiting": 0}], "late records")
