@@ -98,7 +98,8 @@ static void on_stall(void *arg, size_t topic, int32_t partition, int16_t error)
             name, partition);
     else if (error == KW_NONE)
         cli_error("waiting for %s-%d: its leader has more records but does not return them, as "
-                  "when the bucket of a tiered topic is slow or down. See: kvorum status",
+                  "when the bucket of a tiered topic is slow or down (see: kvorum status), or a "
+                  "delayed topic's records are not due (see --include-waiting)",
                   name, partition);
     else
         cli_error("waiting for %s-%d: %s (%s). See: kvorum status", name, partition,
@@ -351,9 +352,11 @@ static int take_options(struct consume *c)
 static void start(struct consume *c)
 {
     static const int signals[] = {SIGINT, SIGTERM, 0};
+    /* Brokers exempt the console from delivery delays. */
+    const char *client_id = c->args->records.include_waiting ? "kvorum-console" : c->args->client_id;
     const struct cli_wire_options wo = {.loop = &c->loop,
                                         .bootstrap = c->args->bootstrap,
-                                        .client_id = c->args->client_id,
+                                        .client_id = client_id,
                                         .security = c->args->security,
                                         .auto_create = c->style->auto_create,
                                         .connect_timeout_ms = CLI_NODE_TIMEOUT_MS,

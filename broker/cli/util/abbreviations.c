@@ -16,6 +16,7 @@ static const struct {
     {{"c", "co"}, "config", COMMANDS("topic create", "topic alter")},
     {{"c", "co"}, "count", COMMANDS("consume")},
     {{"d"}, "dry-run", COMMANDS("mirror create")},
+    {{"i"}, "isolation", COMMANDS("consume")},
     {{"k", "ke"}, "key-separator", COMMANDS("produce")}, /* cli_produce decides what --key means */
     {{"p", "pa"}, "partition", COMMANDS("produce", "consume")},
     {{"p", "pa"}, "partitions", COMMANDS("topic create", "topic alter")},

@@ -55,6 +55,14 @@ static int64_t total_lag(const struct cli_group *g)
     return sum;
 }
 
+static int64_t total_waiting(const struct cli_group *g)
+{
+    int64_t sum = 0;
+    for (size_t i = 0; i < g->count; i++)
+        sum += cli_group_waiting(&g->rows[i]);
+    return sum;
+}
+
 /* Not before the first commit, nor while a partition's lag is missing, because a partial sum would
  * look like progress. A partition in which the group has no offset is left out. */
 static bool is_total_lag_known(const struct cli_group *g)
@@ -95,11 +103,13 @@ static void print_members(const struct cli_args *args, const struct cli_group *g
 static void print_group(const struct cli_client *c, const struct cli_group *g, json_t *report)
 {
     const bool shares = g->type == CLI_GROUP_SHARE;
+    const int64_t waiting = total_waiting(g);
     const struct cli_column columns[] = {{"TOPIC", "topic"},
                                          {">PARTITION", "partition"},
                                          {shares ? ">START" : ">COMMITTED", "committed"},
                                          {">LOG-END", "log_end"},
                                          {">LAG", "lag"},
+{">WAITING", "waiting", .hidden = waiting == 0},
                                          {">MEMBERS", "members", .hidden = !shares},
                                          {"MEMBER", "member_id", .hidden = shares},
                                          {"CLIENT-ID", .hidden = shares},
@@ -114,10 +124,12 @@ static void print_group(const struct cli_client *c, const struct cli_group *g, j
     char lag[24] = "-";
     if (is_total_lag_known(g))
         (void)snprintf(lag, sizeof(lag), "%" PRId64, total_lag(g));
-    (void)fprintf(args->out, "protocol %.*s%s%.*s  members %d  total lag %s\n", CLI_STR(protocol),
+    (void)fprintf(args->out, "protocol %.*s%s%.*s  members %d  total lag %s", CLI_STR(protocol),
                   a->protocol_data.size > 0 ? "/" : "", CLI_STR(a->protocol_data), a->members_count,
                   lag);
-    (void)fprintf(args->out, "type %s", cli_group_type_name(g));
+    if (waiting > 0 && is_total_lag_known(g))
+        (void)fprintf(args->out, " (%" PRId64 " waiting)", waiting);
+    (void)fprintf(args->out, "\ntype %s", cli_group_type_name(g));
     if (g->rebalance_reason.size > 0) {
         (void)fprintf(args->out, "  last rebalance %s: %.*s", CLI_TIME_TEXT(g->rebalance_wall_ms),
                       CLI_STR(g->rebalance_reason));
@@ -197,21 +209,21 @@ static json_t *group_json(const struct cli_group *g)
     for (size_t i = 0; i < g->count; i++) {
         const struct cli_group_row *row = &g->rows[i];
         const struct kw_describe_groups_response_member *m = row->member;
-        cli_row_add(rows, "{s:o, s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:i}", "topic",
+        cli_row_add(rows, "{s:o, s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:i, s:I}", "topic",
                     cli_str_json(row->topic), "partition", row->partition, "committed",
                     cli_known_json(row->committed), "log_start", cli_known_json(row->log_start),
                     "log_end", cli_known_json(row->log_end), "lag",
                     cli_known_json(cli_group_lag(row)), "metadata", cli_str_json(row->metadata),
                     "member_id", m != NULL ? cli_str_json(m->member_id) : json_null(), "members",
-                    row->members);
+                    row->members, "waiting", (json_int_t)cli_group_waiting(row));
     }
     return json_pack(
-        "{s:o, s:o, s:i, s:o, s:o, s:I, s:b, s:o, s:o, s:s, s:o}", "group", cli_text_json(g->name),
+        "{s:o, s:o, s:i, s:o, s:o, s:I, s:b, s:o, s:o, s:s, s:o, s:I}", "group", cli_text_json(g->name),
         "state", cli_str_json(g->about->group_state), "coordinator_id", g->coordinator,
         "protocol_type", cli_str_json(g->about->protocol_type), "protocol",
         cli_str_json(g->about->protocol_data), "total_lag", (json_int_t)total_lag(g),
         "total_lag_known", is_total_lag_known(g), "members", members_json(g), "partitions", rows,
-        "type", cli_group_type_name(g), "last_rebalance", cli_group_rebalance_json(g));
+        "type", cli_group_type_name(g), "last_rebalance", cli_group_rebalance_json(g), "total_waiting", (json_int_t)total_waiting(g));
 }
 
 /* Lag is what a watcher waits for, so it belongs to the key. */
@@ -221,8 +233,8 @@ static void key_of(const struct cli_group *g, FILE *key)
                   g->about->members_count);
     for (size_t i = 0; i < g->count; i++) {
         const struct cli_group_row *row = &g->rows[i];
-        (void)fprintf(key, "%.*s %d %" PRId64 " %" PRId64 " %.*s\n", CLI_STR(row->topic),
-                      row->partition, row->committed, row->log_end,
+        (void)fprintf(key, "%.*s %d %" PRId64 " %" PRId64 " %" PRId64 " %.*s\n", CLI_STR(row->topic),
+                      row->partition, row->committed, row->log_end, row->waiting,
                       row->member != NULL ? row->member->member_id.size : 0,
                       row->member != NULL ? row->member->member_id.data : "");
     }
