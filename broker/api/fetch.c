@@ -8,6 +8,7 @@
 #include "broker/node/partition/offsets.h"
 #include "broker/node/request/pressure.h"
 #include "broker/node/request/quota.h"
+#include "proto/base/mutant.h"
 
 enum {
     NO_MEMORY_RETRY_MS = 50,
@@ -339,7 +340,8 @@ static bool is_at_end(const struct fetch_item *it)
     const struct node_read_op *read = &it->read;
     return it->session->wait.registered && read->error == KW_NONE && read->diverging_epoch < 0 &&
            it->nearest < 0 && read->records.size == 0 &&
-           (read->not_due || read->offset == (read->read_committed ? read->last_stable_offset : read->high_watermark));
+           (read->not_due || read->offset == (read->read_committed ? read->last_stable_offset
+                                                                   : read->high_watermark));
 }
 
 static void item_done(struct fetch_item *it)

@@ -21,7 +21,8 @@ struct share_range share_range_take(struct share_range *r, int64_t last);
 /* The range without a lock, in another state. */
 struct share_range share_range_as(struct share_range r, enum share_state state);
 /* The range after a failed delivery attempt. */
-struct share_range share_range_released(struct share_range r, const struct share_rules *rules, uint64_t now_ms);
+struct share_range share_range_released(struct share_range r, const struct share_rules *rules,
+                                        uint64_t now_ms);
 /* Append r, merged with its predecessor if possible. Ignores an empty or finished range. */
 void share_ranges_add(struct share_ranges *list, struct share_range r);
 /* Takes over the list, and raises the version. */

@@ -21,7 +21,8 @@ struct share_range share_range_as(struct share_range r, enum share_state state)
     return r;
 }
 
-struct share_range share_range_released(struct share_range r, const struct share_rules *rules, uint64_t now_ms)
+struct share_range share_range_released(struct share_range r, const struct share_rules *rules,
+                                        uint64_t now_ms)
 {
     if (r.deliveries >= rules->delivery_limit)
         return share_range_as(r, rules->dead_letters ? SHARE_EXHAUSTED : SHARE_FINISHED);

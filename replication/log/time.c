@@ -98,13 +98,15 @@ static int search_step(void *arg, const struct log_head *h, const uint8_t *bytes
     if (h->base_offset >= s->op->bound)
         return SEARCH_STOP;
     if (h->max_timestamp < s->at_least || h->last_offset < s->op->start_offset ||
-        h->record_count == 0 || (s->op->append_times && (h->attributes & KW_BATCH_APPEND_TIME) == 0))
+        h->record_count == 0 ||
+        (s->op->append_times && (h->attributes & KW_BATCH_APPEND_TIME) == 0))
         return 0;
     s->error = search_batch(s, h, bytes);
     return s->error < 0 || is_over(s) ? SEARCH_STOP : 0;
 }
 
-static uint64_t position_of(const struct log_index *ix, const struct time_segment *g, int64_t offset)
+static uint64_t position_of(const struct log_index *ix, const struct time_segment *g,
+                            int64_t offset)
 {
     return offset > g->base_offset ? log_index_lookup(ix, (uint32_t)(offset - g->base_offset)) : 0;
 }
@@ -156,7 +158,9 @@ static int search_segment(struct kb_fs *fs, struct time_search *s, const struct 
         r = (int)size;
         goto out;
     }
-    int64_t position = indexed ? begin_at(fs, fd, g, (uint64_t)size, s->at_least, s->op->from_offset) : 0;
+    int64_t position = indexed
+                           ? begin_at(fs, fd, g, (uint64_t)size, s->at_least, s->op->from_offset)
+                           : 0;
     if (position < 0) {
         r = (int)position;
         goto out;
@@ -324,7 +328,8 @@ static void time_start(struct log *log, struct log_time_query *q, unsigned tries
     op->segments = kb_new_array(struct time_segment, log->segment_count);
     for (size_t i = 0; i < log->segment_count; i++) {
         const struct log_segment *g = log->segments[i];
-        bool passed = i + 1 < log->segment_count && log->segments[i + 1]->base_offset <= q->from_offset;
+        bool passed = i + 1 < log->segment_count &&
+                      log->segments[i + 1]->base_offset <= q->from_offset;
         if (!passed && g->max_timestamp >= q->timestamp && g->base_offset < op->bound)
             note_segment(log, op, i);
     }

@@ -353,7 +353,8 @@ static void start(struct consume *c)
 {
     static const int signals[] = {SIGINT, SIGTERM, 0};
     /* Brokers exempt the console from delivery delays. */
-    const char *client_id = c->args->records.include_waiting ? "kvorum-console" : c->args->client_id;
+    const char *client_id = c->args->records.include_waiting ? "kvorum-console"
+                                                             : c->args->client_id;
     const struct cli_wire_options wo = {.loop = &c->loop,
                                         .bootstrap = c->args->bootstrap,
                                         .client_id = client_id,

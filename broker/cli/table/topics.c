@@ -61,7 +61,8 @@ static CLI_OPTION(opt_group, 'G', "group", "NAME", CLI_TEXT, records.group,
                   "join this consumer group and commit offsets");
 static CLI_OPTION(opt_isolation, 0, "isolation", "read_uncommitted|read_committed", CLI_ISOLATION,
                   records.read_committed, "read_committed skips aborted and open transactions");
-static CLI_OPTION(opt_include_waiting, 0, "include-waiting", NULL, CLI_SWITCH, records.include_waiting,
+static CLI_OPTION(opt_include_waiting, 0, "include-waiting", NULL, CLI_SWITCH,
+                  records.include_waiting,
                   "also print the records of a delayed topic that are not due yet");
 static CLI_OPTION(opt_decode, 0, "decode", NULL, CLI_SWITCH, records.decode,
                   "print keys and values that have a registered schema as JSON");
@@ -238,7 +239,8 @@ static const struct cli_command commands[] = {
     {.noun = "consume",
      .run = cli_consume,
      .options = {&cli_opt_quiet, &opt_partition, &opt_offset, &opt_count, &opt_exit, &opt_format,
-                 &opt_from_timestamp, &opt_group, &opt_isolation, &opt_include_waiting, &opt_decode},
+                 &opt_from_timestamp, &opt_group, &opt_isolation, &opt_include_waiting,
+                 &opt_decode},
      .operands = {"TOPIC…", 1, CLI_OPERANDS_MAX},
      .summary = "print records, alone or as a member of a group",
      .description = "It starts at the beginning, or at the group's offsets, and waits for new "

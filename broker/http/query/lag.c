@@ -42,7 +42,8 @@ static json_t *group_json(const struct cli_group *g)
         int64_t lag = topic_lag(g, &row);
         json_int_t waiting = lag >= 0 ? waiting_in(g, first, row) : 0;
         (void)json_array_append_new(topics, json_pack("{s:o, s:o, s:I}", "topic", name, "lag",
-                                                      lag >= 0 ? json_integer(lag) : json_null(), "waiting", waiting));
+                                                      lag >= 0 ? json_integer(lag) : json_null(),
+                                                      "waiting", waiting));
     }
     return json_pack("{s:o, s:o, s:i, s:i, s:o, s:s, s:o}", "group",
                      cli_str_json(kw_str_of(g->name)), "state", cli_str_json(g->about->group_state),
@@ -204,7 +205,8 @@ void http_group_metrics(const struct cli_args *args, int32_t node_id, bool parti
     print_family(out, &all, "kafka_consumergroup_members", "Members of the group.", print_members);
     print_family(out, &all, "kafka_consumergroup_lag_sum", "Lag in the topic.", print_lag_sums);
     print_family(out, &all, "kvorum_consumergroup_waiting_records",
-                 "The part of the lag that a delivery delay holds back, unless it is 0.", print_waiting_sums);
+                 "The part of the lag that a delivery delay holds back, unless it is 0.",
+                 print_waiting_sums);
     print_family(out, &all, "kvorum_consumergroup_info", "The group's type and state.", print_info);
     print_family(out, &all, "kvorum_consumergroup_last_rebalance_timestamp_seconds",
                  "When and why the last rebalance began.", print_rebalance);

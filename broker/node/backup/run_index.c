@@ -44,7 +44,8 @@ static void add_configs(struct node *n, const struct meta_topic *from, struct kb
     t->has_retention_ms = t->has_retention_bytes = true;
     t->cleanup_delete = config.cleanup_delete;
     t->cleanup_compact = config.cleanup_compact;
-    t->retention_ms = config.retention_ms - (config.retention_ms > 0 ? config.delivery_delay_ms : 0);
+    t->retention_ms = config.retention_ms -
+                      (config.retention_ms > 0 ? config.delivery_delay_ms : 0);
     t->retention_bytes = config.retention_bytes;
 }
 

@@ -34,7 +34,8 @@ void node_share_session_close(struct node_share_session *s)
     for (struct node_share_partition *sp = g->partitions; sp != NULL; sp = sp->hh.next) {
         if (sp->phase != SHARE_ACTIVE)
             continue;
-        share_partition_unlock(&sp->state, &node_share_group_config(g)->rules, s->owner, node_now(g->node));
+        share_partition_unlock(&sp->state, &node_share_group_config(g)->rules, s->owner,
+                               node_now(g->node));
         node_share_changed(sp);
     }
     forget_all(s);

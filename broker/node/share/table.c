@@ -58,7 +58,8 @@ struct node_share_config node_share_config_of(const struct node *n, struct kw_st
         image, id, size, "share.record.lock.duration.ms", n->config.share_lock_ms);
     c.rules.locks_max = (uint32_t)meta_group_config_long(
         image, id, size, "share.partition.max.record.locks", n->config.share_locks_max);
-    c.rules.backoff_ms = (uint32_t)meta_group_config_long(image, id, size, "kvorum.share.retry.backoff.ms", 0);
+    c.rules.backoff_ms = (uint32_t)meta_group_config_long(image, id, size,
+                                                          "kvorum.share.retry.backoff.ms", 0);
     c.rules.renewable = meta_group_config_bool(image, id, size, "share.renew.acknowledge.enable",
                                                true);
     c.rules.dead_letters = topic != NULL && topic[0] != '\0' &&

@@ -47,7 +47,7 @@ struct run {
     struct kb_prng prng;
     struct client readers[NODES + 1], writer;
     int64_t delay_ms;
-    int64_t jumps_ms; /* clocks jump from then on; 0: not yet */
+    int64_t jumps_ms;   /* clocks jump from then on; 0: not yet */
     int64_t sending_ms; /* of the record in flight */
     int64_t calm_ms;    /* records that are sent from then on must not be late */
     bool writing, keeps_nodes_up;
@@ -130,7 +130,8 @@ static void produce(struct run *r)
     (void)kw_batch_builder_add(&builder, r->sending_ms - DAY_MS, kw_bytes_of("", 0),
                                kw_bytes_of(&r->sending_ms, sizeof(r->sending_ms)));
     (void)kw_batch_builder_finish(&builder, &block);
-    struct kw_produce_request_partition partition = {.records = kw_bytes_of(block->data, block->size)};
+    struct kw_produce_request_partition partition = {
+        .records = kw_bytes_of(block->data, block->size)};
     struct kw_produce_request_topic topic = {
         .name = KW_STR(TOPIC), .partition_data = &partition, .partition_data_count = 1};
     struct kw_produce_request rq = {
@@ -230,7 +231,8 @@ static void run_for(struct run *r, int64_t duration_ms)
     }
 }
 
-static bool await(struct run *r, bool (*is_done)(struct run *), enum sim_check_id id, const char *what)
+static bool await(struct run *r, bool (*is_done)(struct run *), enum sim_check_id id,
+                  const char *what)
 {
     bool done = false;
     for (uint64_t ms = 0; ms < LIMIT_MS && !(done = is_done(r)); ms += 100)

@@ -182,13 +182,16 @@ START_TEST(delay_and_backoff__need_their_feature_level)
 {
     struct direct_conn *c = begin(stay_at_level_8);
     ck_assert_int_eq(create(c, NULL), KW_NONE);
-    ck_assert_int_eq(direct_set(c, TOPIC, "t", "kvorum.delivery.delay.ms", "1"), KW_UNSUPPORTED_VERSION);
-    ck_assert_int_eq(direct_set(c, META_RESOURCE_GROUP, "g", "kvorum.share.retry.backoff.ms", "1"), KW_UNSUPPORTED_VERSION);
+    ck_assert_int_eq(direct_set(c, TOPIC, "t", "kvorum.delivery.delay.ms", "1"),
+                     KW_UNSUPPORTED_VERSION);
+    ck_assert_int_eq(direct_set(c, META_RESOURCE_GROUP, "g", "kvorum.share.retry.backoff.ms", "1"),
+                     KW_UNSUPPORTED_VERSION);
     direct_end();
 }
 END_TEST
 
-UNIT_MAIN("store_configs", delay_and_backoff__need_their_feature_level, stores__are_tried_first_and_never_shown,
+UNIT_MAIN("store_configs", delay_and_backoff__need_their_feature_level,
+          stores__are_tried_first_and_never_shown,
           stores__need_this_broker_and_one_of_its_listeners,
           stores__are_not_opened_without_permission,
           internal_segment_bytes__replaces_segment_bytes_while_it_is_set,

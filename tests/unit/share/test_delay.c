@@ -42,14 +42,14 @@ START_TEST(delay__spares_older_records_and_does_not_begin_again_at_a_restart)
     produce("a");
     configure_topic(DELAY, "20000");
     produce("b");
+    int64_t due_ms = sim_world_wall_ms(fleet[1].solo.world) + 20000;
     ck_assert_str_eq(topic_text(ORDERS), "a;");
     fleet_run_for(10000);
     produce("c");
     fleet_kill("5");
     fleet_start("5");
-    fleet_run_for(9000);
+    fleet_run_for((uint64_t)(due_ms - sim_world_wall_ms(fleet[1].solo.world)) - SETTLE_MS - 200);
     ck_assert_str_eq(topic_text(ORDERS), "a;");
-    fleet_run_for(1100);
     ck_assert_str_eq(topic_text(ORDERS), "a;b;");
     queue_end();
 }

@@ -396,7 +396,11 @@ START_TEST(backoff__doubles_up_to_its_limit_and_ends_with_the_leader)
 {
     const uint64_t minute = 60000;
     begin();
-    rules = (struct share_rules){.delivery_limit = 5, .lock_ms = LOCK_MS, .locks_max = 2, .backoff_ms = 5 * 60000, .dead_letters = true};
+    rules = (struct share_rules){.delivery_limit = 5,
+                                 .lock_ms = LOCK_MS,
+                                 .locks_max = 2,
+                                 .backoff_ms = 5 * 60000,
+                                 .dead_letters = true};
     ck_assert_str_eq(acquire_at(0), "0-1:1");
     ck_assert_int_eq(ack(ANN, 0, 0, "r"), KW_NONE);
     ck_assert_int_eq(ack(ANN, 0, 0, "a"), KW_INVALID_RECORD_STATE);
@@ -420,7 +424,8 @@ START_TEST(backoff__doubles_up_to_its_limit_and_ends_with_the_leader)
 }
 END_TEST
 
-UNIT_MAIN("share_state", backoff__doubles_up_to_its_limit_and_ends_with_the_leader, acquire__follows_the_mode_and_the_lock_limit, acquire__splits_a_huge_batch,
+UNIT_MAIN("share_state", backoff__doubles_up_to_its_limit_and_ends_with_the_leader,
+          acquire__follows_the_mode_and_the_lock_limit, acquire__splits_a_huge_batch,
           acquire__finishes_markers_and_compacted_offsets,
           acquire__isolates_a_record_that_keeps_failing, acknowledge__is_all_or_nothing,
           log_bounds__keep_locks_and_dead_letters, partition__matches_the_reference,

@@ -109,7 +109,7 @@ static void print_group(const struct cli_client *c, const struct cli_group *g, j
                                          {shares ? ">START" : ">COMMITTED", "committed"},
                                          {">LOG-END", "log_end"},
                                          {">LAG", "lag"},
-{">WAITING", "waiting", .hidden = waiting == 0},
+                                         {">WAITING", "waiting", .hidden = waiting == 0},
                                          {">MEMBERS", "members", .hidden = !shares},
                                          {"MEMBER", "member_id", .hidden = shares},
                                          {"CLIENT-ID", .hidden = shares},
@@ -217,13 +217,14 @@ static json_t *group_json(const struct cli_group *g)
                     "member_id", m != NULL ? cli_str_json(m->member_id) : json_null(), "members",
                     row->members, "waiting", (json_int_t)cli_group_waiting(row));
     }
-    return json_pack(
-        "{s:o, s:o, s:i, s:o, s:o, s:I, s:b, s:o, s:o, s:s, s:o, s:I}", "group", cli_text_json(g->name),
-        "state", cli_str_json(g->about->group_state), "coordinator_id", g->coordinator,
-        "protocol_type", cli_str_json(g->about->protocol_type), "protocol",
-        cli_str_json(g->about->protocol_data), "total_lag", (json_int_t)total_lag(g),
-        "total_lag_known", is_total_lag_known(g), "members", members_json(g), "partitions", rows,
-        "type", cli_group_type_name(g), "last_rebalance", cli_group_rebalance_json(g), "total_waiting", (json_int_t)total_waiting(g));
+    return json_pack("{s:o, s:o, s:i, s:o, s:o, s:I, s:b, s:o, s:o, s:s, s:o, s:I}", "group",
+                     cli_text_json(g->name), "state", cli_str_json(g->about->group_state),
+                     "coordinator_id", g->coordinator, "protocol_type",
+                     cli_str_json(g->about->protocol_type), "protocol",
+                     cli_str_json(g->about->protocol_data), "total_lag", (json_int_t)total_lag(g),
+                     "total_lag_known", is_total_lag_known(g), "members", members_json(g),
+                     "partitions", rows, "type", cli_group_type_name(g), "last_rebalance",
+                     cli_group_rebalance_json(g), "total_waiting", (json_int_t)total_waiting(g));
 }
 
 /* Lag is what a watcher waits for, so it belongs to the key. */
@@ -233,9 +234,9 @@ static void key_of(const struct cli_group *g, FILE *key)
                   g->about->members_count);
     for (size_t i = 0; i < g->count; i++) {
         const struct cli_group_row *row = &g->rows[i];
-        (void)fprintf(key, "%.*s %d %" PRId64 " %" PRId64 " %" PRId64 " %.*s\n", CLI_STR(row->topic),
-                      row->partition, row->committed, row->log_end, row->waiting,
-                      row->member != NULL ? row->member->member_id.size : 0,
+        (void)fprintf(key, "%.*s %d %" PRId64 " %" PRId64 " %" PRId64 " %.*s\n",
+                      CLI_STR(row->topic), row->partition, row->committed, row->log_end,
+                      row->waiting, row->member != NULL ? row->member->member_id.size : 0,
                       row->member != NULL ? row->member->member_id.data : "");
     }
 }
