@@ -1,5 +1,5 @@
 """A search through a whole topic against `kvorum consume` to /dev/null, on three brokers, from the page cache.
-The exit status is 1 if a search takes more than twice as long, or more memory than deploy/docs/feature-limits.md states."""
+The exit status is 1 if a search takes more than twice as long, or more memory than deploy/docs/console.md states."""
 import argparse
 import contextlib
 import json

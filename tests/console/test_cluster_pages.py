@@ -42,7 +42,7 @@ def test_markup_in_racks_directories_users_and_quotas(page, tmp_path):
         page.get_by_role("link", name="Show ACLs").click()
         expect(page.get_by_text("No authorizer")).to_be_visible()
         page.get_by_role("link", name="Quotas").click()
-        expect(page.locator("tbody td")).to_have_text([MARKUP, "Default", "–", "10 MiB/s", "–", "25 %", "–", "–"])
+        expect(page.locator("tbody td")).to_have_text([MARKUP, "Default", "–", "10 MiB/s", "–", "25 %", "–", "–", "EditRemove"])
 
 
 def test_units(page, cluster):

@@ -83,7 +83,7 @@ def test_a_user_without_rights_sees_nothing(secured, path):
     if empty_list:
         assert response.json()[empty_list] == []
     else:
-        assert response.status in (403, 404)
+        assert response.status == 403
         assert set(response.json()) == {"error", "schema_version"}
 
 
@@ -115,6 +115,15 @@ def test_a_search_runs_as_its_user(page, secured):
     {"command": "config unset", "operands": ["broker", "all", "log.retention.ms"]},
     {"command": "produce", "operands": ["payroll"], "options": {"value": "forged"}},
     {"command": "group reset", "operands": ["accounting"], "options": {"to-latest": True}},
+    {"command": "group rm", "operands": ["accounting"]},
+    {"command": "topic alter", "operands": ["payroll"], "options": {"partitions": "9"}},
+    {"command": "user set", "operands": ["admin"], "password": PASSWORD},
+    {"command": "user rm", "operands": ["admin"]},
+    {"command": "acl allow", "operands": ["User:reader", "all", "cluster"]},
+    {"command": "acl deny", "operands": ["User:*", "all", "cluster"]},
+    {"command": "acl rm", "operands": ["allow", "User:reader", "read", "topic:news"]},
+    {"command": "quota set", "operands": ["user:*", "fetch=1"]},
+    {"command": "quota rm", "operands": ["user:*", "fetch"]},
 ], ids=lambda change: change["command"])
 def test_changes_need_a_login_and_rights(secured, change):
     assert secured.change(change, headers=basic("admin", "wrong"), mechanism="GSSAPI").status == 400
@@ -145,11 +154,11 @@ def test_users_and_their_acls(page, secured):
     page.goto(f"{secured.url()}/#/security")
     sign_in(page, "admin")
     page.get_by_role("row", name="reader").get_by_role("link").click()
-    expect(page.get_by_role("row", name="payroll").locator("td")).to_have_text(["User:reader", "Allow", "Describe", "Topic", "payroll", "Exact name", "Any"])
+    expect(page.get_by_role("row", name="payroll").locator("td")).to_have_text(["User:reader", "Allow", "Describe", "Topic", "payroll", "Exact name", "Any", "Remove"])
     expect(page.get_by_role("row", name="Deny")).to_have_count(0)
     page.get_by_role("link", name="Show all").click()
     page.get_by_role("link", name=MARKUP).click()
-    expect(page.locator("tbody td")).to_have_text([f"User:{MARKUP}", "Deny", "Read", "Group", MARKUP, "Prefix", "Any"])
+    expect(page.locator("tbody td")).to_have_text([f"User:{MARKUP}", "Deny", "Read", "Group", MARKUP, "Prefix", "Any", "Remove"])
 
 
 def test_metrics_with_a_login(secured):

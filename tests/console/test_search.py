@@ -242,6 +242,15 @@ def test_a_link_opens_its_record(page, shop):
     expect(page.get_by_text("Partition 1 has no record at offset 40")).to_be_visible()
 
 
+def test_a_link_keeps_the_pages_address_after_a_slow_response(page, shop):
+    wait_for(lambda: all(len(shop.api("node", node=n)["peers"]) == 2 for n in (1, 2, 3)), "the peers' URLs")
+    page.goto(f"{shop.url()}/#/topics?name=orders&partition=1&record=21")
+    expect(page.locator(".single")).to_be_visible()
+    page.route(f"{shop.url()}/api/v1/node", lambda route: None, times=1)
+    expect(page.locator(".source")).not_to_contain_text("from node 1")
+    wait_for(lambda: clipboard(page, "Copy link") == page.url, "the page's own address", 30)
+
+
 def test_copy(page, shop):
     page.goto(f"{shop.url()}/#/topics?name=odd&partition=0&record=1")
     assert clipboard(page, "Copy value") == TEXT

@@ -140,9 +140,12 @@ def test_a_controller_makes_changes_as_the_visitor():
         c.admin("acl", "allow", "User:stranger", "describe", "topic:orders", "group:billing")
         for words, options in [(("topic create", "orders"), {}), (("produce", "orders"), {"value": "v"}),
                                (("config set", "topic", "orders", "retention.ms=-1"), {}),
-                               (("group reset", "billing"), {"topic": ["orders"], "to-latest": True}), (("topic rm", "orders"), {})]:
+                               (("group reset", "billing"), {"topic": ["orders"], "to-latest": True}), (("group rm", "billing"), {}),
+                               (("topic alter", "orders"), {"partitions": "9"}), (("topic rm", "orders"), {})]:
             refused = change("stranger", *words, **options)
             assert refused.status == 403, refused.text
             made = change("app", *words, **options)
             assert made.status == 200, made.text
+        for words in ("acl deny", "User:guest", "read", "topic:orders"), ("quota set", "user:guest", "fetch=1M"):
+            assert [change(user, *words).status for user in ("app", "admin")] == [403, 200]
         wait_for(lambda: "orders" not in c.admin("topic", "ls"), "the deletion")

@@ -10,6 +10,8 @@ static CLI_OPTION(opt_client_host, 0, "host", "ADDRESS", CLI_TEXT, access.client
                   "the client's IP address; in an ACL also a subnet such as 10.0.0.0/8");
 static CLI_OPTION(opt_keep_open, 0, "keep-open", NULL, CLI_SWITCH, access.keep_open,
                   "skip resources that are open to everyone because they have no ACLs");
+static CLI_OPTION(opt_exact, 0, "exact", NULL, CLI_SWITCH, access.exact,
+                  "a * that ends a longer name is part of it, and does not make it a prefix");
 static CLI_OPTION(opt_iterations, 0, "iterations", "4096..16384", CLI_NUMBER, access.iterations,
                   "rounds of password hashing (default 4096)", KS_ITERATIONS_MIN,
                   KS_ITERATIONS_MAX);
@@ -98,7 +100,7 @@ static const struct cli_command commands[] = {
     {.noun = "acl",
      .verb = "allow",
      .with_client = cli_acl_allow,
-     .options = {&opt_client_host, &opt_keep_open, &cli_opt_yes},
+     .options = {&opt_exact, &opt_client_host, &opt_keep_open, &cli_opt_yes},
      .operands = {"PRINCIPAL OPERATIONS RESOURCE…", 3, CLI_OPERANDS_MAX},
      .summary = "add ACLs that allow operations",
      .description =
@@ -110,7 +112,7 @@ static const struct cli_command commands[] = {
     {.noun = "acl",
      .verb = "deny",
      .with_client = cli_acl_deny,
-     .options = {&opt_client_host, &cli_opt_yes},
+     .options = {&opt_exact, &opt_client_host, &cli_opt_yes},
      .operands = {"PRINCIPAL OPERATIONS RESOURCE…", 3, CLI_OPERANDS_MAX},
      .summary = "add ACLs that deny operations",
      .description = "A denial overrides every ACL that allows the operation. The operands are "
@@ -120,7 +122,7 @@ static const struct cli_command commands[] = {
      .verb = "rm",
      .alias = "delete",
      .with_client = cli_acl_rm,
-     .options = {&cli_opt_yes, &opt_client_host},
+     .options = {&opt_exact, &cli_opt_yes, &opt_client_host},
      .operands = {"[allow|deny] [PRINCIPAL] [OPERATIONS] [RESOURCE]", 1, 4},
      .summary = "remove the ACLs that match",
      .description = "It shows the matches and asks.",

@@ -1,8 +1,9 @@
 // The frame around the pages: navigation, theme, keyboard and the state of the connection. Every module
 // loads at the start, because the node that served them may be gone later.
+import { deleteGroupForm } from "./forms/group.js";
 import { recordForm } from "./forms/record.js";
 import { resetForm } from "./forms/reset.js";
-import { createTopicForm, deleteTopicForm } from "./forms/topic.js";
+import { addPartitionsForm, createTopicForm, deleteTopicForm } from "./forms/topic.js";
 import { findNode, get, once, poll, session } from "./lib/api.js";
 import { changeButton, closeDialog, overlays, showToast } from "./lib/change.js";
 import { cluster, watchCluster } from "./lib/cluster.js";
@@ -26,10 +27,12 @@ import { transactionPage, transactionsPage } from "./pages/transactions.js";
 /** @param {string | null} name */
 const topicActions = (name) => (name === null
   ? changeButton("add", "Create topic", createTopicForm)
-  : [changeButton("add", "Produce record", () => recordForm(name)), changeButton("remove", "Delete topic", () => deleteTopicForm(name))]);
+  : [changeButton("add", "Produce record", () => recordForm(name)), changeButton("add", "Add partitions", () => addPartitionsForm(name)),
+    changeButton("remove", "Delete topic", () => deleteTopicForm(name))]);
 
 /** @param {string | null} name */
-const groupActions = (name) => name !== null && changeButton("reset", "Reset offsets", () => resetForm(name));
+const groupActions = (name) => name !== null
+  && [changeButton("reset", "Reset offsets", () => resetForm(name)), changeButton("remove", "Delete group", () => deleteGroupForm(name))];
 
 /** @type {{id: string, page: Page, detail?: Page, actions?: (name: string | null) => Child}[]} */
 const SECTIONS = [

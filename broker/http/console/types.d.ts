@@ -63,7 +63,7 @@ interface QuotaLimits {
 interface Quota extends QuotaLimits { user: string | null; client_id: string | null; ip?: string | null }
 
 /** An admin command, as in query/change.h. An undefined option is left out. */
-interface Change { command: string; operands: string[]; options?: Record<string, string | string[] | true | undefined> }
+interface Change { command: string; operands: string[]; options?: Record<string, string | string[] | true | undefined>; password?: string }
 interface DeletionPlan { partitions: number; size_bytes: number | null; groups: string[]; also_lost: string | null }
 interface PlannedOffset { topic: string; partition: number; from: number | null; to: number | null; log_end: number }
 
@@ -131,18 +131,18 @@ interface Subject { versions: SchemaVersion[]; compatibility: string; mode: stri
 
 interface GroupSummary {
   group: string; type: string; state: string; coordinator_id: number; members: number;
-  topics: { topic: string; lag: number | null }[];
+  topics: { topic: string; lag: number | null; waiting?: number }[];
 }
 interface Lag { groups: GroupSummary[]; complete: boolean }
 interface Member { member_id: string; instance_id: string | null; client_id: string; host: string }
 interface StreamsMember extends Member { process_id: string; endpoint: string | null; active_tasks: string[]; standby_tasks: string[] }
 interface GroupOffset {
   topic: string; partition: number; committed: number | null; log_end: number | null; lag: number | null;
-  member_id: string | null; members: number;
+  member_id: string | null; members: number; waiting?: number;
 }
 interface Group {
   type: string; last_rebalance: { reason: string; time_ms: number } | null;
-  state: string; coordinator_id: number; protocol: string; total_lag: number; total_lag_known: boolean;
+  state: string; coordinator_id: number; protocol: string; total_lag: number; total_lag_known: boolean; total_waiting?: number;
   members: Member[]; partitions: GroupOffset[];
 }
 

@@ -7,7 +7,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/quote.h"
 
-enum { OPTIONS_MAX = 6, VALUES_MAX = 64 };
+enum { OPTIONS_MAX = 6, VALUES_MAX = 64, PASSWORD_BYTES_MAX = 4096 };
 
 /* How much of a value may be logged. */
 enum exposure { WHOLE, BEFORE_EQUALS, NOTHING };
@@ -18,11 +18,18 @@ struct option {
     enum exposure logged;
 };
 
+#define CONFIG_OPERANDS "a kind, a name and configs as operands"
+#define ACL_OPERANDS "a principal, operations and a resource as operands"
+#define QUOTA_OPERANDS "a user, client id or address, and quotas as operands"
+
 /* Options that are not listed would let a visitor name files, brokers or credentials. */
 static const struct command {
     const char *name;
     size_t targets;    /* operands that say what is changed */
-    bool with_configs; /* as further operands */
+    const char *takes; /* the operands in words; NULL: exactly one */
+    bool with_more;    /* at least one further operand */
+    bool with_password;
+    enum exposure more_logged;
     struct option options[OPTIONS_MAX];
     const char *apply; /* the switch that makes the change, if it needs one */
     const char *plan;  /* NULL: it has no plan; "": leaving out `apply` is enough */
@@ -32,8 +39,9 @@ static const struct command {
                  {"replication-factor", SINGLE, WHOLE},
                  {"config", REPEATED, BEFORE_EQUALS}}},
     {"topic rm", 1, .apply = "--yes", .plan = "--dry-run"},
-    {"config set", 2, .with_configs = true},
-    {"config unset", 2, .with_configs = true},
+    {"topic alter", 1, .options = {{"partitions", SINGLE, WHOLE}}},
+    {"config set", 2, CONFIG_OPERANDS, .with_more = true, .more_logged = BEFORE_EQUALS},
+    {"config unset", 2, CONFIG_OPERANDS, .with_more = true, .more_logged = BEFORE_EQUALS},
     {"produce", 1,
      .options = {{"partition", SINGLE, WHOLE},
                  {"key", SINGLE, NOTHING},
@@ -48,6 +56,15 @@ static const struct command {
                  {"to-datetime", SINGLE, WHOLE},
                  {"shift-by", SINGLE, WHOLE}},
      .apply = "--yes", .plan = ""},
+    {"group rm", 1, .apply = "--yes"},
+    {"user set", 1, .with_password = true, .options = {{"iterations", SINGLE, WHOLE}}},
+    {"user rm", 1, .apply = "--yes"},
+    {"acl allow", 3, ACL_OPERANDS, .options = {{"host", SINGLE, WHOLE}, {"exact", SWITCH, WHOLE}}},
+    {"acl deny", 3, ACL_OPERANDS, .options = {{"host", SINGLE, WHOLE}, {"exact", SWITCH, WHOLE}}},
+    {"acl rm", 4, "allow or deny, " ACL_OPERANDS,
+     .options = {{"host", SINGLE, WHOLE}, {"exact", SWITCH, WHOLE}}, .apply = "--yes"},
+    {"quota set", 1, QUOTA_OPERANDS, .with_more = true, .more_logged = WHOLE},
+    {"quota rm", 1, QUOTA_OPERANDS, .with_more = true, .more_logged = WHOLE},
 };
 
 /* NULL if it names none of the table. */
@@ -105,6 +122,24 @@ static char *check_options(const struct command *c, json_t *options)
     return NULL;
 }
 
+static bool is_password(const json_t *password)
+{
+    size_t size = json_string_length(password);
+    return size > 0 && size <= PASSWORD_BYTES_MAX &&
+           strpbrk(json_string_value(password), "\r\n") == NULL;
+}
+
+static char *list_commands(void)
+{
+    struct kb_buf names = {0};
+    for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
+        kb_buf_printf(&names, "%s%s", i > 0 ? ", " : "", commands[i].name);
+    char *text = kb_asprintf("\"command\" must be one of: %.*s", (int)names.size,
+                             (const char *)names.data);
+    kb_buf_release(&names);
+    return text;
+}
+
 static char *check(json_t *change)
 {
     const struct command *c = command_of(change);
@@ -113,18 +148,18 @@ static char *check(json_t *change)
     const json_t *id = json_object_get(change, "id");
     size_t count = json_array_size(operands);
     if (c == NULL)
-        return kb_strdup("\"command\" must be topic create, topic rm, config set, config unset, "
-                         "produce or group reset");
+        return list_commands();
     if (!is_strings(operands))
         return kb_strdup("\"operands\" must be an array of up to 64 strings");
-    if (c->with_configs ? count <= c->targets : count != c->targets)
+    if (c->with_more ? count <= c->targets : count != c->targets)
         return kb_asprintf("%s takes %s", c->name,
-                           c->with_configs ? "a kind, a name and configs as operands"
-                                           : "exactly one operand");
+                           c->takes != NULL ? c->takes : "exactly one operand");
+    if (c->with_password && !is_password(json_object_get(change, "password")))
+        return kb_strdup("\"password\" must be one line of 1 to 4096 bytes");
     if (id != NULL && (!json_is_string(id) || json_string_length(id) > HTTP_CHANGE_ID_BYTES_MAX))
         return kb_strdup("\"id\" must be a string of up to 64 bytes");
     /* A misspelled "options" would otherwise widen a change, such as a reset of one topic. */
-    if (json_object_size(change) != 2U + (options != NULL) + (id != NULL))
+    if (json_object_size(change) != 2U + (options != NULL) + (id != NULL) + c->with_password)
         return kb_strdup("a change has only \"command\", \"operands\", \"options\" and \"id\"");
     return check_options(c, options);
 }
@@ -217,7 +252,7 @@ char *http_change_summary(const json_t *change)
     KB_ASSERT(c != NULL);
     for (size_t i = 0; i < json_array_size(operands); i++)
         add_logged(i < c->targets ? &target : &details, " ", value_at(operands, i),
-                   i < c->targets ? WHOLE : BEFORE_EQUALS);
+                   i < c->targets ? WHOLE : c->more_logged);
     for (size_t i = 0; i < OPTIONS_MAX && c->options[i].name != NULL; i++) {
         const struct option *o = &c->options[i];
         const json_t *value = json_object_get(json_object_get(change, "options"), o->name);

@@ -10,7 +10,8 @@
  *    "options": {"partitions": "3", "config": ["retention.ms=-1"]}, "id": "…"}
  *
  * An option is a string, an array of strings, or true for a switch. "options" and "id" may be
- * absent. Nothing here does I/O. Functions that take a change need one from http_change_parse. */
+ * absent. Only "user set" has a "password", which is in neither its words nor its summary.
+ * Nothing here does I/O. Functions that take a change need one from http_change_parse. */
 
 enum { HTTP_CHANGE_BYTES_MAX = 64 << 10, HTTP_CHANGE_ID_BYTES_MAX = 64 };
 

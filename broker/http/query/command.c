@@ -6,7 +6,8 @@
 #include "proto/base/assert.h"
 
 /* The connection, the user and the output are the query's, whatever the words say. */
-static int run_as(const struct cli_args *query, int argc, char *const *argv)
+static int run_as(const struct cli_args *query, const char *new_password, int argc,
+                  char *const *argv)
 {
     struct cli_args args;
     int words = 0;
@@ -15,6 +16,7 @@ static int run_as(const struct cli_args *query, int argc, char *const *argv)
     int code = cli_args_parse(c, argc - words + 1, argv + words - 1, &args);
     if (code != CLI_OK)
         return code;
+    args.access.new_password = new_password;
     args.out = query->out;
     args.json = args.json_lines = args.quiet = true;
     args.bootstrap = query->bootstrap;
@@ -35,7 +37,7 @@ static int run(const struct cli_args *args, const json_t *change, bool plan)
     for (size_t i = 0; i < count; i++)
         argv[i] = kb_strdup(json_string_value(json_array_get(words, i)));
     if (words != NULL)
-        code = run_as(args, (int)count, argv);
+        code = run_as(args, http_param(change, "password"), (int)count, argv);
     else
         cli_error("only topic rm and group reset have a plan");
     for (size_t i = 0; i < count; i++)

@@ -104,15 +104,19 @@ static enum http_status status_of(int exit_code, bool retriable)
     }
 }
 
-/* The first message that went to stderr. */
+/* The first message that went to stderr, after any warnings. */
 static json_t *error_json(void)
 {
     static const char prefix[] = "kvorum: ";
+    static const char warning[] = "kvorum: warning: ";
     char text[ERROR_BYTES] = "";
     if (pread(STDERR_FILENO, text, sizeof(text) - 1, 0) < (ssize_t)sizeof(prefix))
         return json_pack("{s:s}", "error", "the query failed");
-    text[strcspn(text, "\n")] = '\0';
-    return json_pack("{s:o}", "error", cli_str_json(kw_str_of(text + strlen(prefix))));
+    char *line = text;
+    while (strncmp(line, warning, strlen(warning)) == 0 && strstr(line, "\nkvorum: ") != NULL)
+        line = strstr(line, "\nkvorum: ") + 1;
+    line[strcspn(line, "\n")] = '\0';
+    return json_pack("{s:o}", "error", cli_str_json(kw_str_of(line + strlen(prefix))));
 }
 
 /* Returns an exit code. The caller frees args->security in any case. */

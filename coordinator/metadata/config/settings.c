@@ -641,8 +641,8 @@ static const struct meta_key settings[] = {
          "The listener through which the console reads the cluster. If unset, a secured cluster "
          "uses one with SASL. Without SASL, every visitor is User:ANONYMOUS.")},
     {KEY("kvorum.http.changes.enable", BOOLEAN, "false",
-         "Let this node's console create and delete topics, edit configs, produce records and "
-         "reset offsets, within the visitor's ACLs.")},
+         "Let this node's console change topics, groups, configs, users, ACLs and quotas, and "
+         "produce records, within the visitor's ACLs.")},
     {NUMBER(
         "kvorum.http.query.memory.max.bytes", LONG, "3221225472", 32 << 20, INT64_MAX,
         "The memory of all processes that serve the console and /metrics. The default shrinks to "

@@ -89,7 +89,7 @@ tiering:
 
 # Every pod serves the console and /metrics on port 8080.
 console:
-  # Let the console create and delete topics, edit configs, produce records and reset offsets.
+  # Let the console change topics, groups, configs, users, ACLs and quotas, and produce records.
   # Without auth.enabled, everyone who reaches the port may do so.
   changes: false
   ingress:

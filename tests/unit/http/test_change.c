@@ -75,7 +75,14 @@ START_TEST(parse__refuses_what_is_not_listed)
         {"{'command':'topic rm','operands':['a\\u0000b']}", "NUL"},
         {"{'command':'topic rm','operands':['\xff']}", "UTF-8"},
         {"{'command':'topic rm','operands':['a'],'operands':['b']}", "repeated"},
-        {"{'command':'acl allow','operands':['a']}", "command"},
+        {"{'command':'trash purge','operands':['a']}", "command"},
+        {"{'command':'acl rm','operands':['allow']}", "a principal"},
+        {"{'command':'quota rm','operands':['user:a']}", "quotas"},
+        {"{'command':'user set','operands':['a']}", "password"},
+        {"{'command':'user set','operands':['a'],'password':1}", "password"},
+        {"{'command':'user set','operands':['a'],'password':'a\\nb'}", "one line"},
+        {"{'command':'user rm','operands':['a'],'password':'b'}", "only"},
+        {"{'command':'topic alter','operands':['a'],'options':{'all':true}}", "no option"},
         {"{'command':'topic rm','operands':'a'}", "operands"},
         {"{'command':'topic rm','operands':[1]}", "operands"},
         {"{'command':'topic rm','operands':['a','b']}", "one operand"},
@@ -116,6 +123,7 @@ START_TEST(words__a_plan_changes_nothing)
 {
     const char *rm = "{'command':'topic rm','operands':['a']}";
     const char *reset = "{'command':'group reset','operands':['g'],'options':{'shift-by':'-1'}}";
+    expect_words("{'command':'user set','operands':['a'],'password':'b'}", true, NULL);
     expect_words(rm, false, "[\"topic\",\"rm\",\"--yes\",\"--\",\"a\"]");
     expect_words(rm, true, "[\"topic\",\"rm\",\"--dry-run\",\"--\",\"a\"]");
     expect_words(reset, false, "[\"group\",\"reset\",\"--shift-by=-1\",\"--yes\",\"--\",\"g\"]");
@@ -154,6 +162,8 @@ END_TEST
 START_TEST(summary__has_no_secrets_and_stays_one_line)
 {
     static const char *const cases[][2] = {
+        {"{'command':'user set','operands':['a'],'password':'secret'}",
+         "command=\"user set\" target=\"a\" details=\"\""},
         {"{'command':'config set','operands':['broker','1','a.password=se=cret','b=c']}",
          "command=\"config set\" target=\"broker 1\" details=\"a.password b\""},
         {"{'command':'topic "

@@ -34,7 +34,7 @@ static bool take_resource(const char *word, struct cli_acl_words *w)
         return false;
     if (r.resource != KW_ACL_CLUSTER)
         r.name = kw_str_of(word + size + 1);
-    if (r.name.size > 1 && r.name.data[r.name.size - 1] == '*') {
+    if (!w->exact && r.name.size > 1 && r.name.data[r.name.size - 1] == '*') {
         r.pattern = KW_ACL_PREFIXED;
         r.name.size--;
     }
@@ -114,7 +114,8 @@ static int check_complete(const struct cli_acl_words *w)
 int cli_acl_words_parse(const struct cli_args *args, bool complete, struct cli_acl_words *ret)
 {
     *ret = (struct cli_acl_words){.permission = KW_ACL_ANY,
-                                  .host = kw_str_of(args->access.client_host)};
+                                  .host = kw_str_of(args->access.client_host),
+                                  .exact = args->access.exact};
     for (size_t i = 0; i < args->operands_count; i++) {
         if (take_word(args->operands[i], complete, ret))
             continue;

@@ -14,6 +14,7 @@ struct cli_acl_words {
     uint32_t operations;                       /* bit n is operation n */
     struct kw_acl resources[CLI_OPERANDS_MAX]; /* resource, pattern and name */
     size_t resources_count;
+    bool exact; /* no name is a prefix */
 };
 /* With complete, a principal, operations and a resource are required, and the operations must fit
  * the resources. CLI_OK, or CLI_USAGE after printing the reason. */

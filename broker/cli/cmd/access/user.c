@@ -129,8 +129,10 @@ static int alter(struct cli_client *c, struct kb_arena *arena,
     return CLI_OK;
 }
 
-static char *new_password(void)
+static char *new_password(const struct cli_args *args)
 {
+    if (args->access.new_password != NULL)
+        return kb_strdup(args->access.new_password);
     if (!isatty(STDIN_FILENO))
         return cli_read_password("-");
     char *password = cli_ask_password("New password: ");
@@ -169,7 +171,7 @@ static int set_user(struct cli_client *c, struct kb_arena *arena)
     const char *user = c->args->operands[0];
     int32_t iterations = CLI_GIVEN(c->args, access.iterations) ? (int32_t)c->args->access.iterations
                                                                : KS_ITERATIONS_MIN;
-    char *password = new_password();
+    char *password = new_password(c->args);
     if (password == NULL)
         return CLI_USAGE;
     struct kw_alter_user_scram_credentials_request_upsertion upsertions[CLI_SCRAM_MECHANISMS] = {

@@ -1,11 +1,10 @@
 // Setting one config, or removing its override.
-import { refresh } from "../lib/api.js";
-import { announce } from "../lib/change.js";
+import { finish } from "../lib/change.js";
 import { h } from "../lib/dom.js";
 import { commandLine } from "../lib/shell.js";
-import { unitExamples, withoutUnit, withUnit } from "../lib/units.js";
-import { facts, notice } from "../lib/widgets.js";
-import { field, input, select } from "./fields.js";
+import { editable, unitExamples, withoutUnit, withUnit } from "../lib/units.js";
+import { facts } from "../lib/widgets.js";
+import { consent, field, input, SECRET, select } from "./fields.js";
 
 /** Keys whose new value can delete records at once. */
 const DELETING = /^(log\.)?(retention\.\w+|cleanup\.policy)$/;
@@ -20,20 +19,12 @@ function mayDelete({ name, value: present }, value) {
   return DELETING.test(name) && value !== present && !(limit(value) >= limit(present));
 }
 
-/** The value with its unit, if that reads back exactly. @param {DescribedConfig} config */
-function editable({ name, value }) {
-  const text = withUnit(name, value ?? "");
-  return withoutUnit(name, text) === value ? text : value ?? "";
-}
-
 /** @param {ConfigKind} kind @param {string} name @param {DescribedConfig} config @returns {import("../lib/change.js").Form} */
 export function configForm(kind, name, config) {
   const key = config.name;
   const clusterWide = kind === "broker" && config.source === "DYNAMIC_DEFAULT_BROKER_CONFIG";
-  const state = { value: editable(config), resource: clusterWide ? "all" : name };
+  const state = { value: editable(key, config.value ?? ""), resource: clusterWide ? "all" : name };
   let removing = false;
-  /** The change that the user has confirmed. */
-  let confirmed = "";
 
   const source = () => (kind === "broker" && state.resource === "all" ? "DYNAMIC_DEFAULT_BROKER_CONFIG" : `DYNAMIC_${kind.toUpperCase()}_CONFIG`);
   const overrideAt = () => config.synonyms.findIndex((synonym) => synonym.source === source());
@@ -45,12 +36,12 @@ export function configForm(kind, name, config) {
   const change = () => changeTo(value());
   // A fallback may have another unit, as log.retention.hours does.
   const inherited = () => withoutUnit(key, shown(fallback()?.name ?? key, fallback()?.value));
-  const risky = () => mayDelete(config, removes() ? inherited() : value());
-  const isConfirmed = () => confirmed === JSON.stringify(change());
+  const loss = consent(change, () => mayDelete(config, removes() ? inherited() : value())
+    && "This can delete records within seconds, and they cannot be restored.");
 
   const control = () => (config.type === "boolean" && !removes()
     ? select(state, "value", [["true", "true"], ["false", "false"]])
-    : input(state, "value", { type: config.sensitive ? "password" : "text", autofocus: true, disabled: removes() }));
+    : input(state, "value", { ...(config.sensitive && SECRET), autofocus: true, disabled: removes() }));
 
   const fields = () => [
     config.documentation && h("p.muted", {}, config.documentation),
@@ -61,10 +52,7 @@ export function configForm(kind, name, config) {
     kind === "broker" && field("Apply to", select(state, "resource", [[name, `Broker ${name}`], ["all", "All brokers"]])),
     field("New value", control(), unitExamples(key) && `A number, or as in ${unitExamples(key)}.`),
     overrideAt() >= 0 && h("label.check", {}, h("input", { type: "checkbox", checked: removing, onchange: () => (removing = !removing) }), "Remove the override"),
-    risky() && notice("warn", [
-      h("p", {}, "This can delete records within seconds, and they cannot be restored."),
-      h("p", {}, h("label.check", { "data-key": JSON.stringify(change()) },
-        h("input", { type: "checkbox", checked: isConfirmed(), onchange: () => (confirmed = isConfirmed() ? "" : JSON.stringify(change())) }), "I accept that"))]),
+    loss.view(),
   ];
 
   return {
@@ -73,11 +61,7 @@ export function configForm(kind, name, config) {
     fields,
     change,
     command: () => commandLine(changeTo(config.sensitive ? "SECRET" : value())),
-    ready: () => !risky() || isConfirmed(),
-    done() {
-      refresh();
-      announce(removes() ? `Removed the override of ${key}.` : `Saved ${key}.`);
-      return null;
-    },
+    ready: loss.given,
+    done: () => finish(removes() ? `Removed the override of ${key}.` : `Saved ${key}.`),
   };
 }

@@ -1,5 +1,6 @@
 // Controls that keep what is typed in a member of a form's state.
 import { h, withValue } from "../lib/dom.js";
+import { notice } from "../lib/widgets.js";
 
 /** @typedef {import("../lib/dom.js").Attributes} Attributes */
 
@@ -14,6 +15,28 @@ export const input = (state, name, attributes = {}) =>
 /** @param {Record<string, string>} state @param {string} name @param {[string, string][]} choices values and labels */
 export const select = (state, name, choices) => h("select", { onchange: withValue((value) => (state[name] = value)) },
   choices.map(([value, label]) => h("option", { value, selected: value === state[name] }, label)));
+
+/** @param {string} title @param {Set<string>} chosen @param {[string, string][]} choices values and labels */
+export const checkboxes = (title, chosen, choices) => h("div.field", { role: "group", "aria-label": title }, h("span", {}, title),
+  h("div.choices", {}, choices.map(([value, label]) => h("label.check", { "data-key": value },
+    h("input", { type: "checkbox", checked: chosen.has(value), onchange: () => chosen.delete(value) || chosen.add(value) }), label))));
+
+/** Attributes of an input whose text must stay out of the document's markup. */
+export const SECRET = { type: "password", value: undefined, autocomplete: "new-password" };
+
+/** A risk that the user must accept, and accept again after editing the change.
+ * @param {() => Change} change @param {() => string | false} risk */
+export function consent(change, risk) {
+  let accepted = "";
+  const key = () => JSON.stringify(change());
+  return {
+    given: () => !risk() || accepted === key(),
+    view: () => risk() && notice("warn", [
+      h("p", {}, risk()),
+      h("p", {}, h("label.check", { "data-key": key() },
+        h("input", { type: "checkbox", checked: accepted === key(), onchange: () => (accepted = accepted === key() ? "" : key()) }), "I accept that"))]),
+  };
+}
 
 /** A list of names and values that can grow and shrink. */
 export class Pairs {

@@ -1,11 +1,11 @@
-// Creating and deleting a topic.
-import { plan } from "../lib/api.js";
-import { announce } from "../lib/change.js";
+// Creating a topic, adding partitions to it, and deleting it.
+import { get, plan, resourceOf } from "../lib/api.js";
+import { announce, finish } from "../lib/change.js";
 import { h } from "../lib/dom.js";
 import { bytes, number } from "../lib/format.js";
 import { withoutUnit } from "../lib/units.js";
 import { facts, href, loaded, notice } from "../lib/widgets.js";
-import { field, input, Pairs, select } from "./fields.js";
+import { consent, field, input, Pairs, select } from "./fields.js";
 
 const GROUPS_NAMED = 5;
 const COMMON_CONFIGS = ["compression.type", "max.message.bytes", "min.insync.replicas", "remote.storage.enable", "retention.bytes", "segment.bytes", "segment.ms"];
@@ -42,6 +42,27 @@ export function createTopicForm() {
       announce(`Created the topic ${topic}.`);
       return null;
     },
+  };
+}
+
+/** @param {string} name @returns {import("../lib/change.js").Form} */
+export function addPartitionsForm(name) {
+  const state = { total: "" };
+  const present = resourceOf(get("topic", { name }).then((/** @type {{topics: Topic[]}} */ { topics }) => topics[0].partitions.length));
+  const change = () => ({ command: "topic alter", operands: [name], options: { partitions: state.total } });
+  const reordering = consent(change, () => "Most keys move to another partition, so consumers can get a key's new records before its old ones. "
+    + "Partitions cannot be removed again.");
+  return {
+    title: `Add partitions to ${name}`,
+    verb: "Add",
+    fields: () => [
+      h("div.plan", {}, loaded(present, (count) => facts({ "Partitions now": number(count) }))),
+      field("New total", input(state, "total", { type: "number", min: (present.data ?? 1) + 1, required: true, autofocus: true })),
+      reordering.view(),
+    ],
+    change,
+    ready: reordering.given,
+    done: () => finish(`Added partitions to ${name}.`),
   };
 }
 

@@ -88,13 +88,16 @@ export async function get(path, params = {}, user = session.user) {
   }
 }
 
-/** What a change would do, loaded once. @template T @param {Change} change */
-export function plan(change) {
+/** The outcome of one attempt. @template T @param {Promise<T>} loading */
+export function resourceOf(loading) {
   /** @type {Resource<T>} */
   const resource = {};
-  get("plan", { change: JSON.stringify(change) }).then((data) => (resource.data = data), (error) => (resource.error = error)).finally(redraw);
+  loading.then((data) => (resource.data = data), (error) => (resource.error = error)).finally(redraw);
   return resource;
 }
+
+/** What a change would do. @template T @param {Change} change @returns {Resource<T>} */
+export const plan = (change) => resourceOf(get("plan", { change: JSON.stringify(change) }));
 
 /** Sends a change once. Its id lets the node refuse a copy that the browser sends by itself.
  * @template T @param {Change} change @returns {Promise<T>} */

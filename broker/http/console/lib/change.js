@@ -1,5 +1,5 @@
 // The dialog around every change: its form, the equivalent command, and the outcome.
-import { HttpError, homeNode, post, session } from "./api.js";
+import { HttpError, homeNode, post, refresh, session } from "./api.js";
 import { h, redraw } from "./dom.js";
 import { capital } from "./format.js";
 import { commandLine } from "./shell.js";
@@ -126,8 +126,19 @@ export function showToast(content) {
 /** @param {Child} message */
 export const announce = (message) => showToast(notice("good", message));
 
+/** Ends a form whose result shows on the current page. @param {Child} message */
+export function finish(message) {
+  refresh();
+  announce(message);
+  return null;
+}
+
 export const overlays = () => [dialog?.view(), toast && h("div.toast", {}, toast)];
 
 /** A button that opens a form. @param {string} symbol @param {string} label @param {() => Form} makeForm */
 export const changeButton = (symbol, label, makeForm) =>
   h("button.button", { "aria-haspopup": "dialog", onclick: () => openDialog(makeForm()) }, icon(symbol), label);
+
+/** The same in a table. @param {string} verb @param {string} subject for screen readers @param {() => Form} makeForm */
+export const rowButton = (verb, subject, makeForm) =>
+  h("button.button", { "aria-haspopup": "dialog", "aria-label": `${verb} ${subject}`, onclick: () => openDialog(makeForm()) }, verb);

@@ -78,6 +78,12 @@ export function withoutUnit(key, typed) {
   return Number.isSafeInteger(whole) && Math.abs(whole - amount) < 0.001 ? String(whole) : typed.trim();
 }
 
+/** The value with its unit, if that reads back exactly. @param {string} key @param {string} value */
+export function editable(key, value) {
+  const text = withUnit(key, value);
+  return withoutUnit(key, text) === value ? text : value;
+}
+
 /** Examples of what withoutUnit reads, or "". @param {string} key */
 export function unitExamples(key) {
   const measure = measureOf(key);

@@ -1,5 +1,5 @@
 // Small parts that the pages share.
-import { HttpError } from "./api.js";
+import { HttpError, session } from "./api.js";
 import { h } from "./dom.js";
 import { capital } from "./format.js";
 
@@ -40,6 +40,9 @@ export const notice = (tone, content) => h(`div.notice.${tone}`, { role: "status
 
 /** @param {string} title @param {Child} hint */
 export const empty = (title, hint = "") => h("div.empty", {}, h("strong", {}, title), h("p", {}, hint));
+
+/** For a list from which ACLs may have removed everything. @param {string} things @param {Child} hint */
+export const noneVisible = (things, hint) => empty(`No ${things} to show`, [session.user && "You see only those that you may describe. ", hint]);
 
 /** @param {string} title @param {Child} tools @param {Child[]} content */
 export const card = (title, tools, ...content) =>

@@ -1,7 +1,7 @@
 // The configs of a topic, broker or group: with units and meanings, and overrides first.
 import { configForm } from "../forms/config.js";
 import { get, poll } from "../lib/api.js";
-import { openDialog } from "../lib/change.js";
+import { rowButton } from "../lib/change.js";
 import { h } from "../lib/dom.js";
 import { table } from "../lib/table.js";
 import { withUnit } from "../lib/units.js";
@@ -37,7 +37,7 @@ export function configTable(signal, kind, name) {
   /** @param {DescribedConfig} config */
   const edit = (config) => (config.read_only
     ? h("span.muted", { title: "Change it in the broker's settings, and restart the broker." }, "Read-only")
-    : h("button.button", { "aria-label": `Edit ${config.name}`, onclick: () => openDialog(configForm(kind, name, config)) }, "Edit"));
+    : rowButton("Edit", config.name, () => configForm(kind, name, config)));
   /** @type {Column<DescribedConfig>[]} */
   const columns = [
     { title: "Key", value: (c) => `${c.name} ${c.documentation ?? ""}`, cell: (c) => [h("strong", {}, c.name), " ", h("small", {}, c.documentation)] },

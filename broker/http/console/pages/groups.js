@@ -4,7 +4,7 @@ import { chart, WINDOW_MS } from "../lib/chart.js";
 import { h } from "../lib/dom.js";
 import { dateTime, number, short, sum } from "../lib/format.js";
 import { table } from "../lib/table.js";
-import { badge, empty, facts, link, loaded, notice } from "../lib/widgets.js";
+import { badge, empty, facts, link, loaded, noneVisible, notice } from "../lib/widgets.js";
 import { nodeName } from "./quorum.js";
 
 /** @param {string} state */
@@ -12,6 +12,13 @@ const stateBadge = (state) => badge(state === "Stable" ? "good" : state === "Emp
 
 /** @param {GroupSummary} group */
 const lagOf = ({ topics }) => (topics.length === 0 || topics.some((t) => t.lag === null) ? null : sum(topics.map((t) => t.lag ?? 0)));
+
+/** @param {GroupSummary} group */
+const waitingOf = ({ topics }) => sum(topics.map((t) => t.waiting ?? 0));
+
+/** The lag includes the records that a delayed topic holds back. @param {number | null} lag */
+const lagText = (lag, waiting = 0) => [number(lag), lag !== null && waiting > 0
+  && h("small.muted", { title: "The topic's delay holds these records back, so they are not late." }, ` (${number(waiting)} waiting)`)];
 
 /** @type {Column<GroupSummary>[]} */
 const GROUP_COLUMNS = [
@@ -21,7 +28,7 @@ const GROUP_COLUMNS = [
   { title: "Topics", value: (g) => g.topics.map((t) => t.topic).join(", ") || null },
   { title: "Coordinator", value: (g) => nodeName(g.coordinator_id) },
   { title: "Members", numeric: true, value: (g) => g.members },
-  { title: "Lag", numeric: true, value: lagOf },
+  { title: "Lag", numeric: true, value: lagOf, cell: (g) => lagText(lagOf(g), waitingOf(g)) },
 ];
 
 /** @type {(share: boolean) => Column<GroupOffset>[]} */
@@ -31,7 +38,7 @@ const offsetColumns = (share) => [
   share ? { title: "Members", numeric: true, value: (o) => o.members } : { title: "Member", value: (o) => o.member_id },
   { title: share ? "Start" : "Committed", numeric: true, value: (o) => o.committed },
   { title: "Log end", numeric: true, value: (o) => o.log_end },
-  { title: "Lag", numeric: true, value: (o) => o.lag },
+  { title: "Lag", numeric: true, value: (o) => o.lag, cell: (o) => lagText(o.lag, o.waiting) },
 ];
 
 /** @type {Column<Member>[]} */
@@ -53,11 +60,11 @@ const TASK_COLUMNS = [
 
 /** Totals of an incomplete list would look like good news, so they are dashes.
  * @param {Resource<Lag>} lag @param {string} title @param {Column<GroupSummary>[]} columns @param {string} topic for the hint
- * @param {(totals: Record<string, string>) => Child} showTotals @returns {View} */
+ * @param {(totals: Record<string, Child>) => Child} showTotals @returns {View} */
 function groupList(lag, title, columns, topic, showTotals) {
   const list = table(title, columns, {
     none: () => (lag.data?.complete
-      ? empty("No groups to show", ["Start one with ", h("code", {}, `kvorum consume ${topic} --group NAME`)])
+      ? noneVisible("groups", ["Start one with ", h("code", {}, `kvorum consume ${topic} --group NAME`)])
       : empty("The groups are unknown", "Their coordinators did not respond.")),
   });
   return () => loaded(lag, ({ groups, complete }) => {
@@ -70,7 +77,8 @@ function groupList(lag, title, columns, topic, showTotals) {
         Groups: total(groups.length),
         Members: total(sum(groups.map((g) => g.members))),
         Rebalancing: total(groups.filter((g) => /Rebalance|Assigning|Reconciling/.test(g.state)).length),
-        "Total lag": lags.length > 0 && lags.every((each) => each === null) ? "–" : total(sum(lags.map((each) => each ?? 0))),
+        "Total lag": !complete || (lags.length > 0 && lags.every((each) => each === null))
+          ? "–" : lagText(sum(lags.map((each) => each ?? 0)), sum(groups.map(waitingOf))),
       }),
       list(groups),
     ];
@@ -111,7 +119,7 @@ export function groupPage(signal, params) {
     h("div.card.tiles", {}, facts({
       Type: g.type,
       State: stateBadge(g.state),
-      "Total lag": number(totalLag(g)),
+      "Total lag": lagText(totalLag(g), g.total_waiting),
       Members: number(g.members.length),
       Assignor: g.protocol || "–",
       Coordinator: nodeName(g.coordinator_id),

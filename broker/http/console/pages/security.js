@@ -1,9 +1,12 @@
 // Users, ACLs and quotas.
+import { addAclForm, isExpressible, patternText, removeAclForm } from "../forms/acl.js";
+import { entityOf, LIMITS, limitText, quotaForm, removeQuotaForm } from "../forms/quota.js";
+import { deleteUserForm, userForm } from "../forms/user.js";
 import { get, HttpError, poll } from "../lib/api.js";
+import { changeButton, rowButton } from "../lib/change.js";
 import { h } from "../lib/dom.js";
 import { capital } from "../lib/format.js";
 import { table } from "../lib/table.js";
-import { withUnit } from "../lib/units.js";
 import { badge, empty, href, loaded, notice, tabs } from "../lib/widgets.js";
 
 /** @param {string} title @param {string} command */
@@ -12,19 +15,17 @@ const addWith = (title, command) => () => empty(title, ["Add one with ", h("code
 /** @param {string} principal @param {string} text */
 const aclsLink = (principal, text) => h("a.name", { href: href("security", { tab: "acls", principal }) }, text);
 
+/** @template T @param {(row: T) => Child} buttons @returns {Column<T>} */
+const changeColumn = (buttons) => ({ title: "Change", value: () => "", cell: (row) => h("div.row-actions", {}, buttons(row)) });
+
 /** @type {Column<User>[]} */
 const USER_COLUMNS = [
   { title: "User", value: (u) => u.name },
   { title: "Mechanisms", value: (u) => u.credentials.map((c) => c.mechanism).join(), cell: (u) => u.credentials.map((c) => badge("plain", c.mechanism)) },
   { title: "Iterations", value: (u) => [...new Set(u.credentials.map((c) => c.iterations))].join(", ") },
   { title: "Rights", value: () => "", cell: (u) => aclsLink(`User:${u.name}`, "Show ACLs") },
+  changeColumn((u) => [rowButton("Set password", `of ${u.name}`, () => userForm([], u)), rowButton("Delete", u.name, () => deleteUserForm(u.name))]),
 ];
-
-/** @param {Acl} acl */
-function patternText({ pattern_type: pattern, resource_name: name }) {
-  if (pattern.toLowerCase() === "prefixed") return "Prefix";
-  return name === "*" ? "Any name" : "Exact name";
-}
 
 /** @type {Column<Acl>[]} */
 const ACL_COLUMNS = [
@@ -40,19 +41,11 @@ const ACL_COLUMNS = [
 /** @param {string} title @param {"user" | "client_id" | "ip"} part @returns {Column<Quota>} */
 const entityColumn = (title, part) => ({ title, value: (q) => q[part], cell: (q) => (q[part] === "*" ? badge("plain", "Default") : null) });
 
-/** @param {string} title @param {keyof QuotaLimits} key @param {string} unit "" for bytes @returns {Column<Quota>} */
-const limitColumn = (title, key, unit) => ({
-  title,
-  numeric: true,
-  value: (q) => q[key],
-  cell: (q) => (q[key] ? withUnit(key, String(q[key])) + unit : "–"),
-});
-
+/** @type {Column<Quota>[]} */
 const QUOTA_COLUMNS = [
   entityColumn("User", "user"), entityColumn("Client id", "client_id"), entityColumn("Address", "ip"),
-  limitColumn("Produce", "producer_byte_rate", ""), limitColumn("Fetch", "consumer_byte_rate", ""),
-  limitColumn("Request time", "request_percentage", " %"), limitColumn("Mutations", "controller_mutation_rate", "/s"),
-  limitColumn("Connections", "connection_creation_rate", "/s"),
+  ...LIMITS.map((limit) => /** @type {Column<Quota>} */ ({ title: limit.title, numeric: true, value: (q) => q[limit.key], cell: (q) => limitText(q, limit) })),
+  changeColumn((q) => [rowButton("Edit", entityOf(q).join(" "), () => quotaForm(q)), rowButton("Remove", entityOf(q).join(" "), () => removeQuotaForm(q))]),
 ];
 
 /** @type {Page} */
@@ -61,7 +54,7 @@ function usersTab(signal) {
   const users = poll(signal, () => get("users"));
   const list = table("SCRAM users", USER_COLUMNS, { none: addWith("No SCRAM users", "kvorum user set NAME") });
   return () => loaded(users, (data) => [
-    list(data.users),
+    list(data.users, changeButton("add", "Create user", () => userForm(data.users))),
     h("p.muted", {}, "The cluster keeps no list of those who sign in with PLAIN, a certificate, a token or Kerberos."),
   ]);
 }
@@ -80,13 +73,18 @@ async function loadAcls() {
 function aclsTab(signal, params) {
   const principal = params.get("principal");
   const acls = poll(signal, loadAcls);
-  const list = table("ACLs", ACL_COLUMNS, { none: addWith("No ACLs", "kvorum acl allow User:NAME read topic:TOPIC") });
+  const present = () => acls.data ?? [];
+  const remove = changeColumn((/** @type {Acl} */ acl) => (isExpressible(acl)
+    ? rowButton("Remove", "this ACL", () => removeAclForm(acl, present))
+    : h("span.muted", { title: "kvorum acl rm cannot name this ACL alone." }, "Use kafka-acls")));
+  const list = table("ACLs", [...ACL_COLUMNS, remove], { none: addWith("No ACLs", "kvorum acl allow User:NAME read topic:TOPIC") });
   return () => loaded(acls, (all) => {
     if (!all) return h("div.card", {}, empty("No authorizer", ["Every client may do everything. To use ACLs, set ", h("code", {}, "authorizer.class.name"), "."]));
     return [
       principal !== null && notice("info", ["These are the ACLs of ", h("bdi", {}, principal), " and of all users. Super users need none. ",
         h("a", { href: href("security", { tab: "acls" }) }, "Show all")]),
-      list(all.filter((acl) => principal === null || acl.principal === principal || acl.principal === "User:*")),
+      list(all.filter((acl) => principal === null || acl.principal === principal || acl.principal === "User:*"),
+        changeButton("add", "Add ACL", () => addAclForm(principal, present))),
     ];
   });
 }
@@ -96,7 +94,7 @@ function quotasTab(signal) {
   /** @type {Resource<{quotas: Quota[]}>} */
   const quotas = poll(signal, () => get("quotas"));
   const list = table("Quotas on each broker", QUOTA_COLUMNS, { none: addWith("No quotas", "kvorum quota set user:NAME produce=10M") });
-  return () => loaded(quotas, (data) => list(data.quotas));
+  return () => loaded(quotas, (data) => list(data.quotas, changeButton("add", "Add quota", quotaForm)));
 }
 
 const TABS = Object.entries({ users: usersTab, acls: aclsTab, quotas: quotasTab });

@@ -1,5 +1,5 @@
 // One topic: its records, consumers, partitions and configuration.
-import { get, poll } from "../lib/api.js";
+import { get, HttpError, poll } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { bytes, capital, number, sum } from "../lib/format.js";
 import { table } from "../lib/table.js";
@@ -115,7 +115,7 @@ export function topicPage(signal, params) {
       found ? summary(found) : !topic.error && h("div.card.loading.tiles"),
       h("nav.tabs", { "aria-label": "Topic" }, TABS.map(([tab]) =>
         h("a", { href: href("topics", { name, tab }), "aria-current": tab === current && "page" }, capital(tab)))),
-      view(),
+      topic.error instanceof HttpError && topic.error.status === 403 ? loaded(topic, () => null) : view(),
     ];
   };
 }

@@ -3,7 +3,7 @@ import { get, poll } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { byteRate, bytes, number, sum } from "../lib/format.js";
 import { remember, table } from "../lib/table.js";
-import { badge, empty, facts, link, loaded } from "../lib/widgets.js";
+import { badge, facts, link, loaded, noneVisible } from "../lib/widgets.js";
 
 /** @param {Traffic | undefined} before @param {Traffic} after */
 function usageByTopic(before, after) {
@@ -82,7 +82,7 @@ export function topicsPage(signal) {
     { title: "Size", numeric: true, value: (t) => used(t)?.size, cell: (t) => sizeText(used(t), lacksReplicas(t)) },
   ];
   const list = table("All topics", columns, {
-    none: () => empty("No topics to show", ["Create one with ", h("code", {}, "kvorum topic create NAME")]),
+    none: () => noneVisible("topics", ["Create one with ", h("code", {}, "kvorum topic create NAME")]),
   });
   return () => loaded(topics, (data) => {
     const shown = data.topics.filter((topic) => internal || !topic.internal);

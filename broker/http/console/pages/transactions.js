@@ -3,7 +3,7 @@ import { get, poll } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { dateTime, duration } from "../lib/format.js";
 import { table } from "../lib/table.js";
-import { badge, empty, facts, link, loaded, notice } from "../lib/widgets.js";
+import { badge, empty, facts, link, loaded, noneVisible, notice } from "../lib/widgets.js";
 import { nodeName } from "./quorum.js";
 
 /** @param {string} state */
@@ -42,7 +42,7 @@ export function transactionsPage(signal) {
   const list = table("Transactional producers", columns((t) => (open.error ? undefined : open.data?.byId.get(t.transactional_id))), {
     none: () => (open.data?.complete === false
       ? empty("The transactions are unknown", "Their coordinators did not respond.")
-      : empty("No transactions to show", ["Producers appear here when they set ", h("code", {}, "transactional.id")])),
+      : noneVisible("transactions", ["Producers appear here when they set ", h("code", {}, "transactional.id")])),
   });
   return () => loaded(all, ({ transactions }) => [
     open.data?.complete === false && notice("warn", "Some coordinators did not respond, so this list is incomplete."),

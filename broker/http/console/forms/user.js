@@ -1,0 +1,56 @@
+// Creating a SCRAM user, setting its password, and deleting it.
+import { session } from "../lib/api.js";
+import { finish } from "../lib/change.js";
+import { h } from "../lib/dom.js";
+import { notice } from "../lib/widgets.js";
+import { field, input, SECRET } from "./fields.js";
+
+const DEFAULT_ITERATIONS = 4096;
+
+/** @param {string} name */
+const ownLoginNotice = (name) => session.user?.name === name && session.user.mechanism.startsWith("SCRAM")
+  && notice("warn", "You are signed in as this user, so this signs you out.");
+
+/** @param {User[]} taken whose passwords a new user must not replace @param {User} [user] absent for a new one
+ * @returns {import("../lib/change.js").Form} */
+export function userForm(taken, user) {
+  const state = { name: "", password: "", again: "" };
+  const name = () => user?.name ?? state.name.trim();
+  const exists = () => taken.some((other) => other.name === name());
+  // A new password must not get a weaker hash than the old one.
+  const iterations = Math.max(DEFAULT_ITERATIONS, ...user?.credentials.map((c) => c.iterations) ?? []);
+  return {
+    title: user ? `Set the password of ${user.name}` : "Create a user",
+    verb: user ? "Save" : "Create",
+    fields: () => [
+      !user && field("Name", input(state, "name", { required: true, autofocus: true }), exists() && "This user exists. Use Set password in its row."),
+      h("div.row", {},
+        field("Password", input(state, "password", { ...SECRET, required: true })),
+        field("Repeat it", input(state, "again", { ...SECRET, required: true }), state.again && state.again !== state.password && "The passwords differ.")),
+      h("p.muted", {}, "It works with SCRAM-SHA-256 and SCRAM-SHA-512. The command below asks for it."),
+      !isSecureContext && notice("warn", "This page does not use HTTPS, so it sends the password unencrypted."),
+      user && ownLoginNotice(user.name),
+    ],
+    ready: () => !exists() && state.again === state.password,
+    change: () => ({
+      command: "user set",
+      operands: [name()],
+      options: { iterations: iterations > DEFAULT_ITERATIONS ? String(iterations) : undefined },
+      password: state.password,
+    }),
+    done: () => finish(`Saved the user ${name()}.`),
+  };
+}
+
+/** @param {string} name @returns {import("../lib/change.js").Form} */
+export const deleteUserForm = (name) => ({
+  title: `Delete ${name}`,
+  verb: "Delete",
+  danger: true,
+  fields: () => [
+    h("p", {}, "The user can no longer log in. Open connections last until ", h("code", {}, "connections.max.reauth.ms"), ", and the user's ACLs and quotas stay."),
+    ownLoginNotice(name),
+  ],
+  change: () => ({ command: "user rm", operands: [name] }),
+  done: () => finish(`Deleted the user ${name}.`),
+});
