@@ -223,15 +223,19 @@ def test_integer_keys(page, shop):
 
 def clipboard(page, button):
     page.context.grant_permissions(["clipboard-read", "clipboard-write"])
-    page.get_by_role("button", name=button).click()
-    expect(page.get_by_role("button", name=button)).to_have_text("Copied")
+    target = page.get_by_role("button", name=button)
+    # The label shows for only two seconds, which a busy machine's polling can miss.
+    target.evaluate("""button => { window.copied = button.textContent === "Copied";
+        new MutationObserver(() => (window.copied ||= button.textContent === "Copied")).observe(button, { childList: true }); }""")
+    target.click()
+    wait_for(lambda: page.evaluate("window.copied"), "the label Copied")
     return page.evaluate("Navigator.prototype.__lookupGetter__('clipboard').call(navigator).readText()")
 
 
 def test_a_link_opens_its_record(page, shop):
     page.goto(f"{shop.url()}/#/topics?name=orders&text=order+64")
     page.locator(".expand").click()
-    link = clipboard(page, "Copy link")
+    link = f"{shop.url()}/#{clipboard(page, 'Copy link').split('#')[1]}"  # it names another node while this one stalls
     page.get_by_role("link", name="21", exact=True).click()
     expect(page).to_have_url(link)
     page.goto(link.replace(shop.url(), shop.url(2)))

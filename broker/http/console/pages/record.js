@@ -1,5 +1,5 @@
 // Records as rows and in detail, with their link, copy and download.
-import { get, HttpError, once, poll, session } from "../lib/api.js";
+import { get, homeNode, HttpError, once, poll, session } from "../lib/api.js";
 import { h, redraw } from "../lib/dom.js";
 import { bytes, capital, dateTime, number, plural } from "../lib/format.js";
 import { bytesOf, payload, plainText, preview } from "../lib/payload.js";
@@ -150,7 +150,7 @@ export class RecordView {
     const loadMore = async () => Object.assign(record, await this.fetchOne(String(record.partition), String(record.offset)));
     return [
       h("header.record-actions", {}, link,
-        this.button(record, "Copy link", "Copy link", () => copyText(new URL(this.linkTo(record), session.url).href)),
+        this.button(record, "Copy link", "Copy link", () => copyText(new URL(this.linkTo(record), homeNode() ? location.origin : session.url).href)),
         this.button(record, "Copy as JSON", "Copy as JSON", () => copyText(JSON.stringify(record)))),
       error && notice("bad", capital(error.message)),
       record.transaction === "aborted" && notice("info", "Its transaction was aborted, so read_committed consumers skip this record."),
