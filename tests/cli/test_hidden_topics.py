@@ -7,7 +7,7 @@ from programs import KVORUM, kvorum
 COMMANDS = [
     "topic rm {} --if-exists --yes", "topic rm {} --yes", "topic describe {}", "topic alter {} -p 9", "topic trim {} --before-offset end --yes",
     "config get topic {}", "config set topic {} retention.ms=-1", "group reset mine --topic {} --to-earliest", "leader elect {}",
-    "txn describe --topic {}", "topic restore {}", "trash purge {} --yes",
+    "txn describe --topic {}", "topic restore {}", "trash rm {} --yes",
 ]
 KAFKA_TOOLS = ["kafka-topics --describe --topic", "kafka-topics --delete --if-exists --topic", "kafka-configs --describe --topic"]
 

@@ -27,7 +27,7 @@ export function userForm(taken, user) {
       h("div.row", {},
         field("Password", input(state, "password", { ...SECRET, required: true })),
         field("Repeat it", input(state, "again", { ...SECRET, required: true }), state.again && state.again !== state.password && "The passwords differ.")),
-      h("p.muted", {}, "It works with SCRAM-SHA-256 and SCRAM-SHA-512. The command below asks for it."),
+      h("p.muted", {}, "The command below asks for the password."),
       !isSecureContext && notice("warn", "This page does not use HTTPS, so it sends the password unencrypted."),
       user && ownLoginNotice(user.name),
     ],
