@@ -97,3 +97,20 @@ def test_unknown_values_are_dashes(page, crowded):
     # Whether the last node can still list its own groups depends on what it had replicated.
     expect(page.locator(".tiles, [role=alert]")).to_contain_text(re.compile("Total lag–|Not available"))
     expect(page.get_by_text("Start one with")).to_have_count(0)
+
+
+def test_waiting_records_show_beside_the_lag(page):
+    with ServedCluster(1).running() as c:
+        c.admin("topic", "create", "orders", "-p", 1)
+        c.admin("topic", "create", "retries", "-p", 1, "--config", "kvorum.delivery.delay.ms=3600000")
+        for topic, count in ("orders", 2), ("retries", 3):
+            c.produce(topic, [{"value": "v"}] * count)
+            c.commit("billing", topic, 0)
+        page.goto(f"{c.url()}/#/groups")
+        expect(page.locator(".tiles")).to_contain_text("Total lag5 (3 waiting)")
+        expect(page.locator("td:last-child")).to_have_text("5 (3 waiting)")
+        page.get_by_role("link", name="billing").click()
+        expect(page.get_by_role("region", name="Offsets").locator("td:last-child")).to_have_text(["2", "3 (3 waiting)"])
+        expect(page.locator(".tiles")).to_contain_text("Total lag5 (3 waiting)")
+        page.get_by_role("link", name="retries").click()
+        expect(page.locator(".record")).to_have_count(3)
