@@ -3,6 +3,7 @@
 #include "broker/node/base/shares.h"
 
 #include "proto/base/siphash.h"
+#include "proto/kafka/roles.h"
 
 struct api_fetch_sessions {
     struct fetch_session *by_id;
@@ -250,17 +251,22 @@ void fetch_session_refresh(struct fetch_session *s, const struct node_request *r
                            bool from_follower)
 {
     const struct kw_fetch_request *req = rq->message;
-    /* The metadata has the ACLs and the start of a tiered log. ACLs also depend on the host. */
-    const struct fetch_scan now = {node_now(rq->node), meta_image_last_index(rq->node->image),
-                                   node_request_connection(rq), req->isolation_level,
-                                   from_follower};
+    /* The metadata has the ACLs and the start of a tiered log. ACLs also depend on the host, and on
+     * the roles of the last login. */
+    const struct fetch_scan now = {node_now(rq->node),
+                                   meta_image_last_index(rq->node->image),
+                                   node_request_connection(rq),
+                                   req->isolation_level,
+                                   from_follower,
+                                   kw_roles_hash(rq->roles)};
     /* Rule 3.7 may then apply to any leader, before the tick at which it wakes its waits. */
     bool may_be_isolated = now.at_ms >
                            rq->node->heartbeat_ms + rq->node->config.times.broker_session;
     if (!may_be_isolated &&
         now.at_ms < s->scan.at_ms + (from_follower ? FOLLOWER_SCAN_MS : SCAN_MS) &&
         now.metadata_index == s->scan.metadata_index && now.connection == s->scan.connection &&
-        now.isolation_level == s->scan.isolation_level && from_follower == s->scan.from_follower)
+        now.isolation_level == s->scan.isolation_level && from_follower == s->scan.from_follower &&
+        now.roles_hash == s->scan.roles_hash)
         return;
     s->scan = now;
     for (struct fetch_partition *p = s->map; p != NULL; p = p->hh.next)

@@ -65,6 +65,7 @@ struct fetch_session {
         uint64_t connection;
         int8_t isolation_level;
         bool from_follower;
+        uint32_t roles_hash;
     } scan;
     uint64_t created_ms;
     uint64_t used_ms;

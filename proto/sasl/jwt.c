@@ -2,6 +2,8 @@
 
 #include <jansson.h>
 
+#include "proto/sasl/roles.h"
+
 /* The header is parsed before anything is verified. This leaves room for a certificate chain. */
 enum { HEADER_BYTES_MAX = 16 << 10 };
 #define SECONDS_MAX 1e14 /* keeps sums of milliseconds far from overflow */
@@ -13,6 +15,7 @@ void ks_jwt_policy_release(struct ks_jwt_policy *p)
     (void)kb_free(p->issuer);
     (void)kb_free(p->audiences);
     (void)kb_free(p->subject_claim);
+    (void)kb_free(p->roles_claim);
     *p = (struct ks_jwt_policy){0};
 }
 
@@ -87,7 +90,7 @@ static const char *check_claims(const struct ks_jwt_policy *p, const json_t *cla
         return "The token's issuer is not sasl.oauthbearer.expected.issuer";
     if (!is_for_us(p, json_object_get(claims, "aud")))
         return "The token's audience is not in sasl.oauthbearer.expected.audience";
-    return NULL;
+    return p->roles_claim != NULL ? ks_roles_read(claims, p->roles_claim, &ret->roles) : NULL;
 }
 
 static enum ks_signature check_signature(const struct ks_jwt_policy *p, const json_t *header,

@@ -196,6 +196,7 @@ static enum ks_step oauthbearer(struct ks_exchange *x, struct kb_view message, i
     enum ks_step step = ks_jwt_verify(&x->server->tokens, bearer_token(message), wall_ms, &token);
     memcpy(x->user, token.subject, sizeof(x->user));
     x->expires_wall_ms = token.expires_wall_ms;
+    x->roles = token.roles;
     x->why = token.why;
     x->invalid_token = step != KS_ACCEPTED;
     if (step == KS_ACCEPTED && identity[0] != '\0' && strcmp(identity, x->user) != 0)
@@ -220,4 +221,5 @@ void ks_exchange_release(struct ks_exchange *x)
     kb_buf_release(&x->transcript_);
     kb_buf_release(&x->binding_);
     kb_buf_release(&x->nonces_);
+    x->roles = kb_free(x->roles);
 }

@@ -1,6 +1,7 @@
 /* Two lines: a JWKS and a token. They are also read as the JSON header and claims of an unsigned
  * token, because a mutation never has a valid signature. */
 #include "proto/base/assert.h"
+#include "proto/kafka/roles.h"
 #include "proto/sasl/jwt.h"
 #include "tests/fuzz/input.h"
 
@@ -12,6 +13,11 @@ static bool accepts(const struct ks_jwt_policy *policy, struct kb_view token)
     bool accepted = ks_jwt_verify(policy, token, NOW_MS, &result) == KS_ACCEPTED;
     KB_ASSERT(accepted == (result.why == NULL));
     KB_ASSERT(!accepted || (result.subject[0] != '\0' && result.expires_wall_ms > NOW_MS));
+    KB_ASSERT(accepted || result.roles == NULL);
+    const char *rest = result.roles;
+    for (struct kb_view role; kw_roles_next(&rest, &role);)
+        KB_ASSERT(kw_is_role(role));
+    (void)kb_free(result.roles);
     return accepted;
 }
 
@@ -23,6 +29,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const char *why = NULL;
     struct ks_jwt_policy policy = {.keys = ks_jwks_parse(first, &why),
                                    .issuer = kb_strdup("idp"),
+                                   .roles_claim = kb_strdup("a.b.c"),
                                    .audiences = kb_strdup("a,kafka")};
     KB_ASSERT((policy.keys == NULL) == (why != NULL));
     bool accepted = accepts(&policy, second);

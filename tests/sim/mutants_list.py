@@ -33,6 +33,12 @@ mutant("trim-ignores-retention", "P16", "a trim removes all committed batches of
 mutant("trim-not-synced", "P20", "the copy replaces the segment before it is synced", "log_trim", "few seeds lose power after a trim")
 mutant("trim-forgets-producers", "P11", "the trimmed segment has no producer snapshot", "log_trim", "few seeds truncate a trimmed segment")
 
+# ---- roles
+NO_TOKENS = "simulated clients have no tokens"
+mutant("omitted-roles-accepted", "", "a token whose provider left out the roles escapes their Deny ACLs", "sasl", NO_TOKENS)
+mutant("roles-go-to-old-controller", "", "a controller that ignores roles gets a request that one of them denies", "api_authorization", NO_TOKENS)
+mutant("pattern-keeps-roles", "", "a pattern keeps the topics of a member's former roles", "groups_consumer", NO_TOKENS)
+
 # ---- checksums
 for removed in ("state-crc", "meta-copy", "founding-crc", "recovery-crc", "roster-crc", "initial-users-crc", "clean-marker-epoch", "vote-crc",
                 "metadata-snapshot-crc", "journal-point-crc", "batch-crc", "tier-trailer-crc", "catalog-crc"):

@@ -3,6 +3,7 @@
 #include "broker/node/controller/controller.h"
 #include "coordinator/metadata/access/acl_admin.h"
 #include "proto/cluster/status.pb-c.h"
+#include "proto/kafka/roles.h"
 
 static const char NO_AUTHORIZER[] =
     "No authorizer is configured. On every node, set "
@@ -108,14 +109,18 @@ static void explain(const struct node_request *rq, const Kvorum__AclCheckRequest
                     Kvorum__AclCheckResponse *resp)
 {
     const char *principal = req->principal != NULL ? req->principal : rq->principal;
+    const char *roles = req->roles == NULL && strcmp(principal, rq->principal) == 0 ? rq->roles
+                                                                                    : req->roles;
     enum kw_acl_operation operation = (enum kw_acl_operation)req->operation;
     enum kw_acl_resource resource = (enum kw_acl_resource)req->resource_type;
-    enum node_acl_mode mode = node_acl_mode_of(rq->node, principal, NULL);
+    enum node_acl_mode mode = node_acl_mode_of(rq->node, principal, roles);
     const struct meta_acl_client client = {.principal = principal,
+                                           .roles = roles,
                                            .host = req->host != NULL ? req->host : rq->client_host,
                                            .allow_if_no_acl = mode == NODE_ACL_ALLOW_BY_DEFAULT};
     resp->host = kc_str(client.host);
     resp->principal = kc_str(client.principal);
+    resp->roles = kc_str(roles);
     resp->has_allowed = resp->allowed = true;
     if (mode == NODE_ACL_UNRESTRICTED) {
         resp->reason = kc_str(has_authorizer(rq) ? "super_user" : "no_authorizer");
@@ -132,11 +137,20 @@ static void explain(const struct node_request *rq, const Kvorum__AclCheckRequest
         set_rule(resp, d.rule);
 }
 
+static bool has_too_many_roles(const char *roles)
+{
+    size_t count = 0;
+    for (struct kb_view role; count <= KW_ROLES_MAX && kw_roles_next(&roles, &role);)
+        count++;
+    return count > KW_ROLES_MAX;
+}
+
 void api_acl_check(struct node_request *rq)
 {
     Kvorum__AclCheckResponse resp = KVORUM__ACL_CHECK_RESPONSE__INIT;
     const Kvorum__AclCheckRequest *req = rq->message;
-    if (req->operation > KW_ACL_TWO_PHASE_COMMIT || req->resource_type > KW_ACL_USER) {
+    if (req->operation > KW_ACL_TWO_PHASE_COMMIT || req->resource_type > KW_ACL_USER ||
+        has_too_many_roles(req->roles)) {
         node_request_reject(rq, "malformed body");
         return;
     }
@@ -144,7 +158,7 @@ void api_acl_check(struct node_request *rq)
         node_request_wait_for_acls(rq);
         return;
     }
-    bool about_itself = req->host == NULL &&
+    bool about_itself = req->host == NULL && req->roles == NULL &&
                         (req->principal == NULL || strcmp(req->principal, rq->principal) == 0);
     if (about_itself || node_authorize_cluster(rq, KW_ACL_DESCRIBE))
         explain(rq, req, &resp);

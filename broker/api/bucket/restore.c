@@ -66,7 +66,8 @@ static void run(struct node_request *rq, struct restore_op *op)
     if (!api_private_admit(rq, KW_ACL_ALTER, "A restore"))
         return;
     op->rq = rq;
-    op->admin = (struct meta_acl_client){.principal = rq->principal, .host = rq->client_host};
+    op->admin = (struct meta_acl_client){
+        .principal = rq->principal, .host = rq->client_host, .roles = rq->roles};
     op->running = node_restore_request(
         rq->node, op->request,
         (struct node_restore_caller){.admin = node_request_is_restricted(rq) ? &op->admin : NULL,

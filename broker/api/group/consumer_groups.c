@@ -5,6 +5,7 @@
 #include "broker/node/coord/gather.h"
 #include "broker/node/coord/group.h"
 #include "coordinator/groups/consumer/consumer.h"
+#include "proto/kafka/roles.h"
 
 static const struct api_group_protocol protocol = {
     .feature = META_FEATURE_GROUP,
@@ -73,6 +74,7 @@ void api_consumer_group_heartbeat(struct node_request *rq)
         .client_host = kw_str_of(rq->client_host),
         .read_only = !coord_is_writable(s),
         .may_describe = may_describe,
+        .roles_hash = kw_roles_hash(rq->roles),
         .arg = rq,
     };
     coord_effects_init(&fx);

@@ -16,6 +16,9 @@ struct cli_feature {
 bool cli_feature_at(const struct cli_cluster *c, size_t index, struct cli_feature *ret);
 /* The finalized kvorum.version. 0 if the node reports none, or s is NULL. */
 int32_t cli_finalized_level(const Kvorum__StatusResponse *s);
+/* The same by ApiVersions, which needs no rights. 0 for Apache Kafka, or without a response. */
+struct cli_client;
+int32_t cli_broker_level(struct cli_client *c, struct kb_arena *arena);
 /* Prints that this level is needed, and returns CLI_FAILED. */
 int cli_level_fail(const char *what, int32_t level);
 /* CLI_OK if kvorum.version is at least `level`. Otherwise prints "WHAT: …" and fails. */

@@ -9,19 +9,7 @@ enum { LEVEL_WITH_TRASH = 6 }; /* of kvorum.version */
 
 bool cli_trash_is_supported(struct cli_client *c, struct kb_arena *arena)
 {
-    struct kw_api_versions_request request;
-    struct cli_request r = {.api_key = KW_API_API_VERSIONS, .version_cap = 3, .request = &request};
-    kw_api_versions_request_init(&request);
-    request.client_software_name = KW_STR("kvorum");
-    request.client_software_version = KW_STR("1");
-    if (cli_client_ask(c, arena, &r) < 0)
-        return false;
-    const struct kw_api_versions_response *got = r.response;
-    for (int32_t i = 0; i < got->finalized_features_count; i++) {
-        if (kw_str_is(got->finalized_features[i].name, "kvorum.version"))
-            return got->finalized_features[i].max_version_level >= LEVEL_WITH_TRASH;
-    }
-    return false;
+    return cli_broker_level(c, arena) >= LEVEL_WITH_TRASH;
 }
 
 int cli_trash_begin(struct cli_client *c, struct kb_arena *arena, const char *what)

@@ -6,6 +6,8 @@
 static CLI_OPTION(opt_save_password, 0, "save-password", NULL, CLI_SWITCH, access.save_password,
                   "store the password, read from the terminal or stdin");
 static CLI_OPTION(opt_none, 0, "none", NULL, CLI_SWITCH, access.none, "have no current profile");
+static CLI_OPTION(opt_role, 0, "role", "NAME", CLI_TOPICS, topics,
+                  "a role in the client's token; may be repeated");
 static CLI_OPTION(opt_client_host, 0, "host", "ADDRESS", CLI_TEXT, access.client_host,
                   "the client's IP address; in an ACL also a subnet such as 10.0.0.0/8");
 static CLI_OPTION(opt_keep_open, 0, "keep-open", NULL, CLI_SWITCH, access.keep_open,
@@ -106,7 +108,8 @@ static const struct cli_command commands[] = {
      .description =
          "The operations are read, write, create, delete, alter, describe, describe-configs, "
          "alter-configs and all, separated by commas. A resource is topic:NAME, group:NAME, "
-         "transactional-id:NAME or cluster. A name that ends with * is a prefix.",
+         "transactional-id:NAME or cluster. A name that ends with * is a prefix. A principal is "
+         "User:NAME, or Role:NAME for a role in OAUTHBEARER tokens.",
      .examples = {"kvorum acl allow User:billing read topic:orders 'group:billing-*'",
                   "kvorum acl allow User:shop write topic:orders --host 10.1.0.0/16"}},
     {.noun = "acl",
@@ -130,7 +133,7 @@ static const struct cli_command commands[] = {
     {.noun = "acl",
      .verb = "check",
      .with_client = cli_acl_check,
-     .options = {&opt_client_host},
+     .options = {&opt_client_host, &opt_role},
      .operands = {"PRINCIPAL OPERATION RESOURCE", 3, 3},
      .summary = "show which rule allows or denies an operation; exit with 1 if denied",
      .description =

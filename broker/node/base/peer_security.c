@@ -23,13 +23,19 @@ const struct node_peer_security *node_peer_security_of(const struct node_config 
 }
 
 /* The list is separated by semicolons, because certificate names contain commas. */
+struct kb_view node_principals_next(const char **list)
+{
+    const char *at = *list != NULL ? *list + strspn(*list, "; \t") : "";
+    struct kb_view item = kb_view_of(at, strcspn(at, ";"));
+    *list = at + item.size;
+    while (item.size > 0 && (at[item.size - 1] == ' ' || at[item.size - 1] == '\t'))
+        item.size--;
+    return item;
+}
+
 bool node_principals_contain(const char *list, const char *prefix, const char *name)
 {
-    for (const char *at = list; at != NULL; at = strchr(at, ';')) {
-        at += strspn(at, "; \t");
-        struct kb_view item = kb_view_of(at, strcspn(at, ";"));
-        while (item.size > 0 && (at[item.size - 1] == ' ' || at[item.size - 1] == '\t'))
-            item.size--;
+    for (struct kb_view item; (item = node_principals_next(&list)).size > 0;) {
         if (ks_skip_prefix(&item, prefix) && item.size > 0 &&
             kb_view_equal(item, kb_view_str(name)))
             return true;

@@ -6,14 +6,24 @@
 #include "broker/node/base/peer_security.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/audit.h"
+#include "proto/kafka/roles.h"
 
 enum { ACL_WAIT_MS = 5000 };
+
+static bool is_super_user(const char *list, const char *principal, const char *roles)
+{
+    for (struct kb_view item; (item = node_principals_next(&list)).size > 0;) {
+        if (kb_view_equal(item, kb_view_str(principal)) || kw_roles_contain(roles, item))
+            return true;
+    }
+    return false;
+}
 
 enum node_acl_mode node_acl_mode_of(const struct node *n, const char *principal, const char *roles)
 {
     if (n->config.acl_mode == NODE_ACL_UNRESTRICTED ||
         strcmp(principal, NODE_PRINCIPAL_BROKER) == 0 ||
-        node_principals_contain(n->config.super_users, "", principal))
+        is_super_user(n->config.super_users, principal, roles))
         return NODE_ACL_UNRESTRICTED;
     return n->config.acl_mode;
 }
@@ -42,6 +52,7 @@ enum kw_error node_denial_error(enum kw_acl_resource resource)
 static struct meta_acl_client client_of(const struct node_request *rq)
 {
     return (struct meta_acl_client){.principal = rq->principal,
+                                    .roles = rq->roles,
                                     .host = rq->client_host,
                                     .allow_if_no_acl = rq->acl_mode == NODE_ACL_ALLOW_BY_DEFAULT};
 }
@@ -81,6 +92,17 @@ int32_t node_allowed_operations(const struct node_request *rq, enum kw_acl_resou
             operations &= ~(1 << bit);
     }
     return operations;
+}
+
+bool node_controller_may_miss_denial(const struct node_request *rq)
+{
+    const struct meta_image *image = rq->node->image;
+    const struct node_access *access = &rq->api_->access;
+    if (!node_request_is_restricted(rq) || meta_kvorum_at_least(image, META_KVORUM_V9) ||
+        !meta_acls_deny_roles(image, rq->roles))
+        return false;
+    node_audit_denial(rq, access->operation, access->resource, KW_STR("*"), "not_finalized");
+    return true;
 }
 
 /* ---- admission ---- */

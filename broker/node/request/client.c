@@ -96,7 +96,7 @@ void node_client_set_user(struct node_client *c, const char *name, const char *r
 {
     char *principal = kb_asprintf("User:%s", name);
     (void)kb_block_unref(c->principal);
-    c->principal = kb_block_copy(principal, strlen(principal) + 1);
+    c->principal = node_principal_new(principal, roles);
     (void)kb_free(principal);
 }
 
@@ -135,10 +135,8 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
                                                c->listener->config->name);
     rq->listener = c->listener;
     node_pressure_note_request(c, rq);
-    if (c->principal != NULL) {
-        rq->principal_ = kb_block_ref(c->principal);
-        rq->principal = (const char *)c->principal->data;
-    }
+    if (c->principal != NULL)
+        node_request_set_principal(rq, kb_block_ref(c->principal));
     if (rq->header.api_key != KW_API_METADATA && rq->header.api_key != KW_API_FIND_COORDINATOR)
         c->leaderless_ms = 0;
     const char *refusal = c->session != NULL ? node_session_admit(c, rq) : NULL;

@@ -2,9 +2,11 @@
 #include "broker/node/controller/controller.h"
 #include "broker/node/peer/rpc.h"
 #include "broker/node/quorum/quorum.h"
+#include "broker/node/request/authorize.h"
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
 #include "coordinator/common/holdings.h"
+#include "proto/base/mutant.h"
 
 enum {
     FORWARD_TIMEOUT_MS = 10000, /* of requests that carry none */
@@ -78,6 +80,16 @@ static void forward_free(struct forward *f)
     (void)kb_timer_free(f->deadline);
     (void)kb_block_unref(f->answer);
     (void)kb_free(f);
+}
+
+/* Frees f, and returns its request. */
+static struct node_request *forward_end(struct forward *f)
+{
+    struct node_request *rq = f->rq;
+    forward_free(f);
+    rq->op = NULL;
+    rq->cancel = NULL;
+    return rq;
 }
 
 static void forward_cancel(struct node_request *rq)
@@ -155,11 +167,7 @@ static void on_forward_answer(void *arg, const Kvorum__PeerMessage *answer, stru
     if (n->freeing)
         return;
     if (answer != NULL && answer->forward_response->error == KW_INVALID_REQUEST) {
-        struct node_request *rq = f->rq;
-        forward_free(f);
-        rq->op = NULL;
-        rq->cancel = NULL;
-        node_request_reject(rq, "the controller rejected the forwarded request");
+        node_request_reject(forward_end(f), "the controller rejected the forwarded request");
         return;
     }
     if (answer == NULL || answer->forward_response->error != KW_NONE || payload.size <= 4) {
@@ -178,6 +186,7 @@ Kvorum__ForwardRequest node_request_origin(const struct node_request *rq)
     origin.client_host = kc_str(rq->client_host);
     origin.listener = kc_str(rq->listener_name);
     origin.principal = kc_str(rq->principal);
+    origin.roles = kc_str(rq->roles);
     origin.has_acl_mode = rq->acl_mode != NODE_ACL_UNRESTRICTED;
     origin.acl_mode = rq->acl_mode;
     return origin;
@@ -189,11 +198,14 @@ static void forward_try(struct forward *f)
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__ForwardRequest q = node_request_origin(f->rq);
     if (node_quorum_is_leader(n) && node_controller_get(n) != NULL) {
-        struct node_request *rq = f->rq;
-        forward_free(f);
-        rq->op = NULL;
-        rq->cancel = NULL;
-        node_request_dispatch(rq);
+        node_request_dispatch(forward_end(f));
+        return;
+    }
+    if (node_controller_may_miss_denial(f->rq) && !KB_MUTANT("roles-go-to-old-controller")) {
+        struct node_request *rq = forward_end(f);
+        node_request_fail(rq, (int)node_denial_error(rq->api_->access.resource),
+                          "A Deny ACL names one of your roles, and an older controller would "
+                          "ignore it. The upgrade must be finalized first.");
         return;
     }
     m.body_case = KVORUM__PEER_MESSAGE__BODY_FORWARD_REQUEST;

@@ -312,6 +312,25 @@ struct node_request *node_request_new(struct node *n, struct kb_block *frame, st
     return rq;
 }
 
+struct kb_block *node_principal_new(const char *principal, const char *roles)
+{
+    struct kb_buf text = {0};
+    kb_buf_append(&text, principal, strlen(principal) + 1);
+    if (roles != NULL)
+        kb_buf_append(&text, roles, strlen(roles) + 1);
+    struct kb_block *block = kb_block_copy(text.data, text.size);
+    kb_buf_release(&text);
+    return block;
+}
+
+void node_request_set_principal(struct node_request *rq, struct kb_block *principal)
+{
+    rq->principal_ = principal;
+    rq->principal = (const char *)principal->data;
+    size_t size = strlen(rq->principal) + 1;
+    rq->roles = size < principal->size ? rq->principal + size : NULL;
+}
+
 void node_clients_forwarded(struct node *n, struct kb_block *frame, struct kb_view body,
                             const Kvorum__ForwardRequest *origin, node_forwarded_fn *fn, void *arg)
 {
@@ -332,8 +351,7 @@ void node_clients_forwarded(struct node *n, struct kb_block *frame, struct kb_vi
     rq->acl_mode = origin->acl_mode < NODE_ACL_DENY_BY_DEFAULT
                        ? (enum node_acl_mode)origin->acl_mode
                        : NODE_ACL_DENY_BY_DEFAULT;
-    rq->principal_ = kb_block_copy(principal, strlen(principal) + 1);
-    rq->principal = (const char *)rq->principal_->data;
+    node_request_set_principal(rq, node_principal_new(principal, origin->roles));
     if (api == NULL || !api->forward)
         node_request_reject(rq, "the controller does not handle this request");
     else

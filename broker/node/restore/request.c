@@ -106,6 +106,7 @@ static void send_begin(struct node_restore_request *r)
     head.request_id = r->request->start->request_id;
     head.principal = r->caller.admin != NULL ? kc_str(r->caller.admin->principal) : NULL;
     head.host = r->caller.admin != NULL ? kc_str(r->caller.admin->host) : NULL;
+    head.roles = r->caller.admin != NULL ? kc_str(r->caller.admin->roles) : NULL;
     begin.head = &head;
     begin.has_next_producer_id = !r->planner.plan.own_backup;
     begin.next_producer_id = r->index->contents->next_producer_id;

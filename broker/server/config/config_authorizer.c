@@ -19,7 +19,8 @@ static void check_super_users(struct srv_config *c)
             srv_config_error(c, "%s: super.users: \"%.*s\" is not a principal. Write User:%.*s",
                              v->where, (int)size, at, (int)size, at);
     }
-    if (strstr(v->text, ",User:") != NULL || strstr(v->text, ", User:") != NULL)
+    if (strstr(v->text, ",User:") != NULL || strstr(v->text, ", User:") != NULL ||
+        strstr(v->text, ",Role:") != NULL || strstr(v->text, ", Role:") != NULL)
         srv_config_warn(c, "%s: super.users is separated by semicolons, not commas", v->where);
 }
 

@@ -127,6 +127,7 @@ static void finish_oauthbearer(const struct srv_sasl_scope *s)
         .issuer = copy_of(s, OAUTH "expected.issuer"),
         .audiences = audiences_of(srv_sasl_text(s, OAUTH "expected.audience")),
         .subject_claim = copy_of(s, OAUTH "sub.claim.name"),
+        .roles_claim = copy_of(s, "kvorum." OAUTH "roles.claim"),
         .clock_skew_ms = number_of(s, OAUTH "clock.skew.seconds") * 1000,
         .any_audience = is_true(s, OAUTH "allow.unverified.audience"),
     };

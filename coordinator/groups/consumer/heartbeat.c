@@ -1,5 +1,6 @@
 /* ConsumerGroupHeartbeat. */
 #include "coordinator/groups/consumer/internal.h"
+#include "proto/base/mutant.h"
 #include "proto/base/regex.h"
 
 enum {
@@ -198,6 +199,11 @@ static bool merge_info(const struct heartbeat *h,
 static enum kw_error make_progress(struct heartbeat *h, struct consumer_member *m)
 {
     struct consumer_pattern *pattern = m->subscription->pattern;
+    /* The pattern is then outdated as by a change of topics, even if a scan is in progress. */
+    if (pattern != NULL && m->roles_hash != h->caller->roles_hash &&
+        !KB_MUTANT("pattern-keeps-roles"))
+        pattern->topics_version = 0;
+    m->roles_hash = h->caller->roles_hash;
     enum kw_error error = pattern != NULL ? consumer_resolve(&h->cmd, pattern, h->caller) : KW_NONE;
     if (error == KW_NONE)
         error = consumer_update_target(&h->cmd);

@@ -1,8 +1,10 @@
 /* Authorization decisions. A matching Deny entry wins over any Allow entry. Without a match the
  * operation is denied, unless no entry covers the resource and the default is to allow. */
 #include "coordinator/metadata/image_private.h"
+#include "proto/kafka/roles.h"
 
 #define EVERYONE "User:*"
+enum { FEW_ENTRIES = 8 };
 
 struct search {
     const struct meta_acls *acls;
@@ -23,18 +25,40 @@ static bool covers_operation(const struct kw_acl *acl, enum kw_acl_operation ope
     return operation == KW_ACL_DESCRIBE_CONFIGS && acl->operation == KW_ACL_ALTER_CONFIGS;
 }
 
-static void search_principal(struct search *s, struct kw_acl key, const char *principal)
+static void consider(struct search *s, const struct kw_acl *acl)
 {
-    key.principal = kw_str_of(principal);
+    const struct kw_acl *found = s->decision.rule;
+    bool overrides = found == NULL ||
+                     (found->permission == KW_ACL_ALLOW && acl->permission == KW_ACL_DENY);
+    if (overrides && covers_operation(acl, s->operation) &&
+        meta_acl_host_covers(acl->host, s->client->host))
+        s->decision.rule = acl;
+}
+
+static void search_principal(struct search *s, struct kw_acl key, struct kw_str principal)
+{
+    key.principal = principal;
     for (size_t at = meta_acls_lower_bound(s->acls, &key, META_ACL_BY_PRINCIPAL);
-         meta_acls_has_at(s->acls, at, &key, META_ACL_BY_PRINCIPAL); at++) {
-        const struct kw_acl *acl = s->acls->entries[at];
-        const struct kw_acl *found = s->decision.rule;
-        bool overrides = found == NULL ||
-                         (found->permission == KW_ACL_ALLOW && acl->permission == KW_ACL_DENY);
-        if (overrides && covers_operation(acl, s->operation) &&
-            meta_acl_host_covers(acl->host, s->client->host))
-            s->decision.rule = acl;
+         meta_acls_has_at(s->acls, at, &key, META_ACL_BY_PRINCIPAL); at++)
+        consider(s, s->acls->entries[at]);
+}
+
+/* A token may have hundreds of roles, but most patterns name few or none. */
+static void search_roles(struct search *s, struct kw_acl key)
+{
+    const char *roles = s->client->roles;
+    key.principal = KW_STR(KW_ROLE_PREFIX);
+    size_t at = meta_acls_lower_bound(s->acls, &key, META_ACL_BY_PRINCIPAL);
+    key.principal = KW_STR("Role;"); /* the first text above all roles */
+    size_t end = meta_acls_lower_bound(s->acls, &key, META_ACL_BY_PRINCIPAL);
+    if (end - at > FEW_ENTRIES) {
+        for (struct kb_view role; kw_roles_next(&roles, &role);)
+            search_principal(s, key, (struct kw_str){(const char *)role.data, (int32_t)role.size});
+        return;
+    }
+    for (; at < end; at++) {
+        if (kw_roles_contain(roles, kw_str_view(s->acls->entries[at]->principal)))
+            consider(s, s->acls->entries[at]);
     }
 }
 
@@ -44,8 +68,10 @@ static void search_pattern(struct search *s, const struct kw_acl *key)
     s->decision.has_acls = true;
     if (s->client->principal[0] == '\0') /* unknown, so a Deny entry might be meant for it */
         return;
-    search_principal(s, *key, s->client->principal);
-    search_principal(s, *key, EVERYONE);
+    search_principal(s, *key, kw_str_of(s->client->principal));
+    search_principal(s, *key, KW_STR(EVERYONE));
+    if (s->client->roles != NULL)
+        search_roles(s, *key);
 }
 
 static void search_literal(struct search *s, int8_t resource, struct kw_str name)
@@ -92,6 +118,22 @@ struct meta_acl_decision meta_acl_decide(const struct meta_image *image,
     return s.decision;
 }
 
+bool meta_acl_names_client(const struct kw_acl *acl, const struct meta_acl_client *client)
+{
+    return kw_str_is(acl->principal, client->principal) || kw_str_is(acl->principal, EVERYONE) ||
+           kw_roles_contain(client->roles, kw_str_view(acl->principal));
+}
+
+bool meta_acls_deny_roles(const struct meta_image *image, const char *roles)
+{
+    for (size_t i = 0; roles != NULL && i < image->acls.count; i++) {
+        const struct kw_acl *acl = image->acls.entries[i];
+        if (acl->permission == KW_ACL_DENY && kw_roles_contain(roles, kw_str_view(acl->principal)))
+            return true;
+    }
+    return false;
+}
+
 /* Tries one name for each Allow entry. No entry contains a NUL, so a prefix followed by NUL stands
  * for the names under it that no more specific entry covers. */
 bool meta_acl_allows_some(const struct meta_image *image, const struct meta_acl_client *client,
@@ -102,13 +144,11 @@ bool meta_acl_allows_some(const struct meta_image *image, const struct meta_acl_
                                   .operation = KW_ACL_ANY,
                                   .permission = KW_ACL_ALLOW};
     struct meta_acl_scan scan = meta_acl_scan(image, &filter);
-    struct kw_str principal = kw_str_of(client->principal);
     if (meta_acl_decide(image, client, operation, resource, KW_STR("\0")).allowed)
         return true;
     for (const struct kw_acl *acl = NULL; (acl = meta_acl_next(&scan)) != NULL;) {
         struct kw_str name = {acl->name.data, acl->name.size + (acl->pattern == KW_ACL_PREFIXED)};
-        if (covers_operation(acl, operation) &&
-            (kw_str_equal(acl->principal, principal) || kw_str_is(acl->principal, EVERYONE)) &&
+        if (covers_operation(acl, operation) && meta_acl_names_client(acl, client) &&
             meta_acl_decide(image, client, operation, resource, name).allowed)
             return true;
     }

@@ -1,5 +1,6 @@
 /* The controller's decisions about a restore: its start, its steps, the seals and its end. */
 #include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
 #include "coordinator/metadata/bucket/restore_state_private.h"
 #include "coordinator/metadata/update.h"
@@ -125,6 +126,7 @@ static struct meta_verdict begin(struct meta_restore_command *k,
     head.options = b->head->options;
     head.principal = b->head->principal;
     head.host = b->head->host;
+    head.roles = meta_kvorum_at_least(k->c->image, META_KVORUM_V9) ? b->head->roles : NULL;
     head.has_request_id = head.has_phase = head.has_started_ms = 1;
     head.request_id = b->head->request_id;
     head.phase = head.options->topic != NULL ? META_RESTORE_TOPICS : META_RESTORE_SETTINGS;

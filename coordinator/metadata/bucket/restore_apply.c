@@ -21,6 +21,7 @@ static void head_own(struct meta_restore *r)
     r->options.topic = text_copy(r->options.topic);
     r->options.new_name = text_copy(r->options.new_name);
     r->principal = text_copy(r->principal);
+    r->roles = text_copy(r->roles);
     r->host = text_copy(r->host);
     r->problem.text = text_copy(r->problem.text);
 }
@@ -31,6 +32,7 @@ static void head_release(struct meta_restore *r)
     (void)kb_free(r->options.topic);
     (void)kb_free(r->options.new_name);
     (void)kb_free(r->principal);
+    (void)kb_free(r->roles);
     (void)kb_free(r->host);
     (void)kb_free(r->problem.text);
 }
@@ -127,6 +129,7 @@ static int apply_head(struct meta_image *image, uint64_t index, const Kvorum__Re
     r->options = meta_restore_options_of(h->options);
     r->request_id = h->request_id;
     r->principal = h->principal;
+    r->roles = h->roles;
     r->host = h->host;
     r->phase = (enum meta_restore_phase)h->phase;
     r->next_item = h->next_item;
@@ -249,6 +252,7 @@ Kvorum__RestoreHead meta_restore_head(const struct meta_restore *r, Kvorum__Rest
     h.id = r->id;
     h.request_id = r->request_id;
     h.principal = r->principal;
+    h.roles = r->roles;
     h.host = r->host;
     h.phase = r->phase;
     h.next_item = r->next_item;

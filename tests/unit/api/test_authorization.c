@@ -6,6 +6,7 @@
 #include "broker/node/base/state.h"
 #include "broker/node/mirror/update.h"
 #include "broker/node/request/authorize.h"
+#include "broker/node/request/private.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/quote.h"
 #include "proto/cluster/mirror.pb-c.h"
@@ -132,18 +133,23 @@ static void on_acl(void *arg, const void *response)
     result = r != NULL ? r->results[0].error_code : CLOSED;
 }
 
-static int create_acl(int8_t permission, const char *topic)
+static int create_acl_for(const char *principal, int8_t permission, const char *topic)
 {
     struct kw_create_acls_request_creation acl = {.resource_type = KW_ACL_TOPIC,
                                                   .resource_name = kw_str_of(topic),
                                                   .resource_pattern_type = KW_ACL_LITERAL,
-                                                  .principal = KW_STR("User:*"),
+                                                  .principal = kw_str_of(principal),
                                                   .host = KW_STR("*"),
                                                   .operation = KW_ACL_ALL,
                                                   .permission_type = permission};
     send_to(CONTROLLER, KW_API_CREATE_ACLS,
             &(struct kw_create_acls_request){.creations = &acl, .creations_count = 1}, on_acl);
     return await_result();
+}
+
+static int create_acl(int8_t permission, const char *topic)
+{
+    return create_acl_for("User:*", permission, topic);
 }
 
 static void on_configs(void *arg, const void *response)
@@ -211,6 +217,27 @@ START_TEST(forward__an_old_controller_never_gets_a_denied_request)
     ck_assert_uint_eq(members[CONTROLLER].solo.node->counters.requests, requests);
     ck_assert_int_eq(count_logged("reason=not_finalized"), 1);
     end();
+}
+END_TEST
+
+START_TEST(forward__a_denied_role_is_never_ignored)
+{
+    for (int level = META_KVORUM_V8; level <= META_KVORUM_V9; level++) {
+        begin((struct member){.mode = NODE_ACL_ALLOW_BY_DEFAULT, .level_max = (int16_t)level},
+              (struct member){.mode = NODE_ACL_DENY_BY_DEFAULT});
+        ck_assert_int_eq(create_acl(KW_ACL_ALLOW, "*"), KW_NONE);
+        ck_assert_int_eq(create_acl_for("Role:guest", KW_ACL_DENY, "secret"), KW_NONE);
+        ck_assert_int_eq(create_topic(BROKER, "first"), KW_NONE);
+        struct node_client *c = TAILQ_FIRST(&members[BROKER].solo.node->clients->clients);
+        node_client_set_user(c, "a", "Role:staff\nRole:guest\n");
+        ck_assert_int_eq(create_topic(BROKER, "secret"), KW_TOPIC_AUTHORIZATION_FAILED);
+        ck_assert_int_eq(count_logged("reason=not_finalized"), level == META_KVORUM_V8);
+        /* Only the controller logs this. */
+        ck_assert_int_eq(count_logged("reason=deny_acl"), level == META_KVORUM_V9);
+        node_client_set_user(c, "a", "Role:staff\n");
+        ck_assert_int_eq(create_topic(BROKER, "secret"), KW_NONE);
+        end();
+    }
 }
 END_TEST
 
@@ -334,5 +361,6 @@ END_TEST
 UNIT_MAIN("authorization", mirror__needs_the_cluster_and_hides_denied_topics,
           restart__requests_wait_for_the_acls_that_the_broker_missed,
           forward__the_stricter_of_broker_and_controller_counts,
-          forward__an_old_controller_never_gets_a_denied_request, super_users__match_whole_entries,
+          forward__an_old_controller_never_gets_a_denied_request,
+          forward__a_denied_role_is_never_ignored, super_users__match_whole_entries,
           audit__quotes_names_and_limits_denials)

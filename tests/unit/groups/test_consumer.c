@@ -266,6 +266,10 @@ START_TEST(pattern__matches_whole_names_that_the_member_may_describe)
     }
     ck_assert_uint_eq(a.owned, 0x100010000);
     toy_judge(&w->toy);
+    w->caller.may_describe = all_but_topic_1;
+    w->caller.roles_hash = 1; /* a new login does not wait for the periodic scan */
+    members_settle(w, &a, 1);
+    ck_assert_uint_eq(a.owned, 0x100000000);
     a.pattern = "";
     members_settle(w, &a, 1);
     ck_assert_uint_eq(a.owned, 0);

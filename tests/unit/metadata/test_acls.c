@@ -147,6 +147,38 @@ START_TEST(decide__agrees_with_a_scan_of_all_entries)
 }
 END_TEST
 
+/* With few and with many entries for roles, which are searched in different ways. */
+START_TEST(decide__a_deny_for_any_principal_wins)
+{
+    static const char *const principals[] = {"User:a", "User:*", "Role:a", "Role:b c"};
+    const struct meta_acl_client with = {"User:a", "::1", false, "Role:b c\nRole:a\n"};
+    const struct meta_acl_client other = {"User:b", "::1", false, "Role:b\nRole:ab\nRole:*\n"};
+    struct toy *t = start();
+    FILTER all = everything;
+    for (int i = 0; i < 32; i++) {
+        char names[20][16];
+        CREATION list[20];
+        int count = i < 16 ? 2 : 20;
+        for (int k = 0; k < count; k++) {
+            (void)snprintf(names[k], sizeof(names[k]), "Role:a%d", k);
+            list[k] = rule(k == 1 ? KW_ACL_ALLOW : KW_ACL_DENY, KW_ACL_READ, KW_ACL_PREFIXED, "t");
+            list[k].principal = kw_str_of(k > 1 ? names[k] : principals[(i >> (2 * k)) % 4]);
+        }
+        ck_assert_int_eq(create_all(t, list + 1, count - 1), KW_NONE);
+        ck_assert(meta_acl_allows_some(t->committed, &with, KW_ACL_READ, KW_ACL_TOPIC));
+        ck_assert(meta_acl_allows_some(t->committed, &other, KW_ACL_READ, KW_ACL_TOPIC) ==
+                  kw_str_is(list[1].principal, "User:*"));
+        ck_assert_int_eq(create_all(t, list, 1), KW_NONE);
+        ck_assert(
+            !meta_acl_decide(t->committed, &with, KW_ACL_READ, KW_ACL_TOPIC, KW_STR("t")).allowed);
+        ck_assert(meta_acls_deny_roles(t->committed, with.roles) ==
+                  (list[0].principal.data[0] == 'R'));
+        ck_assert_int_eq(delete_all(t, &all, 1), count);
+    }
+    (void)toy_free(t);
+}
+END_TEST
+
 START_TEST(hosts__addresses_and_subnets_match_by_value)
 {
     static const char *const cases[][3] = {
@@ -270,7 +302,7 @@ START_TEST(limits__refuse_the_excess_and_keep_the_rest)
 }
 END_TEST
 
-UNIT_MAIN("acls", decide__agrees_with_a_scan_of_all_entries,
+UNIT_MAIN("acls", decide__agrees_with_a_scan_of_all_entries, decide__a_deny_for_any_principal_wins,
           hosts__addresses_and_subnets_match_by_value,
           allows_some__unless_every_permission_is_overridden,
           create__needs_the_level_and_a_valid_entry, entries__are_filtered_and_survive_a_snapshot,

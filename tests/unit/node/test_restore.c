@@ -186,7 +186,7 @@ START_TEST(restore__does_not_lock_the_operator_out)
     Kc__AclRecord acl = KC__ACL_RECORD__INIT;
     Kc__Record record = KC__RECORD__INIT;
     Kc__Record *records[] = {&record};
-    const struct meta_acl_client admin = {"User:admin", "10.0.0.1", true};
+    const struct meta_acl_client admin = {"User:admin", "10.0.0.1", true, "Role:ops\n"};
     record.kind_case = KC__RECORD__KIND_ACL;
     record.acl = &acl;
     ck_assert_int_eq(meta_restore_judge(image, &record, &admin), META_SETTING_INVALID);
@@ -200,6 +200,8 @@ START_TEST(restore__does_not_lock_the_operator_out)
                           .permission_type = KW_ACL_DENY};
     ck_assert_int_eq(meta_restore_judge(image, &record, &admin), META_SETTING_LOCKS_OUT);
     ck_assert_int_eq(meta_restore_judge(image, &record, NULL), META_SETTING_NEW);
+    acl.principal = kc_str("Role:ops");
+    ck_assert_int_eq(meta_restore_judge(image, &record, &admin), META_SETTING_LOCKS_OUT);
     acl.operation = KW_ACL_ALTER;
     acl.permission_type = KW_ACL_ALLOW;
     ck_assert(!meta_restore_needs_grant(image, records, 1, &admin));

@@ -211,6 +211,48 @@ START_TEST(jwt__checks_header_and_claims)
 }
 END_TEST
 
+START_TEST(jwt__reads_all_roles_or_none)
+{
+    static const struct {
+        const char *name, *claims, *roles, *refusal;
+    } cases[] = {
+        {"g", "'g':['a','b c']", "Role:a\nRole:b c\n"},
+        {"g", "'g':'a'", "Role:a\n"},
+        {"g", "'g':[]"},
+        {"g.h", "'x':1"},
+        {"g.h", "'g':{}"},
+        {"g.h", "'g':{'h':['nested']},'g.h':['whole']", "Role:whole\n"},
+        {"g.my.app.h", "'g':{'my.app':{'h':['a']}}", "Role:a\n"},
+        {"g", "'g':['a'],'_claim_names':{'groups':'s'},'hasgroups':true", "Role:a\n"},
+        {"groups", "'_claim_names':{'groups':'s'}", NULL, "left the roles out"},
+        {"groups", "'hasgroups':true", NULL, "left the roles out"},
+        {"g.h", "'g':['a']", NULL, "must be"},
+        {"g", "'g':null", NULL, "must be"},
+        {"g", "'g':{'a':1}", NULL, "must be"},
+        {"g", "'g':['a',['b']]", NULL, "must be"},
+        {"g", "'g':['a','']", NULL, "must be"},
+        {"g", "'g':['a\\nRole:b']", NULL, "must be"},
+        {"g", "'g':['a\\u0000b']", NULL, "well-formed"},
+        {"g", "'g':['a'],'g':[]", NULL, "well-formed"},
+    };
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        struct ks_jwt_policy policy = {.roles_claim = kb_strdup(cases[i].name),
+                                       .allow_unsigned = true};
+        char *claims = kb_asprintf("{'sub':'u','exp':2000,%s}", cases[i].claims);
+        struct kb_buf token = {0};
+        struct ks_jwt_result result;
+        write_token("{'alg':'none'}", claims, &token);
+        (void)ks_jwt_verify(&policy, ks_view(&token), NOW_MS, &result);
+        check_reason(claims, result.why, cases[i].refusal);
+        ck_assert_pstr_eq(result.roles, cases[i].roles);
+        (void)kb_free(result.roles);
+        (void)kb_free(claims);
+        kb_buf_release(&token);
+        ks_jwt_policy_release(&policy);
+    }
+}
+END_TEST
+
 /* With tamper, one digit of the claims is changed. */
 static const char *verify_file(const char *name, bool tamper)
 {
@@ -295,5 +337,5 @@ END_TEST
 UNIT_MAIN("sasl", scram__both_sides_reproduce_the_rfc, scram__refuses_altered_messages,
           plain__needs_the_exact_password, oauthbearer__finds_the_token,
           oauthbearer__the_client_acknowledges_one_error_challenge, jwt__checks_header_and_claims,
-          jwt__verifies_every_algorithm, jaas__reads_sections_comments_and_escapes,
-          jaas__explains_mistakes)
+          jwt__reads_all_roles_or_none, jwt__verifies_every_algorithm,
+          jaas__reads_sections_comments_and_escapes, jaas__explains_mistakes)

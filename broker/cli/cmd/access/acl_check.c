@@ -2,19 +2,35 @@
 #include "broker/cli/cmd/access/acl_requests.h"
 #include "broker/cli/cmd/access/acl_words.h"
 #include "broker/cli/cmd/cmd.h"
+#include "proto/kafka/roles.h"
+#include "proto/sasl/text.h"
 
 static const char FAILURE[] = "cannot check the operation";
 
 static const char *explanation(const Kvorum__AclCheckResponse *resp)
 {
     if (strcmp(resp->reason, "super_user") == 0)
-        return "the principal is in super.users";
+        return resp->roles != NULL ? "the principal or one of its roles is in super.users"
+                                   : "the principal is in super.users";
     if (strcmp(resp->reason, "no_authorizer") == 0)
         return "authorizer.class.name is not set, so every client may do everything";
     if (strcmp(resp->reason, "no_acls") != 0)
         return "the resource has ACLs, but none matches this principal, host and operation";
     return resp->allowed ? "the resource has no ACLs, and allow.everyone.if.no.acl.found is true"
                          : "the resource has no ACLs, and allow.everyone.if.no.acl.found is false";
+}
+
+static struct kw_str text_of(struct kb_view view)
+{
+    return (struct kw_str){(const char *)view.data, (int32_t)view.size};
+}
+
+static json_t *roles_json(const char *roles)
+{
+    json_t *list = json_array();
+    for (struct kb_view role; kw_roles_next(&roles, &role);)
+        (void)json_array_append_new(list, cli_str_json(text_of(role)));
+    return list;
 }
 
 static void print_decision(const struct cli_args *args, struct kb_arena *arena, int8_t resource,
@@ -28,10 +44,11 @@ static void print_decision(const struct cli_args *args, struct kb_arena *arena, 
                                 .principal = kw_str_of(resp->rule_principal),
                                 .host = kw_str_of(resp->rule_host)};
     if (args->json) {
-        cli_json_print(args, json_pack("{s:b, s:o, s:o, s:o}", "allowed", resp->allowed, "reason",
-                                       cli_text_json(resp->reason), "host",
-                                       cli_text_json(resp->host), "acl",
-                                       rule.name.data != NULL ? cli_acl_json(&rule) : json_null()));
+        cli_json_print(args,
+                       json_pack("{s:b, s:o, s:o, s:o, s:o}", "allowed", resp->allowed, "reason",
+                                 cli_text_json(resp->reason), "host", cli_text_json(resp->host),
+                                 "acl", rule.name.data != NULL ? cli_acl_json(&rule) : json_null(),
+                                 "roles", roles_json(resp->roles)));
         return;
     }
     cli_print_colored(args, resp->allowed ? CLI_GREEN : CLI_RED,
@@ -44,13 +61,36 @@ static void print_decision(const struct cli_args *args, struct kb_arena *arena, 
                       kw_acl_permission_name(rule.permission),
                       cli_acl_escape(arena, rule.principal), kw_acl_operation_name(rule.operation),
                       cli_acl_resource_text(arena, &rule), cli_acl_escape(arena, rule.host));
+    const char *roles = resp->roles;
+    for (struct kb_view role; kw_roles_next(&roles, &role);)
+        (void)fprintf(args->out, "  with %s\n", cli_acl_escape(arena, text_of(role)));
+}
+
+static int read_roles(const struct cli_args *args, struct kb_arena *arena, char **ret)
+{
+    struct kb_buf roles = {0};
+    for (size_t i = 0; i < args->topics_count; i++) {
+        char name[KS_NAME_BYTES_MAX + 1];
+        struct kb_view word = kb_view_str(args->topics[i]);
+        (void)ks_skip_prefix(&word, KW_ROLE_PREFIX);
+        if (!ks_name_copy(word, name)) {
+            cli_error("--role: a name must have 1 to 255 bytes and no control characters");
+            kb_buf_release(&roles);
+            return CLI_USAGE;
+        }
+        kw_roles_add(&roles, name);
+    }
+    *ret = roles.size > 0 ? kb_arena_printf(arena, "%s", (const char *)roles.data) : NULL;
+    kb_buf_release(&roles);
+    return CLI_OK;
 }
 
 int cli_acl_check(struct cli_client *c, struct kb_arena *arena)
 {
     Kvorum__AclCheckRequest req = KVORUM__ACL_CHECK_REQUEST__INIT;
     struct cli_acl_words w;
-    if (cli_acl_words_parse(c->args, true, &w) != CLI_OK)
+    if (cli_acl_words_parse(c->args, true, &w) != CLI_OK ||
+        read_roles(c->args, arena, &req.roles) != CLI_OK)
         return CLI_USAGE;
     if (__builtin_popcount(w.operations) != 1 || w.operations == 1U << KW_ACL_ALL ||
         w.resources[0].pattern != KW_ACL_LITERAL ||
@@ -81,10 +121,14 @@ int cli_acl_check(struct cli_client *c, struct kb_arena *arena)
         return CLI_NO_NODE;
     }
     if (resp->reason == NULL) {
-        cli_error("%s: asking about another principal or host needs the Describe permission on the "
-                  "cluster",
+        cli_error("%s: asking about another principal, role or host needs the Describe permission "
+                  "on the cluster",
                   FAILURE);
         return CLI_UNAUTHORIZED;
+    }
+    if (req.roles != NULL && resp->roles == NULL) {
+        cli_error("%s: the broker runs an older release, which ignores roles", FAILURE);
+        return CLI_FAILED;
     }
     print_decision(c->args, arena, w.resources[0].resource, resp);
     return resp->allowed ? CLI_OK : CLI_FAILED;

@@ -1,5 +1,8 @@
 #include "broker/cli/cmd/access/acl_requests.h"
 
+#include "broker/cli/report/levels.h"
+#include "proto/kafka/roles.h"
+
 enum { REMOVALS_MAX = 1000 }; /* per request */
 
 void cli_acl_list_add(struct cli_acl_list *list, struct kw_acl acl)
@@ -51,6 +54,20 @@ int cli_acls_describe(struct cli_client *c, struct kb_arena *arena, const struct
     return CLI_OK;
 }
 
+static void warn_of_old_brokers(struct cli_client *c, struct kb_arena *arena,
+                                const struct cli_acl_list *list)
+{
+    enum { LEVEL_WITH_ROLES = 9 };
+    bool denies_role = false;
+    for (size_t i = 0; i < list->count; i++)
+        denies_role |= list->items[i].permission == KW_ACL_DENY &&
+                       kw_is_role(kw_str_view(list->items[i].principal));
+    int32_t level = denies_role ? cli_broker_level(c, arena) : 0;
+    if (level > 0 && level < LEVEL_WITH_ROLES)
+        cli_error("warning: the upgrade is not finalized, and brokers before 0.6.0 ignore roles. A "
+                  "Deny for a role holds only on upgraded brokers");
+}
+
 int cli_acls_create(struct cli_client *c, struct kb_arena *arena, const struct cli_acl_list *list)
 {
     static const char failure[] = "cannot add ACLs";
@@ -76,6 +93,8 @@ int cli_acls_create(struct cli_client *c, struct kb_arena *arena, const struct c
                                resp->results[i].error_message);
     }
     (void)kb_free(req.creations);
+    if (r == CLI_OK)
+        warn_of_old_brokers(c, arena, list);
     return r;
 }
 

@@ -3,6 +3,8 @@
 #include <arpa/inet.h>
 #include <ctype.h>
 
+#include "proto/kafka/roles.h"
+
 static const char *const resource_words[] = {
     [KW_ACL_TOPIC] = "topic",
     [KW_ACL_GROUP] = "group",
@@ -64,12 +66,17 @@ static bool take_operations(const char *word, struct cli_acl_words *w)
     return true;
 }
 
+static bool is_principal(const char *word)
+{
+    return (strncmp(word, "User:", 5) == 0 && word[5] != '\0') || kw_is_role(kb_view_str(word));
+}
+
 static bool take_word(const char *word, bool complete, struct cli_acl_words *w)
 {
     bool is_permission = strcmp(word, "allow") == 0 || strcmp(word, "deny") == 0;
     if (is_permission && !complete && w->permission == KW_ACL_ANY)
         w->permission = word[0] == 'a' ? KW_ACL_ALLOW : KW_ACL_DENY;
-    else if (strncmp(word, "User:", 5) == 0 && word[5] != '\0' && w->principal.data == NULL)
+    else if (is_principal(word) && w->principal.data == NULL)
         w->principal = kw_str_of(word);
     else
         return take_resource(word, w) || take_operations(word, w);
@@ -91,6 +98,10 @@ static int check_complete(const struct cli_acl_words *w)
     if (w->principal.data == NULL || w->operations == 0 || w->resources_count == 0) {
         cli_error(
             "give a principal, an operation and a resource, as in: User:app read topic:orders");
+        return CLI_USAGE;
+    }
+    if (kw_str_is(w->principal, "Role:*")) {
+        cli_error("Role:* is not a wildcard. Name a role, or use User:* for everyone");
         return CLI_USAGE;
     }
     if (w->host.data != NULL && !kw_str_is(w->host, "*") && !cli_acl_is_address(w->host.data)) {
@@ -119,11 +130,11 @@ int cli_acl_words_parse(const struct cli_args *args, bool complete, struct cli_a
     for (size_t i = 0; i < args->operands_count; i++) {
         if (take_word(args->operands[i], complete, ret))
             continue;
-        cli_error(
-            "unexpected \"%s\". Give one principal (User:NAME), operations (read,write,create,"
-            "delete,alter,describe,describe-configs,alter-configs,all) and resources "
-            "(topic:NAME, group:NAME, transactional-id:NAME, cluster)",
-            args->operands[i]);
+        cli_error("unexpected \"%s\". Give one principal (User:NAME or Role:NAME), operations "
+                  "(read,write,create,"
+                  "delete,alter,describe,describe-configs,alter-configs,all) and resources "
+                  "(topic:NAME, group:NAME, transactional-id:NAME, cluster)",
+                  args->operands[i]);
         return CLI_USAGE;
     }
     return complete ? check_complete(ret) : CLI_OK;

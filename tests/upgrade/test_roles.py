@@ -1,0 +1,47 @@
+"""A Deny for a role holds on an upgraded broker whose controllers still run release 0.5.0, and for a session that spans the finalizing."""
+import pytest
+import wire
+from admin_command import Admin
+from load import wait_until
+from rolling import finalize, start, stop, wait_healthy
+from token_listener import TokenListener
+
+RELEASE = "THIRD"
+DENIED = 29
+
+
+@pytest.mark.layouts(["separate-mtls"])
+def test_a_deny_wins_at_every_step(bench, old):
+    cluster = bench.cluster(1)
+    [broker] = cluster.brokers
+    tokens, admin = TokenListener(cluster), Admin(bench.binary, [broker])
+    for node in cluster.nodes:
+        node.write_config(tokens.settings(node))
+        start(node, old)
+    wait_healthy(bench, cluster)
+    admin("topic", "create", "secret")
+    admin("acl", "allow", "User:alice", "all", "topic:*")
+    assert "ignore roles" in admin.run("acl", "deny", "Role:guest", "read,create,delete", "topic:secret*").stderr
+    assert "ignores roles" in admin("acl", "check", "User:alice", "read", "topic:secret", "--role", "guest", code=1)
+    stop(broker)
+    broker.write_config(tokens.settings(broker) | {"kvorum.sasl.oauthbearer.roles.claim": "realm_access.roles"})
+    start(broker, bench.binary)
+    wait_healthy(bench, cluster)
+
+    with tokens.log_in(tokens.connect(broker), "guest") as guest, tokens.log_in(tokens.connect(broker), "staff") as staff:
+        def check(step):
+            wait_until("another role creates a topic", lambda: staff.create_topic(f"secret-{step}")[0] in (0, wire.TOPIC_ALREADY_EXISTS))
+            assert guest.fetch("secret", 0, 0)[0] == DENIED
+            assert guest.metadata("secret-automatic")["error"] == DENIED
+            assert guest.create_topic("secret-new", timeout_ms=60000)[0] == guest.delete_topic("secret", 60000) == DENIED
+
+        check("old")
+        assert "finalized" in guest.create_topic("open")[1]
+        for node in cluster.controllers:
+            stop(node)
+            start(node, bench.binary)
+            check(node.id)
+        finalize(admin)
+        wait_until("the broker forwards again", lambda: guest.create_topic("open")[0] in (0, wire.TOPIC_ALREADY_EXISTS))
+        check("finalized")
+    assert not admin.run("acl", "deny", "Role:guest", "write", "topic:secret*").stderr
