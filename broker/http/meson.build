@@ -18,6 +18,7 @@ http_console = files(
   'console/lib/diff.js',
   'console/lib/dom.js',
   'console/lib/format.js',
+  'console/lib/oidc.js',
   'console/lib/payload.js',
   'console/lib/shell.js',
   'console/lib/table.js',

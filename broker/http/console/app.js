@@ -14,7 +14,7 @@ import { backupsPage } from "./pages/backups.js";
 import { brokerPage, brokersPage } from "./pages/brokers.js";
 import { withGroupConfigs } from "./pages/configs.js";
 import { groupPage, groupsPage } from "./pages/groups.js";
-import { loginPage } from "./pages/login.js";
+import { endLogin, loginPage } from "./pages/login.js";
 import { mirrorPage, mirrorsPage } from "./pages/mirrors.js";
 import { overviewPage, VERDICT_TONES } from "./pages/overview.js";
 import { quorumPage } from "./pages/quorum.js";
@@ -60,8 +60,9 @@ function toggleTheme() {
   localStorage.setItem("theme", dataset.theme);
 }
 
-function signOut() {
-  session.user = undefined;
+/** @param {Event} event a click, or a broker's refusal */
+function signOut(event) {
+  endLogin(event instanceof CustomEvent ? event.detail : undefined);
   watching?.abort();
   watching = undefined;
   closeDialog();

@@ -17,7 +17,10 @@ interface Column<T> {
 }
 
 interface Peer { node_id: number; url: string }
-interface ServingNode { node_id: number; mechanisms: string | null; changes: boolean; peers: Peer[] }
+interface ServingNode { node_id: number; mechanisms: string | null; changes: boolean; peers: Peer[]; oidc?: Oidc | null }
+interface Oidc { issuer: string; client_id: string; scope: string; user_claim: string }
+/** With single sign-on, renew brings the authorization up to date. It never fails. */
+interface Login { name: string; authorization: string; mechanism: string; renew?: () => Promise<void> }
 
 interface NodeBase {
   node_id: number; state: string; role: string; voter: boolean; cordoned: boolean; host: string | null; port: number;

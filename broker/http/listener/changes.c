@@ -85,11 +85,7 @@ void http_change_route(struct http_listener *l, struct evhttp_request *rq, const
 /* These members do not change after the start, so this thread may read them. */
 static const char *subject_claim(const struct srv_config *c)
 {
-    for (const struct node_sasl_listener *s = c->sasl->listeners; s != NULL; s = s->next) {
-        if (strcasecmp(s->name, c->http.client->name) == 0)
-            return s->server.tokens.subject_claim;
-    }
-    return NULL;
+    return c->http.tokens != NULL ? c->http.tokens->subject_claim : NULL;
 }
 
 void http_change_log(const struct http_listener *l, const json_t *query, enum http_status status)

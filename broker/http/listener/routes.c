@@ -3,6 +3,7 @@
 #include "broker/http/listener/guard.h"
 #include "broker/http/listener/private.h"
 #include "broker/http/query/change.h"
+#include "proto/sasl/jwt.h"
 
 enum { STALLED_MS = 10000 };
 
@@ -62,6 +63,16 @@ static const char *check_site(const struct http_listener *l, struct evhttp_reque
     return NULL;
 }
 
+static json_t *oidc_json(const struct srv_http_setting *h)
+{
+    if (h->oidc_client_id == NULL)
+        return NULL;
+    const char *claim = h->tokens->subject_claim;
+    return json_pack("{s:s, s:s, s:s, s:s}", "issuer", h->tokens->issuer, "client_id",
+                     h->oidc_client_id, "scope", h->oidc_scope, "user_claim",
+                     claim != NULL ? claim : "sub");
+}
+
 static void route(struct http_listener *l, struct evhttp_request *rq, const char *path,
                   const struct http_snapshot *s)
 {
@@ -86,9 +97,10 @@ static void route(struct http_listener *l, struct evhttp_request *rq, const char
         http_reply(rq, HTTP_STATUS_NO_CONTENT, "text/plain");
     } else if (strcmp(path, "/api/v1/node") == 0) {
         http_reply_json(rq, HTTP_STATUS_OK,
-                        json_pack("{s:i, s:s?, s:b, s:O}", "node_id", l->config->node_id,
+                        json_pack("{s:i, s:s?, s:b, s:O, s:o?}", "node_id", l->config->node_id,
                                   "mechanisms", l->config->http.mechanisms, "changes",
-                                  l->changes.enabled, "peers", s->peers));
+                                  l->changes.enabled, "peers", s->peers, "oidc",
+                                  oidc_json(&l->config->http)));
     } else if (http_query_exists(path)) {
         submit_query(l, rq, path);
     } else {

@@ -2,12 +2,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/node/base/sasl.h"
 #include "broker/server/config/config_steps.h"
 
 #define LISTENER "kvorum.http.listener"
 #define REGISTRY "kvorum.registry.listener"
 #define URLS "kvorum.http.advertised.urls"
 #define CLIENT "kvorum.http.client.listener"
+#define OIDC_CLIENT "kvorum.http.oidc.client.id"
 
 static bool asks_for_certificates(const struct srv_config *c, const struct srv_listener_setting *l)
 {
@@ -147,6 +149,32 @@ static void check_logins(struct srv_config *c, const char *site, const char *key
                         site, c->http.client->name);
 }
 
+static const struct ks_jwt_policy *token_policy(const struct srv_config *c)
+{
+    const struct node_sasl_listener *l = c->sasl != NULL ? c->sasl->listeners : NULL;
+    while (l != NULL && strcasecmp(l->name, c->http.client->name) != 0)
+        l = l->next;
+    return l != NULL && l->server.enabled[KS_OAUTHBEARER] ? &l->server.tokens : NULL;
+}
+
+static void finish_single_sign_on(struct srv_config *c)
+{
+    struct srv_http_setting *h = &c->http;
+    if (h->tokens == NULL) {
+        srv_config_error(c,
+                         OIDC_CLIENT " needs OAUTHBEARER, but listener %s does not enable it. Add "
+                                     "it to sasl.enabled.mechanisms, or set " CLIENT,
+                         h->client->name);
+        return;
+    }
+    struct kb_view issuer = kb_view_str(h->tokens->issuer != NULL ? h->tokens->issuer : "");
+    if (!ks_skip_prefix(&issuer, "https://") && !ks_skip_prefix(&issuer, "http://"))
+        srv_config_error(c, OIDC_CLIENT
+                         " needs the provider's URL in sasl.oauthbearer.expected.issuer");
+    h->oidc_client_id = srv_config_text(c, OIDC_CLIENT);
+    h->oidc_scope = srv_config_text(c, "kvorum.http.oidc.scope");
+}
+
 void srv_config_finish_http(struct srv_config *c)
 {
     struct srv_http_setting *h = &c->http;
@@ -163,6 +191,9 @@ void srv_config_finish_http(struct srv_config *c)
                                              "ssl.endpoint.identification.algorithm");
     if (node_protocol_has_sasl(h->client->protocol))
         h->mechanisms = srv_config_mechanisms(c, h->client->name);
+    h->tokens = token_policy(c);
+    if (h->listener.port != 0 && srv_config_has(c, OIDC_CLIENT))
+        finish_single_sign_on(c);
     check_logins(c, "console", LISTENER, &h->listener);
     check_logins(c, "schema registry", REGISTRY, &h->registry);
     if (h->listener.tls || h->registry.tls)

@@ -23,7 +23,7 @@ export const session = {
   /** The node that served the page until it failed. @type {number | undefined} */
   lostNode: undefined,
   offline: false,
-  /** Kept only in memory. @type {{name: string, authorization: string, mechanism: string} | undefined} */
+  /** Kept only in memory. @type {Login | undefined} */
   user: undefined,
 };
 
@@ -72,6 +72,7 @@ export async function findNode() {
 
 /** @template T @param {string} path @param {Record<string, string>} params @returns {Promise<T>} */
 export async function get(path, params = {}, user = session.user) {
+  await user?.renew?.();
   const { url } = session;
   const query = new URLSearchParams(user ? { ...params, mechanism: user.mechanism } : params);
   const signal = AbortSignal.any([nodeChange.signal, AbortSignal.timeout(QUERY_TIMEOUT_MS)]);
@@ -79,7 +80,7 @@ export async function get(path, params = {}, user = session.user) {
     return await fetchJson(`${url}/api/v1/${path}?${query}`, signal, user && { Authorization: user.authorization });
   } catch (error) {
     if (error instanceof HttpError) {
-      if (error.status === 401 && user === session.user) dispatchEvent(new Event("signout"));
+      if (error.status === 401 && user === session.user) dispatchEvent(new CustomEvent("signout", { detail: error.message }));
       throw error;
     }
     await findNode();
@@ -103,6 +104,7 @@ export const plan = (change) => resourceOf(get("plan", { change: JSON.stringify(
  * @template T @param {Change} change @returns {Promise<T>} */
 export async function post(change) {
   const { user } = session;
+  await user?.renew?.();
   const body = new TextEncoder().encode(JSON.stringify({ ...change, id: crypto.getRandomValues(new Uint32Array(4)).join("-") }));
   const headers = { "Content-Type": "application/json", "Kvorum-Change": "1", ...(user && { Authorization: user.authorization }) };
   if (body.length > CHANGE_BYTES_MAX) throw new Error("the console sends at most 64 KiB. Use the admin command");

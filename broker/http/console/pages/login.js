@@ -2,6 +2,7 @@
 import { get, session } from "../lib/api.js";
 import { h, redraw, withFields, withValue } from "../lib/dom.js";
 import { capital } from "../lib/format.js";
+import { beginSignOn, finishSignOn, isBackFromProvider, rememberSignOut, signsOnAtOnce } from "../lib/oidc.js";
 import { brand, notice } from "../lib/widgets.js";
 
 const MECHANISMS = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN", "OAUTHBEARER"];
@@ -9,27 +10,50 @@ const MECHANISMS = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN", "OAUTHBEARER"];
 /** @param {string} text */
 const base64 = (text) => btoa(String.fromCharCode(...new TextEncoder().encode(text)));
 
+let problem = "";
+let busy = false;
+/** Only a page that has just loaded may leave for the provider by itself, so a failure cannot cause a loop. */
+let justLoaded = true;
+
+/** Why a token was refused, without the broker's address and the SASL status. @param {string} message */
+const reason = (message) => /Authentication failed: (.*): \{"status"/.exec(message)?.[1] ?? capital(message);
+
+/** @param {string} [refusal] why the broker no longer accepts the credentials */
+export function endLogin(refusal) {
+  if (session.user && refusal) problem = `Your session has ended. ${reason(refusal)}`;
+  else if (session.user?.renew) rememberSignOut();
+  session.user = undefined;
+}
+
+/** @param {() => Promise<void>} step */
+async function attempt(step) {
+  busy = true;
+  problem = "";
+  await step().catch((error) => (problem = reason(error.message)));
+  busy = false;
+  redraw();
+}
+
 /** @param {string} enabled the listener's SASL mechanisms @param {() => void} done @returns {View} */
 export function loginPage(enabled, done) {
   const offered = MECHANISMS.filter((name) => enabled.toUpperCase().includes(name));
   let mechanism = offered[0];
-  let problem = "";
-  let busy = false;
+  const oidc = session.node?.oidc;
+
+  /** @param {Login} user */
+  async function enter(user) {
+    await get("login", {}, user);
+    session.user = user;
+    done();
+  }
 
   /** @param {Record<string, string>} fields */
-  async function signIn({ name = "Token", password, token }) {
-    const user = { name, mechanism, authorization: token ? `Bearer ${token.trim()}` : `Basic ${base64(`${name}:${password}`)}` };
-    busy = true;
-    try {
-      await get("login", {}, user);
-      session.user = user;
-      done();
-    } catch (error) {
-      problem = capital(/** @type {Error} */ (error).message);
-    }
-    busy = false;
-    redraw();
-  }
+  const signIn = ({ name = "Token", password, token }) =>
+    attempt(() => enter({ name, mechanism, authorization: token ? `Bearer ${token.trim()}` : `Basic ${base64(`${name}:${password}`)}` }));
+
+  if (oidc && isBackFromProvider()) attempt(() => finishSignOn(oidc).then(enter));
+  else if (oidc && justLoaded && signsOnAtOnce(offered.length === 1)) attempt(() => beginSignOn(oidc));
+  justLoaded = false;
 
   /** @param {string} label @param {string} name @param {string} type @param {string} autocomplete */
   const field = (label, name, type, autocomplete) =>
@@ -38,14 +62,15 @@ export function loginPage(enabled, done) {
   return () => h("main.login", {}, h("form.card", { onsubmit: withFields(signIn) },
     brand(),
     h("h1", {}, "Sign in"),
-    h("p.muted", {}, "Use your Kafka credentials. You will see what your ACLs allow."),
+    h("p.muted", {}, `Use ${oidc ? "single sign-on or " : ""}your Kafka credentials. You will see what your ACLs allow.`),
     offered.length === 0 && notice("warn", "This cluster accepts only Kerberos, which the console cannot use. Enable a mechanism with passwords or tokens."),
     problem && notice("bad", problem),
     !isSecureContext && notice("warn", "This connection is not encrypted."),
+    oidc && h("button.button.primary", { type: "button", disabled: busy, onclick: () => attempt(() => beginSignOn(oidc)) }, "Use single sign-on"),
     mechanism !== "OAUTHBEARER" && field("User", "name", "text", "username"),
     mechanism !== "OAUTHBEARER" && field("Password", "password", "password", "current-password"),
     mechanism === "OAUTHBEARER" && field("Token", "token", "password", "off"),
     offered.length > 1 && h("label.field", {}, h("span", {}, "Mechanism"),
       h("select", { onchange: withValue((value) => (mechanism = value)) }, offered.map((name) => h("option", {}, name)))),
-    h("button.button.primary", { disabled: busy }, "Sign in")));
+    h(oidc ? "button.button" : "button.button.primary", { disabled: busy }, "Sign in")));
 }
