@@ -53,7 +53,7 @@ def bad_input(sh):
     sh.expect("kvorum txn describe", code=2, err="either transactional ids or --topic")
     sh.expect("kvorum txn abort a --topic t -y", code=2, err="either transactional ids or --topic")
     sh.expect("kvorum txn abort a", code=2, err="--yes")
-    sh.expect("kvorum txn describe --topic t:x", code=2, err="TOPIC:0,2,5-7")
+    sh.expect("kvorum txn describe --topic t:x", code=2, err="orders:0,2,5-7")
     sh.expect("kvorum txn describe --topic t:9", code=3, err="no partition 9")
     sh.expect("kvorum txn abort --topic missing -y", code=3, err="does not exist")
     sh.expect("kvorum consume t --isolation serializable", code=2, err="read_uncommitted|read_committed")

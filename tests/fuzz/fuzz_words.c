@@ -144,7 +144,8 @@ static void check_word(const char *word, FILE *out)
         KB_ASSERT(number >= 0);
     if (cli_parse_number(word, -5, 1000000, &number))
         KB_ASSERT(number >= -5 && number <= 1000000);
-    (void)cli_parse_datetime(word, &number);
+    if (cli_parse_time(word, 1000000, &number))
+        KB_ASSERT(number >= 0);
     (void)cli_parse_topic(word, count_partition, &partitions);
     if (strchr(word, '=') != NULL)
         cli_split_config(word, &name, &value);

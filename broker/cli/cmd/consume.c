@@ -140,18 +140,44 @@ static void on_assigned(void *arg, size_t count, int32_t generation)
 /* ---- the course of things ----------------------------------------------------------------------
  */
 
-static void add_partitions(struct consume *c)
+/* The partitions that the operands name, each of them once. */
+struct choice {
+    struct consume *consume;
+    size_t topic;
+    struct kb_map added;
+    int code;
+};
+
+static void add_partition(void *arg, struct kw_str name, int32_t partition)
 {
-    for (size_t i = 0; i < c->args->operands_count; i++) {
-        const struct cli_topic *t = cli_wire_topic_at(c->wire, c->topics[i]);
-        bool again = false; /* named twice */
-        for (size_t k = 0; k < i; k++)
-            again = again || c->topics[k] == c->topics[i];
-        for (int32_t p = 0; p < t->partitions_count && !again; p++) {
-            if (c->args->records.partition < 0 || c->args->records.partition == p)
-                cli_consumer_add(c->consumer, c->topics[i], p, c->start);
-        }
+    struct choice *choice = arg;
+    struct consume *c = choice->consume;
+    const struct cli_topic *t = cli_wire_topic_at(c->wire, choice->topic);
+    if (choice->code == CLI_OK && partition >= t->partitions_count)
+        choice->code = cli_partition_missing(t->name, partition, t->partitions_count);
+    int32_t last = partition < 0 ? t->partitions_count - 1 : partition;
+    for (int32_t p = partition < 0 ? 0 : partition; choice->code == CLI_OK && p <= last; p++) {
+        if (kb_map_put(&choice->added, (uint64_t)choice->topic << 32 | (uint32_t)p, c) == NULL)
+            cli_consumer_add(c->consumer, choice->topic, p, c->start);
     }
+}
+
+static const char *partitions_of(const struct consume *c, size_t operand)
+{
+    return c->style->partitions != NULL ? c->style->partitions[operand]
+                                        : c->args->records.partitions;
+}
+
+static int add_partitions(struct consume *c)
+{
+    struct choice choice = {.consume = c};
+    for (size_t i = 0; i < c->args->operands_count; i++) {
+        choice.topic = c->topics[i];
+        (void)cli_parse_partitions(kw_str_of(c->args->operands[i]), partitions_of(c, i),
+                                   add_partition, &choice);
+    }
+    kb_map_release(&choice.added);
+    return choice.code;
 }
 
 static bool waits_for(struct consume *c, const struct cli_topic *t)
@@ -176,9 +202,9 @@ static void begin(struct consume *c)
         if (waits_for(c, t))
             return;
         code = cli_topic_wait(c->args, c->wire, c->topics[i], c->began_ms);
-        if (code == CLI_OK && c->args->records.partition >= t->partitions_count)
-            code = cli_partition_missing(t->name, c->args->records.partition, t->partitions_count);
     }
+    if (code == CLI_OK && c->group == NULL)
+        code = add_partitions(c);
     if (code < 0)
         return;
     if (code != CLI_OK) {
@@ -187,8 +213,6 @@ static void begin(struct consume *c)
         return;
     }
     c->begun = true;
-    if (c->group == NULL)
-        add_partitions(c);
 }
 
 static void end(struct consume *c)
@@ -316,13 +340,8 @@ static int take_start(struct consume *c)
     const struct cli_args *args = c->args;
     if (args->records.from_timestamp != NULL) {
         c->start.kind = CLI_START_TIMESTAMP;
-        if (!cli_parse_number(args->records.from_timestamp, 0, INT64_MAX, &c->start.value) &&
-            !cli_parse_datetime(args->records.from_timestamp, &c->start.value)) {
-            cli_error("--from-timestamp: \"%s\" is not a time such as 2026-01-31T12:00:00Z, or "
-                      "milliseconds since 1970",
-                      args->records.from_timestamp);
+        if (!cli_read_time("--from-timestamp", args->records.from_timestamp, &c->start.value))
             return CLI_USAGE;
-        }
     } else if (args->records.last > 0) {
         c->start = (struct cli_start){CLI_START_LAST, args->records.last};
     } else if (args->records.offset >= 0) {
@@ -336,9 +355,11 @@ static int take_start(struct consume *c)
 static int take_options(struct consume *c)
 {
     const struct cli_args *args = c->args;
-    if (args->records.group != NULL && args->records.partition >= 0) {
-        cli_error(
-            "--partition cannot be used with --group, because the group assigns the partitions");
+    for (size_t i = 0; args->records.group != NULL && i < args->operands_count; i++) {
+        if (partitions_of(c, i) == NULL)
+            continue;
+        cli_error("TOPIC:P or --partition cannot be used with --group, because the group assigns "
+                  "the partitions");
         return CLI_USAGE;
     }
     if (CLI_GIVEN(args, records.offset) && args->records.from_timestamp != NULL) {
@@ -426,6 +447,17 @@ int cli_consume_with(const struct cli_args *args, const struct cli_consume_style
 
 int cli_consume(const struct cli_args *args)
 {
-    const struct cli_consume_style style = {.idle_ms = -1};
-    return cli_consume_with(args, &style);
+    struct cli_args plain = *args;
+    char *names[CLI_OPERANDS_MAX] = {0};
+    const char *lists[CLI_OPERANDS_MAX] = {0};
+    const struct cli_consume_style style = {.partitions = lists, .idle_ms = -1};
+    bool valid = true;
+    for (size_t i = 0; valid && i < args->operands_count; i++) {
+        plain.operands[i] = names[i] = cli_split_topic(args, args->operands[i], &lists[i]);
+        valid = names[i] != NULL;
+    }
+    int code = valid ? cli_consume_with(&plain, &style) : CLI_USAGE;
+    for (size_t i = 0; i < args->operands_count; i++)
+        (void)kb_free(names[i]);
+    return code;
 }

@@ -80,7 +80,7 @@ static int choose_all(struct cli_client *c, struct kb_arena *arena,
     for (size_t i = 0; i < args->operands_count && r == CLI_OK; i++) {
         r = cli_select_text(c, arena, args->operands[i], &named);
         if (r == CLI_USAGE)
-            cli_error("\"%s\" is not TOPIC[:P,…]", args->operands[i]);
+            (void)cli_topic_syntax_fail(args->operands[i]);
     }
     for (size_t i = 0; r == CLI_OK && i < named.count; i++)
         add_partition(c, arena, request, named.rows[i].topic, named.rows[i].partition);

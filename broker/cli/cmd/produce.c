@@ -30,6 +30,7 @@ struct produce {
     struct cli_wire *wire;
     struct cli_producer *producer;
     size_t topic;
+    int64_t partition; /* -1: not chosen */
     struct cli_watch input;
     struct cli_timer last_call;
     struct kb_buf line; /* read, but not ended yet */
@@ -122,7 +123,7 @@ static int take_line(struct produce *p, const char *text, size_t size)
     struct cli_input_record in = {.value = kw_bytes_of(text, size),
                                   .headers = p->headers,
                                   .headers_count = (int32_t)p->args->records.headers_count};
-    int32_t partition = (int32_t)p->args->records.partition;
+    int32_t partition = (int32_t)p->partition;
     p->lines++;
     if ((!p->args->records.raw && !trim_line(p->lines, &in.value)) ||
         !p->style->parse(p->style->arg, p->lines, &in))
@@ -216,8 +217,8 @@ static void begin(struct produce *p)
     int code = cli_topic_wait(p->args, p->wire, p->topic, p->began_ms);
     if (code < 0)
         return;
-    if (code == CLI_OK && p->args->records.partition >= t->partitions_count)
-        code = cli_partition_missing(t->name, p->args->records.partition, t->partitions_count);
+    if (code == CLI_OK && p->partition >= t->partitions_count)
+        code = cli_partition_missing(t->name, p->partition, t->partitions_count);
     if (code != CLI_OK) {
         p->code = code;
         p->loop.stop = true;
@@ -290,6 +291,12 @@ static int take_options(struct produce *p, struct cli_producer_options *o)
     o->codec = args->records.codec != NULL ? kw_codec_parse(args->records.codec) : KW_CODEC_NONE;
     o->linger_ms = p->style->linger_ms;
     o->delivery_timeout_ms = p->style->delivery_ms;
+    const char *list = args->records.partitions;
+    p->partition = -1;
+    if (list != NULL && !cli_parse_number(list, 0, INT32_MAX, &p->partition)) {
+        cli_error("produce takes one partition, not the list %s", list);
+        return CLI_USAGE;
+    }
     if (o->codec < 0) {
         cli_error("codec \"%s\" is not none, gzip, snappy, lz4 or zstd", args->records.codec);
         return CLI_USAGE;
@@ -414,7 +421,7 @@ static const char *separator_of(const struct cli_args *args)
     return args->records.key;
 }
 
-int cli_produce(const struct cli_args *args)
+static int produce(const struct cli_args *args)
 {
     struct keys keys = {.args = args};
     bool one_record = args->records.value != NULL || args->records.tombstone;
@@ -439,5 +446,15 @@ int cli_produce(const struct cli_args *args)
     if (keys.missing > WARNINGS_MAX && !args->quiet)
         cli_error("warning: %" PRIu64 " lines in total had no key separator", keys.missing);
     kb_buf_release(&keys.separator);
+    return code;
+}
+
+int cli_produce(const struct cli_args *args)
+{
+    struct cli_args plain = *args;
+    char *topic = cli_split_topic(args, args->operands[0], &plain.records.partitions);
+    plain.operands[0] = topic;
+    int code = topic != NULL ? produce(&plain) : CLI_USAGE;
+    (void)kb_free(topic);
     return code;
 }

@@ -33,11 +33,12 @@ int cli_produce_encoded(const struct cli_args *args, const struct cli_produce_st
 struct cli_consume_style {
     void (*print)(void *arg, const struct cli_consumed *c); /* NULL: as args says */
     void *arg;
-    int64_t idle_ms;        /* stop when no record arrives for this long; -1: never */
-    bool auto_create;       /* let the broker create missing topics */
-    bool wait_for_topics;   /* a missing topic is no error */
-    bool no_commit;         /* leave the group's offsets as they are */
-    bool consumer_protocol; /* join the group by KIP-848 */
+    const char *const *partitions; /* a list or NULL for each operand; NULL: as args says */
+    int64_t idle_ms;               /* stop when no record arrives for this long; -1: never */
+    bool auto_create;              /* let the broker create missing topics */
+    bool wait_for_topics;          /* a missing topic is no error */
+    bool no_commit;                /* leave the group's offsets as they are */
+    bool consumer_protocol;        /* join the group by KIP-848 */
 };
 int cli_consume_with(const struct cli_args *args, const struct cli_consume_style *style);
 

@@ -35,14 +35,14 @@ int cli_select_text(struct cli_client *c, struct kb_arena *arena, const char *te
     return cli_parse_topic(text, add_rows, &s) ? s.code : CLI_USAGE;
 }
 
-int cli_select_partitions(struct cli_client *c, struct kb_arena *arena,
-                          const char *const *texts, size_t count, struct cli_group *ret)
+int cli_select_partitions(struct cli_client *c, struct kb_arena *arena, const char *const *texts,
+                          size_t count, struct cli_group *ret)
 {
     int r = CLI_OK;
     for (size_t i = 0; i < count && r == CLI_OK; i++) {
         r = cli_select_text(c, arena, texts[i], ret);
         if (r == CLI_USAGE)
-            cli_error("\"%s\" is not TOPIC or TOPIC:PARTITIONS, as in orders:0,2,5-7", texts[i]);
+            (void)cli_topic_syntax_fail(texts[i]);
     }
     cli_group_sort(ret);
     return r;

@@ -34,13 +34,7 @@ static int read_options(const struct cli_args *args, int64_t *ret_time_ms)
         return CLI_USAGE;
     }
     const char *text = args->records.from_timestamp;
-    if (text == NULL || cli_parse_number(text, 0, INT64_MAX, ret_time_ms) ||
-        (cli_parse_datetime(text, ret_time_ms) && *ret_time_ms >= 0))
-        return CLI_OK;
-    cli_error("--before-time: \"%s\" is not a time such as 2026-01-31T12:00:00Z, or milliseconds "
-              "since 1970",
-              text);
-    return CLI_USAGE;
+    return text == NULL || cli_read_time("--before-time", text, ret_time_ms) ? CLI_OK : CLI_USAGE;
 }
 
 static int fail_partition(const struct cli_group_row *row, int result)

@@ -275,10 +275,8 @@ static int scan(struct cli_client *c, struct kb_arena *arena, bool aborts)
     struct scan s = {.client = c, .arena = arena, .aborts = aborts};
     s.code = cli_refresh_for(c, "cannot list partitions", NULL, 0);
     for (size_t i = 0; i < args->topics_count && s.code == CLI_OK; i++) {
-        if (!cli_parse_topic(args->topics[i], check_selected, &s)) {
-            cli_error("--topic: \"%s\" is not TOPIC or TOPIC:0,2,5-7", args->topics[i]);
-            return CLI_USAGE;
-        }
+        if (!cli_parse_topic(args->topics[i], check_selected, &s))
+            return cli_topic_syntax_fail(args->topics[i]);
     }
     if (s.code != CLI_OK)
         return s.code;

@@ -155,6 +155,9 @@ static bool translate_start(const struct compat_line *line, struct cli_args *arg
 
 static bool translate(const struct compat_line *line, struct cli_args *args)
 {
+    int64_t partition = 0;
+    args->records.partitions = compat_has(line, "partition") ? compat_value(line, "partition")
+                                                             : NULL;
     args->quiet = true;
     args->records.read_committed = strcmp(compat_text(line, "isolation.level", ""),
                                           "read_committed") == 0;
@@ -164,7 +167,7 @@ static bool translate(const struct compat_line *line, struct cli_args *args)
     return (compat_has(line, "include") || compat_require(line, "topic")) &&
            compat_exclusive(line, "include", "topic") &&
            compat_exclusive(line, "include", "partition") &&
-           compat_number(line, "partition", 0, INT32_MAX, &args->records.partition) &&
+           compat_number(line, "partition", 0, INT32_MAX, &partition) &&
            compat_number(line, "max-messages", -1, INT32_MAX, &args->count) &&
            check_class(line, "formatter", "DefaultMessageFormatter") &&
            check_class(line, "key-deserializer", "StringDeserializer") &&

@@ -95,8 +95,7 @@ static int move(struct scale *s)
         return r;
     for (size_t i = 2; t.result == CLI_OK && i < s->args->operands_count; i++) {
         if (!cli_parse_topic(s->args->operands[i], select_partitions, &t))
-            return scale_fail(s, CLI_USAGE, "\"%s\" is not TOPIC or TOPIC:0,2,5-7",
-                              s->args->operands[i]);
+            return cli_topic_syntax_fail(s->args->operands[i]);
     }
     r = t.result != CLI_OK ? t.result : check_room(s, &t.broker->directories[t.directory]);
     if (r == CLI_OK)

@@ -10,8 +10,9 @@ static CLI_OPTION(opt_exclude_topics, 0, "exclude-topics", "REGEX", CLI_ANY_TEXT
                   mirror.exclude_topics, "leave out the topics whose whole name matches");
 static CLI_OPTION(opt_exclude_groups, 0, "exclude-groups", "REGEX", CLI_ANY_TEXT,
                   mirror.exclude_groups, "leave out the groups whose whole name matches");
-static CLI_OPTION(opt_start, 0, "start", "WHEN", CLI_TEXT, mirror.start,
-                  "where the added topics begin: earliest (default), latest, or a time");
+static CLI_OPTION(
+    opt_start, 0, "start", "WHEN", CLI_TEXT, mirror.start,
+    "where the added topics begin: earliest (default), latest, or a time" CLI_TIME_FORMS);
 static CLI_OPTION(opt_deletions, 0, "deletions", "MODE", CLI_TEXT, mirror.deletions,
                   "when the source deletes a topic: halt its copy, or follow into the trash");
 static CLI_OPTION(opt_group_pattern, 0, "groups", "REGEX", CLI_TEXT, mirror.group_pattern,
@@ -44,8 +45,9 @@ static CLI_OPTION(opt_copy_history, 0, "copy-history", NULL, CLI_SWITCH, backup.
 static CLI_OPTION(opt_unlimited_retention, 0, "unlimited-retention", NULL, CLI_SWITCH,
                   backup.unlimited_retention,
                   "set retention.ms=-1, so that old records do not expire");
-static CLI_OPTION(opt_until, 0, "until", "TIME", CLI_TEXT, backup.until,
-                  "end each partition before its first batch with a later timestamp");
+static CLI_OPTION(
+    opt_until, 0, "until", "WHEN", CLI_TEXT, backup.until,
+    "end each partition before its first batch with a later timestamp" CLI_TIME_FORMS);
 static CLI_OPTION(opt_roll_forward, 0, "roll-forward", NULL, CLI_SWITCH, backup.roll_forward,
                   "add the records that were tiered after the backup");
 static CLI_OPTION(opt_from_place, 0, "from", "PLACE", CLI_TEXT, backup.from,

@@ -9,8 +9,8 @@ static CLI_OPTION(opt_to_latest, 0, "to-latest", NULL, CLI_SWITCH, reset.to_late
                   "reset to the end");
 static CLI_OPTION(opt_to_offset, 0, "to-offset", "N", CLI_NUMBER, reset.to_offset,
                   "reset to this offset", 0, INT64_MAX);
-static CLI_OPTION(opt_to_datetime, 0, "to-datetime", "TIME", CLI_TEXT, reset.to_datetime,
-                  "reset to a time: 2026-01-31T12:00:00[.123][Z|+01:00]");
+static CLI_OPTION(opt_to_datetime, 0, "to-datetime", "WHEN", CLI_TEXT, reset.to_datetime,
+                  "reset to a time" CLI_TIME_FORMS);
 static CLI_OPTION(opt_shift_by, 0, "shift-by", "N", CLI_NUMBER, reset.shift_by,
                   "move forward by N records, or back if negative", INT64_MIN, INT64_MAX);
 

@@ -28,7 +28,7 @@ static const struct cli_command commands[] = {
      .verb = "move",
      .run = cli_dir_move,
      .options = {&cli_opt_quiet, &cli_opt_yes, &cli_opt_dry_run, &cli_opt_throttle},
-     .operands = {"NODE PATH TOPIC[:P]…", 3, CLI_OPERANDS_MAX},
+     .operands = {"NODE PATH TOPIC[:P,…]…", 3, CLI_OPERANDS_MAX},
      .summary = "move a broker's replicas to another of its log directories",
      .description =
          "The broker copies each replica while it stays in service, and deletes the old log once "

@@ -6,6 +6,9 @@
 /* The commands, with one file for each section of `kvorum help`. The verbs of a noun are adjacent.
  */
 
+/* Ends the doc of each option that cli_read_time reads. */
+#define CLI_TIME_FORMS ": 2026-01-31T12:00:00Z, -1h, now or milliseconds"
+
 struct cli_section {
     const char *title;
     const struct cli_command *commands;

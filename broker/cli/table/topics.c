@@ -5,8 +5,8 @@
 
 static CLI_OPTION(opt_before_offset, 0, "before-offset", "end|N|-N", CLI_OFFSET, records.offset,
                   "delete the records before this offset; -N keeps the last N");
-static CLI_OPTION(opt_before_time, 0, "before-time", "MS|TIME", CLI_TEXT, records.from_timestamp,
-                  "delete up to the first record at or after this time");
+static CLI_OPTION(opt_before_time, 0, "before-time", "WHEN", CLI_TEXT, records.from_timestamp,
+                  "delete up to the first record at or after this time" CLI_TIME_FORMS);
 static CLI_OPTION(opt_partitions, 'p', "partitions", "N", CLI_NUMBER, topic.partitions,
                   "number of partitions", 1, INT32_MAX);
 static CLI_OPTION(opt_replication, 'r', "replication-factor", "N", CLI_NUMBER, topic.replication,
@@ -27,8 +27,8 @@ static CLI_OPTION(opt_under_min_isr, 0, "under-min-isr", NULL, CLI_SWITCH, topic
                   "only partitions below min.insync.replicas");
 static CLI_OPTION(opt_at_min_isr, 0, "at-min-isr", NULL, CLI_SWITCH, topic.at_min_isr,
                   "only partitions at min.insync.replicas");
-static CLI_OPTION(opt_partition, 'P', "partition", "N", CLI_NUMBER, records.partition,
-                  "only this partition", 0, INT32_MAX);
+static CLI_OPTION(opt_partition, 'p', "partition", "P,…", CLI_PARTITIONS, records.partitions,
+                  "only these partitions, like TOPIC:0,2,5-7; also -P");
 static CLI_OPTION(opt_offset, 'O', "offset", "beginning|end|N|-N", CLI_OFFSET, records.offset,
                   "where to start; -N is N records before the end (default beginning)");
 static CLI_OPTION(opt_count, 'n', "count", "N", CLI_NUMBER, count, "exit after this many records",
@@ -49,14 +49,14 @@ static CLI_OPTION(opt_raw, 0, "raw", NULL, CLI_SWITCH, records.raw,
                   "keep a CR at the end of a line and a byte order mark");
 static CLI_OPTION(opt_acks, 'a', "acks", "all|1|0", CLI_ACKS, records.acks,
                   "replicas that must acknowledge (default all; only all is idempotent)");
-static CLI_OPTION(opt_into, 'p', "partition", "N", CLI_NUMBER, records.partition,
-                  "write to this partition", 0, INT32_MAX);
+static CLI_OPTION(opt_into, 'p', "partition", "P", CLI_PARTITIONS, records.partitions,
+                  "write to this partition, like TOPIC:P; also -P");
 static CLI_OPTION(opt_codec, 0, "codec", "none|gzip|snappy|lz4|zstd", CLI_TEXT, records.codec,
                   "compression (default none)");
 static CLI_OPTION(opt_header, 'H', "header", "NAME=VALUE", CLI_HEADERS, records.headers,
                   "add this header to every record; may be repeated");
-static CLI_OPTION(opt_from_timestamp, 0, "from-timestamp", "MS|TIME", CLI_TEXT,
-                  records.from_timestamp, "start at the first record at or after this time");
+static CLI_OPTION(opt_from_timestamp, 0, "from-timestamp", "WHEN", CLI_TEXT, records.from_timestamp,
+                  "start at the first record at or after this time" CLI_TIME_FORMS);
 static CLI_OPTION(opt_group, 'G', "group", "NAME", CLI_TEXT, records.group,
                   "join this consumer group and commit offsets");
 static CLI_OPTION(opt_isolation, 0, "isolation", "read_uncommitted|read_committed", CLI_ISOLATION,
@@ -229,7 +229,7 @@ static const struct cli_command commands[] = {
      .run = cli_produce,
      .options = {&cli_opt_quiet, &opt_key, &opt_value, &opt_tombstone, &opt_key_separator, &opt_raw,
                  &opt_acks, &opt_into, &opt_codec, &opt_header, &opt_schema, &opt_schema_key},
-     .operands = {"TOPIC", 1, 1},
+     .operands = {"TOPIC[:P]", 1, 1},
      .summary = "write each line of stdin as a record",
      .description = "Keys map to the same partitions as in Kafka's Java client. A record is "
                     "retried for 30 s, or for --timeout if given.",
@@ -241,12 +241,12 @@ static const struct cli_command commands[] = {
      .options = {&cli_opt_quiet, &opt_partition, &opt_offset, &opt_count, &opt_exit, &opt_format,
                  &opt_from_timestamp, &opt_group, &opt_isolation, &opt_include_waiting,
                  &opt_decode},
-     .operands = {"TOPIC…", 1, CLI_OPERANDS_MAX},
+     .operands = {"TOPIC[:P,…]…", 1, CLI_OPERANDS_MAX},
      .summary = "print records, alone or as a member of a group",
      .description = "It starts at the beginning, or at the group's offsets, and waits for new "
                     "records until Ctrl-C, --exit or --count.",
-     .examples = {"kvorum consume orders -e -f '%k %v\\n'", "kvorum consume orders -O -10 -o jsonl",
-                  "kvorum consume orders -G billing"}},
+     .examples = {"kvorum consume orders -e -f '%k %v\\n'",
+                  "kvorum consume orders:0,3 -O -10 -o jsonl", "kvorum consume orders -G billing"}},
     {.noun = "perf",
      .run = cli_perf,
      .options = {&cli_opt_quiet, &opt_partitions, &opt_replication, &cli_opt_config, &opt_count,

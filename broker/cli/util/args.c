@@ -1,6 +1,7 @@
 /* Parses a command line by the tables of commands and options. */
 #include "broker/cli/util/args.h"
 
+#include <ctype.h>
 #include <getopt.h>
 #include <stdlib.h>
 #include <string.h>
@@ -78,6 +79,9 @@ static bool take(struct cli_args *a, const struct cli_option *o, const char *tex
     case CLI_ISOLATION:
         a->records.read_committed = strcmp(text, "read_committed") == 0;
         return a->records.read_committed || strcmp(text, "read_uncommitted") == 0;
+    case CLI_PARTITIONS:
+        *(const char **)at = text;
+        return cli_parse_partitions(kw_str_null(), text, NULL, NULL);
     case CLI_OFFSET:
         return take_offset(a, text);
     case CLI_ACKS:
@@ -155,6 +159,8 @@ static void explain_value(const struct cli_args *a, const struct cli_option *o, 
                   o->min, o->max);
     else if (o->kind == CLI_MILLIS)
         cli_error("--%s: \"%s\" is not a duration such as 500ms, 30s, 5m or 1h", o->name, text);
+    else if (o->kind == CLI_PARTITIONS)
+        cli_error("--%s: \"%s\" is not a partition, or a list such as 0,2,5-7", o->name, text);
     else if (o->kind == CLI_BYTES)
         cli_error("--%s: \"%s\" is not a number of bytes such as 500K, 50M or 1G", o->name, text);
     else if (*text == '\0')
@@ -163,11 +169,16 @@ static void explain_value(const struct cli_args *a, const struct cli_option *o, 
         cli_error("--%s: \"%s\" is not %s", o->name, text, o->value);
 }
 
+static bool has_letter(const struct cli_option *o, int letter)
+{
+    return o->letter == (o->kind == CLI_PARTITIONS ? tolower(letter) : letter);
+}
+
 static int parse_options(const struct cli_command *command, int argc, char *const *argv,
                          struct cli_args *a)
 {
     struct option longs[CLI_OPTIONS_MAX + CLI_LOGIN_OPTIONS + CLI_ABBREVIATIONS_MAX + 2] = {0};
-    char shorts[2 * CLI_OPTIONS_MAX + 2] = ":";
+    char shorts[4 * CLI_OPTIONS_MAX + 2] = ":";
     const struct cli_option *o = NULL;
     size_t at = 1;
     int got = 0;
@@ -181,11 +192,11 @@ static int parse_options(const struct cli_command *command, int argc, char *cons
                                      LOGIN_AT + CLI_LOGIN_OPTIONS};
     for (size_t i = 0; (o = cli_option_at(command, i)) != NULL; i++) {
         longs[k++] = (struct option){o->name, o->value != NULL, NULL, LONGS_AT + (int)i};
-        if (o->letter == 0)
-            continue;
-        shorts[at++] = o->letter;
-        if (o->value != NULL)
-            shorts[at++] = ':';
+        for (int letter = 'A'; letter <= 'z'; letter++) {
+            if (has_letter(o, letter))
+                at += (size_t)snprintf(shorts + at, sizeof(shorts) - at, "%c%s", letter,
+                                       o->value != NULL ? ":" : "");
+        }
     }
     cli_abbreviations_add(command, longs, k);
     optind = 0; /* start anew */
@@ -204,7 +215,7 @@ static int parse_options(const struct cli_command *command, int argc, char *cons
             a->login[got - LOGIN_AT] = optarg != NULL ? optarg : "true";
             continue;
         }
-        while (got < LONGS_AT && cli_option_at(command, index)->letter != got)
+        while (got < LONGS_AT && !has_letter(cli_option_at(command, index), got))
             index++;
         o = cli_option_at(command, index);
         cli_args_mark(a, o->at);
@@ -247,7 +258,7 @@ void cli_args_init(struct cli_args *args)
                               .count = -1,
                               .interval_ms = 1000,
                               .topic = {.partitions = -1, .replication = -1},
-                              .records = {.partition = -1, .offset = -2, .acks = -1},
+                              .records = {.offset = -2, .acks = -1},
                               .perf = {.rate = 1000, .size_bytes = 1024},
                               .demo = {.rounds = 3, .max_failover_ms = 500},
                               .timeout_ms = TIMEOUT_MS,

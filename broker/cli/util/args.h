@@ -16,6 +16,7 @@ enum {
     CLI_CONFIGS_MAX = 64,
     CLI_OPERANDS_MAX = 64,
     CLI_COMMON_OPTIONS = 7,
+    CLI_WAIT_MS = 300000,     /* of --wait without --timeout */
     CLI_OWN_OPTIONS_MAX = 24, /* of one command */
     CLI_OPTIONS_MAX = CLI_COMMON_OPTIONS + CLI_OWN_OPTIONS_MAX,
     CLI_NAME_BYTES_MAX = INT16_MAX, /* the longest string in a request */
@@ -60,9 +61,8 @@ struct cli_log_options {
 };
 
 struct cli_records_options {
-    int64_t partition; /* -1 = not given */
-    int64_t offset;    /* -2 beginning, -1 end */
-    int64_t last;      /* instead of an offset: that many records before the end; 0 = not given */
+    int64_t offset; /* -2 beginning, -1 end */
+    int64_t last;   /* instead of an offset: that many records before the end; 0 = not given */
     const char *format;
     const char *key;
     const char *value;

@@ -14,12 +14,13 @@ enum cli_option_kind {
     CLI_BYTES,
     CLI_OUTPUT,
     CLI_ISOLATION,
-    CLI_OFFSET,  /* beginning, end, a number, or -N: the last N */
-    CLI_ACKS,    /* all, or a number */
-    CLI_CONFIGS, /* NAME=VALUE, repeated */
-    CLI_HEADERS, /* the same */
-    CLI_TXNS,    /* the same */
-    CLI_TOPICS,  /* text, repeated */
+    CLI_PARTITIONS, /* a list; the letter works in both cases */
+    CLI_OFFSET,     /* beginning, end, a number, or -N: the last N */
+    CLI_ACKS,       /* all, or a number */
+    CLI_CONFIGS,    /* NAME=VALUE, repeated */
+    CLI_HEADERS,    /* the same */
+    CLI_TXNS,       /* the same */
+    CLI_TOPICS,     /* text, repeated */
 };
 
 struct cli_option {

@@ -9,7 +9,7 @@
 #include "broker/cli/util/util.h"
 #include "proto/base/address.h"
 
-enum { DEFAULT_PORT = 9092 };
+enum { DEFAULT_PORT = 9092, RANGE_END_MAX = 999999 };
 
 bool cli_parse_number(const char *text, int64_t min, int64_t max, int64_t *ret)
 {
@@ -162,37 +162,90 @@ bool cli_parse_datetime(const char *text, int64_t *ret_ms)
     return true;
 }
 
-bool cli_parse_topic(const char *text, cli_partition_fn *fn, void *arg)
+bool cli_parse_time(const char *text, int64_t now_ms, int64_t *ret_ms)
 {
-    const char *colon = strchr(text, ':');
-    size_t size = colon != NULL ? (size_t)(colon - text) : strlen(text);
-    struct kw_str topic = {text, (int32_t)size};
-    if (size == 0)
+    int64_t ago_ms = 0;
+    int64_t ms = 0;
+    /* "-10" could mean records or seconds, so a duration needs its unit. */
+    bool is_relative = text[0] == '-' && !isdigit((unsigned char)text[strlen(text) - 1]);
+    if (strcmp(text, "now") == 0 || (is_relative && cli_parse_millis(text + 1, &ago_ms)))
+        ms = now_ms - ago_ms;
+    else if (!cli_parse_number(text, 0, INT64_MAX, &ms) && !cli_parse_datetime(text, &ms))
         return false;
-    if (colon == NULL) {
-        fn(arg, topic, -1);
+    *ret_ms = ms > 0 ? ms : 0; /* in a request, negative times mean "latest" and the like */
+    return true;
+}
+
+bool cli_read_time(const char *option, const char *text, int64_t *ret_ms)
+{
+    int64_t small = 0;
+    if (!cli_parse_time(text, cli_wall_ms(), ret_ms)) {
+        cli_error("%s: \"%s\" is not a time such as 2026-01-31T12:00:00Z, -1h, now, or "
+                  "milliseconds since 1970",
+                  option, text);
+        return false;
+    }
+    if (cli_parse_number(text, 1, UINT32_MAX, &small)) /* probably seconds, or 20260131 */
+        cli_error("warning: %s takes a number as milliseconds, so %s is %s", option, text,
+                  CLI_TIME_TEXT(small));
+    return true;
+}
+
+static bool take_partition(const char **at, int64_t max, int64_t *ret)
+{
+    char *end = NULL;
+    (void)take_char(at, '+');
+    if (!isdigit((unsigned char)**at))
+        return false;
+    *ret = strtoll(*at, &end, 10);
+    *at = end;
+    return *ret <= max;
+}
+
+bool cli_parse_partitions(struct kw_str topic, const char *list, cli_partition_fn *fn, void *arg)
+{
+    if (list == NULL) {
+        if (fn != NULL)
+            fn(arg, topic, -1);
         return true;
     }
-    for (const char *at = colon + 1;;) {
-        char *end = NULL;
-        long first = strtol(at, &end, 10);
-        long last = first;
-        if (end == at || *at < '0' || *at > '9')
+    do {
+        int64_t first = 0;
+        if (!take_partition(&list, INT32_MAX, &first))
             return false;
-        if (*end == '-') {
-            at = end + 1;
-            last = strtol(at, &end, 10);
-            if (end == at || *at < '0' || *at > '9')
-                return false;
-        }
-        if (first > last || last >= 1000000)
+        int64_t last = first;
+        if (take_char(&list, '-') && (!take_partition(&list, RANGE_END_MAX, &last) || last < first))
             return false;
-        for (long p = first; p <= last; p++)
+        for (int64_t p = first; fn != NULL && p <= last; p++)
             fn(arg, topic, (int32_t)p);
-        if (*end == '\0')
-            return true;
-        if (*end != ',')
-            return false;
-        at = end + 1;
+    } while (take_char(&list, ','));
+    return *list == '\0';
+}
+
+bool cli_parse_topic(const char *text, cli_partition_fn *fn, void *arg)
+{
+    const struct kw_str topic = {text, (int32_t)strcspn(text, ":")};
+    const char *list = text[topic.size] == ':' ? text + topic.size + 1 : NULL;
+    return topic.size > 0 && cli_parse_partitions(topic, list, fn, arg);
+}
+
+int cli_topic_syntax_fail(const char *text)
+{
+    cli_error("\"%s\" is not TOPIC or TOPIC:PARTITIONS, as in orders:0,2,5-7", text);
+    return CLI_USAGE;
+}
+
+char *cli_split_topic(const struct cli_args *args, const char *operand, const char **ret_list)
+{
+    const char *colon = strchr(operand, ':');
+    if (colon != NULL && !cli_parse_topic(operand, NULL, NULL)) {
+        (void)cli_topic_syntax_fail(operand);
+        return NULL;
     }
+    if (colon != NULL && args->records.partitions != NULL) {
+        cli_error("give either %s or --partition, not both", operand);
+        return NULL;
+    }
+    *ret_list = colon != NULL ? colon + 1 : args->records.partitions;
+    return kb_strndup(operand, strcspn(operand, ":"));
 }

@@ -34,9 +34,21 @@ int cli_address_next(const char **list, char **ret_host, uint16_t *ret_port);
 /* "2026-01-31T12:00:00", with ".123", and "Z", "+01:00" or nothing (UTC) behind it. A date alone is
  * its midnight. */
 bool cli_parse_datetime(const char *text, int64_t *ret_ms);
+/* The value of any time option: such a date, milliseconds since 1970, "now", or a duration before
+ * now_ms such as "-1h". A time before 1970 gives 0. */
+bool cli_parse_time(const char *text, int64_t now_ms, int64_t *ret_ms);
+/* The same from the present, with errors and warnings on stderr. */
+bool cli_read_time(const char *option, const char *text, int64_t *ret_ms);
 /* "T" or "T:0,2,5-7": each partition number is given to fn; -1 = all of T. False: malformed. */
 typedef void cli_partition_fn(void *arg, struct kw_str topic, int32_t partition);
 bool cli_parse_topic(const char *text, cli_partition_fn *fn, void *arg);
+/* The same for the part after the colon; NULL means all. In both, fn may be NULL. */
+bool cli_parse_partitions(struct kw_str topic, const char *list, cli_partition_fn *fn, void *arg);
+/* Prints that cli_parse_topic refuses this text, and returns CLI_USAGE. */
+int cli_topic_syntax_fail(const char *text);
+/* For an operand TOPIC[:P,…] of a command with --partition: the name as a new string, and the list
+ * from either place, or NULL for none. Returns NULL after printing an error. */
+char *cli_split_topic(const struct cli_args *args, const char *operand, const char **ret_list);
 /* Split *rest at the first separator: *ret_field is the part before it, *rest the part after it.
  * False, and nothing changes, if the separator does not occur. */
 bool cli_split_field(struct kw_bytes *rest, struct kw_str separator, struct kw_bytes *ret_field);

@@ -144,7 +144,7 @@ START_TEST(parse__produce)
     const char *topic[] = {"produce", NULL};
     struct cli_args a;
     ck_assert_int_eq(parse(argv, &a), CLI_OK);
-    ck_assert_int_eq(a.records.partition, 3);
+    ck_assert_str_eq(a.records.partitions, "3");
     ck_assert_int_eq(a.records.acks, -1);
     ck_assert_str_eq(a.records.key_separator, ":");
     ck_assert_uint_eq(a.records.headers_count, 2);

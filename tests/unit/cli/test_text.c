@@ -91,6 +91,32 @@ START_TEST(parse_datetime__forms)
 }
 END_TEST
 
+START_TEST(parse_time__all_forms)
+{
+    static const struct {
+        const char *text;
+        int64_t ms; /* -1: refused */
+    } cases[] = {{"now", 90000000},
+                 {"-1h", 86400000},
+                 {"-5m", 89700000},
+                 {"-1d", 3600000},
+                 {"-2d", 0},
+                 {"17", 17},
+                 {"1970-01-02", 86400000},
+                 {"1969-12-31T23:59:59.999", 0},
+                 {"-10", -1},
+                 {"1h", -1},
+                 {"-", -1},
+                 {"", -1},
+                 {"-1M", -1}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        int64_t ms = -1;
+        ck_assert_int_eq(cli_parse_time(cases[i].text, 90000000, &ms), cases[i].ms >= 0);
+        ck_assert_int_eq(ms, cases[i].ms);
+    }
+}
+END_TEST
+
 static void collect(void *arg, struct kw_str topic, int32_t partition)
 {
     kb_buf_printf(arg, "%.*s/%d ", CLI_STR(topic), partition);
@@ -332,7 +358,7 @@ START_TEST(exit_codes__of_kafka_errors)
 }
 END_TEST
 
-UNIT_MAIN("cli_text", parse_number__whole_and_in_bounds, parse_millis__units,
+UNIT_MAIN("cli_text", parse_time__all_forms, parse_number__whole_and_in_bounds, parse_millis__units,
           config_without_unit__exact_or_unchanged, parse_datetime__forms,
           parse_topic__lists_and_ranges, nearest__similar_words_only, reset__stays_within_the_log,
           reset__what_cannot_be_told, group_rows__are_found_and_sorted,

@@ -158,7 +158,7 @@ static Kvorum__RestoreOptions options_of(const struct cli_args *args)
     o.has_unlimited_retention = o.unlimited_retention = args->backup.unlimited_retention;
     o.has_roll_forward = o.roll_forward = args->backup.roll_forward;
     o.has_until_ms = args->backup.until != NULL &&
-                     cli_parse_datetime(args->backup.until, &o.until_ms);
+                     cli_parse_time(args->backup.until, cli_wall_ms(), &o.until_ms);
     return o;
 }
 
@@ -308,8 +308,9 @@ static const char *misuse(const struct cli_args *args)
         return args->operands_count > 0 || chooses ? "--cancel takes no backup and no topic" : NULL;
     if (args->backup.latest == (args->operands_count > 0))
         return "give either a backup's id or --latest. List: kvorum backup ls";
-    if (o->until != NULL && options_of(args).until_ms <= 0)
-        return "--until needs a time such as 2026-01-31T12:00:00Z";
+    int64_t until_ms = 0;
+    if (o->until != NULL && (!cli_read_time("--until", o->until, &until_ms) || until_ms == 0))
+        return "--until needs a time after 1970-01-01";
     if (args->topics_count > 1)
         return "give --topic once, or leave it out to restore all topics";
     if (args->topics_count == 0 && (args->as != NULL || args->backup.with_groups))

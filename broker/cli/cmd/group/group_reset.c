@@ -73,10 +73,8 @@ static int read_kind(const struct cli_args *args, struct reset *ret)
     }
     ret->argument = ret->kind == CLI_RESET_SHIFT ? args->reset.shift_by : args->reset.to_offset;
     if (ret->kind == CLI_RESET_DATETIME &&
-        !cli_parse_datetime(args->reset.to_datetime, &ret->time_ms)) {
-        cli_error("\"%s\" is not a time such as 2026-01-31T12:00:00Z", args->reset.to_datetime);
+        !cli_read_time("--to-datetime", args->reset.to_datetime, &ret->time_ms))
         return CLI_USAGE;
-    }
     return CLI_OK;
 }
 

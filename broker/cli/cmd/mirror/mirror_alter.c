@@ -8,8 +8,7 @@ enum { LEVEL_WITH_OPTIONS = 9 }; /* of kvorum.version */
 static bool parse_start(const char *text, int64_t *ret_ms)
 {
     *ret_ms = strcmp(text, "latest") == 0 ? -1 : 0;
-    return *ret_ms == -1 || strcmp(text, "earliest") == 0 ||
-           (cli_parse_datetime(text, ret_ms) && *ret_ms >= 0);
+    return *ret_ms == -1 || strcmp(text, "earliest") == 0 || cli_read_time("--start", text, ret_ms);
 }
 
 int cli_mirror_read_settings(struct cli_mirror_run *run, Kvorum__MirrorSettings *ret)
@@ -27,7 +26,7 @@ int cli_mirror_read_settings(struct cli_mirror_run *run, Kvorum__MirrorSettings 
     ret->has_follows_deletions = o->deletions != NULL;
     ret->follows_deletions = o->deletions != NULL && strcmp(o->deletions, "follow") == 0;
     if (o->start != NULL && !parse_start(o->start, &ret->start_ms)) {
-        cli_error("--start must be earliest, latest, or a time such as 2026-01-31T12:00:00Z");
+        cli_error("--start also takes earliest and latest");
         return CLI_USAGE;
     }
     if (o->deletions != NULL && !ret->follows_deletions && strcmp(o->deletions, "halt") != 0) {
