@@ -200,6 +200,7 @@ cli_lib = static_library('cli', files(
     'util/options.c',
     'util/parse.c',
     'util/progress.c',
+    'util/record_reader.c',
     'util/table.c',
     'util/text.c',
     'util/units.c',

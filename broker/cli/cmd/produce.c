@@ -1,4 +1,5 @@
 /* kvorum produce TOPIC: lines of stdin become records. */
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -11,7 +12,7 @@
 #include "broker/cli/cmd/records.h"
 #include "broker/cli/report/client_text.h"
 #include "broker/cli/report/produce_words.h"
-#include "broker/cli/util/format.h"
+#include "broker/cli/util/record_reader.h"
 
 enum {
     READ_BYTES = 64 << 10,
@@ -117,22 +118,40 @@ static void prompt(const struct produce *p)
     (void)fflush(p->args->out);
 }
 
+static bool is_blank(struct kw_bytes line)
+{
+    while (line.size > 0 && isspace(line.data[line.size - 1]))
+        line.size--;
+    return line.size == 0;
+}
+
 static int take_line(struct produce *p, const char *text, size_t size)
 {
     const struct cli_topic *t = cli_wire_topic_at(p->wire, p->topic);
     struct cli_input_record in = {.value = kw_bytes_of(text, size),
                                   .headers = p->headers,
+                                  .partition = (int32_t)p->partition,
+                                  .timestamp_ms = cli_wall_ms(),
                                   .headers_count = (int32_t)p->args->records.headers_count};
-    int32_t partition = (int32_t)p->partition;
     p->lines++;
-    if ((!p->args->records.raw && !trim_line(p->lines, &in.value)) ||
-        !p->style->parse(p->style->arg, p->lines, &in))
+    if (!p->args->records.raw && !trim_line(p->lines, &in.value))
         return -KB_EINVAL;
+    if (p->style->skips_blank && is_blank(in.value))
+        return 0;
+    if (!p->style->parse(p->style->arg, p->lines, &in))
+        return -KB_EINVAL;
+    int32_t partition = in.partition;
+    if (partition >= t->partitions_count) {
+        cli_error("line %" PRIu64 " is for partition %d, which \"%s\" does not have. It and the "
+                                  "following lines were not sent",
+                  p->lines, partition, t->name);
+        return -KB_EINVAL;
+    }
     if (partition < 0)
         partition = in.key.data != NULL
                         ? cli_key_partition(in.key.data, (size_t)in.key.size, t->partitions_count)
                         : cli_producer_pick(p->producer, p->topic, t->partitions_count);
-    int r = cli_producer_add(p->producer, p->topic, partition, cli_wall_ms(), in.key, in.value,
+    int r = cli_producer_add(p->producer, p->topic, partition, in.timestamp_ms, in.key, in.value,
                              in.headers, in.headers_count, p->lines);
     if (r < 0)
         cli_error("line %" PRIu64
@@ -368,12 +387,26 @@ struct keys {
     const char *written;     /* the separator as the user wrote it */
     struct kb_buf separator; /* empty: lines have no key */
     uint64_t missing;        /* lines without the separator */
+    struct cli_record_reader reader;
 };
+
+static void set_key(const char *key, struct cli_input_record *record)
+{
+    if (key != NULL)
+        record->key = kw_bytes_of(key, strlen(key));
+}
 
 static bool split_key(void *arg, uint64_t number, struct cli_input_record *record)
 {
     struct keys *k = arg;
     struct kw_str separator = {(const char *)k->separator.data, (int32_t)k->separator.size};
+    static const char dump[] = "{\"schema_version\":1,\"topic\":";
+    if (number == 1 && k->args->records.input == NULL && !k->args->quiet &&
+        (size_t)record->value.size >= strlen(dump) &&
+        memcmp(record->value.data, dump, strlen(dump)) == 0)
+        cli_error("warning: each line is sent as a value. To replay the output of consume -o "
+                  "jsonl, add --input jsonl");
+    set_key(k->args->records.fixed_key, record);
     if (separator.size == 0 || cli_split_field(&record->value, separator, &record->key))
         return true;
     if (++k->missing <= WARNINGS_MAX && !k->args->quiet)
@@ -382,13 +415,54 @@ static bool split_key(void *arg, uint64_t number, struct cli_input_record *recor
     return true;
 }
 
+/* ---- --input jsonl ---- */
+
+static bool is_jsonl(const struct cli_records_options *o)
+{
+    return o->input != NULL && strcmp(o->input, "jsonl") == 0;
+}
+
+static bool read_json(void *arg, uint64_t number, struct cli_input_record *record)
+{
+    struct keys *k = arg;
+    struct cli_record_reader *r = &k->reader;
+    const struct cli_records_options *o = &k->args->records;
+    const char *why = NULL;
+    if (!cli_record_read(r, kw_bytes_view(record->value)))
+        why = r->error;
+    else if (o->keep_partition && r->partition == CLI_RECORD_ABSENT)
+        why = "it has no valid \"partition\"";
+    else if (o->keep_timestamp && r->timestamp_ms == CLI_RECORD_ABSENT)
+        why = "it has no \"timestamp\" in milliseconds";
+    if (why != NULL) {
+        cli_error(
+            "line %" PRIu64
+            " is not a record of consume -o jsonl: %s. It and the following lines were not sent",
+            number, why);
+        return false;
+    }
+    for (int32_t i = 0; i < record->headers_count; i++) { /* those of --header */
+        kb_array_reserve(r->headers, r->headers_count, r->headers_capacity);
+        r->headers[r->headers_count++] = record->headers[i];
+    }
+    record->key = r->key;
+    record->value = r->value;
+    record->headers = r->headers;
+    record->headers_count = (int32_t)r->headers_count;
+    if (o->keep_partition)
+        record->partition = (int32_t)r->partition;
+    if (o->keep_timestamp)
+        record->timestamp_ms = r->timestamp_ms;
+    set_key(o->fixed_key, record);
+    return true;
+}
+
 /* ---- --key, --value and --tombstone ---- */
 
 static bool fill_record(void *arg, uint64_t number, struct cli_input_record *record)
 {
     const struct cli_args *args = ((struct keys *)arg)->args;
-    if (args->records.key != NULL)
-        record->key = kw_bytes_of(args->records.key, strlen(args->records.key));
+    set_key(args->records.key != NULL ? args->records.key : args->records.fixed_key, record);
     record->value = args->records.tombstone
                         ? (struct kw_bytes){0}
                         : kw_bytes_of(args->records.value, strlen(args->records.value));
@@ -398,6 +472,18 @@ static bool fill_record(void *arg, uint64_t number, struct cli_input_record *rec
 /* NULL, or why the options contradict each other. */
 static const char *conflict_of(const struct cli_args *args, bool one_record)
 {
+    const struct cli_records_options *o = &args->records;
+    bool has_keys = o->key != NULL || o->key_separator != NULL;
+    if (o->input != NULL && !is_jsonl(o) && strcmp(o->input, "lines") != 0)
+        return "--input must be lines or jsonl";
+    if (is_jsonl(o) && (has_keys || one_record))
+        return "--input jsonl cannot be used with --key, --key-separator, --value or --tombstone";
+    if (!is_jsonl(o) && (o->keep_partition || o->keep_timestamp))
+        return "--keep-partition and --keep-timestamp need --input jsonl";
+    if (o->keep_partition && o->partitions != NULL)
+        return "give either a partition or --keep-partition, not both";
+    if (o->fixed_key != NULL && has_keys)
+        return "--fixed-key cannot be used with --key or --key-separator";
     if (args->records.value != NULL && args->records.tombstone)
         return "a tombstone has no value. Give either --value or --tombstone";
     if (args->records.key != NULL && !one_record &&
@@ -405,8 +491,7 @@ static const char *conflict_of(const struct cli_args *args, bool one_record)
         return "--key needs --value or --tombstone. For keys on stdin, use --key-separator";
     if (args->records.key_separator != NULL && one_record)
         return "--key-separator applies only to stdin. With --value or --tombstone, use --key";
-    if (args->records.key_schema != NULL && args->records.key == NULL &&
-        args->records.key_separator == NULL)
+    if (o->key_schema != NULL && !has_keys && o->fixed_key == NULL && !is_jsonl(o))
         return "--schema-key needs keys. Give --key-separator, or --key with --value";
     return NULL;
 }
@@ -417,7 +502,8 @@ static const char *separator_of(const struct cli_args *args)
     if (args->records.key == NULL)
         return args->records.key_separator;
     if (!args->quiet)
-        cli_error("warning: without --value or --tombstone, --key means --key-separator");
+        cli_error("warning: to give each line this key, use --fixed-key. Without --value or "
+                  "--tombstone, --key means --key-separator");
     return args->records.key;
 }
 
@@ -431,7 +517,10 @@ static int produce(const struct cli_args *args)
         return CLI_USAGE;
     }
     const struct cli_produce_style style = {
-        .parse = one_record ? fill_record : split_key,
+        .parse = one_record                 ? fill_record
+                 : is_jsonl(&args->records) ? read_json
+                                            : split_key,
+        .skips_blank = is_jsonl(&args->records),
         .one_record = one_record,
         .arg = &keys,
         .idempotent = args->records.acks == -1,
@@ -446,6 +535,7 @@ static int produce(const struct cli_args *args)
     if (keys.missing > WARNINGS_MAX && !args->quiet)
         cli_error("warning: %" PRIu64 " lines in total had no key separator", keys.missing);
     kb_buf_release(&keys.separator);
+    cli_record_reader_release(&keys.reader);
     return code;
 }
 

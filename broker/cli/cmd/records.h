@@ -14,6 +14,8 @@ struct cli_input_record {
     struct kw_bytes value;
     const struct kw_record_header *headers;
     int32_t headers_count;
+    int32_t partition; /* -1: by its key */
+    int64_t timestamp_ms;
 };
 struct cli_produce_style {
     /* Split a line (the first is 1), which is passed as record->value without its line end. False,
@@ -22,6 +24,7 @@ struct cli_produce_style {
     void *arg;
     const char *prompt; /* printed before each line, or NULL */
     bool one_record;    /* stdin is not read: parse is called once, with an empty line */
+    bool skips_blank;   /* a line of white space is no record */
     bool idempotent;    /* needs acks=all */
     uint32_t linger_ms;
     uint32_t delivery_ms;

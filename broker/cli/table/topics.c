@@ -39,6 +39,14 @@ static CLI_OPTION(opt_format, 'f', "format", "TEXT", CLI_TEXT, records.format,
                   "%t topic, %p partition, %o offset, %k key, %v value, %d time, %h headers");
 static CLI_OPTION(opt_key, 0, "key", "TEXT", CLI_ANY_TEXT, records.key,
                   "the key for --value or --tombstone; without them, the same as -K");
+static CLI_OPTION(opt_fixed_key, 0, "fixed-key", "TEXT", CLI_ANY_TEXT, records.fixed_key,
+                  "give every record this key");
+static CLI_OPTION(opt_input, 0, "input", "lines|jsonl", CLI_TEXT, records.input,
+                  "jsonl reads the records that consume -o jsonl prints (default lines)");
+static CLI_OPTION(opt_keep_partition, 0, "keep-partition", NULL, CLI_SWITCH, records.keep_partition,
+                  "with --input jsonl: use each record's partition, whatever its key");
+static CLI_OPTION(opt_keep_timestamp, 0, "keep-timestamp", NULL, CLI_SWITCH, records.keep_timestamp,
+                  "with --input jsonl: use each record's timestamp instead of the present");
 static CLI_OPTION(opt_value, 0, "value", "TEXT", CLI_ANY_TEXT, records.value,
                   "write one record with this value instead of reading stdin");
 static CLI_OPTION(opt_tombstone, 0, "tombstone", NULL, CLI_SWITCH, records.tombstone,
@@ -227,14 +235,15 @@ static const struct cli_command commands[] = {
                   "kvorum config explain max.connections broker 2"}},
     {.noun = "produce",
      .run = cli_produce,
-     .options = {&cli_opt_quiet, &opt_key, &opt_value, &opt_tombstone, &opt_key_separator, &opt_raw,
+     .options = {&cli_opt_quiet, &opt_key, &opt_value, &opt_tombstone, &opt_key_separator,
+                 &opt_fixed_key, &opt_input, &opt_keep_partition, &opt_keep_timestamp, &opt_raw,
                  &opt_acks, &opt_into, &opt_codec, &opt_header, &opt_schema, &opt_schema_key},
      .operands = {"TOPIC[:P]", 1, 1},
      .summary = "write each line of stdin as a record",
      .description = "Keys map to the same partitions as in Kafka's Java client. A record is "
                     "retried for 30 s, or for --timeout if given.",
      .examples = {"echo 'id1:hello' | kvorum produce orders -K :",
-                  "kvorum produce orders --codec zstd < orders.jsonl",
+                  "kvorum produce orders --input jsonl --codec zstd < dead-letters.jsonl",
                   "kvorum produce users --key id1 --tombstone"}},
     {.noun = "consume",
      .run = cli_consume,

@@ -205,6 +205,9 @@ json_t *cli_record_json(const char *topic, int32_t partition, const struct kw_re
     set_bytes(o, "key", record->key);
     set_bytes(o, "value", record->value);
     (void)json_object_set_new(o, "headers", headers_json(record));
+    if (record->header_count > HEADERS_MAX)
+        (void)json_object_set_new(o, "headers_omitted",
+                                  json_integer(record->header_count - HEADERS_MAX));
     return o;
 }
 
