@@ -55,6 +55,7 @@ cli_lib = static_library('cli', files(
     'cmd/group/group_reset.c',
      'cmd/group/group_types.c',
     'cmd/group/groups.c',
+    'cmd/group/offsets_file.c',
     'cmd/health.c',
     'cmd/leader.c',
     'cmd/leader_move.c',

@@ -1,19 +1,20 @@
 /* Any bytes as what a person types to `kvorum`: a command line (words end with a byte 0 or 10), and
  * each word as an address, a time, a number, a topic with partitions, a config, a format of consume
  * and what a record in that format looks like. If the first word names a Kafka front end, that
- * parses the line. Nothing is sent anywhere. */
+ * parses the line. The whole text is also a record in JSON and a file of offsets. Nothing is sent
+ * anywhere. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "broker/cli/client/client.h"
-#include "broker/cli/cmd/group/group.h"
+#include "broker/cli/cmd/group/offsets_file.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/command.h"
 #include "broker/cli/compat/acls_private.h"
 #include "broker/cli/compat/configs_private.h"
 #include "broker/cli/util/args.h"
-#include "broker/cli/util/format.h"
+#include "broker/cli/util/record_reader.h"
 #include "broker/cli/util/units.h"
 #include "broker/tls/pattern.h"
 #include "proto/base/assert.h"
@@ -157,6 +158,26 @@ static void check_word(const char *word, FILE *out)
     check_text(word);
 }
 
+static void check_input_files(const char *text)
+{
+    struct cli_record_reader reader = {0};
+    struct cli_group group = {0};
+    struct kb_arena arena;
+    char *copy = kb_strdup(text);
+    if (!cli_record_read(&reader, kb_view_str(text)))
+        KB_ASSERT(reader.error[0] != '\0');
+    for (size_t i = 0; i < reader.headers_count; i++)
+        KB_ASSERT(reader.headers[i].key.data != NULL);
+    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    (void)cli_offsets_parse(copy, &arena, &group);
+    for (size_t i = 0; i < group.count; i++)
+        KB_ASSERT(group.rows[i].committed >= 0 && group.rows[i].partition >= 0);
+    cli_group_release(&group);
+    kb_arena_release(&arena);
+    cli_record_reader_release(&reader);
+    (void)kb_free(copy);
+}
+
 static void check_line(int argc, char **argv)
 {
     struct cli_args args;
@@ -186,6 +207,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         abort();
     memcpy(text, data, size);
     text[size] = '\0';
+    check_input_files(text);
     for (size_t at = 0; at < size && argc < WORDS_MAX; at += strlen(text + at) + 1) {
         char *end = strchr(text + at, '\n');
         if (end != NULL)

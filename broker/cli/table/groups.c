@@ -13,6 +13,10 @@ static CLI_OPTION(opt_to_datetime, 0, "to-datetime", "WHEN", CLI_TEXT, reset.to_
                   "reset to a time" CLI_TIME_FORMS);
 static CLI_OPTION(opt_shift_by, 0, "shift-by", "N", CLI_NUMBER, reset.shift_by,
                   "move forward by N records, or back if negative", INT64_MIN, INT64_MAX);
+static CLI_OPTION(opt_to_group, 0, "to-group", "GROUP", CLI_TEXT, reset.to_group,
+                  "copy the offsets of this group, which may have members");
+static CLI_OPTION(opt_to_file, 0, "to-file", "FILE", CLI_TEXT, reset.to_file,
+                  "read TOPIC,PARTITION,OFFSET lines, or the JSON of group describe; - is stdin");
 
 static const struct cli_command commands[] = {
     {.noun = "group",
@@ -35,14 +39,16 @@ static const struct cli_command commands[] = {
      .verb = "reset",
      .run = cli_group_reset,
      .options = {&cli_opt_yes, &opt_topic, &opt_to_earliest, &opt_to_latest, &opt_to_offset,
-                 &opt_to_datetime, &opt_shift_by},
+                 &opt_to_datetime, &opt_shift_by, &opt_to_group, &opt_to_file},
      .operands = {"GROUP", 1, 1},
      .summary = "plan new offsets for a group without members; --yes commits them",
      .description =
          "Stop the group's consumers first. Without --topic, it covers every partition for which "
-         "the group has an offset. With --topic, it creates a group that does not exist yet.",
+         "the group, or the source of a copy, has an offset. With --topic or a source, it creates "
+         "a group that does not exist yet.",
      .examples = {"kvorum group reset billing --to-datetime 2026-01-31T12:00:00Z",
-                  "kvorum group reset billing --topic orders:0,1 --to-earliest --yes"},
+                  "kvorum group reset billing --topic orders:0,1 --to-earliest --yes",
+                  "kvorum group reset billing-v2 --to-group billing --yes"},
      .option_docs = {{&cli_opt_yes, "commit the new offsets"}}},
     {.noun = "group",
      .verb = "rm",

@@ -5,7 +5,9 @@
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/group/group_types.h"
+#include "broker/cli/cmd/group/offsets_file.h"
 #include "broker/cli/cmd/selection.h"
+#include "broker/cli/util/files.h"
 
 enum { COMMIT_CAP = 9 };
 
@@ -51,6 +53,7 @@ struct reset {
     enum cli_reset_kind kind;
     int64_t argument;
     int64_t time_ms;
+    struct cli_group source; /* of --to-group or --to-file; without them its name is NULL */
 };
 
 static int read_kind(const struct cli_args *args, struct reset *ret)
@@ -58,8 +61,8 @@ static int read_kind(const struct cli_args *args, struct reset *ret)
     const bool kinds[] = {args->reset.to_earliest, args->reset.to_latest,
                           CLI_GIVEN(args, reset.to_offset), args->reset.to_datetime != NULL,
                           CLI_GIVEN(args, reset.shift_by)};
-    size_t count = 0;
-    *ret = (struct reset){0};
+    size_t count = (size_t)(args->reset.to_group != NULL) + (args->reset.to_file != NULL);
+    *ret = (struct reset){.kind = CLI_RESET_OFFSET};
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
         if (kinds[i]) {
             ret->kind = (enum cli_reset_kind)i;
@@ -68,7 +71,7 @@ static int read_kind(const struct cli_args *args, struct reset *ret)
     }
     if (count != 1) {
         cli_error("give exactly one of --to-earliest, --to-latest, --to-offset N, --to-datetime "
-                  "TIME or --shift-by N");
+                  "WHEN, --shift-by N, --to-group GROUP or --to-file FILE");
         return CLI_USAGE;
     }
     ret->argument = ret->kind == CLI_RESET_SHIFT ? args->reset.shift_by : args->reset.to_offset;
@@ -78,17 +81,71 @@ static int read_kind(const struct cli_args *args, struct reset *ret)
     return CLI_OK;
 }
 
+static int load_file(struct cli_client *c, struct kb_arena *arena, struct cli_group *ret)
+{
+    ret->name = c->args->reset.to_file;
+    char *text = cli_read_text(ret->name);
+    if (text == NULL)
+        return CLI_USAGE;
+    const char *why = cli_offsets_parse(text, arena, ret);
+    (void)kb_free(text);
+    if (why != NULL)
+        cli_error("%s: %s", ret->name, why);
+    cli_client_renew(c); /* standard input may have been slow */
+    return why == NULL ? CLI_OK : CLI_USAGE;
+}
+
+static int load_source(struct cli_client *c, struct kb_arena *arena, struct cli_group *ret)
+{
+    const struct cli_reset_options *o = &c->args->reset;
+    if (o->to_group == NULL)
+        return o->to_file != NULL ? load_file(c, arena, ret) : CLI_OK;
+    int r = cli_group_load(c, arena, o->to_group, ret);
+    return r == CLI_OK && ret->about == NULL ? cli_group_missing(c, arena, o->to_group) : r;
+}
+
 /* ---- which partitions -------------------------------------------------------------------------
  */
 
+/* The partitions for which the source has an offset, within those of --topic. */
+static int choose_copied(struct cli_client *c, struct kb_arena *arena, struct cli_group *source,
+                         struct cli_group *to)
+{
+    struct cli_group named = {0};
+    const struct cli_group *wanted = c->args->topics_count > 0 ? &named : source;
+    int r = cli_select_partitions(c, arena, c->args->topics, c->args->topics_count, &named);
+    for (size_t i = 0; r == CLI_OK && i < wanted->count; i++) {
+        const struct cli_group_row *row = cli_group_row(source, wanted->rows[i].topic,
+                                                        wanted->rows[i].partition);
+        const char *text = kb_arena_printf(arena, "%.*s:%d", CLI_STR(row->topic), row->partition);
+        if (row->committed >= 0) {
+            r = cli_select_text(c, arena, text, to);
+        } else if (row->failed) {
+            cli_error("cannot read the offset of \"%s\" for %s. See: kvorum status", source->name,
+                      text);
+            r = CLI_FAILED;
+        }
+        if (r == CLI_USAGE)
+            cli_error("%s: \"%.*s\" is not a topic", source->name, CLI_STR(row->topic));
+    }
+    cli_group_release(&named);
+    if (r != CLI_OK || to->count > 0)
+        return r;
+    cli_error("\"%s\" has no offsets%s", source->name,
+              c->args->topics_count > 0 ? " for these partitions" : "");
+    return CLI_NOT_FOUND;
+}
+
 /* from has the committed offsets, and to gets the chosen rows. */
 static int choose_rows(struct cli_client *c, struct kb_arena *arena, struct cli_group *from,
-                       struct cli_group *to)
+                       struct cli_group *source, struct cli_group *to)
 {
-    int r = cli_select_partitions(c, arena, c->args->topics, c->args->topics_count, to);
+    bool copies = source->name != NULL;
+    int r = copies ? choose_copied(c, arena, source, to)
+                   : cli_select_partitions(c, arena, c->args->topics, c->args->topics_count, to);
     if (r != CLI_OK)
         return r;
-    for (size_t i = 0; c->args->topics_count == 0 && i < from->count; i++) {
+    for (size_t i = 0; !copies && c->args->topics_count == 0 && i < from->count; i++) {
         if (from->rows[i].committed >= 0)
             (void)cli_group_row(to, from->rows[i].topic, from->rows[i].partition);
     }
@@ -124,7 +181,19 @@ static void find_times(struct cli_client *c, struct kb_arena *arena, const struc
         cli_offsets_fetch(c, arena, found, g->count, true);
 }
 
-static int make_plan(struct cli_client *c, struct kb_arena *arena, const struct reset *reset,
+static int64_t target_of(struct reset *reset, int64_t found, const struct cli_group_row *row)
+{
+    if (reset->source.name == NULL)
+        return cli_reset_target(reset->kind, reset->argument, found, row);
+    int64_t wanted = cli_group_row(&reset->source, row->topic, row->partition)->committed;
+    int64_t target = cli_reset_target(CLI_RESET_OFFSET, wanted, found, row);
+    if (target >= 0 && target != wanted)
+        cli_error("warning: offset %" PRId64 " is outside %.*s-%d, so the group gets %" PRId64,
+                  wanted, CLI_STR(row->topic), row->partition, target);
+    return target;
+}
+
+static int make_plan(struct cli_client *c, struct kb_arena *arena, struct reset *reset,
                      struct plan *p)
 {
     struct cli_offset *found = kb_new_array(struct cli_offset, p->group.count);
@@ -135,9 +204,7 @@ static int make_plan(struct cli_client *c, struct kb_arena *arena, const struct 
     p->errors = kb_new_array(int16_t, p->group.count);
     for (size_t i = 0; i < p->group.count; i++) {
         const struct cli_group_row *row = &p->group.rows[i];
-        p->targets[i] = found[i].result == 0
-                            ? cli_reset_target(reset->kind, reset->argument, found[i].offset, row)
-                            : -1;
+        p->targets[i] = found[i].result == 0 ? target_of(reset, found[i].offset, row) : -1;
         if (p->targets[i] >= 0)
             continue;
         if (row->log_end < 0 || found[i].result != 0)
@@ -282,15 +349,17 @@ static int reset_group(struct cli_client *c, struct kb_arena *arena)
     struct plan p = {.group = {.name = args->operands[0]}};
     int r = read_kind(args, &reset);
     if (r == CLI_OK)
+        r = load_source(c, arena, &reset.source);
+    if (r == CLI_OK)
         r = cli_group_load(c, arena, args->operands[0], &g);
-    if (r == CLI_OK && g.about == NULL && args->topics_count == 0)
+    if (r == CLI_OK && g.about == NULL && args->topics_count == 0 && reset.source.name == NULL)
         r = cli_group_missing(c, arena, args->operands[0]);
     if (r == CLI_OK)
         r = refuse_active(&g);
     if (r == CLI_OK)
         r = cli_refresh_for(c, "cannot reset", NULL, 0);
     if (r == CLI_OK)
-        r = choose_rows(c, arena, &g, &p.group);
+        r = choose_rows(c, arena, &g, &reset.source, &p.group);
     if (r == CLI_OK) {
         p.group.type = g.type;
         r = make_plan(c, arena, &reset, &p);
@@ -311,6 +380,7 @@ static int reset_group(struct cli_client *c, struct kb_arena *arena)
     (void)kb_free(p.errors);
     cli_group_release(&p.group);
     cli_group_release(&g);
+    cli_group_release(&reset.source);
     return r;
 }
 
