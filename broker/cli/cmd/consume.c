@@ -26,6 +26,8 @@ struct consume {
     struct cli_format *format;
     struct cli_decoding *decoding; /* NULL without --decode */
     struct cli_start start;
+    struct cli_group peeked; /* the offsets of -G in a dry run */
+    struct kb_arena arena;   /* of those */
     size_t topics[CLI_OPERANDS_MAX];
     uint64_t began_ms;
     int64_t left; /* records to print; -1 = no limit */
@@ -148,6 +150,12 @@ struct choice {
     int code;
 };
 
+static struct cli_start start_of(struct consume *c, struct kw_str topic, int32_t partition)
+{
+    int64_t offset = cli_group_row(&c->peeked, topic, partition)->committed;
+    return offset >= 0 ? (struct cli_start){CLI_START_GROUP, offset} : c->start;
+}
+
 static void add_partition(void *arg, struct kw_str name, int32_t partition)
 {
     struct choice *choice = arg;
@@ -158,7 +166,7 @@ static void add_partition(void *arg, struct kw_str name, int32_t partition)
     int32_t last = partition < 0 ? t->partitions_count - 1 : partition;
     for (int32_t p = partition < 0 ? 0 : partition; choice->code == CLI_OK && p <= last; p++) {
         if (kb_map_put(&choice->added, (uint64_t)choice->topic << 32 | (uint32_t)p, c) == NULL)
-            cli_consumer_add(c->consumer, choice->topic, p, c->start);
+            cli_consumer_add(c->consumer, choice->topic, p, start_of(c, name, p));
     }
 }
 
@@ -413,10 +421,22 @@ static void start(struct consume *c)
                                               .on_assigned = on_assigned,
                                               .before_commit = flush,
                                               .arg = c};
-    if (c->args->records.group != NULL)
+    if (c->args->records.group != NULL && !c->args->dry_run)
         c->group = cli_membership_new(&go);
     cli_loop_signals(&c->loop, signals);
     cli_loop_run(&c->loop);
+}
+
+/* Joining would take partitions from the group's members. */
+static int peek_at_group(struct consume *c)
+{
+    struct cli_client client;
+    int code = cli_client_init(&client, c->args);
+    if (code == CLI_OK)
+        code = cli_group_load(&client, &c->arena, c->args->records.group, &c->peeked);
+    cli_client_release(&client);
+    c->began_ms = cli_now_ms();
+    return code;
 }
 
 int cli_consume_with(const struct cli_args *args, const struct cli_consume_style *style)
@@ -426,7 +446,10 @@ int cli_consume_with(const struct cli_args *args, const struct cli_consume_style
                         .active_ms = cli_now_ms(),
                         .began_ms = cli_now_ms(),
                         .left = args->count};
+    kb_arena_init(&c.arena, CLI_ARENA_BYTES);
     int code = take_options(&c);
+    if (code == CLI_OK && args->dry_run && args->records.group != NULL)
+        code = peek_at_group(&c);
     if (code == CLI_OK) {
         (void)setvbuf(args->out, NULL, _IOFBF, OUT_BYTES);
         cli_loop_init(&c.loop);
@@ -442,6 +465,8 @@ int cli_consume_with(const struct cli_args *args, const struct cli_consume_style
         cli_loop_release(&c.loop);
     }
     (void)cli_format_free(c.format);
+    cli_group_release(&c.peeked);
+    kb_arena_release(&c.arena);
     return code;
 }
 

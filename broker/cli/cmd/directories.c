@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <poll.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -210,7 +211,7 @@ static bool may_be_on_new_disk(const char *name)
            strcmp(name, ".lock") == 0 || strcmp(name, REPLACE_FILE) == 0;
 }
 
-static int mark_as_replaced(DIR *dir, const char *path)
+static int check_empty(DIR *dir, const char *path)
 {
     for (const struct dirent *e = readdir(dir); e != NULL; e = readdir(dir)) {
         if (may_be_on_new_disk(e->d_name))
@@ -219,6 +220,29 @@ static int mark_as_replaced(DIR *dir, const char *path)
                   e->d_name);
         return CLI_FAILED;
     }
+    return CLI_OK;
+}
+
+static int plan_replacement(const struct cli_args *args, const char *path)
+{
+    char *copy = kb_strdup(path);
+    DIR *dir = opendir(path);
+    int r = CLI_FAILED;
+    if (dir != NULL ? access(path, W_OK) == 0 : errno == ENOENT && access(dirname(copy), W_OK) == 0)
+        r = dir != NULL ? check_empty(dir, path) : CLI_OK;
+    else
+        cli_error("cannot write to %s: %s", path, strerror(errno));
+    if (dir != NULL)
+        (void)closedir(dir);
+    (void)kb_free(copy);
+    return r == CLI_OK ? cli_would(args, NULL, "mark %s as the replacement of a lost disk", path)
+                       : r;
+}
+
+static int mark_as_replaced(DIR *dir, const char *path)
+{
+    if (check_empty(dir, path) != CLI_OK)
+        return CLI_FAILED;
     int fd = openat(dirfd(dir), REPLACE_FILE, O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0644);
     if (fd >= 0 && close(fd) == 0 && fsync(dirfd(dir)) == 0)
         return CLI_OK;
@@ -230,6 +254,8 @@ static int mark_as_replaced(DIR *dir, const char *path)
 int cli_dir_replace(const struct cli_args *args)
 {
     const char *path = args->operands[0];
+    if (args->dry_run)
+        return plan_replacement(args, path);
     /* On a new disk, the directory below the mount point does not exist yet. */
     DIR *dir = mkdir(path, 0755) == 0 || errno == EEXIST ? opendir(path) : NULL;
     if (dir == NULL) {

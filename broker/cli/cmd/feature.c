@@ -107,6 +107,8 @@ static int finalize(struct cli_client *c, struct kb_arena *arena,
                     struct kw_update_features_request *rq)
 {
     int r = send_updates(c, arena, rq, true);
+    if (c->args->dry_run)
+        return r;
     if (r == CLI_OK)
         r = cli_confirm(c->args, "After finalizing, no node can return to an older release.");
     return r == CLI_OK ? send_updates(c, arena, rq, false) : r;
@@ -118,11 +120,11 @@ static void print_finalized(const struct cli_args *args,
     json_t *list = json_array();
     for (int32_t i = 0; i < rq->feature_updates_count; i++) {
         const struct kw_update_features_request_update *u = &rq->feature_updates[i];
-        cli_row_add(list, "{s:o, s:i}", "name", cli_str_json(u->feature), "finalized",
-                    u->max_version_level);
+        cli_row_add(list, "{s:o, s:i}", "name", cli_str_json(u->feature),
+                    args->dry_run ? "planned" : "finalized", u->max_version_level);
         if (!args->json)
-            (void)fprintf(args->out, "finalized %.*s=%d\n", CLI_STR(u->feature),
-                          u->max_version_level);
+            (void)fprintf(args->out, "%s %.*s=%d\n", args->dry_run ? "would finalize" : "finalized",
+                          CLI_STR(u->feature), u->max_version_level);
     }
     if (args->json)
         cli_json_print(args, json_pack("{s:O}", "features", list));

@@ -103,13 +103,21 @@ static void tell_failure(struct kw_str topic, const struct kw_elect_leaders_resp
     (void)cli_kafka_fail(what, p->error_code, p->error_message);
 }
 
+static const struct cli_column columns[] = {{"TOPIC", "topic"},
+                                            {">PARTITION", "partition"},
+                                            {">LEADER", "leader"},
+                                            {"STATUS", "status"},
+                                            {NULL}};
+
+static void print_rows(const struct cli_args *args, json_t *list)
+{
+    if (!args->json && json_array_size(list) == 0)
+        cli_say(args, "no election is needed");
+    cli_list_print(args, "partitions", columns, list);
+}
+
 static int print_results(struct cli_client *c, const struct kw_elect_leaders_response *got)
 {
-    static const struct cli_column columns[] = {{"TOPIC", "topic"},
-                                                {">PARTITION", "partition"},
-                                                {">LEADER", "leader"},
-                                                {"STATUS", "status"},
-                                                {NULL}};
     const struct cli_args *args = c->args;
     json_t *list = json_array();
     int r = CLI_OK;
@@ -133,10 +141,47 @@ static int print_results(struct cli_client *c, const struct kw_elect_leaders_res
                         "partition", p->partition_id, "leader", leader, "status", status);
         }
     }
-    if (!args->json && json_array_size(list) == 0)
-        cli_say(args, "no election is needed");
-    cli_list_print(args, "partitions", columns, list);
+    print_rows(args, list);
     return r;
+}
+
+/* False if the election would fail. */
+static bool plan_partition(const struct cli_args *args, struct kw_str topic,
+                           const struct kw_metadata_response_partition *p, json_t *list)
+{
+    int32_t preferred = p->replica_nodes_count > 0 ? p->replica_nodes[0] : -1;
+    bool idle = preferred == p->leader_id;
+    bool in_sync = false;
+    for (int32_t i = 0; p->leader_id >= 0 && i < p->isr_nodes_count; i++)
+        in_sync |= p->isr_nodes[i] == preferred;
+    const char *status = in_sync ? "planned" : kw_error_name(KW_PREFERRED_LEADER_NOT_AVAILABLE);
+    if (!idle || args->operands_count > 0)
+        cli_row_add(list, "{s:o, s:i, s:i, s:s}", "topic", cli_str_json(topic), "partition",
+                    p->partition_index, "leader", in_sync ? preferred : p->leader_id, "status",
+                    idle ? "not needed" : status);
+    return idle || in_sync;
+}
+
+/* ElectLeaders cannot validate, so the plan comes from the metadata. */
+static int plan_preferred(const struct cli_client *c,
+                          const struct kw_elect_leaders_request *request)
+{
+    json_t *list = json_array();
+    bool possible = true;
+    for (int32_t i = 0; i < request->topic_partitions_count; i++) {
+        const struct kw_elect_leaders_request_topic_partition *t = &request->topic_partitions[i];
+        for (int32_t k = 0; k < t->partitions_count; k++)
+            possible &= plan_partition(
+                c->args, t->topic,
+                cli_client_partition(cli_client_topic(c, t->topic), t->partitions[k]), list);
+    }
+    for (int32_t i = 0; request->topic_partitions_count < 0 && i < c->metadata->topics_count; i++) {
+        const struct kw_metadata_response_topic *t = &c->metadata->topics[i];
+        for (int32_t k = 0; k < t->partitions_count; k++)
+            possible &= plan_partition(c->args, t->name, &t->partitions[k], list);
+    }
+    print_rows(c->args, list);
+    return possible ? CLI_OK : CLI_FAILED;
 }
 
 static int elect_with_plan(struct cli_client *c, struct kb_arena *arena,
@@ -197,6 +242,8 @@ static int elect(struct cli_client *c, struct kb_arena *arena)
         r = choose_all(c, arena, &request);
     if (r != CLI_OK)
         return r;
+    if (args->dry_run && !args->cluster.unclean)
+        return plan_preferred(c, &request);
     int has_plans = args->cluster.unclean ? cli_unclean_has_plans(c, arena) : 0;
     if (has_plans > 0)
         return elect_with_plan(c, arena, &request);
@@ -216,8 +263,8 @@ int cli_leader_elect(const struct cli_args *args)
         problem = "give either topics or --all, not both";
     else if (args->cluster.unclean && !args->all && args->operands_count == 0)
         problem = "an unclean election needs its topics: name them as TOPIC[:P,…], or give --all";
-    else if (!args->cluster.unclean && (args->dry_run || args->node_id >= 0))
-        problem = "--dry-run and --node need --unclean";
+    else if (!args->cluster.unclean && args->node_id >= 0)
+        problem = "--node needs --unclean";
     if (problem == NULL)
         return cli_with_client(args, elect);
     cli_error("%s", problem);

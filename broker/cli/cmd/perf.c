@@ -416,6 +416,9 @@ int cli_perf(const struct cli_args *args)
     int code = create ? create_topic(args) : CLI_OK;
     if (code != CLI_OK)
         return code;
+    if (args->dry_run)
+        return cli_would(args, NULL, "write random records of %" PRId64 " bytes to %s",
+                         args->perf.size_bytes, args->operands[0]);
     struct perf *p = perf_new(args);
     start_producer(p, codec);
     if (!p->loop.stop && args->perf.consume)

@@ -38,8 +38,9 @@ struct produce {
     struct kw_record_header headers[CLI_CONFIGS_MAX];
     uint64_t began_ms;
     uint64_t lines;
-    bool reading; /* the topic is there */
-    bool at_end;  /* of stdin */
+    uint64_t records; /* that the lines gave */
+    bool reading;     /* the topic is there */
+    bool at_end;      /* of stdin */
     bool warned;
     uint64_t failed; /* records */
     bool explained;  /* a failure with a message from the broker was printed */
@@ -143,10 +144,13 @@ static int take_line(struct produce *p, const char *text, size_t size)
     int32_t partition = in.partition;
     if (partition >= t->partitions_count) {
         cli_error("line %" PRIu64 " is for partition %d, which \"%s\" does not have. It and the "
-                                  "following lines were not sent",
+                  "following lines were not sent",
                   p->lines, partition, t->name);
         return -KB_EINVAL;
     }
+    p->records++;
+    if (p->args->dry_run)
+        return 0;
     if (partition < 0)
         partition = in.key.data != NULL
                         ? cli_key_partition(in.key.data, (size_t)in.key.size, t->partitions_count)
@@ -306,7 +310,7 @@ static int take_options(struct produce *p, struct cli_producer_options *o)
 {
     const struct cli_args *args = p->args;
     o->acks = (int16_t)args->records.acks;
-    o->idempotent = p->style->idempotent;
+    o->idempotent = p->style->idempotent && !args->dry_run;
     o->codec = args->records.codec != NULL ? kw_codec_parse(args->records.codec) : KW_CODEC_NONE;
     o->linger_ms = p->style->linger_ms;
     o->delivery_timeout_ms = p->style->delivery_ms;
@@ -337,7 +341,7 @@ static void start(struct produce *p, struct cli_producer_options *o)
                                         .client_id = p->args->client_id,
                                         .security = p->args->security,
                                         .connect_timeout_ms = CLI_NODE_TIMEOUT_MS,
-                                        .auto_create = true,
+                                        .auto_create = !p->args->dry_run,
                                         .on_change = on_change,
                                         .arg = p};
     p->wire = cli_wire_new(&wo);
@@ -372,6 +376,10 @@ int cli_produce_with(const struct cli_args *args, const struct cli_produce_style
     if (p.failed > 1)
         cli_error("%" PRIu64 " records were not acknowledged", p.failed);
     code = p.loop.interrupted ? CLI_INTERRUPTED : p.code;
+    if (code == CLI_OK && args->dry_run)
+        code = cli_would(args, json_pack("{s:I}", "records", (json_int_t)p.records),
+                         "write %" PRIu64 " record%s to %s", p.records, CLI_PLURAL(p.records),
+                         args->operands[0]);
     p.failed = 0;
     (void)cli_wire_free(p.wire);
     (void)cli_producer_free(p.producer);

@@ -124,8 +124,10 @@ int cli_profile_create(const struct cli_args *args)
         r = p.values[CLI_PROFILE_PASSWORD] != NULL ? CLI_OK : CLI_USAGE;
     }
     if (r == CLI_OK)
-        r = cli_profile_write(&p, args->force);
-    if (r == CLI_OK)
+        r = cli_profile_write(&p, args->force, args->dry_run);
+    if (r == CLI_OK && args->dry_run)
+        r = cli_would(args, NULL, "save profile %s", p.name);
+    else if (r == CLI_OK)
         print_outcome(args, p.name, "saved");
     cli_profile_release(&p);
     return r;
@@ -196,9 +198,11 @@ int cli_profile_use(const struct cli_args *args)
         return CLI_USAGE;
     }
     int r = args->access.none ? CLI_OK : cli_profile_read(args->operands[0], &p);
-    if (r == CLI_OK)
+    if (r == CLI_OK && !args->dry_run)
         r = cli_profile_set_current(p.name);
-    if (r == CLI_OK && args->json)
+    if (r == CLI_OK && args->dry_run)
+        r = cli_would(args, NULL, "make %s current", p.name != NULL ? p.name : "no profile");
+    else if (r == CLI_OK && args->json)
         cli_json_print(args, json_pack("{s:s?}", "current", p.name));
     else if (r == CLI_OK && p.name != NULL)
         cli_say(args, "the current profile is %s (%s)", p.name, p.values[CLI_PROFILE_BOOTSTRAP]);
@@ -214,7 +218,9 @@ int cli_profile_rm(const struct cli_args *args)
 {
     const char *name = args->operands[0];
     char *current = NULL;
-    int r = cli_profile_remove(name);
+    int r = cli_profile_remove(name, args->dry_run);
+    if (r == CLI_OK && args->dry_run)
+        return cli_would(args, NULL, "remove profile %s", name);
     if (r == CLI_OK && cli_profile_current(&current) == CLI_OK && current != NULL &&
         strcmp(current, name) == 0) {
         cli_error("warning: %s was the current profile, so commands without an address now connect "

@@ -264,7 +264,7 @@ static bool append_property(struct kb_buf *text, const char *key, const char *va
            (unsigned char)value[strlen(value) - 1] > ' ';
 }
 
-int cli_profile_write(const struct cli_profile *p, bool replace)
+int cli_profile_write(const struct cli_profile *p, bool replace, bool dry_run)
 {
     struct kb_buf text = {0};
     char *path = profile_path(p->name);
@@ -280,7 +280,7 @@ int cli_profile_write(const struct cli_profile *p, bool replace)
         cli_error("profile \"%s\" already exists. To replace it, add --force", p->name);
         r = CLI_FAILED;
     }
-    if (r == CLI_OK)
+    if (r == CLI_OK && !dry_run)
         r = write_file(path, &text);
     kb_buf_release(&text);
     (void)kb_free(path);
@@ -298,10 +298,12 @@ static int remove_file(const char *path)
     return CLI_FAILED;
 }
 
-int cli_profile_remove(const char *name)
+int cli_profile_remove(const char *name, bool dry_run)
 {
     char *path = profile_path(name);
-    int r = path != NULL ? remove_file(path) : CLI_USAGE;
+    if (path == NULL)
+        return CLI_USAGE;
+    int r = !dry_run ? remove_file(path) : access(path, F_OK) == 0 ? CLI_OK : CLI_NOT_FOUND;
     (void)kb_free(path);
     return r == CLI_NOT_FOUND ? report_missing(name) : r;
 }

@@ -28,9 +28,9 @@ int cli_profile_check(const struct cli_profile *p, const char *where);
 
 /* CLI_NOT_FOUND if there is no such profile; CLI_USAGE for a bad name or file. */
 int cli_profile_read(const char *name, struct cli_profile *ret);
-/* Atomically, with mode 0600. */
-int cli_profile_write(const struct cli_profile *p, bool replace);
-int cli_profile_remove(const char *name);
+/* Atomically, with mode 0600. A dry run of these two only checks. */
+int cli_profile_write(const struct cli_profile *p, bool replace, bool dry_run);
+int cli_profile_remove(const char *name, bool dry_run);
 /* A new, sorted array of names. */
 json_t *cli_profile_names(void);
 

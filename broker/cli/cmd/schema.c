@@ -158,6 +158,13 @@ static bool is_default(const char *value)
     return value != NULL && strcasecmp(value, "default") == 0;
 }
 
+static bool is_mode(const char *name)
+{
+    return is_default(name) || strcasecmp(name, "readwrite") == 0 ||
+           strcasecmp(name, "readonly") == 0 || strcasecmp(name, "readonly_override") == 0 ||
+           strcasecmp(name, "import") == 0;
+}
+
 static bool change_settings(struct cli_registry *r, const struct cli_args *args)
 {
     const struct cli_schema_options *o = &args->schema;
@@ -171,7 +178,12 @@ static bool change_settings(struct cli_registry *r, const struct cli_args *args)
             return false;
         change.config = kb_arena_printf(r->arena, "{\"compatibilityLevel\":\"%s\"}", level->name);
     }
-    return cli_registry_configure(r, change) != NULL;
+    if (!args->dry_run)
+        return cli_registry_configure(r, change) != NULL;
+    return o->mode == NULL || is_mode(o->mode) ||
+           cli_registry_refuse(
+               r, KC_REGISTRY_INVALID_MODE,
+               "The mode must be READWRITE, READONLY, READONLY_OVERRIDE or IMPORT.") != NULL;
 }
 
 static bool has_level(const char *config)
@@ -191,8 +203,11 @@ static void add_setting(json_t *rows, const char *name, const char *value, bool 
 
 int cli_schema_config(struct cli_client *c, struct kb_arena *arena)
 {
-    static const struct cli_column columns[] = {
-        {"NAME", "name"}, {"VALUE", "value", cli_cell_escaped}, {"SOURCE", "source"}, {NULL}};
+    const struct cli_column columns[] = {{"NAME", "name"},
+                                         {"VALUE", "value", cli_cell_escaped},
+                                         {"SOURCE", "source"},
+                                         {"PLANNED", "planned", .hidden = !c->args->dry_run},
+                                         {NULL}};
     const struct cli_args *args = c->args;
     struct cli_registry r = {c, arena};
     if ((args->schema.compatibility != NULL || args->schema.mode != NULL) &&
@@ -207,6 +222,12 @@ int cli_schema_config(struct cli_client *c, struct kb_arena *arena)
     add_setting(rows, "compatibility", cli_registry_level(&r, s), has_level(s->config),
                 has_level(s->global_config));
     add_setting(rows, "mode", mode, mode == s->mode, s->global_mode != NULL);
+    if (args->dry_run) {
+        (void)json_object_set_new(json_array_get(rows, 0), "planned",
+                                  cli_text_json(args->schema.compatibility));
+        (void)json_object_set_new(json_array_get(rows, 1), "planned",
+                                  cli_text_json(args->schema.mode));
+    }
     cli_list_print(args, "settings", columns, rows);
     return CLI_OK;
 }

@@ -84,19 +84,23 @@ static int fail(const struct cli_registry *r, const char *verb)
     return r->code == KC_REGISTRY_INVALID_SCHEMA ? CLI_USAGE : code;
 }
 
+static int refuse_conflicts(const struct cli_args *args, const struct cli_candidate *c)
+{
+    cli_error("cannot add %s: it is incompatible with %s at level %s", args->operands[1],
+              c->schema.subject, c->level);
+    for (size_t i = 0; i < json_array_size(c->conflicts); i++)
+        cli_error("  %s", json_string_value(json_array_get(c->conflicts, i)));
+    return CLI_FAILED;
+}
+
 static int add(struct cli_registry *r, struct cli_candidate *c)
 {
     const struct cli_args *args = r->client->args;
     const Kvorum__RegistrySchema *s = cli_candidate_register(r, c);
     if (s == NULL && r->code != CLI_REGISTRY_INCOMPATIBLE)
         return fail(r, "add");
-    if (s == NULL) {
-        cli_error("cannot add %s: it is incompatible with %s at level %s", args->operands[1],
-                  c->schema.subject, c->level);
-        for (size_t i = 0; i < json_array_size(c->conflicts); i++)
-            cli_error("  %s", json_string_value(json_array_get(c->conflicts, i)));
-        return CLI_FAILED;
-    }
+    if (s == NULL)
+        return refuse_conflicts(args, c);
     if (args->json)
         cli_json_print(args, json_pack("{s:o, s:i, s:i, s:s}", "subject",
                                        cli_text_json(c->schema.subject), "version", s->version,
@@ -141,13 +145,17 @@ static int check(struct cli_registry *r, struct cli_candidate *c)
     }
     if (same == NULL && !cli_candidate_check(r, c, (int32_t)args->schema.version))
         return fail(r, "check");
+    if (args->dry_run && same == NULL)
+        return json_array_size(c->conflicts) > 0
+                   ? refuse_conflicts(args, c)
+                   : cli_would(args, NULL, "add a version to %s", c->schema.subject);
     print_verdict(args, c, same);
     return json_array_size(c->conflicts) == 0 ? CLI_OK : CLI_UNHEALTHY;
 }
 
 int cli_schema_add(struct cli_client *c, struct kb_arena *arena)
 {
-    return with_file(c, arena, add);
+    return with_file(c, arena, c->args->dry_run ? check : add);
 }
 
 int cli_schema_check(struct cli_client *c, struct kb_arena *arena)

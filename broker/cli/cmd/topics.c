@@ -142,6 +142,7 @@ static void fill_create(struct kb_arena *arena, const struct cli_args *args, int
 {
     kw_create_topics_request_init(r);
     r->timeout_ms = timeout_ms;
+    r->validate_only = args->dry_run;
     r->topics = kb_arena_new_array(arena, struct kw_create_topics_request_topic,
                                    args->operands_count);
     for (size_t i = 0; i < args->operands_count; i++) {
@@ -193,8 +194,8 @@ static int create(struct cli_client *c, struct kb_arena *arena)
         const struct kw_create_topics_response_topic *t = &got->topics[i];
         bool exists = t->error_code == KW_TOPIC_ALREADY_EXISTS;
         char *message = NULL;
-        if (t->error_code == KW_NONE || (exists && r.tries > 1)) {
-            outcome_add(&o, t->name, "created", KW_NONE, NULL);
+        if (t->error_code == KW_NONE || (exists && r.tries > 1 && !args->dry_run)) {
+            outcome_add(&o, t->name, args->dry_run ? "planned" : "created", KW_NONE, NULL);
             cli_local_retention_check_created(t->name, args->configs, args->configs_count);
         } else if (exists && args->topic.if_not_exists) {
             outcome_add(&o, t->name, "exists", KW_NONE, NULL);

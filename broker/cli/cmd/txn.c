@@ -83,15 +83,16 @@ static int abort_by_id(struct cli_client *c, struct kb_arena *arena)
     static const struct cli_column columns[] = {
         {"TRANSACTIONAL-ID", "transactional_id", cli_cell_escaped}, {"STATUS", "status"}, {NULL}};
     json_t *list = json_array();
+    const char *done = c->args->dry_run ? "planned" : "fenced";
     int first = CLI_OK;
     for (size_t i = 0; i < c->args->operands_count; i++) {
         const char *id = c->args->operands[i];
         struct cli_txn txn;
         int r = cli_txn_load(c, arena, id, &txn);
         bool open = r == CLI_OK && kw_str_is(txn.about->transaction_state, "Ongoing");
-        if (open)
+        if (open && !c->args->dry_run)
             r = cli_txn_fence(c, arena, id, txn.about->transaction_timeout_ms);
-        const char *status = r != CLI_OK ? "failed" : open ? "fenced" : "not open";
+        const char *status = r != CLI_OK ? "failed" : open ? done : "not open";
         cli_row_add(list, "{s:o, s:s}", "transactional_id", cli_text_json(id), "status", status);
         first = first == CLI_OK ? r : first;
     }
@@ -119,7 +120,9 @@ int cli_txn_abort(const struct cli_args *args)
     bool by_id = args->topics_count == 0;
     if (!has_one_selection(args))
         return CLI_USAGE;
-    int r = cli_confirm(args,
+    int r = CLI_OK;
+    if (!args->dry_run)
+        r = cli_confirm(args,
                         by_id ? "This discards the open transactions and fences their producers."
                               : "This discards the records of hanging transactions, even of those "
                                 "that were committed.");

@@ -209,6 +209,9 @@ static int scan_transaction(struct scan *s, const struct kw_describe_producers_r
                   "it, give that id instead of --topic",
                   CLI_STR(s->topic), s->partition, CLI_STR(id));
         r = CLI_FAILED;
+    } else if (s->aborts && s->client->args->dry_run) {
+        add_row(s, p, id, "planned");
+        return CLI_OK;
     } else if (s->aborts) {
         r = write_abort_marker(s, p);
     }

@@ -121,6 +121,9 @@ static int set_cordon(struct scale *s, bool cordoned)
     if (t.broker == NULL)
         return r;
     struct kw_str path = t.broker->directories[t.directory].path;
+    if (s->args->dry_run)
+        return cli_would(s->args, NULL, "%s %.*s of node %d", cordoned ? "cordon" : "uncordon",
+                         CLI_STR(path), t.broker->id);
     for (size_t i = 0; i < t.broker->directories_count; i++) {
         const struct scale_directory *d = &t.broker->directories[i];
         if (i == t.directory ? cordoned : d->cordoned)

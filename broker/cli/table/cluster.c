@@ -111,8 +111,7 @@ static const struct cli_command commands[] = {
                     "replicas have, so it shows a plan and asks.",
      .examples = {"kvorum leader elect", "kvorum leader elect --unclean orders:0,3 --dry-run"},
      .option_docs = {{&cli_opt_all, "with --unclean: all partitions without a leader"},
-                     {&cli_opt_node, "with --unclean: elect the replica on this node"},
-                     {&cli_opt_dry_run, "with --unclean: show the plan, but do not carry it out"}}},
+                     {&cli_opt_node, "with --unclean: elect the replica on this node"}}},
     {.noun = "leader",
      .verb = "move",
      .run = cli_leader_move,
@@ -185,7 +184,7 @@ static const struct cli_command commands[] = {
     {.noun = "feature",
      .verb = "upgrade",
      .with_client = cli_feature_upgrade,
-     .options = {&cli_opt_yes},
+     .options = {&cli_opt_yes, &cli_opt_dry_run},
      .operands = {"[FEATURE=LEVEL…]", 0, CLI_OPERANDS_MAX},
      .summary = "finalize an upgrade; by default to the newest levels",
      .description = "Run it when all nodes have the new release. Afterwards, they cannot return to "

@@ -39,7 +39,7 @@ static const struct cli_command commands[] = {
      .verb = "reset",
      .run = cli_group_reset,
      .options = {&cli_opt_yes, &opt_topic, &opt_to_earliest, &opt_to_latest, &opt_to_offset,
-                 &opt_to_datetime, &opt_shift_by, &opt_to_group, &opt_to_file},
+                 &opt_to_datetime, &opt_shift_by, &opt_to_group, &opt_to_file, &cli_opt_dry_run},
      .operands = {"GROUP", 1, 1},
      .summary = "plan new offsets for a group without members; --yes commits them",
      .description =
@@ -54,7 +54,7 @@ static const struct cli_command commands[] = {
      .verb = "rm",
      .alias = "delete",
      .run = cli_group_rm,
-     .options = {&cli_opt_yes},
+     .options = {&cli_opt_yes, &cli_opt_dry_run},
      .operands = {"GROUP…", 1, CLI_OPERANDS_MAX},
      .summary = "delete groups with their offsets",
      .description = "Stop the group's consumers first. If they return, they start where their "
@@ -98,7 +98,7 @@ static const struct cli_command commands[] = {
     {.noun = "txn",
      .verb = "abort",
      .run = cli_txn_abort,
-     .options = {&cli_opt_yes, &opt_topic},
+     .options = {&cli_opt_yes, &opt_topic, &cli_opt_dry_run},
      .operands = {"[ID…]", 0, CLI_OPERANDS_MAX},
      .summary = "abort open transactions, or with --topic the hanging ones",
      .description = "With an id, it fences the producer, which must then restart. With --topic, it "

@@ -17,6 +17,7 @@ static const struct {
     {{"c", "co"}, "count", COMMANDS("consume")},
     {{"d"}, "dry-run", COMMANDS("mirror create")},
     {{"i"}, "isolation", COMMANDS("consume")},
+    {{"d"}, "duration", COMMANDS("perf")},
     {{"k", "ke"}, "key-separator", COMMANDS("produce")}, /* cli_produce decides what --key means */
     {{"p", "pa"}, "partition", COMMANDS("produce", "consume")},
     {{"p", "pa"}, "partitions", COMMANDS("topic create", "topic alter")},

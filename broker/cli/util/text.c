@@ -58,6 +58,26 @@ void cli_say(const struct cli_args *args, const char *format, ...)
     va_end(list);
 }
 
+int cli_would(const struct cli_args *args, json_t *report, const char *format, ...)
+{
+    char *text = NULL;
+    va_list list;
+    va_start(list, format);
+    if (vasprintf(&text, format, list) < 0)
+        abort();
+    va_end(list);
+    if (args->json) {
+        json_t *o = json_pack("{s:s, s:o}", "status", "planned", "action", cli_text_json(text));
+        (void)json_object_update(o, report);
+        cli_json_print(args, o);
+    } else {
+        cli_say(args, "would %s", text);
+    }
+    json_decref(report);
+    free(text);
+    return CLI_OK;
+}
+
 /* Puts a backslash before each of the special characters. */
 static void print_quoted(FILE *out, const char *text, const char *special)
 {

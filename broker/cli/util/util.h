@@ -67,6 +67,10 @@ void cli_escape_controls(struct kw_str text, struct kb_buf *ret);
 /* Print the text to args->out with control characters escaped, and a newline. */
 void cli_say(const struct cli_args *args, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Ends a dry run with "would TEXT". With -o json it prints the report instead, which it takes and
+ * which may be NULL, with the status "planned" and the text as "action". Returns CLI_OK. */
+int cli_would(const struct cli_args *args, json_t *report, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 /* One row of a help page, or of a Markdown table with two columns. */
 void cli_help_row(FILE *out, bool markdown, const char *name, const char *doc);
 

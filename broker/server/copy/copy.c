@@ -83,10 +83,11 @@ static void run(struct copy *c, const json_t *request)
         copy_fail(c, "invalid", kb_strdup("--from and --to name the same place"));
     if (c->error == NULL)
         copy_choose(c, text_of(request, "backup"), text_of(request, "folder"));
-    if (c->error == NULL)
+    bool dry_run = json_is_true(json_object_get(request, "dry_run"));
+    if (c->error == NULL && !dry_run)
         copy_backup(c);
     if (c->error == NULL)
-        c->status = c->summary->missing > 0 ? "incomplete" : "copied";
+        c->status = dry_run ? "planned" : c->summary->missing > 0 ? "incomplete" : "copied";
     srv_bucket_halt(c->from.bucket);
     srv_bucket_halt(c->to.bucket);
     srv_env_halt(c->env);

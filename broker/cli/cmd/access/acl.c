@@ -25,14 +25,31 @@ static void print_table(const struct cli_args *args, struct kb_arena *arena,
     cli_table_print(t);
 }
 
+static json_t *report_of(const struct cli_acl_list *list)
+{
+    json_t *acls = json_array();
+    for (size_t i = 0; i < list->count; i++)
+        (void)json_array_append_new(acls, cli_acl_json(&list->items[i]));
+    return json_pack("{s:o}", "acls", acls);
+}
+
+/* Frees the list's items. */
+static int end_dry_run(const struct cli_args *args, struct kb_arena *arena,
+                       struct cli_acl_list *list, const char *verb)
+{
+    if (!args->json && list->count > 0)
+        print_table(args, arena, list);
+    int r = cli_would(args, report_of(list), "%s %zu ACL%s", verb, list->count,
+                      CLI_PLURAL(list->count));
+    (void)kb_free(list->items);
+    return r;
+}
+
 static void print(const struct cli_args *args, struct kb_arena *arena,
                   const struct cli_acl_list *list)
 {
     if (args->json) {
-        json_t *acls = json_array();
-        for (size_t i = 0; i < list->count; i++)
-            (void)json_array_append_new(acls, cli_acl_json(&list->items[i]));
-        cli_json_print(args, json_pack("{s:o}", "acls", acls));
+        cli_json_print(args, report_of(list));
     } else if (list->count > 0) {
         print_table(args, arena, list);
     } else if (!args->no_headers) {
@@ -98,6 +115,8 @@ static int run_add(struct cli_client *c, struct kb_arena *arena, int8_t permissi
         }
     }
     int r = cli_acls_guard_open(c, arena, &list);
+    if (r == CLI_OK && c->args->dry_run)
+        return end_dry_run(c->args, arena, &list, "add");
     if (r == CLI_OK && list.count > 0)
         r = cli_acls_create(c, arena, &list);
     if (r == CLI_OK && (list.count > 0 || c->args->json))
@@ -132,6 +151,8 @@ int cli_acl_rm(struct cli_client *c, struct kb_arena *arena)
 {
     struct cli_acl_list list = {0};
     int r = find(c, arena, false, &list);
+    if (r == CLI_OK && c->args->dry_run && list.count > 0)
+        return end_dry_run(c->args, arena, &list, "remove");
     if (r == CLI_OK)
         r = confirm(c->args, arena, &list);
     /* One exact filter per entry, so that nothing is removed that the user has not seen. */

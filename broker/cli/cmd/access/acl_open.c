@@ -97,7 +97,7 @@ static int warn(struct cli_client *c, struct kb_arena *arena, const struct kw_ac
                                : "sets " SETTING " and hides its value. If that is true,",
               cli_acl_resource_text(arena, acl),
               acl->permission == KW_ACL_ALLOW ? ". --keep-open avoids that" : "");
-    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
+    if (c->args->dry_run || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
         return CLI_OK; /* scripts have always run this command without --yes */
     int r = cli_confirm(c->args, "This can stop running applications.");
     cli_client_renew(c);

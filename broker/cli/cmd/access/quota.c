@@ -45,7 +45,8 @@ int cli_quotas_alter(struct cli_client *c, struct kb_arena *arena,
                      struct kw_alter_client_quotas_request_entry *entry)
 {
     static const char failure[] = "cannot change the quota";
-    const struct kw_alter_client_quotas_request rq = {.entries = entry, .entries_count = 1};
+    const struct kw_alter_client_quotas_request rq = {
+        .entries = entry, .entries_count = 1, .validate_only = c->args->dry_run};
     struct cli_request call = {.api_key = KW_API_ALTER_CLIENT_QUOTAS, .request = &rq};
     int r = cli_admin(c, arena, failure, &call);
     if (r != CLI_OK)
@@ -218,7 +219,8 @@ int cli_quota_ls(struct cli_client *c, struct kb_arena *arena)
 static void print_change(const struct cli_args *args, const struct operands *o, const char *status)
 {
     json_t *names = json_array();
-    json_t *report = json_pack("{s:s, s:o}", "status", status, "keys", names);
+    json_t *report = json_pack("{s:s, s:o}", "status", args->dry_run ? "planned" : status, "keys",
+                               names);
     struct kb_buf entity = {0};
     for (size_t p = 0; p < PARTS; p++) {
         if (p != IP || o->names[p] != NULL)
@@ -277,7 +279,9 @@ static bool read_change(const struct cli_args *args, bool set, struct operands *
 int cli_quota_set(struct cli_client *c, struct kb_arena *arena)
 {
     struct operands o;
-    return read_change(c->args, true, &o) ? alter(c, arena, &o, "set") : CLI_USAGE;
+    return read_change(c->args, true, &o)
+               ? alter(c, arena, &o, c->args->dry_run ? "would set" : "set")
+               : CLI_USAGE;
 }
 
 int cli_quota_rm(struct cli_client *c, struct kb_arena *arena)
@@ -297,5 +301,5 @@ int cli_quota_rm(struct cli_client *c, struct kb_arena *arena)
         if (limit_of(&got->entries[0], k) > 0)
             (void)read_op(keys[k].name, false, &o.ops[o.ops_count++]);
     }
-    return alter(c, arena, &o, "removed");
+    return alter(c, arena, &o, c->args->dry_run ? "would remove" : "removed");
 }

@@ -165,6 +165,17 @@ cli_user_credential(struct kb_arena *arena, const char *user, enum ks_mechanism 
         .salted_password = kw_bytes_of(salted, ks_scram_size(mechanism))};
 }
 
+static int plan_user(struct cli_client *c, struct kb_arena *arena)
+{
+    const struct kw_describe_user_scram_credentials_response *got = NULL;
+    int r = cli_users_describe(c, arena, c->args->operands, 1, &got);
+    if (r != CLI_OK)
+        return r;
+    bool exists = got->results_count > 0 && got->results[0].error_code == KW_NONE;
+    return cli_would(c->args, NULL, "%s user %s", exists ? "change the password of" : "create",
+                     c->args->operands[0]);
+}
+
 /* Both mechanisms change in one request, so that no old password stays valid. */
 static int set_user(struct cli_client *c, struct kb_arena *arena)
 {
@@ -190,6 +201,8 @@ static int remove_user(struct cli_client *c, struct kb_arena *arena)
     const struct kw_describe_user_scram_credentials_response *got = NULL;
     const char *user = c->args->operands[0];
     int r = describe(c, arena, &got);
+    if (r == CLI_OK && c->args->dry_run)
+        return cli_would(c->args, NULL, "delete user %s", user);
     if (r == CLI_OK)
         r = cli_confirm(c->args, "User %s will no longer be able to log in.", user);
     if (r != CLI_OK)
@@ -220,7 +233,7 @@ int cli_user_ls(const struct cli_args *args)
 
 int cli_user_set(const struct cli_args *args)
 {
-    return with_valid_names(args, set_user);
+    return with_valid_names(args, args->dry_run ? plan_user : set_user);
 }
 
 int cli_user_rm(const struct cli_args *args)

@@ -95,6 +95,9 @@ static int create(struct cli_backup_run *run)
 {
     struct creation *c = run->arg;
     char farewell[128];
+    if (run->args->dry_run)
+        return cli_would(run->args, NULL, "start a%s backup of all topics, groups, users and ACLs",
+                         run->args->backup.full ? " full" : "");
     int r = cli_backup_await(run, try_to_begin, "no backup was started. See: kvorum backup status");
     if (r != CLI_OK)
         return r;

@@ -32,6 +32,10 @@ static int conclude(const struct cli_args *args, json_t *report)
     const json_t *warnings = json_object_get(report, "warnings");
     for (size_t i = 0; i < json_array_size(warnings); i++)
         cli_error("warning: %s", json_string_value(json_array_get(warnings, i)));
+    if (strcmp(status, "planned") == 0)
+        return cli_would(args, json_incref(report), "copy what %s lacks of backup %s (%s)",
+                         text_of(report, "to"), text_of(report, "backup"),
+                         CLI_BYTES_TEXT(number_of(report, "data_bytes")));
     if (args->json)
         cli_json_print(args, json_incref(report));
     if (strcmp(status, "incomplete") == 0) {
@@ -63,9 +67,9 @@ int cli_backup_copy(const struct cli_args *args)
         cli_error("give --to, and either a backup's id or --latest");
         return CLI_USAGE;
     }
-    json_t *request = json_pack("{s:s?, s:s, s:s?, s:s?, s:b}", "from", o->from, "to", o->to,
+    json_t *request = json_pack("{s:s?, s:s, s:s?, s:s?, s:b, s:b}", "from", o->from, "to", o->to,
                                 "backup", o->latest ? NULL : args->operands[0], "folder", o->folder,
-                                "full", o->full);
+                                "full", o->full, "dry_run", args->dry_run);
     if (request == NULL) {
         cli_error("an argument is not valid UTF-8");
         return CLI_USAGE;

@@ -365,7 +365,7 @@ static int reset_group(struct cli_client *c, struct kb_arena *arena)
         r = make_plan(c, arena, &reset, &p);
         if (r != CLI_OK || !args->yes)
             print_plan(args, &p, false);
-        if (r == CLI_OK && !args->yes && !args->quiet)
+        if (r == CLI_OK && !args->yes && !args->quiet && !args->dry_run)
             (void)fprintf(stderr, "this is only the plan; add --yes to commit the offsets\n");
         else if (r == CLI_OK && args->yes)
             r = carry_out(c, arena, &p);
@@ -386,5 +386,7 @@ static int reset_group(struct cli_client *c, struct kb_arena *arena)
 
 int cli_group_reset(const struct cli_args *args)
 {
-    return cli_with_client(args, reset_group);
+    struct cli_args own = *args;
+    own.yes &= !args->dry_run;
+    return cli_with_client(&own, reset_group);
 }

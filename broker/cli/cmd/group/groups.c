@@ -317,14 +317,26 @@ int cli_group_delete(struct cli_client *c, struct kb_arena *arena, const char *n
     return result;
 }
 
+static int predict_deletion(const struct cli_group *g)
+{
+    if (g->about == NULL)
+        return KW_GROUP_ID_NOT_FOUND;
+    return g->about->members_count > 0 ? KW_NON_EMPTY_GROUP : KW_NONE;
+}
+
 static int rm_one(struct cli_client *c, struct kb_arena *arena, const char *name,
                   const char **ret_status)
 {
     char what[320];
     struct cli_request r;
-    int result = cli_group_delete(c, arena, name, &r);
-    (void)snprintf(what, sizeof(what), "cannot delete group \"%s\"", name);
+    struct cli_group g = {0};
     *ret_status = "failed";
+    int code = c->args->dry_run ? cli_group_load(c, arena, name, &g) : CLI_OK;
+    if (code != CLI_OK)
+        return code;
+    int result = c->args->dry_run ? predict_deletion(&g) : cli_group_delete(c, arena, name, &r);
+    cli_group_release(&g);
+    (void)snprintf(what, sizeof(what), "cannot delete group \"%s\"", name);
     if (result < 0)
         return cli_client_fail(c, what, &r);
     if (result == KW_GROUP_ID_NOT_FOUND)
@@ -337,7 +349,7 @@ static int rm_one(struct cli_client *c, struct kb_arena *arena, const char *name
     }
     if (result != 0)
         return cli_kafka_fail(what, (int16_t)result, kw_str_null());
-    *ret_status = "deleted";
+    *ret_status = c->args->dry_run ? "planned" : "deleted";
     return CLI_OK;
 }
 
@@ -367,7 +379,7 @@ int cli_group_rm(const struct cli_args *args)
         kb_buf_printf(&text, "%s \"%s\"", i > 0 ? "," : "", args->operands[i]);
     kb_buf_append_str(&text, " with all committed offsets.");
     kb_buf_append(&text, "", 1);
-    int r = cli_confirm(args, "%s", (const char *)text.data);
+    int r = args->dry_run ? CLI_OK : cli_confirm(args, "%s", (const char *)text.data);
     kb_buf_release(&text);
     return r == CLI_OK ? cli_with_client(args, rm) : r;
 }

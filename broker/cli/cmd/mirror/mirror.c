@@ -26,6 +26,8 @@ static int act(struct cli_mirror_run *run, Kvorum__MirrorRequest__ActionCase act
 
 static int pause_mirror(struct cli_mirror_run *run)
 {
+    if (run->args->dry_run)
+        return cli_mirror_report(run, "planned", "would be paused.");
     return act(run, KVORUM__MIRROR_REQUEST__ACTION_PAUSE, "paused",
                "is paused. Resume it before the source deletes records that are not copied.");
 }
@@ -48,7 +50,7 @@ static int send_resume(struct cli_mirror_run *run, Kvorum__MirrorRequest *reques
     request->has_skip_deleted = request->skip_deleted = run->args->mirror.skip_deleted;
     int r = request->skip_deleted ? cli_need_level(&run->cluster, run->what, LEVEL_WITH_SKIPS)
                                   : CLI_OK;
-    return r == CLI_OK ? cli_mirror_change(run, request) : r;
+    return r == CLI_OK && !run->args->dry_run ? cli_mirror_change(run, request) : r;
 }
 
 static int resume(struct cli_mirror_run *run)
@@ -70,6 +72,8 @@ static int resume(struct cli_mirror_run *run)
     if (halted > 0)
         cli_error("warning: %zu topic%s halted. Only a command that names a topic ends its halt",
                   halted, halted == 1 ? " stays" : "s stay");
+    if (run->args->dry_run)
+        return cli_mirror_report(run, "planned", "would be resumed.");
     return cli_mirror_report(
         run, "resumed",
         kb_arena_printf(&run->arena, "is resumed. See: kvorum mirror status %s", run->name));
@@ -83,6 +87,18 @@ int cli_mirror_resume(const struct cli_args *args)
     return CLI_USAGE;
 }
 
+static int plan_removal(struct cli_mirror_run *run)
+{
+    for (size_t i = 0; i < run->mirror->n_topics; i++) {
+        if (run->mirror->topics[i]->state == CLI_COPY_WRITABLE)
+            continue;
+        cli_error("%s: topic %s is not writable yet. See: kvorum mirror status %s", run->what,
+                  run->mirror->topics[i]->name, run->name);
+        return CLI_FAILED;
+    }
+    return cli_mirror_report(run, "planned", "would be removed. Its topics, groups and ACLs stay.");
+}
+
 static int remove_mirror(struct cli_mirror_run *run)
 {
     return act(run, KVORUM__MIRROR_REQUEST__ACTION_REMOVE, "removed",
@@ -91,7 +107,8 @@ static int remove_mirror(struct cli_mirror_run *run)
 
 int cli_mirror_rm(const struct cli_args *args)
 {
-    return cli_mirror_with(args, "cannot remove the mirror", true, remove_mirror, NULL);
+    return cli_mirror_with(args, "cannot remove the mirror", true,
+                           args->dry_run ? plan_removal : remove_mirror, NULL);
 }
 
 static bool is_listed(char *const *names, size_t count, const char *name)

@@ -180,7 +180,10 @@ static void print_list(const struct strays *s, bool removing)
                                 (json_int_t)item->log->size_bytes);
         if (removing)
             (void)json_object_set_new(o, "removed", json_boolean(item->removed));
-        cli_row_cell(s->args, o, "RESULT", item->removed ? "removed" : "failed");
+        cli_row_cell(s->args, o, "RESULT",
+                     s->args->dry_run ? "planned"
+                     : item->removed  ? "removed"
+                                      : "failed");
     }
     if (s->count == 0 && !s->args->json && !s->args->no_headers && !s->failed)
         cli_say(s->args, "no stray logs found");
@@ -192,10 +195,11 @@ static int run(const struct cli_args *args, bool removing)
 {
     struct strays s = {.args = args};
     kb_arena_init(&s.arena, ARENA_BYTES);
+    bool deletes = removing && !args->dry_run;
     int r = list_all(&s);
-    if (r == CLI_OK && removing && s.count > 0)
+    if (r == CLI_OK && deletes && s.count > 0)
         r = confirm(&s);
-    for (size_t i = 0; r == CLI_OK && removing && i < s.count;)
+    for (size_t i = 0; r == CLI_OK && deletes && i < s.count;)
         i += remove_some(&s, i);
     if (r == CLI_OK)
         print_list(&s, removing);
