@@ -128,7 +128,7 @@ static int run_with_profile(const struct cli_command *c, struct cli_args *args,
     return r;
 }
 
-static int run_online(const struct cli_command *c, struct cli_args *args)
+int cli_command_run_online(const struct cli_command *c, struct cli_args *args)
 {
     struct cli_profile profile = {0};
     int r = cli_profile_select(args, &profile);
@@ -160,7 +160,7 @@ int cli_main(int argc, char *const *argv)
     kb_arena_init(&arena, CONFIGS_BYTES_MAX);
     for (size_t i = 0; cli_command_takes(c, &cli_opt_config) && i < args.configs_count; i++)
         args.configs[i] = cli_config_without_unit(&arena, args.configs[i]);
-    r = c->offline ? c->run(&args) : run_online(c, &args);
+    r = c->offline ? c->run(&args) : cli_command_run_online(c, &args);
     kb_arena_release(&arena);
     if (fflush(stdout) != 0 && r == CLI_OK)
         r = CLI_FAILED;

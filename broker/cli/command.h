@@ -13,5 +13,7 @@ const struct cli_command *cli_command_find(int argc, char *const *argv, int *ret
 extern const char *const cli_main_commands[];
 /* Runs it with parsed arguments and loaded credentials, and returns its exit code. */
 int cli_command_run(const struct cli_command *c, const struct cli_args *args);
+/* The same, but it first chooses the profile and loads the credentials. */
+int cli_command_run_online(const struct cli_command *c, struct cli_args *args);
 
 #endif

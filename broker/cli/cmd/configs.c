@@ -74,14 +74,15 @@ static struct kw_str shown(const struct kw_describe_configs_response_config *w)
 /* ---- asking -----------------------------------------------------------------------------------
  */
 
-static const char KINDS[] = "give topic NAME, broker ID, broker all, logger ID or group NAME";
+static const char KINDS[] =
+    "give topic NAME, broker ID, broker all, logger ID, group NAME or client-metrics NAME";
 
 static const char *kind_of(const struct cli_config_resource *r)
 {
     static const char *const kinds[] = {[CLI_CONFIG_TOPIC] = "topic",
                                         [CLI_CONFIG_BROKER] = "broker",
                                         [CLI_CONFIG_LOGGER] = "logger",
-                                        [CLI_CONFIG_CLIENT_METRICS] = "client metrics",
+                                        [CLI_CONFIG_CLIENT_METRICS] = "client-metrics",
                                         [CLI_CONFIG_GROUP] = "group"};
     return kinds[r->type];
 }
@@ -348,13 +349,16 @@ int cli_config_read_resource(struct cli_client *c, size_t at, bool to_change,
         .type = CLI_CONFIG_BROKER, .name = name, .node_id = CLI_ANY_NODE};
     if (strcmp(kind, "group") == 0) {
         ret->type = CLI_CONFIG_GROUP;
+    } else if (strcmp(kind, "client-metrics") == 0) {
+        ret->type = CLI_CONFIG_CLIENT_METRICS;
     } else if (strcmp(kind, "logger") == 0) {
         ret->type = CLI_CONFIG_LOGGER;
     } else if (strcmp(kind, "broker") != 0) {
         cli_error("\"%s\" is not a kind of resource; %s", kind, KINDS);
         return CLI_USAGE;
     }
-    if (ret->type == CLI_CONFIG_GROUP || is_all_brokers(ret))
+    if (ret->type == CLI_CONFIG_GROUP || ret->type == CLI_CONFIG_CLIENT_METRICS ||
+        is_all_brokers(ret))
         return CLI_OK;
     if (!cli_parse_number(name, 0, INT32_MAX, &id)) {
         cli_error("\"%s\" is not a broker id. Give a number", name);

@@ -5,7 +5,8 @@
 
 /* Reads the profile that the command line, KVORUM_PROFILE or `kvorum profile use` chooses.
  * ret->name stays NULL if none applies. CLI_OK, or CLI_USAGE after printing why.
- * Only cli_main calls this, so that the Kafka front ends and the console never use a profile. */
+ * Only cli_main and completion call this, so that the Kafka front ends and the console never use a
+ * profile. */
 int cli_profile_select(const struct cli_args *args, struct cli_profile *ret);
 
 /* The commands. Each prints its own errors and returns the exit code. */

@@ -108,6 +108,8 @@ static void list_topics(const struct cli_client *c, struct cli_moving moving)
     const struct kw_metadata_response_topic **list = cli_topics_sorted(c, args->internal, &count);
     for (size_t i = 0; i < count; i++) {
         const struct kw_metadata_response_topic *t = list[i];
+        if (!cli_name_matches(args, t->name))
+            continue;
         struct topic_counts n = count_topic(moving, t);
         json_t *bytes = json_object_getn(sizes, t->name.data, (size_t)t->name.size);
         json_t *mirror = json_object_getn(mirrored, t->name.data, (size_t)t->name.size);

@@ -1,7 +1,7 @@
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/table/table.h"
 
-static CLI_OPTION(opt_topic, 0, "topic", "T[:P,…]", CLI_TOPICS, topics,
+static CLI_OPTION(opt_topic, 0, "topic", "TOPIC[:P,…]", CLI_TOPICS, topics,
                   "only this topic, or these partitions of it; may be repeated");
 static CLI_OPTION(opt_to_earliest, 0, "to-earliest", NULL, CLI_SWITCH, reset.to_earliest,
                   "reset to the first record");
@@ -23,9 +23,11 @@ static const struct cli_command commands[] = {
      .verb = "ls",
      .alias = "list",
      .with_client = cli_group_ls,
+     .operands = {"[PATTERN…]", 0, CLI_OPERANDS_MAX},
      .summary = "list consumer, share and streams groups",
-     .description = "It shows each group's state, type and coordinator.",
-     .examples = {"kvorum group ls"}},
+     .description = "It shows each group's state, type, coordinator, members and total lag. A "
+                    "pattern may have the wildcards *, ? and [a-z].",
+     .examples = {"kvorum group ls", "kvorum group ls 'billing*'"}},
     {.noun = "group",
      .verb = "describe",
      .alias = "info",

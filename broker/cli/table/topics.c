@@ -65,7 +65,7 @@ static CLI_OPTION(opt_header, 'H', "header", "NAME=VALUE", CLI_HEADERS, records.
                   "add this header to every record; may be repeated");
 static CLI_OPTION(opt_from_timestamp, 0, "from-timestamp", "WHEN", CLI_TEXT, records.from_timestamp,
                   "start at the first record at or after this time" CLI_TIME_FORMS);
-static CLI_OPTION(opt_group, 'G', "group", "NAME", CLI_TEXT, records.group,
+static CLI_OPTION(opt_group, 'G', "group", "GROUP", CLI_TEXT, records.group,
                   "join this consumer group and commit offsets");
 static CLI_OPTION(opt_isolation, 0, "isolation", "read_uncommitted|read_committed", CLI_ISOLATION,
                   records.read_committed, "read_committed skips aborted and open transactions");
@@ -93,10 +93,12 @@ static const struct cli_command commands[] = {
      .alias = "list",
      .with_client = cli_topic_ls,
      .options = {&opt_internal},
+     .operands = {"[PATTERN…]", 0, CLI_OPERANDS_MAX},
      .summary = "list topics",
      .description = "It shows each topic's partitions, replication factor, problems and the size "
-                    "of all its replicas.",
-     .examples = {"kvorum topic ls", "kvorum topic ls --internal -o json"}},
+                    "of all its replicas. A pattern may have the wildcards *, ? and [a-z].",
+     .examples = {"kvorum topic ls", "kvorum topic ls 'orders*'",
+                  "kvorum topic ls --internal -o json"}},
     {.noun = "topic",
      .verb = "create",
      .run = cli_topic_create,
@@ -201,7 +203,8 @@ static const struct cli_command commands[] = {
      .with_client = cli_config_get,
      .operands = {"KIND NAME [KEY…]", 2, CLI_OPERANDS_MAX},
      .summary = "show the configs of: topic NAME, broker ID|all, logger ID or group NAME",
-     .description = "It shows each value and where it comes from. Secrets are not shown.",
+     .description = "It shows each value and where it comes from. Secrets are not shown. The kind "
+                    "client-metrics is a subscription to the metrics of clients.",
      .examples = {"kvorum config get topic orders", "kvorum config get broker 2 max.connections"}},
     {.noun = "config",
      .verb = "set",
@@ -211,7 +214,8 @@ static const struct cli_command commands[] = {
      .summary = "change configs of: topic NAME, broker ID|all, logger ID or group NAME",
      .description = "The change needs no restart. A value for one broker overrides the value for "
                     "all. Durations and sizes take units, as in 7d or 10GiB. On a terminal, a "
-                    "change that deletes records shows how many and asks.",
+                    "change that deletes records shows how many and asks. The kind client-metrics "
+                    "subscribes to the metrics of clients.",
      .examples = {"kvorum config set topic orders retention.ms=1d --dry-run",
                   "kvorum config set broker all log.retention.ms=7d",
                   "kvorum config set logger 2 raft=DEBUG"}},

@@ -1,6 +1,7 @@
 /* Parsers for numbers, addresses, times and partition lists. */
 #include <ctype.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <time.h>
@@ -68,6 +69,16 @@ int cli_address_next(const char **list, char **ret_host, uint16_t *ret_port)
     if (r == 0)
         *list += size + ((*list)[size] == ',');
     return r;
+}
+
+bool cli_name_matches(const struct cli_args *args, struct kw_str name)
+{
+    char *text = kb_asprintf("%.*s", CLI_STR(name));
+    bool found = args->operands_count == 0;
+    for (size_t i = 0; !found && i < args->operands_count; i++)
+        found = fnmatch(args->operands[i], text, 0) == 0;
+    (void)kb_free(text);
+    return found;
 }
 
 bool cli_split_field(struct kw_bytes *rest, struct kw_str separator, struct kw_bytes *ret_field)

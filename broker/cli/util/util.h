@@ -49,6 +49,8 @@ int cli_topic_syntax_fail(const char *text);
 /* For an operand TOPIC[:P,…] of a command with --partition: the name as a new string, and the list
  * from either place, or NULL for none. Returns NULL after printing an error. */
 char *cli_split_topic(const struct cli_args *args, const char *operand, const char **ret_list);
+/* Whether the name matches an operand as a shell pattern, or there are no operands. */
+bool cli_name_matches(const struct cli_args *args, struct kw_str name);
 /* Split *rest at the first separator: *ret_field is the part before it, *rest the part after it.
  * False, and nothing changes, if the separator does not occur. */
 bool cli_split_field(struct kw_bytes *rest, struct kw_str separator, struct kw_bytes *ret_field);
