@@ -22,6 +22,7 @@ static const char USAGE[] =
     "  -S, --add-scram USER  'SCRAM-SHA-512=[name=alice,password=secret]', or SCRAM-SHA-256.\n"
     "                        Further fields: iterations, salt, and saltedpassword in place\n"
     "                        of password. Repeat the flag for each user and mechanism\n"
+    "      --dry-run         check the users and the config, but write nothing\n"
     "  -h, --help            this page\n\n"
     "The other flags of kafka-storage format are accepted and have no effect.\n\n"
     "Example:\n"
@@ -30,7 +31,7 @@ static const char USAGE[] =
 struct format {
     const char *file;
     const char *data;
-    bool help;
+    bool help, dry_run;
     struct kb_buf lines;
     size_t count;
 };
@@ -55,6 +56,8 @@ static bool read_flags(struct format *f, int argc, char *const *argv)
     static const struct option options[] = {
         {"config", required_argument, NULL, 'c'},
         {"data", required_argument, NULL, 'D'},
+        {"d", required_argument, NULL, 'D'}, /* a released abbreviation */
+        {"dry-run", no_argument, NULL, 'n'},
         {"add-scram", required_argument, NULL, 'S'},
         {"help", no_argument, NULL, 'h'},
         {"cluster-id", required_argument, NULL, 't'},
@@ -73,6 +76,7 @@ static bool read_flags(struct format *f, int argc, char *const *argv)
         f->file = flag == 'c' ? optarg : f->file;
         f->data = flag == 'D' ? optarg : f->data;
         f->help = f->help || flag == 'h';
+        f->dry_run = f->dry_run || flag == 'n';
         if (flag == 'S' && !add_credential(f, optarg))
             return false;
     }
@@ -125,6 +129,11 @@ static bool write_private(int dir_fd, const char *name, const struct kb_buf *tex
 static int store(const char *directory, const struct format *f)
 {
     static const char temporary[] = SRV_INITIAL_USERS_FILE ".tmp";
+    if (f->dry_run) {
+        (void)printf("would store %zu SCRAM credential%s in %s\n", f->count,
+                     f->count == 1 ? "" : "s", directory);
+        return 0;
+    }
     struct kb_buf text = {0};
     kb_blank_crc_format(kb_view_of(f->lines.data, f->lines.size), &text);
     int fd = make_directories(directory) ? open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;

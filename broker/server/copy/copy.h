@@ -10,7 +10,8 @@
  * report so far.
  *
  * Returns the report, which the caller owns. Its "status" is "copied", or "incomplete" if the
- * original is. Otherwise it is "invalid", "not_found" or "failed", and "error" says why. */
+ * original is. Otherwise it is "invalid", "not_found" or "failed", and "error" says why.
+ * With the flag "dry_run", it only finds the backup, and the status is "planned". */
 json_t *srv_backup_copy(json_t *request, void (*progress)(void *arg, const json_t *report),
                         void *arg);
 
