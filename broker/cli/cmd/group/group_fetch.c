@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/group/group_types.h"
+#include "proto/base/assert.h"
 
 enum { BATCH_GROUPS = 500, DESCRIBE_CAP = 6, OFFSETS_OF_ONE_CAP = 7, OFFSETS_BY_NAME_CAP = 9 };
 
@@ -265,4 +266,64 @@ struct cli_group *cli_groups_free(struct cli_group *groups, size_t count)
     for (size_t i = 0; i < count; i++)
         cli_group_release(&groups[i]);
     return kb_free(groups);
+}
+
+/* ---- the ends of the logs ---- */
+
+static int by_partition(const void *a, const void *b)
+{
+    const struct cli_offset *x = a;
+    const struct cli_offset *y = b;
+    return cli_partition_compare(x->topic, x->partition, y->topic, y->partition);
+}
+
+static struct cli_offset log_end_of(const struct cli_group_row *row)
+{
+    return (struct cli_offset){
+        .topic = row->topic, .partition = row->partition, .timestamp = CLI_LATEST};
+}
+
+/* Each partition once, however many groups read it. A new, sorted array. */
+static struct cli_offset *list_partitions(const struct cli_group *groups, size_t groups_count,
+                                          size_t *ret_count)
+{
+    size_t total = 0;
+    size_t count = 0;
+    for (size_t i = 0; i < groups_count; i++)
+        total += groups[i].count;
+    struct cli_offset *list = kb_new_array(struct cli_offset, total + 1);
+    for (size_t i = 0; i < groups_count; i++) {
+        for (size_t k = 0; k < groups[i].count; k++)
+            list[count++] = log_end_of(&groups[i].rows[k]);
+    }
+    qsort(list, total, sizeof(*list), by_partition);
+    count = 0;
+    for (size_t i = 0; i < total; i++) {
+        if (count == 0 || by_partition(&list[count - 1], &list[i]) != 0)
+            list[count++] = list[i];
+    }
+    *ret_count = count;
+    return list;
+}
+
+bool cli_groups_ends(struct cli_client *c, struct kb_arena *arena, struct cli_group *groups,
+                     size_t groups_count)
+{
+    size_t count = 0;
+    bool complete = true;
+    struct cli_offset *ends = list_partitions(groups, groups_count, &count);
+    cli_offsets_fetch(c, arena, ends, count, false);
+    for (size_t i = 0; i < groups_count; i++) {
+        for (size_t k = 0; k < groups[i].count; k++) {
+            struct cli_group_row *row = &groups[i].rows[k];
+            const struct cli_offset key = log_end_of(row);
+            const struct cli_offset *end = bsearch(&key, ends, count, sizeof(key), by_partition);
+            KB_ASSERT(end != NULL);
+            row->log_end = end->result == 0 ? end->offset : -1;
+            row->waiting = end->waiting;
+            complete &= row->log_end >= 0 && !row->failed;
+        }
+    }
+    (void)kb_free(ends);
+    return complete;
 }

@@ -4,35 +4,6 @@
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/group/group.h"
 
-/* ---- ls ---------------------------------------------------------------------------------------
- */
-
-int cli_group_ls(struct cli_client *c, struct kb_arena *arena)
-{
-    static const struct cli_column columns[] = {{"GROUP", "group"},
-                                                {"STATE", "state", .absent = ""},
-                                                {"PROTOCOL", "protocol_type"},
-                                                {">COORDINATOR", "coordinator_id"},
-                                                {"TYPE", "type"},
-                                                {NULL}};
-    struct cli_listed_group *list = NULL;
-    size_t count = 0;
-    int r = cli_groups_list(c, arena, &list, &count);
-    if (r != CLI_OK && count == 0)
-        return r;
-    json_t *groups = json_array();
-    for (size_t i = 0; i < count; i++) {
-        const struct kw_list_groups_response_group *g = list[i].group;
-        struct kw_str type = g->group_type.size > 0 ? g->group_type : KW_STR("classic");
-        cli_row_add(groups, "{s:o, s:o, s:o, s:i, s:o}", "group", cli_str_json(g->group_id),
-                    "state", cli_str_json(g->group_state), "protocol_type",
-                    cli_str_json(g->protocol_type), "coordinator_id", list[i].node_id, "type",
-                    cli_str_json(type));
-    }
-    cli_list_print(c->args, "groups", columns, groups);
-    return r;
-}
-
 /* ---- describe ---------------------------------------------------------------------------------
  */
 
@@ -288,6 +259,61 @@ static int render_describe(const struct cli_args *args, FILE *key)
 int cli_group_describe(const struct cli_args *args)
 {
     return cli_show(args, render_describe);
+}
+
+/* ---- ls ---- */
+
+/* A group that may be listed but not described keeps its row, without members and lag. */
+static json_t *listed_json(const struct cli_args *args, const struct cli_listed_group *listed,
+                           const struct cli_group *g)
+{
+    const struct kw_list_groups_response_group *l = listed->group;
+    bool known = g->result == 0 && is_total_lag_known(g);
+    json_t *row =
+        json_pack("{s:o, s:o, s:o, s:i, s:o, s:o, s:I, s:b, s:I}", "group",
+                  cli_str_json(l->group_id), "state", cli_str_json(l->group_state), "protocol_type",
+                  cli_str_json(l->protocol_type), "coordinator_id", listed->node_id, "type",
+                  cli_str_json(l->group_type.size > 0 ? l->group_type : KW_STR("classic")),
+                  "member_count", cli_known_json(g->about != NULL ? g->about->members_count : -1),
+                  "total_lag", (json_int_t)total_lag(g), "total_lag_known", known, "total_waiting",
+                  (json_int_t)total_waiting(g));
+    if (known)
+        cli_row_cell(args, row, "LAG", "%" PRId64, total_lag(g));
+    return row;
+}
+
+int cli_group_ls(struct cli_client *c, struct kb_arena *arena)
+{
+    struct cli_listed_group *list = NULL;
+    size_t all = 0, count = 0;
+    bool waits = false;
+    int r = cli_groups_list(c, arena, &list, &all);
+    if (r != CLI_OK && all == 0)
+        return r;
+    for (size_t i = 0; i < all; i++) {
+        if (cli_name_matches(c->args, list[i].group->group_id))
+            list[count++] = list[i];
+    }
+    struct cli_group *groups = cli_groups_load(c, arena, list, count, false);
+    if (count > 0 && cli_client_refresh(c, NULL, -1) == 0)
+        (void)cli_groups_ends(c, arena, groups, count);
+    json_t *rows = json_array();
+    for (size_t i = 0; i < count; i++) {
+        (void)json_array_append_new(rows, listed_json(c->args, &list[i], &groups[i]));
+        waits |= total_waiting(&groups[i]) > 0;
+    }
+    const struct cli_column columns[] = {{"GROUP", "group"},
+                                         {"STATE", "state", .absent = ""},
+                                         {"PROTOCOL", "protocol_type"},
+                                         {">COORDINATOR", "coordinator_id"},
+                                         {"TYPE", "type"},
+                                         {">MEMBERS", "member_count"},
+                                         {">LAG"},
+                                         {">WAITING", "total_waiting", .hidden = !waits},
+                                         {NULL}};
+    cli_list_print(c->args, "groups", columns, rows);
+    (void)cli_groups_free(groups, count);
+    return r;
 }
 
 /* ---- rm ---------------------------------------------------------------------------------------
