@@ -3,6 +3,7 @@ import socket
 
 import pytest
 from bench import Bench
+from claims import free_ports
 from shell import Shell
 
 
@@ -36,3 +37,9 @@ def nobody():
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         yield f"127.0.0.1:{closed.getsockname()[1]}"
+
+
+@pytest.fixture
+def registry():
+    """The settings that give one broker a schema registry."""
+    return {"kvorum.registry.listener": f"127.0.0.1:{free_ports(1)[0]}"}

@@ -108,6 +108,7 @@ def hanging_transaction(sh):
     wait_until("health names the transaction", lambda: "hangs in h-0" in sh.run("kvorum health")[1], WAIT_S)
     sh.out("kvorum produce h", b"later\n")
     sh.expect(f"{COMMITTED} h")
+    sh.equal("a dry run", rows(sh, "abort --topic h --dry-run -y --timeout 60s", "status"), [("planned",)])
     sh.equal("it hangs", rows(sh, "describe --topic h --timeout 60s", "first_offset", "transactional_id", "status"), [(0, None, "hanging")])
     sh.equal("abort --topic", rows(sh, "abort --topic h:0 -y --timeout 60s", "status"), [("aborted",)])
     sh.expect(f"{COMMITTED} h", "later\n")

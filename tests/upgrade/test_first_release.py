@@ -76,6 +76,7 @@ def test_rolling(bench, old, note):
 
     roll(bench, load, [controller], new)
     wait_status(admin, "can be finalized")
+    assert "would finalize" in admin("feature", "upgrade", "--dry-run", "--yes")
     admin("feature", "upgrade", code=2)  # needs --yes
     expect(feature(admin)["finalized"] < newest, "the cluster was finalized without being asked")
     contents.verify(admin)

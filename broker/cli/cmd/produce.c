@@ -380,6 +380,8 @@ int cli_produce_with(const struct cli_args *args, const struct cli_produce_style
         code = cli_would(args, json_pack("{s:I}", "records", (json_int_t)p.records),
                          "write %" PRIu64 " record%s to %s", p.records, CLI_PLURAL(p.records),
                          args->operands[0]);
+    else if (args->dry_run && p.records > 0)
+        cli_error("this is a dry run, so the earlier lines were not sent either");
     p.failed = 0;
     (void)cli_wire_free(p.wire);
     (void)cli_producer_free(p.producer);

@@ -187,6 +187,31 @@ static const struct {
     {"backup rm", PROFILED "dry-run quiet yes"},
 };
 
+/* In those releases, a name had the same letter in all commands. `partition` had one of two. */
+static const char *const letters[] = {"a acks",
+                                      "b bootstrap-server",
+                                      "c config",
+                                      "e exit",
+                                      "f follow",
+                                      "f format",
+                                      "G group",
+                                      "H header",
+                                      "h help",
+                                      "i internal",
+                                      "K key-separator",
+                                      "L local",
+                                      "n count",
+                                      "O offset",
+                                      "o output",
+                                      "P partition",
+                                      "p partition",
+                                      "p partitions",
+                                      "q quiet",
+                                      "r replication-factor",
+                                      "s set",
+                                      "w watch",
+                                      "y yes"};
+
 enum { WORDS_MAX = 48 };
 
 static size_t split(char *text, char **ret)
@@ -219,17 +244,22 @@ static const char *value_for(const struct cli_command *command, const char *name
     return strchr(o.value, '=') != NULL ? "=a=b" : "=1";
 }
 
-static struct cli_args parse(const struct cli_command *command, const char *name, size_t size)
+static struct cli_args parse_word(const struct cli_command *command, char *word)
 {
     struct cli_args args;
-    char word[64];
     char program[] = "kvorum";
     char help[] = "-h"; /* no operands are needed then */
     char *argv[] = {program, word, help, NULL};
-    (void)snprintf(word, sizeof(word), "--%.*s%s", (int)size, name, value_for(command, name));
     ck_assert_msg(cli_args_parse(command, 3, argv, &args) == CLI_OK, "%s %s",
                   cli_command_name(command).text, word);
     return args;
+}
+
+static struct cli_args parse(const struct cli_command *command, const char *name, size_t size)
+{
+    char word[64];
+    (void)snprintf(word, sizeof(word), "--%.*s%s", (int)size, name, value_for(command, name));
+    return parse_word(command, word);
 }
 
 static void check_prefix(const struct cli_command *command, const char *name, size_t size)
@@ -242,6 +272,21 @@ static void check_prefix(const struct cli_command *command, const char *name, si
     /* tests/cli/test_input.py checks that produce takes --key as the separator. */
     bool is_key = strcmp(name, "key-separator") == 0 && size == strlen("key");
     ck_assert_msg(same || is_key, "%s --%.*s", cli_command_name(command).text, (int)size, name);
+}
+
+static void check_letters(const struct cli_command *command, const char *name)
+{
+    for (size_t i = 0; i < sizeof(letters) / sizeof(letters[0]); i++) {
+        if (strcmp(letters[i] + 2, name) != 0)
+            continue;
+        const char *value = value_for(command, name);
+        char word[64];
+        (void)snprintf(word, sizeof(word), "-%c%s", letters[i][0], value + (*value == '='));
+        struct cli_args whole = parse(command, name, strlen(name));
+        struct cli_args letter = parse_word(command, word);
+        ck_assert_msg(memcmp(whole.given, letter.given, sizeof(whole.given)) == 0, "%s %s",
+                      cli_command_name(command).text, word);
+    }
 }
 
 static bool was_unique(char *const *names, size_t count, const char *name, size_t size)
@@ -267,6 +312,7 @@ START_TEST(parse__keeps_released_abbreviations)
                        released[r].options);
         size_t count = split(text, words);
         for (size_t i = 0; i < count; i++) {
+            check_letters(command, words[i]);
             for (size_t size = 1; size <= strlen(words[i]); size++) {
                 if (was_unique(words, count, words[i], size))
                     check_prefix(command, words[i], size);
