@@ -81,7 +81,7 @@ def test_topic_patterns(sh):
 def test_client_metrics(sh):
     def interval():
         return report(sh, "config get client-metrics all interval.ms")["configs"][0]["value"]
-    sh.out("kvorum config set client-metrics all metrics=* interval.ms=7000")
+    sh.out("kvorum config set client-metrics all metrics=* interval.ms=7s match=client_id=billing-.*")
     sh.out("kvorum config set client-metrics all interval.ms=9s --dry-run")
     assert interval() == "7000"
     assert "interval.ms=7000" in sh.out("kafka-configs --bootstrap-server @ --describe --entity-type client-metrics")
