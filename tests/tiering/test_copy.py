@@ -169,7 +169,9 @@ def test_a_restored_cluster_names_the_folders_that_it_needs(new_cluster, bucket,
     admin = admin_of(cluster)
     [old] = folders(cluster)
     wipe(cluster)
-    assert not folders(cluster)[old]["needed"]
+    assert folders(cluster)[old]["needed"] is None
+    shown = " ".join(admin("backup", "folders").split())
+    assert f"{old} unknown" in shown and "another one may" in shown
     admin("backup", "restore", "--latest", "--yes")
     add(cluster, range(100, 110))
     backup = admin.json("backup", "create")["backup"]["id"]

@@ -1,7 +1,7 @@
 /* kvorum backup folders: which folders of the bucket this cluster needs. */
 #include "broker/cli/cmd/backup/backup.h"
 
-/* Finds or adds the folder's row. */
+/* Finds or adds the folder's row. Other clusters may use any folder, so "needed" is never false. */
 static json_t *row_of(json_t *rows, uint64_t folder, bool needed)
 {
     char name[17];
@@ -13,8 +13,8 @@ static json_t *row_of(json_t *rows, uint64_t folder, bool needed)
             row = json_array_get(rows, i);
     }
     if (row == NULL)
-        row = cli_row_add(rows, "{s:s, s:b, s:b, s:b, s:[]}", "folder", name, "needed", false,
-                          "current", false, "tiered_topics", false, "backups");
+        row = cli_row_add(rows, "{s:s, s:n, s:b, s:b, s:[]}", "folder", name, "needed", "current",
+                          false, "tiered_topics", false, "backups");
     if (needed)
         (void)json_object_set_new(row, "needed", json_true());
     return row;
@@ -44,11 +44,21 @@ static int add_backup(struct cli_backup_run *run, json_t *rows, const Kvorum__Ba
     return !b->foreign && b->state == CLI_BACKUP_DONE ? add_needs(run, rows, b->id) : CLI_OK;
 }
 
+static void explain_unknown(const struct cli_args *args, const json_t *rows)
+{
+    bool any = false;
+    for (size_t i = 0; i < json_array_size(rows); i++)
+        any |= json_is_null(json_object_get(json_array_get(rows, i), "needed"));
+    if (any && !args->json && !args->no_headers)
+        cli_say(args, "unknown: this cluster does not use the folder, but another one may. Before "
+                      "you delete it, run this command on every cluster that uses the bucket.");
+}
+
 /* The tiered topics come first, because a backup may take over what they give up meanwhile. */
 static int list_folders(struct cli_backup_run *run)
 {
     static const struct cli_column columns[] = {
-        {"FOLDER", "folder"},      {"NEEDED", "needed", NULL, "no"},
+        {"FOLDER", "folder"},      {"NEEDED", "needed", NULL, "unknown"},
         {"CURRENT", "current"},    {"BY-TIERED-TOPICS", "tiered_topics"},
         {"BY-BACKUPS", "backups"}, {NULL}};
     const Kvorum__BackupResponse *all = NULL;
@@ -63,6 +73,7 @@ static int list_folders(struct cli_backup_run *run)
     if (r == CLI_OK) {
         (void)json_object_set_new(row_of(rows, all->folder, true), "current", json_true());
         cli_report_print(run->args, "folders", columns, json_pack("{s:O}", "folders", rows));
+        explain_unknown(run->args, rows);
     }
     json_decref(rows);
     return r;
