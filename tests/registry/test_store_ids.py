@@ -147,3 +147,27 @@ def test_a_silent_leader_is_replaced_within_one_request(new_registry):
         assert "kept" in others("schema", "get", "--id", str(kept))
     finally:
         leader.process.send_signal(signal.SIGCONT)
+
+
+@pytest.mark.parametrize("origin", ["registered", "restored", "mirrored"])
+def test_plans_warn_of_other_schemas_in_the_target(new_registry, tmp_path, origin):
+    source, target = (new_registry(1, {"kvorum.bucket.dir": tmp_path}) for _ in range(2))
+    new_id(source, "theirs")
+    source.admin("topic", "create", "orders")
+    backup = source.admin.json("backup", "create")["backup"]["id"]
+
+    def warnings():
+        plans = (target.admin("backup", "restore", backup, "--topic", "orders", "--dry-run"),
+                 Mirror(target.cluster, source.cluster.bootstrap()).create("--topics", "orders", "--dry-run"))
+        return sum("wrong schema" in plan for plan in plans)
+
+    assert warnings() == 0
+    if origin == "registered":
+        new_id(target, "ours")
+    elif origin == "restored":
+        target.admin("backup", "restore", backup, "--topic", TOPIC, "--yes")
+    else:
+        mirror = Mirror(target.cluster, source.cluster.bootstrap(), "schemas")
+        mirror.create("--topics", TOPIC)
+        mirror.wait_copied(ends(source.cluster, TOPIC))
+    assert warnings() == (2 if origin == "registered" else 0)

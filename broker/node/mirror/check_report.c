@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "broker/node/mirror/check_private.h"
+#include "broker/node/registry/registry.h"
 
 enum {
     FINDINGS_MAX = 100,  /* warnings; errors have room for as many again */
@@ -193,6 +194,12 @@ static void conclude_topics(struct mirror_check *c)
         else
             r->hidden_topics++;
     }
+    if (node_registry_differs(c->task.node, &c->survey.schemas_id))
+        check_find(c, false, "schemas",
+                   "this cluster keeps its own " KC_REGISTRY_TOPIC ", so copied records that have "
+                   "schema ids may be decoded with the wrong schema. Read them with the source's "
+                   "registry, or mirror into a cluster without that topic",
+                   NULL);
     if (c->survey.topics_count == 0)
         check_find(c, false, "no_topics",
                    "no topic of the source matches. The expression must match a whole name, and "

@@ -4,6 +4,7 @@
 
 #include "broker/node/partition/offsets.h"
 #include "proto/base/crc32c.h"
+#include "proto/cluster/registry.h"
 
 enum { DEFAULT_REPLICAS = 3, BROKERS_MAX = 4096 };
 
@@ -109,6 +110,8 @@ static void take_topic(struct node_task *t, struct sync_survey *s,
     memcpy(name, from->name.data, (size_t)from->name.size);
     if (strcmp(name, META_OFFSETS_TOPIC) == 0)
         take_coordinators(s, from);
+    if (strcmp(name, KC_REGISTRY_TOPIC) == 0)
+        s->schemas_id = from->topic_id;
     if (is_internal(from, name) || !sync_selects_topic(s, from->name))
         return;
     struct sync_topic *topic = NODE_PUSH(&t->arena, s->topics, s->topics_count);

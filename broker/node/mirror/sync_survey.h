@@ -80,6 +80,7 @@ struct sync_survey {
     struct sync_topic *topics; /* by name */
     size_t topics_count;
     uint32_t topics_hash;
+    struct kb_uuid schemas_id; /* of _schemas, selected or not; zero if it is not listed */
     /* Of __consumer_offsets, if we may describe it. */
     bool coordinator_missing;
     uint32_t coordinators_hash;

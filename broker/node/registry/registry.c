@@ -67,6 +67,13 @@ const char *node_registry_read_only(struct node *n, const struct meta_topic *t)
     return NULL;
 }
 
+bool node_registry_differs(const struct node *n, const struct kb_uuid *topic_id)
+{
+    const struct meta_topic *t = meta_image_topic(n->image, TOPIC);
+    return t != NULL && !kb_uuid_equal(&t->id, topic_id) &&
+           (t->mirrored == NULL || !kb_uuid_equal(&t->mirrored->source_topic_id, topic_id));
+}
+
 static const struct meta_topic *topic_of(const struct machine *m)
 {
     return meta_image_topic_by_id(m->task.node->image,

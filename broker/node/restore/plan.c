@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "broker/node/registry/registry.h"
 #include "broker/node/restore/private.h"
 #include "broker/node/share/share.h"
 #include "coordinator/metadata/bucket/tier.h"
@@ -222,6 +223,21 @@ static void check_names(struct restore_planner *p)
                "use --skip-existing to add the topics, users and ACLs that it lacks.");
 }
 
+/* One cluster never gives a schema id twice, so its own backups are safe. */
+static void check_schemas(struct restore_planner *p)
+{
+    struct kb_uuid id = {0};
+    for (size_t i = 0; i < p->index->n_topics; i++) {
+        if (strcmp(p->index->topics[i]->name, KC_REGISTRY_TOPIC) == 0)
+            (void)kc_uuid_get(true, &p->index->topics[i]->topic_id, &id);
+    }
+    if (!p->plan.own_backup && node_registry_differs(p->node, &id))
+        restore_find(p, false, "schemas",
+                     "This cluster keeps its own " KC_REGISTRY_TOPIC ", so restored records that have "
+                     "schema ids may be decoded with the wrong schema. Read them with the original "
+                     "registry, or restore into a cluster without that topic.");
+}
+
 static void check_brokers(struct restore_planner *p)
 {
     int32_t without = meta_broker_without(p->node->image, META_ABILITY_BUCKET);
@@ -384,6 +400,7 @@ void restore_plan(struct restore_planner *p)
     kb_arena_release(&scratch);
     check_brokers(p);
     check_names(p);
+    check_schemas(p);
     check_space(p, &s);
     find_about_topics(p, &s);
     plan_groups(p, &s);
