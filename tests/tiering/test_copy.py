@@ -212,7 +212,9 @@ def test_a_restore_ends_at_a_time_or_at_the_last_tiered_record(new_cluster, buck
     add(cluster, range(130, 140))
     saved = records(cluster, "events")
     steps = BackupSteps(cluster, "A point in time", {"2026-01-31T12:00:00Z": early})
-    steps.run("--until")
+    plan = admin.json("backup", "restore", "--latest", "--skip-existing", "--until", early, "--dry-run")["plan"]
+    assert plan["until_ms"] == datetime.fromisoformat(early).timestamp() * 1000
+    assert "later records are left out" in steps.run("--until").out
     assert values(cluster, "orders-old") == values(cluster, "orders")[:100]
     assert "needs a time" in admin("backup", "restore", "2", "--until", "noon", code=2)
 
@@ -233,5 +235,5 @@ def test_a_restore_ends_at_a_time_or_at_the_last_tiered_record(new_cluster, buck
                                        if p["high_watermark"]] == [True] * 3)
     saved = records(cluster, "events")
     wipe(cluster)
-    admin("backup", "restore", backup, "--roll-forward", "--yes")
+    assert "created after the backup are not restored" in admin("backup", "restore", backup, "--roll-forward", "--yes")
     assert records(cluster, "events") == saved

@@ -191,6 +191,11 @@ static void find_about_topics(struct restore_planner *p, const struct survey *s)
                "topics stay as old as the backup.");
     if (p->options->roll_forward && s->extended.count == 0)
         restore_find(p, false, "roll_forward", "The bucket has no later tiered records to add.");
+    if (p->options->roll_forward)
+        restore_find(p, false, "roll_forward",
+                     "Topics that were created after the backup are not restored, even if they are "
+                     "tiered. Partitions that were added after it return only up to the last one "
+                     "with tiered records, so check the partition counts.");
     if (p->options->until_ms > p->index->summary->started_ms)
         restore_find(p, false, "until",
                      "The backup began before --until, so records up to that time may be missing.");
@@ -233,7 +238,8 @@ static void check_schemas(struct restore_planner *p)
     }
     if (!p->plan.own_backup && node_registry_differs(p->node, &id))
         restore_find(p, false, "schemas",
-                     "This cluster keeps its own " KC_REGISTRY_TOPIC ", so restored records that have "
+                     "This cluster keeps its own " KC_REGISTRY_TOPIC
+                     ", so restored records that have "
                      "schema ids may be decoded with the wrong schema. Read them with the original "
                      "registry, or restore into a cluster without that topic.");
 }

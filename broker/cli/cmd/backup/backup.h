@@ -92,7 +92,8 @@ void cli_restore_print_findings(const struct cli_args *args, const Kvorum__Resto
 
 /* ---- backup_plan.c ---- */
 
-void cli_restore_print_plan(const struct cli_args *args, const Kvorum__RestorePlan *plan);
+void cli_restore_print_plan(const struct cli_args *args, const Kvorum__RestorePlan *plan,
+                            const Kvorum__RestoreOptions *o);
 /* A new object. */
 json_t *cli_restore_plan_json(const Kvorum__RestorePlan *plan);
 

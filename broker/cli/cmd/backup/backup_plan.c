@@ -50,11 +50,14 @@ static void print_totals(const struct cli_args *args, const Kvorum__RestorePlan 
                   CLI_BYTES_TEXT(plan->needed_bytes), left);
 }
 
-void cli_restore_print_plan(const struct cli_args *args, const Kvorum__RestorePlan *plan)
+void cli_restore_print_plan(const struct cli_args *args, const Kvorum__RestorePlan *plan,
+                            const Kvorum__RestoreOptions *o)
 {
     cli_say(args, "backup %s of %s, made by %s cluster (%s)", cli_backup_str(plan->backup),
             CLI_TIME_TEXT(plan->backup_ms), plan->own_backup ? "this" : "another",
             cli_backup_str(plan->cluster_id));
+    if (o->has_until_ms)
+        cli_say(args, "until %s: later records are left out", CLI_TIME_TEXT(o->until_ms));
     print_topics(args, plan);
     print_totals(args, plan);
     for (size_t i = 0; i < plan->n_findings; i++)

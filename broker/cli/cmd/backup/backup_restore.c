@@ -193,13 +193,14 @@ static int make_plan(struct cli_backup_run *run, Kvorum__RestoreOptions *options
                             got->message);
 }
 
-static int show_plan(struct cli_backup_run *run, const Kvorum__RestorePlan *plan)
+static int show_plan(struct cli_backup_run *run, const Kvorum__RestorePlan *plan,
+                     const Kvorum__RestoreOptions *options)
 {
     const char *error = NULL;
     for (size_t i = 0; error == NULL && i < plan->n_findings; i++)
         error = plan->findings[i]->error ? cli_backup_str(plan->findings[i]->text) : NULL;
     if (!run->args->json)
-        cli_restore_print_plan(run->args, plan);
+        cli_restore_print_plan(run->args, plan, options);
     else if (error != NULL || run->args->dry_run)
         print_json(run, error != NULL ? "refused" : "planned");
     if (error == NULL)
@@ -253,8 +254,10 @@ static int restore_backup(struct cli_backup_run *run)
         restore->id = running->id;
     } else {
         restore->plan = cli_restore_plan_json(plan);
+        (void)json_object_set_new(restore->plan, "until_ms",
+                                  cli_number_json(options.has_until_ms, options.until_ms));
         restore->planned_topics = plan->topics_count;
-        r = show_plan(run, plan);
+        r = show_plan(run, plan, &options);
         if (r != CLI_OK || args->dry_run)
             return r;
         r = start(run, &options);
