@@ -178,6 +178,9 @@ def test_a_new_folder_finds_the_history_that_is_copied_later(shop, bucket, tmp_p
     admin("backup", "new-folder", "--yes")
     wait_status(shop, f"offsets 0 to 9: no intact object in {history.relative_to(bucket)}/ or ")
     tier(shop, range(10, 20))
+    for words in ["create"], ["verify", "--latest"], ["folders"]:
+        ran = admin.run("backup", *words, code=1, timeout="60s")
+        assert "object of unknown name" in (shown := ran.stdout + ran.stderr) and ".page" not in shown, shown
     (tmp_path / "away").rename(history.parents[2])
     admin.run("health", "--wait", timeout="60s")
     assert values(shop, "events") == numbered(range(20))

@@ -7,6 +7,7 @@
 #include "coordinator/metadata/bucket/tier.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/cluster/unpack.h"
+#include "replication/tier/placeholder.h"
 
 enum { LOADS_MAX = 16 };
 
@@ -85,7 +86,8 @@ static void on_loaded(void *arg, int result, struct tier_manifest *m)
     all->loading--;
     if (result < 0) {
         finish(all, KW_KAFKA_STORAGE_ERROR,
-               kb_arena_printf(&all->task.arena, "%s: %s", l->name,
+               kb_arena_printf(&all->task.arena, "%s: %s",
+                               l->page != NULL ? tier_entry_label(l->page) : l->name,
                                node_tier_load_why(all->task.node, result)));
         return;
     }

@@ -4,6 +4,7 @@
 #include "broker/node/backup/save_private.h"
 #include "broker/node/tier/check.h"
 #include "proto/base/mutant.h"
+#include "replication/tier/placeholder.h"
 
 enum { REPAIR_WAIT_MS = 120000, FAILURES_MAX = 5 };
 
@@ -79,7 +80,7 @@ static void on_step(void *arg, const struct node_check_step *step)
         return;
     }
     if (step->result == -KB_EIO) {
-        backup_upload_load_failed(r->save, step->entry->name, step->result);
+        backup_upload_load_failed(r->save, tier_entry_label(step->entry), step->result);
         return;
     }
     r->save->error = KW_NONE;
@@ -126,6 +127,6 @@ char *backup_reuse_describe(const struct node *n, const struct backup_reuse_resu
                        "%s are only in the bucket, and %s cannot be "
                        "read: %s. The backup has the partition's other records",
                        r->first.start_offset, r->first.end_offset - 1,
-                       r->count > 1 ? ", like some later ones," : "", r->first.name,
+                       r->count > 1 ? ", like some later ones," : "", tier_entry_label(&r->first),
                        node_tier_load_why(n, r->error));
 }

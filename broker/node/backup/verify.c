@@ -2,6 +2,7 @@
 
 #include "broker/node/backup/private.h"
 #include "replication/tier/pins.h"
+#include "replication/tier/placeholder.h"
 
 enum { STEP_MS = 2000, PROBLEMS_MAX = 100, RECORD_MS = 2000 };
 
@@ -80,7 +81,8 @@ static Kvorum__BackupVerifyStep__Problem *add_problem(struct node_backup_verify 
 
 static void add_partition_problem(struct node_backup_verify *v, const struct node_check_step *step)
 {
-    Kvorum__BackupVerifyStep__Problem *p = add_problem(v, step->entry->name, step->result);
+    Kvorum__BackupVerifyStep__Problem *p = add_problem(v, tier_entry_label(step->entry),
+                                                       step->result);
     p->topic = v->index->contents->topics[v->at.topic]->name;
     p->has_partition = p->has_start_offset = p->has_end_offset = true;
     p->partition = (int32_t)v->at.partition;

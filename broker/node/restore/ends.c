@@ -8,6 +8,7 @@
 #include "proto/base/mutant.h"
 #include "proto/cluster/registry.h"
 #include "replication/log/format/head.h"
+#include "replication/tier/placeholder.h"
 
 enum { SEARCHES_MAX = 16 };
 
@@ -107,7 +108,7 @@ static void on_footer(void *arg, int result, struct tier_footer *f)
 static bool has_footer(struct search *s)
 {
     const struct tier_entry *e = &s->manifest.entries[tier_manifest_find(&s->manifest, s->offset)];
-    memcpy(s->name, e->name, sizeof(s->name));
+    (void)snprintf(s->name, sizeof(s->name), "%s", tier_entry_label(e));
     if (e->is_page)
         node_tier_load_page(&s->task, e, on_page, s);
     else if (strcmp(e->name, s->footer.name) != 0)

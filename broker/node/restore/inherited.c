@@ -2,6 +2,7 @@
  * is an omission, because the rest of the topic is still worth having. */
 #include "broker/node/restore/private.h"
 #include "broker/node/tier/check.h"
+#include "replication/tier/placeholder.h"
 
 enum { CHECKS_MAX = 16 };
 
@@ -51,7 +52,7 @@ static void on_step(void *arg, const struct node_check_step *step)
     if (step->entry != NULL && step->result == 0)
         node_check_next(c->check);
     else
-        conclude(c, step->result, step->entry != NULL ? step->entry->name : "");
+        conclude(c, step->result, step->entry != NULL ? tier_entry_label(step->entry) : "");
 }
 
 static enum node_check_depth only_listed(void *arg, const struct tier_entry *object)

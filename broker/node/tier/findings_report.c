@@ -58,6 +58,9 @@ static void describe(const struct node *n, const struct meta_scrub_entry *f, str
         kb_buf_append_str(ret, "no intact object in ");
         name_inherited_folders(n, f, ret);
         kb_buf_printf(ret, "%.*s has them. ", (int)(slash + 1 - f->name), f->name);
+    } else if (group_of(n->image, f) == GROUP_BACKUPS && !f->corrupt &&
+               strstr(f->name, ".page") != NULL) {
+        kb_buf_append_str(ret, "their objects cannot be found. ");
     } else {
         kb_buf_printf(ret, "%s is %s. ", f->name, f->corrupt ? "corrupt" : "missing");
     }

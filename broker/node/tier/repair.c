@@ -7,9 +7,9 @@
 #include "broker/node/tier/check.h"
 #include "broker/node/tier/copy.h"
 #include "broker/node/tier/heal_private.h"
+#include "replication/tier/placeholder.h"
 
 enum {
-    PLACEHOLDER_BYTES = 1024,
     CONSENT_MS = 5000,
     PAUSE_MS_MIN = 1000,
     PAUSE_FACTOR = 20, /* times the duration of an attempt that has achieved nothing */
@@ -153,7 +153,7 @@ static void leave_gap(struct tier_repair *r, int64_t to)
     struct tier_entry e = {.is_page = true,
                            .start_offset = next_offset(r),
                            .end_offset = to,
-                           .size_bytes = PLACEHOLDER_BYTES,
+                           .size_bytes = TIER_PLACEHOLDER_BYTES,
                            .object_count = 1,
                            .max_timestamp = r->bad.max_timestamp,
                            .created_ms = r->bad.created_ms,

@@ -1,6 +1,7 @@
 #include "broker/node/tier/scan.h"
 
 #include "broker/node/base/state.h"
+#include "replication/tier/placeholder.h"
 
 enum { PIECE_BYTES = 4 << 20 };
 
@@ -121,5 +122,5 @@ void node_tier_scan_next(struct node_tier_scan *s, node_tier_scan_fn *fn, void *
 
 const char *node_tier_scan_name(const struct node_tier_scan *s)
 {
-    return s->manifest.count > 0 ? s->manifest.entries[0].name : "";
+    return s->manifest.count > 0 ? tier_entry_label(&s->manifest.entries[0]) : "";
 }

@@ -7,6 +7,7 @@
 
 #include "broker/server/copy/private.h"
 #include "proto/base/mutant.h"
+#include "replication/tier/placeholder.h"
 
 enum { JOBS_MAX = 16, JOBS_BYTES = 192 << 20, OBJECT_BYTES_MAX = 1 << 30, ATTEMPTS_MAX = 3 };
 
@@ -136,8 +137,8 @@ static void give_up(struct job *j, int result)
     struct copy *c = j->all->copy;
     if (result != -KB_EUNSUPPORTED)
         c->lost = kb_arena_printf(&c->arena, "%s", j->entry.name);
-    COPY_FAIL(c, "%s, which %s-%zu needs, is %s at the %s", j->entry.name, j->topic, j->partition,
-              copy_damage_text(result),
+    COPY_FAIL(c, "%s, which %s-%zu needs, is %s at the %s", tier_entry_label(&j->entry), j->topic,
+              j->partition, copy_damage_text(result),
               j->stage == FETCHING
                   ? "source. The backup is damaged or has been removed. See: kvorum backup verify"
                   : "destination after its upload");
