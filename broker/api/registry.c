@@ -113,8 +113,9 @@ static void serve_on_shard(struct registry_op *op, const struct meta_topic *t,
 {
     struct coord_effects fx;
     struct reg_command command = command_of(op, t, &fx);
-    if (!node_registry_run(s, &command)) {
-        postpone(op, "A new schema id needs the controller. See: kvorum status");
+    const char *why = node_registry_run(s, &command, op->rq->received_us);
+    if (why != NULL) {
+        postpone(op, why);
     } else if (op->rq->arena.failed) {
         node_request_reject_no_memory(op->rq);
     } else if (fx.records_count > 0 && !coord_is_writable(s)) {
@@ -153,9 +154,11 @@ static void serve_without_topic(struct registry_op *op)
     struct reg_command command = command_of(op, NULL, &fx);
     struct reg_shard *empty = reg_shard_new();
     if (reg_shard_run(empty, &command) == REG_DONE && fx.records_count == 0) {
-        /* The topic is in the trash. A consumer would give up on a record whose id is unknown. */
-        if (op->response.code == KC_REGISTRY_NO_SCHEMA && command.read_only != NULL &&
+        /* The topic is in the trash. A client would take "not found" or an empty list as final. */
+        if (command.request->kind_case == KVORUM__REGISTRY_REQUEST__KIND_FIND &&
+            op->response.code != KC_REGISTRY_DENIED && command.read_only != NULL &&
             node_writes_schemas(op->rq->node)) {
+            op->response.has_code = true;
             op->response.code = KC_REGISTRY_UNAVAILABLE;
             op->response.message = kc_str(command.read_only);
         }

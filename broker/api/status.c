@@ -13,6 +13,7 @@
 #include "broker/node/peer/discovery.h"
 #include "broker/node/peer/route.h"
 
+#include "broker/node/registry/registry.h"
 #include "broker/node/request/stats.h"
 #include "broker/node/request/visitor.h"
 #include "broker/node/restore/restore.h"
@@ -645,6 +646,7 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
     fill_cleanup_defaults(&b);
     fill_limits(&b);
     node_restores_check_replicas(b.n);
+    node_registry_check_trash(b.n);
     fill_notices(&b);
     fill_raft(&b);
     fill_voters(&b);

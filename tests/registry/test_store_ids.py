@@ -3,6 +3,7 @@ import json
 import signal
 import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from admin_command import Admin
@@ -37,8 +38,11 @@ def test_the_topic_is_trimmed_deleted_and_erased(new_registry):
 
     registry.admin("topic", "rm", TOPIC, "--yes")
     assert registry.request("GET", f"/schemas/ids/{deleted}").status == 503
-    assert f"kvorum topic restore {TOPIC}" in registry.call("POST", "/subjects/new/versions", body_of(record())).text
+    assert f"kvorum topic restore {TOPIC}" in registry.request("POST", "/subjects/new/versions", body_of(record())).text
+    assert f"kvorum topic restore {TOPIC}" in registry.admin("status")
+    assert f"kvorum topic restore {TOPIC}" in registry.admin.run("schema", "ls", code=None).stderr
     registry.admin("topic", "restore", TOPIC, "--yes")
+    assert "was deleted" not in registry.admin("status")
     assert name_of(registry, deleted) == "deleted"
 
     registry.admin("topic", "rm", TOPIC, "--yes")
@@ -171,3 +175,14 @@ def test_plans_warn_of_other_schemas_in_the_target(new_registry, tmp_path, origi
         mirror.create("--topics", TOPIC)
         mirror.wait_copied(ends(source.cluster, TOPIC))
     assert warnings() == (2 if origin == "registered" else 0)
+
+
+def test_lookups_of_unknown_ids_share_their_records(new_registry):
+    registry = new_registry(1)
+    highest = new_id(registry, "kept")
+    before = ends(registry.cluster, TOPIC)[TOPIC]
+    began = time.monotonic()
+    with ThreadPoolExecutor(6) as pool:
+        assert set(pool.map(lambda n: name_of(registry, highest + n), range(1, 61))) == {None}
+    allowed = 1 + 10 * (time.monotonic() - began)
+    assert 0 < ends(registry.cluster, TOPIC)[TOPIC] - before <= allowed

@@ -12,9 +12,11 @@
 
 #define TOPIC KC_REGISTRY_TOPIC
 #define NOTICE "schemas"
+#define TRASH_NOTICE "schemas:trash"
+#define NEEDS_ID "A new schema id needs the controller. See: kvorum status"
 #define TOO_LARGE TOPIC " does not fit into the registry's memory. Raise kvorum.registry.max.bytes."
 
-enum { BATCH_OVERHEAD_BYTES = 100, RESPONSE_ARENA_BYTES = 4096 };
+enum { BATCH_OVERHEAD_BYTES = 100, RESPONSE_ARENA_BYTES = 4096, CONFIRM_PAUSE_US = 100000 };
 
 struct machine {
     struct node_task task; /* first */
@@ -22,8 +24,9 @@ struct machine {
     struct reg_shard *state; /* NULL: the topic is too large */
     size_t *node_bytes;      /* of all machines: a deleted topic's may still exist */
     int32_t reserved_id;
-    bool reserving; /* the update in flight takes an id */
-    bool reported;  /* the controller has had an update in this epoch */
+    bool reserving;        /* the update in flight takes an id */
+    bool reported;         /* the controller has had an update in this epoch */
+    uint64_t confirmed_us; /* when a lookup last appended a record */
 };
 
 /* ---- the topic ---- */
@@ -65,6 +68,15 @@ const char *node_registry_read_only(struct node *n, const struct meta_topic *t)
         return "The topic " TOPIC " was deleted. Get it back with `kvorum topic restore " TOPIC
                "`, or start without schemas after `kvorum trash rm " TOPIC "`.";
     return NULL;
+}
+
+void node_registry_check_trash(struct node *n)
+{
+    (void)node_notice_clear(n, TRASH_NOTICE);
+    if (n->state == NODE_RUNNING && node_writes_schemas(n) &&
+        meta_image_topic(n->image, TOPIC) == NULL && is_in_trash(n->image))
+        (void)node_notice_set(n, TRASH_NOTICE, NODE_NOTICE_WARNING, "%s",
+                              node_registry_read_only(n, NULL));
 }
 
 bool node_registry_differs(const struct node *n, const struct kb_uuid *topic_id)
@@ -186,7 +198,22 @@ static bool needs_confirmation(const struct machine *m, const struct reg_command
            !KB_MUTANT("schemas-unknown-id-unconfirmed");
 }
 
-bool node_registry_run(struct coord_shard *s, struct reg_command *c)
+/* Anybody can ask for an id, so lookups wait to share a record. Any record that was appended after
+ * the request arrived will do, because a response waits for all earlier records. */
+static const char *confirm(struct machine *m, const struct reg_command *c, uint64_t received_us)
+{
+    uint64_t now_us = kb_env_now_us(m->task.node->env);
+    if (m->confirmed_us > received_us && coord_is_writable(m->shard))
+        return NULL;
+    if (!coord_is_writable(m->shard) || c->arena->failed ||
+        now_us < m->confirmed_us + CONFIRM_PAUSE_US)
+        return "The leader of " TOPIC " cannot confirm that this id is unknown. See: kvorum status";
+    m->confirmed_us = now_us;
+    reg_shard_no_op(c->fx);
+    return NULL;
+}
+
+const char *node_registry_run(struct coord_shard *s, struct reg_command *c, uint64_t received_us)
 {
     struct machine *m = coord_machine(s);
     struct node *n = m->task.node;
@@ -196,7 +223,7 @@ bool node_registry_run(struct coord_shard *s, struct reg_command *c)
                               : config->segment_bytes;
     if (m->state == NULL) {
         respond_unavailable(c, TOO_LARGE);
-        return true;
+        return NULL;
     }
     c->record_bytes_max = batch_bytes > BATCH_OVERHEAD_BYTES
                               ? (size_t)batch_bytes - BATCH_OVERHEAD_BYTES
@@ -206,16 +233,14 @@ bool node_registry_run(struct coord_shard *s, struct reg_command *c)
     switch (reg_shard_run(m->state, c)) {
     case REG_NEEDS_RESERVED_ID:
         update_ids(m, 0, true);
-        return false;
+        return NEEDS_ID;
     case REG_NEEDS_RECORDED_ID:
         update_ids(m, c->request->add->schema->id, false);
-        return false;
+        return NEEDS_ID;
     case REG_DONE:
         break;
     }
-    if (needs_confirmation(m, c))
-        reg_shard_no_op(c->fx);
-    return true;
+    return needs_confirmation(m, c) ? confirm(m, c, received_us) : NULL;
 }
 
 /* ---- the coordinator type ---- */

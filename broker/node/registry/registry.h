@@ -12,12 +12,16 @@ extern const struct coord_type coord_schemas;
 /* Why this broker may not write the topic, as static sentences, or NULL. t may be NULL. */
 const char *node_registry_read_only(struct node *n, const struct meta_topic *t);
 
+/* Sets or clears the notice that the topic is in the trash. No shard exists then to do it. */
+void node_registry_check_trash(struct node *n);
+
 /* Whether this cluster has a _schemas that is neither the topic with this id nor a copy of it. The
  * id is zero if it is unknown. */
 bool node_registry_differs(const struct node *n, const struct kb_uuid *topic_id);
 
-/* Runs a command on an active shard, and fills in its limits and ids first. False: it has no result
- * yet. Holds run when it is worth another try. */
-bool node_registry_run(struct coord_shard *s, struct reg_command *c);
+/* Runs a command on an active shard, and fills in its limits and ids first. received_us is when its
+ * request arrived. Returns NULL, and the caller submits the effects if the shard is writable and
+ * the arena has not failed. Otherwise it returns, as static sentences, why to try again later. */
+const char *node_registry_run(struct coord_shard *s, struct reg_command *c, uint64_t received_us);
 
 #endif
