@@ -131,3 +131,8 @@ def test_without_a_leader_the_response_is_503(new_registry):
     with ThreadPoolExecutor(2) as pool:
         responses = pool.map(lambda path: r.request("GET", path, node=survivor.id), [f"/schemas/ids/{schema_id}", "/subjects"])
     assert [(response.status, response.json()["error_code"]) for response in responses] == [(503, 50301)] * 2
+
+
+@pytest.mark.parametrize("layout", ["combined-plaintext", "separate-mtls"])
+def test_a_large_body_is_refused_in_json(new_registry, layout):
+    assert new_registry(1).error("POST", "/subjects/s", headers={"Content-Length": "4194305"}) == 413

@@ -9,6 +9,7 @@
 #include "proto/base/assert.h"
 
 enum { SMALL_REQUEST_BYTES = 16 << 10 }; /* is never closed for its memory */
+enum { ERROR_PAGE_BYTES_MAX = 1024 };
 
 struct http_connection {
     struct http_listener *listener;
@@ -39,6 +40,29 @@ static void on_input(struct evbuffer *input, const struct evbuffer_cb_info *info
         shut_down(c->stream);
     else if (before / SMALL_REQUEST_BYTES != c->received_bytes / SMALL_REQUEST_BYTES)
         http_connections_trim(c->listener);
+}
+
+static bool has_text_at(struct evbuffer *b, size_t position, const char *text)
+{
+    return evbuffer_search(b, text, strlen(text), NULL).pos == (ev_ssize_t)position;
+}
+
+/* evhttp 2.1 refuses a large body without a callback, so we replace its page before it is sent. */
+static void on_output(struct evbuffer *output, const struct evbuffer_cb_info *info, void *arg)
+{
+    const struct http_listener *l = arg;
+    size_t size = evbuffer_get_length(output);
+    if (info->n_added == 0 || size > ERROR_PAGE_BYTES_MAX ||
+        !has_text_at(output, strlen("HTTP/1.1"), " 413 ") ||
+        !has_text_at(output, size - strlen("</HTML>\n"), "</HTML>\n"))
+        return;
+    (void)evbuffer_unfreeze(output, 1); /* a socket's next write freezes it again */
+    (void)evbuffer_drain(output, size);
+    (void)evbuffer_add_printf(output,
+                              "HTTP/1.1 413 Content Too Large\r\nConnection: close\r\n"
+                              "Content-Type: %s\r\nContent-Length: %zu\r\n\r\n%s",
+                              l->site->content_type, strlen(l->site->body_refusal),
+                              l->site->body_refusal);
 }
 
 static void on_close(struct evhttp_connection *connection, void *arg)
@@ -83,6 +107,8 @@ struct bufferevent *http_connection_new(struct event_base *base, void *listener)
     KB_ASSERT(c->stream != NULL); /* evhttp would fall back to plaintext */
     KB_ASSERT(c->adopt != NULL);
     (void)evbuffer_add_cb(bufferevent_get_input(c->stream), on_input, c);
+    if (l->site->body_refusal != NULL)
+        (void)evbuffer_add_cb(bufferevent_get_output(c->stream), on_output, l);
     bufferevent_incref(c->stream);
     event_active(c->adopt, 0, 0);
     TAILQ_INSERT_TAIL(&l->connections, c, entries);

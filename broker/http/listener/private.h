@@ -53,6 +53,7 @@ struct http_site {
     const char *too_large; /* the error for such a response */
     size_t connections_max;
     size_t body_bytes_max;
+    const char *body_refusal; /* the content of a 413; NULL leaves evhttp's HTML */
     void (*route)(struct http_listener *l, struct evhttp_request *rq, const char *path,
                   const struct http_snapshot *s);
     /* Ends a request with an error in the site's format. */

@@ -69,6 +69,7 @@ const struct http_site http_registry_site = {
     .too_large = "the response exceeds 64 MiB. Use subjectPrefix, or offset and limit",
     .connections_max = 1024,
     .body_bytes_max = (size_t)4 * KC_REGISTRY_SCHEMA_BYTES_MAX, /* with room for JSON's escapes */
+    .body_refusal = "{\"error_code\":413,\"message\":\"the body exceeds 4 MiB\"}\n",
     .route = route,
     .refuse = refuse,
 };
