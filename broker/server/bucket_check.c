@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "broker/node/base/notices.h"
+#include "broker/server/bucket/bucket.h"
 #include "broker/server/config/bucket_setting.h"
 #include "broker/server/env.h"
 #include "proto/base/bucket.h"
@@ -84,6 +85,18 @@ static const struct kb_bucket_outcome *current_failure(struct srv_bucket_watch *
     return found;
 }
 
+static void report_renewal(struct srv_bucket_watch *w)
+{
+    const struct kb_bucket_outcome renewal = srv_bucket_renewal(w->env->bucket);
+    if (renewal.status == KB_BUCKET_OK)
+        (void)node_notice_clear(w->node, "bucket:renewal");
+    else if (node_notice_set(w->node, "bucket:renewal", NODE_NOTICE_WARNING,
+                             "cannot renew the bucket's credentials, and uses the former ones "
+                             "until they expire: %s.",
+                             renewal.why))
+        kb_log_warn("server", "event=bucket_renewal_failed why=%s", KB_QUOTE(renewal.why));
+}
+
 /* Only a warning, because local partitions work as before. */
 static void report(struct srv_bucket_watch *w)
 {
@@ -101,6 +114,7 @@ static void report(struct srv_bucket_watch *w)
     else if (status != w->reported)
         kb_log_info("server", "event=bucket_recovered bucket=%s", KB_QUOTE(name));
     w->reported = status;
+    report_renewal(w);
 }
 
 static void on_listed(void *arg, const struct kb_bucket_result *r)

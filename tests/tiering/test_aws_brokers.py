@@ -1,6 +1,7 @@
 """Running brokers with temporary credentials, and with a bucket that has rules."""
 import itertools
 import os
+import re
 import time
 from pathlib import Path
 
@@ -60,10 +61,30 @@ def test_an_outage_of_sts_matters_only_after_the_expiry(cloud, new_cluster, tmp_
     while not cloud.sts_failures:
         assert admin.run("backup", "ls", code=None).returncode == 0 or time.time() > expiry - 1
         time.sleep(0.5)
-    wait_until("the cause is shown", lambda: "ServiceUnavailable" in admin.run("backup", "ls", code=None, timeout="5s").stderr + admin("status"), pause=1)
+    wait_until("the cause is shown", lambda: "ServiceUnavailable" in admin.run("backup", "ls", code=None, timeout="5s").stderr
+               or re.search("cannot use the bucket.*ServiceUnavailable", admin("status")), pause=1)
     assert time.time() > expiry - 1
     cloud.sts_error = None
     admin("backup", "ls")
+
+
+def test_a_failed_renewal_is_reported_while_the_bucket_works(cloud, new_cluster, tmp_path):
+    keys = tmp_path / ".aws/credentials"
+    keys.parent.mkdir()
+    keys.write_text(f"[default]\naws_access_key_id=broker\naws_secret_access_key={SECRET}\n")
+    cluster = new_cluster(cloud)
+    admin = admin_of(cluster)
+
+    def warns():
+        admin("backup", "ls")
+        return "cannot renew" in admin("status")
+
+    assert not warns()
+    away = keys.rename(tmp_path / "away")
+    wait_until("the warning", warns, pause=0.5)
+    away.rename(keys)
+    wait_until("its end", lambda: not warns(), pause=0.5)
+    assert Path(cluster.broker(1).log).read_text().count("event=bucket_renewal_failed") == 1
 
 
 def test_a_role_from_a_real_server(cloud, tmp_path):

@@ -337,6 +337,11 @@ struct kb_bucket *srv_bucket_base(struct srv_bucket *b)
     return &b->base;
 }
 
+struct kb_bucket_outcome srv_bucket_renewal(struct kb_bucket *base)
+{
+    return srv_credentials_renewal(((struct srv_bucket *)base)->credentials);
+}
+
 void srv_bucket_halt(struct srv_bucket *b)
 {
     struct request *r = NULL;

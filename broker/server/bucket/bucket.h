@@ -13,6 +13,9 @@ struct srv_bucket;
 struct srv_bucket *srv_bucket_new(struct srv_bucket_setting *setting, struct kb_env *env,
                                   struct srv_mailbox *mailbox);
 struct kb_bucket *srv_bucket_base(struct srv_bucket *b);
+/* A failure while the credentials cannot be renewed, but calls still use the former ones. base is
+ * from srv_bucket_base. */
+struct kb_bucket_outcome srv_bucket_renewal(struct kb_bucket *base);
 /* Afterwards no callback runs, and no call holds or touches a block or a file. A thread that hangs
  * is left behind after two seconds. NULL accepted. */
 void srv_bucket_halt(struct srv_bucket *b);

@@ -21,7 +21,7 @@ struct srv_credentials {
     int64_t renew_ms, expires_ms; /* monotonic */
     bool renewing, rejected;
     uint64_t renewals;
-    struct kb_bucket_outcome failure; /* of the last renewal that failed */
+    struct kb_bucket_outcome failure; /* of the last renewal; KB_BUCKET_OK if it succeeded */
 };
 
 static int64_t now_ms(void)
@@ -41,6 +41,7 @@ static void accept_grant(struct srv_credentials *c, struct srv_grant g)
     srv_aws_keys_release(&c->keys);
     c->keys = g.keys;
     c->rejected = false;
+    c->failure.status = KB_BUCKET_OK;
     c->expires_ms = INT64_MAX;
     /* If new keys seem to have expired, a clock is wrong, and the server decides. */
     if (life_ms > 0) {
@@ -97,6 +98,16 @@ void srv_credentials_reject(struct srv_credentials *c, const struct srv_aws_keys
     (void)pthread_mutex_lock(&c->lock);
     c->rejected |= c->keys.id != NULL && strcmp(c->keys.id, keys->id) == 0;
     (void)pthread_mutex_unlock(&c->lock);
+}
+
+struct kb_bucket_outcome srv_credentials_renewal(struct srv_credentials *c)
+{
+    struct kb_bucket_outcome outcome = {.status = KB_BUCKET_OK};
+    (void)pthread_mutex_lock(&c->lock);
+    if (c->keys.id != NULL)
+        outcome = c->failure;
+    (void)pthread_mutex_unlock(&c->lock);
+    return outcome;
 }
 
 struct srv_credentials *srv_credentials_new(const struct srv_bucket_setting *s)

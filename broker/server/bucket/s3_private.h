@@ -72,6 +72,8 @@ struct srv_credentials *srv_credentials_free(struct srv_credentials *c);
 /* A copy of the current keys, which the caller releases. Fails as srv_credentials_fetch does. */
 bool srv_credentials_get(struct srv_credentials *c, struct srv_transfer *t,
                          struct srv_aws_keys *ret);
+/* See srv_bucket_renewal. */
+struct kb_bucket_outcome srv_credentials_renewal(struct srv_credentials *c);
 /* The server has rejected these keys, so they are fetched again unless that has happened. */
 void srv_credentials_reject(struct srv_credentials *c, const struct srv_aws_keys *keys);
 
