@@ -205,3 +205,11 @@ def test_the_console_accepts_the_names_that_lead_to_it(new_cluster, values, host
     urls = environment(render(values), "kvorum").get("KAFKA_KVORUM_HTTP_ADVERTISED_URLS", "")
     new_cluster(1, {"kvorum.http.listener": f"127.0.0.1:{port}", "kvorum.http.advertised.urls": urls})
     assert [status(name) for name in (host, "kvorum:8080", "kvorum-console.default.svc:8080", "other.test")] == [200, 200, 200, 403]
+
+
+def test_extra_variables_are_strings():
+    kept = [{"name": "TEXT", "value": ODD}, {"name": "FROM", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}]
+    typed = {"0": 0, "10000000000": 10**10, "1.5": 1.5, "false": False}
+    objects = render({"extraEnv": kept + [{"name": f"V{text}", "value": value} for text, value in typed.items()]})
+    for item in kept + [{"name": f"V{text}", "value": text} for text in typed]:
+        assert item in pod(objects)["spec"]["containers"][0]["env"]

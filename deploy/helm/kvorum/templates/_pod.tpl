@@ -114,7 +114,11 @@ securityContext:
 - {name: KVORUM_PASSWORD_FILE, value: /etc/kvorum/admin/password}
 {{- end }}
 {{- range .Values.extraEnv }}
+{{- if has (kindOf .value) (list "string" "invalid") }}
 - {{ toJson . }}
+{{- else }}
+- {{ set (deepCopy .) "value" (toJson .value) | toJson }}
+{{- end }}
 {{- end }}
 {{- end }}
 
