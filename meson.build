@@ -78,6 +78,7 @@ zlib_dep = dependency('zlib')
 snappy_dep = cc.find_library('snappy')
 jansson_dep = dependency('jansson', version: '>=2.14')
 smartcols_dep = dependency('smartcols')
+yaml_dep = dependency('yaml-0.1')
 
 subdir('proto')
 subdir('replication')

@@ -6,7 +6,7 @@ RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-ins
         ca-certificates gcc g++ libc6-dev meson ninja-build pkg-config python3 libevent-dev \
         protobuf-compiler protobuf-c-compiler libprotobuf-c-dev libssl-dev libzstd-dev liblz4-dev \
         zlib1g-dev libsnappy-dev libjansson-dev libsmartcols-dev libpcre2-dev libre2-dev uthash-dev \
-        libcurl4-openssl-dev libexpat1-dev libkrb5-dev libprotobuf-dev libprotoc-dev \
+        libcurl4-openssl-dev libexpat1-dev libkrb5-dev libprotobuf-dev libprotoc-dev libyaml-dev \
         busybox netcat-openbsd && \
     rm -rf /var/lib/apt/lists/*
 WORKDIR /src

@@ -44,7 +44,7 @@ need_packages_without_service() {
 need_build_packages() {
     need_packages ca-certificates gcc g++ libc6-dev meson ninja-build pkg-config python3 libevent-dev protobuf-compiler \
         protobuf-c-compiler libprotobuf-c-dev libssl-dev check libzstd-dev liblz4-dev zlib1g-dev libsnappy-dev \
-        libjansson-dev libsmartcols-dev libpcre2-dev libre2-dev uthash-dev librdkafka-dev libcurl4-openssl-dev libexpat1-dev \
+        libjansson-dev libsmartcols-dev libyaml-dev libpcre2-dev libre2-dev uthash-dev librdkafka-dev libcurl4-openssl-dev libexpat1-dev \
         libkrb5-dev libprotobuf-dev libprotoc-dev
 }
 
