@@ -1,4 +1,16 @@
 cli_lib = static_library('cli', files(
+    'apply/apply.c',
+    'apply/document.c',
+    'apply/export.c',
+    'apply/file_json.c',
+    'apply/file_parse.c',
+    'apply/guards.c',
+    'apply/load.c',
+    'apply/lockout.c',
+    'apply/losses.c',
+    'apply/plan.c',
+    'apply/send.c',
+    'apply/state.c',
     'client/aborted.c',
     'client/assign.c',
     'client/calls.c',
@@ -208,7 +220,7 @@ cli_lib = static_library('cli', files(
     'util/watch.c',
   ),
   c_args: '-DKVORUM_VERSION="' + meson.project_version() + '"',
-  include_directories: root_inc, dependencies: [log_dep, kw_dep, kc_dep, kcl_dep, tls_dep, kerb_dep, sch_dep, jansson_dep, smartcols_dep],
+  include_directories: root_inc, dependencies: [log_dep, kw_dep, kc_dep, kcl_dep, tls_dep, kerb_dep, sch_dep, jansson_dep, smartcols_dep, yaml_dep],
   implicit_include_directories: false)
 cli_dep = declare_dependency(link_with: cli_lib, include_directories: root_inc,
-  dependencies: [log_dep, kw_dep, kc_dep, kcl_dep, tls_dep, kerb_dep, sch_dep, jansson_dep, smartcols_dep])
+  dependencies: [log_dep, kw_dep, kc_dep, kcl_dep, tls_dep, kerb_dep, sch_dep, jansson_dep, smartcols_dep, yaml_dep])

@@ -2,6 +2,7 @@
 # Add yours here; see README.md.
 fuzz_targets = {
   'answers': [cli_dep],
+  'apply': [cli_dep],
   'aside': [log_dep],
   'backup': [node_dep],
   'batch': [kw_dep],

@@ -8,7 +8,7 @@ import subprocess
 ORDER = {
     "broker/node": ["base", "peer", "quorum", "controller", "task", "partition", "upkeep", "lifecycle", "tier", "request", "coord", "txn", "share", "registry", "import", "mirror", "backup", "restore", "."],
     "broker/server": ["base", "config", "disk", "net", "bucket", ".", "copy"],
-    "broker/cli": ["util", "client", "report", "registry", "plan", "scale", "cmd", "dump", "demo", "table", "compat", "."],
+    "broker/cli": ["util", "client", "report", "registry", "plan", "scale", "cmd", "apply", "dump", "demo", "table", "compat", "."],
     "broker/http": ["registry", "query", "listener", "."],
     "replication/log": ["format", "journal", "dir", "compact", "."],
 }

@@ -575,6 +575,11 @@ mutant("restore-replaces-users", "P50", "a restore replaces existing users", RES
 ENDS = "node_restore_ends", "a tiered run restores exactly its backup"
 mutant("restore-inherits-past-its-end", "P50", "a restore to a point in time inherits later records", *ENDS)
 mutant("restore-rolls-over-gap", "P50", "a restore accepts later objects that do not continue the backup", *ENDS)
+APPLY = "cli_apply", "the simulator does not run the admin command"
+mutant("apply-denies-late", "", "a file's Allow ACL is added before the Deny ACL that limits it", *APPLY)
+mutant("apply-locks-out", "", "a file removes its caller's Alter right", *APPLY)
+mutant("apply-ignores-roles", "", "a file removes the Alter right of its caller's role", *APPLY)
+
 COPY = "copy", "the admin command copies a backup, without a cluster"
 mutant("copy-summary-first", "P50", "a copy is listed before it has its objects", *COPY)
 mutant("copy-skips-checksums", "P50", "a copy takes corrupt batches", *COPY)

@@ -55,6 +55,11 @@ bool cli_security_has_sasl(const struct cli_security *s)
     return s != NULL && kcl_settings_have_sasl(&s->settings);
 }
 
+const char *cli_security_user(const struct cli_security *s)
+{
+    return cli_security_has_sasl(s) ? kcl_settings_user(&s->settings) : NULL;
+}
+
 uint64_t cli_security_node_timeout_ms(const struct cli_security *s)
 {
     bool secured = cli_security_has_tls(s) || cli_security_has_sasl(s);

@@ -36,6 +36,8 @@ const char *cli_security_prefixed_protocol(const struct cli_security *s);
 /* The rest accept NULL, which stands for plaintext. */
 bool cli_security_has_tls(const struct cli_security *s);
 bool cli_security_has_sasl(const struct cli_security *s);
+/* The user name of a login with a password, or NULL. */
+const char *cli_security_user(const struct cli_security *s);
 /* How long a node may take to become ready for requests. */
 uint64_t cli_security_node_timeout_ms(const struct cli_security *s);
 

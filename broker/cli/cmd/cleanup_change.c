@@ -4,7 +4,7 @@
 
 #include "broker/cli/cmd/topic.h"
 
-enum key { RETENTION_MS, RETENTION_BYTES, POLICY, COMPACTION_LAG, TIERING };
+enum key { RETENTION_MS, RETENTION_BYTES, POLICY, COMPACTION_LAG, TOMBSTONES, TIERING };
 /* Kafka's config sources. A lower one takes precedence. */
 enum source { OF_TOPIC = 1, OF_BROKER = 2, OF_ALL_BROKERS = 3 };
 
@@ -19,6 +19,8 @@ static const struct {
     [POLICY] = {"cleanup.policy", "log.cleanup.policy", "delete", ""},
     [COMPACTION_LAG] = {"min.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms", "0",
                         "9223372036854775807"},
+    [TOMBSTONES] = {"delete.retention.ms", "log.cleaner.delete.retention.ms", "86400000",
+                    "9223372036854775807"},
     [TIERING] = {"remote.storage.enable", NULL, "false", "true"},
 };
 
@@ -112,7 +114,7 @@ static bool has_word(struct value v, const char *word)
 
 /* A limit that the cleanup policy does not use is INT64_MAX. */
 struct cleanup {
-    int64_t ms, bytes, compaction_lag_ms;
+    int64_t ms, bytes, compaction_lag_ms, tombstones_ms;
     bool tiered;
 };
 
@@ -120,14 +122,16 @@ static struct cleanup cleanup_after(const struct cli_config_change *change,
                                     const struct kw_describe_configs_response_result *topic)
 {
     struct value policy = value_after(change, topic, POLICY);
-    struct cleanup c = {INT64_MAX, INT64_MAX, INT64_MAX,
+    struct cleanup c = {INT64_MAX, INT64_MAX, INT64_MAX, INT64_MAX,
                         has_word(value_after(change, topic, TIERING), "true")};
     if (has_word(policy, "delete")) {
         c.ms = limit_of(value_after(change, topic, RETENTION_MS));
         c.bytes = limit_of(value_after(change, topic, RETENTION_BYTES));
     }
-    if (has_word(policy, "compact") && !c.tiered)
+    if (has_word(policy, "compact") && !c.tiered) {
         c.compaction_lag_ms = limit_of(value_after(change, topic, COMPACTION_LAG));
+        c.tombstones_ms = limit_of(value_after(change, topic, TOMBSTONES));
+    }
     return c;
 }
 
@@ -147,5 +151,6 @@ void cli_cleanup_change_add(const struct cli_config_change *change,
     keep_lowest(before.ms, after.ms, &sum->retention_ms);
     keep_lowest(before.bytes, after.bytes, &sum->retention_bytes);
     sum->compacts |= after.compaction_lag_ms < before.compaction_lag_ms;
+    sum->drops_tombstones |= after.tombstones_ms < before.tombstones_ms;
     sum->drops_remote |= before.tiered && !after.tiered;
 }

@@ -17,9 +17,10 @@ struct cli_cleanup_change {
     int64_t retention_bytes; /* likewise */
     bool compacts;           /* compaction starts, or reaches newer records */
     bool drops_remote;       /* tiering ends */
+    bool drops_tombstones;   /* compaction removes them sooner */
 };
 
-enum { CLI_CLEANUP_KEYS = 5 };
+enum { CLI_CLEANUP_KEYS = 6 };
 /* The topic keys that cli_cleanup_change_add reads. */
 void cli_cleanup_keys(struct kw_str ret[CLI_CLEANUP_KEYS]);
 /* False if the change deletes nothing, whatever the present configs are. */

@@ -1,3 +1,4 @@
+#include "broker/cli/apply/apply.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/profile.h"
 #include "broker/cli/table/table.h"
@@ -17,6 +18,8 @@ static CLI_OPTION(opt_exact, 0, "exact", NULL, CLI_SWITCH, access.exact,
 static CLI_OPTION(opt_iterations, 0, "iterations", "4096..16384", CLI_NUMBER, access.iterations,
                   "rounds of password hashing (default 4096)", KS_ITERATIONS_MIN,
                   KS_ITERATIONS_MAX);
+static CLI_OPTION(opt_check, 0, "check", NULL, CLI_SWITCH, check,
+                  "only compare; exit with 10 if the cluster differs");
 
 static const struct cli_command commands[] = {
     {.noun = "profile",
@@ -168,6 +171,26 @@ static const struct cli_command commands[] = {
      .summary = "remove quotas of a user, a client id or an address",
      .description = "Without the name of a quota, it removes all of them.",
      .examples = {"kvorum quota rm user:etl client:backfill", "kvorum quota rm 'user:*' fetch"}},
+    {.noun = "export",
+     .with_client = cli_export,
+     .operands = {"[topics] [users] [quotas] [acls]", 0, 4},
+     .summary = "print topics, users, quotas and ACLs as a file for kvorum apply",
+     .description = "Without operands, it prints all four sections. It leaves out passwords, "
+                    "internal topics and the configs that a topic inherits from its broker.",
+     .examples = {"kvorum export > shop.yaml", "kvorum export topics -b kafka-1:9092"}},
+    {.noun = "apply",
+     .with_client = cli_apply,
+     .options = {&cli_opt_dry_run, &opt_check, &cli_opt_yes, &cli_opt_accept_loss, &cli_opt_force},
+     .operands = {"FILE", 1, 1},
+     .summary = "make topics, users, quotas and ACLs match a file",
+     .description =
+         "It changes only what the file names. It validates the changes, shows them and asks. The "
+         "file is YAML or JSON of up to 32 MiB, and - is stdin. Each request may take --timeout.",
+     .examples = {"kvorum apply shop.yaml", "kvorum apply shop.yaml --check"},
+     .option_docs = {{&cli_opt_accept_loss,
+                      "delete topics and users, and allow configs that keep fewer records"},
+                     {&cli_opt_force,
+                      "with Apache Kafka, confirm that the changes do not lock you out"}}},
 };
 
 const struct cli_section cli_section_access = {"Access", commands,

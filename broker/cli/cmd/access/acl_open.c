@@ -8,13 +8,10 @@
 
 #define SETTING "allow.everyone.if.no.acl.found"
 
-/* Apache Kafka lists the setting only if it is in the broker's file, and hides its value. */
-enum openness { UNKNOWN, CLOSED, HIDDEN, OPEN };
-
-static enum openness read_openness(struct cli_client *c, struct kb_arena *arena)
+enum cli_acl_openness cli_acls_openness(struct cli_client *c, struct kb_arena *arena)
 {
     if (cli_client_refresh(c, NULL, 0) < 0 || c->metadata->brokers_count == 0)
-        return UNKNOWN;
+        return CLI_ACLS_UNKNOWN;
     int32_t node_id = c->metadata->brokers[0].node_id;
     struct kw_str key = KW_STR(SETTING);
     struct kw_describe_configs_request_resource broker = {
@@ -29,13 +26,14 @@ static enum openness read_openness(struct cli_client *c, struct kb_arena *arena)
     cli_client_renew(c);
     const struct kw_describe_configs_response *r = call.response;
     if (r == NULL || r->results_count != 1 || r->results[0].error_code != KW_NONE)
-        return UNKNOWN;
+        return CLI_ACLS_UNKNOWN;
     if (r->results[0].configs_count == 0)
-        return CLOSED;
+        return CLI_ACLS_CLOSED;
     struct kw_str value = r->results[0].configs[0].value;
     if (value.data == NULL)
-        return HIDDEN;
-    return value.size == 4 && strncasecmp(value.data, "true", 4) == 0 ? OPEN : CLOSED;
+        return CLI_ACLS_HIDDEN;
+    return value.size == 4 && strncasecmp(value.data, "true", 4) == 0 ? CLI_ACLS_OPEN
+                                                                      : CLI_ACLS_CLOSED;
 }
 
 static bool is_wildcard(const struct kw_acl *a)
@@ -89,12 +87,12 @@ static void narrow(struct cli_acl_list *list, const struct cli_acl_list *present
 }
 
 static int warn(struct cli_client *c, struct kb_arena *arena, const struct kw_acl *acl,
-                enum openness openness)
+                enum cli_acl_openness openness)
 {
     cli_error("warning: the broker %s the first ACL on %s locks out every client that has no ACL "
               "of its own%s",
-              openness == OPEN ? "has " SETTING "=true, so"
-                               : "sets " SETTING " and hides its value. If that is true,",
+              openness == CLI_ACLS_OPEN ? "has " SETTING "=true, so"
+                                        : "sets " SETTING " and hides its value. If that is true,",
               cli_acl_resource_text(arena, acl),
               acl->permission == KW_ACL_ALLOW ? ". --keep-open avoids that" : "");
     if (c->args->dry_run || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
@@ -107,11 +105,11 @@ static int warn(struct cli_client *c, struct kb_arena *arena, const struct kw_ac
 int cli_acls_guard_open(struct cli_client *c, struct kb_arena *arena, struct cli_acl_list *list)
 {
     static const struct kw_acl any = {KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY};
-    enum openness openness = read_openness(c, arena);
+    enum cli_acl_openness openness = cli_acls_openness(c, arena);
     bool keeps_open = c->args->access.keep_open;
     struct cli_acl_list present = {0};
     const struct kw_acl *closing = NULL;
-    if (openness == CLOSED || (openness == UNKNOWN && !keeps_open))
+    if (openness == CLI_ACLS_CLOSED || (openness == CLI_ACLS_UNKNOWN && !keeps_open))
         return CLI_OK;
     int r = cli_acls_describe(c, arena, &any, &present);
     for (size_t i = 0; r == CLI_OK && closing == NULL && i < list->count; i++)
@@ -119,9 +117,10 @@ int cli_acls_guard_open(struct cli_client *c, struct kb_arena *arena, struct cli
     if (closing != NULL && keeps_open) {
         narrow(list, &present);
         cli_error("resources without ACLs get none, because %s",
-                  openness == OPEN ? SETTING " opens them to everyone"
-                                   : "the broker does not show the value of " SETTING
-                                     ". If that is false, repeat this without --keep-open");
+                  openness == CLI_ACLS_OPEN
+                      ? SETTING " opens them to everyone"
+                      : "the broker does not show the value of " SETTING
+                        ". If that is false, repeat this without --keep-open");
     } else if (closing != NULL) {
         r = warn(c, arena, closing, openness);
     }

@@ -137,13 +137,20 @@ int cli_acls_delete(struct cli_client *c, struct kb_arena *arena,
     return r;
 }
 
-bool cli_acls_hide_nothing(struct cli_client *c, struct kb_arena *arena,
-                           enum kw_acl_resource resource)
+bool cli_acls_are_disabled(struct cli_client *c, struct kb_arena *arena)
 {
     const struct kw_acl filter = {.resource = KW_ACL_CLUSTER,
                                   .pattern = KW_ACL_ANY,
                                   .operation = KW_ACL_ANY,
                                   .permission = KW_ACL_ANY};
+    struct cli_request call;
+    const struct kw_describe_acls_response *acls = describe(c, arena, &filter, &call);
+    return acls != NULL && acls->error_code == KW_SECURITY_DISABLED;
+}
+
+bool cli_acls_hide_nothing(struct cli_client *c, struct kb_arena *arena,
+                           enum kw_acl_resource resource)
+{
     Kvorum__AclCheckRequest request = KVORUM__ACL_CHECK_REQUEST__INIT;
     request.has_operation = request.has_resource_type = true;
     request.operation = KW_ACL_DESCRIBE;
@@ -153,10 +160,8 @@ bool cli_acls_hide_nothing(struct cli_client *c, struct kb_arena *arena,
                                    .message = &request.base};
         (void)cli_client_call(c, arena, &call, 1);
         const Kvorum__AclCheckResponse *resp = call.response;
-        if (resp == NULL) { /* Kafka and older releases can only say that they have no ACLs */
-            const struct kw_describe_acls_response *acls = describe(c, arena, &filter, &call);
-            return acls != NULL && acls->error_code == KW_SECURITY_DISABLED;
-        }
+        if (resp == NULL) /* Kafka and older releases can only say that they have no ACLs */
+            return cli_acls_are_disabled(c, arena);
         if (!resp->allowed)
             return false;
     }

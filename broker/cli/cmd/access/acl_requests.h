@@ -24,6 +24,8 @@ int cli_acls_create(struct cli_client *c, struct kb_arena *arena, const struct c
 int cli_acls_delete(struct cli_client *c, struct kb_arena *arena,
                     const struct cli_acl_list *filters);
 
+/* Whether a broker says that it has no authorizer. Prints nothing. */
+bool cli_acls_are_disabled(struct cli_client *c, struct kb_arena *arena);
 /* Whether every broker of the client's metadata confirms that this user may describe every
  * resource of the type. Only then is a list of them complete. Prints nothing. */
 bool cli_acls_hide_nothing(struct cli_client *c, struct kb_arena *arena,

@@ -53,6 +53,15 @@ int8_t cli_acl_operation_find(struct kw_str word)
     return 0;
 }
 
+int8_t cli_acl_resource_find(struct kw_str word)
+{
+    for (int resource = KW_ACL_TOPIC; resource <= KW_ACL_USER; resource++) {
+        if (spells(word.data, (size_t)word.size, kw_acl_resource_name(resource)))
+            return (int8_t)resource;
+    }
+    return 0;
+}
+
 static bool take_operations(const char *word, struct cli_acl_words *w)
 {
     do {

@@ -22,6 +22,8 @@ int cli_acl_words_parse(const struct cli_args *args, bool complete, struct cli_a
 
 /* The operation with this name, in any case and with or without dashes; 0 if there is none. */
 int8_t cli_acl_operation_find(struct kw_str word);
+/* The same for a type of resource. */
+int8_t cli_acl_resource_find(struct kw_str word);
 /* An address or a subnet. A host name never matches, so a Deny ACL with one protects nothing. */
 bool cli_acl_is_address(const char *host);
 

@@ -82,12 +82,27 @@ static bool parse_limit(const char *text, bool bytes, double *ret)
     return *end == '\0' && *ret > 0 && *ret <= DBL_MAX;
 }
 
-static bool read_op(const char *word, bool set, struct kw_alter_client_quotas_request_op *op)
+/* KEYS if there is none. */
+static size_t find_key(struct kw_str name)
 {
-    struct kw_str name = {word, (int32_t)strcspn(word, set ? "=" : "")};
     size_t k = 0;
     while (k < KEYS && !kw_str_is(name, keys[k].alias) && !kw_str_is(name, keys[k].name))
         k++;
+    return k;
+}
+
+const char *cli_quota_parse(const char *name, const char *text, double *ret_limit)
+{
+    size_t k = find_key(kw_str_of(name));
+    if (!parse_limit(text, k < BYTE_KEYS, ret_limit))
+        *ret_limit = 0;
+    return k < KEYS ? keys[k].name : NULL;
+}
+
+static bool read_op(const char *word, bool set, struct kw_alter_client_quotas_request_op *op)
+{
+    struct kw_str name = {word, (int32_t)strcspn(word, set ? "=" : "")};
+    size_t k = find_key(name);
     if (k == KEYS) {
         cli_error("\"%.*s\" is not user:NAME, client:ID, ip:ADDRESS or one of the quotas produce, "
                   "fetch, request, mutations and connections",

@@ -8,6 +8,9 @@
 
 enum { CLI_QUOTA_MATCH_EXACT, CLI_QUOTA_MATCH_DEFAULT, CLI_QUOTA_MATCH_ANY };
 
+/* Kafka's name for a quota's name or alias, or NULL. *ret_limit is 0 if the text is no limit. */
+const char *cli_quota_parse(const char *name, const char *text, double *ret_limit);
+
 /* *ret is in the arena. */
 int cli_quotas_describe(struct cli_client *c, struct kb_arena *arena,
                         const struct kw_describe_client_quotas_request *request,

@@ -1,0 +1,277 @@
+/* kvorum apply: read, compare, validate, ask, change, and compare again. */
+#include "broker/cli/apply/apply.h"
+
+#include <errno.h>
+
+#include "broker/cli/apply/file.h"
+#include "broker/cli/apply/private.h"
+#include "broker/cli/util/files.h"
+
+/* ---- the file ---- */
+
+static bool read_file(const char *path, const char *shown, struct apply_state *s)
+{
+    struct apply_error error;
+    uint8_t *bytes = kb_new_array(uint8_t, APPLY_FILE_BYTES_MAX + 1);
+    FILE *f = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
+    size_t size = f != NULL ? fread(bytes, 1, APPLY_FILE_BYTES_MAX + 1, f) : 0;
+    bool ok = false;
+    if (f == NULL || ferror(f))
+        cli_error("cannot read %s: %s", shown, strerror(errno));
+    else if (size > APPLY_FILE_BYTES_MAX)
+        cli_error("%s is larger than %d MiB", shown, APPLY_FILE_BYTES_MAX >> 20);
+    else if (!apply_file_parse(kb_view_of(bytes, size), s, &error))
+        cli_error("%s:%u: %s", shown, error.line, error.text);
+    else
+        ok = true;
+    if (f != NULL && f != stdin)
+        (void)fclose(f);
+    (void)kb_free(bytes);
+    return ok;
+}
+
+static bool read_passwords(const char *path, struct apply_state *s)
+{
+    const char *slash = strrchr(path, '/');
+    const struct kw_str folder = slash != NULL ? (struct kw_str){path, (int32_t)(slash - path)}
+                                               : KW_STR(".");
+    for (size_t i = 0; i < s->lists[APPLY_USERS].count; i++) {
+        struct apply_item *u = &s->lists[APPLY_USERS].items[i];
+        const char *file = u->user.password_file;
+        if (file == NULL)
+            continue;
+        char *password = cli_read_password(
+            *file == '/' ? file : APPLY_TEXT(&s->arena, "%.*s/%s", CLI_STR(folder), file));
+        if (password == NULL) {
+            cli_error("%s:%u: %s: cannot use the password-file", path, u->line, u->name);
+            return false;
+        }
+        u->user.password = apply_copy(&s->arena, kw_str_of(password));
+        (void)kb_free(password);
+    }
+    return true;
+}
+
+/* ---- output ---- */
+
+static const struct {
+    const char *json, *text;
+} actions[APPLY_STEPS] = {
+    [APPLY_CONFLICT] = {"conflict", "! conflict at"},
+    [APPLY_ADD_DENY] = {"add_acl", "+ ACL"},
+    [APPLY_ADD_ALLOW] = {"add_acl", "+ ACL"},
+    [APPLY_CREATE_TOPIC] = {"create_topic", "+ topic"},
+    [APPLY_ALTER_CONFIGS] = {"alter_configs", "~ topic"},
+    [APPLY_ADD_PARTITIONS] = {"add_partitions", "~ partitions of"},
+    [APPLY_ALTER_QUOTAS] = {"alter_quotas", "~ quotas of"},
+    [APPLY_DELETE_TOPIC] = {"delete_topic", "- topic"},
+    [APPLY_DELETE_USER] = {"delete_user", "- user"},
+    [APPLY_REMOVE_ALLOW] = {"remove_acl", "- ACL"},
+    [APPLY_REMOVE_DENY] = {"remove_acl", "- ACL"},
+    [APPLY_SET_PASSWORD] = {"set_password", "~ password of"},
+};
+
+static bool is_shown(const struct cli_args *args, size_t step, const struct apply_change *c)
+{
+    return !args->check || step != APPLY_SET_PASSWORD || c->present == NULL;
+}
+
+static json_t *plan_json(const struct cli_args *args, const struct apply_plan *p)
+{
+    json_t *rows = json_array();
+    for (size_t step = 0; step < APPLY_STEPS; step++) {
+        for (size_t i = 0; i < p->steps[step].count; i++) {
+            const struct apply_change *c = &p->steps[step].items[i];
+            if (!is_shown(args, step, c))
+                continue;
+            json_t *edits = json_array();
+            for (size_t k = 0; k < c->edits_count; k++)
+                cli_row_add(edits, "{s:o, s:o, s:o}", "key", cli_text_json(c->edits[k].key), "from",
+                            cli_text_json(c->edits[k].from), "to", cli_text_json(c->edits[k].to));
+            cli_row_add(rows, "{s:s, s:o, s:i, s:o, s:o, s:o, s:o*}", "action", actions[step].json,
+                        "name", cli_text_json(c->item->name), "line", (int)c->line, "edits", edits,
+                        "note", cli_text_json(c->note), "loss", cli_text_json(c->loss), "topic_id",
+                        step == APPLY_DELETE_TOPIC ? cli_uuid_json(&c->present->topic.id) : NULL);
+        }
+    }
+    return rows;
+}
+
+static void print_change(const struct cli_args *args, size_t step, const struct apply_change *c)
+{
+    cli_say(args, "%s %s%s%s", actions[step].text, c->item->name, c->note != NULL ? ": " : "",
+            c->note != NULL ? c->note : "");
+    for (size_t i = 0; i < c->edits_count; i++) {
+        const struct apply_edit *e = &c->edits[i];
+        cli_say(args, "    %s: %s%s%s", e->key, e->from != NULL ? e->from : "",
+                e->from != NULL ? " -> " : "", e->to != NULL ? e->to : "(default)");
+    }
+    if (c->loss != NULL)
+        cli_say(args, "    LOSS: %s", c->loss);
+}
+
+static void print_plan(const struct cli_args *args, const struct apply_plan *p, FILE *out)
+{
+    struct cli_args to = *args;
+    to.out = out;
+    for (size_t step = 0; step < APPLY_STEPS; step++) {
+        for (size_t i = 0; i < p->steps[step].count; i++) {
+            if (is_shown(args, step, &p->steps[step].items[i]))
+                print_change(&to, step, &p->steps[step].items[i]);
+        }
+    }
+    (void)fflush(out);
+}
+
+static void print_outcome(const struct apply_run *run, const char *status, const char *sentence)
+{
+    const struct cli_args *args = run->client->args;
+    if (args->json)
+        cli_json_print(args, json_pack("{s:s, s:I, s:o}", "status", status, "differences",
+                                       (json_int_t)run->plan.drift, "changes",
+                                       plan_json(args, &run->plan)));
+    else
+        cli_say(args, "%zu difference%s. %s", run->plan.drift, CLI_PLURAL(run->plan.drift),
+                sentence);
+}
+
+/* ---- the run ---- */
+
+/* Reads only the kinds that the file has, because each needs other rights. */
+static int compare(struct apply_run *run)
+{
+    struct apply_plan *p = &run->plan;
+    unsigned kinds = 0;
+    for (size_t kind = 0; kind < APPLY_KINDS; kind++)
+        kinds |= p->wanted->lists[kind].count > 0 ? 1U << kind : 0;
+    int r = apply_load(run->client, kinds, p->wanted, &p->present);
+    if (r == CLI_OK)
+        apply_plan_compare(p);
+    return r;
+}
+
+static int make_plan(struct apply_run *run)
+{
+    int r = compare(run);
+    return r == CLI_OK ? apply_find_losses(run) : r;
+}
+
+static int validate(struct apply_run *run)
+{
+    int r = apply_validate(run);
+    bool refused = false;
+    /* The loss that was worked out from an invalid value means nothing. */
+    bool refuses_loss = r == CLI_OK && !run->client->args->accept_loss;
+    for (size_t step = 0; step < APPLY_STEPS; step++) {
+        for (size_t i = 0; i < run->plan.steps[step].count; i++) {
+            const struct apply_change *c = &run->plan.steps[step].items[i];
+            if (step == APPLY_CONFLICT)
+                cli_error("%s: %s", apply_where(run, c), c->note);
+            else if (c->loss != NULL && refuses_loss)
+                cli_error("%s: %s. If that is intended, add --accept-loss", apply_where(run, c),
+                          c->loss);
+            else
+                continue;
+            refused = true;
+        }
+    }
+    if (r == CLI_OK)
+        r = apply_guard(run);
+    return r == CLI_OK && refused ? CLI_FAILED : r;
+}
+
+/* The question may stay open for hours, and the answer holds only for the plan that was shown. */
+static int confirm(const struct apply_run *run)
+{
+    const struct cli_args *args = run->client->args;
+    struct apply_run now = *run;
+    int r = cli_confirm(args, "This makes the changes above.");
+    if (r != CLI_OK || args->yes)
+        return r;
+    apply_plan_init(&now.plan, run->plan.wanted);
+    r = make_plan(&now);
+    json_t *shown = plan_json(args, &run->plan);
+    json_t *current = plan_json(args, &now.plan);
+    if (r == CLI_OK && !json_equal(shown, current)) {
+        cli_error("the cluster has changed since the plan was shown. Run the command again");
+        r = CLI_FAILED;
+    }
+    json_decref(shown);
+    json_decref(current);
+    apply_plan_release(&now.plan);
+    return r;
+}
+
+/* Apache Kafka's brokers show a change some time after it was made. */
+static int verify(const struct apply_run *run)
+{
+    struct cli_client *c = run->client;
+    uint64_t deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+    int r = CLI_OK;
+    for (bool differs = true; r == CLI_OK && differs;) {
+        struct apply_run now = *run;
+        apply_plan_init(&now.plan, run->plan.wanted);
+        r = compare(&now);
+        differs = now.plan.drift > 0;
+        if (differs && (cli_now_ms() >= deadline_ms || !cli_client_pause(c))) {
+            cli_error("these differences remain:");
+            print_plan(c->args, &now.plan, stderr);
+            r = CLI_TIMEOUT;
+        }
+        apply_plan_release(&now.plan);
+    }
+    return r;
+}
+
+static int carry_out(struct apply_run *run)
+{
+    const struct cli_args *args = run->client->args;
+    bool differs = run->plan.drift > 0;
+    if (!args->json || !(args->yes || args->check || args->dry_run))
+        print_plan(args, &run->plan, args->json ? stderr : args->out);
+    if (args->check || (!differs && run->plan.steps[APPLY_SET_PASSWORD].count == 0)) {
+        print_outcome(run, differs ? "drift" : "unchanged",
+                      differs ? "The cluster differs from the file."
+                              : "The cluster matches the file.");
+        return differs ? CLI_UNHEALTHY : CLI_OK;
+    }
+    int r = validate(run);
+    if (r != CLI_OK || args->dry_run) {
+        print_outcome(run, r == CLI_OK ? "planned" : "refused", "Nothing was changed.");
+        return r;
+    }
+    r = confirm(run);
+    if (r != CLI_OK)
+        return r;
+    r = apply_send(run);
+    if (r == CLI_OK && differs)
+        r = verify(run);
+    if (r != CLI_OK)
+        print_outcome(run, "incomplete",
+                      "Some changes may have been made. Run the command again to make the rest.");
+    else
+        print_outcome(run, differs ? "applied" : "unchanged", "The cluster now matches the file.");
+    return r;
+}
+
+int cli_apply(struct cli_client *c, struct kb_arena *arena)
+{
+    const struct cli_args *args = c->args;
+    const char *path = args->operands[0];
+    struct apply_run run = {
+        .client = c, .arena = arena, .path = strcmp(path, "-") == 0 ? "standard input" : path};
+    struct apply_state wanted;
+    int r = CLI_USAGE;
+    apply_state_init(&wanted);
+    apply_plan_init(&run.plan, &wanted);
+    if (args->check && (args->dry_run || args->yes))
+        cli_error("--check only compares, so it does not go with --dry-run or --yes");
+    else if (read_file(path, run.path, &wanted) &&
+             (args->check || read_passwords(run.path, &wanted)))
+        r = make_plan(&run);
+    if (r == CLI_OK)
+        r = carry_out(&run);
+    apply_plan_release(&run.plan);
+    apply_state_release(&wanted);
+    return r;
+}

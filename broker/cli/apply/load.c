@@ -1,0 +1,233 @@
+/* Reads what a cluster has. */
+#include "broker/cli/apply/private.h"
+#include "broker/cli/cmd/access/acl_requests.h"
+#include "broker/cli/cmd/access/quota.h"
+#include "broker/cli/cmd/configs.h"
+#include "broker/cli/cmd/moving.h"
+
+enum { SOURCE_TOPIC = 1 };
+
+int apply_ask(struct cli_client *c, struct kb_arena *arena, const char *what, int16_t api_key,
+              const void *request, const void **ret)
+{
+    struct cli_request call = {.api_key = api_key, .request = request};
+    cli_client_renew(c);
+    int r = cli_admin(c, arena, what, &call);
+    *ret = call.response;
+    return r;
+}
+
+/* A broker describes its own copy of the metadata, which may be old. But it relays a response of
+ * the controller only after it has caught up (rule 6.11); Apache Kafka at least has to reach it. An
+ * empty request needs no rights. Its response has no place for an error, so our timeout must end
+ * first. */
+int apply_catch_up(struct cli_client *c, struct kb_arena *arena, int32_t node_id)
+{
+    static const char failure[] = "cannot confirm that the broker's metadata is current";
+    int64_t timeout_ms = 2 * c->args->timeout_ms;
+    const struct kw_create_partitions_request request = {
+        .timeout_ms = timeout_ms < INT32_MAX ? (int32_t)timeout_ms : INT32_MAX,
+        .validate_only = true};
+    struct cli_request call = {
+        .node_id = node_id, .api_key = KW_API_CREATE_PARTITIONS, .request = &request};
+    cli_client_renew(c);
+    if (node_id == CLI_ANY_NODE)
+        return cli_admin(c, arena, failure, &call);
+    return cli_client_call(c, arena, &call, 1) < 0 ? cli_client_fail(c, failure, &call) : CLI_OK;
+}
+
+/* ---- topics ---- */
+
+static int topic_fail(struct kb_arena *arena, struct kw_str name, int16_t error)
+{
+    return cli_kafka_fail(
+        APPLY_TEXT(arena, "cannot describe topic \"%.*s\" and its configs", CLI_STR(name)), error,
+        kw_str_null());
+}
+
+static int list_topics(struct cli_client *c, struct kb_arena *arena,
+                       const struct apply_state *named, struct apply_state *s)
+{
+    struct cli_request failed = {.node_id = CLI_ANY_NODE, .api_key = KW_API_METADATA};
+    size_t count = named != NULL ? named->lists[APPLY_TOPICS].count : 0;
+    const char **names = APPLY_ARRAY(arena, const char *, count);
+    for (size_t i = 0; i < count; i++)
+        names[i] = named->lists[APPLY_TOPICS].items[i].name;
+    cli_client_renew(c);
+    failed.result = cli_client_refresh(c, names, named != NULL ? (int32_t)count : -1);
+    if (failed.result < 0)
+        return cli_client_fail(c, "cannot list topics", &failed);
+    const struct cli_moving moving = cli_moving_load(c, arena);
+    for (int32_t i = 0; i < c->metadata->topics_count; i++) {
+        const struct kw_metadata_response_topic *t = &c->metadata->topics[i];
+        const struct kw_metadata_response_partition *first = cli_client_partition(t, 0);
+        if (t->error_code == KW_UNKNOWN_TOPIC_OR_PARTITION || t->is_internal)
+            continue;
+        if (first == NULL || t->name.data == NULL)
+            return topic_fail(
+                arena, t->name,
+                (int16_t)(t->error_code != KW_NONE ? t->error_code : KW_UNKNOWN_SERVER_ERROR));
+        struct apply_item *item = apply_add(s, APPLY_TOPICS, t->name, 0);
+        item->topic.partitions = t->partitions_count;
+        item->topic.factor = cli_moving_factor(moving, t->name, first);
+        item->topic.id = t->topic_id;
+    }
+    apply_state_sort(s);
+    return CLI_OK;
+}
+
+static void take_configs(struct apply_state *s,
+                         const struct kw_describe_configs_response_result *got)
+{
+    const struct apply_item *found = apply_find(s, APPLY_TOPICS,
+                                                apply_copy(&s->arena, got->resource_name));
+    if (found == NULL)
+        return;
+    struct apply_item *topics = s->lists[APPLY_TOPICS].items;
+    struct apply_item *t = &topics[found - topics];
+    t->deleted = got->error_code == KW_UNKNOWN_TOPIC_OR_PARTITION;
+    t->settings = APPLY_ARRAY(&s->arena, struct apply_setting, got->configs_count);
+    t->settings_count = 0;
+    for (int32_t i = 0; i < got->configs_count; i++) {
+        const struct kw_describe_configs_response_config *w = &got->configs[i];
+        const char *key = w->config_source == SOURCE_TOPIC ? apply_copy(&s->arena, w->name) : NULL;
+        if (key != NULL && !apply_is_throttle(key))
+            t->settings[t->settings_count++] =
+                (struct apply_setting){key, apply_copy(&s->arena, w->value)};
+    }
+}
+
+static int describe_topics(struct cli_client *c, struct kb_arena *arena, struct apply_state *s,
+                           size_t first)
+{
+    const struct apply_list *topics = &s->lists[APPLY_TOPICS];
+    struct kw_describe_configs_request_resource resources[APPLY_BATCH_MAX];
+    struct kw_describe_configs_request request = {.resources = resources};
+    const void *response = NULL;
+    for (size_t i = first; i < topics->count && i < first + APPLY_BATCH_MAX; i++)
+        resources[request.resources_count++] = (struct kw_describe_configs_request_resource){
+            .resource_type = CLI_CONFIG_TOPIC,
+            .resource_name = kw_str_of(topics->items[i].name),
+            .configuration_keys_count = -1};
+    int r = apply_ask(c, arena, "cannot read the topics' configs", KW_API_DESCRIBE_CONFIGS,
+                      &request, &response);
+    const struct kw_describe_configs_response *got = response;
+    for (int32_t i = 0; r == CLI_OK && i < got->results_count; i++) {
+        const struct kw_describe_configs_response_result *t = &got->results[i];
+        if (t->error_code != KW_NONE && t->error_code != KW_UNKNOWN_TOPIC_OR_PARTITION)
+            return topic_fail(arena, t->resource_name, t->error_code);
+        take_configs(s, t);
+    }
+    return r;
+}
+
+static int load_topics(struct cli_client *c, struct kb_arena *arena,
+                       const struct apply_state *named, struct apply_state *s)
+{
+    struct apply_list *topics = &s->lists[APPLY_TOPICS];
+    size_t kept = 0;
+    int r = list_topics(c, arena, named, s);
+    for (size_t i = 0; r == CLI_OK && i < topics->count; i += APPLY_BATCH_MAX) {
+        kb_arena_reset(arena);
+        r = describe_topics(c, arena, s, i);
+    }
+    for (size_t i = 0; r == CLI_OK && i < topics->count; i++) {
+        if (topics->items[i].settings == NULL)
+            r = topic_fail(arena, kw_str_of(topics->items[i].name), KW_UNKNOWN_SERVER_ERROR);
+        else if (!topics->items[i].deleted) /* between the two requests */
+            topics->items[kept++] = topics->items[i];
+    }
+    topics->count = kept;
+    return r;
+}
+
+/* ---- access ---- */
+
+static int load_users(struct cli_client *c, struct kb_arena *arena, struct apply_state *s)
+{
+    const struct kw_describe_user_scram_credentials_response *got = NULL;
+    cli_client_renew(c);
+    int r = cli_users_describe(c, arena, NULL, 0, &got);
+    for (int32_t i = 0; r == CLI_OK && i < got->results_count; i++) {
+        const struct kw_describe_user_scram_credentials_response_result *u = &got->results[i];
+        struct apply_item *item = apply_add(s, APPLY_USERS, u->user, 0);
+        r = cli_kafka_check("cannot list users", u->error_code, u->error_message);
+        for (int32_t k = 0; k < u->credential_infos_count && k < CLI_SCRAM_MECHANISMS; k++) {
+            int32_t iterations = u->credential_infos[k].iterations;
+            item->user.mechanisms[k] = u->credential_infos[k].mechanism;
+            if (iterations > item->user.iterations && iterations <= KS_ITERATIONS_MAX)
+                item->user.iterations = iterations;
+        }
+    }
+    return r;
+}
+
+static void take_quota(struct apply_state *s,
+                       const struct kw_describe_client_quotas_response_entry *e)
+{
+    struct kw_str entity[APPLY_PARTS] = {0};
+    int32_t known = 0;
+    for (int32_t i = 0; i < e->entity_count; i++) {
+        struct kw_str name = e->entity[i].entity_name;
+        for (size_t p = 0; p < APPLY_PARTS && !kw_str_is(name, "*"); p++) {
+            if (kw_str_is(e->entity[i].entity_type, apply_part_types[p])) {
+                entity[p] = name.data != NULL ? name : KW_STR("*");
+                known++;
+            }
+        }
+    }
+    if (known == 0 || known < e->entity_count) {
+        cli_error("warning: a quota is ignored, because its entity is literally named * or has an "
+                  "unknown type");
+        return;
+    }
+    struct apply_item *item = apply_add_quota(s, entity, 0);
+    item->settings = APPLY_ARRAY(&s->arena, struct apply_setting, e->values_count);
+    for (int32_t i = 0; i < e->values_count; i++)
+        item->settings[item->settings_count++] =
+            (struct apply_setting){apply_copy(&s->arena, e->values[i].key),
+                                   APPLY_TEXT(&s->arena, "%.15g", e->values[i].value)};
+}
+
+static int load_quotas(struct cli_client *c, struct kb_arena *arena, struct apply_state *s)
+{
+    const struct kw_describe_client_quotas_request all = {0};
+    const struct kw_describe_client_quotas_response *got = NULL;
+    cli_client_renew(c);
+    int r = cli_quotas_describe(c, arena, &all, &got);
+    for (int32_t i = 0; r == CLI_OK && i < got->entries_count; i++)
+        take_quota(s, &got->entries[i]);
+    return r;
+}
+
+static int load_acls(struct cli_client *c, struct kb_arena *arena, struct apply_state *s)
+{
+    static const struct kw_acl any = {KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY};
+    struct cli_acl_list list = {0};
+    cli_client_renew(c);
+    int r = cli_acls_describe(c, arena, &any, &list);
+    for (size_t i = 0; i < list.count; i++)
+        apply_add_acl(s, list.items[i], 0);
+    (void)kb_free(list.items);
+    return r;
+}
+
+int apply_load(struct cli_client *c, unsigned kinds, const struct apply_state *named,
+               struct apply_state *s)
+{
+    struct kb_arena arena;
+    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    int r = apply_catch_up(c, &arena, CLI_ANY_NODE);
+    if (r == CLI_OK && (kinds & 1U << APPLY_TOPICS) != 0)
+        r = load_topics(c, &arena, named, s);
+    if (r == CLI_OK && (kinds & 1U << APPLY_USERS) != 0)
+        r = load_users(c, &arena, s);
+    if (r == CLI_OK && (kinds & (1U << APPLY_USERS | 1U << APPLY_QUOTAS)) != 0)
+        r = load_quotas(c, &arena, s);
+    if (r == CLI_OK && (kinds & (1U << APPLY_ACLS | 1U << APPLY_PRINCIPALS)) != 0 &&
+        (named != NULL || !cli_acls_are_disabled(c, &arena)))
+        r = load_acls(c, &arena, s);
+    apply_state_sort(s);
+    kb_arena_release(&arena);
+    return r;
+}

@@ -1,0 +1,222 @@
+#include "broker/cli/apply/plan.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "proto/base/mutant.h"
+
+void apply_plan_init(struct apply_plan *p, const struct apply_state *wanted)
+{
+    *p = (struct apply_plan){.wanted = wanted};
+    apply_state_init(&p->present);
+}
+
+void apply_plan_release(struct apply_plan *p)
+{
+    for (size_t step = 0; step < APPLY_STEPS; step++)
+        (void)kb_free(p->steps[step].items);
+    apply_state_release(&p->present);
+}
+
+static struct apply_change *add(struct apply_plan *p, enum apply_step step, struct apply_change c)
+{
+    struct apply_changes *list = &p->steps[step];
+    kb_array_reserve(list->items, list->count, list->capacity);
+    p->drift += step != APPLY_SET_PASSWORD || c.present == NULL;
+    c.line = c.item->line;
+    list->items[list->count] = c;
+    return &list->items[list->count++];
+}
+
+static int compare_with_name(const void *name, const void *change)
+{
+    return kw_str_compare(*(const struct kw_str *)name,
+                          kw_str_of(((const struct apply_change *)change)->item->name));
+}
+
+struct apply_change *apply_plan_find(const struct apply_plan *p, enum apply_step step,
+                                     struct kw_str name)
+{
+    const struct apply_changes *list = &p->steps[step];
+    return list->count > 0 && name.data != NULL
+               ? bsearch(&name, list->items, list->count, sizeof(list->items[0]), compare_with_name)
+               : NULL;
+}
+
+/* ---- settings ---- */
+
+/* Brokers report a value as they have parsed it: 0.50 as 0.5, and TRUE as true. */
+static const char *normal_word(struct kb_arena *arena, const char *word)
+{
+    char *end = NULL;
+    int64_t whole = 0;
+    if (strcasecmp(word, "true") == 0 || strcasecmp(word, "false") == 0)
+        return tolower((unsigned char)*word) == 't' ? "true" : "false";
+    if (cli_parse_number(word + (*word == '+'), INT64_MIN, INT64_MAX, &whole))
+        return APPLY_TEXT(arena, "%" PRId64, whole);
+    double number = strtod(word, &end);
+    return end > word && *end == '\0' ? APPLY_TEXT(arena, "%.17g", number) : word;
+}
+
+/* A new set of the elements of a list. Any other value is a list of one. */
+static json_t *words_of(struct kb_arena *arena, const char *value)
+{
+    json_t *words = json_object();
+    do {
+        value += strspn(value, " \t\r\n");
+        struct kw_str word = {value, (int32_t)strcspn(value, ",")};
+        value += word.size;
+        while (word.size > 0 && isspace((unsigned char)word.data[word.size - 1]))
+            word.size--;
+        (void)json_object_set_new_nocheck(words, normal_word(arena, apply_copy(arena, word)),
+                                          json_true());
+    } while (*value++ == ',');
+    return words;
+}
+
+static bool same_value(struct kb_arena *arena, const char *a, const char *b)
+{
+    if (strcmp(a, b) == 0)
+        return true;
+    json_t *x = words_of(arena, a);
+    json_t *y = words_of(arena, b);
+    bool same = json_equal(x, y);
+    json_decref(x);
+    json_decref(y);
+    return same;
+}
+
+/* A value that the broker hides is left alone. */
+static struct apply_change with_edits(struct kb_arena *arena, struct apply_change c)
+{
+    size_t present_count = c.present != NULL ? c.present->settings_count : 0;
+    c.edits = APPLY_ARRAY(arena, struct apply_edit, c.item->settings_count + present_count);
+    for (size_t i = 0; i < c.item->settings_count; i++) {
+        const struct apply_setting *want = &c.item->settings[i];
+        const struct apply_setting *has = apply_find_setting(c.present, want->key);
+        if (has == NULL || (has->value != NULL && !same_value(arena, has->value, want->value)))
+            c.edits[c.edits_count++] =
+                (struct apply_edit){want->key, has != NULL ? has->value : NULL, want->value};
+    }
+    for (size_t i = 0; i < present_count; i++) {
+        const struct apply_setting *has = &c.present->settings[i];
+        if (has->value != NULL && apply_find_setting(c.item, has->key) == NULL)
+            c.edits[c.edits_count++] = (struct apply_edit){has->key, has->value, NULL};
+    }
+    return c;
+}
+
+/* ---- items ---- */
+
+static const char *count_text(struct kb_arena *arena, int32_t count)
+{
+    return count > 0 ? APPLY_TEXT(arena, "%d", count) : "default";
+}
+
+static void compare_topic(struct apply_plan *p, struct apply_change c)
+{
+    struct kb_arena *arena = &p->present.arena;
+    int32_t partitions = c.item->topic.partitions;
+    int32_t factor = c.item->topic.factor;
+    if (c.item->deleted) {
+        if (c.present != NULL)
+            add(p, APPLY_DELETE_TOPIC, c)->loss = "all its records are deleted";
+        return;
+    }
+    const struct apply_change edited = with_edits(arena, c);
+    if (c.present == NULL) {
+        add(p, APPLY_CREATE_TOPIC, edited)->note =
+            APPLY_TEXT(arena, "partitions %s, replication factor %s", count_text(arena, partitions),
+                       count_text(arena, factor));
+        return;
+    }
+    int32_t has = c.present->topic.partitions;
+    if (edited.edits_count > 0)
+        (void)add(p, APPLY_ALTER_CONFIGS, edited);
+    if (partitions > has)
+        add(p, APPLY_ADD_PARTITIONS, c)->note = APPLY_TEXT(
+            arena, "from %d to %d, which changes the partition of most keys", has, partitions);
+    else if (partitions > 0 && partitions < has)
+        add(p, APPLY_CONFLICT, c)->note = APPLY_TEXT(
+            arena, "the topic has %d partitions, and cannot shrink to %d", has, partitions);
+    if (factor > 0 && factor != c.present->topic.factor)
+        add(p, APPLY_CONFLICT, c)->note =
+            APPLY_TEXT(arena,
+                       "the topic has replication factor %d. Correct the file, or first run: "
+                       "kvorum topic alter %s --replication-factor %d",
+                       c.present->topic.factor, c.item->name, factor);
+}
+
+static void compare_user(struct apply_plan *p, struct apply_change c)
+{
+    if (c.item->deleted && c.present != NULL)
+        add(p, APPLY_DELETE_USER, c)->loss = "the user can no longer log in";
+    else if (c.item->user.password_file != NULL)
+        add(p, APPLY_SET_PASSWORD, c)->note = c.present == NULL ? "a new user" : NULL;
+    else if (!c.item->deleted && c.present == NULL)
+        add(p, APPLY_CONFLICT, c)->note = "a new user needs a password-file. Users with "
+                                          "certificates or tokens belong in the section quotas";
+}
+
+static void compare_quota(struct apply_plan *p, struct apply_change c)
+{
+    c = with_edits(&p->present.arena, c);
+    if (c.edits_count > 0)
+        (void)add(p, APPLY_ALTER_QUOTAS, c);
+}
+
+static void compare_acl(struct apply_plan *p, struct apply_change c)
+{
+    bool early = c.item->acl.permission == KW_ACL_DENY && !KB_MUTANT("apply-denies-late");
+    if (c.present == NULL)
+        (void)add(p, early ? APPLY_ADD_DENY : APPLY_ADD_ALLOW, c);
+}
+
+bool apply_plan_keeps(const struct apply_plan *p, const struct apply_item *acl)
+{
+    return apply_find(p->wanted, APPLY_PRINCIPALS, acl->acl.principal.data) == NULL ||
+           apply_find(p->wanted, APPLY_ACLS, acl->name) != NULL;
+}
+
+/* Brokers refuse a.b beside a_b, but their validation sees only one request at a time. */
+static void find_collisions(struct apply_plan *p)
+{
+    const struct apply_changes *created = &p->steps[APPLY_CREATE_TOPIC];
+    json_t *seen = json_object();
+    for (size_t i = 0; i < created->count; i++) {
+        const struct apply_change c = {.item = created->items[i].item};
+        char *key = kb_strdup(c.item->name);
+        for (char *dot = key; (dot = strchr(dot, '.')) != NULL;)
+            *dot = '_';
+        if (json_object_get(seen, key) != NULL)
+            add(p, APPLY_CONFLICT, c)->note = APPLY_TEXT(
+                &p->present.arena, "the name collides with %s, because '.' and '_' count as equal",
+                cli_json_text(seen, key));
+        (void)json_object_set_new(seen, key, json_string(c.item->name));
+        (void)kb_free(key);
+    }
+    json_decref(seen);
+}
+
+void apply_plan_compare(struct apply_plan *p)
+{
+    static void (*const compare[])(struct apply_plan *, struct apply_change) = {
+        compare_topic, compare_user, compare_quota, compare_acl};
+    for (enum apply_kind kind = APPLY_TOPICS; kind < APPLY_PRINCIPALS; kind++) {
+        for (size_t i = 0; i < p->wanted->lists[kind].count; i++) {
+            const struct apply_item *item = &p->wanted->lists[kind].items[i];
+            compare[kind](
+                p, (struct apply_change){.item = item,
+                                         .present = apply_find(&p->present, kind, item->name)});
+        }
+    }
+    for (size_t i = 0; i < p->present.lists[APPLY_ACLS].count; i++) {
+        const struct apply_item *item = &p->present.lists[APPLY_ACLS].items[i];
+        enum apply_step step = item->acl.permission == KW_ACL_DENY ? APPLY_REMOVE_DENY
+                                                                   : APPLY_REMOVE_ALLOW;
+        if (!apply_plan_keeps(p, item))
+            add(p, step, (struct apply_change){.item = item, .present = item})->line =
+                apply_find(p->wanted, APPLY_PRINCIPALS, item->acl.principal.data)->line;
+    }
+    find_collisions(p);
+}

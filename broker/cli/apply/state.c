@@ -1,0 +1,259 @@
+#include "broker/cli/apply/state.h"
+
+#include <arpa/inet.h>
+#include <ctype.h>
+#include <stdlib.h>
+
+#include "proto/base/assert.h"
+
+const char *const apply_sections[] = {"topics", "users", "quotas", "acls", NULL};
+const char *const apply_part_keys[] = {"user", "client", "ip"};
+const char *const apply_part_types[] = {"user", "client-id", "ip"};
+
+void *apply_allocated(void *memory)
+{
+    KB_ASSERT(memory != NULL);
+    return memory;
+}
+
+const char *apply_copy(struct kb_arena *arena, struct kw_str text)
+{
+    return text.data != NULL
+               ? apply_allocated(kb_arena_strndup(arena, text.data, (size_t)text.size))
+               : NULL;
+}
+
+void apply_state_init(struct apply_state *s)
+{
+    *s = (struct apply_state){0};
+    kb_arena_init(&s->arena, SIZE_MAX / 2); /* files and responses have their own limits */
+}
+
+void apply_state_release(struct apply_state *s)
+{
+    for (size_t kind = 0; kind < APPLY_KINDS; kind++)
+        (void)kb_free(s->lists[kind].items);
+    kb_arena_release(&s->arena);
+}
+
+/* ---- addresses ---- */
+
+struct address {
+    int family; /* 0: the text is no address */
+    uint8_t bytes[16];
+};
+
+static struct address address_of(const char *text, size_t size)
+{
+    struct address a = {0};
+    char *copy = kb_strndup(text, size);
+    if (inet_pton(AF_INET, copy, a.bytes) == 1)
+        a.family = AF_INET;
+    else if (inet_pton(AF_INET6, copy, a.bytes) == 1)
+        a.family = AF_INET6;
+    (void)kb_free(copy);
+    return a;
+}
+
+int apply_subnet_has(const char *subnet, const char *address)
+{
+    size_t size = strcspn(subnet, "/");
+    const struct address net = address_of(subnet, size);
+    const struct address a = address_of(address, strlen(address));
+    int64_t bits = net.family == AF_INET ? 32 : 128;
+    if (net.family == 0 ||
+        (subnet[size] == '/' && (!isdigit((unsigned char)subnet[size + 1]) ||
+                                 !cli_parse_number(subnet + size + 1, 0, bits, &bits))))
+        return -1;
+    for (int64_t i = 0; i < bits; i++) {
+        if (((net.bytes[i / 8] ^ a.bytes[i / 8]) & (0x80 >> i % 8)) != 0)
+            return 0;
+    }
+    return net.family == a.family;
+}
+
+/* ---- ACLs ---- */
+
+const char *apply_acl_word(struct kb_arena *arena, const char *name)
+{
+    char *word = APPLY_ARRAY(arena, char, 2 * strlen(name));
+    for (size_t size = 0; *name != '\0'; name++) {
+        if (size > 0 && isupper((unsigned char)*name))
+            word[size++] = '-';
+        word[size++] = (char)tolower((unsigned char)*name);
+    }
+    return word;
+}
+
+const char *apply_acl_resource(struct kb_arena *arena, const struct kw_acl *acl)
+{
+    const char *type = apply_acl_word(arena, kw_acl_resource_name(acl->resource));
+    if (acl->resource == KW_ACL_CLUSTER && acl->pattern == KW_ACL_LITERAL)
+        return type;
+    return APPLY_TEXT(arena, "%s:%s%s", type, acl->name.data,
+                      acl->pattern == KW_ACL_PREFIXED ? "*" : "");
+}
+
+bool apply_acl_needs_exact(const struct kw_acl *acl)
+{
+    return acl->pattern == KW_ACL_LITERAL && acl->name.size > 1 &&
+           acl->name.data[acl->name.size - 1] == '*';
+}
+
+static bool is_blank_at_an_end(const char *text)
+{
+    return *text == '\0' || isspace((unsigned char)*text) ||
+           isspace((unsigned char)text[strlen(text) - 1]);
+}
+
+const char *apply_acl_oddity(const struct kw_acl *acl)
+{
+    const char *principal = acl->principal.data;
+    uint32_t fit = (uint32_t)kw_acl_operations_of((enum kw_acl_resource)acl->resource) |
+                   1U << KW_ACL_ALL;
+    if (strncmp(principal, "User:", 5) != 0 && strncmp(principal, "Role:", 5) != 0)
+        return "a principal starts with User: or Role:";
+    if (is_blank_at_an_end(principal + 5) || is_blank_at_an_end(acl->name.data))
+        return "a name is empty, or starts or ends with white space";
+    if (acl->resource == KW_ACL_TOPIC && strpbrk(acl->name.data, ",;:* ") != NULL &&
+        !kw_str_is(acl->name, "*"))
+        return "no topic can have this name";
+    if (!kw_str_is(acl->host, "*") && apply_subnet_has(acl->host.data, "") < 0)
+        return "the host is not an IP address, and brokers do not resolve names";
+    if (acl->resource > KW_ACL_TRANSACTIONAL_ID || (fit >> (acl->operation & 31) & 1) == 0)
+        return "this type of resource has no such operation, so it needs an entry of its own";
+    return NULL;
+}
+
+/* ---- items ---- */
+
+struct apply_item *apply_add(struct apply_state *s, enum apply_kind kind, struct kw_str name,
+                             unsigned line)
+{
+    struct apply_list *list = &s->lists[kind];
+    kb_array_reserve(list->items, list->count, list->capacity);
+    struct apply_item *item = memset(&list->items[list->count++], 0, sizeof(*item));
+    item->name = apply_copy(&s->arena, name);
+    item->line = line;
+    return item;
+}
+
+/* The quotes keep a name with spaces from being taken for several parts of another item's name. */
+static void append_quoted(struct kb_buf *to, const char *before, const char *text)
+{
+    const char *quote = strpbrk(text, " \"\\") != NULL ? "\"" : "";
+    kb_buf_printf(to, "%s%s", before, quote);
+    for (; *text != '\0'; text++) {
+        if (*text == '"' || *text == '\\')
+            kb_buf_append_str(to, "\\");
+        kb_buf_append(to, text, 1);
+    }
+    kb_buf_append_str(to, quote);
+}
+
+static struct apply_item *add_named(struct apply_state *s, enum apply_kind kind,
+                                    struct kb_buf *name, unsigned line)
+{
+    struct apply_item *item =
+        apply_add(s, kind, (struct kw_str){(const char *)name->data, (int32_t)name->size}, line);
+    kb_buf_release(name);
+    return item;
+}
+
+struct apply_item *apply_add_quota(struct apply_state *s, const struct kw_str entity[APPLY_PARTS],
+                                   unsigned line)
+{
+    const char *parts[APPLY_PARTS];
+    struct kb_buf name = {0};
+    for (size_t p = 0; p < APPLY_PARTS; p++) {
+        char normal[INET6_ADDRSTRLEN];
+        parts[p] = apply_copy(&s->arena, entity[p]);
+        if (parts[p] == NULL)
+            continue;
+        const struct address a = address_of(parts[p], strlen(parts[p]));
+        bool is_address = p == APPLY_IP &&
+                          inet_ntop(a.family, a.bytes, normal, sizeof(normal)) != NULL;
+        kb_buf_printf(&name, "%s%s", name.size > 0 ? " " : "", apply_part_keys[p]);
+        append_quoted(&name, ":", is_address ? normal : parts[p]);
+    }
+    KB_ASSERT(name.size > 0);
+    struct apply_item *item = add_named(s, APPLY_QUOTAS, &name, line);
+    memcpy(item->entity, parts, sizeof(parts));
+    return item;
+}
+
+void apply_add_acl(struct apply_state *s, struct kw_acl acl, unsigned line)
+{
+    struct kb_buf name = {0};
+    acl.name = kw_str_of(APPLY_TEXT(&s->arena, "%.*s", CLI_STR(acl.name)));
+    acl.principal = kw_str_of(APPLY_TEXT(&s->arena, "%.*s", CLI_STR(acl.principal)));
+    acl.host = kw_str_of(APPLY_TEXT(&s->arena, "%.*s", CLI_STR(acl.host)));
+    append_quoted(&name, "", acl.principal.data);
+    if (!kw_str_is(acl.host, "*"))
+        append_quoted(&name, " from ", acl.host.data);
+    append_quoted(&name, apply_acl_needs_exact(&acl) ? " on exactly " : " on ",
+                  apply_acl_resource(&s->arena, &acl));
+    kb_buf_printf(&name, ": %s %s", acl.permission == KW_ACL_DENY ? "deny" : "allow",
+                  apply_acl_word(&s->arena, kw_acl_operation_name(acl.operation)));
+    add_named(s, APPLY_ACLS, &name, line)->acl = acl;
+}
+
+/* Items and settings both start with their text. */
+static int by_text(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static int by_name_and_line(const void *a, const void *b)
+{
+    const struct apply_item *x = a;
+    const struct apply_item *y = b;
+    int order = strcmp(x->name, y->name);
+    return order != 0 ? order : (x->line > y->line) - (x->line < y->line);
+}
+
+void apply_state_sort(struct apply_state *s)
+{
+    for (size_t kind = 0; kind < APPLY_KINDS; kind++) {
+        struct apply_list *list = &s->lists[kind];
+        size_t kept = 0;
+        if (list->count > 0)
+            qsort(list->items, list->count, sizeof(list->items[0]), by_name_and_line);
+        for (size_t i = 0; i < list->count; i++) {
+            const struct apply_item item = list->items[i];
+            if (item.settings_count > 0)
+                qsort(item.settings, item.settings_count, sizeof(item.settings[0]), by_text);
+            if (kind < APPLY_ACLS || kept == 0 || by_text(&list->items[kept - 1], &item) != 0)
+                list->items[kept++] = item;
+        }
+        list->count = kept;
+    }
+}
+
+const struct apply_item *apply_find(const struct apply_state *s, enum apply_kind kind,
+                                    const char *name)
+{
+    const struct apply_list *list = &s->lists[kind];
+    return list->count > 0
+               ? bsearch(&name, list->items, list->count, sizeof(list->items[0]), by_text)
+               : NULL;
+}
+
+const struct apply_setting *apply_find_setting(const struct apply_item *item, const char *key)
+{
+    if (item == NULL || item->settings_count == 0)
+        return NULL;
+    return bsearch(&key, item->settings, item->settings_count, sizeof(item->settings[0]), by_text);
+}
+
+bool apply_is_internal(const char *topic)
+{
+    return strcmp(topic, "__consumer_offsets") == 0 || strcmp(topic, "__transaction_state") == 0 ||
+           strcmp(topic, "__share_group_state") == 0;
+}
+
+bool apply_is_throttle(const char *key)
+{
+    return strcmp(key, "leader.replication.throttled.replicas") == 0 ||
+           strcmp(key, "follower.replication.throttled.replicas") == 0;
+}

@@ -1,0 +1,100 @@
+#ifndef CLI_APPLY_STATE_H
+#define CLI_APPLY_STATE_H
+
+/* Topics, users, quotas and ACLs, as a file wants them or as a cluster has them. */
+
+#include "broker/cli/cmd/access/user.h"
+#include "proto/kafka/acl.h"
+
+/* APPLY_PRINCIPALS are those whose ACLs a file owns. The kinds before it are a file's sections. */
+enum apply_kind {
+    APPLY_TOPICS,
+    APPLY_USERS,
+    APPLY_QUOTAS,
+    APPLY_ACLS,
+    APPLY_PRINCIPALS,
+    APPLY_KINDS
+};
+extern const char *const apply_sections[APPLY_PRINCIPALS + 1]; /* up to a NULL */
+
+/* The parts of a quota's entity: their keys in a file, and their types in a request. */
+enum { APPLY_USER, APPLY_CLIENT, APPLY_IP, APPLY_PARTS };
+extern const char *const apply_part_keys[APPLY_PARTS], *const apply_part_types[APPLY_PARTS];
+
+/* A config or a quota. */
+struct apply_setting {
+    const char *key;
+    const char *value; /* NULL: the broker hides it */
+};
+
+struct apply_item {
+    const char *name; /* unique within its kind */
+    unsigned line;    /* in the file, or 0 */
+    bool deleted;
+    struct apply_setting *settings;
+    size_t settings_count;
+    union {
+        struct {
+            int32_t partitions, factor; /* -1: the file does not say */
+            struct kb_uuid id;
+        } topic;
+        struct {
+            const char *password_file, *password; /* may be NULL */
+            int32_t iterations;
+            int8_t mechanisms[CLI_SCRAM_MECHANISMS]; /* 0: none */
+        } user;
+        const char *entity[APPLY_PARTS]; /* NULL: no such part. "*": the default */
+        struct kw_acl acl;               /* its texts end with a NUL */
+    };
+};
+
+struct apply_list {
+    struct apply_item *items;
+    size_t count, capacity;
+};
+
+struct apply_state {
+    struct apply_list lists[APPLY_KINDS];
+    struct kb_arena arena; /* has all texts and settings */
+};
+
+void apply_state_init(struct apply_state *s);
+void apply_state_release(struct apply_state *s);
+/* These copy the texts. The result is valid until the next item of its kind is added. */
+struct apply_item *apply_add(struct apply_state *s, enum apply_kind kind, struct kw_str name,
+                             unsigned line);
+struct apply_item *apply_add_quota(struct apply_state *s, const struct kw_str entity[APPLY_PARTS],
+                                   unsigned line);
+void apply_add_acl(struct apply_state *s, struct kw_acl acl, unsigned line);
+/* Orders the items by name and then by line, and their settings by key. Repeated ACLs and
+ * principals are dropped. The ACLs that differ only in their operation become neighbours. */
+void apply_state_sort(struct apply_state *s);
+/* In a sorted state. NULL if there is none. */
+const struct apply_item *apply_find(const struct apply_state *s, enum apply_kind kind,
+                                    const char *name);
+const struct apply_setting *apply_find_setting(const struct apply_item *item, const char *key);
+
+/* Whether neither command touches this topic, or this config. */
+bool apply_is_internal(const char *topic);
+bool apply_is_throttle(const char *key);
+
+/* A name of kw_acl_*_name as a file spells it: "describe-configs". */
+const char *apply_acl_word(struct kb_arena *arena, const char *name);
+/* "topic:orders", "group:shop-*" or "cluster". */
+const char *apply_acl_resource(struct kb_arena *arena, const struct kw_acl *acl);
+/* Whether that text would be taken for a prefix, but is none. */
+bool apply_acl_needs_exact(const struct kw_acl *acl);
+/* Why an ACL that brokers accept is probably a mistake, or NULL. */
+const char *apply_acl_oddity(const struct kw_acl *acl);
+/* 1 or 0, or -1 if the subnet is malformed. An address is a subnet too. */
+int apply_subnet_has(const char *subnet, const char *address);
+
+/* As with kb_new, the process ends if memory runs out. The copy of null text is NULL. */
+void *apply_allocated(void *memory);
+const char *apply_copy(struct kb_arena *arena, struct kw_str text);
+#define APPLY_ARRAY(arena, type, count)                                                            \
+    ((type *)apply_allocated(kb_arena_new_array((arena), type, (size_t)(count) + 1)))
+#define APPLY_TEXT(arena, ...)                                                                     \
+    ((const char *)apply_allocated(kb_arena_printf((arena), __VA_ARGS__)))
+
+#endif

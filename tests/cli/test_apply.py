@@ -1,0 +1,202 @@
+"""kvorum export and kvorum apply. tests/mirror/test_export.py has the tests with Apache Kafka and with a mirror."""
+import json
+import os
+import re
+from pathlib import Path
+
+import pytest
+from applying import (
+    AS_SUPER_USER,
+    AUTHORIZER,
+    Applier,
+    acl,
+    add_odd_entries,
+    kill_at_each_request,
+)
+from brokers import free_ports
+from load import wait_until
+from page import PAGE, Procedure
+from terminal import Terminal
+
+
+class Manual(Procedure):
+    page = PAGE.with_name("apply.md")
+
+
+@pytest.fixture
+def new_apply(bench):
+    """new_apply(nodes, settings) returns an Applier on a new cluster. `settings` may be a function of the node."""
+    def start(nodes=1, settings=AS_SUPER_USER):
+        cluster = bench.cluster(nodes)
+        for node in cluster.nodes:
+            node.write_config({"kvorum.reserve.bytes": 1 << 20, "broker.session.timeout.ms": 30000}
+                              | (settings(node) if callable(settings) else settings))
+        bench.start(cluster)
+        return Applier(cluster.binary, cluster)
+    return start
+
+
+def topic(name, config=None, **more):
+    return {"topics": [{"name": name, "config": config, **more}]}
+
+
+@pytest.mark.layouts(["separate-mtls"])
+def test_the_manual_changes_only_what_it_names(new_apply):
+    apply = new_apply(3, {})
+    text = re.search(r"```yaml\n(.*?)```", Manual.page.read_text(), re.DOTALL)[1]
+    Path(apply.cluster.dir, "shop.yaml").write_text(text)
+    Path(apply.cluster.dir, "shop.password").write_text("secret\n")
+    apply(topic("other", {"retention.ms": 5000}) | {"quotas": [{"user": "shop", "client": "c", "quotas": {"fetch": 5}}]})
+    others = apply.state()
+    apply.run("acl", "allow", "User:intern", "all", "topic:*")
+    Manual(apply.cluster, "Commands").run_rest()
+    assert apply.state() == others | {
+        ("topic", "orders", 12, 3), ("config", "orders", "retention.ms", "604800000"), ("user", "shop", 1, 4096), ("user", "shop", 2, 4096),
+        ("quota", (("user", "shop"),), "producer_byte_rate", 2**20),
+        ("quota", (("client-id", "backfill"), ("user", None)), "consumer_byte_rate", 10 * 2**20),
+        *(("allow", who, *resource, 3, "*") for who in ("User:shop", "Role:support") for resource in [("orders", 2, 3), ("shop-", 3, 4)])}
+
+    apply.run("config", "set", "topic", "orders", "leader.replication.throttled.replicas=*")
+    goal = apply.state()
+    apply.run("config", "set", "topic", "orders", "segment.ms=99999")
+    apply.run("quota", "set", "user:shop", "fetch=1M")
+    apply.run("acl", "allow", "User:shop", "write", "topic:other")
+    assert "3 differences" in apply.check(text, 10).stdout
+    assert "--yes" in apply.run("apply", apply.write(text), code=2).stderr
+    apply(text)
+    assert apply.state() == goal
+    apply.file.with_name("shop.password").unlink()
+    apply.check(text)
+
+
+def test_an_export_recreates_odd_entries(new_apply):
+    source, target = new_apply(), new_apply()
+    source.check(source.run("export").stdout)
+    add_odd_entries(source.cluster)
+    source({"users": [{"name": "no", "password-file": "password", "quotas": {"fetch": 7}}]})
+    source.run("consume", "no", "-e", "-G", "makes-an-internal-topic")
+    source.check(text := source.run("export").stdout)
+    source.check(source.run("export", "topics", "-o", "json").stdout)
+    assert "needs a password-file" in target.refusal(text)
+    target(source.export_with_passwords())
+    assert target.state() == source.state()
+    assert target.run("export").stdout == text
+
+
+def test_a_kill_at_each_request(new_apply, note):
+    requests, states = kill_at_each_request(new_apply())
+    note(f"{requests} kills left {states} different states")
+    assert states == 13  # before and after each of 12 changes
+
+
+def test_one_mistake_stops_the_whole_file(new_apply):
+    apply = new_apply()
+    apply(topic("t", partitions=2))
+    valid = "acls: [{principals: [User:a], operations: [all], resources: [cluster]}]\ntopics:\n- name: fine\n"
+    for code, line in [
+            (2, "- {name: u, partitions: 3]"), (2, "- {name: u, partitons: 3}"), (2, "acls: []"), (2, "- {name: __consumer_offsets, delete: true}"),
+            (2, "users: [{name: a, password-file: missing}]"), (1, "users: [{name: a}]"),
+            (1, "- {name: t, partitions: 1}"), (1, "- {name: t, partitions: 20000}"), (1, "- {name: t, replication-factor: 2}"),
+            (1, "- {name: u, replication-factor: 2}"), (1, "- {name: u, config: {retention: 1}}"), (1, "- {name: t, config: {retention.ms: soon}}"),
+            (1, "quotas: [{ip: 10.0.0.1, quotas: {fetch: 1}}]"), (1, "- {name: t, delete: true}"), (1, "- name: a_b\n- name: a.b")]:
+        assert "file.yaml:4: " in apply.refusal(valid + line, code=code), line
+    without_acls = new_apply(1, {})
+    assert "authorizer" in without_acls.refusal(valid)
+    without_acls.check(without_acls.run("export").stdout)
+
+
+def test_whatever_keeps_fewer_records_needs_the_flag(new_apply, tmp_path):
+    """Only broker 2 has a short default, and the command talks to broker 1."""
+    apply = new_apply(3, lambda node: {"kvorum.bucket.dir": tmp_path, "remote.log.storage.system.enable": "true"}
+                      | ({"log.retention.hours": 1} if node.id == 2 else {}))
+    apply.flags = apply.cluster.admin_flags(apply.cluster.brokers[:1])
+    tiered, compact = {"remote.storage.enable": True, "remote.log.delete.on.disable": True}, {"cleanup.policy": "compact"}
+    for index, (old, new, loss) in enumerate([
+            ({"retention.ms": -1}, {"retention.ms": "900d"}, "expire"), ({"retention.ms": "1d"}, {}, "expire"),
+            ({}, {"retention.bytes": "1G"}, "newest"), (compact, {}, "expire"), ({}, compact, "compaction"),
+            (compact | {"min.compaction.lag.ms": "1d"}, compact, "compaction"), (compact | {"delete.retention.ms": "9d"}, compact, "tombstones"),
+            (tiered, {"remote.log.delete.on.disable": True}, "bucket"),
+            ({"retention.ms": "1min", "retention.bytes": 5}, {}, None), ({"cleanup.policy": "delete, compact"}, compact, None),
+            (tiered, tiered | {"local.retention.ms": 1000}, None)]):
+        apply(topic(f"t{index}", old))
+        if loss:
+            assert re.search(f"{loss}.*--accept-loss", apply.refusal(topic(f"t{index}", new))), (old, new)
+        apply(topic(f"t{index}", new), *(["--accept-loss"] if loss else []))
+    assert "has no effect" in apply(topic("untiered", {"local.retention.ms": 1000})).stderr
+    apply(topic("t0", delete=True), "--accept-loss")
+    assert "can still be restored" in apply.refusal(topic("t0"), "--dry-run", code=0)
+
+
+@pytest.mark.layouts(["separate-mtls"])
+def test_a_team_has_only_its_own_rights(new_apply):
+    admin = new_apply(1, {})
+    team = Applier(admin.binary, admin.cluster, admin.cluster.admin_flags(user="stranger"))
+    rights = [acl("User:stranger", "create describe alter-configs", "topic:team.*")]
+    admin(topic("hidden") | {"acls": rights})
+    team(topic("team.a", {"segment.ms": 99999}))
+    assert "hidden" in team.check(topic("hidden", delete=True), 5).stderr
+    assert "may not delete" in team.refusal({"topics": [{"name": "team.b"}, {"name": "team.a", "delete": True}]}, "--accept-loss", code=5)
+    assert team.run("export", code=5).stdout == ""
+    partial = team.run("export", "topics")
+    assert "may not describe" in partial.stderr
+    team.check(partial.stdout)
+
+    admin({"acls": [*rights, acl("User:stranger", "describe", "cluster")]})
+    assert "needs Alter" in team.refusal(topic("team.b") | {"acls": [acl("User:app")]}, code=5)
+    admin({"acls": [acl("User:stranger", "alter", "cluster")]})
+    for entry in acl("User:stranger"), acl("User:*", "all", "cluster", deny=True, host="127.0.0.0/8"):
+        assert "your own right" in team.refusal({"acls": [entry]}, "--force")
+    team({"acls": [acl("User:stranger", "all", "cluster")]})
+
+
+@pytest.mark.layouts(["separate-plaintext"])
+def test_a_broker_without_a_controller_confirms_nothing(new_apply):
+    apply = new_apply(1, {})
+    apply(topic("t"))
+    for node in apply.cluster.controllers:
+        node.kill()
+    done = apply.run("apply", apply.write(topic("t")), "--check", timeout="2s", code=6)
+    assert (done.stdout, "is current" in done.stderr) == ("", True)
+
+
+def test_the_first_acls_of_an_open_cluster_keep_the_caller_in(new_apply):
+    apply = new_apply(1, AUTHORIZER | {"allow.everyone.if.no.acl.found": "true"})
+    entries = [acl("User:b", "all", "cluster topic:t", deny=True)]
+    assert "your own right" in apply.refusal({"acls": entries})
+    assert "topic:t gets its first ACL" in apply({"acls": [*entries, acl("User:ANONYMOUS", "all", "cluster")]}).stderr
+    assert "topic:t loses its last ACL" in apply({"acls": [acl("User:b")]}).stderr
+
+
+def test_a_user_changes_its_own_password_but_cannot_delete_itself(new_apply):
+    [port] = free_ports(1)
+    admin = new_apply(1, lambda node: {
+        "listeners": f"{node.cluster.credentials.node_settings(node)['listeners']},SASL_PLAINTEXT://{node.host}:{port}",
+        "sasl.enabled.mechanisms": "SCRAM-SHA-512"})
+    first, second = admin.file.with_name("password"), admin.file.with_name("second")
+    second.write_text("another\r\n")
+    admin({"users": [{"name": "ops", "password-file": first.name}]})
+    ops = Applier(admin.binary, admin.cluster, ["-b", f"127.0.0.1:{port}", "--user", "ops", "--password-file", first])
+    assert "logged in as" in ops.refusal({"users": [{"name": "ops", "delete": True}]}, "--accept-loss")
+    ops(topic("t") | {"users": [{"name": "ops", "password-file": str(second)}]})
+    ops.check(topic("t"), 5)
+    ops.flags[-1] = second
+    ops.check(topic("t"))
+
+
+def test_a_late_yes_does_not_cover_a_new_loss(new_apply):
+    apply = new_apply()
+    apply(topic("t", {"retention.ms": "1h"}))
+    terminal = Terminal([str(apply.binary), "apply", apply.write(topic("t", {"retention.ms": "1d"})), *apply.flags, "--timeout=60s"], os.environ)
+    wait_until("the question", lambda: terminal.read(0.1) and "Type yes" in terminal.text)
+    apply.run("config", "set", "topic", "t", "retention.ms=-1")
+    terminal.type("yes\n")
+    assert terminal.end(60) == 1
+    assert ("config", "t", "retention.ms", "-1") in apply.state()
+
+
+def test_it_waits_for_the_mutation_quota(new_apply):
+    apply = new_apply()
+    apply({"quotas": [{"user": "*", "quotas": {"mutations": 2}}]})
+    done = apply({"topics": [{"name": f"t{i}", "partitions": 2} for i in range(14)]}, "-o", "json")
+    assert json.loads(done.stdout)["status"] == "applied"
+    assert sum(fact[0] == "topic" for fact in apply.state()) == 14
