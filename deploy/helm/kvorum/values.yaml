@@ -54,6 +54,17 @@ auth:
   #     - {operations: [read, write], resources: ["topic:orders"]}
   #     - {operations: [read], resources: ["group:shop-*"]}
 
+# Topics, users, quotas and ACLs for "kvorum apply" (deploy/docs/apply.md), as values or as the file's text.
+apply: null
+# apply:
+#   topics:
+#     - {name: orders, partitions: 12, config: {retention.ms: 7d}}
+#   users:
+#     - {name: billing, password-file: /etc/kvorum/secrets/billing/password} # a Secret in extraSecrets
+#   acls:
+#     - {principals: ["User:billing"], operations: [read], resources: ["topic:orders"]}
+applyAcceptLoss: false # lets it delete records and users. Set it for one upgrade only.
+
 external:
   # One Service per broker for clients outside Kubernetes.
   enabled: false

@@ -1,5 +1,6 @@
 #!/bin/bash
-# users (user NAME PASSWORD_FILE | allow NAME OPERATIONS RESOURCE)...: store users and their ACLs.
+# users (user NAME PASSWORD_FILE | allow NAME OPERATIONS RESOURCE)... [apply FILE [FLAG]]: store users and their ACLs,
+# and then apply a file.
 set -u
 
 # The pods may still be starting or restarting. Exit code 2 is bad input, which no retry cures.
@@ -13,8 +14,25 @@ retry() {
     done
 }
 
+# A healthy cluster's refusal is final, unless a topic needs brokers that have yet to join.
+apply() {
+    local healthy=false output status
+    kvorum health --quiet && healthy=true
+    output=$(kvorum apply --yes --timeout 60s "$@" 2>&1)
+    status=$?
+    printf '%s\n' "$output"
+    if [ "$status" -eq 1 ] && "$healthy" && [[ $output != *INVALID_REPLICATION_FACTOR* ]]; then
+        [[ $output != *--accept-loss* ]] || echo "The chart's value for --accept-loss is applyAcceptLoss=true."
+        exit 1
+    fi
+    return "$status"
+}
+
 while [ $# -gt 0 ]; do
-    if [ "$1" = user ]; then
+    if [ "$1" = apply ]; then
+        retry /dev/null apply "${@:2}"
+        break
+    elif [ "$1" = user ]; then
         retry "$3" kvorum user set -- "$2"
         shift 3
     else

@@ -62,6 +62,7 @@
 {{- range $v.auth.superUsers }}
   {{- if hasPrefix "User:" . }}{{ fail (printf "auth.superUsers takes names. Remove \"User:\" from %q" .) }}{{ end }}
 {{- end }}
+{{- with $v.apply }}{{ include "kvorum.validateApply" (list $v.auth (kindIs "string" . | ternary (toString . | fromYaml) .)) }}{{ end }}
 {{- $taken := list "admin" "*" }}
 {{- range $v.auth.users }}
   {{- if has .name $taken }}
@@ -148,6 +149,27 @@
   {{- end }}
   {{- if hasKey $v.secretConfig . }}
     {{- fail (printf "%s is in both config and secretConfig. Remove one" .) }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Takes the values auth and apply. What both set would change back and forth in every upgrade. */}}
+{{- define "kvorum.validateApply" -}}
+{{- $auth := first . }}
+{{- $file := last . }}
+{{- if and (or $file.users $file.acls) (not $auth.enabled) }}
+  {{- fail "apply has users or acls, but nobody has to log in. Set auth.enabled=true" }}
+{{- end }}
+{{- range $user := append ($auth.users | default list) (dict "name" "admin") }}
+  {{- range $file.users }}
+    {{- if and (eq (toString .name) $user.name) (or .delete (get . "password-file")) }}
+      {{- fail (printf "auth sets the password of %q, so apply cannot set it or delete the user" $user.name) }}
+    {{- end }}
+  {{- end }}
+  {{- range $file.acls }}
+    {{- if and $user.acls (has (print "User:" $user.name) (toStrings .principals)) }}
+      {{- fail (printf "the user %q has acls in both auth.users and apply. Move them all to apply" $user.name) }}
+    {{- end }}
   {{- end }}
 {{- end }}
 {{- end }}
