@@ -117,7 +117,7 @@ def test_whatever_keeps_fewer_records_needs_the_flag(new_apply, tmp_path):
             (compact | {"min.compaction.lag.ms": "1d"}, compact, "compaction"), (compact | {"delete.retention.ms": "9d"}, compact, "tombstones"),
             (tiered, {"remote.log.delete.on.disable": True}, "bucket"),
             ({"retention.ms": "1min", "retention.bytes": 5}, {}, None), ({"cleanup.policy": "delete, compact"}, compact, None),
-            (tiered, tiered | {"local.retention.ms": 1000}, None)]):
+            (tiered, tiered | {"local.retention.ms": 1000}, None), ({"kvorum.delivery.delay.ms": "30s"}, {}, None)]):
         apply(topic(f"t{index}", old))
         if loss:
             assert re.search(f"{loss}.*--accept-loss", apply.refusal(topic(f"t{index}", new))), (old, new)

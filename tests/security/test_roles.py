@@ -11,6 +11,7 @@ import pytest
 import wire
 from acl_table import succeed
 from admin_command import Admin
+from applying import Applier
 from bench import Bench
 from brokers import free_ports
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer
@@ -250,3 +251,13 @@ def test_acl_check(site, tmp_path):
     alice = ["-b", site.address(site.first), "--tls-ca", site.cluster.credentials.authority, "--token-file", tmp_path / "token"]
     assert kvorum(*check, *alice).stdout.endswith("  with Role:shop\n  with Role:staff\n")
     assert "needs the Describe permission" in kvorum(*check, *alice, "--role", "root").stderr
+
+
+def test_apply_keeps_the_right_that_its_caller_has_through_a_role(site, tmp_path):
+    (tmp_path / "token").write_text(site.token("ops", "oncall"))
+    alice = Applier(KVORUM, site.cluster, ["-b", site.address(site.first), "--tls-ca", site.cluster.credentials.authority,
+                                           "--token-file", tmp_path / "token"])
+    site.admin("acl", "allow", "Role:ops", "alter", "cluster")
+    revoke = "acls:\n- {principals: Role:ops, operations: [], resources: []}\n"
+    assert "your own right" in alice(revoke, code=1).stderr
+    alice(revoke + "- {principals: Role:oncall, operations: alter, resources: cluster}")

@@ -113,6 +113,8 @@ const char *apply_acl_oddity(const struct kw_acl *acl)
                    1U << KW_ACL_ALL;
     if (strncmp(principal, "User:", 5) != 0 && strncmp(principal, "Role:", 5) != 0)
         return "a principal starts with User: or Role:";
+    if (strcmp(principal, "Role:*") == 0)
+        return "Role:* is not a wildcard, and User:* stands for everyone";
     if (is_blank_at_an_end(principal + 5) || is_blank_at_an_end(acl->name.data))
         return "a name is empty, or starts or ends with white space";
     if (acl->resource == KW_ACL_TOPIC && strpbrk(acl->name.data, ",;:* ") != NULL &&

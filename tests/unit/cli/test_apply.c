@@ -73,6 +73,7 @@ START_TEST(parse__names_the_line_and_the_mistake)
         {"acls:\n" ACL("User:a", "read", "topic", ""), 2, "topic:NAME"},
         {"acls:\n" ACL("User:a", "read", "topic:a, topic:b", ""), 2, "no topic can"},
         {"acls:\n" ALTER("user:a", ""), 2, "User: or Role:"},
+        {"acls:\n" ALTER("Role:*", ", deny: true"), 2, "not a wildcard"},
         {"acls:\n" ALTER("User: a", ""), 2, "white space"},
         {"acls:\n" ALTER("User:a", ", deny: "), 2, "true or false"},
         {"acls:\n" ALTER("User:a", ", host: office"), 2, "not an IP address"},
