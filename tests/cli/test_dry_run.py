@@ -16,7 +16,7 @@ READS = {
     "topic describe", "topic sizes", "trash ls", "config get", "config explain", "schema ls", "schema get", "schema check", "group ls",
     "group describe", "txn ls", "txn describe", "txn find-hanging", "profile ls", "user ls", "acl ls", "acl check", "quota ls", "dir ls",
     "stray ls", "log dump", "mirror ls", "mirror status", "mirror verify", "backup ls", "backup status", "backup verify", "backup folders",
-    "version", "completion", "man", "help",
+    "export", "version", "completion", "man", "help",
 }
 RUNS_BROKERS = {"server", "demo"}
 DATA = {
@@ -27,6 +27,7 @@ DATA = {
     "schema add": "new s.avsc", "schema rm": "s", "schema config": "--compatibility none --mode readonly",
     "user set": "bob", "user rm": "alice", "quota set": "user:bob fetch=1M", "quota rm": "user:alice",
     "acl allow": "User:bob read topic:t", "acl deny": "User:bob write topic:t", "acl rm": "User:alice",
+    "apply": "a.yaml --accept-loss",
     "stray restore": "purged", "stray rm": "",
     # These two have nothing to do here. tests/upgrade and tests/recovery run them where they have.
     "feature upgrade": "", "log repair": "t:0 --accept-loss",
@@ -95,6 +96,7 @@ def test_dry_runs_on_data(new_shell, registry):
     sh = new_shell(1, registry | {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
                                   "super.users": "User:ANONYMOUS", "kvorum.http.client.listener": "PLAINTEXT"})
     sh.write("s.avsc", b'"string"')
+    sh.write("a.yaml", b"{topics: [{name: new}, {name: t, partitions: 2}], users: [{name: alice, delete: true}]}")
     prepare(sh, "topic create t gone busy -p 1 -c segment.ms=1d", "produce t", "produce gone", "topic rm gone --yes", "schema add s s.avsc",
             "group reset g --topic t --to-earliest --yes", "user set alice", "acl allow User:alice read topic:t",
             "quota set user:alice fetch=1M")
