@@ -58,3 +58,9 @@ def test_new_connections_avoid_a_blocked_thread(new_cluster):
     finally:
         tracer.kill()
         tracer.wait()
+
+
+def test_a_dynamic_thread_count_gets_a_warning(bench, new_cluster):
+    command = [bench.binary, "config", "set", "broker", "1", "num.io.threads=4", "message.max.bytes=2000000", "--timeout", "100s"]
+    done = subprocess.run([*command, *new_cluster(1).admin_flags()], capture_output=True, text=True, check=True, timeout=120)
+    assert done.stderr == "kvorum: warning: in Kvorum, num.io.threads has no effect as a dynamic config\n"

@@ -12,6 +12,7 @@
 #include "broker/cli/util/local.h"
 #include "broker/cli/util/secret.h"
 #include "broker/cli/util/units.h"
+#include "coordinator/metadata/config/config_keys.h"
 #include "proto/base/assert.h"
 
 enum { OPERATION_SET = 0, OPERATION_DELETE = 1 };
@@ -495,6 +496,17 @@ static int plan_and_ask(struct cli_client *c, struct kb_arena *arena,
     return r;
 }
 
+static void warn_if_unused(const struct cli_config_resource *target, const char *entry)
+{
+    if (target->type != CLI_CONFIG_BROKER && target->type != CLI_CONFIG_GROUP)
+        return;
+    char *name = kb_asprintf("%.*s", (int)strcspn(entry, "="), entry);
+    const struct meta_key *key = meta_key_find((enum meta_resource)target->type, name);
+    if (key != NULL && !meta_key_has_effect(key))
+        cli_error("warning: in Kvorum, %s has no effect as a dynamic config", name);
+    (void)kb_free(name);
+}
+
 static int change(struct cli_client *c, struct kb_arena *arena, int8_t operation)
 {
     const struct cli_args *args = c->args;
@@ -518,6 +530,8 @@ static int change(struct cli_client *c, struct kb_arena *arena, int8_t operation
     r = cli_configs_change(c, arena, &edit.target, edit.entries, edit.count);
     if (r == CLI_OK)
         print_change(args, &edit, verb, NULL);
+    for (size_t i = 0; r == CLI_OK && operation == OPERATION_SET && i < edit.count; i++)
+        warn_if_unused(&edit.target, entries[i]);
     return r;
 }
 
