@@ -62,7 +62,7 @@ def java(cluster, logs, receive):
 
 
 @pytest.mark.layouts(["combined-plaintext", "separate-mtls"])
-@pytest.mark.parametrize("consumer", [librdkafka, java], ids=["delay-librdkafka", "delay-java"])
+@pytest.mark.parametrize("consumer", [librdkafka, pytest.param(java, marks=pytest.mark.long)], ids=["delay-librdkafka", "delay-java"])
 def test_no_delayed_record_is_early_or_lost(bench, new_cluster, logs, note, consumer):
     cluster = new_cluster(3, {"offsets.topic.num.partitions": 3, "group.initial.rebalance.delay.ms": 0})
     admin_of(cluster)("topic", "create", TOPIC, "-p", "3", "-c", f"kvorum.delivery.delay.ms={DELAY_S * 1000:.0f}")

@@ -33,6 +33,7 @@ def test_conflicting_configs_are_refused(new_cluster, config):
     assert f"{DELAY} needs" in admin("topic", "create", "retry", "-c", HOUR, "-c", config, code=1)
     admin("topic", "create", "retry", "-c", config)
     assert f"{DELAY} needs" in admin("config", "set", "topic", "retry", HOUR, code=1)
+    assert [c["value"] for c in admin.json("config", "get", "topic", "retry", DELAY)["configs"]] == ["0"]
 
 
 def test_transactions_wait_and_aborted_ones_stay_hidden(new_cluster):
@@ -52,7 +53,7 @@ def test_transactions_wait_and_aborted_ones_stay_hidden(new_cluster):
     admin.wait_committed("retry", ["committed"])
 
 
-def test_records_also_wait_in_the_bucket(new_cluster, bucket):
+def test_records_also_wait_in_the_bucket(bench, new_cluster, bucket):
     cluster = new_cluster(bucket)
     admin = admin_of(cluster)
     admin("topic", "create", "retry", "-p", "1", "-c", HOUR, "-c", "remote.storage.enable=true", "-c", "local.retention.bytes=0",
@@ -61,7 +62,7 @@ def test_records_also_wait_in_the_bucket(new_cluster, bucket):
         fill(cluster, "retry", range(i, i + 5))
     wait_until("local retention", lambda: (describe(cluster, "retry")["partitions"][0]["tier"] or {}).get("local_start"))
     assert cluster.stop()
-    cluster.start()
+    bench.start(cluster)
     expect_held(cluster, 0, 15)
     admin("config", "set", "topic", "retry", f"{DELAY}=1000")
     expect_held(cluster, 15, 0)
@@ -84,5 +85,5 @@ def test_a_backup_and_a_mirror_have_the_waiting_records_and_the_delay(new_cluste
     mirror("verify")
     mirror("promote", "--yes")
     for cluster in source, restored, standby:
-        expect_held(cluster, 3, 7)
+        expect_held(cluster, 3, 7 if cluster is source else 8)  # a copy ends with the marker of its seal
         assert values(cluster, "retry", "--include-waiting") == numbered(10)

@@ -127,45 +127,58 @@ int cli_configs_describe(struct cli_client *c, struct kb_arena *arena,
     return CLI_OK;
 }
 
-/* A broker describes its throttles only while they are set. Returns a copy that also has the
- * others, to be looked up like any key, or `described` itself if the arena is exhausted. */
+enum { TYPE_INT = 3, TYPE_LONG = 5 };
+static const char UNLIMITED[] = "9223372036854775807";
+static const char THROTTLE[] = "A throttle in bytes per second. It is not set.";
+
+static const struct unset_key {
+    int8_t resource_type, type;
+    const char *name, *default_value, *doc;
+} unset_keys[] = {
+    {CLI_CONFIG_BROKER, TYPE_LONG, "leader.replication.throttled.rate", UNLIMITED, THROTTLE},
+    {CLI_CONFIG_BROKER, TYPE_LONG, "follower.replication.throttled.rate", UNLIMITED, THROTTLE},
+    {CLI_CONFIG_BROKER, TYPE_LONG, "replica.alter.log.dirs.io.max.bytes.per.second", UNLIMITED,
+     THROTTLE},
+    {CLI_CONFIG_TOPIC, TYPE_LONG, "kvorum.delivery.delay.ms", "0",
+     "Consumers get a record only this long after its append."},
+    {CLI_CONFIG_GROUP, TYPE_INT, "kvorum.share.retry.backoff.ms", "0",
+     "Wait before a record's second delivery. It doubles for each further one."},
+};
+
+/* Returns a copy, or `described` itself if it has the key or the arena is exhausted. */
 static const struct kw_describe_configs_response_result *
-with_unset_throttles(struct kb_arena *arena,
-                     const struct kw_describe_configs_response_result *described)
+with_default(struct kb_arena *arena, const struct kw_describe_configs_response_result *described,
+             const struct unset_key *key)
 {
-    static const char *const names[] = {"leader.replication.throttled.rate",
-                                        "follower.replication.throttled.rate",
-                                        "replica.alter.log.dirs.io.max.bytes.per.second"};
-    enum { COUNT = sizeof(names) / sizeof(names[0]), TYPE_LONG = 5 };
+    if (cli_config_find(described, key->name) != NULL)
+        return described;
     struct kw_describe_configs_response_result *all = kb_arena_memdup(arena, described,
                                                                       sizeof(*all));
-    struct kw_describe_configs_response_config *configs =
-        kb_arena_new_array(arena, struct kw_describe_configs_response_config,
-                           (size_t)described->configs_count + COUNT);
+    struct kw_describe_configs_response_config *configs = kb_arena_new_array(
+        arena, struct kw_describe_configs_response_config, (size_t)described->configs_count + 1);
     if (all == NULL || configs == NULL)
         return described;
     all->configs = configs;
     for (int32_t i = 0; i < described->configs_count; i++)
         configs[i] = described->configs[i];
-    for (size_t i = 0; i < COUNT; i++) {
-        if (cli_config_find(described, names[i]) == NULL)
-            configs[all->configs_count++] = (struct kw_describe_configs_response_config){
-                .name = kw_str_of(names[i]),
-                .value = KW_STR("9223372036854775807"),
-                .config_source = SOURCE_DEFAULT,
-                .config_type = TYPE_LONG,
-                .documentation = KW_STR("A throttle in bytes per second. It is not set.")};
-    }
+    configs[all->configs_count++] =
+        (struct kw_describe_configs_response_config){.name = kw_str_of(key->name),
+                                                     .value = kw_str_of(key->default_value),
+                                                     .config_source = SOURCE_DEFAULT,
+                                                     .config_type = key->type,
+                                                     .documentation = kw_str_of(key->doc)};
     return all;
 }
 
-static int describe_with_throttles(struct cli_client *c, struct kb_arena *arena,
-                                   const struct cli_config_resource *resource, bool words,
-                                   const struct kw_describe_configs_response_result **ret)
+int cli_configs_with_unset(struct cli_client *c, struct kb_arena *arena,
+                           const struct cli_config_resource *resource, bool details,
+                           const struct kw_describe_configs_response_result **ret)
 {
-    int r = cli_configs_describe(c, arena, resource, words, ret);
-    if (r == CLI_OK && resource->type == CLI_CONFIG_BROKER && !is_all_brokers(resource))
-        *ret = with_unset_throttles(arena, *ret);
+    int r = cli_configs_describe(c, arena, resource, details, ret);
+    for (size_t i = 0; r == CLI_OK && i < sizeof(unset_keys) / sizeof(unset_keys[0]); i++) {
+        if (unset_keys[i].resource_type == resource->type && !is_all_brokers(resource))
+            *ret = with_default(arena, *ret, &unset_keys[i]);
+    }
     return r;
 }
 
@@ -231,7 +244,7 @@ static bool tell_unknown(struct cli_client *c, const char *what, const char *top
     struct kb_arena arena;
     bool told = false;
     kb_arena_init(&arena, CLI_ARENA_BYTES);
-    if (cli_configs_describe(c, &arena, &r, false, &all) == CLI_OK) {
+    if (cli_configs_with_unset(c, &arena, &r, false, &all) == CLI_OK) {
         for (size_t i = 0; i < count && !told; i++) {
             char key[128];
             (void)snprintf(key, sizeof(key), "%.*s", (int)strcspn(entries[i], "="), entries[i]);
@@ -427,8 +440,11 @@ int cli_config_get(struct cli_client *c, struct kb_arena *arena)
     const struct kw_describe_configs_response_result *all = NULL;
     struct cli_config_resource resource;
     int r = cli_config_read_resource(c, 0, false, &resource);
+    /* The cluster may be Apache Kafka, so Kvorum's own keys are added only on request. */
     if (r == CLI_OK)
-        r = describe_with_throttles(c, arena, &resource, false, &all);
+        r = resource.type == CLI_CONFIG_BROKER || c->args->operands_count > 2
+                ? cli_configs_with_unset(c, arena, &resource, false, &all)
+                : cli_configs_describe(c, arena, &resource, false, &all);
     for (size_t i = 2; r == CLI_OK && i < c->args->operands_count; i++) {
         const char *key = c->args->operands[i];
         if (cli_config_find(all, key) != NULL)
@@ -639,7 +655,7 @@ static int explain_key(struct cli_client *c, struct kb_arena *arena, const char 
     int r = args->operands_count == 3 ? cli_config_read_resource(c, 1, false, &resource)
                                       : any_broker(c, arena, &resource);
     if (r == CLI_OK)
-        r = describe_with_throttles(c, arena, &resource, true, &all);
+        r = cli_configs_with_unset(c, arena, &resource, true, &all);
     if (r != CLI_OK)
         return r;
     const struct kw_describe_configs_response_config *w = cli_config_find(all, key);

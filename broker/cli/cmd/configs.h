@@ -28,6 +28,10 @@ int cli_config_read_resource(struct cli_client *c, size_t at, bool to_change,
 int cli_configs_describe(struct cli_client *c, struct kb_arena *arena,
                          const struct cli_config_resource *resource, bool details,
                          const struct kw_describe_configs_response_result **ret);
+/* The same, with the defaults of the keys that a broker describes only while they are set. */
+int cli_configs_with_unset(struct cli_client *c, struct kb_arena *arena,
+                           const struct cli_config_resource *resource, bool details,
+                           const struct kw_describe_configs_response_result **ret);
 /* Sort them by name, in place. */
 void cli_configs_sort(const struct kw_describe_configs_response_result *all);
 /* Set each entry "NAME=VALUE" and remove each entry "NAME", in one request. */

@@ -44,7 +44,7 @@ static int describe(struct cli_client *c, struct kb_arena *arena)
     struct cli_config_resource resource;
     int r = cli_config_read_resource(c, 0, false, &resource);
     if (r == CLI_OK)
-        r = cli_configs_describe(c, arena, &resource, true, &all);
+        r = cli_configs_with_unset(c, arena, &resource, true, &all);
     if (r != CLI_OK)
         return r;
     json_t *list = json_array();
