@@ -16,7 +16,7 @@ def run(who, sizes):
         with Topic(who, 3, {"kvorum.delivery.delay.ms": DELAY_MS}) as topic:
             command = ["timeout", "300", who.system.binary, "consume", topic.name, "-O", "beginning", "--count", str(count),
                        "-f", r"%d\n", *topic.cluster.admin_flags()]
-            with (Client(topic, **(PACED | {"burst": 1, "rate": RATE})) as producer,
+            with (Client(topic, **(PACED | {"burst": 1, "rate": RATE, "records": 1 << 30})) as producer,
                   subprocess.Popen(command, stdout=subprocess.PIPE) as consumer):
                 late_ms = [time.time() * 1000 - int(appended_ms) - DELAY_MS for appended_ms in consumer.stdout]
                 producer.finish()
