@@ -1,6 +1,5 @@
 """Partitions, times, keys, lists and completion work alike in all commands."""
 import json
-import subprocess
 import time
 
 import pytest
@@ -146,12 +145,8 @@ def test_completion_of_names(sh, nobody):
         assert (code, sorted(out.split()), err) == (0, expected.split(), ""), line
 
 
-def test_wait_outlasts_the_timeout_of_a_request(new_shell):
+def test_a_bare_wait_ends_at_the_default_timeout(new_shell):
     sh = new_shell(3)
     sh.cluster.broker(3).kill()
     waiting = [sh.start("kvorum health --wait"), sh.start("kvorum node can-stop 1 --wait")]
-    assert sh.run("kvorum health --wait --timeout 1s")[0] == 10
-    with pytest.raises(subprocess.TimeoutExpired):
-        waiting[0].wait(6)
-    sh.cluster.broker(3).start()
-    assert [sh.finish(process)[0] for process in waiting] == [0, 0]
+    assert all(sh.finish(process)[0] in (6, 10) for process in waiting)

@@ -112,8 +112,7 @@ static int render_health(const struct cli_args *args, FILE *key)
 static void wait_healthy(const struct cli_args *args)
 {
     struct cli_args quiet = *args;
-    uint64_t deadline_ms = cli_now_ms() +
-                           (uint64_t)(CLI_GIVEN(args, timeout_ms) ? args->timeout_ms : CLI_WAIT_MS);
+    uint64_t deadline_ms = cli_now_ms() + (uint64_t)args->timeout_ms;
     char *text = NULL;
     size_t size = 0;
     FILE *key = open_memstream(&text, &size);

@@ -96,7 +96,7 @@ static void print_replicas(const struct restore *r)
     else if (replaced > 0)
         (void)fprintf(r->c->args->out,
                       "%zu partition(s) get new replicas in place of removed brokers. They copy "
-                      "the records after the restore; see: kvorum health --wait\n",
+                      "the records after the restore; see: kvorum health --wait --timeout 5m\n",
                       replaced);
 }
 

@@ -81,8 +81,6 @@ static void print_verdict(const struct cli_args *args, json_t *result)
 
 static int can_stop(struct scale *s)
 {
-    if (!CLI_GIVEN(s->args, timeout_ms))
-        s->client.deadline_ms = cli_now_ms() + CLI_WAIT_MS;
     for (;;) {
         int r = scale_load_nodes(s);
         if (r != CLI_OK)

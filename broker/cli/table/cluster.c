@@ -7,7 +7,7 @@ static CLI_OPTION(opt_to_node, 0, "to", "ID", CLI_NUMBER, node_id, "the new lead
 static CLI_OPTION(opt_in_sync, 0, "in-sync", NULL, CLI_SWITCH, cluster.in_sync,
                   "with --local: its replicas must also be back in their ISRs");
 static CLI_OPTION(opt_wait, 0, "wait", NULL, CLI_SWITCH, wait,
-                  "wait until the check passes, at most for 5 minutes or a given --timeout");
+                  "wait until the check passes, at most for --timeout");
 static CLI_OPTION(opt_unclean, 0, "unclean", NULL, CLI_SWITCH, cluster.unclean,
                   "allow a leader that may lack acknowledged records");
 static CLI_OPTION(opt_config_file, 'c', "config", "FILE", CLI_TEXT, cluster.config_file,

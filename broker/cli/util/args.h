@@ -16,7 +16,6 @@ enum {
     CLI_CONFIGS_MAX = 64,
     CLI_OPERANDS_MAX = 64,
     CLI_COMMON_OPTIONS = 7,
-    CLI_WAIT_MS = 300000,     /* of --wait without --timeout */
     CLI_OWN_OPTIONS_MAX = 24, /* of one command */
     CLI_OPTIONS_MAX = CLI_COMMON_OPTIONS + CLI_OWN_OPTIONS_MAX,
     CLI_NAME_BYTES_MAX = INT16_MAX, /* the longest string in a request */
