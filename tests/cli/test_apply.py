@@ -18,6 +18,8 @@ from load import wait_until
 from page import PAGE, Procedure
 from terminal import Terminal
 
+DELAY = "kvorum.delivery.delay.ms"
+
 
 class Manual(Procedure):
     page = PAGE.with_name("apply.md")
@@ -117,7 +119,10 @@ def test_whatever_keeps_fewer_records_needs_the_flag(new_apply, tmp_path):
             (compact | {"min.compaction.lag.ms": "1d"}, compact, "compaction"), (compact | {"delete.retention.ms": "9d"}, compact, "tombstones"),
             (tiered, {"remote.log.delete.on.disable": True}, "bucket"),
             ({"retention.ms": "1min", "retention.bytes": 5}, {}, None), ({"cleanup.policy": "delete, compact"}, compact, None),
-            (tiered, tiered | {"local.retention.ms": 1000}, None), ({"kvorum.delivery.delay.ms": "30s"}, {}, None)]):
+            (tiered, tiered | {"local.retention.ms": 1000}, None),
+            ({DELAY: "30s"}, {}, "expire"), ({DELAY: "30s"}, {DELAY: "10s"}, "expire"),
+            ({DELAY: "1h", "retention.ms": "23h"}, {"retention.ms": "1d"}, None), ({"retention.ms": "1d"}, {DELAY: "1d"}, None),
+            ({DELAY: "1d", "retention.ms": -1}, {"retention.ms": -1}, None)]):
         apply(topic(f"t{index}", old))
         if loss:
             assert re.search(f"{loss}.*--accept-loss", apply.refusal(topic(f"t{index}", new))), (old, new)
@@ -200,3 +205,12 @@ def test_it_waits_for_the_mutation_quota(new_apply):
     done = apply({"topics": [{"name": f"t{i}", "partitions": 2} for i in range(14)]}, "-o", "json")
     assert json.loads(done.stdout)["status"] == "applied"
     assert sum(fact[0] == "topic" for fact in apply.state()) == 14
+
+
+def test_removing_a_delay_ends_its_protection(new_apply):
+    apply = new_apply()
+    apply(topic("t", {DELAY: "1h"}))
+    apply.run("produce", "t", "--value", "waits")
+    apply.run("config", "set", "broker", "all", "log.cleanup.policy=compact")
+    assert json.loads(apply.run("config", "unset", "topic", "t", DELAY, "--dry-run", "-o", "json").stdout)["deletions"]
+    assert "compaction" in apply.refusal(topic("t"))

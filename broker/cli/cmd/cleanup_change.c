@@ -4,7 +4,7 @@
 
 #include "broker/cli/cmd/topic.h"
 
-enum key { RETENTION_MS, RETENTION_BYTES, POLICY, COMPACTION_LAG, TOMBSTONES, TIERING };
+enum key { RETENTION_MS, RETENTION_BYTES, POLICY, COMPACTION_LAG, TOMBSTONES, TIERING, DELAY };
 /* Kafka's config sources. A lower one takes precedence. */
 enum source { OF_TOPIC = 1, OF_BROKER = 2, OF_ALL_BROKERS = 3 };
 
@@ -22,6 +22,7 @@ static const struct {
     [TOMBSTONES] = {"delete.retention.ms", "log.cleaner.delete.retention.ms", "86400000",
                     "9223372036854775807"},
     [TIERING] = {"remote.storage.enable", NULL, "false", "true"},
+    [DELAY] = {"kvorum.delivery.delay.ms", NULL, "0", "9223372036854775807"},
 };
 
 void cli_cleanup_keys(struct kw_str ret[CLI_CLEANUP_KEYS])
@@ -86,10 +87,10 @@ static struct value value_after(const struct cli_config_change *change,
     const struct kw_describe_configs_response_config *w = cli_config_find(topic, keys[key].name);
     const char *edit = edit_of(change, key);
     int source = (int)source_of(&change->target);
-    if (w == NULL) /* an older broker lacks the key */
-        return (struct value){kw_str_of(keys[key].built_in), 1};
-    if (edit != NULL && *edit == '=' && w->config_source >= source)
+    if (edit != NULL && *edit == '=' && (w == NULL || w->config_source >= source))
         return (struct value){kw_str_of(edit + 1), 1};
+    if (w == NULL) /* an older broker lacks the key, and a delay is listed only while it is set */
+        return (struct value){kw_str_of(keys[key].built_in), 1};
     if (edit != NULL && w->config_source == source)
         return inherited(w, key, source);
     return (struct value){w->value, 1};
@@ -124,11 +125,14 @@ static struct cleanup cleanup_after(const struct cli_config_change *change,
     struct value policy = value_after(change, topic, POLICY);
     struct cleanup c = {INT64_MAX, INT64_MAX, INT64_MAX, INT64_MAX,
                         has_word(value_after(change, topic, TIERING), "true")};
+    int64_t delay_ms = limit_of(value_after(change, topic, DELAY));
     if (has_word(policy, "delete")) {
         c.ms = limit_of(value_after(change, topic, RETENTION_MS));
+        if (__builtin_add_overflow(c.ms, delay_ms, &c.ms)) /* it counts from the due time */
+            c.ms = INT64_MAX;
         c.bytes = limit_of(value_after(change, topic, RETENTION_BYTES));
     }
-    if (has_word(policy, "compact") && !c.tiered) {
+    if (has_word(policy, "compact") && !c.tiered && delay_ms == 0) {
         c.compaction_lag_ms = limit_of(value_after(change, topic, COMPACTION_LAG));
         c.tombstones_ms = limit_of(value_after(change, topic, TOMBSTONES));
     }

@@ -20,7 +20,7 @@ struct cli_cleanup_change {
     bool drops_tombstones;   /* compaction removes them sooner */
 };
 
-enum { CLI_CLEANUP_KEYS = 6 };
+enum { CLI_CLEANUP_KEYS = 7 };
 /* The topic keys that cli_cleanup_change_add reads. */
 void cli_cleanup_keys(struct kw_str ret[CLI_CLEANUP_KEYS]);
 /* False if the change deletes nothing, whatever the present configs are. */
