@@ -68,7 +68,14 @@ def test_the_manual_changes_only_what_it_names(new_apply):
     apply(text)
     assert apply.state() == goal
     apply.file.with_name("shop.password").unlink()
-    apply.check(text)
+    assert "leaves out 1 password" in apply.check(text).stderr
+    apply.run("acl", "deny", "User:intern", "all", "topic:*")
+    assert "can grant access" in apply.check(text, 10).stdout
+
+    with apply.cluster.brokers[0].connect(120, "admin") as client:
+        client.request("AlterPartitionReassignments", 0, timeout_ms=60000, topics=[
+            {"name": "orders", "partitions": [{"partition_index": 5, "replicas": [apply.cluster.brokers[0].id]}]}])
+    wait_until("the check finds the single replica", lambda: "has replication factor 1" in apply.check(text, 10).stdout)
 
 
 def test_an_export_recreates_odd_entries(new_apply):
@@ -145,6 +152,8 @@ def test_a_team_has_only_its_own_rights(new_apply):
     partial = team.run("export", "topics")
     assert "may not describe" in partial.stderr
     team.check(partial.stdout)
+    admin({"acls": [*rights, acl("User:stranger", "delete", "topic:team.a")]})
+    assert "a mirror's copy" in team(topic("team.a", delete=True), "--accept-loss").stderr
 
     admin({"acls": [*rights, acl("User:stranger", "describe", "cluster")]})
     assert "needs Alter" in team.refusal(topic("team.b") | {"acls": [acl("User:app")]}, code=5)

@@ -123,6 +123,15 @@ static void print_plan(const struct cli_args *args, const struct apply_plan *p, 
     (void)fflush(out);
 }
 
+static size_t count_unverified_passwords(const struct apply_run *run)
+{
+    const struct apply_changes *list = &run->plan.steps[APPLY_SET_PASSWORD];
+    size_t count = 0;
+    for (size_t i = 0; i < list->count; i++)
+        count += list->items[i].present != NULL;
+    return count;
+}
+
 static void print_outcome(const struct apply_run *run, const char *status, const char *sentence)
 {
     const struct cli_args *args = run->client->args;
@@ -229,6 +238,10 @@ static int carry_out(struct apply_run *run)
     bool differs = run->plan.drift > 0;
     if (!args->json || !(args->yes || args->check || args->dry_run))
         print_plan(args, &run->plan, args->json ? stderr : args->out);
+    size_t passwords = args->check ? count_unverified_passwords(run) : 0;
+    if (passwords > 0)
+        cli_error("the check leaves out %zu password%s, which brokers do not reveal", passwords,
+                  CLI_PLURAL(passwords));
     if (args->check || (!differs && run->plan.steps[APPLY_SET_PASSWORD].count == 0)) {
         print_outcome(run, differs ? "drift" : "unchanged",
                       differs ? "The cluster differs from the file."

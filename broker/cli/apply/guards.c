@@ -2,7 +2,7 @@
 #include "broker/cli/client/security.h"
 #include "broker/cli/cmd/access/acl_open.h"
 #include "broker/cli/cmd/local_retention.h"
-#include "broker/cli/cmd/topic.h"
+#include "broker/cli/report/mirrors.h"
 #include "broker/cli/report/trash.h"
 
 static const char FAILURE[] = "cannot check your rights";
@@ -39,9 +39,22 @@ static int check_deletions(struct apply_run *run)
 static int check_mirrors(struct apply_run *run)
 {
     const struct apply_changes *list = &run->plan.steps[APPLY_DELETE_TOPIC];
-    json_t *mirrored = NULL;
-    int r = CLI_OK;
-    json_decref(cli_topic_sizes(run->client->args, &mirrored));
+    const struct cli_args *args = run->client->args;
+    struct cli_cluster cluster = {.nodes_only = true, .with_mirrors = true};
+    int r = cli_cluster_probe(args, &cluster);
+    if (r == CLI_UNAUTHORIZED) { /* a team may still delete its own topics */
+        cli_error("warning: without Describe on the cluster, a mirror's copy is deleted like any "
+                  "other topic");
+        r = CLI_OK;
+    } else if (r != CLI_OK || cluster.mirrors_missing) {
+        cli_cluster_release(&cluster);
+        r = cli_cluster_await(args, true, cli_now_ms() + (uint64_t)args->timeout_ms, &cluster);
+        if (r == CLI_OK && cluster.mirrors_missing)
+            r = cli_kafka_fail("cannot find out which topics are copies of a mirror",
+                               KW_REQUEST_TIMED_OUT, kw_str_null());
+    }
+    json_t *mirrored = cli_mirrored_topics_json(&cluster);
+    cli_cluster_release(&cluster);
     for (size_t i = 0; i < list->count; i++) {
         const json_t *mirror = json_object_get(mirrored, list->items[i].item->name);
         if (mirror == NULL)

@@ -45,6 +45,23 @@ static int topic_fail(struct kb_arena *arena, struct kw_str name, int16_t error)
         kw_str_null());
 }
 
+/* The lowest, so that a topic matches a file only if no partition has too few replicas. */
+static int32_t factor_of(struct cli_moving moving, const struct kw_metadata_response_topic *t)
+{
+    int32_t lowest = INT32_MAX;
+    int32_t highest = 0;
+    for (int32_t i = 0; i < t->partitions_count; i++) {
+        int32_t factor = cli_moving_factor(moving, t->name, &t->partitions[i]);
+        lowest = factor < lowest ? factor : lowest;
+        highest = factor > highest ? factor : highest;
+    }
+    if (lowest < highest)
+        cli_error("warning: the partitions of %.*s have %d to %d replicas, so its replication "
+                  "factor counts as %d",
+                  CLI_STR(t->name), lowest, highest, lowest);
+    return lowest;
+}
+
 static int list_topics(struct cli_client *c, struct kb_arena *arena,
                        const struct apply_state *named, struct apply_state *s)
 {
@@ -69,7 +86,7 @@ static int list_topics(struct cli_client *c, struct kb_arena *arena,
                 (int16_t)(t->error_code != KW_NONE ? t->error_code : KW_UNKNOWN_SERVER_ERROR));
         struct apply_item *item = apply_add(s, APPLY_TOPICS, t->name, 0);
         item->topic.partitions = t->partitions_count;
-        item->topic.factor = cli_moving_factor(moving, t->name, first);
+        item->topic.factor = factor_of(moving, t);
         item->topic.id = t->topic_id;
     }
     apply_state_sort(s);

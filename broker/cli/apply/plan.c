@@ -214,8 +214,9 @@ void apply_plan_compare(struct apply_plan *p)
         const struct apply_item *item = &p->present.lists[APPLY_ACLS].items[i];
         enum apply_step step = item->acl.permission == KW_ACL_DENY ? APPLY_REMOVE_DENY
                                                                    : APPLY_REMOVE_ALLOW;
+        const char *note = step == APPLY_REMOVE_DENY ? "removing a deny can grant access" : NULL;
         if (!apply_plan_keeps(p, item))
-            add(p, step, (struct apply_change){.item = item, .present = item})->line =
+            add(p, step, (struct apply_change){.item = item, .present = item, .note = note})->line =
                 apply_find(p->wanted, APPLY_PRINCIPALS, item->acl.principal.data)->line;
     }
     find_collisions(p);
