@@ -35,7 +35,11 @@ def test_an_upgrade_revokes_and_deletes_only_with_consent(new_cluster):
     deletion = {"apply": "topics:\n  - {name: no, delete: true}\n"}
     status, text = run_hook(cluster, deletion)
     assert (status, "applyAcceptLoss" in text, state()) == (1, True, topic)
-    assert run_hook(cluster, deletion | {"applyAcceptLoss": True})[0] == 0
+    consent = {"applyAcceptLoss": text.partition("applyAcceptLoss=")[2].strip()}
+    status, text = helm("template", "kvorum", CHART, values=deletion | {"applyAcceptLoss": True})
+    assert (status, consent["applyAcceptLoss"] in text) == (1, True)
+    assert run_hook(cluster, {"apply": "topics: [{name: no, config: {retention.ms: 1}}]"} | consent)[0] == 1
+    assert run_hook(cluster, deletion | consent)[0] == 0
     assert state() == set()
 
 

@@ -63,7 +63,7 @@ apply: null
 #     - {name: billing, password-file: /etc/kvorum/secrets/billing/password} # a Secret in extraSecrets
 #   acls:
 #     - {principals: ["User:billing"], operations: [read], resources: ["topic:orders"]}
-applyAcceptLoss: false # lets it delete records and users. Set it for one upgrade only.
+applyAcceptLoss: "" # a code that lets this content delete records and users. With true, Helm prints the code and stops.
 
 external:
   # One Service per broker for clients outside Kubernetes.

@@ -1,5 +1,5 @@
 #!/bin/bash
-# users (user NAME PASSWORD_FILE | allow NAME OPERATIONS RESOURCE)... [apply FILE [FLAG]]: store users and their ACLs,
+# users (user NAME PASSWORD_FILE | allow NAME OPERATIONS RESOURCE)... [apply CODE FILE [FLAG]]: store users and their ACLs,
 # and then apply a file.
 set -u
 
@@ -18,11 +18,11 @@ retry() {
 apply() {
     local healthy=false output status
     kvorum health --quiet && healthy=true
-    output=$(kvorum apply --yes --timeout 60s "$@" 2>&1)
+    output=$(kvorum apply --yes --timeout 60s "${@:2}" 2>&1)
     status=$?
     printf '%s\n' "$output"
     if [ "$status" -eq 1 ] && "$healthy" && [[ $output != *INVALID_REPLICATION_FACTOR* ]]; then
-        [[ $output != *--accept-loss* ]] || echo "The chart's value for --accept-loss is applyAcceptLoss=true."
+        [[ $output != *--accept-loss* ]] || echo "The chart's value for --accept-loss is applyAcceptLoss=$1"
         exit 1
     fi
     return "$status"

@@ -16,14 +16,19 @@
   {{- $name := printf "%s-apply" (include "kvorum.name" $) }}
   {{- $mounts = printf "%s\n- {name: apply, mountPath: /etc/kvorum/apply, readOnly: true}" $mounts }}
   {{- $volumes = printf "%s\n- {name: apply, configMap: {name: %q}}" $volumes $name }}
-  {{- $args = concat $args (list "apply" "/etc/kvorum/apply/apply.yaml") (empty $.Values.applyAcceptLoss | ternary list (list "--accept-loss")) }}
+  {{- $text := kindIs "string" . | ternary . (toYaml .) }}
+  {{- /* Values outlive an upgrade, so the consent names the content that it is for. */}}
+  {{- $code := print "file-" (sha256sum $text | trunc 8) }}
+  {{- $consent := toString $.Values.applyAcceptLoss }}
+  {{- if eq $consent "true" }}{{ fail (print "to let this content of apply delete records and users, set applyAcceptLoss=" $code) }}{{ end }}
+  {{- $args = concat $args (list "apply" $code "/etc/kvorum/apply/apply.yaml") (eq $consent $code | ternary (list "--accept-loss") list) }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}
   labels: {{- include "kvorum.labels" $ | nindent 4 }}
 data:
-  apply.yaml: {{ kindIs "string" . | ternary . (toYaml .) | quote }}
+  apply.yaml: {{ quote $text }}
 ---
 {{- end }}
 {{ include "kvorum.hook" (dict "root" $ "name" "users" "hooks" "post-install,post-upgrade" "seconds" (add 600 (include "kvorum.checkSeconds" $))
