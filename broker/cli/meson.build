@@ -90,6 +90,7 @@ cli_lib = static_library('cli', files(
     'cmd/partition_sizes.c',
     'cmd/perf.c',
     'cmd/produce.c',
+    'cmd/produce_check.c',
     'cmd/produce_encode.c',
     'cmd/profile.c',
     'cmd/profile_store.c',

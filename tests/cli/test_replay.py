@@ -90,3 +90,13 @@ def test_replay_stops_at_a_bad_line(new_shell):
     sh.expect("kvorum produce t --input jsonl", code=1, err="left out some of its headers", stdin=dump)
     sh.expect("kvorum produce t --dry-run", "would write 1 record to t\n", err="add --input jsonl", stdin=dump)
     sh.expect("kvorum consume t -e", "before\n" * len(REFUSED))
+
+
+def test_a_dry_run_agrees_with_the_broker(new_shell):
+    sh = new_shell(1)
+    sh.out("kvorum topic create t -c cleanup.policy=compact -c max.message.bytes=1000 -c message.timestamp.before.max.ms=1d")
+    for record, flags, code in [({"key": None}, "", 1), ({"value": "x" * 929}, "", 0), ({"value": "x" * 930}, "", 1),
+                                ({"value": "x" * 5000}, "--codec zstd", 0),
+                                *(({"timestamp": ms}, "--keep-timestamp", int(ms > 0)) for ms in (-1, 1, 10**13))]:
+        line = json.dumps({"key": "k", "value": "v"} | record).encode()
+        assert [sh.run(f"kvorum produce t --input jsonl {flags} {how}", line)[0] for how in ("--dry-run", "")] == [code, code], record

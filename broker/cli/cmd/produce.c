@@ -9,6 +9,7 @@
 
 #include "broker/cli/client/partitioner.h"
 #include "broker/cli/cmd/cmd.h"
+#include "broker/cli/cmd/produce_check.h"
 #include "broker/cli/cmd/records.h"
 #include "broker/cli/report/client_text.h"
 #include "broker/cli/report/produce_words.h"
@@ -36,6 +37,7 @@ struct produce {
     struct cli_timer last_call;
     struct kb_buf line; /* read, but not ended yet */
     struct kw_record_header headers[CLI_CONFIGS_MAX];
+    struct cli_record_limits limits; /* known only in a dry run */
     uint64_t began_ms;
     uint64_t lines;
     uint64_t records; /* that the lines gave */
@@ -146,6 +148,11 @@ static int take_line(struct produce *p, const char *text, size_t size)
         cli_error("line %" PRIu64 " is for partition %d, which \"%s\" does not have. It and the "
                   "following lines were not sent",
                   p->lines, partition, t->name);
+        return -KB_EINVAL;
+    }
+    const char *refusal = cli_record_refusal(&p->limits, p->args, &in);
+    if (refusal != NULL) {
+        cli_error("line %" PRIu64 " would be refused: %s", p->lines, refusal);
         return -KB_EINVAL;
     }
     p->records++;
@@ -365,6 +372,8 @@ int cli_produce_with(const struct cli_args *args, const struct cli_produce_style
     struct produce p = {.args = args, .style = style, .began_ms = cli_now_ms()};
     struct cli_producer_options o = {0};
     int code = take_options(&p, &o);
+    if (code == CLI_OK && args->dry_run)
+        code = cli_record_limits_load(args, &p.limits);
     if (code != CLI_OK)
         return code;
     cli_loop_init(&p.loop);

@@ -1,0 +1,76 @@
+#include "broker/cli/cmd/produce_check.h"
+
+#include "broker/cli/cmd/topic.h"
+
+static const char *value_of(struct kb_arena *arena,
+                            const struct kw_describe_configs_response_result *all, const char *key)
+{
+    const struct kw_describe_configs_response_config *w = cli_config_find(all, key);
+    const char *text = w != NULL ? kb_arena_printf(arena, "%.*s", CLI_STR(w->value)) : NULL;
+    return text != NULL ? text : "";
+}
+
+static int64_t limit_of(const char *text)
+{
+    int64_t limit = 0;
+    return cli_parse_number(text, 0, INT64_MAX, &limit) ? limit : INT64_MAX;
+}
+
+int cli_record_limits_load(const struct cli_args *args, struct cli_record_limits *ret)
+{
+    const struct kw_describe_configs_response_result *all = NULL;
+    struct cli_client client;
+    struct kb_arena arena;
+    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    *ret = (struct cli_record_limits){0};
+    int r = cli_client_init(&client, args);
+    if (r == CLI_OK)
+        r = cli_topic_configs(&client, &arena, args->operands[0], &all);
+    if (r == CLI_OK)
+        *ret = (struct cli_record_limits){
+            .known = true,
+            .needs_key = strstr(value_of(&arena, all, "cleanup.policy"), "compact") != NULL,
+            .uses_append_time = strcmp(value_of(&arena, all, "message.timestamp.type"),
+                                       "LogAppendTime") == 0,
+            .bytes = limit_of(value_of(&arena, all, "max.message.bytes")),
+            .before_ms = limit_of(value_of(&arena, all, "message.timestamp.before.max.ms")),
+            .after_ms = limit_of(value_of(&arena, all, "message.timestamp.after.max.ms"))};
+    if (r == CLI_UNAUTHORIZED)
+        cli_error("warning: the dry run does not check sizes, keys and timestamps");
+    cli_client_release(&client);
+    kb_arena_release(&arena);
+    return r == CLI_UNAUTHORIZED ? CLI_OK : r;
+}
+
+static bool fits(const struct cli_input_record *r, const char *codec, int64_t bytes)
+{
+    struct kw_batch_builder b;
+    struct kb_block *block = NULL;
+    kw_batch_builder_init(&b);
+    b.codec = codec != NULL ? kw_codec_parse(codec) : KW_CODEC_NONE;
+    bool ok = kw_batch_builder_add_headers(&b, r->timestamp_ms, r->key, r->value, r->headers,
+                                           r->headers_count) >= 0;
+    if (ok && (int64_t)kw_batch_builder_size(&b) > bytes)
+        ok = kw_batch_builder_finish(&b, &block) >= 0 && (int64_t)block->size <= bytes;
+    (void)kb_block_unref(block);
+    kw_batch_builder_release(&b);
+    return ok;
+}
+
+const char *cli_record_refusal(const struct cli_record_limits *limits, const struct cli_args *args,
+                               const struct cli_input_record *record)
+{
+    if (!limits->known)
+        return NULL;
+    int64_t age_ms = limits->uses_append_time || record->timestamp_ms < 0
+                         ? 0
+                         : cli_wall_ms() - record->timestamp_ms;
+    if (limits->needs_key && record->key.data == NULL)
+        return "a compacted topic needs a key";
+    if (age_ms > limits->before_ms)
+        return "its timestamp is older than message.timestamp.before.max.ms allows";
+    if (-age_ms > limits->after_ms)
+        return "its timestamp is later than message.timestamp.after.max.ms allows";
+    return fits(record, args->records.codec, limits->bytes) ? NULL
+                                                            : "it is larger than max.message.bytes";
+}
