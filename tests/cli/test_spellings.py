@@ -49,6 +49,9 @@ def test_times(sh):
         sh.expect(f"kvorum consume other -e -f %o --from-timestamp {when}", "1")
         assert report(sh, f"group reset g --topic other:0 --to-datetime {when}")["partitions"][0]["to"] == 1
     sh.expect(f"kvorum consume other -e -f %o --from-timestamp {now}", "01", err="as milliseconds")
+    for when in now, 20260131, 20260131120000:
+        for command in "group reset billing --yes --to-datetime", "backup restore --latest --until":
+            sh.expect(f"kvorum {command} {when}", code=2, err="as milliseconds")
     for when, left in ("-1h", "1"), ("now", ""):
         sh.out(f"kvorum topic trim other:0 --before-time {when} --yes")
         sh.expect("kvorum consume other -e -f %o", left)

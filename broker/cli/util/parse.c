@@ -189,17 +189,23 @@ bool cli_parse_time(const char *text, int64_t now_ms, int64_t *ret_ms)
 
 bool cli_read_time(const char *option, const char *text, int64_t *ret_ms)
 {
-    int64_t small = 0;
+    int64_t number = 0;
     if (!cli_parse_time(text, cli_wall_ms(), ret_ms)) {
         cli_error("%s: \"%s\" is not a time such as 2026-01-31T12:00:00Z, -1h, now, or "
                   "milliseconds since 1970",
                   option, text);
         return false;
     }
-    if (cli_parse_number(text, 1, UINT32_MAX, &small)) /* probably seconds, or 20260131 */
-        cli_error("warning: %s takes a number as milliseconds, so %s is %s", option, text,
-                  CLI_TIME_TEXT(small));
-    return true;
+    /* From 2001 to 2286, milliseconds have 13 digits. Others are probably seconds, or 20260131. */
+    if (!cli_parse_number(text, 1, INT64_MAX, &number) || strlen(text) == 13)
+        return true;
+    /* These two were released with any number. */
+    bool accepted = strcmp(option, "--from-timestamp") == 0 || strcmp(option, "--before-time") == 0;
+    cli_error(
+        "%s%s takes a number as milliseconds, so %s is %s. Write a date as 2026-01-31T12:00:00Z",
+        accepted ? "warning: " : "", option, text,
+        strlen(text) < 13 ? CLI_TIME_TEXT(number) : "centuries from now");
+    return accepted;
 }
 
 static bool take_partition(const char **at, int64_t max, int64_t *ret)
