@@ -56,6 +56,6 @@ def test_the_tutorial(tmp_path):
                 if "DEGRADED" in shown:
                     assert re.search(rf"^ +{leader} DOWN", out, re.MULTILINE), out
                     with urlopen(f"http://localhost:{compose.http_ports[leader % 3]}/api/v1/status", timeout=30) as response:
-                        assert json.load(response)["health"] == "degraded"
+                        assert json.load(response)["verdict"] == "degraded"
         assert compared >= 9
         assert not compose.name(1)
