@@ -87,3 +87,30 @@ def test_a_backup_and_a_mirror_have_the_waiting_records_and_the_delay(new_cluste
     for cluster in source, restored, standby:
         expect_held(cluster, 3, 7 if cluster is source else 8)  # a copy ends with the marker of its seal
         assert values(cluster, "retry", "--include-waiting") == numbered(10)
+
+
+def test_a_lower_delay_does_not_expire_waiting_records(new_cluster):
+    cluster = new_cluster(None)
+    admin = admin_of(cluster)
+    admin("topic", "create", "retry", "-p", "1", "-c", HOUR, "-c", "retention.ms=1")
+    fill(cluster, "retry", range(3))
+    for verb, entry in ("set", f"{DELAY}=0"), ("unset", DELAY):
+        assert "retention.ms=7200000" in admin("config", verb, "topic", "retry", entry, code=1)
+    admin("config", "set", "topic", "retry", f"{DELAY}=0", "retention.ms=7200000")
+    expect_held(cluster, 3, 0)
+
+
+@pytest.mark.parametrize("tiered", ["false", "true"])
+def test_the_size_limit_spares_waiting_records(new_cluster, bucket, tiered):
+    def log_start(topic):
+        return describe(cluster, topic)["partitions"][0]["log_start"]
+    cluster = new_cluster(bucket, settings={"log.retention.check.interval.ms": 200, "log.retention.bytes": 1})
+    admin = admin_of(cluster)
+    for topic, delay in ("retry", HOUR), ("plain", f"{DELAY}=0"):
+        admin("topic", "create", topic, "-p", "1", "-c", delay, "-c", f"remote.storage.enable={tiered}", "-c", "internal.segment.bytes=200")
+        for i in range(0, 15, 5):
+            fill(cluster, topic, range(i, i + 5))
+    wait_until("retention without a delay", lambda: log_start("plain"))
+    assert log_start("retry") == 0
+    admin("config", "set", "topic", "retry", f"{DELAY}=1")
+    wait_until("retention of due records", lambda: log_start("retry"))

@@ -195,6 +195,17 @@ int64_t node_delay_due_end(struct node_partition *p)
     return p->delay->due_end > log_start ? p->delay->due_end : log_start;
 }
 
+int64_t node_delay_retention_end(const struct node_partition *p)
+{
+    int64_t stable = node_partition_last_stable(p);
+    if (p->config.delivery_delay_ms == 0)
+        return stable;
+    int64_t end = node_partition_log_start(p);
+    if (p->delay != NULL && p->delay->due_end > end)
+        end = p->delay->due_end;
+    return end < stable ? end : stable;
+}
+
 void node_delay_free(struct node_partition *p)
 {
     if (p->delay == NULL)

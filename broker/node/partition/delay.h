@@ -12,6 +12,8 @@ struct node_partition;
 void node_delay_update(struct node_partition *p);
 /* All offsets below the result are due. INT64_MAX without a delay. p must be open. */
 int64_t node_delay_due_end(struct node_partition *p);
+/* Retention stops here: at the last stable offset, or at an earlier record that may be waiting. */
+int64_t node_delay_retention_end(const struct node_partition *p);
 /* Call before the log closes. Accepts a partition without a delay. */
 void node_delay_free(struct node_partition *p);
 

@@ -1,6 +1,7 @@
 /* What is due for upload, and what total retention deletes. Nothing here changes anything. */
 #include "broker/node/tier/task_private.h"
 
+#include "broker/node/partition/delay.h"
 #include "broker/node/partition/mirror_append.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/quorum/staleness.h"
@@ -123,7 +124,7 @@ bool tier_is_expired(const struct node_partition *p, const struct meta_tier *rec
                      uint64_t remote_bytes, struct tier_oldest oldest)
 {
     const struct meta_log_config *c = node_partition_settings(p);
-    if (!c->cleanup_delete || oldest.end_offset > node_partition_last_stable(p) ||
+    if (!c->cleanup_delete || oldest.end_offset > node_delay_retention_end(p) ||
         !node_image_is_current(node_partition_node(p), node_now(node_partition_node(p))) ||
         is_copying(p))
         return false;

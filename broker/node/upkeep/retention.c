@@ -1,4 +1,5 @@
 /* Decides when each log applies its retention, and spreads that work over time. */
+#include "broker/node/partition/delay.h"
 #include "broker/node/partition/local_retention.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/tiered.h"
@@ -85,7 +86,10 @@ static void retain(struct node_partition *p, int64_t wall_ms)
     if (start == log_end_offset(log_of(p)) && log_size_bytes(log_of(p)) > 0 &&
         node_partition_is_copying(p) && !log_is_rolling(log_of(p)))
         log_roll(log_of(p), NULL, NULL);
-    int removed = log_clean_by_retention(log_of(p), wall_ms, node_partition_last_stable(p));
+    /* On a full disk, retention.bytes outranks a delay, or all topics would stop for that long. */
+    int64_t bound = node_partition_dir(p)->full ? node_partition_last_stable(p)
+                                                : node_delay_retention_end(p);
+    int removed = log_clean_by_retention(log_of(p), wall_ms, bound);
     u->retention_has_more = removed > 0 || log_is_rolling(log_of(p)) ||
                             log_is_checking_age(log_of(p));
     if (u->retention_has_more && n->upkeep->retention->go_on_ms == 0)

@@ -303,6 +303,28 @@ static struct meta_verdict check_group(const struct meta_config_target *t,
     return meta_fine();
 }
 
+/* Retention counts from the due time, which a lower delay moves into the past. The records that it
+ * releases keep at least half of their retention time, so that consumers can read them. */
+static struct meta_verdict check_lower_delay(const struct meta_config_target *t,
+                                             const struct meta_configs *next)
+{
+    const char *name = meta_topic_key_info(META_DELIVERY_DELAY_MS)->name;
+    const char *old = meta_configs_get(t->old, name);
+    int64_t old_ms = 0;
+    struct meta_log_config c;
+    if (old == NULL || !meta_parse_long(old, &old_ms))
+        return meta_fine();
+    meta_log_config(t->c->image, &(struct meta_topic){.configs = *next}, &t->c->config.statics, &c);
+    int64_t needed_ms = 2 * (old_ms - c.delivery_delay_ms);
+    if (needed_ms <= 0 || !c.cleanup_delete || c.retention_ms < 0 ||
+        c.retention_ms - c.delivery_delay_ms >= needed_ms)
+        return meta_fine();
+    return meta_refuse(t->arena, KW_INVALID_CONFIG,
+                       "With this much lower %s, waiting records could expire unread. Also set "
+                       "retention.ms=%lld or more, until consumers have read them",
+                       name, (long long)needed_ms);
+}
+
 struct meta_verdict meta_config_check_all(const struct meta_config_target *t,
                                           const struct meta_configs *next)
 {
@@ -319,5 +341,7 @@ struct meta_verdict meta_config_check_all(const struct meta_config_target *t,
     if (t->type == META_RESOURCE_BROKER)
         return check_address_limits(t, next);
     struct meta_verdict v = meta_check_topic_level(t->c->image, t->arena, next);
+    if (v.error == KW_NONE)
+        v = check_lower_delay(t, next);
     return v.error != KW_NONE ? v : meta_check_tiering(t->c, t->arena, t->name, next);
 }

@@ -62,7 +62,9 @@ START_TEST(delay__extends_the_retention)
     produce("a");
     fleet_run_for(6000);
     configure_topic("retention.ms", "5000");
-    fleet_run_for(14000);
+    fleet_run_for(14100);
+    configure_topic("retention.ms", "4999"); /* a lower limit is applied at once */
+    fleet_run_for(3000);
     ck_assert_str_eq(topic_text(ORDERS), "a;");
     queue_end();
 }
