@@ -21,6 +21,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'base/shares.c',
     'base/state.c',
     'base/storage.c',
+    'base/token_roles.c',
     'controller/controller.c',
     'controller/membership.c',
     'controller/log_survey.c',

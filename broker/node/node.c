@@ -9,6 +9,7 @@
 #include "broker/node/partition/producers.h"
 #include "broker/node/peer/discovery.h"
 #include "broker/node/private.h"
+#include "broker/node/base/token_roles.h"
 #include "broker/node/coord/group.h"
 #include "broker/node/backup/backup.h"
 #include "broker/node/registry/registry.h"
@@ -272,6 +273,7 @@ static void on_tick(void *arg)
     (void)node_wall_ms(n); /* it drifts by what was said all the while, not at the end only */
     node_holds_tick(n, now_ms);
     node_clients_tick(n, now_ms);
+    node_token_roles_tick(n, now_ms);
     const char *refusal = node_directories_tick(n, now_ms);
     if (refusal != NULL)
         refuse_to_run(n, refusal);

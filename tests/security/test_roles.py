@@ -217,6 +217,8 @@ def test_the_console_and_the_registry_apply_the_roles_of_each_request(site):
     for roles, status in (["shop"], 200), (["shop", "contractor"], 403), ([], 403), ([7], 401):
         assert site.http(site.registry, "/subjects/shop.payments-value/versions", roles, {"schema": '"string"'}) == status
         assert site.http(site.registry, "/subjects/shop.payments-value/versions/1", roles) == status
+        assert site.http(site.console, "/api/v1/schema?subject=shop.payments-value&version=1", roles) == status
+        assert (site.http(site.registry, "/schemas/ids/1", roles) == 200) == (status == 200)
         assert site.http(site.console, "/api/v1/records?topic=shop.payments", roles) == status
         assert site.http(site.console, "/api/v1/change", roles, {"command": "topic create", "operands": ["shop.payments.web"]}) == status
 

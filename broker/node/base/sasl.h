@@ -2,7 +2,7 @@
 #define NODE_BASE_SASL_H
 
 /* A node's SASL settings. Copies of a configuration share them by reference, on the state thread.
- * Once the node runs, only the signing keys and their state change. */
+ * Once the node runs, only the signing keys, their state and what is known of roles change. */
 
 #include "broker/node/base/peer_security.h"
 #include "proto/sasl/gssapi.h"
@@ -29,6 +29,9 @@ struct node_sasl_listener {
     uint64_t keys_checked_ms; /* when the last finished load began, by kb_env_now_ms */
     bool keys_unavailable;    /* that load failed */
 
+    bool had_token; /* in any login since the start */
+    bool had_role;
+
     struct node_sasl_listener *next;
 };
 
@@ -42,6 +45,7 @@ struct node_sasl {
     size_t initial_count;
     size_t initial_capacity;
     struct node_peer_security peers;
+    uint64_t roles_checked_ms; /* by token_roles.c */
 };
 
 /* With the default limits and one reference. */

@@ -21,7 +21,7 @@ bool node_listener_lacks_users(const struct node *n, const struct node_sasl_list
     return true;
 }
 
-static bool serves_clients(const struct node *n, const char *listener)
+bool node_listener_serves_clients(const struct node *n, const char *listener)
 {
     for (size_t i = 0; i < n->config.listeners_count; i++) {
         if (strcmp(n->config.listeners[i].name, listener) == 0)
@@ -56,7 +56,7 @@ void node_check_scram_users(struct node *n)
 {
     const struct node_sasl_listener *l = n->config.sasl != NULL ? n->config.sasl->listeners : NULL;
     for (; l != NULL; l = l->next) {
-        if (serves_clients(n, l->name))
+        if (node_listener_serves_clients(n, l->name))
             check_listener(n, l);
     }
 }

@@ -12,6 +12,7 @@ struct node;
     "restart the controllers after kvorum format --add-scram, or with kvorum.initial.user and "    \
     "kvorum.initial.password.file"
 
+bool node_listener_serves_clients(const struct node *n, const char *listener);
 /* False until the broker is registered: before that, its image may lack users that exist. */
 bool node_listener_lacks_users(const struct node *n, const struct node_sasl_listener *l);
 /* Sets or clears the notice of each client listener. Call it when the image has changed. */

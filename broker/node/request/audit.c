@@ -5,6 +5,7 @@
 
 #include "broker/node/request/private.h"
 #include "proto/base/crc32c.h"
+#include "proto/kafka/roles.h"
 
 enum { STREAK_COMMITS_LOGGED = 10, STREAK_PAUSE_MS = 10 * 60 * 1000 };
 
@@ -17,6 +18,18 @@ void node_audit(const struct node_request *rq, const char *event, const char *fo
     va_end(args);
     kb_log_change("event=%s principal=%s host=%s %s", event, KB_QUOTE(rq->principal),
                   KB_QUOTE(rq->client_host), details);
+}
+
+/* In the form of super.users. */
+static const char *quote_roles(struct kb_quoted *to, const char *roles)
+{
+    struct kb_buf list = {0};
+    for (struct kb_view role; kw_roles_next(&roles, &role);)
+        kb_buf_printf(&list, "%s%.*s", list.size > 0 ? ";" : "", (int)role.size,
+                      (const char *)role.data);
+    const char *text = kb_quote_into(to, (const char *)list.data, list.size);
+    kb_buf_release(&list);
+    return text;
 }
 
 void node_audit_denial(const struct node_request *rq, enum kw_acl_operation operation,
@@ -40,13 +53,15 @@ void node_audit_denial(const struct node_request *rq, enum kw_acl_operation oper
     if (!kb_log_burst_allow(&t->denials, now_ms, &suppressed))
         return;
     t->denial_hash = hash;
+    struct kb_quoted roles;
     kb_log_warn("audit",
                 "event=access_denied principal=%s host=%s api=%s operation=%s resource=%s name=%s "
-                "reason=%s suppressed=%llu",
+                "reason=%s suppressed=%llu%s%s",
                 KB_QUOTE(rq->principal), KB_QUOTE(rq->client_host),
                 api != NULL ? api->name : "Kvorum", kw_acl_operation_name((int)operation),
                 kw_acl_resource_name((int)resource), KB_QUOTE_BYTES(name.data, name.size), reason,
-                (unsigned long long)suppressed);
+                (unsigned long long)suppressed, rq->roles != NULL ? " roles=" : "",
+                rq->roles != NULL ? quote_roles(&roles, rq->roles) : "");
 }
 
 /* The group's own, or else the oldest. */

@@ -162,6 +162,8 @@ void node_session_end_login(struct node_client *c, uint64_t lifetime_ms)
         log_kerberos_login(c, s->login->kerberos);
     node_client_set_user(c, s->login->exchange.user, s->login->exchange.roles);
     s->mechanism = s->login->exchange.mechanism;
+    s->settings->had_token |= s->mechanism == KS_OAUTHBEARER;
+    s->settings->had_role |= s->login->exchange.roles != NULL;
     s->status_only = s->login->early;
     s->expires_ms = lifetime_ms > 0 ? node_now(c->node) + lifetime_ms : 0;
     s->login = login_free(s->login);
