@@ -84,7 +84,9 @@ def acls(pair):
      ("Allow", "Role:/ops/on call", "Alter", "Cluster", "Literal", "kafka-cluster", "*")),
     ({"Permission": ["Deny"], "Principal name": "*", "Resource type": ["TransactionalId"], "Resource name": "a*", "All": True, "Host": "10.0.0.0/8"},
      ("Deny", "User:*", "All", "TransactionalId", "Literal", "a*", "10.0.0.0/8")),
-], ids=["odd", "role", "star"])
+    ({"Permission": ["Deny"], "Principal name": "Role:guest ", "Resource name": "hr", "All": True},
+     ("Deny", "Role:guest", "All", "Topic", "Literal", "hr", "*")),
+], ids=["odd", "role", "star", "pasted"])
 def test_adding_and_removing_an_acl(page, pair, fields, acl):
     before = acls(pair)
     visit(page, pair[0], "security?tab=acls")
@@ -185,6 +187,9 @@ def test_adding_partitions_and_deleting_a_group(page, pair):
     expect(dialog.get_by_role("button", name="Add")).to_be_disabled()
     assert make(pair, fill(dialog, {"I accept that": True}), "Add") == "kvorum topic alter orders --partitions 5"
     assert ("orders", 5) in listed(pair, "topic", "name", "partitions")
+    page.goto(f"{pair[0].url()}/#/topics?name=_schemas")
+    expect(page.locator("h1")).to_contain_text("_schemas")
+    expect(dialog_for(page, "Add partitions")).to_contain_text("registry becomes read-only")
     page.goto(f"{pair[0].url()}/#/groups?{urlencode({'name': GROUP})}")
     expect(dialog_for(page, "Delete group")).to_contain_text("Partitions with offsets2")
     make(pair, dialog, "Delete")

@@ -67,10 +67,13 @@ export function addAclForm(principal, present) {
   const state = { permission: "Allow", kind, who, type: "Topic", pattern: "Literal", name: "", host: "" };
   /** @type {Set<string>} */
   const chosen = new Set();
+  // A pasted Role:ops must not become User:Role:ops, whose Deny would match nobody.
+  const isWhole = () => state.who !== who && PRINCIPAL.test(state.who.trim());
+  const whoHint = () => (isWhole() ? "Its prefix overrides the type." : state.kind === "User" ? "* is every user." : "As in the token's claim.");
   /** Its operation is a list. @returns {Acl} */
   const acl = () => ({
     permission: state.permission,
-    principal: `${state.kind}:${state.who === who ? who : state.who.trim()}`,
+    principal: isWhole() ? state.who.trim() : `${state.kind}:${state.who === who ? who : state.who.trim()}`,
     operation: OPERATIONS[state.type].filter((operation) => chosen.has(operation)).join(),
     resource_type: state.type,
     // An empty prefix would read as the wildcard.
@@ -90,7 +93,7 @@ export function addAclForm(principal, present) {
       h("div.row.three", {},
         field("Permission", select(state, "permission", [["Allow", "Allow"], ["Deny", "Deny"]]), state.permission === "Deny" && "It overrides every Allow."),
         field("Principal type", select(state, "kind", [["User", "User"], ["Role", "Role"]])),
-        field("Principal name", input(state, "who", { required: true, autofocus: true }), state.kind === "User" ? "* is every user." : "As in the token's claim.")),
+        field("Principal name", input(state, "who", { required: true, autofocus: true }), whoHint())),
       h("div.row.three", {},
         field("Resource type", select(state, "type", Object.keys(OPERATIONS).map((type) => [type, type]))),
         state.type !== "Cluster" && [

@@ -50,8 +50,10 @@ export function addPartitionsForm(name) {
   const state = { total: "" };
   const present = resourceOf(get("topic", { name }).then((/** @type {{topics: Topic[]}} */ { topics }) => topics[0].partitions.length));
   const change = () => ({ command: "topic alter", operands: [name], options: { partitions: state.total } });
-  const reordering = consent(change, () => "Most keys move to another partition, so consumers can get a key's new records before its old ones. "
-    + "Partitions cannot be removed again.");
+  const effect = name === "_schemas"
+    ? "The schema registry becomes read-only, because its topic must have one partition."
+    : "Most keys move to another partition, so consumers can get a key's new records before its old ones.";
+  const reordering = consent(change, () => `${effect} Partitions cannot be removed again.`);
   return {
     title: `Add partitions to ${name}`,
     verb: "Add",
