@@ -1,5 +1,5 @@
 // provider.js PORT CONSOLE_URL FILE: oidc-provider on loopback. It reads {seconds, refresh, roles: {user: claim}} from the file
-// for each token. Its login form replaces the built-in one, which loads a font from the internet.
+// for each token. Its login form and error page replace the built-in ones, which load a font from the internet.
 import { generateKeyPairSync } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { argv } from "node:process";
@@ -18,6 +18,7 @@ const provider = new Provider(`http://localhost:${port}`, {
   issueRefreshToken: () => policy().refresh,
   extraTokenClaims: (_, token) => ({ groups: policy().roles[token.accountId] }),
   ttl: { AccessToken: () => policy().seconds },
+  renderError: (ctx, error) => { ctx.body = error; },
   features: {
     devInteractions: { enabled: false },
     resourceIndicators: {

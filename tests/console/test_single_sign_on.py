@@ -156,6 +156,12 @@ def test_a_malformed_claim_is_refused(site, page):
     expect_only(page, "must be a string or a list of strings")
 
 
+def test_a_token_that_is_too_large_is_explained(site, page):
+    site.issue(alice=["shop", *(f"{i:0120}" for i in range(250))])
+    sign_on(page, site)
+    expect_only(page, "The token exceeds 31 KiB")
+
+
 def test_an_expired_token_ends_the_session(site, page):
     site.issue(seconds=5, refresh=False)
     sign_on(page, site)
@@ -183,10 +189,13 @@ def test_tokens_and_passwords_work_while_the_provider_is_down(site, page):
     expect_data(page)
     page.reload()
     expect_only(page, f"The identity provider at {site.issuer} does not respond")
+    expect_only(page, f"can open {site.issuer}/.well-known/openid-configuration")
     page.get_by_label("User").fill("admin")
     page.get_by_label("Password").fill(password("admin"))
     page.keyboard.press("Enter")
     expect_data(page)
+    page.get_by_role("button", name="Sign out admin").click()
+    assert page.evaluate("localStorage['sign-on']") == "signed out"  # or a reload would sign alice in again
 
 
 def test_with_only_tokens_the_page_goes_to_the_provider_once(site, page):

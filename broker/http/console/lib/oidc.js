@@ -22,7 +22,9 @@ const random = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
 async function callProvider(url, form) {
   const post = form && { method: "POST", body: new URLSearchParams(form) };
   const response = await fetch(url, { ...post, credentials: "omit", cache: "no-store", signal: AbortSignal.timeout(TIMEOUT_MS) }).catch((cause) => {
-    throw new Error(`the identity provider at ${new URL(url).origin} does not respond, or does not allow requests from ${location.origin}`, { cause });
+    // A page cannot tell these causes from an untrusted certificate, or from the 404 of a misspelled issuer.
+    throw new Error(`the identity provider at ${new URL(url).origin} does not respond, or does not allow requests from ${location.origin}. `
+      + `Check that this browser can open ${url}`, { cause });
   });
   const body = await response.json().catch(() => null);
   if (body?.error && [400, 401, 403].includes(response.status)) throw new Refusal(body);

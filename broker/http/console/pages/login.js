@@ -6,6 +6,7 @@ import { beginSignOn, finishSignOn, isBackFromProvider, rememberSignOut, signsOn
 import { brand, notice } from "../lib/widgets.js";
 
 const MECHANISMS = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN", "OAUTHBEARER"];
+const CREDENTIALS_BYTES_MAX = 31 * 1024; // a node accepts 32 KiB of headers
 
 /** @param {string} text */
 const base64 = (text) => btoa(String.fromCharCode(...new TextEncoder().encode(text)));
@@ -21,7 +22,7 @@ const reason = (message) => /Authentication failed: (.*): \{"status"/.exec(messa
 /** @param {string} [refusal] why the broker no longer accepts the credentials */
 export function endLogin(refusal) {
   if (session.user && refusal) problem = `Your session has ended. ${reason(refusal)}`;
-  else if (session.user?.renew) rememberSignOut();
+  else if (session.user && session.node?.oidc) rememberSignOut();
   session.user = undefined;
 }
 
@@ -42,6 +43,7 @@ export function loginPage(enabled, done) {
 
   /** @param {Login} user */
   async function enter(user) {
+    if (user.authorization.length > CREDENTIALS_BYTES_MAX) throw new Error("the token exceeds 31 KiB. Make the identity provider send fewer claims");
     await get("login", {}, user);
     session.user = user;
     done();
