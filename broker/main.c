@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "coordinator/metadata/config/config_keys.h"
 #include "broker/api/api.h"
 #include "broker/cli/cli.h"
 #include "broker/cli/compat/compat.h"
@@ -113,8 +114,15 @@ static char *local_address(void)
     return srv_local_address("", environ);
 }
 
+static bool ignores(int8_t resource_type, const char *name)
+{
+    const struct meta_key *key = meta_key_find((enum meta_resource)resource_type, name);
+    return key != NULL && !meta_key_has_effect(key);
+}
+
 static const struct cli_local local = {local_address, srv_key_catalog,  srv_config_env_key,
-                                       srv_probe_ask, srv_recovery_run, srv_backup_copy};
+                                       srv_probe_ask, srv_recovery_run, srv_backup_copy,
+                                       ignores};
 
 int main(int argc, char **argv)
 {

@@ -12,7 +12,6 @@
 #include "broker/cli/util/local.h"
 #include "broker/cli/util/secret.h"
 #include "broker/cli/util/units.h"
-#include "coordinator/metadata/config/config_keys.h"
 #include "proto/base/assert.h"
 
 enum { OPERATION_SET = 0, OPERATION_DELETE = 1 };
@@ -517,8 +516,7 @@ static void warn_if_unused(const struct cli_config_resource *target, const char 
     if (target->type != CLI_CONFIG_BROKER && target->type != CLI_CONFIG_GROUP)
         return;
     char *name = kb_asprintf("%.*s", (int)strcspn(entry, "="), entry);
-    const struct meta_key *key = meta_key_find((enum meta_resource)target->type, name);
-    if (key != NULL && !meta_key_has_effect(key))
+    if (cli_local_ignores(target->type, name))
         cli_error("warning: in Kvorum, %s has no effect as a dynamic config", name);
     (void)kb_free(name);
 }

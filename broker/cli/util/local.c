@@ -56,3 +56,8 @@ json_t *cli_local_copy(json_t *request, void (*progress)(void *arg, const json_t
         return json_pack("{ss ss}", "status", "failed", "error", "this program has no broker");
     return broker->copy(request, progress, arg);
 }
+
+bool cli_local_ignores(int8_t resource_type, const char *key)
+{
+    return broker != NULL && broker->ignores(resource_type, key);
+}

@@ -24,6 +24,7 @@ struct cli_local {
                          bool *ret_in_sync); /* static */
     cli_recover_fn *recover;
     cli_copy_fn *copy;
+    bool (*ignores)(int8_t resource_type, const char *key);
 };
 /* local must outlive all commands. Without it there is no address and no key. */
 void cli_local_set(const struct cli_local *local);
@@ -37,6 +38,8 @@ const char *cli_local_probe(const char *bootstrap, int32_t *ret_node_id, bool *r
 json_t *cli_local_keys(void);
 /* A new string: the key that word sets if it is an environment variable, else word. */
 char *cli_local_key_name(const char *word);
+/* Whether the broker stores this dynamic config without using it. */
+bool cli_local_ignores(int8_t resource_type, const char *key);
 cli_recover_fn cli_local_recover;
 cli_copy_fn cli_local_copy;
 
