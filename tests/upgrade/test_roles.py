@@ -2,6 +2,7 @@
 import pytest
 import wire
 from admin_command import Admin
+from applying import Applier, acl
 from load import wait_until
 from rolling import finalize, start, stop, wait_healthy
 from token_listener import TokenListener
@@ -21,7 +22,13 @@ def test_a_deny_wins_at_every_step(bench, old):
     wait_healthy(bench, cluster)
     admin("topic", "create", "secret")
     admin("acl", "allow", "User:alice", "all", "topic:*")
-    assert "ignore roles" in admin.run("acl", "deny", "Role:guest", "read,create,delete", "topic:secret*").stderr
+    deny = "acl", "deny", "Role:guest", "read,create,delete", "topic:secret*"
+    apply, file = Applier(bench.binary, cluster), {"acls": [acl("Role:other", "read", "topic:secret", deny=True)]}
+    assert "Finalize it first" in admin(*deny, code=1)
+    assert "Finalize it first" in apply(file, code=1).stderr
+    assert "Role:" not in admin("acl", "ls")
+    assert "ignore roles" in admin.run(*deny, "--force").stderr
+    assert "ignore roles" in apply(file, "--force").stderr
     assert "ignores roles" in admin("acl", "check", "User:alice", "read", "topic:secret", "--role", "guest", code=1)
     stop(broker)
     broker.write_config(tokens.settings(broker) | {"kvorum.sasl.oauthbearer.roles.claim": "realm_access.roles"})

@@ -117,6 +117,17 @@ static int check_may_alter(struct apply_run *run)
                           KW_STR("changing users and ACLs needs Alter on the cluster"));
 }
 
+static int check_role_denials(struct apply_run *run)
+{
+    const struct apply_changes *denials = &run->plan.steps[APPLY_ADD_DENY];
+    struct cli_acl_list list = {0};
+    for (size_t i = 0; i < denials->count; i++)
+        cli_acl_list_add(&list, denials->items[i].item->acl);
+    int r = cli_acls_guard_roles(run->client, run->arena, run->path, &list);
+    (void)kb_free(list.items);
+    return r;
+}
+
 /* Why the caller may alter the cluster, or NULL. */
 static const Kvorum__AclCheckResponse *ask_about_caller(struct apply_run *run)
 {
@@ -221,5 +232,7 @@ int apply_guard(struct apply_run *run)
         warn_of_trash(run);
     if (r == CLI_OK && acls + steps[APPLY_DELETE_USER].count + steps[APPLY_SET_PASSWORD].count > 0)
         r = check_may_alter(run);
+    if (r == CLI_OK)
+        r = check_role_denials(run);
     return r == CLI_OK && acls > 0 ? check_acls(run, is_kvorum) : r;
 }

@@ -119,12 +119,13 @@ static const struct cli_command commands[] = {
     {.noun = "acl",
      .verb = "deny",
      .with_client = cli_acl_deny,
-     .options = {&opt_exact, &opt_client_host, &cli_opt_yes, &cli_opt_dry_run},
+     .options = {&opt_exact, &opt_client_host, &cli_opt_yes, &cli_opt_dry_run, &cli_opt_force},
      .operands = {"PRINCIPAL OPERATIONS RESOURCE…", 3, CLI_OPERANDS_MAX},
      .summary = "add ACLs that deny operations",
      .description = "A denial overrides every ACL that allows the operation. The operands are "
                     "those of kvorum acl allow.",
-     .examples = {"kvorum acl deny 'User:*' all topic:orders --host 10.9.0.0/16"}},
+     .examples = {"kvorum acl deny 'User:*' all topic:orders --host 10.9.0.0/16"},
+     .option_docs = {{&cli_opt_force, "deny a role before the upgrade to 0.6.0 is finalized"}}},
     {.noun = "acl",
      .verb = "rm",
      .alias = "delete",
@@ -190,7 +191,8 @@ static const struct cli_command commands[] = {
      .option_docs = {{&cli_opt_accept_loss,
                       "delete topics and users, and allow configs that keep fewer records"},
                      {&cli_opt_force,
-                      "with Apache Kafka, confirm that the changes do not lock you out"}}},
+                      "with Apache Kafka, confirm that the changes do not lock you out; deny a "
+                      "role before the upgrade to 0.6.0 is finalized"}}},
 };
 
 const struct cli_section cli_section_access = {"Access", commands,

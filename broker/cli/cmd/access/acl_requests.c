@@ -54,8 +54,10 @@ int cli_acls_describe(struct cli_client *c, struct kb_arena *arena, const struct
     return CLI_OK;
 }
 
-static void warn_of_old_brokers(struct cli_client *c, struct kb_arena *arena,
-                                const struct cli_acl_list *list)
+#define OLD_BROKERS "the upgrade is not finalized, and brokers before 0.6.0 ignore roles"
+
+static bool may_be_ignored(struct cli_client *c, struct kb_arena *arena,
+                           const struct cli_acl_list *list)
 {
     enum { LEVEL_WITH_ROLES = 9 };
     bool denies_role = false;
@@ -63,9 +65,18 @@ static void warn_of_old_brokers(struct cli_client *c, struct kb_arena *arena,
         denies_role |= list->items[i].permission == KW_ACL_DENY &&
                        kw_is_role(kw_str_view(list->items[i].principal));
     int32_t level = denies_role ? cli_broker_level(c, arena) : 0;
-    if (level > 0 && level < LEVEL_WITH_ROLES)
-        cli_error("warning: the upgrade is not finalized, and brokers before 0.6.0 ignore roles. A "
-                  "Deny for a role holds only on upgraded brokers");
+    return level > 0 && level < LEVEL_WITH_ROLES;
+}
+
+int cli_acls_guard_roles(struct cli_client *c, struct kb_arena *arena, const char *where,
+                         const struct cli_acl_list *list)
+{
+    if (c->args->force || !may_be_ignored(c, arena, list))
+        return CLI_OK;
+    cli_error("%s: " OLD_BROKERS ". Finalize it first, or run the command with --force for a Deny "
+                                 "that holds only on upgraded brokers",
+              where);
+    return CLI_FAILED;
 }
 
 int cli_acls_create(struct cli_client *c, struct kb_arena *arena, const struct cli_acl_list *list)
@@ -93,8 +104,8 @@ int cli_acls_create(struct cli_client *c, struct kb_arena *arena, const struct c
                                resp->results[i].error_message);
     }
     (void)kb_free(req.creations);
-    if (r == CLI_OK)
-        warn_of_old_brokers(c, arena, list);
+    if (r == CLI_OK && may_be_ignored(c, arena, list))
+        cli_error("warning: " OLD_BROKERS ". A Deny for a role holds only on upgraded brokers");
     return r;
 }
 
