@@ -35,7 +35,7 @@ kw_generated = custom_target('kw_messages',
   depend_files: files('kw_schema.py', 'kw_table.py'))
 
 kw_lib = static_library('kw', kw_generated,
-  files('acl.c', 'batch.c', 'batch_build.c', 'batch_check.c', 'batch_rewrite.c',
+  files('acl.c', 'acl_host.c', 'batch.c', 'batch_build.c', 'batch_check.c', 'batch_rewrite.c',
     'call.c', 'codec_read.c', 'codec_write.c', 'compress.c',
     'decompress.c', 'dump.c', 'error.c', 'header.c', 'record_source.c', 'records.c'),
   include_directories: root_inc, dependencies: [kb_dep, zstd_dep, lz4_dep, zlib_dep, snappy_dep],

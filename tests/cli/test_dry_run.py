@@ -111,7 +111,8 @@ def test_dry_runs_on_data(new_shell, registry):
     sh.expect("kvorum produce missing --value v --dry-run", code=3)
     sh.write("s.avsc", b'"int"')
     for line, code in {"topic create t": 1, "group rm missing": 3, "acl rm User:bob": 3, "user rm bob": 3, "profile rm missing": 3,
-                       "schema add s s.avsc": 1, "schema config --mode wrong": 2, "dir replace node1": 1}.items():
+                       "schema add s s.avsc": 1, "schema config --mode wrong": 2, "dir replace node1": 1,
+                       "acl allow User:bob read topic:t --host 10.0.0.0/33": 1}.items():
         assert sh.run(f"kvorum {line} --dry-run")[0] == sh.run(f"kvorum {line} {'--yes' * line.startswith('group')}")[0] == code, line
 
 

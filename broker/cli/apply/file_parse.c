@@ -2,6 +2,7 @@
 #include "broker/cli/cmd/access/acl_words.h"
 #include "broker/cli/cmd/access/quota.h"
 #include "broker/cli/util/units.h"
+#include "proto/kafka/acl_host.h"
 
 /* The limits on ACLs are a broker's. A short entry can stand for very many. */
 enum { TOPIC_NAME_MAX = 249, ACLS_MAX = 100000, ACL_BYTES_MAX = 16 << 20 };
@@ -289,7 +290,8 @@ static bool take_grant(struct reader *r, const struct apply_node *n, struct gran
         !take_flag(r, member(n, "unchecked"), &g->unchecked) ||
         !take_text(r, member(n, "host"), &host))
         return false;
-    if (*host == '\0' || (strchr(host, '/') != NULL && apply_subnet_has(host, "") < 0))
+    if (*host == '\0' ||
+        (strchr(host, '/') != NULL && !kw_subnet_parse(kw_str_of(host), &(struct kw_subnet){0})))
         return apply_fail(r->error, n->line,
                           "the host \"%.100s\" is not an address or a subnet such as 10.0.0.0/8",
                           host);

@@ -1,6 +1,7 @@
 /* Whether a plan takes away the right that its caller would need to undo it. */
 #include "broker/cli/apply/plan.h"
 #include "proto/base/mutant.h"
+#include "proto/kafka/acl_host.h"
 #include "proto/kafka/roles.h"
 
 enum match { NEVER, PERHAPS, SURELY };
@@ -23,7 +24,7 @@ static enum match match_of(const struct apply_caller *caller, const struct kw_ac
         return NEVER;
     if (!everyone && caller->principal != NULL && !is_named(caller, a->principal))
         return NEVER;
-    if (!everywhere && caller->host != NULL && apply_subnet_has(a->host.data, caller->host) != 1)
+    if (caller->host != NULL && !kw_acl_host_covers(a->host, caller->host))
         return NEVER;
     return (everyone || caller->principal != NULL) && (everywhere || caller->host != NULL)
                ? SURELY

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "proto/base/assert.h"
+#include "proto/kafka/acl_host.h"
 
 const char *const apply_sections[] = {"topics", "users", "quotas", "acls", NULL};
 const char *const apply_part_keys[] = {"user", "client", "ip"};
@@ -34,42 +35,6 @@ void apply_state_release(struct apply_state *s)
     for (size_t kind = 0; kind < APPLY_KINDS; kind++)
         (void)kb_free(s->lists[kind].items);
     kb_arena_release(&s->arena);
-}
-
-/* ---- addresses ---- */
-
-struct address {
-    int family; /* 0: the text is no address */
-    uint8_t bytes[16];
-};
-
-static struct address address_of(const char *text, size_t size)
-{
-    struct address a = {0};
-    char *copy = kb_strndup(text, size);
-    if (inet_pton(AF_INET, copy, a.bytes) == 1)
-        a.family = AF_INET;
-    else if (inet_pton(AF_INET6, copy, a.bytes) == 1)
-        a.family = AF_INET6;
-    (void)kb_free(copy);
-    return a;
-}
-
-int apply_subnet_has(const char *subnet, const char *address)
-{
-    size_t size = strcspn(subnet, "/");
-    const struct address net = address_of(subnet, size);
-    const struct address a = address_of(address, strlen(address));
-    int64_t bits = net.family == AF_INET ? 32 : 128;
-    if (net.family == 0 ||
-        (subnet[size] == '/' && (!isdigit((unsigned char)subnet[size + 1]) ||
-                                 !cli_parse_number(subnet + size + 1, 0, bits, &bits))))
-        return -1;
-    for (int64_t i = 0; i < bits; i++) {
-        if (((net.bytes[i / 8] ^ a.bytes[i / 8]) & (0x80 >> i % 8)) != 0)
-            return 0;
-    }
-    return net.family == a.family;
 }
 
 /* ---- ACLs ---- */
@@ -120,7 +85,7 @@ const char *apply_acl_oddity(const struct kw_acl *acl)
     if (acl->resource == KW_ACL_TOPIC && strpbrk(acl->name.data, ",;:* ") != NULL &&
         !kw_str_is(acl->name, "*"))
         return "no topic can have this name";
-    if (!kw_str_is(acl->host, "*") && apply_subnet_has(acl->host.data, "") < 0)
+    if (!kw_str_is(acl->host, "*") && !kw_subnet_parse(acl->host, &(struct kw_subnet){0}))
         return "the host is not an IP address, and brokers do not resolve names";
     if (acl->resource > KW_ACL_TRANSACTIONAL_ID || (fit >> (acl->operation & 31) & 1) == 0)
         return "this type of resource has no such operation, so it needs an entry of its own";
@@ -172,9 +137,11 @@ struct apply_item *apply_add_quota(struct apply_state *s, const struct kw_str en
         parts[p] = apply_copy(&s->arena, entity[p]);
         if (parts[p] == NULL)
             continue;
-        const struct address a = address_of(parts[p], strlen(parts[p]));
-        bool is_address = p == APPLY_IP &&
-                          inet_ntop(a.family, a.bytes, normal, sizeof(normal)) != NULL;
+        struct kw_subnet a;
+        bool is_address = p == APPLY_IP && strchr(parts[p], '/') == NULL &&
+                          kw_subnet_parse(entity[p], &a) &&
+                          inet_ntop(a.address_bits == 32 ? AF_INET : AF_INET6, a.address, normal,
+                                    sizeof(normal)) != NULL;
         kb_buf_printf(&name, "%s%s", name.size > 0 ? " " : "", apply_part_keys[p]);
         append_quoted(&name, ":", is_address ? normal : parts[p]);
     }

@@ -86,8 +86,6 @@ const char *apply_acl_resource(struct kb_arena *arena, const struct kw_acl *acl)
 bool apply_acl_needs_exact(const struct kw_acl *acl);
 /* Why an ACL that brokers accept is probably a mistake, or NULL. */
 const char *apply_acl_oddity(const struct kw_acl *acl);
-/* 1 or 0, or -1 if the subnet is malformed. An address is a subnet too. */
-int apply_subnet_has(const char *subnet, const char *address);
 
 /* As with kb_new, the process ends if memory runs out. The copy of null text is NULL. */
 void *apply_allocated(void *memory);

@@ -1,59 +1,9 @@
-/* A single ACL entry: its validity, and the filters and hosts that it matches. */
-#include <arpa/inet.h>
-
+/* A single ACL entry: its validity, and the filters that it matches. */
 #include "coordinator/metadata/access/acl_private.h"
 
 size_t meta_acl_text_bytes(const struct kw_acl *acl)
 {
     return (size_t)acl->name.size + (size_t)acl->principal.size + (size_t)acl->host.size;
-}
-
-/* ---- hosts ---- */
-
-struct subnet {
-    uint8_t address[16];
-    int address_bits; /* 32 or 128 */
-    int prefix_bits;
-};
-
-/* ADDRESS or ADDRESS/BITS. */
-static bool subnet_parse(struct kw_str text, struct subnet *ret)
-{
-    char copy[INET6_ADDRSTRLEN + sizeof("/128")] = "";
-    if ((size_t)text.size >= sizeof(copy))
-        return false;
-    memcpy(copy, text.data, (size_t)text.size);
-    char *digits = strchr(copy, '/');
-    if (digits != NULL)
-        *digits++ = '\0';
-    bool v6 = strchr(copy, ':') != NULL;
-    ret->prefix_bits = ret->address_bits = v6 ? 128 : 32;
-    if (inet_pton(v6 ? AF_INET6 : AF_INET, copy, ret->address) != 1)
-        return false;
-    if (digits == NULL)
-        return true;
-    size_t count = strspn(digits, "0123456789");
-    if (count == 0 || count > 3 || digits[count] != '\0')
-        return false;
-    for (ret->prefix_bits = 0; *digits != '\0'; digits++)
-        ret->prefix_bits = ret->prefix_bits * 10 + (*digits - '0');
-    return ret->prefix_bits <= ret->address_bits;
-}
-
-/* Addresses are compared by value: Java writes ::1 as 0:0:0:0:0:0:0:1. */
-bool meta_acl_host_covers(struct kw_str pattern, const char *host)
-{
-    struct subnet net = {0};
-    struct subnet client = {0};
-    if (kw_str_is(pattern, "*") || kw_str_is(pattern, host))
-        return true;
-    if (!subnet_parse(pattern, &net) || !subnet_parse(kw_str_of(host), &client) ||
-        net.address_bits != client.address_bits)
-        return false;
-    int bytes = net.prefix_bits / 8;
-    int rest = net.prefix_bits % 8;
-    return memcmp(net.address, client.address, (size_t)bytes) == 0 &&
-           (rest == 0 || (net.address[bytes] ^ client.address[bytes]) >> (8 - rest) == 0);
 }
 
 /* ---- validity ---- */
@@ -83,7 +33,7 @@ const char *meta_acl_filter_problem(const struct kw_acl *filter)
 
 const char *meta_acl_problem(const struct kw_acl *acl)
 {
-    struct subnet net;
+    struct kw_subnet net;
     if (acl->resource == KW_ACL_ANY || acl->operation == KW_ACL_ANY ||
         acl->permission == KW_ACL_ANY || acl->pattern == KW_ACL_ANY || acl->pattern == KW_ACL_MATCH)
         return "ANY and MATCH are for filters. An ACL needs a specific value.";
@@ -93,7 +43,7 @@ const char *meta_acl_problem(const struct kw_acl *acl)
         return "The cluster resource must be named kafka-cluster.";
     if (!contains(acl->principal, ':'))
         return "The principal needs a type, as in User:alice.";
-    if (contains(acl->host, '/') && !subnet_parse(acl->host, &net))
+    if (contains(acl->host, '/') && !kw_subnet_parse(acl->host, &net))
         return "The host is not a valid subnet. Write it as in 10.0.0.0/8 or fd00::/64.";
     return meta_acl_filter_problem(acl);
 }

@@ -31,7 +31,7 @@ static void consider(struct search *s, const struct kw_acl *acl)
     bool overrides = found == NULL ||
                      (found->permission == KW_ACL_ALLOW && acl->permission == KW_ACL_DENY);
     if (overrides && covers_operation(acl, s->operation) &&
-        meta_acl_host_covers(acl->host, s->client->host))
+        kw_acl_host_covers(acl->host, s->client->host))
         s->decision.rule = acl;
 }
 

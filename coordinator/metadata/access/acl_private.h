@@ -3,6 +3,7 @@
 
 #include "coordinator/metadata/access/acl.h"
 #include "proto/cluster/metadata.pb-c.h"
+#include "proto/kafka/acl_host.h"
 
 /* The image's entries, without duplicates, sorted by the fields in the order of meta_acl_key. */
 struct meta_acls {
@@ -46,6 +47,5 @@ const Kc__Record *meta_acl_record_fill(struct meta_acl_record *r, const struct k
 /* acl.c */
 size_t meta_acl_text_bytes(const struct kw_acl *acl);
 bool meta_acl_matches(const struct kw_acl *filter, const struct kw_acl *acl);
-bool meta_acl_host_covers(struct kw_str pattern, const char *host);
 
 #endif

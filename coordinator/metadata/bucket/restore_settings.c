@@ -84,7 +84,7 @@ static bool locks_out(const Kc__Record *r, const struct meta_acl_client *admin)
     return acl.permission == KW_ACL_DENY &&
            (acl.operation == KW_ACL_ALL || acl.operation == KW_ACL_ALTER ||
             acl.operation == KW_ACL_DESCRIBE) &&
-           meta_acl_names_client(&acl, admin) && meta_acl_host_covers(acl.host, admin->host);
+           meta_acl_names_client(&acl, admin) && kw_acl_host_covers(acl.host, admin->host);
 }
 
 enum meta_restore_setting meta_restore_judge(const struct meta_image *image,

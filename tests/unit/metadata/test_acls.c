@@ -187,8 +187,8 @@ START_TEST(hosts__addresses_and_subnets_match_by_value)
         {"0.0.0.0/0", "192.0.2.1", "::1"},     {"0:0:0:0:0:0:0:1", "::1", "::2"},
         {"fd00::/9", "fd7f::1", "fd80::1"},    {"::1/128", "::1", ""}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        ck_assert(meta_acl_host_covers(kw_str_of(cases[i][0]), cases[i][1]));
-        ck_assert(!meta_acl_host_covers(kw_str_of(cases[i][0]), cases[i][2]));
+        ck_assert(kw_acl_host_covers(kw_str_of(cases[i][0]), cases[i][1]));
+        ck_assert(!kw_acl_host_covers(kw_str_of(cases[i][0]), cases[i][2]));
     }
 }
 END_TEST

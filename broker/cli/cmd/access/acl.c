@@ -6,6 +6,7 @@
 #include "broker/cli/cmd/access/acl_requests.h"
 #include "broker/cli/cmd/access/acl_words.h"
 #include "broker/cli/cmd/cmd.h"
+#include "proto/kafka/acl_host.h"
 
 static void print_table(const struct cli_args *args, struct kb_arena *arena,
                         const struct cli_acl_list *list)
@@ -104,6 +105,12 @@ static int run_add(struct cli_client *c, struct kb_arena *arena, int8_t permissi
     struct cli_acl_list list = {0};
     if (cli_acl_words_parse(c->args, true, &w) != CLI_OK)
         return CLI_USAGE;
+    /* CreateAcls cannot only validate, so a dry run makes the controller's check itself. */
+    if (c->args->dry_run && w.host.data != NULL && !kw_str_is(w.host, "*") &&
+        !kw_subnet_parse(w.host, &(struct kw_subnet){0})) {
+        cli_error("--host: \"%s\" is not a subnet such as 10.0.0.0/8", w.host.data);
+        return CLI_FAILED;
+    }
     for (size_t i = 0; i < w.resources_count; i++) {
         struct kw_acl acl = w.resources[i];
         acl.permission = permission;

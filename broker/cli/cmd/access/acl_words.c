@@ -1,8 +1,8 @@
 #include "broker/cli/cmd/access/acl_words.h"
 
-#include <arpa/inet.h>
 #include <ctype.h>
 
+#include "proto/kafka/acl_host.h"
 #include "proto/kafka/roles.h"
 
 static const char *const resource_words[] = {
@@ -94,12 +94,8 @@ static bool take_word(const char *word, bool complete, struct cli_acl_words *w)
 
 bool cli_acl_is_address(const char *host)
 {
-    uint8_t bytes[16];
-    char *address = kb_strndup(host, strcspn(host, "/"));
-    bool valid = inet_pton(AF_INET, address, bytes) == 1 ||
-                 inet_pton(AF_INET6, address, bytes) == 1;
-    (void)kb_free(address);
-    return valid;
+    const struct kw_str address = {.data = host, .size = (int32_t)strcspn(host, "/")};
+    return kw_subnet_parse(address, &(struct kw_subnet){0});
 }
 
 static int check_complete(const struct cli_acl_words *w)
