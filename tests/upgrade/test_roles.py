@@ -4,6 +4,7 @@ import wire
 from admin_command import Admin
 from applying import Applier, acl
 from load import wait_until
+from programs import kvorum
 from rolling import finalize, start, stop, wait_healthy
 from token_listener import TokenListener
 
@@ -52,3 +53,33 @@ def test_a_deny_wins_at_every_step(bench, old):
         wait_until("the broker forwards again", lambda: guest.create_topic("open")[0] in (0, wire.TOPIC_ALREADY_EXISTS))
         check("finalized")
     assert not admin.run("acl", "deny", "Role:guest", "write", "topic:secret*").stderr
+
+
+@pytest.mark.layouts(["separate-mtls"])
+def test_a_restore_does_not_turn_a_role_into_a_right_of_the_user(bench, old, tmp_path):
+    cluster = bench.cluster(1)
+    [broker] = cluster.brokers
+    tokens, admin = TokenListener(cluster), Admin(bench.binary, [broker])
+    for node in cluster.nodes:
+        node.write_config(tokens.settings(node))
+        start(node, old)
+    wait_healthy(bench, cluster)
+    (tmp_path / "bucket").mkdir()
+    own = {"kvorum.sasl.oauthbearer.roles.claim": "realm_access.roles", "kvorum.bucket.dir": tmp_path / "bucket"}
+    for node in cluster.nodes:
+        stop(node)
+        node.write_config(tokens.settings(node) | (own if node is broker else {}))
+        start(node, bench.binary)
+        wait_healthy(bench, cluster)
+    admin("acl", "allow", "User:monitor", "describe", "cluster")
+    admin("backup", "create")
+    admin("acl", "rm", "User:monitor", "--yes")
+    admin("acl", "allow", "Role:ops", "all", "cluster")
+    (tmp_path / "token").write_text(tokens.token("ops"))
+    restore = ["backup", "restore", "--latest", "--skip-existing", "--yes", "-b", tokens.address(broker),
+               "--tls-ca", cluster.credentials.authority, "--token-file", tmp_path / "token"]
+    assert "Finalize it first" in kvorum(*restore).stderr
+    finalize(admin)
+    assert kvorum(*restore).returncode == 0
+    acls = admin("acl", "ls")
+    assert "User:monitor" in acls and "User:alice" not in acls
