@@ -121,6 +121,11 @@ def test_the_replica_count_changes_neither_the_voters_nor_the_pods():
         assert pod(render(values | {"replicas": 4})) == pod(render(values | {"replicas": 12}))
 
 
+def test_a_role_may_be_a_super_user():
+    objects = render(AUTH | {"auth": AUTH["auth"] | {"superUsers": ["Role:ops", "bob"]}})
+    assert environment(objects, "kvorum")["KAFKA_SUPER_USERS"] == "User:admin;Role:ops;User:bob"
+
+
 def test_the_platform_may_choose_the_user():
     assert not {"runAsUser", "runAsGroup", "fsGroup"} & pod(render({"runAsUser": None}))["spec"]["securityContext"].keys()
 

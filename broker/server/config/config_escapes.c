@@ -45,7 +45,7 @@ static void unescape(struct srv_config *c, const char *key, struct srv_config_va
 static bool has_escaped_separator(const char *principals)
 {
     const char *equals = strchr(principals, '=');
-    return strstr(principals, "User\\:") != NULL ||
+    return strstr(principals, "User\\:") != NULL || strstr(principals, "Role\\:") != NULL ||
            (equals != NULL && equals > principals && equals[-1] == '\\' &&
             memmem(principals, (size_t)(equals - principals), "CN\\", 3) == equals - 3);
 }

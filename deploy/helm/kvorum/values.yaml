@@ -46,7 +46,7 @@ auth:
   # SCRAM logins and ACLs. Needs TLS. Fixed at installation.
   enabled: false
   adminSecret: "" # its key "password" is that of the super user "admin"
-  superUsers: [] # the names of further super users
+  superUsers: [] # the names of further super users, or Role:NAME
   users: []
   # - name: shop
   #   secret: shop-password # with the key "password"

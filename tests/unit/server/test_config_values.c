@@ -193,6 +193,7 @@ START_TEST(backslashes__in_variables_are_escapes_where_nothing_else_works)
     check_password("\\ user_a=\"b\\\\\\\\c\";", "b\\c");
     check_env("KAFKA_LISTENERS=A\\://h\\:1", "A h:1|!warning");
     check_env("KAFKA_SUPER_USERS=User:CN\\=a,OU\\=b", "[super.users=User:CN=a,OU=b]");
+    check_env("KAFKA_SUPER_USERS=Role\\:ops", "[super.users=Role:ops]");
     check_env("KAFKA_SSL_PRINCIPAL_MAPPING_RULES=RULE:CN=(\\\\w+)/$1/", "RULE:CN=(\\w+)/$1/]");
     check_env("KAFKA_LISTENERS=A\\://h\\:1|KAFKA_NUM_PARTITIONS=x", "error|num.partitions|!listen");
 }

@@ -167,7 +167,11 @@ kvorum.peer.certificate.names: "*@{{ include "kvorum.bootstrapHost" $root }}"
 kvorum.initial.user: admin
 kvorum.initial.password.file: /etc/kvorum/admin/password
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
-super.users: {{ prepend ($v.auth.superUsers | default list) "User:admin" | join ";User:" | include "kvorum.literal" }}
+{{- $super := list "User:admin" }}
+{{- range $v.auth.superUsers }}
+  {{- $super = append $super (hasPrefix "Role:" . | ternary . (print "User:" .)) }}
+{{- end }}
+super.users: {{ join ";" $super | include "kvorum.literal" }}
 {{- end }}
 {{- if $broker }}
 {{- if $v.bucket.claim }}
