@@ -71,6 +71,12 @@ def test_files_and_prompts(sh):
         sh.equal(f"the reply {reply!r} decides", "User:a" in sh.out(f"{ACLS} --list --topic asked"), kept)
 
 
+def test_a_wildcard_role_gets_a_warning(sh):
+    code, _, err = sh.run(f"{ACLS} --add --deny-principal 'Role:*' --topic wild")
+    sh.out(f"{ACLS} --remove --force --topic wild")
+    assert code == 0 and "not a wildcard" in err
+
+
 def group(sh, name):
     code, out, _ = sh.run(f"kvorum group describe {name} -o json")
     return json.loads(out)["groups"][0] if code == 0 else {}

@@ -87,6 +87,9 @@ static bool check_values(const struct compat_line *line)
             cli_error("--%s: \"%s\" is not TYPE:NAME, as in User:app", flag, value);
             return false;
         }
+        if (placeholder != NULL && strcmp(placeholder, "User:NAME") == 0 &&
+            line->action == COMPAT_ACLS_ADD && strcmp(value, "Role:*") == 0)
+            cli_error("warning: Role:* is not a wildcard. Name a role, or use User:* for everyone");
         if (placeholder != NULL && strcmp(placeholder, "ADDRESS") == 0 &&
             line->action == COMPAT_ACLS_ADD && strcmp(value, "*") != 0 &&
             !cli_acl_is_address(value))
