@@ -161,7 +161,7 @@ struct meta_log_config {
     int32_t min_insync_replicas; /* as configured; the effective one is meta_min_isr */
     bool unclean_leader_election;
     int64_t delivery_delay_ms; /* 0 = none. retention_ms and local_retention_ms include it */
-    bool tiered; /* remote.storage.enable; such a topic is never compacted */
+    bool tiered;               /* remote.storage.enable; such a topic is never compacted */
     /* The rest count only for a tiered topic. Defaults that refer to other keys are resolved, and
      * -1 = no limit. */
     bool copy_disabled;

@@ -64,7 +64,7 @@ def adding_and_moving(sh, node):
     sh.expect("kvorum rebalance wide", "Nothing to change.\n")
     for line, code, reason in [
         ("move x /a wide", 2, "not a node id"), ("move 9 /a wide", 3, "not a broker"), ("move 2 /a wide", 3, "no log directory"),
-        (f"move 2 {node.quoted} wide:99", 3, "no such replica"), (f"move 2 {node.quoted} wide:x", 2, "TOPIC:0"),
+        (f"move 2 {node.quoted} wide:99", 3, "no such replica"), (f"move 2 {node.quoted} wide:x", 2, "TOPIC:PARTITIONS"),
         (f"remove 2 {node.quoted}", 1, "is online"), ("remove 2 /a", 3, "no log directory"),
     ]:
         sh.expect(f"kvorum dir {line} --yes", code=code, err=reason)

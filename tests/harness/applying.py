@@ -1,6 +1,8 @@
 """Runs `kvorum apply` and `kvorum export`, and has the scenarios that Kvorum and Apache Kafka share."""
+import contextlib
 import itertools
 import json
+import select
 import socket
 import subprocess
 from pathlib import Path
@@ -73,28 +75,36 @@ class Applier:
 
     def kill_at(self, count, content):
         """Kills the command when the broker has got this many of its requests. False if it has sent fewer."""
-        def frame(stream):
-            head = stream.read(4)
-            return head + stream.read(int.from_bytes(head, "big"))
-        broker = self.cluster.brokers[0]
-        with socket.create_server(("127.0.0.1", 0)) as relay, socket.create_connection((broker.host, broker.port), 120) as upstream:
+        def frame(connection):
+            data = b""
+            with contextlib.suppress(ConnectionResetError):
+                while more := connection.recv(4 - len(data) + (int.from_bytes(data[:4], "big") if len(data) >= 4 else 0)):
+                    data += more
+            return data
+        broker, upstreams = self.cluster.brokers[0], {}
+        with contextlib.ExitStack() as stack:
+            relay = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
             command = [self.binary, "apply", self.write(content), "--yes", "--accept-loss", "--timeout=120s",
                        "-b", f"127.0.0.1:{relay.getsockname()[1]}"]
-            relay.settimeout(120)
-            with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process, relay.accept()[0] as client:
-                relay.close()
-                requests, responses = client.makefile("rb"), upstream.makefile("rb")
-                for sent in range(1, count + 1):
-                    if not (request := frame(requests)):
-                        assert process.wait() == 0
-                        return False
-                    upstream.sendall(request)
-                    if sent == count:
-                        process.kill()
-                        frame(responses)
+            process = stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL))
+            while process.poll() is None:
+                for client in select.select([relay, *upstreams], [], [], 0.02)[0]:
+                    if client is relay:
+                        upstream = stack.enter_context(socket.create_connection((broker.host, broker.port), 120))
+                        upstreams[stack.enter_context(relay.accept()[0])] = upstream
+                    elif request := frame(client):
+                        upstreams[client].sendall(request)
+                        count -= 1
+                        if count == 0:
+                            process.kill()
+                            frame(upstreams[client])
+                            return True
+                        with contextlib.suppress(ConnectionError):
+                            client.sendall(frame(upstreams[client]))
                     else:
-                        client.sendall(frame(responses))
-        return True
+                        del upstreams[client]
+        assert process.returncode == 0
+        return False
 
 
 def add_odd_entries(cluster):

@@ -91,9 +91,9 @@ struct srv_http_setting {
     struct srv_url registry;                   /* of the schema registry; port 0 = off */
     struct srv_url urls[SRV_HTTP_URLS_MAX];    /* peers learn the first */
     size_t urls_count;
-    struct tls_settings tls; /* if listener.tls or registry.tls */
-    const char *mechanisms;  /* of SASL; NULL = no login */
-    const char *host_check;  /* ssl.endpoint.identification.algorithm, or NULL */
+    struct tls_settings tls;                 /* if listener.tls or registry.tls */
+    const char *mechanisms;                  /* of SASL; NULL = no login */
+    const char *host_check;                  /* ssl.endpoint.identification.algorithm, or NULL */
     const struct ks_jwt_policy *tokens;      /* of the client listener; NULL = no OAUTHBEARER */
     const char *oidc_client_id, *oidc_scope; /* NULL = no single sign-on */
 };

@@ -74,7 +74,7 @@ int cli_acls_guard_roles(struct cli_client *c, struct kb_arena *arena, const cha
     if (c->args->force || !may_be_ignored(c, arena, list))
         return CLI_OK;
     cli_error("%s: " OLD_BROKERS ". Finalize it first, or run the command with --force for a Deny "
-                                 "that holds only on upgraded brokers",
+              "that holds only on upgraded brokers",
               where);
     return CLI_FAILED;
 }
