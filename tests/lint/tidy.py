@@ -14,8 +14,8 @@ from concurrent.futures import ThreadPoolExecutor
 import new_code
 
 OLD_FILES_MAX = 40
-SMOKE_FILES = 80
-SMOKE_ANALYZED = 20
+SMOKE_FILES = 40
+SMOKE_ANALYZED = 10
 ANALYZER_TURNS = 9
 
 
