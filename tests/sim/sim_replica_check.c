@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/crc32c.h"
 #include "proto/base/map.h"
 #include "proto/base/mem.h"
 #include "replication/log/dir/dir_text.h"
@@ -187,8 +188,12 @@ static bool holds(struct sim_replica_check *c, uint32_t node, uint32_t partition
         return false;
     struct kb_view bytes = sim_log_bytes(b, disk_of(c, node, partition), dir_of(c, partition),
                                          true);
-    return bytes.size == batch.size &&
-           memcmp(bytes.data + 16, batch.data + 16, batch.size - 16) == 0;
+    if (bytes.size != batch.size)
+        return false;
+    if (memcmp(bytes.data + 16, batch.data + 16, batch.size - 16) == 0)
+        return true;
+    /* A repair that leaves a gap gives the segment's batches check digits, which b->crc omits. */
+    return kb_crc32c(kb_crc32c(0, bytes.data, 16), batch.data + 16, batch.size - 16) == b->crc;
 }
 
 /* What a damaged replica had when the answer left is perhaps not copied again when it arrives. */
