@@ -103,7 +103,7 @@ class Network:
         text = run(["nsenter", "--net=/run/netns/" + self.name(n), "iptables-save", "-c", "-t", "filter"])
         return sum(int(c) for c in DROPPED.findall(text))
 
-    def heal(self, *nodes):
+    def heal(self, *nodes, must_drop=True):
         """Take the rules away. That they dropped something is the evidence that there was a cut."""
         hurt = self.hurt & set(nodes or self.nodes)
         dropped = 0
@@ -111,9 +111,9 @@ class Network:
             dropped += self.counted(n)
             self.rules(n, ["-F INPUT", "-F OUTPUT"])
         self.hurt -= hurt
-        self.cuts += bool(hurt)
+        self.cuts += dropped > 0
         self.dropped += dropped
-        expect(not hurt or dropped > 0, "the rules of nodes %s dropped no packet: nothing was cut", sorted(hurt))
+        expect(not hurt or dropped > 0 or not must_drop, "the rules of nodes %s dropped no packet: nothing was cut", sorted(hurt))
 
     def remove(self):
         for n in self.nodes:

@@ -264,11 +264,16 @@ def soak_actions(stage):
     lock = threading.Lock()  # two faults of a pair may be on the network at once
 
     def hold_network(begin, b, seconds):
-        with lock:
-            begin(b)
-        time.sleep(seconds)
-        with lock:
-            cut.heal(*[n for n in cut.nodes if n in touched[b.id]])
+        # Two of five brokers may have nothing to send to each other. Such a cut is no fault, so another one follows.
+        for tries_left in reversed(range(8)):
+            with lock:
+                begin(b)
+            time.sleep(seconds)
+            with lock:
+                hit = any(cut.counted(n) for n in touched[b.id])
+                cut.heal(*touched[b.id], must_drop=not tries_left)
+            if hit:
+                return
     touched = {b.id: {b.id} for b in stage.cluster.brokers}
 
     def one_way(v):
