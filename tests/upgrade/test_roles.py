@@ -72,6 +72,7 @@ def test_a_restore_does_not_turn_a_role_into_a_right_of_the_user(bench, old, tmp
         start(node, bench.binary)
         wait_healthy(bench, cluster)
     admin("acl", "allow", "User:monitor", "describe", "cluster")
+    admin("topic", "create", "orders", "-p", "1")
     admin("backup", "create")
     admin("acl", "rm", "User:monitor", "--yes")
     admin("acl", "allow", "Role:ops", "all", "cluster")
