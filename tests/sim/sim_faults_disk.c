@@ -167,7 +167,7 @@ static bool is_above_mark(struct sim_disk *disk, const char *dir, struct kb_view
     if (dash == NULL)
         return false;
     (void)snprintf(topic, sizeof(topic), "%.*s", (int)(dash - name), name);
-    int64_t mark = sim_probe_mark(disk, "/data", topic, (int32_t)strtol(dash + 1, NULL, 10));
+    int64_t mark = sim_probe_recovery_point(disk, topic, (int32_t)strtol(dash + 1, NULL, 10));
     while (kw_batch_parse(log.data + at, log.size - at, &b) == KW_BATCH_WHOLE) {
         at += b.size;
         if (position < at)

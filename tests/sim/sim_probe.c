@@ -450,6 +450,18 @@ int64_t sim_probe_mark(struct sim_disk *disk, const char *data_dir, const char *
     return m.mark;
 }
 
+int64_t sim_probe_recovery_point(struct sim_disk *disk, const char *topic, int32_t partition)
+{
+    int64_t mark = sim_probe_mark(disk, "/data", topic, partition);
+    struct log_cut_limit limit = {.offset = mark};
+    struct kb_view text;
+    char path[320];
+    (void)snprintf(path, sizeof(path), "/data/%s-%d/cut-limit", topic, partition);
+    if (sim_disk_view(disk, path, true, &text) == 0 && log_cut_limit_parse(text, &limit) < 0)
+        limit.offset = 0;
+    return limit.offset < mark ? limit.offset : mark;
+}
+
 uint64_t sim_probe_replica_since(const struct node *n, const char *topic, int32_t partition)
 {
     return n->image != NULL ? meta_replica_since(meta_topic_partition(

@@ -105,6 +105,8 @@ int sim_probe_recover(struct kb_fs *fs, const char *dir, int64_t mark, struct si
 /* The durable mark that a data directory has of a log; -1 none. */
 int64_t sim_probe_mark(struct sim_disk *disk, const char *data_dir, const char *topic,
                        int32_t partition);
+/* That of /data, lowered by a later truncation. Corruption above it counts as a torn tail. */
+int64_t sim_probe_recovery_point(struct sim_disk *disk, const char *topic, int32_t partition);
 /* Index of the record that last made the node a replica, by its own image; 0 if it is none. */
 uint64_t sim_probe_replica_since(const struct node *n, const char *topic, int32_t partition);
 /* Index up to which it has applied the metadata. */

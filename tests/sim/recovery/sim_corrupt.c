@@ -102,7 +102,7 @@ static void target_open(struct sim_corrupt *c, uint32_t node, uint32_t topic, st
         int64_t hw = n != NULL ? sim_probe_high_watermark(n, TOPICS[topic], 0) : -1;
         committed = hw > committed ? hw : committed;
     }
-    int64_t mark = sim_probe_mark(disk_of(c, node, ret->dir), "/data", TOPICS[topic], 0);
+    int64_t mark = sim_probe_recovery_point(disk_of(c, node, ret->dir), TOPICS[topic], 0);
     ret->limit = mark < committed ? mark : committed;
     ret->purges = TOPICS[topic][0] == '_' || strcmp(TOPICS[topic], "keys") == 0 ||
                   strcmp(TOPICS[topic], "compacted") == 0;
