@@ -165,8 +165,11 @@ static int is_proved(struct kb_fs *fs, struct kb_fd *fd, struct log_scan *s, str
     if (rise && next.epoch >= s->epoch && next.epoch < h->epoch &&
         next.base_offset == h->last_offset + 1)
         return 0;
-    s->known_bad = other && next.epoch == h->epoch && next.base_offset > h->last_offset &&
-                   epoch_known(s, next.base_offset, &known) && known != next.epoch;
+    /* An older table lacks the last epochs, of which the first may have only this batch. */
+    bool later = other && h->epoch > log_epochs_last(s->known) && next.epoch > h->epoch;
+    s->known_bad = other && (next.epoch == h->epoch || later) &&
+                   next.base_offset > h->last_offset && epoch_known(s, next.base_offset, &known) &&
+                   known != next.epoch;
     return !other;
 }
 

@@ -286,14 +286,14 @@ START_TEST(earlier_swap__brings_nothing_back)
 }
 END_TEST
 
-START_TEST(older_epoch_file__is_rebuilt_after_a_clean_shutdown)
+static void check_older_epoch_file(int epoch_step)
 {
     static const char path[] = LW_DIR "/leader-epoch-checkpoint";
     struct kb_buf older = {0};
     fill();
     ck_assert_int_eq(sim_disk_read(sim_host_disk(l.host), path, &older), 0);
     for (int i = 0; i < 3; i++)
-        ck_assert_int_eq(lw_append(&l, 2, 1, 10, 5000), LOG_APPEND_OK);
+        ck_assert_int_eq(lw_append(&l, 2 + i * epoch_step, 1, 10, 5000), LOG_APPEND_OK);
     lw_close(&l);
     sim_disk_put(sim_host_disk(l.host), path, older.data, older.size);
     lw_open(&l, true, end + 3);
@@ -301,6 +301,17 @@ START_TEST(older_epoch_file__is_rebuilt_after_a_clean_shutdown)
     lw_check_all(&l);
     kb_buf_release(&older);
     lw_release(&l);
+}
+
+START_TEST(older_epoch_file__is_rebuilt_after_a_clean_shutdown)
+{
+    check_older_epoch_file(0);
+}
+END_TEST
+
+START_TEST(older_epoch_file__is_rebuilt_if_each_new_epoch_has_one_batch)
+{
+    check_older_epoch_file(1);
 }
 END_TEST
 
@@ -312,4 +323,5 @@ UNIT_MAIN("log_side_files", parse__rejects_every_flipped_bit_and_every_prefix,
           truncated_time_index__deletes_nothing_when_timestamps_are_out_of_order,
           truncated_segment__does_not_expire_by_its_remaining_batches,
           earlier_swap__brings_nothing_back, recovery__leaves_a_write_of_log_offsets_alone,
+          older_epoch_file__is_rebuilt_if_each_new_epoch_has_one_batch,
           older_epoch_file__is_rebuilt_after_a_clean_shutdown)
