@@ -8,6 +8,7 @@
 #include "proto/base/mem.h"
 #include "replication/log/dir/dir_text.h"
 #include "replication/log/format/mirrored.h"
+#include "replication/log/format/offsets.h"
 
 #define DIR_TEXT 128
 
@@ -153,11 +154,15 @@ static bool is_left_over(struct sim_replica_check *c, uint32_t node, uint32_t pa
 {
     struct sim_dir dir;
     struct kb_view text;
-    struct kb_uuid id;
-    return c->numbers[partition] != partition &&
-           sim_disk_dir(disk_of(c, node, partition), dir_of(c, partition), durable, &dir) &&
-           sim_dir_view(&dir, "partition.metadata", &text) &&
-           dir_partition_metadata_parse(text, &id) == 0 && c->is_deleted(c->options.arg, id.bytes);
+    struct log_offsets o;
+    if (c->numbers[partition] == partition ||
+        !sim_disk_dir(disk_of(c, node, partition), dir_of(c, partition), durable, &dir))
+        return false;
+    /* A fault may have damaged one of the two files that have the id. */
+    bool known = (sim_dir_view(&dir, "partition.metadata", &text) &&
+                  dir_partition_metadata_parse(text, &o.topic_id) == 0) ||
+                 (sim_dir_view(&dir, "log-offsets", &text) && log_offsets_parse(text, &o) == 0);
+    return known && c->is_deleted(c->options.arg, o.topic_id.bytes);
 }
 
 static struct sim_log *refresh(struct sim_replica_check *c, uint32_t node, uint32_t partition,
