@@ -7,6 +7,7 @@
 #include "replication/log/dir/dir_version.h"
 #include "tests/sim/disks/sim_cluster_disks.h"
 #include "tests/sim/sim_disk.h"
+#include "tests/sim/sim_disk_flips.h"
 #include "tests/sim/sim_faults_private.h"
 #include "tests/sim/sim_probe.h"
 
@@ -191,6 +192,15 @@ static bool makes_newer_format(const char *path, struct kb_view bytes, uint64_t 
     return newer;
 }
 
+/* A second flip would hide from the checksum that a higher version number is only corruption. */
+static bool has_flipped_format(struct sim_disk *disk, const char *dir, const char *path)
+{
+    const char *name = strrchr(path, '/') + 1;
+    struct sim_dir at;
+    return dir_format_find(name) != NULL && sim_disk_dir(disk, dir, false, &at) &&
+           sim_dir_has_flip(&at, name, 0, UINT64_MAX);
+}
+
 /* One bit in some file of some partition. */
 static void turn_bit(struct episode *e)
 {
@@ -214,6 +224,7 @@ static void turn_bit(struct episode *e)
         return;
     unsigned bit = (unsigned)sim_faults_draw(f, 0, 7);
     if (makes_newer_format(path, bytes, position, bit) ||
+        has_flipped_format(disk_of(e), dir, path) ||
         sim_disk_rot_bit(disk_of(e), path, position, bit) < 0)
         return;
     if (strstr(path, ".snapshot") != NULL)

@@ -333,6 +333,9 @@ static void compare_pair(struct sim_replica_check *c, uint32_t partition, uint32
         const struct sim_log_batch *y = i < lb->count && lb->batches[i].first == x->first
                                             ? &lb->batches[i]
                                             : sim_log_find(lb, x->first);
+        if (y == NULL && c->options.starts != NULL &&
+            x->last < sim_start_check_seen(c->options.starts, b, partition))
+            continue; /* an unacknowledged DeleteRecords may have reached only this replica */
         bool same = is_compacted(c, partition)
                         ? y == NULL || y->epoch == x->epoch
                         : y != NULL && y->crc == x->crc && y->first == x->first;

@@ -223,6 +223,11 @@ void sim_start_check_node(struct sim_start_check *c, uint32_t node, uint32_t par
     *s = (struct seen){.life = v->life, .start = v->start, .member = v->member};
 }
 
+int64_t sim_start_check_seen(const struct sim_start_check *c, uint32_t node, uint32_t partition)
+{
+    return c->partitions[partition].nodes[node].start;
+}
+
 void sim_start_check_durable(struct sim_start_check *c, uint32_t node, uint32_t partition,
                              int64_t start)
 {

@@ -56,6 +56,8 @@ struct sim_start_view {
 };
 void sim_start_check_node(struct sim_start_check *c, uint32_t node, uint32_t partition,
                           const struct sim_start_view *v, int64_t now_ms);
+/* The start in the node's last view. */
+int64_t sim_start_check_seen(const struct sim_start_check *c, uint32_t node, uint32_t partition);
 /* A member's disk says so. */
 void sim_start_check_durable(struct sim_start_check *c, uint32_t node, uint32_t partition,
                              int64_t start);
