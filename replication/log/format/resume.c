@@ -106,7 +106,9 @@ static int follow_chain(const struct search *s, struct log_scan *scan, const str
         int64_t n = log_scan_read(s->fs, s->fd, scan, bytes, sizeof(bytes), scan->position);
         if (n < 0)
             return (int)n;
-        if (!log_head_parse(bytes, (size_t)n, &h) || h.base_offset != scan->next_offset)
+        if (!log_head_parse(bytes, (size_t)n, &h) || h.base_offset < scan->next_offset)
+            return 0;
+        if (h.base_offset > scan->next_offset && h.base_offset >= scan->gaps_below)
             return 0;
         scan->position += h.size;
         scan->next_offset = h.last_offset + 1;

@@ -331,6 +331,30 @@ START_TEST(install__the_rest_of_a_range_does_not_become_a_gap)
 }
 END_TEST
 
+START_TEST(install__gaps_hide_no_batch_between_two_corrupt_ones)
+{
+    struct lw l;
+    start_row(&l, 1, 2);
+    zero_header(&l, 5);
+    ck_assert_int_eq(rk_find(&l, 0), 0);
+    ck_assert_int_eq(install_bytes(&l, l.batches[5].base_offset, l.batches[6].base_offset, NULL),
+                     0);
+    zero_header(&l, 2);
+    ck_assert_int_eq(rk_find(&l, 0), 0);
+    ck_assert_int_eq(install_bytes(&l, l.batches[2].base_offset, l.batches[3].base_offset, NULL),
+                     0);
+    for (size_t slot = 2; slot <= 4; slot += 2) { /* batches 3 and 6 have moved there */
+        struct rk_place place = rk_place(&l, slot);
+        rk_flip(&l, &place, 65);
+    }
+    ck_assert_int_eq(rk_find(&l, 0), 0);
+    rk_expect_range(&l, 2, 4);
+    rk_expect_range(&l, 5, 7);
+    ck_assert_int_eq(first_offset_from(&l, l.batches[4].base_offset), l.batches[4].base_offset);
+    lw_release(&l);
+}
+END_TEST
+
 START_TEST(install__keeps_hidden_batches_on_both_sides)
 {
     struct lw l;
@@ -496,6 +520,7 @@ END_TEST
 UNIT_MAIN("log_install", install__any_part_of_a_range_stays_repaired,
           install__a_crash_in_the_middle_of_a_range_loses_nothing,
           install__the_rest_of_a_range_does_not_become_a_gap,
+          install__gaps_hide_no_batch_between_two_corrupt_ones,
           install__keeps_hidden_batches_on_both_sides, install__leaves_a_restorable_batch_before_it,
           install__the_log_of_the_source_may_start_inside_a_batch,
           install__saves_the_snapshot_that_a_roll_skipped,
