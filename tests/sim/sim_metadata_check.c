@@ -379,7 +379,8 @@ static void check_returns(struct sim_metadata_check *c)
         const struct topic *t = topic_of(c, p->topic_id);
         if (t != NULL && t->removed != 0)
             continue;
-        struct sim_return_partition now = {p->topic_id, p->index, p->leader, p->isr, p->elr};
+        struct sim_return_partition now = {p->topic_id, p->index, p->leader,
+                                           p->isr,      p->elr,   p->directories};
         sim_return_check_partition(c->returns, &now);
     }
     sim_return_check_end(c->returns);

@@ -244,6 +244,17 @@ bool sim_return_check_any(const struct sim_return_check *c)
     return false;
 }
 
+/* A copy in another directory, such as what a move has left, then stays unused (9.15). */
+static bool is_assigned_offline(struct sim_return_check *c, int32_t id,
+                                const struct sim_return_partition *p)
+{
+    struct asked *a = kb_map_get(&c->asked, c->brokers[id].incarnation);
+    const struct directory *d = a != NULL && p->directories != NULL
+                                    ? directory_of(&a->directories, p->directories[id])
+                                    : NULL;
+    return d != NULL && d->offline;
+}
+
 static void check_replica(struct sim_return_check *c, int32_t id,
                           const struct sim_return_partition *p)
 {
@@ -262,7 +273,8 @@ static void check_replica(struct sim_return_check *c, int32_t id,
                   : went_back        ? "with an older directory"
                                      : "with a damaged log",
                   p->isr, p->elr);
-    if (b->unfenced && ((p->isr != 0 ? p->isr : p->elr) >> id & 1) != 0 && r != NULL && r->whole)
+    if (b->unfenced && ((p->isr != 0 ? p->isr : p->elr) >> id & 1) != 0 && r != NULL && r->whole &&
+        !is_assigned_offline(c, id, p))
         sim_check(c->checks, SIM_CHECK_P21, p->leader >= 0,
                   "partition %d: broker %d is back with a whole log, ISR %x, ELR %x, and nobody "
                   "leads",

@@ -31,6 +31,7 @@ struct sim_return_partition {
     const uint8_t *topic_id;
     int32_t index, leader; /* -1 none */
     uint32_t isr, elr;
+    const uint8_t (*directories)[16]; /* assigned, by node id; may be NULL */
 };
 /* The batch is over: has anybody returned in it? Then each partition there is, then the end. */
 bool sim_return_check_any(const struct sim_return_check *c);
