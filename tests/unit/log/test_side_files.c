@@ -315,7 +315,23 @@ START_TEST(older_epoch_file__is_rebuilt_if_each_new_epoch_has_one_batch)
 }
 END_TEST
 
-UNIT_MAIN("log_side_files", parse__rejects_every_flipped_bit_and_every_prefix,
+START_TEST(lost_epoch_file__confirms_no_epoch_of_a_single_last_batch)
+{
+    fill();
+    ck_assert_int_eq(lw_append(&l, 2, 1, 10, 5000), LOG_APPEND_OK);
+    lw_close(&l);
+    lw_open(&l, false, end + 1);
+    ck_assert_int_eq(l.found.lone_from, 0);
+    lw_close(&l);
+    sim_disk_put(sim_host_disk(l.host), LW_DIR "/leader-epoch-checkpoint", "0\n", 2);
+    lw_open(&l, false, end + 1);
+    ck_assert_int_eq(l.found.lone_from, end);
+    lw_release(&l);
+}
+END_TEST
+
+UNIT_MAIN("log_side_files", lost_epoch_file__confirms_no_epoch_of_a_single_last_batch,
+          parse__rejects_every_flipped_bit_and_every_prefix,
           lost_first_segments__are_a_corrupt_range,
           deleted_first_segments__are_no_loss_without_a_checkpoint,
           stale_reset_or_trim_marker__deletes_nothing,
