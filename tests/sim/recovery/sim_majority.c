@@ -275,8 +275,14 @@ static bool recover(struct sim_majority *m)
         sim_survivor_check_disk(m->records, m->survivor, !m->hasty);
         if (!run_command(m, m->survivor, NODE_RECOVER))
             continue;
-        if (!voters_listed || (m->voters >> m->survivor & 1) == 0)
+        if (!voters_listed || (m->voters >> m->survivor & 1) == 0) {
             sim_cluster_list_only(c, m->survivor);
+            /* A node that started too early reads the new list only at its next start. */
+            for (uint32_t i = 0; i < sim_cluster_nodes(c); i++) {
+                if ((m->destroyed >> i & 1) != 0 && sim_cluster_env(c, i) != NULL)
+                    take_down(m, i, false);
+            }
+        }
         sim_cluster_begin_history(c, m->survivor, m->destroyed);
         bring_up(m, 1U << m->survivor | m->destroyed);
         return await(m, new_nodes_run, "the survivor and the empty nodes do not run");
