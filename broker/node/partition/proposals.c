@@ -278,8 +278,10 @@ void node_report(struct node_partition *p, enum rep_report report)
     if (report != REP_REPORT_NONE && report != p->report)
         kb_log_error("partition", "event=report tp=%s-%d what=%s", p->topic, p->index,
                      rep_report_name(report));
+    /* A halted leader without a successor reports again in each epoch that its report causes. */
+    if (report != REP_REPORT_METADATA_BACKWARDS || report != p->report)
+        p->report_ms = 0;
     p->report = report;
-    p->report_ms = 0;
     if (report != REP_REPORT_NONE)
         flush_soon(p->node);
 }
