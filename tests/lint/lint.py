@@ -42,7 +42,7 @@ HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h", "sys/auxv.h"}
                "proto/base/log.c": {"stdatomic.h"},
                "proto/kafka/decompress.c": {"stdatomic.h"},
                "proto/base/regex.cc": {"re2/re2.h"},
-               "coordinator/metadata/access/acl.c": {"arpa/inet.h"},  # inet_pton only parses text
+               "proto/kafka/acl_host.c": {"arpa/inet.h"},  # inet_pton only parses text
                "coordinator/metadata/address.c": {"arpa/inet.h"},
                "proto/base/arena.c": {"sanitizer/asan_interface.h"}}
 # Static variables that change: the log sink, the list of threads, tables filled once, and zstd contexts that were reset for reuse.
