@@ -12,7 +12,7 @@ enum { KW_ROLES_MAX = 256 };
 
 static inline bool kw_is_role(struct kb_view principal)
 {
-    return principal.size > strlen(KW_ROLE_PREFIX) &&
+    return principal.data != NULL && principal.size > strlen(KW_ROLE_PREFIX) &&
            memcmp(principal.data, KW_ROLE_PREFIX, strlen(KW_ROLE_PREFIX)) == 0;
 }
 
