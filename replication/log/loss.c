@@ -370,7 +370,7 @@ static void loss_start(struct log_range_op *op)
         if (l->complete)
             take_txns(l, log);
         l->replay.end_offset = log_ranges_above(&log->corrupt.ranges, l->range.from)->from;
-        l->replay.bound = true;
+        l->replay.bound = l->replay.keeps_open = true;
         l->replay.producers = log_producers_make(log);
     }
     log_range_op_background(op, examine_run, examine_done);

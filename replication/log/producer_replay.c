@@ -29,7 +29,7 @@ static int replay_segment(struct kb_fs *fs, const struct log_view *v, size_t i,
     b.now_ms = kb_fs_now_ms(fs);
     crossing.bound = p->bound;
     crossing.met = &p->met;
-    crossing.gaps = &p->gaps;
+    crossing.gaps = p->keeps_open ? NULL : &p->gaps;
     int r = kb_fs_open(fs, segment->path, KB_FS_READ, &fd);
     if (r == 0)
         r = log_rebuild_across(fs, fd, &b, &crossing);

@@ -78,6 +78,7 @@ struct log_replay {
     int64_t end_offset; /* batches below it are replayed */
     bool bound;         /* new corruption becomes a range, and not -KB_ECORRUPT */
     bool saves;         /* a snapshot after each closed segment, while the state is complete */
+    bool keeps_open;    /* transactions stay open across ranges, and gaps stays empty */
     struct log_producers *producers;
     struct log_replay_gaps gaps;
     struct log_ranges met;

@@ -106,6 +106,10 @@ static int rebuilding_range(void *arg, const struct log_range *range)
     bool in_doubt = range->may_hold_marker && log_producers_oldest_open(b->producers, &open);
     if (r->gaps != NULL)
         log_replay_gaps_add(r->gaps, range->to, in_doubt ? open.txn_first_offset : INT64_MAX);
+    /* The gap holds the last stable offset in their place. If the range is deleted before its
+     * repair, so are their records, and no marker would ever end them. */
+    if (r->gaps != NULL && in_doubt)
+        log_producers_forget_open(b->producers);
     log_producers_advance(b->producers, range->to);
     return 0;
 }

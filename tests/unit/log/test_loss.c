@@ -209,6 +209,28 @@ START_TEST(loss__the_operator_decides_what_the_log_cannot_know)
 }
 END_TEST
 
+/* The range holds the last marker of two producers. */
+START_TEST(range__deleted_before_its_repair_leaves_no_transaction_open)
+{
+    static struct model m;
+    int held = 0;
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        start(&m, seed);
+        flip(&m, OFFSETS - 3);
+        flip(&m, OFFSETS - 2);
+        reopen(&m);
+        held += log_last_stable_offset(m.l.log, OFFSETS) < OFFSETS;
+        log_set_start_offset(m.l.log, OFFSETS - 1);
+        ck_assert_int_eq(log_last_stable_offset(m.l.log, OFFSETS), OFFSETS);
+        m.l.options.start_offset = OFFSETS - 1;
+        reopen(&m);
+        ck_assert_int_eq(log_last_stable_offset(m.l.log, OFFSETS), OFFSETS);
+        lw_release(&m.l);
+    }
+    ck_assert_int_gt(held, 10);
+}
+END_TEST
+
 /* Another replica has this batch of the range. */
 static void install(struct model *m, int64_t offset)
 {
@@ -365,6 +387,7 @@ START_TEST(loss__incomplete_state_does_not_overwrite_the_aborted_index)
 END_TEST
 
 UNIT_MAIN("log_loss", loss__incomplete_state_does_not_overwrite_the_aborted_index,
+          range__deleted_before_its_repair_leaves_no_transaction_open,
           loss__markers_are_rebuilt_from_producer_state,
           loss__the_operator_decides_what_the_log_cannot_know,
           loss__on_both_sides_of_a_repaired_batch_keeps_the_outcomes,
