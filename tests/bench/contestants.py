@@ -1,4 +1,5 @@
 """Clusters of Kvorum and of Apache Kafka behind one interface."""
+import os
 import shutil
 import subprocess
 import tempfile
@@ -29,13 +30,16 @@ class Kvorum:
         self.settings = None
 
     def up(self, settings):
-        """Returns whether the cluster had to be started."""
+        """Returns whether the cluster had to be started. A scenario without settings starts its own."""
+        if settings is None:
+            self.down()
+            return False
         if self.cluster and settings == self.settings:
             return False
         self.down()
         self.settings = settings
         nodes = 1 if ONE_NODE.items() <= settings.items() else 3
-        self.cluster = Cluster(self.binary, nodes)
+        self.cluster = Cluster(self.binary, nodes, keep=bool(os.environ.get("KEEP")))
         for broker, volume in zip(self.cluster.brokers, cloud.volumes() if self.on_volumes() else [], strict=False):
             broker.dir = tempfile.mkdtemp(dir=volume.path)
         for broker in self.cluster.brokers:
@@ -88,8 +92,12 @@ class Kafka(Kvorum):
 
     def format(self):
         for broker in self.cluster.brokers:
-            machine.output(*machine.java("kafka.tools.StorageTool", "-XX:TieredStopAtLevel=1"), "format",
-                           "-t", "a3ZvcnVtLWJlbmNobWFyaw", "-c", broker.config)
+            self.format_node(broker)
+
+    @staticmethod
+    def format_node(broker):
+        machine.output(*machine.java("kafka.tools.StorageTool", "-XX:TieredStopAtLevel=1"), "format",
+                       "-t", "a3ZvcnVtLWJlbmNobWFyaw", "-c", broker.config)
 
     def start(self, broker):
         with open(broker.log, "ab") as log:

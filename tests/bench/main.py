@@ -90,7 +90,7 @@ def play(scenario, players, args, context):
 
     def step(who):
         if sample := next(runs[who.name], None):
-            samples[who.name].append(sample | ({"rss_mb": who.system.peak_rss_mb()} if who.system else {}))
+            samples[who.name].append(sample | ({"rss_mb": who.system.peak_rss_mb()} if who.system and who.system.cluster else {}))
             figures = "; ".join(f"{report.number(sample[row.metric])} {row.unit}" for row in scenario.rows
                                 if row.metric in sample)
             print(f"{scenario.name:17}{who.name:12}{figures}", flush=True)
@@ -114,7 +114,8 @@ def play(scenario, players, args, context):
 def measure(args):
     kinds = {kind for scenario in args.scenarios for kind in scenario.kinds} | {"nosync"}
     everyone = list(contestants.choose([name for name in args.contestants if name in kinds], args.binary, args.against))
-    machine.tool("client")
+    if any(scenario.group != "lateness" for scenario in args.scenarios):
+        machine.tool("client")
     commit = subprocess.run(["git", "-C", machine.HERE, "describe", "--always", "--dirty"], capture_output=True,
                             text=True, check=False).stdout.strip()
     context = {"machine": machine.describe(), "commit": commit, "date": time.strftime("%Y-%m-%d"), "tiny": args.tiny,

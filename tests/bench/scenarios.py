@@ -8,6 +8,7 @@ import delays
 import disturbances
 import groups
 import idle
+import lateness
 import mirrors
 import moves
 import production
@@ -40,7 +41,7 @@ class Scenario:
     run: Callable
     rows: list
     kinds: tuple = ("kvorum", "kafka")
-    settings: dict = field(default_factory=dict)
+    settings: dict | None = field(default_factory=dict)
     warm: Callable = throughput.warm  # for a Kafka that was just started
 
 
@@ -73,6 +74,11 @@ def on_two_volumes(name: str, title: str, shape: dict[str, int]) -> Scenario:
             Row("one_bandwidth", "the same with one volume"), Row("amplification", "bytes written per byte", True)]
     return Scenario(f"two-volumes-{name}", "volumes", f"Two volumes, {title}, 12 partitions",
                     partial(two_volumes.compare, partitions=12, shape=shape), rows, ("kvorum",), cloud.SETTINGS)
+
+
+def late(name: str, title: str, run: Callable, **options: object) -> Scenario:
+    rows = [*(Row(library, f"s, {library}", True) for library in lateness.LIBRARIES), Row("crashes", "consumer crashes", True)]
+    return Scenario(name, "lateness", title, run, rows, warm=lambda *_: None, **options)
 
 
 def tiered(name: str, title: str, run: Callable, *rows: Row) -> Scenario:
@@ -141,6 +147,8 @@ SCENARIOS = [
     rest("partitions-10000", "16 KB batches, 10,000 partitions", produce(10000, BATCHES)),
     # These two leave one of Kafka's JVMs cold, so they are the last on this cluster.
     rest("failover", "Leader killed", disturbances.failover, STALL),
+    late("coordinator", "Coordinator killed", lateness.processes),
+    late("compose-kill", "Coordinator killed in Compose", lateness.containers, settings=None),
     rest("restart", "Restart with 10 GB", disturbances.restart,
          Row("killed_s", "s after SIGKILL", True), Row("stopped_s", "s after SIGTERM", True)),
     Scenario("tls", "rest", "TLS, 16 KB batches, 12 partitions", produce(12, BATCHES),
@@ -210,7 +218,8 @@ SCENARIOS = [
              [Row("share", "share of the calm rate after 5 s"), rate(), STALL], ("kvorum",), cloud.SETTINGS),
 ]
 GROUPS = {"volumes": "Cloud volumes", "table": "Throughput and latency", "production": "Production shape", "isolation": "Isolation",
-          "storage": "Reads of local logs", "tiering": "Tiered storage", "rest": "Other workloads"}
+          "storage": "Reads of local logs", "tiering": "Tiered storage", "rest": "Other workloads",
+          "lateness": "From send to handler during a failover"}
 # The table of the manual: scenario and metric.
 MANUAL = [("volume-1", "bandwidth"), ("volume-12", "bandwidth"), ("volume-12", "amplification"), ("volume-100", "bandwidth"),
           ("volume-1000", "bandwidth"), ("volume-large", "bandwidth"), ("volume-latency", "p50_ms"), ("volume-latency", "p99_ms"),

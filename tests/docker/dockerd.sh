@@ -58,15 +58,31 @@ need_containers() {
     need_dockerd "$scratch/dockerd.log"
 }
 
+# Debian 12 has only Compose v1.
+find_compose_v2() {
+    local prefix=$BUILD/docker/compose
+    if docker compose version --short 2>/dev/null | grep -qv '^1\.'; then
+        echo docker compose
+    else
+        tests/conda/install "$prefix" docker-compose=2.40.1 || return 1
+        printf '%q\n' "$(realpath "$prefix")/bin/docker-compose"
+    fi
+}
+
 # kvorum:test and kvorum:test-compat, from the Dockerfile's last stages and the binary in $BUILD. Nothing is compiled.
 assemble_images() {
+    assemble_images_of "$BUILD/broker/kvorum" kvorum:test
+}
+
+# assemble_images_of BINARY TAG
+assemble_images_of() {
     local context=$scratch/context
     need_packages busybox netcat-openbsd
     mkdir -p "$context/image/"{small,compat}/{etc,usr}
-    deploy/image/assemble "$BUILD/broker/kvorum" "$context/image"
+    deploy/image/assemble "$1" "$context/image"
     { printf 'FROM scratch AS build\nCOPY image /image\n' && sed -n '/^FROM scratch/,$p' deploy/Dockerfile; } >"$context/Dockerfile"
     {
-        DOCKER_BUILDKIT=0 docker build --force-rm --target compat -t kvorum:test-compat "$context" &&
-            DOCKER_BUILDKIT=0 docker build --force-rm -t kvorum:test "$context"
+        DOCKER_BUILDKIT=0 docker build --force-rm --target compat -t "$2-compat" "$context" &&
+            DOCKER_BUILDKIT=0 docker build --force-rm -t "$2" "$context"
     } >"$scratch/build.log" 2>&1 || { cat "$scratch/build.log"; return 1; }
 }

@@ -1,0 +1,107 @@
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.producer.KafkaProducer;
+import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.StringDeserializer;
+import org.apache.kafka.common.serialization.StringSerializer;
+
+/** Apache Kafka's client behind the line protocol of ../README.md. */
+public class Application {
+    /** A consumer with the only thread that may use it. */
+    record Member(String name, KafkaConsumer<String, String> consumer, ExecutorService thread) {
+        void poll() {
+            try {
+                for (var r : consumer.poll(Duration.ofSeconds(1)))
+                    say("record " + name + " " + r.topic() + " " + r.partition() + " " + r.offset() + " " + r.value());
+            } catch (RuntimeException error) {
+                say("error " + name + " " + error);
+            }
+            thread.execute(this::poll);
+        }
+
+        void seek(String topic, int partition, long offset) throws Exception {
+            thread.submit(() -> consumer.seek(new TopicPartition(topic, partition), offset)).get();
+        }
+    }
+
+    static final Map<String, Object> CONFIG = new HashMap<>();
+    static final Map<String, KafkaProducer<String, String>> PRODUCERS = new ConcurrentHashMap<>();
+    static final Map<String, Member> MEMBERS = new ConcurrentHashMap<>();
+
+    static void say(String line) {
+        System.out.println(line.replace('\n', ' '));
+    }
+
+    static void startProducer(String name, boolean transactional) {
+        var config = new HashMap<>(CONFIG);
+        if (transactional) config.put("transactional.id", name);
+        PRODUCERS.put(name, new KafkaProducer<>(config, new StringSerializer(), new StringSerializer()));
+        if (transactional) PRODUCERS.get(name).initTransactions();
+    }
+
+    static void startConsumer(String name, boolean transactional, String group, List<String> topics) {
+        var config = new HashMap<>(CONFIG);
+        config.put("group.id", group);
+        if (transactional) config.put("isolation.level", "read_committed");
+        var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
+        consumer.subscribe(topics);
+        var member = new Member(name, consumer, Executors.newSingleThreadExecutor());
+        MEMBERS.put(name, member);
+        member.thread.execute(member::poll);
+    }
+
+    static void send(KafkaProducer<String, String> producer, List<String> records) throws Exception {
+        var results = new ArrayList<Future<?>>();
+        for (String text : records) {
+            String[] parts = text.split(":");
+            Integer partition = parts[1].equals("-1") ? null : Integer.valueOf(parts[1]);
+            results.add(producer.send(new ProducerRecord<>(parts[0], partition, null, parts[2])));
+        }
+        for (var result : results) result.get();
+    }
+
+    static void execute(String id, String name, String verb, List<String> words) {
+        try {
+            switch (verb) {
+                case "producer" -> startProducer(name, words.get(0).equals("transactional"));
+                case "consumer" -> startConsumer(name, words.get(0).equals("transactional"), words.get(1), words.subList(2, words.size()));
+                case "send" -> send(PRODUCERS.get(name), words);
+                case "begin" -> PRODUCERS.get(name).beginTransaction();
+                case "commit" -> PRODUCERS.get(name).commitTransaction();
+                case "abort" -> PRODUCERS.get(name).abortTransaction();
+                case "seek" -> MEMBERS.get(name).seek(words.get(0), Integer.parseInt(words.get(1)), Long.parseLong(words.get(2)));
+                default -> throw new IllegalArgumentException(verb);
+            }
+            say("done " + id);
+        } catch (Exception error) {
+            say("failed " + id + " " + error);
+        }
+    }
+
+    public static void main(String[] arguments) throws Exception {
+        var json = new ObjectMapper();
+        JsonNode options = json.readTree(arguments[0]), tls = options.get("tls");
+        CONFIG.put("bootstrap.servers", json.convertValue(options.get("brokers"), List.class));
+        options.get("settings").properties().forEach(setting -> CONFIG.put(setting.getKey(), setting.getValue().asText()));
+        if (!tls.isNull())
+            CONFIG.putAll(Map.of("security.protocol", "SSL", "ssl.truststore.type", "PEM", "ssl.keystore.type", "PEM",
+                    "ssl.truststore.location", tls.get("ca").asText(), "ssl.keystore.location", tls.get("store").asText()));
+        var threads = Executors.newCachedThreadPool();
+        new BufferedReader(new InputStreamReader(System.in)).lines().map(line -> List.of(line.split(" "))).forEach(
+                words -> threads.execute(() -> execute(words.get(0), words.get(1), words.get(2), words.subList(3, words.size()))));
+        System.exit(0);
+    }
+}

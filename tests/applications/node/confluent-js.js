@@ -1,0 +1,16 @@
+import confluent from '@confluentinc/kafka-javascript';
+import { brokers, serve, settings, startConsumer, startProducer, tls } from './common.js';
+
+const kafka = new confluent.KafkaJS.Kafka({
+    'bootstrap.servers': brokers.join(),
+    ...tls && { 'security.protocol': 'ssl', 'ssl.ca.location': tls.ca, 'ssl.certificate.location': tls.store, 'ssl.key.location': tls.store },
+    ...settings,
+});
+
+serve({
+    producer(name, mode) {
+        const options = { idempotent: { 'enable.idempotence': true }, transactional: { 'transactional.id': name } }[mode];
+        return startProducer(kafka.producer(options));
+    },
+    consumer: (name, _mode, group, ...topics) => startConsumer(name, kafka.consumer({ 'group.id': group }), topics),
+});

@@ -1,0 +1,14 @@
+import { Kafka } from 'kafkajs';
+import { kafkajsOptions, nested, reportCrashes, serve, startConsumer, startProducer } from './common.js';
+
+serve({
+    producer(name, mode) {
+        const options = { idempotent: { idempotent: true }, transactional: { idempotent: true, transactionalId: name } }[mode];
+        return startProducer(new Kafka(kafkajsOptions()).producer(options));
+    },
+    consumer(name, _mode, groupId, ...topics) {
+        const consumer = new Kafka(kafkajsOptions()).consumer({ groupId, ...nested('consumer') });
+        reportCrashes(name, consumer);
+        return startConsumer(name, consumer, topics);
+    },
+});

@@ -1,0 +1,69 @@
+"""What an operator does around the applications, in requests that Kvorum and Kafka both take."""
+import contextlib
+import itertools
+
+import wire
+from applications import GROUP, checked, retry
+from load import wait_until
+
+TOPIC_ALREADY_EXISTS = 36
+NODES = (1, 2, 3)
+VICTIM = 3  # coordinates the applications, and fails
+
+
+def ask(cluster, api, version, node=1, **fields):
+    def attempt():
+        with cluster.broker(node).connect(60, user="admin") as client:
+            return checked(api, client.request(api, version, **fields))
+    return retry(api, attempt)
+
+
+def replicas(partition):
+    return [NODES[(partition + i) % len(NODES)] for i in range(len(NODES))]
+
+
+def create_topics(cluster, sizes):
+    """`sizes` has each topic's number of partitions. A client may be the first to create a topic that was deleted."""
+    with cluster.broker(1).connect(60, user="admin") as client:
+        response = client.request("CreateTopics", 2, timeout_ms=60000, topics=[
+            {"name": name, "num_partitions": -1, "replication_factor": -1,
+             "assignments": [{"partition_index": p, "broker_ids": replicas(p)} for p in range(count)]} for name, count in sizes.items()])
+    assert {topic["error_code"] for topic in response["topics"]} <= {0, TOPIC_ALREADY_EXISTS}, response
+
+
+def coordinator(cluster, name, kind=GROUP):
+    return ask(cluster, "FindCoordinator", 3, key=name, key_type=kind)["node_id"]
+
+
+def name_on_victim(cluster, prefix, kind=GROUP):
+    """A group id or transactional id that VICTIM coordinates."""
+    names = (f"{prefix}-{i}" for i in itertools.count())
+    return wait_until(f"node {VICTIM} is a coordinator", lambda: coordinator(cluster, name := next(names), kind) == VICTIM and name, pause=0)
+
+
+def new_group(cluster, prefix, sizes):
+    """A group on VICTIM with offsets at 0. Most clients would otherwise start at whatever the end is when they have joined."""
+    group = name_on_victim(cluster, prefix)
+    ask(cluster, "OffsetCommit", 7, VICTIM, group_id=group, topics=[
+        {"name": name, "partitions": [{"partition_index": p, "committed_offset": 0} for p in range(count)]} for name, count in sizes.items()])
+    return group
+
+
+def stable_members(cluster, group):
+    """The member ids, or none during a rebalance."""
+    [found] = ask(cluster, "DescribeGroups", 4, coordinator(cluster, group), groups=[group])["groups"]
+    return {member["member_id"] for member in found["members"] if found["group_state"] == "Stable"}
+
+
+def wait_for_preferred_leaders(cluster):
+    """Waits until every broker sees all replicas in sync, and elects the preferred ones: Kafka would take five minutes."""
+    def is_settled(node):
+        with contextlib.suppress(OSError, wire.Closed), cluster.broker(node).connect(user="admin") as client:
+            found = client.request("Metadata", 12, topics=None)
+            partitions = [p for topic in found["topics"] for p in topic["partitions"]]
+            if len(found["brokers"]) == len(NODES) and all(len(p["isr_nodes"]) == len(p["replica_nodes"]) for p in partitions):
+                if all(p["leader_id"] == p["replica_nodes"][0] for p in partitions):
+                    return True
+                client.request("ElectLeaders", 1, topic_partitions=None)
+        return False
+    wait_until("the preferred leaders", lambda: all(map(is_settled, NODES)), 400, 0.5)

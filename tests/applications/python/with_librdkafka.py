@@ -1,0 +1,65 @@
+"""The newest librdkafka, through confluent-kafka."""
+import asyncio
+import threading
+from concurrent.futures import Future
+
+import confluent_kafka
+from common import BOOTSTRAP, SETTINGS, TLS, parse_record, say, serve
+
+CONFIG = {"bootstrap.servers": BOOTSTRAP, **SETTINGS}
+if TLS:
+    CONFIG |= {"security.protocol": "ssl", "ssl.ca.location": TLS["ca"], "ssl.certificate.location": TLS["store"],
+               "ssl.key.location": TLS["store"]}
+
+
+class Producer:
+    async def start(self, name, mode, *_):
+        more = {"idempotent": {"enable.idempotence": True}, "transactional": {"transactional.id": name}}
+        self.client = confluent_kafka.Producer(CONFIG | more.get(mode, {}))
+        threading.Thread(target=self.poll).start()
+        if mode == "transactional":
+            await asyncio.to_thread(self.client.init_transactions)
+
+    def poll(self):
+        while True:
+            self.client.poll(1)
+
+    def produce(self, topic, partition, value):
+        result = Future()
+        self.client.produce(topic, value, partition=partition, on_delivery=lambda error, _: result.set_result(error))
+        return asyncio.wrap_future(result)
+
+    async def send(self, *records):
+        for error in await asyncio.gather(*(self.produce(*parse_record(text)) for text in records)):
+            if error:
+                raise confluent_kafka.KafkaException(error)
+
+    async def begin(self):
+        self.client.begin_transaction()
+
+    async def commit(self):
+        await asyncio.to_thread(self.client.commit_transaction)
+
+    async def abort(self):
+        await asyncio.to_thread(self.client.abort_transaction)
+
+
+class Consumer:
+    async def start(self, name, _mode, group, *topics):
+        self.client = confluent_kafka.Consumer(CONFIG | {"group.id": group})
+        self.client.subscribe(list(topics))
+        threading.Thread(target=self.poll, args=[name]).start()
+
+    def poll(self, name):
+        while True:
+            message = self.client.poll()
+            if message.error():
+                say("error", name, message.error())
+            else:
+                say("record", name, message.topic(), message.partition(), message.offset(), message.value().decode())
+
+    async def seek(self, topic, partition, offset):
+        await asyncio.to_thread(self.client.seek, confluent_kafka.TopicPartition(topic, int(partition), int(offset)))
+
+
+asyncio.run(serve(producer=Producer, consumer=Consumer))
