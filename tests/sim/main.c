@@ -22,10 +22,9 @@
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
 #include "tests/sim/disks/sim_cluster_disks.h"
-#include "tests/sim/mirror/sim_mirror_run.h"
+#include "tests/sim/sim_kind.h"
 #include "tests/sim/sim_report.h"
 #include "tests/sim/sim_run.h"
-#include "tests/sim/tier/sim_tier_run.h"
 
 #define JOBS_MAX 64
 #define RUN_CPU_S 60 /* a run that takes longer goes round in a circle */
@@ -275,6 +274,21 @@ static int run_many(const struct arguments *a)
 
 /* ---- arguments ---- */
 
+static bool is_mirror(uint64_t seed)
+{
+    return sim_kind_of(seed) == SIM_KIND_MIRROR;
+}
+
+static bool is_mixed(uint64_t seed)
+{
+    return sim_kind_of(seed) == SIM_KIND_MIXED;
+}
+
+static bool is_tiered(uint64_t seed)
+{
+    return sim_kind_of(seed) == SIM_KIND_TIER || is_mixed(seed);
+}
+
 static int usage(void)
 {
     (void)fprintf(stderr,
@@ -341,13 +355,13 @@ int main(int argc, char **argv)
             break;
         case 'm':
         case 'T':
-            a.only = c == 'm' ? sim_mirror_wanted : sim_tier_wanted;
+            a.only = c == 'm' ? is_mirror : is_tiered;
             break;
         case 'D':
             a.only = sim_disks_wanted;
             break;
         case 'X':
-            a.only = sim_tier_is_mixed;
+            a.only = is_mixed;
             break;
         default:
             return usage();

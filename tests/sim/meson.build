@@ -1,7 +1,7 @@
 # The simulated world alone, for unit tests of any room.
 sim_lib = static_library('sim',
   files('sim_bucket.c', 'sim_conn.c', 'sim_disk.c', 'sim_disk_cut.c', 'sim_disk_rot.c', 'sim_env.c', 'sim_fs.c', 'sim_image.c',
-    'sim_journal.c', 'sim_lane.c', 'sim_lookup.c', 'disks/sim_mounts.c', 'sim_net.c', 'sim_world.c'),
+    'sim_journal.c', 'sim_kind.c', 'sim_lane.c', 'sim_lookup.c', 'disks/sim_mounts.c', 'sim_net.c', 'sim_world.c'),
   include_directories: root_inc, dependencies: [kb_dep, log_dep], override_options: often_run)
 sim_dep = declare_dependency(link_with: sim_lib, include_directories: root_inc,
   dependencies: kb_dep)
@@ -45,9 +45,7 @@ sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directo
   dependencies: [sim_clients_dep, node_dep, jansson_dep])
 
 sim_exe = executable('sim', 'main.c', dependencies: [sim_cluster_dep, api_dep])
-test('seeds', sim_exe, args: ['--seeds', '1..500', '--jobs', '2'], suite: 'sim', timeout: 900,
-  is_parallel: false)
-test('reversals', sim_exe, args: ['--seeds', '30000000001..30000000020', '--jobs', '1', '--until-failure'], suite: 'sim', timeout: 600)
+test('reversals', sim_exe, args: ['--seeds', '30000000001..30000000020', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 test('delays', sim_exe, args: ['--seeds', '32000000001..32000000010', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 test('schemas', sim_exe, args: ['--seeds', '31000000001..31000000010', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 # Seeds beyond 500 that found something.

@@ -16,6 +16,7 @@
 #include "tests/sim/sim_consumer.h"
 #include "tests/sim/sim_group_run.h"
 #include "tests/sim/sim_impostor.h"
+#include "tests/sim/sim_kind.h"
 #include "tests/sim/sim_life.h"
 #include "tests/sim/sim_session_check.h"
 #include "tests/sim/recovery/sim_majority.h"
@@ -720,20 +721,14 @@ static void run_one_cluster(const struct sim_run_options *options, struct sim_re
 
 void sim_run(const struct sim_run_options *options, struct sim_result *ret)
 {
+    static void (*const runs[SIM_KINDS])(const struct sim_run_options *, struct sim_result *) = {
+        [SIM_KIND_REVERSAL] = sim_reverse_run,   [SIM_KIND_SCHEMAS] = sim_schemas_run,
+        [SIM_KIND_DELAY] = sim_delay_run,        [SIM_KIND_MIXED] = sim_tier_run,
+        [SIM_KIND_TIER] = sim_tier_run,          [SIM_KIND_MIRROR] = sim_mirror_run,
+        [SIM_KIND_ONE_CLUSTER] = run_one_cluster};
     uint64_t cpu_start = cpu_ms();
     memset(ret, 0, sizeof(*ret));
     ret->seed = options->seed;
-    if (sim_reverse_wanted(options->seed))
-        sim_reverse_run(options, ret);
-    else if (sim_schemas_wanted(options->seed))
-        sim_schemas_run(options, ret);
-    else if (sim_delay_wanted(options->seed))
-        sim_delay_run(options, ret);
-    else if (sim_mirror_wanted(options->seed))
-        sim_mirror_run(options, ret);
-    else if (sim_tier_wanted(options->seed))
-        sim_tier_run(options, ret);
-    else
-        run_one_cluster(options, ret);
+    runs[sim_kind_of(options->seed)](options, ret);
     ret->cpu_ms = cpu_ms() - cpu_start;
 }

@@ -56,11 +56,6 @@ struct run {
     uint64_t sent, acked, reads;
 };
 
-bool sim_delay_wanted(uint64_t seed)
-{
-    return seed / 1000000000 == 32;
-}
-
 static uint32_t below(struct run *r, int64_t count)
 {
     return (uint32_t)kb_prng_range(&r->prng, 0, (uint64_t)count - 1);

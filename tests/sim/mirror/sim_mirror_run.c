@@ -47,12 +47,6 @@ struct run {
     int64_t ends[SIM_MIRROR_PARTITIONS]; /* of the source, for the mirror to reach */
 };
 
-bool sim_mirror_wanted(uint64_t seed)
-{
-    /* This factor spreads them over all classes of seeds, and spares those in meson.build. */
-    return seed * UINT64_C(0xe1f5553bdfa21cb7) >> 61 == 0;
-}
-
 /* ---- faults that need two clusters, or a mirror ---- */
 
 /* Bit 3s+t of `to_target` and `to_source` stands for the link between those two nodes. */

@@ -13,11 +13,6 @@ enum { TICK_MS = 10, ROUNDS = 3, FAULTS_MS = 12000, ARENA_BYTES = 16 << 20, ACKE
 
 char *sim_pair_topics[SIM_PAIR_TOPICS] = {(char[]){"events"}, (char[]){"keyed"}};
 
-bool sim_reverse_wanted(uint64_t seed)
-{
-    return seed / 1000000000 == 30;
-}
-
 /* ---- the world ---- */
 
 static void strike(struct sim_pair *p, struct sim_cluster *c)

@@ -57,11 +57,6 @@ struct run {
     uint64_t acked, reads;
 };
 
-bool sim_schemas_wanted(uint64_t seed)
-{
-    return seed / 1000000000 == 31;
-}
-
 static uint32_t below(struct run *r, size_t count)
 {
     return (uint32_t)kb_prng_range(&r->prng, 0, count - 1);

@@ -8,7 +8,7 @@
 #include "proto/cluster/unpack.h"
 #include "tests/sim/disks/sim_cluster_disks.h"
 #include "tests/sim/sim_cluster_history.h"
-#include "tests/sim/mirror/sim_mirror_run.h"
+#include "tests/sim/sim_kind.h"
 #include "tests/sim/sim_result.h"
 #include "tests/sim/tier/sim_tier_private.h"
 
@@ -51,17 +51,6 @@ struct run {
     uint64_t bucket_ms; /* the bucket's faults change then; UINT64_MAX: it has none */
     bool faulty, copies_history, damages;
 };
-
-bool sim_tier_wanted(uint64_t seed)
-{
-    /* This factor spreads them over all classes of seeds, and spares those in meson.build. */
-    return !sim_mirror_wanted(seed) && seed * UINT64_C(0x2f91efb65cea2eff) < UINT64_MAX / 7;
-}
-
-bool sim_tier_is_mixed(uint64_t seed)
-{
-    return sim_tier_wanted(seed) && seed * UINT64_C(0x9e3779b97f4a7c15) < UINT64_MAX / 4;
-}
 
 /* The source, until a second cluster is made for the restore. */
 static struct sim_mirror_side *bucket_user(const struct run *run)
@@ -542,7 +531,7 @@ static void make_world(struct run *run)
     sim_bucket_settings(t->bucket)->timeout_ms = BUCKET_TIMEOUT_MS;
     t->upset = (enum sim_tier_upset)sim_mirror_draw(m, SIM_TIER_ORDINARY, SIM_TIER_UNCLEAN);
     t->ending = endings[sim_mirror_draw(m, 0, 3)];
-    t->mixed = sim_tier_is_mixed(run->options->seed);
+    t->mixed = sim_kind_of(run->options->seed) == SIM_KIND_MIXED;
     if (t->mixed) { /* a world has only two clusters */
         t->upset = SIM_TIER_TRASH;
         t->ending = SIM_TIER_RESTORE_TOPIC;

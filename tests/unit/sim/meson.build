@@ -1,4 +1,4 @@
-foreach name : ['bucket', 'disk', 'env', 'net']
+foreach name : ['bucket', 'disk', 'env', 'kind', 'net']
   test('sim_' + name, executable('test_sim_' + name, 'test_' + name + '.c',
     dependencies: [sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 endforeach

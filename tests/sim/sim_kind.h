@@ -1,0 +1,21 @@
+/* The kind of run that a seed has. Any 100 consecutive seeds include every kind. Only the three
+ * billions from 30,000,000,000 on have one kind each, for long runs of it. */
+#ifndef SIM_KIND_H
+#define SIM_KIND_H
+
+#include <stdint.h>
+
+enum sim_kind {
+    SIM_KIND_REVERSAL,
+    SIM_KIND_SCHEMAS,
+    SIM_KIND_DELAY,
+    SIM_KIND_MIXED, /* a tiered run with all features together */
+    SIM_KIND_TIER,
+    SIM_KIND_MIRROR,
+    SIM_KIND_ONE_CLUSTER,
+    SIM_KINDS
+};
+
+enum sim_kind sim_kind_of(uint64_t seed);
+
+#endif
