@@ -8,6 +8,7 @@
 #include "broker/node/partition/offsets.h"
 #include "broker/node/request/pressure.h"
 #include "broker/node/request/quota.h"
+#include "broker/node/coord/hints.h"
 #include "proto/base/mutant.h"
 
 enum {
@@ -306,6 +307,11 @@ static void round_over(struct fetch_op *op)
         deadline_ms = rq->received_us / 1000 + rq->node->config.tier.fetch_max_wait_ms;
         enough = false;
     }
+    uint64_t hint_ms = coord_hints_expected_until(rq);
+    if (hint_ms != 0 && (enough || deadline_ms < hint_ms)) {
+        deadline_ms = hint_ms;
+        enough = false;
+    }
     if (enough || op->answer_now || s->count == 0 || s->dropped ||
         node_now(rq->node) >= deadline_ms || rq->node->state == NODE_STOPPING ||
         !node_waiting_admit(&op->waiting, rq, s->charged_bytes, deadline_ms))
@@ -410,6 +416,10 @@ static enum kw_error find_partition(struct fetch_item *it)
     it->read.partition = node_partition_find(n, &t->id, s->key.index);
     if (it->read.partition == NULL)
         return api_no_replica(n, t, s->key.index);
+    if (coord_hints_take(it->op->rq, name, s->key.index)) {
+        it->read.partition = NULL;
+        return KW_NOT_LEADER_OR_FOLLOWER;
+    }
     /* Before it is read: other partitions may take long, and this one may move or go meanwhile. */
     node_fetch_wait_add(it->read.partition, &s->wait);
     return KW_NONE;

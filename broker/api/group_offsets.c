@@ -6,6 +6,7 @@
 #include "broker/node/coord/group.h"
 #include "broker/node/coord/gather.h"
 #include "broker/node/lifecycle/lifecycle.h"
+#include "broker/node/request/postpone.h"
 
 /* ---- OffsetCommit
  * ------------------------------------------------------------------------------------------ */
@@ -23,8 +24,7 @@ static void fail_commit(struct node_request *rq, enum kw_error error)
 }
 
 /* TCP still delivers what a client gave up during a cut or behind a JoinGroup, to commit further
- * on another connection. Nobody waits for that answer; who does mean to go back connects anew and
- * asks again. */
+ * on another connection. But a client may also mean to go back (rule 10.10). */
 static bool is_overtaken(struct node_request *rq, struct coord_shard *g,
                          const struct kw_offset_commit_request *req)
 {
@@ -106,8 +106,7 @@ void api_offset_commit(struct node_request *rq)
         return;
     }
     if (is_overtaken(rq, g, req)) {
-        node_request_reject(rq,
-                            "a newer commit of these offsets has arrived on another connection");
+        node_request_confirm_sender(rq);
         return;
     }
     group_shard_note_connection(coord_machine(g), req, node_request_connection(rq));
@@ -160,7 +159,7 @@ static int fetch_one(struct node_request *rq, const struct kw_offset_fetch_reque
                      struct coord_shard **ret)
 {
     enum kw_error error = api_check(rq, KW_ACL_DESCRIBE, KW_ACL_GROUP, q->group_id);
-    *ret = error == KW_NONE ? coord_find_writable(rq->node, &coord_groups, q->group_id, &error)
+    *ret = error == KW_NONE ? coord_find_readable(rq->node, &coord_groups, q->group_id, &error)
                             : NULL;
     kw_offset_fetch_response_group_init(answer);
     answer->group_id = q->group_id;

@@ -29,6 +29,25 @@ static uint64_t held_until(struct metadata_op *op, const struct meta_topic *t)
     return until;
 }
 
+/* Clients without leader epochs. kafkajs, for one, asks any listed broker for a coordinator, and
+ * keeps the list for five minutes. */
+static bool needs_live_brokers(const struct metadata_op *op)
+{
+    return op->wait.rq->header.api_version < 7;
+}
+
+static uint64_t brokers_held_until(const struct metadata_op *op)
+{
+    struct node *n = op->wait.rq->node;
+    uint64_t until = 0;
+    for (size_t i = 0; needs_live_brokers(op) && i < meta_image_brokers_count(n->image); i++) {
+        uint64_t u = 0;
+        if (node_leader_held(n, meta_image_broker_at(n->image, i)->id, &u) && u > until)
+            until = u;
+    }
+    return until;
+}
+
 static bool may_create(const struct metadata_op *op)
 {
     struct node *n = op->wait.rq->node;
@@ -69,7 +88,7 @@ static uint64_t wait_until(struct api_wait *w)
     struct metadata_op *op = (struct metadata_op *)w;
     struct node *n = op->wait.rq->node;
     uint64_t now_ms = node_now(n);
-    uint64_t until = 0;
+    uint64_t until = brokers_held_until(op);
     int creations = 0; /* only a few run at once, so asking for all would be wasted */
     bool none_lives = api_controller_id(w->rq) < 0;
     if ((none_lives || asks_too_much(op)) && now_ms < op->question.started_ms + IMAGE_WAIT_MS)
@@ -234,7 +253,8 @@ static int fill_brokers(struct metadata_op *op, const struct meta_query *q,
                         struct kw_metadata_response *resp)
 {
     struct node *n = op->wait.rq->node;
-    bool replaced_too = op->req->topics_count > 0 && api_controller_id(op->wait.rq) >= 0;
+    bool replaced_too = op->req->topics_count > 0 && !needs_live_brokers(op) &&
+                        api_controller_id(op->wait.rq) >= 0;
     int32_t kept = 0;
     int r = meta_query_metadata_brokers(q, replaced_too, resp);
     if (r < 0)

@@ -22,6 +22,7 @@
 #include "broker/node/partition/log_info.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/peer/rpc.h"
+#include "broker/node/coord/hints.h"
 
 /* ---- the peer layer ---- */
 
@@ -90,6 +91,7 @@ static const struct node_message_type message_types[] = {
     [BODY(PING)] = {.link = NODE_ON_ANY, .serve = node_links_take_ping},
     [BODY(RAFT)] = {.link = NODE_ON_CONTROL, .serve = node_quorum_message},
     [BODY(DURABLE_REPORT)] = {.link = NODE_ON_SENDERS_DATA, .serve = node_replicate_durable},
+    [BODY(STRANDED_CONSUMERS)] = {.link = NODE_ON_SENDERS_DATA, .serve = coord_hints_serve},
     [BODY(FETCH_RESPONSE)] = {.link = NODE_ON_RECEIVERS_DATA, .serve = node_fetcher_streamed},
 
     [BODY(REGISTER_REQUEST)] = {CONTROLLER_CALL(RegisterRequest, REGISTER_RESPONSE),

@@ -126,6 +126,7 @@ struct group_member {
     uint64_t sync_token; /* parked SyncGroup; 0 = none */
     bool is_new;         /* has not been told its generation yet: cannot send heartbeats */
     bool pending_sync;   /* got its JoinGroup answer, has not sent SyncGroup */
+    bool is_stranded;    /* was loaded, and has not reached this coordinator yet */
     struct group_committer committer;
     uint64_t session_deadline_ms;
     struct kw_bytes fresh_assignment; /* borrowed, during the leader's SyncGroup only */

@@ -1,6 +1,7 @@
 /* JoinGroup. */
 #include "coordinator/groups/consumer/hooks.h"
 #include "coordinator/groups/group.h"
+#include "coordinator/groups/kafkajs.h"
 #include "proto/base/mutant.h"
 
 /* One call: who asks, for what. */
@@ -250,9 +251,10 @@ static void join_with_id(struct join *j)
             rejoin(j, m, "a member's metadata changed");
         return;
     case GROUP_STABLE:
-        /* A leader that joins wants new assignments. */
-        if (same && g->leader != m)
-            answer_present(j, m, false);
+        /* A leader that joins wants new assignments. kafkajs also joins after a Fetch error, so its
+         * SyncGroup decides. */
+        if (same && (g->leader != m || group_is_kafkajs(g)))
+            answer_present(j, m, g->leader == m);
         else
             rejoin(j, m, g->leader == m ? "the leader rejoined" : "a member's metadata changed");
         return;

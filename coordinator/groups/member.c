@@ -311,6 +311,7 @@ void group_member_session_restart(struct group_member *m, struct coord_now now)
 {
     uint32_t ms = m->is_new ? m->group->shard->options.new_member_join_ms
                             : (uint32_t)m->session_timeout_ms;
+    m->is_stranded = false;
     m->session_deadline_ms = now.mono_ms + (KB_MUTANT("session-cut-short") ? ms / 4 : ms);
     group_heap_want(m->group, m->session_deadline_ms);
 }

@@ -24,6 +24,7 @@ group_lib = static_library('group', files(
     'heap.c',
     'image.c',
     'join.c',
+    'kafkajs.c',
     'member.c',
   'memory.c',
     'mirrored.c',

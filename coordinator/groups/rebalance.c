@@ -340,6 +340,7 @@ void group_start(struct group *g, struct coord_now now, struct coord_effects *fx
     for (im = g->image->members; im != NULL; im = im->hh.next) {
         struct group_member *m = group_member_load(g, im);
         group_member_session_restart(m, now);
+        m->is_stranded = true;
         if (kw_str_equal(m->id, g->image->leader))
             g->leader = m;
     }

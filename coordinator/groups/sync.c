@@ -1,6 +1,7 @@
 /* SyncGroup, Heartbeat, LeaveGroup, and clients that went away. */
 #include "coordinator/groups/consumer/hooks.h"
 #include "coordinator/groups/group.h"
+#include "coordinator/groups/kafkajs.h"
 #include "proto/base/mutant.h"
 
 /* ---- SyncGroup
@@ -98,6 +99,22 @@ static void sync_completing(struct group_member *m, struct coord_now now, uint64
         assign(g, now, req, fx);
 }
 
+static bool repeats_assignments(const struct group *g, const struct kw_sync_group_request *req)
+{
+    size_t assigned = 0;
+    for (const struct group_image_member *m = g->image->members; m != NULL; m = m->hh.next)
+        assigned += m->assignment.size > 0;
+    for (int32_t i = 0; i < req->assignments_count; i++) {
+        const struct group_image_member *m = group_image_member(g, req->assignments[i].member_id);
+        struct kw_bytes sent = req->assignments[i].assignment;
+        if (m == NULL || m->assignment.size != sent.size ||
+            (sent.size > 0 && memcmp(m->assignment.data, sent.data, (size_t)sent.size) != 0))
+            return false;
+        assigned -= sent.size > 0;
+    }
+    return assigned == 0;
+}
+
 void group_shard_sync(struct group_shard *s, struct coord_now now,
                       const struct group_caller *caller, const struct kw_sync_group_request *req,
                       struct coord_effects *fx)
@@ -125,6 +142,11 @@ void group_shard_sync(struct group_shard *s, struct coord_now now,
         return;
     }
     KB_ASSERT(g->state == GROUP_STABLE);
+    if (g->leader == m && group_is_kafkajs(g) && !repeats_assignments(g, req)) {
+        group_reply_sync_error(fx, caller->token, KW_REBALANCE_IN_PROGRESS);
+        group_rebalance(g, now, "the leader rejoined", fx);
+        return;
+    }
     group_sync_received(m);
     answer_sync(g, caller->token,
                 group_image_member(g, KB_MUTANT("assignment-of-leader") ? g->leader->id : m->id)

@@ -125,7 +125,7 @@ enum txn_outcome {
     TXN_DECIDED,  /* respond once txn_shard_may_respond */
     TXN_BLOCKED,  /* run the command again once txn_shard_is_ending is false */
     TXN_NEEDS_ID, /* run it again with unused_id */
-    TXN_LATE,     /* the producer has moved to a newer connection: close this one */
+    TXN_LATE,     /* the producer may have given it up and moved to a newer connection */
 };
 
 struct txn_result {

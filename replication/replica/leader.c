@@ -151,6 +151,13 @@ uint64_t rep_peer_heard_ms(const struct rep *r, const struct rep_peer *p)
     return heard;
 }
 
+/* Silence counts only while this process runs. */
+static uint64_t silent_from_ms(const struct rep *r, uint64_t heard_ms)
+{
+    uint64_t resumed_ms = r->view.resumed_ms != NULL ? r->view.resumed_ms(r->view.arg) : 0;
+    return resumed_ms > heard_ms ? resumed_ms : heard_ms;
+}
+
 /* 3.7. *ret_at: when it would begin if nothing more is heard; REP_NEVER without other members. */
 static bool silent_since(const struct rep *r, uint64_t now_ms, uint64_t *ret_at)
 {
@@ -175,6 +182,7 @@ static bool silent_since(const struct rep *r, uint64_t now_ms, uint64_t *ret_at)
         heard = oldest;
     if (r->epoch_start_ms > heard)
         heard = r->epoch_start_ms;
+    heard = silent_from_ms(r, heard);
     *ret_at = heard + r->config.session_timeout_ms + 1;
     return rep_elapsed_ms(now_ms, heard) > r->config.session_timeout_ms;
 }
@@ -225,9 +233,9 @@ static size_t heard_members(const struct rep *r, uint64_t now_ms)
 
     for (size_t i = 0; i < r->n_peers; i++) {
         const struct rep_peer *p = &r->peers[i];
-        if (p->meta.in_isr &&
-            (rep_peer_is_self(r, p) ||
-             rep_elapsed_ms(now_ms, rep_peer_heard_ms(r, p)) <= r->config.session_timeout_ms))
+        if (p->meta.in_isr && (rep_peer_is_self(r, p) ||
+                               rep_elapsed_ms(now_ms, silent_from_ms(r, rep_peer_heard_ms(r, p))) <=
+                                   r->config.session_timeout_ms))
             n++;
     }
     return n;

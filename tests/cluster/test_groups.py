@@ -1,5 +1,4 @@
 """Members of consumer groups that give up connections with requests still in them."""
-import contextlib
 import struct
 import time
 
@@ -69,9 +68,11 @@ def join_alone(c):
 
 
 def expect_overtaken(old, new, who):
-    """7 is confirmed, and 5 arrives on the connection that was given up."""
-    with contextlib.suppress(OSError, wire.Closed):
-        commit(old, *who, 5)
+    """7 is confirmed, and older commits arrive on the connection that was given up."""
+    for offset in (4, 5, 6):
+        send_commit(old, *who, offset)
+    old.close()
+    time.sleep(1)
     expect(committed(new) == (7, wire.NONE), "7 was confirmed, the group is at %d", committed(new)[0])
     expect(commit(new, *who, 2) and committed(new)[0] == 2, "who means to go back cannot")
 
@@ -103,6 +104,17 @@ def test_commit_late_at_successor(bench, note):
         with successor.connect() as new:
             expect_overtaken(old, new, who)
     note("the newer offset stays")
+
+
+@pytest.mark.layouts(ALL)
+def test_rewind_on_an_older_connection(bench):
+    """A client with a pool of connections has given up none of them."""
+    coordinator = start_with_coordinator(bench)[1]
+    with coordinator.connect() as old, coordinator.connect() as new:
+        who = join_alone(old)
+        for connection, offset in (new, 7), (old, 5), (new, 3):
+            assert commit(connection, *who, offset)
+            assert committed(new) == (offset, wire.NONE)
 
 
 @pytest.mark.layouts(WITHOUT_TLS)

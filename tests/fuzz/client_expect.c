@@ -110,21 +110,12 @@ static void judge_body(struct cstage *s, struct kw_reader *rd, struct cstage_wai
     kb_arena_release(&arena);
 }
 
-/* The broker closes the connection of such a request if a newer connection has overtaken it. */
-static bool is_commit(int16_t api_key)
-{
-    return api_key == KW_API_OFFSET_COMMIT || api_key == KW_API_END_TXN ||
-           api_key == KW_API_ADD_PARTITIONS_TO_TXN || api_key == KW_API_ADD_OFFSETS_TO_TXN ||
-           api_key == KW_API_INIT_PRODUCER_ID;
-}
-
 static void take_frame(struct cstage_slot *slot, const uint8_t *data, size_t size)
 {
     struct kw_request_header header;
     struct kw_reader rd;
     if (slot->waiting_count == CSTAGE_WAITING_MAX) {
         slot->mute = true;
-        slot->stage->commits++; /* for all we know */
         slot->stage->transactions = true;
         return;
     }
@@ -138,8 +129,6 @@ static void take_frame(struct cstage_slot *slot, const uint8_t *data, size_t siz
         judge_body(slot->stage, &rd, w);
     }
     slot->broken = w->must_close;
-    slot->commits += is_commit(w->api_key);
-    slot->stage->commits += is_commit(w->api_key);
 }
 
 void expect_sent(struct cstage_slot *slot, const uint8_t *data, size_t size)
@@ -300,10 +289,9 @@ void expect_answer(struct cstage_slot *slot, struct kb_view frame)
     drop_first(slot);
 }
 
-static bool ends_it(const struct cstage_slot *slot, const struct cstage_waiting *w)
+static bool ends_it(const struct cstage_waiting *w)
 {
-    bool overtaken = is_commit(w->api_key) && slot->stage->commits > slot->commits;
-    return w->must_close || w->may_close || overtaken;
+    return w->must_close || w->may_close;
 }
 
 void expect_close(const struct cstage_slot *slot)
@@ -315,9 +303,9 @@ void expect_close(const struct cstage_slot *slot)
         i++;
     KB_ASSERT(i < slot->waiting_count);
     /* What is written to a closed connection brings a reset, which may overtake answers. */
-    bool explained = ends_it(slot, &slot->waiting[i]);
+    bool explained = ends_it(&slot->waiting[i]);
     while (++i < slot->waiting_count)
-        explained = explained || (slot->waiting[i].followed && ends_it(slot, &slot->waiting[i]));
+        explained = explained || (slot->waiting[i].followed && ends_it(&slot->waiting[i]));
     KB_ASSERT(explained);
 }
 

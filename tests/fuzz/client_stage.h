@@ -14,7 +14,6 @@
  *     as the answer of its API and version with no byte left over; acks=0 gets none;
  *   - a frame of an impossible size, a header or body that is none, an API or version that is not
  *     offered close the connection, after all that came before was answered;
- *   - an OffsetCommit behind a JoinGroup or SyncGroup may close it: it may have been overtaken;
  *   - no other connection is closed by the broker, and none that only waits. */
 
 enum { CSTAGE_SLOTS = 4, CSTAGE_WAITING_MAX = 64 };
@@ -39,9 +38,8 @@ struct cstage_slot {
     struct kb_buf pending; /* bytes of a frame that is not whole yet */
     struct cstage_waiting waiting[CSTAGE_WAITING_MAX];
     size_t waiting_count;
-    size_t commits; /* OffsetCommits and transactional requests sent */
-    bool broken;    /* what was sent last must close it: nothing after it is read */
-    bool mute;      /* more requests than are followed: no longer judged */
+    bool broken; /* what was sent last must close it: nothing after it is read */
+    bool mute;   /* more requests than are followed: no longer judged */
 };
 
 struct cstage {
@@ -51,7 +49,6 @@ struct cstage {
     struct words_handles handles;
     uint32_t group_wait_ms; /* the longest session or rebalance timeout that was asked for */
     int32_t correlation_id;
-    size_t commits;    /* on all connections, those of the past too */
     bool transactions; /* one may be open, so a timeout may append a marker at any time */
 };
 

@@ -23,7 +23,7 @@ sim_clients_dep = declare_dependency(link_with: sim_clients_lib, include_directo
 
 # Whole brokers in it.
 sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_cluster_ask.c', 'sim_cluster_watch.c', 'sim_faults.c', 'sim_faults_disk.c', 'sim_faults_net.c',
-    'sim_faults_late.c', 'sim_faults_race.c', 'sim_faults_stop.c', 'sim_group_log.c', 'sim_group_outsider.c', 'sim_group_run.c', 'sim_group_watch.c', 'sim_impostor.c', 'sim_keyed.c', 'sim_life.c', 'sim_membership.c', 'sim_mover.c', 'sim_probe.c', 'sim_remade.c', 'sim_upgrade.c',
+    'sim_faults_late.c', 'sim_faults_race.c', 'sim_faults_stop.c', 'sim_group_log.c', 'sim_group_outsider.c', 'sim_group_run.c', 'sim_group_watch.c', 'sim_impostor.c', 'sim_kafkajs.c', 'sim_keyed.c', 'sim_life.c', 'sim_membership.c', 'sim_mover.c', 'sim_probe.c', 'sim_remade.c', 'sim_upgrade.c',
     'recovery/sim_corrupt.c', 'recovery/sim_loss.c', 'recovery/sim_repair_probe.c',
     'sim_cluster_history.c', 'sim_issued_check.c', 'recovery/sim_majority.c', 'recovery/sim_majority_load.c', 'sim_records.c', 'recovery/sim_survivor_check.c',
     'recovery/sim_unclean.c', 'recovery/sim_unclean_check.c',

@@ -309,6 +309,7 @@ mutant("txn-repeated-marker-refused", "T9", "a repeated marker of protocol 2 is 
 mutant("txn-aborts-not-loaded", "T10", "recovery does not load the index of aborted transactions")
 mutant("txn-open-not-in-snapshot", "T11", "a producer snapshot omits open transactions")
 mutant("txn-open-producer-expires", "T12", "a producer expires although its transaction is open")
+mutant("forgotten-producer-refused", "T12", "a forgotten producer must send its batch twice")
 mutant("txn-aborted-offsets-apply", "T13 G9", "the offsets of an aborted transaction take effect")
 mutant("txn-end-before-offset-marker", "G9 T13", "EndTxn succeeds before its offsets are visible")
 mutant("txn-pending-offsets-stable", "G9", "require_stable ignores pending offsets")

@@ -23,6 +23,7 @@
 #include "tests/sim/mirror/sim_mirror_run.h"
 #include "tests/sim/schemas/sim_schemas_run.h"
 #include "tests/sim/tier/sim_tier_run.h"
+#include "tests/sim/sim_kafkajs.h"
 #include "tests/sim/sim_producer.h"
 #include "tests/sim/sim_result.h"
 #include "tests/sim/sim_upgrade.h"
@@ -65,6 +66,8 @@ struct run {
     bool asking;
     uint64_t created; /* topics, as a mask */
     struct sim_producer *producers[RUN_PRODUCERS];
+    struct sim_kafkajs *kafkajs;
+    bool is_calm; /* the faults ended long ago */
     struct sim_consumer *consumers[2];
     bool writing[SIM_CLUSTER_NODES_MAX + 1]; /* asks this broker to change a topic's config */
     uint32_t writes;
@@ -286,6 +289,12 @@ static void on_identity(void *arg, int64_t producer_id, int16_t producer_epoch)
               (long long)producer_id, producer_epoch, (long long)given);
 }
 
+static bool must_accept(void *arg, uint32_t partition, int32_t broker, int32_t leader_epoch)
+{
+    struct run *run = arg;
+    return run->is_calm && sim_cluster_leads(run->cluster, partition, broker, leader_epoch);
+}
+
 struct reader_arg {
     struct run *run;
     uint32_t number;
@@ -322,6 +331,13 @@ static void start_clients(struct run *run, struct reader_arg *readers)
             po.interval_ms_max *= 4;
         run->producers[i] = sim_producer_new(sim_env_kb(run->clients[kinds[i].client]), &po);
     }
+    const struct sim_kafkajs_options ko = {.client = client_options(run),
+                                           .history = run->history,
+                                           .checks = &run->checks,
+                                           .number = RUN_PRODUCERS,
+                                           .must_accept = must_accept,
+                                           .arg = run};
+    run->kafkajs = sim_kafkajs_new(sim_env_kb(run->clients[1]), &ko);
     for (uint32_t i = 0; i < 2; i++) {
         readers[i] = (struct reader_arg){run, i + 1};
         struct sim_consumer_options co = {.client = client_options(run),
@@ -399,7 +415,7 @@ static bool producers_idle(struct run *run)
         if (!sim_producer_is_idle(run->producers[i]))
             return false;
     }
-    return true;
+    return sim_kafkajs_is_idle(run->kafkajs);
 }
 
 /* Durable logs end alike, and both consumers are there. */
@@ -482,6 +498,7 @@ static bool heal(struct run *run)
     (void)sim_workloads_step(run->workloads, SIM_PHASE_STOP);
     for (uint32_t i = 0; i < RUN_PRODUCERS; i++)
         sim_producer_stop(run->producers[i]);
+    sim_kafkajs_stop(run->kafkajs);
     for (uint64_t ms = 0; ms < RUN_HEAL_LIMIT_MS; ms += 200) {
         for (uint32_t i = 0; i < sim_cluster_nodes(run->cluster); i++)
             sim_cluster_start(run->cluster, i);
@@ -566,11 +583,13 @@ static void outlast_producers(struct run *run)
     (void)sim_workloads_step(run->workloads, SIM_PHASE_BEFORE_EXPIRY);
     sim_world_run_for(run->world, run->producers_kept_ms + RUN_COMPARE_MS);
     (void)sim_workloads_step(run->workloads, SIM_PHASE_AFTER_EXPIRY);
+    run->is_calm = true;
+    sim_kafkajs_send_to_all(run->kafkajs);
     for (uint32_t i = 0; i < RUN_PIPELINE * run->partitions; i++)
         sim_producer_push(producer, i % run->partitions);
-    for (uint64_t ms = 0; ms < RUN_READ_LIMIT_MS && !sim_producer_is_idle(producer); ms += 50)
+    for (uint64_t ms = 0; ms < RUN_READ_LIMIT_MS && !producers_idle(run); ms += 50)
         sim_world_run_for(run->world, 50);
-    if (sim_check(&run->checks, SIM_CHECK_LIVE, sim_producer_is_idle(producer),
+    if (sim_check(&run->checks, SIM_CHECK_LIVE, producers_idle(run),
                   "a producer that was forgotten does not go on in %d ms", RUN_READ_LIMIT_MS))
         run->forgotten++;
 }
@@ -584,6 +603,7 @@ static void settle(struct run *run)
     outlast_producers(run);
     for (uint32_t i = 0; i < RUN_PRODUCERS; i++)
         run->producers[i] = sim_producer_free(run->producers[i]);
+    run->kafkajs = sim_kafkajs_free(run->kafkajs);
     sim_world_run_for(run->world, RUN_SETTLE_MS);
     for (uint64_t ms = 0; ms < RUN_SETTLE_MS && !all_caught_up(run); ms += 100)
         sim_world_run_for(run->world, 100);
@@ -648,6 +668,7 @@ static void end_clients(struct run *run)
 {
     for (uint32_t i = 0; i < RUN_PRODUCERS; i++)
         run->producers[i] = sim_producer_free(run->producers[i]);
+    run->kafkajs = sim_kafkajs_free(run->kafkajs);
     for (uint32_t i = 0; i < 2; i++)
         run->consumers[i] = sim_consumer_free(run->consumers[i]);
     run->sessions = sim_session_check_free(run->sessions);

@@ -5,6 +5,7 @@
 #include "broker/node/coord/gather.h"
 #include "broker/node/coord/group.h"
 #include "broker/node/txn/txn.h"
+#include "broker/node/request/postpone.h"
 
 bool api_txn_is_ready(struct node_request *rq, struct kw_str id)
 {
@@ -76,7 +77,7 @@ static void on_done(struct node_txn_op *op)
     if (op->result.outcome == TXN_NEEDS_ID)
         node_request_yield(rq, take_producer_id);
     else if (op->result.outcome == TXN_LATE)
-        node_request_reject(rq, API_TXN_LATE_TEXT);
+        node_request_confirm_sender(rq);
     else
         respond(rq, op->result.error, op->result.producer);
 }

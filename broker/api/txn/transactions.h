@@ -22,6 +22,4 @@ void api_take_producer_id(struct node_request *rq, api_producer_id_fn *fn, void 
 bool api_txn_is_ready(struct node_request *rq, struct kw_str id);
 /* The error as this version of the request knows it. */
 int16_t api_txn_error(const struct node_request *rq, enum kw_error error);
-#define API_TXN_LATE_TEXT "the request is late, and its producer may have reconnected since"
-
 #endif

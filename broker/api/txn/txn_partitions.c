@@ -3,6 +3,7 @@
 #include "broker/api/access/access.h"
 #include "broker/api/txn/transactions.h"
 #include "broker/node/txn/txn.h"
+#include "broker/node/request/postpone.h"
 #include "coordinator/metadata/mirror/mirror.h"
 
 /* The transactions run one after the other. */
@@ -36,7 +37,7 @@ static void on_done(struct node_txn_op *txn)
 {
     struct add_op *op = (struct add_op *)txn;
     if (txn->result.outcome == TXN_LATE) {
-        node_request_reject(op->rq, API_TXN_LATE_TEXT);
+        node_request_confirm_sender(op->rq);
         return;
     }
     for (int32_t i = 0; i < txn->command.partitions_count; i++)

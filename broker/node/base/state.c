@@ -48,6 +48,21 @@ bool node_stood_still(struct node *n, uint64_t within_ms)
            (n->still_ms != 0 && now_ms - n->still_ms < within_ms);
 }
 
+/* After a pause, input and other timers may come before the tick. */
+uint64_t node_paused_ms(struct node *n)
+{
+    uint64_t passed_ms = node_now(n) - n->tick_ms;
+    return n->paused_ms + (passed_ms > STANDSTILL_MS ? passed_ms - STANDSTILL_MS : 0);
+}
+
+uint64_t node_resumed_ms(struct node *n)
+{
+    uint64_t now_ms = node_now(n);
+    uint64_t passed_ms = now_ms - n->tick_ms;
+    bool is_long = passed_ms > STANDSTILL_MS && passed_ms > n->config.times.broker_session / 2;
+    return is_long ? now_ms : n->resumed_ms;
+}
+
 uint64_t node_clock_tick(struct node *n, uint64_t now_ms)
 {
     KB_ASSERT(now_ms >= n->tick_ms);
@@ -60,6 +75,8 @@ uint64_t node_clock_tick(struct node *n, uint64_t now_ms)
     if (passed_ms > STANDSTILL_MS)
         kb_log_warn("node", "event=standstill node=%d ms=%llu", n->config.node_id,
                     (unsigned long long)passed_ms);
+    n->paused_ms = node_paused_ms(n);
+    n->resumed_ms = node_resumed_ms(n);
     n->tick_ms = now_ms;
     return gap_ms;
 }

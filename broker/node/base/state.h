@@ -101,6 +101,8 @@ struct node {
     struct coord_clock clock; /* read by node_wall_ms */
     uint64_t tick_ms;         /* last tick, to see standstills (rule 7.3) */
     uint64_t still_ms;        /* when the last one was seen; 0 none */
+    uint64_t paused_ms;       /* read by node_paused_ms */
+    uint64_t resumed_ms;      /* read by node_resumed_ms */
     struct node_limit_hits limits[NODE_LIMIT_COUNT_];
     struct node_notice *notices; /* oldest first */
     struct node_expiry *expiries;
@@ -173,6 +175,10 @@ void node_panic_disk(struct node *n, const char *what, int err);
 /* The loop stands still, or did at most within_ms ago: what is read now may have been sent before
  * that (rule 7.3). */
 bool node_stood_still(struct node *n, uint64_t within_ms);
+/* For how long the loop has been paused in all. node_now minus this never falls. */
+uint64_t node_paused_ms(struct node *n);
+/* When the last pause ended that was long enough to make the peers seem silent; 0: never. */
+uint64_t node_resumed_ms(struct node *n);
 /* The open metadata directory. */
 static inline struct log_dir *node_metadata_store(const struct node *n)
 {

@@ -191,6 +191,8 @@ static void metadata_changed(struct node *n, const struct meta_delta *delta)
     size_t removed = 0;
     for (size_t i = 0; i < delta->topics_count; i++)
         removed += moves_offsets(n, &delta->topics[i]);
+    if (delta->brokers_count > 0)
+        coord_hints_look(n->coord->hints);
     bool changed = delta->all || removed > 0;
     for (size_t i = 0; i < delta->partitions_count && !changed; i++)
         changed = delta->partitions[i].created;
@@ -302,6 +304,7 @@ const struct coord_type coord_groups = {
     .memory_bytes = memory_bytes,
     .limits = limits,
     .fills_limit = fills_limit,
+    .skips_pauses = true,
     .create = create,
     .destroy = destroy,
     .replay = replay,

@@ -3,6 +3,7 @@
 #include "broker/node/upkeep/upkeep.h"
 #include "proto/base/mutant.h"
 #include "broker/node/base/hold.h"
+#include "broker/node/coord/group.h"
 
 enum {
     SLICE_BYTES = 1 << 20,
@@ -20,6 +21,8 @@ void coord_load_finish(struct coord_shard *s)
     if (!s->loaded) {
         if (s->type->loaded != NULL)
             s->type->loaded(s->machine, coord_time(s), &fx);
+        if (s->type == &coord_groups)
+            coord_hints_look(s->node->coord->hints);
         kb_log_info(s->type->name, "event=loaded tp=%s end=%lld", node_partition_name(s->partition),
                     (long long)s->load_end);
     }

@@ -26,6 +26,7 @@ struct coord_runtime {
     size_t types_count;
     size_t types_capacity;
     uint64_t last_token;
+    struct coord_hints *hints;
     /* Closed shards whose file read is still in flight: env cannot cancel a read. */
     LIST_HEAD(, coord_shard) orphans;
 };
@@ -69,6 +70,13 @@ struct coord_waiter {
 
 /* NULL unless a coordinator owns the topic. */
 const struct coord_type *coord_type_of_topic(const struct node *n, const char *topic);
+
+/* ---- hints.c ---- */
+
+struct coord_hints *coord_hints_new(struct node *n);
+void coord_hints_free(struct coord_hints *h);
+/* A shard of groups is loaded, or a broker was fenced. */
+void coord_hints_look(struct coord_hints *h);
 
 /* ---- shard.c ---- */
 

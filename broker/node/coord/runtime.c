@@ -1,11 +1,13 @@
 /* The registered coordinator types, and which shard owns a key. */
 #include "broker/node/coord/private.h"
+#include "broker/node/quorum/staleness.h"
 #include "coordinator/common/partition.h"
 #include "proto/base/mutant.h"
 
 void coord_runtime_init(struct node *n)
 {
     n->coord = kb_new(struct coord_runtime);
+    n->coord->hints = coord_hints_new(n);
 }
 
 static const struct coord_registration *registration_of(const struct node *n, const char *topic)
@@ -58,6 +60,7 @@ void coord_runtime_free(struct node *n)
     for (size_t i = 0; i < r->types_count; i++)
         (void)kb_free(r->types[i].shared);
     (void)kb_free(r->types);
+    coord_hints_free(r->hints);
     n->coord = kb_free(r);
 }
 
@@ -149,6 +152,15 @@ struct coord_shard *coord_find_writable(struct node *n, const struct coord_type 
         return s;
     *ret_error = KW_COORDINATOR_NOT_AVAILABLE;
     return NULL;
+}
+
+struct coord_shard *coord_find_readable(struct node *n, const struct coord_type *type,
+                                        struct kw_str key, enum kw_error *ret_error)
+{
+    struct coord_shard *s = coord_find(n, type, key, ret_error);
+    if (s != NULL && TAILQ_EMPTY(&s->batches) && node_image_is_current(n, node_now(n)))
+        return s;
+    return coord_find_writable(n, type, key, ret_error);
 }
 
 struct coord_shard *coord_next(struct node *n, const struct coord_type *type,

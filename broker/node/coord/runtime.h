@@ -32,6 +32,9 @@ struct coord_type {
     /* Optional. Whether the client that this limit has just refused is one that fills it. */
     bool (*fills_limit)(const void *machine, int limit);
 
+    /* Its monotonic time stands still while the process is paused, so that sessions survive. */
+    bool skips_pauses;
+
     /* An empty machine, which accepts only replay until loaded is called. */
     void *(*create)(struct node *n, void *shared);
     /* Free the machine and add a reply with this error for each parked request. */
@@ -96,6 +99,10 @@ struct coord_shard *coord_find(struct node *n, const struct coord_type *type, st
                                enum kw_error *ret_error);
 /* The same for a command that may append: COORDINATOR_NOT_AVAILABLE unless coord_is_writable. */
 struct coord_shard *coord_find_writable(struct node *n, const struct coord_type *type,
+                                        struct kw_str key, enum kw_error *ret_error);
+/* The same for a read that confirms the leadership (rule 6.10). While the partition takes no
+ * appends, the controller's recent heartbeat response has to do. */
+struct coord_shard *coord_find_readable(struct node *n, const struct coord_type *type,
                                         struct kw_str key, enum kw_error *ret_error);
 /* The shard of a coordinator's partition, which is opened if need be. NULL unless p is led here;
  * p may be NULL. */

@@ -20,9 +20,15 @@ const struct node_partition *coord_partition(const struct coord_shard *s)
     return s->partition;
 }
 
+static uint64_t skipped_ms(const struct coord_shard *s)
+{
+    return s->type->skips_pauses ? node_paused_ms(s->node) : 0;
+}
+
 struct coord_now coord_time(const struct coord_shard *s)
 {
-    return (struct coord_now){.mono_ms = node_now(s->node), .wall_ms = node_latest_ms(s->node)};
+    return (struct coord_now){.mono_ms = node_now(s->node) - skipped_ms(s),
+                              .wall_ms = node_latest_ms(s->node)};
 }
 
 bool coord_is_writable(const struct coord_shard *s)
@@ -67,7 +73,8 @@ static void unload(struct coord_shard *s)
 
 static uint64_t tick_deadline(const struct coord_shard *s)
 {
-    return s->type->deadline != NULL ? s->type->deadline(s->machine) : UINT64_MAX;
+    uint64_t at_ms = s->type->deadline != NULL ? s->type->deadline(s->machine) : UINT64_MAX;
+    return at_ms != UINT64_MAX ? at_ms + skipped_ms(s) : UINT64_MAX;
 }
 
 static void schedule(struct coord_shard *s, bool delay_tick)
@@ -94,9 +101,9 @@ static void tick(struct coord_shard *s)
     struct coord_effects fx;
     /* Nothing expires by age right after a start: the host may not have set its clock yet. */
     bool just_started = s->type->expiry_delay_ms != NULL &&
-                        now.mono_ms - n->started_ms < s->type->expiry_delay_ms(n);
+                        node_now(n) - n->started_ms < s->type->expiry_delay_ms(n);
     now.due_ms = just_started ? INT64_MIN : node_due_ms(n);
-    if (tick_deadline(s) > now.mono_ms) {
+    if (tick_deadline(s) > node_now(n)) {
         schedule(s, coord_commit_is_stuck(s));
     } else if (!coord_is_writable(s)) {
         schedule(s, true);
@@ -228,7 +235,7 @@ bool coord_shard_await(struct coord_shard *s, bool confirm, struct node_request 
                        coord_result_fn *done)
 {
     struct coord_effects fx;
-    if (!confirm && TAILQ_EMPTY(&s->batches))
+    if ((!confirm || !coord_is_writable(s)) && TAILQ_EMPTY(&s->batches))
         return false;
     coord_effects_init(&fx);
     if (confirm)

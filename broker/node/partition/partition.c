@@ -73,6 +73,12 @@ static uint64_t view_controller_heard(void *arg)
     return p->node->heartbeat_ms;
 }
 
+static uint64_t view_resumed(void *arg)
+{
+    struct node_partition *p = arg;
+    return node_resumed_ms(p->node);
+}
+
 static uint64_t view_link_heard(void *arg, int32_t follower, uint64_t link)
 {
     return node_replicate_heard_ms(arg, follower, link);
@@ -99,6 +105,7 @@ struct node_partition *node_partition_new(struct node_dir *d, const char *topic,
         .consumer_start = view_consumer_start,
         .consumer_end_offset_for_epoch = view_consumer_end_offset,
         .controller_heard_ms = view_controller_heard,
+        .resumed_ms = view_resumed,
         .link_heard_ms = view_link_heard,
     };
     p->node = n;

@@ -235,8 +235,6 @@ void node_verify_note_marker(struct node_partition *p, const struct log_producer
 void node_verify_fail_all(struct node_partition *p);
 void node_refused_add(struct node_partition *p, const struct node_sequence *sequence,
                       enum kw_error error);
-/* When this very batch was refused here, if that was not long ago; else 0. */
-uint64_t node_refused_since(struct node_partition *p, const struct node_sequence *sequence);
 /* The error of an earlier batch of this producer that was refused here; KW_NONE: there is none. */
 enum kw_error node_refused_before(struct node_partition *p, const struct node_sequence *sequence);
 /* This batch is in the log: what was refused up to it has come again. */

@@ -265,18 +265,13 @@ static bool leads_since(struct node_partition *p, uint64_t ms)
  * is sent to look for the leader first; when it comes back with the same, the ISR has followed here
  * meanwhile, or there is none but this. And a client that has just learned of a new leader may send
  * what it has made since before what the old one refused. */
-static bool may_miss_sequences(struct node_partition *p, const struct node_sequence *s,
-                               bool is_known)
+static bool may_miss_sequences(struct node_partition *p, const struct node_sequence *s)
 {
     uint64_t now_ms = node_now(p->node);
     if (now_ms < p->led_since_ms + GAP_PATIENCE_MS || node_stood_still(p->node, NODE_SENT_AGAIN_MS))
         return false;
     if (leads_since(p, now_ms)) /* there is no other member */
         return true;
-    if (!is_known) { /* as all who write to a topic that was made anew: none waits for another */
-        uint64_t since_ms = node_refused_since(p, s);
-        return since_ms != 0 && leads_since(p, since_ms);
-    }
     if (p->gap.seen_ms == 0 || now_ms > p->gap.seen_ms + NODE_SENT_AGAIN_MS) {
         p->gap.producer_id = s->producer_id;
         p->gap.seen_ms = now_ms;
@@ -287,10 +282,20 @@ static bool may_miss_sequences(struct node_partition *p, const struct node_seque
     return true;
 }
 
-/* What to say to a batch that does not follow what is known of its producer. KW_NONE: nothing is
- * known, and it is taken, as by Apache Kafka. What was known went with an older topic of this name
- * or by expiry or eviction; the producer goes on where it was, and librdkafka takes any
- * other verdict for its end. */
+/* Whether an unknown producer's earlier batches must still be on their way: it cannot have been
+ * forgotten, and they may have been refused before this broker led. A re-created topic continues
+ * the leader epochs, so epoch 0 shows that the name is new. */
+static bool awaits_first_batch(struct node_partition *p)
+{
+    const struct meta_partition *m = node_partition_metadata(p);
+    return node_now(p->node) < p->led_since_ms + GAP_PATIENCE_MS &&
+           !log_producers_may_have_forgotten(log_producers(p->log)) &&
+           log_epoch_at(p->log, 0) == 0 && m != NULL && m->last_unclean_epoch <= 0;
+}
+
+/* The error for a batch that does not continue its producer's sequence (rule 10.9). As in Kafka, a
+ * forgotten producer continues anywhere. A deposed leader may take any producer for a forgotten
+ * one, but it commits nothing. */
 static enum kw_error gap_error(struct node_partition *p, const struct log_producer_batch *b,
                                const struct node_append_op *op)
 {
@@ -299,13 +304,14 @@ static enum kw_error gap_error(struct node_partition *p, const struct log_produc
     enum kw_error before = node_refused_before(p, &op->sequence_);
     if (before != KW_NONE)
         return before;
-    if (!may_miss_sequences(p, &op->sequence_, is_known)) {
-        if (!is_known) /* nor is what comes behind it taken first */
-            node_refused_add(p, &op->sequence_, KW_NOT_LEADER_OR_FOLLOWER);
+    if (!is_known && KB_MUTANT("forgotten-producer-refused"))
+        return may_miss_sequences(p, &op->sequence_) ? KW_NONE : KW_NOT_LEADER_OR_FOLLOWER;
+    if (!is_known && !(b->transactional && op->transaction_v2))
+        return awaits_first_batch(p) ? KW_NOT_LEADER_OR_FOLLOWER : KW_NONE;
+    if (!may_miss_sequences(p, &op->sequence_))
         return KW_NOT_LEADER_OR_FOLLOWER;
-    }
     if (!is_known) /* in protocol 2, each transaction starts at sequence 0 */
-        return b->transactional && op->transaction_v2 ? KW_OUT_OF_ORDER_SEQUENCE_NUMBER : KW_NONE;
+        return KW_OUT_OF_ORDER_SEQUENCE_NUMBER;
     kb_log_rate_warn(
         &p->node->replicas->sequence_rate, node_now(p->node), "produce",
         "event=out_of_order tp=%s-%d producer=%lld epoch=%d sequence=%d known_epoch=%d "
@@ -345,9 +351,7 @@ static bool admit_producer(struct node_partition *p, struct node_append_op *op)
  * space. */
 static bool check_sequence(struct node_partition *p, struct node_append_op *op)
 {
-    /* A producer never seen here starts at 0 (T12): after its first batch was refused for a passing
-     * reason, the next one of its pipeline must not open the sequence. Who insists was forgotten.
-     */
+    /* gap_error decides about an unknown producer that does not start at 0. */
     const struct log_producers_rules rules = {.zero_when_unknown = true,
                                               .marker_above = op->transaction_v2};
     struct log_producer_batch b;

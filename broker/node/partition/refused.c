@@ -18,7 +18,6 @@ struct node_refused {
     struct node_sequence first; /* of the batches refused, that has not come again */
     int32_t last_sequence;      /* where the last one of them begins */
     enum kw_error error;
-    uint64_t since_ms; /* the first one of them */
     uint64_t until_ms;
     TAILQ_ENTRY(node_refused) entries;
 };
@@ -55,14 +54,6 @@ void node_refused_expire(struct node_partition *p, uint64_t now_ms)
         forget(p, r);
 }
 
-uint64_t node_refused_since(struct node_partition *p, const struct node_sequence *sequence)
-{
-    const struct node_refused *r = find(p, sequence);
-    bool again = r != NULL && r->first.base_sequence == sequence->base_sequence &&
-                 node_now(p->node) <= r->since_ms + NODE_SENT_AGAIN_MS;
-    return again ? r->since_ms : 0;
-}
-
 void node_refused_add(struct node_partition *p, const struct node_sequence *sequence,
                       enum kw_error error)
 {
@@ -75,9 +66,6 @@ void node_refused_add(struct node_partition *p, const struct node_sequence *sequ
     r->first = *sequence;
     r->last_sequence = sequence->base_sequence;
     r->error = error;
-    r->since_ms = node_refused_since(p, sequence);
-    if (r->since_ms == 0)
-        r->since_ms = now_ms;
     r->until_ms = now_ms + REMEMBER_MS;
     if (old != NULL) {
         if (is_behind(r->first.base_sequence, old->first.base_sequence))

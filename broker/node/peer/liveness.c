@@ -30,6 +30,17 @@ bool node_leader_just_replaced(struct node *n, int32_t leader)
     return p != NULL && p->replaced_ms != 0 && node_now(n) < p->replaced_ms + REPLACED_MS;
 }
 
+uint64_t node_failover_until(struct node *n, uint64_t after_ms)
+{
+    uint64_t last_ms = 0;
+    const struct node_peer *p = NULL;
+    for (size_t cursor = 0; (p = node_peer_next(n, &cursor)) != NULL;) {
+        uint64_t ms = p->lost_ms != 0 ? p->lost_ms + NODE_HOLD_MS : p->replaced_ms;
+        last_ms = ms > last_ms ? ms : last_ms;
+    }
+    return last_ms != 0 ? last_ms + after_ms : 0;
+}
+
 bool node_just_lost_all_peers(struct node *n)
 {
     uint64_t silent_ms = node_now(n) - n->network->ping_heard_ms;

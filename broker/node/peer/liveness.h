@@ -18,6 +18,9 @@ bool node_leader_dead(struct node *n, int32_t leader);
 /* It was fenced within the last second, after its link had closed. Not one that fell silent:
  * clients give up what they sent to such a broker only when Metadata no longer lists it. */
 bool node_leader_just_replaced(struct node *n, int32_t leader);
+/* When the latest failover after a closed link ends: after_ms after the broker was fenced, or else
+ * after the hold of node_leader_held. 0 if there was none. */
+uint64_t node_failover_until(struct node *n, uint64_t after_ms);
 /* No peer is heard, and for so short a time that the clients are still failing over. */
 bool node_just_lost_all_peers(struct node *n);
 /* This leader lives or lived after the node's proof_sequence was since: it answered a ping that was

@@ -6,6 +6,7 @@
 #include "broker/node/base/peer_security.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/audit.h"
+#include "broker/node/request/postpone.h"
 #include "proto/kafka/roles.h"
 
 enum { ACL_WAIT_MS = 5000 };
@@ -109,39 +110,16 @@ bool node_controller_may_miss_denial(const struct node_request *rq)
 
 /* An old image could allow what has been revoked, and clients treat a wrong denial as fatal. So the
  * request waits, and in the end its connection is closed, which makes the client retry. */
-struct acl_wait {
-    struct node_hold hold; /* first */
-    struct node_request *rq;
-};
-
-static void cancel_wait(struct node_request *rq)
-{
-    node_hold_remove(rq->op);
-    node_request_free(rq);
-}
-
-static void on_hold(struct node_hold *h)
-{
-    struct node_request *rq = ((struct acl_wait *)h)->rq;
-    rq->op = NULL;
-    rq->cancel = NULL;
-    node_request_dispatch(rq);
-}
-
 void node_request_wait_for_acls(struct node_request *rq)
 {
     struct node *n = rq->node;
     uint64_t deadline_ms = rq->received_us / 1000 + ACL_WAIT_MS;
-    struct acl_wait *w = kb_arena_new(&rq->arena, struct acl_wait);
-    if (w == NULL || rq->client == NULL || n->freeing || n->state == NODE_STOPPING ||
+    if (rq->client == NULL || n->freeing || n->state == NODE_STOPPING ||
         node_now(n) >= deadline_ms) {
         node_request_reject(rq, "this broker has not loaded the cluster's ACLs yet");
         return;
     }
-    *w = (struct acl_wait){.hold = {.fn = on_hold, .deadline_ms = deadline_ms}, .rq = rq};
-    rq->op = w;
-    rq->cancel = cancel_wait;
-    node_hold_add(n, &w->hold);
+    node_request_postpone(rq, deadline_ms);
 }
 
 static bool deny(struct node_request *rq, const struct node_api *api, const char *why)

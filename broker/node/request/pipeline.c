@@ -2,7 +2,8 @@
  *
  * A Produce request starts as soon as the one before it has appended all its batches, or queued
  * them for a check, so that they share syncs and replication round trips. Any other request runs
- * alone. Responses leave in request order. Hence only the newest request can be held or yielded. */
+ * alone. Responses leave in request order. Hence only the newest running request can be held or
+ * yielded. */
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
 #include "proto/base/mutant.h"
@@ -48,8 +49,10 @@ static bool has_room(const struct node_client *c)
         return true;
     if (last->slot_.may_duplicate && is_stalled(c))
         return false;
+    bool reads_ahead = c->read_ahead_until_ms != 0 && last->slot_.state != NODE_SLOT_REJECTED;
     /* Writes that wait for a dead follower must leave memory for the requests of a failover. */
-    return last->slot_.admits_next && c->requests_count < NODE_PIPELINE_REQUESTS_MAX &&
+    return (last->slot_.admits_next || reads_ahead) &&
+           c->requests_count < NODE_PIPELINE_REQUESTS_MAX &&
            c->node->clients->appended_bytes < NODE_PIPELINE_BYTES_MAX &&
            !kb_budget_above(&c->node->client_budget, 2) && has_response_memory(c->node);
 }
@@ -122,7 +125,9 @@ void node_pipeline_add(struct node_client *c, struct node_request *rq)
     enqueue(c, rq);
     if (!alone)
         charge(rq, 0);
-    if (alone && takes_turns(rq))
+    if (c->read_ahead_until_ms != 0)
+        node_pipeline_resume(c);
+    else if (alone && takes_turns(rq))
         node_request_yield(rq, start_queued);
     else if (alone || rq->header.api_key == KW_API_PRODUCE)
         start(rq);

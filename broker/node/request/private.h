@@ -33,12 +33,13 @@ struct node_client {
     uint16_t port;
     char *software_name; /* these two may be NULL */
     char *software_version;
-    char *visitor_host;         /* replaces host in requests (visitor.h); usually NULL */
-    struct kb_block *principal; /* from node_principal_new; NULL: anonymous */
-    uint64_t active_ms;         /* last frame, answer, or look at what is still to be sent */
-    uint64_t queued_bytes;      /* at that look */
-    uint64_t number;            /* from 1, in the order of arrival */
-    bool has_committed;         /* offsets: last to this partition, in this leader epoch */
+    char *visitor_host;           /* replaces host in requests (visitor.h); usually NULL */
+    struct kb_block *principal;   /* from node_principal_new; NULL: anonymous */
+    uint64_t active_ms;           /* last frame, answer, or look at what is still to be sent */
+    uint64_t queued_bytes;        /* at that look */
+    uint64_t number;              /* from 1, in the order of arrival or confirmation */
+    uint64_t read_ahead_until_ms; /* postpone.c: further requests are read and queued; 0 = no */
+    bool has_committed;           /* offsets: last to this partition, in this leader epoch */
     int32_t commit_partition, commit_epoch;
     struct node_commit_streak streaks[NODE_COMMIT_STREAKS];
     uint64_t leaderless_ms;       /* has only asked for leaders since, in vain; 0 = no ... */

@@ -7,6 +7,7 @@
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
 #include "broker/node/request/stats.h"
+#include "broker/node/request/postpone.h"
 #include "proto/base/quote.h"
 #include "proto/cluster/private_api.h"
 #include "proto/kafka/messages_table.h"
@@ -283,7 +284,7 @@ void node_request_dispatch(struct node_request *rq)
             rq, "the request is too large for the controller. Send several smaller requests");
         return;
     }
-    if (node_request_admit(rq, api))
+    if (!node_request_must_wait(rq) && node_request_admit(rq, api))
         node_quota_run(rq, api->forward ? serve_command : serve);
 }
 

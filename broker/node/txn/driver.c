@@ -122,13 +122,24 @@ static void execute(struct node_txn_driver *d, struct node_txn_op *op)
     coord_submit(d->shard, &fx);
 }
 
+/* kafkajs retries neither EndTxn nor AddOffsetsToTxn. So a client's command waits for a slow commit
+ * for almost as long as clients wait for a response. */
+static uint64_t deadline_of(const struct node_txn_driver *d, const struct node_txn_op *op)
+{
+    bool is_patient = op->command.connection != 0 && op->result.outcome != TXN_BLOCKED &&
+                      node_partition_is_writable(coord_partition(d->shard));
+    return op->started_ms_ + (is_patient ? NODE_TXN_CLIENT_WAIT_MS : NODE_TXN_WAIT_MS);
+}
+
 /* A blocked command waits here, because CONCURRENT_TRANSACTIONS would cost the client a backoff. */
 static void finish_if_ready(struct node_txn_driver *d, struct node_txn_op *op, uint64_t now_ms)
 {
     bool blocked = op->result.outcome == TXN_BLOCKED;
+    if (now_ms >= op->started_ms_ + NODE_TXN_CLIENT_WAIT_MS)
+        op->result.after_markers = false; /* Kafka never waits for them */
     if (!blocked && txn_shard_may_respond(d->state, op->command.id, &op->result))
         finish(op);
-    else if (now_ms >= op->deadline_ms_)
+    else if (now_ms >= deadline_of(d, op))
         fail(op, blocked ? KW_CONCURRENT_TRANSACTIONS : KW_COORDINATOR_NOT_AVAILABLE);
 }
 
@@ -150,10 +161,10 @@ void node_txn_run(struct node *n, struct node_txn_op *op)
         return;
     }
     struct node_txn_driver *d = coord_machine(s);
-    uint64_t now_ms = node_now(n);
+    uint64_t now_ms = node_now(n) - node_paused_ms(n);
     op->driver_ = d;
     op->coordinator_epoch = d->epoch;
-    op->deadline_ms_ = now_ms + NODE_TXN_WAIT_MS;
+    op->started_ms_ = now_ms;
     TAILQ_INSERT_TAIL(&d->ops, op, entries_);
     execute(d, op);
     finish_if_ready(d, op, now_ms);
@@ -165,7 +176,7 @@ static void on_timer(void *arg)
     struct node_txn_driver *d = arg;
     struct node_txn_op *op = NULL;
     struct node_txn_op *next = NULL;
-    uint64_t now_ms = node_now(d->node);
+    uint64_t now_ms = node_now(d->node) - node_paused_ms(d->node);
     if (coord_machine(d->shard) == NULL)
         return; /* an append has failed, and the runtime is about to destroy d */
     if (node_txn_markers_poll(d)) {

@@ -24,7 +24,7 @@ struct node_txn_op {
     struct txn_command command; /* what it points to is borrowed until done or the cancellation */
     const char *client_host;    /* for the log; may be NULL */
     struct node_sender sender;  /* required for TXN_INIT; borrowed like the command */
-    /* Runs once and within about two seconds, possibly before node_txn_run returns. It may free
+    /* Runs once, within 2 s or for a client 25 s, possibly before node_txn_run returns. It may free
      * op. It must not run or cancel another operation. */
     void (*done)(struct node_txn_op *op);
     void *user;
@@ -32,7 +32,7 @@ struct node_txn_op {
     int32_t coordinator_epoch;
     /* Private. */
     struct node_txn_driver *driver_;
-    uint64_t deadline_ms_;
+    uint64_t started_ms_;
     TAILQ_ENTRY(node_txn_op) entries_;
 };
 void node_txn_run(struct node *n, struct node_txn_op *op);

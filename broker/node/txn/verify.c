@@ -145,7 +145,7 @@ void node_txn_verify(struct node_verification *v)
     if (call == NULL || !can_join(call, v)) {
         call = kb_new(struct verify_call);
         call->node = n;
-        call->deadline_ms = node_now(n) + NODE_TXN_WAIT_MS;
+        call->deadline_ms = node_now(n) + NODE_TXN_VERIFY_WAIT_MS;
         TAILQ_INSERT_TAIL(&n->transactions->unsent, call, entries);
     }
     kb_array_reserve(call->items, call->count, call->capacity);

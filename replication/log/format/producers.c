@@ -47,6 +47,7 @@ void log_producers_reset(struct log_producers *p, int64_t offset)
     p->undo_floor = offset;
     p->end_offset = offset;
     p->clear_until = offset == 0 ? INT64_MAX : -1;
+    p->may_have_forgotten = offset != 0;
 }
 
 struct log_producers *log_producers_free(struct log_producers *p)
@@ -68,6 +69,11 @@ size_t log_producers_count(const struct log_producers *p)
 bool log_producers_are_clear(const struct log_producers *p)
 {
     return p->clear_until == INT64_MAX;
+}
+
+bool log_producers_may_have_forgotten(const struct log_producers *p)
+{
+    return p->may_have_forgotten;
 }
 
 int64_t log_producers_end_offset(const struct log_producers *p)
@@ -95,6 +101,7 @@ static size_t charged_bytes(size_t capacity)
 
 static void producers_remove(struct log_producers *p, struct producer *e)
 {
+    p->may_have_forgotten = true;
     p->bytes -= charged_bytes(e->capacity);
     TAILQ_REMOVE(&p->list, e, link);
     (void)kb_map_remove(&p->map, (uint64_t)e->id);
@@ -472,6 +479,7 @@ void log_producers_advance(struct log_producers *p, int64_t end_offset)
     if (end_offset <= p->end_offset)
         return;
     end_clear(p);
+    p->may_have_forgotten = true;
     p->end_offset = end_offset;
 }
 
@@ -500,6 +508,7 @@ bool log_producers_update(struct log_producers *p, const struct log_producer_bat
     KB_ASSERT(b->base_offset >= p->end_offset);
     if (b->producer_id >= 0 || b->base_offset > p->end_offset)
         end_clear(p);
+    p->may_have_forgotten |= b->seal || b->base_offset > p->end_offset;
     p->end_offset = last_offset + 1;
     if (b->seal)
         take_seal(p);

@@ -62,6 +62,8 @@ size_t log_producers_count(const struct log_producers *p);
 /* No replica of this log can know a producer: since offset 0 or the last seal, the log has had no
  * batch of one and no gap. False if that is not known. */
 bool log_producers_are_clear(const struct log_producers *p);
+/* False only if this state has seen every batch since offset 0, and has dropped no producer. */
+bool log_producers_may_have_forgotten(const struct log_producers *p);
 /* One past the last offset taken in (or skipped to). */
 int64_t log_producers_end_offset(const struct log_producers *p);
 
@@ -132,7 +134,7 @@ int64_t log_producers_first_unstable(const struct log_producers *p);
 struct log_aborted *log_producers_aborted(struct log_producers *p);
 /* Of the snapshot that was loaded last: one past its newest abort marker; 0 for none. */
 int64_t log_producers_aborted_end(const struct log_producers *p);
-/* Right after a load: treat the open transactions as if they had no records yet. */
+/* Treat the open transactions as if they had no records yet. */
 void log_producers_forget_open(struct log_producers *p);
 
 /* For compaction: the batches that hold the last sequence (or epoch) of each producer. Sorted by

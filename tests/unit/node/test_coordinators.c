@@ -490,12 +490,15 @@ START_TEST(returned__coordinator_takes_no_overtaken_commit)
     scenario_until(&s, commits_five, 20000, "a commit");
     int32_t first = coordinator(&s);
     commit_meanwhile(&s, first, 7);
+    sim_client_set_timeout(s.second, 50); /* it gives up the connection */
     ck_assert_int_eq(commit(&s, 6), -2);
+    sim_client_set_timeout(s.second, 10000);
+    scenario_run_for(&s, 1000);
     scenario_until(&s, fetches_seven, 5000, "the newer offset");
     ck_assert_int_eq(commit(&s, 6), KW_NONE); /* who means it asks again */
     ck_assert_int_eq(commit(&s, 2), KW_NONE);
     commit_meanwhile(&s, first, 7);
-    ck_assert_int_eq(commit(&s, 8), KW_NONE);
+    ck_assert_int_eq(commit(&s, 4), KW_NONE); /* a client that waits means it */
     scenario_end(&s);
 }
 END_TEST

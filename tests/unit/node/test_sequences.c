@@ -172,7 +172,7 @@ START_TEST(forgotten_producer__goes_on)
         ck_assert_int_eq(send(&s, 0), KW_NONE);
         ck_assert_int_eq(send(&s, 1), KW_NONE);
         forget_producers(&s);
-        ck_assert_int_eq(send_again(&s, 2), KW_NONE);
+        ck_assert_int_eq(send(&s, 2), KW_NONE);
         ck_assert_int_eq(s.base_offset, 2);
         ck_assert_int_eq(send(&s, 2), KW_NONE); /* known again: a duplicate */
         ck_assert_int_eq(s.base_offset, 2);
@@ -188,11 +188,13 @@ START_TEST(forgotten_producer__in_order)
     struct scenario s;
     scenario_start(&s, 38);
     ck_assert_int_eq(send(&s, 0), KW_NONE);
-    scenario_run_for(&s, 6000);
     forget_producers(&s);
-    ck_assert_int_eq(send(&s, 1), KW_NOT_LEADER_OR_FOLLOWER);
-    scenario_run_for(&s, NODE_FETCH_WAIT_MS + 100);
-    ck_assert_int_eq(send(&s, 2), KW_NOT_LEADER_OR_FOLLOWER);
+    scenario_set_config(&s, "orders", "min.insync.replicas", "3");
+    sim_cluster_kill(s.cluster, bystander(&s), false);
+    scenario_until(&s, refuses, 10000, "writes are refused with two of three in sync");
+    ck_assert_int_eq(send(&s, 1), KW_NOT_ENOUGH_REPLICAS);
+    scenario_set_config(&s, "orders", "min.insync.replicas", "1");
+    ck_assert_int_eq(send(&s, 2), KW_NOT_ENOUGH_REPLICAS);
     ck_assert_int_eq(send(&s, 1), KW_NONE);
     ck_assert_int_eq(send(&s, 2), KW_NONE);
     scenario_end(&s);
@@ -207,16 +209,25 @@ START_TEST(forgotten_producers__go_on_together)
     scenario_start(&s, 39);
     scenario_run_for(&s, 6000);
     for (int i = 0; i < PRODUCERS; i++)
-        ck_assert_int_eq(scenario_produce_sequence(&s, "v", PRODUCER + i, 3),
-                         KW_NOT_LEADER_OR_FOLLOWER);
-    scenario_run_for(&s, NODE_FETCH_WAIT_MS + 100);
-    for (int i = 0; i < PRODUCERS; i++)
         ck_assert_int_eq(scenario_produce_sequence(&s, "v", PRODUCER + i, 3), KW_NONE);
     scenario_end(&s);
 }
 END_TEST
 
-UNIT_MAIN("node_sequences", batch_behind_a_refused_one__refused_likewise,
-          refused_batch__forgotten_after_ten_seconds, new_leader__is_patient_with_gaps,
-          leader_that_hears_nobody__tells_of_no_gap, forgotten_producer__goes_on,
-          forgotten_producer__in_order, forgotten_producers__go_on_together)
+/* Its first batch may have been refused before the broker knew the topic. */
+START_TEST(new_topic__waits_for_the_first_batch_of_a_producer)
+{
+    struct scenario s;
+    scenario_start(&s, 40);
+    ck_assert_int_eq(send(&s, 1), KW_NOT_LEADER_OR_FOLLOWER);
+    ck_assert_int_eq(send(&s, 0), KW_NONE);
+    ck_assert_int_eq(send(&s, 1), KW_NONE);
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_sequences", new_topic__waits_for_the_first_batch_of_a_producer,
+          batch_behind_a_refused_one__refused_likewise, refused_batch__forgotten_after_ten_seconds,
+          new_leader__is_patient_with_gaps, leader_that_hears_nobody__tells_of_no_gap,
+          forgotten_producer__goes_on, forgotten_producer__in_order,
+          forgotten_producers__go_on_together)

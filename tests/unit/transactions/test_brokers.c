@@ -187,7 +187,9 @@ START_TEST(late_end__does_not_end_the_next_transaction)
     struct producer p = producer_new(false);
     p.identity = old.identity;
     write_one(&p);
+    sim_client_set_timeout(old.client, 50); /* it gives up the connection */
     ck_assert_int_eq(producer_end(&old, false), CLOSED);
+    fleet_run_for(1000);
     ck_assert(is_in_state(&p, "Ongoing"));
     end();
 }

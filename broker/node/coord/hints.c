@@ -1,0 +1,214 @@
+#include "broker/node/coord/hints.h"
+
+#include "broker/node/coord/group.h"
+#include "broker/node/coord/private.h"
+#include "broker/node/partition/remote.h"
+#include "broker/node/peer/liveness.h"
+#include "broker/node/task/task.h"
+#include "coordinator/groups/kafkajs.h"
+#include "proto/base/crc32c.h"
+#include "proto/base/quote.h"
+
+enum {
+    ANNOUNCE_MS = 500, /* between a coordinator's messages, while members are stranded */
+    VALID_MS = 1200,   /* of a message */
+    LOAD_MS = 300,     /* from the fencing of a broker until its groups are usually loaded */
+    KEYS_MAX = 100000, /* further partitions get no hint */
+    KAFKAJS_FETCH_VERSION = 11,
+};
+
+/* The value of both maps. */
+struct mention {
+    uint64_t first_ms;
+    uint64_t last_ms;
+};
+
+struct coord_hints {
+    struct node_task announcer; /* first */
+    struct node *node;
+    struct kb_timer *expiry;
+    struct kb_map stranded; /* key, as in StrandedConsumers -> when it was announced */
+    struct kb_map hinted;   /* connection -> when it got a hint */
+    struct kb_log_rate rate;
+};
+
+static uint64_t key_of(const struct group_stranded *s)
+{
+    uint8_t index[4];
+    kb_put_be32(index, (uint32_t)s->partition);
+    uint32_t client = kb_crc32c(0, s->client_host.data, (size_t)s->client_host.size);
+    if (s->client_id.size > 0)
+        client = kb_crc32c(client, s->client_id.data, (size_t)s->client_id.size);
+    uint32_t topic = kb_crc32c(0, s->topic.data, (size_t)s->topic.size);
+    return (uint64_t)client << 32 | kb_crc32c(topic, index, sizeof(index));
+}
+
+/* Returns whether the key is new. */
+static bool mention(struct kb_map *map, uint64_t key, uint64_t now_ms)
+{
+    struct mention *m = kb_map_get(map, key);
+    bool is_new = m == NULL || now_ms > m->last_ms + VALID_MS;
+    if (m == NULL && map->count >= KEYS_MAX)
+        return false;
+    if (m == NULL) {
+        m = kb_new(struct mention);
+        (void)kb_map_put(map, key, m);
+    }
+    *m = (struct mention){is_new ? now_ms : m->first_ms, now_ms};
+    return is_new;
+}
+
+static void forget_all(struct kb_map *map)
+{
+    struct mention *m = NULL;
+    for (size_t cursor = 0; (m = kb_map_next(map, &cursor, NULL)) != NULL;)
+        (void)kb_free(m);
+    kb_map_release(map);
+}
+
+/* ---- on every broker ---- */
+
+static void on_expiry(void *arg)
+{
+    struct coord_hints *h = arg;
+    forget_all(&h->stranded);
+    forget_all(&h->hinted);
+}
+
+static void take_keys(struct coord_hints *h, const Kvorum__StrandedConsumers *m)
+{
+    bool has_new = false;
+    for (size_t i = 0; i < m->n_keys; i++)
+        has_new |= mention(&h->stranded, m->keys[i], node_now(h->node));
+    kb_timer_arm(h->expiry, VALID_MS);
+    for (struct node_partition *p = node_partition_first(h->node); has_new && p != NULL;
+         p = node_partition_next(p))
+        node_partition_wake(p); /* the fetches that wait */
+}
+
+void coord_hints_serve(struct node *n, const struct node_message *msg)
+{
+    take_keys(n->coord->hints, msg->m->stranded_consumers);
+}
+
+static bool may_be_kafkajs(const struct node_request *rq)
+{
+    KB_ASSERT(rq->header.api_key == KW_API_FETCH);
+    return rq->header.api_version == KAFKAJS_FETCH_VERSION &&
+           strcmp(node_request_client_info(rq).software_name, "unknown") == 0;
+}
+
+bool coord_hints_take(struct node_request *rq, struct kw_str topic, int32_t partition)
+{
+    struct coord_hints *h = rq->node->coord->hints;
+    if (h->stranded.count == 0 || h->hinted.count >= KEYS_MAX || !may_be_kafkajs(rq))
+        return false;
+    uint64_t now_ms = node_now(rq->node);
+    const struct group_stranded sender = {kw_str_of(rq->client_host), rq->header.client_id, topic,
+                                          partition};
+    const struct mention *stranded = kb_map_get(&h->stranded, key_of(&sender));
+    const struct mention *hinted = kb_map_get(&h->hinted, node_request_connection(rq));
+    if (stranded == NULL || now_ms > stranded->last_ms + VALID_MS ||
+        (hinted != NULL && hinted->last_ms >= stranded->first_ms))
+        return false;
+    (void)mention(&h->hinted, node_request_connection(rq), now_ms);
+    uint64_t similar = 0;
+    if (kb_log_rate_allow(&h->rate, now_ms, VALID_MS, &similar))
+        kb_log_info("groups", "event=failover_hint host=%s client_id=%s similar=%llu",
+                    rq->client_host, KB_QUOTE_BYTES(sender.client_id.data, sender.client_id.size),
+                    (unsigned long long)similar);
+    return true;
+}
+
+/* Records would make kafkajs commit to the dead broker. Each such failure stops its fetching for up
+ * to 5 s, and the sixth crashes it. */
+uint64_t coord_hints_expected_until(struct node_request *rq)
+{
+    struct node *n = rq->node;
+    if (!may_be_kafkajs(rq) ||
+        kb_map_get(&n->coord->hints->hinted, node_request_connection(rq)) != NULL)
+        return 0;
+    uint64_t until_ms = node_failover_until(n, LOAD_MS);
+    return until_ms > node_now(n) && meta_kvorum_at_least(n->image, META_KVORUM_V10) ? until_ms : 0;
+}
+
+/* ---- on a coordinator ---- */
+
+struct announcement {
+    Kvorum__StrandedConsumers body;
+    size_t capacity;
+};
+
+static void add_key(void *arg, const struct group_stranded *stranded)
+{
+    struct announcement *a = arg;
+    if (a->body.n_keys >= KEYS_MAX)
+        return;
+    kb_array_reserve(a->body.keys, a->body.n_keys, a->capacity);
+    a->body.keys[a->body.n_keys++] = key_of(stranded);
+}
+
+/* A former coordinator that still runs sends its members on by itself. */
+static bool has_fenced_replica(const struct coord_shard *s)
+{
+    const struct meta_partition *m = node_partition_metadata(s->partition);
+    for (size_t i = 0; m != NULL && i < m->replicas_count; i++) {
+        const struct meta_broker *b = meta_image_broker(s->node->image, m->replicas[i]);
+        if (b == NULL || b->fenced)
+            return true;
+    }
+    return false;
+}
+
+static void send_to_peers(struct node *n, Kvorum__StrandedConsumers *body)
+{
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+    struct node_peer *peer = NULL;
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_STRANDED_CONSUMERS;
+    m.stranded_consumers = body;
+    for (size_t cursor = 0; (peer = node_peer_next(n, &cursor)) != NULL;) {
+        struct node_link *l = node_peer_link(peer, NODE_DATA);
+        if (l != NULL && l->dialled)
+            node_link_send(l, &m, NULL);
+    }
+}
+
+static void announce(struct node_task *t)
+{
+    struct node *n = t->node;
+    struct announcement a = {.body = KVORUM__STRANDED_CONSUMERS__INIT};
+    for (const struct coord_shard *s = NULL; (s = coord_next(n, &coord_groups, s)) != NULL;) {
+        if (has_fenced_replica(s))
+            group_shard_list_stranded(coord_machine(s), add_key, &a);
+    }
+    if (a.body.n_keys == 0)
+        return;
+    if (meta_kvorum_at_least(n->image, META_KVORUM_V10))
+        send_to_peers(n, &a.body);
+    take_keys((struct coord_hints *)t, &a.body);
+    (void)kb_free(a.body.keys);
+    node_task_after(t, ANNOUNCE_MS, announce);
+}
+
+void coord_hints_look(struct coord_hints *h)
+{
+    node_task_cancel(&h->announcer);
+    node_task_after(&h->announcer, 0, announce);
+}
+
+struct coord_hints *coord_hints_new(struct node *n)
+{
+    struct coord_hints *h = kb_new(struct coord_hints);
+    node_task_init(&h->announcer, n);
+    h->node = n;
+    h->expiry = kb_timer_new(n->env, on_expiry, h);
+    return h;
+}
+
+void coord_hints_free(struct coord_hints *h)
+{
+    on_expiry(h);
+    (void)kb_timer_free(h->expiry);
+    node_task_release(&h->announcer);
+    (void)kb_free(h);
+}

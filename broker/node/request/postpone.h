@@ -1,0 +1,21 @@
+#ifndef NODE_REQUEST_POSTPONE_H
+#define NODE_REQUEST_POSTPONE_H
+
+/* Requests that wait and are then dispatched again from their start. */
+
+#include "broker/node/request/client.h"
+
+/* Takes over rq. It is dispatched again at deadline_ms, or earlier when the metadata changes or a
+ * peer responds. It is dropped if its connection closes first. */
+void node_request_postpone(struct node_request *rq, uint64_t deadline_ms);
+
+/* Takes over a request that may be a late one, which its client has given up (rule 10.10). It is
+ * dropped if its connection ends within a moment. Otherwise it is dispatched again, and
+ * node_request_connection is then above that of every other connection. */
+void node_request_confirm_sender(struct node_request *rq);
+
+/* For the dispatcher. True: rq has been taken over, because its sender is not confirmed yet, or the
+ * broker does not know yet what it has missed in a pause (rule 7.9). */
+bool node_request_must_wait(struct node_request *rq);
+
+#endif

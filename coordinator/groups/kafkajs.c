@@ -1,0 +1,53 @@
+#include "coordinator/groups/kafkajs.h"
+
+#include "coordinator/groups/group.h"
+
+enum { ASSIGNMENT_ARENA_BYTES_MAX = 16 << 20 };
+
+/* kafkajs sends no software name. It has RoundRobinAssigner, and NestJS NestReplyPartitionAssigner,
+ * while other clients have names such as "range" or spell it "assignor". */
+bool group_is_kafkajs(const struct group *g)
+{
+    const struct kw_str suffix = KW_STR("Assigner");
+    if (g->type != NULL || g->image == NULL || !group_is_consumer(g))
+        return false;
+    struct kw_str name = g->image->protocol;
+    return name.size >= suffix.size &&
+           kw_str_equal((struct kw_str){name.data + name.size - suffix.size, suffix.size}, suffix);
+}
+
+static void list_partitions(const struct group_image_member *m, group_stranded_fn *fn, void *arg)
+{
+    struct kw_consumer_protocol_assignment assignment;
+    struct kw_reader rd;
+    struct kb_arena arena;
+    kw_reader_init(&rd, m->assignment.data, (size_t)m->assignment.size);
+    (void)kw_get_int16(&rd); /* later versions only add fields */
+    kb_arena_init(&arena, ASSIGNMENT_ARENA_BYTES_MAX);
+    bool valid = kw_consumer_protocol_assignment_read(&rd, 0, &arena, &assignment) == 0;
+    for (int32_t i = 0; valid && i < assignment.assigned_partitions_count; i++) {
+        struct group_stranded stranded = {.client_host = m->client_host,
+                                          .client_id = m->client_id,
+                                          .topic = assignment.assigned_partitions[i].topic};
+        for (int32_t k = 0; k < assignment.assigned_partitions[i].partitions_count; k++) {
+            stranded.partition = assignment.assigned_partitions[i].partitions[k];
+            fn(arg, &stranded);
+        }
+    }
+    kb_arena_release(&arena);
+}
+
+void group_shard_list_stranded(const struct group_shard *s, group_stranded_fn *fn, void *arg)
+{
+    KB_ASSERT(s->loaded);
+    for (const struct group *g = s->groups; g != NULL; g = g->hh.next) {
+        if (!group_is_kafkajs(g))
+            continue;
+        for (const struct group_image_member *im = g->image->members; im != NULL;
+             im = im->hh.next) {
+            const struct group_member *m = group_member_find(g, im->id);
+            if (m != NULL && m->is_stranded && !group_member_waits(m))
+                list_partitions(im, fn, arg);
+        }
+    }
+}
