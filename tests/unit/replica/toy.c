@@ -101,12 +101,9 @@ static uint64_t view_link_heard(void *arg, int32_t follower, uint64_t link)
 void toy_node_open(struct toy_node *t, int32_t id, enum rep_log_state state, int64_t hw,
                    uint64_t now_ms)
 {
-    struct rep_view view = {t,
-                            view_end_offset,
-                            view_epoch_before,
-                            view_first_base,
-                            view_controller_heard,
-                            view_link_heard};
+    struct rep_view view = {
+        t,    view_end_offset, view_epoch_before, view_first_base, view_controller_heard,
+        NULL, view_link_heard};
     struct rep_log_facts facts = {
         .state = state,
         .generation = t->log.generation,
