@@ -8,9 +8,9 @@
 enum {
     NODE_TXN_RETRY_MS = 25,
     NODE_TXN_CLIENT_WAIT_MS = 25000,
-    NODE_TXN_VERIFY_WAIT_MS = 10000, /* outlasts the failover of a silent coordinator */
-    NODE_TXN_WAIT_MS = 2000,         /* less than the silence that closes a link */
-    NODE_TXN_ITEMS_MAX = 1000,       /* partitions in one peer message */
+    NODE_TXN_VERIFY_WAIT_MS = 9000, /* for so long, Kafka keeps a silent coordinator */
+    NODE_TXN_WAIT_MS = 2000,        /* less than the silence that closes a link */
+    NODE_TXN_ITEMS_MAX = 1000,      /* partitions in one peer message */
 };
 
 TAILQ_HEAD(verify_calls, verify_call);

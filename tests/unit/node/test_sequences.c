@@ -214,11 +214,15 @@ START_TEST(forgotten_producers__go_on_together)
 }
 END_TEST
 
-/* Its first batch may have been refused before the broker knew the topic. */
-START_TEST(new_topic__waits_for_the_first_batch_of_a_producer)
+/* Its first batch may have been refused by the former leader. */
+START_TEST(new_leader__waits_for_the_first_batch_of_a_producer)
 {
     struct scenario s;
     scenario_start(&s, 40);
+    ck_assert_int_eq(scenario_produce(&s, "v"), KW_NONE);
+    killed = scenario_leader(&s);
+    sim_cluster_kill(s.cluster, (uint32_t)killed - 1, false);
+    scenario_until(&s, another_leads, 10000, "another broker leads");
     ck_assert_int_eq(send(&s, 1), KW_NOT_LEADER_OR_FOLLOWER);
     ck_assert_int_eq(send(&s, 0), KW_NONE);
     ck_assert_int_eq(send(&s, 1), KW_NONE);
@@ -226,7 +230,7 @@ START_TEST(new_topic__waits_for_the_first_batch_of_a_producer)
 }
 END_TEST
 
-UNIT_MAIN("node_sequences", new_topic__waits_for_the_first_batch_of_a_producer,
+UNIT_MAIN("node_sequences", new_leader__waits_for_the_first_batch_of_a_producer,
           batch_behind_a_refused_one__refused_likewise, refused_batch__forgotten_after_ten_seconds,
           new_leader__is_patient_with_gaps, leader_that_hears_nobody__tells_of_no_gap,
           forgotten_producer__goes_on, forgotten_producer__in_order,
