@@ -1,0 +1,75 @@
+"""Upgrades from release 0.6.0, which also has the schema registry and delayed topics."""
+import json
+from pathlib import Path
+
+import pytest
+import stored_state
+from admin_command import Admin
+from claims import free_ports
+from load import wait_until
+from mirrors import Mirror
+
+RELEASE = "FOURTH"
+DELAYED = ("-p", "1", "-c", "kvorum.delivery.delay.ms=3600000")
+
+
+def schema(number):
+    return {"type": "fixed", "name": "F", "size": number}
+
+
+def expect_waiting(admin, values):
+    def totals():
+        [group] = admin.json("group", "describe", "retriers")["groups"]
+        return group["total_lag"], group["total_waiting"]
+    wait_until("all records wait", totals, accept=lambda found: found == (len(values), len(values)))
+    assert admin.read("retry", "--include-waiting") == values
+
+
+def create_retry_topic(admin):
+    admin("topic", "create", "retry", *DELAYED)
+    admin("group", "reset", "retriers", "--topic", "retry", "--to-offset", "0", "--yes")
+
+
+class State(stored_state.State):
+    def __init__(self, admin, source):
+        self.file = Path(source.dir, "schema.avsc")
+        create_retry_topic(admin)
+        super().__init__(admin, source)
+
+    @staticmethod
+    def settings_of(broker):
+        return {"kvorum.registry.listener": f"{broker.host}:{free_ports(1)[0]}"}
+
+    def add(self, admin):
+        number = self.rounds + 1
+        self.file.write_text(json.dumps(schema(number)))
+        admin("schema", "add", f"subject-{number}", str(self.file))
+        admin("produce", "retry", lines=stored_state.lines(number)[-stored_state.PER_ROUND:])
+        super().add(admin)
+
+    def advance(self, admin):
+        for number in range(1, self.rounds + 1):
+            assert json.loads(admin("schema", "get", f"subject-{number}")) == schema(number)
+        expect_waiting(admin, stored_state.lines(self.rounds))
+        super().advance(admin)
+
+
+@pytest.mark.parametrize("layout", [pytest.param("combined-plaintext", marks=pytest.mark.smoke), "separate-sasl"])
+def test_schemas_and_delays(bench, old, note):
+    stored_state.upgrade_and_roll_back(bench, old, note, State)
+
+
+def test_its_mirror_and_admin_command_see_waiting_records(bench, new_cluster, old):
+    source, standby = new_cluster(1), bench.cluster(1)
+    admin, values = Admin(old, source.brokers), stored_state.lines(1)
+    create_retry_topic(admin)
+    admin("produce", "retry", lines=values)
+    expect_waiting(admin, values)
+    standby.broker(1).binary = old
+    bench.start(standby)
+    mirror = Mirror(standby, source.bootstrap())
+    mirror.create()
+    mirror.wait_copied({"retry": len(values)})
+    mirror("verify")
+    mirror("promote", "--yes")
+    assert Admin(old, standby.brokers).read("retry", "--include-waiting") == values
