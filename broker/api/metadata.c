@@ -8,12 +8,18 @@
 
 enum {
     IMAGE_WAIT_MS = 5000, /* a node that has not joined yet */
+    GRACE_PER_TOPIC_MS = 40,
+    GRACE_TOPICS_MAX = 100,
+    CREATIONS_WAIT_MS = 15000, /* below the request timeout of clients */
 };
 
 struct metadata_op {
     struct api_wait wait; /* first */
     struct kw_metadata_request *req;
     struct api_question question;
+    struct api_question creation; /* starts again whenever one of the missing topics appears */
+    uint64_t grace_ms;            /* prolongs that wait */
+    int missing;
     bool all;
     struct kb_map named; /* topics seen so far, during one pass over the request */
 };
@@ -82,6 +88,22 @@ static bool asks_too_much(const struct metadata_op *op)
     return false;
 }
 
+/* Only a few topics are created at a time, so the wait lasts while they keep appearing. */
+static void extend_creation_wait(struct metadata_op *op, uint64_t now_ms)
+{
+    int missing = 0;
+    for (int32_t i = 0; i < op->req->topics_count; i++) {
+        const struct kw_metadata_request_topic *q = &op->req->topics[i];
+        missing += api_topic(op->wait.rq, q->name, &q->topic_id) == NULL;
+    }
+    if (op->missing == 0 && missing > 1) /* each waits behind the others' syncs */
+        op->grace_ms = GRACE_PER_TOPIC_MS *
+                       (uint64_t)(missing < GRACE_TOPICS_MAX ? missing : GRACE_TOPICS_MAX);
+    if (missing != op->missing && now_ms < op->question.started_ms + CREATIONS_WAIT_MS)
+        op->creation.started_ms = now_ms + op->grace_ms;
+    op->missing = missing;
+}
+
 /* When all that is asked for can be answered: 0; else the time to look again at the latest. */
 static uint64_t wait_until(struct api_wait *w)
 {
@@ -102,6 +124,8 @@ static uint64_t wait_until(struct api_wait *w)
         }
         return until;
     }
+    if (may_create(op))
+        extend_creation_wait(op, now_ms);
     for (int32_t i = 0; i < op->req->topics_count; i++) {
         const struct kw_metadata_request_topic *q = &op->req->topics[i];
         const struct meta_topic *t = api_topic(op->wait.rq, q->name, &q->topic_id);
@@ -115,7 +139,7 @@ static uint64_t wait_until(struct api_wait *w)
             u = held_until(op, t);
         else if (q->name.data != NULL && may_create(op) && api_topic_name(q->name, name) &&
                  creations++ < NODE_SLICE_ITEMS)
-            u = api_creation_until(&op->question, name);
+            u = api_creation_until(&op->creation, name);
         until = u > until ? u : until;
     }
     kb_map_release(&op->named);
@@ -327,7 +351,8 @@ void api_metadata(struct node_request *rq)
     }
     op->wait.rq = rq;
     api_question_init(&op->question, rq->node);
-    op->question.creator = rq;
+    op->creation = op->question;
+    op->creation.creator = rq;
     op->all = op->req->topics_count < 0 ||
               (rq->header.api_version == 0 && op->req->topics_count == 0);
     api_wait_start(&op->wait, rq, wait_until, answer);

@@ -79,7 +79,8 @@ static enum kcl_step take_versions(struct kcl_handshake *h,
         if (k->api_key >= 0 && k->api_key < KCL_API_KEYS)
             h->versions_[k->api_key] = (struct kcl_versions){true, k->min_version, k->max_version};
     }
-    if (h->versions_[KW_API_DESCRIBE_QUORUM].listed && !h->versions_[KW_API_METADATA].listed)
+    if (h->versions_[KW_API_DESCRIBE_QUORUM].listed && !h->versions_[KW_API_METADATA].listed &&
+        !h->options_.accepts_controller)
         return finish(h, KCL_CONTROLLER);
     return h->error != KW_NONE ? finish(h, KCL_NO_VERSIONS) : start_login(h);
 }

@@ -16,6 +16,7 @@ struct kcl_options {
     bool probes;                     /* without SASL, ask whether the listener requires a login */
     uint32_t renew_ms_min;           /* the least time between two logins */
     uint8_t random[KS_RANDOM_BYTES]; /* fresh for each login; unused without SASL */
+    bool accepts_controller;         /* a controller listener does not end it with KCL_CONTROLLER */
 };
 
 /* All but the first two end the handshake. After all but the first three, close the connection. */

@@ -2,6 +2,7 @@
  */
 #include <openssl/rand.h>
 
+#include "broker/cli/client/controllers.h"
 #include "broker/cli/client/security_private.h"
 #include "broker/cli/client/wire_private.h"
 #include "proto/base/assert.h"
@@ -124,6 +125,7 @@ void wire_handshake_start(struct wire_peer *p)
     /* A listener that needs a login just closes the connection at the first other request. */
     struct kcl_options o = {.settings = s != NULL ? &s->settings : NULL,
                             .skips_versions = p->ready || p->wire->options.use == CLI_WIRE_PRIVATE,
+                            .accepts_controller = p->wire->accepts_controllers,
                             .probes = p->result == -ECONNRESET && !p->served};
     int done = cli_security_has_sasl(s) ? RAND_bytes(o.random, sizeof(o.random)) : 1;
     KB_ASSERT(done == 1);
@@ -135,4 +137,9 @@ void wire_handshake_start(struct wire_peer *p)
     p->handshake_deadline_ms = turn_ms + LOGIN_TIMEOUT_MS;
     p->kerberos = kerb_initiator_free(p->kerberos);
     act(p, kcl_handshake_start(&p->handshake, &o));
+}
+
+void cli_wire_accept_controllers(struct cli_wire *w)
+{
+    w->accepts_controllers = true;
 }

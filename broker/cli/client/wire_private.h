@@ -53,6 +53,7 @@ struct cli_wire {
     struct wire_peers peers;
     size_t peers_count;
     bool reached;
+    bool accepts_controllers;
     char *refusal;
     struct cli_timer poke;
     struct cli_timer check;

@@ -1,9 +1,10 @@
 /* kafka-broker-api-versions and kafka-cluster, the usual health checks of Kafka containers. */
 #include <stdlib.h>
 
+#include "broker/cli/client/controllers.h"
 #include "broker/cli/compat/private.h"
 
-enum { CLUSTER_ID = 1, LIST_ENDPOINTS = 2, API_VERSIONS_CAP = 2 };
+enum { CLUSTER_ID = 1, LIST_ENDPOINTS = 2, API_VERSIONS_CAP = 2, ENDPOINT_CONTROLLERS = 2 };
 
 static struct kw_str rack_of(const struct kw_metadata_response_broker *b)
 {
@@ -104,16 +105,83 @@ static void print_endpoints(const struct kw_metadata_response *m)
     compat_columns_print(columns, sizeof(columns) / sizeof(columns[0]), cells);
 }
 
+static void print_cluster_id(struct kw_str id)
+{
+    (void)fputs("Cluster ID: ", stdout);
+    compat_print_text(id);
+    (void)putchar('\n');
+}
+
+static void print_controllers(const struct kw_describe_cluster_response *got)
+{
+    static const struct compat_column columns[] = {
+        {"ID", 10}, {"HOST", 1}, {"PORT", 10}, {"RACK", 10}, {"ENDPOINT_TYPE", 15}};
+    json_t *cells = json_array();
+    for (int32_t i = 0; i < got->brokers_count; i++) {
+        const struct kw_describe_cluster_response_broker *b = &got->brokers[i];
+        compat_cell_number(cells, b->broker_id);
+        compat_cell(cells, b->host);
+        compat_cell_number(cells, b->port);
+        compat_cell(cells, b->rack.data != NULL ? b->rack : KW_STR("null"));
+        compat_cell(cells, KW_STR("controller"));
+    }
+    compat_columns_print(columns, sizeof(columns) / sizeof(columns[0]), cells);
+}
+
+/* Needs no broker, because Compose files start their brokers after this check. */
+static int describe_controllers(struct cli_client *c, struct kb_arena *arena, unsigned action)
+{
+    static const char what[] = "cannot describe the controllers";
+    const struct kw_describe_cluster_request request = {.endpoint_type = ENDPOINT_CONTROLLERS};
+    struct cli_request r = {.api_key = KW_API_DESCRIBE_CLUSTER, .request = &request};
+    const struct kw_describe_cluster_response *got = NULL;
+    cli_wire_accept_controllers(c->wire);
+    do {
+        got = cli_client_ask(c, arena, &r) == 0 ? r.response : NULL;
+    } while ((got == NULL || (got->error_code == KW_NONE && got->controller_id < 0)) &&
+             cli_client_pause(c));
+    if (got == NULL)
+        return cli_client_fail(c, what, &r);
+    if (got->error_code != KW_NONE)
+        return cli_kafka_fail(what, got->error_code, got->error_message);
+    if (got->controller_id < 0) {
+        cli_error("%s: none is active. Start a majority of them", what);
+        return CLI_FAILED;
+    }
+    if (action == LIST_ENDPOINTS)
+        print_controllers(got);
+    else
+        print_cluster_id(got->cluster_id);
+    return CLI_OK;
+}
+
+static int run_on_controllers(const struct compat_line *line, const struct cli_args *args)
+{
+    struct cli_client c;
+    struct kb_arena arena;
+    if (compat_has(line, "bootstrap-server")) {
+        cli_error("give either --bootstrap-server or --bootstrap-controller, not both");
+        return CLI_USAGE;
+    }
+    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    int r = cli_client_init(&c, args);
+    if (r == CLI_OK)
+        r = describe_controllers(&c, &arena, line->action);
+    cli_client_release(&c);
+    kb_arena_release(&arena);
+    return r;
+}
+
 static int run_cluster(const struct compat_line *line, struct cli_args *args)
 {
     struct cli_client c;
+    if (compat_has(line, "bootstrap-controller"))
+        return run_on_controllers(line, args);
     int r = compat_connect(&c, args);
     if (r == CLI_OK && line->action == LIST_ENDPOINTS) {
         print_endpoints(c.metadata);
     } else if (r == CLI_OK) {
-        (void)fputs("Cluster ID: ", stdout);
-        compat_print_text(c.metadata->cluster_id);
-        (void)putchar('\n');
+        print_cluster_id(c.metadata->cluster_id);
     }
     cli_client_release(&c);
     return r;
@@ -122,6 +190,10 @@ static int run_cluster(const struct compat_line *line, struct cli_args *args)
 static const struct compat_flag cluster_flags[] = {
     {{"cluster-id"}, NULL, "print the cluster id", COMPAT_VERB, CLUSTER_ID},
     {{"list-endpoints"}, NULL, "list the unfenced brokers", COMPAT_VERB, LIST_ENDPOINTS},
+    {{"bootstrap-controller", "C"},
+     "LIST",
+     "ask and list the controllers instead of the brokers",
+     .property = "bootstrap.servers"},
     {{"command-config", "config", "c"}, "FILE", "read client properties from this file"},
     {{NULL}},
 };

@@ -53,9 +53,19 @@ static void refuse_flag(const struct compat_tool *tool, const struct cli_nearest
     if (strcmp(near->word, "zookeeper") == 0)
         cli_error("--zookeeper is not supported: Kvorum has no ZooKeeper. Use --bootstrap-server "
                   "HOST:PORT with the address of a broker");
+    else if (strcmp(near->word, "bootstrap-controller") == 0)
+        cli_error("--bootstrap-controller is not supported by %s. Use --bootstrap-server HOST:PORT "
+                  "with the address of a broker",
+                  tool->name);
     else
         cli_error("--%s is not supported.%s See: %s --help", near->word, cli_nearest_text(near),
                   tool->name);
+}
+
+/* --bootstrap meant --bootstrap-server before there was a second such flag. */
+static bool is_older_abbreviation(const struct compat_flag *f, const char *name)
+{
+    return strcmp(f->names[0], "bootstrap-controller") == 0 && strlen(name) <= strlen("bootstrap-");
 }
 
 /* NULL, with a message, unless the name identifies exactly one flag. */
@@ -70,7 +80,7 @@ static const struct compat_flag *find_flag(const struct compat_tool *tool, const
             if (strcmp(f->names[k], name) == 0)
                 return f;
             cli_nearest_offer(&near, f->names[k]);
-            if (strncmp(f->names[k], name, strlen(name)) != 0)
+            if (strncmp(f->names[k], name, strlen(name)) != 0 || is_older_abbreviation(f, name))
                 continue;
             first = first != NULL ? first : f;
             last = f;

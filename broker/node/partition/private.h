@@ -135,6 +135,7 @@ struct node_replicas {
                           next tick */
     struct kb_log_rate create_rate;
     struct kb_log_rate sequence_rate;
+    struct kb_log_rate timestamp_rate;
     bool may_report; /* a partition may have a standing report, or wants to hand over */
     struct node_ticks *ticks;
     size_t partitions_leaving;

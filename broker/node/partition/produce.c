@@ -496,10 +496,27 @@ static void report_limit(const struct node_partition *p, const struct node_valid
         node_limit_hit(p->node, NODE_LIMIT_BATCH_SIZE, v->rules.batch_bytes_max, p->topic);
 }
 
+/* The producer learns only INVALID_TIMESTAMP, although the wrong clock may be this broker's. */
+static void report_timestamp(const struct node_partition *p, const struct node_validation *v)
+{
+    if (v->verdict.error != KW_INVALID_TIMESTAMP || v->verdict.bad_records_count == 0)
+        return;
+    double ahead_ms = (double)v->verdict.max_timestamp - (double)v->rules.now_ms;
+    bool ahead = ahead_ms > (double)v->rules.after_ms_max;
+    if (!ahead)
+        ahead_ms = (double)v->verdict.batch.base_timestamp - (double)v->rules.now_ms;
+    kb_log_rate_warn(
+        &p->node->replicas->timestamp_rate, node_now(p->node), "produce",
+        "event=timestamp_refused tp=%s ahead_of_broker_ms=%.0f key=message.timestamp.%s.max.ms "
+        "hint=\"compare the clocks of the producer and this broker\"",
+        p->name, ahead_ms, ahead ? "after" : "before");
+}
+
 /* Copy the results into op. If the batch was rewritten, op->block_ borrows the new one. */
 static enum kw_error take_validation(struct node_append_op *op, const struct node_validation *v)
 {
     report_limit(op->partition, v);
+    report_timestamp(op->partition, v);
     op->bad_records_count = v->verdict.bad_records_count;
     memcpy(op->bad_records, v->verdict.bad_records,
            (size_t)op->bad_records_count * sizeof(op->bad_records[0]));
