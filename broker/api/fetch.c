@@ -3,6 +3,7 @@
 #include "broker/api/access/access.h"
 #include "broker/api/fetch_session.h"
 #include "broker/api/leader_wait.h"
+#include "broker/api/waiting_records.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/request/isolation.h"
 #include "broker/node/partition/offsets.h"
@@ -139,12 +140,12 @@ static void fill_partition(struct fetch_item *it, struct kw_fetch_response_parti
     note_sent(it);
 }
 
-/* Incremental answers name only what changed. The last stable offset moves only with the high
- * watermark or the log start offset. */
+/* Incremental answers name only what changed. */
 static bool is_news(const struct fetch_item *it)
 {
     return it->read.error != KW_NONE || it->read.records.size > 0 || it->nearest >= 0 ||
            it->read.diverging_epoch >= 0 || it->read.high_watermark != it->session->sent_hw ||
+           it->read.last_stable_offset != it->session->sent_last_stable ||
            it->read.log_start_offset != it->session->sent_log_start;
 }
 
@@ -328,15 +329,14 @@ static bool show_end_if_isolated(struct fetch_item *it)
     const struct node_partition *p = read->partition;
     if (p == NULL || !node_isolated_leader_serves(rq, node_partition_metadata(p)))
         return false;
-    int64_t high_watermark = node_partition_high_watermark(p);
-    int64_t last_stable = node_partition_last_stable(p);
-    if (read->offset != (read->read_committed ? last_stable : high_watermark) ||
+    struct node_offsets offsets = node_partition_offsets(p);
+    struct node_read_op shown = *read;
+    node_read_show_offsets(&shown, offsets.high_watermark, offsets.log_start);
+    if (read->offset != (read->read_committed ? shown.last_stable_offset : shown.high_watermark) ||
         !node_isolated_fetch_may_wait(rq))
         return false;
+    *read = shown;
     read->error = KW_NONE;
-    read->high_watermark = high_watermark;
-    read->last_stable_offset = last_stable;
-    read->log_start_offset = node_partition_offsets(p).log_start;
     return true;
 }
 
@@ -439,9 +439,7 @@ static bool redirect(struct fetch_item *it)
         return false;
     it->nearest = nearest;
     struct node_offsets offsets = node_partition_offsets(p);
-    it->read.high_watermark = offsets.high_watermark;
-    it->read.last_stable_offset = offsets.last_stable;
-    it->read.log_start_offset = offsets.log_start;
+    node_read_show_offsets(&it->read, offsets.high_watermark, offsets.log_start);
     op->answer_now = true;
     return true;
 }
@@ -622,17 +620,6 @@ static void serve(void *arg)
     start_round(rq);
 }
 
-/* Rule 10.8. A standby needs every acknowledged record, and an operator wants to see them. */
-static bool reads_waiting_records(struct kw_str client_id)
-{
-    const struct kw_str mirror = KW_STR("kvorum-mirror-");
-    if (KB_MUTANT("delay-holds-mirrors"))
-        return false;
-    return kw_str_is(client_id, "kvorum-console") ||
-           (client_id.size >= mirror.size &&
-            kw_str_equal((struct kw_str){client_id.data, mirror.size}, mirror));
-}
-
 void api_fetch(struct node_request *rq)
 {
     struct fetch_op *op = kb_arena_new(&rq->arena, struct fetch_op);
@@ -647,7 +634,8 @@ void api_fetch(struct node_request *rq)
     }
     const struct kw_fetch_request *req = op->req;
     op->rq = rq;
-    op->only_due = !reads_waiting_records(rq->header.client_id);
+    op->only_due = !api_reads_waiting_records(rq->header.client_id) ||
+                   KB_MUTANT("delay-holds-mirrors");
     api_leader_wait_init(&op->leaders, rq);
     /* Any other consumer is here by outdated metadata, and is better off at the leader. */
     op->leaders.from_follower = req->replica_id == API_DEBUGGING_REPLICA_ID ||

@@ -3,6 +3,7 @@
 #include "broker/api/access/access.h"
 #include "broker/api/item_loop.h"
 #include "broker/api/leader_wait.h"
+#include "broker/api/waiting_records.h"
 #include "proto/base/map.h"
 #include "broker/node/partition/offsets.h"
 
@@ -61,6 +62,12 @@ static bool timestamp_known(int64_t timestamp, int16_t version)
     }
 }
 
+static bool is_consumer(const struct list_op *op)
+{
+    return op->req->replica_id != API_DEBUGGING_REPLICA_ID && !op->req->include_waiting &&
+           !api_reads_waiting_records(op->loop.rq->header.client_id);
+}
+
 static enum kw_error start_item(struct list_item *it, const struct meta_topic *t,
                                 const struct kw_list_offsets_request_partition *q)
 {
@@ -77,6 +84,7 @@ static enum kw_error start_item(struct list_item *it, const struct meta_topic *t
         .timestamp = q->timestamp,
         .current_leader_epoch = q->current_leader_epoch,
         .read_committed = it->op->req->isolation_level == 1,
+        .only_due = is_consumer(it->op),
         .whole_log = it->op->req->replica_id == API_DEBUGGING_REPLICA_ID,
         .timeout_ms = it->op->req->timeout_ms > 0 ? (uint32_t)it->op->req->timeout_ms : 0,
         .done = on_found,

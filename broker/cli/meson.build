@@ -56,6 +56,7 @@ cli_lib = static_library('cli', files(
     'cmd/configs.c',
     'cmd/consume.c',
     'cmd/consume_decode.c',
+    'cmd/consume_waiting.c',
     'cmd/access/credentials.c',
     'cmd/deletions.c',
     'cmd/directories.c',

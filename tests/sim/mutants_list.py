@@ -627,6 +627,8 @@ mutant("delay-trusts-append-times", "P52", "an append time in the future blocks 
 mutant("delay-sample-keeps-time", "P52", "records join an earlier sample of the high watermark")
 mutant("delay-wakes-nobody", "P52", "a waiting fetch misses that a record is due")
 mutant("delay-holds-mirrors", "P52", "a mirror gets only due records")
+mutant("delay-shows-high-watermark", "P52", "Fetch shows a consumer the end of the waiting records")
+mutant("delay-lists-high-watermark", "P52", "the latest offset includes waiting records")
 mutant("delay-survives-truncation", "P52", "offsets stay due when other records get them", "share_delay", "its seeds have no unclean election")
 mutant("delay-outlasts-retention", "P52", "a record expires while it waits", "share_delay", NO_FAULT)
 mutant("share-backoffs-end-together", "", "one expired lock ends every backoff", "share_state", NO_FAULT)

@@ -1,9 +1,13 @@
 """A delayed topic with transactions, tiering, backups and mirrors."""
+from datetime import UTC, datetime
+
 import pytest
+from admin_command import Admin
 from confluent_kafka import Consumer, Producer, TopicPartition
-from data import commit, describe, fill, values
+from data import commit, describe, ends, fill, records, values
 from load import wait_until
 from mirrors import Mirror, admin_of
+from schema_client import errors, leaves
 
 DELAY = "kvorum.delivery.delay.ms"
 HOUR = f"{DELAY}=3600000"
@@ -24,6 +28,7 @@ def expect_held(cluster, due, waiting):
     consumer.assign([TopicPartition("retry", 0, 0)])
     assert [consumer.poll(60).value().decode() for _ in range(due)] == numbered(due)
     assert consumer.poll(1) is None
+    assert consumer.get_watermark_offsets(TopicPartition("retry", 0), 60) == (0, due)
     consumer.close()
 
 
@@ -34,6 +39,56 @@ def test_conflicting_configs_are_refused(new_cluster, config):
     admin("topic", "create", "retry", "-c", config)
     assert f"{DELAY} needs" in admin("config", "set", "topic", "retry", HOUR, code=1)
     assert [c["value"] for c in admin.json("config", "get", "topic", "retry", DELAY)["configs"]] == ["0"]
+
+
+def three_due_and_seven_waiting(cluster):
+    admin_of(cluster)("topic", "create", "retry", "-p", "1")
+    fill(cluster, "retry", range(3))
+    admin_of(cluster)("config", "set", "topic", "retry", HOUR)
+    for broker in cluster.brokers:
+        wait_until("the delay", lambda b=broker: "3600000" in Admin(cluster.binary, [b])("config", "get", "topic", "retry", DELAY))
+    fill(cluster, "retry", range(3, 10))
+
+
+def test_the_log_ends_at_the_first_waiting_record(bench, new_cluster):
+    def ask(broker, api, version, **fields):
+        def attempt():
+            with broker.connect() as client:
+                return client.request(api, version, **fields)
+        return dict(leaves(wait_until(api, attempt, accept=lambda response: not errors(response))))
+
+    def offset(timestamp, replica_id=-1, **fields):
+        return ask(leader, "ListOffsets", 9, replica_id=replica_id, **fields,
+                   topics=[{"name": "retry", "partitions": [{"partition_index": 0, "timestamp": timestamp}]}])["offset"]
+
+    def watermarks(broker, position):
+        found = ask(broker, "Fetch", 12, rack_id="any", max_bytes=1 << 20, topics=[
+            {"topic": "retry", "partitions": [{"partition": 0, "fetch_offset": position, "partition_max_bytes": 1 << 20}]}])
+        return found["high_watermark"], found["last_stable_offset"]
+
+    cluster = new_cluster(None, 3, "separate-mtls", settings={"auto.leader.rebalance.enable": "false"})
+    three_due_and_seven_waiting(cluster)
+    appended = records(cluster, "retry", "--include-waiting")[3]["timestamp"]
+    for restart in False, True:
+        if restart:
+            assert cluster.stop(60)
+            bench.start(cluster)
+        leader = cluster.broker(describe(cluster, "retry")["partitions"][0]["leader"])
+        assert [offset(-1), offset(-1, isolation_level=1), offset(-2), offset(-4), offset(0), offset(appended)] == [3, 3, 0, 0, 0, -1]
+        assert 0 <= offset(-3) < 3
+        assert [offset(-1, replica_id=-2), offset(appended, replica_id=-2), ends(cluster, "retry")] == [10, 3, {"retry": 10}]
+        for broker in cluster.brokers:
+            for position, end in (0, 3), (3, 3), (7, 7), (10, 10):
+                wait_until(f"the end at {position}", lambda b=broker, p=position: watermarks(b, p), accept=(end, end).__eq__)
+
+
+def test_consume_stops_at_the_due_end_and_says_what_waits(new_cluster):
+    cluster = new_cluster(None)
+    three_due_and_seven_waiting(cluster)
+    due = datetime.fromtimestamp(records(cluster, "retry", "--include-waiting")[-1]["timestamp"] // 1000 + 3600, UTC)
+    done = admin_of(cluster).run("consume", "retry", "--exit")
+    assert done.stdout.splitlines() == numbered(3)
+    assert f"has 7 waiting records, due by {due:%Y-%m-%dT%H:%M:%S}" in done.stderr
 
 
 def test_transactions_wait_and_aborted_ones_stay_hidden(new_cluster):

@@ -100,8 +100,7 @@ static void on_stall(void *arg, size_t topic, int32_t partition, int16_t error)
             name, partition);
     else if (error == KW_NONE)
         cli_error("waiting for %s-%d: its leader has more records but does not return them, as "
-                  "when the bucket of a tiered topic is slow or down (see: kvorum status), or a "
-                  "delayed topic's records are not due (see --include-waiting)",
+                  "when the bucket of a tiered topic is slow or down (see: kvorum status)",
                   name, partition);
     else
         cli_error("waiting for %s-%d: %s (%s). See: kvorum status", name, partition,
@@ -482,6 +481,9 @@ int cli_consume(const struct cli_args *args)
         valid = names[i] != NULL;
     }
     int code = valid ? cli_consume_with(&plain, &style) : CLI_USAGE;
+    if (code == CLI_OK && args->records.stop_at_end && !args->records.include_waiting &&
+        !args->quiet)
+        cli_report_waiting(&plain, lists);
     for (size_t i = 0; i < args->operands_count; i++)
         (void)kb_free(names[i]);
     return code;

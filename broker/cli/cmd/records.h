@@ -44,6 +44,9 @@ struct cli_consume_style {
     bool consumer_protocol;        /* join the group by KIP-848 */
 };
 int cli_consume_with(const struct cli_args *args, const struct cli_consume_style *style);
+/* Says on stderr how many records of the operands are not due, if any. partitions has a list or
+ * NULL for each operand. Failures are silent. */
+void cli_report_waiting(const struct cli_args *args, const char *const *partitions);
 
 /* Prints records for --decode, and warns of those that stay raw. It borrows args and format. */
 struct cli_decoding;

@@ -14,6 +14,7 @@ enum {
     SAMPLES = 64, /* in one delay */
     PAUSE_MS = 20,
     SLOW_PAUSE_MS = 1000, /* after a search that failed or needed the bucket */
+    OVERDUE_MS = 1000,    /* a search that is this late leaves the due end unknown */
 };
 
 struct sample {
@@ -28,8 +29,10 @@ struct node_delay {
     int64_t due_end;
     int64_t high_watermark; /* as last sampled */
     bool searching;
+    bool asked; /* a consumer has fetched since the last search began */
     int64_t search_end;
     uint64_t search_ms; /* the next search does not begin earlier */
+    uint64_t known_ms;  /* from then on, due_end is only a lower bound */
     struct kb_timer *timer;
     uint64_t timer_ms; /* UINT64_MAX unless it is armed */
     size_t samples_count;
@@ -50,6 +53,8 @@ static void add_sample(struct node_delay *d, int64_t high_watermark)
     if (KB_MUTANT("delay-sample-keeps-time") && count == d->samples_count)
         now_ms = d->samples[count - 1].at_ms;
     d->samples[d->samples_count - 1] = (struct sample){high_watermark, now_ms};
+    if (d->due_end == d->high_watermark)
+        d->known_ms = now_ms + OVERDUE_MS;
     d->high_watermark = high_watermark;
 }
 
@@ -79,7 +84,8 @@ static bool needs_search(const struct node_delay *d)
 {
     const struct node_partition *p = d->partition;
     return !d->searching && d->due_end < d->high_watermark &&
-           (p->leading || (rep_state(p->rep) == REP_FOLLOWER && !TAILQ_EMPTY(&p->fetch_waits)));
+           (p->leading ||
+            (rep_state(p->rep) == REP_FOLLOWER && (d->asked || !TAILQ_EMPTY(&p->fetch_waits))));
 }
 
 static void schedule(struct node_delay *d)
@@ -103,6 +109,11 @@ static int64_t due_before_ms(const struct node_delay *d)
     return now_ms > (int64_t)d->delay_ms ? now_ms - (int64_t)d->delay_ms : 0;
 }
 
+static bool is_known(const struct node_delay *d)
+{
+    return node_now(d->partition->node) < d->known_ms;
+}
+
 static void on_found(struct node_list_offset_op *op)
 {
     struct node_delay *d = (struct node_delay *)op;
@@ -117,22 +128,35 @@ static void on_found(struct node_list_offset_op *op)
         wait_ms = left_ms;
     d->searching = false;
     d->search_ms = node_now(d->partition->node) + (uint64_t)wait_ms + 1;
+    bool was_known = is_known(d);
+    if (op->error == KW_NONE)
+        d->known_ms = d->search_ms + OVERDUE_MS;
     schedule(d);
+    if (!was_known && op->error == KW_NONE)
+        node_partition_wake(d->partition);
 }
 
 /* Markers and records from before the delay was set have no append time, and hold nothing back. */
+int64_t node_delay_plan_search(struct node_partition *p, struct node_list_offset_op *ret)
+{
+    const struct node_delay *d = p->delay;
+    KB_ASSERT(d != NULL);
+    int64_t written = log_written_offset(p->log);
+    *ret = (struct node_list_offset_op){.partition = p,
+                                        .timestamp = due_before_ms(d),
+                                        .current_leader_epoch = -1,
+                                        .whole_log = true,
+                                        .from_offset = d->due_end,
+                                        .append_times = true};
+    return written < d->high_watermark ? written : d->high_watermark;
+}
+
 static void search(struct node_delay *d)
 {
-    int64_t written = log_written_offset(d->partition->log);
     d->searching = true;
-    d->search_end = written < d->high_watermark ? written : d->high_watermark;
-    d->search = (struct node_list_offset_op){.partition = d->partition,
-                                             .timestamp = due_before_ms(d),
-                                             .current_leader_epoch = -1,
-                                             .whole_log = true,
-                                             .from_offset = d->due_end,
-                                             .append_times = true,
-                                             .done = on_found};
+    d->asked = false;
+    d->search_end = node_delay_plan_search(d->partition, &d->search);
+    d->search.done = on_found;
     node_list_offset(&d->search);
 }
 
@@ -161,6 +185,9 @@ static struct node_delay *delay_new(struct node_partition *p, uint64_t delay_ms)
     d->timer_ms = UINT64_MAX;
     if (KB_MUTANT("delay-forgotten-at-start"))
         d->due_end = rep_hw(p->rep);
+    if (rep_hw(p->rep) > 0)
+        add_sample(d, rep_hw(p->rep));
+    d->known_ms = 0; /* these records may be of any age */
     return d;
 }
 
@@ -193,6 +220,16 @@ int64_t node_delay_due_end(struct node_partition *p)
         return INT64_MAX;
     int64_t log_start = node_partition_log_start(p);
     return p->delay->due_end > log_start ? p->delay->due_end : log_start;
+}
+
+int64_t node_delay_visible_end(struct node_partition *p, int64_t position)
+{
+    if (p->delay != NULL)
+        p->delay->asked = true;
+    int64_t due_end = node_delay_due_end(p);
+    if (p->delay == NULL || !is_known(p->delay) || KB_MUTANT("delay-shows-high-watermark"))
+        return INT64_MAX;
+    return due_end > position ? due_end : position;
 }
 
 int64_t node_delay_retention_end(const struct node_partition *p)

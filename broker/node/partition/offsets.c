@@ -22,6 +22,15 @@ struct node_offsets node_partition_offsets(const struct node_partition *p)
     };
 }
 
+void node_read_show_offsets(struct node_read_op *op, int64_t high_watermark, int64_t log_start)
+{
+    int64_t end = op->only_due ? node_delay_visible_end(op->partition, op->offset) : INT64_MAX;
+    int64_t last_stable = node_partition_last_stable(op->partition);
+    op->high_watermark = high_watermark < end ? high_watermark : end;
+    op->last_stable_offset = last_stable < end ? last_stable : end;
+    op->log_start_offset = log_start;
+}
+
 static enum kw_error check_replica(const struct node_list_offset_op *op)
 {
     struct node_partition *p = op->partition;
@@ -149,18 +158,23 @@ static int64_t find_boundary(const struct node_partition *p, int64_t which)
 }
 
 /* Returns true if the log must be searched up to *ret_end. */
-static bool answer_from_memory(struct node_list_offset_op *op, int64_t *ret_end)
+static bool answer_from_memory(struct node_list_offset_op *op, int64_t bound, int64_t *ret_end)
 {
     const struct node_partition *p = op->partition;
     op->error = check_replica(op);
     if (op->error != KW_NONE)
         return false;
     if (op->timestamp == NODE_OFFSET_EARLIEST || op->timestamp <= NODE_OFFSET_EARLIEST_LOCAL) {
+        int64_t last = op->timestamp == NODE_OFFSET_LATEST_TIERED ? bound - 1 : bound;
         op->offset = find_boundary(p, op->timestamp);
+        if (op->offset > last)
+            op->offset = last;
         op->leader_epoch = op->offset >= 0 ? node_partition_epoch_at(p, op->offset) : -1;
         return false;
     }
     op->error = find_end(op, ret_end);
+    if (*ret_end > bound)
+        *ret_end = bound;
     if (op->error == KW_NONE && op->timestamp != NODE_OFFSET_LATEST)
         return true;
     op->leader_epoch = rep_leader_epoch(p->rep);
@@ -172,12 +186,11 @@ static bool answer_from_memory(struct node_list_offset_op *op, int64_t *ret_end)
     return false;
 }
 
-void node_list_offset(struct node_list_offset_op *op)
+/* As if the log ended at bound. */
+static void look_up(struct node_list_offset_op *op, int64_t bound)
 {
     int64_t end = -1;
-    KB_ASSERT(op->timestamp >= NODE_OFFSET_EARLIEST_PENDING_UPLOAD);
-    op->offset = op->found_timestamp = op->leader_epoch = -1;
-    if (!answer_from_memory(op, &end)) {
+    if (!answer_from_memory(op, bound, &end)) {
         op->done(op);
         return;
     }
@@ -193,8 +206,52 @@ void node_list_offset(struct node_list_offset_op *op)
     log_offset_for_time(op->partition->log, &op->query_);
 }
 
+/* The tracked due end lags, after a restart by the whole log. A consumer that started there would
+ * get old records, so a lookup searches for itself. */
+struct node_due_search {
+    struct node_list_offset_op op; /* first */
+    struct node_list_offset_op *parent;
+    int64_t end;
+};
+
+static void on_due_found(struct node_list_offset_op *found)
+{
+    struct node_due_search *s = (struct node_due_search *)found;
+    struct node_list_offset_op *op = s->parent;
+    int64_t end = found->offset >= 0 && found->offset < s->end ? found->offset : s->end;
+    op->error = found->error != KW_NONE ? found->error : check_replica(op);
+    op->due_search_ = kb_free(s);
+    if (op->error != KW_NONE) {
+        op->done(op);
+        return;
+    }
+    int64_t tracked = node_delay_due_end(op->partition);
+    look_up(op, end > tracked ? end : tracked);
+}
+
+void node_list_offset(struct node_list_offset_op *op)
+{
+    struct node_partition *p = op->partition;
+    KB_ASSERT(op->timestamp >= NODE_OFFSET_EARLIEST_PENDING_UPLOAD);
+    op->offset = op->found_timestamp = op->leader_epoch = -1;
+    if (!op->only_due || op->timestamp == NODE_OFFSET_EARLIEST || check_replica(op) != KW_NONE ||
+        node_delay_due_end(p) >= rep_hw(p->rep) || KB_MUTANT("delay-lists-high-watermark")) {
+        look_up(op, INT64_MAX);
+        return;
+    }
+    struct node_due_search *s = op->due_search_ = kb_new(struct node_due_search);
+    s->parent = op;
+    s->end = node_delay_plan_search(p, &s->op);
+    s->op.timeout_ms = op->timeout_ms;
+    s->op.done = on_due_found;
+    node_list_offset(&s->op);
+}
+
 void node_list_offset_cancel(struct node_list_offset_op *op)
 {
+    if (op->due_search_ != NULL)
+        node_list_offset_cancel(&op->due_search_->op);
+    op->due_search_ = kb_free(op->due_search_);
     if (op->pending_) {
         log_time_cancel(&op->query_);
         node_disk_wait_end(&op->disk_wait_);

@@ -12,6 +12,8 @@ struct node_offsets {
 };
 /* p must have a log. */
 struct node_offsets node_partition_offsets(const struct node_partition *p);
+/* Sets the offsets that a read reports, as its reader may see them. Its partition must be open. */
+void node_read_show_offsets(struct node_read_op *op, int64_t high_watermark, int64_t log_start);
 
 /* ListOffsets' special timestamps. */
 enum {
@@ -29,6 +31,7 @@ struct node_list_offset_op {
     int64_t timestamp;            /* milliseconds since 1970, or one of the values above */
     int32_t current_leader_epoch; /* -1 = unchecked */
     bool read_committed;
+    bool only_due;       /* the log ends at the first record that is not due (rule 10.8) */
     bool whole_log;      /* of any replica, also beyond the high watermark */
     uint32_t timeout_ms; /* of a search in the bucket; 0 = remote.list.offsets.request.timeout.ms */
     int64_t from_offset; /* a search by time ignores the records below it */
@@ -42,6 +45,7 @@ struct node_list_offset_op {
     /* Private. */
     struct log_time_query query_;
     bool pending_;
+    struct node_due_search *due_search_;
     struct node_disk_wait disk_wait_;
     struct node_remote_search search_;
     const struct node_remote_reader *remote_;

@@ -3,6 +3,7 @@
 #include "broker/node/partition/local_retention.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/mirror_append.h"
+#include "broker/node/partition/offsets.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/tiered.h"
 #include "proto/base/mutant.h"
@@ -250,11 +251,8 @@ void node_read(struct node_read_op *op)
         finish(op, KW_KAFKA_STORAGE_ERROR);
         return;
     }
-    if (r != REP_READ_NOT_LEADER) {
-        op->high_watermark = answer.high_watermark;
-        op->last_stable_offset = read.last_stable;
-        op->log_start_offset = answer.log_start;
-    }
+    if (r != REP_READ_NOT_LEADER)
+        node_read_show_offsets(op, answer.high_watermark, answer.log_start);
     if (r == REP_READ_DIVERGING) {
         op->diverging_epoch = answer.diverging.epoch;
         op->diverging_end_offset = answer.diverging.end_offset;

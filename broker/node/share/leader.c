@@ -8,6 +8,7 @@
 struct node_share_time_query {
     struct node_list_offset_op op;
     struct node_share_partition *sp;
+    int64_t since_ms; /* -1: it starts at the latest offset */
     int64_t latest;
 };
 
@@ -109,6 +110,19 @@ static void on_time_found(struct node_list_offset_op *op)
         start_at(sp, offset);
 }
 
+static void on_latest_found(struct node_list_offset_op *op)
+{
+    struct node_share_time_query *q = (struct node_share_time_query *)op;
+    if (op->error != KW_NONE || q->since_ms < 0) {
+        on_time_found(op);
+        return;
+    }
+    q->latest = op->offset;
+    op->timestamp = q->since_ms;
+    op->done = on_time_found;
+    node_list_offset(op);
+}
+
 static void choose_start(struct node_share_partition *sp, struct node_partition *p)
 {
     struct kw_str id = sp->group->id;
@@ -119,19 +133,21 @@ static void choose_start(struct node_share_partition *sp, struct node_partition 
                                   &reset);
     if (!node_partition_latest(p, &latest))
         return;
-    if (reset.kind != META_RESET_BY_DURATION) {
-        start_at(sp, reset.kind == META_RESET_EARLIEST ? node_partition_log_start(p) : latest);
+    if (reset.kind == META_RESET_EARLIEST) {
+        start_at(sp, node_partition_log_start(p));
         return;
     }
     int64_t now_ms = kb_env_wall_ms(node_partition_node(p)->env);
+    int64_t since_ms = now_ms > reset.duration_ms ? now_ms - reset.duration_ms : 0;
     sp->time_query = kb_new(struct node_share_time_query);
     sp->time_query->sp = sp;
-    sp->time_query->latest = latest;
+    sp->time_query->since_ms = reset.kind == META_RESET_BY_DURATION ? since_ms : -1;
     sp->time_query->op = (struct node_list_offset_op){
         .partition = p,
-        .timestamp = now_ms > reset.duration_ms ? now_ms - reset.duration_ms : 0,
+        .timestamp = NODE_OFFSET_LATEST,
         .current_leader_epoch = -1,
-        .done = on_time_found,
+        .only_due = true,
+        .done = on_latest_found,
     };
     node_list_offset(&sp->time_query->op);
 }

@@ -2,7 +2,8 @@
  * broker has a consumer with a fetch session, so two of them read from followers.
  *
  * P52: by the world's clock, no consumer gets a record before the delay has passed since it was
- * sent. Each gets all acknowledged records, and without faults on time. A mirror does not wait. */
+ * sent. Each gets all acknowledged records, and without faults on time. A mirror does not wait.
+ * The latest offset, and without faults the high watermark, is the first one that is not due. */
 #include "tests/sim/delay/sim_delay_run.h"
 
 #include "proto/base/assert.h"
@@ -31,6 +32,7 @@ struct client {
     struct run *run;
     struct sim_client *client;
     bool asking;
+    int64_t asked_ms;
     int32_t session_id, session_epoch;
     int64_t offset, session_offset;
 };
@@ -45,7 +47,7 @@ struct run {
     struct sim_cluster *cluster;
     struct sim_checks checks;
     struct kb_prng prng;
-    struct client readers[NODES + 1], writer;
+    struct client readers[NODES + 1], writer, lister;
     int64_t delay_ms;
     int64_t jumps_ms;   /* clocks jump from then on; 0: not yet */
     int64_t sending_ms; /* of the record in flight */
@@ -80,6 +82,7 @@ static void call(struct client *c, uint32_t node, int16_t api_key, const void *r
                  sim_answer_fn *fn)
 {
     c->asking = true;
+    c->asked_ms = sim_world_wall_ms(c->run->world);
     sim_client_call(c->client, (int32_t)node + 1, api_key, request, fn, c);
 }
 
@@ -136,15 +139,50 @@ static void produce(struct run *r)
     (void)kb_block_unref(block);
 }
 
+/* Each of two brokers follows its wrong wall clock by one part in a thousand. */
+static int64_t drift_ms(const struct run *r)
+{
+    return r->jumps_ms != 0 ? (sim_world_wall_ms(r->world) - r->jumps_ms) / 500 + 1 : 0;
+}
+
+static void check_end(struct client *c, int64_t end, const char *what)
+{
+    struct run *r = c->run;
+    KB_ASSERT(end >= 0 && end < RECORDS_MAX);
+    const struct record *next = &r->records[end];
+    int64_t last_ms = end > 0 ? r->records[end - 1].sent_ms : 0;
+    bool early = sim_world_wall_ms(r->world) - last_ms < r->delay_ms - drift_ms(r);
+    bool late = next->sent_ms >= r->calm_ms && next->acked_ms != 0 &&
+                c->asked_ms - next->acked_ms > r->delay_ms + LATE_MS;
+    sim_check(&r->checks, SIM_CHECK_P52, !early && !late, "the %s %lld %s", what, (long long)end,
+              early ? "includes a waiting record" : "omits a record that is due");
+}
+
+static void on_listed(void *arg, const void *response)
+{
+    const struct kw_list_offsets_response *rs = response;
+    on_any(arg, response);
+    if (rs != NULL && rs->topics->partitions->error_code == KW_NONE)
+        check_end(arg, rs->topics->partitions->offset, "latest offset");
+}
+
+static void list_latest(struct run *r)
+{
+    struct kw_list_offsets_request_partition partition = {.current_leader_epoch = -1,
+                                                          .timestamp = -1};
+    struct kw_list_offsets_request_topic topic = {
+        .name = KW_STR(TOPIC), .partitions = &partition, .partitions_count = 1};
+    struct kw_list_offsets_request rq = {.replica_id = -1, .topics = &topic, .topics_count = 1};
+    call(&r->lister, leader_of(r), KW_API_LIST_OFFSETS, &rq, on_listed);
+}
+
 static void check_delivery(struct client *c, int64_t offset, int64_t sent_ms)
 {
     struct run *r = c->run;
     const struct record *record = note_record(r, offset, sent_ms);
     int64_t now_ms = sim_world_wall_ms(r->world);
     int64_t delay_ms = c == &r->readers[MIRROR] ? 0 : r->delay_ms;
-    /* Each of two brokers follows its wrong wall clock by one part in a thousand. */
-    int64_t drift_ms = r->jumps_ms != 0 ? (now_ms - r->jumps_ms) / 500 + 1 : 0;
-    bool early = now_ms - sent_ms < delay_ms - drift_ms;
+    bool early = now_ms - sent_ms < delay_ms - drift_ms(r);
     bool late = sent_ms >= r->calm_ms && record->acked_ms != 0 &&
                 now_ms - record->acked_ms > delay_ms + LATE_MS;
     sim_check(&r->checks, SIM_CHECK_P52, !early && !late && offset == c->offset,
@@ -181,6 +219,8 @@ static void on_fetched(void *arg, const void *response)
     c->session_epoch = c->session_id != 0 ? c->session_epoch + 1 : 0;
     if (rs == NULL || rs->responses_count == 0 || rs->responses->partitions->records.size <= 0)
         return;
+    if (c != &c->run->readers[MIRROR] && c->asked_ms >= c->run->calm_ms)
+        check_end(c, rs->responses->partitions->high_watermark, "high watermark");
     struct kw_bytes bytes = rs->responses->partitions->records;
     kw_batches_init(&it, bytes.data, (size_t)bytes.size);
     while (kw_batches_next(&it, &b) == KW_BATCHES_ONE && kw_batch_crc_ok(&b))
@@ -222,6 +262,8 @@ static void run_for(struct run *r, int64_t duration_ms)
         }
         if (r->writing && !r->writer.asking && below(r, 4) == 0)
             produce(r);
+        if (r->sent > 0 && !r->lister.asking && below(r, 8) == 0)
+            list_latest(r);
         sim_world_run_for(r->world, TICK_MS);
     }
 }
@@ -370,6 +412,7 @@ void sim_delay_run(const struct sim_run_options *options, struct sim_result *ret
     for (uint32_t i = 0; i <= MIRROR; i++)
         open_client(r, &r->readers[i], env, i == MIRROR ? "kvorum-mirror-sim" : "sim");
     open_client(r, &r->writer, env, "sim");
+    open_client(r, &r->lister, env, "sim");
     run_stages(r, &faults);
     sim_result_add_world(ret, r->world);
     sim_result_add_cluster(ret, r->cluster);
@@ -382,6 +425,7 @@ void sim_delay_run(const struct sim_run_options *options, struct sim_result *ret
     for (uint32_t i = 0; i <= MIRROR; i++)
         (void)sim_client_free(r->readers[i].client);
     (void)sim_client_free(r->writer.client);
+    (void)sim_client_free(r->lister.client);
     (void)sim_cluster_free(r->cluster);
     (void)sim_world_free(r->world);
     (void)sim_faults_free(faults);

@@ -55,6 +55,34 @@ START_TEST(delay__spares_older_records_and_does_not_begin_again_at_a_restart)
 }
 END_TEST
 
+static void expect_start_at_waiting_record(const char *reset)
+{
+    queue_begin(3);
+    struct consumer ann = consumer_new("ann");
+    configure(META_RESOURCE_GROUP, WORKERS, "share.auto.offset.reset", reset);
+    configure_topic(DELAY, "10000");
+    produce("a");
+    fleet_run_for(11000);
+    produce("bc");
+    fleet_run_for(2000);
+    ck_assert_str_eq(fetch(&ann), "");
+    fleet_run_for(9000);
+    ck_assert_str_eq(fetch(&ann), "1-2:1");
+    queue_end();
+}
+
+START_TEST(latest__is_the_first_waiting_record)
+{
+    expect_start_at_waiting_record("latest");
+}
+END_TEST
+
+START_TEST(by_duration__skips_no_waiting_record)
+{
+    expect_start_at_waiting_record("by_duration:PT1S");
+}
+END_TEST
+
 START_TEST(delay__extends_the_retention)
 {
     queue_begin(1);
@@ -124,4 +152,5 @@ END_TEST
 UNIT_MAIN("share_delay", delay__wakes_a_share_fetch_and_follows_changes,
           delay__spares_older_records_and_does_not_begin_again_at_a_restart,
           delay__extends_the_retention, unclean_election__delays_the_reused_offsets,
+          latest__is_the_first_waiting_record, by_duration__skips_no_waiting_record,
           backoff__lets_later_records_pass)

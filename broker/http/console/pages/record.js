@@ -56,6 +56,8 @@ export class RecordView {
   expanded = new Set();
   /** The button that was pressed last, and how that went. @type {{id: string, label: string, error?: Error} | undefined} */
   pressed;
+  /** The topic's delivery delay. */
+  delayMs = 0;
 
   /** @param {AbortSignal} signal @param {string} topic @param {() => KafkaRecord[]} shown */
   constructor(signal, topic, shown) {
@@ -179,7 +181,8 @@ export class RecordView {
     };
     return [
       h(record.transaction === "aborted" ? "tr.record.aborted" : "tr.record", { onclick },
-        h("td", {}, h("button.expand", { "aria-expanded": String(open) }, dateTime(record.timestamp))),
+        h("td", {}, h("button.expand", { "aria-expanded": String(open) }, dateTime(record.timestamp)),
+          this.delayMs > 0 && h("div.due", {}, `Due ${dateTime(record.timestamp + this.delayMs).slice(0, 19)}`)),
         h("td.numeric", {}, record.partition),
         h("td.numeric", {}, h("a.name", { href: this.linkTo(record) }, record.offset)),
         this.cell(record, "key"),

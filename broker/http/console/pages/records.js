@@ -187,9 +187,12 @@ class RecordBrowser {
   }
 }
 
-/** @type {Page} */
-export function recordsTab(signal, params) {
+/** @param {AbortSignal} signal @param {URLSearchParams} params @param {() => number} delayMs @returns {View} */
+export function recordsTab(signal, params, delayMs) {
   if (params.has("record")) return recordPage(signal, params);
   const browser = new RecordBrowser(signal, params);
-  return () => [browser.controls(), browser.search?.view(browser.records) ?? loaded(browser.page, (page) => browser.results(page))];
+  return () => {
+    browser.records.delayMs = delayMs();
+    return [browser.controls(), browser.search?.view(browser.records) ?? loaded(browser.page, (page) => browser.results(page))];
+  };
 }

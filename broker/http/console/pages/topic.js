@@ -1,7 +1,7 @@
 // One topic: its records, consumers, partitions and configuration.
 import { get, HttpError, poll } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { bytes, capital, number, sum } from "../lib/format.js";
+import { bytes, capital, duration, number, sum } from "../lib/format.js";
 import { table } from "../lib/table.js";
 import { badge, facts, href, link, loaded, notice } from "../lib/widgets.js";
 import { configTable } from "./configs.js";
@@ -105,12 +105,14 @@ const TABS = Object.entries({ records: recordsTab, consumers: consumersTab, part
 export function topicPage(signal, params) {
   const name = params.get("name") ?? "";
   const [current, open] = TABS.find(([tab]) => tab === params.get("tab")) ?? TABS[0];
-  const view = open(signal, params);
   const topic = pollTopic(signal, name);
+  const delayMs = () => Number(topic.data?.topics[0]?.configs.find((config) => config.name === "kvorum.delivery.delay.ms")?.value ?? 0);
+  const view = open(signal, params, delayMs);
   return () => {
     const found = topic.data?.topics[0];
     return [
       found?.mirror && notice("info", ["This topic is a read-only copy, made by the mirror ", link("mirrors", found.mirror.name), "."]),
+      delayMs() > 0 && notice("info", `Consumers get each record ${duration(delayMs())} after its append. The console also shows the records that still wait.`),
       found && topic.error && (current === "records" || current === "consumers") && notice("warn", `Showing older figures: ${topic.error.message}`),
       found ? summary(found) : !topic.error && h("div.card.loading.tiles"),
       h("nav.tabs", { "aria-label": "Topic" }, TABS.map(([tab]) =>
