@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base/mutant.h"
+#include "replication/log/dir/case.h"
 #include "replication/log/dir/copies.h"
 #include "replication/log/dir/staging.h"
 #include "replication/log/format/names.h"
@@ -403,6 +404,7 @@ static void continue_install(void *arg, int result)
 bool log_copy_can_install(const struct log_copy *c)
 {
     return log_dir_log_find(c->target, c->topic, c->partition) == NULL &&
+           log_dir_case_rival(c->target, c->topic, c->partition) == NULL &&
            !log_dir_is_leaving(c->target, c->topic, c->partition);
 }
 

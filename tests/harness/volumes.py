@@ -122,6 +122,21 @@ class Volume:
             volumes.remove(self)
 
 
+class CaselessVolume(Volume):
+    """exFAT, which ignores letter case. It needs exfatprogs and exfat-fuse."""
+
+    def replace(self):
+        self.unmount()
+        with open(self.image, "wb") as f:
+            f.truncate(self.size_mb << 20)
+        run("mkfs.exfat", self.image)
+        self.mount()
+
+    def mount(self):
+        run("mount", "-t", "exfat-fuse", "-o", f"loop,uid={os.geteuid()},gid={os.getegid()}", self.image, self.path)
+        self.mounted = True
+
+
 def cut_power(cluster, disks):
     """Nothing that is not on a disk yet will ever be there."""
     for volume in disks.values():

@@ -8,8 +8,10 @@
 #include "broker/node/partition/trash.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"
+#include "replication/log/dir/case.h"
 
 #define UNPROVED_NOTICE "unproved-logs"
+#define CASE_NOTICE "letter-case"
 
 /* For a log found at the start: did a reassignment remove it while this broker was down, and do
  * the other replicas hold all its committed records? (rule 8.5) */
@@ -109,6 +111,32 @@ void node_partition_settle(struct node_partition *p)
         node_partition_refresh(p);
 }
 
+void node_partitions_path_freed(struct node *n)
+{
+    n->replicas->refresh_soon |= n->replicas->has_case_conflict;
+    for (size_t i = 0; i < n->dirs_count; i++)
+        n->replicas->refresh_soon |= n->dirs[i].replicas->path_taken != 0;
+}
+
+/* Whether the rival's log is there to stay. The replica then gets no log, and must not hold up the
+ * creation of later ones. */
+static bool report_case_conflict(struct node_dir *d, const char *topic, int32_t index,
+                                 const char *rival)
+{
+    struct node *n = d->node;
+    if (meta_image_topic(n->image, rival) == NULL && strcmp(rival, META_LOG_TOPIC) != 0)
+        return false;
+    n->replicas->has_case_conflict = true;
+    (void)node_notice_set(
+        n, CASE_NOTICE, NODE_NOTICE_PROBLEM,
+        "The replica of %s-%d is offline, because %s ignores letter case and already holds "
+        "%s-%d. Delete one of these topics, or use a volume that tells their names apart.",
+        topic, index, d->path, rival, index);
+    kb_log_rate_warn(&n->replicas->create_rate, node_now(n), "partition",
+                     "event=case_conflict tp=%s-%d topic=%s", topic, index, rival);
+    return true;
+}
+
 /* Make or update one partition that the image assigns to this broker. */
 static void partition_assigned(struct node *n, const char *topic, const struct kb_uuid *topic_id,
                                int32_t index)
@@ -121,7 +149,10 @@ static void partition_assigned(struct node *n, const char *topic, const struct k
     if (p == NULL && node_move_switching(n, topic_id, index) != NULL)
         return;
     if (p == NULL) {
-        if (log_dir_log_find(d->store, topic, index) != NULL ||
+        const char *rival = log_dir_case_rival(d->store, topic, index);
+        if (rival != NULL && report_case_conflict(d, topic, index, rival))
+            return;
+        if (rival != NULL || log_dir_log_find(d->store, topic, index) != NULL ||
             log_dir_is_leaving(d->store, topic, index) || node_trash_is_busy(d, topic_id, index)) {
             /* The log of a deleted topic or of an earlier assignment must leave first. */
             uint64_t at = meta_replica_since(m, n->config.node_id);
@@ -159,6 +190,8 @@ void node_partitions_refresh_all(struct node *n)
     for (size_t i = 0; i < n->dirs_count; i++)
         n->dirs[i].replicas->path_taken = 0;
     (void)node_notice_clear(n, UNPROVED_NOTICE);
+    (void)node_notice_clear(n, CASE_NOTICE);
+    n->replicas->has_case_conflict = false;
     HASH_ITER(hh, n->replicas->partitions, p, next)
     {
         if (must_leave(p))
@@ -181,6 +214,7 @@ void node_partitions_refresh_topics(struct node *n, const struct meta_delta *del
         n->replicas->configs_changed++;
         return;
     }
+    n->replicas->refresh_soon |= n->replicas->has_case_conflict;
     HASH_ITER(hh, n->replicas->partitions, p, next)
     {
         if (meta_delta_topic(delta, &p->topic_id) == NULL)
@@ -239,4 +273,6 @@ void node_partitions_reconcile(struct node *n, const struct kb_uuid *topic_id, i
         node_partition_settle(p);
     else if (n->broker_epoch != 0 && node_image_assigns(n, topic_id, index))
         partition_assigned(n, meta_image_topic_by_id(n->image, topic_id)->name, topic_id, index);
+    else
+        n->replicas->refresh_soon |= n->replicas->has_case_conflict; /* it may have moved away */
 }

@@ -211,12 +211,6 @@ static void disk_result(struct node_dir *d, int result)
         d->node->disk_failed(d, result);
 }
 
-void node_partitions_path_freed(struct node *n)
-{
-    for (size_t i = 0; i < n->dirs_count; i++)
-        n->replicas->refresh_soon |= n->dirs[i].replicas->path_taken != 0;
-}
-
 static void on_gone(void *arg, int result)
 {
     struct node_dir *d = arg;

@@ -133,6 +133,7 @@ struct node_replicas {
     bool has_copies;
     bool refresh_soon; /* a path was freed that one waits for: node_partitions_refresh_all at the
                           next tick */
+    bool has_case_conflict; /* a replica has no log, because another topic's has its path */
     struct kb_log_rate create_rate;
     struct kb_log_rate sequence_rate;
     struct kb_log_rate timestamp_rate;

@@ -38,9 +38,23 @@ static int sync_folder(int root, const char *path)
     return error == 0 ? 0 : -1;
 }
 
+/* A bucket that its group may write is shared by brokers with different user ids, so the umask
+ * must not lock them out. Best effort: only the owner can do this, and some volumes have no modes.
+ */
+static void share_with_group(int root, const char *path, mode_t mode)
+{
+    struct stat st;
+    if (fstat(root, &st) == 0 && (st.st_mode & S_IWGRP) != 0 &&
+        fstatat(root, path, &st, AT_SYMLINK_NOFOLLOW) == 0 && (st.st_mode & mode) != mode)
+        (void)fchmodat(root, path, (st.st_mode & ALLPERMS) | mode, 0);
+}
+
 static int make_folder(int root, const char *path)
 {
-    return mkdirat(root, path, SRV_BUCKET_FOLDER_MODE) == 0 || errno == EEXIST ? 0 : -1;
+    if (mkdirat(root, path, SRV_BUCKET_FOLDER_MODE) < 0 && errno != EEXIST)
+        return -1;
+    share_with_group(root, path, SRV_BUCKET_FOLDER_MODE);
+    return 0;
 }
 
 /* From the top down. path is changed meanwhile. */
@@ -124,6 +138,7 @@ static void put(struct session *s, int root, struct srv_transfer *t)
         (void)srv_directory_fail(t, "create an object");
         return;
     }
+    share_with_group(root, staged, SRV_BUCKET_FILE_MODE);
     bool written = write_object(s, fd, t);
     if (close(fd) < 0 && written)
         written = srv_directory_fail(t, "write an object");

@@ -21,7 +21,8 @@ bool srv_directory_fail(struct srv_transfer *t, const char *action)
     const char *cause = strerror_r(error, text, sizeof(text));
     if (error == EACCES || error == EPERM || error == EROFS)
         return srv_transfer_fail(t, KB_BUCKET_DENIED,
-                                 "cannot %s: %s. Let user %d read and write the bucket's directory",
+                                 "cannot %s: %s. Let user %d read and write the bucket's directory "
+                                 "and all folders in it",
                                  action, cause, (int)geteuid());
     bool gone = error == ESTALE || error == ENOTCONN || error == EHOSTDOWN;
     return srv_transfer_fail(t, gone ? KB_BUCKET_UNREACHABLE : KB_BUCKET_FAILED, "cannot %s: %s",

@@ -47,6 +47,8 @@ struct srv_files {
     LIST_HEAD(, srv_held) held; /* under lock */
     struct srv_pace pace;
     _Atomic uint64_t uncounted_bytes; /* taken by jobs, and maybe not yet shown by statfs */
+    _Atomic bool allocation_probed;
+    _Atomic bool allocation_grows; /* this disk's fallocate ignores FALLOC_FL_KEEP_SIZE */
 };
 void srv_files_init(struct srv_files *fs, size_t open_max);
 /* Closes what is cached; nothing may be pinned. */

@@ -10,6 +10,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/vfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -19,7 +20,9 @@
 #include "broker/server/disk/volume_private.h"
 #include "broker/server/base/timer.h"
 #include "proto/base/err.h"
+#include "proto/base/log.h"
 #include "proto/base/mem.h"
+#include "proto/base/quote.h"
 
 struct kb_fd {
     int fd;
@@ -122,10 +125,46 @@ static int fs_truncate(struct kb_fs *fs, struct kb_fd *fd, uint64_t size)
     return result_of(ftruncate(fd->fd, (off_t)size));
 }
 
+/* Some FUSE volumes would append zeros to each segment. The lock file's contents do not matter, so
+ * it can show that. If such a volume is full, the result is unknown, and doing without is safe. */
+static bool allocation_grows(int fd)
+{
+    enum { FUSE_TYPE = 0x65735546 }; /* older kernel headers lack FUSE_SUPER_MAGIC */
+    struct stat before;
+    struct stat after;
+    struct statfs volume;
+    if (fstat(fd, &before) < 0 || fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, before.st_size + 1) < 0 ||
+        fstat(fd, &after) < 0)
+        return fstatfs(fd, &volume) == 0 && volume.f_type == FUSE_TYPE;
+    return after.st_size != before.st_size;
+}
+
+/* Probes at the first allocation, not with the lock, because a refused start must change nothing.
+ */
+static bool can_allocate(struct srv_files *files)
+{
+    if (files->allocation_probed)
+        return !files->allocation_grows;
+    (void)pthread_mutex_lock(&files->lock);
+    const struct srv_held *h = LIST_FIRST(&files->held);
+    char *path = h != NULL ? kb_strdup(h->path) : NULL;
+    int fd = h != NULL ? fcntl(h->fd, F_DUPFD_CLOEXEC, 0) : -1;
+    (void)pthread_mutex_unlock(&files->lock);
+    if (fd >= 0) {
+        if (allocation_grows(fd) && !atomic_exchange(&files->allocation_grows, true))
+            kb_log_info("dir", "event=volume_cannot_reserve file=%s", KB_QUOTE(path));
+        files->allocation_probed = true;
+        (void)close(fd);
+    }
+    (void)kb_free(path);
+    return !files->allocation_grows;
+}
+
 static int fs_allocate(struct kb_fs *fs, struct kb_fd *fd, uint64_t position, uint64_t size)
 {
     int r;
-    (void)fs;
+    if (!can_allocate(((struct srv_fs *)fs)->files))
+        return -KB_EUNSUPPORTED;
     do {
         r = fallocate(fd->fd, FALLOC_FL_KEEP_SIZE, (off_t)position, (off_t)size);
     } while (r < 0 && errno == EINTR);
@@ -338,16 +377,34 @@ static struct srv_held *find_held(struct srv_files *files, const char *path)
     return NULL;
 }
 
+/* EINVAL: the kernel has no open file description locks. */
+static bool lock_from(int fd, off_t start)
+{
+    struct flock range = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = start};
+    return fcntl(fd, F_OFD_SETLK, &range) == 0 || errno == EINVAL;
+}
+
+/* Linux keeps the two kinds apart. Kvorum's first release takes only flock, Apache Kafka only
+ * fcntl. On SMB they are one kind, so our first lock blocks our second, and one is enough. It also
+ * blocks writes there, so it spares the byte that log_dir_probe writes. False sets errno. */
+static bool take_locks(int fd)
+{
+    if (flock(fd, LOCK_EX | LOCK_NB) < 0)
+        return false;
+    if (lock_from(fd, 0))
+        return true;
+    if (flock(fd, LOCK_UN) < 0 || !lock_from(fd, 1))
+        return false;
+    (void)flock(fd, LOCK_EX | LOCK_NB); /* in case another holder has just left */
+    return true;
+}
+
 static int lock_file(struct srv_files *files, const char *path)
 {
     int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
     if (fd < 0)
         return kb_err_from_errno(errno);
-    /* Linux keeps the two kinds apart. Kvorum's first release takes only flock, Apache Kafka only
-     * fcntl. EINVAL: the kernel has no open file description locks. */
-    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    if (flock(fd, LOCK_EX | LOCK_NB) < 0 ||
-        (fcntl(fd, F_OFD_SETLK, &whole) < 0 && errno != EINVAL)) {
+    if (!take_locks(fd)) {
         int r = errno == EWOULDBLOCK || errno == EACCES ? -KB_EBUSY : kb_err_from_errno(errno);
         (void)close(fd);
         return r;

@@ -347,6 +347,7 @@ static void take_found(struct log_dir *dir, const struct dir_start *s, struct lo
 {
     dir->meta = s->meta;
     dir->state = s->state;
+    dir->ignores_case = s->ignores_case;
     dir_space_adopt(dir, &s->space);
     dir_trash_start(dir, s);
     for (size_t i = 0; i < s->log_count; i++)

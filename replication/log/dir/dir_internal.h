@@ -84,6 +84,7 @@ struct dir_start {
     struct dir_state state;
     struct log_volume_check space;
     bool fresh, clean, has_journal;
+    bool ignores_case;
     bool repaired; /* meta.properties was damaged and has been written again from its copy */
     int64_t clean_broker_epoch;
     char *reason; /* on failure */

@@ -82,7 +82,8 @@ bool log_dir_is_leaving(const struct log_dir *dir, const char *topic, int32_t pa
     bool leaving = false;
     TAILQ_FOREACH(op, &dir->ops, link)
     {
-        leaving = leaving || (op->moves && strcmp(op->path, path) == 0);
+        leaving = leaving ||
+                  (op->moves && (dir->ignores_case ? strcasecmp : strcmp)(op->path, path) == 0);
     }
     (void)kb_free(name);
     (void)kb_free(path);

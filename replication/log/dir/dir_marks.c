@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base/mem.h"
+#include "replication/log/dir/case.h"
 #include "replication/log/dir/dir_private.h"
 
 void dir_waiters_tell(struct dir_checkpoint *c, uint64_t version, int result)
@@ -170,6 +171,18 @@ struct log_dir_log *log_dir_log_find(struct log_dir *dir, const char *topic, int
     (void)snprintf(name, sizeof(name), "%s-%" PRId32, topic, partition);
     HASH_FIND_STR(dir->logs, name, log);
     return log;
+}
+
+const char *log_dir_case_rival(const struct log_dir *dir, const char *topic, int32_t partition)
+{
+    if (!dir->ignores_case)
+        return NULL;
+    for (const struct log_dir_log *log = dir->logs; log != NULL; log = log->hh.next) {
+        if (log->partition == partition && strcasecmp(log->topic, topic) == 0 &&
+            strcmp(log->topic, topic) != 0)
+            return log->topic;
+    }
+    return NULL;
 }
 
 struct log_dir_log *log_dir_log_add(struct log_dir *dir, const char *topic, int32_t partition)

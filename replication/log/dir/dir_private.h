@@ -79,6 +79,7 @@ struct log_dir {
     unsigned disk;
     char *path;
     char *boot_id;
+    bool ignores_case; /* in file names */
     struct dir_space space;
     uint64_t interval_ms;
     void (*on_failed)(void *arg, int result, const char *what);

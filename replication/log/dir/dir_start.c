@@ -4,6 +4,7 @@
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
+#include "proto/base/quote.h"
 #include "replication/log/dir/dir_internal.h"
 #include "replication/log/dir/dir_state.h"
 #include "replication/log/dir/offline.h"
@@ -70,6 +71,21 @@ static int lock(struct dir_start *s, struct kb_fs *fs)
     if (r == -KB_EBUSY)
         return dir_start_fail(s, r, "another broker uses this data directory");
     return r < 0 ? dir_start_fail(s, r, "the data directory cannot be locked") : 0;
+}
+
+/* Looks for the lock file by another spelling, which needs no space and changes nothing. */
+static int probe_case(struct dir_start *s, struct kb_fs *fs)
+{
+    struct kb_fs_stat st;
+    char *path = dir_join(s->path, ".LOCK");
+    int r = kb_fs_stat(fs, path, &st);
+    (void)kb_free(path);
+    if (r < 0)
+        return dir_start_fail(s, r, "the data directory cannot be read");
+    s->ignores_case = st.type != KB_FS_NONE;
+    if (s->ignores_case)
+        kb_log_info("dir", "event=volume_ignores_case dir=%s", KB_QUOTE(s->path));
+    return 0;
 }
 
 /* Rule 8.5: whatever happens from here on, this life is not clean until it says so itself. */
@@ -376,6 +392,8 @@ int dir_start_run(struct dir_start *s, struct kb_fs *fs)
     int r = dir_inspect_owner(s, fs); /* before the lock, which creates a file */
     if (r == 0)
         r = lock(s, fs);
+    if (r == 0)
+        r = probe_case(s, fs);
     if (r == 0)
         r = load_state(s, fs, &found);
     if (r == 0)
