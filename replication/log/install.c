@@ -70,9 +70,7 @@ static int keep_as_stray(struct kb_fs *fs, const struct log_install *in)
 static int build_run(struct log_range_op *op, struct kb_fs *fs)
 {
     struct log_install *in = (struct log_install *)op;
-    int r = log_volume_admit(fs, &in->limits, in->view.segments[0].size_bytes + in->batches.size);
-    if (r == 0)
-        r = log_rewrite_run(fs, in);
+    int r = log_rewrite_run(fs, in);
     return r == 0 && in->stray_dir != NULL ? keep_as_stray(fs, in) : r;
 }
 

@@ -69,7 +69,7 @@ log_lib = static_library('log', files(
     'recover_savepoint.c',
     'replace.c',
     'restore.c',
-    'rewrite.c',
+    'rewrite.c', 'spool.c',
     'roll.c',
     'save.c',
     'scrub.c',

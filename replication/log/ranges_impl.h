@@ -96,7 +96,8 @@ void log_producers_catch_up(struct log *log, int64_t from);
 struct log_install {
     struct log_range_op op;
     int64_t from, to;
-    struct kb_view batches;
+    struct kb_view batches; /* with a spool, only the header of its first batch */
+    uint64_t spool_bytes;   /* 0: the batches are in memory */
     char *stray_dir;        /* owned; the old segment is kept there. NULL: it is not kept */
     bool voids_snapshots;   /* later producer snapshots may contradict the batches */
     struct log_range range; /* the rest is private to install.c and rewrite.c */
@@ -122,6 +123,11 @@ struct log_install {
 void log_install_start(struct log_range_op *op);
 /* Releases the members. */
 void log_install_release(struct log_install *in);
+
+/* ---- spool.c ---- */
+
+/* The caller frees it. */
+char *log_spool_path(const char *dir);
 
 /* ---- rewrite.c ---- */
 

@@ -14,6 +14,11 @@ struct rewrite {
     struct kb_fs *fs;
     struct log_install *in;
     struct kb_fd *old, *fresh;
+    struct kb_fd *spool; /* NULL: the given batches are in memory */
+    uint8_t *window;     /* of the spool */
+    uint64_t window_at, window_size;
+    uint64_t given_bytes;
+    uint64_t present_bytes; /* the copy already begins with that many of its bytes */
     struct kb_buf pending;
     uint64_t position; /* after pending */
     int64_t keep_from; /* earlier ranges are below the log start offset and are left out */
@@ -62,17 +67,56 @@ int log_copy_bytes(struct kb_fs *fs, struct kb_fd *from, uint64_t from_position,
 
 /* ---- the given batches ---- */
 
+/* *ret is valid until the next call. */
+static int given_bytes_at(struct rewrite *w, uint64_t at, size_t size, const uint8_t **ret)
+{
+    uint64_t rest = w->given_bytes - at;
+    if (size > rest)
+        return -KB_ECORRUPT;
+    if (w->spool == NULL) {
+        *ret = w->in->batches.data + at;
+        return 0;
+    }
+    if (at < w->window_at || at + size > w->window_at + w->window_size) {
+        size_t wanted = size + WRITE_BYTES < rest ? size + WRITE_BYTES : (size_t)rest;
+        free(w->window);
+        w->window = kb_alloc(wanted);
+        w->window_at = at;
+        w->window_size = wanted;
+        int64_t n = kb_fs_pread(w->fs, w->spool, w->window, wanted, at);
+        if (n != (int64_t)wanted)
+            return n < 0 ? (int)n : -KB_EIO;
+    }
+    *ret = w->window + (at - w->window_at);
+    return 0;
+}
+
+/* Checks the CRC each time, because a spool is read from the disk again. */
+static int given_batch_at(struct rewrite *w, uint64_t at, struct log_head *ret_head,
+                          const uint8_t **ret)
+{
+    int r = given_bytes_at(w, at, LOG_HEAD_SIZE, ret);
+    if (r != 0)
+        return r;
+    if (!log_head_parse(*ret, LOG_HEAD_SIZE, ret_head))
+        return -KB_ECORRUPT;
+    r = given_bytes_at(w, at, ret_head->size, ret);
+    return r == 0 && !log_head_crc_holds(ret_head, *ret) ? -KB_ECORRUPT : r;
+}
+
 static int verify_batches(struct rewrite *w)
 {
     struct log_install *in = w->in;
     struct log_head h;
     int64_t next = w->replaced.from;
     w->batches_from = in->to;
-    for (size_t at = 0; at < in->batches.size; at += h.size) {
-        const uint8_t *p = in->batches.data + at;
+    for (uint64_t at = 0; at < w->given_bytes; at += h.size) {
+        const uint8_t *p = NULL;
         struct log_producer_batch b;
-        if (!log_head_parse(p, in->batches.size - at, &h) || h.size > in->batches.size - at ||
-            !log_head_crc_holds(&h, p) || h.base_offset < next || h.last_offset >= in->to)
+        int r = given_batch_at(w, at, &h, &p);
+        if (r != 0)
+            return r;
+        if (h.base_offset < next || h.last_offset >= in->to)
             return -KB_ECORRUPT;
         if (h.epoch != log_epochs_at(&in->view.epochs, h.base_offset))
             return -KB_ECORRUPT;
@@ -97,7 +141,9 @@ static int flush(struct rewrite *w)
 {
     size_t size = w->pending.size;
     w->pending.size = 0;
-    return size == 0 ? 0 : kb_fs_pwrite(w->fs, w->fresh, w->pending.data, size, w->position - size);
+    if (size == 0 || w->position <= w->present_bytes)
+        return 0;
+    return kb_fs_pwrite(w->fs, w->fresh, w->pending.data, size, w->position - size);
 }
 
 static int put_batch(struct rewrite *w, const struct log_head *h, const uint8_t *batch)
@@ -123,21 +169,26 @@ static int put_batch(struct rewrite *w, const struct log_head *h, const uint8_t 
     return w->pending.size >= WRITE_BYTES ? flush(w) : 0;
 }
 
-static int put_batches(struct rewrite *w, struct kb_view batches)
+static int put_given(struct rewrite *w)
 {
-    struct log_head h;
+    struct log_head h = {0};
     int r = 0;
-    for (size_t at = 0; r == 0 && log_head_parse(batches.data + at, batches.size - at, &h);
-         at += h.size)
-        r = put_batch(w, &h, batches.data + at);
+    KB_ASSERT(w->spool != w->fresh || w->position == 0);
+    for (uint64_t at = 0; r == 0 && at < w->given_bytes; at += h.size) {
+        const uint8_t *batch = NULL;
+        r = given_batch_at(w, at, &h, &batch);
+        if (r == 0)
+            r = put_batch(w, &h, batch);
+    }
     return r;
 }
 
 static int put_empty(struct rewrite *w, int64_t offset)
 {
     struct kb_buf batch = {0};
+    struct log_head h;
     log_empty_batch(offset, offset + 1, log_epochs_at(&w->in->view.epochs, offset), &batch);
-    int r = put_batches(w, kb_view_of(batch.data, batch.size));
+    int r = log_head_parse(batch.data, batch.size, &h) ? put_batch(w, &h, batch.data) : 0;
     kb_buf_release(&batch);
     return r;
 }
@@ -153,8 +204,8 @@ static int put_repair(struct rewrite *w)
         r = put_empty(w, in->from);
         end = end > in->from ? end : in->from + 1;
     }
-    if (r == 0 && in->batches.size != 0)
-        r = put_batches(w, in->batches);
+    if (r == 0)
+        r = put_given(w);
     return r == 0 && end < in->to && !followed ? put_empty(w, in->to - 1) : r;
 }
 
@@ -248,14 +299,15 @@ static int find_head_end(struct rewrite *w)
  * stay: with a corrupt base offset, one could pass for the next batch in a later scan. */
 static int64_t replaced_bytes(struct rewrite *w)
 {
-    const struct log_install *in = w->in;
     struct log_head h;
-    size_t at = 0;
-    for (; at < in->batches.size; at += h.size) {
-        const uint8_t *batch = in->batches.data + at;
+    uint64_t at = 0;
+    for (; at < w->given_bytes; at += h.size) {
+        const uint8_t *batch = NULL;
         uint8_t old[LOG_HEAD_CRC_FROM];
-        if (!log_head_parse(batch, in->batches.size - at, &h) ||
-            at + h.size >= w->replaced.size_bytes)
+        int r = given_batch_at(w, at, &h, &batch);
+        if (r != 0)
+            return r;
+        if (at + h.size >= w->replaced.size_bytes)
             break;
         int64_t n = log_read_sectors(w->fs, w->old, old, sizeof(old), w->replaced.position + at);
         if (n < 0)
@@ -349,6 +401,53 @@ static bool batches_begin_the_range(const struct log_install *in)
            first.base_offset == in->range.from;
 }
 
+/* The batches come first in the segment, as they do when its file was lost. */
+static bool spool_begins_the_copy(const struct log_install *in)
+{
+    return in->spool_bytes != 0 && !in->has_head && in->range.position == 0 &&
+           in->range.from == in->facts.base_offset;
+}
+
+static int open_spool(struct rewrite *w, const char *copy_path)
+{
+    char *path = log_spool_path(w->in->view.dir);
+    bool in_place = spool_begins_the_copy(w->in);
+    int r = in_place ? kb_fs_rename(w->fs, path, copy_path) : 0;
+    if (r == 0)
+        r = kb_fs_open(w->fs, in_place ? copy_path : path, KB_FS_WRITE, &w->spool);
+    if (in_place)
+        w->fresh = w->spool;
+    free(path);
+    return r;
+}
+
+static int write_copy(struct rewrite *w, const char *path)
+{
+    const struct log_install *in = w->in;
+    bool in_place = spool_begins_the_copy(in);
+    int r = log_volume_admit(w->fs, &in->limits,
+                             in->view.segments[0].size_bytes + (in_place ? 0 : w->given_bytes));
+    if (r == 0 && in->spool_bytes != 0)
+        r = open_spool(w, path);
+    if (r == 0)
+        r = verify_batches(w);
+    if (in_place && !in->has_gaps) /* with gaps, each batch gets a check digit */
+        w->present_bytes = w->given_bytes;
+    if (r == 0)
+        r = kb_fs_open(w->fs, in->view.segments[0].path, KB_FS_READ, &w->old);
+    if (r == 0 && !in_place)
+        r = kb_fs_open(w->fs, path, KB_FS_WRITE | KB_FS_CREATE | KB_FS_TRUNCATE, &w->fresh);
+    if (r == 0)
+        r = copy_segment(w);
+    if (r == 0)
+        r = kb_fs_sync(w->fs, w->fresh);
+    (void)kb_fs_close(w->fs, w->old);
+    (void)kb_fs_close(w->fs, w->fresh);
+    if (!in_place)
+        (void)kb_fs_close(w->fs, w->spool);
+    return r;
+}
+
 int log_rewrite_run(struct kb_fs *fs, struct log_install *in)
 {
     struct rewrite w = {.fs = fs, .in = in, .replaced = in->range};
@@ -358,22 +457,13 @@ int log_rewrite_run(struct kb_fs *fs, struct log_install *in)
         w.replaced.from = in->from;
     else if (in->from > in->range.from && !batches_begin_the_range(in))
         w.keep_from = in->from;
-    int r = verify_batches(&w);
-    if (r < 0)
-        return r;
+    w.given_bytes = in->spool_bytes != 0 ? in->spool_bytes : in->batches.size;
     char *path = log_segment_path(in->view.dir, in->facts.base_offset, ".log.tmp");
-    r = kb_fs_open(fs, in->view.segments[0].path, KB_FS_READ, &w.old);
-    if (r == 0)
-        r = kb_fs_open(fs, path, KB_FS_WRITE | KB_FS_CREATE | KB_FS_TRUNCATE, &w.fresh);
-    if (r == 0)
-        r = copy_segment(&w);
-    if (r == 0)
-        r = kb_fs_sync(fs, w.fresh);
-    (void)kb_fs_close(fs, w.old);
-    (void)kb_fs_close(fs, w.fresh);
+    int r = write_copy(&w, path);
     if (r < 0)
         (void)kb_fs_unlink(fs, path);
     free(path);
+    free(w.window);
     kb_buf_release(&w.pending);
     log_index_insert(&in->index, w.anchors, w.anchor_count);
     free(w.anchors);

@@ -4,11 +4,13 @@
 
 #include "broker/node/task/calls.h"
 #include "proto/base/mutant.h"
+#include "replication/log/spool.h"
 
 enum {
     MIRROR_SOURCE = -1, /* in place of a node id */
     RESPONSE_TIMEOUT_MS = 3000,
-    INSTALL_BYTES = 16 << 20, /* responses are collected, because each install rewrites a segment */
+    LARGE_BYTES = 2 << 20,
+    MEMORY_BYTES = 16 << 20, /* more goes to the spool, because each install rewrites a segment */
 };
 
 struct node_repair_attempt {
@@ -26,17 +28,38 @@ struct node_repair_attempt {
     struct node_offset_span part; /* of a range: what the source has not been asked for before */
     int64_t next;                 /* the batches are all that the source has in [part.from, next) */
     struct kb_buf batches;        /* charged to the data budget */
-    size_t installed_bytes;       /* of the install in progress */
+    size_t spooled_bytes;         /* the log's spool has these, which come before the batches */
+    bool has_more; /* the source is asked again when the spool has taken the batches */
+    bool handed_over;
+    size_t installed_bytes; /* of the install in progress */
     struct node_repair_outcome outcome;
 };
 
 static void send_request(struct node_repair_attempt *a);
 static void request_from(struct node_repair_attempt *a, int64_t offset);
+static bool refetch(struct node_repair_attempt *a);
 
 static void drop_batches(struct node_repair_attempt *a)
 {
     kb_budget_give(&a->task.node->data_budget, a->batches.size);
     kb_buf_release(&a->batches);
+}
+
+/* The block takes over their charge. */
+static struct kb_block *take_batches(struct node_repair_attempt *a)
+{
+    struct kb_block *block = kb_block_copy(a->batches.data, a->batches.size);
+    drop_batches(a);
+    block->budget = &a->task.node->data_budget;
+    kb_budget_charge(block->budget, block->capacity);
+    return block;
+}
+
+static void drop_spool(struct node_repair_attempt *a)
+{
+    if (a->spooled_bytes > 0 && node_partition_is_open(a->partition))
+        log_spool_drop(log_of(a->partition));
+    a->spooled_bytes = 0;
 }
 
 static void release(struct node_task *t)
@@ -49,6 +72,7 @@ static void release(struct node_task *t)
 static void finish(struct node_repair_attempt *a, struct node_repair_outcome outcome)
 {
     struct node_repair *r = a->repair;
+    drop_spool(a);
     (void)node_task_free(a);
     node_repair_attempt_ended(r, outcome);
 }
@@ -125,11 +149,13 @@ static void on_cleaner_lowered(void *arg, int result)
         finish(a, (struct node_repair_outcome){.obstacle = NODE_REPAIR_NOT_WRITTEN});
         return;
     }
-    struct kb_block *block = kb_block_copy(a->batches.data, a->batches.size);
-    a->installed_bytes = block->size;
-    drop_batches(a);
-    block->budget = &a->task.node->data_budget;
-    kb_budget_charge(block->budget, block->capacity);
+    a->installed_bytes = a->spooled_bytes + a->batches.size;
+    if (a->spooled_bytes > 0) {
+        KB_ASSERT(a->batches.size == 0);
+        log_spool_install(log_of(p), a->part.from, a->next, a->spooled_bytes, on_installed, a);
+        return;
+    }
+    struct kb_block *block = take_batches(a);
     log_range_install(log_of(p), a->part.from, a->next, block, 0, block->size, on_installed, a);
     (void)kb_block_unref(block);
 }
@@ -147,6 +173,63 @@ static void install(struct node_task *t)
         node_task_after(t, NODE_TICK_MS, install);
     else
         node_partition_lower_cleaner(a->partition, a->part.from, on_cleaner_lowered);
+}
+
+/* ---- collecting ---- */
+
+static void collect(struct node_repair_attempt *a, bool has_more);
+
+/* Consumers would wait here for a long repair. The request of a follower keeps the controller from
+ * making it the preferred leader. A leader asks only once, because its successor may have ranges
+ * too. */
+static void let_another_lead(struct node_repair_attempt *a)
+{
+    bool leads = node_partition_role(a->partition) == REP_LEADER;
+    if (!source_is_in_sync(a) || (leads && a->handed_over))
+        return;
+    a->handed_over |= leads;
+    node_hand_over(a->partition);
+}
+
+static void on_spooled(struct log *log, void *user, int result)
+{
+    struct node_repair_attempt *a = user;
+    enum node_repair_obstacle last = a->repair->obstacle;
+    if (result < 0) {
+        on_installed(log, a, result);
+        return;
+    }
+    if (is_interrupted(a))
+        return;
+    /* There is a copy after all, so consumers must not be told to give up (2.16). */
+    if (last == NODE_REPAIR_NO_COPY || last == NODE_REPAIR_UNREACHABLE)
+        node_repair_changed(a->partition);
+    collect(a, a->has_more);
+}
+
+static bool has_room(const struct node_repair_attempt *a)
+{
+    return a->batches.size < MEMORY_BYTES && !kb_budget_above(&a->task.node->data_budget, 2);
+}
+
+/* Asks the source for more, or else installs all that it has sent. */
+static void collect(struct node_repair_attempt *a, bool has_more)
+{
+    if (a->spooled_bytes + a->batches.size > LARGE_BYTES)
+        let_another_lead(a);
+    if (a->batches.size > 0 && (has_more ? !has_room(a) : a->spooled_bytes > 0)) {
+        struct kb_block *block = take_batches(a);
+        log_spool_append(log_of(a->partition), a->spooled_bytes, block, on_spooled, a);
+        a->spooled_bytes += block->size;
+        a->has_more = has_more;
+        (void)kb_block_unref(block);
+    } else if (!has_more) {
+        install(&a->task);
+    } else if (a->sources[a->source] != MIRROR_SOURCE) {
+        send_request(a);
+    } else if (!refetch(a)) {
+        collect(a, false);
+    }
 }
 
 /* ---- responses ---- */
@@ -184,11 +267,6 @@ static bool fits(struct node_repair_attempt *a, const Kvorum__ReadRangeResponse 
     return false;
 }
 
-static bool has_room(const struct node_repair_attempt *a)
-{
-    return a->batches.size < INSTALL_BYTES && !kb_budget_above(&a->task.node->data_budget, 2);
-}
-
 static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block *frame,
                         struct kb_view payload)
 {
@@ -202,8 +280,8 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
         kb_buf_append(&a->batches, payload.data, payload.size);
         kb_budget_charge(&a->task.node->data_budget, payload.size);
         a->next = rs->to_offset;
-        if (a->next < a->part.to && has_room(a)) {
-            send_request(a);
+        if (a->next < a->part.to) {
+            collect(a, true);
             return;
         }
     }
@@ -211,7 +289,7 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
                   ? a->part.to
                   : a->next;
     if (a->next > a->part.from)
-        install(&a->task);
+        collect(a, false);
     else if (valid) /* the source may have later offsets of the range */
         request_from(a, rs->resume_offset > a->next ? rs->resume_offset : a->part.to);
     else
@@ -242,11 +320,9 @@ static void on_refetched(void *arg, struct kb_view batches, int64_t to, const ch
         kb_buf_append(&a->batches, batches.data, batches.size);
         kb_budget_charge(&a->task.node->data_budget, batches.size);
         a->next = to;
-        if (a->next < a->part.to && has_room(a) && refetch(a))
-            return;
     }
     if (a->next > a->part.from)
-        install(&a->task);
+        collect(a, batches.size > 0 && a->next < a->part.to);
     else /* each further range could take another timeout */
         request_from(a, INT64_MAX);
 }
@@ -291,6 +367,7 @@ static void request_from(struct node_repair_attempt *a, int64_t offset)
 {
     struct log_range range;
     drop_batches(a);
+    drop_spool(a);
     for (; a->source < a->sources_count; a->source++, offset = 0) {
         if (!log_range_next(log_of(a->partition), offset, &range))
             continue;

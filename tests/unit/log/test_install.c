@@ -2,6 +2,7 @@
 #include "proto/base/err.h"
 #include "proto/base/prng.h"
 #include "replication/log/format/producers.h"
+#include "replication/log/spool.h"
 #include "tests/unit/log/range_kit.h"
 #include "tests/unit/unit.h"
 
@@ -64,6 +65,61 @@ START_TEST(install__a_crash_at_any_call_leaves_the_old_or_the_new_segment)
         rk_check_reads(&l);
         repair_rest(&l);
         lw_release(&l);
+    }
+}
+END_TEST
+
+static int install_spooled(struct lw *l, size_t first, size_t end)
+{
+    uint64_t size = 0;
+    for (size_t batch = first; batch < end; batch++) {
+        struct kb_block *block = copy_of(l, batch);
+        l->done = false;
+        log_spool_append(l->log, size, block, lw_on_done, l);
+        size += block->size;
+        (void)kb_block_unref(block);
+        int r = lw_wait_done(l);
+        if (r != 0 || sim_env_is_down(l->env))
+            return -KB_EIO;
+    }
+    l->done = false;
+    log_spool_install(l->log, l->batches[first].base_offset, l->batches[end - 1].last_offset + 1,
+                      size, lw_on_done, l);
+    return lw_wait_done(l);
+}
+
+/* Three batches are corrupt, after `skip` intact ones of their segment. `count` are installed. */
+static void crash_at_each_spool_call(size_t skip, size_t count)
+{
+    bool crashed = true;
+    for (uint64_t n = 1; crashed; n++) {
+        struct lw l;
+        size_t first = 22;
+        rk_fill(&l, n);
+        while (rk_place(&l, first).position != 0)
+            first--;
+        first += skip;
+        struct rk_place place = rk_place(&l, first);
+        rk_zero(&l, &place, l.batches[first].size + l.batches[first + 1].size + 20);
+        ck_assert_int_eq(rk_find(&l, 0), 0);
+        sim_disk_set_crash_mode(sim_host_disk(l.host), SIM_CRASH_SEEDED);
+        sim_env_crash_after(l.env, n, n % 3 != 0);
+        int r = install_spooled(&l, first, first + count);
+        crashed = sim_env_is_down(l.env);
+        ck_assert(crashed || r == 0);
+        rk_reopen(&l, LOG_WHOLE);
+        ck_assert(r != 0 || !log_range_at(l.log, l.batches[first + count - 1].base_offset, NULL));
+        rk_check_reads(&l);
+        repair_rest(&l);
+        lw_release(&l);
+    }
+}
+
+START_TEST(spool__a_crash_at_any_call_leaves_the_old_or_the_new_segment)
+{
+    for (size_t skip = 0; skip < 2; skip++) {
+        crash_at_each_spool_call(skip, 2);
+        crash_at_each_spool_call(skip, 3);
     }
 }
 END_TEST
@@ -525,6 +581,7 @@ UNIT_MAIN("log_install", install__any_part_of_a_range_stays_repaired,
           install__the_log_of_the_source_may_start_inside_a_batch,
           install__saves_the_snapshot_that_a_roll_skipped,
           install__a_crash_at_any_call_leaves_the_old_or_the_new_segment,
+          spool__a_crash_at_any_call_leaves_the_old_or_the_new_segment,
           install__a_full_disk_changes_nothing, install__refuses_batches_of_another_history,
           install__takes_the_gaps_of_a_compacted_source,
           install__a_range_may_begin_below_the_log_start,
