@@ -1,10 +1,13 @@
 /* Metadata: from the committed image. Unknown topics may be created; a leader whose link closed is
  * not named until the controller has decided (rule 10.5). */
 #include "broker/api/access/access.h"
+#include "broker/node/base/image.h"
+#include "coordinator/metadata/policy.h"
 #include "proto/base/assert.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/request/isolation.h"
 #include "broker/node/partition/partition.h"
+#include "proto/cluster/registry.h"
 
 enum {
     IMAGE_WAIT_MS = 5000, /* a node that has not joined yet */
@@ -58,6 +61,14 @@ static bool may_create(const struct metadata_op *op)
 {
     struct node *n = op->wait.rq->node;
     return !op->all && n->config.auto_create_topics && op->req->allow_auto_topic_creation;
+}
+
+/* The registry creates its own topic. An empty one would hide a deleted one that can be restored.
+ */
+static bool is_reserved(const struct node *n, const char *name)
+{
+    return strcmp(name, KC_REGISTRY_TOPIC) == 0 &&
+           (node_writes_schemas(n) || meta_has_registry(n->image));
 }
 
 /* t: the topic that q names, or NULL. A missing topic needs Create too if it would be created. */
@@ -138,7 +149,7 @@ static uint64_t wait_until(struct api_wait *w)
         if (t != NULL)
             u = held_until(op, t);
         else if (q->name.data != NULL && may_create(op) && api_topic_name(q->name, name) &&
-                 creations++ < NODE_SLICE_ITEMS)
+                 !is_reserved(n, name) && creations++ < NODE_SLICE_ITEMS)
             u = api_creation_until(&op->creation, name);
         until = u > until ? u : until;
     }

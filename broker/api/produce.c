@@ -2,6 +2,7 @@
  * request with many batches is handled in slices (rule 7.7). */
 #include "broker/api/access/access.h"
 #include "broker/api/leader_wait.h"
+#include "coordinator/metadata/policy.h"
 #include "proto/base/map.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/request/isolation.h"
@@ -206,8 +207,9 @@ static enum kw_error find_partition(struct node_request *rq, struct kw_str name,
         return by_id ? KW_UNKNOWN_TOPIC_ID : KW_UNKNOWN_TOPIC_OR_PARTITION;
     if (meta_topic_partition(t, index) == NULL)
         return KW_UNKNOWN_TOPIC_OR_PARTITION;
-    if (meta_topic_name_internal(t->name) && !kw_str_is(rq->header.client_id, "__admin_client"))
-        return KW_INVALID_TOPIC_EXCEPTION;
+    if (meta_topic_owner(t, false) == META_OWNER_COORDINATOR &&
+        !kw_str_is(rq->header.client_id, "__admin_client"))
+        return meta_owner_permits(META_OWNER_COORDINATOR, META_OP_PRODUCE).error;
     *ret = node_partition_find(n, &t->id, index);
     return *ret != NULL ? KW_NONE : api_no_replica(n, t, index);
 }

@@ -5,7 +5,7 @@
 #include "broker/node/base/image.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/tiered.h"
-#include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/policy.h"
 
 /* ---- OffsetForLeaderEpoch
  * ------------------------------------------------------------------------------- */
@@ -138,10 +138,11 @@ static enum kw_error delete_one(struct delete_item *it, const struct meta_topic 
         return KW_TOPIC_AUTHORIZATION_FAILED;
     if (meta_topic_partition(t, q->partition_index) == NULL)
         return api_no_partition(rq->node);
-    if (meta_topic_name_internal(t->name))
-        return KW_INVALID_TOPIC_EXCEPTION;
+    enum kw_error refusal = meta_topic_permits(rq->node->image, t, META_OP_DELETE_RECORDS).error;
+    if (refusal != KW_NONE)
+        return refusal;
     node_topic_log_config(rq->node, &t->id, &config);
-    if ((!config.cleanup_delete && config.cleanup_compact) || meta_topic_refuses_clients(t))
+    if (!config.cleanup_delete && config.cleanup_compact)
         return KW_POLICY_VIOLATION;
     struct node_partition *p = node_partition_find(rq->node, &t->id, q->partition_index);
     if (p == NULL)

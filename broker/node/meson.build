@@ -51,6 +51,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'partition/assignment.c',
     'partition/catch_up.c',
     'partition/delay.c',
+    'partition/deletable.c',
     'partition/effects.c',
     'partition/fetcher.c',
     'partition/local_retention.c',

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "coordinator/metadata/config/config_rules_private.h"
+#include "coordinator/metadata/policy.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -172,10 +173,29 @@ static struct meta_verdict check_mirrored(const struct alteration *a)
     return meta_fine();
 }
 
+/* Removing the key counts too, because the brokers' defaults may differ from the controller's. */
+static struct meta_verdict check_cleanup(const struct alteration *a)
+{
+    static const char key[] = "cleanup.policy";
+    const struct meta_image *image = a->target.c->image;
+    const struct meta_topic *t = a->target.type == META_RESOURCE_TOPIC
+                                     ? meta_image_topic(image, a->target.name)
+                                     : NULL;
+    const char *value = meta_configs_get(&a->next, key);
+    if (t == NULL || !meta_configs_differ(&t->configs, &a->next, key) ||
+        (value != NULL && strcmp(value, "compact") == 0))
+        return meta_fine();
+    struct meta_permit permit = meta_topic_permits(image, t, META_OP_SET_CLEANUP);
+    return permit.error != KW_NONE ? meta_refuse(a->target.arena, permit.error, "%s", permit.text)
+                                   : meta_fine();
+}
+
 static struct meta_verdict finish(struct alteration *a, bool validate_only,
                                   struct meta_result *result)
 {
     struct meta_verdict v = check_mirrored(a);
+    if (v.error == KW_NONE)
+        v = check_cleanup(a);
     if (v.error == KW_NONE)
         v = meta_config_check_all(&a->target, &a->next);
     if (v.error != KW_NONE)

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "coordinator/metadata/admin_private.h"
+#include "coordinator/metadata/policy.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/map.h"
@@ -163,26 +164,10 @@ struct growth {
 static struct meta_verdict check_growth(struct growth *g)
 {
     const struct meta_topic *t = g->topic;
-    if (meta_topic_name_internal(t->name))
-        return meta_refuse(g->arena, KW_INVALID_TOPIC_EXCEPTION,
-                           "the internal topic \"%s\" cannot get more partitions, because the "
-                           "partition count decides which partition holds each key",
-                           t->name);
-    if (meta_topic_is_read_only(t) && meta_topic_is_from_backup(t))
-        return meta_refuse(g->arena, KW_POLICY_VIOLATION,
-                           "Topic %s is being restored from a backup. Add the partitions when that "
-                           "has finished.",
-                           t->name);
-    if (t->fenced_by != 0)
-        return meta_refuse(g->arena, KW_POLICY_VIOLATION,
-                           "Topic %s is becoming a mirror's copy. Add the partitions on the new "
-                           "primary.",
-                           t->name);
-    if (meta_topic_is_read_only(t) && !g->by_mirror)
-        return meta_refuse(g->arena, KW_POLICY_VIOLATION,
-                           "Topic %s is a read-only copy of mirror %s. Add the partitions at the "
-                           "source, or promote the mirror first.",
-                           t->name, t->mirrored->mirror_name);
+    enum meta_owner owner = meta_topic_owner(t, meta_has_registry(g->c->image));
+    struct meta_permit permit = meta_owner_permits(owner, META_OP_ADD_PARTITIONS);
+    if (permit.error != KW_NONE && !(owner == META_OWNER_MIRROR && g->by_mirror))
+        return meta_refuse(g->arena, permit.error, "%s", permit.text);
     if (g->req->count == (int32_t)t->partitions_count)
         return meta_refuse(g->arena, KW_INVALID_PARTITIONS, "Topic already has %zu partition(s).",
                            t->partitions_count);

@@ -189,7 +189,7 @@ def test_adding_partitions_and_deleting_a_group(page, pair):
     assert ("orders", 5) in listed(pair, "topic", "name", "partitions")
     page.goto(f"{pair[0].url()}/#/topics?name=_schemas")
     expect(page.locator("h1")).to_contain_text("_schemas")
-    expect(dialog_for(page, "Add partitions")).to_contain_text("registry becomes read-only")
+    expect(dialog_for(page, "Add partitions")).to_contain_text("registry needs exactly one partition")
     page.goto(f"{pair[0].url()}/#/groups?{urlencode({'name': GROUP})}")
     expect(dialog_for(page, "Delete group")).to_contain_text("Partitions with offsets2")
     make(pair, dialog, "Delete")

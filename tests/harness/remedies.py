@@ -76,13 +76,13 @@ REMEDIES = {
     "topic alter": {
         "replicas that an earlier restore left out": "upgrade/test_lost_replicas.py::test_lost_replicas"},
     "topic restore": {
-        "_schemas was deleted": "registry/test_store_ids.py::test_the_topic_is_trimmed_deleted_and_erased",
+        "_schemas was deleted": "registry/test_store_ids.py::test_the_topic_is_deleted_and_erased",
         "a retiring node has the last copy": "recovery/test_trash_losses.py::test_the_last_copies_leave_with_a_broker",
         "a deleted topic": "recovery/test_trash.py::test_a_deleted_topic_returns_after_a_restart_of_all_nodes"},
     "topic rm": {
         "three full disks": "recovery/test_full_disk.py::test_deletion_frees_three_full_nodes_after_a_crash"},
     "trash rm": {
-        "_schemas was deleted": "registry/test_store_ids.py::test_the_topic_is_trimmed_deleted_and_erased",
+        "_schemas was deleted": "registry/test_store_ids.py::test_the_topic_is_deleted_and_erased",
         "records must be erased": "recovery/test_trash.py::test_purging_and_expiry_erase_the_files"},
     "txn abort": {
         "a hanging transaction": "recovery/test_status.py::test_a_hanging_transaction_is_named_and_aborted"},

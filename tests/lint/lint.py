@@ -115,6 +115,15 @@ def banned():
                 yield "%s:%d: %s belongs to the world" % (path, number, m.group(1))
 
 
+def policy():
+    """Only the topic policy and the features that own topics look at the state behind an owner."""
+    owners = re.compile(r"tests/|.*/(mirror|restore|registry|bucket)/|coordinator/metadata/(policy|image|schema_ids)\.")
+    for path in files(".c", ".h"):
+        m = None if owners.match(path) else re.search(r"meta_topic_(is_read_only|refuses_clients)|\b(t|topic)->fenced_by", code_of(path))
+        if m:
+            yield "%s: %s: ask coordinator/metadata/policy.h instead" % (path, m.group(0))
+
+
 def world_headers():
     """Rooms behind env.h include nothing of the system but plain C."""
     for path in files(".c", ".cc", ".h", ".hh"):
@@ -227,7 +236,7 @@ def main():
     build = sys.argv[1] if len(sys.argv) > 1 else "build"
     rules = [("layers", layers()), ("banned", banned()), ("world", world_headers()), ("types", types()),
              ("variables", variables(build)), ("headers", headers(build)), ("sizes", sizes()), ("format", formatted()),
-             ("system", system_headers(build)),
+             ("system", system_headers(build)), ("policy", policy()),
              ("unfinished", unfinished()), ("includes", sublayers.check_includes(files(".c", ".cc", ".h", ".hh"))),
              ("calls", sublayers.check_calls(build)), ("ruff", new_code.ruff()), ("mypy", new_code.mypy(build)),
              ("shellcheck", new_code.shellcheck()), ("links", references.check_links(files(""))),

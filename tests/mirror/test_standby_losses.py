@@ -3,7 +3,16 @@ import os
 
 import pytest
 from applications import Transactions
-from data import commit, committed, delete_records, ends, fill, records, values
+from data import (
+    commit,
+    committed,
+    delete_records,
+    describe,
+    ends,
+    fill,
+    records,
+    values,
+)
 from load import wait_until
 from mirrors import admin_of
 from pairs import COMMITTED, mirror_of, reverse, wait_equal
@@ -158,3 +167,26 @@ def test_a_group_that_the_new_mirror_cannot_see_fails_the_command(new_cluster):
     commit(target, "billing", "orders", 9)
     mirror.admin("acl", "deny", "User:mirror", "describe", "group:billing", "cluster")
     assert "does not copy group billing" in mirror("reverse", "--yes", "--source-config", os.devnull, code=1)
+
+
+def test_a_fence_stops_retention_in_the_bucket(new_cluster, target, tmp_path):
+    def partition(topic):
+        return describe(source, topic)["partitions"][0]
+
+    def wait_uploaded(topic):
+        primary("config", "set", "topic", topic, "remote.storage.enable=true", "local.retention.bytes=0", "--yes")
+        wait_until(f"{topic} is in the bucket", lambda: (partition(topic)["tier"] or {}).get("local_start") == 10)
+
+    source = new_cluster(1, {"remote.log.storage.system.enable": "true", "kvorum.bucket.dir": tmp_path,
+                             "remote.log.manager.task.interval.ms": 50, "log.retention.check.interval.ms": 50})
+    primary, mirror = admin_of(source), copy_of(source, target, "orders", "history", flags=("--topics", "orders|history"))
+    primary("topic", "create", "unfenced", "-p", "1")
+    fill(source, "unfenced", range(10))
+    for topic in "history", "unfenced":
+        wait_uploaded(topic)
+    Transactions(source, "orders", "shop").write("holds the reversal back")
+    wait_until("the fence", lambda: "open transaction" in mirror.admin.run("mirror", "reverse", "standby", "--yes", timeout="3s", code=None).stderr)
+    for topic in "history", "unfenced":
+        primary("config", "set", "topic", topic, "retention.ms=1", "--yes")
+    wait_until("retention without a fence", lambda: partition("unfenced")["log_start"] == 10)
+    assert partition("history")["log_start"] == 0

@@ -24,22 +24,30 @@ def name_of(registry, schema_id):
     return json.loads(response.json()["schema"])["name"] if response.status == 200 else None
 
 
-def test_the_topic_is_trimmed_deleted_and_erased(new_registry):
+def test_no_command_damages_the_topic(bench, new_registry):
+    bench.layout = LAYOUTS["separate-mtls"]
+    registry = new_registry(1)
+    kept = new_id(registry, "kept")
+    assert "one partition" in registry.admin("topic", "alter", TOPIC, "-p", "3", "--yes", code=1)
+    for verb, *entries in ("set", "cleanup.policy=delete", "retention.ms=1000"), ("set", "cleanup.policy=compact,delete"), ("unset", "cleanup.policy"):
+        assert "needs cleanup.policy=compact" in registry.admin("config", verb, "topic", TOPIC, *entries, "--yes", code=1)
+    registry.admin("config", "set", "topic", TOPIC, "segment.ms=3600000", "--yes")
+    assert new_id(registry, "later") > kept and name_of(registry, kept) == "kept"
+
+
+def test_the_topic_is_deleted_and_erased(new_registry):
     registry = new_registry(1)
     assert name_of(registry, 1) is None
     assert TOPIC not in registry.admin("topic", "ls")
-    trimmed = new_id(registry, "trimmed")
-    registry.admin("config", "set", "topic", TOPIC, "cleanup.policy=delete", "--yes")
-    registry.admin("topic", "trim", TOPIC, "--before-offset", "end", "--yes")
-    registry.admin("config", "set", "topic", TOPIC, "cleanup.policy=compact", "--yes")
-    restart(registry)
     deleted = new_id(registry, "deleted")
-    assert deleted > trimmed and name_of(registry, trimmed) is None
 
     registry.admin("topic", "rm", TOPIC, "--yes")
+    with registry.cluster.broker(1).connect() as client:
+        assert not client.request("Metadata", 6, topics=[{"name": TOPIC}], allow_auto_topic_creation=True)["topics"][0]["partitions"]
+    registry.admin("health", code=10)
     assert registry.request("GET", f"/schemas/ids/{deleted}").status == 503
     assert f"kvorum topic restore {TOPIC}" in registry.request("POST", "/subjects/new/versions", body_of(record())).text
-    assert f"kvorum topic restore {TOPIC}" in registry.admin("status")
+    assert f"kvorum topic restore {TOPIC}" in registry.admin.run("status", code=None).stdout
     assert f"kvorum topic restore {TOPIC}" in registry.admin.run("schema", "ls", code=None).stderr
     registry.admin("topic", "restore", TOPIC, "--yes")
     assert "was deleted" not in registry.admin("status")

@@ -97,8 +97,10 @@ def test_status_names_what_is_wrong_with_the_topic(new_registry):
     other.schema("a", 1, 1, record("a"))
     other.schema("b", 1, 1, record("b"))
     other.schema(":.test:a", 1, 50, record("c"))
-    registry = inherit(new_registry, [*other.records, ("some", "text")])
-    registry.admin("config", "set", "topic", TOPIC, "cleanup.policy=delete", "--yes")
+    registry = new_registry(1, OFF)
+    registry.admin("topic", "create", TOPIC, "-p", "1")
+    produce(registry, [*other.records, ("some", "text")])
+    restart(registry)
     remedy = f"config set topic {TOPIC} cleanup.policy=compact"
     for words in (remedy, "the last at offset 3", "contexts", "different schemas with id 1"):
         wait_for_warning(registry, words)
@@ -109,7 +111,8 @@ def test_status_names_what_is_wrong_with_the_topic(new_registry):
         registry.ok("DELETE", path)
     for words in (remedy, "different schemas"):
         wait_for_warning(registry, words, present=False)
-    registry.admin("topic", "alter", TOPIC, "-p", "2", "--yes")
+    registry.admin("topic", "rm", TOPIC, "--yes")
+    registry.admin("topic", "create", TOPIC, "-p", "2", "-c", "cleanup.policy=compact")
     wait_for_warning(registry, "more than one partition")
     assert registry.error("POST", "/subjects/c/versions", body_of(record())) == 42205
 

@@ -4,7 +4,7 @@
 #include "broker/api/txn/transactions.h"
 #include "broker/node/coord/marker.h"
 #include "broker/node/txn/txn.h"
-#include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/policy.h"
 
 struct item {
     struct coord_marker_op marker; /* first */
@@ -62,8 +62,9 @@ static enum kw_error find_partition(struct node_request *rq, struct item *it)
         return api_no_partition(n);
     if (kw_str_is(it->topic, NODE_TRANSACTIONS_TOPIC))
         return KW_INVALID_TOPIC_EXCEPTION;
-    if (meta_topic_is_read_only(t))
-        return KW_POLICY_VIOLATION;
+    enum kw_error refusal = meta_topic_permits(n->image, t, META_OP_BROKER_APPEND).error;
+    if (refusal != KW_NONE)
+        return refusal;
     if (meta_kvorum_at_least(n->image, META_KVORUM_V2))
         it->marker.partition = node_partition_find(n, &t->id, it->result->partition_index);
     return it->marker.partition != NULL ? KW_NONE

@@ -4,7 +4,7 @@
 #include "broker/api/txn/transactions.h"
 #include "broker/node/txn/txn.h"
 #include "broker/node/request/postpone.h"
-#include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/policy.h"
 
 /* The transactions run one after the other. */
 struct add_op {
@@ -90,11 +90,10 @@ static enum kw_error check_partition(struct node_request *rq, const struct txn_p
     const struct meta_topic *t = api_topic(rq, p->topic, NULL);
     if (meta_topic_partition(t, p->index) == NULL)
         return KW_UNKNOWN_TOPIC_OR_PARTITION;
-    if (meta_topic_refuses_clients(t))
-        return KW_POLICY_VIOLATION;
     /* Offsets join through AddOffsetsToTxn, and nothing else of an internal topic may. */
     bool offsets = rq->header.api_version >= 4 && kw_str_is(p->topic, NODE_OFFSETS_TOPIC);
-    return meta_topic_name_internal(t->name) && !offsets ? KW_TOPIC_AUTHORIZATION_FAILED : KW_NONE;
+    return offsets ? KW_NONE
+                   : meta_topic_permits(rq->node->image, t, META_OP_JOIN_TRANSACTION).error;
 }
 
 static enum kw_error check_id(struct node_request *rq, struct kw_str id)

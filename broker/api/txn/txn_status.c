@@ -2,7 +2,7 @@
 #include "broker/api/txn/txn_status.h"
 
 #include "broker/node/txn/txn.h"
-#include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/policy.h"
 
 enum {
     LISTED_MAX = 10,
@@ -43,7 +43,9 @@ static bool is_mirrored(const struct node_partition *p)
 {
     const struct meta_topic *t = meta_image_topic(node_partition_node(p)->image,
                                                   node_partition_topic(p));
-    return t != NULL && meta_topic_is_read_only(t);
+    return t != NULL &&
+           meta_topic_permits(node_partition_node(p)->image, t, META_OP_BROKER_APPEND).error !=
+               KW_NONE;
 }
 
 /* A partition knows neither the id nor the timeout. It also sees what no coordinator remembers,

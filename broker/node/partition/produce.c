@@ -2,6 +2,7 @@
  * what. */
 #include "broker/node/partition/tiered.h"
 #include "broker/node/base/image.h"
+#include "coordinator/metadata/policy.h"
 #include "proto/cluster/registry.h"
 #include "replication/log/format/head.h"
 #include "proto/base/mutant.h"
@@ -409,30 +410,25 @@ static bool check_writable(struct node_partition *p, struct node_append_op *op)
     const struct meta_topic *t = meta_image_topic_by_id(image, &p->topic_id);
     if (KB_MUTANT("mirror-accepts-clients"))
         return true;
-    if (t == NULL || !meta_topic_refuses_clients(t))
+    enum meta_owner owner = t != NULL ? meta_topic_owner(t, false) : META_OWNER_CLIENTS;
+    struct meta_permit permit = meta_owner_permits(owner, op->internal ? META_OP_BROKER_APPEND
+                                                                       : META_OP_PRODUCE);
+    if (permit.error == KW_NONE || owner == META_OWNER_COORDINATOR) /* the API has decided that */
         return true;
-    if (KB_MUTANT("mirror-reverse-without-fence") && t->fenced_by != 0)
-        return true;
-    if (t->fenced_by != 0 && op->internal)
+    if (KB_MUTANT("mirror-reverse-without-fence") && owner == META_OWNER_REVERSAL)
         return true;
     if (!p->leading) { /* this image may be older than the leader's */
         refuse(p, op, KW_NOT_LEADER_OR_FOLLOWER);
         return false;
     }
-    op->error_text = "The topic is a mirror's read-only copy. Write to the source cluster, or "
-                     "make the copy writable with: kvorum mirror promote";
-    const struct meta_mirror *mirror =
-        t->mirrored != NULL ? meta_mirror_by_id(p->node->image, t->mirrored->mirror_id) : NULL;
-    if (t->fenced_by != 0)
-        op->error_text =
-            "The topic is becoming a mirror's read-only copy. Write to the new primary.";
-    else if (mirror != NULL && mirror->reverses_ms != 0) /* a promotion would make two primaries */
+    op->error_text = permit.text;
+    const struct meta_mirror *mirror = owner == META_OWNER_MIRROR
+                                           ? meta_mirror_by_id(image, t->mirrored->mirror_id)
+                                           : NULL;
+    if (mirror != NULL && mirror->reverses_ms != 0) /* a promotion would make two primaries */
         op->error_text = "The topic is a read-only copy since its mirror was reversed. Write to "
                          "the new primary.";
-    else if (meta_topic_is_from_backup(t))
-        op->error_text = "The topic is being restored from a backup. Write to it when that has "
-                         "finished.";
-    finish(op, KW_POLICY_VIOLATION);
+    finish(op, permit.error);
     return false;
 }
 
@@ -442,9 +438,9 @@ static bool check_single_writer(struct node_partition *p, struct node_append_op 
     if (op->internal || !node_writes_schemas(p->node) || strcmp(p->topic, KC_REGISTRY_TOPIC) != 0 ||
         KB_MUTANT("schemas-two-writers"))
         return true;
-    op->error_text = "Only the built-in schema registry writes to this topic. To use another "
-                     "registry, unset kvorum.registry.listener on every broker.";
-    finish(op, KW_POLICY_VIOLATION);
+    struct meta_permit permit = meta_owner_permits(META_OWNER_REGISTRY, META_OP_PRODUCE);
+    op->error_text = permit.text;
+    finish(op, permit.error);
     return false;
 }
 

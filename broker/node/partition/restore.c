@@ -3,6 +3,7 @@
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/trash.h"
 #include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/policy.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/mutant.h"
 #include "replication/log/dir/trash.h"
@@ -134,7 +135,7 @@ bool node_restore_keeps_tombstones(const struct node_partition *p, uint64_t dele
     if (t == NULL || KB_MUTANT("restore-purges-tombstones"))
         return false;
     int64_t since_ms = t->restored_ms;
-    if (meta_topic_is_from_backup(t) && meta_topic_is_read_only(t))
+    if (t != NULL && meta_topic_owner(t, false) == META_OWNER_RESTORE)
         return true;
     if (meta_topic_is_from_backup(t) && t->mirrored->state_ms > since_ms)
         since_ms = t->mirrored->state_ms;

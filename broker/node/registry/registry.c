@@ -75,7 +75,7 @@ void node_registry_check_trash(struct node *n)
     (void)node_notice_clear(n, TRASH_NOTICE);
     if (n->state == NODE_RUNNING && node_writes_schemas(n) &&
         meta_image_topic(n->image, TOPIC) == NULL && is_in_trash(n->image))
-        (void)node_notice_set(n, TRASH_NOTICE, NODE_NOTICE_WARNING, "%s",
+        (void)node_notice_set(n, TRASH_NOTICE, NODE_NOTICE_PROBLEM, "%s",
                               node_registry_read_only(n, NULL));
 }
 

@@ -7,7 +7,7 @@
 #include "broker/node/base/image.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/share/private.h"
-#include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/policy.h"
 #include "coordinator/share/dead_letter.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"
@@ -150,10 +150,11 @@ static const char *choose_target(struct dead_letter_writer *w, struct node *n, c
                "true") != 0)
         return "errors.deadletterqueue.topic.name must name a topic with "
                "errors.deadletterqueue.group.enable=true";
-    if (meta_topic_is_read_only(t) && meta_topic_is_from_backup(t))
+    enum meta_owner owner = meta_topic_owner(t, false);
+    if (owner == META_OWNER_RESTORE)
         return "errors.deadletterqueue.topic.name names a topic that is being restored. Wait for "
                "the restore";
-    if (meta_topic_refuses_clients(t))
+    if (owner == META_OWNER_MIRROR || owner == META_OWNER_REVERSAL)
         return "errors.deadletterqueue.topic.name names a mirror's read-only copy. Name another "
                "topic, or promote the mirror";
     node_topic_log_config(n, &t->id, &config);

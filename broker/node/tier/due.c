@@ -1,10 +1,9 @@
 /* What is due for upload, and what total retention deletes. Nothing here changes anything. */
 #include "broker/node/tier/task_private.h"
 
-#include "broker/node/partition/delay.h"
+#include "broker/node/partition/deletable.h"
 #include "broker/node/partition/mirror_append.h"
 #include "broker/node/partition/tiered.h"
-#include "broker/node/quorum/staleness.h"
 #include "broker/node/tier/copy.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/mutant.h"
@@ -124,9 +123,8 @@ bool tier_is_expired(const struct node_partition *p, const struct meta_tier *rec
                      uint64_t remote_bytes, struct tier_oldest oldest)
 {
     const struct meta_log_config *c = node_partition_settings(p);
-    if (!c->cleanup_delete || oldest.end_offset > node_delay_retention_end(p) ||
-        !node_image_is_current(node_partition_node(p), node_now(node_partition_node(p))) ||
-        is_copying(p))
+    if (!c->cleanup_delete ||
+        oldest.end_offset > node_partition_deletable_end(p, NODE_DELETE_TIERED))
         return false;
     if (c->retention_ms >= 0 &&
         has_age(node_due_ms(node_partition_node(p)) - 1, oldest.newest_ms, c->retention_ms))

@@ -1,6 +1,7 @@
 /* Compacts one log at a time: chooses it, runs the job, and swaps in the new segments. */
 #include "broker/node/base/image.h"
 #include "broker/node/base/shares.h"
+#include "broker/node/partition/deletable.h"
 #include "broker/node/partition/move.h"
 #include "broker/node/partition/trash.h"
 #include "broker/node/upkeep/private.h"
@@ -216,7 +217,7 @@ static size_t closed_segments(struct node_partition *p, struct log_compact_segme
     size_t total = log_segment_count(log_of(p));
     struct log_compact_segment *s = kb_new_array(struct log_compact_segment, total);
     size_t count = 0;
-    int64_t stable = node_partition_last_stable(p);
+    int64_t stable = node_partition_deletable_end(p, NODE_DELETE_COMPACTED);
     *ret_end = log_start_offset(log_of(p));
     for (size_t i = 0; i < total; i++) {
         struct log_segment_info info = log_segment_info(log_of(p), i);
@@ -305,8 +306,8 @@ static void consider(struct node_partition *p, int64_t wall_ms, struct candidate
     struct log_compact_plan plan;
     int64_t end = 0;
     node_topic_log_config(node_partition_node(p), node_partition_topic_id(p), &m);
-    if (!m.cleanup_compact || log_has_ranges(log_of(p)) || node_retention_must_wait(p) ||
-        is_paused(p))
+    if (!m.cleanup_compact || log_has_ranges(log_of(p)) ||
+        node_partition_deletable_end(p, NODE_DELETE_COMPACTED) < 0 || is_paused(p))
         return;
     compact_config(node_partition_node(p), &m, &config);
     if (node_partition_upkeep(p)

@@ -53,9 +53,7 @@ static inline struct log *log_of(const struct node_partition *p)
 
 /* The wall time by which records expire. */
 int64_t node_retention_wall_ms(struct node *n);
-/* The settings may be stale, so neither retention nor compaction may remove records. */
-bool node_retention_must_wait(const struct node_partition *p);
-/* False if that holds for all replicas. */
+/* False if the settings may be stale, so that no replica may remove records. */
 bool node_retention_may_run(struct node *n);
 void node_retention_begin_round(struct node *n);
 void node_retention_configure(struct node_partition *p, const struct log_config *config);

@@ -1,11 +1,10 @@
 /* Decides when each log applies its retention, and spreads that work over time. */
-#include "broker/node/partition/delay.h"
+#include "broker/node/partition/deletable.h"
 #include "broker/node/partition/local_retention.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/quorum/staleness.h"
 #include "broker/node/upkeep/private.h"
-#include "coordinator/metadata/survey.h"
 #include "proto/base/mutant.h"
 #include "replication/log/clean.h"
 
@@ -44,25 +43,6 @@ int64_t node_retention_wall_ms(struct node *n)
     return node_due_ms(n);
 }
 
-/* After a recovery of the quorum the settings may be stale, and the operator checks them before the
- * election. An emptied log would also lose that election to a shorter one. */
-static bool awaits_election(const struct node_partition *p)
-{
-    const struct meta_partition *m = node_partition_metadata(p);
-    return m != NULL && meta_partition_awaits_request(m) && !node_partition_dir(p)->full &&
-           !KB_MUTANT("retention-before-election");
-}
-
-/* Out of touch, the image may miss that records are to be kept longer. But a full disk cannot wait,
- * for without space there may never be a quorum again. */
-bool node_retention_must_wait(const struct node_partition *p)
-{
-    struct node *n = node_partition_node(p);
-    const struct meta_partition *m = node_partition_metadata(p);
-    return awaits_election(p) || (m != NULL && m->topic->fenced_by != 0) /* rule 14.30 */ ||
-           !(node_image_is_current(n, node_now(n)) || node_partition_dir(p)->full);
-}
-
 static void log_removal(const struct node_partition *p, int removed)
 {
     if (removed > 0)
@@ -75,7 +55,7 @@ static void retain(struct node_partition *p, int64_t wall_ms)
     struct node *n = node_partition_node(p);
     struct upkeep_replica *u = node_partition_upkeep(p);
     u->retention_has_more = false;
-    if (node_retention_must_wait(p))
+    if (node_partition_deletable_end(p, NODE_DELETE_LOCAL) < 0)
         return;
     if (!node_total_retention_applies(p)) {
         log_removal(p, node_local_retention(p, wall_ms));
@@ -86,10 +66,11 @@ static void retain(struct node_partition *p, int64_t wall_ms)
     if (start == log_end_offset(log_of(p)) && log_size_bytes(log_of(p)) > 0 &&
         node_partition_is_copying(p) && !log_is_rolling(log_of(p)))
         log_roll(log_of(p), NULL, NULL);
-    /* On a full disk, retention.bytes outranks a delay, or all topics would stop for that long. */
-    int64_t bound = node_partition_dir(p)->full ? node_partition_last_stable(p)
-                                                : node_delay_retention_end(p);
+    int64_t bound = node_partition_deletable_end(p, NODE_DELETE_EXPIRED);
+    if (bound < 0) /* segments below the start still go */
+        bound = start;
     int removed = log_clean_by_retention(log_of(p), wall_ms, bound);
+    KB_ASSERT(log_start_offset(log_of(p)) <= (bound > start ? bound : start));
     u->retention_has_more = removed > 0 || log_is_rolling(log_of(p)) ||
                             log_is_checking_age(log_of(p));
     if (u->retention_has_more && n->upkeep->retention->go_on_ms == 0)
@@ -106,7 +87,7 @@ static void retain_tiered(struct node *n, int64_t wall_ms)
     for (struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
         if (!node_partition_in_service(p) || !node_partition_is_tiered(p) ||
-            node_retention_must_wait(p))
+            node_partition_deletable_end(p, NODE_DELETE_LOCAL) < 0)
             continue;
         bool was_rolling = log_is_rolling(log_of(p));
         int removed = node_local_retention(p, wall_ms);

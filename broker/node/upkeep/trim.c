@@ -1,4 +1,5 @@
 /* Chooses the log whose first segment a full directory trims next (rule 9.8). */
+#include "broker/node/partition/deletable.h"
 #include "broker/node/partition/local_retention.h"
 #include "broker/node/partition/log_start.h"
 #include "replication/log/trim.h"
@@ -20,8 +21,8 @@ static bool may_trim(const struct node_partition *p)
 /* A trim applies the log's own retention. Where that does not hold, it stops at the start. */
 static int64_t bound_of(const struct node_partition *p)
 {
-    return node_total_retention_applies(p) ? node_partition_last_stable(p)
-                                           : log_start_offset(log_of(p));
+    int64_t end = node_partition_deletable_end(p, NODE_DELETE_EXPIRED);
+    return end >= 0 && node_total_retention_applies(p) ? end : log_start_offset(log_of(p));
 }
 
 /* An unclean election may have lowered the high watermark since the trim began. */

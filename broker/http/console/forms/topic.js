@@ -51,7 +51,7 @@ export function addPartitionsForm(name) {
   const present = resourceOf(get("topic", { name }).then((/** @type {{topics: Topic[]}} */ { topics }) => topics[0].partitions.length));
   const change = () => ({ command: "topic alter", operands: [name], options: { partitions: state.total } });
   const effect = name === "_schemas"
-    ? "The schema registry becomes read-only, because its topic must have one partition."
+    ? "A schema registry needs exactly one partition, so the built-in one refuses this."
     : "Most keys move to another partition, so consumers can get a key's new records before its old ones.";
   const reordering = consent(change, () => `${effect} Partitions cannot be removed again.`);
   return {

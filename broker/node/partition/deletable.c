@@ -1,0 +1,42 @@
+#include "broker/node/partition/deletable.h"
+
+#include "broker/node/partition/delay.h"
+#include "broker/node/partition/private.h"
+#include "broker/node/quorum/staleness.h"
+#include "coordinator/metadata/policy.h"
+#include "coordinator/metadata/survey.h"
+#include "proto/base/mutant.h"
+
+/* After a recovery of the quorum the settings may be stale, and the operator checks them before the
+ * election. An emptied log would also lose that election to a shorter one. */
+static bool awaits_election(const struct node_partition *p)
+{
+    const struct meta_partition *m = node_partition_metadata(p);
+    return m != NULL && meta_partition_awaits_request(m) && !node_partition_dir(p)->full &&
+           !KB_MUTANT("retention-before-election");
+}
+
+static bool owner_permits(const struct node_partition *p, enum node_deleter kind)
+{
+    static const enum meta_operation operations[] = {[NODE_DELETE_EXPIRED] = META_OP_EXPIRE,
+                                                     [NODE_DELETE_TIERED] = META_OP_EXPIRE,
+                                                     [NODE_DELETE_COMPACTED] = META_OP_COMPACT,
+                                                     [NODE_DELETE_LOCAL] = META_OP_FREE_DISK};
+    const struct meta_partition *m = node_partition_metadata(p);
+    return m == NULL ||
+           meta_topic_permits(p->node->image, m->topic, operations[kind]).error == KW_NONE ||
+           KB_MUTANT("mirror-local-retention");
+}
+
+/* A stale image may miss that records are to be kept longer. But a full disk cannot wait, because
+ * without space there may never be a quorum again. Nor does it wait for a delivery delay, or all
+ * topics would stop for that long. */
+int64_t node_partition_deletable_end(const struct node_partition *p, enum node_deleter kind)
+{
+    bool urgent = p->dir->full && kind != NODE_DELETE_TIERED;
+    if (!owner_permits(p, kind) || awaits_election(p) ||
+        !(urgent || node_image_is_current(p->node, node_now(p->node))))
+        return -1;
+    bool expires = kind == NODE_DELETE_EXPIRED || kind == NODE_DELETE_TIERED;
+    return expires && !urgent ? node_delay_retention_end(p) : node_partition_last_stable(p);
+}

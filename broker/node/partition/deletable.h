@@ -1,0 +1,21 @@
+#ifndef NODE_PARTITION_DELETABLE_H
+#define NODE_PARTITION_DELETABLE_H
+
+/* How far background work may delete a log. Each deleter asks here, and then applies its own limits
+ * of age and size. */
+
+#include <stdint.h>
+
+struct node_partition;
+
+enum node_deleter {
+    NODE_DELETE_EXPIRED,   /* retention on the disk, of whole segments or by a trim */
+    NODE_DELETE_TIERED,    /* retention in the bucket */
+    NODE_DELETE_COMPACTED, /* compaction */
+    NODE_DELETE_LOCAL,     /* files whose records are deleted already, or are in the bucket */
+};
+
+/* Only records below the result may go. -1: none, for now. p must be open. */
+int64_t node_partition_deletable_end(const struct node_partition *p, enum node_deleter kind);
+
+#endif
