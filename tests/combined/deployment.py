@@ -1,4 +1,4 @@
-"""A primary cluster whose brokers have two disks, its bucket and its standby, and the faults that they suffer."""
+"""A primary cluster whose brokers have two disks and a registry, its bucket and its standby, and the faults that they suffer."""
 import contextlib
 import shutil
 from pathlib import Path
@@ -8,6 +8,7 @@ from admin_command import Admin
 from brokers import CONTROLLER_IDS, Broker, Cluster, free_ports
 from load import expect
 from mirrors import Mirror, secrets_dir
+from registries import Registry
 
 NEW_BROKER = 4
 # Short intervals, so that uploads, compactions and sweeps overlap with each step.
@@ -41,7 +42,8 @@ def disks(node):
 class Deployment:
     def __init__(self, bench, on_s3):
         self.bench = bench
-        self.cluster = bench.cluster()
+        self.registry = Registry(bench)
+        self.cluster = self.registry.cluster
         self.admin = Admin(bench.binary, self.cluster.brokers)
         self.bucket = s3.Server("minio", self.cluster.dir) if on_s3 else Directory(self.cluster.dir)
         bench.others.append(self)
@@ -69,11 +71,16 @@ class Deployment:
         names = ["admin", *(f"node-{i}" for i in (*range(1, NEW_BROKER + 1), *CONTROLLER_IDS))]
         access = {"super.users": ";".join(f"User:{name}" for name in names)} if self.cluster.layout.has_acls else {}
         for node in *self.cluster.nodes, *joining:
-            node.write_config((self.with_bucket if "broker" in node.roles else QUICK) | access | {"log.dirs": ",".join(disks(node))})
+            own = access | {"log.dirs": ",".join(disks(node))}
+            if "broker" in node.roles:
+                self.registry.configure(node, self.with_bucket | own)
+            else:
+                node.write_config(QUICK | own)
 
     def add_broker(self):
         place = (self.cluster.layout.host(NEW_BROKER), [])
         node = Broker(self.cluster, NEW_BROKER, place, *free_ports(2), self.cluster.brokers[0].roles)
+        node.registry_port, node.login_port = free_ports(2)
         self.configure(node)
         self.cluster.brokers.append(node)
         node.start()

@@ -10,6 +10,8 @@ from compare import records
 from data import committed, describe, ends
 from deployment import Deployment, disks
 from load import expect, wait_until
+from mirrors import Mirror
+from schemas import Schemas
 from workload import (
     GROUP,
     MIRRORED,
@@ -36,8 +38,10 @@ class Story:
             create_topic(self.admin, topic, 1, configs)
             self.admin("produce", topic, lines=NOTES)
             self.admin("topic", "trim", topic, "--before-offset", str(TRIMMED), "--yes")
-        self.site.mirror.create("--topics", "|".join(MIRRORED))
-        self.backups = {}  # id: the promises, and the topics of DELETED that it has
+        self.schemas = Schemas(self.site.registry)
+        self.schemas.register()
+        self.site.mirror.create("--topics", "|".join([*MIRRORED, "_schemas"]))
+        self.backups = {}  # id: the promises, the topics of DELETED that it has, and its number of schemas
         self.present = set(DELETED)
         self.faults, self.steps = [], []
 
@@ -60,11 +64,13 @@ class Story:
         def command(delay_s, code):
             time.sleep(delay_s)
             return self.admin.run(*words, code=code, timeout="90s")
-        with ThreadPoolExecutor(1) as pool:
+        with ThreadPoolExecutor(2) as pool:
             first = pool.submit(command, max(0, -lead_s), None)
             time.sleep(max(0, lead_s))
+            registration = pool.submit(self.schemas.register)
             with fault:
                 time.sleep(duration_s)
+        registration.result()
         done = first.result()
         if done.returncode != 0:
             self.site.wait_healthy()
@@ -85,11 +91,11 @@ class Story:
         return {backup["id"] for backup in listed["backups"] if backup["state"] == "done"}
 
     def backup(self):
-        promises = self.load.promises()
+        promises, schemas = self.load.promises(), len(self.schemas.ids)
         self.disturbed("backup", "create", is_done=lambda: self.complete_backups() - self.backups.keys())
         made = self.complete_backups() - self.backups.keys()
         expect(made, "no new backup is listed as done")
-        self.backups |= dict.fromkeys(made, (promises, set(self.present)))
+        self.backups |= dict.fromkeys(made, (promises, set(self.present), schemas))
 
     def remove_backup(self):
         """Later backups share objects with it."""
@@ -152,16 +158,34 @@ class Story:
             self.check(f"node {node.id}", self.cluster, self.load.promises(), DELETED)
 
     def check_standby(self):
-        self.site.mirror.wait_copied(ends(self.cluster, *MIRRORED))
+        self.site.mirror.wait_copied(ends(self.cluster, *MIRRORED, "_schemas"))
         wait_until("the standby has the group's offsets", lambda: committed(self.site.standby, GROUP) == list(self.load.offsets.values()))
         self.load.check("the standby", self.site.standby, self.load.promises(), MIRRORED)
 
+    def reverse(self):
+        """A planned switch, during which a broker of the old primary is killed."""
+        site = self.site
+        words = ["reverse", "--yes", *(flag.replace("--command-", "--source-") for flag in self.cluster.credentials.command_flags())]
+        with ThreadPoolExecutor(1) as pool:
+            first = pool.submit(site.mirror, *words)
+            time.sleep(self.rng.uniform(0, 0.5))
+            with self.fault("kill_broker"):
+                self.steps.append("mirror reverse with kill_broker")
+        site.wait_healthy()
+        if first.exception():
+            site.mirror(*words)
+        self.load.write_to(site.standby)
+        Mirror(self.cluster, site.standby.bootstrap()).wait_copied(ends(site.standby, *MIRRORED))
+        self.load.check("the new primary", site.standby, self.load.promises(), MIRRORED)
+        self.check("the old primary", self.cluster, self.load.promises(), DELETED)
+
     def check_backups(self):
-        for backup, (promises, present) in self.backups.items():
+        for backup, (promises, present, schemas) in self.backups.items():
             cluster = self.site.single_node(self.site.with_bucket)
             self.site.bench.start(cluster)
             Admin(cluster.binary, cluster.brokers).run("backup", "restore", backup, "--yes", timeout="90s")
             self.check(f"backup {backup}", cluster, promises, present)
+            self.schemas.check_stored(cluster, schemas)
             expect(cluster.stop(60), "the restored cluster did not stop cleanly")
 
     def play(self):
@@ -173,6 +197,9 @@ class Story:
             self.load.finish()
             self.check_replicas()
             self.check_standby()
+            self.reverse()
+            self.schemas.check_served()
+            self.schemas.check_stored(self.site.standby, len(self.schemas.ids))
             self.site.expect_running()
             expect(self.cluster.stop(60), "the cluster did not stop cleanly")
             self.check_backups()

@@ -1,6 +1,7 @@
 """Applications on librdkafka, what the cluster has promised them, and the check of a cluster against those promises."""
 import collections
 import threading
+import time
 from dataclasses import dataclass
 
 from compare import PATIENCE_S, client_settings, new_consumer, records
@@ -10,13 +11,18 @@ from traffic import Writer
 
 TIERED = ["remote.storage.enable=true", "retention.ms=-1", "local.retention.bytes=0", "segment.ms=1000"]
 COMPACTED = ["cleanup.policy=compact", "segment.ms=700", "min.cleanable.dirty.ratio=0"]
+DELAY_MS = 1500
 TOPICS = {"events": (2, TIERED), "orders": (1, []), "ledger": (1, TIERED), "balances": (1, COMPACTED),
-          "sessions": (1, [*COMPACTED, "delete.retention.ms=5000"])}
+          "sessions": (1, [*COMPACTED, "delete.retention.ms=5000"]), "retries": (1, [f"kvorum.delivery.delay.ms={DELAY_MS}"])}
 # A standby rightly halts if it is down for longer than a topic keeps its tombstones.
 MIRRORED = [topic for topic in TOPICS if topic != "sessions"]
 GROUP = "billing"
 # The clients outlast every fault, so the result of each write is known.
 PATIENT = {"topic_metadata_refresh_interval_ms": 1000, "message_timeout_ms": 600000}
+
+
+def now_ms():
+    return time.time_ns() // 1000000
 
 
 def partitions_of(*topics):
@@ -71,9 +77,9 @@ class Workload:
         self.member = Consumer(client_settings(cluster) | {
             "group.id": GROUP, "group.protocol": rng.choice(["classic", "consumer"]), "enable.auto.commit": False,
             "auto.offset.reset": "earliest", "check.crcs": True, "topic.metadata.refresh.interval.ms": 1000})
-        self.member.subscribe(["events"])
+        self.member.subscribe(["events", "retries"])
         self.history = {partition: [] for partition in partitions_of(*TOPICS)}  # (offset, key, value), without aborted records
-        self.consumed = dict.fromkeys(partitions_of("events"), 0)
+        self.consumed = dict.fromkeys(partitions_of("events", "retries"), 0)
         self.offsets = dict(self.consumed)
         self.rounds, self.failure = 0, None
         self.writing, self.reading = self.repeat(self.write), self.repeat(self.read)
@@ -101,14 +107,18 @@ class Workload:
     def write(self):
         for partition in partitions_of("events", "orders"):
             self.plain.send(partition, [(None, f"{self.rounds}-{self.rng.randbytes(500).hex()}") for _ in range(4)])
+        self.plain.send(("retries", 0), [(None, str(now_ms()))])
         self.plain.send(("sessions", 0), self.changes())
         self.transactional.transact(partitions_of("ledger", "balances"), self.changes(), commit=self.rng.random() < 0.7)
         self.plain.flush()
-        for writer in self.plain, self.transactional:
-            for partition, offset, value, key in writer.acknowledged:
-                self.history[partition].append((offset, key, value))
-            writer.acknowledged.clear()
+        self.remember(self.plain)
+        self.remember(self.transactional)
         self.rounds += 1
+
+    def remember(self, writer):
+        for partition, offset, value, key in writer.acknowledged:
+            self.history[partition].append((offset, key, value))
+        writer.acknowledged.clear()
 
     def read(self):
         for message in self.member.consume(500, 0.2):
@@ -118,6 +128,9 @@ class Workload:
             partition = message.topic(), message.partition()
             expect(self.offsets[partition] <= message.offset() <= self.consumed[partition], "the group got %s at %d, outside %d..%d",
                    partition, message.offset(), self.offsets[partition], self.consumed[partition])
+            if message.topic() == "retries":
+                age_ms = now_ms() - int(message.value())
+                expect(age_ms >= DELAY_MS, "the group got a delayed record after %d ms", age_ms)
             self.consumed[partition] = max(self.consumed[partition], message.offset() + 1)
         positions = [p for p in self.member.position(self.member.assignment()) if p.offset > self.offsets[p.topic, p.partition]]
         try:
@@ -140,6 +153,14 @@ class Workload:
         self.wait("the group has committed all records", lambda: all(end == len(self.history[p]) for p, end in self.offsets.items()))
         self.reading()
         self.member.close()
+
+    def write_to(self, cluster):
+        """After finish(). The application has moved to another cluster."""
+        writer = KeyedWriter(cluster, enable_idempotence=True, **PATIENT)
+        for partition in partitions_of("events", "orders"):
+            writer.send(partition, [(None, "after the move")])
+        writer.flush()
+        self.remember(writer)
 
     def remove(self):
         self.writing(1)

@@ -54,7 +54,7 @@ class Registry:
 
     def configure(self, broker, settings=None):
         """Writes the settings for the broker's next start. An empty kvorum.registry.listener turns the registry off."""
-        own = {"kvorum.registry.listener": self.url(broker.id)}
+        own = {"kvorum.registry.listener": self.url_of(broker)}
         if self.tls:
             usual = self.cluster.credentials.node_settings(broker)
             own |= {"listeners": f"{usual['listeners']},LOGIN://{broker.host}:{broker.login_port}",
@@ -68,7 +68,9 @@ class Registry:
         return self
 
     def url(self, node=1):
-        broker = self.cluster.broker(node)
+        return self.url_of(self.cluster.broker(node))
+
+    def url_of(self, broker):
         return f"http{'s' if self.tls else ''}://{broker.host}:{broker.registry_port}"
 
     @property
