@@ -48,20 +48,28 @@ need_build_packages() {
         libkrb5-dev libprotobuf-dev libprotoc-dev
 }
 
-# A number that is another one for each commit: which share of the seeds and mutants is run on it. 0 without git.
+# A number that is another one for each commit: it selects the seeds and layouts. 0 without git.
 commit_number() {
     local id
-    id=$(git -C "$root" rev-parse --short=6 HEAD 2>/dev/null) || id=0
+    id=$(git -C "$root" rev-parse --short=6 "${COMMIT:-HEAD}" 2>/dev/null) || id=0
     echo $((16#${id:0:6} % 2000))
 }
 
 # Scenarios take their layouts in turn by this number, unless LAYOUT names one (tests/harness/README.md).
 export LAYOUT_TURN=${LAYOUT_TURN:-$(commit_number)}
 
-# in_part SMOKE: of the lines on standard input, print those that PART selects. SMOKE is a pattern for those of the smoke part.
+[[ ${PART:-} =~ ^(|smoke|always|turn|landing|release)$ ]] || { echo "PART is $PART. Use smoke, always, turn, landing or release." >&2; exit 2; }
+
+# in_part SUITE SMOKE: of the tests on standard input, print those that PART selects. Each line is a name, and optionally the file that
+# it tests. SMOKE is a pattern for the names that every landing runs, even if tests/costly.txt lists them.
 in_part() {
-    awk -v part="${PART:-0/1}" -v smoke="^($1)\$" '$0 ~ smoke || (split(part, p, "/") == 2 && rest++ % p[2] == p[1])'
+    python3 "$root/tests/harness/landing.py" filter "$@"
 }
+
+# These unit tests take long under sanitizers. A landing runs them in the optimised build, and all others under sanitizers.
+SLOW_UNITS='cli_plan|fuzz_peer|groups_memory|log_loss|metadata_trash|node_bugs_disks|node_many|node_quorum_recovery|node_slow_disk'
+SLOW_UNITS+='|node_unclean|node_weak|replica_model|fuzz_client|node_mirror_property|node_clients|node_mirror_sync|node_full_disk|node_damage'
+SLOW_UNITS+='|bucket_s3|node_groups|node_replicas|node_logins|node_bounds|node_metadata_hold'
 
 # The suites share three builds. Each function takes ninja's targets, and builds only those. NO_BUILD=1 uses what is there.
 
@@ -127,17 +135,22 @@ pytest_suite() {
     need_python
     BUILD=$(realpath -m "$BUILD")
     export BUILD
-    exec "$VENV/bin/pytest" -c "$root/tests/pytest.ini" --numprocesses "${JOBS:-4}" "$root/tests/$1" "${@:2}"
+    exec "$VENV/bin/pytest" -c "$root/tests/pytest.ini" --numprocesses "${JOBS:-6}" "$root/tests/$1" "${@:2}"
 }
 
-# meson_programs DIRECTORY SUITE: print the targets that a suite of meson runs.
+# meson_tests DIRECTORY SUITE: print the names of its tests.
+meson_tests() {
+    meson test -C "$1" --suite "$2" --no-rebuild --list | sed 's/.*[ :]//'
+}
+
+# meson_programs DIRECTORY SUITE [TEST…]: print the targets that a suite of meson runs, or these tests of it.
 meson_programs() {
     python3 - "$@" <<'END'
 import json, pathlib, sys
 build = pathlib.Path(sys.argv[1]).resolve()
 for test in json.loads((build / "meson-info/intro-tests.json").read_text()):
     program = pathlib.Path(test["cmd"][0])
-    if "kvorum:" + sys.argv[2] in test["suite"] and program.is_relative_to(build):
+    if "kvorum:" + sys.argv[2] in test["suite"] and program.is_relative_to(build) and (len(sys.argv) == 3 or test["name"] in sys.argv[3:]):
         print(program.relative_to(build))
 END
 }

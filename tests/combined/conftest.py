@@ -15,7 +15,7 @@ def pytest_addoption(parser):
 
 
 def pytest_generate_tests(metafunc):
-    seeds = set(metafunc.config.option.seeds) | ({SMOKE_SEED} if PART else set())
+    seeds = range(1, 21) if PART else metafunc.config.option.seeds
     metafunc.parametrize("seed, layout", [
         pytest.param(seed, layout, id=f"seed-{seed}", marks=[pytest.mark.smoke] * (seed == SMOKE_SEED)) for seed in sorted(seeds)
         for layout in layouts_for(metafunc.config, str(seed), ["separate-mtls" if seed % 2 else "combined-plaintext"])])

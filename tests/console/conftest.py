@@ -6,6 +6,11 @@ def pytest_addoption(parser):
     parser.addoption("--deadline", type=float, metavar="SECONDS", help="fail if the page shows a failover later than this")
 
 
+def pytest_itemcollected(item):
+    if "browser" in item.fixturenames:  # those of a file take their turn together, because they share a cluster
+        item.add_marker(pytest.mark.listed_as(f"browser:{item.path.name}"))
+
+
 @pytest.fixture(scope="module")
 def source():
     with ServedCluster(1).running() as c:

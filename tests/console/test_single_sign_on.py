@@ -13,7 +13,7 @@ from playwright.sync_api import expect
 from programs import BUILD, ROOT, check_config
 from served import MARKUP, ServedCluster, dialog_for, submit, wait_for
 
-pytestmark = pytest.mark.xdist_group(__name__)
+pytestmark = [pytest.mark.smoke, pytest.mark.xdist_group(__name__)]
 
 LINK = "/#/topics?name=shop.orders&tab=records"
 SECRET = "secret-order"

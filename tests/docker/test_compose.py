@@ -377,6 +377,7 @@ def test_controlled_stops(compose, judge):
 
 
 @pytest.mark.alone
+@pytest.mark.long
 @pytest.mark.timeout(2 * BUILD_S)
 def test_the_dockerfile_compiles_the_source(compose):
     """The other tests' images have the binary of the build directory."""

@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 from urllib.request import urlopen
 
+import pytest
 from programs import ROOT
 from setup_tools import project
 
@@ -36,6 +37,7 @@ def leader_in(description):
     return int(rows[rows.index(header) + 1][header.index("LEADER")])
 
 
+@pytest.mark.smoke
 def test_the_tutorial(tmp_path):
     (tmp_path / "deploy").symlink_to(Path(ROOT, "deploy"))
     with project("deploy/docker-compose.yml") as compose:

@@ -11,6 +11,7 @@ from layouts import DEFAULT, Credentials
 
 CONTROLLER_IDS = (101, 102, 103)  # of separate controllers
 CRASHES = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV)
+started = []  # the processes of all nodes, also of removed clusters
 
 
 class Broker:
@@ -49,6 +50,7 @@ class Broker:
             self.process = subprocess.Popen(
                 self.enter + self.cluster.wrap(self) + [self.binary, "server", "--config", self.config],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        started.append(self.process)
 
     def connect(self, timeout=15, user="app"):
         """A schema_client.Client that is logged in as the layout requires."""

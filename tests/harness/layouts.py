@@ -8,6 +8,8 @@ from pathlib import Path
 PROTOCOLS = {"plaintext": "PLAINTEXT", "sasl": "SASL_PLAINTEXT", "mtls": "SSL"}
 USERS = ("admin", "app", "stranger")  # with ACLs: a super user, one with access to all data, and one with no access
 PLAIN_MODULE = "org.apache.kafka.common.security.plain.PlainLoginModule"
+# The network and I/O threads of a layout's nodes. The pytest plugin adds the other layouts; elsewhere they have the broker's default.
+THREADS = {"combined-mtls": 4, "separate-mtls": 4}
 
 
 def thread_settings(by_default=None):
@@ -89,7 +91,7 @@ class Credentials:
     def node_settings(self, node):
         layout = self.layout
         settings = {"listeners": ",".join(f"{name}://{node.host}:{port}" for name, port in layout.listeners(node).items())}
-        settings |= thread_settings(4 if layout.security == "mtls" else None)
+        settings |= thread_settings(THREADS.get(str(layout)))
         if layout != DEFAULT:
             settings |= {"controller.listener.names": "CONTROLLER",
                          "listener.security.protocol.map": f"CONTROLLER:{layout.protocol},{layout.protocol}:{layout.protocol}",

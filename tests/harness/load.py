@@ -16,6 +16,14 @@ class Failure(AssertionError):
     """A test's sentence on what is wrong."""
 
 
+class Timeout(Failure):
+    """A condition was not met in time."""
+
+    def __init__(self, what, seconds, details=""):
+        super().__init__(f"{what}: not within {seconds:.0f} s{details}")
+        self.what = str(what)
+
+
 def expect(condition, sentence, *values):
     if not condition:
         raise Failure(sentence % values)
@@ -34,7 +42,7 @@ def wait_until(what, probe, timeout=60, pause=0.05, accept=bool):
     value = poll(probe, timeout, pause, accept)
     if not accept(value):
         last = "" if accept is bool else "; last: " + str(value)[-1500:]
-        raise Failure("%s: not within %d s%s" % (what() if callable(what) else what, timeout, last))
+        raise Timeout(what() if callable(what) else what, timeout, last)
     return value
 
 

@@ -32,7 +32,6 @@ def roll(cluster, *groups):
     return verdict
 
 
-@pytest.mark.smoke
 def test_three_pods_form_a_cluster_with_generated_certificates(cluster):
     cluster.apply(tls={"enabled": True}, scheduling={"onePodPerNode": True})
     assert {cluster.pod(name)["spec"]["nodeName"] for name in BROKERS} == NODES.keys()

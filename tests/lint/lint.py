@@ -3,7 +3,7 @@
 
     lint.py BUILD [RULE...]
 
-Without a RULE, all rules but "tidy" and "go" run."""
+Without a RULE, all rules run but the slow ones of tests/suites/tidy."""
 import functools
 import json
 import os
@@ -14,6 +14,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 import new_code
+import reach
 import references
 import sublayers
 import tidy
@@ -55,10 +56,18 @@ WORLDLY = ("broker/tls/", "broker/kerberos/", "broker/server/", "broker/cli/", "
 COMMENT = re.compile(r"/\*.*?\*/|//[^\n]*|'(?:\\.|[^'\\])'|\"(?:\\.|[^\"\\])*\"", re.S)
 
 
+@functools.cache
+def all_files():
+    listing = ["ls-files", "-co", "--exclude-standard"]
+    if os.path.exists(".git"):
+        return subprocess.check_output(["git", *listing], text=True).splitlines()
+    with tempfile.TemporaryDirectory() as empty:  # a source archive has no repository, but its .gitignore still applies
+        subprocess.run(["git", "init", "--quiet", "--bare", empty], check=True)
+        return subprocess.check_output(["git", f"--git-dir={empty}", "--work-tree=.", *listing], text=True).splitlines()
+
+
 def files(*endings):
-    out = subprocess.run(["git", "ls-files", "-co", "--exclude-standard"], capture_output=True, text=True,
-                         check=True).stdout.split("\n")
-    return [f for f in out if f.endswith(endings) and os.path.exists(f)]
+    return [f for f in all_files() if f.endswith(endings) and os.path.exists(f)]
 
 
 @functools.cache
@@ -240,18 +249,23 @@ def main():
              ("unfinished", unfinished()), ("includes", sublayers.check_includes(files(".c", ".cc", ".h", ".hh"))),
              ("calls", sublayers.check_calls(build)), ("ruff", new_code.ruff()), ("mypy", new_code.mypy(build)),
              ("shellcheck", new_code.shellcheck()), ("links", references.check_links(files(""))),
-             ("citations", references.check_citations(files("")))]
+             ("citations", references.check_citations(files(""))), ("reach", reach.check(build, files("")))]
     if len(sys.argv) > 2:
-        known = dict(rules, tidy=tidy.check(build), go=new_code.go())
+        known = dict(rules, tidy=tidy.check(build), go=new_code.go(), eslint=new_code.eslint(), java=new_code.java())
         rules = [(name, known.get(name, ["no such rule"])) for name in sys.argv[2:]]
-    passed = failed = 0
+    passed = failed = skipped = 0
     for name, findings in rules:
-        findings = list(findings)
+        try:
+            findings = list(findings)
+        except new_code.NoHistory as why:
+            print("%s: skipped, because %s" % (name, why))
+            skipped += 1
+            continue
         for f in findings[:200]:
             print("%s: %s" % (name, f))
         print("%s: %s" % (name, "ok" if not findings else "%d findings" % len(findings)))
         passed, failed = (passed + 1, failed) if not findings else (passed, failed + 1)
-    print("%d passed, %d failed" % (passed, failed))
+    print("%d passed, %d failed, %d skipped" % (passed, failed, skipped))
     sys.exit(0 if failed == 0 else 1)
 
 

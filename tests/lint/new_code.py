@@ -1,16 +1,37 @@
-"""ruff, mypy, shellcheck, gofmt and go vet for the files that were added after the first release."""
+"""The usual linter of each language, for the files that were added after the first release."""
+import functools
 import os
 import subprocess
 import sys
 
+from landing import git
+from needs import PRELUDE
+
 FIRST_RELEASE = "e1ff2496"
+NAMED = os.environ.get("LINT_FILES", "").split()  # if there are any, only these are checked
 
 
-def new_files():
+class NoHistory(Exception):
+    """In a source archive or a shallow clone, it is unknown which files are new."""
+
+
+@functools.cache
+def added_files():
     """Files that the first release did not have. A file that was only moved is not new."""
+    if not os.path.exists(".git") or not git("rev-parse", FIRST_RELEASE + "^{commit}"):
+        raise NoHistory("only a clone with the whole history shows which files are new")
     added = subprocess.check_output(["git", "diff", "--name-only", "--diff-filter=A", "-M", "-l0", FIRST_RELEASE], text=True)
     untracked = subprocess.check_output(["git", "ls-files", "-o", "--exclude-standard"], text=True)
     return sorted(f for f in (added + untracked).splitlines() if os.path.isfile(f) and "/corpus/" not in f)
+
+
+def new_files(*endings):
+    return [f for f in added_files() if f.endswith(endings) and (f in NAMED or not NAMED)]
+
+
+def shell(script):
+    """A command that has the functions of tests/lib.sh, to install its tool."""
+    return ["bash", "-euc", PRELUDE + script, "-"]
 
 
 def scripts(suffix, interpreters):
@@ -18,7 +39,7 @@ def scripts(suffix, interpreters):
         with open(path, "rb") as f:
             first = f.readline(200).rstrip()
         return path.endswith(suffix) or (first.startswith(b"#!") and first.endswith(interpreters))
-    return [f for f in new_files() if matches(f)]
+    return [f for f in new_files("") if matches(f)]
 
 
 def findings(command, paths):
@@ -44,9 +65,21 @@ def shellcheck():
 
 
 def go():
-    sources = [f for f in new_files() if f.endswith(".go")]
-    if sources:
-        for path in subprocess.run(["gofmt", "-l", *sources], stdout=subprocess.PIPE, text=True, check=False).stdout.splitlines():
-            yield f"{path}: run gofmt -w"
+    sources = new_files(".go")
+    yield from findings(shell('need_go; ! gofmt -l "$@" | sed "s/$/: run gofmt -w/" | grep .'), sources)
     for package in sorted({os.path.dirname(f) for f in sources}):
-        yield from findings(["go", "vet", "-C", package], ["."])
+        yield from findings(shell('need_go; go vet -C "$1" .'), [package])
+
+
+def eslint():
+    # The config must lie beside the packages that it imports.
+    yield from findings(shell("""need_node; npm_packages tests/lint "$BUILD/eslint"; cp tests/lint/eslint.config.js "$BUILD/eslint"
+        "$BUILD/eslint/node_modules/.bin/eslint" --config "$BUILD/eslint/eslint.config.js" --max-warnings=0 "$@" """),
+                        new_files(".js", ".mjs", ".cjs", ".ts"))
+
+
+def java():
+    sources = new_files(".java")
+    yield from findings(shell('need_packages checkstyle; checkstyle -c tests/lint/checkstyle.xml "$@"'), sources)
+    for example in sorted({os.path.dirname(f) for f in sources if not f.startswith("tests/")}):
+        yield from findings(["tests/ecosystem/setup"], [example])  # compiles it, which checks its types

@@ -8,7 +8,6 @@ import pytest
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
 from registries import CONTENT_TYPE, body_of, record
 
-pytestmark = pytest.mark.same_share("api")
 REQUIRED = {"name": "total", "type": "long"}
 
 

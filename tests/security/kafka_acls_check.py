@@ -1,11 +1,11 @@
 """Apache Kafka's kafka-acls against Kvorum. Each call starts a JVM, so this runs on demand:
 
-    KAFKA_LIBS=DIRECTORY tests/security/run tests/security/kafka_acls_check.py
+    tests/security/run tests/security/kafka_acls_check.py
 """
-import os
 import subprocess
 
 from acl_table import PASSWORD, settings
+from needs import need
 from test_acls import run
 
 
@@ -17,7 +17,7 @@ def test_kafka_acls_adds_lists_and_removes(new_cluster, tmp_path):
         config.write_text("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config="
                           f'org.apache.kafka.common.security.plain.PlainLoginModule required username="{user}" password="{PASSWORD}";')
         done = subprocess.run(
-            ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", os.environ["KAFKA_LIBS"] + "/*",
+            ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", need("tests/bench/setup kafka") + "/*",
              "org.apache.kafka.tools.AclCommand", "--bootstrap-server", cluster.bootstrap(), "--command-config", config, *words.split()],
             capture_output=True, text=True, timeout=300, check=False)
         assert done.returncode == code, done

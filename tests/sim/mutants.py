@@ -143,6 +143,7 @@ def chosen(args, tests):
         print("\n".join(problems), file=sys.stderr)
         sys.exit(2)
     mutants = [m for m in ours if not args.names or m["name"] in args.names]
+    mutants = [m for m in mutants if m["killer"] != SIM or not args.without_search]
     if args.share is not None:
         count, place = (int(part) for part in args.share.split(","))
         every = max(1, -(-len(mutants) // count))
@@ -189,13 +190,15 @@ def main():
     parser.add_argument("--json")
     parser.add_argument("--seeds-for-all", action="store_true")
     parser.add_argument("--share", help="COUNT,PLACE: COUNT of them, which ones depends on the number PLACE")
-    parser.add_argument("--list", action="store_true", help="only print their names")
+    parser.add_argument("--list", action="store_true", help="only print their names and files")
+    parser.add_argument("--without-search", action="store_true", help="only those that a named test detects")
     parser.add_argument("names", nargs="*", metavar="NAME")
     args = parser.parse_args()
     tests = known_tests()
     mutants = chosen(args, tests)
     if args.list:
-        print("\n".join(m["name"] for m in mutants))
+        files = mutants_list.in_sources(ROOT)
+        print("\n".join(f"{m['name']} {files[m['name']]}" for m in mutants))
         return 0
     started = time.monotonic()
     killers = {os.path.relpath(tests[t][0], BUILD) for m in mutants if m["killer"] != SIM for t in m["killer"].split()}
@@ -211,7 +214,7 @@ def main():
             results.append(r)
             show(r)
     alive = sum(r["message"] is None for r in results)
-    whole = not args.names and args.share is None
+    whole = not args.names and args.share is None and not args.without_search
     tripped = {p: trip(p, results, args.seeds) for p in mutants_list.PROMISES} if whole else {}
     silent = [p for p, name in tripped.items() if name is None]
     if whole:

@@ -635,12 +635,12 @@ mutant("share-backoffs-end-together", "", "one expired lock ends every backoff",
 
 
 def in_sources(root):
-    """Name of each mutant in the sources."""
-    names = set()
+    """Name of each mutant in the sources -> its file."""
+    names = {}
     for room in ROOMS:
         for path in sorted((root / room).rglob("*.[ch]")):
             if path.name != "mutant.h":
-                names |= set(re.findall(r'KB_MUTANT\("([^"]*)"\)', path.read_text(encoding="utf-8")))
+                names |= dict.fromkeys(re.findall(r'KB_MUTANT\("([^"]*)"\)', path.read_text(encoding="utf-8")), path.relative_to(root))
     return names
 
 
@@ -651,7 +651,7 @@ def problems(root):
     broken = {p for m in MUTANTS for p in m["promises"]}
     found = [f"{n} is listed twice" for n in sorted(set(names)) if names.count(n) > 1]
     found += [f"{n} is not in the sources" for n in names if n not in sources]
-    found += [f"{n} is not listed" for n in sorted(sources - set(names))]
+    found += [f"{n} is not listed" for n in sorted(set(sources) - set(names))]
     found += [f"no mutant breaks {p}" for p in PROMISES if p not in broken]
     found += [f"{m['name']}: there is no promise {p}" for m in MUTANTS for p in m["promises"] if p not in PROMISES]
     found += [f"{m['name']}: why does no seed kill it?" for m in MUTANTS if m["killer"] != SIM and not m["why"]]

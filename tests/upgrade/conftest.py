@@ -10,7 +10,6 @@ READY_BINARY = {"FIRST": "KVORUM_RELEASE_BINARY", "SECOND": "KVORUM_SECOND_RELEA
 
 
 def pytest_itemcollected(item):
-    item.add_marker(pytest.mark.same_share(item.module.RELEASE))  # so that a share builds one release besides the latest
     item.add_marker(pytest.mark.timeout(1800))  # with the build
 
 

@@ -1,2 +1,2 @@
 """The pytest plugin of all suites on real processes. tests/pytest.ini loads it."""
-pytest_plugins = ["plugin.selection", "plugin.workers", "plugin.fixtures", "plugin.results"]
+pytest_plugins = ["plugin.selection", "plugin.repeats", "plugin.workers", "plugin.fixtures", "plugin.results"]

@@ -4,7 +4,8 @@ import random
 
 import pytest
 from bench import Bench
-from layouts import DEFAULT, LAYOUTS
+from landing import LANDING_PARTS, PART
+from layouts import DEFAULT, LAYOUTS, THREADS
 from programs import JUDGE, KVORUM
 
 FAILED = pytest.StashKey[bool]()
@@ -13,7 +14,8 @@ FAILED = pytest.StashKey[bool]()
 def pytest_addoption(parser):
     add = parser.getgroup("kvorum").addoption
     add("--binary", default=KVORUM, metavar="FILE", help="another broker for the bench than that of the build directory")
-    add("--seed", type=int, default=random.SystemRandom().randrange(1 << 32), help="repeat the random choices")
+    seed = 1 if PART in LANDING_PARTS else random.SystemRandom().randrange(1 << 32)
+    add("--seed", type=int, default=seed, help="repeat the random choices")
     add("--logs", metavar="DIR", help="keep the logs of tests that fail")
     add("--keep", action="store_true", default=bool(os.environ.get("KEEP")), help="keep all data and logs, as KEEP=1 does")
 
@@ -23,6 +25,8 @@ def pytest_configure_node(node):
 
 
 def pytest_configure(config):
+    # On a small machine, the broker's default is no threads. Real servers have them.
+    THREADS.update({"combined-plaintext": 2, "separate-sasl": 2, "separate-plaintext": 0, "combined-sasl": 0})
     if hasattr(config, "workerinput"):
         config.option.seed = config.workerinput["seed"]
 

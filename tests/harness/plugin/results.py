@@ -1,9 +1,14 @@
 """Prints the tests' notes and the last line, "N passed, N failed, N skipped", and writes the report of --json."""
 import collections
 import json
+import os
+import shlex
 from pathlib import Path
 
 import pytest
+
+from plugin.repeats import TIMED_OUT
+from plugin.selection import COUNTS, id_of
 
 SUMMARY = pytest.StashKey[dict]()  # in config.stash: a suite's own keys for --json
 
@@ -27,6 +32,7 @@ class Results:
     def __init__(self, config):
         self.config = config
         self.reports = collections.defaultdict(list)  # by test: of its set-up, call and teardown
+        self.repeated = []
         self.status = pytest.ExitCode.INTERNAL_ERROR
 
     def pytest_collectreport(self, report):
@@ -35,14 +41,18 @@ class Results:
 
     @pytest.hookimpl(trylast=True)
     def pytest_runtest_logreport(self, report):
-        self.reports[report.nodeid].append(report)
+        reports = self.reports[id_of(report)]
+        if report.when == "setup" and any(earlier.outcome == TIMED_OUT for earlier in reports):
+            self.repeated.append(id_of(report))
+            reports.clear()
+        reports.append(report)
         if report.when == "teardown" and (notes := notes_of(report)):
-            result = row(self.reports[report.nodeid])
+            result = row(reports)
             heading = f" {report.head_line}: {result['outcome']} in {result['seconds']} s"
             self.config.get_terminal_writer().write("\n    ".join([heading, *notes]) + "\n", flush=True)
 
-    def pytest_sessionfinish(self, exitstatus):
-        self.status = exitstatus
+    def pytest_sessionfinish(self, session):
+        self.status = session.exitstatus
 
     def pytest_unconfigure(self):
         option, rows = self.config.option, [row(reports) for reports in self.reports.values()]
@@ -52,9 +62,18 @@ class Results:
         if option.json:
             report = {"seed": option.seed, **self.config.stash.get(SUMMARY, {}), "passed": passed, "failed": failed, "rows": rows}
             Path(option.json).write_text(json.dumps(report, indent=1) + "\n")
-        if counts["failed"]:
-            print(f"--seed {option.seed} repeats the random choices.")
+        for test in self.repeated:
+            print(f"repeated after a timeout: {test}")
+        for test, result in zip(self.reports, rows, strict=True):
+            if result["outcome"] == "failed":
+                print("to repeat:", command_for(test, option.seed))
+        print("process tests: {} of {}".format(*self.config.stash.get(COUNTS, (0, 0))))
         print(f"{passed} passed, {failed} failed, {counts['skipped']} skipped")
+
+
+def command_for(test, seed):
+    variables = [f"{name}={os.environ[name]}" for name in ("PART", "LAYOUT", "LAYOUT_TURN") if os.environ.get(name)]
+    return shlex.join([*variables, f"tests/{test.partition('/')[0]}/run", f"tests/{test}", "--seed", str(seed)])
 
 
 def notes_of(report):
@@ -64,7 +83,7 @@ def notes_of(report):
 def row(reports):
     """One test's result. It has passed only if its body ran to the end."""
     last = reports[-1]
-    failures = [report.longreprtext for report in reports if report.failed]
+    failures = [report.longreprtext for report in reports if report.failed or report.outcome == TIMED_OUT]
     outcome = ("failed" if failures else "skipped" if any(report.skipped for report in reports) else
                "passed" if any(report.when == "call" for report in reports) else "failed")
     properties = {key: value for key, value in getattr(last, "user_properties", []) if key != "note"}

@@ -4,12 +4,14 @@ import re
 import zlib
 from pathlib import Path
 
+import landing
 import pytest
+from landing import LANDING_PARTS, PART
 from layouts import DEFAULT, LAYOUTS
 
 LAYOUT = os.environ.get("LAYOUT", "")
 TURN = int(os.environ.get("LAYOUT_TURN", "0"))
-PART = os.environ.get("PART", "")
+COUNTS = pytest.StashKey[tuple]()  # in config.stash: the tests that were chosen, and all tests, each in one layout
 
 
 def pytest_addoption(parser):
@@ -17,16 +19,13 @@ def pytest_addoption(parser):
     add("--row", action="append", default=[], dest="names", metavar="NAME", help="run this test; NAME alone does the same")
     add("--long", action="store_true", help="also run the tests that are marked as long")
     add("--all", action="store_true", help="run every test")
-    add("--list", action="store_true", dest="collectonly", help="list the tests, including the long ones")
+    add("--list", action="store_true", dest="collectonly", help="list all tests, or those of PART")
 
 
 def pytest_configure(config):
     if LAYOUT not in ("", "all", *LAYOUTS):
         raise pytest.UsageError(f"LAYOUT is {LAYOUT}. Use all, or one of {', '.join(LAYOUTS)}.")
-    share = re.fullmatch(r"(\d+)/(\d+)", PART)
-    if PART not in ("", "smoke") and not (share and int(share[1]) < int(share[2])):
-        raise pytest.UsageError(f"PART is {PART}. Use smoke, or K/N with K from 0 to N-1.")
-    config.option.all |= "--list" in config.invocation_params.args
+    config.option.all |= PART == "release" or ("--list" in config.invocation_params.args and not PART)
     suite, *words = config.args
     paths = [word for word in words if "/" in word or ".py" in word]
     config.option.names = config.option.names + [word for word in words if word not in paths]
@@ -34,17 +33,28 @@ def pytest_configure(config):
     config.args = paths if any(Path(suite).resolve() in Path(path).resolve().parents for path in paths) else [suite, *paths]
 
 
-def layouts_for(config, name, declared):
+def layouts_for(config, name, declared, turn=TURN):
     """Of the layouts that a test declares, the one whose turn it is, unless LAYOUT says otherwise."""
     declared = [str(layout) for layout in declared]
     if not LAYOUT:
-        return [declared[(TURN + zlib.crc32(name.encode())) % len(declared)]]
+        return [declared[(turn + zlib.crc32(name.encode())) % len(declared)]]
     return [LAYOUT] if LAYOUT != "all" and config.option.names else declared
 
 
 def pytest_generate_tests(metafunc):
     if marker := metafunc.definition.get_closest_marker("layouts"):
-        metafunc.parametrize("layout", layouts_for(metafunc.config, metafunc.definition.name, marker.args[0]))
+        config, name, declared = metafunc.config, metafunc.definition.name, marker.args[0]
+        if PART and not LAYOUT:
+            [usual] = layouts_for(config, name, declared, turn=0)
+            layouts = [pytest.param(layout, marks=[pytest.mark.other_layout] * (layout != usual)) for layout in map(str, declared)]
+        else:
+            layouts = layouts_for(config, name, declared)
+        metafunc.parametrize("layout", layouts)
+
+
+def id_of(test):
+    """Of an item or a report, without the group that xdist appends."""
+    return re.sub(r"@[\w.-]+$", "", test.nodeid)
 
 
 def has_name(item, name):
@@ -62,23 +72,24 @@ def fits_layout(item):
     return str(parameters.get("layout", LAYOUT if item.config.option.names else DEFAULT)) == LAYOUT
 
 
-def share_of(items):
-    """PART's share. Tests with a common set-up stay together."""
-    if PART == "smoke" or not items:
-        return []
-    index, count = map(int, PART.split("/"))
-    units = {}
+def in_part(items):
+    tests, suite = {}, None
     for item in items:
-        group = item.get_closest_marker("same_share") or item.get_closest_marker("xdist_group")
-        units.setdefault(group.args[0] if group else item.nodeid, []).append(item)
-    # Each suite starts elsewhere, or share 0 would be the largest in all of them.
-    first = (index + zlib.crc32(items[0].path.parent.name.encode())) % count
-    return [item for unit in list(units.values())[first::count] for item in unit]
+        suite, _, name = id_of(item).partition("/")
+        if marker := item.get_closest_marker("listed_as"):
+            name = marker.args[0]
+        other = item.get_closest_marker("other_layout")
+        test = landing.Test("other-layout:" + name if other else name, not other and bool(item.get_closest_marker("smoke")),
+                            "tests/" + item.nodeid.partition("::")[0])
+        if not other or PART == "release" or landing.group_of(suite, test):
+            tests[item] = test
+    chosen = landing.select(suite, list(set(tests.values())))
+    return [item for item, test in tests.items() if test in chosen]
 
 
 def is_whole_suite(config):
     option = config.option
-    return not (PART or LAYOUT in LAYOUTS or option.names or option.keyword or option.markexpr or option.deselect
+    return not (LAYOUT in LAYOUTS or option.names or option.keyword or option.markexpr or option.deselect
                 or not all(map(os.path.isdir, config.args)))
 
 
@@ -88,19 +99,29 @@ def choose(config, items):
         if unknown := [name for name in option.names if not any(has_name(item, name) for item in items)]:
             raise pytest.UsageError(f"no such test: {', '.join(unknown)}. --list names them")
         return [item for item in items if any(has_name(item, name) for name in option.names)]
+    if all("::" in word for word in config.args):
+        return items
     if not (option.long or option.all):
         items = [item for item in items if not item.get_closest_marker("long")]
     if not is_whole_suite(config):
         items = [item for item in items if not item.get_closest_marker("after_all")]
-    if not PART:
-        return items
-    rest = [item for item in items if not item.get_closest_marker("smoke")]
-    left_out = set(rest) - set(share_of(rest))
-    return [item for item in items if item not in left_out]
+    return in_part(items) if PART else items
 
 
 @pytest.hookimpl(trylast=True)  # a suite's conftest.py may add markers
 def pytest_collection_modifyitems(config, items):
     chosen = [item for item in choose(config, items) if fits_layout(item)]
     config.hook.pytest_deselected(items=list(set(items) - set(chosen)))
+    config.stash[COUNTS] = tuple(sum(not item.get_closest_marker("other_layout") for item in some) for some in (chosen, items))
+    getattr(config, "workeroutput", {})["counts"] = config.stash[COUNTS]
     items[:] = chosen
+
+
+def pytest_testnodedown(node):
+    node.config.stash[COUNTS] = getattr(node, "workeroutput", {}).get("counts", (0, 0))
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_sessionfinish(session):
+    if PART in LANDING_PARTS and session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
+        session.exitstatus = pytest.ExitCode.OK  # it is not this suite's turn

@@ -1,13 +1,16 @@
 """Runs tests in two phases, and stops them on SIGTERM.
 
 xdist's workers run the tests that can share the machine. When they have ended and removed their clusters, the main process runs
-the tests that are marked `alone` or `after_all`."""
+the tests that are marked `alone`, then those that timed out, and then those marked `after_all`."""
 import contextlib
 import os
 import signal
 
 import pytest
 from page import commands_run
+
+from plugin.repeats import SECOND_ATTEMPT, TIMED_OUT
+from plugin.selection import id_of
 
 
 def pytest_configure(config):
@@ -19,9 +22,17 @@ def phase(item):
     return 2 if item.get_closest_marker("after_all") else 1 if item.get_closest_marker("alone") else 0
 
 
+def run_in_order(session, items):
+    for item, following in zip(items, [*items[1:], None], strict=False):
+        item.ihook.pytest_runtest_protocol(item=item, nextitem=following)
+        if session.shouldfail:
+            raise session.Failed(session.shouldfail)
+
+
 class Phases:
     def __init__(self):
         self.tests_left = False  # by the workers, for the main process
+        self.timed_out, self.failed = set(), set()
 
     @pytest.hookimpl(wrapper=True)
     def pytest_collection_modifyitems(self, config, items):
@@ -30,8 +41,12 @@ class Phases:
         if hasattr(config, "workeroutput"):
             config.workeroutput.update(tests_left=any(map(phase, items)), commands_run=commands_run)  # sent at the end
             items[:] = [item for item in items if not phase(item)]
-        elif self.tests_left:
-            items[:] = filter(phase, items)
+
+    def pytest_runtest_logreport(self, report):
+        if report.outcome == TIMED_OUT:
+            self.timed_out.add(id_of(report))
+        elif report.failed:
+            self.failed.add(id_of(report))
 
     def pytest_testnodedown(self, node):
         output = getattr(node, "workeroutput", {})
@@ -41,11 +56,16 @@ class Phases:
     @pytest.hookimpl(wrapper=True)
     def pytest_runtestloop(self, session):
         result = yield
-        items = session.perform_collect() if self.tests_left else []
-        for item, following in zip(items, [*items[1:], None], strict=False):
-            item.ihook.pytest_runtest_protocol(item=item, nextitem=following)
-            if session.shouldfail:
-                raise session.Failed(session.shouldfail)
+        if hasattr(session.config, "workeroutput") or not (self.tests_left or self.timed_out):
+            return result
+        left = list(session.perform_collect()) if self.tests_left else []
+        run_in_order(session, [item for item in left if phase(item) == 1])
+        if repeated := self.timed_out - self.failed:
+            again = [item for item in session.perform_collect() if id_of(item) in repeated]
+            for item in again:
+                item.stash[SECOND_ATTEMPT] = True
+            run_in_order(session, again)
+        run_in_order(session, [item for item in left if phase(item) == 2])
         return result
 
 

@@ -1,0 +1,57 @@
+"""The harness repeats a test that only timed out, and no other."""
+import os
+import re
+import subprocess
+import sys
+
+import pytest
+from programs import ROOT
+
+SAMPLES = '''
+import pathlib, subprocess, brokers, pytest
+from load import wait_until
+
+@pytest.fixture
+def again(request):
+    mark = pathlib.Path(request.node.originalname)
+    yield mark.exists()
+    mark.touch()
+
+@pytest.fixture
+def bad_end(again):
+    yield
+    assert again
+
+@pytest.fixture
+def crash(again):
+    brokers.started.append(subprocess.Popen(["sh", "-c", "" if again else "ulimit -c 0; kill -ABRT $$"]))
+    brokers.started[-1].wait()
+    yield
+    brokers.started.clear()
+
+@pytest.mark.xdist_group("group")
+def test_late(again): wait_until("a leader", lambda: again, 0)
+def test_never(): wait_until("a leader", lambda: False, 0)
+def test_wrong(again): assert again
+def test_lost(again): wait_until("all records", lambda: again, 0)
+def test_bad_end(again, bad_end): wait_until("a leader", lambda: again, 0)
+def test_crash(again, crash): wait_until("a leader", lambda: again, 0)
+@pytest.mark.alone
+def test_late_alone(again): wait_until("a leader", lambda: again, 0)
+@pytest.mark.after_all
+def test_last(tmp_path): assert pathlib.Path("test_late_alone").exists()
+'''
+
+
+@pytest.mark.parametrize("workers", [0, 1])
+def test_only_timeouts_are_repeated(tmp_path, workers):
+    (tmp_path / "suite").mkdir()
+    (tmp_path / "suite/test_samples.py").write_text(SAMPLES)
+    done = subprocess.run([sys.executable, "-m", "pytest", "-c", ROOT / "tests/pytest.ini", "--rootdir=.", f"-n{workers}", "suite"],
+                          cwd=tmp_path, env=os.environ | {"PART": "always", "LAYOUT": ""}, capture_output=True, text=True, check=False)
+
+    def named(prefix):
+        return set(re.findall(rf"(?m)^{prefix}: .*::test_(\w+)", done.stdout))
+    assert named("repeated after a timeout") == {"late", "late_alone", "never"}, done.stdout + done.stderr
+    assert named("to repeat") == {"never", "wrong", "lost", "bad_end", "crash"}
+    assert done.returncode == 1 and done.stdout.endswith("process tests: 8 of 8\n3 passed, 5 failed, 0 skipped\n")
