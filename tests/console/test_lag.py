@@ -14,9 +14,9 @@ GROUPS = 10_000
 CONNECTIONS = 200  # concurrent commits share a sync
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def crowded():
-    """Each of the six partitions of clicks has ten records. The last test ends the quorum."""
+    """Each of the six partitions of clicks has ten records."""
     with ServedCluster(settings={"broker.session.timeout.ms": 30000, "auto.leader.rebalance.enable": "false"}).running() as c:
         c.admin("topic", "create", "clicks", "-p", 6)
         c.admin("topic", "create", "users", "-p", 3, "--config", "cleanup.policy=compact")

@@ -94,7 +94,11 @@ def test_prometheus_answers_every_query_of_the_dashboard(query):
         wait_for(lambda e=filled: query(e) or EXPIRY in e, expression)
 
 
-def test_the_rules_use_existing_metrics(query):
+def test_the_rules_use_existing_metrics(cluster, query):
+    # Waiting records have a series only while there are any.
+    cluster.admin("topic", "create", "retry", "-p", 1, "--config", "kvorum.delivery.delay.ms=3600000")
+    cluster.produce("retry", [{"value": "later", "partition": 0}])
+    cluster.commit("retrying", "retry", 0)
     for name in set(NAME.findall((MONITORING / "rules.yml").read_text())) - {EXPIRY}:
         wait_for(lambda n=name: query(n), name)
 
