@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from compare import PATIENCE_S, client_settings, new_consumer, records
 from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
+from data import ends
 from load import expect, wait_until
 from traffic import Writer
 
@@ -172,6 +173,8 @@ class Workload:
 
     def check(self, name, cluster, promises, topics=tuple(TOPICS)):
         """After finish(). The cluster has all that was promised, and nothing that was not written."""
+        end = ends(cluster, "retries")["retries"]
+        wait_until("the delayed records are due", lambda: len(records(cluster, [("retries", 0)])["retries", 0]) >= end, PATIENCE_S)
         found = records(cluster, partitions_of(*topics))
         for partition, read in found.items():
             check = check_table if "cleanup.policy=compact" in TOPICS[partition[0]][1] else check_log
