@@ -156,9 +156,19 @@ def test_only_a_stranded_kafkajs_consumer_gets_a_hint(cluster):
         coordinator.kill()
         for broker, (own, other) in led.items():
             assert errors(waiting[broker].receive_response()) == {NOT_LEADER}
-            assert not errors(fetch(waiting[broker], own).receive_response())
+            assert not all(errors(fetch(waiting[broker], own).receive_response()) for _ in range(3))
             assert not errors_on_a_new_connection(broker, other)
             assert not errors_on_a_new_connection(broker, own, version=12)
             assert len(waiting[broker].request("Metadata", 6, topics=[{"name": TOPIC}])["brokers"]) == 2
     assert kafkajs.join() == 1
     wait_until("the hints end", lambda: not any(errors_on_a_new_connection(b, own) for b, (own, _) in led.items()))
+
+
+def test_hint_is_repeated_while_the_consumer_stays_away(cluster):
+    kafkajs = Consumer(cluster, "kafkajs", range(6))
+    coordinator = coordinator_of(kafkajs, GROUP)
+    partition = next(p for p in kafkajs.describe()["partitions"] if p["leader_id"] != coordinator.id)
+    with cluster.broker(partition["leader_id"]).connect() as c:
+        coordinator.kill()
+        for _ in range(2):
+            wait_until("a hint", lambda: errors(fetch(c, partition["partition_index"]).receive_response()) == {NOT_LEADER})

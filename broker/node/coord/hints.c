@@ -14,6 +14,8 @@ enum {
     VALID_MS = 1200,   /* of a message */
     LOAD_MS = 300,     /* from the fencing of a broker until its groups are usually loaded */
     KEYS_MAX = 100000, /* further partitions get no hint */
+    REPEAT_AFTER_MS = 2000,
+    REPEAT_FOR_MS = 10000,
     KAFKAJS_FETCH_VERSION = 11,
 };
 
@@ -98,6 +100,13 @@ static bool may_be_kafkajs(const struct node_request *rq)
            strcmp(node_request_client_info(rq).software_name, "unknown") == 0;
 }
 
+/* The member's JoinGroup may fail. But it may also be dead, while its twin gets the hints. */
+static bool needs_another(const struct mention *stranded, uint64_t hinted_ms)
+{
+    return hinted_ms < stranded->first_ms || (stranded->last_ms >= hinted_ms + REPEAT_AFTER_MS &&
+                                              hinted_ms < stranded->first_ms + REPEAT_FOR_MS);
+}
+
 bool coord_hints_take(struct node_request *rq, struct kw_str topic, int32_t partition)
 {
     struct coord_hints *h = rq->node->coord->hints;
@@ -109,7 +118,7 @@ bool coord_hints_take(struct node_request *rq, struct kw_str topic, int32_t part
     const struct mention *stranded = kb_map_get(&h->stranded, key_of(&sender));
     const struct mention *hinted = kb_map_get(&h->hinted, node_request_connection(rq));
     if (stranded == NULL || now_ms > stranded->last_ms + VALID_MS ||
-        (hinted != NULL && hinted->last_ms >= stranded->first_ms))
+        (hinted != NULL && !needs_another(stranded, hinted->last_ms)))
         return false;
     (void)mention(&h->hinted, node_request_connection(rq), now_ms);
     uint64_t similar = 0;

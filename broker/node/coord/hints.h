@@ -9,8 +9,8 @@
 
 #include "broker/node/request/client.h"
 
-/* Whether this partition of a Fetch request must fail as a hint. True at most once for each
- * connection and failover. */
+/* Whether this partition of a Fetch request must fail as a hint. True once for each connection, and
+ * every 2 s for a while if the member stays away. */
 bool coord_hints_take(struct node_request *rq, struct kw_str topic, int32_t partition);
 /* Until when a Fetch response should wait, because a broker has just died and a hint may follow.
  * Monotonic ms; 0: it need not wait. */
