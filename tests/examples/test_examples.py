@@ -5,14 +5,15 @@ import http.client
 import json
 import os
 import re
-import shutil
 import subprocess
 import sys
 import tempfile
 import threading
 from pathlib import Path
 
+import confluent_kafka
 import pytest
+from applications import checked, retry
 from claims import free_ports
 from data import records
 from load import wait_until
@@ -33,12 +34,10 @@ def cluster(new_cluster, monkeypatch):
 
 @pytest.fixture
 def nestjs():
-    """Packages and compiled files stay out of the source tree."""
+    """Compiles the example once for all tests. Packages and compiled files stay out of the source tree."""
     need_node()
-    need('use_node; npm_packages deploy/examples/nestjs "$BUILD/examples/nestjs"')
-    for folder in "src", "dist":
-        shutil.rmtree(NESTJS / folder, ignore_errors=True)
-    shutil.copytree(ROOT / "deploy/examples/nestjs", NESTJS, ignore=shutil.ignore_patterns("node_modules", "dist"), dirs_exist_ok=True)
+    need("""use_node; source=deploy/examples/nestjs out=$BUILD/examples/nestjs; npm_packages $source "$out"
+            rm -rf "$out/src" "$out/dist"; cp -r $source/{src,*.json,*.js} "$out"; cd "$out"; npm run --silent build >&2""")
 
 
 def expect(what, actual, expected):
@@ -52,7 +51,7 @@ def run(*command, cwd=ROOT / "deploy/examples/python"):
 
 
 @contextlib.contextmanager
-def service(name, **env):
+def service(name, quiet=True, **env):
     """Run a NestJS service and yield its standard output."""
     with subprocess.Popen(
         ["node", f"dist/{name}.js"], cwd=NESTJS, env=os.environ | env, stdout=subprocess.PIPE, text=True
@@ -65,7 +64,8 @@ def service(name, **env):
             process.terminate()
             rest = process.stdout.read()
             watchdog.cancel()
-        expect(f"the {name} prints nothing else", rest, "")
+        if quiet:
+            expect(f"the {name} prints nothing else", rest, "")
 
 
 def post(port, order):
@@ -107,7 +107,6 @@ def test_queue(cluster):
 
 
 def test_nestjs(nestjs, cluster):
-    expect("tsc", run("npm", "run", "--silent", "build", cwd=NESTJS), "")
     expect("eslint", run("npm", "run", "--silent", "lint", cwd=NESTJS), "")
     expect("the lock file names no registry", '"resolved"' in (NESTJS / "package-lock.json").read_text(), False)
     topics = ["orders.price", "orders.price.reply", "orders.placed"]
@@ -129,8 +128,40 @@ def test_nestjs(nestjs, cluster):
             expect(f"event: {item}", worker.readline(), f"shipping {quantity} x {item} for {cents} cents\n")
 
 
+@pytest.mark.parametrize("group", ["orders-worker-server", "orders-gateway-client"])
+def test_nestjs_answers_after_its_coordinator_is_killed(nestjs, new_cluster, monkeypatch, group):
+    cluster, [port] = new_cluster(3, {"offsets.topic.num.partitions": 3}), free_ports(1)
+    monkeypatch.setenv("KVORUM_BOOTSTRAP", cluster.bootstrap())
+    admin_of(cluster)("topic", "create", "orders.price", "orders.price.reply", "orders.placed", "-p", "3")
+    with service("worker", quiet=False) as worker, service("gateway", quiet=False, PORT=str(port)) as gateway:
+        assert all(any(" ready" in line for line in output) for output in (worker, gateway))
+        for quantity in range(1, 11):
+            if quantity == 4:
+                with cluster.broker(1).connect() as client:
+                    found = retry("the coordinator", lambda: checked("FindCoordinator", client.request("FindCoordinator", 3, key=group)))
+                cluster.broker(found["node_id"]).kill()
+            expect(f"order {quantity}", post(port, {"item": "tea", "quantity": quantity})[0], 201)
+            assert f"shipping {quantity} x tea for {280 * quantity} cents\n" in worker
+
+
+def test_nestjs_dead_letters_keep_their_bytes(nestjs, cluster):
+    subprocess.run([KVORUM, "topic", "create", "emails", "emails.retry", "emails.dead"], stdout=subprocess.DEVNULL, check=True)
+    rounded, binary = b'{"id":9007199254740993, "price":1.10}', b"\x08\x96\x01@down.example"
+    headers = [("json", rounded), ("twice", binary), ("twice", b"")]
+    messages = [(binary, rounded), (rounded, binary), (b"tombstone", None), (None, b"[1.0]")]
+    settings = {"bootstrap.servers": os.environ["KVORUM_BOOTSTRAP"]}
+    producer = confluent_kafka.Producer(settings | {"enable.idempotence": True})
+    for key, value in messages:
+        producer.produce("emails", value, key, headers=[*headers, ("null", None)])
+    assert producer.flush(TIMEOUT_S) == 0
+    with service("mailer", quiet=False), contextlib.closing(confluent_kafka.Consumer(settings | {"group.id": "test"})) as consumer:
+        consumer.assign([confluent_kafka.TopicPartition("emails.dead", 0, 0)])
+        letters = consumer.consume(len(messages), TIMEOUT_S)
+    assert [(letter.key(), letter.value(), letter.headers()[:-1]) for letter in letters] == [
+        (key, value, [*headers, ("null", b""), ("attempts", b"3")]) for key, value in messages]
+
+
 def test_nestjs_retries_through_kills(nestjs, bench, new_cluster, tmp_path, note):
-    expect("tsc", run("npm", "run", "--silent", "build", cwd=NESTJS), "")
     cluster = new_cluster(3, {"offsets.topic.num.partitions": 3, "group.initial.rebalance.delay.ms": 0})
     admin, output, names, delay_ms = admin_of(cluster), tmp_path / "output", [], 1000
     admin("topic", "create", "emails", "emails.dead", "-p", "3")

@@ -7,20 +7,13 @@ const { KVORUM_USER: username, KVORUM_PASSWORD: password = '', KVORUM_MECHANISM:
 export const login = username ? { username, password } : undefined;
 const security = login && { ssl: true, sasl: { mechanism: mechanism.toLowerCase(), ...login } as SASLOptions };
 
-export function kafkaOptions(service: string): KafkaOptions {
+export function kafkaOptions(service: string): Required<KafkaOptions> {
   return {
     transport: Transport.KAFKA,
     options: {
       client: { clientId: service, brokers: BOOTSTRAP.split(','), ...security },
       producer: { createPartitioner: kafkajs.Partitioners.DefaultPartitioner },
-      // With kafkajs's defaults a group can pause for 30 s after its coordinator dies.
-      consumer: {
-        groupId: service,
-        sessionTimeout: 6000,
-        heartbeatInterval: 2000,
-        maxWaitTimeInMs: 500,
-        retry: { retries: 3, initialRetryTime: 100 },
-      },
+      consumer: { groupId: service },
       // A new group also handles the messages that were sent before it first joined.
       subscribe: { fromBeginning: true },
     },

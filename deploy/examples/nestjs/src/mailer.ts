@@ -4,7 +4,7 @@ import { Controller, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { Ctx, EventPattern, KafkaContext, Payload } from '@nestjs/microservices';
 import { kafkaOptions } from './kafka.js';
-import { type RetryPolicy, withRetries } from './retry.js';
+import { RetryingServer, type RetryPolicy, withRetries } from './retry.js';
 
 const RETRIES: RetryPolicy = { attempts: 3, retryTopic: 'emails.retry', deadLetterTopic: 'emails.dead' };
 
@@ -30,7 +30,8 @@ class EmailsHandler {
 @Module({ controllers: [EmailsHandler] })
 class MailerModule {}
 
-const app = await NestFactory.createMicroservice(MailerModule, { ...kafkaOptions('mailer'), logger: ['error'] });
+const strategy = new RetryingServer(kafkaOptions('mailer').options);
+const app = await NestFactory.createMicroservice(MailerModule, { strategy, logger: ['error'] });
 app.enableShutdownHooks();
 await app.listen();
 console.log('mailer ready');
