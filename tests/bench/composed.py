@@ -17,8 +17,16 @@ from setup_tools import inspect
 
 IMAGE = "kvorum:bench"
 BOOTSTRAP = "kvorum-1:9092,kvorum-2:9092,kvorum-3:9092"
-# The name of a killed container is unknown at once, and no query for it leaves the network.
-OFFLINE = {"dns": ["127.0.0.1"]}
+OFFLINE = {"dns": ["127.0.0.1"]}  # no query leaves the network
+# Docker passes the name of a killed container on to the site's name server. For the clients, this one answers NXDOMAIN as that would.
+NAME_SERVER = """
+import socket
+server = socket.socket(type=socket.SOCK_DGRAM)
+server.bind(("127.0.0.1", 53))
+while True:
+    query, client = server.recvfrom(512)
+    server.sendto(query[:2] + bytes([0x81, 0x83]) + query[4:], client)
+"""
 
 
 def host_program(command, *folders):
@@ -48,7 +56,7 @@ def project(who):
         assert command, "containers cannot run here"
         cluster = Cluster(None, keep=bool(os.environ.get("KEEP")))
         compose = Compose(f"kvorum-bench-{os.getpid()}", ROOT / "deploy/docker-compose.yml", command)
-        services = {"clients": host_program(["sleep", "infinity"])}
+        services = {"clients": host_program(["/usr/bin/python3", "-c", NAME_SERVER])}
         for broker, port in zip(cluster.brokers, compose.ports, strict=True):
             broker.port = port
             services[f"kvorum-{broker.id}"] = kafka_service(broker) if who.kind == "kafka" else OFFLINE

@@ -2,6 +2,7 @@
 import contextlib
 import random
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import composed
 import operations
@@ -58,8 +59,9 @@ def measure(cluster, kill, bootstrap, enter=()):
                    LIMIT_S, 0.5)
         calm = send_until_handled(random.uniform(2, 7))  # the kill meets the clients' timers of 3 and 5 s at any phase
         expect(all(operations.coordinator(cluster, g.name) == VICTIM for g in groups.values()), "a coordinator has moved")
-        kill()
+        killed = stack.enter_context(ThreadPoolExecutor()).submit(kill)  # Compose takes a while, and sending must go on
         watched = range(calm.stop, send_until_handled(WATCH_S).stop)
+        killed.result(0)
         sample = {name: max(group.handled[i] - sent[i] for i in watched) for name, group in groups.items()}
         return sample | {"crashes": sum(len(group.errors) for group in groups.values())}
 
