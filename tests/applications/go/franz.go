@@ -21,6 +21,7 @@ func newFranz(name string, opts []kgo.Opt) (franzClient, error) {
 		opts = append(opts, map[string]kgo.Opt{
 			"DialTimeout":            kgo.DialTimeout(value),
 			"FetchMaxWait":           kgo.FetchMaxWait(value),
+			"MetadataMaxAge":         kgo.MetadataMaxAge(value),
 			"MetadataMinAge":         kgo.MetadataMinAge(value),
 			"ProduceRequestTimeout":  kgo.ProduceRequestTimeout(value),
 			"RequestTimeoutOverhead": kgo.RequestTimeoutOverhead(value),

@@ -2,12 +2,12 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"log"
 	"math/rand"
 	"os"
 	"reflect"
-	"strconv"
 	"strings"
 	"time"
 
@@ -26,11 +26,11 @@ func saramaConfig() *sarama.Config {
 		for name := range strings.SplitSeq(path, ".") {
 			field = field.FieldByName(name)
 		}
-		number, err := strconv.ParseInt(text, 10, 64)
-		if err != nil {
-			number = int64(must(time.ParseDuration(text)))
+		if duration, err := time.ParseDuration(text); err == nil {
+			field.SetInt(int64(duration))
+		} else if err := json.Unmarshal([]byte(text), field.Addr().Interface()); err != nil {
+			log.Fatal(err)
 		}
-		field.SetInt(number)
 	}
 	return config
 }

@@ -4,7 +4,7 @@ import { kafkajsOptions, nested, reportCrashes, serve, startConsumer, startProdu
 serve({
     producer(name, mode) {
         const options = { idempotent: { idempotent: true }, transactional: { idempotent: true, transactionalId: name } }[mode];
-        return startProducer(new Kafka(kafkajsOptions()).producer(options));
+        return startProducer(new Kafka(kafkajsOptions()).producer({ ...options, ...nested('producer') }));
     },
     consumer(name, _mode, groupId, ...topics) {
         const consumer = new Kafka(kafkajsOptions()).consumer({ groupId, ...nested('consumer') });

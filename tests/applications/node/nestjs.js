@@ -25,7 +25,8 @@ function controller(name, topic, pattern) {
 serve({
     async producer(name, mode, ...topics) {
         const requests = mode === 'requests';
-        const client = new ClientKafka({ ...options(name), producer: { idempotent: mode === 'idempotent' }, producerOnlyMode: !requests });
+        const producer = { idempotent: mode === 'idempotent', ...nested('producer') };
+        const client = new ClientKafka({ ...options(name), producer, producerOnlyMode: !requests });
         if (requests)
             topics.forEach(topic => client.subscribeToResponseOf(topic));
         await client.connect();

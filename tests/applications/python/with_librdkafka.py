@@ -1,7 +1,7 @@
 """The newest librdkafka, through confluent-kafka."""
 import asyncio
 import threading
-from concurrent.futures import Future
+from concurrent.futures import Future, ThreadPoolExecutor
 
 import confluent_kafka
 from common import BOOTSTRAP, SETTINGS, TLS, parse_record, say, serve
@@ -48,18 +48,19 @@ class Consumer:
     async def start(self, name, _mode, group, *topics):
         self.client = confluent_kafka.Consumer(CONFIG | {"group.id": group})
         self.client.subscribe(list(topics))
-        threading.Thread(target=self.poll, args=[name]).start()
+        self.thread = ThreadPoolExecutor(1)  # a call from another thread would wait for the poll
+        self.thread.submit(self.poll, name)
 
     def poll(self, name):
-        while True:
-            message = self.client.poll()
-            if message.error():
-                say("error", name, message.error())
-            else:
-                say("record", name, message.topic(), message.partition(), message.offset(), message.value().decode())
+        message = self.client.poll(1)
+        if message is not None and message.error():
+            say("error", name, message.error())
+        elif message is not None:
+            say("record", name, message.topic(), message.partition(), message.offset(), message.value().decode())
+        self.thread.submit(self.poll, name)
 
     async def seek(self, topic, partition, offset):
-        await asyncio.to_thread(self.client.seek, confluent_kafka.TopicPartition(topic, int(partition), int(offset)))
+        await asyncio.wrap_future(self.thread.submit(self.client.seek, confluent_kafka.TopicPartition(topic, int(partition), int(offset))))
 
 
 asyncio.run(serve(producer=Producer, consumer=Consumer))

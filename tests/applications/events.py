@@ -1,0 +1,110 @@
+"""The scenarios: what happens to a fleet that has started. They run unchanged on Kvorum and on Kafka."""
+import signal
+import time
+
+import operations
+from application import ANY, PARTITIONS, Application
+
+# Days become seconds. The steps of `idle` pass these times one after another.
+EXPIRIES = {"producer.id.expiration.ms": 8000, "producer.id.expiration.check.interval.ms": 1000,
+            "connections.max.idle.ms": 40000,
+            "transactional.id.expiration.ms": 50000, "transaction.remove.expired.transaction.cleanup.interval.ms": 1000,
+            "offsets.retention.minutes": 1, "offsets.retention.check.interval.ms": 1000}
+
+
+def refund_among_orders(app):
+    """One call writes to both topics, while other orders go to the same broker."""
+    finish = app.start_send((app.orders, 0), (app.refunds, 0))
+    for _ in range(3):
+        time.sleep(0.1)
+        app.send([0])
+    finish()
+
+
+def send_without_keys(app):
+    app.work(lambda _: app.send([ANY] * 2 * PARTITIONS))
+
+
+def leave_open(app):
+    app.begin()
+    app.send()
+
+
+def idle(fleet):
+    fleet.step("two topics", lambda app: app.work(refund_among_orders))
+    with fleet.traffic("steady"):
+        time.sleep(10)
+    fleet.step("one partition was idle", lambda app: app.work(refund_among_orders), Application.work)
+    time.sleep(12)
+    fleet.step("producer ids expired", send_without_keys, Application.work)
+    time.sleep(65)
+    fleet.step("everything expired", send_without_keys, Application.work)
+    fleet.step("second member", Application.add_member, Application.work)
+
+
+def add_partitions(fleet):
+    operations.ask(fleet.cluster, "CreatePartitions", 1, timeout_ms=60000, topics=[
+        {"name": app.orders, "count": PARTITIONS + 1, "assignments": None} for app in fleet.applications])
+
+
+def write_until_read(app):
+    """A consumer may skip the first records of a re-created topic: it starts at the end, or at its offset in the deleted topic."""
+    def is_read_everywhere():
+        app.work()
+        places = {place for value, place in app.account.acknowledged.items() if value in app.account.handled}
+        return app.library.exited or len(places) == app.topics[app.orders]
+    while not is_read_everywhere():
+        time.sleep(2)
+    app.account.acknowledged.clear()
+
+
+def changes(fleet):
+    fleet.step("abort", leave_open, lambda app: app.end("abort"), Application.work)
+    fleet.step("seek", Application.seek_to_start)
+    with fleet.traffic("added partition"):
+        add_partitions(fleet)
+        time.sleep(3)
+    fleet.step("second member", Application.add_member, Application.work)
+    for app in fleet.applications:
+        operations.ask(fleet.cluster, "DeleteTopics", 1, topic_names=[app.orders], timeout_ms=60000)
+        operations.create_topics(fleet.cluster, {app.orders: PARTITIONS})
+    time.sleep(6)
+    fleet.step("re-created topic", write_until_read, patience=60)
+    fleet.step("afterwards", Application.work)
+
+
+def restarts(fleet):
+    coordinator = fleet.coordinator()
+    fleet.each(leave_open)
+    fleet.wait()
+    coordinator.kill(signal.SIGTERM)
+    time.sleep(4)
+    fleet.step("commit after a stop", Application.end)
+    time.sleep(15)
+    fleet.step("seek after a stop", Application.seek_to_start)
+    with fleet.traffic("rolling restart"):
+        for node in [coordinator, *(node for node in fleet.cluster.nodes if node is not coordinator)]:
+            node.kill(signal.SIGTERM)
+            node.start()
+            time.sleep(5 if node in fleet.cluster.brokers else 2)
+            operations.wait_for_preferred_leaders(fleet.cluster)
+
+
+def kill(fleet):
+    fleet.step("second member", Application.add_member, Application.work)
+    coordinator = fleet.coordinator()
+    with fleet.traffic("coordinator killed"):
+        coordinator.kill()
+        time.sleep(20)
+    with fleet.traffic("coordinator returns"):
+        coordinator.start()
+        operations.wait_for_preferred_leaders(fleet.cluster)
+        time.sleep(4)
+
+
+def pause(fleet):
+    with fleet.traffic("all nodes paused"):
+        for number, seconds in ((signal.SIGSTOP, 45), (signal.SIGCONT, 10)):
+            for node in fleet.cluster.nodes:
+                node.process.send_signal(number)
+            time.sleep(seconds)

@@ -1,0 +1,164 @@
+"""Applications fare no worse than on Apache Kafka, and recover from a lost machine with the manual's settings."""
+import os
+import re
+import shutil
+import signal
+import time
+from collections import defaultdict
+from pathlib import Path
+
+import events
+import operations
+import pytest
+import recording
+from application import Application
+from brokers import Cluster
+from fleet import Fleet
+from layouts import thread_settings
+from libraries import MODES, command
+from needs import need
+from network import Network
+from programs import BUILD, ROOT
+
+LIBRARIES = os.environ.get("LIBRARIES", "").split() or MODES
+EVERYONE = {f"{library}.{mode}" for library in LIBRARIES for mode in MODES[library]}
+SETTINGS = {"num.partitions": 3, "default.replication.factor": 3, "min.insync.replicas": 2, "controller.listener.names": "CONTROLLER",
+            "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3, **thread_settings(2)}
+ATTEMPTS = int(os.environ.get("ATTEMPTS", "3"))
+# What these steps hit depends on the moment, so a second attempt proves little.
+FAULTS_UNDER_TRAFFIC = ("rolling restart", "coordinator killed", "coordinator returns", "all nodes paused", "machine lost")
+WITH_ACKS_1 = ("sarama.default", "aiokafka.default")
+ON_KAFKAJS = ("kafkajs", "nestjs")
+
+
+@pytest.fixture(autouse=True)
+def installed():
+    for library in LIBRARIES:
+        command(library)
+
+
+def start_kafka(bench, settings):
+    """Always on combined nodes without TLS. More work for JVMs on a small machine would cause timeouts, which would excuse Kvorum's."""
+    environment = ["env", f"APACHE_JARS={need('tests/bench/setup kafka')}"]
+    cluster = Cluster(str(ROOT / "tests/ecosystem/apache-kafka"), 3, settings, bench.keep, lambda _: environment)
+    bench.clusters.append(cluster)
+    cluster.start()
+    operations.wait_for_preferred_leaders(cluster)
+    return cluster
+
+
+def play(fleet, scenario, logs):
+    try:
+        fleet.start()
+        scenario(fleet)
+    finally:
+        place = BUILD / "applications/logs" / logs
+        shutil.rmtree(place, ignore_errors=True)
+        place.mkdir(parents=True)
+        for log in Path(fleet.cluster.dir).glob("*.log"):
+            shutil.copy(log, place)
+    return fleet.outcomes
+
+
+def breaks_a_promise(outcomes, step, name, kind):
+    """No bad luck explains these, unless the application was told of an error or did not ask for safety."""
+    was_told = any("error" in found.get(name, ()) for found in outcomes.values())
+    return step in FAULTS_UNDER_TRAFFIC and kind in ("lost", "duplicate", "aborted") and not was_told and name not in WITH_ACKS_1
+
+
+def judge(bench, note, attempt, expected):
+    """Clients have races of their own, which a few runs on Kafka may have missed. So other differences must appear in every attempt."""
+    names, lasting = EVERYONE, None
+    for number in range(1, ATTEMPTS + 1):
+        outcomes = attempt(names, number)
+        bench.figures.setdefault("outcomes", outcomes)
+        worse = recording.differences(outcomes, expected)
+        report = "".join(f"\n  {step}: {name}: {kind}: {text}" for (step, name, kind), text in worse.items())
+        note(f"attempt {number}: {len(outcomes['start'])} applications, {sum(map(len, outcomes.values()))} outcomes, {len(worse)} worse{report}")
+        assert not any(breaks_a_promise(outcomes, *key) for key in worse), report
+        lasting = {(step, name) for step, name, _ in worse if lasting is None or (step, name) in lasting}
+        if not lasting:
+            return
+        names = {name for _, name in lasting}
+        bench.retire()
+    pytest.fail(f"worse in all {ATTEMPTS} attempts:{report}")
+
+
+def expect_quick_failover(outcomes):
+    """With the failover hint, no client may stall and kafkajs may not crash, however they fare on Kafka."""
+    for name, outcome in outcomes.items():
+        outcome["seconds"] = 0
+        outcome.pop("stall", None)
+        if name.startswith(ON_KAFKAJS):
+            outcome.pop("crash", None)
+
+
+def logged(cluster, pattern):
+    return {found for node in cluster.brokers for found in re.findall(pattern, Path(node.log).read_text())}
+
+
+def add_expired_sessions(cluster, outcomes):
+    """kafkajs keeps its member id through a pause. If that expires, it may join several times at once and wait for each of those members."""
+    for name in logged(cluster, r'member_expired group="([\w-]+\.\w+)') & outcomes.keys():
+        if name.startswith(ON_KAFKAJS):
+            outcomes[name]["expired"] = "the brokers' own pause ended a session"
+
+
+def case(scenario, layout, *marks, settings=None):
+    return pytest.param(scenario, layout, SETTINGS | (settings or {}), id=scenario.__name__, marks=marks)
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize(("scenario", "layout", "settings"), [
+    case(events.idle, "combined-plaintext", settings=events.EXPIRIES),
+    case(events.restarts, "separate-mtls"),
+    case(events.pause, "combined-plaintext", pytest.mark.long),
+    case(events.kill, "separate-mtls", pytest.mark.smoke),
+    case(events.changes, "combined-plaintext")])
+def test_no_worse_than_kafka(bench, new_cluster, note, pytestconfig, scenario, settings):
+    name = scenario.__name__
+    if pytestconfig.option.record:
+        recording.add(name, play(Fleet(bench, start_kafka(bench, settings), EVERYONE), scenario, f"{name}-kafka"))
+        return
+    expected = recording.expectations(name)
+    if scenario is events.kill:
+        expect_quick_failover(expected["coordinator killed"])
+
+    def attempt(names, number):
+        cluster = new_cluster(3, settings)
+        outcomes = play(Fleet(bench, cluster, names, expected), scenario, f"{name}-{number}")
+        assert all(client.startswith(ON_KAFKAJS) for client in logged(cluster, r'failover_hint .* client_id=.(\S*)'))
+        if scenario is events.pause:
+            add_expired_sessions(cluster, outcomes["all nodes paused"])
+        return outcomes
+    judge(bench, note, attempt, expected)
+
+
+@pytest.mark.long  # its short timeouts need a machine that is not overloaded
+@pytest.mark.parametrize("fault", ["frozen", "unreachable"])
+def test_lost_machine(bench, note, fault):
+    """Calls may fail meanwhile. A transactional kafkajs producer is left out, because one commit that times out disables it."""
+    allowed = {"seconds": 5, "error": "", "crash": "", "repeat": ""}
+    expected = defaultdict(lambda: {name: {"seconds": 5} for name in EVERYONE}, {"machine lost": dict.fromkeys(EVERYONE, allowed)})
+
+    def attempt(names, number):
+        network = None
+        if fault == "unreachable":
+            need("need_packages iproute2 iptables util-linux")
+            bench.others.append(network := Network(3))
+        cluster = bench.cluster(3, SETTINGS, places=network and network.places())
+        bench.start(cluster)
+
+        def scenario(fleet):
+            fleet.step("second member", Application.add_member, Application.work)
+            victim = fleet.coordinator()
+            with fleet.traffic("machine lost"):
+                if network:
+                    network.isolate(victim.id)
+                else:
+                    victim.process.send_signal(signal.SIGSTOP)
+                time.sleep(15)
+            note("seconds: " + ", ".join(f"{name} {found['seconds']}" for name, found in fleet.outcomes["machine lost"].items()))
+            fleet.step("afterwards", Application.work)
+        return play(Fleet(bench, cluster, names - {"kafkajs.transactional"}, advised=True), scenario, f"{fault}-{number}")
+    judge(bench, note, attempt, expected)
