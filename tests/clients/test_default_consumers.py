@@ -77,6 +77,7 @@ def test_a_waiting_retry_does_not_stop_kafka_streams(new_cluster, logs):
         wait_until("the retry", lines, accept=["1", "2", "3", "retry"].__eq__)
 
 
+@pytest.mark.alone  # the broker waits for at most 20 s
 def test_kafkajs_subscribes_to_many_missing_topics(new_cluster, logs):
     cluster = new_cluster(3, SETTINGS)
     with kafkajs(cluster, logs, *(f"pattern-{i}" for i in range(100))) as lines:

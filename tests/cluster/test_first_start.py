@@ -34,8 +34,9 @@ def test_kafka_cluster_checks_the_controllers_before_the_brokers_start(bench):
     assert "not both" in tool("cluster-id", "-C", address, "-b", cluster.bootstrap(), code=1)
 
 
+@pytest.mark.alone  # the broker waits for at most 20 s
 def test_metadata_lists_all_the_topics_that_it_creates(new_cluster):
-    with new_cluster(1).broker(1).connect(timeout=90) as client:
+    with new_cluster(1, {"num.partitions": 1}).broker(1).connect(timeout=90) as client:
         response = client.request("Metadata", 6, topics=[{"name": f"t{i}"} for i in range(700)], allow_auto_topic_creation=True)
     assert not errors(response)
     assert len(response["topics"]) == 700
