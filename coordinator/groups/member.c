@@ -307,6 +307,20 @@ bool group_member_waits(const struct group_member *m)
     return !m->is_new && (m->join_token != 0 || m->sync_token != 0);
 }
 
+/* A client that has had no response for its session timeout gives up its member id, and joins as a
+ * new member. That rebalance must not wait a whole session for the old id (rule 7.9). */
+void group_member_hurry(struct group_member *m, struct coord_now now)
+{
+    enum { GRACE_MS = 8000 }; /* default clients send a heartbeat every 3 to 5 s */
+    const struct group_options *o = &m->group->shard->options;
+    if (m->is_new || m->session_deadline_ms <= now.mono_ms + GRACE_MS ||
+        o->recent_pause_ms == NULL ||
+        o->recent_pause_ms(o->topic_arg) < (uint64_t)m->session_timeout_ms * 7 / 8)
+        return;
+    m->session_deadline_ms = now.mono_ms + GRACE_MS;
+    group_heap_want(m->group, m->session_deadline_ms);
+}
+
 void group_member_session_restart(struct group_member *m, struct coord_now now)
 {
     uint32_t ms = m->is_new ? m->group->shard->options.new_member_join_ms
@@ -314,6 +328,8 @@ void group_member_session_restart(struct group_member *m, struct coord_now now)
     m->is_stranded = false;
     m->session_deadline_ms = now.mono_ms + (KB_MUTANT("session-cut-short") ? ms / 4 : ms);
     group_heap_want(m->group, m->session_deadline_ms);
+    if (m->group->state == GROUP_PREPARING) /* a heartbeat may be from before the pause */
+        group_member_hurry(m, now);
 }
 
 void group_member_park(struct group_member *m, enum group_reply_kind kind, uint64_t token,

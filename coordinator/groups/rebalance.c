@@ -55,6 +55,8 @@ void group_rebalance(struct group *g, struct coord_now now, const char *reason,
 {
     uint32_t delay_ms = g->shard->options.initial_delay_ms;
     uint32_t timeout_ms = (uint32_t)group_rebalance_timeout_ms(g);
+    for (struct group_member *m = g->members; m != NULL; m = m->hh.next)
+        group_member_hurry(m, now);
     if (g->state == GROUP_PREPARING)
         return;
     kb_log_debug("groups", "event=rebalance group=%s generation=%d members=%zu reason=\"%s\"",

@@ -87,6 +87,8 @@ struct group_options {
     /* NULL: there is no trash. For a restored topic, *ret_name gets its present name. */
     enum group_topic_past (*topic_past)(void *arg, const struct kb_uuid *id,
                                         struct kw_str *ret_name);
+    /* The length of the broker's longest pause in about the last minute. May be NULL. */
+    uint64_t (*recent_pause_ms)(void *arg);
     /* Whether a mirror still writes the topic. NULL: there are no mirrors. */
     bool (*topic_is_mirrored)(void *arg, const struct kb_uuid *id);
     void *topic_arg;           /* for these five */

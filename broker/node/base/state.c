@@ -1,7 +1,8 @@
 /* The node's state and clocks. */
 #include "broker/node/base/state.h"
 
-enum { STANDSTILL_MS = 250 }; /* rule 7.3 */
+enum { STANDSTILL_MS = 250 };     /* rule 7.3 */
+enum { RECENT_PAUSE_MS = 60000 }; /* rule 7.9 */
 
 void node_set_state(struct node *n, enum node_state state)
 {
@@ -77,6 +78,10 @@ uint64_t node_clock_tick(struct node *n, uint64_t now_ms)
                     (unsigned long long)passed_ms);
     n->paused_ms = node_paused_ms(n);
     n->resumed_ms = node_resumed_ms(n);
+    if (passed_ms > n->last_pause_ms || now_ms >= n->last_pause_until_ms) {
+        n->last_pause_ms = passed_ms;
+        n->last_pause_until_ms = now_ms + RECENT_PAUSE_MS;
+    }
     n->tick_ms = now_ms;
     return gap_ms;
 }

@@ -98,11 +98,13 @@ struct node {
 
     /* Written by base/. */
     enum node_state state;
-    struct coord_clock clock; /* read by node_wall_ms */
-    uint64_t tick_ms;         /* last tick, to see standstills (rule 7.3) */
-    uint64_t still_ms;        /* when the last one was seen; 0 none */
-    uint64_t paused_ms;       /* read by node_paused_ms */
-    uint64_t resumed_ms;      /* read by node_resumed_ms */
+    struct coord_clock clock;     /* read by node_wall_ms */
+    uint64_t tick_ms;             /* last tick, to see standstills (rule 7.3) */
+    uint64_t still_ms;            /* when the last one was seen; 0 none */
+    uint64_t paused_ms;           /* read by node_paused_ms */
+    uint64_t resumed_ms;          /* read by node_resumed_ms */
+    uint64_t last_pause_ms;       /* the length of the longest recent pause, ... */
+    uint64_t last_pause_until_ms; /* ... which counts as recent until then */
     struct node_limit_hits limits[NODE_LIMIT_COUNT_];
     struct node_notice *notices; /* oldest first */
     struct node_expiry *expiries;

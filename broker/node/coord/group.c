@@ -79,6 +79,12 @@ static const char *find_config(void *arg, struct kw_str group_id, const char *na
     return value;
 }
 
+static uint64_t recent_pause_ms(void *arg)
+{
+    struct node *n = arg;
+    return node_now(n) < n->last_pause_until_ms ? n->last_pause_ms : 0;
+}
+
 static size_t memory_bytes(const void *shared)
 {
     return ((const struct group_memory *)shared)->used_bytes;
@@ -110,6 +116,7 @@ static void *create(struct node *n, void *shared)
     o.topic_past = topic_past;
     o.topic_is_mirrored = topic_is_mirrored;
     o.config = find_config;
+    o.recent_pause_ms = recent_pause_ms;
     o.topic_arg = n;
     o.first_connection = node_clients_accepted(n) + 1;
     return group_shard_new(&o);
