@@ -7,9 +7,8 @@ import sys
 import pytest
 from programs import ROOT
 
-SAMPLES = '''
+FIXTURES = '''
 import pathlib, subprocess, brokers, pytest
-from load import wait_until
 
 @pytest.fixture
 def again(request):
@@ -29,8 +28,19 @@ def crash(again):
     yield
     brokers.started.clear()
 
+@pytest.fixture(scope="module")
+def late_start():
+    ready = pathlib.Path("started").exists()
+    pathlib.Path("started").touch()
+    if not ready: raise TimeoutError
+'''
+SAMPLES = '''
+import pathlib, pytest
+from load import wait_until
+
 @pytest.mark.xdist_group("group")
 def test_late(again): wait_until("a leader", lambda: again, 0)
+def test_late_start(late_start): pass
 def test_never(): wait_until("a leader", lambda: False, 0)
 def test_wrong(again): assert again
 def test_lost(again): wait_until("all records", lambda: again, 0)
@@ -47,11 +57,12 @@ def test_last(tmp_path): assert pathlib.Path("test_late_alone").exists()
 def test_only_timeouts_are_repeated(tmp_path, workers):
     (tmp_path / "suite").mkdir()
     (tmp_path / "suite/test_samples.py").write_text(SAMPLES)
+    (tmp_path / "suite/conftest.py").write_text(FIXTURES)
     done = subprocess.run([sys.executable, "-m", "pytest", "-c", ROOT / "tests/pytest.ini", "--rootdir=.", f"-n{workers}", "suite"],
                           cwd=tmp_path, env=os.environ | {"PART": "always", "LAYOUT": ""}, capture_output=True, text=True, check=False)
 
     def named(prefix):
         return set(re.findall(rf"(?m)^{prefix}: .*::test_(\w+)", done.stdout))
-    assert named("repeated after a timeout") == {"late", "late_alone", "never"}, done.stdout + done.stderr
+    assert named("repeated after a timeout") == {"late", "late_start", "late_alone", "never"}, done.stdout + done.stderr
     assert named("to repeat") == {"never", "wrong", "lost", "bad_end", "crash"}
-    assert done.returncode == 1 and done.stdout.endswith("process tests: 8 of 8\n3 passed, 5 failed, 0 skipped\n")
+    assert done.returncode == 1 and done.stdout.endswith("process tests: 9 of 9\n4 passed, 5 failed, 0 skipped\n")

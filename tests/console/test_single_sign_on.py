@@ -13,7 +13,7 @@ from playwright.sync_api import expect
 from programs import BUILD, ROOT, check_config
 from served import MARKUP, ServedCluster, dialog_for, submit, wait_for
 
-pytestmark = [pytest.mark.smoke, pytest.mark.xdist_group(__name__)]
+pytestmark = pytest.mark.xdist_group(__name__)
 
 LINK = "/#/topics?name=shop.orders&tab=records"
 SECRET = "secret-order"
@@ -107,6 +107,7 @@ def reopen_later(page, hours):
     page.evaluate("hours => { Date.now = () => new Date().getTime() + hours * 3600000; dispatchEvent(new Event('reopen')); }", hours)
 
 
+@pytest.mark.smoke
 def test_a_shared_link_opens_after_the_login_and_after_a_reload(site, page):
     sign_on(page, site)
     expect_data(page)
@@ -130,6 +131,7 @@ def test_after_a_sign_out_the_next_user_has_no_rights(site, page):
     expect_only(page, "Not authorized")
 
 
+@pytest.mark.smoke
 def test_a_wrong_state_redeems_no_code(site, page):
     urls = []
     page.on("request", lambda request: urls.append(request.url))

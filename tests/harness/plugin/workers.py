@@ -58,13 +58,13 @@ class Phases:
         result = yield
         if hasattr(session.config, "workeroutput") or not (self.tests_left or self.timed_out):
             return result
-        left = list(session.perform_collect()) if self.tests_left else []
+        items = session.items or session.perform_collect()  # only once: a second collection would lack the suite's fixtures
+        left = items if self.tests_left else []
         run_in_order(session, [item for item in left if phase(item) == 1])
-        if repeated := self.timed_out - self.failed:
-            again = [item for item in session.perform_collect() if id_of(item) in repeated]
-            for item in again:
-                item.stash[SECOND_ATTEMPT] = True
-            run_in_order(session, again)
+        again = [item for item in items if id_of(item) in self.timed_out - self.failed]
+        for item in again:
+            item.stash[SECOND_ATTEMPT] = True
+        run_in_order(session, again)
         run_in_order(session, [item for item in left if phase(item) == 2])
         return result
 
