@@ -112,7 +112,7 @@ def case(scenario, layout, *marks, settings=None):
 @pytest.mark.parametrize(("scenario", "layout", "settings"), [
     case(events.idle, "combined-plaintext", settings=events.EXPIRIES),
     case(events.restarts, "separate-mtls"),
-    case(events.pause, "combined-plaintext", pytest.mark.long),
+    case(events.pause, "combined-plaintext"),
     case(events.kill, "separate-mtls", pytest.mark.smoke),
     case(events.changes, "combined-plaintext")])
 def test_no_worse_than_kafka(bench, new_cluster, note, pytestconfig, scenario, settings):
