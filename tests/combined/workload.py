@@ -6,7 +6,6 @@ from dataclasses import dataclass
 
 from compare import PATIENCE_S, client_settings, new_consumer, records
 from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
-from data import ends
 from load import expect, wait_until
 from traffic import Writer
 
@@ -173,13 +172,14 @@ class Workload:
 
     def check(self, name, cluster, promises, topics=tuple(TOPICS)):
         """After finish(). The cluster has all that was promised, and nothing that was not written."""
-        end = ends(cluster, "retries")["retries"]
+        with new_consumer(cluster, GROUP) as consumer:
+            committed = consumer.committed([TopicPartition(*partition) for partition in promises.offsets], PATIENCE_S)
+        end = max(promises.counts["retries", 0], *(p.offset for p in committed if p.topic == "retries"))
         wait_until("the delayed records are due", lambda: len(records(cluster, [("retries", 0)])["retries", 0]) >= end, PATIENCE_S)
         found = records(cluster, partitions_of(*topics))
         for partition, read in found.items():
             check = check_table if "cleanup.policy=compact" in TOPICS[partition[0]][1] else check_log
             check(f"{partition} of {name}", self.history[partition], promises.counts[partition], [(r.offset, r.key, r.value) for r in read])
-        with new_consumer(cluster, GROUP) as consumer:
-            for p in consumer.committed([TopicPartition(*partition) for partition in promises.offsets], PATIENCE_S):
-                low, high = promises.offsets[p.topic, p.partition], len(found[p.topic, p.partition])
-                expect(low <= max(p.offset, 0) <= high, "the group's offset in %s is %d, outside %d..%d", name, p.offset, low, high)
+        for p in committed:
+            low, high = promises.offsets[p.topic, p.partition], len(found[p.topic, p.partition])
+            expect(low <= max(p.offset, 0) <= high, "the group's offset in %s is %d, outside %d..%d", name, p.offset, low, high)
