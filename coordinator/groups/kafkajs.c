@@ -16,7 +16,22 @@ bool group_is_kafkajs(const struct group *g)
            kw_str_equal((struct kw_str){name.data + name.size - suffix.size, suffix.size}, suffix);
 }
 
-static void list_partitions(const struct group_image_member *m, group_stranded_fn *fn, void *arg)
+static bool lacks_an_offset(const struct group *g, const struct kw_consumer_protocol_assignment *a)
+{
+    struct group_offset o;
+    for (int32_t i = 0; i < a->assigned_partitions_count; i++) {
+        for (int32_t k = 0; k < a->assigned_partitions[i].partitions_count; k++) {
+            if (!group_offset_find(g, a->assigned_partitions[i].topic,
+                                   a->assigned_partitions[i].partitions[k], &o) ||
+                o.offset < 0)
+                return true;
+        }
+    }
+    return false;
+}
+
+static void list_partitions(const struct group_member *live, const struct group_image_member *m,
+                            group_reader_fn *fn, void *arg)
 {
     struct kw_consumer_protocol_assignment assignment;
     struct kw_reader rd;
@@ -25,19 +40,21 @@ static void list_partitions(const struct group_image_member *m, group_stranded_f
     (void)kw_get_int16(&rd); /* later versions only add fields */
     kb_arena_init(&arena, ASSIGNMENT_ARENA_BYTES_MAX);
     bool valid = kw_consumer_protocol_assignment_read(&rd, 0, &arena, &assignment) == 0;
+    struct group_reader reader = {.client_host = m->client_host,
+                                  .client_id = m->client_id,
+                                  .is_stranded = live->is_stranded && !group_member_waits(live),
+                                  .may_skip = valid && lacks_an_offset(live->group, &assignment)};
     for (int32_t i = 0; valid && i < assignment.assigned_partitions_count; i++) {
-        struct group_stranded stranded = {.client_host = m->client_host,
-                                          .client_id = m->client_id,
-                                          .topic = assignment.assigned_partitions[i].topic};
+        reader.topic = assignment.assigned_partitions[i].topic;
         for (int32_t k = 0; k < assignment.assigned_partitions[i].partitions_count; k++) {
-            stranded.partition = assignment.assigned_partitions[i].partitions[k];
-            fn(arg, &stranded);
+            reader.partition = assignment.assigned_partitions[i].partitions[k];
+            fn(arg, &reader);
         }
     }
     kb_arena_release(&arena);
 }
 
-void group_shard_list_stranded(const struct group_shard *s, group_stranded_fn *fn, void *arg)
+void group_shard_list_kafkajs(const struct group_shard *s, group_reader_fn *fn, void *arg)
 {
     KB_ASSERT(s->loaded);
     for (const struct group *g = s->groups; g != NULL; g = g->hh.next) {
@@ -46,8 +63,8 @@ void group_shard_list_stranded(const struct group_shard *s, group_stranded_fn *f
         for (const struct group_image_member *im = g->image->members; im != NULL;
              im = im->hh.next) {
             const struct group_member *m = group_member_find(g, im->id);
-            if (m != NULL && m->is_stranded && !group_member_waits(m))
-                list_partitions(im, fn, arg);
+            if (m != NULL)
+                list_partitions(m, im, fn, arg);
         }
     }
 }

@@ -12,15 +12,17 @@ struct group;
 /* Whether the members of this classic group are kafkajs consumers, by the name of its protocol. */
 bool group_is_kafkajs(const struct group *g);
 
-/* A partition of a kafkajs member that was loaded with its group, and has sent nothing since. */
-struct group_stranded {
+/* A partition that is assigned to a kafkajs member. */
+struct group_reader {
     struct kw_str client_host;
     struct kw_str client_id;
     struct kw_str topic;
     int32_t partition;
+    bool is_stranded; /* the member was loaded with its group, and has sent nothing since */
+    bool may_skip;    /* it has a partition without a commit, which it resumes at the end */
 };
 /* The strings are borrowed for the call. */
-typedef void group_stranded_fn(void *arg, const struct group_stranded *stranded);
-void group_shard_list_stranded(const struct group_shard *s, group_stranded_fn *fn, void *arg);
+typedef void group_reader_fn(void *arg, const struct group_reader *reader);
+void group_shard_list_kafkajs(const struct group_shard *s, group_reader_fn *fn, void *arg);
 
 #endif

@@ -25,8 +25,6 @@ EVERYONE = {f"{library}.{mode}" for library in LIBRARIES for mode in MODES[libra
 SETTINGS = {"num.partitions": 3, "default.replication.factor": 3, "min.insync.replicas": 2, "controller.listener.names": "CONTROLLER",
             "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3, **thread_settings(2)}
 ATTEMPTS = int(os.environ.get("ATTEMPTS", "3"))
-# What these steps hit depends on the moment, so a second attempt proves little.
-FAULTS_UNDER_TRAFFIC = ("rolling restart", "coordinator killed", "coordinator returns", "all nodes paused", "machine lost")
 WITH_ACKS_1 = ("sarama.default", "aiokafka.default")
 ON_KAFKAJS = ("kafkajs", "nestjs")
 
@@ -63,7 +61,7 @@ def play(fleet, scenario, logs):
 def breaks_a_promise(outcomes, step, name, kind):
     """No bad luck explains these, unless the application was told of an error or did not ask for safety."""
     was_told = any("error" in found.get(name, ()) for found in outcomes.values())
-    return step in FAULTS_UNDER_TRAFFIC and kind in ("lost", "duplicate", "aborted") and not was_told and name not in WITH_ACKS_1
+    return step != "re-created topic" and kind in ("lost", "duplicate", "aborted") and not was_told and name not in WITH_ACKS_1
 
 
 def judge(bench, note, attempt, expected):
@@ -80,6 +78,7 @@ def judge(bench, note, attempt, expected):
         if not lasting:
             return
         names = {name for _, name in lasting}
+        note(f"\nrepeated after a client's error: {', '.join(f'{name} ({step})' for step, name in sorted(lasting))}")
         bench.retire()
     pytest.fail(f"worse in all {ATTEMPTS} attempts:{report}")
 

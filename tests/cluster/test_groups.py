@@ -1,4 +1,5 @@
 """Members of consumer groups that give up connections with requests still in them."""
+import contextlib
 import struct
 import time
 
@@ -67,10 +68,11 @@ def join_alone(c):
     return generation, member
 
 
-def expect_overtaken(old, new, who):
+def expect_overtaken(old, new, who, commits=3):
     """7 is confirmed, and older commits arrive on the connection that was given up."""
-    for offset in (4, 5, 6):
-        send_commit(old, *who, offset)
+    with contextlib.suppress(OSError):
+        for _ in range(commits):
+            send_commit(old, *who, 5)
     old.close()
     time.sleep(1)
     expect(committed(new) == (7, wire.NONE), "7 was confirmed, the group is at %d", committed(new)[0])
@@ -85,7 +87,7 @@ def test_commit_delivered_late(bench, note):
         who = join_alone(old)
         expect(commit(old, *who, 3) and commit(old, *who, 1), "a member cannot go back on its only connection")
         expect(commit(new, *who, 7), "the commit on a new connection is refused")
-        expect_overtaken(old, new, who)
+        expect_overtaken(old, new, who, commits=80)
     note("the newer offset stays")
 
 

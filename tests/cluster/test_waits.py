@@ -172,3 +172,21 @@ def test_hint_is_repeated_while_the_consumer_stays_away(cluster):
         coordinator.kill()
         for _ in range(2):
             wait_until("a hint", lambda: errors(fetch(c, partition["partition_index"]).receive_response()) == {NOT_LEADER})
+
+
+def test_no_hint_while_a_healthy_twin_could_skip_records(cluster):
+    stranded, twin = Consumer(cluster, "stranded", range(6)), Consumer(cluster, "twin", range(6))
+    coordinator = coordinator_of(stranded, GROUP)
+    partition = next(p for p in twin.describe()["partitions"] if p["leader_id"] != coordinator.id)
+
+    def is_hinted():
+        with cluster.broker(partition["leader_id"]).connect() as c:
+            return errors(fetch(c, partition["partition_index"]).receive_response()) == {NOT_LEADER}
+
+    coordinator.kill()
+    wait_until("a hint", is_hinted)
+    twin.join()
+    wait_until("the hints end", lambda: not any(is_hinted() for _ in range(10)))
+    twin.to_coordinator(GROUP, "OffsetCommit", 5, group_id=twin.name, member_id=twin.identity["member_id"], generation_id_or_member_epoch=1,
+                        topics=[{"name": TOPIC, "partitions": [{"partition_index": p, "committed_offset": 0} for p in range(6)]}])
+    wait_until("a hint", is_hinted)

@@ -19,7 +19,7 @@ enum {
     KAFKAJS_FETCH_VERSION = 11,
 };
 
-/* The value of both maps. */
+/* The value of all maps. */
 struct mention {
     uint64_t first_ms;
     uint64_t last_ms;
@@ -30,11 +30,13 @@ struct coord_hints {
     struct node *node;
     struct kb_timer *expiry;
     struct kb_map stranded; /* key, as in StrandedConsumers -> when it was announced */
+    struct kb_map spared;   /* likewise */
+    struct kb_map senders;  /* node id -> when its announcement came */
     struct kb_map hinted;   /* connection -> when it got a hint */
     struct kb_log_rate rate;
 };
 
-static uint64_t key_of(const struct group_stranded *s)
+static uint64_t key_of(const struct group_reader *s)
 {
     uint8_t index[4];
     kb_put_be32(index, (uint32_t)s->partition);
@@ -74,15 +76,21 @@ static void on_expiry(void *arg)
 {
     struct coord_hints *h = arg;
     forget_all(&h->stranded);
+    forget_all(&h->spared);
+    forget_all(&h->senders);
     forget_all(&h->hinted);
 }
 
-static void take_keys(struct coord_hints *h, const Kvorum__StrandedConsumers *m)
+static void take_keys(struct coord_hints *h, int32_t sender, const Kvorum__StrandedConsumers *m)
 {
-    bool has_new = false;
+    uint64_t now_ms = node_now(h->node);
+    bool has_new = mention(&h->senders, (uint64_t)sender, now_ms);
     for (size_t i = 0; i < m->n_keys; i++)
-        has_new |= mention(&h->stranded, m->keys[i], node_now(h->node));
-    kb_timer_arm(h->expiry, VALID_MS);
+        has_new |= mention(&h->stranded, m->keys[i], now_ms);
+    for (size_t i = 0; i < m->n_spared_keys; i++)
+        (void)mention(&h->spared, m->spared_keys[i], now_ms);
+    if (m->n_keys > 0 || !kb_timer_armed(h->expiry))
+        kb_timer_arm(h->expiry, VALID_MS);
     for (struct node_partition *p = node_partition_first(h->node); has_new && p != NULL;
          p = node_partition_next(p))
         node_partition_wake(p); /* the fetches that wait */
@@ -90,7 +98,29 @@ static void take_keys(struct coord_hints *h, const Kvorum__StrandedConsumers *m)
 
 void coord_hints_serve(struct node *n, const struct node_message *msg)
 {
-    take_keys(n->coord->hints, msg->m->stranded_consumers);
+    struct coord_hints *h = n->coord->hints;
+    take_keys(h, msg->peer->id, msg->m->stranded_consumers);
+    if (h->stranded.count > 0 && node_task_is_idle(&h->announcer))
+        coord_hints_look(h);
+}
+
+static bool is_recent(const struct kb_map *map, uint64_t key, uint64_t now_ms)
+{
+    const struct mention *m = kb_map_get(map, key);
+    return m != NULL && now_ms <= m->last_ms + VALID_MS;
+}
+
+/* A Fetch does not name its group, so the key may also be that of a healthy consumer. Every
+ * coordinator must have confirmed that no such twin would skip records. */
+static bool is_harmless(const struct coord_hints *h, uint64_t key, uint64_t now_ms)
+{
+    const struct meta_image *image = h->node->image;
+    for (size_t i = 0; i < meta_image_brokers_count(image); i++) {
+        const struct meta_broker *b = meta_image_broker_at(image, i);
+        if (!b->fenced && !b->controller_only && !is_recent(&h->senders, (uint64_t)b->id, now_ms))
+            return false;
+    }
+    return h->spared.count < KEYS_MAX && !is_recent(&h->spared, key, now_ms);
 }
 
 static bool may_be_kafkajs(const struct node_request *rq)
@@ -113,12 +143,13 @@ bool coord_hints_take(struct node_request *rq, struct kw_str topic, int32_t part
     if (h->stranded.count == 0 || h->hinted.count >= KEYS_MAX || !may_be_kafkajs(rq))
         return false;
     uint64_t now_ms = node_now(rq->node);
-    const struct group_stranded sender = {kw_str_of(rq->client_host), rq->header.client_id, topic,
-                                          partition};
+    const struct group_reader sender = {kw_str_of(rq->client_host), rq->header.client_id, topic,
+                                        partition};
     const struct mention *stranded = kb_map_get(&h->stranded, key_of(&sender));
     const struct mention *hinted = kb_map_get(&h->hinted, node_request_connection(rq));
     if (stranded == NULL || now_ms > stranded->last_ms + VALID_MS ||
-        (hinted != NULL && !needs_another(stranded, hinted->last_ms)))
+        (hinted != NULL && !needs_another(stranded, hinted->last_ms)) ||
+        !is_harmless(h, key_of(&sender), now_ms))
         return false;
     (void)mention(&h->hinted, node_request_connection(rq), now_ms);
     uint64_t similar = 0;
@@ -145,16 +176,21 @@ uint64_t coord_hints_expected_until(struct node_request *rq)
 
 struct announcement {
     Kvorum__StrandedConsumers body;
-    size_t capacity;
+    size_t capacity, spared_capacity;
+    bool failed_over; /* the shard that is being listed */
 };
 
-static void add_key(void *arg, const struct group_stranded *stranded)
+static void add_key(void *arg, const struct group_reader *reader)
 {
     struct announcement *a = arg;
-    if (a->body.n_keys >= KEYS_MAX)
-        return;
-    kb_array_reserve(a->body.keys, a->body.n_keys, a->capacity);
-    a->body.keys[a->body.n_keys++] = key_of(stranded);
+    Kvorum__StrandedConsumers *m = &a->body;
+    if (reader->is_stranded && a->failed_over && m->n_keys < KEYS_MAX) {
+        kb_array_reserve(m->keys, m->n_keys, a->capacity);
+        m->keys[m->n_keys++] = key_of(reader);
+    } else if (!reader->is_stranded && reader->may_skip && m->n_spared_keys < KEYS_MAX) {
+        kb_array_reserve(m->spared_keys, m->n_spared_keys, a->spared_capacity);
+        m->spared_keys[m->n_spared_keys++] = key_of(reader);
+    }
 }
 
 /* A former coordinator that still runs sends its members on by itself. */
@@ -186,17 +222,21 @@ static void announce(struct node_task *t)
 {
     struct node *n = t->node;
     struct announcement a = {.body = KVORUM__STRANDED_CONSUMERS__INIT};
-    for (const struct coord_shard *s = NULL; (s = coord_next(n, &coord_groups, s)) != NULL;) {
-        if (has_fenced_replica(s))
-            group_shard_list_stranded(coord_machine(s), add_key, &a);
-    }
-    if (a.body.n_keys == 0)
+    struct coord_hints *h = (struct coord_hints *)t;
+    if (!meta_kvorum_at_least(n->image, META_KVORUM_V10) || n->config.controller_only)
         return;
-    if (meta_kvorum_at_least(n->image, META_KVORUM_V10))
+    for (const struct coord_shard *s = NULL; (s = coord_next(n, &coord_groups, s)) != NULL;) {
+        a.failed_over = has_fenced_replica(s);
+        group_shard_list_kafkajs(coord_machine(s), add_key, &a);
+    }
+    /* An incomplete list of spared members must confirm nothing. */
+    if ((a.body.n_keys > 0 || h->stranded.count > 0) && a.body.n_spared_keys < KEYS_MAX) {
         send_to_peers(n, &a.body);
-    take_keys((struct coord_hints *)t, &a.body);
+        take_keys(h, n->config.node_id, &a.body);
+        node_task_after(t, ANNOUNCE_MS, announce);
+    }
     (void)kb_free(a.body.keys);
-    node_task_after(t, ANNOUNCE_MS, announce);
+    (void)kb_free(a.body.spared_keys);
 }
 
 void coord_hints_look(struct coord_hints *h)

@@ -57,6 +57,8 @@ static bool waits_for_sender(struct node_request *rq)
     struct node_client *c = rq->client;
     if (c->read_ahead_until_ms == 0)
         return false;
+    if (node_stood_still(rq->node, CONFIRM_SENDER_MS)) /* the end may have come, but is unread */
+        c->read_ahead_until_ms = node_now(rq->node) + CONFIRM_SENDER_MS;
     if (node_now(rq->node) < c->read_ahead_until_ms) {
         node_request_postpone(rq, c->read_ahead_until_ms);
         return true;
@@ -64,7 +66,11 @@ static bool waits_for_sender(struct node_request *rq)
     c->read_ahead_until_ms = 0;
     c->number = ++rq->node->clients->accepted;
     kb_conn_pause(c->conn);
-    return false;
+    if (c->requests_count < NODE_PIPELINE_REQUESTS_MAX)
+        return false;
+    node_request_reject(rq, "the request may be late, and too many others hide whether its client "
+                            "still waits");
+    return true;
 }
 
 static bool waits_after_pause(struct node_request *rq)
