@@ -109,6 +109,8 @@ def test_commit_waits_for_a_slow_follower(cluster):
 def test_pause_of_all_nodes_fails_nothing(cluster):
     member = Consumer(cluster, "workers", [0], session_ms=10000)
     with coordinator_of(member, GROUP).connect() as group, member.leader().connect() as reader, member.leader().connect() as writer:
+        for connection in group, reader, writer:
+            connection.api_versions()  # the broker has finished the handshake
         fetch(reader, 0, max_wait_ms=5000)
         with paused(cluster.nodes):
             time.sleep(12)

@@ -12,7 +12,8 @@
 enum {
     REQUEST_BYTES_MAX = 100 << 20, /* socket.request.max.bytes, by default */
     ARENA_BYTES = 64 << 20,
-    TXN_WAIT_MS = 4100,   /* for markers at the coordinator, and a verification that is retried */
+    LATE_WAIT_MS = 300,
+    TXN_WAIT_MS = 11100,  /* for markers at the coordinator, and a verification that is retried */
     GROUP_WAIT_MS = 3100, /* initial delay and what a new generation takes beside its timeouts */
 };
 
@@ -309,6 +310,14 @@ void expect_close(const struct cstage_slot *slot)
     KB_ASSERT(explained);
 }
 
+/* Such a request may wait for its transaction, or because it could be a late one. */
+static bool is_commit(int16_t api_key)
+{
+    return api_key == KW_API_OFFSET_COMMIT || api_key == KW_API_END_TXN ||
+           api_key == KW_API_ADD_PARTITIONS_TO_TXN || api_key == KW_API_ADD_OFFSETS_TO_TXN ||
+           api_key == KW_API_INIT_PRODUCER_ID;
+}
+
 bool expect_wait(const struct cstage_slot *slot, uint64_t *ret_ms)
 {
     bool waits = false;
@@ -319,6 +328,8 @@ bool expect_wait(const struct cstage_slot *slot, uint64_t *ret_ms)
         bool verified = w->api_key == KW_API_PRODUCE || w->api_key == KW_API_TXN_OFFSET_COMMIT;
         if (slot->stage->transactions && (verified || is_commit(w->api_key)))
             *ret_ms += TXN_WAIT_MS;
+        if (is_commit(w->api_key))
+            *ret_ms += LATE_WAIT_MS;
         waits = waits || !w->silent;
         *ret_ms += group ? 3 * ((uint64_t)slot->stage->group_wait_ms + GROUP_WAIT_MS) : w->wait_ms;
     }

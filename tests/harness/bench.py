@@ -41,14 +41,18 @@ class Bench:
     def settings(self, more):
         return {"num.partitions": PARTITIONS, **self.defaults, **(more or {})}
 
-    def healthy(self, cluster):
-        done = subprocess.run([self.binary, "health", "--quiet", *cluster.admin_flags()], timeout=30,
+    def healthy(self, cluster, only=None):
+        flags = ["--local", *cluster.admin_flags([only])] if only else cluster.admin_flags()
+        done = subprocess.run([self.binary, "health", "--quiet", *flags], timeout=30,
                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         return done.returncode == 0
 
     def start(self, cluster):
         cluster.start()
         wait_until("the cluster is healthy", lambda: self.healthy(cluster))
+        for broker in cluster.brokers:
+            if broker not in cluster.controllers:  # the cluster does not miss one that has never registered
+                wait_until(f"node {broker.id} is ready", lambda b=broker: self.healthy(cluster, b))
         if cluster.layout.has_acls:
             grant_app(cluster)
 

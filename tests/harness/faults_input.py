@@ -12,7 +12,9 @@ from load import expect, wait_until
 from wire import Connection
 
 IDLE_CONNECTIONS = 2000
-MEMORY_SLACK = 8 << 20  # pages the allocator keeps, and records of the load that runs meanwhile
+# With network threads, a connection with half a request takes up to 4 KiB. The rest is for pages that the allocator keeps, and for the
+# records of the load that runs meanwhile.
+MEMORY_SLACK = IDLE_CONNECTIONS * 4096 + (4 << 20)
 
 
 def frame(body):
