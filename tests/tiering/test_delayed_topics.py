@@ -51,14 +51,17 @@ def three_due_and_seven_waiting(cluster):
 
 
 def test_the_log_ends_at_the_first_waiting_record(bench, new_cluster):
+    def leader():
+        return cluster.broker(describe(cluster, "retry")["partitions"][0]["leader"])
+
     def ask(broker, api, version, **fields):
         def attempt():
-            with broker.connect() as client:
+            with (broker or leader()).connect() as client:
                 return client.request(api, version, **fields)
         return dict(leaves(wait_until(api, attempt, accept=lambda response: not errors(response))))
 
     def offset(timestamp, replica_id=-1, **fields):
-        return ask(leader, "ListOffsets", 9, replica_id=replica_id, **fields,
+        return ask(None, "ListOffsets", 9, replica_id=replica_id, **fields,
                    topics=[{"name": "retry", "partitions": [{"partition_index": 0, "timestamp": timestamp}]}])["offset"]
 
     def watermarks(broker, position):
@@ -66,14 +69,13 @@ def test_the_log_ends_at_the_first_waiting_record(bench, new_cluster):
             {"topic": "retry", "partitions": [{"partition": 0, "fetch_offset": position, "partition_max_bytes": 1 << 20}]}])
         return found["high_watermark"], found["last_stable_offset"]
 
-    cluster = new_cluster(None, 3, "separate-mtls", settings={"auto.leader.rebalance.enable": "false"})
+    cluster = new_cluster(None, 3, "separate-mtls")
     three_due_and_seven_waiting(cluster)
     appended = records(cluster, "retry", "--include-waiting")[3]["timestamp"]
     for restart in False, True:
         if restart:
             assert cluster.stop(60)
             bench.start(cluster)
-        leader = cluster.broker(describe(cluster, "retry")["partitions"][0]["leader"])
         assert [offset(-1), offset(-1, isolation_level=1), offset(-2), offset(-4), offset(0), offset(appended)] == [3, 3, 0, 0, 0, -1]
         assert 0 <= offset(-3) < 3
         assert [offset(-1, replica_id=-2), offset(appended, replica_id=-2), ends(cluster, "retry")] == [10, 3, {"retry": 10}]

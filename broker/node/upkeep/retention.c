@@ -12,6 +12,7 @@ enum {
     ROUND_TICKS_MS = 100,      /* two ticks: a round is through in half its time */
     RETENTION_PAUSE_MS = 1000, /* between two passes over a log that has more to remove */
     FULL_PAUSE_MS = 250,       /* between two passes over all logs of a full disk */
+    FULL_LINGER_MS = 5000,     /* those passes go on after the disk takes writes again */
     TIERED_PAUSE_MS = 200,     /* between two passes over the tiered logs */
     BUSY_LOGS_PER_TICK = 64,   /* that start to remove segments outside a round */
     WALL_JUMP_MS = 60000,      /* a larger difference to the wall clock is worth a word */
@@ -19,12 +20,13 @@ enum {
 
 struct node_retention {
     struct node_task task;
-    uint64_t round_ms;           /* the next round */
-    struct node_partition *next; /* in this round; NULL: it is over */
-    size_t share;                /* logs looked at in one tick */
-    uint64_t go_on_ms;           /* with logs that have more to remove; 0: none */
-    uint64_t full_ms;            /* the next pass over all logs, if the disk is full */
-    uint64_t tiered_ms;          /* the next pass over the tiered logs */
+    uint64_t round_ms;                     /* the next round */
+    struct node_partition *next;           /* in this round; NULL: it is over */
+    size_t share;                          /* logs looked at in one tick */
+    uint64_t go_on_ms;                     /* with logs that have more to remove; 0: none */
+    uint64_t full_ms;                      /* the next pass over all logs, if the disk is full */
+    uint64_t tiered_ms;                    /* the next pass over the tiered logs */
+    uint64_t short_until_ms[KB_DISKS_MAX]; /* by disk */
     struct kb_log_rate rate;
 };
 
@@ -156,6 +158,25 @@ void node_retention_configure(struct node_partition *p, const struct log_config 
     node_partition_node(p)->upkeep->retention->go_on_ms = node_now(node_partition_node(p));
 }
 
+/* A leader can stop being full before it has freed anything. Its records expire only once the
+ * returning followers have copied them, and its next write would find the disk full again. */
+static bool is_short_of_space(const struct node_dir *d, uint64_t now_ms)
+{
+    return now_ms < d->node->upkeep->retention->short_until_ms[d->disk];
+}
+
+/* Returns whether any directory is short of space. */
+static bool note_full_dirs(struct node *n, uint64_t now_ms)
+{
+    bool any = false;
+    for (const struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
+        if (d->full)
+            n->upkeep->retention->short_until_ms[d->disk] = now_ms + FULL_LINGER_MS;
+        any |= is_short_of_space(d, now_ms);
+    }
+    return any;
+}
+
 /* Rule 9.8: a full directory does not wait for the round or for file.delete.delay.ms. */
 static void make_room(struct node *n, uint64_t now_ms)
 {
@@ -165,7 +186,7 @@ static void make_room(struct node *n, uint64_t now_ms)
     t->full_ms = now_ms + FULL_PAUSE_MS;
     for (struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
-        if (!node_partition_dir(p)->full)
+        if (!is_short_of_space(node_partition_dir(p), now_ms))
             continue;
         node_partition_upkeep(p)->retention_has_more = true;
         if (node_partition_is_open(p))
@@ -173,7 +194,7 @@ static void make_room(struct node *n, uint64_t now_ms)
     }
     retain_more(n, node_retention_wall_ms(n));
     for (size_t i = 0; i < n->dirs_count; i++) {
-        if (n->dirs[i].full && !KB_MUTANT("full-disk-keeps-segment"))
+        if (is_short_of_space(&n->dirs[i], now_ms) && !KB_MUTANT("full-disk-keeps-segment"))
             node_trim_next(&n->dirs[i], node_retention_wall_ms(n));
     }
 }
@@ -212,9 +233,9 @@ static void retain_if_due(struct node_task *task)
         return;
     if (now_ms >= t->round_ms)
         node_retention_begin_round(n);
-    if (has_full_dir(n))
+    if (note_full_dirs(n, now_ms))
         make_room(n, now_ms);
-    else
+    if (!has_full_dir(n))
         node_trim_clear_notice(n);
     if (n->config.tier.enabled && now_ms >= t->tiered_ms)
         retain_tiered(n, node_retention_wall_ms(n));
