@@ -305,7 +305,7 @@ static enum kw_error gap_error(struct node_partition *p, const struct log_produc
     enum kw_error before = node_refused_before(p, &op->sequence_);
     if (before != KW_NONE)
         return before;
-    if (!is_known && KB_MUTANT("forgotten-producer-refused"))
+    if (KB_MUTANT("forgotten-producer-refused") && !is_known)
         return may_miss_sequences(p, &op->sequence_) ? KW_NONE : KW_NOT_LEADER_OR_FOLLOWER;
     if (!is_known && !(b->transactional && op->transaction_v2))
         return awaits_first_batch(p) ? KW_NOT_LEADER_OR_FOLLOWER : KW_NONE;
