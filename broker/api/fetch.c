@@ -634,8 +634,9 @@ void api_fetch(struct node_request *rq)
     }
     const struct kw_fetch_request *req = op->req;
     op->rq = rq;
-    op->only_due = !api_reads_waiting_records(rq->header.client_id) ||
-                   KB_MUTANT("delay-holds-mirrors");
+    op->only_due = !api_reads_waiting_records(rq->header.client_id);
+    if (KB_MUTANT("delay-holds-mirrors"))
+        op->only_due = true;
     api_leader_wait_init(&op->leaders, rq);
     /* Any other consumer is here by outdated metadata, and is better off at the leader. */
     op->leaders.from_follower = req->replica_id == API_DEBUGGING_REPLICA_ID ||

@@ -305,8 +305,9 @@ static enum kw_error gap_error(struct node_partition *p, const struct log_produc
     enum kw_error before = node_refused_before(p, &op->sequence_);
     if (before != KW_NONE)
         return before;
-    if (KB_MUTANT("forgotten-producer-refused") && !is_known)
-        return may_miss_sequences(p, &op->sequence_) ? KW_NONE : KW_NOT_LEADER_OR_FOLLOWER;
+    if (KB_MUTANT("forgotten-producer-refused") && !is_known &&
+        !may_miss_sequences(p, &op->sequence_))
+        return KW_NOT_LEADER_OR_FOLLOWER;
     if (!is_known && !(b->transactional && op->transaction_v2))
         return awaits_first_batch(p) ? KW_NOT_LEADER_OR_FOLLOWER : KW_NONE;
     if (!may_miss_sequences(p, &op->sequence_))
@@ -435,8 +436,9 @@ static bool check_writable(struct node_partition *p, struct node_append_op *op)
 /* Rule 18.1. False: the operation has ended. */
 static bool check_single_writer(struct node_partition *p, struct node_append_op *op)
 {
-    if (op->internal || !node_writes_schemas(p->node) || strcmp(p->topic, KC_REGISTRY_TOPIC) != 0 ||
-        KB_MUTANT("schemas-two-writers"))
+    if (op->internal || !node_writes_schemas(p->node) || strcmp(p->topic, KC_REGISTRY_TOPIC) != 0)
+        return true;
+    if (KB_MUTANT("schemas-two-writers"))
         return true;
     struct meta_permit permit = meta_owner_permits(META_OWNER_REGISTRY, META_OP_PRODUCE);
     op->error_text = permit.text;
