@@ -74,6 +74,7 @@ int32_t meta_mirror_poller(const struct meta_image *image);
 struct meta_mirror_absent {
     char *name;
     bool recopy; /* the mirror is to create it again, and nobody else may take the name */
+    struct kb_uuid source_topic_id; /* zero = unknown, so it stands for any topic of that name */
 };
 /* By name. */
 size_t meta_mirror_absent(const struct meta_mirror *m, const struct meta_mirror_absent **ret);
