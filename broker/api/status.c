@@ -1,5 +1,6 @@
 /* Status: what this node believes, without asking anybody. Private, api key 32000. */
 #include "broker/api/access/access.h"
+#include "broker/node/base/agreement.h"
 #include "broker/api/log_dirs.h"
 #include "broker/api/bucket/status_bucket.h"
 #include "broker/api/status_corrupt.h"
@@ -624,6 +625,9 @@ static void fill_self(struct status_build *b)
     r->directory_id = directory;
     SET(r, incarnation, n->process_id);
     SET(r, wall_ms, kb_env_wall_ms(n->env));
+    SET(r, clock_error_ms, node_clock_error_ms(n));
+    SET(r, awaits_agreement, node_awaits_agreement(n));
+    r->has_expiry_delay_ms = node_clock_held_ms(n, &r->expiry_delay_ms);
     SET(r, replicas_catching_up, node_replicas_catching_up(n));
     SET(r, disk_slow, node_disk_is_slow(n));
     SET(r, disk_full, node_lifecycle_disk_is_full(n));

@@ -1,5 +1,6 @@
 #include "broker/api/trash.h"
 
+#include "broker/node/base/agreement.h"
 #include "broker/api/access/access.h"
 #include "broker/api/log_dirs.h"
 #include "broker/api/private_api.h"
@@ -32,8 +33,9 @@ static uint64_t retention_in_effect(const struct node *n)
     int64_t ms = 0;
     const char *value = node_setting_in_effect(n, key, &node_id)->value;
     if (node_id == n->config.node_id)
-        return node_dynamic_config(n, key, n->config.trash_retention_ms);
+        return node_trash_retention_ms(n);
     (void)meta_parse_long(value != NULL ? value : meta_setting(key).info.default_value, &ms);
+    ms = (int64_t)node_agreed_trash_ms(n, (uint64_t)ms);
     return (uint64_t)meta_broker_config_long(n->image, node_id, key, ms);
 }
 

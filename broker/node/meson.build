@@ -3,6 +3,9 @@ subdir('mirror')
 subdir('restore')
 subdir('tier')
 node_lib = static_library('node', node_backup_sources, node_mirror_sources, node_restore_sources, node_tier_sources, files(
+    'base/agreed_settings.c',
+    'base/agreement.c',
+    'base/clock.c',
     'base/config.c',
     'base/controller_settings.c',
     'base/dirs.c',
@@ -99,6 +102,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'peer/link.c',
     'peer/liveness.c',
     'peer/login.c',
+    'peer/opinions.c',
     'peer/ping.c',
     'peer/probe.c',
     'peer/route.c',

@@ -1,5 +1,7 @@
 /* The life of a node: start, clock, stop. */
 #include "broker/node/base/controller_settings.h"
+#include "broker/node/base/agreement.h"
+#include "broker/node/peer/opinions.h"
 #include "broker/node/base/expiries.h"
 #include "broker/node/base/notices.h"
 #include "broker/node/base/shares.h"
@@ -78,6 +80,7 @@ struct node *node_new(struct kb_env *env, const struct node_config *config)
     node_dirs_init(n);
     node_dir_health_init(n);
     node_static_configs_init(n);
+    node_agreement_init(n);
     n->fenced = true;
     n->disk_failed = node_lifecycle_disk_failed;
     n->process = kb_new(struct node_process);
@@ -164,6 +167,7 @@ struct node *node_free(struct node *n)
     node_tier_cache_free(n);
     node_tasks_free(n);
     (void)kb_pool_free(n->read_pool);
+    node_agreement_free(n);
     node_notices_free(n);
     node_expiries_free(n);
     node_controller_settings_free(n);
@@ -262,6 +266,9 @@ static void on_tick(void *arg)
     if (kb_budget_above(&n->answer_budget, 2))
         node_pressure_report(n, NODE_LIMIT_RESPONSE_MEMORY, n->answer_budget.limit_bytes / 2);
     node_links_tick(n, now_ms, gap_ms);
+    if (node_agreement_update(n, false))
+        node_partitions_defaults_changed(n);
+    node_opinions_tick(n);
     node_quorum_tick(n, now_ms, gap_ms);
     node_voters_tick(n, now_ms);
     node_controller_tick(n, now_ms, gap_ms);
@@ -270,7 +277,6 @@ static void on_tick(void *arg)
     node_tier_tick(n, now_ms);
     node_backups_tick(n); /* before the polls, which rely on it */
     node_tasks_tick(n);
-    (void)node_wall_ms(n); /* it drifts by what was said all the while, not at the end only */
     node_holds_tick(n, now_ms);
     node_clients_tick(n, now_ms);
     node_token_roles_tick(n, now_ms);
@@ -392,7 +398,6 @@ void node_start(struct node *n, node_started_fn *started, void *arg)
     n->process->started = started;
     n->process->started_arg = arg;
     n->started_ms = node_now(n);
-    (void)node_wall_ms(n); /* what it says now is believed, not what it says after recovery */
     n->cache = log_cache_new(node_share_bytes(&n->config, NODE_SHARE_CACHE, 0));
     n->read_pool = kb_pool_new(4U << 20);
     if (n->controller_listener == NULL) {

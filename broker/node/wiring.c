@@ -1,5 +1,7 @@
 /* Connects the layers: which of them hear of each event, and in what order. */
 #include "broker/node/private.h"
+#include "broker/node/base/agreement.h"
+#include "broker/node/peer/opinions.h"
 #include "broker/node/backup/backup.h"
 #include "broker/node/base/scram_users.h"
 #include "broker/node/coord/runtime.h"
@@ -28,6 +30,7 @@
 
 static void on_opened(struct node *n, struct node_peer *p, struct node_link *l)
 {
+    node_opinions_link_open(n, p);
     if (l->purpose == NODE_DATA) {
         if (l->dialled) {
             node_peer_clear_suspicion(p);
@@ -89,6 +92,7 @@ enum { ALL = NODE_PEER_RPCS_MAX, HALF = ALL / 2, QUARTER = ALL / 4 };
 /* A message's link is part of the protocol: released brokers close any other that carries it. */
 static const struct node_message_type message_types[] = {
     [BODY(PING)] = {.link = NODE_ON_ANY, .serve = node_links_take_ping},
+    [BODY(OPINION)] = {.link = NODE_ON_ANY, .serve = node_opinions_serve},
     [BODY(RAFT)] = {.link = NODE_ON_CONTROL, .serve = node_quorum_message},
     [BODY(DURABLE_REPORT)] = {.link = NODE_ON_SENDERS_DATA, .serve = node_replicate_durable},
     [BODY(STRANDED_CONSUMERS)] = {.link = NODE_ON_SENDERS_DATA, .serve = coord_hints_serve},
@@ -149,6 +153,8 @@ const struct node_peer_handler node_peer_wiring = {
 
 static void on_applied(struct node *n, const struct meta_delta *delta)
 {
+    if ((delta->all || delta->voters || delta->brokers_count > 0) && node_agreement_update(n, true))
+        node_partitions_defaults_changed(n);
     node_partitions_invalidate(n, delta);
     /* Not only when the id arrives: a crash may have come between a snapshot and saving its id. */
     if (meta_image_cluster_id(n->image) != NULL)

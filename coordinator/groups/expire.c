@@ -121,6 +121,11 @@ static void expire_group(struct group *g, struct coord_now now, struct coord_eff
     }
 }
 
+void group_shard_set_retention(struct group_shard *s, uint64_t retention_ms)
+{
+    s->options.offset_retention_ms = retention_ms;
+}
+
 void group_expiry_tick(struct group_shard *s, struct coord_now now, struct coord_effects *fx)
 {
     struct group *g = s->expiry_next;

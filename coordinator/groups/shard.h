@@ -141,6 +141,8 @@ void group_shard_loaded(struct group_shard *s, struct coord_now now, struct coor
 /* Replay the records of fx in order (step 2 above). */
 void group_effects_replay(struct group_shard *s, const struct coord_effects *fx);
 
+/* Replaces the option offset_retention_ms. */
+void group_shard_set_retention(struct group_shard *s, uint64_t retention_ms);
 /* Timers. Call at or after group_shard_deadline; work is sliced: the next deadline may be now. */
 void group_shard_tick(struct group_shard *s, struct coord_now now, struct coord_effects *fx);
 /* Monotonic; UINT64_MAX = none. */

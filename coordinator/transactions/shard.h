@@ -74,7 +74,7 @@ enum txn_limit {
 
 struct txn_options {
     int32_t timeout_max_ms;
-    uint32_t id_expiration_ms;
+    uint64_t id_expiration_ms;
     uint32_t expiry_interval_ms;
     uint32_t evict_idle_ms;    /* an id of a dominant family is not evicted before this idle time */
     struct kb_budget *memory;  /* shared by all shards; outlives them */
@@ -97,6 +97,8 @@ void txn_add_no_op(struct coord_effects *fx);
  * monotonic ms; any other call may lower it. */
 uint64_t txn_shard_deadline(const struct txn_shard *s);
 void txn_shard_tick(struct txn_shard *s, struct coord_now now, struct coord_effects *fx);
+/* Replaces the option id_expiration_ms. */
+void txn_shard_set_id_expiration(struct txn_shard *s, uint64_t expiration_ms);
 
 /* ---- commands ---- */
 

@@ -32,7 +32,7 @@ void txn_shard_loaded(struct txn_shard *s, struct coord_now now)
     s->next_expiry_ms = now.mono_ms + s->options.expiry_interval_ms;
     for (struct txn *t = s->by_id; t != NULL; t = t->hh.next) {
         uint64_t timeout_ms = (uint64_t)t->record.timeout_ms;
-        uint64_t used_ms = earlier(txn_elapsed_ms(t->record.start_ms, now.wall_ms), timeout_ms);
+        uint64_t used_ms = earlier(txn_elapsed_ms(t->record.start_ms, now.due_ms), timeout_ms);
         if (t->phase != TXN_IDLE)
             txn_set_timeout(s, t, now.mono_ms + timeout_ms - used_ms);
         if (t->phase == TXN_OPEN)
@@ -70,6 +70,11 @@ static void abort_timed_out(struct txn_shard *s, struct coord_now now, struct co
     }
     if (s->next_timeout_ms < now.mono_ms + TIMEOUT_SCAN_MS)
         s->next_timeout_ms = now.mono_ms + TIMEOUT_SCAN_MS;
+}
+
+void txn_shard_set_id_expiration(struct txn_shard *s, uint64_t expiration_ms)
+{
+    s->options.id_expiration_ms = expiration_ms;
 }
 
 static void expire_ids(struct txn_shard *s, struct coord_now now, struct coord_effects *fx)

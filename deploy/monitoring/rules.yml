@@ -85,6 +85,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} is far slower than the others, so its replicas have left the ISRs. kvorum status names it."
+      - alert: KvorumClockWrong
+        expr: abs(kvorum_clock_error_seconds) > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from the majority's by {{ $value | humanizeDuration }}. Correct it."
+      - alert: KvorumRetentionWaits
+        expr: kvorum_expiry_delay_seconds > 3600 or kvorum_awaits_agreement == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps expired data, because it cannot confirm the time or its defaults. kvorum status names the remedy."
       - alert: KvorumSlowDisk
         expr: histogram_quantile(0.99, rate(kvorum_sync_duration_seconds_bucket[5m])) > 0.5
         for: 5m

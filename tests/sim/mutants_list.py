@@ -33,6 +33,15 @@ mutant("trim-ignores-retention", "P16", "a trim removes all committed batches of
 mutant("trim-not-synced", "P20", "the copy replaces the segment before it is synced", "log_trim", "few seeds lose power after a trim")
 mutant("trim-forgets-producers", "P11", "the trimmed segment has no producer snapshot", "log_trim", "few seeds truncate a trimmed segment")
 
+# ---- agreement
+mutant("agree-expires-by-own-clock", "P16", "a node deletes by its own clock")
+mutant("agree-uses-own-settings", "P16", "a node deletes by its own defaults")
+mutant("agree-needs-every-broker", "", "one broker's defaults stop retention")
+mutant("agree-last-broker-decides", "P16", "a broker that starts while all others are fenced is a majority")
+mutant("agree-appends-own-time", "P16", "an outlier gives records its own append time")
+mutant("agree-stores-own-time", "P52", "an age counts from an outlier's time")
+mutant("agree-jump-holds-new-records", "", "records from after a jump of all clocks do not age")
+
 # ---- roles
 NO_TOKENS = "simulated clients have no tokens"
 mutant("omitted-roles-accepted", "", "a token whose provider left out the roles escapes their Deny ACLs", "sasl", NO_TOKENS)

@@ -183,6 +183,11 @@ static void check_recovery(struct sim_cluster *c, struct member *m)
                        (c->options.compacted >> chosen & 1) != 0, recover, &r);
 }
 
+uint32_t sim_cluster_clock_victim(const struct sim_cluster *c, uint32_t i)
+{
+    return c->options.right_clocks ? (uint32_t)(sim_cluster_seed(c) % c->options.nodes) : i;
+}
+
 void sim_cluster_start(struct sim_cluster *c, uint32_t i)
 {
     struct member *m = &c->members[i];

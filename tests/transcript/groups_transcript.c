@@ -435,7 +435,7 @@ static void command(struct transcript *t)
     else if (strcmp(verb, "compact") == 0)
         toy_compact(&s->toy);
     else if (strcmp(verb, "wall") == 0)
-        s->toy.wall_off_ms += atoll(word(s, 1));
+        coord_clock_set(&s->toy.clock, s->toy.now_ms, s->toy.clock.offset_ms + atoll(word(s, 1)));
     else if (strcmp(verb, "describe") == 0)
         do_describe(s, word(s, 1));
     else if (strcmp(verb, "list") == 0)

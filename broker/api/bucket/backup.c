@@ -350,7 +350,7 @@ static bool decide(struct node_request *rq, const Kvorum__BackupRequest *req,
                    struct meta_result *result, struct meta_backup_verdict *ret)
 {
     struct meta_controller *c = node_controller_get(rq->node);
-    int64_t wall_ms = kb_env_wall_ms(rq->node->env);
+    int64_t wall_ms = node_wall_ms(rq->node);
     struct meta_backup_id id;
     if (req->action_case == KVORUM__BACKUP_REQUEST__ACTION_CREATE && req->create->token != 0) {
         meta_controller_backup_create(

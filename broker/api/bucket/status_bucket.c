@@ -172,7 +172,7 @@ static Kvorum__StatusBackups *make_backups(struct node *n, struct kb_arena *aren
     const struct meta_backup *done = meta_backup_last_done(n->image, false);
     const struct meta_backup *failed = meta_backup_last_failure(n->image);
     const struct meta_backup *running = meta_backup_active(n->image);
-    const int64_t now_ms = kb_env_wall_ms(n->env);
+    const int64_t now_ms = node_wall_ms(n);
     Kvorum__StatusBackups *w = kb_arena_new(arena, Kvorum__StatusBackups);
     if (w == NULL)
         return NULL;

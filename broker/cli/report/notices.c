@@ -317,8 +317,9 @@ static void warn_of_different_default(const struct cli_cluster *c, const char *k
     }
     if (differs)
         kb_buf_printf(&text,
-                      "%s differs between brokers (%s): in topics without their own value, one "
-                      "broker deletes records that another would keep. Set the same value on all.",
+                      "%s differs between brokers (%s): topics without their own value lose what a "
+                      "majority would delete, or what one broker's dynamic config does. Set the "
+                      "same value on all.",
                       key, (const char *)values.data);
     cli_sentence_add(list, &text);
     kb_buf_release(&values);

@@ -53,6 +53,13 @@ static void print_node(FILE *out, const Kvorum__StatusResponse *s)
     gauge(out, "kvorum_disk_slow", "1 if this disk has left the ISRs because it is slow.",
           s->disk_slow);
     gauge(out, "kvorum_disk_full", "1 if a write recently found no space.", s->disk_full);
+    gauge(out, "kvorum_clock_error_seconds", "How far this clock is ahead of the majority's.",
+          s->clock_error_ms / 1000);
+    if (s->has_expiry_delay_ms)
+        gauge(out, "kvorum_expiry_delay_seconds",
+              "By how much clocks that jumped or differ delay expiry.", s->expiry_delay_ms / 1000);
+    gauge(out, "kvorum_awaits_agreement",
+          "1 if too few nodes have confirmed its clock and defaults.", s->awaits_agreement);
     gauge(out, RAFT "current_leader", "The metadata quorum's leader, or -1.", s->leader_id);
     gauge(out, RAFT "current_epoch", "The Raft term.", (int64_t)s->term);
     gauge(out, RAFT "high_watermark", "End of the committed metadata log.",

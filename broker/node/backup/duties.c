@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "broker/node/backup/run_private.h"
+#include "broker/node/base/agreement.h"
 #include "broker/node/tier/identity.h"
 #include "coordinator/metadata/bucket/backup_admin.h"
 #include "coordinator/metadata/bucket/restore.h"
@@ -160,7 +161,7 @@ static bool has_passed(int64_t since_ms, uint64_t duration_ms, int64_t wall_ms)
 static bool is_due(struct node *n)
 {
     uint64_t interval_ms = n->config.backup.interval_ms;
-    int64_t wall_ms = kb_env_wall_ms(n->env);
+    int64_t wall_ms = node_wall_ms(n);
     const struct meta_backup *all = NULL;
     size_t i = meta_image_backups(n->image, &all);
     if (interval_ms == 0 || !has_topics(n->image))
@@ -203,12 +204,12 @@ static const struct meta_backup *surplus(const struct node *n)
     size_t newer[RANKS] = {0}; /* of at least that rank */
     if (!meta_findings_are_compared(n->image))
         return NULL;
-    for (size_t i = meta_image_backups(n->image, &all); n->config.backup.keep > 0 && i > 0; i--) {
+    for (size_t i = meta_image_backups(n->image, &all); i > 0; i--) {
         const struct meta_backup *b = &all[i - 1];
         enum rank rank = rank_of(n->image, b);
         if (b->state != META_BACKUP_DONE || b->token != 0)
             continue;
-        if (newer[rank] >= n->config.backup.keep &&
+        if (newer[rank] >= (uint64_t)node_agreed(n, NODE_AGREED_BACKUPS) &&
             !meta_restore_uses_backup(n->image, meta_bucket_folder(n->image), b->sequence))
             oldest = b;
         for (size_t k = 0; k <= rank; k++)

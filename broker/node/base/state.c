@@ -23,25 +23,6 @@ void node_panic_disk(struct node *n, const char *what, int err)
     kb_env_exit(n->env, 1, what);
 }
 
-int64_t node_wall_ms(struct node *n)
-{
-    return coord_clock_read(&n->clock, node_now(n), kb_env_wall_ms(n->env));
-}
-
-int64_t node_due_ms(struct node *n)
-{
-    int64_t steady_ms = node_wall_ms(n);
-    int64_t wall_ms = kb_env_wall_ms(n->env);
-    return wall_ms < steady_ms ? wall_ms : steady_ms;
-}
-
-int64_t node_latest_ms(struct node *n)
-{
-    int64_t steady_ms = node_wall_ms(n);
-    int64_t wall_ms = kb_env_wall_ms(n->env);
-    return wall_ms > steady_ms ? wall_ms : steady_ms;
-}
-
 bool node_stood_still(struct node *n, uint64_t within_ms)
 {
     uint64_t now_ms = node_now(n);

@@ -4,6 +4,7 @@
 /* The values that all layers of a node share. Every layer may read them; each has one writer. See
  * broker/node/README.md for the layers. */
 
+#include "broker/node/base/clock.h"
 #include "broker/node/base/config.h"
 #include "broker/node/base/dirs.h"
 #include "broker/node/base/limits.h"
@@ -98,7 +99,6 @@ struct node {
 
     /* Written by base/. */
     enum node_state state;
-    struct coord_clock clock;     /* read by node_wall_ms */
     uint64_t tick_ms;             /* last tick, to see standstills (rule 7.3) */
     uint64_t still_ms;            /* when the last one was seen; 0 none */
     uint64_t paused_ms;           /* read by node_paused_ms */
@@ -135,6 +135,7 @@ struct node {
     struct kb_log_rate link_rate; /* of warnings about bad peer messages */
 
     /* Private state, from the lowest layer up. Only its owner sees the definition. */
+    struct node_agreement *agreement;
     struct node_hold_table *holds;
     struct node_controller_settings *controller_settings; /* NULL before the first registration */
     struct node_network *network;
@@ -190,14 +191,5 @@ static inline uint64_t node_now(struct node *n)
 {
     return kb_env_now_ms(n->env);
 }
-/* The wall clock without its jumps, whatever it says once the node has started: by it records and
- * offsets grow old (fault row 48). */
-int64_t node_wall_ms(struct node *n);
-/* What is deleted for its age must be old by this: the same, or what the wall clock says now if
- * that is earlier. One that was ahead when the node started is set right later. */
-int64_t node_due_ms(struct node *n);
-/* What is written down to count an age from: the later of both. A clock that was behind when the
- * node started is set right later, and to whoever reads it then it must not look old. */
-int64_t node_latest_ms(struct node *n);
 
 #endif

@@ -1,6 +1,7 @@
 /* What only the active controller does: commands of brokers and clients become records, and answers
  * leave once those are committed (replication rules 6.2, 6.3). */
 #include "broker/node/base/controller_settings.h"
+#include "broker/node/base/agreement.h"
 #include "broker/node/base/sasl.h"
 #include "broker/node/peer/hello.h"
 #include "broker/node/controller/private.h"
@@ -267,7 +268,8 @@ static void expire_trash(struct node *n)
 {
     struct meta_result result = {0};
     if (n->control != NULL)
-        meta_controller_expire_trash(n->control->c, node_due_ms(n), &result);
+        meta_controller_expire_trash(n->control->c,
+                                     node_due_ms(n, (int64_t)node_trash_retention_ms(n)), &result);
     if (result.records.count > 0)
         (void)node_controller_submit(n, &result, NULL, NULL); /* else in the next tick */
 }

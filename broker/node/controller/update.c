@@ -1,5 +1,6 @@
 #include "broker/node/controller/update.h"
 
+#include "broker/node/base/agreement.h"
 #include "broker/node/base/image.h"
 #include "broker/node/controller/private.h"
 #include "broker/node/peer/rpc.h"
@@ -157,7 +158,7 @@ static void respond(void *arg, int result, uint64_t index)
 static struct meta_trash_period trash_period(struct node *n)
 {
     struct meta_trash_period p = {.deleted_ms = node_latest_ms(n)};
-    uint64_t ms = node_dynamic_config(n, "kvorum.trash.retention.ms", n->config.trash_retention_ms);
+    uint64_t ms = node_trash_retention_ms(n);
     if (__builtin_add_overflow(p.deleted_ms, ms, &p.expires_ms))
         p.expires_ms = INT64_MAX;
     return p;
@@ -228,7 +229,7 @@ void node_update_serve(struct node *n, const struct node_message *msg)
     const Kvorum__UpdateRequest *q = s->mirror ? msg->m->mirror_update_request
                                                : msg->m->update_request;
     const struct meta_update u = {.broker_id = q->node_id,
-                                  .wall_ms = kb_env_wall_ms(n->env),
+                                  .wall_ms = node_wall_ms(n),
                                   .body = kc_view(&q->body),
                                   .arena = &arena,
                                   .result = &result,

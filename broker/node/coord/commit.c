@@ -187,8 +187,7 @@ static struct kb_block *encode(struct coord_shard *s, const struct coord_effects
         if (bytes > 0 && bytes + key.size + value.size > bytes_max)
             break;
         bytes += key.size + value.size;
-        r = kw_batch_builder_add(&builder, kb_env_wall_ms(s->node->env),
-                                 kw_bytes_of(key.data, key.size),
+        r = kw_batch_builder_add(&builder, node_wall_ms(s->node), kw_bytes_of(key.data, key.size),
                                  (struct kw_bytes){value.data, (int32_t)value.size});
         ++*next;
     }

@@ -46,7 +46,7 @@ void coord_marker_append(struct coord_marker_op *op)
     }
     struct kb_block *block = kw_batch_new_marker(
         op->commit ? KW_CONTROL_COMMIT : KW_CONTROL_ABORT, op->coordinator_epoch, op->producer_id,
-        op->producer_epoch, kb_env_wall_ms(node_partition_node(p)->env));
+        op->producer_epoch, node_wall_ms(node_partition_node(p)));
     if (replayed) {
         coord_shard_submit_marker(node_partition_shard(p), op, block);
     } else {

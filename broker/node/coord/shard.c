@@ -1,4 +1,5 @@
 /* One shard: its states, its timer, and the commands that run on it. */
+#include "broker/node/base/agreement.h"
 #include "broker/node/coord/private.h"
 
 void coord_shard_set_state(struct coord_shard *s, enum coord_state state)
@@ -100,9 +101,10 @@ static void tick(struct coord_shard *s)
     struct coord_now now = coord_time(s);
     struct coord_effects fx;
     /* Nothing expires by age right after a start: the host may not have set its clock yet. */
-    bool just_started = s->type->expiry_delay_ms != NULL &&
-                        node_now(n) - n->started_ms < s->type->expiry_delay_ms(n);
-    now.due_ms = just_started ? INT64_MIN : node_due_ms(n);
+    bool expires = s->type->expiry_delay_ms != NULL &&
+                   node_now(n) - n->started_ms >= s->type->expiry_delay_ms(n) &&
+                   !node_awaits_agreement(n);
+    now.due_ms = expires ? node_due_ms(n, s->type->refresh_retention(s->machine, n)) : INT64_MIN;
     if (tick_deadline(s) > node_now(n)) {
         schedule(s, coord_commit_is_stuck(s));
     } else if (!coord_is_writable(s)) {

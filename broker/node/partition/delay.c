@@ -103,7 +103,7 @@ static void schedule(struct node_delay *d)
 /* Records with an earlier append time are due. */
 static int64_t due_before_ms(const struct node_delay *d)
 {
-    int64_t now_ms = node_due_ms(d->partition->node);
+    int64_t now_ms = node_due_or_own_ms(d->partition->node, -1); /* no jump releases any */
     if (KB_MUTANT("delay-follows-clock-jump"))
         now_ms = kb_env_wall_ms(d->partition->node->env);
     return now_ms > (int64_t)d->delay_ms ? now_ms - (int64_t)d->delay_ms : 0;

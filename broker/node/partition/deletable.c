@@ -1,5 +1,6 @@
 #include "broker/node/partition/deletable.h"
 
+#include "broker/node/base/agreement.h"
 #include "broker/node/partition/delay.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/quorum/staleness.h"
@@ -28,15 +29,33 @@ static bool owner_permits(const struct node_partition *p, enum node_deleter kind
            KB_MUTANT("mirror-local-retention");
 }
 
+static bool is_urgent(const struct node_partition *p, enum node_deleter kind)
+{
+    return p->dir->full && kind != NODE_DELETE_TIERED;
+}
+
+static int64_t bound_of(const struct node_partition *p, enum node_deleter kind)
+{
+    if (!owner_permits(p, kind) || awaits_election(p) ||
+        (kind == NODE_DELETE_COMPACTED && node_awaits_agreement(p->node)))
+        return -1;
+    bool expires = kind == NODE_DELETE_EXPIRED || kind == NODE_DELETE_TIERED;
+    return expires && !is_urgent(p, kind) ? node_delay_retention_end(p)
+                                          : node_partition_last_stable(p);
+}
+
 /* A stale image may miss that records are to be kept longer. But a full disk cannot wait, because
  * without space there may never be a quorum again. Nor does it wait for a delivery delay, or all
  * topics would stop for that long. */
 int64_t node_partition_deletable_end(const struct node_partition *p, enum node_deleter kind)
 {
-    bool urgent = p->dir->full && kind != NODE_DELETE_TIERED;
-    if (!owner_permits(p, kind) || awaits_election(p) ||
-        !(urgent || node_image_is_current(p->node, node_now(p->node))))
-        return -1;
-    bool expires = kind == NODE_DELETE_EXPIRED || kind == NODE_DELETE_TIERED;
-    return expires && !urgent ? node_delay_retention_end(p) : node_partition_last_stable(p);
+    bool may_run = is_urgent(p, kind) || node_image_is_current(p->node, node_now(p->node));
+    return may_run ? bound_of(p, kind) : -1;
+}
+
+/* It ignores the image's age, because time has passed since the deleter asked. */
+void node_assert_deletable(const struct node_partition *p, enum node_deleter kind, int64_t from,
+                           int64_t to)
+{
+    KB_ASSERT(to <= from || to <= bound_of(p, kind));
 }

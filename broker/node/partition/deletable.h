@@ -17,5 +17,8 @@ enum node_deleter {
 
 /* Only records below the result may go. -1: none, for now. p must be open. */
 int64_t node_partition_deletable_end(const struct node_partition *p, enum node_deleter kind);
+/* Each deleter calls this with the offsets that it deletes; `to` is exclusive. */
+void node_assert_deletable(const struct node_partition *p, enum node_deleter kind, int64_t from,
+                           int64_t to);
 
 #endif

@@ -1,6 +1,7 @@
 /* Removes the records of a tiered partition from the disk once they are in the bucket. */
 #include "broker/node/partition/local_retention.h"
 
+#include "broker/node/partition/deletable.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/remote.h"
@@ -83,9 +84,10 @@ static void raise_start(struct node_partition *p, int64_t offset)
         log_set_start_offset(p->log, offset);
 }
 
-int node_local_retention(struct node_partition *p, int64_t wall_ms)
+int node_local_retention(struct node_partition *p)
 {
     const struct meta_log_config *config = node_partition_config(p);
+    int64_t wall_ms = node_due_or_own_ms(p->node, config->local_retention_ms);
     struct log_retention limits = {.ms = config->local_retention_ms,
                                    .bytes = config->local_retention_bytes,
                                    .bound = config->copy_disabled ? -1 : uploaded_end(p),
@@ -93,6 +95,7 @@ int node_local_retention(struct node_partition *p, int64_t wall_ms)
     int64_t start = log_start_offset(p->log);
     if (rep_is_leader(p->rep))
         raise_start(p, node_partition_log_start(p));
+    int64_t deleted = log_start_offset(p->log);
     raise_start(p, removable_end(p, forced_start(p, limits.bound), true));
     roll_if_due(p, wall_ms, limits);
     int64_t wanted = log_retention_end(p->log, wall_ms, limits);
@@ -102,6 +105,7 @@ int node_local_retention(struct node_partition *p, int64_t wall_ms)
     if (limits.bound < log_start_offset(p->log))
         limits = (struct log_retention){.ms = -1, .bytes = -1, .bound = log_start_offset(p->log)};
     int removed = log_clean_by_limits(p->log, wall_ms, limits);
+    node_assert_deletable(p, NODE_DELETE_LOCAL, deleted, log_start_offset(p->log));
     if (log_start_offset(p->log) != start)
         node_partition_start_moved(p);
     return removed;

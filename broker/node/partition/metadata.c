@@ -1,5 +1,6 @@
 /* Translates the committed image into what a partition's log and replica need. */
 #include "coordinator/metadata/mirror/mirror.h"
+#include "broker/node/base/agreement.h"
 #include "coordinator/metadata/bucket/tier.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
@@ -35,8 +36,8 @@ static void to_log_config(const struct node *n, const struct meta_log_config *c,
     /* A minute of a busy topic can fill the disk, and an interrupted reader finds the bucket. */
     if (c->tiered && c->file_delete_delay_ms > TIERED_DELETE_DELAY_MS)
         ret->file_delete_delay_ms = TIERED_DELETE_DELAY_MS;
-    ret->producer_expiration_ms = (int64_t)node_dynamic_config(n, "producer.id.expiration.ms",
-                                                               n->config.producer_id_expiration_ms);
+    ret->producer_expiration_ms = (int64_t)node_dynamic_config(
+        n, "producer.id.expiration.ms", (uint64_t)node_agreed(n, NODE_AGREED_PRODUCER_ID_MS));
 }
 
 void node_default_log_config(struct node *n, struct log_config *ret)
@@ -53,7 +54,9 @@ void node_default_log_config(struct node *n, struct log_config *ret)
 const struct meta_log_config *node_partition_config(struct node_partition *p)
 {
     if (p->config_seen != p->node->replicas->configs_changed) {
-        node_topic_log_config(p->node, &p->topic_id, &p->config);
+        const struct meta_image *image = p->node->image;
+        const struct meta_static_configs agreed = node_agreed_configs(p->node);
+        meta_log_config(image, meta_image_topic_by_id(image, &p->topic_id), &agreed, &p->config);
         p->config_seen = p->node->replicas->configs_changed;
     }
     return &p->config;
@@ -82,6 +85,11 @@ void node_partition_log_config(struct node_partition *p, struct log_config *ret)
         ret->segment_jitter_ms = kb_crc32c(0, &p->key, sizeof(p->key)) % jitter_ms;
 }
 
+static int64_t widen(int64_t limit_ms, int64_t by_ms)
+{
+    return by_ms > 0 && __builtin_add_overflow(limit_ms, by_ms, &limit_ms) ? INT64_MAX : limit_ms;
+}
+
 void node_partition_batch_rules(struct node_partition *p, struct kw_batch_rules *ret)
 {
     const struct meta_log_config *c = node_partition_config(p);
@@ -94,11 +102,13 @@ void node_partition_batch_rules(struct node_partition *p, struct kw_batch_rules 
      * their topics on the state loop. */
     if (!meta_kvorum_at_least(p->node->image, META_KVORUM_V2) || meta_topic_name_internal(p->topic))
         ret->output_bytes_max = p->node->config.request_bytes_max;
-    ret->now_ms = kb_env_wall_ms(p->node->env);
+    ret->now_ms = c->timestamp_type == META_LOG_APPEND_TIME ? node_append_ms(p->node)
+                                                            : node_wall_ms(p->node);
     if (c->delivery_delay_ms > 0 && !KB_MUTANT("delay-stamps-clock-jump"))
         ret->now_ms = node_latest_ms(p->node); /* rule 10.8 */
-    ret->before_ms_max = c->timestamp_before_max_ms;
-    ret->after_ms_max = c->timestamp_after_max_ms;
+    /* When all clocks jump, each node is outvoted for a moment. So its own time is valid too. */
+    ret->before_ms_max = widen(c->timestamp_before_max_ms, -node_clock_error_ms(p->node));
+    ret->after_ms_max = widen(c->timestamp_after_max_ms, node_clock_error_ms(p->node));
     ret->append_time = c->timestamp_type == META_LOG_APPEND_TIME;
     ret->key_required = c->cleanup_compact;
     ret->zstd_allowed = true;
@@ -169,6 +179,12 @@ bool node_leader_doubtful(struct node *n, const struct meta_partition *m)
     if (m->leader == n->config.node_id)
         return rep_is_cut_off(p->rep, node_now(n));
     return !node_fetcher_is_answered(p, m->leader);
+}
+
+void node_partitions_defaults_changed(struct node *n)
+{
+    n->replicas->configs_changed++;
+    n->replicas->refresh_soon = true;
 }
 
 void node_partitions_invalidate(struct node *n, const struct meta_delta *delta)

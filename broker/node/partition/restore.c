@@ -100,7 +100,7 @@ static bool abort_txn(struct node_partition *p, const struct log_producer_info *
     struct rep_effects fx;
     struct kb_block *marker = kw_batch_new_marker(KW_CONTROL_ABORT, txn->coordinator_epoch,
                                                   txn->producer_id, txn->epoch,
-                                                  kb_env_wall_ms(p->node->env));
+                                                  node_wall_ms(p->node));
     int r = log_append_leader(p->log, marker, 0, marker->size, rep_leader_epoch(p->rep), &appended);
     (void)kb_block_unref(marker);
     if (r != LOG_APPEND_OK)

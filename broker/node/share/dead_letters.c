@@ -187,7 +187,7 @@ static void start(struct dead_letter_writer *w, struct node_partition *p)
     }
     w->started = true;
     n->share_groups->dead_letter_writers++;
-    w->letters.timestamp_ms = kb_env_wall_ms(n->env);
+    w->letters.timestamp_ms = node_wall_ms(n);
     w->letters.source = config.copy_dead_letters ? &w->read.records : NULL;
     w->letters.log_start_offset = node_partition_log_start(p);
     w->read = (struct node_read_op){.partition = p,

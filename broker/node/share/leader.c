@@ -137,7 +137,7 @@ static void choose_start(struct node_share_partition *sp, struct node_partition 
         start_at(sp, node_partition_log_start(p));
         return;
     }
-    int64_t now_ms = kb_env_wall_ms(node_partition_node(p)->env);
+    int64_t now_ms = node_wall_ms(node_partition_node(p));
     int64_t since_ms = now_ms > reset.duration_ms ? now_ms - reset.duration_ms : 0;
     sp->time_query = kb_new(struct node_share_time_query);
     sp->time_query->sp = sp;

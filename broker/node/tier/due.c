@@ -47,10 +47,10 @@ static bool is_due(const struct node_partition *p, const struct log_segment_info
 
 /* While the bucket holds nothing, the log's own retention closes and deletes a segment each second
  * if records have expired when they arrive. Those segments are not worth an object each. */
-static bool is_being_deleted(const struct node_partition *p, const struct meta_tier *record,
-                             int64_t wall_ms)
+static bool is_being_deleted(const struct node_partition *p, const struct meta_tier *record)
 {
     const struct log_retention own = log_own_retention(node_partition_log(p), 0);
+    int64_t wall_ms = node_due_ms(node_partition_node(p), own.ms);
     return record->manifest == NULL && node_partition_segment_count(p) == 2 &&
            has_age(wall_ms - 1, node_partition_segment(p, 0).newest_ms, own.ms);
 }
@@ -68,7 +68,7 @@ struct tier_due tier_due_upload(const struct node_partition *p, const struct met
                                                                           : start;
     int64_t stable = KB_MUTANT("tier-upload-past-lso") ? node_partition_high_watermark(p)
                                                        : node_partition_last_stable(p);
-    int64_t wall_ms = node_due_ms(node_partition_node(p));
+    int64_t wall_ms = node_due_or_own_ms(node_partition_node(p), 0);
     size_t first = node_partition_segment_at(p, from);
     struct tier_due due = {.from = from, .to = from};
     for (size_t i = first; i < node_partition_segment_count(p); i++) {
@@ -78,8 +78,7 @@ struct tier_due tier_due_upload(const struct node_partition *p, const struct met
     /* With a filler in the bucket, a new copy could no longer move to its source's start. */
     if (is_copying(p) && !node_mirror_holds_records(p))
         return due;
-    bool uploads = !node_partition_settings(p)->copy_disabled &&
-                   !is_being_deleted(p, record, wall_ms);
+    bool uploads = !node_partition_settings(p)->copy_disabled && !is_being_deleted(p, record);
     for (size_t i = first; i < node_partition_segment_count(p) && uploads; i++) {
         struct log_segment_info s = node_partition_segment(p, i);
         uint64_t bytes = due.bytes + bytes_from(&s, from);
@@ -126,8 +125,8 @@ bool tier_is_expired(const struct node_partition *p, const struct meta_tier *rec
     if (!c->cleanup_delete ||
         oldest.end_offset > node_partition_deletable_end(p, NODE_DELETE_TIERED))
         return false;
-    if (c->retention_ms >= 0 &&
-        has_age(node_due_ms(node_partition_node(p)) - 1, oldest.newest_ms, c->retention_ms))
+    if (c->retention_ms >= 0 && has_age(node_due_ms(node_partition_node(p), c->retention_ms) - 1,
+                                        oldest.newest_ms, c->retention_ms))
         return true;
     return c->retention_bytes >= 0 &&
            remote_bytes + local_only_bytes(node_partition_log(p), record->end_offset) >=

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "broker/node/partition/log_start.h"
+#include "broker/node/partition/deletable.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/tier/copy.h"
 #include "broker/node/tier/heal_private.h"
@@ -237,6 +238,7 @@ static void trim(struct tier_upload *u)
         return;
     int64_t old_start = tier_start_offset(p, record);
     int64_t start = drop_oldest(u, p, record, old_start);
+    node_assert_deletable(p, NODE_DELETE_TIERED, old_start, start);
     if (start > old_start) {
         kb_log_info("retention", "event=remote_records_expired tp=%s start=%lld",
                     node_partition_name(p), (long long)start);

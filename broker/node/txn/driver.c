@@ -1,5 +1,6 @@
 /* Connects coordinator/transactions to the coordinator runtime, and keeps commands waiting. */
 #include "broker/node/base/shares.h"
+#include "broker/node/base/agreement.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/txn/private.h"
 #include "proto/base/loggers.h"
@@ -255,6 +256,7 @@ static void loaded(void *machine, struct coord_now now, struct coord_effects *fx
 {
     struct node_txn_driver *d = machine;
     (void)fx;
+    now.due_ms = node_due_ms(d->node, (int64_t)d->node->config.transaction_timeout_max_ms);
     txn_shard_loaded(d->state, now);
     kb_timer_arm(d->timer, 0);
 }
@@ -281,6 +283,13 @@ static uint32_t expiry_delay_ms(const struct node *n)
     return n->config.transactional_id_check_ms;
 }
 
+static int64_t refresh_retention(void *machine, const struct node *n)
+{
+    int64_t ms = node_agreed(n, NODE_AGREED_TRANSACTIONAL_ID_MS);
+    txn_shard_set_id_expiration(((struct node_txn_driver *)machine)->state, (uint64_t)ms);
+    return ms;
+}
+
 const struct coord_type coord_transactions = {
     .name = "transactions",
     .topic = NODE_TRANSACTIONS_TOPIC,
@@ -298,4 +307,5 @@ const struct coord_type coord_transactions = {
     .deadline = deadline,
     .tick = tick,
     .expiry_delay_ms = expiry_delay_ms,
+    .refresh_retention = refresh_retention,
 };

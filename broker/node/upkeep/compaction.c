@@ -298,7 +298,7 @@ static bool is_paused(const struct node_partition *p)
     return find_pause(t, node_partition_key(p)) < t->paused_count || node_move_is_running(p);
 }
 
-static void consider(struct node_partition *p, int64_t wall_ms, struct candidate *best)
+static void consider(struct node_partition *p, struct candidate *best)
 {
     struct meta_log_config m;
     struct log_compact_config config;
@@ -314,6 +314,7 @@ static void consider(struct node_partition *p, int64_t wall_ms, struct candidate
             ->compaction.unfinished) /* the result must not depend on the size of the map */
         config.min_cleanable_ratio = 0;
     size_t count = closed_segments(p, &segments, &end);
+    int64_t wall_ms = node_due_ms(node_partition_node(p), m.min_compaction_lag_ms);
     log_compact_plan(segments, count, end, node_partition_cleaner_offset(p), &config, wall_ms,
                      &plan);
     if (plan.due && plan.segment_count > 0 && comes_before(p, &plan, best)) {
@@ -325,11 +326,14 @@ static void consider(struct node_partition *p, int64_t wall_ms, struct candidate
     (void)kb_free(segments);
 }
 
-static void compact_start(struct node *n, struct candidate *best, int64_t wall_ms)
+static void compact_start(struct node *n, struct candidate *best)
 {
     struct node_partition *p = best->partition;
     struct cleaner *c = kb_new(struct cleaner);
     size_t producers = 0;
+    int64_t wall_ms = node_due_ms(n, (int64_t)best->config.delete_retention_ms);
+    node_assert_deletable(p, NODE_DELETE_COMPACTED, log_start_offset(log_of(p)),
+                          best->plan.end_offset);
     c->job.run = cleaner_run;
     c->job.done = cleaner_done;
     c->job.housekeeping = true;
@@ -386,15 +390,14 @@ static void compact_if_due(struct node_task *task)
     /* One map takes the whole share of memory. But a job in a failed directory may never end. */
     if (running != NULL && running->owner->state == NODE_DIR_ONLINE)
         return;
-    int64_t wall_ms = node_retention_wall_ms(n);
     for (struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
         if (node_partition_in_service(p) && !node_partition_dir(p)->hung &&
             log_get_config(log_of(p))->cleanup_compact)
-            consider(p, wall_ms, &best);
+            consider(p, &best);
     }
     if (best.partition != NULL)
-        compact_start(n, &best, wall_ms);
+        compact_start(n, &best);
 }
 
 static void release(struct node_task *task)

@@ -52,12 +52,12 @@ static inline struct log *log_of(const struct node_partition *p)
 }
 
 /* The wall time by which records expire. */
-int64_t node_retention_wall_ms(struct node *n);
+int64_t node_retention_wall_ms(const struct node_partition *p);
 /* False if the settings may be stale, so that no replica may remove records. */
 bool node_retention_may_run(struct node *n);
 void node_retention_begin_round(struct node *n);
 void node_retention_configure(struct node_partition *p, const struct log_config *config);
-void node_trim_next(struct node_dir *d, int64_t wall_ms);
+void node_trim_next(struct node_dir *d);
 void node_trim_clear_notice(struct node *n);
 void node_scrub_progress(const struct node *n, uint64_t *ret_bytes, uint64_t *ret_percent);
 

@@ -15,7 +15,6 @@ enum {
     FULL_LINGER_MS = 5000,     /* those passes go on after the disk takes writes again */
     TIERED_PAUSE_MS = 200,     /* between two passes over the tiered logs */
     BUSY_LOGS_PER_TICK = 64,   /* that start to remove segments outside a round */
-    WALL_JUMP_MS = 60000,      /* a larger difference to the wall clock is worth a word */
 };
 
 struct node_retention {
@@ -27,22 +26,11 @@ struct node_retention {
     uint64_t full_ms;                      /* the next pass over all logs, if the disk is full */
     uint64_t tiered_ms;                    /* the next pass over the tiered logs */
     uint64_t short_until_ms[KB_DISKS_MAX]; /* by disk */
-    struct kb_log_rate rate;
 };
 
-/* A jump ahead is followed by a thousandth of the time that passes, small or large; one back is
- * followed at once: nothing goes too early for it. */
-int64_t node_retention_wall_ms(struct node *n)
+int64_t node_retention_wall_ms(const struct node_partition *p)
 {
-    struct node_retention *t = n->upkeep->retention;
-    int64_t ahead_ms = kb_env_wall_ms(n->env) - node_wall_ms(n);
-    if (ahead_ms > WALL_JUMP_MS)
-        kb_log_rate_warn(
-            &t->rate, node_now(n), "retention",
-            "event=clock_jump wall_ahead_ms=%lld action=\"retention follows it slowly\" "
-            "hint=\"if the clock is right now, restart the broker\"",
-            (long long)ahead_ms);
-    return node_due_ms(n);
+    return node_due_ms(node_partition_node(p), log_get_config(log_of(p))->retention_ms);
 }
 
 static void log_removal(const struct node_partition *p, int removed)
@@ -52,7 +40,7 @@ static void log_removal(const struct node_partition *p, int removed)
                     node_partition_name(p), removed, (long long)log_start_offset(log_of(p)));
 }
 
-static void retain(struct node_partition *p, int64_t wall_ms)
+static void retain(struct node_partition *p)
 {
     struct node *n = node_partition_node(p);
     struct upkeep_replica *u = node_partition_upkeep(p);
@@ -60,7 +48,7 @@ static void retain(struct node_partition *p, int64_t wall_ms)
     if (node_partition_deletable_end(p, NODE_DELETE_LOCAL) < 0)
         return;
     if (!node_total_retention_applies(p)) {
-        log_removal(p, node_local_retention(p, wall_ms));
+        log_removal(p, node_local_retention(p));
         return;
     }
     int64_t start = log_start_offset(log_of(p));
@@ -71,8 +59,8 @@ static void retain(struct node_partition *p, int64_t wall_ms)
     int64_t bound = node_partition_deletable_end(p, NODE_DELETE_EXPIRED);
     if (bound < 0) /* segments below the start still go */
         bound = start;
-    int removed = log_clean_by_retention(log_of(p), wall_ms, bound);
-    KB_ASSERT(log_start_offset(log_of(p)) <= (bound > start ? bound : start));
+    int removed = log_clean_by_retention(log_of(p), node_retention_wall_ms(p), bound);
+    node_assert_deletable(p, NODE_DELETE_EXPIRED, start, log_start_offset(log_of(p)));
     u->retention_has_more = removed > 0 || log_is_rolling(log_of(p)) ||
                             log_is_checking_age(log_of(p));
     if (u->retention_has_more && n->upkeep->retention->go_on_ms == 0)
@@ -83,7 +71,7 @@ static void retain(struct node_partition *p, int64_t wall_ms)
 }
 
 /* The disk may be far smaller than what is produced between two rounds. */
-static void retain_tiered(struct node *n, int64_t wall_ms)
+static void retain_tiered(struct node *n)
 {
     size_t busy = 0;
     for (struct node_partition *p = node_partition_first(n); p != NULL;
@@ -92,7 +80,7 @@ static void retain_tiered(struct node *n, int64_t wall_ms)
             node_partition_deletable_end(p, NODE_DELETE_LOCAL) < 0)
             continue;
         bool was_rolling = log_is_rolling(log_of(p));
-        int removed = node_local_retention(p, wall_ms);
+        int removed = node_local_retention(p);
         log_removal(p, removed);
         busy += removed > 0 || (log_is_rolling(log_of(p)) && !was_rolling);
         if (busy == BUSY_LOGS_PER_TICK)
@@ -103,14 +91,14 @@ static void retain_tiered(struct node *n, int64_t wall_ms)
 
 /* Each log that has something to remove holds up the lane that carries what clients write. Of many
  * that are made together the last records grow old together, too. */
-static void retain_share(struct node *n, int64_t wall_ms)
+static void retain_share(struct node *n)
 {
     struct node_retention *t = n->upkeep->retention;
     for (size_t i = 0; i < t->share && t->next != NULL; i++) {
         struct node_partition *p = t->next;
         t->next = node_partition_next(p);
         if (node_partition_in_service(p))
-            retain(p, wall_ms);
+            retain(p);
     }
 }
 
@@ -122,7 +110,7 @@ void node_retention_forget(const struct node_partition *p)
 }
 
 /* A pass over a log takes some segments; what lies behind them need not wait for the next round. */
-static void retain_more(struct node *n, int64_t wall_ms)
+static void retain_more(struct node *n)
 {
     struct node_partition *p = NULL;
     size_t busy = 0;
@@ -134,7 +122,7 @@ static void retain_more(struct node *n, int64_t wall_ms)
             n->upkeep->retention->go_on_ms = node_now(n);
             return;
         }
-        retain(p, wall_ms);
+        retain(p);
         busy += node_partition_upkeep(p)->retention_has_more && !log_is_checking_age(log_of(p));
     }
 }
@@ -192,10 +180,10 @@ static void make_room(struct node *n, uint64_t now_ms)
         if (node_partition_is_open(p))
             log_purge_deleted(log_of(p));
     }
-    retain_more(n, node_retention_wall_ms(n));
+    retain_more(n);
     for (size_t i = 0; i < n->dirs_count; i++) {
         if (is_short_of_space(&n->dirs[i], now_ms) && !KB_MUTANT("full-disk-keeps-segment"))
-            node_trim_next(&n->dirs[i], node_retention_wall_ms(n));
+            node_trim_next(&n->dirs[i]);
     }
 }
 
@@ -238,11 +226,11 @@ static void retain_if_due(struct node_task *task)
     if (!has_full_dir(n))
         node_trim_clear_notice(n);
     if (n->config.tier.enabled && now_ms >= t->tiered_ms)
-        retain_tiered(n, node_retention_wall_ms(n));
+        retain_tiered(n);
     if (t->next != NULL)
-        retain_share(n, node_retention_wall_ms(n));
+        retain_share(n);
     if (t->go_on_ms != 0 && now_ms >= t->go_on_ms)
-        retain_more(n, node_retention_wall_ms(n));
+        retain_more(n);
 }
 
 void node_retention_start(struct node_upkeep *u)

@@ -29,8 +29,10 @@ static int64_t bound_of(const struct node_partition *p)
 static void on_expired(struct log *log, void *user, int64_t offset)
 {
     struct node_partition *p = user;
-    if (may_trim(p) && offset <= bound_of(p) && offset > log_start_offset(log))
-        node_log_start_delete(p, offset);
+    if (!may_trim(p) || offset > bound_of(p) || offset <= log_start_offset(log))
+        return;
+    node_assert_deletable(p, NODE_DELETE_EXPIRED, log_start_offset(log), offset);
+    node_log_start_delete(p, offset);
 }
 
 static void report_no_room(const struct node_partition *p)
@@ -67,7 +69,7 @@ static bool is_paused(const struct node_partition *p, uint64_t now_ms)
 }
 
 /* One at a time, because they share the free space; the largest gain first. */
-void node_trim_next(struct node_dir *d, int64_t wall_ms)
+void node_trim_next(struct node_dir *d)
 {
     struct node *n = d->node;
     struct node_partition *best = NULL;
@@ -83,7 +85,7 @@ void node_trim_next(struct node_dir *d, int64_t wall_ms)
             return;
         if (!may_trim(p) || is_paused(p, now_ms))
             continue;
-        uint64_t bytes = log_trim_estimate(log_of(p), wall_ms, bound_of(p));
+        uint64_t bytes = log_trim_estimate(log_of(p), node_retention_wall_ms(p), bound_of(p));
         if (bytes > best_bytes) {
             best = p;
             best_bytes = bytes;
@@ -93,7 +95,7 @@ void node_trim_next(struct node_dir *d, int64_t wall_ms)
         return;
     struct upkeep_trim *t = &node_partition_upkeep(best)->trim;
     *t = (struct upkeep_trim){.running = true, .began_ms = now_ms, .bound = bound_of(best)};
-    log_trim(log_of(best), &(struct log_trim){.wall_ms = wall_ms,
+    log_trim(log_of(best), &(struct log_trim){.wall_ms = node_retention_wall_ms(best),
                                               .bound = t->bound,
                                               .on_expired = on_expired,
                                               .done = on_done,

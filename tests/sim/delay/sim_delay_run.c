@@ -49,9 +49,9 @@ struct run {
     struct kb_prng prng;
     struct client readers[NODES + 1], writer, lister;
     int64_t delay_ms;
-    int64_t jumps_ms;   /* clocks jump from then on; 0: not yet */
-    int64_t sending_ms; /* of the record in flight */
-    int64_t calm_ms;    /* records that are sent from then on must not be late */
+    int64_t rounding_ms; /* once clocks jump: a broker does not notice so small a jump */
+    int64_t sending_ms;  /* of the record in flight */
+    int64_t calm_ms;     /* records that are sent from then on must not be late */
     bool writing, keeps_nodes_up;
     struct record records[RECORDS_MAX]; /* by offset */
     int64_t acked_end;
@@ -139,19 +139,13 @@ static void produce(struct run *r)
     (void)kb_block_unref(block);
 }
 
-/* Each of two brokers follows its wrong wall clock by one part in a thousand. */
-static int64_t drift_ms(const struct run *r)
-{
-    return r->jumps_ms != 0 ? (sim_world_wall_ms(r->world) - r->jumps_ms) / 500 + 1 : 0;
-}
-
 static void check_end(struct client *c, int64_t end, const char *what)
 {
     struct run *r = c->run;
     KB_ASSERT(end >= 0 && end < RECORDS_MAX);
     const struct record *next = &r->records[end];
     int64_t last_ms = end > 0 ? r->records[end - 1].sent_ms : 0;
-    bool early = sim_world_wall_ms(r->world) - last_ms < r->delay_ms - drift_ms(r);
+    bool early = sim_world_wall_ms(r->world) - last_ms < r->delay_ms - r->rounding_ms;
     bool late = next->sent_ms >= r->calm_ms && next->acked_ms != 0 &&
                 c->asked_ms - next->acked_ms > r->delay_ms + LATE_MS;
     sim_check(&r->checks, SIM_CHECK_P52, !early && !late, "the %s %lld %s", what, (long long)end,
@@ -182,7 +176,7 @@ static void check_delivery(struct client *c, int64_t offset, int64_t sent_ms)
     const struct record *record = note_record(r, offset, sent_ms);
     int64_t now_ms = sim_world_wall_ms(r->world);
     int64_t delay_ms = c == &r->readers[MIRROR] ? 0 : r->delay_ms;
-    bool early = now_ms - sent_ms < delay_ms - drift_ms(r);
+    bool early = now_ms - sent_ms < delay_ms - r->rounding_ms;
     bool late = sent_ms >= r->calm_ms && record->acked_ms != 0 &&
                 now_ms - record->acked_ms > delay_ms + LATE_MS;
     sim_check(&r->checks, SIM_CHECK_P52, !early && !late && offset == c->offset,
@@ -353,7 +347,7 @@ static void run_stages(struct run *r, struct sim_faults **ret_faults)
     if (!await(r, is_created, SIM_CHECK_LIVE, "the topic is created") || !deliver_on_time(r))
         return;
     r->writing = true;
-    r->jumps_ms = sim_world_wall_ms(r->world);
+    r->rounding_ms = 5;
     for (int i = 0; i < 4; i++) {
         run_for(r, 500);
         jump_clock(r);

@@ -20,14 +20,21 @@ START_TEST(group_partition_for__is_javas_hash)
 }
 END_TEST
 
-START_TEST(group_clock_read__takes_no_jumps)
+START_TEST(clock__remembers_its_jumps)
 {
     struct coord_clock c = {0};
-    ck_assert_int_eq(coord_clock_read(&c, 100, 5000), 5000);
-    ck_assert_int_le(coord_clock_read(&c, 1100, 90000000), 6001);
-    ck_assert_int_ge(coord_clock_read(&c, 2100, -90000000), 6999);
-    int64_t before = coord_clock_read(&c, 2100, 0);
-    ck_assert_int_eq(coord_clock_read(&c, 2100, 90000000), before);
+    coord_clock_set(&c, 100, 5000);
+    coord_clock_set(&c, 200, 7000);
+    ck_assert_int_eq(coord_clock_jumped_ms(&c, 300, 201), 7000);
+    ck_assert_int_eq(coord_clock_jumped_ms(&c, 300, 200), 2000);
+    ck_assert_int_eq(coord_clock_jumped_ms(&c, 300, 100), 0);
+    ck_assert_int_eq(coord_clock_jumped_ms(&c, 200 + COORD_CLOCK_MEMORY_MS, UINT64_MAX), 0);
+    coord_clock_set(&c, 300, 4000);
+    ck_assert_int_eq(coord_clock_jumped_ms(&c, 300, 201), 4000);
+    for (int i = 1; i <= 100; i++) /* many small jumps neither displace nor prolong a large one */
+        coord_clock_set(&c, 300 + (uint64_t)i, 4000 + i);
+    ck_assert_int_eq(coord_clock_jumped_ms(&c, 400, 301), 4100);
+    ck_assert_int_eq(coord_clock_jumped_ms(&c, 400, 300), 100);
 }
 END_TEST
 
@@ -443,7 +450,7 @@ START_TEST(subscription__later_fields_do_not_matter)
 }
 END_TEST
 
-UNIT_MAIN("groups_rules", group_partition_for__is_javas_hash, group_clock_read__takes_no_jumps,
+UNIT_MAIN("groups_rules", group_partition_for__is_javas_hash, clock__remembers_its_jumps,
           replay__ignores_what_is_not_ours, records__have_kafkas_bytes, prove__changes_nothing,
           fetch__leaves_out_offsets_of_a_former_topic,
           loaded__drops_offsets_of_topics_that_are_gone, memory__is_bounded_over_all_shards,

@@ -9,9 +9,9 @@ enum { WALL_START_MS = 1000000 };
 
 struct coord_now toy_now(struct toy *t)
 {
-    int64_t wall_ms = WALL_START_MS + (int64_t)t->now_ms + t->wall_off_ms;
-    wall_ms = coord_clock_read(&t->clock, t->now_ms, wall_ms);
-    return (struct coord_now){t->now_ms, wall_ms, wall_ms};
+    int64_t wall_ms = WALL_START_MS + (int64_t)t->now_ms + t->clock.offset_ms;
+    int64_t jumped_ms = coord_clock_jumped_ms(&t->clock, t->now_ms, t->options.offset_retention_ms);
+    return (struct coord_now){t->now_ms, wall_ms, wall_ms - jumped_ms};
 }
 
 void toy_init(struct toy *t)

@@ -44,7 +44,6 @@ struct toy {
     struct group_shard *shard;
     struct coord_clock clock;
     uint64_t now_ms;
-    int64_t wall_off_ms; /* wall = 1,000,000 + now + off */
     struct toy_record *log;
     size_t log_count;
     size_t log_capacity;

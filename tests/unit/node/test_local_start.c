@@ -529,7 +529,7 @@ START_TEST(unclean__winner_continues_at_the_remote_end)
     sim_cluster_start(s.cluster, loser);
     while (replica(loser) == NULL || node_partition_role(replica(loser)) != REP_FOLLOWER)
         ck_assert(sim_world_step(s.world));
-    ck_assert_int_eq(node_local_retention(replica(loser), INT64_MAX), 0);
+    ck_assert_int_eq(node_local_retention(replica(loser)), 0);
     start_node(loser);
     ck_assert_int_eq(node_partition_log_end(replica(loser)), 7);
     finish();

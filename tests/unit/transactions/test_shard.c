@@ -327,7 +327,7 @@ END_TEST
 START_TEST(timeout__is_not_extended_by_a_clock_that_went_back)
 {
     (void)open_transaction();
-    now.wall_ms -= HOUR_MS;
+    now.due_ms = now.wall_ms -= HOUR_MS;
     fail_over();
     pass(TIMEOUT_MS);
     ck_assert_str_eq(state_of(ID), "PrepareAbort");

@@ -1,0 +1,189 @@
+/* Keeps the nodes' opinions, and decides whose count. */
+#include "broker/node/base/agreement_private.h"
+
+#include <stdlib.h>
+
+#include "coordinator/metadata/features.h"
+#include "proto/base/mutant.h"
+
+enum {
+    ASK_MS = 1000,
+    FIRST_ASK_MS = 200,       /* until a peer has given its settings */
+    ROUND_TRIP_MS_MAX = 5000, /* a slower response says too little about a clock */
+};
+
+void node_agreement_init(struct node *n)
+{
+    n->agreement = kb_new(struct node_agreement);
+    n->agreement->own.id = n->config.node_id;
+    n->agreement->clock = agreed_clock_new(n);
+    n->agreement->settings = agreed_settings_new(n);
+}
+
+void node_agreement_free(struct node *n)
+{
+    (void)kb_free(n->agreement->peers);
+    (void)kb_free(n->agreement->clock);
+    (void)kb_free(n->agreement->settings);
+    n->agreement = kb_free(n->agreement);
+}
+
+/* ---- opinions ---- */
+
+static struct agreement_member *find(struct node_agreement *a, int32_t id)
+{
+    for (size_t i = 0; i < a->peers_count; i++) {
+        if (a->peers[i].id == id)
+            return &a->peers[i];
+    }
+    return id == a->own.id ? &a->own : NULL;
+}
+
+static struct agreement_member *find_or_add(struct node_agreement *a, int32_t id)
+{
+    struct agreement_member *m = find(a, id);
+    if (m != NULL)
+        return m;
+    kb_array_reserve(a->peers, a->peers_count, a->peers_capacity);
+    a->peers[a->peers_count] = (struct agreement_member){.id = id};
+    return &a->peers[a->peers_count++];
+}
+
+void node_own_opinion(struct node *n, struct node_opinion *ret)
+{
+    agreed_clock_read(n);
+    *ret = n->agreement->own.opinion;
+}
+
+void node_agreement_take(struct node *n, int32_t id, const struct node_opinion *o, uint64_t took_ms)
+{
+    if (took_ms > ROUND_TRIP_MS_MAX)
+        return;
+    struct agreement_member *m = find_or_add(n->agreement, id);
+    m->opinion = *o;
+    m->has_clock = true;
+    m->offset_min_ms = o->wall_ms - (int64_t)node_now(n);
+    m->offset_max_ms = m->offset_min_ms + (int64_t)took_ms;
+    n->agreement->count_ms = 0;
+}
+
+void node_agreement_forget(struct node *n, int32_t id)
+{
+    *find_or_add(n->agreement, id) = (struct agreement_member){.id = id};
+}
+
+bool node_agreement_asks(struct node *n, int32_t id)
+{
+    struct agreement_member *m = find_or_add(n->agreement, id);
+    if (n->tick_ms < m->ask_ms)
+        return false;
+    m->ask_ms = n->tick_ms + (m->opinion.has_settings ? ASK_MS : FIRST_ASK_MS);
+    return true;
+}
+
+bool node_gives_opinions(struct meta_supported supported)
+{
+    return supported.range[META_FEATURE_KVORUM].max >= META_KVORUM_V10;
+}
+
+/* ---- majorities ---- */
+
+static bool is_voter(const struct node *n, int32_t id)
+{
+    const struct meta_voter *voters = NULL;
+    size_t count = meta_image_voters(n->image, &voters);
+    for (size_t i = 0; i < count; i++) {
+        if (voters[i].id == id)
+            return true;
+    }
+    return false;
+}
+
+/* b is the node's registration, or NULL. */
+static bool abstains(const struct node *n, const struct meta_broker *b)
+{
+    return !meta_kvorum_at_least(n->image, META_KVORUM_V10) &&
+           (b == NULL || !node_gives_opinions(node_config_supported(&n->config)) ||
+            !node_gives_opinions(meta_supported_of(b->features, b->features_count)));
+}
+
+struct census {
+    enum agreement_scope scope;
+    struct agreement_poll *poll;
+    size_t awaited; /* not heard, but a voter or unfenced */
+    size_t absent;  /* not heard, and perhaps gone for good */
+};
+
+static void add_node(const struct node *n, int32_t id, struct census *c)
+{
+    const struct meta_broker *b = meta_image_broker(n->image, id);
+    const struct agreement_member *m = find(n->agreement, id);
+    bool is_broker = id == n->config.node_id ? !n->config.controller_only
+                                             : b != NULL && !b->controller_only;
+    if ((c->scope == AGREEMENT_BROKERS && !is_broker) ||
+        (c->scope == AGREEMENT_VOTERS && !is_voter(n, id)))
+        return;
+    bool heard = m != NULL &&
+                 (c->scope == AGREEMENT_CLOCKS ? m->has_clock : m->opinion.has_settings);
+    if (heard && c->poll->count < AGREEMENT_NODES_MAX)
+        c->poll->heard[c->poll->count++] = m;
+    else if (abstains(n, b))
+        c->poll->abstentions++;
+    else if (b == NULL || !b->fenced || is_voter(n, id))
+        c->awaited++;
+    else
+        c->absent++;
+}
+
+void agreement_poll(const struct node *n, enum agreement_scope scope, struct agreement_poll *ret)
+{
+    struct census c = {.scope = scope, .poll = ret};
+    const struct meta_voter *voters = NULL;
+    ret->count = ret->abstentions = 0;
+    ret->majority = 1;
+    if (n->image == NULL || meta_image_cluster_id(n->image) == NULL)
+        return;
+    add_node(n, n->config.node_id, &c);
+    for (size_t i = 0; i < meta_image_brokers_count(n->image); i++) {
+        int32_t id = meta_image_broker_at(n->image, i)->id;
+        if (id != n->config.node_id)
+            add_node(n, id, &c);
+    }
+    for (size_t i = meta_image_voters(n->image, &voters); i > 0; i--) {
+        int32_t id = voters[i - 1].id;
+        if (id != n->config.node_id && meta_image_broker(n->image, id) == NULL)
+            add_node(n, id, &c);
+    }
+    ret->majority = (ret->count + c.awaited) / 2 + 1;
+    if (ret->majority == 1 && c.absent > 0 && !KB_MUTANT("agree-last-broker-decides"))
+        ret->majority = 2;
+}
+
+static int compare_values(const void *a, const void *b)
+{
+    int64_t x = *(const int64_t *)a;
+    int64_t y = *(const int64_t *)b;
+    return (x > y) - (x < y);
+}
+
+int64_t agreement_nth_lowest(int64_t *values, size_t count, size_t place)
+{
+    KB_ASSERT(place >= 1 && place <= count);
+    qsort(values, count, sizeof(*values), compare_values);
+    return values[place - 1];
+}
+
+bool node_agreement_update(struct node *n, bool recount)
+{
+    agreed_clock_read(n);
+    if (!recount && n->tick_ms < n->agreement->count_ms)
+        return false;
+    n->agreement->count_ms = n->tick_ms + ASK_MS;
+    agreed_clock_count(n);
+    bool changed = agreed_settings_count(n);
+    if (!recount && n->broker_epoch != 0) {
+        agreed_clock_report(n);
+        agreed_settings_report(n);
+    }
+    return changed;
+}
