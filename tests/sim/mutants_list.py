@@ -585,6 +585,11 @@ mutant("restore-replaces-users", "P50", "a restore replaces existing users", RES
 ENDS = "node_restore_ends", "a tiered run restores exactly its backup"
 mutant("restore-inherits-past-its-end", "P50", "a restore to a point in time inherits later records", *ENDS)
 mutant("restore-rolls-over-gap", "P50", "a restore accepts later objects that do not continue the backup", *ENDS)
+mutant("restore-latest-ignores-time", "P50", "a restore to a point in time takes the newest backup", *ENDS)
+mutant("restore-cuts-baseline", "P50", "a wrong timestamp removes records that were backed up before the point in time", *ENDS)
+mutant("restore-ignores-deleted", "P50", "a restore to a point in time lacks the topics that were deleted after it", *ENDS)
+mutant("restore-hides-earlier-records", "P50", "a restore to a point in time leaves out earlier records without a word", *ENDS)
+mutant("restore-keeps-later-offsets", "P51", "a restore to a point in time keeps the offsets that were committed after it", *ENDS)
 APPLY = "cli_apply", "the simulator does not run the admin command"
 mutant("apply-denies-late", "", "a file's Allow ACL is added before the Deny ACL that limits it", *APPLY)
 mutant("apply-locks-out", "", "a file removes its caller's Alter right", *APPLY)

@@ -221,10 +221,10 @@ def test_a_restore_ends_at_a_time_or_at_the_last_tiered_record(new_cluster, buck
     wipe(cluster)
     assert "Topic events: records that were tiered after" in steps.run("--roll-forward", timeout="90s").out
     assert records(cluster, "events") == saved and len(values(cluster, "orders")) == 120
-    for until, count in (late, 130), (early, 100), ("2001-01-01T00:00:00Z", 0):
+    for until, count, offset in (late, 130, 110), (early, 100, 40), ("2001-01-01T00:00:00Z", 0, 0):
         admin("topic", "rm", "events", "--purge", "--yes")
         admin("backup", "restore", "--latest", "--topic", "events", "--groups", "--roll-forward", "--until", until, "--yes")
-        assert records(cluster, "events") == saved[:count] and committed(cluster, "billing") == [min(count, 110)]
+        assert records(cluster, "events") == saved[:count] and committed(cluster, "billing") == [offset]
 
     add(cluster, range(10))
     backup = admin.json("backup", "create")["backup"]["id"]

@@ -311,20 +311,26 @@ struct backup_index *backup_index_unref(struct backup_index *index)
     return kb_free(index);
 }
 
+void *backup_index_clone(struct backup_index *copy, const ProtobufCMessage *message)
+{
+    size_t before = copy->arena_.used_bytes;
+    struct kb_buf packed = {0};
+    ProtobufCMessage *clone = NULL;
+    (void)kc_pack(&packed, message);
+    int r = kc_unpack(message->descriptor, &copy->arena_, kb_view_of(packed.data, packed.size),
+                      SIZE_MAX, &clone);
+    KB_ASSERT(r == 0);
+    kb_buf_release(&packed);
+    kb_budget_charge(copy->budget_, copy->arena_.used_bytes - before);
+    return clone;
+}
+
 struct backup_index *backup_index_copy(const struct backup_index *index)
 {
     struct backup_index *copy = backup_index_ref(kb_new(struct backup_index));
-    struct kb_buf packed = {0};
-    ProtobufCMessage *contents = NULL;
     kb_arena_init(&copy->arena_, SIZE_MAX / 2);
-    (void)kc_pack(&packed, &index->contents->base);
-    int r = kc_unpack(&kvorum__backup_index__descriptor, &copy->arena_,
-                      kb_view_of(packed.data, packed.size), SIZE_MAX, &contents);
-    KB_ASSERT(r == 0);
-    kb_buf_release(&packed);
-    copy->contents = (const Kvorum__BackupIndex *)contents;
     copy->budget_ = index->budget_;
-    kb_budget_charge(copy->budget_, copy->arena_.used_bytes);
+    copy->contents = backup_index_clone(copy, &index->contents->base);
     return copy;
 }
 

@@ -40,6 +40,8 @@ struct backup_index *backup_index_unref(struct backup_index *index);
 /* A copy whose partitions the caller may change, and memory that lasts as long as such a copy. */
 struct backup_index *backup_index_copy(const struct backup_index *index);
 void *backup_index_alloc(struct backup_index *copy, size_t size_bytes);
+/* A deep copy of the message, in such memory. */
+void *backup_index_clone(struct backup_index *copy, const ProtobufCMessage *message);
 
 /* With KW_NONE, the callee owns a reference to the index. Otherwise why is a borrowed sentence, and
  * error is one of BackupResponse's; only KAFKA_STORAGE_ERROR is worth a retry. The last index stays

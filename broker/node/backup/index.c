@@ -161,7 +161,7 @@ static bool index_is_valid(const Kvorum__BackupIndex *index)
             kind != KC__RECORD__KIND_QUOTA && kind != KC__RECORD__KIND_CONFIG)
             return false;
     }
-    return index->next_producer_id >= 0 && topics_are_valid(index);
+    return index->next_producer_id >= 0 && index->n_notes == 0 && topics_are_valid(index);
 }
 
 /* ---- parsing ---- */

@@ -181,6 +181,10 @@ static void take_topics(struct restore_driver *d, const struct meta_restore *r,
         restore_omit(d, kc_str(RESTORE_LACKS_GROUPS));
     if (d->step.last && gaps.commits)
         restore_omit(d, kc_str(RESTORE_LACKS_COMMITS));
+    for (size_t i = 0; d->step.last && i < index->n_notes; i++) {
+        if (index->notes[i]->omission)
+            restore_omit(d, index->notes[i]->text);
+    }
 }
 
 /* ---- the loop ---- */

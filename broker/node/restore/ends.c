@@ -1,5 +1,6 @@
 /* Moves the end offsets in a private copy of the index: forward to the last tiered record, and then
  * back to a point in time (rule 17.7). Each broker derives them from the same objects. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -7,26 +8,20 @@
 #include "broker/node/tier/load.h"
 #include "proto/base/mutant.h"
 #include "proto/cluster/registry.h"
+#include "proto/kafka/batch.h"
 #include "replication/log/format/head.h"
 #include "replication/tier/placeholder.h"
 
-enum { SEARCHES_MAX = 16 };
-
-struct ends {
-    struct node_task task;
-    struct meta_restore_options options; /* of its strings, only the topic is valid */
-    node_backup_load_fn *fn;
-    void *arg;
-    struct backup_index *index;
-    size_t next_topic, next_partition, searches;
-    bool counting;       /* a first pass finds the partitions that were added after the backup */
-    enum kw_error error; /* with task.error */
+enum {
+    SEARCHES_MAX = 16,
+    SAMPLED_CHUNKS = 4,  /* from a partition's new end on, in search of earlier timestamps */
+    DISORDER_MS = 10000, /* timestamps of concurrent producers differ by less */
 };
 
 /* Of one partition. While counting, of a topic: `number` is then its highest partition so far. */
 struct search {
     struct node_task task;
-    struct ends *all;
+    struct restore_ends *all;
     Kvorum__BackupTopic *topic;
     size_t number;
     Kvorum__BackupPartition *p;
@@ -35,6 +30,12 @@ struct search {
     struct tier_manifest manifest;
     struct tier_footer footer;
     int64_t offset;
+    struct {
+        bool found, disordered;
+        int64_t offset, timestamp; /* of the first batch after --until */
+        uint64_t earlier;          /* records from there on that are not */
+        unsigned chunks;
+    } beyond;
     void (*resume)(struct search *s); /* after a load */
 };
 
@@ -42,7 +43,7 @@ static void advance(struct node_task *t);
 
 static void end_search(struct search *s)
 {
-    struct ends *all = s->all;
+    struct restore_ends *all = s->all;
     (void)node_task_free(s);
     all->searches--;
     advance(&all->task);
@@ -58,10 +59,14 @@ static void fail(struct search *s, enum kw_error error, const char *why)
 
 /* ---- loads ---- */
 
-/* If not, s is gone. */
+static void end_at_time(struct search *s);
+
+/* If not, s is gone. Damage beyond the new end does not stop a restore. */
 static bool is_loaded(struct search *s, int result)
 {
-    if (result < 0)
+    if (s->beyond.found && node_tier_is_damage(result))
+        end_at_time(s);
+    else if (result < 0)
         fail(s, result == -KB_EIO ? KW_KAFKA_STORAGE_ERROR : KW_CORRUPT_MESSAGE,
              node_tier_load_why(s->task.node, result));
     return result == 0;
@@ -141,59 +146,114 @@ static void cut(struct search *s, int64_t offset)
     end_search(s);
 }
 
+static void end_at_time(struct search *s)
+{
+    if (s->beyond.earlier > 0 && !KB_MUTANT("restore-hides-earlier-records"))
+        restore_note(s->all->index, s->beyond.disordered, "until",
+                     "%s-%zu ends at offset %" PRId64 ", where a batch has a timestamp after "
+                     "--until. That leaves out about %" PRIu64 " or more records with earlier "
+                     "timestamps. To get them, restore this backup without --until.",
+                     s->topic->name, s->number, s->beyond.offset, s->beyond.earlier);
+    if (s->beyond.found)
+        cut(s, s->beyond.offset);
+    else
+        end_search(s);
+}
+
+static void count_earlier(struct search *s, int64_t count, int64_t timestamp)
+{
+    if (!s->beyond.found || timestamp < 0 || timestamp > s->all->options.until_ms)
+        return;
+    s->beyond.earlier += (uint64_t)count;
+    s->beyond.disordered |= s->beyond.timestamp - timestamp > DISORDER_MS;
+}
+
+static void take_batch(struct search *s, const struct log_head *h)
+{
+    bool is_later = h->max_timestamp > s->all->options.until_ms;
+    if (is_later && !s->beyond.found) {
+        s->beyond.found = true;
+        s->beyond.offset = h->base_offset;
+        s->beyond.timestamp = h->max_timestamp;
+    }
+    if ((h->attributes & KW_BATCH_CONTROL) != 0 || h->record_count == 0)
+        return;
+    if (!is_later)
+        count_earlier(s, h->record_count, h->max_timestamp);
+    else if ((h->attributes & (KW_BATCH_APPEND_TIME | KW_BATCH_HORIZON)) == 0)
+        count_earlier(s, h->record_count - 1, h->base_timestamp);
+}
+
 static void find_time(struct search *s);
 
 static void on_chunk(void *arg, int result, struct kb_block *block)
 {
     struct search *s = arg;
     struct log_head h = {0};
-    bool found = false;
     if (!is_loaded(s, result))
         return;
-    for (size_t at = 0; !found && log_head_parse(block->data + at, block->size - at, &h);
-         at += h.size)
-        found = h.last_offset >= s->offset && h.max_timestamp > s->all->options.until_ms;
+    for (size_t at = 0; log_head_parse(block->data + at, block->size - at, &h); at += h.size) {
+        if (h.last_offset >= s->offset)
+            take_batch(s, &h);
+    }
     (void)kb_block_unref(block);
     s->offset = h.last_offset + 1;
-    if (found)
-        cut(s, h.base_offset);
-    else
-        find_time(s);
+    s->beyond.chunks += s->beyond.found;
+    find_time(s);
+}
+
+/* Whether an object or chunk has to be read. */
+static bool is_unclear(const struct search *s, int64_t max_timestamp)
+{
+    return max_timestamp > s->all->options.until_ms && s->beyond.chunks < SAMPLED_CHUNKS;
+}
+
+static void pass(struct search *s, int64_t end_offset, int64_t max_timestamp)
+{
+    count_earlier(s, end_offset - s->offset, max_timestamp);
+    s->offset = end_offset;
+}
+
+/* Passes the rest of the footer's chunks. If not, a load has begun. */
+static bool passes_chunks(struct search *s)
+{
+    for (size_t k = tier_footer_find(&s->footer, s->offset); k < s->footer.chunk_count; k++) {
+        const struct tier_chunk *c = &s->footer.chunks[k];
+        if (is_unclear(s, c->max_timestamp)) {
+            node_tier_load_chunks(&s->task, &s->footer, k, 1, &s->task.node->read_budget, on_chunk,
+                                  s);
+            return false;
+        }
+        pass(s, c->end_offset, c->max_timestamp);
+    }
+    return true;
 }
 
 static void find_time(struct search *s)
 {
-    int64_t until_ms = s->all->options.until_ms;
-    for (size_t i = tier_manifest_find(&s->manifest, s->offset); i < s->manifest.count;
-         s->offset = s->manifest.entries[i++].end_offset) {
-        if (s->manifest.entries[i].max_timestamp <= until_ms)
-            continue;
-        if (!has_footer(s))
+    for (size_t i = tier_manifest_find(&s->manifest, s->offset); i < s->manifest.count; i++) {
+        const struct tier_entry *e = &s->manifest.entries[i];
+        if ((is_unclear(s, e->max_timestamp) || strcmp(e->name, s->footer.name) == 0) &&
+            (!has_footer(s) || !passes_chunks(s)))
             return;
-        for (size_t k = tier_footer_find(&s->footer, s->offset); k < s->footer.chunk_count; k++) {
-            if (s->footer.chunks[k].max_timestamp <= until_ms)
-                continue;
-            node_tier_load_chunks(&s->task, &s->footer, k, 1, &s->task.node->read_budget, on_chunk,
-                                  s);
-            return;
-        }
+        pass(s, e->end_offset, e->max_timestamp);
     }
     if (s->offset == s->p->saved_end && s->p->later_manifest != NULL)
         load_manifest(s, s->p->later_manifest, find_time);
     else if (is_loaded(s, s->offset == s->p->end_offset ? 0 : -KB_ECORRUPT))
-        end_search(s);
+        end_at_time(s);
 }
 
 static void go_back(struct search *s)
 {
-    const char *manifest = restore_manifest_at(s->p, s->p->start_offset);
-    s->offset = s->p->start_offset;
+    int64_t known_end = restore_baseline_end(s->all, s->topic, s->number);
+    s->offset = known_end > s->p->start_offset ? known_end : s->p->start_offset;
     /* A record with an early timestamp may have a later schema. */
     bool stays_whole = s->all->options.topic == NULL &&
                        strcmp(s->topic->name, KC_REGISTRY_TOPIC) == 0;
-    if (!stays_whole && s->all->options.until_ms > 0 && manifest != NULL &&
+    if (!stays_whole && s->all->options.until_ms > 0 && s->offset < s->p->end_offset &&
         s->p->max_timestamp > s->all->options.until_ms)
-        load_manifest(s, manifest, find_time);
+        load_manifest(s, restore_manifest_at(s->p, s->offset), find_time);
     else
         end_search(s);
 }
@@ -261,20 +321,6 @@ static void on_listed(void *arg, const struct kb_bucket_result *r)
         go_back(s);
 }
 
-/* As if they had been empty during the backup. */
-static void add_partitions(struct backup_index *index, Kvorum__BackupTopic *t, size_t count)
-{
-    if (count <= t->n_partitions)
-        return;
-    t->partitions = memcpy(backup_index_alloc(index, count * sizeof(void *)), t->partitions,
-                           t->n_partitions * sizeof(void *));
-    while (t->n_partitions < count) {
-        Kvorum__BackupPartition *p = backup_index_alloc(index, sizeof(*p));
-        kvorum__backup_partition__init(p);
-        t->partitions[t->n_partitions++] = p;
-    }
-}
-
 static void on_partitions_listed(void *arg, const struct kb_bucket_result *r)
 {
     struct search *s = arg;
@@ -292,7 +338,7 @@ static void on_partitions_listed(void *arg, const struct kb_bucket_result *r)
     } else if (r->next != NULL) {
         node_task_list(&s->task, s->name, true, r->next, on_partitions_listed, s);
     } else {
-        add_partitions(s->all->index, s->topic, s->number + 1);
+        restore_add_partitions(s->all->index, s->topic, s->number + 1);
         end_search(s);
     }
 }
@@ -324,16 +370,22 @@ static void release_search(struct node_task *t)
     tier_footer_release(&s->footer);
 }
 
-static bool is_restored(const struct ends *all, const Kvorum__BackupTopic *t)
+bool restore_includes(const struct restore_ends *all, const Kvorum__BackupTopic *t)
 {
     const struct meta_topic *here = meta_image_topic(all->task.node->image, t->name);
     return restore_selects(&all->options, t) &&
            (!all->options.skip_existing || here == NULL || meta_topic_awaits_backup(here));
 }
 
-static void finish(struct ends *all)
+static void finish(struct restore_ends *all)
 {
     struct backup_index *index = all->error == KW_NONE ? backup_index_ref(all->index) : NULL;
+    if (index != NULL && all->options.until_ms > 0 && all->baseline != index) {
+        restore_supply_deleted(all);
+        if ((all->options.topic == NULL || all->options.groups) &&
+            !KB_MUTANT("restore-keeps-later-offsets"))
+            restore_rewind_groups(all);
+    }
     node_task_complete(&all->task);
     all->fn(all->arg, all->error, all->task.error, index);
     (void)node_task_free(all);
@@ -341,13 +393,13 @@ static void finish(struct ends *all)
 
 static void advance(struct node_task *t)
 {
-    struct ends *all = (struct ends *)t;
+    struct restore_ends *all = (struct restore_ends *)t;
     const Kvorum__BackupIndex *index = all->index->contents;
     while (all->error == KW_NONE && all->searches < SEARCHES_MAX &&
            all->next_topic < index->n_topics) {
         Kvorum__BackupTopic *topic = index->topics[all->next_topic];
         size_t number = all->next_partition++;
-        if (number == (all->counting ? 1 : topic->n_partitions) || !is_restored(all, topic)) {
+        if (number == (all->counting ? 1 : topic->n_partitions) || !restore_includes(all, topic)) {
             all->next_topic++;
             all->next_partition = 0;
             continue;
@@ -370,7 +422,8 @@ static void advance(struct node_task *t)
 
 static void release(struct node_task *t)
 {
-    (void)backup_index_unref(((struct ends *)t)->index);
+    (void)backup_index_unref(((struct restore_ends *)t)->index);
+    (void)backup_index_unref(((struct restore_ends *)t)->baseline);
 }
 
 void restore_move_ends(struct node_task *parent, struct backup_index *index,
@@ -380,14 +433,17 @@ void restore_move_ends(struct node_task *parent, struct backup_index *index,
         fn(arg, KW_NONE, NULL, index);
         return;
     }
-    struct ends *all = kb_new(struct ends);
-    *all = (struct ends){.options = *o, .fn = fn, .arg = arg, .index = backup_index_copy(index)};
+    struct restore_ends *all = kb_new(struct restore_ends);
+    *all = (struct restore_ends){
+        .options = *o, .fn = fn, .arg = arg, .index = backup_index_copy(index)};
     node_task_start(&all->task, parent, release);
     all->counting = o->roll_forward;
     all->options.topic = o->topic != NULL ? kb_arena_printf(&all->task.arena, "%s", o->topic)
                                           : NULL;
     (void)backup_index_unref(index);
-    node_task_after(&all->task, 0, advance);
+    if (o->until_ms > 0)
+        restore_find_baseline(all);
+    node_task_then(&all->task, advance);
 }
 
 const char *restore_manifest_at(const Kvorum__BackupPartition *p, int64_t offset)

@@ -69,7 +69,11 @@ static int64_t offset_of(const struct target *to, const Kvorum__BackupGroup__Top
 {
     if (to == NULL || (size_t)t->partitions[i] >= to->source->n_partitions)
         return -1;
-    int64_t end = to->source->partitions[t->partitions[i]]->end_offset;
+    const Kvorum__BackupPartition *p = to->source->partitions[t->partitions[i]];
+    int64_t end = p->end_offset;
+    /* Below the start, a consumer would apply auto.offset.reset, and might skip to the end. */
+    if (p->has_saved_end && t->offsets[i] < p->start_offset)
+        return p->start_offset;
     return t->offsets[i] < end || KB_MUTANT("restore-offsets-not-clamped") ? t->offsets[i] : end;
 }
 

@@ -25,17 +25,26 @@ static void take(struct choice *c, const Kvorum__BackupSummary *b, bool own, str
     *NODE_PUSH(arena, c->newest, c->newest_count) = b;
 }
 
+/* The first backup after a point in time has lost the least of what existed then. So the later
+ * ones come oldest first, and then the earlier ones newest first. */
 static void add_ids(struct restore_candidates *to, const Kvorum__BackupSummary **from, size_t count,
-                    struct kb_arena *arena)
+                    int64_t until_ms, struct kb_arena *arena)
 {
-    for (size_t i = 0; i < count; i++)
+    size_t later = 0;
+    while (until_ms > 0 && later < count && from[later]->started_ms >= until_ms)
+        later++;
+    if (KB_MUTANT("restore-latest-ignores-time"))
+        later = 0;
+    for (size_t i = 0; i < count; i++) {
+        const Kvorum__BackupSummary *b = from[i < later ? later - 1 - i : i];
         *NODE_PUSH(arena, to->items, to->count) = (struct restore_candidate){
-            .id = {from[i]->bootstrap_id, from[i]->sequence},
-            .name = kb_arena_printf(arena, "%s", from[i]->id),
-            .origin_id = from[i]->origin_id,
-            .incomplete = from[i]->missing > 0,
-            .damaged = from[i]->damaged > 0,
+            .id = {b->bootstrap_id, b->sequence},
+            .name = kb_arena_printf(arena, "%s", b->id),
+            .origin_id = b->origin_id,
+            .incomplete = b->missing > 0,
+            .damaged = b->damaged > 0,
         };
+    }
 }
 
 static const char *several_clusters(const struct choice *c, struct kb_arena *arena)
@@ -52,8 +61,10 @@ static const char *several_clusters(const struct choice *c, struct kb_arena *are
 
 struct restore_candidates restore_candidates(const struct meta_image *image,
                                              const struct node_backup_listing *listing,
-                                             const char *topic, struct kb_arena *arena)
+                                             const struct meta_restore_options *o,
+                                             struct kb_arena *arena)
 {
+    const char *topic = o->topic;
     struct restore_candidates ret = {.error = KW_RESOURCE_NOT_FOUND};
     struct choice c = {0};
     bool own_records = false;
@@ -73,14 +84,14 @@ struct restore_candidates restore_candidates(const struct meta_image *image,
     if (topic == NULL && own_records && c.foreign_count > 0)
         *NODE_PUSH(arena, c.newest, c.newest_count) = c.own[0];
     else if (own_first)
-        add_ids(&ret, c.own, c.own_count, arena);
+        add_ids(&ret, c.own, c.own_count, o->until_ms, arena);
     if (c.newest_count > 1) {
         ret.error = KW_INVALID_REQUEST;
         ret.why = several_clusters(&c, arena);
         return ret;
     }
-    add_ids(&ret, c.foreign, c.foreign_count, arena);
+    add_ids(&ret, c.foreign, c.foreign_count, o->until_ms, arena);
     if (!own_first)
-        add_ids(&ret, c.own, c.own_count, arena);
+        add_ids(&ret, c.own, c.own_count, o->until_ms, arena);
     return ret;
 }

@@ -1,4 +1,6 @@
 node_restore_sources = files(
+  'amend.c',
+  'baseline.c',
   'download.c',
   'drive.c',
   'ends.c',
@@ -9,6 +11,7 @@ node_restore_sources = files(
   'replicas.c',
   'request.c',
   'restore.c',
+  'rewind.c',
   'status.c',
   'topic.c',
 )

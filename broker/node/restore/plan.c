@@ -409,6 +409,8 @@ void restore_plan(struct restore_planner *p)
     check_schemas(p);
     check_space(p, &s);
     find_about_topics(p, &s);
+    for (size_t i = 0; i < p->index->n_notes; i++)
+        restore_find(p, false, p->index->notes[i]->kind, p->index->notes[i]->text);
     plan_groups(p, &s);
     check_gaps(p, &s);
     if (p->options->topic == NULL)

@@ -85,7 +85,38 @@ void restore_omit(struct restore_driver *d, char *text);
  * writes, and has an error if they are to be repeated. */
 void restore_write_groups(struct restore_driver *d, const Kvorum__BackupIndex *index);
 
+/* ---- amend.c: each copy comes from backup_index_copy ---- */
+
+Kvorum__BackupIndex *restore_contents(struct backup_index *copy);
+char *restore_strdup(struct backup_index *copy, const char *text);
+/* A warning in the plan. An omission also makes the restore incomplete. kind is static. */
+void restore_note(struct backup_index *copy, bool omission, const char *kind, const char *format,
+                  ...) __attribute__((format(printf, 4, 5)));
+/* Reserve room before adding topics. t is in the copy's memory, and its name and id are new. */
+void restore_reserve_topics(struct backup_index *copy, size_t count);
+void restore_add_topic(struct backup_index *copy, Kvorum__BackupTopic *t);
+/* Adds empty ones until t has so many. */
+void restore_add_partitions(struct backup_index *copy, Kvorum__BackupTopic *t, size_t count);
+/* The index's topic with t's id, or NULL. t's name may be NULL. */
+const Kvorum__BackupTopic *restore_same_topic(const Kvorum__BackupIndex *index,
+                                              const Kvorum__BackupTopic *t);
+
 /* ---- ends.c ---- */
+
+/* One run of restore_move_ends. */
+struct restore_ends {
+    struct node_task task;
+    struct meta_restore_options options; /* of its strings, only the topic is valid */
+    node_backup_load_fn *fn;
+    void *arg;
+    struct backup_index *index;    /* a copy */
+    struct backup_index *baseline; /* may be NULL, or the same */
+    size_t next_topic, next_partition, searches;
+    bool counting;       /* a first pass finds the partitions that were added after the backup */
+    enum kw_error error; /* with task.error */
+};
+/* The topic is selected, and does not exist here unless it awaits its records. */
+bool restore_includes(const struct restore_ends *all, const Kvorum__BackupTopic *t);
 
 /* Takes the reference, and gives fn the index with the end offsets that the options ask for: at
  * once if they move none, and otherwise from a child task. */
@@ -93,6 +124,17 @@ void restore_move_ends(struct node_task *parent, struct backup_index *index,
                        const struct meta_restore_options *o, node_backup_load_fn *fn, void *arg);
 /* The manifest that has the partition's records from this offset on. NULL if it is empty. */
 const char *restore_manifest_at(const Kvorum__BackupPartition *p, int64_t offset);
+
+/* ---- baseline.c and rewind.c ---- */
+
+/* Sets all->baseline or all->error, at once or from a child task. */
+void restore_find_baseline(struct restore_ends *all);
+/* Offsets below it were written before --until. */
+int64_t restore_baseline_end(const struct restore_ends *all, const Kvorum__BackupTopic *t,
+                             size_t partition);
+/* Both follow the searches for the ends, unless the backup is its own baseline. */
+void restore_supply_deleted(struct restore_ends *all);
+void restore_rewind_groups(struct restore_ends *all);
 
 /* ---- inherited.c ---- */
 
@@ -150,7 +192,8 @@ struct restore_candidates {
 };
 struct restore_candidates restore_candidates(const struct meta_image *image,
                                              const struct node_backup_listing *listing,
-                                             const char *topic, struct kb_arena *arena);
+                                             const struct meta_restore_options *o,
+                                             struct kb_arena *arena);
 
 /* ---- plan.c ---- */
 

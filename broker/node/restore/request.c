@@ -180,10 +180,14 @@ static void on_chosen(void *arg, enum kw_error error, const char *why, struct ba
     if (r->flawed.newest != NULL)
         restore_find(
             &r->planner, false, "latest",
-            kb_arena_printf(arena,
-                            "This is the newest complete backup. %zu later one(s) are incomplete "
-                            "or damaged, but may have newer records. See: kvorum backup ls %s",
-                            r->flawed.count, r->flawed.newest->name));
+            kb_arena_printf(
+                arena,
+                r->wanted.has_until_ms
+                    ? "%zu backup(s) that suit --until better are incomplete or damaged. See: "
+                      "kvorum backup ls %s"
+                    : "This is the newest complete backup. %zu later one(s) are incomplete or "
+                      "damaged, but may have newer records. See: kvorum backup ls %s",
+                r->flawed.count, r->flawed.newest->name));
     if (r->unreadable != NULL)
         restore_find(&r->planner, true, "bucket",
                      kb_arena_printf(arena, "%s To restore this one, give its id: %s",
@@ -245,7 +249,7 @@ static void on_listed(void *arg, const struct node_backup_listing *listing)
                kb_arena_printf(arena, "The bucket cannot be listed: %s", listing->error));
         return;
     }
-    r->candidates = restore_candidates(r->task.node->image, listing, r->wanted.topic, arena);
+    r->candidates = restore_candidates(r->task.node->image, listing, &r->options, arena);
     if (listing->unreadable_count > 0) {
         const char *text = kb_arena_printf(arena, "A later backup may be unreadable. %s",
                                            listing->unreadable[0]);

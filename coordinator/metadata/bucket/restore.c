@@ -29,7 +29,9 @@ bool meta_restore_uses_backup(const struct meta_image *image, uint64_t bootstrap
     const struct meta_restore *r = meta_restore_running(image);
     struct meta_backup_id id;
     return r != NULL && meta_backup_id_parse(r->options.backup, 0, &id) == 0 &&
-           id.bootstrap_id == bootstrap_id && id.sequence == sequence &&
+           id.bootstrap_id == bootstrap_id &&
+           /* An earlier one may be its baseline (rule 17.8). */
+           (id.sequence == sequence || (r->options.until_ms > 0 && sequence < id.sequence)) &&
            !KB_MUTANT("restore-backup-removable");
 }
 

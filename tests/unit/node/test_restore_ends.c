@@ -39,6 +39,54 @@ START_TEST(until__aborts_the_transactions_that_were_open_then)
 }
 END_TEST
 
+START_TEST(until__combines_the_backups_on_both_sides_through_restarts)
+{
+    kit_begin(4, "2345");
+    two_create_topic(SOURCE, "ledger", 1);
+    two_create_topic(SOURCE, "deleted", 1);
+    two_write(SOURCE, "deleted", "early", "1", NULL);
+    two_write_at(SOURCE, "ledger", "ahead", "1", NULL, pause_ms() + 1800000);
+    two_commit(SOURCE, "app", "ledger", 1);
+    two_commit(SOURCE, "reset", "ledger", 1);
+    (void)kit_backup(SOURCE);
+    two_write(SOURCE, "ledger", "early", "1", NULL);
+    two_commit(SOURCE, "reset", "ledger", 0);
+    int64_t until_ms = pause_ms();
+    two_write(SOURCE, "ledger", "late", "1", NULL);
+    two_commit(SOURCE, "app", "ledger", 3);
+    kit_delete_topic(SOURCE, "deleted");
+    (void)kit_backup(SOURCE);
+    kit_delete_records(SOURCE, "ledger", 3);
+    (void)kit_backup(SOURCE);
+    ck_assert_int_eq(kit_start(TARGET, OPTIONS(.until_ms = until_ms), 1)->error, KW_NONE);
+    fleet_start("234");
+    fleet_expect_cluster("1234");
+    ck_assert_uint_eq(kit_await(TARGET)->topics, 2);
+    ck_assert_str_eq(two_read_committed(TARGET, "ledger"), "0:ahead=1 1:early=1 ");
+    ck_assert_str_eq(two_read_committed(TARGET, "deleted"), "0:early=1 ");
+    ck_assert_int_eq(two_offset(TARGET, "app", "ledger"), 1);
+    ck_assert_int_eq(two_offset(TARGET, "reset", "ledger"), 0);
+    two_end();
+}
+END_TEST
+
+START_TEST(until__is_incomplete_if_a_timestamp_is_far_ahead)
+{
+    kit_begin(5, "2345");
+    two_create_topic(SOURCE, "ledger", 1);
+    two_write_at(SOURCE, "ledger", "ahead", "1", NULL, pause_ms() + 1800000);
+    for (int i = 0; i < 200; i++)
+        two_write(SOURCE, "ledger", "early", "1", NULL);
+    int64_t until_ms = pause_ms();
+    (void)kit_backup(SOURCE);
+    ck_assert_int_eq(kit_start(TARGET, OPTIONS(.until_ms = until_ms), 1)->error, KW_NONE);
+    const Kvorum__RestoreStatus *status = kit_await(TARGET);
+    ck_assert_uint_eq(status->n_omissions, 1);
+    ck_assert_ptr_nonnull(strstr(status->omissions[0], "about 200 or more"));
+    two_end();
+}
+END_TEST
+
 START_TEST(roll_forward__ends_the_backups_open_transactions_through_restarts)
 {
     kit_begin(2, "2345");
@@ -83,5 +131,7 @@ START_TEST(roll_forward__refuses_to_skip_records)
 END_TEST
 
 UNIT_MAIN("restore_ends", until__aborts_the_transactions_that_were_open_then,
+          until__combines_the_backups_on_both_sides_through_restarts,
+          until__is_incomplete_if_a_timestamp_is_far_ahead,
           roll_forward__ends_the_backups_open_transactions_through_restarts,
           roll_forward__refuses_to_skip_records)

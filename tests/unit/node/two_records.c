@@ -78,6 +78,12 @@ static bool try_produce(int leader, const struct kw_produce_request *request)
 void two_write(int node, const char *topic, const char *key, const char *value,
                struct two_producer *producer)
 {
+    two_write_at(node, topic, key, value, producer, kb_env_wall_ms(fleet_node(node)->env));
+}
+
+void two_write_at(int node, const char *topic, const char *key, const char *value,
+                  struct two_producer *producer, int64_t timestamp)
+{
     struct kw_batch_builder b;
     struct kb_block *block = NULL;
     kw_batch_builder_init(&b);
@@ -87,8 +93,7 @@ void two_write(int node, const char *topic, const char *key, const char *value,
         b.producer_epoch = producer->epoch;
         b.base_sequence = producer->sequence++;
     }
-    ck_assert_int_eq(kw_batch_builder_add(&b, kb_env_wall_ms(fleet_node(node)->env),
-                                          kw_bytes_of(key, strlen(key)),
+    ck_assert_int_eq(kw_batch_builder_add(&b, timestamp, kw_bytes_of(key, strlen(key)),
                                           kw_bytes_of(value, value != NULL ? strlen(value) : 0)),
                      0);
     ck_assert_int_eq(kw_batch_builder_finish(&b, &block), 0);

@@ -20,6 +20,8 @@ void two_end_txn(struct two_producer *p, bool commit);
 /* value NULL is a tombstone. A producer makes it transactional. */
 void two_write(int node, const char *topic, const char *key, const char *value,
                struct two_producer *producer);
+void two_write_at(int node, const char *topic, const char *key, const char *value,
+                  struct two_producer *producer, int64_t timestamp);
 void two_delete_records(int node, const char *topic, int64_t offset);
 /* What a read_committed consumer gets up to the last stable offset, as "offset:key=value " for each
  * record. Valid until the next call. */
