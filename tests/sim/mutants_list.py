@@ -519,6 +519,8 @@ mutant("tier-sweep-ignores-pages", "P47", "a sweep deletes the objects that page
 mutant("tier-sweep-deletes-later-objects", "P47", "a sweep deletes objects that are newer than its record")
 mutant("folder-keeps-marker", "P47", "a copy of a cluster or of its bucket is never outdated", "node_folder",
        "a run has no such copies")
+mutant("folder-claims-at-once", "P47", "a clone takes the folder before its owner can respond", "node_folder", "a run has no clones")
+mutant("folder-ignores-clone", "P47", "a running owner leaves its folder to a clone", "node_folder", "a run has no clones")
 mutant("tier-deleted-topic-stays", "P48", "the objects of a purged topic are not deleted")
 mutant("tier-deposed-objects-stay", "P48", "a former leader's uncommitted objects are not deleted", "node_tier",
        "the next upload takes their sequence number")

@@ -1,5 +1,7 @@
 """Earlier copies of a cluster or of its bucket, and moving to another bucket."""
+import os
 import shutil
+import signal
 from pathlib import Path
 
 import pytest
@@ -146,6 +148,29 @@ def test_a_clone_deletes_nothing_of_the_running_original(shop, new_cluster, buck
     for backup in first, second, back_up(shop, range(20, 30)):
         admin("backup", "verify", backup)
     assert values(shop, "events") == numbered(range(20))
+
+
+def test_a_snapshot_of_a_running_node_leaves_it_the_folder(shop, new_cluster, bucket, tmp_path):
+    admin_of(shop)("topic", "create", "events", "-p", "1", *TIERED)
+    tier(shop, range(2000))
+    clone = new_cluster(bucket)
+    original = shop.brokers[0]
+    original.process.send_signal(signal.SIGSTOP)
+    try:
+        os.waitpid(original.process.pid, os.WUNTRACED)
+        shutil.copytree(original.dir, tmp_path / "snapshot")
+    finally:
+        original.process.send_signal(signal.SIGCONT)
+    put_back(clone, tmp_path / "snapshot")
+    history = set(bucket.rglob("*.object"))
+    start(clone)
+    admin_of(clone)("topic", "rm", "events", "--purge", "--yes")
+    wait_until("the clone gives up or deletes", lambda: "folder_mismatch" in Path(clone.brokers[0].log).read_text() or not all(
+        path.exists() for path in history))
+    assert set(bucket.rglob("*.object")) == history
+    wait_status(clone, OLDER_CLUSTER)
+    tier(shop, range(2000, 2010))
+    assert values(shop, "events") == numbered(range(2010))
 
 
 @pytest.mark.smoke

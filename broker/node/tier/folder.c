@@ -6,6 +6,7 @@
 #include "broker/node/tier/folder_listing.h"
 #include "broker/node/tier/task_private.h"
 #include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/bucket/tier.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"
@@ -20,6 +21,9 @@ enum {
     UNASKED_MS = 3000, /* after a failure or another broker's claim, if nobody asks */
     VALID_MS = 60000,  /* of a success, while the image keeps its marker */
     LISTINGS_MIN = 3,  /* before a marker that keeps changing counts as missing */
+    /* Rule 15.22. They are no settings, because a clone's file may differ from the owner's. */
+    WATCH_MS = 2000,
+    YIELD_MS = 6000,
 };
 
 static const struct node_retry_policy retry_policy = {.pause_ms = RESULT_MS};
@@ -29,7 +33,8 @@ struct round {
     enum { MARKERS, CATALOG, TIER } part; /* being listed */
     struct tier_folder_listing listing;
     unsigned listings;
-    uint64_t goal; /* the generation that completes the claim; 0 until the first match */
+    uint64_t goal;            /* the generation that completes the claim; 0 until the first match */
+    uint64_t yields_until_ms; /* 0 unless it has waited for a running owner */
 };
 
 struct tier_folder {
@@ -161,6 +166,23 @@ static void on_committed(void *arg, int32_t error, struct kb_view response)
     }
 }
 
+static void yield_to_owner(struct node_task *t)
+{
+    struct tier_folder *f = (struct tier_folder *)t;
+    if (t->node->tier->holds_folder || node_now(t->node) >= f->round.yields_until_ms)
+        list(f);
+    else
+        node_task_after(t, NODE_TICK_MS, yield_to_owner);
+}
+
+/* A cluster cannot tell its restart from the start of its snapshot. So it leaves its first marker
+ * uncommitted for a while, and a running owner that sees it claims the folder first. */
+static bool must_yield(const struct tier_folder *f)
+{
+    return !f->task.node->tier->holds_folder && f->found.generation > 0 &&
+           f->round.yields_until_ms == 0 && !KB_MUTANT("folder-claims-at-once");
+}
+
 static void on_stored(void *arg, const struct kb_bucket_result *result)
 {
     struct tier_folder *f = arg;
@@ -168,6 +190,11 @@ static void on_stored(void *arg, const struct kb_bucket_result *result)
     Kc__Record record = KC__RECORD__INIT;
     if (result->status != KB_BUCKET_OK) {
         finish(f, result->why);
+        return;
+    }
+    if (must_yield(f)) {
+        f->round.yields_until_ms = node_now(f->task.node) + YIELD_MS;
+        yield_to_owner(&f->task);
         return;
     }
     r.has_folder = r.has_generation = r.has_token = true;
@@ -208,6 +235,8 @@ static bool continue_if_matching(struct tier_folder *f)
     f->found = m;
     f->matched = f->begun;
     r->goal = r->goal != 0 ? r->goal : m.generation + 1;
+    if (r->listing.newest.generation > now.generation && !KB_MUTANT("folder-ignores-clone"))
+        r->claims = true;
     if (!r->claims || !has_markers(f->task.node))
         finish(f, NULL);
     else if (m.generation >= r->goal)
@@ -305,7 +334,7 @@ static void list(struct tier_folder *f)
 
 /* ---- beginning a round ---- */
 
-/* A broker's first round claims, so that a copy of its stopped cluster is outdated at once. */
+/* A broker's first round claims, so that a copy of its stopped cluster is soon outdated. */
 static bool needs_claim(const struct tier_folder *f)
 {
     return f->claimed == 0 || f->wanted > f->begun ||
@@ -409,9 +438,21 @@ bool tier_folder_tick(struct node *n)
         begin_after(f, VALID_MS); /* each round lists the whole tier */
     else if (needs_claim(f))
         begin_after(f, UNASKED_MS);
+    else if (has_markers(n) && meta_bucket_broker(n->image) == n->config.node_id)
+        begin_after(f, WATCH_MS);
     else
         begin_after(f, found_latest(f) ? VALID_MS : UNASKED_MS + interval_ms);
     return f->claimed != 0;
+}
+
+void tier_folder_note_claims(struct node *n)
+{
+    if (n->tier == NULL || n->state != NODE_RUNNING)
+        return;
+    uint64_t generation = meta_folder_marker(n->image).generation;
+    if (n->tier->running_generation == 0)
+        n->tier->running_generation = generation;
+    n->tier->holds_folder |= generation == 0 || generation != n->tier->running_generation;
 }
 
 bool tier_folder_applied(struct node *n)

@@ -1,7 +1,7 @@
 #ifndef NODE_TIER_FOLDER_H
 #define NODE_TIER_FOLDER_H
 
-/* Keeps the cluster's metadata and its folder in the bucket in step (rules 15.18 to 15.20). Both
+/* Keeps the cluster's metadata and its folder in the bucket in step (rules 15.18 to 15.22). Both
  * name one marker, and a *claim* replaces it. So an earlier copy of either no longer matches the
  * other. node_tier_bucket_check (identity.h) only looks for the marker. */
 

@@ -73,6 +73,9 @@ struct node_tier {
     struct node_retry retry;
     uint64_t scan_ms; /* when the tasks' times are next looked at */
     bool notice_outdated;
+    /* For rule 15.22. They are here because the folder's state is made only on demand. */
+    uint64_t running_generation; /* of the marker when this broker first ran; or 0 */
+    bool holds_folder;           /* this broker has seen its own cluster begin or claim it */
     struct tier_identity *identity;
     struct tier_folder *folder;
     struct tier_findings *findings;
@@ -168,6 +171,8 @@ bool tier_folder_still_matches(struct node *n, uint64_t *round);
 bool tier_folder_tick(struct node *n);
 /* Call for each applied batch. Returns whether the cluster has got a new folder. */
 bool tier_folder_applied(struct node *n);
+/* Call it after each change of the image. */
+void tier_folder_note_claims(struct node *n);
 void tier_folder_free(struct node *n);
 
 /* ---- cleanup.c: the objects of topics that are gone for good ---- */

@@ -86,6 +86,7 @@ void node_tier_applied(struct node *n, const struct meta_delta *delta)
     if (tier_has_bucket(n) &&
         (meta_tier_cleanups(n->image, &ids) > 0 || meta_bucket_id(n->image) != 0))
         (void)tier_of(n);
+    tier_folder_note_claims(n);
     for (size_t i = 0; delta->all && i < meta_image_topics_count(n->image); i++)
         look_at_topic(n, meta_image_topic_at(n->image, i));
     for (size_t i = 0; i < delta->topics_count; i++)

@@ -77,6 +77,7 @@ START_TEST(marker__changes_before_each_commit_and_at_a_start_but_not_while_idle)
     ck_assert_uint_eq(meta_folder_marker(image()).generation, generation);
     sim_bucket_store(tiered_bucket, marker(1), "", 0); /* of a claim that a crash has ended */
     restart();
+    fleet_run_for(4000); /* a running owner could still claim */
     ck_assert_uint_gt(meta_folder_marker(image()).generation, generation);
     upload();
     tiered_expect_tidy(0);
@@ -99,6 +100,36 @@ START_TEST(marker__that_is_missing_stops_commits_and_deletions_until_it_is_back)
     sim_bucket_store(tiered_bucket, marker(0), "", 0);
     tiered_until(all_report(NULL) && tiered_record()->end_offset == 6);
     tiered_expect_tidy(0);
+    fleet_end();
+}
+END_TEST
+
+START_TEST(marker__of_a_clone_makes_the_running_owner_claim)
+{
+    char shared[TIER_NAME_SIZE];
+    begin(0);
+    memcpy(shared, marker(0), sizeof(shared));
+    sim_bucket_store(tiered_bucket, marker(1), "", 0);
+    fleet_run_for(3000);
+    ck_assert_ptr_null(sim_bucket_find(tiered_bucket, shared));
+    ck_assert(all_report(NULL));
+    fleet_end();
+}
+END_TEST
+
+START_TEST(marker__is_left_to_a_running_owner_after_a_start)
+{
+    begin(0);
+    uint64_t generation = meta_folder_marker(image()).generation;
+    size_t stored = tiered_stored();
+    restart();
+    ck_assert_uint_eq(meta_folder_marker(image()).generation, generation);
+    sim_bucket_store(tiered_bucket, marker(1), "", 0); /* the owner's claim */
+    ck_assert_int_eq(sim_bucket_remove(tiered_bucket, marker(0)), 0);
+    tiered_set("retention.ms", "1");
+    tiered_until(all_report("this cluster is older"));
+    fleet_run_for(10000);
+    ck_assert_uint_eq(tiered_stored(), stored);
     fleet_end();
 }
 END_TEST
@@ -173,5 +204,7 @@ END_TEST
 
 UNIT_MAIN("node_folder", marker__changes_before_each_commit_and_at_a_start_but_not_while_idle,
           marker__that_is_missing_stops_commits_and_deletions_until_it_is_back,
+          marker__of_a_clone_makes_the_running_owner_claim,
+          marker__is_left_to_a_running_owner_after_a_start,
           new_folder__leaves_a_newer_folder_as_it_is, new_folder__commits_no_upload_to_the_old_one,
           unmarked_folder__shows_its_age_by_its_contents)

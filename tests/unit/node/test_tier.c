@@ -142,7 +142,8 @@ START_TEST(upload__takes_closed_segments_and_pages_the_manifest)
     uint64_t lists = calls(KB_BUCKET_LIST);
     fleet_run_for((uint64_t)600 * TIERED_INTERVAL_MS);
     ck_assert_uint_eq(calls(KB_BUCKET_PUT), puts);
-    ck_assert_uint_le(calls(KB_BUCKET_LIST) - lists, 6 * (tiered_stored() / 7 + 1));
+    uint64_t watches = 600 * TIERED_INTERVAL_MS / 2000; /* of one broker, for a clone */
+    ck_assert_uint_le(calls(KB_BUCKET_LIST) - lists, watches + 6 * (tiered_stored() / 7 + 1));
     tiered_set("segment.ms", "30000"); /* the quiet partition's last records follow */
     tiered_until(remote_end() == 63);
     tiered_expect_tidy(0);

@@ -202,7 +202,7 @@ START_TEST(scrub__keeps_to_its_budget_and_continues_after_restarts)
         ck_assert_int_lt(lives, 8);
         uint64_t gets = sim_bucket_counts(tiered_bucket)->calls[KB_BUCKET_GET];
         restart_with(4, 0);
-        fleet_run_for(15000);
+        fleet_run_for(6000 + 15000); /* it first waits for a running owner of the folder */
         ck_assert_uint_lt(sim_bucket_counts(tiered_bucket)->calls[KB_BUCKET_GET] - gets, 130);
     }
     tiered_until(sim_bucket_find(tiered_bucket, last.name) == NULL);
