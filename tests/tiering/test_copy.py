@@ -150,6 +150,49 @@ def test_damage_is_not_copied_and_a_copy_is_repaired(new_cluster, bucket, vault)
     assert admin.json("backup", "verify", "--latest")["intact"]
 
 
+def test_a_copy_reads_what_it_reuses(new_cluster, bucket, vault):
+    assert stock(new_cluster(bucket)).stop()
+    copy(bucket, vault)
+    intact, copied = objects(vault), next(vault.glob("*/tier/*/*/*.object"))
+    copied.write_bytes(corrupt(copied.read_bytes()))
+    report = copy(bucket, vault)
+    assert objects(vault) == intact and "--full" in report["warnings"][0]
+
+
+@pytest.mark.long  # it writes about 1 GB
+def test_large_copies_read_in_turn(new_cluster, bucket, vault):
+    admin = admin_of(new_cluster(bucket))
+    admin("topic", "create", "large", "-p", "32")
+    admin("produce", "large", "-K", ":", lines=[f"{i}:{'x' * 100000}" for i in range(2800)])
+    unread = []
+    for _ in range(3):
+        admin("backup", "create")
+        unread.append(copy(bucket, vault)["unread_objects"])
+    intact, copied = objects(vault), list(vault.rglob("*.object"))
+    assert unread[0] == 0 < min(unread[1:]) and sum(unread) == len(copied)
+    for path in copied:
+        path.write_bytes(corrupt(path.read_bytes()))
+    report = copy(bucket, vault)
+    assert (report["copied_objects"], report["unread_objects"], objects(vault)) == (len(copied), 0, intact)
+
+
+def test_a_full_copy_checks_what_only_earlier_ones_need(new_cluster, bucket, vault):
+    admin = admin_of(stock(new_cluster(bucket)))
+    copy(bucket, vault)
+    admin("topic", "rm", "events", "--purge", "--yes")
+    admin("backup", "create")
+    copy(bucket, vault)
+    intact, copied = objects(vault), next(vault.glob("*/tier/*/*/*.object"))
+    copied.write_bytes(corrupt(copied.read_bytes()))
+    assert copy(bucket, vault, "--latest", "--full")["copied_objects"] == 1 and objects(vault) == intact
+    admin("backup", "rm", "1", "--yes")
+    wait_until("the source has deleted it", lambda: not (bucket / copied.relative_to(vault)).exists())
+    copy(bucket, vault, "--latest", "--full")
+    copied.write_bytes(corrupt(copied.read_bytes()))
+    assert copied.name in copy(bucket, vault, "--latest", "--full", code=1)["warnings"][0]
+    assert [b["state"] for b in admin_of(new_cluster(vault)).json("backup", "ls")["backups"]] == ["damaged", "done"]
+
+
 def test_mistaken_places_are_refused(new_cluster, bucket, vault, tmp_path):
     assert stock(new_cluster(bucket)).stop()
     before = objects(bucket)

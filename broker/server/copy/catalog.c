@@ -7,7 +7,12 @@
 #include "proto/base/mutant.h"
 #include "proto/cluster/unpack.h"
 
-enum { FOLDER_DIGITS = 16 };
+enum {
+    FOLDER_DIGITS = 16,
+    /* A copy reads about so much of what it reuses, and so many copies read all of it. */
+    TURN_BYTES = 256 << 20,
+    TURNS_MAX = 16,
+};
 
 /* ---- calls that wait ---- */
 
@@ -236,6 +241,10 @@ static struct catalog survey(struct copy *c)
     if (!c->full && all.ids_count > 0 && read_summary(c, &c->to, newest, &s) == 0 &&
         s->damaged == 0)
         (void)read_pins(c, s, &c->verified);
+    c->turns = 1; /* a power of two, so that a growing backup seldom changes it */
+    while (c->turns < TURNS_MAX && c->turns * TURN_BYTES < c->summary->data_bytes)
+        c->turns *= 2;
+    c->turn = all.ids_count % c->turns;
     return all;
 }
 
@@ -260,29 +269,99 @@ static void mark_damaged(struct copy *c, const struct catalog *earlier)
     c->error = error;
 }
 
-void copy_backup(struct copy *c)
+/* NULL after an error. The source may have removed the backup of an earlier copy. */
+static const Kvorum__BackupIndex *read_index(struct copy *c, const Kvorum__BackupSummary *s,
+                                             struct kb_view *ret_bytes)
 {
-    const struct meta_backup_key index_key = key_of(c->summary, META_BACKUP_INDEX);
-    const struct meta_backup_key pins_key = key_of(c->summary, META_BACKUP_PINS);
-    const struct catalog earlier = survey(c);
+    const struct meta_backup_key key = key_of(s, META_BACKUP_INDEX);
+    struct copy_place *places[] = {&c->to, &c->from};
     Kvorum__BackupIndex *index = NULL;
-    struct kb_buf pins = {0};
-    struct kb_view bytes = get(c, &c->from, index_key);
-    int r = bytes.data != NULL ? backup_index_parse(bytes, &index_key, &c->arena, &index)
-                               : -KB_ENOENT;
-    if (r < 0) {
-        fail_to_read(c, index_key, r);
-        return;
+    int r = -KB_ENOENT;
+    for (size_t i = s == c->summary; r < 0 && i < 2; i++) {
+        *ret_bytes = get(c, places[i], key);
+        r = ret_bytes->data != NULL ? backup_index_parse(*ret_bytes, &key, &c->arena, &index)
+                                    : -KB_ENOENT;
     }
+    if (r < 0 && r != -KB_EUNSUPPORTED && c->error == NULL)
+        c->lost = name_of(c, key);
+    if (r < 0)
+        fail_to_read(c, key, r);
+    return index;
+}
+
+static void copy_one(struct copy *c, const Kvorum__BackupSummary *s)
+{
+    const struct meta_backup_key pins_key = key_of(s, META_BACKUP_PINS);
+    struct kb_buf pins = {0};
+    struct kb_view bytes = {0};
+    const Kvorum__BackupIndex *index = read_index(c, s, &bytes);
+    if (index == NULL)
+        return;
     if (KB_MUTANT("copy-summary-first"))
-        store_summary(c, *c->summary, false);
+        store_summary(c, *s, false);
+    c->needed.hashes.size = 0;
     copy_objects(c, index);
-    if (c->lost != NULL)
-        mark_damaged(c, &earlier);
+    if (c->found_decay && c->unread_objects > 0) {
+        c->needed.hashes.size = c->verified.hashes.size = 0;
+        copy_objects(c, index);
+    }
     tier_pins_sort(&c->needed);
     tier_pins_format(&c->needed, name_of(c, pins_key), &pins);
     store(c, pins_key, kb_view_of(pins.data, pins.size));
-    store(c, index_key, bytes);
-    store_summary(c, *c->summary, false);
+    store(c, key_of(s, META_BACKUP_INDEX), bytes);
+    store_summary(c, *s, false);
     kb_buf_release(&pins);
+}
+
+/* Returns whether it is damaged for good. That is no error yet, so the others are checked too. */
+static bool repair_copy(struct copy *c, struct meta_backup_id id)
+{
+    Kvorum__BackupSummary *s = NULL;
+    if (read_summary(c, &c->to, id, &s) < 0 && read_summary(c, &c->from, id, &s) < 0) {
+        (void)json_array_append_new(c->warnings,
+                                    json_sprintf("%s cannot be read at the destination",
+                                                 name_of(c, (struct meta_backup_key){id})));
+        return id.bootstrap_id == c->summary->bootstrap_id;
+    }
+    if (s->origin_id != c->summary->origin_id || strcmp(s->id, c->summary->id) == 0)
+        return false;
+    copy_one(c, s);
+    if (c->lost == NULL)
+        return false;
+    (void)json_array_append_new(c->warnings,
+                                json_sprintf("the copy of %s is damaged: %s", s->id, c->error));
+    c->lost = NULL;
+    c->error = kb_free(c->error);
+    store_summary(c, *s, true);
+    return true;
+}
+
+static void repair_other_copies(struct copy *c)
+{
+    const struct catalog all = list_summaries(c, &c->to, NULL);
+    const struct kb_arena lasting = c->arena;
+    size_t damaged = 0;
+    for (size_t i = 0; i < all.ids_count && c->error == NULL; i++) {
+        kb_arena_init(&c->arena, SIZE_MAX / 2); /* so that the indexes do not add up */
+        damaged += repair_copy(c, all.ids[i]);
+        kb_arena_release(&c->arena);
+    }
+    c->arena = lasting;
+    if (damaged > 0)
+        COPY_FAIL(c, "%s is copied, but %zu other backup(s) at the destination cannot be repaired",
+                  c->summary->id, damaged);
+}
+
+void copy_backup(struct copy *c)
+{
+    const struct catalog earlier = survey(c);
+    copy_one(c, c->summary);
+    if (c->lost != NULL)
+        mark_damaged(c, &earlier);
+    if (c->found_decay)
+        (void)json_array_append_new(
+            c->warnings, json_string("the destination had corrupt objects. To check its earlier "
+                                     "copies too, repeat this with --full"));
+    if (c->full)
+        repair_other_copies(c);
 }

@@ -29,13 +29,15 @@ bool copy_check_call(struct copy *c, const struct copy_place *p, const struct kb
 static json_t *report_of(const struct copy *c)
 {
     const Kvorum__BackupSummary *s = c->summary;
-    return json_pack(
-        "{s:s, s:o?, s:O, s:s?, s:o?, s:o?, s:I, s:I, s:I, s:I, s:I}", "status", c->status, "error",
-        json_string(c->error), "warnings", c->warnings, "backup", s != NULL ? s->id : NULL, "from",
-        json_string(kb_bucket_name(&c->from.env)), "to", json_string(kb_bucket_name(&c->to.env)),
-        "data_bytes", (json_int_t)(s != NULL ? s->data_bytes : 0), "done_bytes",
-        (json_int_t)c->done_bytes, "copied_objects", (json_int_t)c->copied_objects, "copied_bytes",
-        (json_int_t)c->copied_bytes, "reused_objects", (json_int_t)c->reused_objects);
+    return json_pack("{s:s, s:o?, s:O, s:s?, s:o?, s:o?, s:I, s:I, s:I, s:I, s:I, s:I}", "status",
+                     c->status, "error", json_string(c->error), "warnings", c->warnings, "backup",
+                     s != NULL ? s->id : NULL, "from", json_string(kb_bucket_name(&c->from.env)),
+                     "to", json_string(kb_bucket_name(&c->to.env)), "data_bytes",
+                     (json_int_t)(s != NULL ? s->data_bytes : 0), "done_bytes",
+                     (json_int_t)c->done_bytes, "copied_objects", (json_int_t)c->copied_objects,
+                     "copied_bytes", (json_int_t)c->copied_bytes, "reused_objects",
+                     (json_int_t)c->reused_objects, "unread_objects",
+                     (json_int_t)c->unread_objects);
 }
 
 void copy_round(struct copy *c)
@@ -102,6 +104,7 @@ json_t *srv_backup_copy(json_t *request, void (*progress)(void *arg, const json_
                      .progress = progress,
                      .arg = arg};
     kb_arena_init(&c.arena, SIZE_MAX / 2);
+    kb_arena_init(&c.names.arena, SIZE_MAX / 2);
     int r = srv_env_new(NULL, &c.env);
     if (r < 0)
         COPY_FAIL(&c, "%s", kb_err_text(r));
@@ -113,6 +116,7 @@ json_t *srv_backup_copy(json_t *request, void (*progress)(void *arg, const json_
     (void)srv_env_free(c.env);
     tier_pins_release(&c.verified);
     tier_pins_release(&c.needed);
+    copy_names_release(&c);
     json_decref(c.warnings);
     (void)kb_free(c.error);
     kb_arena_release(&c.arena);

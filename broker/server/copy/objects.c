@@ -1,26 +1,28 @@
 /* Copies manifests, pages and objects, several at a time. Each ends with a download from the
- * destination that passes its checksums, unless an earlier copy vouches for it:
+ * destination that passes its checksums, unless an earlier copy vouches for it and it is
+ * not its turn:
  *
  *   CHECKING (if it is listed) ──► FETCHING ──► storing ──► READING_BACK */
 #include <stdio.h>
 #include <uthash.h>
 
 #include "broker/server/copy/private.h"
+#include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 #include "replication/tier/placeholder.h"
 
 enum { JOBS_MAX = 16, JOBS_BYTES = 192 << 20, OBJECT_BYTES_MAX = 1 << 30, ATTEMPTS_MAX = 3 };
 
 /* A key, or a cluster's folder. */
-struct name {
+struct copy_name {
     uint64_t listed_bytes; /* at the destination; 0: it is absent */
-    bool seen;
+    unsigned pass;         /* the last one that needed it */
+    bool counted, intact;  /* in the report; as this run has read it */
     UT_hash_handle hh;
 };
 
 struct objects {
     struct copy *copy;
-    struct name *names; /* a table, whose items are in the arena */
     struct job *waiting;
     size_t running;
     uint64_t running_bytes;
@@ -45,25 +47,25 @@ const char *copy_damage_text(int result)
                                         : "corrupt";
 }
 
-static struct name *name_of(struct objects *all, const char *text)
+static struct copy_name *name_of(struct objects *all, const char *text)
 {
-    struct name *n = NULL;
-    HASH_FIND(hh, all->names, text, strlen(text), n);
+    struct copy_name *n = NULL;
+    HASH_FIND(hh, all->copy->names.table, text, strlen(text), n);
     if (n != NULL)
         return n;
-    char *key = kb_arena_printf(&all->copy->arena, "%s", text);
-    n = kb_arena_new(&all->copy->arena, struct name);
-    HASH_ADD_KEYPTR(hh, all->names, key, strlen(key), n);
+    char *key = kb_arena_printf(&all->copy->names.arena, "%s", text);
+    n = kb_arena_new(&all->copy->names.arena, struct copy_name);
+    HASH_ADD_KEYPTR(hh, all->copy->names.table, key, strlen(key), n);
     return n;
 }
 
 /* A partition's two manifests share objects. */
 static void add(struct job j)
 {
-    struct name *n = name_of(j.all, j.entry.name);
-    if (n->seen)
+    struct copy_name *n = name_of(j.all, j.entry.name);
+    if (n->pass == j.all->copy->names.pass)
         return;
-    n->seen = true;
+    n->pass = j.all->copy->names.pass;
     tier_pins_add(&j.all->copy->needed, j.entry.name);
     j.failures = 0;
     j.next = j.all->waiting;
@@ -122,13 +124,22 @@ static void end(struct job *j)
     (void)kb_free(j);
 }
 
-static void succeed(struct job *j, uint64_t size_bytes)
+static void succeed(struct job *j, uint64_t size_bytes, bool is_read)
 {
     struct copy *c = j->all->copy;
-    c->reused_objects += j->stage == CHECKING;
+    struct copy_name *n = name_of(j->all, j->entry.name);
+    if (n->counted && !n->intact) { /* an earlier pass has skipped it */
+        c->reused_objects--;
+        c->unread_objects--;
+    }
+    c->reused_objects += j->stage == CHECKING && !n->intact;
+    c->unread_objects += !is_read;
     c->copied_objects += j->stage != CHECKING;
     c->copied_bytes += j->stage != CHECKING ? size_bytes : 0;
-    c->done_bytes += j->kind == TIER_KIND_OBJECT ? j->entry.data_bytes : 0;
+    c->done_bytes += j->kind == TIER_KIND_OBJECT && c->names.pass == 1 ? j->entry.data_bytes : 0;
+    n->listed_bytes = size_bytes;
+    n->counted = true;
+    n->intact = is_read;
     end(j);
 }
 
@@ -181,8 +192,9 @@ static void on_got(void *arg, const struct kb_bucket_result *r)
         kb_chain_add_block(&chain, r->block, 0, r->size);
         (void)kb_bucket_put(&c->to.env, j->entry.name, &chain, on_stored, j);
     } else if (result == 0) {
-        succeed(j, r->size);
+        succeed(j, r->size, true);
     } else if (j->stage == CHECKING || ++j->failures < ATTEMPTS_MAX) {
+        c->found_decay |= j->stage == CHECKING && tier_pins_hold(&c->verified, j->entry.name);
         j->stage = FETCHING;
         get(j);
     } else {
@@ -198,12 +210,20 @@ static void on_listed(void *arg, const struct kb_bucket_entry *e)
 static uint64_t listed_bytes(struct objects *all, const char *key)
 {
     char *prefix = kb_strndup(key, strcspn(key, "/") + 1);
-    struct name *folder = name_of(all, prefix);
-    if (!folder->seen)
+    struct copy_name *folder = name_of(all, prefix);
+    if (folder->pass == 0)
         copy_list(all->copy, &all->copy->to, prefix, false, on_listed, all);
-    folder->seen = true;
+    folder->pass = all->copy->names.pass;
     (void)kb_free(prefix);
     return name_of(all, key)->listed_bytes;
+}
+
+static bool is_vouched_for(const struct copy *c, const char *key)
+{
+    if (KB_MUTANT("copy-trusts-listing"))
+        return true;
+    return tier_pins_hold(&c->verified, key) &&
+           kb_crc32c(0, key, strlen(key)) % c->turns != c->turn;
 }
 
 static void start(struct objects *all)
@@ -214,12 +234,12 @@ static void start(struct objects *all)
     all->running_bytes += j->entry.size_bytes;
     uint64_t listed = listed_bytes(all, j->entry.name);
     j->stage = listed > 0 ? CHECKING : FETCHING;
-    if (all->copy->error != NULL)
+    if (all->copy->error != NULL ||
+        (j->kind == TIER_KIND_OBJECT && name_of(all, j->entry.name)->intact))
         end(j);
     else if (j->kind == TIER_KIND_OBJECT && listed > 0 && listed == j->entry.size_bytes &&
-             (tier_pins_hold(&all->copy->verified, j->entry.name) ||
-              KB_MUTANT("copy-trusts-listing")))
-        succeed(j, listed);
+             is_vouched_for(all->copy, j->entry.name))
+        succeed(j, listed, false);
     else
         get(j);
 }
@@ -239,6 +259,7 @@ static void add_manifest(struct job j, const char *name, int64_t end_offset)
 void copy_objects(struct copy *c, const Kvorum__BackupIndex *index)
 {
     struct objects all = {c};
+    c->names.pass++;
     for (size_t i = 0; i < index->n_topics; i++) {
         const Kvorum__BackupTopic *t = index->topics[i];
         for (size_t k = 0; k < t->n_partitions; k++) {
@@ -255,5 +276,10 @@ void copy_objects(struct copy *c, const Kvorum__BackupIndex *index)
         else
             copy_round(c);
     }
-    HASH_CLEAR(hh, all.names);
+}
+
+void copy_names_release(struct copy *c)
+{
+    HASH_CLEAR(hh, c->names.table);
+    kb_arena_release(&c->names.arena);
 }

@@ -32,8 +32,16 @@ struct copy {
     Kvorum__BackupSummary *summary;
     struct tier_pins verified; /* by earlier copies */
     struct tier_pins needed;
+    /* Of those, it reads the objects whose hash has this remainder. turns is at least 1. */
+    uint64_t turn, turns;
+    bool found_decay; /* one of them was bad */
+    struct {
+        struct copy_name *table;
+        struct kb_arena arena;
+        unsigned pass; /* counts the calls of copy_objects */
+    } names;
     const char *lost; /* an object that is intact in neither place */
-    uint64_t copied_objects, copied_bytes, reused_objects, done_bytes;
+    uint64_t copied_objects, copied_bytes, reused_objects, unread_objects, done_bytes;
 };
 
 /* ---- copy.c ---- */
@@ -58,8 +66,9 @@ void copy_backup(struct copy *c);
 /* ---- objects.c ---- */
 
 /* Makes every manifest, page and object of the index intact at the destination, and adds their
- * names to c->needed. */
+ * names to c->needed. It does not read an object that an earlier call has found intact. */
 void copy_objects(struct copy *c, const Kvorum__BackupIndex *index);
+void copy_names_release(struct copy *c);
 /* For a result of a parser, or -KB_ENOENT. */
 const char *copy_damage_text(int result);
 

@@ -56,6 +56,9 @@ static int conclude(const struct cli_args *args, json_t *report)
             " already there.",
             text_of(report, "backup"), text_of(report, "to"), number_of(report, "copied_objects"),
             CLI_BYTES_TEXT(number_of(report, "copied_bytes")), number_of(report, "reused_objects"));
+    if (!args->json && number_of(report, "unread_objects") > 0)
+        cli_say(args, "Of those, %" PRIu64 " were checked only by their size. --full reads them.",
+                number_of(report, "unread_objects"));
     return CLI_OK;
 }
 
