@@ -29,14 +29,25 @@ void tier_put_name(struct kb_buf *b, const char *name)
 
 uint32_t tier_put_trailer(struct kb_buf *b, size_t from, const char *magic)
 {
+    return tier_put_versioned_trailer(b, from, magic, TIER_FORMAT_VERSION);
+}
+
+uint32_t tier_put_versioned_trailer(struct kb_buf *b, size_t from, const char *magic,
+                                    uint16_t version)
+{
     uint8_t head[CRC_AT];
     kb_put_be32(head + SIZE_AT, (uint32_t)(b->size - from + TIER_TRAILER_BYTES));
-    kb_put_be16(head + VERSION_AT, TIER_FORMAT_VERSION);
+    kb_put_be16(head + VERSION_AT, version);
     memcpy(head + MAGIC_AT, magic, CRC_AT - MAGIC_AT);
     kb_buf_append(b, head, sizeof(head));
     uint32_t crc = kb_crc32c(0, b->data + from, b->size - from);
     tier_put32(b, crc);
     return crc;
+}
+
+uint16_t tier_trailer_version(struct kb_view bytes)
+{
+    return kb_get_be16(bytes.data + bytes.size - TIER_TRAILER_BYTES + VERSION_AT);
 }
 
 int tier_open_body(struct kb_view bytes, const char *magic, struct kw_reader *ret_body,
@@ -53,7 +64,9 @@ int tier_open_body(struct kb_view bytes, const char *magic, struct kw_reader *re
         kb_get_be32(trailer + SIZE_AT) != bytes.size ||
         memcmp(trailer + MAGIC_AT, magic, CRC_AT - MAGIC_AT) != 0)
         return -KB_ECORRUPT;
-    if (kb_get_be16(trailer + VERSION_AT) != TIER_FORMAT_VERSION)
+    uint16_t version = tier_trailer_version(bytes);
+    if (version != TIER_FORMAT_VERSION &&
+        (version != TIER_LABELLED_VERSION || strcmp(magic, TIER_MANIFEST_MAGIC) != 0))
         return -KB_EUNSUPPORTED;
     kw_reader_init(ret_body, bytes.data, body_bytes);
     *ret_crc = crc;

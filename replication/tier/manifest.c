@@ -6,6 +6,7 @@
 void tier_manifest_release(struct tier_manifest *m)
 {
     (void)kb_free(m->entries);
+    kb_buf_release(&m->label);
     *m = (struct tier_manifest){0};
 }
 

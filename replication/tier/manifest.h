@@ -36,6 +36,7 @@ struct tier_entry {
 struct tier_manifest {
     struct tier_entry *entries;
     size_t count, capacity;
+    struct kb_buf label; /* as it was parsed. It is neither copied nor formatted again. */
 };
 void tier_manifest_release(struct tier_manifest *m);
 /* ret is overwritten. */
@@ -65,6 +66,9 @@ void tier_manifest_expand(struct tier_manifest *m, size_t index, const struct ti
 
 /* Append the bytes to store under this name. Use "" for a manifest inside another file. */
 void tier_manifest_format(const struct tier_manifest *m, const char *name, struct kb_buf *ret);
+/* The same with opaque bytes about its topic. Unless they are empty, it needs kvorum.version 10. */
+void tier_manifest_format_labelled(const struct tier_manifest *m, const char *name,
+                                   struct kb_view label, struct kb_buf *ret);
 /* 0 and a manifest for the caller to release; -KB_ECORRUPT, also if it was written under another
  * name; -KB_EUNSUPPORTED for a later version. */
 int tier_manifest_parse(struct kb_view bytes, const char *name, struct tier_manifest *ret);

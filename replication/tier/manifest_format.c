@@ -22,12 +22,23 @@ static void put_entry(struct kb_buf *b, const struct tier_entry *e)
 
 void tier_manifest_format(const struct tier_manifest *m, const char *name, struct kb_buf *ret)
 {
+    tier_manifest_format_labelled(m, name, (struct kb_view){0}, ret);
+}
+
+void tier_manifest_format_labelled(const struct tier_manifest *m, const char *name,
+                                   struct kb_view label, struct kb_buf *ret)
+{
     size_t from = ret->size;
     tier_put_name(ret, name);
     tier_put32(ret, (uint32_t)m->count);
     for (size_t i = 0; i < m->count; i++)
         put_entry(ret, &m->entries[i]);
-    (void)tier_put_trailer(ret, from, TIER_MANIFEST_MAGIC);
+    if (label.size > 0) {
+        tier_put32(ret, (uint32_t)label.size);
+        kb_buf_append(ret, label.data, label.size);
+    }
+    (void)tier_put_versioned_trailer(ret, from, TIER_MANIFEST_MAGIC,
+                                     label.size > 0 ? TIER_LABELLED_VERSION : TIER_FORMAT_VERSION);
 }
 
 /* Readers allocate by these sizes. */
@@ -79,6 +90,13 @@ static int parse(struct kb_view bytes, const char *name, struct tier_manifest *r
     for (size_t i = 0; i < count && kw_reader_ok(&rd); i++) {
         get_entry(&rd, &m.entries[i]);
         tier_require(&rd, i == 0 || m.entries[i - 1].end_offset == m.entries[i].start_offset);
+    }
+    if (tier_trailer_version(bytes) == TIER_LABELLED_VERSION) {
+        size_t size = tier_get_count(&rd, 1);
+        const uint8_t *label = kw_get_raw(&rd, size);
+        tier_require(&rd, size > 0);
+        if (kw_reader_ok(&rd))
+            kb_buf_append(&m.label, label, size);
     }
     if (kw_reader_finish(&rd) < 0) {
         tier_manifest_release(&m);

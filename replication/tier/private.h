@@ -7,7 +7,7 @@
 #include "proto/kafka/codec.h"
 #include "replication/tier/object.h"
 
-enum { TIER_FORMAT_VERSION = 1, TIER_TRAILER_BYTES = 16 };
+enum { TIER_FORMAT_VERSION = 1, TIER_LABELLED_VERSION = 2, TIER_TRAILER_BYTES = 16 };
 #define TIER_FOOTER_MAGIC "KVTOBJ"
 #define TIER_MANIFEST_MAGIC "KVTMAN"
 
@@ -16,6 +16,10 @@ void tier_put64(struct kb_buf *b, uint64_t value);
 void tier_put_name(struct kb_buf *b, const char *name);
 /* Append the trailer of what was appended since position `from`. Returns its checksum. */
 uint32_t tier_put_trailer(struct kb_buf *b, size_t from, const char *magic);
+uint32_t tier_put_versioned_trailer(struct kb_buf *b, size_t from, const char *magic,
+                                    uint16_t version);
+/* The bytes end with a trailer. */
+uint16_t tier_trailer_version(struct kb_view bytes);
 
 /* Check the trailer and open what precedes it. 0, -KB_ECORRUPT or -KB_EUNSUPPORTED. */
 int tier_open_body(struct kb_view bytes, const char *magic, struct kw_reader *ret_body,

@@ -82,11 +82,22 @@ static void check_name(struct kb_view in)
     (void)kb_free(text);
 }
 
+static void check_label(struct kb_view in)
+{
+    const Kvorum__BackupTopic *t = NULL;
+    struct kb_arena arena;
+    kb_arena_init(&arena, 1 << 20);
+    if (backup_label_parse(in, &arena, &t) == 0)
+        KB_ASSERT(strlen(t->name) > 0 && t->partition_count > 0);
+    kb_arena_release(&arena);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size == 0)
         return 0;
     struct kb_view rest = kb_view_of(data + 1, size - 1);
+    check_label(rest);
     if (data[0] % 4 < 2)
         check_file(rest, data[0] % 4 == 0 ? META_BACKUP_INDEX : META_BACKUP_SUMMARY);
     else if (data[0] % 4 == 2)

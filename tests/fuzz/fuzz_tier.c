@@ -29,21 +29,27 @@ static void check_pages(struct tier_manifest *m)
     kb_buf_release(&bytes);
 }
 
-static void check_manifest(struct kb_view body)
+static void check_manifest_version(struct kb_view body, uint16_t version)
 {
     struct kb_buf bytes = {0};
     struct kb_buf again = {0};
     struct tier_manifest m = {0};
     kb_buf_append(&bytes, body.data, body.size);
-    (void)tier_put_trailer(&bytes, 0, TIER_MANIFEST_MAGIC);
+    (void)tier_put_versioned_trailer(&bytes, 0, TIER_MANIFEST_MAGIC, version);
     if (tier_manifest_parse(view_of(&bytes), "m", &m) == 0) {
-        tier_manifest_format(&m, "m", &again);
+        tier_manifest_format_labelled(&m, "m", view_of(&m.label), &again);
         KB_ASSERT(kb_view_equal(view_of(&bytes), view_of(&again)));
         check_pages(&m);
     }
     tier_manifest_release(&m);
     kb_buf_release(&bytes);
     kb_buf_release(&again);
+}
+
+static void check_manifest(struct kb_view body)
+{
+    check_manifest_version(body, TIER_FORMAT_VERSION);
+    check_manifest_version(body, TIER_LABELLED_VERSION);
 }
 
 static void search(const struct tier_footer *f, struct kb_view data)

@@ -592,6 +592,7 @@ mutant("restore-cuts-baseline", "P50", "a wrong timestamp removes records that w
 mutant("restore-ignores-deleted", "P50", "a restore to a point in time lacks the topics that were deleted after it", *ENDS)
 mutant("restore-hides-earlier-records", "P50", "a restore to a point in time leaves out earlier records without a word", *ENDS)
 mutant("restore-keeps-later-offsets", "P51", "a restore to a point in time keeps the offsets that were committed after it", *ENDS)
+mutant("restore-ignores-newer-topics", "P50", "a roll-forward lacks the topics that were created after the backup", *ENDS)
 APPLY = "cli_apply", "the simulator does not run the admin command"
 mutant("apply-denies-late", "", "a file's Allow ACL is added before the Deny ACL that limits it", *APPLY)
 mutant("apply-locks-out", "", "a file removes its caller's Alter right", *APPLY)

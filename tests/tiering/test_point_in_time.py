@@ -3,10 +3,10 @@ import json
 import time
 
 import pytest
-from data import commit, committed, fill, values
+from data import commit, committed, describe, fill, values
 from load import wait_until
 from mirrors import admin_of
-from tiers import wipe
+from tiers import REMOTE, partitions, wipe
 
 
 def moment():
@@ -92,3 +92,29 @@ def test_one_timestamp_is_ahead(new_cluster, bucket, order):
     else:
         assert "about 989 or more records" in restore(cluster, "--until", until, code=1)
         assert "orders-0 ends at offset 10" in admin_of(cluster)("backup", "status")
+
+
+def test_a_roll_forward_restores_newer_topics(new_cluster, bucket):
+    cluster = new_cluster(bucket)
+    admin = admin_of(cluster)
+
+    def tier(topic, count):
+        admin("topic", "create", topic, "-p", "3", *REMOTE, "-c", "max.message.bytes=54321")
+        fill(cluster, topic, range(count), "-p", "1")
+        wait_until("the upload", lambda: (partitions(cluster, topic)[1]["tier"] or {}).get("local_start") == count)
+    tier("deleted", 1)
+    admin("topic", "rm", "deleted", "--yes")
+    create(cluster, "recreated", 10)
+    moment_and_backup(cluster, "time-first")
+    admin("topic", "rm", "recreated", "--yes")
+    tier("recreated", 20)
+    tier("newer", 30)
+    warnings = restore(cluster, "--roll-forward")
+    names = sorted(topic["name"] for topic in admin.json("topic", "ls")["topics"])
+    assert [(name.split("-")[0], len(values(cluster, name))) for name in names] == [("newer", 30), ("recovered", 20), ("recreated", 10)]
+    assert all(f"Topic {name}: " in warnings for name in ("deleted", *names[:2]))
+    newer = describe(cluster, "newer")
+    assert len(newer["partitions"]) == 3 and "54321" in [config["value"] for config in newer["configs"]]
+    admin("backup", "restore", "--latest", "--roll-forward", "--topic", names[1], "--as", "renamed", "--yes")
+    assert len(values(cluster, "renamed")) == 20
+    admin("backup", "restore", "--latest", "--roll-forward", "--topic", "absent", "--yes", code=3)

@@ -91,12 +91,12 @@ bool backup_partition_is_valid(const Kvorum__BackupPartition *p)
     return p->manifest != NULL && tier_name_is_safe(p->manifest);
 }
 
-static bool topic_is_valid(const Kvorum__BackupTopic *t)
+static bool topic_is_valid(const Kvorum__BackupTopic *t, size_t partitions)
 {
     if (t->name == NULL || meta_topic_name_check(t->name, strlen(t->name), NULL) < 0 ||
         meta_topic_name_internal(t->name) || !is_topic_id(t->has_topic_id, &t->topic_id) ||
-        t->replication_factor < 1 || t->replication_factor > META_REPLICAS_MAX ||
-        t->n_partitions < 1 || t->n_partitions > META_PARTITIONS_MAX)
+        t->replication_factor < 1 || t->replication_factor > META_REPLICAS_MAX || partitions < 1 ||
+        partitions > META_PARTITIONS_MAX)
         return false;
     for (size_t i = 0; i < t->n_configs; i++) {
         if (t->configs[i]->name == NULL || t->configs[i]->value == NULL)
@@ -135,7 +135,8 @@ static bool topics_are_valid(const Kvorum__BackupIndex *index)
     bool valid = true;
     for (size_t i = 0; valid && i < index->n_topics; i++) {
         const Kvorum__BackupTopic *t = index->topics[i];
-        valid = topic_is_valid(t) && (i == 0 || strcmp(index->topics[i - 1]->name, t->name) < 0);
+        valid = topic_is_valid(t, t->n_partitions) &&
+                (i == 0 || strcmp(index->topics[i - 1]->name, t->name) < 0);
         (void)kc_uuid_get(t->has_topic_id, &t->topic_id, &ids[i]);
     }
     qsort(ids, index->n_topics, sizeof(*ids), id_order);
@@ -191,6 +192,22 @@ int backup_summary_parse(struct kb_view bytes, struct meta_backup_id id, struct 
     if (!summary_is_valid((const Kvorum__BackupSummary *)message, id))
         return -KB_ECORRUPT;
     *ret = (Kvorum__BackupSummary *)message;
+    return 0;
+}
+
+int backup_label_parse(struct kb_view bytes, struct kb_arena *arena,
+                       const Kvorum__BackupTopic **ret)
+{
+    ProtobufCMessage *message = NULL;
+    int r = bytes.size > 0
+                ? kc_unpack(&kvorum__backup_topic__descriptor, arena, bytes, SIZE_MAX, &message)
+                : -KB_ECORRUPT;
+    if (r < 0)
+        return r;
+    const Kvorum__BackupTopic *t = (const Kvorum__BackupTopic *)message;
+    if (t->n_partitions > 0 || !topic_is_valid(t, t->partition_count))
+        return -KB_ECORRUPT;
+    *ret = t;
     return 0;
 }
 

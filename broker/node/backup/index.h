@@ -22,6 +22,9 @@ int backup_index_parse(struct kb_view bytes, const struct meta_backup_key *key,
                        struct kb_arena *arena, Kvorum__BackupIndex **ret);
 int backup_summary_parse(struct kb_view bytes, struct meta_backup_id id, struct kb_arena *arena,
                          Kvorum__BackupSummary **ret);
+/* The same for the label of a tier manifest. It has a partition_count instead of partitions. */
+int backup_label_parse(struct kb_view bytes, struct kb_arena *arena,
+                       const Kvorum__BackupTopic **ret);
 /* The checks of one partition that backup_index_parse makes. */
 bool backup_partition_is_valid(const Kvorum__BackupPartition *p);
 bool backup_group_is_valid(const Kvorum__BackupGroup *g);

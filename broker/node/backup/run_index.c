@@ -3,6 +3,7 @@
 
 #include "broker/node/backup/run_private.h"
 #include "broker/node/base/image.h"
+#include "broker/node/tier/label.h"
 #include "coordinator/metadata/bucket/backup_admin.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/quote.h"
@@ -27,42 +28,13 @@ void backup_run_add_missing(struct backup_run *r, const char *topic, int32_t par
                     r->sequence, topic, partition, KB_QUOTE(reason));
 }
 
-static void add_configs(struct node *n, const struct meta_topic *from, struct kb_arena *arena,
-                        Kvorum__BackupTopic *t)
-{
-    struct meta_log_config config;
-    t->n_configs = from->configs.count;
-    t->configs = kb_arena_calloc(arena, t->n_configs, sizeof(void *));
-    for (size_t i = 0; i < t->n_configs; i++) {
-        t->configs[i] = kb_arena_new(arena, Kc__ConfigEntry);
-        kc__config_entry__init(t->configs[i]);
-        t->configs[i]->name = from->configs.entries[i].name;
-        t->configs[i]->value = from->configs.entries[i].value;
-    }
-    node_topic_log_config(n, &from->id, &config);
-    t->has_cleanup_delete = t->has_cleanup_compact = true;
-    t->has_retention_ms = t->has_retention_bytes = true;
-    t->cleanup_delete = config.cleanup_delete;
-    t->cleanup_compact = config.cleanup_compact;
-    t->retention_ms = config.retention_ms -
-                      (config.retention_ms > 0 ? config.delivery_delay_ms : 0);
-    t->retention_bytes = config.retention_bytes;
-}
-
 static void add_topic(struct backup_run *r, const struct backup_run_topic *saved,
                       const struct meta_topic *from, struct kb_arena *arena)
 {
     Kvorum__BackupIndex part = KVORUM__BACKUP_INDEX__INIT;
-    Kvorum__BackupTopic t = KVORUM__BACKUP_TOPIC__INIT;
+    Kvorum__BackupTopic t = node_describe_topic(r->task.node, from, arena);
     Kvorum__BackupTopic *list[] = {&t};
     t.name = kc_str(saved->name);
-    t.has_topic_id = t.has_replication_factor = true;
-    t.topic_id = kc_uuid_field(&saved->id);
-    for (size_t i = 0; i < from->partitions_count; i++) {
-        int32_t factor = (int32_t)meta_replication_factor(from->partitions[i]);
-        t.replication_factor = factor > t.replication_factor ? factor : t.replication_factor;
-    }
-    add_configs(r->task.node, from, arena, &t);
     t.n_partitions = saved->count;
     t.partitions = kb_arena_calloc(arena, saved->count, sizeof(void *));
     for (size_t i = 0; i < saved->count; i++) {

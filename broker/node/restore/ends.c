@@ -300,16 +300,21 @@ static void join(struct search *s)
         extend(s, &total);
 }
 
+void restore_find_last_manifest(const struct kb_bucket_result *r, struct tier_name *last)
+{
+    struct tier_name name;
+    for (size_t i = 0; i < r->entries_count; i++) {
+        if (tier_name_parse(r->entries[i].key, &name) == 0 && name.kind == TIER_KIND_MANIFEST &&
+            tier_name_order(&name, last) > 0)
+            *last = name;
+    }
+}
+
 static void on_listed(void *arg, const struct kb_bucket_result *r)
 {
     struct search *s = arg;
-    struct tier_name name;
     char text[TIER_NAME_SIZE];
-    for (size_t i = 0; i < r->entries_count; i++) {
-        if (tier_name_parse(r->entries[i].key, &name) == 0 && name.kind == TIER_KIND_MANIFEST &&
-            tier_name_order(&name, &s->latest) > 0)
-            s->latest = name;
-    }
+    restore_find_last_manifest(r, &s->latest);
     tier_name_format(&s->latest, text);
     if (r->status != KB_BUCKET_OK)
         fail(s, KW_KAFKA_STORAGE_ERROR, r->why);
@@ -443,6 +448,8 @@ void restore_move_ends(struct node_task *parent, struct backup_index *index,
     (void)backup_index_unref(index);
     if (o->until_ms > 0)
         restore_find_baseline(all);
+    if (o->roll_forward)
+        restore_find_newer(all);
     node_task_then(&all->task, advance);
 }
 

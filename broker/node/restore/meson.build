@@ -7,6 +7,7 @@ node_restore_sources = files(
   'groups.c',
   'inherited.c',
   'latest.c',
+  'newer.c',
   'plan.c',
   'replicas.c',
   'request.c',

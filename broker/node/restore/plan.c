@@ -193,7 +193,7 @@ static void find_about_topics(struct restore_planner *p, const struct survey *s)
         restore_find(p, false, "roll_forward", "The bucket has no later tiered records to add.");
     if (p->options->roll_forward)
         restore_find(p, false, "roll_forward",
-                     "Topics that were created after the backup are not restored, even if they are "
+                     "Topics that were created after the backup are not restored, unless they are "
                      "tiered. Partitions that were added after it return only up to the last one "
                      "with tiered records, so check the partition counts.");
     if (p->options->until_ms > p->index->summary->started_ms)

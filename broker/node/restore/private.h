@@ -125,6 +125,16 @@ void restore_move_ends(struct node_task *parent, struct backup_index *index,
 /* The manifest that has the partition's records from this offset on. NULL if it is empty. */
 const char *restore_manifest_at(const Kvorum__BackupPartition *p, int64_t offset);
 
+struct kb_bucket_result;
+struct tier_name;
+/* Raises *last to the latest manifest in a page of a listing. */
+void restore_find_last_manifest(const struct kb_bucket_result *r, struct tier_name *last);
+
+/* ---- newer.c ---- */
+
+/* Adds topics to all->index or sets all->error, from a child task. */
+void restore_find_newer(struct restore_ends *all);
+
 /* ---- baseline.c and rewind.c ---- */
 
 /* Sets all->baseline or all->error, at once or from a child task. */

@@ -175,6 +175,11 @@ static void on_chosen(void *arg, enum kw_error error, const char *why, struct ba
         finish(r, error, why);
         return;
     }
+    if (r->wanted.topic != NULL && backup_index_topic(index->contents, r->wanted.topic) == NULL) {
+        (void)backup_index_unref(index);
+        node_task_then(&r->task, load_next);
+        return;
+    }
     r->index = index;
     r->wanted.backup = index->contents->summary->id;
     if (r->flawed.newest != NULL)
@@ -196,6 +201,13 @@ static void on_chosen(void *arg, enum kw_error error, const char *why, struct ba
     node_task_then(&r->task, make_plan);
 }
 
+/* A topic that the backup lacks is looked for once in each folder. */
+static bool may_be_newer(const struct node_restore_request *r, const struct restore_candidate *c)
+{
+    return r->wanted.roll_forward &&
+           (c == r->candidates.items || c[-1].id.bootstrap_id != c->id.bootstrap_id);
+}
+
 static void on_index(void *arg, enum kw_error error, const char *why, struct backup_index *index)
 {
     struct node_restore_request *r = arg;
@@ -209,7 +221,7 @@ static void on_index(void *arg, enum kw_error error, const char *why, struct bac
                                        : NULL;
     if (error != KW_NONE || (t != NULL && is_flawed_for(r, c, index->contents))) {
         pass_over(r, c);
-    } else if (t != NULL || r->wanted.topic == NULL) {
+    } else if (t != NULL || r->wanted.topic == NULL || may_be_newer(r, c)) {
         restore_move_ends(&r->task, index, &r->options, on_chosen, r);
         return;
     }

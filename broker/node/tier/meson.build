@@ -15,6 +15,7 @@ node_tier_sources = files(
   'folder.c',
   'folder_listing.c',
   'identity.c',
+  'label.c',
   'load.c',
   'pins.c',
   'purge.c',

@@ -8,6 +8,7 @@
 #include "broker/node/partition/tiered.h"
 #include "broker/node/tier/copy.h"
 #include "broker/node/tier/heal_private.h"
+#include "broker/node/tier/label.h"
 #include "broker/node/tier/load.h"
 #include "broker/node/tier/task_private.h"
 
@@ -103,8 +104,14 @@ static void on_manifest_put(void *arg, const struct kb_bucket_result *r)
 static void put_manifest(struct tier_upload *u)
 {
     struct kb_buf bytes = {0};
+    struct kb_buf label = {0};
+    const struct meta_topic *topic = meta_image_topic_by_id(u->task.node->image, &u->name.topic_id);
+    if (topic != NULL)
+        node_tier_label(u->task.node, topic, &label);
     format_name(u, TIER_KIND_MANIFEST, u->stored_name);
-    tier_manifest_format(&u->manifest, u->stored_name, &bytes);
+    tier_manifest_format_labelled(&u->manifest, u->stored_name, kb_view_of(label.data, label.size),
+                                  &bytes);
+    kb_buf_release(&label);
     put(u, u->stored_name, &bytes, on_manifest_put);
 }
 

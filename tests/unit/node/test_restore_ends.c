@@ -1,5 +1,6 @@
 /* Restores that end before or after their backup. */
 #include "coordinator/metadata/bucket/tier.h"
+#include "replication/tier/manifest.h"
 #include "tests/unit/node/restore_kit.h"
 
 static void tier_all(int64_t end_offset)
@@ -130,8 +131,37 @@ START_TEST(roll_forward__refuses_to_skip_records)
 }
 END_TEST
 
+START_TEST(roll_forward__adds_newer_topics_also_from_the_manifests_of_earlier_releases)
+{
+    kit_begin(6, "2345");
+    two_create_topic(SOURCE, "older", 1);
+    (void)kit_backup(SOURCE);
+    two_create_topic(SOURCE, "ledger", 1);
+    two_write(SOURCE, "ledger", "newer", "1", NULL);
+    tier_all(1);
+    kit_restore(TARGET, OPTIONS(.roll_forward = true));
+    ck_assert_uint_eq(kit_status(TARGET)->topics, 2);
+    ck_assert_str_eq(two_read_committed(TARGET, "ledger"), "0:newer=1 ");
+
+    const char *key = meta_tier_state(kit_topic(SOURCE, "ledger")->partitions[0])->manifest;
+    char name[64] = "recovered-";
+    struct tier_manifest m = {0};
+    struct kb_buf unlabelled = {0};
+    kb_uuid_format(&kit_topic(SOURCE, "ledger")->id, name + strlen(name));
+    ck_assert_int_eq(tier_manifest_parse(sim_bucket_find(kit_bucket(), key)->bytes, key, &m), 0);
+    tier_manifest_format(&m, key, &unlabelled);
+    sim_bucket_store(kit_bucket(), key, unlabelled.data, unlabelled.size);
+    kit_restore(TARGET, OPTIONS(.roll_forward = true, .topic = name));
+    ck_assert_str_eq(two_read_committed(TARGET, name), "0:newer=1 ");
+    tier_manifest_release(&m);
+    kb_buf_release(&unlabelled);
+    two_end();
+}
+END_TEST
+
 UNIT_MAIN("restore_ends", until__aborts_the_transactions_that_were_open_then,
           until__combines_the_backups_on_both_sides_through_restarts,
           until__is_incomplete_if_a_timestamp_is_far_ahead,
           roll_forward__ends_the_backups_open_transactions_through_restarts,
-          roll_forward__refuses_to_skip_records)
+          roll_forward__refuses_to_skip_records,
+          roll_forward__adds_newer_topics_also_from_the_manifests_of_earlier_releases)
