@@ -117,7 +117,7 @@ def test_an_older_backup_is_restored_twice(new_registry, tmp_path, has_schemas):
     registry.cluster.broker(1).kill()
     registry = new_registry(1, settings)
     new_id(registry, "too_early")
-    registry.admin("backup", "restore", "--latest", "--skip-existing", "--yes")
+    registry.admin("backup", "restore", "--latest", "--skip-existing", "--yes", *["--force"] * has_schemas)
     assert new_id(registry, "beside_restored_records") > GAP
 
 
@@ -183,6 +183,24 @@ def test_plans_warn_of_other_schemas_in_the_target(new_registry, tmp_path, origi
         mirror.create("--topics", TOPIC)
         mirror.wait_copied(ends(source.cluster, TOPIC))
     assert warnings() == (2 if origin == "registered" else 0)
+
+
+@pytest.mark.parametrize("way", ["restore", "mirror"])
+def test_records_do_not_arrive_beside_other_schemas(new_registry, tmp_path, way):
+    source, target = (new_registry(1, {"kvorum.bucket.dir": tmp_path}) for _ in range(2))
+    shared = new_id(source, "theirs")
+    assert new_id(target, "ours") == shared
+    source.admin("topic", "create", "orders")
+    source.admin("backup", "create")
+    words = (["backup", "restore", "--latest", "--skip-existing"] if way == "restore"
+             else ["mirror", "create", "old", "--source", source.cluster.bootstrap()])
+    refused = target.admin.run(*words, "--yes", code=1)
+    assert "wrong schema" in refused.stdout and "--force" in refused.stdout + refused.stderr
+    assert "orders" not in target.admin("topic", "ls")
+    target.admin(*words, "--force", "--dry-run")
+    target.admin("topic", "rm", TOPIC, "--purge", "--yes")
+    target.admin(*words, "--yes")
+    wait_until("the id has the source's schema", lambda: name_of(target, shared) == "theirs")
 
 
 def test_lookups_of_unknown_ids_share_their_records(new_registry):

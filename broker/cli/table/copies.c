@@ -50,6 +50,8 @@ static CLI_OPTION(
     "end each partition before its first batch with a later timestamp" CLI_TIME_FORMS);
 static CLI_OPTION(opt_roll_forward, 0, "roll-forward", NULL, CLI_SWITCH, backup.roll_forward,
                   "add the records that were tiered after the backup");
+static CLI_OPTION(opt_despite_schemas, 0, "force", NULL, CLI_SWITCH, force,
+                  "with --skip-existing: restore although this cluster has another _schemas");
 static CLI_OPTION(opt_from_place, 0, "from", "PLACE", CLI_TEXT, backup.from,
                   "the cluster's bucket; in a broker's container, that is the default");
 static CLI_OPTION(opt_to_place, 0, "to", "PLACE", CLI_TEXT, backup.to, "where the copy goes");
@@ -223,7 +225,8 @@ static const struct cli_command commands[] = {
      .run = cli_backup_restore,
      .options = {&cli_opt_quiet, &cli_opt_yes, &cli_opt_as, &opt_latest, &opt_one_topic,
                  &opt_with_groups, &opt_skip_existing, &opt_copy_history, &opt_unlimited_retention,
-                 &opt_until, &opt_roll_forward, &opt_cancel_restore, &cli_opt_dry_run},
+                 &opt_until, &opt_roll_forward, &opt_despite_schemas, &opt_cancel_restore,
+                 &cli_opt_dry_run},
      .operands = {"[ID]", 0, 1},
      .summary = "fill an empty cluster from a backup, or bring one topic back",
      .description =

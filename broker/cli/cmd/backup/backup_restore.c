@@ -1,5 +1,6 @@
 /* kvorum backup restore. A repeated command waits for the restore that the first one began. */
 #include "broker/cli/cmd/backup/backup.h"
+#include "proto/cluster/registry.h"
 
 enum { STRAGGLER_MS = 10000, STRAGGLER_POLL_MS = 50 };
 
@@ -193,6 +194,23 @@ static int make_plan(struct cli_backup_run *run, Kvorum__RestoreOptions *options
                             got->message);
 }
 
+/* Both registries count their ids from 1, so records would decode without an error, but wrongly. */
+static void refuse_other_schemas(struct cli_backup_run *run, const Kvorum__RestorePlan *plan)
+{
+    bool skips_schemas = false;
+    for (size_t i = 0; i < plan->n_topics; i++)
+        skips_schemas |= plan->topics[i]->skipped != NULL &&
+                         same_text(plan->topics[i]->name, KC_REGISTRY_TOPIC);
+    for (size_t i = 0; skips_schemas && i < plan->n_findings; i++) {
+        Kvorum__RestorePlan__Finding *f = plan->findings[i];
+        if (!same_text(f->kind, "schemas"))
+            continue;
+        f->error = true;
+        f->text = kb_arena_printf(&run->arena, "%s To restore them here anyway, add --force.",
+                                  cli_backup_str(f->text));
+    }
+}
+
 static int show_plan(struct cli_backup_run *run, const Kvorum__RestorePlan *plan,
                      const Kvorum__RestoreOptions *options)
 {
@@ -253,6 +271,8 @@ static int restore_backup(struct cli_backup_run *run)
     if (running != NULL && !args->dry_run && same_options(running->options, &options)) {
         restore->id = running->id;
     } else {
+        if (options.skip_existing && !args->force)
+            refuse_other_schemas(run, plan);
         restore->plan = cli_restore_plan_json(plan);
         (void)json_object_set_new(restore->plan, "until_ms",
                                   cli_number_json(options.has_until_ms, options.until_ms));

@@ -2,6 +2,7 @@
 #include <errno.h>
 
 #include "broker/cli/cmd/mirror/mirror.h"
+#include "proto/cluster/registry.h"
 
 enum { CHECK_MS = 70000, USERS_NAMED_MAX = 20 }; /* a broker gives up after a minute */
 
@@ -151,10 +152,22 @@ static int request_creation(struct cli_mirror_run *run, Kvorum__MirrorSettings *
     return cli_mirror_change(run, &request);
 }
 
+/* Both registries count their ids from 1, so records would decode without an error, but wrongly.
+ * The broker only warns, because a reversal asks it too, and then replaces the topic. */
+static void refuse_other_schemas(const Kvorum__MirrorCheckResponse *found)
+{
+    bool selects_schemas = false;
+    for (size_t i = 0; i < found->n_topics; i++)
+        selects_schemas |= kw_str_is(kw_str_of(found->topics[i]->name), KC_REGISTRY_TOPIC);
+    for (size_t i = 0; selects_schemas && i < found->n_findings; i++)
+        found->findings[i]->error |= kw_str_is(kw_str_of(found->findings[i]->kind), "schemas");
+}
+
 int cli_mirror_judge(struct cli_mirror_run *run, const Kvorum__MirrorSettings *s,
                      const Kvorum__MirrorCheckResponse *found)
 {
     size_t errors = 0;
+    refuse_other_schemas(found);
     if (!run->args->json)
         print_plan(run, s, found);
     for (size_t i = 0; i < found->n_findings; i++)
