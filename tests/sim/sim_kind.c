@@ -16,6 +16,8 @@ enum sim_kind sim_kind_of(uint64_t seed)
     case 33:
         return SIM_KIND_OUTLIER;
     }
+    if (seed % 41 == 21) /* each remainder of PERIOD has a kept seed */
+        return SIM_KIND_OUTLIER;
     switch (seed % PERIOD) {
     case 0:
         return SIM_KIND_MIXED;
@@ -26,8 +28,6 @@ enum sim_kind sim_kind_of(uint64_t seed)
     case 41:
         return SIM_KIND_DELAY;
     }
-    if (seed % 41 == 21) /* each remainder of PERIOD has a kept seed */
-        return SIM_KIND_OUTLIER;
     if (seed * UINT64_C(0xe1f5553bdfa21cb7) >> 61 == 0)
         return SIM_KIND_MIRROR;
     if (seed * UINT64_C(0x2f91efb65cea2eff) >= UINT64_MAX / 7)

@@ -223,6 +223,7 @@ START_TEST(start_offset__follows_resets_the_setting_and_the_log)
     ck_assert_str_eq(summary(), "4+0");
     for (int id = 1; id <= LEADER; id++)
         fleet_node(id)->config.trash_retention_ms = UINT64_C(4) * SETTLE_MS;
+    fleet_run_for(2500); /* until they agree on it */
     (void)producer_call(&admin, 1, KW_API_DELETE_TOPICS, 3,
                         &(struct kw_delete_topics_request){.topic_names = &topic.name,
                                                            .topic_names_count = 1,
