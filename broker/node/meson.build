@@ -111,6 +111,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'peer/shared_port.c',
     'peer/survey.c',
     'peer/transport.c',
+    'quorum/checksums.c',
     'quorum/files.c',
     'quorum/history.c',
     'quorum/identity.c',

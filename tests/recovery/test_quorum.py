@@ -216,6 +216,46 @@ def test_all_controllers_are_lost(bench, new_cluster) -> None:
     check_kept(cluster, admin)
 
 
+@pytest.mark.parametrize("layout", ["separate-mtls"])
+def test_the_only_controller_is_restored_from_an_old_copy(bench) -> None:
+    settings = ON_ALL_DISKS | {"offsets.topic.num.partitions": 3}
+    cluster = bench.cluster(3)
+    del cluster.separate_controllers[1:]
+    for node in cluster.nodes:
+        node.write_config(bench.settings(settings))
+    bench.start(cluster)
+    [controller], (survivor, *others) = cluster.controllers, cluster.brokers
+    cluster.stop_nodes([controller], 30)
+    shutil.copytree(controller.dir, controller.dir + ".old")
+    controller.start()
+    wait_until("the cluster is healthy", lambda: bench.healthy(cluster))
+    admin = fill(cluster)
+    lose(controller)
+    os.rename(controller.dir + ".old", controller.dir)
+    for node in cluster.brokers:
+        node.kill()
+        node.start()
+    for _ in range(2):
+        controller.start()
+        assert controller.process.wait(60) == 2
+    assert "has metadata that this only controller lacks" in Path(controller.log).read_text()
+    refused(controller, "recover", "recover on a broker")
+
+    cluster.stop_nodes(cluster.brokers, 30)
+    survivor.roles = "broker,controller"
+    survivor.write_config(bench.settings(settings))
+    steps = Procedure(cluster, HEADING)
+    recover(steps, survivor)
+    wait_running(admin, [survivor])
+    offline(controller, "rejoin", "--yes", "--set", f"controller.quorum.voters={survivor.id}@{survivor.host}:{survivor.controller_port}")
+    controller.start()
+    for node in others:
+        node.start()
+        rejoin(steps, node)
+    finish(steps, admin, [controller])
+    check_kept(cluster, admin)
+
+
 def test_refusals_and_plans_change_nothing(new_cluster, tmp_path) -> None:
     cluster = new_cluster(3)
     one, two, three = cluster.brokers

@@ -4,6 +4,7 @@
 
 #include "broker/node/base/notices.h"
 #include "broker/node/peer/hello.h"
+#include "broker/node/quorum/only_voter.h"
 #include "broker/node/quorum/private.h"
 #include "coordinator/metadata/recover.h"
 
@@ -59,6 +60,10 @@ void node_history_describe(struct node *n, Kvorum__PeerHello *h)
     h->last_index = status.last_index;
     h->last_term = raft_core_term_at(q->core, status.last_index);
     h->has_barred = h->barred = status.barred;
+    /* Below that level, an only voter may have sent entries that it had not synced. */
+    h->has_last_crc = meta_kvorum_at_least(n->image, META_KVORUM_V10) ||
+                      q->appended_levels[META_FEATURE_KVORUM].level >= META_KVORUM_V10;
+    h->last_crc = quorum_checksums_find(&q->checksums, status.last_index);
 }
 
 /* ---- notices ---- */
@@ -173,6 +178,7 @@ void node_history_hello(struct node *n, const Kvorum__PeerHello *h)
     struct stranger *s = find_stranger(n->quorum->history, h->node_id);
     if (s != NULL)
         forget(n, s);
+    quorum_only_voter_hello(n->quorum, h);
     /* The peers may be in different histories, whose logs must not mix here. */
     if (h->cluster_id != NULL && h->founding_id != 0 && node_quorum_founding_id(n) == 0)
         choose(n, h->founding_id);

@@ -1,6 +1,7 @@
 #include "broker/node/quorum/only_voter.h"
 
 #include "broker/node/quorum/private.h"
+#include "proto/base/mutant.h"
 #include "proto/base/quote.h"
 #include "replication/log/format/names.h"
 #include "replication/log/format/scan.h"
@@ -65,4 +66,44 @@ bool quorum_only_voter_waits(struct node_quorum *q)
     log_dir_write_file(node_metadata_store(q->node), META_LOG_TOPIC "-0/" LOG_FILE_SUSPECT, "0\n",
                        2, NULL, NULL);
     return true;
+}
+
+bool quorum_has_one_voter(const struct node_quorum *q)
+{
+    const struct meta_voter *voters = NULL;
+    struct raft_status s;
+    raft_core_status(q->core, &s);
+    return s.voters.count == 1 || meta_image_voters(q->node->image, &voters) == 1;
+}
+
+static bool lacks_entry_of(const struct node_quorum *q, const Kvorum__PeerHello *h)
+{
+    struct raft_status s;
+    if (q->core == NULL || !h->has_last_crc || h->founding_id != node_quorum_founding_id(q->node))
+        return false;
+    raft_core_status(q->core, &s);
+    if (s.barred || s.voters.count != 1 || !raft_node_equal(s.voters.nodes[0], s.self))
+        return false;
+    /* An earlier entry may be an uncommitted one from the time of several voters. */
+    uint64_t since = s.voters.index > q->snapshot.index ? s.voters.index : q->snapshot.index;
+    if (h->last_index <= since || h->last_term < raft_core_term_at(q->core, since))
+        return false;
+    if (h->last_term != raft_core_term_at(q->core, h->last_index))
+        return true;
+    return h->last_crc != 0 && h->last_crc != quorum_checksums_find(&q->checksums, h->last_index) &&
+           !KB_MUTANT("only-voter-trusts-terms");
+}
+
+void quorum_only_voter_hello(struct node_quorum *q, const Kvorum__PeerHello *h)
+{
+    if (q->refusal != NULL || KB_MUTANT("only-voter-ignores-peers") || !lacks_entry_of(q, h))
+        return;
+    q->refusal = kb_asprintf("node %d has metadata that this only controller lacks, so %s is an "
+                             "old copy. Put the current directory back. If it is lost, run on the "
+                             "broker with the newest metadata: kvorum quorum recover --config FILE",
+                             h->node_id, q->node->config.log_dir);
+    kb_log_error("quorum", "event=metadata_outdated peer=%d index=%llu action=exit why=\"%s\"",
+                 h->node_id, (unsigned long long)h->last_index, q->refusal);
+    node_set_state(q->node, NODE_FAILED);
+    kb_env_exit(q->node->env, 2, q->refusal);
 }

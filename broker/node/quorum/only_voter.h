@@ -3,6 +3,8 @@
 
 #include <stdbool.h>
 
+#include "proto/cluster/peer.pb-c.h"
+
 struct node_quorum;
 
 /* No leader can repair the metadata of a cluster's only voter, and with an outdated image it would
@@ -12,5 +14,11 @@ struct node_quorum;
  *
  * The lost entries may have added voters, so it returns false once another controller is heard. */
 bool quorum_only_voter_waits(struct node_quorum *q);
+
+/* In the committed voter set or in the newest one. The core must have started. */
+bool quorum_has_one_voter(const struct node_quorum *q);
+/* Takes an admitted peer's hello. If this node is the only voter and lacks the peer's last entry,
+ * it exits before it sends that peer any entry (rule 5.10). */
+void quorum_only_voter_hello(struct node_quorum *q, const Kvorum__PeerHello *h);
 
 #endif

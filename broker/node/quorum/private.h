@@ -6,6 +6,7 @@
 
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/base/load.h"
+#include "broker/node/quorum/checksums.h"
 #include "broker/node/quorum/files.h"
 
 enum { QUORUM_APPLY_BYTES = 1 << 20 };
@@ -127,6 +128,7 @@ struct node_quorum {
     } appended_levels[META_FEATURE_COUNT]; /* the newest in the log, committed or not */
     struct node_voter_config addresses[RAFT_VOTERS_MAX]; /* of the last voter set recovered */
     size_t addresses_count;
+    struct quorum_checksums checksums; /* of the batches after the snapshot */
     char *refusal; /* why this node must not run with its metadata; NULL = it may */
 
     struct kb_map links; /* node id -> quorum_link */

@@ -556,6 +556,7 @@ void node_quorum_free(struct node *n)
     (void)kb_free(q->voters);
     (void)kb_free(q->refusal);
     quorum_addresses_clear(q);
+    quorum_checksums_release(&q->checksums);
     n->image = meta_image_free(n->image);
     n->quorum = kb_free(q);
 }

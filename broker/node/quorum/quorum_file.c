@@ -207,6 +207,7 @@ void quorum_set_snapshot(struct node_quorum *q, struct raft_position position, c
     (void)kb_free(q->snapshot_path);
     q->snapshot_file = kb_file_unref(q->snapshot_file);
     q->snapshot = position;
+    quorum_checksums_prune(&q->checksums, position.index);
     q->snapshot_path = path;
     q->snapshot_size = size;
     q->snapshot_file = kb_file_new(q->node->env, 0, path);

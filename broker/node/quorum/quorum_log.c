@@ -1,5 +1,7 @@
 /* The Raft log's writes in order, and entries on their way to peers. */
+#include "broker/node/quorum/only_voter.h"
 #include "broker/node/quorum/private.h"
+#include "proto/base/mutant.h"
 
 /* ---- the log's operations, in order
  * -------------------------------------------------------------- */
@@ -198,12 +200,21 @@ static void on_send_read(struct log_read *r, int result)
     send_finish(s, result);
 }
 
+/* Rule 5.10: after a power loss, an only voter must still have all that it has sent. */
+static int64_t sendable_end(const struct node_quorum *q)
+{
+    if (quorum_has_one_voter(q) && !KB_MUTANT("only-voter-sends-unsynced"))
+        return log_durable_offset(q->log);
+    return log_written_offset(q->log);
+}
+
 static void send_try(struct quorum_send *s)
 {
     struct node_quorum *q = s->quorum;
+    int64_t end = sendable_end(q);
     s->read = (struct log_read){
         .offset = (int64_t)s->from_index,
-        .bound_offset = (int64_t)s->last_index + 1,
+        .bound_offset = (int64_t)s->last_index < end ? (int64_t)s->last_index + 1 : end,
         .max_bytes = NODE_RAFT_APPEND_BYTES,
         .min_one = true,
         .doubted = was_sent(s, s->from_index),
@@ -224,7 +235,7 @@ void quorum_sends_retry(struct node_quorum *q)
     do {
         TAILQ_FOREACH(s, &q->sends, entries)
         {
-            if (!s->reading && (int64_t)s->from_index < log_written_offset(q->log)) {
+            if (!s->reading && (int64_t)s->from_index < sendable_end(q)) {
                 send_try(s);
                 break;
             }

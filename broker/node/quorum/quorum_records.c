@@ -138,6 +138,7 @@ static void each_record(struct node_quorum *q, struct kb_view batches,
         struct kw_record record;
         if (!kw_batch_crc_ok(&b) || kw_records_open(&b, META_BATCH_BYTES_MAX, &records) < 0)
             continue;
+        quorum_checksums_add(&q->checksums, &b);
         while (kw_records_next(records, &record) == 1) {
             ProtobufCMessage *m = NULL;
             if (kc_unpack(&kc__record__descriptor, &arena, kw_bytes_view(record.value),

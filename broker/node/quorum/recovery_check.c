@@ -250,8 +250,11 @@ static enum node_recovery_outcome check_lost(const struct recovery_case *c,
     if (able > voters_count(c) / 2)
         return REFUSE(c,
                       "the cluster still has a quorum: with this node running, %zu of its %zu "
-                      "voters can vote. Start this node again",
-                      able, voters_count(c));
+                      "voters can vote. Start this node again%s",
+                      able, voters_count(c),
+                      voters_count(c) == 1 && can_vote(c)
+                          ? ". If it exits with metadata_outdated, recover on a broker"
+                          : "");
     if ((r = f->example[FOUND_NEWER]) != NULL)
         return REFUSE(
             c,

@@ -315,6 +315,89 @@ START_TEST(recover__revives_an_only_voter_with_a_corrupt_log)
 }
 END_TEST
 
+static void begin_with_only_voter(void)
+{
+    fleet_begin(6);
+    fleet[1].servers = fleet[2].servers = "1";
+    fleet[1].by_id = fleet[2].by_id = fleet[1].controller_only = fleet[2].broker_only = true;
+    fleet_start("12");
+    fleet_expect_cluster("12");
+    fleet_run_for(SETTLE_MS);
+}
+
+static void propose(int count)
+{
+    struct meta_records records = {0};
+    meta_records_add_no_op(&records);
+    for (int i = 0; i < count; i++)
+        ck_assert_int_gt(node_quorum_propose(fleet_node(1), &records, NULL, NULL), 0);
+    meta_records_release(&records);
+}
+
+static uint64_t last_index(int id)
+{
+    struct raft_status status;
+    raft_core_status(node_quorum_core(fleet_node(id)), &status);
+    return status.last_index;
+}
+
+/* In the second round, it has run alone, and has other entries at the broker's index and term. */
+START_TEST(only_voter__exits_if_it_is_an_old_copy)
+{
+    for (int alone = 0; alone < 2; alone++) {
+        begin_with_only_voter();
+        fleet_kill("1");
+        struct sim_disk_copy *old = sim_disk_copy_new(fleet_disk(1));
+        fleet_start("1");
+        fleet_run_for(SETTLE_MS);
+        propose(10);
+        fleet_run_for(SETTLE_MS);
+        uint64_t end = last_index(2);
+        fleet_kill("12");
+        struct sim_disk_copy *current = sim_disk_copy_new(fleet_disk(1));
+        sim_disk_restore(fleet_disk(1), old);
+        if (alone) {
+            fleet_start("1");
+            fleet_run_for(SETTLE_MS);
+            propose(30);
+            fleet_run_for(SETTLE_MS);
+        }
+        fleet_start("12");
+        fleet_run_for(SETTLE_MS);
+        ck_assert(has_exited(1) && fleet_logged("event=metadata_outdated"));
+        ck_assert_uint_eq(last_index(2), end);
+        expect(1, NODE_RECOVER, NODE_RECOVERY_REFUSED, "recover on a broker");
+        sim_disk_restore(fleet_disk(1), current);
+        fleet_start("1");
+        fleet_expect_cluster("12");
+        (void)sim_disk_copy_free(old);
+        (void)sim_disk_copy_free(current);
+        fleet_end();
+    }
+}
+END_TEST
+
+static bool has_reached_broker(void *index)
+{
+    return last_index(2) >= *(uint64_t *)index;
+}
+
+START_TEST(only_voter__is_not_outdated_by_a_power_loss)
+{
+    begin_with_only_voter();
+    for (int round = 0; round < 30; round++) {
+        propose(1);
+        uint64_t index = last_index(1);
+        ck_assert(sim_world_run_until(fleet[1].solo.world, has_reached_broker, &index, SETTLE_MS));
+        sim_env_power_cut(fleet[1].solo.env);
+        fleet_start("1");
+        fleet_run_for(FLEET_WAIT_MS);
+        ck_assert(!has_exited(1));
+    }
+    fleet_end();
+}
+END_TEST
+
 START_TEST(recover__starts_from_a_snapshot_and_can_happen_twice)
 {
     fleet_begin(7);
@@ -465,6 +548,8 @@ int main(void)
         undo__is_refused_once_the_node_has_run,
         recover__uses_the_reserve_of_a_full_disk,
         recover__revives_an_only_voter_with_a_corrupt_log,
+        only_voter__exits_if_it_is_an_old_copy,
+        only_voter__is_not_outdated_by_a_power_loss,
         recover__starts_from_a_snapshot_and_can_happen_twice,
         old_node__stops_and_stays_stopped_until_it_rejoins,
         old_majority__keeps_running_and_both_sides_report_it,
