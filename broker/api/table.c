@@ -325,7 +325,8 @@ static struct node_api table[] = {
      .fail = api_private_fail,
      .handle = api_registry},
     {.key = KW_API_KVORUM_MIRROR_SOURCE,
-     .access = NEEDS_CLUSTER(DESCRIBE, "to check a source, also Alter; to verify, Read on Topic"),
+     .access = NEEDS_CLUSTER(
+         DESCRIBE, "to check a source or halt a copy, also Alter; to verify, Read on Topic"),
      .fail = api_private_fail,
      .handle = api_mirror_source},
     {.key = KW_API_KVORUM_BACKUP,

@@ -15,7 +15,7 @@ READS = {
     "status", "health", "top", "events", "node can-stop", "quorum status", "quorum replication", "feature ls", "topic ls",
     "topic describe", "topic sizes", "trash ls", "config get", "config explain", "schema ls", "schema get", "schema check", "group ls",
     "group describe", "txn ls", "txn describe", "txn find-hanging", "profile ls", "user ls", "acl ls", "acl check", "quota ls", "dir ls",
-    "stray ls", "log dump", "mirror ls", "mirror status", "mirror verify", "backup ls", "backup status", "backup verify", "backup folders",
+    "stray ls", "log dump", "mirror ls", "mirror status", "backup ls", "backup status", "backup verify", "backup folders",
     "export", "version", "completion", "man", "help",
 }
 RUNS_BROKERS = {"server", "demo"}
@@ -40,7 +40,7 @@ DISKS = {"dir move": "1 {dir}/b t", "dir cordon": "1 {dir}/a", "dir uncordon": "
 MIRRORS = {
     "mirror create": "new --source {source} --topics other --groups other --start -1h", "mirror alter": "m --throttle 1M",
     "mirror pause": "m", "mirror resume": "idle", "mirror promote": "m", "mirror failover": "m", "mirror reverse": "m",
-    "mirror recopy": "m t", "mirror rm": "idle",
+    "mirror recopy": "m t", "mirror rm": "idle", "mirror verify": "m",
 }
 BACKUPS = {
     "backup create": "", "backup restore": "--latest --topic t --as old --until now", "backup rm": "1",

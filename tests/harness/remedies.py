@@ -50,6 +50,7 @@ REMEDIES = {
         "an unfinished reversal": "mirror/test_standby.py::test_a_planned_switch_waits_and_can_be_given_up"},
     "mirror recopy": {
         "a lost object of a tiered copy": "mirror/test_storage.py::test_a_lost_object_is_copied_again",
+        "a rehearsed failover": "mirror/test_verdicts.py::test_a_rehearsed_failover_is_skipped_until_it_is_copied_again",
         "a gap": "mirror/test_halts.py::test_records_that_the_source_deleted_too_early",
         "a new topic of that name": "mirror/test_halts.py::test_a_topic_that_was_created_again"},
     "mirror resume": {
@@ -61,6 +62,7 @@ REMEDIES = {
         "a controller without a vote": "recovery/test_remedies.py::test_a_controller_gets_its_vote"},
     "quorum recover": {
         "the only voter has lost metadata": "damage/story.py::recover_quorum",
+        "the only voter is an old copy": "recovery/test_quorum.py::test_the_only_controller_is_restored_from_an_old_copy",
         "a lost majority": "recovery/test_quorum.py::test_two_of_three_disks_are_lost_under_load",
         "an interrupted recovery": "recovery/test_quorum.py::test_the_command_can_be_killed_at_each_step"},
     "quorum rejoin": {

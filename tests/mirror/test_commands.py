@@ -25,7 +25,7 @@ def test_a_name_clash_and_a_switch_in_parts(mirror, source, target):
     assert "other settings" in mirror.create(code=1)
 
     wait_until("the skipped topic is shown", lambda: "skipped topic: users" in mirror("status"))
-    wait_until("status shows the mirror", lambda: "mirror old: caught_up  [############] 100% of 2 topics" in mirror.admin("status"))
+    wait_until("status shows the mirror", lambda: "mirror old: incomplete  [############] 100% of 2 topics" in mirror.admin("status"))
     assert "mirror old skips 1 topic" in mirror.admin.run("health").stderr
     assert {line.split()[0]: line.split()[-1] for line in mirror.admin("topic", "ls").splitlines()} == {
         "TOPIC": "MIRROR", "audit": "old", "orders": "old", "users": "-"}
@@ -66,7 +66,8 @@ def test_topics_that_leave_the_mirror_in_different_ways(mirror, source):
     shown = mirror("verify", code=1)
     assert "skipped topic: users: its copy was deleted here" in shown
     assert "not compared: audit: it was failed over" in shown
-    assert "left out: users" in mirror("promote", "--yes")
+    mirror("promote", "--yes", code=1)
+    assert "left out: users" in mirror("promote", "--yes", "--force")
     assert mirror.status()["state"] == "writable"
 
 

@@ -95,7 +95,7 @@ def test_a_source_that_lost_records(mirror, source, target, page, bench, written
         source.stop()
         bench.start(source)
     fill(source, "orders", range(100, 100 + written))
-    assert "orders-0 differs at offset 10" in mirror("verify", code=1)
+    assert "orders-0 differs at offset 10" in mirror("verify", "--dry-run", code=1)
     mirror("resume")
     reason = mirror.wait("a halt", lambda s: s["state"] == "halted")["topics"][0]["partitions"][0]["halt"]["reason"]
     assert reason in reasons

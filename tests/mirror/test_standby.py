@@ -222,14 +222,14 @@ def test_the_command_and_a_broker_crash_after_each_step(source, target, bench):
         fill(source, topic, [100])
     for cluster, event in ((source, "mirror_created"), (source, "mirror_topic_fenced"), (target, "mirror_promoting"),
                            (target, "mirror_promoted"), (source, "mirror_topic_reversed"), (source, "mirror_reversed")):
-        with subprocess.Popen([target.binary, "mirror", "reverse", "standby", "--yes", *target.admin_flags()]) as command:
+        with subprocess.Popen([target.binary, "mirror", "reverse", "standby", "--yes", "--force", *target.admin_flags()]) as command:
             deadline = time.monotonic() + 90
             while f"event={event} " not in Path(cluster.brokers[0].log).read_text() and command.poll() is None and time.monotonic() < deadline:
                 time.sleep(0.001)
             command.kill()
         cluster.brokers[0].kill()
         bench.start(cluster)
-    reverse(mirror, source)
+    reverse(mirror, source, "--force")
     wait_equal(back, target, *topics)
     for topic in topics[:3]:
         back.admin("topic", "restore", f"{topic}-diverged", "--yes")

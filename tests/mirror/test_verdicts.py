@@ -5,7 +5,7 @@ import pytest
 import segments
 from compare import client_settings
 from confluent_kafka import Producer
-from data import commit, committed, delete_records, fill, values
+from data import commit, committed, delete_records, ends, fill, records, values
 from load import wait_until
 from mirrors import Mirror, admin_of
 
@@ -170,3 +170,96 @@ def test_a_key_that_only_the_copy_has(mirror, source):
         return read.returncode == 0 and "value-12" in read.stdout and "value-10" not in read.stdout
     wait_until("the source has lost the record", has_lost_it)
     assert "differs at offset 10: the record's key has a value here, but none on the source" in mirror("verify", code=1)
+
+
+def test_a_later_topic_with_the_name_of_a_deleted_copy_is_copied(mirror, source, target):
+    begin(mirror, source)
+    admin_of(source)("topic", "rm", "orders", "--yes")
+    mirror.wait("a halt", lambda s: s["state"] == "halted")
+    mirror.admin("topic", "rm", "orders", "--yes")
+    mirror.wait("nothing is missing", lambda s: s["state"] == "caught_up")
+    admin_of(source)("topic", "create", "orders", "-p", "1")
+    fill(source, "orders", range(700))
+    mirror("promote", "--yes")
+    assert len(values(target, "orders")) == 700
+
+
+def test_a_deleted_copy_is_skipped_until_it_is_excluded(mirror, source):
+    begin(mirror, source)
+    mirror.admin("topic", "rm", "orders", "users", "--yes")
+    assert "is skipped" in mirror("promote", "--yes", code=1)
+    mirror("resume")
+    mirror.wait("both are skipped", lambda s: s["state"] == "incomplete" and len(s["skipped_topics"]) == 2)
+    assert "mirror old skips 2 topics" in mirror.admin.run("health").stderr
+    mirror("recopy", "users", "--yes")
+    mirror("alter", "--exclude-topics", "orders")
+    mirror.wait("nothing is missing", lambda s: s["state"] == "caught_up")
+    mirror.admin("topic", "rm", "users", "--yes")
+    mirror.wait("it is skipped", lambda s: s["state"] == "incomplete")
+    assert "not copied: an unknown number" in mirror("failover", "--yes")
+
+
+def test_a_rehearsed_failover_is_skipped_until_it_is_copied_again(mirror, source, target):
+    begin(mirror, source)
+    mirror("failover", "--topics", "orders", "--yes")
+    fill(target, "orders", [9999])
+    fill(source, "orders", range(10, 710))
+    assert "skipped topic: orders: it was failed over" in mirror("verify", code=1)
+    mirror.wait("it is skipped", lambda s: s["state"] == "incomplete")
+    for verb in "promote", "reverse":
+        assert "is skipped" in mirror(verb, "--yes", code=1)
+    assert "kvorum topic rm orders" in mirror("recopy", "orders", "--yes", code=1)
+    mirror.admin("topic", "rm", "orders", "--yes")
+    mirror("recopy", "orders", "--yes")
+    mirror.wait_copied({"orders": 710})
+    mirror("verify")
+    assert records(target, "orders") == records(source, "orders")
+
+
+def test_configs_that_delete_are_compared(mirror, source):
+    begin(mirror, source, "-c", "retention.ms=3600000")
+    mirror("pause")
+    admin_of(source)("config", "set", "topic", "orders", "retention.ms=-1")
+    admin_of(source)("config", "set", "topic", "users", "min.compaction.lag.ms=5000")
+    shown = mirror("verify", code=1)
+    assert "orders: its retention.ms is -1 on the source, and 3600000 here" in shown
+    assert "users: its min.compaction.lag.ms is 5000 on the source, and 0 here" in shown
+    assert "configs from before the pause" in mirror("failover", "--dry-run")
+    mirror("resume")
+    mirror("verify")
+
+
+def test_a_difference_halts_the_partition(mirror, source, target, bench):
+    """The mirror never sees the delete.retention.ms with which the source has purged a tombstone."""
+    begin(mirror, source, "-c", "cleanup.policy=compact", "-c", "segment.ms=100", "-c", "min.cleanable.dirty.ratio=0.01")
+    primary = admin_of(source)
+    target.stop()
+    primary("config", "set", "topic", "orders", "delete.retention.ms=1")
+    primary("produce", "orders", "--key", "key-3", "--tombstone")
+    wait_until("the tombstone is purged", lambda: fill(source, "orders", [0]) or all(r["key"] != "key-3" for r in records(source, "orders")))
+    primary("config", "unset", "topic", "orders", "delete.retention.ms")
+    bench.start(target)
+    mirror.wait_copied(ends(source, "orders"))
+    shown = mirror("verify", code=1)
+    assert mirror.status()["state"] == "halted"
+    assert "orders-0 has halted" in shown
+    assert "has halted" in mirror("promote", "--yes", code=1)
+    mirror("resume", "--topics", "orders", code=1)
+    mirror("recopy", "orders", "--yes")
+    mirror.wait_copied(ends(source, "orders"))
+    mirror("promote", "--yes")
+    assert "value-3" not in values(target, "orders")
+
+
+def test_health_names_the_offsets_that_a_halt_freezes(mirror, source, target):
+    begin(mirror, source)
+    admin_of(source)("topic", "rm", "orders", "--yes")
+    fill(source, "orders", [0])
+    commit(source, "billing", "users", 9)
+    mirror.wait("the offsets wait", lambda s: s["state"] == "halted" and (s["offsets_wait_for"] or {}).get("name") == "orders")
+    wait_until("health names them", lambda: " ".join(mirror.admin.run("health").stderr.split()),
+               accept=lambda text: "the offsets of all groups of mirror old are frozen until topic orders is copied" in text)
+    assert committed(target, "billing") == [4]
+    mirror("recopy", "orders", "--yes")
+    wait_until("the group is copied", lambda: committed(target, "billing") == [9])
+    assert "frozen" not in mirror.admin.run("health").stderr

@@ -131,6 +131,12 @@ mutant("unregister-voter", "R17", "a voter is unregistered")
 mutant("unregister-with-replicas", "R17", "a broker that has replicas is unregistered")
 mutant("controller-gets-replicas", "R17", "replicas are placed on controller-only nodes")
 mutant("raft-damaged-log-votes", "R5 R15", "a directory with a damaged log or vote file votes")
+mutant("only-voter-ignores-peers", "R5", "an old copy of the only voter leads brokers with newer metadata", "node_quorum_recovery",
+       "no run restores an only voter")
+mutant("only-voter-trusts-terms", "R5", "an old copy of the only voter compares entries only by index and term", "node_quorum_recovery",
+       "no run restores an only voter")
+mutant("only-voter-sends-unsynced", "R5", "after a power loss, the only voter seems to be an old copy", "node_quorum_recovery",
+       "few runs have an only voter with other nodes")
 mutant("raft-cut-forgotten", "R5 R8", "a cut that a start made in the metadata log is forgotten by the next one")
 
 # ---- a lost majority
@@ -445,6 +451,16 @@ mutant("mirror-reverse-keeps-compacted", "P32", "a log is truncated after its ta
 mutant("mirror-reverse-ignores-epochs", "P38", "equal offsets count as common history", "metadata_reverse", "reversals have no unclean elections")
 mutant("mirror-promote-does-not-wait", "P35", "promote does not wait for the copy to catch up")
 mutant("mirror-promote-ignores-transactions", "P35", "promote does not wait for open transactions")
+mutant("mirror-excludes-by-name", "P35", "a later topic with the name of a deleted copy is not copied", "node_mirror_deletions",
+       "a mirror run deletes copies only by recopy")
+mutant("mirror-overlooks-deleted-copy", "P35", "a topic whose copy was deleted does not count as skipped", "node_mirror_deletions",
+       "a mirror run deletes copies only by recopy")
+mutant("mirror-overlooks-failed-over", "P35", "a topic that was failed over does not count as skipped", "node_mirror_deletions",
+       "a mirror run accepts the loss of a failover")
+mutant("mirror-verify-ignores-configs", "P32", "verify passes a copy with another retention", "node_mirror_check",
+       "a mirror run does not verify configs")
+mutant("mirror-difference-forgotten", "P32", "a partition continues although verify has found a difference", "node_mirror_check",
+       "a mirror run does not ask verify to halt")
 mutant("mirror-promote-ignores-clashes", "P35", "promote leaves out a topic whose name is taken", "node_mirror_check",
        "a mirror's target has no topics of its own there")
 mutant("mirror-verify-accepts-local-keys", "P32", "verify accepts a key that only the copy has", "node_mirror_compare",

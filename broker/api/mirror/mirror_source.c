@@ -59,13 +59,15 @@ static void cancel_verify(struct node_request *rq)
 /* The checksum of a short stretch can reveal its records, so Describe is not enough. */
 static void verify(struct node_request *rq, const Kvorum__MirrorVerifyRequest *q)
 {
+    /* The request carries the comparison's state, so a client could invent a difference. */
+    bool may_halt = q->halt && node_allows_cluster(rq, KW_ACL_ALTER);
     if (q->name == NULL || q->topic == NULL)
         api_private_fail(rq, KW_INVALID_REQUEST, "The request needs a mirror and a topic.");
     else if (!node_authorize(rq, KW_ACL_READ, KW_ACL_TOPIC, kw_str_of(q->topic)))
         api_private_fail(rq, KW_TOPIC_AUTHORIZATION_FAILED,
                          "The request needs the Read permission on the topic.");
     else
-        await(rq, node_mirror_verify(rq->node, q, on_done, rq), cancel_verify);
+        await(rq, node_mirror_verify(rq->node, q, may_halt, on_done, rq), cancel_verify);
 }
 
 static void cancel_inventory(struct node_request *rq)

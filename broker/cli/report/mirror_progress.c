@@ -83,6 +83,11 @@ size_t cli_mirror_read_only_topics(const Kvorum__MirrorStatus *m)
     return m->n_topics - count_topics(m, CLI_COPY_WRITABLE);
 }
 
+uint32_t cli_mirror_skipped_topics(const Kvorum__MirrorStatus *m)
+{
+    return m->sync != NULL ? m->sync->skipped_topics_count : 0;
+}
+
 int64_t cli_copy_percent(const struct cli_copy_progress *p)
 {
     double total = (double)p->offsets + (double)p->lag_records;
@@ -144,8 +149,13 @@ const char *cli_mirror_state(const Kvorum__MirrorStatus *m)
     p.retrying += cli_mirror_error(m) != NULL;
     if (is_starting(m) && !m->paused && p.retrying == 0)
         return "starting";
-    return copying_state(
-        m, &p, m->phase == CLI_MIRROR_PROMOTING || count_topics(m, CLI_COPY_PROMOTING) > 0);
+    bool is_promoting = m->phase == CLI_MIRROR_PROMOTING || count_topics(m, CLI_COPY_PROMOTING) > 0;
+    if (cli_mirror_skipped_topics(m) > 0 && !m->paused && p.halted + p.retrying == 0 &&
+        !is_promoting)
+        return "incomplete";
+    /* Only a poll shows that the source has no other topics. */
+    p.unreported += m->sync == NULL || !m->sync->has_age_ms;
+    return copying_state(m, &p, is_promoting);
 }
 
 json_t *cli_copy_lag_json(json_t *object, const struct cli_copy_progress *p)

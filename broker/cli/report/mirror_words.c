@@ -32,6 +32,8 @@ void cli_words_mirror(const Kvorum__MirrorStatus *m, struct kb_buf *ret)
     }
     kb_buf_printf(ret, "%zu topic%s, ", topics, topics == 1 ? "" : "s");
     cli_words_lag(&p, ret);
+    if (cli_mirror_skipped_topics(m) > 0)
+        kb_buf_printf(ret, "; %u skipped", cli_mirror_skipped_topics(m));
 }
 
 /* As an argument of --topics. A dot is the only special character that a topic's name can have. */
@@ -110,15 +112,37 @@ static void describe_first_halt(const Kvorum__MirrorStatus *m, struct kb_buf *re
     }
 }
 
-static void warn_of_groups(const char *name, const Kvorum__MirrorSyncStatus *s, json_t *list)
+/* The offsets wait for a topic that is halted or skipped, so time will not release them. */
+static bool are_offsets_frozen(const Kvorum__MirrorStatus *m)
 {
+    const Kvorum__MirrorSyncStatus *s = m->sync;
+    if (s->offsets_held == NULL || s->offsets_held->name == NULL)
+        return false;
+    for (size_t i = 0; i < s->n_skipped_topics; i++) {
+        if (kw_str_is(kw_str_of(s->skipped_topics[i]->name), s->offsets_held->name))
+            return true;
+    }
+    const Kvorum__MirrorTopicStatus *t = cli_mirror_topic(m, s->offsets_held->name);
+    return t != NULL && cli_topic_progress(t).halted > 0;
+}
+
+static void warn_of_groups(const Kvorum__MirrorStatus *m, json_t *list)
+{
+    const Kvorum__MirrorSyncStatus *s = m->sync;
+    const char *name = m->name;
     enum { MINUTE_MS = 60000, HELD_MINUTES_MIN = 5 };
     struct kb_buf text = {0};
     if (s->skipped_groups_count > 0)
         kb_buf_printf(&text, "mirror %s skips %u group%s. See: kvorum mirror status %s", name,
                       s->skipped_groups_count, s->skipped_groups_count == 1 ? "" : "s", name);
     cli_sentence_add(list, &text);
-    if (s->offsets_held_ms / MINUTE_MS >= HELD_MINUTES_MIN)
+    if (are_offsets_frozen(m))
+        kb_buf_printf(
+            &text,
+            "the offsets of all groups of mirror %s are frozen until topic %s is copied, so "
+            "applications would repeat work after a failover. See: kvorum mirror status %s",
+            name, s->offsets_held->name, name);
+    else if (s->offsets_held_ms / MINUTE_MS >= HELD_MINUTES_MIN)
         kb_buf_printf(&text,
                       "the group offsets of mirror %s have waited %llu minutes for their records. "
                       "See: kvorum mirror status %s",
@@ -158,7 +182,7 @@ static void warn_of_mirror(const Kvorum__MirrorStatus *m, json_t *list)
                       m->name);
     cli_sentence_add(list, &text);
     if (m->sync != NULL)
-        warn_of_groups(m->name, m->sync, list);
+        warn_of_groups(m, list);
 }
 
 void cli_mirrors_warn(const struct cli_cluster *c, json_t *list)

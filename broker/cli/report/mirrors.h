@@ -48,10 +48,12 @@ struct cli_copy_progress cli_topic_progress(const Kvorum__MirrorTopicStatus *t);
 /* Of the topics that are not writable yet. */
 struct cli_copy_progress cli_mirror_progress(const Kvorum__MirrorStatus *m);
 size_t cli_mirror_read_only_topics(const Kvorum__MirrorStatus *m);
+uint32_t cli_mirror_skipped_topics(const Kvorum__MirrorStatus *m);
 /* 100 only without lag; -1 if it is stale. */
 int64_t cli_copy_percent(const struct cli_copy_progress *p);
 /* "starting", "copying", "caught_up", "retrying", "halted", "paused", "promoting", "sealing",
- * "promoted" or "failed_over"; "writable" for a mirror with topics in both of the last two. */
+ * "promoted" or "failed_over"; "writable" for a mirror with topics in both of the last two,
+ * and "incomplete" for one that runs but skips a topic. */
 const char *cli_mirror_state(const Kvorum__MirrorStatus *m);
 const char *cli_copy_state(const Kvorum__MirrorStatus *m, const Kvorum__MirrorTopicStatus *t,
                            const struct cli_copy_progress *p);

@@ -131,12 +131,14 @@ static const struct cli_command commands[] = {
     {.noun = "mirror",
      .verb = "verify",
      .run = cli_mirror_verify,
-     .options = {&cli_opt_quiet, &opt_topic_pattern},
+     .options = {&cli_opt_quiet, &opt_topic_pattern, &cli_opt_dry_run},
      .operands = {"NAME", 1, 1},
-     .summary = "compare records, keys and group offsets; exit with 1 if a switch would lose any",
+     .summary = "compare records, retention and group offsets; exit with 1 if they differ",
      .description = "The brokers read both sides. It waits up to 20 s for a copy that is behind. "
-                    "Without --timeout, it gives up after a minute without progress.",
-     .examples = {"kvorum mirror verify old --topics orders"}},
+                    "Without --timeout, it gives up after a minute without progress. A partition "
+                    "whose records differ halts, if you have Alter on the cluster.",
+     .examples = {"kvorum mirror verify old --topics orders"},
+     .option_docs = {{&cli_opt_dry_run, "compare, but halt nothing"}}},
     {.noun = "mirror",
      .verb = "promote",
      .run = cli_mirror_promote,

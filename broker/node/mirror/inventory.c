@@ -5,7 +5,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "broker/node/base/image.h"
 #include "broker/node/coord/group.h"
+#include "broker/node/mirror/sync_configs.h"
 #include "broker/node/mirror/sync_private.h"
 #include "broker/node/share/admin_task.h"
 #include "broker/node/share/share.h"
@@ -14,6 +16,7 @@
 #include "proto/base/mutant.h"
 
 enum { RUNNING_MAX = 4, GROUPS_PER_STEP = 64, ROUND_PAUSE_MS = 500, WAIT_MS_MAX = 30000 };
+enum { TOPICS_PER_STEP = 200 };
 
 struct offset {
     const struct sync_topic *topic;
@@ -37,6 +40,9 @@ struct mirror_inventory {
     uint64_t mirror_id, deadline_ms;
     struct sync_survey survey; /* the selected topics have a copy, with the id copy_id */
     struct kb_regex *narrowed;
+    struct sync_topic **copies; /* whose configs are still to be compared */
+    size_t copies_count;
+    bool awaits_configs; /* the next poll may bring those of this step */
     struct compared_group *groups;
     size_t source_groups; /* the first of survey.groups, by id; the dropped ones follow */
     size_t next;
@@ -416,6 +422,74 @@ static void after_groups_listed(struct node_task *t)
     node_task_then(t, compare_groups);
 }
 
+static void list_groups(struct node_task *t)
+{
+    struct mirror_inventory *v = inventory_of(t);
+    v->result.has_compared_groups = meta_kvorum_at_least(t->node->image, META_KVORUM_V9);
+    if (v->result.has_compared_groups) {
+        sync_read_offsets(t, &v->survey, SYNC_START);
+        sync_read_offsets(t, &v->survey, SYNC_END);
+        sync_list_groups(t, &v->survey);
+    }
+    node_task_then(t, after_groups_listed);
+}
+
+/* ---- configs ---- */
+
+static size_t step_size(const struct mirror_inventory *v)
+{
+    return v->copies_count < TOPICS_PER_STEP ? v->copies_count : TOPICS_PER_STEP;
+}
+
+static const char *config_difference(struct node_task *t, const struct sync_topic *topic,
+                                     const struct kw_describe_configs_response *r)
+{
+    const struct meta_topic *copy = meta_image_topic_by_id(t->node->image, &topic->copy_id);
+    const struct sync_configs_context context = {
+        .image = t->node->image, .statics = node_static_configs(t->node), .arena = &t->scratch};
+    if (copy == NULL)
+        return "its copy was deleted here";
+    for (int32_t i = 0; i < r->results_count; i++) {
+        if (kw_str_is(r->results[i].resource_name, topic->name))
+            return sync_configs_difference(&context, &r->results[i], copy);
+    }
+    return "the source did not send its configs";
+}
+
+static void on_configs(struct node_task *t, void *arg, struct mirror_response *response)
+{
+    struct mirror_inventory *v = arg;
+    const struct kw_describe_configs_response *r = sync_message(t, response);
+    bool may_wait = node_now(t->node) < v->deadline_ms;
+    for (size_t left = step_size(v); r != NULL && left > 0; left--) {
+        const char *difference = config_difference(t, v->copies[0], r);
+        v->awaits_configs = difference != NULL && may_wait;
+        if (v->awaits_configs)
+            return;
+        if (difference != NULL)
+            sync_note(&v->result.topics, kw_str_of(v->copies[0]->name), difference, false);
+        v->copies++;
+        v->copies_count--;
+    }
+}
+
+static void compare_configs(struct node_task *t)
+{
+    struct mirror_inventory *v = inventory_of(t);
+    kb_arena_reset(&t->scratch);
+    if (t->error != NULL) {
+        respond(t);
+    } else if (v->copies_count == 0) {
+        list_groups(t);
+    } else if (v->awaits_configs) {
+        v->awaits_configs = false;
+        node_task_after(t, ROUND_PAUSE_MS, compare_configs);
+    } else {
+        sync_read_configs(t, &v->survey, v->copies, step_size(v), on_configs, v);
+        node_task_then(t, compare_configs);
+    }
+}
+
 /* ---- topics ---- */
 
 /* Returns what is missing here, or NULL. It leaves out the same copies as the command does. */
@@ -425,12 +499,15 @@ static const char *select_topic(struct mirror_inventory *v, const struct meta_mi
     const struct meta_topic *copy = meta_image_topic(v->task.node->image, topic->name);
     if (!sync_matches(v->narrowed, kw_str_of(topic->name)))
         return NULL;
+    if (topic->skipped != NULL && m->phase != META_MIRROR_ENDED) /* its remedy needs the mirror */
+        return topic->skipped;
     if (copy == NULL)
         return topic->role == SYNC_TOPIC_FINISHED ? "its copy was deleted here" : "it has no copy";
     if (copy->mirrored == NULL || copy->mirrored->mirror_id != m->id)
         return "another topic has this name here";
-    if (copy->mirrored->failed_over ||
-        (topic->role != SYNC_TOPIC_COPIED && v->narrowed == NULL && m->phase != META_MIRROR_ENDED))
+    if (copy->mirrored->failed_over)
+        return "it was failed over";
+    if (topic->role != SYNC_TOPIC_COPIED && v->narrowed == NULL && m->phase != META_MIRROR_ENDED)
         return NULL;
     if (topic->problem != NULL)
         return topic->problem;
@@ -459,17 +536,15 @@ static void after_topics_listed(struct node_task *t)
     }
     sync_classify(&v->survey, t->node->image, m);
     for (size_t i = 0; i < v->survey.topics_count; i++) {
-        const char *missing = select_topic(v, m, &v->survey.topics[i]);
+        struct sync_topic *topic = &v->survey.topics[i];
+        const char *missing = select_topic(v, m, topic);
         if (missing != NULL)
-            sync_note(&v->result.topics, kw_str_of(v->survey.topics[i].name), missing, false);
+            sync_note(&v->result.topics, kw_str_of(topic->name), missing, false);
+        else if (topic->selected && topic->role == SYNC_TOPIC_COPIED &&
+                 !KB_MUTANT("mirror-verify-ignores-configs"))
+            *NODE_PUSH(&t->arena, v->copies, v->copies_count) = topic;
     }
-    v->result.has_compared_groups = meta_kvorum_at_least(t->node->image, META_KVORUM_V9);
-    if (v->result.has_compared_groups) {
-        sync_read_offsets(t, &v->survey, SYNC_START);
-        sync_read_offsets(t, &v->survey, SYNC_END);
-        sync_list_groups(t, &v->survey);
-    }
-    node_task_then(t, after_groups_listed);
+    compare_configs(t);
 }
 
 struct mirror_inventory *node_mirror_inventory(struct node *n,

@@ -196,3 +196,23 @@ bool sync_configs_equal(const struct sync_configs *wanted, const struct meta_con
     }
     return true;
 }
+
+const char *sync_configs_difference(const struct sync_configs_context *c,
+                                    const struct kw_describe_configs_response_result *source,
+                                    const struct meta_topic *copy)
+{
+    static const enum meta_topic_key keys[] = {
+        META_CLEANUP_POLICY,      META_RETENTION_MS,          META_RETENTION_BYTES,
+        META_DELETE_RETENTION_MS, META_MIN_COMPACTION_LAG_MS, META_MAX_COMPACTION_LAG_MS};
+    const struct sync_configs wanted = sync_configs_of(c, source);
+    for (size_t i = 0; wanted.problem == NULL && i < sizeof(keys) / sizeof(keys[0]); i++) {
+        const char *here = meta_topic_value(c->image, copy, &c->statics, keys[i], NULL);
+        const char *there = wanted.values[keys[i]];
+        if (there == NULL)
+            there = meta_topic_value(c->image, NULL, &c->statics, keys[i], NULL);
+        if (strcmp(here, there) != 0)
+            return kb_arena_printf(c->arena, "its %s is %s on the source, and %s here",
+                                   meta_topic_key_info(keys[i])->name, there, here);
+    }
+    return wanted.problem;
+}

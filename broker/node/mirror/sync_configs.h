@@ -26,5 +26,10 @@ struct sync_configs sync_configs_of(const struct sync_configs_context *c,
                                     const struct kw_describe_configs_response_result *source);
 /* Whether the copied keys of a topic's own configs are these. */
 bool sync_configs_equal(const struct sync_configs *wanted, const struct meta_configs *present);
+/* NULL if the copy would delete the same records as its source. Otherwise a clause that says why
+ * not. */
+const char *sync_configs_difference(const struct sync_configs_context *c,
+                                    const struct kw_describe_configs_response_result *source,
+                                    const struct meta_topic *copy);
 
 #endif

@@ -263,8 +263,8 @@ enum sync_verdict sync_judge_promotion(struct sync_poll *p)
     }
     for (size_t i = 0; whole && i < p->survey.topics_count; i++) {
         const struct sync_topic *topic = &p->survey.topics[i];
-        if (topic->role == SYNC_TOPIC_CLASH && !KB_MUTANT("mirror-promote-ignores-clashes"))
-            sync_wait_unless_forced(p, topic->name, "another topic has this name here", true);
+        if (topic->skipped != NULL && !KB_MUTANT("mirror-promote-ignores-clashes"))
+            sync_wait_unless_forced(p, topic->name, topic->skipped, true);
         else if (topic->role == SYNC_TOPIC_NEW &&
                  !(sync_mirror(p)->forced && was_skipped(p, topic)))
             sync_wait_for(

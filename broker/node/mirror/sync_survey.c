@@ -4,6 +4,7 @@
 
 #include "broker/node/partition/offsets.h"
 #include "proto/base/crc32c.h"
+#include "proto/base/mutant.h"
 #include "proto/cluster/registry.h"
 
 enum { DEFAULT_REPLICAS = 3, BROKERS_MAX = 4096 };
@@ -210,6 +211,9 @@ struct sync_topic *sync_find_topic(const struct sync_survey *s, struct kw_str na
                    sizeof(s->topics[0]), topic_order);
 }
 
+#define OR_EXCLUDE ". To do without it, exclude it from the mirror"
+
+/* Rule 14.13. */
 void sync_classify(struct sync_survey *s, const struct meta_image *image,
                    const struct meta_mirror *m)
 {
@@ -222,10 +226,22 @@ void sync_classify(struct sync_survey *s, const struct meta_image *image,
             topic->role = SYNC_TOPIC_COPIED;
             topic->copy_id = here->id;
             topic->promoting = here->mirrored->state == META_MIRRORED_PROMOTING;
-        } else if (ours || (m != NULL && meta_mirror_excludes(m, topic->name))) {
+        } else if (ours) {
             topic->role = SYNC_TOPIC_FINISHED;
+            if (here->mirrored->failed_over && !KB_MUTANT("mirror-overlooks-failed-over"))
+                topic->skipped = "it was failed over. To copy it again, run kvorum topic rm here, "
+                                 "and then kvorum mirror recopy" OR_EXCLUDE;
+        } else if (m != NULL && meta_mirror_excludes(m, topic->name, &topic->id)) {
+            topic->role = SYNC_TOPIC_FINISHED;
+            if (!KB_MUTANT("mirror-overlooks-deleted-copy"))
+                topic->skipped = "its copy was deleted here. To copy it again, run kvorum mirror "
+                                 "recopy" OR_EXCLUDE;
+        } else if (here != NULL) {
+            topic->role = SYNC_TOPIC_CLASH;
+            topic->skipped =
+                "another topic has this name here. It is copied once that one is deleted";
         } else {
-            topic->role = here != NULL ? SYNC_TOPIC_CLASH : SYNC_TOPIC_NEW;
+            topic->role = SYNC_TOPIC_NEW;
         }
     }
 }

@@ -37,6 +37,7 @@ struct sync_topic {
     struct sync_partition *partitions;
     /* By sync_classify. */
     enum sync_role role;
+    const char *skipped;    /* NULL, or why it is not copied until an operator acts; static */
     struct kb_uuid copy_id; /* these two only for SYNC_TOPIC_COPIED */
     bool promoting;
     /* For the caller. */

@@ -191,13 +191,10 @@ static void next_step(struct node_task *t)
 static bool needs_update(struct sync_poll *p, const struct sync_topic *topic, bool refresh)
 {
     const struct meta_topic *copy = copy_of(p, topic);
-    if (topic->role == SYNC_TOPIC_FINISHED)
+    if (topic->role == SYNC_TOPIC_FINISHED && topic->skipped == NULL)
         return false;
-    if (topic->role == SYNC_TOPIC_CLASH || topic->problem != NULL) {
-        skip(p, topic,
-             topic->role == SYNC_TOPIC_CLASH
-                 ? "another topic has this name here. It is copied once that one is deleted"
-                 : topic->problem);
+    if (topic->skipped != NULL || topic->problem != NULL) {
+        skip(p, topic, topic->skipped != NULL ? topic->skipped : topic->problem);
         return false;
     }
     if (copy == NULL)

@@ -10,6 +10,7 @@
 #include "broker/node/mirror/verify_compare.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/tiered.h"
+#include "proto/base/mutant.h"
 
 enum { VERIFIES_MAX = 8, STEP_BYTES = 4 << 20, CLIENT_IDLE_MS = 30000 };
 enum { REREAD_MS = 20, REREADS_MAX = 250 }; /* of records that come from a bucket */
@@ -33,6 +34,7 @@ struct mirror_verify {
     bool is_sealed, is_written; /* clients may write the copy; they have */
     int64_t start_offset;       /* the copy need not have the records below it */
     int64_t newest_end;         /* of either side, when its records were read */
+    bool may_halt;
     unsigned rereads;
     struct sync_survey survey;
     struct kw_fetch_request fetch;
@@ -193,6 +195,36 @@ static void extend_end(struct mirror_verify *v)
     r->end_offset = higher(r->end_offset, v->read.high_watermark);
 }
 
+/* The difference is reported even if the controller has not recorded it. */
+static void on_halted(void *arg, const Kvorum__MirrorUpdateResult *result)
+{
+    struct mirror_verify *v = arg;
+    if (result->error == KW_NONE && result->n_refusals == 0)
+        v->result.halt_reason = kc_str("diverged");
+}
+
+static void halt_partition(struct mirror_verify *v)
+{
+    const struct meta_partition *p = meta_image_partition(v->task.node->image, &v->topic_id,
+                                                          v->request->partition);
+    Kvorum__MirrorPartitionUpdate item = KVORUM__MIRROR_PARTITION_UPDATE__INIT;
+    Kvorum__MirrorPartitionUpdate *items[] = {&item};
+    Kvorum__MirrorUpdate update = KVORUM__MIRROR_UPDATE__INIT;
+    if (p == NULL || !meta_topic_is_copying(p->topic) || v->result.halt_reason != NULL)
+        return;
+    item.has_topic_id = item.has_partition = item.has_leader_epoch = true;
+    item.topic_id = kc_uuid_field(&v->topic_id);
+    item.partition = p->index;
+    item.leader_epoch = p->leader_epoch;
+    item.halt_reason = kc_str("diverged");
+    item.halt_message = kb_arena_printf(
+        &v->task.arena, "A verification found a difference at offset %" PRId64 ": %s.",
+        v->result.differing_offset, v->result.difference);
+    update.partitions = items;
+    update.n_partitions = 1;
+    (void)node_mirror_update_send(&v->task, &update, on_halted, v);
+}
+
 static void conclude(struct node_task *t)
 {
     struct mirror_verify *v = verify_of(t);
@@ -232,7 +264,9 @@ static void conclude(struct node_task *t)
     r->difference = kc_str(c->difference);
     r->has_missing_keys = c->missing_keys.size > 0;
     r->missing_keys = (ProtobufCBinaryData){c->missing_keys.size, c->missing_keys.data};
-    respond(t);
+    if (c->difference != NULL && v->may_halt && !KB_MUTANT("mirror-difference-forgotten"))
+        halt_partition(v);
+    node_task_then(t, respond);
 }
 
 static struct mirror_verify *verify_of_job(struct kb_job *job)
@@ -545,7 +579,7 @@ static void begin(struct node_task *t)
 }
 
 struct mirror_verify *node_mirror_verify(struct node *n, const Kvorum__MirrorVerifyRequest *q,
-                                         mirror_verify_fn *done, void *arg)
+                                         bool may_halt, mirror_verify_fn *done, void *arg)
 {
     struct mirror_verify *v = NULL;
     size_t count = 0;
@@ -557,6 +591,7 @@ struct mirror_verify *node_mirror_verify(struct node *n, const Kvorum__MirrorVer
         return NULL;
     v = kb_new(struct mirror_verify);
     v->request = q;
+    v->may_halt = may_halt;
     v->done = done;
     v->arg = arg;
     kvorum__mirror_verify_response__init(&v->result);

@@ -107,11 +107,15 @@ const struct meta_mirror_absent *meta_mirror_absent_find(const struct meta_mirro
     return at < e->absent_count && strcmp(e->absent[at].name, topic) == 0 ? &e->absent[at] : NULL;
 }
 
-bool meta_mirror_excludes(const struct meta_mirror *m, const char *topic)
+bool meta_mirror_excludes(const struct meta_mirror *m, const char *topic,
+                          const struct kb_uuid *source_id)
 {
     const struct meta_mirror_absent *absent = meta_mirror_absent_find(m, topic);
-    return meta_topic_name_internal(topic) || strcmp(topic, META_LOG_TOPIC) == 0 ||
-           (absent != NULL && !absent->recopy);
+    if (meta_topic_name_internal(topic) || strcmp(topic, META_LOG_TOPIC) == 0)
+        return true;
+    return absent != NULL && !absent->recopy &&
+           (kb_uuid_is_zero(&absent->source_topic_id) ||
+            kb_uuid_equal(&absent->source_topic_id, source_id));
 }
 
 const struct meta_mirror *meta_mirror_reserving(const struct meta_image *image, const char *topic)

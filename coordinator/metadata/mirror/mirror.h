@@ -79,7 +79,8 @@ struct meta_mirror_absent {
 /* By name. */
 size_t meta_mirror_absent(const struct meta_mirror *m, const struct meta_mirror_absent **ret);
 /* The mirror must not create this topic: it is internal, or its copy was deleted. */
-bool meta_mirror_excludes(const struct meta_mirror *m, const char *topic);
+bool meta_mirror_excludes(const struct meta_mirror *m, const char *topic,
+                          const struct kb_uuid *source_id);
 
 /* The ACL entries that the mirror has made and that still exist. */
 size_t meta_mirror_acls_count(const struct meta_mirror *m);

@@ -3,9 +3,11 @@
 
 #include "coordinator/metadata/image_private.h"
 #include "coordinator/metadata/bucket/restore.h"
+#include "coordinator/metadata/features.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 #include "proto/cluster/unpack.h"
 
 /* ---- memory ---- */
@@ -117,7 +119,8 @@ void meta_mirrors_copy(struct meta_mirrors *to, const struct meta_mirrors *from)
         e->absent_count = e->absent_capacity = old->absent_count;
         for (size_t k = 0; k < old->absent_count; k++)
             e->absent[k] = (struct meta_mirror_absent){kb_strdup(old->absent[k].name),
-                                                       old->absent[k].recopy};
+                                                       old->absent[k].recopy,
+                                                       old->absent[k].source_topic_id};
         meta_acls_copy(&e->acls, &old->acls);
     }
 }
@@ -247,7 +250,8 @@ void meta_mirror_note_acl(struct meta_image *image, const Kc__AclRecord *r)
 
 /* ---- topics whose copy is gone ---- */
 
-static void absent_set(struct meta_mirror_entry *e, const char *topic, bool recopy)
+static void absent_set(struct meta_mirror_entry *e, const char *topic, bool recopy,
+                       struct kb_uuid source_id)
 {
     size_t at = meta_mirror_absent_lower_bound(&e->mirror, topic);
     if (meta_mirror_absent_find(&e->mirror, topic) == NULL) {
@@ -255,6 +259,7 @@ static void absent_set(struct meta_mirror_entry *e, const char *topic, bool reco
         e->absent[at].name = kb_strdup(topic);
     }
     e->absent[at].recopy = recopy;
+    e->absent[at].source_topic_id = source_id;
 }
 
 static void absent_remove(struct meta_mirror_entry *e, const char *topic)
@@ -270,13 +275,15 @@ int meta_mirror_apply_absent(struct meta_image *image, const Kc__MirrorAbsentRec
                              struct meta_delta *delta)
 {
     struct meta_mirror_entry *e = entry_by_id(image, r->mirror_id);
+    struct kb_uuid source_id;
     if (e == NULL || r->topic == NULL ||
+        kc_uuid_get(r->has_source_topic_id, &r->source_topic_id, &source_id) < 0 ||
         meta_topic_name_check(r->topic, strlen(r->topic), NULL) < 0)
         return -KB_ECORRUPT;
     if (r->forgotten)
         absent_remove(e, r->topic);
     else
-        absent_set(e, r->topic, r->recopy);
+        absent_set(e, r->topic, r->recopy, source_id);
     note_change(delta);
     return 0;
 }
@@ -289,8 +296,11 @@ void meta_mirrored_deleted(struct meta_image *image, const struct meta_topic *t,
     struct meta_mirror_entry *e = entry_by_id(image, t->mirrored->mirror_id);
     KB_ASSERT(image->mirrors.topics_count > 0);
     image->mirrors.topics_count--;
+    struct kb_uuid source_id = {0};
+    if (meta_kvorum_at_least(image, META_KVORUM_V10) && !KB_MUTANT("mirror-excludes-by-name"))
+        source_id = t->mirrored->source_topic_id;
     if (e != NULL && !snapshot)
-        absent_set(e, t->name, false);
+        absent_set(e, t->name, false, source_id);
     note_change(delta);
 }
 

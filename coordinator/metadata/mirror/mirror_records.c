@@ -121,6 +121,8 @@ void meta_mirror_emit_absent(const struct meta_mirror *m, struct meta_mirror_abs
     r.mirror_id = m->id;
     r.topic = absent.name;
     r.has_recopy = r.recopy = absent.recopy;
+    r.has_source_topic_id = !kb_uuid_is_zero(&absent.source_topic_id);
+    r.source_topic_id = kc_uuid_field(&absent.source_topic_id);
     Kc__Record record = KC__RECORD__INIT;
     record.kind_case = KC__RECORD__KIND_MIRROR_ABSENT;
     record.mirror_absent = &r;

@@ -217,7 +217,7 @@ static struct meta_verdict create_copy(struct updates *u, size_t i, const struct
     const struct meta_mirror_command *k = u->k;
     const Kvorum__MirrorTopicUpdate *item = u->items[i];
     struct meta_configs configs = {0};
-    if (meta_mirror_excludes(k->mirror, item->name))
+    if (meta_mirror_excludes(k->mirror, item->name, source_id))
         return meta_refuse(k->arena, KW_POLICY_VIOLATION,
                            "The topic is internal, or its copy was deleted.");
     if (kb_uuid_is_zero(source_id) || item->partitions < 1 ||

@@ -286,6 +286,7 @@ static enum kc_verdict_state finish(struct kc_verdict *v)
 {
     do {
         Kvorum__MirrorVerifyRequest q = kc_verdict_request(v, "old", "orders", 0);
+        q.has_halt = q.halt = true;
         const Kvorum__MirrorSourceResponse *r = two_ask_source(
             leader(),
             (Kvorum__MirrorSourceRequest){
@@ -296,7 +297,7 @@ static enum kc_verdict_state finish(struct kc_verdict *v)
     return v->state;
 }
 
-static uint32_t differing_groups(uint32_t wait_ms)
+static const Kvorum__MirrorInventoryResponse *inventory(uint32_t wait_ms)
 {
     Kvorum__MirrorInventoryRequest q = KVORUM__MIRROR_INVENTORY_REQUEST__INIT;
     q.name = kc_str("old");
@@ -307,7 +308,7 @@ static uint32_t differing_groups(uint32_t wait_ms)
         (Kvorum__MirrorSourceRequest){
             .action_case = KVORUM__MIRROR_SOURCE_REQUEST__ACTION_INVENTORY, .inventory = &q});
     ck_assert_msg(r->error == KW_NONE, "%s", r->message);
-    return r->inventory->groups_count;
+    return r->inventory;
 }
 
 START_TEST(verify__passes_only_when_records_and_offsets_have_arrived)
@@ -324,9 +325,9 @@ START_TEST(verify__passes_only_when_records_and_offsets_have_arrived)
     ck_assert_int_eq(two_produce(SOURCE, "orders", 0, 10), KW_NONE);
     two_commit(SOURCE, "g", "orders", 15);
     ck_assert_int_eq(finish(&v), KC_VERDICT_BEHIND);
-    ck_assert_uint_eq(differing_groups(1000), 1);
+    ck_assert_uint_eq(inventory(1000)->groups_count, 1);
     two_mirror((Kvorum__MirrorRequest){.action_case = KVORUM__MIRROR_REQUEST__ACTION_RESUME});
-    ck_assert_uint_eq(differing_groups(20000), 0);
+    ck_assert_uint_eq(inventory(20000)->groups_count, 0);
     ck_assert_int_eq(finish(&v), KC_VERDICT_EQUAL);
     ck_assert_uint_eq(v.records, 20);
     kc_verdict_release(&v);
@@ -353,7 +354,51 @@ START_TEST(promote__waits_for_a_name_clash_unless_forced)
 }
 END_TEST
 
-UNIT_MAIN("mirror_check", verify__passes_only_when_records_and_offsets_have_arrived,
+START_TEST(verify__waits_for_the_retention_of_the_source)
+{
+    two_begin(9);
+    two_create_topic(SOURCE, "orders", 1);
+    two_create_mirror("", "", false);
+    TWO_UNTIL(has_copied(0))
+    fleet_run_for(1000);
+    two_set_config(SOURCE, "orders", "retention.ms", "-1");
+    ck_assert_uint_eq(inventory(0)->topics_count, 1);
+    ck_assert_uint_eq(inventory(20000)->topics_count, 0);
+    two_end();
+}
+END_TEST
+
+START_TEST(verify__halts_a_differing_partition_only_for_an_operator)
+{
+    for (int allowed = 0; allowed < 2; allowed++) {
+        struct kc_verdict v = {0};
+        two_begin(10);
+        two_create_topic(SOURCE, "orders", 1);
+        ck_assert_int_eq(two_produce(SOURCE, "orders", 0, 10), KW_NONE);
+        struct sim_disk_copy *backup = sim_disk_copy_new(fleet_disk(SOURCE));
+        ck_assert_int_eq(two_produce(SOURCE, "orders", 0, 10), KW_NONE);
+        two_create_mirror("", "", false);
+        TWO_UNTIL(has_copied(20))
+        two_mirror((Kvorum__MirrorRequest){.action_case = KVORUM__MIRROR_REQUEST__ACTION_PAUSE});
+        fleet_kill("5");
+        sim_disk_restore(fleet_disk(SOURCE), backup);
+        (void)sim_disk_copy_free(backup);
+        fleet_start("5");
+        if (!allowed)
+            deny(TARGET, KW_ACL_CLUSTER, "kafka-cluster", KW_ACL_ALTER);
+        fleet_run_for(TWO_POLLS_MS);
+        ck_assert_int_eq(finish(&v), KC_VERDICT_DIFFERENT);
+        fleet_run_for(1000);
+        ck_assert_int_eq(meta_mirror_halt(two_copy("orders")->partitions[0]) != NULL, allowed);
+        kc_verdict_release(&v);
+        two_end();
+    }
+}
+END_TEST
+
+UNIT_MAIN("mirror_check", verify__waits_for_the_retention_of_the_source,
+          verify__halts_a_differing_partition_only_for_an_operator,
+          verify__passes_only_when_records_and_offsets_have_arrived,
           promote__waits_for_a_name_clash_unless_forced,
           check__describes_the_source_and_changes_nothing, check__finds_copies_that_do_not_fit,
           check__names_missing_permissions_and_hides_topics,

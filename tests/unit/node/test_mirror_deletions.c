@@ -21,13 +21,18 @@ static void begin(void)
     TWO_UNTIL(two_copy("orders") != NULL)
 }
 
-static void begin_with_deletion(void)
+static void delete_topic(int node)
 {
     struct kw_str name = KW_STR("orders");
-    begin();
-    (void)two_call(SOURCE, KW_API_DELETE_TOPICS, 5,
+    (void)two_call(node, KW_API_DELETE_TOPICS, 5,
                    &(struct kw_delete_topics_request){
                        .topic_names = &name, .topic_names_count = 1, .timeout_ms = 10000});
+}
+
+static void begin_with_deletion(void)
+{
+    begin();
+    delete_topic(SOURCE);
     TWO_UNTIL(meta_mirror_is_orphan(two_copy("orders")))
 }
 
@@ -113,6 +118,26 @@ START_TEST(copy__stays_if_the_source_is_rebuilt_with_its_cluster_id)
 }
 END_TEST
 
-UNIT_MAIN("mirror_deletions", copy__stays_while_an_acl_hides_the_name,
-          copy__stays_while_one_broker_has_the_topic,
+START_TEST(topic__is_skipped_without_a_copy_until_the_source_replaces_it)
+{
+    Kvorum__MirrorRequest__Selection some = KVORUM__MIRROR_REQUEST__SELECTION__INIT;
+    char *names[] = {kc_str("orders")};
+    some.topics = names;
+    some.n_topics = 1;
+    begin();
+    two_mirror((Kvorum__MirrorRequest){.action_case = KVORUM__MIRROR_REQUEST__ACTION_FAILOVER,
+                                       .failover = &some});
+    TWO_UNTIL(two_noted(&two_report()->skipped_topics, "orders", "failed over"))
+    delete_topic(TARGET);
+    TWO_UNTIL(two_noted(&two_report()->skipped_topics, "orders", "deleted here"))
+    delete_topic(SOURCE);
+    TWO_UNTIL(two_report()->skipped_topics.total == 0)
+    two_create_topic(SOURCE, "orders", 1);
+    TWO_UNTIL(two_copy("orders") != NULL)
+    two_end();
+}
+END_TEST
+
+UNIT_MAIN("mirror_deletions", topic__is_skipped_without_a_copy_until_the_source_replaces_it,
+          copy__stays_while_an_acl_hides_the_name, copy__stays_while_one_broker_has_the_topic,
           copy__stays_if_the_source_is_rebuilt_with_its_cluster_id)

@@ -166,6 +166,10 @@ static int recopy(struct cli_mirror_run *run)
     if (t != NULL && t->state >= CLI_COPY_SEALING) {
         cli_error("%s: topic %s is no longer mirrored, and may have records of its own", run->what,
                   topic);
+        if (m->phase != CLI_MIRROR_ENDED)
+            cli_error(
+                "to give those up, delete it here and repeat this command: kvorum topic rm %s",
+                topic);
         return CLI_FAILED;
     }
     if (!run->args->json)

@@ -76,6 +76,8 @@ json_t *cli_mirror_topic_json(const Kvorum__MirrorStatus *m, const Kvorum__Mirro
 void cli_mirror_print_topics(struct cli_mirror_run *run, bool only_read_only);
 /* For the same topics: each halt with its remedy. */
 void cli_mirror_print_halts(struct cli_mirror_run *run);
+/* --topics selects it, and it has no copy or was failed over. topic may be NULL. */
+bool cli_mirror_lacks(const struct cli_mirror_run *run, const char *topic);
 /* New arrays of {"name", "reason"}, for the selected topics. The first has those that should
  * have a copy and have none; a null name stands for several. The second has the deleted copies. */
 json_t *cli_mirror_skipped_json(struct cli_mirror_run *run);

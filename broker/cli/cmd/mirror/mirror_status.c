@@ -80,6 +80,14 @@ static json_t *names_json(char *const *names, size_t count)
     return list;
 }
 
+bool cli_mirror_lacks(const struct cli_mirror_run *run, const char *topic)
+{
+    if (topic == NULL || !cli_mirror_selects(run, topic))
+        return false;
+    const Kvorum__MirrorTopicStatus *t = cli_mirror_topic(run->mirror, topic);
+    return t == NULL || t->failed_over;
+}
+
 json_t *cli_mirror_skipped_json(struct cli_mirror_run *run)
 {
     const Kvorum__MirrorStatus *m = run->mirror;
@@ -87,8 +95,7 @@ json_t *cli_mirror_skipped_json(struct cli_mirror_run *run)
     json_t *list = json_array();
     for (size_t i = 0; i < s->n_skipped_topics; i++) {
         const Kvorum__MirrorSyncStatus__Topic *t = s->skipped_topics[i];
-        if (t->name != NULL && cli_mirror_selects(run, t->name) &&
-            cli_mirror_topic(m, t->name) == NULL)
+        if (cli_mirror_lacks(run, t->name))
             (void)json_array_append_new(list,
                                         cli_mirror_reason_json(kw_str_of(t->name), t->reason));
     }
@@ -158,7 +165,10 @@ static enum cli_color color_of(const char *state)
 {
     if (strcmp(state, "halted") == 0)
         return CLI_RED;
-    return strcmp(state, "retrying") == 0 || strcmp(state, "paused") == 0 ? CLI_YELLOW : CLI_PLAIN;
+    return strcmp(state, "retrying") == 0 || strcmp(state, "paused") == 0 ||
+                   strcmp(state, "incomplete") == 0
+               ? CLI_YELLOW
+               : CLI_PLAIN;
 }
 
 static void bar_cell(const json_t *percent, struct kb_buf *ret)

@@ -9,7 +9,7 @@ struct change {
     bool is_failover;
     bool has_offered_failover;
     bool has_warned_of_offsets;
-    bool was_stopped;        /* paused or halted, so the last known lag says nothing */
+    bool was_stopped;        /* paused, halted or skipping, so the last known lag says nothing */
     uint64_t begun_index;    /* of metadata in which it had begun; 0 = not seen yet */
     uint64_t writable_index; /* likewise, in which it was finished */
     uint64_t writable_ms;
@@ -139,6 +139,11 @@ static void print_plan(struct cli_mirror_run *run, const struct tally *n)
         cli_mirror_print_held(run);
         cli_say(args, "Records that are not copied yet stay only on the source, and open "
                       "transactions are aborted.");
+        if (run->mirror->paused)
+            cli_say(args,
+                    "warning: the topics have their configs from before the pause, and that "
+                    "retention applies at once. To compare them: kvorum mirror verify %s",
+                    run->name);
     } else {
         cli_mirror_print_halts(run);
         cli_say(args, "The topics become writable when all records and group offsets are "
@@ -169,9 +174,7 @@ static bool skips_something(struct cli_mirror_run *run)
 {
     const Kvorum__MirrorSyncStatus *s = run->mirror->sync;
     for (size_t i = 0; s != NULL && i < s->n_skipped_topics; i++) {
-        const char *name = s->skipped_topics[i]->name;
-        if (name != NULL && cli_mirror_selects(run, name) &&
-            cli_mirror_topic(run->mirror, name) == NULL)
+        if (cli_mirror_lacks(run, s->skipped_topics[i]->name))
             return true;
     }
     for (size_t i = 0; s != NULL && run->topics == NULL && i < s->n_skipped_groups; i++) {
@@ -385,7 +388,10 @@ static int switch_over(struct cli_mirror_run *run)
                   (change->is_failover && n.in_state[CLI_COPY_PROMOTING] > 0) ||
                   (run->topics == NULL && run->mirror->phase == CLI_MIRROR_OPEN);
     bool needs_all = !change->is_failover && !args->force;
-    change->was_stopped = n.open.halted > 0 || (run->mirror->paused && n.open.partitions > 0);
+    json_t *skipped = cli_mirror_skipped_json(run);
+    change->was_stopped = n.open.halted > 0 || (run->mirror->paused && n.open.partitions > 0) ||
+                          json_array_size(skipped) > 0;
+    json_decref(skipped);
     if (!args->json && (is_new || args->dry_run))
         print_plan(run, &n);
     warn_of_offsets(run);

@@ -24,6 +24,7 @@ struct partition {
     int64_t expected; /* offsets to compare, for the bar */
     bool is_promoted; /* so the source must have nothing more */
     const char *halt_reason;
+    bool may_halt;
     bool has_left_out;
     unsigned failures;
     struct kc_verdict verdict;
@@ -44,8 +45,21 @@ struct verification {
     struct cli_progress line;
 };
 
+/* With another cleanup.policy than the source's, compaction looks like a difference. */
+static bool may_halt(const struct verification *v, const char *topic)
+{
+    for (size_t i = 0; i < json_array_size(v->skipped); i++) {
+        const char *name =
+            json_string_value(json_object_get(json_array_get(v->skipped, i), "name"));
+        if (name == NULL || strcmp(name, topic) == 0)
+            return false;
+    }
+    return v->inventory.outcome == EQUAL && !v->run->args->dry_run;
+}
+
 static void select_topic(struct verification *v, const Kvorum__MirrorTopicStatus *t)
 {
+    bool halts = may_halt(v, t->name);
     for (size_t i = 0; i < t->n_partitions; i++) {
         struct cli_copy_progress held = {0};
         cli_copy_add(&held, t->partitions[i]);
@@ -55,6 +69,7 @@ static void select_topic(struct verification *v, const Kvorum__MirrorTopicStatus
                                                        .leader = t->partitions[i]->leader,
                                                        .outcome = PENDING,
                                                        .halt_reason = t->partitions[i]->halt_reason,
+                                                       .may_halt = halts,
                                                        .expected = held.offsets,
                                                        .is_promoted = t->state >= CLI_COPY_SEALING};
     }
@@ -123,7 +138,7 @@ static void take_step(struct verification *v, struct partition *p,
     p->failures = 0;
     if (p->verdict.state == KC_VERDICT_PENDING)
         return;
-    if (p->verdict.state == KC_VERDICT_HALTED)
+    if (got->halt_reason != NULL)
         p->halt_reason = cli_mirror_text(v->run, kw_str_of(got->halt_reason));
     if (p->verdict.state == KC_VERDICT_DIFFERENT) {
         p->outcome = DIFFERENT;
@@ -201,6 +216,7 @@ static bool run_round(struct verification *v)
     for (size_t i = 0; i < count; i++) {
         steps[i] = kc_verdict_request(&chosen[i]->verdict, v->run->name, chosen[i]->topic,
                                       chosen[i]->index);
+        steps[i].has_halt = steps[i].halt = chosen[i]->may_halt;
         kvorum__mirror_source_request__init(&messages[i]);
         messages[i].action_case = KVORUM__MIRROR_SOURCE_REQUEST__ACTION_VERIFY;
         messages[i].verify = &steps[i];
@@ -465,6 +481,10 @@ static void print_text(const struct verification *v, enum outcome outcome)
             cli_say(args, "%s-%d is not verified: %s", p->topic, p->index, text_of(p));
         if (p->outcome == PENDING || p->outcome == FAILED)
             told = p->topic;
+        if (p->outcome == DIFFERENT && !p->is_promoted)
+            cli_say(args, "%s-%d %s", p->topic, p->index,
+                    p->halt_reason != NULL ? "has halted."
+                                           : "has not halted, so a promotion would accept it.");
     }
     cli_mirror_print_reasons(args, "not compared", v->left_out);
     cli_mirror_print_reasons(args, "skipped topic", v->skipped);
@@ -528,7 +548,8 @@ static int compare_all(struct verification *v)
         return CLI_FAILED;
     }
     select_partitions(v);
-    if (v->count == 0 && json_array_size(v->skipped) == 0) {
+    if (v->count == 0 && (json_array_size(v->skipped) == 0 ||
+                          strcmp(cli_mirror_state(run->mirror), "failed_over") == 0)) {
         cli_error("%s: no topic%s is mirrored or promoted. See: kvorum mirror status %s", run->what,
                   run->topics != NULL ? " that matches --topics" : "", run->name);
         return CLI_NOT_FOUND;

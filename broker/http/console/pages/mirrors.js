@@ -9,6 +9,7 @@ import { badge, empty, facts, link, loaded, notice } from "../lib/widgets.js";
 const HALTS_SHOWN = 10;
 /** @type {Record<string, Tone>} */
 const TONES = {
+  incomplete: "warn",
   caught_up: "good", halted: "bad", retrying: "warn", paused: "warn", promoted: "plain", failed_over: "plain", writable: "plain", reversing: "warn", reversed: "plain",
 };
 
@@ -55,7 +56,8 @@ const halts = (mirror) => mirror.topics.filter((t) => t.halted_partitions > 0).s
 /** @param {Mirror} mirror */
 const skipped = (mirror) => [
   ...mirror.skipped_topics.map((s) => ({ ...s, kind: "Topic" })),
-  ...mirror.deleted_topics.map((name) => ({ name, kind: "Topic", reason: "its copy was deleted here" })),
+  ...mirror.deleted_topics.filter((name) => !mirror.skipped_topics.some((s) => s.name === name))
+    .map((name) => ({ name, kind: "Topic", reason: "its copy was deleted here" })),
   ...mirror.skipped_groups.map((s) => ({ ...s, kind: "Group" })),
 ];
 
