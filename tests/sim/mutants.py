@@ -26,6 +26,7 @@ SIM = mutants_list.SIM
 SEEDS = "1..2000"
 SEEDS_SOUND = "1..20"
 DELAY_SEEDS = 32000000000
+OUTLIER_SEEDS = 33000000000
 TEST_LIMIT_S = 600
 TEST_CPU_S = 120  # of any of its processes; none is left spinning when its test is given up
 
@@ -61,6 +62,8 @@ def by_seeds(name, seeds):
     if any(m["name"] == name and set(m["promises"]) & set(mutants_list.DISK_PROMISES) for m in mutants_list.MUTANTS):
         only = ["--only-disks"]
     base = DELAY_SEEDS if name is not None and name.startswith("delay-") else 0
+    if name is not None and name.startswith("agree-"):
+        base = OUTLIER_SEEDS
     first, last = (base + int(n) for n in seeds.split(".."))
     r = run([program("tests/sim/sim"), "--seeds", f"{first}..{last}", "--jobs", "1", "--replay-every", "0", "--until-failure", *only], name)
     failed = re.search(r"^FAILED seed (\d+): (.*)$", r.stdout, re.M)

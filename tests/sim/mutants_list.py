@@ -39,7 +39,7 @@ mutant("agree-uses-own-settings", "P16", "a node deletes by its own defaults")
 mutant("agree-needs-every-broker", "", "one broker's defaults stop retention")
 mutant("agree-last-broker-decides", "P16", "a broker that starts while all others are fenced is a majority")
 mutant("agree-appends-own-time", "P16", "an outlier gives records its own append time")
-mutant("agree-stores-own-time", "P52", "an age counts from an outlier's time")
+mutant("delay-counts-from-own-time", "P52", "an age counts from an outlier's time")
 mutant("agree-jump-holds-new-records", "", "records from after a jump of all clocks do not age")
 
 # ---- roles

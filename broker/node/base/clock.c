@@ -164,7 +164,7 @@ int64_t node_wall_ms(struct node *n)
 int64_t node_latest_ms(struct node *n)
 {
     int64_t own_ms = read_own(n);
-    if (KB_MUTANT("agree-stores-own-time"))
+    if (KB_MUTANT("delay-counts-from-own-time"))
         return own_ms;
     return own_ms + n->agreement->clock->verdict.latest_ms;
 }

@@ -9,6 +9,7 @@
 #include "broker/node/base/state.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/query.h"
+#include "broker/node/partition/tiered.h"
 #include "tests/sim/recovery/sim_trash_check.h"
 #include "tests/sim/sim_result.h"
 
@@ -23,6 +24,7 @@ enum {
     FAULTS_MS = 12000,
     LIMIT_MS = 40000,
     HOUR_MS = 3600000,
+    SKEW_HOURS_MAX = 100,
 };
 
 static const struct mistake {
@@ -67,11 +69,11 @@ static const struct meta_partition *partition_of(const struct run *r)
 }
 
 /* NULL unless it is open. */
-static const struct log *log_at(const struct run *r, uint32_t node)
+static const struct node_partition *replica_at(const struct run *r, uint32_t node)
 {
     struct node *n = sim_cluster_node(r->cluster, node);
     struct node_partition *p = n != NULL ? node_partition_find_named(n, KW_STR(TOPIC), 0) : NULL;
-    return node_partition_is_open(p) ? node_partition_log(p) : NULL;
+    return node_partition_is_open(p) ? p : NULL;
 }
 
 static void add_default(struct node_config *c, const char *key, char *value)
@@ -151,12 +153,13 @@ static void produce(struct run *r)
 
 static void check_replica(struct run *r, uint32_t node)
 {
-    const struct log *log = log_at(r, node);
-    if (log == NULL)
+    const struct node_partition *p = replica_at(r, node);
+    if (p == NULL)
         return;
-    sim_check(&r->checks, SIM_CHECK_P16, log_gaps_below(log) <= log_start_offset(log),
+    sim_check(&r->checks, SIM_CHECK_P16,
+              node_partition_cleaner_offset(p) <= node_partition_local_start(p),
               "node%u has compacted the topic", node + 1);
-    for (; r->checked_end < log_start_offset(log); r->checked_end++) {
+    for (; r->checked_end < node_partition_local_start(p); r->checked_end++) {
         int64_t age_ms = sim_world_wall_ms(r->world) - r->sent_ms[r->checked_end];
         sim_check(&r->checks, SIM_CHECK_P16,
                   age_ms >= r->retention_ms - (r->append_times ? TOLERANCE_MS : 0),
@@ -169,7 +172,8 @@ static bool has_expired(struct run *r)
 {
     bool expired = true;
     for (uint32_t i = 0; i < NODES; i++)
-        expired &= log_at(r, i) != NULL && log_start_offset(log_at(r, i)) >= r->awaited_start;
+        expired &= replica_at(r, i) != NULL &&
+                   node_partition_local_start(replica_at(r, i)) >= r->awaited_start;
     return expired;
 }
 
@@ -265,7 +269,8 @@ static bool ages_normally(struct run *r)
 static void make_mistake(struct run *r)
 {
     r->mistake = &mistakes[below(r, sizeof(mistakes) / sizeof(mistakes[0]))];
-    r->skew_ms = r->mistake->clock_sign * (int64_t)(1 + below(r, 1000)) * HOUR_MS / 10;
+    r->skew_ms = r->mistake->clock_sign * (int64_t)(1 + below(r, UINT64_C(10) * SKEW_HOURS_MAX)) *
+                 HOUR_MS / 10;
     sim_world_note(r->world, "mistake %d at node%u", (int)(r->mistake - mistakes), r->outlier + 1);
     if (r->mistake->key != NULL || below(r, 2) == 0)
         sim_cluster_kill(r->cluster, r->outlier, false);
@@ -310,7 +315,9 @@ static void run_stages(struct run *r, struct sim_faults **ret_faults)
     if (!await(r, has_right_notices, "the correction is accepted"))
         return;
     run_for(r, 2000);
-    r->jump_ms = INT64_C(8) * HOUR_MS;
+    /* While faults left only two clocks, append times came from the later one (rule 19.4). Those
+     * records stay until that time, so the jump passes it. */
+    r->jump_ms = (SKEW_HOURS_MAX + INT64_C(8)) * HOUR_MS;
     for (uint32_t i = 0; i < NODES; i++)
         sim_host_set_clock_skew(sim_cluster_host(r->cluster, i), r->jump_ms);
     (void)ages_normally(r);
