@@ -127,7 +127,7 @@ void meta_controller_link(struct meta_controller *c, uint64_t now_ms, int32_t br
 void meta_controller_heard(struct meta_controller *c, uint64_t now_ms, int32_t broker_id,
                            uint64_t incarnation);
 /* This process stood still for gap_ms: sessions get the gap on top (rule 7.3). */
-void meta_controller_stood_still(struct meta_controller *c, uint64_t gap_ms);
+void meta_controller_stood_still(struct meta_controller *c, uint64_t now_ms, uint64_t gap_ms);
 /* When meta_controller_tick has something to do at the latest; UINT64_MAX = nothing. */
 uint64_t meta_controller_deadline(const struct meta_controller *c);
 /* Take-over scan, fencing of all that is dead now in one step (4.3), waiting elections (4.5, 4.6),

@@ -150,15 +150,14 @@ void meta_controller_heard(struct meta_controller *c, uint64_t now_ms, int32_t b
         s->heard_ms = now_ms;
 }
 
-void meta_controller_stood_still(struct meta_controller *c, uint64_t gap_ms)
+void meta_controller_stood_still(struct meta_controller *c, uint64_t now_ms, uint64_t gap_ms)
 {
-    uint64_t gap = earlier(gap_ms, c->config.session_timeout_ms);
     for (size_t i = 0; i < c->sessions_count; i++) {
         struct meta_session *s = c->sessions[i];
         if (s->heard_ms != 0)
-            s->heard_ms += gap;
+            s->heard_ms = earlier(s->heard_ms + gap_ms, now_ms);
         if (s->link == META_LINK_CLOSED || s->link == META_LINK_UP)
-            s->link_since_ms += gap;
+            s->link_since_ms = earlier(s->link_since_ms + gap_ms, now_ms);
     }
 }
 

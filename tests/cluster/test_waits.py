@@ -34,6 +34,7 @@ def coordinator_of(app, kind):
 
 @contextlib.contextmanager
 def paused(nodes):
+    """They resume one by one, so the first finds no new message from the others."""
     for node in nodes:
         node.process.send_signal(signal.SIGSTOP)
     try:
@@ -41,6 +42,7 @@ def paused(nodes):
     finally:
         for node in nodes:
             node.process.send_signal(signal.SIGCONT)
+            time.sleep(0.1)
 
 
 class Consumer(Application):
@@ -113,7 +115,7 @@ def test_pause_of_all_nodes_fails_nothing(cluster):
             connection.api_versions()  # the broker has finished the handshake
         fetch(reader, 0, max_wait_ms=5000)
         with paused(cluster.nodes):
-            time.sleep(12)
+            time.sleep(20)  # over two session timeouts
             writer.send_produce(TOPIC, 0, wire.batch([b"order"]), timeout_ms=30000)
         assert not errors(reader.receive_response())
         assert not errors(writer.receive_response())

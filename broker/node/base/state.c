@@ -50,8 +50,6 @@ uint64_t node_clock_tick(struct node *n, uint64_t now_ms)
     KB_ASSERT(now_ms >= n->tick_ms);
     uint64_t passed_ms = now_ms - n->tick_ms;
     uint64_t gap_ms = passed_ms > STANDSTILL_MS ? passed_ms - NODE_TICK_MS : 0;
-    if (gap_ms > n->config.times.broker_session)
-        gap_ms = n->config.times.broker_session;
     if (passed_ms > STANDSTILL_MS)
         n->still_ms = now_ms;
     if (passed_ms > STANDSTILL_MS)

@@ -233,7 +233,8 @@ void node_controller_resigned(struct node *n)
 static void run_ticks(struct node *n)
 {
     struct node_control *ctl = n->control;
-    if (ctl == NULL || ctl->ticking)
+    /* After a pause, the node's tick must first extend the sessions (7.3). */
+    if (ctl == NULL || ctl->ticking || node_stood_still(n, 0))
         return;
     ctl->ticking = true;
     for (int i = 0; i < 64 && n->control == ctl; i++) {
@@ -281,7 +282,7 @@ void node_controller_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
     if (n->control == NULL)
         return;
     if (gap_ms > 0)
-        meta_controller_stood_still(n->control->c, gap_ms);
+        meta_controller_stood_still(n->control->c, now_ms, gap_ms);
     if (meta_controller_deadline(n->control->c) <= now_ms)
         run_ticks(n);
     create_initial_users(n);

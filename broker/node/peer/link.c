@@ -534,6 +534,20 @@ static void link_check(struct node_link *l, uint64_t now_ms)
         link_close(l);
 }
 
+/* Silence does not count while this process is paused. Input may have come since it resumed. */
+static void skip_pause(uint64_t *since_ms, uint64_t now_ms, uint64_t gap_ms)
+{
+    if (*since_ms != 0 && *since_ms < now_ms)
+        *since_ms = *since_ms + gap_ms < now_ms ? *since_ms + gap_ms : now_ms;
+}
+
+static void link_skip_pause(struct node_link *l, uint64_t now_ms, uint64_t gap_ms)
+{
+    skip_pause(&l->heard_ms, now_ms, gap_ms);
+    skip_pause(&l->owed_since_ms, now_ms, gap_ms);
+    skip_pause(&l->polled_ms, now_ms, gap_ms);
+}
+
 void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
 {
     size_t cursor = 0;
@@ -543,8 +557,7 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
     node_discovery_tick(n, now_ms);
     node_peer_admission_tick(n, now_ms);
     while ((p = node_peer_next(n, &cursor)) != NULL) {
-        if (gap_ms > 0 && p->heard_ms != 0)
-            p->heard_ms += gap_ms;
+        skip_pause(&p->heard_ms, now_ms, gap_ms);
         if (pings) {
             node_peer_announce_leader(p);
             node_hint_refresh(p);
@@ -553,7 +566,7 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
             l = p->dialled[purpose];
             if (l == NULL)
                 continue;
-            l->heard_ms += gap_ms;
+            link_skip_pause(l, now_ms, gap_ms);
             link_check(l, now_ms);
             if (pings && purpose == NODE_CONTROL && l->state == NODE_LINK_OPEN)
                 node_link_ping(l, 0);
@@ -561,9 +574,7 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
     }
     LIST_FOREACH(l, &n->network->accepted_links, accepted_links)
     {
-        l->heard_ms += gap_ms;
-        if (l->polled_ms != 0)
-            l->polled_ms += gap_ms;
+        link_skip_pause(l, now_ms, gap_ms);
         link_check(l, now_ms);
     }
     if (pings)

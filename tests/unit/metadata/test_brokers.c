@@ -253,8 +253,8 @@ END_TEST
 START_TEST(stood_still__moves_deadlines)
 {
     struct toy *t = toy_up(3);
-    t->now_ms += 1400;
-    meta_controller_stood_still(t->c, 1200);
+    t->now_ms += 45200;
+    meta_controller_stood_still(t->c, t->now_ms, 45000);
     t->now_ms += 1200;
     toy_tick(t);
     ck_assert(meta_image_broker_live(t->committed, 2));
