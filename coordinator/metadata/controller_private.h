@@ -36,6 +36,7 @@ struct meta_session {
     uint64_t grace_changed_ms;
     uint64_t fenced_ms;              /* by this controller; 0 = not, or it has returned since */
     uint64_t gave_up_ms;             /* last asked for another leader (1.7, 9.3); 0 = never */
+    uint64_t crashed_until_ms;       /* its logs need a second opinion (4.5); 0 = they do not */
     bool stalled;                    /* rule 9.4, by its last heartbeat */
     bool keeps_groups;               /* by its last heartbeat */
     uint64_t stopped_epoch;          /* broker epoch that has announced its exit; 0 = none */

@@ -51,6 +51,10 @@ uint64_t meta_waits_deadline(const struct meta_controller *c)
         uint64_t at = c->waits[i].since_ms + c->config.cut_wait_ms;
         deadline = at < deadline ? at : deadline;
     }
+    for (size_t i = 0; i < c->sessions_count; i++) {
+        uint64_t at = c->sessions[i]->crashed_until_ms;
+        deadline = at != 0 && at < deadline ? at : deadline;
+    }
     return deadline;
 }
 
@@ -73,6 +77,32 @@ static int32_t first_of(const struct meta_change *ch, const struct meta_plan *pl
             live = id;
     }
     return live;
+}
+
+/* After a crash, nothing on a disk shows that its newest segment or its journal is gone. So a log
+ * that looks intact is compared with another one, if that comes in time. Overwrites ids. */
+static int32_t from_intact(const struct meta_change *ch, const struct meta_plan *plan, int32_t *ids,
+                           size_t count, bool all_here)
+{
+    const struct meta_log_report *longest = NULL;
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (meta_session_find(plan->c, ids[i])->crashed_until_ms <= plan->now_ms ||
+            KB_MUTANT("removal-crashed-log-leads"))
+            ids[kept++] = ids[i];
+    }
+    if (kept > 0 || (count == 1 && !all_here))
+        return first_of(ch, plan, ids, kept);
+    for (size_t i = 0; i < count; i++) {
+        const struct meta_log_report *r = meta_session_report(plan->c, ch->old, ids[i]);
+        if (longest == NULL || report_larger(r, longest)) {
+            longest = r;
+            kept = 0;
+        }
+        if (!report_larger(longest, r))
+            ids[kept++] = ids[i];
+    }
+    return first_of(ch, plan, ids, kept);
 }
 
 static int32_t from_elr(struct meta_change *ch, struct meta_plan *plan)
@@ -98,7 +128,7 @@ static int32_t from_elr(struct meta_change *ch, struct meta_plan *plan)
         }
     }
     if (whole_count > 0)
-        return first_of(ch, plan, whole, whole_count);
+        return from_intact(ch, plan, whole, whole_count, all_here);
     if (best >= 0 && (all_here || waited_enough(plan, ch->old)))
         return best;
     return -1;

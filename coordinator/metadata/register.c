@@ -368,6 +368,9 @@ static void register_new(struct registration *reg, struct meta_plan *plan, struc
         return;
     }
     meta_session_set_reports(s, ret->broker_epoch, reg->judged, reg->judged_count);
+    s->crashed_until_ms = reg->old != NULL && !req->clean
+                              ? plan->now_ms + plan->c->config.cut_wait_ms
+                              : 0;
     s->stalled = s->stall_known = false;
     s->disks_count = 0;
     s->dead_links_count = 0;

@@ -258,6 +258,17 @@ static void decay_grace(struct meta_controller *c, uint64_t now_ms)
     }
 }
 
+static void end_doubts(struct meta_controller *c, uint64_t now_ms)
+{
+    for (size_t i = 0; i < c->sessions_count; i++) {
+        struct meta_session *s = c->sessions[i];
+        if (s->crashed_until_ms != 0 && s->crashed_until_ms <= now_ms) {
+            s->crashed_until_ms = 0;
+            c->recheck_all = true;
+        }
+    }
+}
+
 void meta_controller_tick(struct meta_controller *c, uint64_t now_ms, struct meta_result *result)
 {
     if (c->scanning)
@@ -265,6 +276,7 @@ void meta_controller_tick(struct meta_controller *c, uint64_t now_ms, struct met
     if (c->scanning)
         return;
     decay_grace(c, now_ms);
+    end_doubts(c, now_ms);
     /* One concern per batch: each reads the image as replay left it. */
     fence(c, now_ms, result);
     if (result->records.count > 0)

@@ -202,6 +202,10 @@ static bool must_roll(const struct log *log, const struct log_head *h, int64_t l
         s->size_bytes + h->size > UINT32_MAX || last_offset - s->base_offset > INT32_MAX ||
         log_index_is_full(&log->index, log->config.segment_index_bytes))
         return true;
+    /* A new entry would hide from the next start that the time index may be truncated (age.c). */
+    if (s->age_check.needed && h->max_timestamp > s->max_timestamp &&
+        !KB_MUTANT("append-hides-unverified-age"))
+        return true;
     int64_t age = s->first_timestamp >= 0 && h->max_timestamp >= 0
                       ? h->max_timestamp - s->first_timestamp
                       : kb_env_wall_ms(log->env) - s->made_wall_ms;

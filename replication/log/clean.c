@@ -7,6 +7,7 @@
 #include "proto/base/mutant.h"
 #include "replication/log/compact/compact.h"
 #include "replication/log/impl.h"
+#include "replication/log/ranges.h"
 #include "replication/log/recover.h"
 
 enum { CLEAN_SEGMENTS_MAX = 16 }; /* per pass: the lane is not held up for long */
@@ -254,12 +255,20 @@ static bool is_expired(const struct log_segment *s, struct log_retention limits,
 }
 
 /* Could the segment have records from this time on that its max_timestamp does not cover? The other
- * replicas would delete them too. A corrupt range is as old as the file's last write. */
+ * replicas would delete them too. A corrupt range is as old as the file's last write. An empty one
+ * at the end may stand for missing segments, which are only known to be older than the next file.
+ */
 static bool may_be_newer(const struct log *log, const struct log_segment *s, int64_t wall_ms)
 {
     const struct log_range *range = log_ranges_above(&log->corrupt.ranges, s->base_offset);
     bool corrupt = range != NULL && range->segment_base == s->base_offset;
-    return (s->age_check.needed || (corrupt && s->written_wall_ms >= wall_ms)) &&
+    const struct log_segment *next = log->segments[log_segment_find(log, s->base_offset) + 1];
+    int64_t written_ms = s->written_wall_ms;
+    struct log_range last;
+    if (log_range_at(log, next->base_offset - 1, &last) && last.size_bytes == 0 &&
+        next->written_wall_ms > written_ms)
+        written_ms = next->written_wall_ms;
+    return (s->age_check.needed || (corrupt && written_ms >= wall_ms)) &&
            !KB_MUTANT("unverified-age-expires");
 }
 

@@ -87,6 +87,7 @@ struct log_doomed {
 struct log_corruption {
     bool keep; /* log_options.keep_ranges */
     struct log_ranges ranges;
+    int64_t unrecorded_below;    /* see log_front_in_doubt; 0: nothing is */
     struct log_replay_gaps gaps; /* of the producer state; no snapshot is saved while it has any */
     unsigned replays;            /* of the producer state, queued or under way; appends wait */
     STAILQ_HEAD(, log_range_op) ops;

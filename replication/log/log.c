@@ -319,6 +319,7 @@ static void open_adopt(struct log *log, struct open_job *o)
     rc->producers = NULL;
     log_ranges_copy(&log->corrupt.ranges, &rc->ranges);
     log->corrupt.gaps = rc->gaps;
+    log->corrupt.unrecorded_below = rc->unrecorded_below;
     log->cut_limit = rc->cut_limit;
     log->gaps_below = rc->gaps_below;
     log->topic_id = f->topic_id;

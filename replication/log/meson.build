@@ -40,6 +40,7 @@ log_lib = static_library('log', files(
     'format/metadata.c',
     'format/mirrored.c',
     'format/names.c',
+    'format/front.c',
     'format/offsets.c',
     'format/producers.c',
     'format/producers_snapshot.c',

@@ -28,6 +28,11 @@ bool log_range_at(const struct log *log, int64_t offset, struct log_range *ret)
 }
 
 /* Retention leaves the ranges of deleted segments in the list. */
+bool log_front_in_doubt(const struct log *log, struct log_range *ret)
+{
+    return log_range_next(log, 0, ret) && ret->to <= log->corrupt.unrecorded_below;
+}
+
 bool log_has_ranges(const struct log *log)
 {
     return log->corrupt.ranges.count != 0 &&
@@ -306,6 +311,9 @@ static void find_start(struct log_range_op *op)
 void log_ranges_find(struct log *log, int64_t from, int64_t to, uint32_t flags, log_done_fn *fn,
                      void *user)
 {
+    struct log_range first;
+    if (!log_front_in_doubt(log, &first)) /* what is found from now on is plain corruption */
+        log->corrupt.unrecorded_below = 0;
     struct find *f = kb_new(struct find);
     f->op =
         (struct log_range_op){.start = find_start, .release = find_release, .fn = fn, .user = user};

@@ -23,6 +23,9 @@
 bool log_range_next(const struct log *log, int64_t offset, struct log_range *ret);
 /* Does a range hold this offset? ret may be NULL. */
 bool log_range_at(const struct log *log, int64_t offset, struct log_range *ret);
+/* The first range, if it is what remains of missing oldest segments that the broker may have
+ * deleted itself: the log was opened without log-offsets. */
+bool log_front_in_doubt(const struct log *log, struct log_range *ret);
 /* Does any segment have a range, even below the log start offset? Compaction must then wait. */
 bool log_has_ranges(const struct log *log);
 /* Producer state was replayed across a range, so it may not recognize a retry. The last stable

@@ -11,6 +11,7 @@
 #include "proto/base/mutant.h"
 #include "replication/log/compact/compact.h"
 #include "replication/log/format/crossing.h"
+#include "replication/log/format/front.h"
 #include "replication/log/format/text.h"
 #include "replication/log/trim.h"
 
@@ -217,6 +218,12 @@ static int scan_closed(struct recover_try *t, struct kb_fd *fd, int64_t next_bas
                        struct log_rebuild *b)
 {
     prepare_rebuild(t, b);
+    if (t->epochs_bad && next_base == t->rc->unrecorded_below) {
+        /* Otherwise the whole log would be corrupt. A repair checks this guess (2.14). */
+        (void)log_epochs_assign(&t->rc->epochs, 0, b->scan.segment_base);
+        b->scan.known = &t->rc->epochs;
+        b->epochs = NULL;
+    }
     b->scan.known_below = INT64_MAX; /* a roll saves the table */
     b->scan.end_offset = next_base;
     b->scan.fills_unreadable = t->suspect && t->rc->keep_ranges;
@@ -610,22 +617,33 @@ static int read_write_times(struct kb_fs *fs, struct log_recovery *rc)
 
 /* If the log began with the first segment that is left, the other replicas would follow its start
  * and delete their copies. An empty segment turns the missing offsets into a corrupt range. */
-static int replace_lost_front(struct kb_fs *fs, const struct log_recovery *rc,
-                              struct log_bases *bases)
+static int replace_lost_front(struct kb_fs *fs, struct log_recovery *rc, struct log_bases *bases)
 {
     struct log_offsets offsets;
     int64_t found = bases->bases[0];
-    if (!rc->keep_ranges || found == 0 || found <= rc->start_offset ||
-        KB_MUTANT("lost-segments-raise-start") || log_offsets_load(fs, rc->dir, &offsets) < 0 ||
-        found <= offsets.first_segment)
+    if (!rc->keep_ranges || (bases->count == 1 && found == 0) ||
+        KB_MUTANT("lost-segments-raise-start"))
         return 0;
-    kb_log_error("log",
-                 "event=segments_missing file=%s/%020" PRId64 ".log from=%" PRId64 " to=%" PRId64,
-                 rc->dir, offsets.first_segment, offsets.first_segment, found);
-    int r = log_segment_create(fs, rc->dir, offsets.first_segment, 0);
-    if (r == 0)
-        r = kb_fs_sync_dir(fs, rc->dir);
-    return r < 0 ? r : log_bases_list(fs, rc->dir, ".log", bases);
+    bool recorded = log_offsets_load(fs, rc->dir, &offsets) == 0;
+    if (KB_MUTANT("removal-start-believed") && !recorded)
+        return 0;
+    int64_t expected = recorded ? offsets.first_segment
+                                : log_front_expected(fs, rc->dir, rc->start_offset, found);
+    int r = 0;
+    if (found > expected && found > rc->start_offset) {
+        kb_log_error(
+            "log", "event=segments_missing file=%s/%020" PRId64 ".log from=%" PRId64 " to=%" PRId64,
+            rc->dir, expected, expected, found);
+        r = log_segment_create(fs, rc->dir, expected, 0);
+        if (r == 0)
+            r = kb_fs_sync_dir(fs, rc->dir);
+        /* A full disk is where retention cannot record its work, and it must be able to go on. */
+        if (r == 0 || (r == -KB_ENOSPC && !recorded))
+            r = log_bases_list(fs, rc->dir, ".log", bases);
+    }
+    if (r == 0 && !recorded && bases->count > 1 && log_front_is_empty(fs, rc->dir, bases->bases[0]))
+        rc->unrecorded_below = bases->bases[1];
+    return r;
 }
 
 static int recover_segments(struct kb_fs *fs, struct log_recovery *rc, bool suspect)
@@ -680,6 +698,7 @@ int log_recovery_run(struct kb_fs *fs, struct log_recovery *rc)
     rc->cut_limit = -1;
     rc->gaps_below = INT64_MAX;
     rc->cut_noted = false;
+    rc->unrecorded_below = 0;
     struct kb_fs_stat st;
     int r = kb_fs_stat(fs, rc->dir, &st);
     if (r < 0)

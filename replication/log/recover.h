@@ -73,6 +73,7 @@ struct log_recovery {
     struct log_epochs epochs_saved; /* as in the epoch file; none when it is not to be trusted */
     bool cut_noted;                 /* there is a cut-tail file */
     struct log_ranges ranges;
+    int64_t unrecorded_below; /* see log_front_in_doubt; 0: nothing is */
     struct log_replay_gaps gaps;
     struct log_resumption resumed;
 };

@@ -1,6 +1,7 @@
 """A wrong checkpoint, a moved log or missing segment files on one node delete nothing, and bring nothing back."""
 import re
 import shutil
+import signal
 from pathlib import Path
 
 import log_dirs
@@ -194,3 +195,83 @@ def test_an_only_replica_reports_its_missing_oldest_segments(bench, new_cluster)
     admin("log", "repair", "orders:0", "--accept-loss", "--yes")
     assert admin.read("orders") == [value(offset) for offset in range(left, RECORDS)]
     wait_until("the cluster is healthy", lambda: bench.healthy(cluster))
+
+
+@pytest.mark.parametrize(("layout", "start", "others"), [
+    ("separate-mtls", 0, ["log-offsets"]),
+    ("combined-plaintext", 25, ["log-offsets", "../log-start-offset-checkpoint"]),
+    ("combined-plaintext", 25, ["log-offsets", "../log-start-offset-checkpoint", "leader-epoch-checkpoint"])])
+def test_segments_that_are_removed_with_their_record_are_repaired(bench, new_cluster, start, others):
+    cluster = new_cluster(3)
+    admin = fill(cluster, 3)
+    admin("topic", "trim", "orders", "--before-offset", str(start), "--yes")
+    node = leader(admin)
+    assert cluster.stop()
+    delete_oldest_segments(node)
+    for name in others:
+        Path(node.dir, "orders-0", name).unlink()
+    bench.start(cluster)
+    for each in (node, *cluster.brokers):
+        make_leader(admin, each)
+        # A replica that has lost both copies of its start offset shows trimmed records until it has followed a leader.
+        assert admin.read("orders")[start - RECORDS:] == [value(offset) for offset in range(start, RECORDS)]
+    assert "event=segments_missing" in Path(node.log).read_text()
+
+
+def test_an_interrupted_move_between_disks_loses_nothing(bench):
+    cluster = bench.cluster(3)
+    for node in cluster.brokers:
+        log_dirs.configure(node, [node.dir, node.dir + "-second"], SMALL)
+    bench.start(cluster)
+    admin = fill(cluster, 3)
+    node = leader(admin)
+    assert cluster.stop()
+    source, target = sorted((Path(node.dir + suffix, "orders-0") for suffix in ("", "-second")), key=lambda log: not log.exists())
+    shutil.copytree(source, target)
+    for path in [*sorted(source.glob("*.log"))[:2], source / "log-offsets"]:
+        path.unlink()
+    bench.start(cluster)
+    for each in (node, *cluster.brokers):
+        make_leader(admin, each)
+        assert admin.read("orders") == [value(offset) for offset in range(RECORDS)]
+
+
+def test_an_only_replica_without_log_offsets_serves_the_rest_until_its_segments_return(bench, new_cluster, tmp_path):
+    cluster = new_cluster(1)
+    admin, node = fill(cluster, 1), cluster.broker(1)
+    folder = Path(node.dir, "orders-0")
+    assert cluster.stop()
+    oldest = [shutil.copy(path, tmp_path) for path in segments(node, "orders")[:3]]
+    left = delete_oldest_segments(node)
+    (folder / "log-offsets").unlink()
+    bench.start(cluster)
+    assert admin.read("orders") == [value(offset) for offset in range(left, RECORDS)]
+    assert f"orders-0 lacks the offsets 0 to {left - 1}," in " ".join(admin("status").split())
+    assert cluster.stop()
+    for path in oldest:
+        shutil.copy(path, folder)
+    bench.start(cluster)
+    assert admin.read("orders") == [value(offset) for offset in range(RECORDS)]
+
+
+@pytest.mark.parametrize("layout", ["separate-mtls"])
+def test_a_replica_that_lacks_records_is_no_full_copy(bench, new_cluster):
+    cluster = new_cluster(3, {"broker.session.timeout.ms": 120000, "replica.lag.time.max.ms": 120000, "auto.leader.rebalance.enable": "false"})
+    admin = fill(cluster, 2)
+    assert cluster.stop()
+    bench.start(cluster)  # with empty caches
+    node = leader(admin)
+    (other,) = (each for each in cluster.brokers if each is not node and segments(each, "orders"))
+    admin = Admin(cluster.binary, [node])
+
+    def verdict():
+        with node.connect() as client:
+            client.fetch("orders", 0, 0)
+        return admin.run("node", "can-stop", str(other.id), code=None).stdout
+    other.process.send_signal(signal.SIGSTOP)  # it stays in the ISR, and the repair waits for it
+    try:
+        segments(node, "orders")[0].write_bytes(b"")
+        wait_until("can-stop names the partition", verdict, accept=lambda text: "not repaired yet: orders-0" in text)
+    finally:
+        other.process.send_signal(signal.SIGCONT)
+    wait_until("the repair", verdict, pause=0.2, accept=lambda text: text == "safe to stop\n")

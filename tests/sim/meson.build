@@ -39,6 +39,7 @@ sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_clus
     'tier/sim_tier_brokers.c', 'tier/sim_tier_standby.c',
     'disks/sim_slow_disk.c', 'disks/sim_faults_files.c',
     'disks/sim_cluster_disks.c', 'disks/sim_dirs_check.c', 'disks/sim_dirs_mover.c', 'disks/sim_dirs_probe.c', 'disks/sim_dirs_trial.c', 'disks/sim_faults_mount.c',
+    'disks/sim_removal_run.c',
     'delay/sim_delay_run.c', 'outlier/sim_outlier_run.c', 'schemas/sim_schemas_run.c', 'sim_workloads.c'),
   include_directories: root_inc, dependencies: [sim_clients_dep, node_dep, jansson_dep])
 sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directories: root_inc,

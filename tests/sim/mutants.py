@@ -25,6 +25,7 @@ from mutants_build import BUILD, ROOT, build, need_build, program
 SIM = mutants_list.SIM
 SEEDS = "1..2000"
 SEEDS_SOUND = "1..20"
+REMOVAL_SEEDS = 34000000000
 DELAY_SEEDS = 32000000000
 OUTLIER_SEEDS = 33000000000
 TEST_LIMIT_S = 600
@@ -64,6 +65,8 @@ def by_seeds(name, seeds):
     base = DELAY_SEEDS if name is not None and name.startswith("delay-") else 0
     if name is not None and name.startswith("agree-"):
         base = OUTLIER_SEEDS
+    if name is not None and name.startswith("removal-"):
+        base = REMOVAL_SEEDS
     first, last = (base + int(n) for n in seeds.split(".."))
     r = run([program("tests/sim/sim"), "--seeds", f"{first}..{last}", "--jobs", "1", "--replay-every", "0", "--until-failure", *only], name)
     failed = re.search(r"^FAILED seed (\d+): (.*)$", r.stdout, re.M)

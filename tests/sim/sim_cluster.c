@@ -123,7 +123,7 @@ static void on_started(void *arg, int result, const char *reason)
     bool must_rejoin = m->old && result == -KB_EINVAL;
     sim_check(m->cluster->options.checks, SIM_CHECK_RUN,
               result == 0 || m->no_space || must_rejoin || sim_member_failed_us(m) != 0 ||
-                  m->disks.new_one_failed,
+                  m->disks.new_one_failed || m->files_removed,
               "%s cannot start: %s", sim_host_name(m->host), why);
     if (result < 0)
         kb_env_exit(sim_env_kb(m->env), 1, why); /* as the server does */
@@ -242,7 +242,7 @@ static void on_down(void *arg, struct sim_env *env)
                           sim_probe_cut_met_damage(m->node);
             sim_check(c->options.checks, SIM_CHECK_RUN,
                       sim_member_failed_us(m) != 0 || m->no_space || m->stopping || superseded ||
-                          m->disks.new_one_failed || rotten,
+                          m->disks.new_one_failed || rotten || m->files_removed,
                       "%s exits by itself: %s", sim_host_name(m->host), sim_env_exit_reason(env));
         }
         sim_dirs_check_down(c->dirs, i);
@@ -340,6 +340,13 @@ void sim_cluster_damage_files(struct sim_cluster *c, uint32_t i)
 {
     KB_ASSERT(c->members[i].env == NULL);
     c->members[i].files_damaged = true;
+}
+
+void sim_cluster_remove_files(struct sim_cluster *c, uint32_t i)
+{
+    sim_cluster_damage_files(c, i);
+    c->members[i].files_removed = true;
+    sim_raft_check_replaced(c->raft, i);
 }
 
 /* ---- the heal ---- */

@@ -94,6 +94,8 @@ void sim_cluster_move(struct sim_cluster *c);
 void sim_cluster_damage_vote(struct sim_cluster *c, uint32_t i);
 /* Files that describe its logs were damaged. It must be down. */
 void sim_cluster_damage_files(struct sim_cluster *c, uint32_t i);
+/* Any of its files are about to be removed, so it may refuse to run. It must be down. */
+void sim_cluster_remove_files(struct sim_cluster *c, uint32_t i);
 /* Every running node's ring of events agrees with what it believes now. */
 void sim_cluster_check_events(struct sim_cluster *c);
 /* Its quorum has been recovered (sim_cluster_history.h). */

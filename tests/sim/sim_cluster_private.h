@@ -49,6 +49,7 @@ struct member {
     uint64_t syncs;       /* of its disk, when the votes were last looked at */
     uint64_t start_syncs; /* ... and where its logs begin */
     bool replaced;        /* its disk was */
+    bool files_removed;   /* since its disk was last replaced */
     bool files_damaged;   /* so a log cannot be recovered apart from its data directory */
     size_t damaged;       /* of its replicas, in their own view, at the last look */
     uint64_t found;       /* replicas that were found damaged once the faults were over */

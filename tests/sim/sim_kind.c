@@ -7,6 +7,8 @@ enum { PERIOD = 47, BILLION = 1000000000 };
 enum sim_kind sim_kind_of(uint64_t seed)
 {
     switch (seed / BILLION) {
+    case 34:
+        return SIM_KIND_REMOVAL;
     case 30:
         return SIM_KIND_REVERSAL;
     case 31:
@@ -16,6 +18,8 @@ enum sim_kind sim_kind_of(uint64_t seed)
     case 33:
         return SIM_KIND_OUTLIER;
     }
+    if (seed % (UINT64_C(2) * PERIOD) == 70)
+        return SIM_KIND_REMOVAL;
     if (seed % 41 == 21) /* each remainder of PERIOD has a kept seed */
         return SIM_KIND_OUTLIER;
     switch (seed % PERIOD) {

@@ -1,4 +1,4 @@
-/* The kind of run that a seed has. Any 100 consecutive seeds include every kind. Only the four
+/* The kind of run that a seed has. Any 100 consecutive seeds include every kind. Only the five
  * billions from 30,000,000,000 on have one kind each, for long runs of it. */
 #ifndef SIM_KIND_H
 #define SIM_KIND_H
@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 enum sim_kind {
+    SIM_KIND_REMOVAL,
     SIM_KIND_REVERSAL,
     SIM_KIND_SCHEMAS,
     SIM_KIND_DELAY,

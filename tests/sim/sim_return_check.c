@@ -28,6 +28,7 @@ struct directories {
 };
 /* What one life of a broker asked to be registered with. */
 struct asked {
+    bool crashed;
     uint64_t former_epoch;          /* the newest that its directory knows */
     struct directories directories; /* none if the metadata directory is the only one */
     struct report *reports;
@@ -123,6 +124,7 @@ void sim_return_check_asked(struct sim_return_check *c, const Kvorum__RegisterRe
         a = kb_new(struct asked);
         (void)kb_map_put(&c->asked, q->incarnation, a);
     }
+    a->crashed = !q->clean;
     a->former_epoch = q->previous_broker_epoch;
     take_directories(a, q);
     for (size_t i = 0; i < q->n_logs; i++) {
@@ -259,8 +261,9 @@ static void check_replica(struct sim_return_check *c, int32_t id,
                           const struct sim_return_partition *p)
 {
     const struct broker *b = &c->brokers[id];
-    const struct report *r = report_of(kb_map_get(&c->asked, b->incarnation), p->topic_id,
-                                       p->index);
+    const struct asked *a = kb_map_get(&c->asked, b->incarnation);
+    const struct report *r = report_of(a, p->topic_id, p->index);
+    bool awaits_other = a != NULL && a->crashed && p->isr == 0 && p->elr != 1U << id;
     bool damaged = r != NULL && r->damaged;
     /* An older directory may bring back a copy of a log that has moved to another since. */
     bool went_back = b->single ? b->went_back != 0
@@ -274,7 +277,7 @@ static void check_replica(struct sim_return_check *c, int32_t id,
                                      : "with a damaged log",
                   p->isr, p->elr);
     if (b->unfenced && ((p->isr != 0 ? p->isr : p->elr) >> id & 1) != 0 && r != NULL && r->whole &&
-        !is_assigned_offline(c, id, p))
+        !is_assigned_offline(c, id, p) && !awaits_other)
         sim_check(c->checks, SIM_CHECK_P21, p->leader >= 0,
                   "partition %d: broker %d is back with a whole log, ISR %x, ELR %x, and nobody "
                   "leads",

@@ -8,7 +8,8 @@
 /* What a broker's return does to its replicas, by what it reports and what is committed. R16: a log
  * that it calls damaged, or that lay in another directory or in one that went back in time, is in
  * no ISR and no ELR once the registration is committed (rules 4.4, 8.4). P21: where nobody leads,
- * an eligible replica with a whole log has brought a leader when its broker is unfenced (4.5). */
+ * an eligible replica with a whole log has brought a leader when its broker is unfenced, unless
+ * it has crashed and can be compared with another member (4.5). */
 struct sim_return_check;
 
 struct sim_return_check *sim_return_check_new(struct sim_checks *checks);

@@ -9,22 +9,46 @@ struct affected {
     struct kb_buf names;
 };
 
-static void check_partition(const struct scale *s, const struct cli_cluster *c,
-                            const Kvorum__StatusPartition *p, struct affected *offline,
-                            struct affected *read_only)
+struct effects {
+    struct affected offline, read_only, corrupt;
+};
+
+/* Whether the node reports a corrupt range in p, or with NULL in any partition. */
+static bool is_corrupt(const struct cli_node *n, const Kvorum__StatusPartition *p)
 {
-    int32_t stopping = 0;
+    bool found = false;
+    if (n == NULL || n->status == NULL || n->status->n_notices == 0)
+        return false;
+    char *key = p != NULL ? kb_asprintf("corrupt:%s-%d", p->topic, p->index)
+                          : kb_strdup("corrupt:");
+    for (size_t i = 0; i < n->status->n_notices && !found; i++) {
+        const char *other = n->status->notices[i]->key;
+        found = other != NULL && strncmp(other, key, strlen(key) + (p != NULL)) == 0;
+    }
+    (void)kb_free(key);
+    return found;
+}
+
+static void check_partition(const struct scale *s, const struct cli_cluster *c,
+                            const Kvorum__StatusPartition *p, struct effects *e)
+{
+    bool stops = false;
+    bool stops_intact = false;
     int32_t left = 0;
+    int32_t intact = 0;
     for (size_t i = 0; i < p->n_isr; i++) {
         const struct cli_node *n = cli_cluster_node(c, p->isr[i]);
-        if (plan_has(s->nodes, p->isr[i]))
-            stopping++;
-        else
-            left += cli_node_serves(n);
+        if (plan_has(s->nodes, p->isr[i])) {
+            stops = true;
+            stops_intact |= !is_corrupt(n, p);
+        } else if (cli_node_serves(n)) {
+            left++;
+            intact += !is_corrupt(n, p);
+        }
     }
-    if (stopping == 0 || left >= p->min_isr)
+    if (!stops || (stops_intact ? intact : left) >= p->min_isr)
         return;
-    struct affected *a = left == 0 ? offline : read_only;
+    struct affected *a = left == 0 ? &e->offline : left < p->min_isr ? &e->read_only : &e->corrupt;
     a->count += (size_t)p->folded + 1;
     if (a->named < NAMES_MAX)
         kb_buf_printf(&a->names, "%s%s-%d", a->named++ > 0 ? ", " : "", p->topic, p->index);
@@ -43,8 +67,7 @@ static void add_reason(json_t *reasons, struct affected *a, const char *effect)
 
 static json_t *verdict(const struct scale *s, const struct cli_cluster *c)
 {
-    struct affected offline = {0};
-    struct affected read_only = {0};
+    struct effects e = {0};
     json_t *reasons = json_array();
     size_t left = 0;
     for (size_t i = 0; i < c->nodes_count; i++)
@@ -59,12 +82,13 @@ static json_t *verdict(const struct scale *s, const struct cli_cluster *c)
     if (c->best->partitions_cut)
         (void)json_array_append_new(reasons, json_string("there are too many partitions to check"));
     for (size_t i = 0; i < c->best->n_partitions; i++)
-        check_partition(s, c, c->best->partitions[i], &offline, &read_only);
-    add_reason(reasons, &offline, "lose the last in-sync replica");
-    add_reason(reasons, &read_only, "be below min.insync.replicas");
+        check_partition(s, c, c->best->partitions[i], &e);
+    add_reason(reasons, &e.offline, "lose the last in-sync replica");
+    add_reason(reasons, &e.read_only, "be below min.insync.replicas");
+    add_reason(reasons, &e.corrupt, "depend on a replica that is not repaired yet");
     return json_pack("{s:b, s:I, s:I, s:I, s:o}", "can_stop", json_array_size(reasons) == 0,
-                     "voters_left", (json_int_t)left, "leaderless", (json_int_t)offline.count,
-                     "under_min_isr", (json_int_t)read_only.count, "reasons", reasons);
+                     "voters_left", (json_int_t)left, "leaderless", (json_int_t)e.offline.count,
+                     "under_min_isr", (json_int_t)e.read_only.count, "reasons", reasons);
 }
 
 static void print_verdict(const struct cli_args *args, json_t *result)
@@ -79,10 +103,24 @@ static void print_verdict(const struct cli_args *args, json_t *result)
         (void)fprintf(args->out, "  %s\n", json_string_value(json_array_get(reasons, i)));
 }
 
+/* A summary leaves most partitions unnamed, so it will not do if one of them is corrupt. */
+static int load(struct scale *s)
+{
+    bool corrupt = false;
+    int r = scale_load_nodes(s);
+    for (size_t i = 0; r == CLI_OK && i < s->cluster.nodes_count; i++)
+        corrupt |= is_corrupt(&s->cluster.nodes[i], NULL);
+    if (!corrupt)
+        return r;
+    cli_cluster_release(&s->cluster);
+    s->cluster = (struct cli_cluster){0};
+    return cli_cluster_gather(s->args, false, &s->cluster);
+}
+
 static int can_stop(struct scale *s)
 {
     for (;;) {
-        int r = scale_load_nodes(s);
+        int r = load(s);
         if (r != CLI_OK)
             return r;
         json_t *result = verdict(s, &s->cluster);

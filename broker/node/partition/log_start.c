@@ -115,6 +115,19 @@ void node_log_start_delete(struct node_partition *p, int64_t offset)
     node_partition_start_moved(p);
 }
 
+bool node_log_start_skip(struct node_partition *p, int64_t offset)
+{
+    struct rep_effects fx;
+    KB_ASSERT(offset > log_start_offset(p->log));
+    if (offset > rep_hw(p->rep) || offset > node_log_start_limit(p))
+        return false;
+    log_set_start_offset(p->log, offset);
+    rep_on_log_start(p->rep, offset, offset, node_now(p->node), &fx);
+    node_partition_run(p, &fx);
+    node_partition_wake(p);
+    return true;
+}
+
 void node_log_start_continue(struct node_partition *p)
 {
     int64_t offset = node_log_start_deleted(p).offset;

@@ -9,6 +9,10 @@
  * those in the bucket, and the uploader commits the new log start. They are unreadable at once up
  * to node_log_start_limit; the others follow with node_log_start_continue. */
 void node_log_start_delete(struct node_partition *p, int64_t offset);
+/* Begin the log at offset, because no replica has the missing records below it (8.10). False if it
+ * may not begin there yet. No deletion is checkpointed, so segments that are put back count again.
+ */
+bool node_log_start_skip(struct node_partition *p, int64_t offset);
 /* How far the local start may rise without leaving a gap above the bucket's records, including
  * those of a first tier record that is undecided (15.9). INT64_MAX if there are none. */
 int64_t node_log_start_limit(const struct node_partition *p);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "broker/node/base/notices.h"
+#include "broker/node/partition/log_start.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/mutant.h"
 #include "replication/log/format/scan.h"
@@ -294,13 +295,43 @@ static bool another_should_lead(const struct node_repair *r)
             log_range_next(log_of(p), node_partition_high_watermark(p), &range));
 }
 
+/* Rule 8.10. Returns whether the range is gone. */
+static bool resolve_front(struct node_repair *r, struct node_repair_outcome outcome)
+{
+    struct node_partition *p = r->partition;
+    struct log_range range;
+    if (!log_front_in_doubt(log_of(p), &range))
+        return false;
+    bool nowhere = outcome.obstacle == NODE_REPAIR_NEEDS_LEVEL ||
+                   (outcome.obstacle == NODE_REPAIR_NO_COPY && !outcome.offered) ||
+                   KB_MUTANT("removal-skipped-unasked");
+    if (nowhere && range.from == log_start_offset(log_of(p)) && node_log_start_skip(p, range.to)) {
+        kb_log_warn("repair", "event=start_raised tp=%s from=%lld to=%lld reason=no_copy",
+                    node_partition_name(p), (long long)range.from, (long long)range.to);
+        (void)node_notice_set(
+            r->node, "start-raised", NODE_NOTICE_WARNING,
+            "%s lacks the offsets %lld to %lld, and no other replica could supply them. Either "
+            "retention could not record their deletion, or another program has removed files. The "
+            "event start_raised names all such partitions. A restart clears this warning.",
+            node_partition_name(p), (long long)range.from, (long long)range.to - 1);
+        return true;
+    }
+    /* As a follower it learns the start offset. The next leader may be no better, so only once. */
+    if (!r->handed_over && node_partition_role(p) == REP_LEADER &&
+        node_partition_other_copies(p) > 0) {
+        r->handed_over = true;
+        node_hand_over(p);
+    }
+    return false;
+}
+
 void node_repair_attempt_ended(struct node_repair *r, struct node_repair_outcome outcome)
 {
     struct node_partition *p = r->partition;
     if (r->ranges == 0 || r->outdated)
         return;
     (void)node_retry_pause(r->node, &r->retry, &attempt_policy);
-    if (outcome.obstacle == NODE_REPAIR_NONE)
+    if (outcome.obstacle == NODE_REPAIR_NONE || resolve_front(r, outcome))
         return;
     if (outcome.obstacle != r->obstacle) {
         r->obstacle = outcome.obstacle;

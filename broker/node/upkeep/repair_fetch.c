@@ -250,6 +250,7 @@ static bool fits(struct node_repair_attempt *a, const Kvorum__ReadRangeResponse 
     const struct node_partition *p = a->partition;
     if (rs->to_offset == rs->from_offset)
         return false;
+    a->outcome.offered = true;
     /* Logs that have the same epoch at an offset are the same up to there (1.1). The epochs of the
      * batches would not show this for a gap. */
     bool diverges = rs->to_offset > a->part.to ||

@@ -28,6 +28,7 @@ struct node_repair {
     struct node_retry retry;             /* of attempts, since the ranges last changed */
     struct node_repair_attempt *attempt; /* a task, or NULL */
     enum node_repair_obstacle obstacle;
+    bool handed_over;      /* because the log's front is in doubt */
     bool outdated;         /* the running attempt began before the last change */
     int32_t forced_source; /* -1: none */
     char *refetch_error;   /* why a mirror's source last failed to supply a range, or NULL */
@@ -53,6 +54,7 @@ static inline bool node_repair_is_stable(const struct node_partition *p)
 
 struct node_repair_outcome {
     enum node_repair_obstacle obstacle; /* NONE: interrupted, so try again */
+    bool offered;                       /* some replica has sent batches, whether or not they fit */
     bool intact_copy; /* a live ISR member that holds the offsets has just scrubbed its log */
 };
 /* The attempt for r is over and freed. */

@@ -7,8 +7,10 @@
 
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 #include "replication/log/dir/dir_private.h"
 #include "replication/log/format/cut_limit.h"
+#include "replication/log/format/front.h"
 #include "replication/log/format/names.h"
 #include "replication/log/format/scan.h"
 
@@ -38,28 +40,43 @@ static struct item *items_of(struct dir_op *op, size_t *ret_count)
 
 /* ---- in the job ---- */
 
+struct front {
+    int64_t base;
+    bool closed;
+};
+
 /* Names come in order. A trim in progress is about to remove the segments below its marker.
  * Without hard links, a compaction leaves only the .swap file for a moment. */
 static int note_first(void *arg, const char *name, enum kb_fs_type type)
 {
-    int64_t *first = arg;
+    struct front *first = arg;
     int64_t base = 0;
-    bool swapped = *first < 0 && log_segment_name_parse(name, ".log.swap", &base);
+    bool swapped = first->base < 0 && log_segment_name_parse(name, ".log.swap", &base);
     if (type == KB_FS_FILE &&
-        (swapped || log_segment_name_parse(name, *first < 0 ? ".log" : ".trim", &base)))
-        *first = base;
+        (swapped || log_segment_name_parse(name, first->base < 0 ? ".log" : ".trim", &base)))
+        *first = (struct front){base, false};
+    else if (log_segment_name_parse(name, ".log", &base))
+        first->closed = true;
     return 0;
 }
 
-/* For a new file. -KB_ENOENT: the log is not in a state to have one. */
-static int find_first_segment(struct kb_fs *fs, const char *path, int64_t *ret)
+/* For a new file. -KB_ENOENT: the log is not in a state to have one. While segments may be missing,
+ * the file would claim to know whether the broker has deleted them. */
+static int find_first_segment(struct kb_fs *fs, const char *path, struct log_offsets *o)
 {
     struct log_cut_limit limit = {0};
+    struct front first = {.base = -1};
     int r = log_cut_limit_load(fs, path, &limit);
-    *ret = -1;
     if (r == -KB_ECORRUPT || (r == 0 && limit.kind != LOG_CUT_RESET))
-        r = kb_fs_list(fs, path, note_first, ret);
-    return r == 0 && *ret >= 0 ? 0 : -KB_ENOENT;
+        r = kb_fs_list(fs, path, note_first, &first);
+    if (r != 0 || first.base < 0)
+        return -KB_ENOENT;
+    o->first_segment = first.base;
+    if (KB_MUTANT("removal-hidden-by-new-file"))
+        return 0;
+    bool in_doubt = log_front_expected(fs, path, o->start, first.base) < first.base ||
+                    (first.closed && log_front_is_empty(fs, path, first.base));
+    return in_doubt ? -KB_ENOENT : 0;
 }
 
 /* Would records be deleted, or deleted keys return, if the old file came back? */
@@ -87,8 +104,7 @@ static int write_item(struct kb_fs *fs, const char *root, const char *path, stru
     }
     r = r == -KB_ENOENT ? 0 : log_offsets_remove(fs, path);
     if (r == 0)
-        r = kb_uuid_is_zero(&o->topic_id) ? -KB_ENOENT
-                                          : find_first_segment(fs, path, &o->first_segment);
+        r = kb_uuid_is_zero(&o->topic_id) ? -KB_ENOENT : find_first_segment(fs, path, o);
     if (r == 0) /* thousands of new files must not use up the margin (rule 9.7) */
         r = log_volume_admit(fs, &limits, DIR_SMALL_FILE_MAX);
     return r < 0 ? r : log_offsets_save(fs, path, o, item->durable);

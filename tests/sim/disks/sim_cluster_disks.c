@@ -208,6 +208,7 @@ void sim_cluster_replace_one_disk(struct sim_cluster *c, uint32_t i, uint32_t di
         sim_raft_check_replaced(c->raft, i);
     sim_replica_check_replaced(c->replicas, i);
     m->replaced = true;
+    m->files_removed = false;
 }
 
 void sim_cluster_replace_disk(struct sim_cluster *c, uint32_t i, const struct sim_disk_copy *copy)

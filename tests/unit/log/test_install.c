@@ -536,6 +536,7 @@ START_TEST(install__saves_the_snapshot_that_a_roll_skipped)
     rk_reopen(&l, LOG_WHOLE);
     ck_assert_int_eq(rk_install(&l, RK_BATCHES - 2, RK_BATCHES - 1), 0);
     log_set_start_offset(l.log, log_end_offset(l.log));
+    l.options.start_offset = log_start_offset(l.log); /* as the broker's checkpoint has it */
     lw_run(&l, 100);
     rk_reopen(&l, LOG_WHOLE);
     ck_assert_uint_eq(log_segment_count(l.log), 1);

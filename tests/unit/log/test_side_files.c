@@ -209,7 +209,13 @@ static int expire_before(int64_t wall_ms)
     return removed + log_clean_by_limits(l.log, wall_ms, limits);
 }
 
-static void check_newest_batch_in_the_middle(size_t value_size)
+static void roll(void)
+{
+    log_roll(l.log, lw_on_done, &l);
+    ck_assert_int_eq(lw_wait_done(&l), 0);
+}
+
+static void check_newest_batch_in_the_middle(size_t value_size, bool active)
 {
     static const char path[] = LW_DIR "/00000000000000000000.timeindex";
     static const int64_t timestamps[] = {10, 20, 10, 10, 10, 10, 10, 10, 90, 10, 10};
@@ -220,22 +226,31 @@ static void check_newest_batch_in_the_middle(size_t value_size)
     lw_create(&l, 0);
     for (end = 0; end < 11; end++)
         ck_assert_int_eq(lw_append(&l, 1, 1, value_size, timestamps[end]), LOG_APPEND_OK);
-    log_roll(l.log, lw_on_done, &l);
-    ck_assert_int_eq(lw_wait_done(&l), 0);
+    if (!active)
+        roll();
     lw_close(&l);
     ck_assert_int_eq(sim_disk_read(sim_host_disk(l.host), path, &index), 0);
     sim_disk_put(sim_host_disk(l.host), path, index.data, LOG_INDEX_TIME_SIZE);
     lw_open(&l, true, end);
+    if (active) {
+        ck_assert_int_eq(lw_append(&l, 1, 1, 100, 30), LOG_APPEND_OK);
+        roll();
+        lw_close(&l);
+        lw_open(&l, true, ++end);
+    }
     ck_assert_int_eq(expire_before(90), 0);
-    ck_assert_int_eq(expire_before(91), 1);
+    ck_assert_int_gt(expire_before(91), 0);
+    ck_assert_int_eq(log_start_offset(l.log), end);
     kb_buf_release(&index);
     lw_release(&l);
 }
 
 START_TEST(truncated_time_index__deletes_nothing_when_timestamps_are_out_of_order)
 {
-    check_newest_batch_in_the_middle(100);
-    check_newest_batch_in_the_middle(800 << 10);
+    for (int active = 0; active < 2; active++) {
+        check_newest_batch_in_the_middle(100, active);
+        check_newest_batch_in_the_middle(800 << 10, active);
+    }
 }
 END_TEST
 

@@ -94,6 +94,30 @@ START_TEST(elect__cut_logs_wait_for_the_others)
 }
 END_TEST
 
+START_TEST(elect__an_intact_log_waits_for_a_second_after_a_crash)
+{
+    struct toy *t = toy_up(4);
+    struct toy_start crashed = {.unclean = true, .end_offset = 50};
+    (void)toy_topic(t, "a", "2,3,4", NULL);
+    (void)toy_topic(t, "b", "2,4", NULL);
+    for (int32_t id = 2; id <= 4; id++)
+        toy_kill(t, id);
+    toy_tick(t);
+    ck_assert_int_eq(toy_start(t, 2, &crashed), KW_NONE);
+    toy_unfence(t, 2);
+    toy_assert_state(t, "a", 0, "leader -1 isr - elr 2,3,4 known -");
+    crashed.end_offset = 60;
+    ck_assert_int_eq(toy_start(t, 3, &crashed), KW_NONE);
+    toy_unfence(t, 3);
+    toy_assert_state(t, "a", 0, "leader 3 isr 3 elr 2,4 known -");
+    toy_run(t, 9900);
+    toy_assert_state(t, "b", 0, "leader -1 isr - elr 2,4 known -");
+    toy_run(t, 200);
+    toy_assert_state(t, "b", 0, "leader 2 isr 2 elr - known -");
+    (void)toy_free(t);
+}
+END_TEST
+
 START_TEST(elect__the_longest_of_cut_logs_when_all_are_back)
 {
     struct toy *t = toy_up(3);
@@ -485,6 +509,7 @@ END_TEST
 UNIT_MAIN("elections", fence__moves_leaders_in_one_batch,
           fence__below_the_minimum_keeps_members_eligible, fence__two_at_once_both_stay_eligible,
           fence__one_by_one_only_the_last_stays_eligible, elect__cut_logs_wait_for_the_others,
+          elect__an_intact_log_waits_for_a_second_after_a_crash,
           elect__the_longest_of_cut_logs_when_all_are_back, elect__a_whole_log_leads_at_once,
           register__damaged_log_is_not_eligible,
           register__last_member_without_its_log_leads_nothing,
