@@ -129,7 +129,7 @@ static void run_step(struct scripted_source *s, struct kb_view *in, bool one_gro
         (void)node_mirror_inventory(
             s->solo.node, &(Kvorum__MirrorInventoryRequest){.name = check.name},
             (struct mirror_inventory_caller){may_describe, on_inventory, &step});
-    (void)node_mirror_verify(s->solo.node, &verify, on_done, &step);
+    (void)node_mirror_verify(s->solo.node, &verify, true, on_done, &step);
     for (int waited_ms = 0; step.pending > 0; waited_ms += 2 * POLL_MS) {
         KB_ASSERT(waited_ms < WAIT_MS);
         scripted_run_for(s, (uint64_t)2 * POLL_MS);

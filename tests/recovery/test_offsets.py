@@ -1,7 +1,6 @@
 """A wrong checkpoint, a moved log or missing segment files on one node delete nothing, and bring nothing back."""
 import re
 import shutil
-import signal
 from pathlib import Path
 
 import log_dirs
@@ -9,7 +8,7 @@ import pytest
 from admin_command import Admin
 from conftest import SMALL
 from load import wait_until
-from segments import segments
+from segments import corrupt, segments
 from test_repair import RECORDS, fill, leader, stray_logs, value
 
 COMPACTED = ("-c", "cleanup.policy=compact", "-c", "delete.retention.ms=100", "-c", "segment.ms=200", "-c", "min.cleanable.dirty.ratio=0")
@@ -254,24 +253,19 @@ def test_an_only_replica_without_log_offsets_serves_the_rest_until_its_segments_
     assert admin.read("orders") == [value(offset) for offset in range(RECORDS)]
 
 
-@pytest.mark.parametrize("layout", ["separate-mtls"])
-def test_a_replica_that_lacks_records_is_no_full_copy(bench, new_cluster):
-    cluster = new_cluster(3, {"broker.session.timeout.ms": 120000, "replica.lag.time.max.ms": 120000, "auto.leader.rebalance.enable": "false"})
-    admin = fill(cluster, 2)
-    assert cluster.stop()
-    bench.start(cluster)  # with empty caches
-    node = leader(admin)
-    (other,) = (each for each in cluster.brokers if each is not node and segments(each, "orders"))
-    admin = Admin(cluster.binary, [node])
-
-    def verdict():
-        with node.connect() as client:
-            client.fetch("orders", 0, 0)
-        return admin.run("node", "can-stop", str(other.id), code=None).stdout
-    other.process.send_signal(signal.SIGSTOP)  # it stays in the ISR, and the repair waits for it
-    try:
-        segments(node, "orders")[0].write_bytes(b"")
-        wait_until("can-stop names the partition", verdict, accept=lambda text: "not repaired yet: orders-0" in text)
-    finally:
-        other.process.send_signal(signal.SIGCONT)
-    wait_until("the repair", verdict, pause=0.2, accept=lambda text: text == "safe to stop\n")
+@pytest.mark.parametrize("layout", ["combined-plaintext"])
+def test_a_replica_that_lacks_records_is_no_full_copy(bench):
+    cluster, _ = bench.cluster_on_volumes([1], 160, {"kvorum.reserve.bytes": 1 << 20, "kvorum.slow.disk.wait.ms": 0})
+    node = cluster.broker(1)
+    bench.start(cluster)
+    admin = create(cluster, 3)
+    admin("produce", "orders", lines=[value(0)] * 13000)  # node 1 has no room to rewrite this segment
+    wait_until("all replicas are in sync", lambda: bench.healthy(cluster), pause=0.2)
+    cluster.stop_nodes([node], 30)
+    corrupt(node, "orders", 1000)
+    Path(node.dir, "orders-0", "suspect").write_text("0\n")  # the start reads the whole log
+    node.start()
+    wait_until("the repair fails", lambda: "reason=not_written" in Path(node.log).read_text())
+    wait_until("can-stop names the partition", lambda: admin.run("node", "can-stop", "2", code=None).stdout, pause=0.2,
+               accept=lambda text: "not repaired yet: orders-0" in text)
+    admin("node", "can-stop", "1", "--wait")
