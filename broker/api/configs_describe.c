@@ -1,5 +1,7 @@
 /* DescribeConfigs. */
 #include "broker/api/access/access.h"
+#include "broker/node/base/agreement.h"
+#include "broker/node/request/postpone.h"
 #include "broker/api/configs.h"
 #include "broker/node/base/controller_settings.h"
 #include "broker/node/base/image.h"
@@ -289,7 +291,8 @@ static void describe_subscription(const struct description *d)
 static void describe_topic(const struct description *d)
 {
     const struct meta_query q = {.image = d->rq->node->image, .arena = &d->rq->arena};
-    struct meta_static_configs statics = node_static_configs_in_effect(d->rq->node);
+    struct meta_static_configs statics =
+        node_overrule_configs(d->rq->node, node_static_configs_in_effect(d->rq->node), q.arena);
     (void)meta_query_describe_topic_configs(&q, &statics, d->resource, d->req->include_synonyms,
                                             d->req->include_documentation, d->result);
 }
@@ -343,6 +346,11 @@ void api_describe_configs(struct node_request *rq)
     const struct kw_describe_configs_request *req = rq->message;
     struct kw_describe_configs_response resp;
     int32_t keys_left = DESCRIBE_KEYS_MAX;
+    /* A mirror would delete by what this broker's file says (19.5). */
+    if (rq->client != NULL && node_settings_are_awaited(rq->node)) {
+        node_request_postpone(rq, node_now(rq->node) + NODE_TICK_MS);
+        return;
+    }
     kw_describe_configs_response_init(&resp);
     resp.results = api_new_array(rq, struct kw_describe_configs_response_result,
                                  req->resources_count);

@@ -177,3 +177,39 @@ def test_new_records_age_after_all_clocks_jump(bench, nodes):
     stage.wait_status("the time jumped ahead by 8 hours")
     stage.restart_last()
     wait_until("a restart releases the older records", lambda: stage.start_of("kept") > 0)
+
+
+def test_topics_have_the_agreed_defaults(bench):
+    """A mirror copies what a broker describes."""
+    wanted = {"retention.ms": "-1", "message.timestamp.type": "LogAppendTime", "cleanup.policy": "delete"}
+    stage = Stage(bench, settings={f"log.{key}": value for key, value in wanted.items()})
+    stage.create("kept")
+    stage.create("weekly", {"retention.ms": str(7 * DAY * 1000)})
+    stage.create("old", {"retention.ms": "1"})
+    stage.restart_last(settings={"log.cleanup.policy": "compact"})
+    stage.start_of("kept")
+    (found,) = stage.ask_last("DescribeConfigs", 2, resources=[
+        {"resource_type": 2, "resource_name": "kept", "configuration_keys": list(wanted)}])["results"]
+    assert {config["name"]: config["value"] for config in found["configs"]} == wanted
+    stage.see_expiry("old")
+    stage.write("weekly", age=30 * DAY)
+    stage.see_expiry("old")
+    assert stage.start_of("weekly") == 0
+
+
+def test_a_restore_compares_with_the_agreed_defaults(bench, tmp_path):
+    bucket = {"kvorum.bucket.dir": tmp_path}
+    source = Stage(bench, 1, bucket | {"log.retention.ms": -1})
+    source.create("kept")
+    source.write("kept", age=30 * DAY)
+    source.admin("backup", "create")
+    assert source.cluster.stop()
+    target = Stage(bench, settings=bucket)
+    target.last = target.cluster.broker(1)  # it carries out the restore
+    target.restart_last(settings=bucket | {"log.retention.ms": -1})
+    target.wait_status("log.retention.ms differs")
+    target.admin("backup", "restore", "--latest", "--yes")
+    target.last = target.cluster.brokers[-1]
+    target.create("old")
+    target.see_expiry("old", age=8 * DAY)
+    assert target.admin.read("kept") == ["v"]

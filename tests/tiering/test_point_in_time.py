@@ -118,3 +118,14 @@ def test_a_roll_forward_restores_newer_topics(new_cluster, bucket):
     admin("backup", "restore", "--latest", "--roll-forward", "--topic", names[1], "--as", "renamed", "--yes")
     assert len(values(cluster, "renamed")) == 20
     admin("backup", "restore", "--latest", "--roll-forward", "--topic", "absent", "--yes", code=3)
+
+
+def test_records_that_no_backup_has_are_named(new_cluster, bucket):
+    cluster = new_cluster(bucket)
+    admin = admin_of(cluster)
+    admin("backup", "create")
+    create(cluster, "orders", 100)
+    until = moment()
+    admin("topic", "trim", "orders", "--before-offset", "end", "--yes")
+    admin("backup", "create")
+    assert "Topic orders: up to 100 records are left out" in restore(cluster, "--until", until)

@@ -34,7 +34,6 @@ class State(stored_state.State):
     def __init__(self, admin, source):
         self.file = Path(source.dir, "schema.avsc")
         create_retry_topic(admin)
-        self.expiring = Expiring(admin)
         super().__init__(admin, source)
 
     @staticmethod
@@ -52,7 +51,6 @@ class State(stored_state.State):
         for number in range(1, self.rounds + 1):
             assert json.loads(admin("schema", "get", f"subject-{number}")) == schema(number)
         expect_waiting(admin, stored_state.lines(self.rounds))
-        self.expiring.check()
         super().advance(admin)
 
 

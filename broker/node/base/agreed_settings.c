@@ -10,12 +10,13 @@
 
 enum {
     LIMITS = NODE_AGREED_POLICY_DELETE, /* the numeric topic keys come first */
-    TOPIC_KEYS = LIMITS + 1,
+    TOPIC_KEYS = LIMITS + 2,
+    AWAITED_MS = 2000,
     UNKNOWN_NOTICE_MS = 5000, /* a broker that joins is heard sooner */
 };
 static const enum meta_topic_key topic_keys[TOPIC_KEYS] = {
-    META_RETENTION_MS, META_RETENTION_BYTES, META_DELETE_RETENTION_MS, META_MIN_COMPACTION_LAG_MS,
-    META_CLEANUP_POLICY};
+    META_RETENTION_MS,          META_RETENTION_BYTES, META_DELETE_RETENTION_MS,
+    META_MIN_COMPACTION_LAG_MS, META_CLEANUP_POLICY,  META_TIMESTAMP_TYPE};
 
 struct agreed_settings {
     bool known, trash_known;
@@ -26,18 +27,19 @@ struct agreed_settings {
     struct meta_config_entry entries[]; /* topic_keys with texts, then the rest of the file */
 };
 
-static bool is_about_agreed_key(const struct meta_config_entry *e)
+/* Its position in topic_keys, or else TOPIC_KEYS. */
+static size_t key_of(const struct meta_config_entry *e)
 {
     const char *name = strcmp(e->name, META_STATIC_V1_IGNORED) == 0 ? e->value : e->name;
     for (size_t i = 0; i < TOPIC_KEYS; i++) {
         if (strcmp(name, meta_topic_key_info(topic_keys[i])->name) == 0)
-            return true;
+            return i;
     }
-    return false;
+    return TOPIC_KEYS;
 }
 
-/* Appends, replication and mirrors depend on the settings of compaction too. So while nothing is
- * agreed, those are this node's own. */
+/* Appends, replication and mirrors depend on the timestamp type and on compaction too. So while
+ * nothing is agreed, those are this node's own. */
 static void write_texts(struct agreed_settings *s, const int64_t *own)
 {
     static const char *const policies[] = {"", "delete", "compact", "compact,delete"};
@@ -51,6 +53,8 @@ static void write_texts(struct agreed_settings *s, const int64_t *own)
     (void)snprintf(s->texts[LIMITS], sizeof(s->texts[LIMITS]), "%s",
                    policies[(s->values[NODE_AGREED_POLICY_DELETE] == 0) +
                             2 * (compaction[NODE_AGREED_POLICY_COMPACT] == 0)]);
+    (void)snprintf(s->texts[LIMITS + 1], sizeof(s->texts[LIMITS + 1]), "%s",
+                   compaction[NODE_AGREED_APPEND_TIME] == 0 ? "CreateTime" : "LogAppendTime");
 }
 
 struct agreed_settings *agreed_settings_new(const struct node *n)
@@ -64,7 +68,7 @@ struct agreed_settings *agreed_settings_new(const struct node *n)
         s->entries[s->entries_count++] = (struct meta_config_entry){
             .name = kc_str(meta_topic_key_info(topic_keys[i])->name), .value = s->texts[i]};
     for (size_t i = 0; i < n->static_configs_count; i++) {
-        if (!is_about_agreed_key(&n->static_configs[i]))
+        if (key_of(&n->static_configs[i]) == TOPIC_KEYS)
             s->entries[s->entries_count++] = n->static_configs[i];
     }
     return s;
@@ -97,6 +101,8 @@ static void read_own(const struct node *n, int64_t *ret)
     ret[NODE_AGREED_TRANSACTIONAL_ID_MS] = c->transactional_id_expiration_ms;
     ret[NODE_AGREED_PRODUCER_ID_MS] = (int64_t)c->producer_id_expiration_ms;
     ret[NODE_AGREED_BACKUPS] = c->backup.keep > 0 ? (int64_t)c->backup.keep : NODE_KEEP_ALL;
+    ret[NODE_AGREED_APPEND_TIME] = strcmp(own_default(n, META_TIMESTAMP_TYPE), "LogAppendTime") ==
+                                   0;
     ret[NODE_AGREED_TRASH_MS] = (int64_t)c->trash_retention_ms;
 }
 
@@ -149,6 +155,7 @@ static void report_overruled(struct node *n)
         [NODE_AGREED_TRANSACTIONAL_ID_MS] = "transactional.id.expiration.ms",
         [NODE_AGREED_PRODUCER_ID_MS] = "producer.id.expiration.ms",
         [NODE_AGREED_BACKUPS] = "kvorum.backup.keep",
+        [NODE_AGREED_APPEND_TIME] = "log.message.timestamp.type",
         [NODE_AGREED_TRASH_MS] = "kvorum.trash.retention.ms"};
     const struct agreed_settings *s = n->agreement->settings;
     for (size_t key = NODE_AGREED_OFFSETS_MS; key < NODE_AGREED_COUNT_; key++) {
@@ -215,4 +222,49 @@ struct meta_static_configs node_agreed_configs(const struct node *n)
     statics.entries = n->agreement->settings->entries;
     statics.count = n->agreement->settings->entries_count;
     return statics;
+}
+
+/* key is a position in topic_keys, or TOPIC_KEYS. */
+static bool is_outvoted(const struct node *n, size_t key)
+{
+    const int64_t *agreed = n->agreement->settings->values;
+    const int64_t *own = n->agreement->own.opinion.settings;
+    if (!node_settings_are_agreed(n) || key == TOPIC_KEYS)
+        return false;
+    if (topic_keys[key] == META_TIMESTAMP_TYPE)
+        return agreed[NODE_AGREED_APPEND_TIME] != own[NODE_AGREED_APPEND_TIME];
+    return agreed[key] != own[key] ||
+           (topic_keys[key] == META_CLEANUP_POLICY &&
+            agreed[NODE_AGREED_POLICY_COMPACT] != own[NODE_AGREED_POLICY_COMPACT]);
+}
+
+struct meta_static_configs
+node_overrule_configs(const struct node *n, struct meta_static_configs own, struct kb_arena *arena)
+{
+    struct meta_config_entry outvoted[TOPIC_KEYS];
+    size_t count = 0;
+    for (size_t key = 0; key < TOPIC_KEYS; key++) {
+        if (is_outvoted(n, key))
+            outvoted[count++] = n->agreement->settings->entries[key];
+    }
+    if (count == 0)
+        return own;
+    struct meta_config_entry *entries = kb_arena_calloc(arena, count + own.count, sizeof(*entries));
+    if (entries == NULL)
+        return node_agreed_configs(n);
+    memcpy(entries, outvoted, count * sizeof(*entries));
+    for (size_t i = 0; i < own.count; i++) {
+        if (!is_outvoted(n, key_of(&own.entries[i])))
+            entries[count++] = own.entries[i];
+    }
+    own.entries = entries;
+    own.count = count;
+    return own;
+}
+
+bool node_settings_are_awaited(const struct node *n)
+{
+    const struct agreed_settings *s = n->agreement->settings;
+    return !s->known && !n->config.controller_only && n->broker_epoch != 0 &&
+           (s->unknown_since_ms == 0 || n->tick_ms - s->unknown_since_ms < AWAITED_MS);
 }

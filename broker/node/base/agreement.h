@@ -18,7 +18,8 @@ enum node_agreed_key {
     NODE_AGREED_TRANSACTIONAL_ID_MS,
     NODE_AGREED_PRODUCER_ID_MS,
     NODE_AGREED_BACKUPS,
-    NODE_AGREED_TRASH_MS, /* among the voters; the others among the brokers */
+    NODE_AGREED_APPEND_TIME, /* 0 for CreateTime, by which a new record may have expired */
+    NODE_AGREED_TRASH_MS,    /* among the voters; the others among the brokers */
     NODE_AGREED_COUNT_
 };
 #define NODE_KEEP_ALL INT64_MAX
@@ -60,5 +61,11 @@ uint64_t node_trash_retention_ms(const struct node *n);
 /* As node_static_configs, with the agreed values. While those are unknown, retention keeps
  * everything, and compaction must not run. Valid until the next update. */
 struct meta_static_configs node_agreed_configs(const struct node *n);
+/* For whoever reports, saves or compares the defaults: this node's `own`, with the agreed values
+ * where it is outvoted. The entries may be in the arena. */
+struct meta_static_configs
+node_overrule_configs(const struct node *n, struct meta_static_configs own, struct kb_arena *arena);
+/* The broker has just registered, and is about to hear the other brokers' settings. */
+bool node_settings_are_awaited(const struct node *n);
 
 #endif

@@ -1,6 +1,7 @@
 /* The requests of a check. Only the first two must succeed: what the source does not tell after
  * them becomes a finding. */
 #include "broker/node/base/image.h"
+#include "broker/node/base/agreement.h"
 #include "broker/node/mirror/acl_scope.h"
 #include "broker/node/mirror/check_private.h"
 #include "broker/node/mirror/sync_configs.h"
@@ -86,8 +87,9 @@ static void on_configs(struct node_task *t, void *arg, struct mirror_response *r
 {
     struct mirror_check *c = arg;
     const struct kw_describe_configs_response *r = response->message;
-    const struct sync_configs_context context = {t->node->image, node_static_configs(t->node),
-                                                 &t->scratch, on_remark, c};
+    const struct sync_configs_context context = {
+        t->node->image, node_overrule_configs(t->node, node_static_configs(t->node), &t->scratch),
+        &t->scratch, on_remark, c};
     if (!check_was_told(c, "topic configs", response, KW_NONE)) {
         c->next = c->survey.topics_count;
         return;

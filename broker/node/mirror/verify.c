@@ -264,7 +264,8 @@ static void conclude(struct node_task *t)
     r->difference = kc_str(c->difference);
     r->has_missing_keys = c->missing_keys.size > 0;
     r->missing_keys = (ProtobufCBinaryData){c->missing_keys.size, c->missing_keys.data};
-    if (c->difference != NULL && v->may_halt && !KB_MUTANT("mirror-difference-forgotten"))
+    if (c->difference != NULL && v->may_halt && !c->may_be_compaction &&
+        !KB_MUTANT("mirror-difference-forgotten"))
         halt_partition(v);
     node_task_then(t, respond);
 }

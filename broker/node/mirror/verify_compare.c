@@ -129,6 +129,7 @@ static bool compare_record(struct run *r, const struct kw_record *a, const struc
 
 static bool refuse_lone(struct run *r, const struct cursor *at, int64_t offset)
 {
+    r->c->may_be_compaction = !r->c->compacted;
     return differ(r, offset,
                   at == &r->source ? "the source has a record that is missing here"
                                    : "the source does not have the record that is here");
@@ -252,6 +253,7 @@ static bool compare_batches(struct run *r)
         return false;
     if (!same_origin(a, b, cut))
         return differ(r, first, "the batch has different offsets, flags or producer fields");
+    r->c->may_be_compaction = !rewritten;
     return rewritten || differ(r, first, "the batch has the same records in a different encoding");
 }
 

@@ -33,6 +33,7 @@ struct verify_comparison {
     uint64_t batches, records, size_bytes, compacted_records;
     int64_t differing_offset; /* -1 = none */
     const char *difference;   /* static */
+    bool may_be_compaction; /* under an earlier cleanup.policy, so the difference proves no fault */
 };
 
 void verify_compare(struct verify_comparison *c);

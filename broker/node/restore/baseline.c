@@ -186,8 +186,26 @@ static void supply_topic(struct restore_ends *all, const Kvorum__BackupTopic *th
         note_supplied(all, t->name, "it was deleted");
 }
 
+/* Neither backup has the records that came after the baseline and were deleted again. */
+static void note_unsaved(struct restore_ends *all, const Kvorum__BackupTopic *t)
+{
+    uint64_t lacking = 0;
+    for (size_t i = 0; i < t->n_partitions; i++) {
+        int64_t count = t->partitions[i]->start_offset - restore_baseline_end(all, t, i);
+        lacking += count > 0 ? (uint64_t)count : 0;
+    }
+    if (lacking > 0 && restore_includes(all, t))
+        restore_note(all->index, false, "trimmed",
+                     "Topic %s: up to %" PRIu64
+                     " records are left out, because retention or a trim "
+                     "deleted them before this backup, perhaps after --until.",
+                     t->name, lacking);
+}
+
 void restore_supply_deleted(struct restore_ends *all)
 {
+    for (size_t i = 0; i < all->index->contents->n_topics; i++)
+        note_unsaved(all, all->index->contents->topics[i]);
     if (all->baseline == NULL || KB_MUTANT("restore-ignores-deleted"))
         return;
     const Kvorum__BackupIndex *baseline = all->baseline->contents;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/node/registry/registry.h"
+#include "broker/node/base/agreement.h"
 #include "broker/node/restore/private.h"
 #include "broker/node/share/share.h"
 #include "coordinator/metadata/bucket/tier.h"
@@ -121,7 +122,8 @@ static void find_changes(struct restore_planner *p, struct survey *s, const char
 /* The backup's configs of all brokers are restored before its topics. They are sorted by name. */
 static struct meta_static_configs future_defaults(struct restore_planner *p)
 {
-    struct meta_static_configs defaults = node_static_configs(p->node);
+    struct meta_static_configs defaults =
+        node_overrule_configs(p->node, node_static_configs(p->node), p->arena);
     struct meta_configs *added = kb_arena_new(p->arena, struct meta_configs);
     for (size_t i = 0; p->options->topic == NULL && i < p->index->n_records; i++) {
         const Kc__Record *r = p->index->records[i];

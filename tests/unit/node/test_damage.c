@@ -120,7 +120,10 @@ static void must_not_vote_until_healed(struct scenario *s)
     scenario_until(s, barred, 5000, "the damaged voter is still barred");
     sim_cluster_start(s->cluster, (victim + 2) % 3);
     scenario_until(s, voting_again, HEAL_MS, "the damaged voter is a member again");
-    ck_assert_int_eq(scenario_produce(s, "after"), KW_NONE);
+    int error = scenario_produce(s, "after");
+    if (error == -1) /* only a request reveals that the power cut has ended a connection */
+        error = scenario_produce(s, "after");
+    ck_assert_int_eq(error, KW_NONE);
     /* With its vote alone against a dead leader. */
     int32_t controller = sim_cluster_controller(s->cluster);
     ck_assert_int_ge(controller, 0);
