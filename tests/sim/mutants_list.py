@@ -413,7 +413,8 @@ mutant("offsets-stay-behind", "P16", "a start does not use the offsets in log-of
 mutant("unknown-purge-is-zero", "P17", "a lost purge offset means that nothing was purged", "log_offsets", ONE_FILE)
 mutant("lost-segments-raise-start", "P16", "a log starts at the first segment that is left", "log_side_files", ONE_FILE)
 mutant("removal-start-believed", "P16", "a log without log-offsets starts at the first segment that is left")
-mutant("removal-hidden-by-new-file", "P16", "a rebuilt log-offsets vouches for the first segment that is left")
+mutant("removal-hidden-by-new-file", "P16", "a rebuilt log-offsets vouches for the first segment that is left", "log_offsets",
+       "in a seed, recovery comes before that write")
 mutant("removal-skipped-unasked", "P16", "a log gives up missing segments that another replica may have")
 mutant("removal-crashed-log-leads", "P1", "after a crash of all replicas, the first log that looks intact leads")
 mutant("append-hides-unverified-age", "P16", "an append extends a time index that may be truncated", "log_side_files", ONE_FILE)

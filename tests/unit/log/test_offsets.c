@@ -367,7 +367,23 @@ START_TEST(appends__do_not_write_the_copy)
 }
 END_TEST
 
-UNIT_MAIN("log_offsets", bad_checkpoint__is_not_believed, older_copy__deletes_nothing,
+START_TEST(new_copy__does_not_vouch_for_missing_segments)
+{
+    struct kb_view bytes;
+    begin(true);
+    sim_disk_put(disk(), LOG "/00000000000000000200.log", "x", 1);
+    save_marks(100); /* the first segment is empty */
+    ck_assert_int_eq(sim_disk_remove(disk(), LOG "/00000000000000000000.log"), 0);
+    save_marks(110);
+    ck_assert_int_eq(sim_disk_view(disk(), LOG "/log-offsets", false, &bytes), -KB_ENOENT);
+    save_marks(200);
+    ck_assert_int_eq(sim_disk_view(disk(), LOG "/log-offsets", false, &bytes), 0);
+    life_release(&l);
+}
+END_TEST
+
+UNIT_MAIN("log_offsets", new_copy__does_not_vouch_for_missing_segments,
+          bad_checkpoint__is_not_believed, older_copy__deletes_nothing,
           moved_log__keeps_its_offsets_or_knows_that_it_has_not,
           earlier_checkpoint__is_read_and_gets_a_checksum, bad_partition_metadata__is_rebuilt,
           files_of_two_topics__refuse_the_start_until_one_is_gone,

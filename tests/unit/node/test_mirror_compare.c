@@ -97,6 +97,8 @@ static void read_log(struct text_log *log, int64_t offset, size_t count, struct 
     to->complete = i + to->views_count == log->count;
 }
 
+static bool may_be_compaction; /* of the last comparison */
+
 /* Returns the first differing offset, or -1. It must not depend on the size of the steps. */
 static int64_t compare_logs(struct text_log source, struct text_log local, bool compacted,
                             int64_t from)
@@ -122,6 +124,7 @@ static int64_t compare_logs(struct text_log source, struct text_log local, bool 
         ck_assert(step == 1 || (found == first && c.source.checksum == checksum));
         ck_assert(c.difference != NULL || c.source.checksum == c.local.checksum);
         first = found;
+        may_be_compaction = c.may_be_compaction;
         checksum = c.source.checksum;
         kb_buf_release(&c.missing_keys);
     }
@@ -169,6 +172,17 @@ START_TEST(compare__wants_the_same_bytes_unless_compacted)
         ck_assert_int_eq(compare_logs(log_of("ab cd", KW_CODEC_LZ4), log_of("ab cd", KW_CODEC_GZIP),
                                       compacted, 0),
                          compacted ? -1 : 0);
+}
+END_TEST
+
+START_TEST(compare__tells_what_an_earlier_compaction_explains)
+{
+    (void)compare_logs(log_of("ab", KW_CODEC_LZ4), log_of("ab", KW_CODEC_GZIP), false, 0);
+    ck_assert(may_be_compaction);
+    ck_assert_int_eq(compare("ab cd", "ab ce", false), 3);
+    ck_assert(!may_be_compaction);
+    ck_assert_int_eq(compare(".b ca", "ab ca", false), 0);
+    ck_assert(may_be_compaction);
 }
 END_TEST
 
@@ -251,7 +265,8 @@ END_TEST
 
 UNIT_MAIN("mirror_compare", compare__ignores_epochs_check_digits_and_fillers,
           compare__names_the_first_differing_offset, compare__wants_the_same_bytes_unless_compacted,
-          compare__finds_a_corrupt_batch, compare__accepts_what_either_cleaner_may_remove,
+          compare__finds_a_corrupt_batch, compare__tells_what_an_earlier_compaction_explains,
+          compare__accepts_what_either_cleaner_may_remove,
           compare__finds_a_missing_record_without_a_successor,
           compare__finds_a_key_that_is_live_on_one_side, keys__are_all_followed_beyond_the_limit,
           compare__begins_inside_a_batch_at_the_log_start)
