@@ -88,7 +88,8 @@ static void check_epoch(struct sim_audit_check *c, const struct sim_audit_questi
 {
     const struct sim_audit_view *before = &q->before;
     int32_t asked = q->current_epoch;
-    bool known = before->open && after->open;
+    /* A move to another disk closes the log for a moment. */
+    bool known = before->open && after->open && before->disk == after->disk;
     int16_t wanted = KW_NONE;
     if (before->open && !after->open)
         return; /* closed meanwhile for a stop: what it answered by is not seen any more */

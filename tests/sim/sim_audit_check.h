@@ -15,6 +15,7 @@ struct sim_audit_view {
     int32_t removal_epoch; /* when a reassignment last removed a replica */
     uint32_t life;         /* of its process; 0 it is down */
     bool open;             /* it has the log */
+    uint32_t disk;         /* of that log */
     bool leads;
     bool knows_topic;     /* by the committed records it has applied the topic id is there */
     uint64_t applied;     /* the index of the last of them */

@@ -486,6 +486,7 @@ void sim_probe_audit(struct node *n, const struct kb_uuid *topic_id, int32_t par
     if (!node_partition_is_open(p))
         return;
     ret->open = true;
+    ret->disk = node_partition_dir(p)->disk;
     ret->leads = node_partition_inspect(p).rep->state == REP_LEADER;
     ret->leader_epoch = node_partition_inspect(p).rep->image.leader_epoch;
     ret->start = log_start_offset(node_partition_log(p));

@@ -119,7 +119,7 @@ bool node_log_start_skip(struct node_partition *p, int64_t offset)
 {
     struct rep_effects fx;
     KB_ASSERT(offset > log_start_offset(p->log));
-    if (offset > rep_hw(p->rep) || offset > node_log_start_limit(p))
+    if (offset > rep_hw(p->rep))
         return false;
     log_set_start_offset(p->log, offset);
     rep_on_log_start(p->rep, offset, offset, node_now(p->node), &fx);
