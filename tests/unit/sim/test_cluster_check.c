@@ -606,6 +606,7 @@ static void ask(uint64_t incarnation, uint64_t former_epoch, uint32_t state)
     q.node_id = 2;
     q.incarnation = incarnation;
     q.previous_broker_epoch = former_epoch;
+    q.clean = true;
     q.logs = logs;
     q.n_logs = 1;
     l.topic_id = (ProtobufCBinaryData){.len = 16, .data = topic_id};
