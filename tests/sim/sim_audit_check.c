@@ -129,7 +129,9 @@ static bool begins_range(const struct log_ranges *l, int64_t offset, int64_t tim
 static void wait_for_the_end(struct sim_audit_check *c, const struct sim_audit_question *q,
                              const struct sim_audit_answer *a, const struct sim_audit_view *after)
 {
-    bool at_range = begins_range(&c->ranges_before, a->offset, q->timestamp) ||
+    /* A range can be found and repaired while one request is under way. */
+    bool unseen = c->ranges_before.count == 0 && after->repairs > q->before.repairs;
+    bool at_range = unseen || begins_range(&c->ranges_before, a->offset, q->timestamp) ||
                     begins_range(&c->ranges_after, a->offset, q->timestamp);
     kb_array_reserve(c->waiting, c->count, c->capacity);
     c->waiting[c->count++] = (struct waiting){.question = *q,

@@ -16,6 +16,7 @@ struct sim_audit_view {
     uint32_t life;         /* of its process; 0 it is down */
     bool open;             /* it has the log */
     uint32_t disk;         /* of that log */
+    uint64_t repairs;      /* by this life, of any log */
     bool leads;
     bool knows_topic;     /* by the committed records it has applied the topic id is there */
     uint64_t applied;     /* the index of the last of them */

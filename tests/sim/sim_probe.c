@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/node/upkeep/repair.h"
 #include "broker/node/partition/inspect.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/quorum/private.h"
@@ -487,6 +488,7 @@ void sim_probe_audit(struct node *n, const struct kb_uuid *topic_id, int32_t par
         return;
     ret->open = true;
     ret->disk = node_partition_dir(p)->disk;
+    ret->repairs = node_repair_stats(n).repairs;
     ret->leads = node_partition_inspect(p).rep->state == REP_LEADER;
     ret->leader_epoch = node_partition_inspect(p).rep->image.leader_epoch;
     ret->start = log_start_offset(node_partition_log(p));
