@@ -138,7 +138,7 @@ def test_a_mirror_and_its_halted_topic(page, cluster, source):
     page.get_by_role("link", name="legacy").click()
     expect(values(page)).to_have_count(10)
     page.get_by_role("link", name="old", exact=True).click()
-    expect(page.locator(".tiles")).to_contain_text("Caught up")
+    expect(page.locator(".tiles")).to_contain_text("Incomplete")
     expect(page.get_by_role("region", name="Not copied")).to_contain_text("markup")
     source.admin("topic", "rm", "expired", "--yes")
     expect(page.locator(".notice.bad")).to_contain_text("kvorum mirror failover old --topics 'expired'")
