@@ -36,6 +36,7 @@ def test_the_first_brokers_are_replaced(new_cluster, target, bench):
     mirror.wait_copied({"orders": 10})
     new_node(source, bench.settings({})).start()
     wait_until("the new broker", lambda: is_healthy(source, len(source.nodes)))
+    mirror.wait("the new broker's address", lambda s: len((s["source_brokers"] or "").split(",")) == 2)
     admin_of(source).run("node", "drain", "1", "--yes", timeout="90s")
     first.kill(signal.SIGTERM)
     source.brokers.remove(first)
