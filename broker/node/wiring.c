@@ -20,6 +20,7 @@
 #include "broker/node/quorum/identity.h"
 #include "broker/node/quorum/peers.h"
 #include "broker/node/lifecycle/lifecycle.h"
+#include "broker/node/lifecycle/topology.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/partition/log_info.h"
 #include "broker/node/peer/liveness.h"
@@ -159,8 +160,10 @@ static void on_applied(struct node *n, const struct meta_delta *delta)
     /* Not only when the id arrives: a crash may have come between a snapshot and saving its id. */
     if (meta_image_cluster_id(n->image) != NULL)
         node_identity_adopt(n, meta_image_cluster_id(n->image));
-    if (delta->all || delta->voters || delta->brokers_count > 0)
+    if (delta->all || delta->voters || delta->brokers_count > 0) {
         node_peers_update(n);
+        node_topology_check_replacements(n);
+    }
     if (delta->all || delta->brokers_count > 0)
         node_lifecycle_applied(n);
     node_check_scram_users(n);

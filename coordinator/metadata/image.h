@@ -238,6 +238,7 @@ const char *meta_image_cluster_id(const struct meta_image *image); /* NULL befor
 /* Tells two foundings of one cluster id apart; 0 = none is on record. */
 uint64_t meta_image_founding_id(const struct meta_image *image);
 size_t meta_image_voters(const struct meta_image *image, const struct meta_voter **ret);
+bool meta_image_is_voter(const struct meta_image *image, int32_t id);
 /* Directories that were voters and were replaced (rule 11.3), oldest first. */
 size_t meta_image_retired(const struct meta_image *image, const struct meta_voter **ret);
 /* Voters at founding (rule 11.5); 0 before it. */

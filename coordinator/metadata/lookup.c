@@ -37,6 +37,15 @@ size_t meta_image_voters(const struct meta_image *image, const struct meta_voter
     return image->voters_count;
 }
 
+bool meta_image_is_voter(const struct meta_image *image, int32_t id)
+{
+    for (size_t i = 0; i < image->voters_count; i++) {
+        if (image->voters[i].id == id)
+            return true;
+    }
+    return false;
+}
+
 size_t meta_image_retired(const struct meta_image *image, const struct meta_voter **ret)
 {
     *ret = image->retired;

@@ -88,17 +88,6 @@ bool node_gives_opinions(struct meta_supported supported)
 
 /* ---- majorities ---- */
 
-static bool is_voter(const struct node *n, int32_t id)
-{
-    const struct meta_voter *voters = NULL;
-    size_t count = meta_image_voters(n->image, &voters);
-    for (size_t i = 0; i < count; i++) {
-        if (voters[i].id == id)
-            return true;
-    }
-    return false;
-}
-
 /* b is the node's registration, or NULL. */
 static bool abstains(const struct node *n, const struct meta_broker *b)
 {
@@ -121,7 +110,7 @@ static void add_node(const struct node *n, int32_t id, struct census *c)
     bool is_broker = id == n->config.node_id ? !n->config.controller_only
                                              : b != NULL && !b->controller_only;
     if ((c->scope == AGREEMENT_BROKERS && !is_broker) ||
-        (c->scope == AGREEMENT_VOTERS && !is_voter(n, id)))
+        (c->scope == AGREEMENT_VOTERS && !meta_image_is_voter(n->image, id)))
         return;
     bool heard = m != NULL &&
                  (c->scope == AGREEMENT_CLOCKS ? m->has_clock : m->opinion.has_settings);
@@ -129,7 +118,7 @@ static void add_node(const struct node *n, int32_t id, struct census *c)
         c->poll->heard[c->poll->count++] = m;
     else if (abstains(n, b))
         c->poll->abstentions++;
-    else if (b == NULL || !b->fenced || is_voter(n, id))
+    else if (b == NULL || !b->fenced || meta_image_is_voter(n->image, id))
         c->awaited++;
     else
         c->absent++;

@@ -111,17 +111,6 @@ static void check_shared_address(struct node *n)
     report(n, "address_shared", NODE_NOTICE_WARNING, &text);
 }
 
-static bool is_voter(const struct node *n, int32_t id)
-{
-    const struct meta_voter *voters = NULL;
-    size_t count = meta_image_voters(n->image, &voters);
-    for (size_t i = 0; i < count; i++) {
-        if (voters[i].id == id)
-            return true;
-    }
-    return false;
-}
-
 /* Between the two steps of a replacement a node has no vote, and the controller gives it back. */
 static bool has_retired_directory(const struct node *n, int32_t id)
 {
@@ -132,6 +121,23 @@ static bool has_retired_directory(const struct node *n, int32_t id)
             return true;
     }
     return false;
+}
+
+void node_topology_check_replacements(struct node *n)
+{
+    static const char key[] = "voter_replacement";
+    for (size_t i = 0; i < meta_image_brokers_count(n->image); i++) {
+        int32_t id = meta_image_broker_at(n->image, i)->id;
+        if (meta_image_is_voter(n->image, id) || !has_retired_directory(n, id))
+            continue;
+        (void)node_notice_set(
+            n, key, NODE_NOTICE_PROBLEM,
+            "voter %d has a new data directory, and has no vote until it has caught up. "
+            "If it is not meant to vote again: kvorum quorum remove %d",
+            id, id);
+        return;
+    }
+    (void)node_notice_clear(n, key);
 }
 
 /* Bootstrap servers need not be voters, but a controller that lists itself is meant to be one. */
@@ -148,7 +154,8 @@ static void check_listed_voters(struct node *n)
     struct kb_buf text = {0};
     for (size_t i = 0; n->state == NODE_RUNNING && i < meta_image_brokers_count(n->image); i++) {
         int32_t id = meta_image_broker_at(n->image, i)->id;
-        if (is_meant_to_vote(n, id) && !is_voter(n, id) && !has_retired_directory(n, id))
+        if (is_meant_to_vote(n, id) && !meta_image_is_voter(n->image, id) &&
+            !has_retired_directory(n, id))
             kb_buf_printf(&ids, " %d", id);
     }
     if (ids.size > 0)
@@ -183,7 +190,7 @@ static void check_own_address(struct node_topology *t, uint64_t now_ms)
     struct node *n = t->node;
     const struct node_listener_config *l = n->controller_listener;
     struct kb_buf text = {0};
-    bool votes = is_voter(n, n->config.node_id) ||
+    bool votes = meta_image_is_voter(n->image, n->config.node_id) ||
                  node_configured_voter(n, n->config.node_id) != NULL;
     if (!votes || !is_undialled(n))
         t->undialled_since_ms = 0;

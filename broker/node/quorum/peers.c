@@ -21,24 +21,13 @@ void node_peers_update(struct node *n)
     }
 }
 
-static bool is_voter(const struct meta_image *image, int32_t id)
-{
-    const struct meta_voter *voters = NULL;
-    size_t count = meta_image_voters(image, &voters);
-    for (size_t i = 0; i < count; i++) {
-        if (voters[i].id == id)
-            return true;
-    }
-    return false;
-}
-
 /* Otherwise any node that the configuration or a peer has named may be the way to the leader. */
 static bool knows_current_voters(const struct node *n, uint64_t now_ms)
 {
     const struct node_quorum *q = n->quorum;
     return n->heartbeat_ms != 0 && now_ms < n->heartbeat_ms + n->config.times.broker_session &&
            q->applied >= q->voters_index && q->applied >= node_peers_index(n) &&
-           is_voter(n->image, q->leader.id);
+           meta_image_is_voter(n->image, q->leader.id);
 }
 
 void node_peers_prune(struct node *n, uint64_t now_ms)
@@ -48,7 +37,7 @@ void node_peers_prune(struct node *n, uint64_t now_ms)
     if (!knows_current_voters(n, now_ms) || !meta_kvorum_at_least(n->image, META_KVORUM_V3))
         return;
     while ((p = node_peer_next(n, &cursor)) != NULL) {
-        if (is_voter(n->image, p->id))
+        if (meta_image_is_voter(n->image, p->id))
             continue;
         if (p->voter)
             node_peer_drop_voter(p);
