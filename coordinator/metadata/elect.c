@@ -1,7 +1,8 @@
 /* Election (rules 4.5-4.7). From the ISR; if it is empty, from the ELR, whole logs at once, cut
  * ones after waiting for the others; a weak topic that lost all its members uncleanly from the last
  * known ones; nobody else, unless an unclean election is enabled or requested. From
- * kvorum.version 6, every unclean election waits for a survey of the live replicas (4.13). */
+ * kvorum.version 6, every unclean election waits for a survey of the live replicas (4.13). A lone
+ * candidate that has crashed briefly waits for a second one, whose log may be longer. */
 #include <strings.h>
 
 #include "coordinator/metadata/features.h"

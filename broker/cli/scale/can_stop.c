@@ -1,5 +1,6 @@
 /* kvorum node can-stop: would the cluster keep working without these nodes? */
 #include "broker/cli/scale/private.h"
+#include "broker/node/base/notices.h"
 
 enum { NAMES_MAX = 5, WAIT_MS = 250 };
 
@@ -29,6 +30,15 @@ static bool is_corrupt(const struct cli_node *n, const Kvorum__StatusPartition *
     return found;
 }
 
+/* A node drops further problems, so any of its replicas may be corrupt. */
+static bool omits_problems(const struct cli_node *n)
+{
+    size_t count = 0;
+    for (size_t i = 0; n->status != NULL && i < n->status->n_notices; i++)
+        count += n->status->notices[i]->problem != 0;
+    return count >= NODE_NOTICES_MAX;
+}
+
 static void check_partition(const struct scale *s, const struct cli_cluster *c,
                             const Kvorum__StatusPartition *p, struct effects *e)
 {
@@ -43,7 +53,7 @@ static void check_partition(const struct scale *s, const struct cli_cluster *c,
             stops_intact |= !is_corrupt(n, p);
         } else if (cli_node_serves(n)) {
             left++;
-            intact += !is_corrupt(n, p);
+            intact += !is_corrupt(n, p) && !omits_problems(n);
         }
     }
     if (!stops || (stops_intact ? intact : left) >= p->min_isr)
