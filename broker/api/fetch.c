@@ -17,6 +17,7 @@ enum {
     DOWNLOAD_RETRY_MS = 100, /* only a read repeats a download that has failed */
     SLICE_BYTES = 8 << 20,
     WIDE_PARTITIONS = 256,
+    SHORT_PARTITIONS = 16,   /* with records in one response, while memory is short */
     SLOW_CONSUMER_MS = 4000, /* a full cache keeps an unread download only a little longer */
 };
 
@@ -45,6 +46,7 @@ struct fetch_op {
     size_t count; /* of items */
     size_t bytes;
     size_t bytes_max;
+    size_t charged_bytes; /* the records in memory, until the connection has them */
     bool any_data;
     bool only_due;
     bool over_quota;  /* it gets no records */
@@ -222,6 +224,8 @@ static void drop_items(struct fetch_op *op)
 {
     while (op->items != NULL)
         drop_last_item(op);
+    kb_budget_give(&op->rq->node->answer_budget, op->charged_bytes);
+    op->charged_bytes = 0;
 }
 
 /* What the request's arena does not free, except for the session. */
@@ -365,6 +369,9 @@ static void item_done(struct fetch_item *it)
         node_isolated_fetch_progressed(op->rq);
     if (it->read.error == KW_NOT_LEADER_OR_FOLLOWER && !show_end_if_isolated(it))
         node_isolated_note_refusal(op->rq);
+    size_t in_memory = kb_chain_memory_bytes(&it->read.records);
+    kb_budget_charge(&op->rq->node->answer_budget, in_memory);
+    op->charged_bytes += in_memory;
     op->bytes += it->read.records.size;
     op->any_data = op->any_data || it->read.records.size > 0;
     op->no_memory = op->no_memory || it->read.no_memory;
@@ -449,6 +456,12 @@ static void start_read(struct fetch_item *it)
     struct fetch_op *op = it->op;
     size_t left = op->bytes < op->bytes_max ? op->bytes_max - op->bytes : 0;
     size_t max = it->session->max_bytes > 0 ? (size_t)it->session->max_bytes : 0;
+    /* Even file ranges take some memory each. The client returns for the other partitions. */
+    if (op->any_data && op->count > SHORT_PARTITIONS &&
+        kb_budget_above(&op->rq->node->answer_budget, 2)) {
+        left = 0;
+        op->more = true;
+    }
     it->read = (struct node_read_op){
         .offset = it->session->offset,
         .max_bytes = (uint32_t)(max < left ? max : left),

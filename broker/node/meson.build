@@ -21,6 +21,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'base/roster.c',
     'base/sasl.c',
     'base/scram_users.c',
+    'base/response_room.c',
     'base/shares.c',
     'base/state.c',
     'base/storage.c',

@@ -291,6 +291,14 @@ void kb_chain_add_chain(struct kb_chain *to, const struct kb_chain *from)
     to->size += from->size;
 }
 
+size_t kb_chain_memory_bytes(const struct kb_chain *c)
+{
+    size_t sum = 0;
+    for (size_t i = 0; i < c->count; i++)
+        sum += c->slices[i].block != NULL ? (size_t)c->slices[i].size : 0;
+    return sum;
+}
+
 void kb_chain_release(struct kb_chain *c)
 {
     for (size_t i = 0; i < c->count; i++) {

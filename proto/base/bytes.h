@@ -96,6 +96,8 @@ void kb_chain_add_copy(struct kb_chain *c, const void *data, size_t size);
 void kb_chain_move(struct kb_chain *to, struct kb_chain *from);
 /* Append references to all slices of `from`; `from` is as before. */
 void kb_chain_add_chain(struct kb_chain *to, const struct kb_chain *from);
+/* The part of its size that is in blocks. */
+size_t kb_chain_memory_bytes(const struct kb_chain *c);
 void kb_chain_release(struct kb_chain *c);
 
 /* Big-endian and little-endian access at any alignment. */

@@ -522,7 +522,7 @@ struct kb_conn {
     const char *principal;
     const char *failure;
     bool client_only;
-    bool bulk; /* Set by the node on a control connection that has turned out to carry records. */
+    bool bulk; /* Set by the node if the connection carries records, to a follower or a consumer. */
 };
 struct kb_file {
     struct kb_env *env;

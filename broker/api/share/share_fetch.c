@@ -2,6 +2,7 @@
  * records, and waits for the commit. The first round does not wait for the acknowledgements, so one
  * state write usually covers both. */
 #include "broker/api/share/share_fetch_private.h"
+#include "broker/node/base/response_room.h"
 #include "broker/node/request/quota.h"
 
 enum { RETRY_MS = 50 };
@@ -15,6 +16,8 @@ void share_fetch_release(struct share_fetch *f, bool delivered)
         node_share_op_end(&f->items[i].share, delivered);
         node_share_partition_unref(f->items[i].share.partition);
     }
+    kb_budget_give(&f->rq->node->answer_budget, f->charged_bytes);
+    f->charged_bytes = 0;
     node_waiting_end(&f->waiting);
     f->timer = kb_timer_free(f->timer);
     f->rq->op = NULL;
@@ -73,6 +76,11 @@ static struct node_share_demand demand_of(const struct share_fetch *f)
                                       .bytes_max = full ? 0 : bytes_max - f->round.bytes};
 }
 
+static size_t room_of(const struct share_fetch *f)
+{
+    return node_response_room(&f->rq->node->answer_budget, f->round.bytes == 0);
+}
+
 static void on_read(struct node_read_op *read)
 {
     struct share_fetch *f = (struct share_fetch *)read;
@@ -87,9 +95,13 @@ static void on_read(struct node_read_op *read)
         f->round.failed = true; /* closed through another connection */
     } else if (f->measuring) {
         f->round.bytes += read->records.size;
+    } else if (room_of(f) == 0) {
+        f->round.retry = true; /* others took it while the disk was read */
     } else {
         f->round.records += node_share_acquire(&it->share, &demand, read);
         f->round.bytes += it->share.records.size;
+        f->charged_bytes += it->share.records.size;
+        kb_budget_charge(&f->rq->node->answer_budget, it->share.records.size);
     }
     f->round.more |= read->more;
     node_read_release(read);
@@ -116,6 +128,13 @@ static bool start_read(struct share_fetch *f, struct share_fetch_item *it)
     if (!node_share_plan_read(&it->share, &demand, &f->read))
         return false;
     it->quiet = false;
+    size_t room = room_of(f);
+    if (room == 0) {
+        f->round.retry = true;
+        return false;
+    }
+    if (f->read.max_bytes > room)
+        f->read.max_bytes = (uint32_t)room;
     f->read.min_one = f->round.bytes == 0;
     f->read.done = on_read;
     f->round.read_pending = true;

@@ -31,7 +31,8 @@ struct share_fetch {
     uint32_t lock_ms;
     struct share_fetch_item *items; /* sorted by key */
     size_t count;
-    size_t first; /* the item that each round reads first */
+    size_t charged_bytes; /* the acquired records, until the connection has them */
+    size_t first;         /* the item that each round reads first */
 
     enum {
         SHARE_FETCH_READING,    /* in a round over the items */

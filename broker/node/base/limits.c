@@ -14,9 +14,9 @@ enum { LOG_INTERVAL_MS = 60000 };
 static const struct node_limit_info limits[NODE_LIMIT_COUNT_] = {
     [NODE_LIMIT_REQUEST_MEMORY] = {"request_memory", MEMORY_KEY, "client requests wait for memory",
                                    false},
-    [NODE_LIMIT_RESPONSE_MEMORY] = {"response_memory", MEMORY_KEY,
-                                    "clients that do not read their responses are disconnected",
-                                    false},
+    [NODE_LIMIT_RESPONSE_MEMORY] =
+        {"response_memory", MEMORY_KEY,
+         "fetches return fewer records, and clients that do not read may be disconnected", false},
     [NODE_LIMIT_REPLICATION_MEMORY] = {"replication_memory", MEMORY_KEY,
                                        "replication waits for memory", false},
     [NODE_LIMIT_READ_MEMORY] = {"read_memory", MEMORY_KEY, "fetches from disk wait for memory",

@@ -1,4 +1,5 @@
 /* Client reads of one partition: the replica's bounds, then the log's bytes or the bucket's. */
+#include "broker/node/base/response_room.h"
 #include "broker/node/partition/delay.h"
 #include "broker/node/partition/local_retention.h"
 #include "broker/node/partition/log_start.h"
@@ -89,6 +90,18 @@ static bool is_overtaken(const struct node_read_op *op)
     return op->log_read.offset < local_start && node_partition_log_start(p) < local_start;
 }
 
+static void read_local(struct node_read_op *op, int64_t offset, int64_t bound, bool as_files);
+
+/* File ranges keep no memory. They also let readers of the page cache pass those that wait for the
+ * disk. */
+static bool needs_files(const struct node_read_op *op, int result)
+{
+    size_t bytes = kb_chain_memory_bytes(&op->records);
+    return !op->parsed && !op->log_read.as_files &&
+           (result == -KB_ELIMIT ||
+            (bytes > 0 && !node_response_may_buffer(&op->partition->node->answer_budget, bytes)));
+}
+
 static void log_result(struct node_read_op *op, int result)
 {
     struct node_partition *p = op->partition;
@@ -103,6 +116,11 @@ static void log_result(struct node_read_op *op, int result)
     if (is_overtaken(op) && !KB_MUTANT("tier-overtaken-read-fails")) {
         node_read_release(op);
         node_read(op);
+        return;
+    }
+    if (needs_files(op, result)) {
+        node_read_release(op);
+        read_local(op, op->log_read.offset, op->log_read.bound_offset, true);
         return;
     }
     node_upkeep_hooks(p)->read_ended(p, &op->log_read, result);
@@ -146,7 +164,7 @@ static void give_up(struct node_disk_wait *w)
     finish(op, KW_KAFKA_STORAGE_ERROR);
 }
 
-static void read_local(struct node_read_op *op, int64_t offset, int64_t bound)
+static void read_local(struct node_read_op *op, int64_t offset, int64_t bound, bool as_files)
 {
     struct node_partition *p = op->partition;
     op->log_read = (struct log_read){
@@ -156,7 +174,8 @@ static void read_local(struct node_read_op *op, int64_t offset, int64_t bound)
         .min_one = op->min_one,
         .budget = &p->node->read_budget,
         .parsed = op->parsed,
-        .as_files = !op->parsed && kb_budget_above(&p->node->answer_budget, 4),
+        .as_files = as_files ||
+                    (!op->parsed && !node_response_may_buffer(&p->node->answer_budget, 0)),
         .done = on_log_read,
         .user = op,
     };
@@ -164,11 +183,6 @@ static void read_local(struct node_read_op *op, int64_t offset, int64_t bound)
         op->log_read.offset = bound - 1;
     op->aborted_version_ = log_aborted_version(p->log);
     int result = log_read(p->log, &op->log_read);
-    if (result == -KB_ELIMIT && !op->parsed && !op->log_read.as_files) {
-        /* Readers that wait for the disk must not hold up those of the page cache. */
-        op->log_read.as_files = true;
-        result = log_read(p->log, &op->log_read);
-    }
     op->pending_ = result == LOG_READ_PENDING;
     if (op->pending_)
         node_disk_wait_begin(p, &op->disk_wait_, give_up);
@@ -190,7 +204,7 @@ static void read_remote(struct node_read_op *op, int64_t bound)
     if (op->error != KW_NONE)
         finish(op, op->error);
     else if (op->records.size == 0 && next >= end && next_local < bound)
-        read_local(op, next_local, bound); /* there is a gap at the end of the bucket's part */
+        read_local(op, next_local, bound, false); /* the bucket's part ends with a gap */
     else
         finish_with_records(op, next, bound);
 }
@@ -206,7 +220,7 @@ static void read_below(struct node_read_op *op, int64_t bound)
     else if (op->offset < node_partition_local_start(op->partition))
         read_remote(op, bound);
     else
-        read_local(op, op->offset, bound);
+        read_local(op, op->offset, bound, false);
 }
 
 void node_read(struct node_read_op *op)

@@ -142,6 +142,11 @@ void node_pressure_note_request(struct node_client *c, const struct node_request
         memcpy(c->pressure.client_id, id.data, size);
     c->pressure.client_id[size] = 0;
     c->pressure.unread = kb_conn_queued_bytes(c->conn) > UNREAD_BYTES;
+    /* A consumer may send other requests behind its fetch, but waits before it fetches again. */
+    if (rq->header.api_key == KW_API_FETCH || rq->header.api_key == KW_API_SHARE_FETCH)
+        c->conn->bulk = !c->pressure.unread;
+    else if (!c->pressure.unread)
+        c->conn->bulk = false;
 }
 
 /* A connection may queue 1 MiB, so a few dozen that ask without reading would fill the response

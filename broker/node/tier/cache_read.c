@@ -1,5 +1,6 @@
 /* Serves reads from the extents, and decides what to download: first what reads have missed, topic
  * by topic in turn, and then what lies ahead of them. */
+#include "broker/node/base/response_room.h"
 #include "broker/node/partition/tiered.h"
 #include "broker/node/tier/cache_private.h"
 #include "proto/base/mutant.h"
@@ -246,14 +247,6 @@ static void read_ahead(struct node_tier_cache *c, const struct node_partition *p
 
 /* ---- reads ---- */
 
-/* Copies count against response_memory once they are sent, and from half of it clients that do not
- * read are disconnected. So a fetch's first read may go beyond half, or they could block it. */
-static size_t response_room(const struct node_tier_cache *c, bool min_one)
-{
-    size_t eighth = c->node->answer_budget.limit_bytes / 8;
-    return c->responses.used_bytes < (min_one ? 5 : 2) * eighth ? eighth : 0;
-}
-
 /* Those that began below `from` were listed with the batches before it. */
 static void add_aborted(struct node_read_op *op, const struct cache_extent *e, int64_t from,
                         int64_t to)
@@ -312,7 +305,7 @@ int64_t cache_read(struct node_read_op *op, int64_t bound)
         op->error = KW_KAFKA_STORAGE_ERROR;
         return offset;
     }
-    size_t room = response_room(c, op->min_one);
+    size_t room = node_response_room(&c->node->answer_budget, op->min_one);
     op->no_memory = room == 0;
     if (room == 0 || (op->max_bytes == 0 && !op->min_one))
         return offset;

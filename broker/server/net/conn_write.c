@@ -43,10 +43,8 @@ enum step { STEP_ON, STEP_WAIT, STEP_CLOSED };
 
 void srv_conn_charge_chain(struct srv_conn *c, const struct kb_chain *chain)
 {
-    uint64_t sum = 0;
-    for (size_t i = 0; c->options.answers != NULL && i < chain->count; i++)
-        sum += SLICE_BYTES + (chain->slices[i].block != NULL ? chain->slices[i].size : 0);
-    srv_conn_charge(c, sum);
+    if (c->options.answers != NULL)
+        srv_conn_charge(c, SLICE_BYTES * chain->count + kb_chain_memory_bytes(chain));
 }
 
 /* A carrier owns only the buffers into which it has read file ranges. */
@@ -138,13 +136,19 @@ static enum step unreadable(struct srv_conn *c, const struct kb_slice *s, uint64
     return STEP_CLOSED;
 }
 
+/* The smallest window counts as part of the connection, so any number of consumers can read. */
+static size_t window_charge(const struct srv_conn *c)
+{
+    return c->window != NULL && c->window->size > WINDOW_SHORT_BYTES ? c->window->size : 0;
+}
+
 static void set_window(struct srv_conn *c, struct kb_block *block, size_t size)
 {
     KB_ASSERT(c->window == NULL);
     block->size = (uint32_t)size;
     c->window = kb_block_ref(block);
     c->window_sent = 0;
-    srv_conn_charge(c, size);
+    srv_conn_charge(c, window_charge(c));
 }
 
 /* ---- cold ranges ---- */
@@ -460,7 +464,7 @@ static enum step send_window(struct srv_conn *c)
     if (n > 0)
         c->window_sent += (size_t)n;
     if (c->window_sent == c->window->size) {
-        srv_conn_discharge(c, c->window->size);
+        srv_conn_discharge(c, window_charge(c));
         c->window = kb_block_unref(c->window);
     }
     return sent(c, n, iov.iov_len);
@@ -501,7 +505,7 @@ void srv_conn_note_drain(struct srv_conn *c)
 
 size_t srv_conn_buffer_bytes(const struct srv_conn *c)
 {
-    size_t sum = c->window != NULL ? c->window->size : 0;
+    size_t sum = window_charge(c);
     for (size_t i = c->out_head; i < c->out.count && i < c->out_head + GATHER_SLICES; i++) {
         const struct kb_slice *s = &c->out.slices[i];
         sum += s->file != NULL && !is_unread(s) ? (size_t)s->size : 0;
@@ -511,9 +515,7 @@ size_t srv_conn_buffer_bytes(const struct srv_conn *c)
 
 size_t srv_conn_buffer_bytes_expected(const struct srv_conn *c)
 {
-    if (!srv_conn_answers_short(c))
-        return GATHER_BYTES;
-    return c->transport->sendfile != NULL ? 0 : WINDOW_SHORT_BYTES;
+    return srv_conn_answers_short(c) ? 0 : GATHER_BYTES;
 }
 
 /* The kernel would take megabytes for a client that asks without reading, so the loop would build

@@ -25,7 +25,7 @@ static void end_orders(struct srv_relay *r)
 static bool is_at_rest(const struct srv_conn *c)
 {
     return c->state == SRV_CONN_OPEN && !c->ending && c->prefix_size == 0 && c->rest == NULL &&
-           !c->writing_on && !c->write_wants_read && !c->waiting_disk &&
+           !c->writing_on && !c->write_wants_read && !c->waiting_disk && c->window == NULL &&
            srv_conn_buffer_bytes(c) == 0;
 }
 

@@ -6,12 +6,13 @@
 
 /* Memory is short: readers that do not read and senders that do not go on make room for the
  * others. Output in memory is charged to the budget of answers when it is queued, whatever that
- * budget says; above its limit no more requests are taken, from half of it on those who keep it
- * are closed. */
+ * budget says; above its limit no more requests are taken, and shortly before that those who keep
+ * it are closed. Records stay below that point (response_room.h), so consumers are spared. */
 
 #define SHED_CHECK_MS 200
 #define UNREAD_LIMIT_US (1 * 1000000ull) /* the other side took nothing for so long */
 #define OWING_LIMIT_US (10 * 1000000ull) /* it takes some, but has kept memory for so long */
+#define ABANDONED_US (60 * 1000000ull)   /* consumers have given up their request by then */
 #define PASSES_MAX 8
 
 void srv_conns_watch_memory(struct srv_net *net)
@@ -49,7 +50,7 @@ bool srv_conn_answers_short(const struct srv_conn *c)
 {
     if (srv_conn_is_carrier(c))
         return srv_carrier_answers_short(c);
-    return c->options.answers != NULL && kb_budget_above(c->options.answers, 2);
+    return c->options.answers != NULL && kb_budget_above(c->options.answers, 3);
 }
 
 bool srv_conn_answers_spent(const struct srv_conn *c)
@@ -59,8 +60,14 @@ bool srv_conn_answers_spent(const struct srv_conn *c)
 
 static bool keeps_memory(const struct srv_conn *c, uint64_t now_us)
 {
-    return srv_conn_answers_short(c) &&
-           (now_us - c->drained_us >= UNREAD_LIMIT_US || now_us - c->owing_us >= OWING_LIMIT_US);
+    const struct kb_budget *b = c->options.answers;
+    uint64_t unread_us = now_us - c->drained_us;
+    if (unread_us >= ABANDONED_US)
+        return kb_budget_above(b, 2);
+    if (c->base.bulk)
+        return srv_conn_answers_spent(c) && unread_us >= OWING_LIMIT_US;
+    return b->used_bytes > b->limit_bytes / 8 * 7 &&
+           (unread_us >= UNREAD_LIMIT_US || now_us - c->owing_us >= OWING_LIMIT_US);
 }
 
 /* Those above the mean of all who keep memory go first. */

@@ -269,6 +269,11 @@ START_TEST(stop__ends_after_the_others_know_of_it)
 }
 END_TEST
 
+static bool lacks_voter_2(void *arg)
+{
+    return !meta_image_is_voter(fleet_node(1)->image, 2);
+}
+
 START_TEST(replaced_voter__is_not_told_to_ask_for_its_vote)
 {
     for (uint64_t seed = 0; seed < 20; seed++) {
@@ -279,7 +284,11 @@ START_TEST(replaced_voter__is_not_told_to_ask_for_its_vote)
         fleet_kill("2");
         sim_disk_wipe(fleet_disk(2));
         fleet_start("2");
+        ck_assert(sim_world_run_until(fleet[1].solo.world, lacks_voter_2, NULL, FLEET_WAIT_MS));
+        expect_notice(1, "voter_replacement", "voter 2");
+        ck_assert_int_eq(notice_of(1, "voter_replacement")->severity, NODE_NOTICE_PROBLEM);
         fleet_run_for(FLEET_WAIT_MS);
+        ck_assert_ptr_null(notice_of(1, "voter_replacement"));
         ck_assert(fleet_logged("event=voter_admitted node=2"));
         ck_assert(!fleet_logged("event=listed_without_vote"));
         fleet_end();

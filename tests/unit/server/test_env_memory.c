@@ -5,6 +5,7 @@
 #include <sys/syscall.h>
 #include <time.h>
 
+#include "broker/server/net/private.h"
 #include "tests/unit/server/service.h"
 
 START_TEST(budget__stops_reading_and_goes_on_when_given_back)
@@ -325,7 +326,7 @@ START_TEST(budget__frames_that_trickle_make_room_for_others)
                     i < 3 ? budget.used_bytes > (size_t)i * 32 * 1024 : budget.awaited_bytes > 0);
     }
     ck_assert_uint_eq(s.n_frames, 0);
-    skipped_s = 31;
+    skipped_s += 31;
     for (int turn = 0; turn < 100 && s.n_frames == 0; turn++) {
         for (int i = 0; i < 3; i++)
             (void)send(fds[i], "x", 1, MSG_NOSIGNAL);
@@ -341,6 +342,48 @@ START_TEST(budget__frames_that_trickle_make_room_for_others)
     until_closed(&s, 4);
     service_close(&s);
     world_close(&w);
+}
+END_TEST
+
+static void pass_time(struct service *s, time_t seconds)
+{
+    skipped_s += seconds;
+    srv_conns_shed(((struct srv_conn *)s->last)->net); /* its timer knows only the real time */
+    (void)usleep(20000);
+    for (int i = 0; i < 5; i++)
+        srv_env_round(s->w->srv, 0);
+}
+
+START_TEST(answers__a_consumer_may_pause_for_a_minute)
+{
+    enum { BYTES = 100 << 20 }; /* the socket takes only a few percent */
+    struct world w;
+    struct service s;
+    struct kb_budget answers = {.limit_bytes = BYTES + 1024};
+    struct kb_conn_options o = {
+        .frame_bytes_max = 1024, .send_high_bytes = 1 << 20, .answers = &answers};
+    struct kb_chain response = {0};
+    struct kb_block *block = kb_block_new(BYTES);
+    world_open(&w, NULL);
+    service_open(&s, &w, &o);
+    int fd = client_open(&s);
+    WORLD_UNTIL(&w, s.n_accepted == 1);
+    block->size = BYTES;
+    kb_chain_add_block(&response, block, 0, BYTES);
+    s.last->bulk = true;
+    (void)kb_conn_send(s.last, &response);
+    for (int i = 0; i < 4; i++)
+        pass_time(&s, 10);
+    ck_assert_uint_eq(s.n_closed, 0);
+    for (int i = 0; i < 1000 && s.n_closed == 0; i++)
+        pass_time(&s, 10);
+    ck_assert_uint_eq(s.n_closed, 1);
+    ck_assert_uint_eq(answers.used_bytes, 0);
+    (void)kb_block_unref(block);
+    (void)close(fd);
+    service_close(&s);
+    world_close(&w);
+    skipped_s = 0; /* Check reads this clock too */
 }
 END_TEST
 
@@ -385,4 +428,4 @@ UNIT_MAIN("env_memory", budget__stops_reading_and_goes_on_when_given_back,
           answers__who_does_not_read_is_closed_when_memory_is_short,
           frame__of_a_stranger_is_small_between_brokers, pause__what_was_read_early_is_bounded,
           budget__frames_that_trickle_make_room_for_others,
-          connections__strangers_leave_descriptors)
+          answers__a_consumer_may_pause_for_a_minute, connections__strangers_leave_descriptors)

@@ -283,7 +283,7 @@ START_TEST(file__goes_through_a_charged_window)
     for (int i = 0; i < 4; i++) {
         bool memory_short = i >= 2;
         size_t others = memory_short ? 600000 : 0;
-        size_t window = memory_short ? 16384 : 131072;
+        size_t window = memory_short ? 0 : 131072; /* the small one is part of the connection */
         start(i % 2 == 1);
         kb_budget_charge(&answers, others);
         send_file_until_held();
