@@ -49,14 +49,15 @@ static void limit_heap(const struct srv_config *config, unsigned network_threads
     enum {
         KEPT_PARTS = 8, /* of the memory limit, for all further arenas */
         KEPT_BYTES_MIN = 2 << 20,
-        KEPT_BYTES_MAX = 64 << 20,
+        KEPT_BYTES_MAX = 32 << 20,  /* in all */
         MAPPED_BYTES_MIN = 9 << 20, /* above a full replication response */
     };
     (void)mallopt(M_ARENA_MAX, MALLOC_ARENAS + (int)network_threads);
     if (network_threads == 0)
         return;
-    int64_t kept = srv_config_int(config, "kvorum.memory.max.bytes") / KEPT_PARTS / network_threads;
-    (void)mallopt(M_TRIM_THRESHOLD, (int)MIN(MAX(kept, KEPT_BYTES_MIN), KEPT_BYTES_MAX));
+    int64_t kept = MIN(srv_config_int(config, "kvorum.memory.max.bytes") / KEPT_PARTS,
+                       KEPT_BYTES_MAX);
+    (void)mallopt(M_TRIM_THRESHOLD, (int)MAX(kept / network_threads, KEPT_BYTES_MIN));
     (void)mallopt(M_MMAP_THRESHOLD, MAPPED_BYTES_MIN); /* it no longer adapts by itself */
 }
 

@@ -73,7 +73,7 @@ class Innocent:
 @pytest.mark.alone
 def test_waiting_consumers(bench, new_cluster, note):
     """100 idle consumers without sessions wait for 1,000 partitions each."""
-    cluster = new_cluster(1)
+    cluster = new_cluster(1, {"kvorum.memory.max.bytes": 256 << 20})
     broker = cluster.broker(1)
     with ExitStack() as stack:
         c = stack.enter_context(broker.connect(120))

@@ -116,7 +116,7 @@ class Committer(Innocent):
 @pytest.mark.alone
 def test_throw_away_groups(bench, new_cluster, long, note):
     """One application commits an offset for one random group id after the other."""
-    cluster = new_cluster(1, {"offsets.topic.num.partitions": 6} if long else SMALL)
+    cluster = new_cluster(1, SMALL | {"kvorum.memory.max.bytes": 256 << 20} if long else SMALL)
     broker = cluster.broker(1)
     with ExitStack() as stack:
         create(stack.enter_context(broker.connect(120)), "t", 1)

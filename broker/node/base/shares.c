@@ -4,6 +4,8 @@ enum {
     COORDINATORS_MIN = 7,
     COORDINATORS_MAX = NODE_STATE_PERCENT,
     PRODUCERS_MIN = 4,
+    /* Unlike the other shares, it is always full, and the page cache has the same bytes. */
+    CACHE_BYTES_MAX = 18 << 20,
 };
 
 /* Percent with small coordinators, and with full ones. Cached batches stay charged to replication,
@@ -30,7 +32,8 @@ size_t node_share_bytes(const struct node_config *c, enum node_share share,
     size_t used = coordinator_bytes < most ? coordinator_bytes : most;
     /* From 0 to percent. */
     size_t fullness = used > least ? (used - least) / (COORDINATORS_MAX - COORDINATORS_MIN) : 0;
-    return (percent - fullness) * shares[share].normal + fullness * shares[share].full;
+    size_t bytes = (percent - fullness) * shares[share].normal + fullness * shares[share].full;
+    return share == NODE_SHARE_CACHE && bytes > CACHE_BYTES_MAX ? CACHE_BYTES_MAX : bytes;
 }
 
 size_t node_producers_share_bytes(const struct node_config *c, size_t other_bytes)

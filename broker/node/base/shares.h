@@ -1,7 +1,7 @@
 #ifndef NODE_BASE_SHARES_H
 #define NODE_BASE_SHARES_H
 
-/* How kvorum.memory.max.bytes is divided; see deploy/docs/limits.md. Coordinators and producer
+/* How kvorum.memory.max.bytes is divided; see deploy/docs/memory.md. Coordinators and producer
  * state may grow beyond their common share, and three shares that only buffer records then shrink
  * by as much. */
 
@@ -30,8 +30,8 @@ enum { NODE_GROUPS_PERCENT = 18, NODE_TRANSACTIONS_PERCENT = 10, NODE_SHARE_STAT
 /* What a client connection is charged against kvorum.connections.memory.max.bytes. */
 enum { NODE_CONNECTION_BYTES = 3584, NODE_TLS_CONNECTION_BYTES = 28 << 10 };
 
-/* The size of a share while coordinators and producer state use so much. All shares add up to the
- * limit. */
+/* The size of a share while coordinators and producer state use so much. All shares add up to at
+ * most the limit. */
 size_t node_share_bytes(const struct node_config *c, enum node_share share,
                         size_t coordinator_bytes);
 /* What producer ids may use: the part of the common share that other state leaves, but at least a

@@ -343,8 +343,8 @@ static bool admit_producer(struct node_partition *p, struct node_append_op *op)
         log_producers_get(log_producers(p->log), op->sequence_.producer_id, &known) ||
         node_producers_admit(p, op->sender))
         return true;
-    op->error_text = "This client has started too many producers. Reuse them, or raise the "
-                     "broker's kvorum.memory.max.bytes";
+    op->error_text = "The broker has no room for more producer ids. Raise its "
+                     "kvorum.memory.max.bytes, or reuse producers if they are short-lived";
     refuse(p, op, KW_NOT_ENOUGH_REPLICAS);
     return false;
 }

@@ -8,6 +8,8 @@
 #define MEMORY "kvorum.memory.max.bytes"
 #define QUERIES "kvorum.http.query.memory.max.bytes"
 #define CONNECTIONS "kvorum.connections.memory.max.bytes"
+#define TIERING "remote.log.storage.system.enable"
+#define TIER_CACHE "kvorum.tier.cache.bytes"
 #define REQUEST "socket.request.max.bytes"
 #define HEARTBEAT "broker.heartbeat.interval.ms"
 #define SESSION "broker.session.timeout.ms"
@@ -32,6 +34,13 @@ static int64_t finish_query_memory(struct srv_config *c, int64_t limit)
     return taken + (registry ? MIN(bytes / 2, limit - taken) : 0);
 }
 
+/* The other three quarters are for the page cache, the connections and other programs. */
+static int64_t share_of_machine(const struct srv_config *c)
+{
+    int64_t bytes = srv_host_memory_limit(c->host);
+    return bytes == INT64_MAX ? 0 : bytes / 4 >> 20 << 20;
+}
+
 static void derive_memory(struct srv_config *c, int64_t limit)
 {
     /* Requests get a part of the budget; the defaults are 100 MiB and 256 MiB. */
@@ -42,6 +51,11 @@ static void derive_memory(struct srv_config *c, int64_t limit)
                         MEMORY " is %lld instead of %lld, because this process may use only %lld "
                                "bytes of memory. Very large requests may be refused",
                         (long long)available, (long long)wanted, (long long)limit);
+    int64_t share = share_of_machine(c);
+    /* A cache fills whatever it gets, so it does not grow with the machine. */
+    if (share > wanted && srv_config_bool(c, TIERING) && !srv_config_is_set(c, TIER_CACHE))
+        srv_config_derive_int(c, TIER_CACHE, wanted / 8);
+    wanted = MAX(wanted, share);
     if (MIN(wanted, available) != srv_config_int(c, MEMORY))
         srv_config_derive_int(c, MEMORY, MIN(wanted, available));
 }

@@ -511,8 +511,9 @@ static const struct meta_key settings[] = {
          "(KAFKA_CREATE_TOPICS_SEPARATOR).")},
     {NUMBER("kvorum.memory.max.bytes", LONG, "268435456", 16777216, INT64_MAX,
             "Memory budget for requests, responses, caches and groups. When it is used up, the "
-            "broker pauses reading from clients. If unset, it grows with socket.request.max.bytes "
-            "and shrinks to fit the container's memory limit.")},
+            "broker pauses reading from clients. If unset, it grows to a quarter of the machine's "
+            "or the container's memory, "
+            "grows with socket.request.max.bytes, and shrinks to fit a small container.")},
     {NUMBER("kvorum.connections.memory.max.bytes", LONG, "268435456", 1048576, INT64_MAX,
             "Memory for client connections, in addition to kvorum.memory.max.bytes. If unset, it "
             "equals that setting, shrinks to fit the container's memory limit, and grows to fit a "
@@ -604,7 +605,8 @@ static const struct meta_key settings[] = {
             "The most record bytes in one object. A larger batch gets an object of its own.")},
     {NUMBER("kvorum.tier.cache.bytes", LONG, "0", 0, INT64_MAX,
             "Memory for tiered records that consumers read, capped at a share of "
-            "kvorum.memory.max.bytes. 0 means an eighth of that setting.")},
+            "kvorum.memory.max.bytes. 0 means an eighth of that setting. It is 32 MiB on a large "
+            "machine if neither is set.")},
     {NUMBER("kvorum.backup.interval.ms", LONG, "0", 0, INT64_MAX,
             "Time between scheduled backups. 0 turns the schedule off.")},
     {NUMBER("kvorum.backup.keep", INT, "7", 0, INT32_MAX,

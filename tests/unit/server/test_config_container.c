@@ -100,7 +100,13 @@ START_TEST(memory__fits_the_cgroup)
                 .expect = "=100663296]");
     CHECK_SETUP(.files = "proc/self/cgroup=0::/\n|sys/fs/cgroup/memory.max=max\n|proc/"
                          "meminfo=MemTotal: 4000000 kB\n",
-                .expect = "!memory");
+                .expect = "[kvorum.memory.max.bytes=1023410176]|!warning");
+    CHECK_SETUP(.files = "proc/meminfo=MemTotal: 900000 kB\n", .expect = "!memory");
+    static const char large[] = "proc/self/cgroup=0::/\n|sys/fs/cgroup/"
+                                "memory.max=2147483648\n|proc/meminfo=MemTotal: 64000000 kB\n";
+    CHECK_SETUP(.files = large, .expect = "[kvorum.memory.max.bytes=536870912]");
+    CHECK_SETUP("KAFKA_KVORUM_MEMORY_MAX_BYTES=268435456", .files = large,
+                .expect = "[kvorum.memory.max.bytes=268435456]");
 }
 END_TEST
 
