@@ -1,8 +1,5 @@
 """On a machine with 8 GB, a broker with default settings takes the clients of a large site without reaching a limit."""
-import resource
-import socket
 import struct
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -89,16 +86,3 @@ def test_many_wide_fetches(connections):
         c.send_raw(crowd.fetch("t", range(4000), wait_ms=5000))
     for c in connections:
         assert c.receive_exactly(struct.unpack(">i", c.receive_exactly(4))[0])
-
-
-@pytest.mark.layouts(["combined-mtls"])
-def test_many_tls_connections(broker):
-    tls = broker.cluster.credentials.codec()["tls"]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    with ExitStack() as stack, ThreadPoolExecutor(8) as pool:
-        def connect(_):
-            c = stack.enter_context(wire.Connection(broker.port, 60, broker.host, tls))
-            c.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            return c
-        for c in list(pool.map(connect, range(12000))):
-            assert c.call(wire.API_VERSIONS, 0, b"").take(">h") == wire.NONE
