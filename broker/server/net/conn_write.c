@@ -17,6 +17,7 @@
  * log is cut before the last byte is out, the connection closes (replication rule 2.10). */
 
 #define FLUSH_BYTES_MAX ((size_t)1024 * 1024) /* per connection and round */
+#define FLUSH_SHORT_BYTES ((size_t)64 * 1024) /* while memory is short, as many are sending */
 #define GATHER_BYTES ((size_t)256 * 1024)     /* per sendmsg; also bounds buffers of file bytes */
 #define GATHER_SLICES 64
 #define SENDFILE_BYTES_MIN ((size_t)256 * 1024)
@@ -519,15 +520,19 @@ size_t srv_conn_buffer_bytes_expected(const struct srv_conn *c)
 }
 
 /* The kernel would take megabytes for a client that asks without reading, so the loop would build
- * hundreds of responses for it before it noticed. One that reads first never meets this limit. */
+ * hundreds of responses for it before it noticed. One that reads first meets this limit only
+ * while memory is short: filling the sockets of hundreds of slow consumers would delay the others.
+ */
 static void limit_kernel_output(struct srv_conn *c)
 {
-    enum { BYTES_MIN = 32 << 10, BYTES_MAX = 1 << 30 };
-    if ((c->options.answers == NULL && !c->carries_client) || c->writing_on)
+    enum { BYTES_MIN = 32 << 10, SHORT_BYTES = 128 << 10, BYTES_MAX = 1 << 30 };
+    if (c->options.answers == NULL && !c->carries_client)
         return;
     int bytes = c->unsent_bytes_max > 0 ? c->unsent_bytes_max : BYTES_MIN;
-    while (bytes < BYTES_MAX && (uint64_t)bytes < 2 * c->queued_bytes)
+    while (!c->writing_on && bytes < BYTES_MAX && (uint64_t)bytes < 2 * c->queued_bytes)
         bytes *= 2;
+    if (bytes > SHORT_BYTES && srv_conn_answers_short(c))
+        bytes = SHORT_BYTES;
     if (bytes != c->unsent_bytes_max)
         (void)setsockopt(c->stream.fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
     c->unsent_bytes_max = bytes;
@@ -536,11 +541,12 @@ static void limit_kernel_output(struct srv_conn *c)
 void srv_conn_flush(struct srv_conn *c)
 {
     uint64_t before = c->queued_bytes;
+    size_t bytes_max = srv_conn_answers_short(c) ? FLUSH_SHORT_BYTES : FLUSH_BYTES_MAX;
     enum step r = STEP_ON;
     if (c->waiting_disk)
         return;
     limit_kernel_output(c);
-    while (r == STEP_ON && c->queued_bytes > 0 && before - c->queued_bytes < FLUSH_BYTES_MAX) {
+    while (r == STEP_ON && c->queued_bytes > 0 && before - c->queued_bytes < bytes_max) {
         if (c->window == NULL && !is_sent_as_file(c, &c->out.slices[c->out_head]))
             r = send_gathered(c);
         else

@@ -105,6 +105,9 @@ struct srv_conn {
     uint64_t charged_bytes; /* to options.answers; in net->owing while not 0 */
     uint64_t owing_us;      /* since when */
     uint64_t drained_us;    /* when the other side last took something */
+    /* Memory was short during this output. That lasts until it is sent, or all connections would
+     * take large buffers again at the same moment. */
+    bool was_short;
     bool congested;
     bool writing_on;                 /* the write event is in the loop */
     bool write_wants_read;           /* the last write returned SRV_IO_WANT_READ */

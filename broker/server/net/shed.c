@@ -31,7 +31,8 @@ void srv_conn_charge(struct srv_conn *c, uint64_t size)
         TAILQ_INSERT_TAIL(&c->net->owing, c, owing_link);
     }
     c->charged_bytes += size;
-    if (srv_conn_answers_short(c))
+    c->was_short = srv_conn_answers_short(c);
+    if (c->was_short)
         srv_conns_watch_memory(c->net);
 }
 
@@ -42,15 +43,17 @@ void srv_conn_discharge(struct srv_conn *c, uint64_t size)
     KB_ASSERT(size <= c->charged_bytes);
     kb_budget_give(c->options.answers, (size_t)size);
     c->charged_bytes -= size;
-    if (c->charged_bytes == 0)
-        TAILQ_REMOVE(&c->net->owing, c, owing_link);
+    if (c->charged_bytes > 0)
+        return;
+    c->was_short = false;
+    TAILQ_REMOVE(&c->net->owing, c, owing_link);
 }
 
 bool srv_conn_answers_short(const struct srv_conn *c)
 {
     if (srv_conn_is_carrier(c))
         return srv_carrier_answers_short(c);
-    return c->options.answers != NULL && kb_budget_above(c->options.answers, 3);
+    return c->was_short || (c->options.answers != NULL && kb_budget_above(c->options.answers, 3));
 }
 
 bool srv_conn_answers_spent(const struct srv_conn *c)
