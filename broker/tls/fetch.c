@@ -11,6 +11,7 @@
 #include "broker/tls/curl.h"
 #include "broker/tls/jvm.h"
 #include "proto/base/assert.h"
+#include "proto/base/base64.h"
 
 enum { READ_BYTES = 4096, REDIRECTS_MAX = 20, CONNECT_TIMEOUT_S = 10, HTTP_OK = 200 };
 
@@ -271,4 +272,20 @@ void tls_fetch_encode(const char *text, struct kb_buf *to)
 {
     for (const unsigned char *at = (const unsigned char *)text; *at != '\0'; at++)
         kb_buf_printf(to, isalnum(*at) || strchr("-._~", *at) != NULL ? "%c" : "%%%02X", *at);
+}
+
+void tls_fetch_basic(const char *id, const char *secret, bool encode, struct kb_buf *to)
+{
+    struct kb_buf pair = {0};
+    if (encode) {
+        tls_fetch_encode(id, &pair);
+        kb_buf_append_str(&pair, ":");
+        tls_fetch_encode(secret, &pair);
+    } else {
+        kb_buf_printf(&pair, "%s:%s", id, secret);
+    }
+    kb_buf_append_str(to, "Basic ");
+    kb_base64_encode(KB_BASE64, kb_view_of(pair.data, pair.size), to);
+    kb_buf_append(to, "", 1);
+    kb_buf_release(&pair);
 }

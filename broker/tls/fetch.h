@@ -28,5 +28,7 @@ char *tls_fetch(const struct tls_fetch *f, struct kb_buf *body);
 const char *tls_fetch_unavailable(const char *url);
 /* Append text, URL-encoded. */
 void tls_fetch_encode(const char *text, struct kb_buf *to);
+/* Append the value of an Authorization header and a NUL. RFC 6749 (2.3.1) encodes both parts. */
+void tls_fetch_basic(const char *id, const char *secret, bool encode, struct kb_buf *to);
 
 #endif

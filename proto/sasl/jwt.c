@@ -1,7 +1,8 @@
 #include "proto/sasl/jwt.h"
 
-#include <jansson.h>
+#include <stdio.h>
 
+#include "proto/base/quote.h"
 #include "proto/sasl/roles.h"
 
 /* The header is parsed before anything is verified. This leaves room for a certificate chain. */
@@ -15,6 +16,8 @@ void ks_jwt_policy_release(struct ks_jwt_policy *p)
     (void)kb_free(p->issuer);
     (void)kb_free(p->audiences);
     (void)kb_free(p->subject_claim);
+    (void)kb_free(p->fallback_claim);
+    (void)kb_free(p->console_client);
     (void)kb_free(p->roles_claim);
     *p = (struct ks_jwt_policy){0};
 }
@@ -55,23 +58,88 @@ static bool is_listed(const char *list, const json_t *name)
     return false;
 }
 
+static bool has_audience(const char *list, const json_t *audience)
+{
+    for (size_t i = 0; i < json_array_size(audience); i++) {
+        if (is_listed(list, json_array_get(audience, i)))
+            return true;
+    }
+    return is_listed(list, audience);
+}
+
 static bool is_for_us(const struct ks_jwt_policy *p, const json_t *audience)
 {
     if (p->audiences == NULL)
         return audience == NULL || p->any_audience;
-    for (size_t i = 0; i < json_array_size(audience); i++) {
-        if (is_listed(p->audiences, json_array_get(audience, i)))
-            return true;
+    return has_audience(p->audiences, audience);
+}
+
+/* OpenID Connect Core, 3.1.3.7. Another client may obtain a token with the console as its audience,
+ * but azp then names that client. */
+static bool is_id_token(const struct ks_jwt_policy *p, const json_t *claims)
+{
+    const json_t *party = json_object_get(claims, "azp");
+    return p->console_client != NULL &&
+           has_audience(p->console_client, json_object_get(claims, "aud")) &&
+           (party == NULL || is_listed(p->console_client, party));
+}
+
+const char *ks_jwt_user_claim(const struct ks_jwt_policy *p, const json_t *claims)
+{
+    const char *name = p->subject_claim != NULL ? p->subject_claim : "sub";
+    const json_t *value = json_object_get(claims, name);
+    return p->fallback_claim != NULL && (value == NULL || json_is_null(value)) ? p->fallback_claim
+                                                                               : name;
+}
+
+/* Many providers let users type any address. Access tokens often omit email_verified, and Cognito
+ * sends it as text. */
+static bool is_unverified_email(const json_t *claims, const char *user_claim, bool id_token)
+{
+    const json_t *verified = json_object_get(claims, "email_verified");
+    bool by_email = strcmp(user_claim, "email") == 0;
+    if (verified == NULL)
+        return by_email && id_token;
+    if (json_is_true(verified) || is_listed("true", verified))
+        return false;
+    return by_email || (id_token && json_equal(json_object_get(claims, user_claim),
+                                               json_object_get(claims, "email")));
+}
+
+/* A string or a list of strings, escaped for the inside of a log line's quotes. */
+static const char *show_claim(const json_t *claim, struct kb_quoted *to)
+{
+    struct kb_buf text = {0};
+    kb_buf_printf(&text, "%s", json_is_string(claim) ? json_string_value(claim) : "");
+    for (size_t i = 0; i < json_array_size(claim); i++) {
+        const char *name = json_string_value(json_array_get(claim, i));
+        kb_buf_printf(&text, "%s%s", i > 0 ? "," : "", name != NULL ? name : "?");
     }
-    return is_listed(p->audiences, audience);
+    (void)kb_quote_into(to, (const char *)text.data, text.size);
+    kb_buf_release(&text);
+    to->text[1 + strcspn(to->text + 1, "\"")] = '\0';
+    return to->text + 1;
+}
+
+static const char *refuse_parties(const json_t *claims, const char *why, struct ks_jwt_result *ret)
+{
+    struct kb_quoted issuer;
+    struct kb_quoted audience;
+    (void)snprintf(ret->received, sizeof(ret->received),
+                   "It has the issuer '%.130s' and the audience '%.130s'",
+                   show_claim(json_object_get(claims, "iss"), &issuer),
+                   show_claim(json_object_get(claims, "aud"), &audience));
+    return why;
 }
 
 static const char *check_claims(const struct ks_jwt_policy *p, const json_t *claims,
                                 int64_t wall_ms, struct ks_jwt_result *ret)
 {
-    const char *subject = text_of(claims, p->subject_claim != NULL ? p->subject_claim : "sub");
+    const char *user_claim = ks_jwt_user_claim(p, claims);
+    const char *subject = text_of(claims, user_claim);
     const char *issuer = text_of(claims, "iss");
     const json_t *not_before = json_object_get(claims, "nbf");
+    bool id_token = is_id_token(p, claims);
     int64_t at_ms = 0;
     if (!json_is_object(claims))
         return MALFORMED;
@@ -87,9 +155,14 @@ static const char *check_claims(const struct ks_jwt_policy *p, const json_t *cla
         (!read_time(not_before, &at_ms) || wall_ms < at_ms - p->clock_skew_ms))
         return "The token is not valid yet";
     if (p->issuer != NULL && (issuer == NULL || strcmp(issuer, p->issuer) != 0))
-        return "The token's issuer is not sasl.oauthbearer.expected.issuer";
-    if (!is_for_us(p, json_object_get(claims, "aud")))
-        return "The token's audience is not in sasl.oauthbearer.expected.audience";
+        return refuse_parties(claims, "The token's issuer is not sasl.oauthbearer.expected.issuer",
+                              ret);
+    if (!id_token && !is_for_us(p, json_object_get(claims, "aud")))
+        return refuse_parties(
+            claims, "The token's audience is not in sasl.oauthbearer.expected.audience", ret);
+    if (!p->allow_unverified_email && is_unverified_email(claims, user_claim, id_token))
+        return "The token's user name is an e-mail address that the provider has not verified";
+    ret->console_only = id_token && !p->allow_id_tokens;
     return p->roles_claim != NULL ? ks_roles_read(claims, p->roles_claim, &ret->roles) : NULL;
 }
 

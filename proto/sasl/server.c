@@ -172,7 +172,7 @@ static enum ks_step scram_final(struct ks_exchange *x, struct kb_view message, s
     return KS_ACCEPTED;
 }
 
-/* Other pairs are SASL extensions (KIP-342), which are ignored. */
+/* Other pairs are SASL extensions (KIP-342). */
 static struct kb_view bearer_token(struct kb_view pairs)
 {
     while (pairs.data != NULL) {
@@ -187,6 +187,16 @@ static struct kb_view bearer_token(struct kb_view pairs)
     return pairs;
 }
 
+static bool comes_from_console(const struct ks_exchange *x, struct kb_view pairs)
+{
+    while (pairs.data != NULL && x->is_console != NULL) {
+        struct kb_view pair = ks_next_field(&pairs, '\1');
+        if (ks_skip_prefix(&pair, KS_CONSOLE_EXTENSION))
+            return x->is_console(x->arg, pair);
+    }
+    return false;
+}
+
 static enum ks_step oauthbearer(struct ks_exchange *x, struct kb_view message, int64_t wall_ms)
 {
     char identity[KS_NAME_BYTES_MAX + 1];
@@ -198,6 +208,11 @@ static enum ks_step oauthbearer(struct ks_exchange *x, struct kb_view message, i
     x->expires_wall_ms = token.expires_wall_ms;
     x->roles = token.roles;
     x->why = token.why;
+    if (token.received[0] != '\0')
+        x->why = x->why_ = kb_asprintf("%s. %s", token.why, token.received);
+    if (step == KS_ACCEPTED && token.console_only && !comes_from_console(x, message))
+        step = refuse(x, "An ID token is valid only in the console. Use an access token, or set "
+                         "kvorum.sasl.oauthbearer.allow.id.tokens=true");
     x->invalid_token = step != KS_ACCEPTED;
     if (step == KS_ACCEPTED && identity[0] != '\0' && strcmp(identity, x->user) != 0)
         return refuse(x, OTHER_IDENTITY);
@@ -222,4 +237,5 @@ void ks_exchange_release(struct ks_exchange *x)
     kb_buf_release(&x->binding_);
     kb_buf_release(&x->nonces_);
     x->roles = kb_free(x->roles);
+    x->why_ = kb_free(x->why_);
 }

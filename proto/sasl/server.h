@@ -7,6 +7,8 @@
 #include "proto/sasl/scram.h"
 
 #define KS_INVALID_TOKEN "{\"status\":\"invalid_token\"}"
+/* The SASL extension (KIP-342) with which the console proves that it presents a token. */
+#define KS_CONSOLE_EXTENSION "kvorumconsole="
 
 struct ks_plain_user {
     char *name;
@@ -33,16 +35,19 @@ struct ks_exchange {
     /* Complete c, which has its user and mechanism. An unknown user gets a decoy. */
     void (*find_credential)(void *arg, struct ks_credential *c);
     void *arg;
+    /* Whether this value of KS_CONSOLE_EXTENSION is genuine. NULL = none is. */
+    bool (*is_console)(void *arg, struct kb_view proof);
 
     char user[KS_NAME_BYTES_MAX + 1]; /* only a claim until KS_ACCEPTED; may be empty */
     int64_t expires_wall_ms;          /* of a token; 0 = never */
     char *roles;                      /* of a token, as in proto/kafka/roles.h */
-    const char *why;                  /* static; a refusal's reason, which the client may see */
+    const char *why;                  /* a refusal's reason for the client; valid until release */
 
     /* The refusal is about the token. RFC 7628 (3.2.2) then has the server send KS_INVALID_TOKEN
      * as a challenge, and fail the login at the client's next message. */
     bool invalid_token;
 
+    char *why_; /* private: the memory of a reason that is not static */
     /* Private: SCRAM between its two steps. */
     struct ks_credential credential_;
     struct kb_buf transcript_;

@@ -41,7 +41,7 @@ class ServedCluster(Cluster):
     def __init__(self, nodes=3, settings=None, tls=None, admin=(), layout=DEFAULT):
         super().__init__(KVORUM, nodes, layout=layout)
         self.tls, self.security_flags = tls, admin
-        client = layout.protocol if layout.separate else "CLIENT"
+        client = layout.protocol if layout != DEFAULT else "CLIENT"
         ports = free_ports(3 * len(self.nodes))
         for b in self.nodes:
             b.port, b.controller_port, b.http_port = ports.pop(), ports.pop(), ports.pop()

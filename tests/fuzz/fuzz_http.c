@@ -8,6 +8,7 @@
 #include "broker/http/query/page.h"
 #include "broker/http/registry/input.h"
 #include "proto/base/assert.h"
+#include "proto/sasl/jwt.h"
 #include "tests/fuzz/input.h"
 
 static void check_origin(const char *text)
@@ -51,7 +52,7 @@ static void check_change(const uint8_t *data, size_t size)
 static void check_login(const char *text)
 {
     json_t *login = http_parse_authorization(text);
-    (void)kb_free(http_login_user(login, NULL));
+    (void)kb_free(http_login_user(login, &(struct ks_jwt_policy){0}));
     json_decref(login);
 }
 

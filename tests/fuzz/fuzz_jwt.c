@@ -14,6 +14,7 @@ static bool accepts(const struct ks_jwt_policy *policy, struct kb_view token)
     KB_ASSERT(accepted == (result.why == NULL));
     KB_ASSERT(!accepted || (result.subject[0] != '\0' && result.expires_wall_ms > NOW_MS));
     KB_ASSERT(accepted || result.roles == NULL);
+    KB_ASSERT(strpbrk(result.received, "\"\n") == NULL);
     const char *rest = result.roles;
     for (struct kb_view role; kw_roles_next(&rest, &role);)
         KB_ASSERT(kw_is_role(role));
@@ -29,6 +30,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const char *why = NULL;
     struct ks_jwt_policy policy = {.keys = ks_jwks_parse(first, &why),
                                    .issuer = kb_strdup("idp"),
+                                   .subject_claim = kb_strdup("email"),
+                                   .fallback_claim = kb_strdup("sub"),
+                                   .console_client = kb_strdup("console"),
                                    .roles_claim = kb_strdup("a.b.c"),
                                    .audiences = kb_strdup("a,kafka")};
     KB_ASSERT((policy.keys == NULL) == (why != NULL));

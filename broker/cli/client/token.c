@@ -21,24 +21,6 @@ static char *take_grant(struct cli_security *s, const struct kb_buf *body)
     return why;
 }
 
-static void write_authorization(const struct cli_security *s, const char *id, const char *secret,
-                                struct kb_buf *to)
-{
-    const char *encode = cli_security_get(s, "sasl.oauthbearer.header.urlencode");
-    struct kb_buf pair = {0};
-    if (encode != NULL && strcasecmp(encode, "true") == 0) {
-        tls_fetch_encode(id, &pair);
-        kb_buf_append_str(&pair, ":");
-        tls_fetch_encode(secret, &pair);
-    } else {
-        kb_buf_printf(&pair, "%s:%s", id, secret);
-    }
-    kb_buf_append_str(to, "Basic ");
-    kb_base64_encode(KB_BASE64, ks_view(&pair), to);
-    kb_buf_append(to, "", 1);
-    kb_buf_release(&pair);
-}
-
 static const char *jaas_option(const void *entry, const char *name)
 {
     return entry != NULL ? ks_jaas_option(entry, name) : NULL;
@@ -50,11 +32,12 @@ static char *request_grant(const struct cli_security *s, struct tls_fetch fetch,
     const char *id = kcl_settings_option(&s->settings, CLIENT_KEY "id", "clientId");
     const char *secret = kcl_settings_option(&s->settings, CLIENT_KEY "secret", "clientSecret");
     const char *scope = kcl_settings_option(&s->settings, "sasl.oauthbearer.scope", "scope");
+    const char *encode = cli_security_get(s, "sasl.oauthbearer.header.urlencode");
     struct kb_buf form = {0};
     struct kb_buf authorization = {0};
     if (id == NULL || secret == NULL)
         return kb_strdup("set " CLIENT_KEY "id and " CLIENT_KEY "secret");
-    write_authorization(s, id, secret, &authorization);
+    tls_fetch_basic(id, secret, encode != NULL && strcasecmp(encode, "true") == 0, &authorization);
     kb_buf_printf(&form, "grant_type=client_credentials%s", scope != NULL ? "&scope=" : "");
     if (scope != NULL)
         tls_fetch_encode(scope, &form);

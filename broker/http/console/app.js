@@ -70,6 +70,12 @@ function signOut(event) {
   navigate();
 }
 
+/** @param {Login} user */
+const account = ({ name, principals = [] }) => [
+  h("p.identity", {}, h("strong", {}, name), principals.map((principal) => h("code", {}, principal))),
+  h("button.button", { onclick: signOut, "aria-label": `Sign out ${name}` }, "Sign out"),
+];
+
 /** @param {string} current */
 const sidebar = (current) => h("aside", {},
   brand(),
@@ -78,7 +84,7 @@ const sidebar = (current) => h("aside", {},
       icon(id), capital(id), h("kbd", { "aria-hidden": "true" }, SECTION_KEYS[i])))),
   h("div.account", {},
     cluster.overview.data?.cluster_id && h("p", {}, "Cluster", h("code", {}, cluster.overview.data.cluster_id)),
-    session.user && h("button.button", { onclick: signOut }, `Sign out ${session.user.name}`),
+    session.user && account(session.user),
     h("button.button", { onclick: toggleTheme }, icon("theme"), "Theme")));
 
 function connection() {

@@ -18,9 +18,13 @@ interface Column<T> {
 
 interface Peer { node_id: number; url: string }
 interface ServingNode { node_id: number; mechanisms: string | null; changes: boolean; peers: Peer[]; oidc?: Oidc | null }
-interface Oidc { issuer: string; client_id: string; scope: string; user_claim: string }
+interface Oidc {
+  issuer: string; client_id: string; scope: string; user_claim: string;
+  token?: "access_token" | "id_token"; confidential?: boolean; parameters?: string | null; fallback_claim?: string | null; roles_claim?: string | null;
+}
+interface Claims { exp: number; iat?: number; [name: string]: unknown }
 /** With single sign-on, renew brings the authorization up to date. It never fails. */
-interface Login { name: string; authorization: string; mechanism: string; renew?: () => Promise<void> }
+interface Login { name: string; authorization: string; mechanism: string; principals?: string[]; renew?: () => Promise<void> }
 
 interface NodeBase {
   node_id: number; state: string; role: string; voter: boolean; cordoned: boolean; host: string | null; port: number;

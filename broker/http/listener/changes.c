@@ -2,7 +2,6 @@
 #include "broker/http/listener/guard.h"
 #include "broker/http/listener/private.h"
 #include "broker/http/query/change.h"
-#include "broker/node/base/sasl.h"
 #include "proto/base/quote.h"
 
 enum { IDS_MAX = 256 };
@@ -82,12 +81,6 @@ void http_change_route(struct http_listener *l, struct evhttp_request *rq, const
     json_decref(query);
 }
 
-/* These members do not change after the start, so this thread may read them. */
-static const char *subject_claim(const struct srv_config *c)
-{
-    return c->http.tokens != NULL ? c->http.tokens->subject_claim : NULL;
-}
-
 void http_change_log(const struct http_listener *l, const json_t *query, enum http_status status)
 {
     /* With these, nothing was changed, and the user's name may be a mere claim. */
@@ -95,7 +88,7 @@ void http_change_log(const struct http_listener *l, const json_t *query, enum ht
         status == HTTP_STATUS_NO_BROKER)
         return;
     const json_t *login = json_object_get(query, "login");
-    char *user = login != NULL ? http_login_user(login, subject_claim(l->config))
+    char *user = login != NULL ? http_login_user(login, l->config->http.tokens)
                                : kb_strdup("ANONYMOUS");
     char *summary = http_change_summary(json_object_get(query, "change"));
     kb_log_change("event=http_change user=%s host=%s status=%d %s", KB_QUOTE(user),

@@ -7,7 +7,7 @@
 
 #include "broker/tls/certificate.h"
 #include "proto/base/mem.h"
-#include "proto/sasl/text.h"
+#include "proto/sasl/jwt.h"
 
 static bool parse(const char *text, struct srv_url *ret)
 {
@@ -111,7 +111,7 @@ json_t *http_parse_authorization(const char *header)
     return NULL;
 }
 
-char *http_login_user(const json_t *login, const char *subject_claim)
+char *http_login_user(const json_t *login, const struct ks_jwt_policy *tokens)
 {
     const char *token = json_string_value(json_object_get(login, "token"));
     const char *user = json_string_value(json_object_get(login, "user"));
@@ -122,9 +122,8 @@ char *http_login_user(const json_t *login, const char *subject_claim)
     if (rest.size > 0 && kb_base64_decode(KB_BASE64_URL, ks_next_field(&rest, '.'), &payload))
         claims = json_loadb((const char *)payload.data, payload.size, JSON_DECODE_INT_AS_REAL,
                             NULL);
-    if (user == NULL)
-        user = json_string_value(
-            json_object_get(claims, subject_claim != NULL ? subject_claim : "sub"));
+    if (user == NULL && tokens != NULL)
+        user = json_string_value(json_object_get(claims, ks_jwt_user_claim(tokens, claims)));
     char *name = kb_strdup(user != NULL ? user : "");
     json_decref(claims);
     kb_buf_release(&payload);

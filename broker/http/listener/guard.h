@@ -33,9 +33,9 @@ const char *http_change_refusal(const struct srv_config *c, const struct http_se
 /* A new object with "user" and "password" for Basic, or "token" for Bearer. NULL if the header is
  * NULL or malformed. */
 json_t *http_parse_authorization(const char *header);
-/* The user of such an object, in a new string: for a token, the claim of that name, or "" without
- * it. The token is not verified. */
-char *http_login_user(const json_t *login, const char *subject_claim);
+/* The user of such an object, in a new string: for a token, the claim that `tokens` names, or ""
+ * without it. The token is not verified. */
+char *http_login_user(const json_t *login, const struct ks_jwt_policy *tokens);
 /* A new object of strings, or NULL if the query is malformed or not UTF-8. query may be NULL. */
 json_t *http_parse_params(const char *query);
 

@@ -251,14 +251,17 @@ static bool is_monitoring(const struct http_job *j)
            (strncmp(path, "/api/", 5) != 0 || strcmp(path, "/api/v1/overview") == 0);
 }
 
+/* Nor must an identity provider that hangs hold up either, so grants have one process. */
 static void start_queued(struct http_listener *l)
 {
     struct http_job *next = NULL;
     size_t running[2] = {0};
+    size_t grants = 0;
     for (struct http_job *j = TAILQ_FIRST(&l->jobs); j != NULL; j = next) {
-        size_t *count = &running[is_monitoring(j)];
+        bool is_grant = json_object_get(j->query, "grant") != NULL;
+        size_t *count = is_grant ? &grants : &running[is_monitoring(j)];
         next = TAILQ_NEXT(j, entries);
-        if (*count == l->limits.processes)
+        if (*count == (is_grant ? 1 : l->limits.processes))
             continue;
         if (j->process.pid > 0 || start(j, *count))
             ++*count;

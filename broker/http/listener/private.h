@@ -143,6 +143,13 @@ void http_change_route(struct http_listener *l, struct evhttp_request *rq, const
 /* Log how the query of a change has ended, unless it was refused before it could begin. */
 void http_change_log(const struct http_listener *l, const json_t *query, enum http_status status);
 
+/* ---- sign_on.c ---- */
+
+/* A new object with what the page needs for single sign-on, or NULL if that is off. */
+json_t *http_sign_on_json(const struct srv_config *c);
+/* Respond to a POST of a grant (query/grant.h). refusal is as for a change. */
+void http_sign_on_route(struct http_listener *l, struct evhttp_request *rq, const char *refusal);
+
 /* ---- request.c ---- */
 
 /* NULL if absent. */

@@ -80,6 +80,8 @@ json_t *http_query_new(const struct http_listener *l, struct evhttp_request *rq,
                           "client", client_properties(l->config), "login", login, "visitor",
                           visitor_of(l, rq), "memory_bytes", (json_int_t)l->limits.memory_bytes,
                           "controller_only", l->config->controller_only);
+    if (query != NULL && l->site == &http_console_site)
+        (void)json_object_set_new(query, "id_tokens", json_true());
     json_decref(text);
     json_decref(params);
     json_decref(login);

@@ -3,7 +3,7 @@
 #include "broker/http/listener/guard.h"
 #include "broker/http/listener/private.h"
 #include "broker/http/query/change.h"
-#include "proto/sasl/jwt.h"
+#include "broker/http/query/grant.h"
 
 enum { STALLED_MS = 10000 };
 
@@ -63,16 +63,6 @@ static const char *check_site(const struct http_listener *l, struct evhttp_reque
     return NULL;
 }
 
-static json_t *oidc_json(const struct srv_http_setting *h)
-{
-    if (h->oidc_client_id == NULL)
-        return NULL;
-    const char *claim = h->tokens->subject_claim;
-    return json_pack("{s:s, s:s, s:s, s:s}", "issuer", h->tokens->issuer, "client_id",
-                     h->oidc_client_id, "scope", h->oidc_scope, "user_claim",
-                     claim != NULL ? claim : "sub");
-}
-
 static void route(struct http_listener *l, struct evhttp_request *rq, const char *path,
                   const struct http_snapshot *s)
 {
@@ -83,6 +73,8 @@ static void route(struct http_listener *l, struct evhttp_request *rq, const char
     } else if (strcmp(path, HTTP_CHANGE_PATH) == 0) { /* which also fails every preflight */
         http_add_header(rq, "Allow", "POST");
         http_reply_error(rq, HTTP_STATUS_BAD_METHOD, "a change needs the method POST");
+    } else if (strcmp(path, HTTP_GRANT_PATH) == 0 && method == EVHTTP_REQ_POST) {
+        http_sign_on_route(l, rq, refusal);
     } else if ((method & (EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_OPTIONS)) == 0) {
         http_add_header(rq, "Allow", "GET, HEAD, OPTIONS");
         http_reply_error(rq, HTTP_STATUS_BAD_METHOD,
@@ -100,7 +92,7 @@ static void route(struct http_listener *l, struct evhttp_request *rq, const char
                         json_pack("{s:i, s:s?, s:b, s:O, s:o?}", "node_id", l->config->node_id,
                                   "mechanisms", l->config->http.mechanisms, "changes",
                                   l->changes.enabled, "peers", s->peers, "oidc",
-                                  oidc_json(&l->config->http)));
+                                  http_sign_on_json(l->config)));
     } else if (http_query_exists(path)) {
         submit_query(l, rq, path);
     } else {

@@ -2,6 +2,7 @@
 #include "broker/cli/client/calls.h"
 #include "broker/cli/client/security.h"
 #include "broker/http/query/private.h"
+#include "proto/sasl/server.h"
 
 /* The brokers then apply host ACLs to the browser's address instead of this node's. */
 static void introduce(const json_t *visitor, struct cli_security *security)
@@ -17,6 +18,18 @@ static void introduce(const json_t *visitor, struct cli_security *security)
     cli_security_set_introduction(security,
                                   kb_view_of(bytes, protobuf_c_message_pack(&request.base, bytes)));
     (void)kb_free(bytes);
+}
+
+/* Brokers accept an ID token only with the node's signature, which the registry does not add. In
+ * the SASL message, extensions follow the token (RFC 7628, 3.1). */
+static void set_console_token(const json_t *visitor, const char *token,
+                              struct cli_security *security)
+{
+    char *text = kb_asprintf("%s\1" KS_CONSOLE_EXTENSION "%lld,%s,%s", token,
+                             cli_json_number(visitor, "node_id"),
+                             cli_json_text(visitor, "signature"), cli_json_text(visitor, "host"));
+    cli_security_set(security, "sasl.oauthbearer.token", text);
+    (void)kb_free(text);
 }
 
 int http_security_of(const json_t *request, struct cli_security *ret)
@@ -41,6 +54,8 @@ int http_security_of(const json_t *request, struct cli_security *ret)
         cli_security_set(ret, "sasl.password", http_param(login, "password"));
         cli_security_set(ret, "sasl.oauthbearer.token", token);
     }
+    if (token != NULL && json_is_true(json_object_get(request, "id_tokens")))
+        set_console_token(json_object_get(request, "visitor"), token, ret);
     introduce(json_object_get(request, "visitor"), ret);
     char *why = cli_security_finish(ret);
     if (why == NULL)

@@ -11,6 +11,7 @@
 
 #include "broker/cli/client/security.h"
 #include "broker/cli/command.h"
+#include "broker/http/query/grant.h"
 #include "broker/http/query/private.h"
 #include "broker/http/registry/registry.h"
 
@@ -265,14 +266,18 @@ int http_query_main(void)
     json_t *request = isatty(STDIN_FILENO) ? NULL : json_loadf(stdin, JSON_DISABLE_EOF_CHECK, NULL);
     const struct query *q = find_query(http_param(request, "path"));
     bool of_registry = http_param(request, "method") != NULL;
+    bool of_sign_on = json_object_get(request, "grant") != NULL;
+    bool of_cluster = (q != NULL || of_registry || json_object_get(request, "change") != NULL) &&
+                      http_param(json_object_get(request, "client"), "bootstrap.servers") != NULL;
     int code = CLI_FAILED;
-    if ((q == NULL && !of_registry && json_object_get(request, "change") == NULL) ||
-        http_param(json_object_get(request, "client"), "bootstrap.servers") == NULL ||
+    if ((!of_cluster && !of_sign_on) ||
         !limit_memory(json_integer_value(json_object_get(request, "memory_bytes")))) {
         cli_error(HTTP_QUERY_COMMAND " is internal to the broker. See: kvorum help");
         code = CLI_USAGE;
     } else if (dup2(memfd_create("errors", MFD_CLOEXEC), STDERR_FILENO) >= 0) {
-        if (of_registry)
+        if (of_sign_on)
+            http_grant_respond(request);
+        else if (of_registry)
             serve_registry(request);
         else
             respond(q, request);

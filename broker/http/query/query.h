@@ -9,7 +9,7 @@
  *   {"path": "/api/v1/topic", "params": {"name": "orders"}, "client": {Kafka client properties},
  *    "login": {"user": …, "password": …} or {"token": …},
  *    "visitor": {"host": the browser's address, "node_id": …, "signature": …}, "memory_bytes": …,
- *    "controller_only": whether the serving node is no broker}
+ *    "controller_only": whether the serving node is no broker, "id_tokens": whether they count}
  *
  * in which a change also has "change" (change.h), and a request to the schema registry has the
  * strings "method" and "body". It writes the three digits of the HTTP status, then the body, to

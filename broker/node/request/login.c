@@ -11,6 +11,7 @@
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/kerberos.h"
 #include "broker/node/request/session_private.h"
+#include "broker/node/request/visitor.h"
 #include "coordinator/metadata/access/scram.h"
 
 enum { KEYS_WAIT_MS = 5000 };
@@ -49,6 +50,14 @@ static void find_credential(void *arg, struct ks_credential *c)
         *c = *found;
 }
 
+static bool is_console(void *arg, struct kb_view proof)
+{
+    const struct node_client *client = arg;
+    bool genuine = node_visitor_is_proof(client->node, proof);
+    client->session->login->unknown_console = !genuine;
+    return genuine;
+}
+
 static void begin_login(struct node_request *rq, enum ks_mechanism mechanism)
 {
     struct node_login *l = node_session_begin_login(rq->client, mechanism);
@@ -59,6 +68,7 @@ static void begin_login(struct node_request *rq, enum ks_mechanism mechanism)
     l->bare = rq->header.api_version == 0;
     l->exchange.nonce = (const char *)l->nonce.data;
     l->exchange.find_credential = find_credential;
+    l->exchange.is_console = is_console;
     l->exchange.arg = rq->client;
 }
 
@@ -274,6 +284,8 @@ static void run_step(struct node_hold *h)
         accept_user(st, ks_view(&reply), wall_ms);
     else if (step == KS_UNKNOWN_KEY && s->settings->keys_url != NULL && !st->asked_for_keys)
         await_keys(h);
+    else if (l->unknown_console)
+        refuse(st, "This broker does not know the node whose console presents the ID token", false);
     else if (l->early)
         refuse(st, "This broker has not loaded the cluster's users yet", false);
     else if (node_listener_lacks_users(n, s->settings) && !node_image_may_be_outdated(n))

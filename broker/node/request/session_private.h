@@ -12,8 +12,9 @@ struct node_login {
     struct ks_exchange exchange;
     struct ks_gssapi_login *kerberos; /* NULL with other mechanisms, and while a step has it */
     struct kb_buf nonce;
-    bool bare;  /* SaslHandshake v0: the messages have no Kafka header */
-    bool early; /* the credential was looked up before the node had the current ones */
+    bool unknown_console; /* its node may have restarted, so the refusal is not final */
+    bool bare;            /* SaslHandshake v0: the messages have no Kafka header */
+    bool early;           /* the credential was looked up before the node had the current ones */
 };
 
 struct node_session {

@@ -3,6 +3,7 @@
 #include <openssl/crypto.h>
 #include <openssl/hmac.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "broker/node/peer/shared_port.h"
 #include "broker/node/request/authorize.h"
@@ -45,6 +46,20 @@ static bool is_genuine(struct node *n, const Kvorum__StatusVisitor *v)
     if (b == NULL || !node_incarnation_is_secret(b))
         return false;
     return is_signed_by(b->incarnation, v) || (p != NULL && is_signed_by(p->incarnation, v));
+}
+
+bool node_visitor_is_proof(struct node *n, struct kb_view text)
+{
+    Kvorum__StatusVisitor v = KVORUM__STATUS_VISITOR__INIT;
+    char *copy = kb_strndup((const char *)text.data, text.size);
+    char *rest = copy;
+    long id = strtol(strsep(&rest, ","), NULL, 10);
+    v.node_id = (int32_t)id;
+    v.signature = strsep(&rest, ",");
+    v.host = rest;
+    bool genuine = id >= 0 && id <= INT32_MAX && v.host != NULL && is_genuine(n, &v);
+    (void)kb_free(copy);
+    return genuine;
 }
 
 bool node_visitor_accept(struct node_request *rq, const Kvorum__StatusVisitor *visitor)

@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/base/bytes.h"
 #include "proto/cluster/status.pb-c.h"
 
 struct node;
@@ -23,5 +24,7 @@ void node_visitor_sign(uint64_t key, const char *host, char ret[NODE_VISITOR_SIG
 /* Later requests of rq's connection come from the visitor's address. False if the signature is not
  * that of a known node and ACLs apply to the user: the caller must then close the connection. */
 bool node_visitor_accept(struct node_request *rq, const Kvorum__StatusVisitor *visitor);
+/* Whether "NODE_ID,SIGNATURE,HOST" in a login has the signature of a known node. */
+bool node_visitor_is_proof(struct node *n, struct kb_view text);
 
 #endif

@@ -10,6 +10,7 @@
 #define URLS "kvorum.http.advertised.urls"
 #define CLIENT "kvorum.http.client.listener"
 #define OIDC_CLIENT "kvorum.http.oidc.client.id"
+#define OIDC_PARAMETERS "kvorum.http.oidc.parameters"
 
 static bool asks_for_certificates(const struct srv_config *c, const struct srv_listener_setting *l)
 {
@@ -157,6 +158,25 @@ static const struct ks_jwt_policy *token_policy(const struct srv_config *c)
     return l != NULL && l->server.enabled[KS_OAUTHBEARER] ? &l->server.tokens : NULL;
 }
 
+/* Every visitor can read them, and the page's own parameters protect the flow. */
+static void check_oidc_parameters(struct srv_config *c)
+{
+    static const char reserved[] = "client_id|client_secret|code_challenge|code_challenge_method|"
+                                   "nonce|redirect_uri|response_mode|response_type|scope|state";
+    struct kb_view rest = kb_view_str(srv_config_text(c, OIDC_PARAMETERS));
+    while (rest.size > 0) {
+        struct kb_view value = ks_next_field(&rest, '&');
+        struct kb_view name = ks_next_field(&value, '=');
+        if (name.size == 0 || value.data == NULL || memchr(value.data, '=', value.size) != NULL ||
+            strcspn((const char *)name.data, " ?\"'") < name.size)
+            srv_config_error(c, OIDC_PARAMETERS
+                             " must be URL-encoded NAME=VALUE pairs with & between them");
+        else if (srv_is_choice(reserved, (const char *)name.data, name.size))
+            srv_config_error(c, OIDC_PARAMETERS " cannot set %.*s, which the console manages",
+                             (int)name.size, (const char *)name.data);
+    }
+}
+
 static void finish_single_sign_on(struct srv_config *c)
 {
     struct srv_http_setting *h = &c->http;
@@ -173,6 +193,10 @@ static void finish_single_sign_on(struct srv_config *c)
                          " needs the provider's URL in sasl.oauthbearer.expected.issuer");
     h->oidc_client_id = srv_config_text(c, OIDC_CLIENT);
     h->oidc_scope = srv_config_text(c, "kvorum.http.oidc.scope");
+    if (h->tokens->console_client != NULL && strstr(h->oidc_scope, "openid") == NULL)
+        srv_config_error(c, "kvorum.http.oidc.token=id needs openid in kvorum.http.oidc.scope");
+    if (srv_config_has(c, OIDC_PARAMETERS))
+        check_oidc_parameters(c);
 }
 
 void srv_config_finish_http(struct srv_config *c)

@@ -123,10 +123,15 @@ static void check_expected_claims(const struct srv_sasl_scope *s)
 static void finish_oauthbearer(const struct srv_sasl_scope *s)
 {
     struct node_sasl_listener *l = s->listener;
+    bool id_tokens = strcasecmp(srv_config_text(s->config, "kvorum.http.oidc.token"), "id") == 0;
     l->server.tokens = (struct ks_jwt_policy){
         .issuer = copy_of(s, OAUTH "expected.issuer"),
         .audiences = audiences_of(srv_sasl_text(s, OAUTH "expected.audience")),
         .subject_claim = copy_of(s, OAUTH "sub.claim.name"),
+        .fallback_claim = copy_of(s, "kvorum." OAUTH "fallback.claim"),
+        .console_client = id_tokens ? copy_of(s, "kvorum.http.oidc.client.id") : NULL,
+        .allow_id_tokens = is_true(s, "kvorum." OAUTH "allow.id.tokens"),
+        .allow_unverified_email = is_true(s, "kvorum." OAUTH "allow.unverified.email"),
         .roles_claim = copy_of(s, "kvorum." OAUTH "roles.claim"),
         .clock_skew_ms = number_of(s, OAUTH "clock.skew.seconds") * 1000,
         .any_audience = is_true(s, OAUTH "allow.unverified.audience"),

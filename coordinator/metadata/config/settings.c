@@ -150,6 +150,13 @@ static const struct meta_key settings[] = {
     {KEY("sasl.oauthbearer.allow.unverified.audience", BOOLEAN, "false",
          "Without an expected audience, accept any audience.")},
     {KEY("sasl.oauthbearer.sub.claim.name", STRING, "sub", "The claim that holds the user name.")},
+    {KEY("kvorum.sasl.oauthbearer.fallback.claim", STRING, NULL,
+         "The claim that holds the user name in tokens that lack the first, such as a service's.")},
+    {KEY("kvorum.sasl.oauthbearer.allow.id.tokens", BOOLEAN, "false",
+         "With kvorum.http.oidc.token=id, accept the console's ID tokens from Kafka clients and in "
+         "the schema registry too.")},
+    {KEY("kvorum.sasl.oauthbearer.allow.unverified.email", BOOLEAN, "false",
+         "Accept an e-mail address as the user name even if the provider has not verified it.")},
     {KEY("kvorum.sasl.oauthbearer.roles.claim", STRING, NULL,
          "The claim that lists the user's roles, such as groups or realm_access.roles. Each gives "
          "the principal Role:NAME, for ACLs and super.users.")},
@@ -635,10 +642,20 @@ static const struct meta_key settings[] = {
          "The URLs at which browsers and Prometheus reach this node, if they differ from the "
          "listener. An open page moves to the first when its own node fails.")},
     {KEY("kvorum.http.oidc.client.id", STRING, NULL,
-         "The console's public client at the OpenID Connect provider that "
+         "The console's client at the OpenID Connect provider that "
          "sasl.oauthbearer.expected.issuer names. It turns on single sign-on.")},
     {KEY("kvorum.http.oidc.scope", STRING, "openid",
          "The scopes that the console requests from that provider, separated by spaces.")},
+    {KEY("kvorum.http.oidc.client.secret", PASSWORD, NULL,
+         "The secret of that client, if it has one. The node then requests the tokens, so browsers "
+         "never see it.")},
+    {KEY("kvorum.http.oidc.token", STRING, "access",
+         "Whether the console signs in with the access token or the ID token. Set it and the "
+         "client id on every node."),
+     .choices = "access|id"},
+    {KEY("kvorum.http.oidc.parameters", STRING, NULL,
+         "Further parameters of the authorization request, URL-encoded, as in "
+         "audience=kafka&prompt=login.")},
     {KEY("kvorum.http.client.listener", STRING, NULL,
          "The listener through which the console reads the cluster. If unset, a secured cluster "
          "uses one with SASL. Without SASL, every visitor is User:ANONYMOUS.")},

@@ -4,6 +4,7 @@
 #include "broker/http/listener/guard.h"
 #include "broker/http/query/change.h"
 #include "proto/base/mem.h"
+#include "proto/sasl/jwt.h"
 #include "tests/unit/unit.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -194,7 +195,10 @@ START_TEST(user__is_the_name_or_the_tokens_subject)
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
         json_t *login = http_parse_authorization(cases[i][0]);
-        char *user = http_login_user(login, cases[i][1]);
+        struct ks_jwt_policy tokens = {.subject_claim = cases[i][1] != NULL ? kb_strdup(cases[i][1])
+                                                                            : NULL};
+        char *user = http_login_user(login, &tokens);
+        ks_jwt_policy_release(&tokens);
         ck_assert_str_eq(user, cases[i][2]);
         (void)kb_free(user);
         json_decref(login);

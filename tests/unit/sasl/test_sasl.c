@@ -253,6 +253,47 @@ START_TEST(jwt__reads_all_roles_or_none)
 }
 END_TEST
 
+START_TEST(jwt__id_tokens_and_user_names)
+{
+    static const struct {
+        const char *user_claim, *claims, *refusal, *user;
+        bool console_only;
+    } cases[] = {
+        {"sub", "'aud':'console'", NULL, "s", true},
+        {"sub", "'aud':['kafka','console'],'azp':'console'", NULL, "s", true},
+        {"sub", "'aud':['kafka','console'],'azp':'app'", NULL, "s"},
+        {"sub", "'aud':'console','azp':'app'", "audience", "s"},
+        {"sub", "'aud':'console','email':'e','email_verified':false", NULL, "s", true},
+        {"name", "'aud':'console','name':'e','email':'e','email_verified':false", "verified", "e"},
+        {"name", "'aud':'kafka','name':null", NULL, "s"},
+        {"name", "'aud':'kafka','name':7", "user name", ""},
+        {"email", "'aud':'kafka','email_verified':false", NULL, "s"},
+        {"email", "'aud':'kafka','email':'e'", NULL, "e"},
+        {"email", "'aud':'kafka','email':'e','email_verified':'false'", "verified", "e"},
+        {"email", "'aud':'console','email':'e'", "verified", "e"},
+        {"email", "'aud':'console','email':'e','email_verified':'true'", NULL, "e", true},
+    };
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        struct ks_jwt_policy policy = {.audiences = kb_strdup("kafka"),
+                                       .subject_claim = kb_strdup(cases[i].user_claim),
+                                       .fallback_claim = kb_strdup("sub"),
+                                       .console_client = kb_strdup("console"),
+                                       .allow_unsigned = true};
+        char *claims = kb_asprintf("{'sub':'s','exp':2000,%s}", cases[i].claims);
+        struct kb_buf token = {0};
+        struct ks_jwt_result result;
+        write_token("{'alg':'none'}", claims, &token);
+        (void)ks_jwt_verify(&policy, ks_view(&token), NOW_MS, &result);
+        check_reason(claims, result.why, cases[i].refusal);
+        ck_assert_str_eq(result.subject, cases[i].user);
+        ck_assert_int_eq(result.console_only, cases[i].console_only);
+        (void)kb_free(claims);
+        kb_buf_release(&token);
+        ks_jwt_policy_release(&policy);
+    }
+}
+END_TEST
+
 /* With tamper, one digit of the claims is changed. */
 static const char *verify_file(const char *name, bool tamper)
 {
@@ -337,5 +378,6 @@ END_TEST
 UNIT_MAIN("sasl", scram__both_sides_reproduce_the_rfc, scram__refuses_altered_messages,
           plain__needs_the_exact_password, oauthbearer__finds_the_token,
           oauthbearer__the_client_acknowledges_one_error_challenge, jwt__checks_header_and_claims,
-          jwt__reads_all_roles_or_none, jwt__verifies_every_algorithm,
-          jaas__reads_sections_comments_and_escapes, jaas__explains_mistakes)
+          jwt__id_tokens_and_user_names, jwt__reads_all_roles_or_none,
+          jwt__verifies_every_algorithm, jaas__reads_sections_comments_and_escapes,
+          jaas__explains_mistakes)

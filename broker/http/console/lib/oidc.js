@@ -1,7 +1,10 @@
-// Single sign-on by the authorization code flow with PKCE (RFC 7636). It runs entirely in the page, so nodes have
-// no sessions and no secret. Tokens stay in memory, and the brokers verify them like any client's.
+// Single sign-on by the authorization code flow with PKCE (RFC 7636). It runs in the page, so nodes have no sessions.
+// They only add the client secret, if there is one. Tokens stay in memory, and the brokers verify them.
+import { session } from "./api.js";
+import { claimsOf, identityOf, withParties } from "./claims.js";
 
 const TIMEOUT_MS = 10000;
+const NODE_TIMEOUT_MS = 20000;
 const RETRY_MS = 2000;
 const ATTEMPT = "sign-on-attempt"; // in sessionStorage, while the tab is at the provider
 const LAST = "sign-on"; // in localStorage: "succeeded" or "signed out"
@@ -17,6 +20,8 @@ class Refusal extends Error {
 /** @param {Uint8Array} bytes */
 const base64url = (bytes) => btoa(String.fromCharCode(...bytes)).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
 const random = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
+/** @param {Oidc} oidc @param {string} name */
+const hasScope = (oidc, name) => oidc.scope.split(" ").includes(name);
 
 /** @param {string} url @param {Record<string, string>} [form] */
 async function callProvider(url, form) {
@@ -43,19 +48,38 @@ async function discover(issuer) {
   return found;
 }
 
-/** Unverified, so they serve only for the displayed name and the time to renew. @param {string} token */
-function claimsOf(token) {
-  try {
-    const bytes = atob(token.split(".")[1].replaceAll("-", "+").replaceAll("_", "/"));
-    return JSON.parse(new TextDecoder().decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0))));
-  } catch (cause) {
-    throw new Error("the identity provider's access token is not a JWT. Configure it to issue JWTs for this client", { cause });
+/** Any node can redeem a grant, so renewals outlive the one that served the page. @param {Record<string, string>} grant */
+async function callNode(grant) {
+  const response = await fetch(`${session.url}/api/v1/token`,
+    { method: "POST", body: new URLSearchParams(grant), credentials: "omit", signal: AbortSignal.timeout(NODE_TIMEOUT_MS) });
+  const body = await response.json();
+  if (!response.ok) throw response.status === 400 ? new Refusal(body) : new Error(body.error);
+  return body;
+}
+
+/** OpenID Connect Core, 3.1.3.7 and 12.2: a renewed token may omit the nonce.
+ * @param {Oidc} oidc @param {Claims} claims @param {string | undefined} nonce @param {boolean} renewed */
+function checkIdToken(oidc, claims, nonce, renewed) {
+  if (![claims.aud].flat().includes(oidc.client_id) || (claims.azp ?? oidc.client_id) !== oidc.client_id) {
+    throw new Error(withParties(`the ID token is for another client than ${oidc.client_id}`, claims));
   }
+  if (!renewed && claims.nonce !== nonce) throw new Error("the ID token belongs to another sign-in: its nonce is wrong. Sign in again");
+}
+
+/** The token for the brokers. @param {Oidc} oidc @param {Record<string, string>} tokens */
+function chooseToken(oidc, tokens) {
+  const token = tokens[oidc.token ?? "access_token"];
+  const claims = claimsOf(token);
+  if (claims) return { token, claims };
+  throw new Error(oidc.token === "id_token"
+    ? "the identity provider sent no ID token, or an encrypted one"
+    : "the identity provider's access token is not a JWT. Set kvorum.http.oidc.token=id, or make the provider issue JWTs for this client");
 }
 
 /** Requests drive the renewal, because timers stop while a computer sleeps.
- * @param {Oidc} oidc @param {string} endpoint @param {Record<string, string>} firstGrant @returns {Promise<Login>} */
-async function redeem(oidc, endpoint, firstGrant) {
+ * @param {Oidc} oidc @param {{endpoint: string, nonce?: string}} attempt @param {Record<string, string>} firstGrant
+ * @returns {Promise<{user: Login, renewable: boolean}>} */
+async function redeem(oidc, { endpoint, nonce }, firstGrant) {
   const user = { name: "", authorization: "", mechanism: "OAUTHBEARER", renew };
   let refreshToken = "";
   let renewAt = 0;
@@ -67,12 +91,16 @@ async function redeem(oidc, endpoint, firstGrant) {
   /** @param {Record<string, string>} grant */
   async function obtain(grant) {
     const began = Date.now();
-    const tokens = await callProvider(endpoint, { ...grant, client_id: oidc.client_id });
-    const claims = claimsOf(tokens.access_token);
-    const lifetimeMs = 1000 * (tokens.expires_in ?? claims.exp - (claims.iat ?? began / 1000));
-    user.name = String(claims[oidc.user_claim]);
-    user.authorization = `Bearer ${tokens.access_token}`;
-    refreshToken = tokens.refresh_token ?? refreshToken;
+    const tokens = await (oidc.confidential ? callNode(grant) : callProvider(endpoint, { ...grant, client_id: oidc.client_id }));
+    const nextRefreshToken = tokens.refresh_token ?? refreshToken;
+    refreshToken = ""; // an unusable response ends the renewals
+    const { token, claims } = chooseToken(oidc, tokens);
+    const idClaims = claimsOf(tokens.id_token);
+    if (idClaims) checkIdToken(oidc, idClaims, nonce, grant !== firstGrant);
+    // expires_in is about the access token.
+    const lifetimeMs = 1000 * ((oidc.token !== "id_token" && tokens.expires_in) || claims.exp - (claims.iat ?? began / 1000));
+    Object.assign(user, identityOf(oidc, claims), { authorization: `Bearer ${token}` });
+    refreshToken = nextRefreshToken;
     renewAt = began + 0.5 * lifetimeMs;
     waitAt = began + 0.8 * lifetimeMs;
     expiresAt = began + lifetimeMs;
@@ -90,30 +118,33 @@ async function redeem(oidc, endpoint, firstGrant) {
   }
 
   await obtain(firstGrant);
-  return user;
+  return { user, renewable: refreshToken !== "" };
 }
 
 /** Leaves the page for the provider. @param {Oidc} oidc */
-export async function beginSignOn(oidc) {
+export async function beginSignOn(oidc, consent = false) {
   if (!isSecureContext) throw new Error("single sign-on needs HTTPS or localhost");
   const provider = await discover(oidc.issuer);
-  const attempt = { state: random(), verifier: random(), route: location.hash, endpoint: provider.token_endpoint };
+  const nonce = hasScope(oidc, "openid") ? random() : undefined; // strict providers refuse it otherwise
+  const attempt = { state: random(), verifier: random(), nonce, consent, route: location.hash, endpoint: provider.token_endpoint };
   const challenge = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(attempt.verifier));
   const url = new URL(provider.authorization_endpoint);
+  new URLSearchParams(oidc.parameters ?? "").forEach((value, name) => url.searchParams.append(name, value));
   Object.entries({
     response_type: "code", client_id: oidc.client_id, redirect_uri: REDIRECT_URI, scope: oidc.scope, state: attempt.state,
-    code_challenge: base64url(new Uint8Array(challenge)), code_challenge_method: "S256",
+    code_challenge: base64url(new Uint8Array(challenge)), code_challenge_method: "S256", ...(nonce && { nonce }),
   }).forEach(([name, value]) => url.searchParams.set(name, value));
-  // The provider's own session would let the next person at this browser in.
-  if (localStorage.getItem(LAST) === "signed out") url.searchParams.set("prompt", "login");
-  else localStorage.removeItem(LAST);
+  if (consent) url.searchParams.set("prompt", "consent");
+  // The provider's own session would let the next person at this browser in. Google has select_account in place of login.
+  if (localStorage.getItem(LAST) !== "signed out") localStorage.removeItem(LAST);
+  else if (!url.searchParams.get("prompt")?.includes("select_account")) url.searchParams.set("prompt", "login");
   sessionStorage.setItem(ATTEMPT, JSON.stringify(attempt));
   location.assign(url);
 }
 
 export const isBackFromProvider = () => ["code", "error"].some((name) => new URLSearchParams(location.search).has(name));
 
-/** Also restores the route at which the sign-on began. @param {Oidc} oidc */
+/** Also restores the route at which the sign-on began. Undefined if the page leaves for the provider again. @param {Oidc} oidc */
 export async function finishSignOn(oidc) {
   const response = Object.fromEntries(new URLSearchParams(location.search));
   const attempt = JSON.parse(sessionStorage.getItem(ATTEMPT) ?? "null");
@@ -123,10 +154,14 @@ export async function finishSignOn(oidc) {
     throw new Error("this sign-in was not started in this tab: its state or issuer is wrong. Sign in again");
   }
   if (response.error) throw new Refusal(response);
-  const user = await redeem(oidc, attempt.endpoint,
+  const { user, renewable } = await redeem(oidc, attempt,
     { grant_type: "authorization_code", code: response.code, code_verifier: attempt.verifier, redirect_uri: REDIRECT_URI });
   localStorage.setItem(LAST, "succeeded");
-  return user;
+  if (renewable || attempt.consent || !hasScope(oidc, "offline_access")) return user;
+  // A strict provider ignores offline_access without prompt=consent (OpenID Connect Core, 11). Others do not get that prompt,
+  // because it costs a dialog at each reload, and at Entra ID may need an administrator.
+  await beginSignOn(oidc, true);
+  return undefined;
 }
 
 /** Whether a new page goes to the provider without a click. Back must be able to leave the provider. @param {boolean} onlyTokens */

@@ -1,5 +1,6 @@
 // Signing in. Every request carries the credentials, so any node can take over without a session store.
 import { get, session } from "../lib/api.js";
+import { claimsOf, withParties } from "../lib/claims.js";
 import { h, redraw, withFields, withValue } from "../lib/dom.js";
 import { capital } from "../lib/format.js";
 import { beginSignOn, finishSignOn, isBackFromProvider, rememberSignOut, signsOnAtOnce } from "../lib/oidc.js";
@@ -44,7 +45,9 @@ export function loginPage(enabled, done) {
   /** @param {Login} user */
   async function enter(user) {
     if (user.authorization.length > CREDENTIALS_BYTES_MAX) throw new Error("the token exceeds 31 KiB. Make the identity provider send fewer claims");
-    await get("login", {}, user);
+    await get("login", {}, user).catch((cause) => {
+      throw cause.status === 401 ? new Error(withParties(reason(cause.message), claimsOf(user.authorization)), { cause }) : cause;
+    });
     session.user = user;
     done();
   }
@@ -53,7 +56,7 @@ export function loginPage(enabled, done) {
   const signIn = ({ name = "Token", password, token }) =>
     attempt(() => enter({ name, mechanism, authorization: token ? `Bearer ${token.trim()}` : `Basic ${base64(`${name}:${password}`)}` }));
 
-  if (oidc && isBackFromProvider()) attempt(() => finishSignOn(oidc).then(enter));
+  if (oidc && isBackFromProvider()) attempt(() => finishSignOn(oidc).then((user) => user && enter(user)));
   else if (oidc && justLoaded && signsOnAtOnce(offered.length === 1)) attempt(() => beginSignOn(oidc));
   justLoaded = false;
 
