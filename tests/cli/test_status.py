@@ -2,6 +2,7 @@
 import contextlib
 import json
 import os
+import re
 import ssl
 import struct
 import subprocess
@@ -328,3 +329,13 @@ def test_a_broker_is_down_only_since_it_last_replicated(new_cluster):
     cluster.broker(3).kill()
     (node,) = [n for n in kvorum.json("status", code=None)["node_list"] if n["node_id"] == 3]
     assert node["seen_age_ms"] <= (time.monotonic() - before_write) * 1000
+
+
+def test_dead_nodes_are_not_in_sync_without_a_quorum():
+    with running(3) as brokers:
+        admin(brokers[:1], "topic", "create", "t", "-p", "2", "--replication-factor", "3")
+        for broker in brokers[1:]:
+            broker.kill()
+        rows = wait_until("two dead nodes", lambda: re.findall(r"DOWN .* (\d+)/2 ", admin(brokers[:1], "status", code=None)), WAIT_S,
+                          accept=lambda found: len(found) == 2)
+        assert rows == ["0", "0"]

@@ -173,9 +173,10 @@ static void print_node(const struct cli_args *args, const struct cli_cluster *c,
     }
     if (s == NULL) {
         cli_age_text(n->seen_age_ms, seen);
-        cli_table_row(t, "%d\t%s\t-\t-\t-\t-\t%zu\t%zu/%zu\t-\t-\t%s:%u\t%s (%s)", n->id,
-                      cli_node_state(n), n->leaders, n->in_isr, n->assigned,
-                      n->host != NULL ? n->host : "?", n->port, seen, absence_text(n));
+        /* Without a controller, the metadata keeps a dead node in its ISRs. */
+        cli_table_row(t, "%d\t%s\t-\t-\t-\t-\t%zu\t0/%zu\t-\t-\t%s:%u\t%s (%s)", n->id,
+                      cli_node_state(n), n->leaders, n->assigned, n->host != NULL ? n->host : "?",
+                      n->port, seen, absence_text(n));
         cli_table_color(args, t, CLI_RED);
         return;
     }
