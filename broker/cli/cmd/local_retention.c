@@ -50,6 +50,12 @@ void cli_local_retention_check_created(struct kw_str topic, const char *const *e
                                        size_t count)
 {
     const char *key = local_limit(entries, count);
+    const char *retention = value_of(entries, count, "retention.ms");
+    int64_t ms = 0;
+    if (retention != NULL && cli_parse_number(retention, 1, 999, &ms))
+        cli_error("warning: with retention.ms=%s, the records of topic \"%.*s\" expire within a "
+                  "second. For days, write %sd.",
+                  retention, CLI_STR(topic), retention);
     if (key != NULL && !is_true(kw_str_of(value_of(entries, count, TIERING))))
         warn(topic, key);
 }

@@ -7,6 +7,7 @@
 
 #include "broker/cli/report/client_text.h"
 
+/* It also warns of a retention.ms that seems to lack its unit. */
 void cli_local_retention_check_created(struct kw_str topic, const char *const *entries,
                                        size_t count);
 /* It may read the topic's configs. */

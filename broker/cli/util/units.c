@@ -43,6 +43,12 @@ int64_t cli_size_unit(const char *name)
     return find_unit(units, name);
 }
 
+/* Nobody means a delay or a timeout in months. */
+static int64_t wait_unit(const char *name)
+{
+    return cli_time_unit(strcmp(name, "m") == 0 ? "min" : name);
+}
+
 struct measure {
     const char *key; /* a pattern */
     int64_t (*unit)(const char *name);
@@ -57,6 +63,9 @@ static const struct measure *measure_of(const char *key)
                                               {"*.bytes.between.*", cli_size_unit, 1},
                                               {"*.buffer.size", cli_size_unit, 1},
                                               {"*.receive.size", cli_size_unit, 1},
+                                              {"*.delay.ms", wait_unit, 1},
+                                              {"*.timeout.ms", wait_unit, 1},
+                                              {"*.backoff*.ms", wait_unit, 1},
                                               {"*.ms", cli_time_unit, 1},
                                               {"*.seconds", cli_time_unit, 1000},
                                               {"*.minutes", cli_time_unit, 60000},
@@ -131,7 +140,7 @@ const char *cli_config_without_unit(struct kb_arena *arena, const char *entry)
     int64_t amount = unlimited_value(key);
     if (strcasecmp(value + 1, "unlimited") != 0 && !parse_amount(m, value + 1, &amount)) {
         cli_error("%s takes a whole number, or %s", key,
-                  m->unit == cli_time_unit ? "a duration such as 30s, 10min, 12h or 7d"
+                  m->unit != cli_size_unit ? "a duration such as 30s, 10min, 12h or 7d"
                                            : "a size such as 512MiB or 1GB");
         return entry;
     }

@@ -13,6 +13,8 @@ const TIMES = [
   { name: "second", size: 1000, spelling: /^s(ec(onds?)?)?$/, plural: true },
   { name: "ms", size: 1, spelling: /^ms$/ },
 ];
+/** A retention of "6m" may be meant as months, but a delay is not. @type {Unit[]} */
+const WAITS = [...TIMES, { name: "minute", size: 60000, spelling: /^m$/ }];
 /** @type {Unit[]} */
 const SIZES = [
   { name: "TiB", size: 2 ** 40, spelling: /^t(ib)?$/ },
@@ -28,6 +30,7 @@ const SIZES = [
 const MEASURES = [
   { key: /bytes\.per\.second$|throttled\.rate$|_byte_rate$/, units: SIZES, base: 1, per: "/s" },
   { key: /\.bytes$|\.bytes\.between\.|\.(buffer|receive)\.size$/, units: SIZES, base: 1 },
+  { key: /\.(delay|timeout|backoff.*)\.ms$/, units: WAITS, base: 1 },
   { key: /\.ms$/, units: TIMES, base: 1 },
   { key: /\.seconds$/, units: TIMES, base: 1000 },
   { key: /\.minutes$/, units: TIMES, base: 60000 },
@@ -87,5 +90,5 @@ export function editable(key, value) {
 /** Examples of what withoutUnit reads, or "". @param {string} key */
 export function unitExamples(key) {
   const measure = measureOf(key);
-  return measure ? `${measure.units === TIMES ? "30 s, 12 h or 7 days" : "512 MiB or 1 GB"}${isRetention(key) ? ", or unlimited" : ""}` : "";
+  return measure ? `${measure.units !== SIZES ? "30 s, 12 h or 7 days" : "512 MiB or 1 GB"}${isRetention(key) ? ", or unlimited" : ""}` : "";
 }
