@@ -128,8 +128,8 @@ def test_whatever_keeps_fewer_records_needs_the_flag(new_apply, tmp_path):
             ({"retention.ms": "1min", "retention.bytes": 5}, {}, None), ({"cleanup.policy": "delete, compact"}, compact, None),
             (tiered, tiered | {"local.retention.ms": 1000}, None),
             ({DELAY: "30s"}, {}, "expire"), ({DELAY: "30s"}, {DELAY: "10s"}, "expire"),
-            ({DELAY: "1h", "retention.ms": "23h"}, {"retention.ms": "1d"}, None), ({"retention.ms": "1d"}, {DELAY: "1d"}, None),
-            ({DELAY: "1d", "retention.ms": -1}, {"retention.ms": -1}, None)]):
+            ({DELAY: "1h", "retention.ms": "23h"}, {"retention.ms": "1d"}, "released early. If"), ({"retention.ms": "1d"}, {DELAY: "1d"}, None),
+            ({DELAY: "1d", "retention.ms": -1}, {"retention.ms": -1}, "released early. If")]):
         apply(topic(f"t{index}", old))
         if loss:
             assert re.search(f"{loss}.*--accept-loss", apply.refusal(topic(f"t{index}", new))), (old, new)

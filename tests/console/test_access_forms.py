@@ -97,6 +97,14 @@ def test_adding_and_removing_an_acl(page, pair, fields, acl):
     assert acls(pair) == before
 
 
+def test_an_acl_that_matches_nothing_is_marked(page, pair):
+    visit(page, pair[0], "security?tab=acls")
+    submit(fill(dialog_for(page, "Add ACL"), {"Permission": ["Deny"], "Principal name": "ext-*", "Resource name": "hr", "Read": True}), "Add")
+    expect(page.locator(".toast")).to_contain_text("The ACL for User:ext-* on topic:hr probably matches nothing: * is not a wildcard")
+    expect(page.get_by_role("row").filter(has_text="User:ext-*")).to_contain_text("May match nothing")
+    pair[0].admin("acl", "rm", "User:ext-*", "--yes")
+
+
 def test_removing_an_acl_spares_similar_ones(page, pair):
     for c in pair:
         for line in ("allow User:app read,all topic:a* --exact", "allow User:app all topic:a* topic:a topic:*",

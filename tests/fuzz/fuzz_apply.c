@@ -13,7 +13,9 @@ static void check_export(struct apply_state *wanted)
     json_t *root = apply_file_json(wanted, ~0U);
     apply_plan_init(&plan, wanted);
     bool ok = apply_document_print(root, &text) &&
-              apply_file_parse(kb_view_of(text.data, text.size), &plan.present, &error);
+              apply_file_parse(kb_view_of(text.data, text.size), &plan.present, &error) &&
+              apply_files_finish(&plan.present, &error);
+    plan.prunes = true;
     KB_ASSERT(ok);
     apply_plan_compare(&plan);
     KB_ASSERT(plan.drift ==
@@ -39,7 +41,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct apply_state wanted;
     struct apply_error error = {0};
     apply_state_init(&wanted);
-    if (apply_file_parse(kb_view_of(data, size), &wanted, &error)) {
+    if (apply_file_parse(kb_view_of(data, size), &wanted, &error) &&
+        apply_files_finish(&wanted, &error)) {
         check_export(&wanted);
         check_empty_cluster(&wanted);
     } else {

@@ -43,6 +43,15 @@ def test_an_upgrade_revokes_and_deletes_only_with_consent(new_cluster):
     assert state() == set()
 
 
+def test_pruning_revokes_a_deleted_entry(new_cluster):
+    cluster = new_cluster(1, AS_SUPER_USER)
+    rest = {"x-shared": {"retention.ms": "1d"}, "topics": [{"name": "t", "partitions": 1}]}
+    assert run_hook(cluster, {"apply": rest | {"acls": [acl("User:a", "read", "topic:t")]}})[0] == 0
+    assert "keeps 1 unlisted ACL" in run_hook(cluster, {"apply": rest})[1]
+    assert run_hook(cluster, {"apply": rest, "applyPrune": True})[0] == 0
+    assert Applier(KVORUM, cluster).state() == {("topic", "t", 1, 1)}
+
+
 SHOP = AUTH | {"auth": AUTH["auth"] | {"users": [{"name": "shop", "secret": "s", "acls": [{"operations": ["read"], "resources": ["topic:t"]}]}]}}
 
 
@@ -51,6 +60,8 @@ SHOP = AUTH | {"auth": AUTH["auth"] | {"users": [{"name": "shop", "secret": "s",
     ({"apply": {"topics": [{"name": False}]}}, "string"),
     ({"apply": {"acls": [acl("User:a")]}}, "auth.enabled"),
     (AUTH | {"apply": "users: [{name: admin, password-file: /p}]"}, "auth sets the password"),
+    (AUTH | {"apply": "---\ntopics: []\n---\nusers: [{name: admin, delete: true}]"}, "auth sets the password"),
+    (SHOP | {"apply": {"topics": []}, "applyPrune": True}, "applyPrune could remove"),
     (SHOP | {"apply": {"acls": [acl("User:shop")]}}, "both auth.users and apply")])
 def test_a_wrong_value_is_refused(values, message):
     status, text = helm("template", "kvorum", CHART, values=values)

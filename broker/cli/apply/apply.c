@@ -1,56 +1,7 @@
 /* kvorum apply: read, compare, validate, ask, change, and compare again. */
 #include "broker/cli/apply/apply.h"
 
-#include <errno.h>
-
-#include "broker/cli/apply/file.h"
 #include "broker/cli/apply/private.h"
-#include "broker/cli/util/files.h"
-
-/* ---- the file ---- */
-
-static bool read_file(const char *path, const char *shown, struct apply_state *s)
-{
-    struct apply_error error;
-    uint8_t *bytes = kb_new_array(uint8_t, APPLY_FILE_BYTES_MAX + 1);
-    FILE *f = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
-    size_t size = f != NULL ? fread(bytes, 1, APPLY_FILE_BYTES_MAX + 1, f) : 0;
-    bool ok = false;
-    if (f == NULL || ferror(f))
-        cli_error("cannot read %s: %s", shown, strerror(errno));
-    else if (size > APPLY_FILE_BYTES_MAX)
-        cli_error("%s is larger than %d MiB", shown, APPLY_FILE_BYTES_MAX >> 20);
-    else if (!apply_file_parse(kb_view_of(bytes, size), s, &error))
-        cli_error("%s:%u: %s", shown, error.line, error.text);
-    else
-        ok = true;
-    if (f != NULL && f != stdin)
-        (void)fclose(f);
-    (void)kb_free(bytes);
-    return ok;
-}
-
-static bool read_passwords(const char *path, struct apply_state *s)
-{
-    const char *slash = strrchr(path, '/');
-    const struct kw_str folder = slash != NULL ? (struct kw_str){path, (int32_t)(slash - path)}
-                                               : KW_STR(".");
-    for (size_t i = 0; i < s->lists[APPLY_USERS].count; i++) {
-        struct apply_item *u = &s->lists[APPLY_USERS].items[i];
-        const char *file = u->user.password_file;
-        if (file == NULL)
-            continue;
-        char *password = cli_read_password(
-            *file == '/' ? file : APPLY_TEXT(&s->arena, "%.*s/%s", CLI_STR(folder), file));
-        if (password == NULL) {
-            cli_error("%s:%u: %s: cannot use the password-file", path, u->line, u->name);
-            return false;
-        }
-        u->user.password = apply_copy(&s->arena, kw_str_of(password));
-        (void)kb_free(password);
-    }
-    return true;
-}
 
 /* ---- output ---- */
 
@@ -88,11 +39,24 @@ static json_t *plan_json(const struct cli_args *args, const struct apply_plan *p
             for (size_t k = 0; k < c->edits_count; k++)
                 cli_row_add(edits, "{s:o, s:o, s:o}", "key", cli_text_json(c->edits[k].key), "from",
                             cli_text_json(c->edits[k].from), "to", cli_text_json(c->edits[k].to));
-            cli_row_add(rows, "{s:s, s:o, s:i, s:o, s:o, s:o, s:o*}", "action", actions[step].json,
-                        "name", cli_text_json(c->item->name), "line", (int)c->line, "edits", edits,
-                        "note", cli_text_json(c->note), "loss", cli_text_json(c->loss), "topic_id",
+            cli_row_add(rows, "{s:s, s:o, s:o, s:i, s:o, s:o, s:o, s:o*}", "action",
+                        actions[step].json, "name", cli_text_json(c->item->name), "file",
+                        cli_text_json(c->source->path), "line", (int)c->source->line, "edits",
+                        edits, "note", cli_text_json(c->note), "loss", cli_text_json(c->loss),
+                        "topic_id",
                         step == APPLY_DELETE_TOPIC ? cli_uuid_json(&c->present->topic.id) : NULL);
         }
+    }
+    return rows;
+}
+
+static json_t *unlisted_json(const struct apply_plan *p)
+{
+    json_t *rows = json_array();
+    for (size_t i = 0; i < p->unlisted.count; i++) {
+        const struct apply_change *c = &p->unlisted.items[i];
+        cli_row_add(rows, "{s:o, s:o, s:i}", "name", cli_text_json(c->item->name), "file",
+                    cli_text_json(c->source->path), "line", (int)c->source->line);
     }
     return rows;
 }
@@ -114,6 +78,8 @@ static void print_plan(const struct cli_args *args, const struct apply_plan *p, 
 {
     struct cli_args to = *args;
     to.out = out;
+    for (size_t i = 0; i < p->unlisted.count; i++)
+        cli_say(&to, "? unlisted ACL %s", p->unlisted.items[i].item->name);
     for (size_t step = 0; step < APPLY_STEPS; step++) {
         for (size_t i = 0; i < p->steps[step].count; i++) {
             if (is_shown(args, step, &p->steps[step].items[i]))
@@ -136,12 +102,24 @@ static void print_outcome(const struct apply_run *run, const char *status, const
 {
     const struct cli_args *args = run->client->args;
     if (args->json)
-        cli_json_print(args, json_pack("{s:s, s:I, s:o}", "status", status, "differences",
+        cli_json_print(args, json_pack("{s:s, s:I, s:o, s:o}", "status", status, "differences",
                                        (json_int_t)run->plan.drift, "changes",
-                                       plan_json(args, &run->plan)));
+                                       plan_json(args, &run->plan), "unlisted_acls",
+                                       unlisted_json(&run->plan)));
     else
         cli_say(args, "%zu difference%s. %s", run->plan.drift, CLI_PLURAL(run->plan.drift),
                 sentence);
+}
+
+/* A grant that was deleted from the file may still be in force, and that is no match. */
+static const char *match_text(const struct apply_run *run, const char *match)
+{
+    size_t count = run->plan.unlisted.count;
+    return count == 0
+               ? match
+               : APPLY_TEXT(run->arena,
+                            "The cluster keeps %zu unlisted ACL%s, which --prune would remove.",
+                            count, CLI_PLURAL(count));
 }
 
 /* ---- the run ---- */
@@ -151,6 +129,7 @@ static int compare(struct apply_run *run)
 {
     struct apply_plan *p = &run->plan;
     unsigned kinds = 0;
+    p->prunes = run->client->args->access.prune;
     for (size_t kind = 0; kind < APPLY_KINDS; kind++)
         kinds |= p->wanted->lists[kind].count > 0 ? 1U << kind : 0;
     int r = apply_load(run->client, kinds, p->wanted, &p->present);
@@ -245,7 +224,7 @@ static int carry_out(struct apply_run *run)
     if (args->check || (!differs && run->plan.steps[APPLY_SET_PASSWORD].count == 0)) {
         print_outcome(run, differs ? "drift" : "unchanged",
                       differs ? "The cluster differs from the file."
-                              : "The cluster matches the file.");
+                              : match_text(run, "The cluster matches the file."));
         return differs ? CLI_UNHEALTHY : CLI_OK;
     }
     int r = validate(run);
@@ -263,25 +242,27 @@ static int carry_out(struct apply_run *run)
         print_outcome(run, "incomplete",
                       "Some changes may have been made. Run the command again to make the rest.");
     else
-        print_outcome(run, differs ? "applied" : "unchanged", "The cluster now matches the file.");
+        print_outcome(run, differs ? "applied" : "unchanged",
+                      match_text(run, "The cluster now matches the file."));
     return r;
 }
 
 int cli_apply(struct cli_client *c, struct kb_arena *arena)
 {
     const struct cli_args *args = c->args;
-    const char *path = args->operands[0];
-    struct apply_run run = {
-        .client = c, .arena = arena, .path = strcmp(path, "-") == 0 ? "standard input" : path};
+    struct apply_run run = {.client = c, .arena = arena};
     struct apply_state wanted;
     int r = CLI_USAGE;
     apply_state_init(&wanted);
     apply_plan_init(&run.plan, &wanted);
     if (args->check && (args->dry_run || args->yes))
         cli_error("--check only compares, so it does not go with --dry-run or --yes");
-    else if (read_file(path, run.path, &wanted) &&
-             (args->check || read_passwords(run.path, &wanted)))
+    else
+        r = apply_read_sources(args, &wanted);
+    if (r == CLI_OK)
         r = make_plan(&run);
+    if (r == CLI_OK)
+        r = apply_check_doubts(&run.plan);
     if (r == CLI_OK)
         r = carry_out(&run);
     apply_plan_release(&run.plan);

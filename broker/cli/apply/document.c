@@ -2,7 +2,7 @@
 
 #include <yaml.h>
 
-enum { DEPTH_MAX = 8, NODES_MAX = 2000000 };
+enum { DEPTH_MAX = 8 };
 
 bool apply_fail(struct apply_error *e, unsigned line, const char *format, ...)
 {
@@ -16,13 +16,26 @@ bool apply_fail(struct apply_error *e, unsigned line, const char *format, ...)
 
 /* ---- parsing ---- */
 
+/* With aliases written out, because that is the work of whoever reads the nodes. */
+struct extent {
+    size_t values, bytes;
+};
+
+struct anchor {
+    struct apply_node node;
+    struct extent extent;
+};
+
 struct parser {
     yaml_parser_t yaml;
     yaml_event_t event; /* the current one */
     struct kb_view text;
     struct kb_arena *arena;
     struct apply_error *error;
-    size_t nodes;
+    struct extent extent;
+    struct anchor *anchors;
+    size_t anchors_count, anchors_capacity;
+    json_t *anchor_indexes; /* by name, of the current document's complete nodes */
 };
 
 /* Text that was copied from a web page has mistakes that libyaml does not name. */
@@ -62,6 +75,65 @@ static bool advance(struct parser *p)
 
 static bool take_node(struct parser *p, unsigned depth, struct apply_node *n);
 
+static bool grow(struct parser *p, unsigned line, struct extent by)
+{
+    p->extent.values += by.values;
+    p->extent.bytes += by.bytes;
+    return (p->extent.values <= APPLY_VALUES_MAX && p->extent.bytes <= APPLY_FILE_BYTES_MAX) ||
+           apply_fail(p->error, line,
+                      "a file can have %d values and %d MiB, with its aliases written out",
+                      APPLY_VALUES_MAX, APPLY_FILE_BYTES_MAX >> 20);
+}
+
+static void add_anchor(struct parser *p, const char *name, const struct apply_node *n,
+                       struct extent before)
+{
+    kb_array_reserve(p->anchors, p->anchors_count, p->anchors_capacity);
+    (void)json_object_set_new_nocheck(p->anchor_indexes, name,
+                                      json_integer((json_int_t)p->anchors_count));
+    p->anchors[p->anchors_count++] =
+        (struct anchor){*n, {p->extent.values - before.values, p->extent.bytes - before.bytes}};
+}
+
+static bool take_alias(struct parser *p, struct apply_node *n)
+{
+    const char *name = (const char *)p->event.data.alias.anchor;
+    const json_t *index = json_object_get(p->anchor_indexes, name);
+    unsigned line = n->line;
+    if (index == NULL || p->anchors == NULL)
+        return apply_fail(p->error, line,
+                          "the alias *%.100s needs an earlier anchor in this document. If it is a "
+                          "name, put it in quotes",
+                          name);
+    const struct anchor *a = &p->anchors[json_integer_value(index)];
+    *n = a->node;
+    n->line = line;
+    return grow(p, line, a->extent);
+}
+
+/* Adds the members that the map lacks, from the value of its key "<<". */
+static bool merge(struct parser *p, const struct apply_node *value, json_t *seen,
+                  struct apply_node *map)
+{
+    for (const struct apply_node *from = value->type == APPLY_LIST ? value->first : value;
+         from != NULL; from = from->next) {
+        if (from->type != APPLY_MAP)
+            return apply_fail(p->error, from->line,
+                              "<< needs keys with values, as in \"<<: *defaults\"");
+        for (const struct apply_node *m = from->first; m != NULL; m = m->next) {
+            if (json_object_get(seen, m->key) != NULL)
+                continue;
+            (void)json_object_set_new_nocheck(seen, m->key, json_integer(m->line));
+            struct apply_node *copy = apply_allocated(kb_arena_new(p->arena, struct apply_node));
+            *copy = *m;
+            copy->next = map->first;
+            map->first = copy;
+            map->count++;
+        }
+    }
+    return true;
+}
+
 static bool take_scalar(struct parser *p, struct apply_node *n)
 {
     const char *text = (const char *)p->event.data.scalar.value;
@@ -72,7 +144,7 @@ static bool take_scalar(struct parser *p, struct apply_node *n)
     n->text = apply_copy(p->arena, kw_str_of(text));
     n->is_null = p->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
                  (size == 0 || strcmp(text, "~") == 0 || strcmp(text, "null") == 0);
-    return true;
+    return grow(p, n->line, (struct extent){.bytes = size});
 }
 
 /* `seen` has the lines of the map's earlier keys. */
@@ -99,14 +171,21 @@ static bool take_children(struct parser *p, unsigned depth, struct apply_node *n
 {
     json_t *seen = json_object();
     struct apply_node **tail = &n->first;
+    const struct apply_node *merged = NULL;
     bool ok = advance(p);
     while (ok && p->event.type != YAML_SEQUENCE_END_EVENT &&
            p->event.type != YAML_MAPPING_END_EVENT) {
         *tail = apply_allocated(kb_arena_new(p->arena, struct apply_node));
         ok = n->type == APPLY_MAP ? take_member(p, depth, seen, *tail) : take_node(p, depth, *tail);
-        tail = &(*tail)->next;
-        n->count++;
+        if ((*tail)->key != NULL && strcmp((*tail)->key, "<<") == 0) {
+            merged = *tail;
+            *tail = NULL;
+        } else {
+            tail = &(*tail)->next;
+            n->count++;
+        }
     }
+    ok = ok && (merged == NULL || merge(p, merged, seen, n));
     json_decref(seen);
     return ok;
 }
@@ -116,43 +195,58 @@ static bool take_children(struct parser *p, unsigned depth, struct apply_node *n
 static bool take_node(struct parser *p, unsigned depth, struct apply_node *n)
 {
     const yaml_event_t *e = &p->event;
-    bool plain = false;
+    const struct extent before = p->extent;
+    const yaml_char_t *tag = NULL;
+    const yaml_char_t *anchor = NULL;
     n->line = (unsigned)e->start_mark.line + 1;
+    if (e->type == YAML_ALIAS_EVENT)
+        return take_alias(p, n) && advance(p);
     if (e->type == YAML_SCALAR_EVENT) {
-        plain = e->data.scalar.tag == NULL && e->data.scalar.anchor == NULL;
+        tag = e->data.scalar.tag;
+        anchor = e->data.scalar.anchor;
     } else if (e->type == YAML_SEQUENCE_START_EVENT) {
         n->type = APPLY_LIST;
-        plain = e->data.sequence_start.tag == NULL;
+        tag = e->data.sequence_start.tag;
+        anchor = e->data.sequence_start.anchor;
     } else if (e->type == YAML_MAPPING_START_EVENT) {
         n->type = APPLY_MAP;
-        plain = e->data.mapping_start.tag == NULL;
+        tag = e->data.mapping_start.tag;
+        anchor = e->data.mapping_start.anchor;
+    } else {
+        return apply_fail(p->error, n->line, "not valid YAML: a value is missing");
     }
-    if (!plain)
-        return apply_fail(p->error, n->line,
-                          "aliases and tags are not supported. Write the value out, in quotes if "
-                          "it starts with *, & or !");
-    if (depth > DEPTH_MAX || ++p->nodes > NODES_MAX)
-        return apply_fail(p->error, n->line, "a file can have %d values on %d levels", NODES_MAX,
-                          DEPTH_MAX);
-    return (n->type == APPLY_SCALAR ? take_scalar(p, n) : take_children(p, depth + 1, n)) &&
-           advance(p);
+    /* yq writes "!!merge <<". */
+    if (tag != NULL && strcmp((const char *)tag, "tag:yaml.org,2002:merge") != 0)
+        return apply_fail(
+            p->error, n->line,
+            "tags are not supported. Write the value out, in quotes if it starts with !");
+    if (depth > DEPTH_MAX)
+        return apply_fail(p->error, n->line, "a file can have %d levels", DEPTH_MAX);
+    const char *name = apply_copy(p->arena, kw_str_of((const char *)anchor));
+    if (!grow(p, n->line, (struct extent){.values = 1}) ||
+        !(n->type == APPLY_SCALAR ? take_scalar(p, n) : take_children(p, depth + 1, n)))
+        return false;
+    if (name != NULL)
+        add_anchor(p, name, n, before);
+    return advance(p);
 }
 
-static bool take_stream(struct parser *p, struct apply_node *root)
+static bool take_stream(struct parser *p, struct apply_node **first)
 {
     if (!advance(p))
         return false;
-    while (advance(p)) {
-        struct apply_node n = {0};
+    for (struct apply_node **tail = first; advance(p);) {
         if (p->event.type == YAML_STREAM_END_EVENT)
-            return root->line > 0 || apply_fail(p->error, 1, "the file is empty");
-        if (!advance(p) || !take_node(p, 1, &n))
+            return *first != NULL || apply_fail(p->error, 1, "the file is empty");
+        struct apply_node *n = apply_allocated(kb_arena_new(p->arena, struct apply_node));
+        if (!advance(p) || !take_node(p, 1, n))
             return false;
-        if (!n.is_null && root->line > 0)
-            return apply_fail(p->error, n.line,
-                              "a second document starts here. Give it its own file");
-        if (!n.is_null)
-            *root = n;
+        json_decref(p->anchor_indexes);
+        p->anchor_indexes = json_object();
+        if (!n->is_null) {
+            *tail = n;
+            tail = &n->next;
+        }
     }
     return false;
 }
@@ -160,13 +254,15 @@ static bool take_stream(struct parser *p, struct apply_node *root)
 const struct apply_node *apply_document_parse(struct kb_arena *arena, struct kb_view text,
                                               struct apply_error *e)
 {
-    struct parser p = {.text = text, .arena = arena, .error = e};
-    struct apply_node *root = apply_allocated(kb_arena_new(arena, struct apply_node));
+    struct parser p = {.text = text, .arena = arena, .error = e, .anchor_indexes = json_object()};
+    struct apply_node *root = NULL;
     if (!yaml_parser_initialize(&p.yaml))
         abort();
     yaml_parser_set_input_string(&p.yaml, text.size > 0 ? text.data : (const uint8_t *)"",
                                  text.size);
-    bool ok = take_stream(&p, root);
+    bool ok = take_stream(&p, &root);
+    json_decref(p.anchor_indexes);
+    (void)kb_free(p.anchors);
     yaml_event_delete(&p.event);
     yaml_parser_delete(&p.yaml);
     return ok ? root : NULL;

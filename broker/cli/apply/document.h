@@ -5,6 +5,9 @@
 
 #include "broker/cli/apply/state.h"
 
+/* Both also bound a file with its aliases written out. */
+enum { APPLY_FILE_BYTES_MAX = 32 << 20, APPLY_VALUES_MAX = 2000000 };
+
 struct apply_node {
     enum apply_node_type { APPLY_SCALAR, APPLY_LIST, APPLY_MAP } type;
     unsigned line;    /* of its key, if it has one */
@@ -16,6 +19,7 @@ struct apply_node {
 };
 
 struct apply_error {
+    const char *path; /* set by the functions of file.h */
     unsigned line;
     char text[512];
 };
@@ -23,8 +27,8 @@ struct apply_error {
 bool apply_fail(struct apply_error *e, unsigned line, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* The only document of the text, in the arena, or NULL and the error. Aliases, tags and repeated
- * keys are errors. */
+/* The text's documents, linked by `next` in the arena, or NULL and the error. Aliases and merge
+ * keys are resolved, so nodes may share children. Tags and repeated keys are errors. */
 const struct apply_node *apply_document_parse(struct kb_arena *arena, struct kb_view text,
                                               struct apply_error *e);
 /* Appends an object of arrays, with a line for each element. False if a text is not UTF-8. */

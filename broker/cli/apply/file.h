@@ -5,10 +5,13 @@
 
 #include "broker/cli/apply/document.h"
 
-enum { APPLY_FILE_BYTES_MAX = 32 << 20 };
+/* These return false with the first error, and the state must then not be used. */
 
-/* Fills and sorts an empty state. False, with the first error: the state must not be used. */
+/* Adds the items of the file s->path. */
 bool apply_file_parse(struct kb_view text, struct apply_state *s, struct apply_error *e);
+/* Sorts the state after its last file, and checks that no entries conflict. */
+bool apply_files_finish(struct apply_state *s, struct apply_error *e);
+
 /* A new object with the sections of a sorted state. Bit n of `kinds` selects kind n. */
 json_t *apply_file_json(struct apply_state *s, unsigned kinds);
 

@@ -1,4 +1,5 @@
 #include "broker/cli/apply/file.h"
+#include "broker/cli/cmd/access/doubts.h"
 
 /* Printing finds text that is not UTF-8. An escaped name would be another name. */
 static json_t *text_json(const char *text)
@@ -39,6 +40,8 @@ static void add_quota(json_t *rows, json_t *users, const struct apply_state *s,
             (void)json_object_set_new(row, apply_part_keys[p], text_json(q->entity[p]));
     }
     (void)json_object_set_new(row, "quotas", settings_json(q));
+    if (user == NULL && cli_quota_doubt(q->entity[APPLY_USER], q->entity[APPLY_CLIENT]) != NULL)
+        (void)json_object_set_new(row, "unchecked", json_true());
 }
 
 static bool share_an_entry(const struct kw_acl *a, const struct kw_acl *b)
@@ -63,7 +66,7 @@ static void add_acls(json_t *rows, struct apply_state *s)
                               apply_acl_needs_exact(a) ? json_true() : NULL);
         cli_row_add(json_object_get(row, "operations"), "s",
                     apply_acl_word(&s->arena, kw_acl_operation_name(a->operation)));
-        if (apply_acl_oddity(a) != NULL)
+        if (cli_acl_doubt(a) != NULL)
             (void)json_object_set_new(row, "unchecked", json_true());
     }
 }

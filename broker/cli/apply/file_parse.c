@@ -1,5 +1,6 @@
 #include "broker/cli/apply/file.h"
 #include "broker/cli/cmd/access/acl_words.h"
+#include "broker/cli/cmd/access/doubts.h"
 #include "broker/cli/cmd/access/quota.h"
 #include "broker/cli/util/units.h"
 #include "proto/kafka/acl_host.h"
@@ -10,7 +11,7 @@ enum { TOPIC_NAME_MAX = 249, ACLS_MAX = 100000, ACL_BYTES_MAX = 16 << 20 };
 struct reader {
     struct apply_state *state;
     struct apply_error *error;
-    size_t acl_bytes;
+    const struct apply_node *root; /* of the current document */
 };
 
 /* ---- values ---- */
@@ -43,12 +44,13 @@ static bool check_keys(struct reader *r, const struct apply_node *map, const cha
         const char *const *known = keys;
         while (*known != NULL && strcmp(*known, n->key) != 0)
             known++;
-        if (*known != NULL)
+        if (*known != NULL || (map == r->root && strncmp(n->key, "x-", 2) == 0))
             continue;
         for (known = keys; *known != NULL; known++)
             cli_nearest_offer(&near, *known);
-        return apply_fail(r->error, n->line, "unknown key \"%.100s\".%s", n->key,
-                          cli_nearest_text(&near));
+        return apply_fail(r->error, n->line, "unknown key \"%.100s\".%s%s", n->key,
+                          cli_nearest_text(&near),
+                          map == r->root ? " A key for shared values must start with x-" : "");
     }
     for (size_t i = 0; i < required; i++) {
         if (member(map, keys[i]) == NULL)
@@ -104,6 +106,11 @@ static const char **take_texts(struct reader *r, const struct apply_node *n)
     return texts;
 }
 
+static void own_resource(struct reader *r, const struct kw_acl *pattern, unsigned line)
+{
+    (void)apply_add(r->state, APPLY_RESOURCES, apply_resource_key(&r->state->arena, pattern), line);
+}
+
 /* ---- topics ---- */
 
 static bool take_config(struct reader *r, const struct apply_node *n, struct apply_item *topic)
@@ -145,6 +152,9 @@ static bool take_topic(struct reader *r, const struct apply_node *n)
             TOPIC_NAME_MAX);
     if (apply_is_internal(name))
         return apply_fail(r->error, n->line, "%s is an internal topic. Remove this entry", name);
+    const struct kw_acl pattern = {
+        .resource = KW_ACL_TOPIC, .pattern = KW_ACL_LITERAL, .name = kw_str_of(name)};
+    own_resource(r, &pattern, n->line);
     const struct apply_node *config = member(n, "config");
     struct apply_item *t = apply_add(r->state, APPLY_TOPICS, kw_str_of(name), n->line);
     t->topic.partitions = t->topic.factor = -1;
@@ -216,19 +226,26 @@ static bool take_user(struct reader *r, const struct apply_node *n)
 
 static bool take_quota(struct reader *r, const struct apply_node *n)
 {
-    static const char *const keys[] = {"quotas", "user", "client", "ip", NULL};
+    static const char *const keys[] = {"quotas", "user", "client", "ip", "unchecked", NULL};
     struct kw_str entity[APPLY_PARTS];
-    if (!check_keys(r, n, keys, 1))
+    bool unchecked = false;
+    bool named = false;
+    if (!check_keys(r, n, keys, 1) || !take_flag(r, member(n, "unchecked"), &unchecked))
         return false;
     for (size_t p = 0; p < APPLY_PARTS; p++) {
         const char *name = NULL;
         if (!take_text(r, member(n, apply_part_keys[p]), &name))
             return false;
         entity[p] = kw_str_of(name);
+        named |= name != NULL;
     }
-    if (n->count < 2)
+    if (!named)
         return apply_fail(r->error, n->line, "this entry needs a user, a client or both, or an ip");
-    return take_limits(r, member(n, "quotas"), apply_add_quota(r->state, entity, n->line));
+    struct apply_item *quota = apply_add_quota(r->state, entity, n->line);
+    bool ok = take_limits(r, member(n, "quotas"), quota);
+    if (!unchecked && quota->settings_count > 0)
+        quota->doubt = cli_quota_doubt(quota->entity[APPLY_USER], quota->entity[APPLY_CLIENT]);
+    return ok;
 }
 
 /* ---- ACLs ---- */
@@ -264,17 +281,13 @@ static bool add_operations(struct reader *r, struct grant *g)
     const struct apply_list *acls = &r->state->lists[APPLY_ACLS];
     for (uint32_t left = g->operations; left != 0; left &= left - 1) {
         g->acl.operation = (int8_t)__builtin_ctz(left);
-        r->acl_bytes += (size_t)(g->acl.name.size + g->acl.principal.size + g->acl.host.size);
-        if (acls->count == ACLS_MAX || r->acl_bytes > ACL_BYTES_MAX)
-            return apply_fail(r->error, g->line, "a file can have %d ACLs with %d MiB of text",
+        r->state->acl_bytes +=
+            (size_t)(g->acl.name.size + g->acl.principal.size + g->acl.host.size);
+        if (acls->count == ACLS_MAX || r->state->acl_bytes > ACL_BYTES_MAX)
+            return apply_fail(r->error, g->line, "the files can have %d ACLs with %d MiB of text",
                               ACLS_MAX, ACL_BYTES_MAX >> 20);
-        apply_add_acl(r->state, g->acl, g->line);
-        const struct apply_item *added = &acls->items[acls->count - 1];
-        const char *oddity = g->unchecked ? NULL : apply_acl_oddity(&added->acl);
-        if (oddity != NULL)
-            return apply_fail(r->error, g->line,
-                              "%.300s: %s. If it is meant, add \"unchecked: true\"", added->name,
-                              oddity);
+        apply_add_acl(r->state, g->acl, g->line)->doubt = g->unchecked ? NULL
+                                                                       : cli_acl_doubt(&g->acl);
     }
     return true;
 }
@@ -320,10 +333,15 @@ static bool take_acls(struct reader *r, const struct apply_node *n)
     const char **resources = principals != NULL ? take_texts(r, member(n, "resources")) : NULL;
     if (resources == NULL)
         return false;
-    if (*principals == NULL || (g.operations == 0) != (*resources == NULL))
+    if (*principals == NULL ? *resources == NULL : (g.operations == 0) != (*resources == NULL))
         return apply_fail(r->error, n->line,
                           "a list is empty. For principals without ACLs, give both operations and "
                           "resources as []");
+    for (size_t i = 0; resources[i] != NULL; i++) {
+        if (!take_resource(r, resources[i], &g))
+            return false;
+        own_resource(r, &g.acl, n->line);
+    }
     for (; *principals != NULL; principals++) {
         if (strchr(*principals, ':') == NULL)
             return apply_fail(
@@ -331,7 +349,9 @@ static bool take_acls(struct reader *r, const struct apply_node *n)
                 "\"%.100s\" is not User:NAME or Role:NAME. Put a name with commas in quotes",
                 *principals);
         g.acl.principal = kw_str_of(*principals);
-        (void)apply_add(r->state, APPLY_PRINCIPALS, g.acl.principal, n->line);
+        struct apply_item *owner = apply_add(r->state, APPLY_PRINCIPALS, g.acl.principal, n->line);
+        owner->deleted = *resources == NULL;
+        owner->doubt = owner->deleted && !g.unchecked ? cli_principal_doubt(*principals) : NULL;
         for (size_t i = 0; resources[i] != NULL; i++) {
             if (!take_resource(r, resources[i], &g) || !add_operations(r, &g))
                 return false;
@@ -342,29 +362,70 @@ static bool take_acls(struct reader *r, const struct apply_node *n)
 
 /* ---- the file ---- */
 
-bool apply_file_parse(struct kb_view text, struct apply_state *s, struct apply_error *e)
+static bool take_document(struct reader *r)
 {
     /* export -o json adds the last one. */
     static const char *const keys[] = {"topics", "users", "quotas", "acls", "schema_version", NULL};
     static bool (*const take[])(struct reader *, const struct apply_node *) = {
         take_topic, take_user, take_quota, take_acls};
-    struct reader r = {.state = s, .error = e};
-    const struct apply_node *root = apply_document_parse(&s->arena, text, e);
-    bool ok = root != NULL && check_keys(&r, root, keys, 0);
-    for (size_t kind = 0; ok && apply_sections[kind] != NULL; kind++) {
-        const struct apply_node *n = member(root, apply_sections[kind]);
-        ok = expect(&r, n, APPLY_LIST);
+    bool ok = check_keys(r, r->root, keys, 0);
+    for (size_t kind = 0; ok && kind < APPLY_PRINCIPALS; kind++) {
+        const struct apply_node *n = member(r->root, apply_sections[kind]);
+        ok = expect(r, n, APPLY_LIST);
         for (n = n != NULL ? n->first : NULL; ok && n != NULL; n = n->next)
-            ok = take[kind](&r, n);
+            ok = take[kind](r, n);
     }
+    return ok;
+}
+
+bool apply_file_parse(struct kb_view text, struct apply_state *s, struct apply_error *e)
+{
+    struct reader r = {.state = s, .error = e, .root = apply_document_parse(&s->arena, text, e)};
+    bool ok = r.root != NULL;
+    e->path = s->path;
+    for (; ok && r.root != NULL; r.root = r.root->next)
+        ok = take_document(&r);
+    return ok;
+}
+
+static bool conflict(struct apply_error *e, const struct apply_item *item, const char *what,
+                     const struct apply_item *other)
+{
+    bool apart = strcmp(item->path, other->path) != 0;
+    e->path = item->path;
+    return apply_fail(e, item->line, "%.250s %s on line %u%s%s", item->name, what, other->line,
+                      apart ? " of " : "", apart ? other->path : "");
+}
+
+/* Grants add up, so one file would silently undo another's revocation. */
+static bool check_revocations(const struct apply_list *principals, struct apply_error *e)
+{
+    const struct apply_item *first[2] = {NULL}; /* of this name, by `deleted` */
+    for (size_t i = 0; i < principals->count; i++) {
+        const struct apply_item *item = &principals->items[i];
+        if (i > 0 && strcmp(item[-1].name, item->name) != 0)
+            first[0] = first[1] = NULL;
+        const struct apply_item *other = first[!item->deleted];
+        if (other != NULL && strcmp(other->path, item->path) != 0)
+            return conflict(e, item,
+                            item->deleted ? "loses all ACLs here, but gets some"
+                                          : "gets ACLs here, but loses all",
+                            other);
+        if (first[item->deleted] == NULL)
+            first[item->deleted] = item;
+    }
+    return true;
+}
+
+bool apply_files_finish(struct apply_state *s, struct apply_error *e)
+{
     apply_state_sort(s);
-    for (size_t kind = 0; ok && kind < APPLY_ACLS; kind++) {
+    for (size_t kind = 0; kind < APPLY_ACLS; kind++) {
         const struct apply_item *items = s->lists[kind].items;
         for (size_t i = 1; i < s->lists[kind].count; i++) {
             if (strcmp(items[i - 1].name, items[i].name) == 0)
-                return apply_fail(e, items[i].line, "%.300s is already on line %u", items[i].name,
-                                  items[i - 1].line);
+                return conflict(e, &items[i], "is already", &items[i - 1]);
         }
     }
-    return ok;
+    return check_revocations(&s->lists[APPLY_PRINCIPALS], e);
 }

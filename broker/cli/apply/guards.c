@@ -1,6 +1,7 @@
 #include "broker/cli/apply/private.h"
 #include "broker/cli/client/security.h"
 #include "broker/cli/cmd/access/acl_open.h"
+#include "broker/cli/cmd/access/doubts.h"
 #include "broker/cli/cmd/local_retention.h"
 #include "broker/cli/report/mirrors.h"
 #include "broker/cli/report/trash.h"
@@ -100,6 +101,24 @@ static void warn_of_local_retention(struct kb_arena *arena, const struct apply_c
 
 /* ---- access ---- */
 
+/* A file that was applied before a check existed must keep working. */
+int apply_check_doubts(const struct apply_plan *p)
+{
+    int r = CLI_OK;
+    for (enum apply_kind kind = APPLY_QUOTAS; kind <= APPLY_PRINCIPALS; kind++) {
+        for (size_t i = 0; i < p->wanted->lists[kind].count; i++) {
+            const struct apply_item *item = &p->wanted->lists[kind].items[i];
+            if (item->doubt == NULL)
+                continue;
+            bool is_new = !item->deleted && apply_find(&p->present, kind, item->name) == NULL;
+            cli_error("%s%s:%u: %.300s " CLI_DOUBT ": %s. If it is meant, add \"unchecked: true\"",
+                      is_new ? "" : "warning: ", item->path, item->line, item->name, item->doubt);
+            r = is_new ? CLI_USAGE : r;
+        }
+    }
+    return r;
+}
+
 static int check_may_alter(struct apply_run *run)
 {
     struct kw_describe_cluster_request request;
@@ -113,7 +132,7 @@ static int check_may_alter(struct apply_run *run)
         r = cli_kafka_check(FAILURE, got->error_code, got->error_message);
     if (r != CLI_OK || (got->cluster_authorized_operations & 1 << KW_ACL_ALTER) != 0)
         return r;
-    return cli_kafka_fail(run->path, KW_CLUSTER_AUTHORIZATION_FAILED,
+    return cli_kafka_fail("cannot make the changes", KW_CLUSTER_AUTHORIZATION_FAILED,
                           KW_STR("changing users and ACLs needs Alter on the cluster"));
 }
 
@@ -123,7 +142,7 @@ static int check_role_denials(struct apply_run *run)
     struct cli_acl_list list = {0};
     for (size_t i = 0; i < denials->count; i++)
         cli_acl_list_add(&list, denials->items[i].item->acl);
-    int r = cli_acls_guard_roles(run->client, run->arena, run->path, &list);
+    int r = cli_acls_guard_roles(run->client, run->arena, "cannot add ACLs", &list);
     (void)kb_free(list.items);
     return r;
 }

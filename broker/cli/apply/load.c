@@ -224,9 +224,36 @@ static int load_acls(struct cli_client *c, struct kb_arena *arena, struct apply_
     cli_client_renew(c);
     int r = cli_acls_describe(c, arena, &any, &list);
     for (size_t i = 0; i < list.count; i++)
-        apply_add_acl(s, list.items[i], 0);
+        (void)apply_add_acl(s, list.items[i], 0);
     (void)kb_free(list.items);
     return r;
+}
+
+/* Unlike an attempt, this leaves no denial in the audit log. */
+static bool may_list_acls(struct cli_client *c, struct kb_arena *arena)
+{
+    struct kw_describe_cluster_request request;
+    struct cli_request call = {
+        .node_id = CLI_ANY_NODE, .api_key = KW_API_DESCRIBE_CLUSTER, .request = &request};
+    kw_describe_cluster_request_init(&request);
+    request.include_cluster_authorized_operations = true;
+    if (cli_client_call(c, arena, &call, 1) < 0)
+        return false;
+    const struct kw_describe_cluster_response *got = call.response;
+    return (got->cluster_authorized_operations & 1 << KW_ACL_DESCRIBE) != 0;
+}
+
+/* A file with only topics works without an authorizer, and unless it prunes, without the right to
+ * list ACLs. */
+static bool needs_acls(struct cli_client *c, struct kb_arena *arena, unsigned kinds)
+{
+    if ((kinds & 1U << APPLY_PRINCIPALS) != 0)
+        return true;
+    cli_client_renew(c);
+    bool wanted = (kinds & 1U << APPLY_ACLS) != 0 ||
+                  ((kinds & 1U << APPLY_RESOURCES) != 0 &&
+                   (c->args->access.prune || may_list_acls(c, arena)));
+    return wanted && !cli_acls_are_disabled(c, arena);
 }
 
 int apply_load(struct cli_client *c, unsigned kinds, const struct apply_state *named,
@@ -241,8 +268,7 @@ int apply_load(struct cli_client *c, unsigned kinds, const struct apply_state *n
         r = load_users(c, &arena, s);
     if (r == CLI_OK && (kinds & (1U << APPLY_USERS | 1U << APPLY_QUOTAS)) != 0)
         r = load_quotas(c, &arena, s);
-    if (r == CLI_OK && (kinds & (1U << APPLY_ACLS | 1U << APPLY_PRINCIPALS)) != 0 &&
-        (named != NULL || !cli_acls_are_disabled(c, &arena)))
+    if (r == CLI_OK && needs_acls(c, &arena, kinds))
         r = load_acls(c, &arena, s);
     apply_state_sort(s);
     kb_arena_release(&arena);

@@ -5,6 +5,8 @@
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/report/trash.h"
 
+static const char RELEASE[] = "waiting records are released early";
+
 static struct cli_config_change config_change(struct kb_arena *arena, const struct apply_change *c)
 {
     const char **entries = APPLY_ARRAY(arena, const char *, c->edits_count);
@@ -26,18 +28,14 @@ static bool inherits_unlisted_retention(const struct apply_change *c,
            (w == NULL || w->synonyms_count < 2);
 }
 
-/* By one broker's description. NULL if there is none. */
-static const char *loss_of(struct kb_arena *arena, const struct apply_change *c,
-                           const struct kw_describe_configs_response_result *topic, bool is_kvorum)
+static const char *deletion_of(struct kb_arena *arena, struct cli_cleanup_change sum,
+                               bool unknown_retention)
 {
-    const struct cli_config_change change = config_change(arena, c);
-    struct cli_cleanup_change sum = {.retention_ms = -1, .retention_bytes = -1};
-    cli_cleanup_change_add(&change, topic, &sum);
     if (sum.drops_remote)
         return "records that are only in the bucket are deleted";
     if (sum.compacts)
         return "compaction keeps only the last record of each key";
-    if (!is_kvorum && inherits_unlisted_retention(c, topic))
+    if (unknown_retention)
         return "the broker's default retention applies, which may be shorter";
     if (sum.retention_ms >= 0 && sum.retention_ms < 1000)
         return "records expire within a second";
@@ -48,6 +46,20 @@ static const char *loss_of(struct kb_arena *arena, const struct apply_change *c,
         return APPLY_TEXT(arena, "each partition keeps only its newest %s",
                           CLI_BYTES_TEXT((uint64_t)sum.retention_bytes));
     return sum.drops_tombstones ? "tombstones expire sooner" : NULL;
+}
+
+/* By one broker's description. NULL if there is none. */
+static const char *loss_of(struct kb_arena *arena, const struct apply_change *c,
+                           const struct kw_describe_configs_response_result *topic, bool is_kvorum)
+{
+    const struct cli_config_change change = config_change(arena, c);
+    struct cli_cleanup_change sum = {.retention_ms = -1, .retention_bytes = -1};
+    cli_cleanup_change_add(&change, topic, &sum);
+    const char *deletion = deletion_of(arena, sum,
+                                       !is_kvorum && inherits_unlisted_retention(c, topic));
+    if (!sum.releases)
+        return deletion;
+    return deletion != NULL ? APPLY_TEXT(arena, "%s, and %s", RELEASE, deletion) : RELEASE;
 }
 
 static int ask_broker(struct apply_run *run, int32_t node_id,
@@ -68,8 +80,9 @@ static int ask_broker(struct apply_run *run, int32_t node_id,
         struct apply_change *c = apply_plan_find(&run->plan, APPLY_ALTER_CONFIGS, t->resource_name);
         r = cli_kafka_check(failure, t->error_code, t->error_message);
         described += c != NULL;
-        if (c != NULL && c->loss == NULL)
-            c->loss = loss_of(&run->plan.present.arena, c, t, is_kvorum);
+        const char *loss = c != NULL ? loss_of(&run->plan.present.arena, c, t, is_kvorum) : NULL;
+        if (loss != NULL && (c->loss == NULL || c->loss == RELEASE))
+            c->loss = loss;
     }
     kb_arena_release(&arena);
     if (r == CLI_OK && described != request->resources_count)

@@ -15,17 +15,23 @@ void apply_plan_release(struct apply_plan *p)
 {
     for (size_t step = 0; step < APPLY_STEPS; step++)
         (void)kb_free(p->steps[step].items);
+    (void)kb_free(p->unlisted.items);
     apply_state_release(&p->present);
+}
+
+static struct apply_change *append(struct apply_changes *list, struct apply_change c)
+{
+    kb_array_reserve(list->items, list->count, list->capacity);
+    list->items[list->count] = c;
+    return &list->items[list->count++];
 }
 
 static struct apply_change *add(struct apply_plan *p, enum apply_step step, struct apply_change c)
 {
-    struct apply_changes *list = &p->steps[step];
-    kb_array_reserve(list->items, list->count, list->capacity);
     p->drift += step != APPLY_SET_PASSWORD || c.present == NULL;
-    c.line = c.item->line;
-    list->items[list->count] = c;
-    return &list->items[list->count++];
+    if (c.source == NULL)
+        c.source = c.item;
+    return append(&p->steps[step], c);
 }
 
 static int compare_with_name(const void *name, const void *change)
@@ -172,10 +178,37 @@ static void compare_acl(struct apply_plan *p, struct apply_change c)
         (void)add(p, early ? APPLY_ADD_DENY : APPLY_ADD_ALLOW, c);
 }
 
+static enum apply_step removal_of(const struct kw_acl *acl)
+{
+    return acl->permission == KW_ACL_DENY ? APPLY_REMOVE_DENY : APPLY_REMOVE_ALLOW;
+}
+
 bool apply_plan_keeps(const struct apply_plan *p, const struct apply_item *acl)
 {
-    return apply_find(p->wanted, APPLY_PRINCIPALS, acl->acl.principal.data) == NULL ||
-           apply_find(p->wanted, APPLY_ACLS, acl->name) != NULL;
+    return apply_plan_find(p, removal_of(&acl->acl), kw_str_of(acl->name)) == NULL;
+}
+
+/* An ACL of the cluster that no file lists. Only the very same pattern makes it a file's: otherwise
+ * one grant on topic:* would prune the ACLs of all teams. */
+static void compare_extra_acl(struct apply_plan *p, const struct apply_item *item)
+{
+    const struct kw_acl *a = &item->acl;
+    struct apply_change c = {
+        .item = item,
+        .present = item,
+        .source = apply_find(p->wanted, APPLY_PRINCIPALS, a->principal.data),
+        .note = a->permission == KW_ACL_DENY ? "removing a deny can grant access" : NULL};
+    if (c.source != NULL) {
+        (void)add(p, removal_of(a), c);
+        return;
+    }
+    c.source = apply_find(p->wanted, APPLY_RESOURCES,
+                          apply_resource_key(&p->present.arena, a).data);
+    if (a->resource == KW_ACL_CLUSTER && a->permission == KW_ACL_ALLOW &&
+        (a->operation == KW_ACL_CLUSTER_ACTION || a->operation == KW_ACL_ALL))
+        c.loss = "if brokers log in as this principal, they may stop replicating";
+    if (c.source != NULL)
+        (void)(p->prunes ? add(p, removal_of(a), c) : append(&p->unlisted, c));
 }
 
 /* Brokers refuse a.b beside a_b, but their validation sees only one request at a time. */
@@ -212,12 +245,8 @@ void apply_plan_compare(struct apply_plan *p)
     }
     for (size_t i = 0; i < p->present.lists[APPLY_ACLS].count; i++) {
         const struct apply_item *item = &p->present.lists[APPLY_ACLS].items[i];
-        enum apply_step step = item->acl.permission == KW_ACL_DENY ? APPLY_REMOVE_DENY
-                                                                   : APPLY_REMOVE_ALLOW;
-        const char *note = step == APPLY_REMOVE_DENY ? "removing a deny can grant access" : NULL;
-        if (!apply_plan_keeps(p, item))
-            add(p, step, (struct apply_change){.item = item, .present = item, .note = note})->line =
-                apply_find(p->wanted, APPLY_PRINCIPALS, item->acl.principal.data)->line;
+        if (apply_find(p->wanted, APPLY_ACLS, item->name) == NULL)
+            compare_extra_acl(p, item);
     }
     find_collisions(p);
 }

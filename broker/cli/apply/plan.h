@@ -29,7 +29,7 @@ struct apply_edit {
 struct apply_change {
     const struct apply_item *item;    /* the file's, or the cluster's for an ACL that is removed */
     const struct apply_item *present; /* the cluster's, or NULL */
-    unsigned line;
+    const struct apply_item *source;  /* the file's item that causes it */
     struct apply_edit *edits;
     size_t edits_count;
     const char *note; /* for people, or NULL */
@@ -45,6 +45,8 @@ struct apply_plan {
     const struct apply_state *wanted; /* borrowed */
     struct apply_state present;       /* its arena also has the edits and notes */
     struct apply_changes steps[APPLY_STEPS];
+    bool prunes;                   /* set it before comparing */
+    struct apply_changes unlisted; /* the removals that only pruning would make */
     size_t drift; /* the number of changes, without the passwords of existing users */
 };
 

@@ -11,10 +11,14 @@ enum { APPLY_BATCH_MAX = 500 }; /* topics or ACLs per request */
 struct apply_run {
     struct cli_client *client;
     struct kb_arena *arena;
-    const char *path; /* of the file, for messages */
     struct apply_plan plan;
     const struct kw_acl *first_acl; /* of struct apply_lockout */
 };
+
+/* ---- sources.c ---- */
+
+/* Fills and sorts an empty state. --check reads no passwords. */
+int apply_read_sources(const struct cli_args *args, struct apply_state *state);
 
 /* ---- load.c ---- */
 
@@ -44,6 +48,8 @@ int apply_find_losses(struct apply_run *run);
 
 /* ---- guards.c ---- */
 
+/* Refuses the rules that probably match nothing, or warns if the cluster has them already. */
+int apply_check_doubts(const struct apply_plan *p);
 /* The checks and warnings for which Kafka's requests have no validate_only. */
 int apply_guard(struct apply_run *run);
 

@@ -29,7 +29,8 @@ struct batch {
 
 const char *apply_where(struct apply_run *run, const struct apply_change *c)
 {
-    return APPLY_TEXT(&run->plan.present.arena, "%s:%u: %s", run->path, c->line, c->item->name);
+    return APPLY_TEXT(&run->plan.present.arena, "%s:%u: %s", c->source->path, c->source->line,
+                      c->item->name);
 }
 
 static int ask(struct batch *b, int16_t api_key, const void *request, const void **ret)

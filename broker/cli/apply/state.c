@@ -26,7 +26,7 @@ const char *apply_copy(struct kb_arena *arena, struct kw_str text)
 
 void apply_state_init(struct apply_state *s)
 {
-    *s = (struct apply_state){0};
+    *s = (struct apply_state){.path = ""};
     kb_arena_init(&s->arena, SIZE_MAX / 2); /* files and responses have their own limits */
 }
 
@@ -65,31 +65,10 @@ bool apply_acl_needs_exact(const struct kw_acl *acl)
            acl->name.data[acl->name.size - 1] == '*';
 }
 
-static bool is_blank_at_an_end(const char *text)
+struct kw_str apply_resource_key(struct kb_arena *arena, const struct kw_acl *acl)
 {
-    return *text == '\0' || isspace((unsigned char)*text) ||
-           isspace((unsigned char)text[strlen(text) - 1]);
-}
-
-const char *apply_acl_oddity(const struct kw_acl *acl)
-{
-    const char *principal = acl->principal.data;
-    uint32_t fit = (uint32_t)kw_acl_operations_of((enum kw_acl_resource)acl->resource) |
-                   1U << KW_ACL_ALL;
-    if (strncmp(principal, "User:", 5) != 0 && strncmp(principal, "Role:", 5) != 0)
-        return "a principal starts with User: or Role:";
-    if (strcmp(principal, "Role:*") == 0)
-        return "Role:* is not a wildcard, and User:* stands for everyone";
-    if (is_blank_at_an_end(principal + 5) || is_blank_at_an_end(acl->name.data))
-        return "a name is empty, or starts or ends with white space";
-    if (acl->resource == KW_ACL_TOPIC && strpbrk(acl->name.data, ",;:* ") != NULL &&
-        !kw_str_is(acl->name, "*"))
-        return "no topic can have this name";
-    if (!kw_str_is(acl->host, "*") && !kw_subnet_parse(acl->host, &(struct kw_subnet){0}))
-        return "the host is not an IP address, and brokers do not resolve names";
-    if (acl->resource > KW_ACL_TRANSACTIONAL_ID || (fit >> (acl->operation & 31) & 1) == 0)
-        return "this type of resource has no such operation, so it needs an entry of its own";
-    return NULL;
+    return kw_str_of(
+        APPLY_TEXT(arena, "%d %d %.*s", acl->resource, acl->pattern, CLI_STR(acl->name)));
 }
 
 /* ---- items ---- */
@@ -101,6 +80,7 @@ struct apply_item *apply_add(struct apply_state *s, enum apply_kind kind, struct
     kb_array_reserve(list->items, list->count, list->capacity);
     struct apply_item *item = memset(&list->items[list->count++], 0, sizeof(*item));
     item->name = apply_copy(&s->arena, name);
+    item->path = s->path;
     item->line = line;
     return item;
 }
@@ -151,7 +131,7 @@ struct apply_item *apply_add_quota(struct apply_state *s, const struct kw_str en
     return item;
 }
 
-void apply_add_acl(struct apply_state *s, struct kw_acl acl, unsigned line)
+struct apply_item *apply_add_acl(struct apply_state *s, struct kw_acl acl, unsigned line)
 {
     struct kb_buf name = {0};
     acl.name = kw_str_of(APPLY_TEXT(&s->arena, "%.*s", CLI_STR(acl.name)));
@@ -164,7 +144,9 @@ void apply_add_acl(struct apply_state *s, struct kw_acl acl, unsigned line)
                   apply_acl_resource(&s->arena, &acl));
     kb_buf_printf(&name, ": %s %s", acl.permission == KW_ACL_DENY ? "deny" : "allow",
                   apply_acl_word(&s->arena, kw_acl_operation_name(acl.operation)));
-    add_named(s, APPLY_ACLS, &name, line)->acl = acl;
+    struct apply_item *item = add_named(s, APPLY_ACLS, &name, line);
+    item->acl = acl;
+    return item;
 }
 
 /* Items and settings both start with their text. */
@@ -173,11 +155,13 @@ static int by_text(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-static int by_name_and_line(const void *a, const void *b)
+static int by_name_and_place(const void *a, const void *b)
 {
     const struct apply_item *x = a;
     const struct apply_item *y = b;
     int order = strcmp(x->name, y->name);
+    if (order == 0)
+        order = strcmp(x->path, y->path);
     return order != 0 ? order : (x->line > y->line) - (x->line < y->line);
 }
 
@@ -187,12 +171,13 @@ void apply_state_sort(struct apply_state *s)
         struct apply_list *list = &s->lists[kind];
         size_t kept = 0;
         if (list->count > 0)
-            qsort(list->items, list->count, sizeof(list->items[0]), by_name_and_line);
+            qsort(list->items, list->count, sizeof(list->items[0]), by_name_and_place);
         for (size_t i = 0; i < list->count; i++) {
             const struct apply_item item = list->items[i];
             if (item.settings_count > 0)
                 qsort(item.settings, item.settings_count, sizeof(item.settings[0]), by_text);
-            if (kind < APPLY_ACLS || kept == 0 || by_text(&list->items[kept - 1], &item) != 0)
+            if (kind < APPLY_ACLS || kind == APPLY_PRINCIPALS || kept == 0 ||
+                by_text(&list->items[kept - 1], &item) != 0)
                 list->items[kept++] = item;
         }
         list->count = kept;
@@ -203,9 +188,16 @@ const struct apply_item *apply_find(const struct apply_state *s, enum apply_kind
                                     const char *name)
 {
     const struct apply_list *list = &s->lists[kind];
-    return list->count > 0
-               ? bsearch(&name, list->items, list->count, sizeof(list->items[0]), by_text)
-               : NULL;
+    size_t first = 0; /* unlike bsearch, this finds the first of equal names */
+    for (size_t end = list->count; first < end;) {
+        size_t middle = first + (end - first) / 2;
+        if (strcmp(list->items[middle].name, name) < 0)
+            first = middle + 1;
+        else
+            end = middle;
+    }
+    return first < list->count && strcmp(list->items[first].name, name) == 0 ? &list->items[first]
+                                                                             : NULL;
 }
 
 const struct apply_setting *apply_find_setting(const struct apply_item *item, const char *key)

@@ -6,13 +6,15 @@
 #include "broker/cli/cmd/access/user.h"
 #include "proto/kafka/acl.h"
 
-/* APPLY_PRINCIPALS are those whose ACLs a file owns. The kinds before it are a file's sections. */
+/* The kinds before APPLY_PRINCIPALS are a file's sections. A file owns the ACLs of its principals,
+ * and with --prune those of its resources. */
 enum apply_kind {
     APPLY_TOPICS,
     APPLY_USERS,
     APPLY_QUOTAS,
     APPLY_ACLS,
     APPLY_PRINCIPALS,
+    APPLY_RESOURCES,
     APPLY_KINDS
 };
 extern const char *const apply_sections[APPLY_PRINCIPALS + 1]; /* up to a NULL */
@@ -28,9 +30,11 @@ struct apply_setting {
 };
 
 struct apply_item {
-    const char *name; /* unique within its kind */
-    unsigned line;    /* in the file, or 0 */
-    bool deleted;
+    const char *name;  /* unique within its kind */
+    const char *path;  /* of its file, or "" */
+    const char *doubt; /* why a file's rule probably matches nothing, or NULL */
+    unsigned line;     /* in the file, or 0 */
+    bool deleted;      /* for a principal: it is to have no ACLs */
     struct apply_setting *settings;
     size_t settings_count;
     union {
@@ -56,6 +60,8 @@ struct apply_list {
 struct apply_state {
     struct apply_list lists[APPLY_KINDS];
     struct kb_arena arena; /* has all texts and settings */
+    const char *path;      /* which new items get; borrowed */
+    size_t acl_bytes;      /* of the names in the ACLs that files have added */
 };
 
 void apply_state_init(struct apply_state *s);
@@ -65,9 +71,9 @@ struct apply_item *apply_add(struct apply_state *s, enum apply_kind kind, struct
                              unsigned line);
 struct apply_item *apply_add_quota(struct apply_state *s, const struct kw_str entity[APPLY_PARTS],
                                    unsigned line);
-void apply_add_acl(struct apply_state *s, struct kw_acl acl, unsigned line);
-/* Orders the items by name and then by line, and their settings by key. Repeated ACLs and
- * principals are dropped. The ACLs that differ only in their operation become neighbours. */
+struct apply_item *apply_add_acl(struct apply_state *s, struct kw_acl acl, unsigned line);
+/* Orders the items by name, path and line, and their settings by key. Repeated ACLs and resources
+ * are dropped. The ACLs that differ only in their operation become neighbours. */
 void apply_state_sort(struct apply_state *s);
 /* In a sorted state. NULL if there is none. */
 const struct apply_item *apply_find(const struct apply_state *s, enum apply_kind kind,
@@ -84,8 +90,8 @@ const char *apply_acl_word(struct kb_arena *arena, const char *name);
 const char *apply_acl_resource(struct kb_arena *arena, const struct kw_acl *acl);
 /* Whether that text would be taken for a prefix, but is none. */
 bool apply_acl_needs_exact(const struct kw_acl *acl);
-/* Why an ACL that brokers accept is probably a mistake, or NULL. */
-const char *apply_acl_oddity(const struct kw_acl *acl);
+/* The name of the ACL's resource pattern among APPLY_RESOURCES. */
+struct kw_str apply_resource_key(struct kb_arena *arena, const struct kw_acl *acl);
 
 /* As with kb_new, the process ends if memory runs out. The copy of null text is NULL. */
 void *apply_allocated(void *memory);

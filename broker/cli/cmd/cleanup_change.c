@@ -156,5 +156,7 @@ void cli_cleanup_change_add(const struct cli_config_change *change,
     keep_lowest(before.bytes, after.bytes, &sum->retention_bytes);
     sum->compacts |= after.compaction_lag_ms < before.compaction_lag_ms;
     sum->drops_tombstones |= after.tombstones_ms < before.tombstones_ms;
+    sum->releases |= limit_of(value_after(change, topic, DELAY)) <
+                     limit_of(value_after(&none, topic, DELAY));
     sum->drops_remote |= before.tiered && !after.tiered;
 }

@@ -18,6 +18,7 @@ struct cli_cleanup_change {
     bool compacts;           /* compaction starts, or reaches newer records */
     bool drops_remote;       /* tiering ends */
     bool drops_tombstones;   /* compaction removes them sooner */
+    bool releases;           /* the delivery delay gets shorter */
 };
 
 enum { CLI_CLEANUP_KEYS = 7 };

@@ -20,6 +20,8 @@ static CLI_OPTION(opt_iterations, 0, "iterations", "4096..16384", CLI_NUMBER, ac
                   KS_ITERATIONS_MAX);
 static CLI_OPTION(opt_check, 0, "check", NULL, CLI_SWITCH, check,
                   "only compare; exit with 10 if the cluster differs");
+static CLI_OPTION(opt_prune, 0, "prune", NULL, CLI_SWITCH, access.prune,
+                  "also remove the unlisted ACLs on the files' topics and resources");
 
 static const struct cli_command commands[] = {
     {.noun = "profile",
@@ -181,13 +183,14 @@ static const struct cli_command commands[] = {
      .examples = {"kvorum export > shop.yaml", "kvorum export topics -b kafka-1:9092"}},
     {.noun = "apply",
      .with_client = cli_apply,
-     .options = {&cli_opt_dry_run, &opt_check, &cli_opt_yes, &cli_opt_accept_loss, &cli_opt_force},
-     .operands = {"FILE", 1, 1},
+     .options = {&cli_opt_dry_run, &opt_check, &opt_prune, &cli_opt_yes, &cli_opt_accept_loss,
+                 &cli_opt_force},
+     .operands = {"FILE...", 1, SIZE_MAX},
      .summary = "make topics, users, quotas and ACLs match a file",
-     .description =
-         "It changes only what the file names. It validates the changes, shows them and asks. The "
-         "file is YAML or JSON of up to 32 MiB, and - is stdin. Each request may take --timeout.",
-     .examples = {"kvorum apply shop.yaml", "kvorum apply shop.yaml --check"},
+     .description = "It changes only what the files name. It validates the changes, shows them and "
+                    "asks. The files are YAML or JSON of up to 32 MiB in all. A folder stands for "
+                    "the files in it, and - is stdin. Each request may take --timeout.",
+     .examples = {"kvorum apply shop.yaml", "kvorum apply shop.yaml --prune --check"},
      .option_docs = {{&cli_opt_accept_loss,
                       "delete topics and users, and allow configs that keep fewer records"},
                      {&cli_opt_force,

@@ -40,7 +40,7 @@ struct cli_reset_options {
 };
 
 struct cli_access_options {
-    bool keep_open, exact;
+    bool keep_open, exact, prune;
     const char *new_password; /* from the console; no option sets it. NULL: read stdin */
     const char *client_host;
     int64_t iterations;

@@ -61,6 +61,7 @@ interface DescribedConfig extends Config {
 
 interface User { name: string; credentials: { mechanism: string; iterations: number }[] }
 interface Acl {
+  warning?: string;
   permission: string; principal: string; operation: string; resource_type: string; pattern_type: string; resource_name: string; host: string;
 }
 interface QuotaLimits {

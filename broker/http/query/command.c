@@ -1,6 +1,9 @@
 /* Runs a change, or its plan, through the admin command's own parser and code. */
 #include "broker/cli/command.h"
 
+#include <stdlib.h>
+#include <unistd.h>
+
 #include "broker/http/query/change.h"
 #include "broker/http/query/private.h"
 #include "proto/base/assert.h"
@@ -62,7 +65,39 @@ int http_query_plan(const struct cli_args *args, const json_t *params)
     return code;
 }
 
+/* A new array of those that the command has written to stderr, which is a file here. */
+static json_t *warnings_json(void)
+{
+    static const char prefix[] = "kvorum: warning: ";
+    char text[4096] = "";
+    json_t *warnings = json_array();
+    char *rest = pread(STDERR_FILENO, text, sizeof(text) - 1, 0) > 0 ? text : NULL;
+    while (rest != NULL) {
+        const char *line = strsep(&rest, "\n");
+        if (strncmp(line, prefix, strlen(prefix)) == 0)
+            (void)json_array_append_new(warnings, cli_text_json(line + strlen(prefix)));
+    }
+    return warnings;
+}
+
 int http_make_change(const struct cli_args *args, const json_t *change)
 {
-    return run(args, change, false);
+    struct cli_args captured = *args;
+    char *text = NULL;
+    size_t size = 0;
+    captured.out = open_memstream(&text, &size);
+    if (captured.out == NULL)
+        abort();
+    int code = run(&captured, change, false);
+    if (ferror(captured.out) || fclose(captured.out) != 0) /* out of memory */
+        abort();
+    json_t *warnings = warnings_json();
+    json_t *report = json_array_size(warnings) > 0 ? json_loadb(text, size, 0, NULL) : NULL;
+    if (json_object_set_new(report, "warnings", warnings) == 0)
+        cli_json_print(args, json_incref(report));
+    else
+        (void)fwrite(text, 1, size, args->out);
+    json_decref(report);
+    free(text);
+    return code;
 }

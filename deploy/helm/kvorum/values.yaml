@@ -63,6 +63,7 @@ apply: null
 #     - {name: billing, password-file: /etc/kvorum/secrets/billing/password} # a Secret in extraSecrets
 #   acls:
 #     - {principals: ["User:billing"], operations: [read], resources: ["topic:orders"]}
+applyPrune: false # also remove the ACLs that apply does not list from its topics and resources
 applyAcceptLoss: "" # a code that lets this content delete records and users. With true, Helm prints the code and stops.
 
 external:

@@ -7,6 +7,7 @@
     "- {principals: '" who "', operations: " operation ", resources: '" resource "'" more "}\n"
 #define ALTER(who, more) ACL(who, "alter", "cluster", more)
 #define NOTHING(who) "- {principals: '" who "', operations: [], resources: []}\n"
+#define TIMES_12(name, x) "- &" name " [" x x x x x x x x x x x x "]\n"
 
 struct fixture {
     struct apply_state wanted;
@@ -17,7 +18,8 @@ static void parse(const char *section, const char *entries, struct apply_state *
 {
     struct apply_error e = {0};
     ck_assert_msg(
-        apply_file_parse(kb_view_str(APPLY_TEXT(&s->arena, "%s:\n%s", section, entries)), s, &e),
+        apply_file_parse(kb_view_str(APPLY_TEXT(&s->arena, "%s:\n%s", section, entries)), s, &e) &&
+            apply_files_finish(s, &e),
         "%s: %s", entries, e.text);
 }
 
@@ -44,12 +46,21 @@ START_TEST(parse__names_the_line_and_the_mistake)
         const char *message;
     } cases[] = {
         {"# nothing\n", 1, "empty"},
-        {"topics: []\n---\nacls: []", 3, "second document"},
+        {"topics: [name: a]\n---\ntopics: [name: a]", 3, "already on line 1"},
         {"topics: []\ntopics: []", 2, "already on line 1"},
         {"topics:\n\t- name: a", 2, "not valid YAML"},
         {"topics:\n# caf\xe9 au lait", 2, "UTF-8"},
         {"topics:\xc2\xa0[]\nacls: []", 2, "no-break"},
-        {"topics: &a []\nusers: *a", 2, "aliases"},
+        {"topics: &a []\n---\nusers: *a", 3, "earlier anchor"},
+        {"topics: &a [*a]", 1, "earlier anchor"},
+        {"topics:\n- &a {name: a}\n- *a", 3, "already on line 2"},
+        {"topics:\n- {<<: defaults}", 2, "<< needs"},
+        {"defaults: &a {}", 1, "start with x-"},
+        {"topics:\n- {name: a, x-b: c}", 2, "unknown key"},
+        {"- &a x\n" TIMES_12("b", "*a,") TIMES_12("c", "*b,") TIMES_12("d", "*c,")
+             TIMES_12("e", "*d,") TIMES_12("f", "*e,") TIMES_12("g", "*f,"),
+         7, "written out"},
+        {"quotas:\n- {unchecked: true, quotas: {}}", 2, "needs a user"},
         {"topics: !include x", 1, "tags"},
         {"[[[[[[[[[[]]]]]]]]]]", 1, "levels"},
         {"topics:\n  a: {}", 1, "expected a list"},
@@ -69,25 +80,74 @@ START_TEST(parse__names_the_line_and_the_mistake)
         {"users:\n- name: a\nquotas:\n- {user: a, quotas: {}}", 4, "already on line 2"},
         {"acls:\n- principals: User:a", 2, "needs the key \"operations\""},
         {"acls:\n" ACL("User:a", "[]", "cluster", ""), 2, "empty"},
-        {"acls:\n" ACL("User:a", "write", "group:g", ""), 2, "no such operation"},
         {"acls:\n" ACL("User:a", "read", "topic", ""), 2, "topic:NAME"},
-        {"acls:\n" ACL("User:a", "read", "topic:a, topic:b", ""), 2, "no topic can"},
-        {"acls:\n" ALTER("user:a", ""), 2, "User: or Role:"},
-        {"acls:\n" ALTER("Role:*", ", deny: true"), 2, "not a wildcard"},
-        {"acls:\n" ALTER("User: a", ""), 2, "white space"},
         {"acls:\n" ALTER("User:a", ", deny: "), 2, "true or false"},
-        {"acls:\n" ALTER("User:a", ", host: office"), 2, "not an IP address"},
         {"acls:\n" ALTER("User:a", ", host: 10.0.0.0/33"), 2, "subnet"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct apply_state s;
         struct apply_error e = {0};
         apply_state_init(&s);
-        bool ok = apply_file_parse(kb_view_str(cases[i].text), &s, &e);
+        bool ok = apply_file_parse(kb_view_str(cases[i].text), &s, &e) &&
+                  apply_files_finish(&s, &e);
         ck_assert_msg(!ok && e.line == cases[i].line && strstr(e.text, cases[i].message) != NULL,
                       "%s gives %u: %s", cases[i].text, e.line, e.text);
         apply_state_release(&s);
     }
+}
+END_TEST
+
+START_TEST(parse__doubts_rules_that_match_nothing)
+{
+    static const char *const cases[][2] = {
+        {ACL("User:a", "write", "group:g", ""), "no such operation"},
+        {ACL("User:a", "read", "topic:a, topic:b", ""), "no topic can"},
+        {ACL("User:a", "read", "topic:a[0-9]", ""), "no topic can"},
+        {ACL("User:a", "read", "group:a, group:b", ""), "several resources"},
+        {ACL("User:a", "read", "group:*-dev", ""), "only alone"},
+        {ACL("User:a", "read", "topic:**", ""), "only alone"},
+        {ACL("User:a", "read", "group:{{ env }}", ""), "variable"},
+        {ALTER("user:a", ""), "User: or Role:"},
+        {ALTER("User:Role:a", ""), "only one"},
+        {ALTER("Role:*", ", deny: true"), "not a wildcard"},
+        {ALTER("Role:ext-*", ""), "not a wildcard"},
+        {ALTER("Role:a Role:b", ""), "several principals"},
+        {ALTER("User:a,b", ""), "several users"},
+        {ALTER("User:CN=a, O=b", ""), "no spaces"},
+        {ALTER("User: a", ""), "white space"},
+        {ALTER("User:a\u00a0", ""), "invisible"},
+        {ALTER("User:a", ", host: office"), "not an IP address"},
+        {ALTER("User:ext-*", ", unchecked: true")},
+        {ALTER("User:CN=*.example.com,O=Shop\\, Inc.,C=US", "")},
+        {ALTER("Role:Sales, Europe", "")},
+        {ACL("User:*", "read", "topic:shop/money.*", "")},
+        {ACL("User:auth0|1", "read", "group:a*", ", exact: true")},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct apply_state s;
+        apply_state_init(&s);
+        parse("acls", cases[i][0], &s);
+        const char *doubt = s.lists[APPLY_ACLS].items[0].doubt;
+        ck_assert_msg(cases[i][1] == NULL ? doubt == NULL
+                                          : doubt != NULL && strstr(doubt, cases[i][1]) != NULL,
+                      "%s", cases[i][0]);
+        apply_state_release(&s);
+    }
+}
+END_TEST
+
+START_TEST(parse__own_keys_and_earlier_merges_win)
+{
+    struct fixture f;
+    start(&f, "topics",
+          "- {name: a, config: {x: 1, y: 1}}\n- {name: b, config: {x: 1, y: 2, z: 2}}\n"
+          "- {name: c, config: {x: 3, y: 1, z: 2}}",
+          "- {name: a, config: &a {x: &one 1, y: *one}}\n"
+          "- &t {name: b, config: &b {<<: *a, y: 2, z: 2}}\n"
+          "- {!!merge <<: *t, name: c, config: {x: 3, <<: [*a, *b]}}");
+    ck_assert_uint_eq(f.wanted.lists[APPLY_TOPICS].count, 3);
+    ck_assert_uint_eq(f.plan.drift, 0);
+    finish(&f);
 }
 END_TEST
 
@@ -155,6 +215,7 @@ START_TEST(lockout__follows_principals_roles_and_hosts)
 }
 END_TEST
 
-UNIT_MAIN("apply", parse__names_the_line_and_the_mistake, compare__values_by_their_meaning,
+UNIT_MAIN("apply", parse__names_the_line_and_the_mistake, parse__doubts_rules_that_match_nothing,
+          parse__own_keys_and_earlier_merges_win, compare__values_by_their_meaning,
           compare__orders_acls_and_spares_other_principals,
           lockout__follows_principals_roles_and_hosts)

@@ -5,6 +5,7 @@
 #include "broker/cli/cmd/access/acl_open.h"
 #include "broker/cli/cmd/access/acl_requests.h"
 #include "broker/cli/cmd/access/acl_words.h"
+#include "broker/cli/cmd/access/doubts.h"
 #include "broker/cli/cmd/cmd.h"
 #include "proto/kafka/acl_host.h"
 
@@ -29,9 +30,31 @@ static void print_table(const struct cli_args *args, struct kb_arena *arena,
 static json_t *report_of(const struct cli_acl_list *list)
 {
     json_t *acls = json_array();
-    for (size_t i = 0; i < list->count; i++)
-        (void)json_array_append_new(acls, cli_acl_json(&list->items[i]));
+    for (size_t i = 0; i < list->count; i++) {
+        json_t *row = cli_acl_json(&list->items[i]);
+        const char *doubt = cli_acl_doubt(&list->items[i]);
+        if (doubt != NULL)
+            (void)json_object_set_new(row, "warning", json_string(doubt));
+        (void)json_array_append_new(acls, row);
+    }
     return json_pack("{s:o}", "acls", acls);
+}
+
+/* Once for the neighbours that differ only in their operation. */
+static void warn_of_doubts(struct kb_arena *arena, const struct cli_acl_list *list)
+{
+    const struct kw_acl *last = NULL;
+    for (size_t i = 0; i < list->count; i++) {
+        const struct kw_acl *a = &list->items[i];
+        const char *doubt = cli_acl_doubt(a);
+        if (doubt == NULL ||
+            (last != NULL && last->resource == a->resource && kw_str_equal(last->name, a->name) &&
+             kw_str_equal(last->principal, a->principal)))
+            continue;
+        cli_error("warning: the ACL for %s on %s " CLI_DOUBT ": %s",
+                  cli_acl_escape(arena, a->principal), cli_acl_resource_text(arena, a), doubt);
+        last = a;
+    }
 }
 
 /* Frees the list's items. */
@@ -95,6 +118,8 @@ int cli_acl_ls(struct cli_client *c, struct kb_arena *arena)
     int r = find(c, arena, true, &list);
     if (r == CLI_OK)
         print(c->args, arena, &list);
+    if (r == CLI_OK && !c->args->json)
+        warn_of_doubts(arena, &list);
     (void)kb_free(list.items);
     return r;
 }
@@ -121,6 +146,7 @@ static int run_add(struct cli_client *c, struct kb_arena *arena, int8_t permissi
                 cli_acl_list_add(&list, acl);
         }
     }
+    warn_of_doubts(arena, &list);
     int r = cli_acls_guard_roles(c, arena, "cannot add ACLs", &list);
     if (r == CLI_OK)
         r = cli_acls_guard_open(c, arena, &list);

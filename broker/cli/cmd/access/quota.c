@@ -4,6 +4,7 @@
 #include <float.h>
 #include <stdlib.h>
 
+#include "broker/cli/cmd/access/doubts.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/util/units.h"
 
@@ -294,9 +295,12 @@ static bool read_change(const struct cli_args *args, bool set, struct operands *
 int cli_quota_set(struct cli_client *c, struct kb_arena *arena)
 {
     struct operands o;
-    return read_change(c->args, true, &o)
-               ? alter(c, arena, &o, c->args->dry_run ? "would set" : "set")
-               : CLI_USAGE;
+    if (!read_change(c->args, true, &o))
+        return CLI_USAGE;
+    const char *doubt = cli_quota_doubt(o.names[USER], o.names[CLIENT]);
+    if (doubt != NULL)
+        cli_error("warning: the quota " CLI_DOUBT ": %s", doubt);
+    return alter(c, arena, &o, c->args->dry_run ? "would set" : "set");
 }
 
 int cli_quota_rm(struct cli_client *c, struct kb_arena *arena)

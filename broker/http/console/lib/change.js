@@ -6,6 +6,7 @@ import { commandLine } from "./shell.js";
 import { icon, notice } from "./widgets.js";
 
 const TOAST_MS = 10000;
+const WARNING_MS = 30000;
 
 /** @typedef {object} Form
  * @property {string} title
@@ -39,7 +40,10 @@ class Dialog {
     this.busy = true;
     this.outcome = null;
     try {
-      const message = this.form.done(await post(change));
+      /** @type {{warnings?: string[]}} */
+      const result = await post(change);
+      const message = this.form.done(/** @type {never} */ (result));
+      if (result.warnings) showToast([toast, result.warnings.map((text) => notice("warn", capital(text)))], WARNING_MS);
       if (message) this.outcome = notice("good", message);
       else if (dialog === this) closeDialog();
     } catch (error) {
@@ -116,10 +120,10 @@ export function closeDialog() {
 }
 
 /** @param {Child} content null removes it */
-export function showToast(content) {
+export function showToast(content, ms = TOAST_MS) {
   toast = content;
   clearTimeout(toastTimer);
-  if (content) toastTimer = setTimeout(showToast, TOAST_MS, null);
+  if (content) toastTimer = setTimeout(showToast, ms, null);
   redraw();
 }
 

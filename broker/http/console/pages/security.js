@@ -29,7 +29,7 @@ const USER_COLUMNS = [
 
 /** @type {Column<Acl>[]} */
 const ACL_COLUMNS = [
-  { title: "Principal", value: (a) => a.principal, cell: (a) => aclsLink(a.principal, a.principal) },
+  { title: "Principal", value: (a) => a.principal, cell: (a) => [aclsLink(a.principal, a.principal), a.warning && h("div", { title: capital(a.warning) }, badge("warn", "May match nothing"))] },
   { title: "Permission", value: (a) => a.permission, cell: (a) => badge(a.permission.toLowerCase() === "deny" ? "bad" : "good", capital(a.permission)) },
   { title: "Operation", value: (a) => capital(a.operation) },
   { title: "Resource", value: (a) => capital(a.resource_type) },

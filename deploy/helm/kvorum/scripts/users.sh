@@ -1,5 +1,5 @@
 #!/bin/bash
-# users (user NAME PASSWORD_FILE | allow NAME OPERATIONS RESOURCE)... [apply CODE FILE [FLAG]]: store users and their ACLs,
+# users (user NAME PASSWORD_FILE | allow NAME OPERATIONS RESOURCE)... [apply CODE FILE [FLAG]...]: store users and their ACLs,
 # and then apply a file.
 set -u
 

@@ -62,7 +62,14 @@
 {{- range $v.auth.superUsers }}
   {{- if hasPrefix "User:" . }}{{ fail (printf "auth.superUsers takes names. Remove \"User:\" from %q" .) }}{{ end }}
 {{- end }}
-{{- with $v.apply }}{{ include "kvorum.validateApply" (list $v.auth (kindIs "string" . | ternary (toString . | fromYaml) .)) }}{{ end }}
+{{- with $v.apply }}
+  {{- if kindIs "string" . }}
+    {{- range regexSplit "(?m)^---" . -1 }}{{ include "kvorum.validateApply" (list $v.auth (fromYaml .)) }}{{ end }}
+  {{- else }}{{ include "kvorum.validateApply" (list $v.auth .) }}{{ end }}
+  {{- range $v.auth.users }}
+    {{- if and .acls $v.applyPrune }}{{ fail (printf "applyPrune could remove the acls that auth.users gives %q. Move them to apply" .name) }}{{ end }}
+  {{- end }}
+{{- end }}
 {{- $taken := list "admin" "*" }}
 {{- range $v.auth.users }}
   {{- if has .name $taken }}

@@ -18,10 +18,11 @@
   {{- $volumes = printf "%s\n- {name: apply, configMap: {name: %q}}" $volumes $name }}
   {{- $text := kindIs "string" . | ternary . (toYaml .) }}
   {{- /* Values outlive an upgrade, so the consent names the content that it is for. */}}
-  {{- $code := print "file-" (sha256sum $text | trunc 8) }}
+  {{- $code := print "file-" (empty $.Values.applyPrune | ternary $text (print $text "--prune") | sha256sum | trunc 8) }}
   {{- $consent := toString $.Values.applyAcceptLoss }}
   {{- if eq $consent "true" }}{{ fail (print "to let this content of apply delete records and users, set applyAcceptLoss=" $code) }}{{ end }}
   {{- $args = concat $args (list "apply" $code "/etc/kvorum/apply/apply.yaml") (eq $consent $code | ternary (list "--accept-loss") list) }}
+  {{- if $.Values.applyPrune }}{{ $args = append $args "--prune" }}{{ end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
