@@ -42,7 +42,7 @@ EVERYTHING = RELEASED_VALUES | {
     "resources": RELEASED_VALUES["resources"] | {"limits": {"cpu": 4}},
     "external": RELEASED_VALUES["external"] | {"externalTrafficPolicy": "Local"},
     "console": {"changes": True, "ingress": {"enabled": True, "host": "console.test", "className": "nginx", "tlsSecret": "console"}},
-    "apply": {"topics": [{"name": "orders"}], "quotas": [{"user": ODD, "quotas": {"produce": "1M"}}]},
+    "apply": {"topics": [{"name": "orders"}], "quotas": [{"user": ODD, "unchecked": True, "quotas": {"produce": "1M"}}]},
     "schemaRegistry": {"enabled": True},
     "networkPolicy": {"enabled": True, "console": [{"namespaceSelector": {"matchLabels": {"team": "platform"}}}]},
     "serviceAccount": {"create": True, "annotations": {"note": ODD}},

@@ -26,7 +26,8 @@ def run_hook(cluster, values):
 def test_an_upgrade_revokes_and_deletes_only_with_consent(new_cluster):
     cluster = new_cluster(1, AS_SUPER_USER)
     state = Applier(KVORUM, cluster).state
-    first = {"topics": [{"name": "no", "partitions": 2, "config": {"retention.bytes": 10**10}}], "acls": [acl(f"User:{ODD}", "read", "topic:no")]}
+    first = {"topics": [{"name": "no", "partitions": 2, "config": {"retention.bytes": 10**10}}],
+             "acls": [acl(f"User:{ODD}", "read", "topic:no", unchecked=True)]}
     topic = {("topic", "no", 2, 1), ("config", "no", "retention.bytes", "10000000000")}
     assert run_hook(cluster, {"apply": first})[0] == 0
     assert state() == topic | {("allow", f"User:{ODD}", "no", 2, 3, 3, "*")}
