@@ -1,6 +1,6 @@
 /* kvorum node can-stop: would the cluster keep working without these nodes? */
 #include "broker/cli/scale/private.h"
-#include "broker/node/base/notices.h"
+#include "proto/cluster/status.h"
 
 enum { NAMES_MAX = 5, WAIT_MS = 250 };
 
@@ -36,7 +36,7 @@ static bool omits_problems(const struct cli_node *n)
     size_t count = 0;
     for (size_t i = 0; n->status != NULL && i < n->status->n_notices; i++)
         count += n->status->notices[i]->problem != 0;
-    return count >= NODE_NOTICES_MAX;
+    return count >= KC_STATUS_NOTICES_MAX;
 }
 
 static void check_partition(const struct scale *s, const struct cli_cluster *c,

@@ -7,9 +7,11 @@
 
 #include <stdbool.h>
 
+#include "proto/cluster/status.h"
+
 struct node;
 
-enum { NODE_NOTICES_MAX = 64 }; /* of each severity; a further one is dropped */
+enum { NODE_NOTICES_MAX = KC_STATUS_NOTICES_MAX }; /* of each severity; more are dropped */
 
 enum node_notice_severity {
     NODE_NOTICE_WARNING,
