@@ -85,7 +85,7 @@ def test_paused_consumers(new_cluster, tmp_path, long, kind):
                               "group.share.record.lock.duration.ms": 600000, "group.share.max.record.lock.duration.ms": 600000,
                               "offsets.topic.num.partitions": 1, "share.coordinator.state.topic.num.partitions": 1,
                               "offsets.topic.replication.factor": 1, "share.coordinator.state.topic.replication.factor": 1,
-                              "share.coordinator.state.topic.min.isr": 1})
+                              "share.coordinator.state.topic.min.isr": 1, "broker.session.timeout.ms": 60000})
     broker = cluster.broker(1)
     with ExitStack() as stack:
         c, *connections = (stack.enter_context(broker.connect(120)) for _ in range(count + 1))
