@@ -132,9 +132,8 @@ void node_topology_check_replacements(struct node *n)
             continue;
         (void)node_notice_set(
             n, key, NODE_NOTICE_PROBLEM,
-            "voter %d has a new data directory, and has no vote until it has caught up. "
-            "If it is not meant to vote again: kvorum quorum remove %d",
-            id, id);
+            "voter %d has a new data directory, and has no vote until it runs and has caught up.",
+            id);
         return;
     }
     (void)node_notice_clear(n, key);
