@@ -98,6 +98,7 @@ struct sch_format {
     json_t *(*decode)(struct sch_walk *w, const void *schema, struct kb_view in);
     bool (*encode)(struct sch_walk *w, const void *schema, const struct sch_input *input,
                    struct kb_buf *to);
+    const char *(*warning)(const void *schema); /* optional */
 };
 
 extern const struct sch_format sch_avro, sch_protobuf, sch_json_schema;

@@ -12,7 +12,7 @@ sch_lib = static_library('sch',
     'avro/compare.c', 'avro/decimal.c', 'avro/decode.c', 'avro/encode.c', 'avro/parse.c', 'avro/print.c',
     'json/compare.c', 'json/keywords.c', 'json/parse.c', 'json/validate.c',
     'protobuf/builtin.cc', 'protobuf/compare.cc', 'protobuf/decode.cc', 'protobuf/encode.cc', 'protobuf/parse.cc',
-    'protobuf/print.cc', 'protobuf/well_known.cc'),
+    'protobuf/dialect.cc', 'protobuf/print.cc', 'protobuf/well_known.cc'),
   cpp_args: ['-Wno-pedantic'], # bytes.h has compound literals
   include_directories: root_inc, dependencies: [sch_deps, protobuf_dep],
   implicit_include_directories: false)

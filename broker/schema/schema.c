@@ -81,7 +81,7 @@ static void *parse_within_limits(struct sch_walk *w, struct sch_source source)
     return parsed;
 }
 
-/* A registry stores the printed text for good, and printing can take a schema over a limit. */
+/* A registry may store the printed text for good, and printing can take a schema over a limit. */
 static void check_printed(struct sch_walk *w, const struct sch_schema *schema,
                           struct sch_source source, enum sch_form form)
 {
@@ -132,14 +132,20 @@ char *sch_print(const struct sch_schema *schema, enum sch_form form)
     return (char *)text.data;
 }
 
-bool sch_same(const struct sch_schema *a, const struct sch_schema *b)
+bool sch_same(const struct sch_schema *a, const struct sch_schema *b, enum sch_form form)
 {
-    char *a_text = sch_print(a, SCH_NORMALIZED);
-    char *b_text = sch_print(b, SCH_NORMALIZED);
+    char *a_text = sch_print(a, form);
+    char *b_text = sch_print(b, form);
     bool same = a->type == b->type && strcmp(a_text, b_text) == 0;
     (void)kb_free(a_text);
     (void)kb_free(b_text);
     return same;
+}
+
+const char *sch_warning(const struct sch_schema *schema)
+{
+    const struct sch_format *format = formats[schema->type];
+    return format->warning != NULL ? format->warning(schema->parsed) : NULL;
 }
 
 static bool can_read(const struct sch_schema *reader, const struct sch_schema *writer,

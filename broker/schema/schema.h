@@ -48,6 +48,9 @@ struct sch_source {
     /* Set it for a schema that is being registered. It refuses mistakes that other registries have
      * stored and that do not prevent decoding, such as an Avro default of the wrong type. */
     bool strict;
+    /* Positions count the `message` declarations of a Protobuf text. With this, they skip explicit
+     * map entries, as Java's serializer does with normalize.schemas. */
+    bool skips_map_entries;
 };
 
 struct sch_schema;
@@ -59,17 +62,21 @@ struct sch_schema *sch_free(struct sch_schema *schema);
 enum sch_type sch_type_of(const struct sch_schema *schema);
 
 enum sch_form {
-    SCH_CANONICAL,  /* what a registry stores */
-    SCH_NORMALIZED, /* the same for normalize=true: also sorted where order has no meaning */
+    SCH_CANONICAL,  /* without the text's layout and comments */
+    SCH_NORMALIZED, /* for normalize=true: also sorted where order has no meaning */
     SCH_SERIALIZED, /* format=serialized: Protobuf in base64, the others canonical */
     SCH_PRETTY,     /* canonical, on several lines */
+    SCH_STORED,   /* Protobuf source as it was sent, with LF as its line end; all else canonical */
+    SCH_RESOLVED, /* format=resolved: canonical, and Avro includes the types of its references */
+    SCH_IDENTITY, /* normalized and resolved */
 };
 
-/* Never fails. The text parses again with the same references. */
+/* Never fails. With the same references, the text parses again and reads every record alike. */
 char *sch_print(const struct sch_schema *schema, enum sch_form form);
-/* Whether a lookup of one should find the other: their normalized forms are equal. The caller
- * compares their references. */
-bool sch_same(const struct sch_schema *a, const struct sch_schema *b);
+/* Whether the two are equal in this form. The caller compares their references. */
+bool sch_same(const struct sch_schema *a, const struct sch_schema *b, enum sch_form form);
+/* Why a client may read records of this valid schema wrongly, or NULL. The schema owns it. */
+const char *sch_warning(const struct sch_schema *schema);
 
 enum sch_direction {
     SCH_BACKWARD = 1, /* the new schema reads what the old one wrote */

@@ -38,5 +38,5 @@ def test_the_secured_cluster_has_https_and_logins(tmp_path):
         for port in compose.registry_ports:
             request = f"https://localhost:{port}/subjects/s/versions", "--cacert", f"{tmp_path}/shared/ca.pem", "-d", json.dumps({"schema": '"int"'})
             assert curl(*request, "--no-fail", "-u", "admin:wrong")["error_code"] == 401
-            assert curl(*request, "-u", f"admin:{password}") == {"id": 1}
+            assert curl(*request, "-u", f"admin:{password}")["id"] == 1
         assert "config_warning" not in compose.must("logs")

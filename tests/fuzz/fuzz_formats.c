@@ -43,13 +43,13 @@ static void check_printing(struct sch_source source, const struct sch_schema *sc
 {
     bool is_stored = source.strict;
     source.strict = false;
-    for (enum sch_form form = SCH_CANONICAL; form <= SCH_PRETTY; form++) {
+    for (enum sch_form form = SCH_CANONICAL; form <= SCH_IDENTITY; form++) {
         char *text = sch_print(schema, form);
-        if (is_stored && form == SCH_CANONICAL) {
+        if (is_stored && (form == SCH_CANONICAL || form == SCH_STORED)) {
             struct sch_schema *again = parse(source, kb_view_str(text));
             json_t *messages = json_array();
             KB_ASSERT(again != NULL);
-            KB_ASSERT(sch_same(schema, again));
+            KB_ASSERT(sch_same(schema, again, SCH_NORMALIZED));
             if (!sch_compatible(schema, again, SCH_BACKWARD, messages)) {
                 const char *last =
                     json_string_value(json_array_get(messages, json_array_size(messages) - 1));

@@ -121,6 +121,22 @@ def test_a_new_version_keeps_metadata_and_rules(registry):
     assert registry.ok("GET", "/subjects/contract/versions") == [1, 2, 3]
 
 
+def test_a_version_from_metadata_alone_or_from_an_old_schema(registry):
+    def add(body):
+        return registry.ok("POST", "/subjects/again/versions", body)
+    owner = {"metadata": {"properties": {"owner": "shop"}}}
+    assert registry.error("POST", "/subjects/again/versions", owner) == 42201
+    first = add(body_of(record("a")))
+    assert (first["version"], json.loads(first["schema"])) == (1, record("a"))
+    for fields in "ab", "abc":
+        add(body_of(record(*fields)))
+    registry.ok("DELETE", "/subjects/again/versions/3")
+    assert add(body_of(record("a"))) == first
+    assert [add(body_of(record("a"), version=-1)) for _ in range(2)] == [first | {"version": 4}] * 2
+    amended = add(owner)
+    assert amended == add(owner) == first | owner | {"version": 5, "id": amended["id"]} and amended["id"] != first["id"]
+
+
 def test_lists_and_deletions(registry):
     a, b = (registry.register("list-a", record(*fields, name="Listed")) for fields in ("a", "ab"))
     for subject in "list-b", "list-é +%":

@@ -115,16 +115,25 @@ def compile_files(folder, count):
     return list(texts.values()), [file for file in files if file.name in texts], pool
 
 
+def move_entries_last(types):
+    for message in types:
+        message.nested_type.sort(key=lambda nested: nested.options.map_entry)
+        move_entries_last(message.nested_type)
+
+
 def test_printing_keeps_the_descriptor_of_protoc(tmp_path):
-    texts, files, _ = compile_files(tmp_path, 100)
-    from_text = ours("PROTOBUF", ({"schema": text} for text in texts))
-    from_binary = ours("PROTOBUF", ({"schema": b64encode(file.SerializeToString()).decode()} for file in files))
-    for results in (from_text, from_binary):
-        again = ours("PROTOBUF", ({"schema": got["canonical"]} for got in results))
-        for file, got, first in zip(files, again, from_text, strict=True):
+    def check(schemas):
+        first = ours("PROTOBUF", ({"schema": schema} for schema in schemas))
+        for file, got in zip(files, ours("PROTOBUF", ({"schema": got["canonical"]} for got in first)), strict=True):
             file.name = "default"
             assert descriptor_pb2.FileDescriptorProto.FromString(b64decode(got["serialized"])) == file
-            assert got["normalized"] == first["normalized"]
+        return [got["normalized"] for got in first]
+
+    texts, files, _ = compile_files(tmp_path, 100)
+    check(b64encode(file.SerializeToString()).decode() for file in files)
+    for file in files:
+        move_entries_last(file.message_type)
+    assert check(texts) == check(b64encode(file.SerializeToString()).decode() for file in files)
 
 
 def test_records_are_those_of_the_library(tmp_path):
@@ -132,7 +141,7 @@ def test_records_are_those_of_the_library(tmp_path):
     texts, files, pool = compile_files(tmp_path, 200)
     requests, expected = [], []
     for file, printed in zip(files, ours("PROTOBUF", ({"schema": text} for text in texts)), strict=True):
-        inner = [nested.name for nested in file.message_type[1].nested_type].index("Inner")
+        inner = [nested.name for nested in file.message_type[1].nested_type if not nested.options.map_entry].index("Inner")
         name, positions = random.choice([("M0", b"\0"), ("M1", b"\2\2"), ("M1.Inner", bytes([4, 2, 2 * inner]))])
         message = message_factory.GetMessageClass(pool.FindMessageTypeByName(f"{file.package}.{name}"))
         values = [message_of(random, message.DESCRIPTOR) for _ in range(10)]

@@ -56,9 +56,11 @@ int cli_schema_ls(struct cli_client *c, struct kb_arena *arena)
 static void print_text(struct cli_registry *r, const Kvorum__RegistryResponse *found)
 {
     const struct cli_args *args = r->client->args;
-    struct sch_schema *parsed = cli_registry_parse(r, found->schemas[0], found, false);
-    char *text = parsed != NULL ? sch_print(parsed, SCH_PRETTY)
-                                : kb_strdup(found->schemas[0]->text);
+    struct sch_schema *parsed = cli_registry_parse(r, found->schemas[0], found, 0);
+    char *text = parsed != NULL
+                     ? sch_print(parsed,
+                                 sch_type_of(parsed) == SCH_PROTOBUF ? SCH_STORED : SCH_PRETTY)
+                     : kb_strdup(found->schemas[0]->text);
     bool terminal = isatty(STDOUT_FILENO);
     for (char *rest = text; rest != NULL && *rest != '\0';) {
         const char *line = strsep(&rest, "\n");

@@ -30,6 +30,24 @@ void cli_candidate_refer(struct cli_candidate *c, struct kb_arena *arena, const 
     c->schema.references[c->schema.n_references++] = to;
 }
 
+bool cli_candidate_copy_latest(struct cli_registry *r, struct cli_candidate *c)
+{
+    const struct cli_schema_filter filter = {
+        .subject = c->schema.subject, .version = KC_REGISTRY_LATEST, .with_text = true};
+    const Kvorum__RegistryResponse *found = cli_registry_find(r, filter);
+    if (found == NULL && cli_registry_status(r) == 404)
+        (void)cli_registry_refuse(r, KC_REGISTRY_INVALID_SCHEMA,
+                                  "Invalid schema: a subject's first version needs \"schema\"");
+    if (found == NULL)
+        return false;
+    c->schema.type = found->schemas[0]->type;
+    c->schema.text = found->schemas[0]->text;
+    c->schema.references = found->schemas[0]->references;
+    c->schema.n_references = found->schemas[0]->n_references;
+    c->as_latest = true;
+    return true;
+}
+
 /* ---- parsing ---- */
 
 static void keep_referenced(struct cli_candidate *c, Kvorum__RegistrySchema **list, size_t count)
@@ -66,7 +84,9 @@ static bool fetch_references(struct cli_registry *r, struct cli_candidate *c)
 static bool parse(struct cli_registry *r, struct cli_candidate *c, bool strict)
 {
     (void)sch_free(c->parsed_);
-    c->parsed_ = cli_registry_parse(r, &c->schema, &c->referenced_, strict);
+    c->parsed_ = cli_registry_parse(r, &c->schema, &c->referenced_,
+                                    (strict ? CLI_PARSE_STRICT : 0) |
+                                        (c->normalize ? CLI_PARSE_SKIPS_MAP_ENTRIES : 0));
     return c->parsed_ != NULL;
 }
 
@@ -88,6 +108,11 @@ static bool has_references_of(const Kvorum__RegistrySchema *s, const Kvorum__Reg
     return found;
 }
 
+static bool has_same_references(const Kvorum__RegistrySchema *a, const Kvorum__RegistrySchema *b)
+{
+    return has_references_of(a, b) && has_references_of(b, a);
+}
+
 static bool is_absent_or_equal(const char *sent, const char *stored)
 {
     json_t *a = cli_registry_object(sent);
@@ -103,13 +128,31 @@ static bool matches_besides_text(const Kvorum__RegistrySchema *sent,
 {
     return strcmp(sent->type, stored->type) == 0 && (!sent->has_id || sent->id == stored->id) &&
            (!sent->has_version || sent->version == stored->version) &&
-           has_references_of(sent, stored) && has_references_of(stored, sent) &&
            is_absent_or_equal(sent->metadata, stored->metadata) &&
            is_absent_or_equal(sent->rule_set, stored->rule_set);
 }
 
+/* These two return false if the search cannot go on. They set *ret only for a match. */
+static bool find_text(struct cli_registry *r, const struct cli_candidate *c, const char *text,
+                      bool deleted, const Kvorum__RegistrySchema **ret)
+{
+    const struct cli_schema_filter filter = {.subject = c->schema.subject,
+                                             .version = c->as_latest ? KC_REGISTRY_LATEST : 0,
+                                             .text = text,
+                                             .deleted = deleted,
+                                             .with_text = true,
+                                             .may_be_empty = true};
+    const Kvorum__RegistryResponse *found = cli_registry_find(r, filter);
+    for (size_t i = 0; found != NULL && i < found->n_schemas; i++) {
+        if (matches_besides_text(&c->schema, found->schemas[i]) &&
+            has_same_references(&c->schema, found->schemas[i]))
+            *ret = found->schemas[i];
+    }
+    return found != NULL;
+}
+
 /* The usual case, whose cost does not grow with the subject. It also finds an inherited schema that
- * does not parse. Returns false if the search cannot go on; *ret may be NULL. */
+ * does not parse. Without a match, the candidate is parsed, unless it is an invalid import. */
 static bool match_text(struct cli_registry *r, struct cli_candidate *c, bool deleted,
                        const Kvorum__RegistrySchema **ret)
 {
@@ -118,38 +161,58 @@ static bool match_text(struct cli_registry *r, struct cli_candidate *c, bool del
     bool valid = parse(r, c, false);
     if (strlen(c->schema.text) > SCH_TEXT_BYTES_MAX && !valid)
         return false;
-    char *text = valid ? sch_print(c->parsed_, c->normalize ? SCH_NORMALIZED : SCH_CANONICAL)
-                       : kb_strdup(c->schema.text);
-    const struct cli_schema_filter filter = {.subject = c->schema.subject,
-                                             .text = text,
-                                             .deleted = deleted,
-                                             .with_text = true,
-                                             .may_be_empty = true};
-    const Kvorum__RegistryResponse *found = cli_registry_find(r, filter);
+    /* Who asks for normalizing writes records for the normalized text, and not for the sent one. */
+    bool as_sent = !c->normalize || !valid;
+    if (as_sent && !find_text(r, c, c->schema.text, deleted, ret))
+        return false;
+    if (*ret != NULL || !valid)
+        return *ret != NULL || c->schema.has_id;
+    char *text = sch_print(c->parsed_, c->normalize ? SCH_NORMALIZED : SCH_STORED);
+    bool ok = (as_sent && strcmp(text, c->schema.text) == 0) || find_text(r, c, text, deleted, ret);
     (void)kb_free(text);
-    *ret = NULL;
-    for (size_t i = 0; found != NULL && i < found->n_schemas; i++) {
-        if (matches_besides_text(&c->schema, found->schemas[i]))
-            *ret = found->schemas[i];
-    }
-    return found != NULL && (valid || *ret != NULL);
+    return ok;
 }
 
+enum likeness { DIFFERENT, SAME_MEANING, SAME_SPELLING };
+
+static enum likeness likeness_of(struct cli_registry *r, const struct cli_candidate *c,
+                                 const Kvorum__RegistryResponse *versions,
+                                 const Kvorum__RegistrySchema *stored)
+{
+    /* Java's Avro serializer sends the referenced types within the schema. */
+    bool is_inlined = c->schema.n_references == 0 && sch_type_of(c->parsed_) == SCH_AVRO;
+    if (!matches_besides_text(&c->schema, stored) ||
+        (!is_inlined && !has_same_references(&c->schema, stored)))
+        return DIFFERENT;
+    struct sch_schema *old = cli_registry_parse(r, stored, versions, 0);
+    enum likeness likeness = DIFFERENT;
+    if (old != NULL && sch_same(c->parsed_, old, SCH_IDENTITY)) {
+        char *sent = sch_print(c->parsed_, c->normalize ? SCH_NORMALIZED : SCH_CANONICAL);
+        char *kept = sch_print(old, SCH_CANONICAL);
+        likeness = strcmp(sent, kept) == 0 ? SAME_SPELLING : SAME_MEANING;
+        (void)kb_free(sent);
+        (void)kb_free(kept);
+    }
+    (void)sch_free(old);
+    return likeness;
+}
+
+/* Another registry keeps two spellings as two versions, and other schemas refer to one of them. So
+ * the closest counts, and of equally close ones the newest. */
 static const Kvorum__RegistrySchema *match_meaning(struct cli_registry *r,
                                                    const struct cli_candidate *c,
                                                    const Kvorum__RegistryResponse *versions)
 {
-    for (size_t i = versions->n_schemas; i-- > 0;) {
-        const Kvorum__RegistrySchema *stored = versions->schemas[i];
-        if (!matches_besides_text(&c->schema, stored))
-            continue;
-        struct sch_schema *old = cli_registry_parse(r, stored, versions, false);
-        bool same = old != NULL && sch_same(c->parsed_, old);
-        (void)sch_free(old);
-        if (same)
-            return stored;
+    const Kvorum__RegistrySchema *closest = NULL;
+    for (size_t i = versions->n_schemas; c->parsed_ != NULL && i-- > 0;) {
+        enum likeness likeness = likeness_of(r, c, versions, versions->schemas[i]);
+        if (likeness == SAME_SPELLING || (likeness == SAME_MEANING && closest == NULL))
+            closest = versions->schemas[i];
+        if (likeness == SAME_SPELLING || c->as_latest)
+            break;
     }
-    return cli_registry_refuse(r, KC_REGISTRY_NO_SCHEMA, "Schema not found");
+    return closest != NULL ? closest
+                           : cli_registry_refuse(r, KC_REGISTRY_NO_SCHEMA, "Schema not found");
 }
 
 const Kvorum__RegistrySchema *cli_candidate_look_up(struct cli_registry *r, struct cli_candidate *c,
@@ -170,7 +233,7 @@ static void compare(struct cli_registry *r, struct cli_candidate *c,
                     const Kvorum__RegistryResponse *versions, size_t index, int direction)
 {
     const Kvorum__RegistrySchema *stored = versions->schemas[index];
-    struct sch_schema *old = cli_registry_parse(r, stored, versions, false);
+    struct sch_schema *old = cli_registry_parse(r, stored, versions, 0);
     json_t *messages = json_array();
     if (old == NULL)
         (void)json_array_append_new(messages, cli_text_json(r->message));
@@ -234,16 +297,45 @@ static void *refuse_conflicts(struct cli_registry *r, const struct cli_candidate
     return NULL;
 }
 
+/* In the arena, or NULL. Records exist for an imported id, so its text stays as it is. */
+static char *text_to_store(struct cli_registry *r, const struct cli_candidate *c,
+                           const Kvorum__RegistrySettings *settings)
+{
+    if (c->schema.has_id)
+        return c->schema.text;
+    json_t *config = cli_registry_config(settings);
+    bool normalize = c->normalize || json_is_true(json_object_get(config, "normalize"));
+    char *text = sch_print(c->parsed_, normalize ? SCH_NORMALIZED : SCH_STORED);
+    char *kept = kb_arena_strndup(r->arena, text, strlen(text));
+    json_decref(config);
+    (void)kb_free(text);
+    return kept;
+}
+
+/* Without a number, the broker would return an older version with these contents. */
+static bool number_as_next(struct cli_registry *r, Kvorum__RegistrySchema *schema)
+{
+    const struct cli_schema_filter filter = {.subject = schema->subject,
+                                             .version = KC_REGISTRY_LATEST,
+                                             .deleted = true,
+                                             .may_be_empty = true};
+    const Kvorum__RegistryResponse *last = cli_registry_find(r, filter);
+    if (last != NULL && last->n_schemas > 0 && last->schemas[0]->version < INT32_MAX) {
+        schema->has_version = true;
+        schema->version = last->schemas[0]->version + 1;
+    }
+    return last != NULL;
+}
+
 static const Kvorum__RegistrySchema *store(struct cli_registry *r, struct cli_candidate *c,
                                            const Kvorum__RegistryResponse *versions)
 {
     Kvorum__RegistryRequest request = KVORUM__REGISTRY_REQUEST__INIT;
     Kvorum__RegistryAdd add = KVORUM__REGISTRY_ADD__INIT;
     Kvorum__RegistrySchema schema = c->schema;
-    json_t *config = cli_registry_config(versions->settings);
-    bool normalize = c->normalize || json_is_true(json_object_get(config, "normalize"));
-    json_decref(config);
-    schema.text = sch_print(c->parsed_, normalize ? SCH_NORMALIZED : SCH_CANONICAL);
+    schema.text = text_to_store(r, c, versions->settings);
+    if (c->as_latest && !schema.has_version && !number_as_next(r, &schema))
+        return NULL;
     /* Serializers send neither, and must not drop a rule that encrypts a field. */
     if (versions->n_schemas > 0 && !schema.has_id) {
         const Kvorum__RegistrySchema *latest = versions->schemas[versions->n_schemas - 1];
@@ -256,11 +348,15 @@ static const Kvorum__RegistrySchema *store(struct cli_registry *r, struct cli_ca
     request.kind_case = KVORUM__REGISTRY_REQUEST__KIND_ADD;
     request.add = &add;
     const Kvorum__RegistryResponse *response = cli_registry_send(r, &request);
-    (void)kb_free(schema.text);
-    if (response != NULL && response->n_schemas == 0)
+    if (response == NULL)
+        return NULL;
+    if (response->n_schemas == 0)
         return cli_registry_refuse(r, KC_REGISTRY_UNAVAILABLE, "The response is incomplete");
-    c->added = response != NULL;
-    return c->added ? response->schemas[0] : NULL;
+    schema.id = response->schemas[0]->id;
+    schema.version = response->schemas[0]->version;
+    *response->schemas[0] = schema;
+    c->added = true;
+    return response->schemas[0];
 }
 
 static const Kvorum__RegistrySchema *try_to_register(struct cli_registry *r,

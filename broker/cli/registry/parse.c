@@ -48,9 +48,11 @@ static struct closure *gather(struct cli_registry *r, struct closure *c,
 }
 
 struct sch_schema *cli_registry_parse(struct cli_registry *r, const Kvorum__RegistrySchema *s,
-                                      const Kvorum__RegistryResponse *found, bool strict)
+                                      const Kvorum__RegistryResponse *found, unsigned flags)
 {
-    struct sch_source source = {.text = kb_view_str(s->text), .strict = strict};
+    struct sch_source source = {.text = kb_view_str(s->text),
+                                .strict = flags & CLI_PARSE_STRICT,
+                                .skips_map_entries = flags & CLI_PARSE_SKIPS_MAP_ENTRIES};
     if (!sch_type_parse(s->type, &source.type))
         return cli_registry_refuse(r, KC_REGISTRY_INVALID_SCHEMA,
                                    "Invalid schema type '%s'. Use AVRO, PROTOBUF or JSON", s->type);
@@ -81,7 +83,7 @@ struct sch_schema *cli_registry_load(struct cli_registry *r, struct cli_schema_f
     const Kvorum__RegistryResponse *found = cli_registry_find(r, filter);
     if (found == NULL)
         return NULL;
-    struct sch_schema *parsed = cli_registry_parse(r, found->schemas[0], found, false);
+    struct sch_schema *parsed = cli_registry_parse(r, found->schemas[0], found, 0);
     if (parsed != NULL && ret_stored != NULL)
         *ret_stored = found->schemas[0];
     return parsed;

@@ -58,10 +58,11 @@ json_t *cli_registry_object(const char *text);
 
 /* ---- parse.c: the caller frees the results with sch_free ---- */
 
-/* Parses a schema whose references are among the dependencies of `found`. strict is that of
+/* Parses a schema whose references are among the dependencies of `found`. The flags are those of
  * sch_source. Fails with KC_REGISTRY_INVALID_SCHEMA. */
+enum { CLI_PARSE_STRICT = 1, CLI_PARSE_SKIPS_MAP_ENTRIES = 2 };
 struct sch_schema *cli_registry_parse(struct cli_registry *r, const Kvorum__RegistrySchema *s,
-                                      const Kvorum__RegistryResponse *found, bool strict);
+                                      const Kvorum__RegistryResponse *found, unsigned flags);
 /* Finds and parses a schema: by its id, also if it is soft-deleted, or by subject and version.
  * ret_stored may be NULL. */
 struct sch_schema *cli_registry_load(struct cli_registry *r, struct cli_schema_filter filter,

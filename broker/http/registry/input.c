@@ -89,7 +89,7 @@ bool http_rest_read_body(struct http_rest *q, const char *text)
 
 char *http_rest_object_text(struct http_rest *q, const json_t *value)
 {
-    char *text = json_is_object(value) ? json_dumps(value, JSON_COMPACT) : NULL;
+    char *text = json_is_object(value) ? json_dumps(value, JSON_COMPACT | JSON_SORT_KEYS) : NULL;
     char *kept = text != NULL ? kb_arena_strndup(q->registry->arena, text, strlen(text)) : NULL;
     free(text);
     return kept;
@@ -141,7 +141,9 @@ static const char *read_members(struct http_rest *q, Kvorum__RegistrySchema *s)
     enum sch_type type = SCH_AVRO;
     s->subject = kc_str(q->subject);
     s->text = kc_str(cli_json_text(q->body, "schema"));
-    if (*s->text == '\0')
+    bool amends = json_is_object(json_object_get(q->body, "metadata")) ||
+                  json_is_object(json_object_get(q->body, "ruleSet"));
+    if (*s->text == '\0' && !(amends && is_absent_or(q->body, "schema", JSON_STRING)))
         return "\"schema\" must be a string that holds the schema's text";
     if (!is_absent_or(q->body, "schemaType", JSON_STRING) ||
         !sch_type_parse(cli_json_text(q->body, "schemaType"), &type))

@@ -25,13 +25,13 @@ bool http_rest_read_path(struct http_rest *q, const char *pattern, const char *p
 bool http_rest_read_page(struct http_rest *q);
 /* Sets q->body, which the caller frees in any case. */
 bool http_rest_read_body(struct http_rest *q, const char *text);
-/* The candidate borrows from q->body. */
+/* The candidate borrows from q->body. Its text is empty if only metadata or rules were sent. */
 bool http_rest_read_schema(struct http_rest *q, struct cli_candidate *c);
 
 bool http_rest_flag(const struct http_rest *q, const char *name);
 /* The parameter subjectPrefix, or NULL for all subjects. */
 const char *http_rest_prefix(const struct http_rest *q);
-/* A value as JSON in the arena. NULL unless it is an object. */
+/* A value as JSON in the arena, sorted as the broker stores it. NULL unless it is an object. */
 char *http_rest_object_text(struct http_rest *q, const json_t *value);
 
 #endif

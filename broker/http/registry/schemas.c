@@ -1,5 +1,6 @@
 /* The routes under /schemas, /subjects and /compatibility. */
 #include "broker/http/registry/private.h"
+#include "broker/http/registry/registry.h"
 
 /* ---- one schema ---- */
 
@@ -13,22 +14,43 @@ static json_t *version_json(const Kvorum__RegistrySchema *s)
                      "schema", cli_text_json(s->text), "deleted", s->deleted ? json_true() : NULL);
 }
 
-/* Stored text is served as it is. Only Protobuf has another format. */
+/* Takes the object, which may be NULL. */
+static json_t *without_version(json_t *o)
+{
+    static const char *const of_version[] = {"subject", "version", "id", "deleted"};
+    for (size_t i = 0; i < sizeof(of_version) / sizeof(of_version[0]); i++)
+        (void)json_object_del(o, of_version[i]);
+    return o;
+}
+
+json_t *http_registry_id_json(const Kvorum__RegistrySchema *s)
+{
+    return without_version(version_json(s));
+}
+
+bool http_registry_reformats(const json_t *params, const Kvorum__RegistrySchema *s)
+{
+    const char *format = cli_json_text(params, "format");
+    return (strcmp(s->type, "PROTOBUF") == 0 && strcasecmp(format, "serialized") == 0) ||
+           (strcmp(s->type, "AVRO") == 0 && strcasecmp(format, "resolved") == 0);
+}
+
+/* An inherited schema that does not parse is served as it is stored. */
 static json_t *formatted_json(struct http_rest *q, const Kvorum__RegistrySchema *s)
 {
-    if (strcasecmp(cli_json_text(q->params, "format"), "serialized") != 0 ||
-        strcmp(s->type, "PROTOBUF") != 0)
+    if (!http_registry_reformats(q->params, s))
         return version_json(s);
     /* A user may have the right to a referenced schema by its subject, and not by its id alone. */
     const struct cli_schema_filter filter = {
         .subject = s->subject, .version = s->version, .id = s->id};
     struct sch_schema *parsed = cli_registry_load(q->registry, filter, NULL);
     if (parsed == NULL)
-        return NULL;
-    Kvorum__RegistrySchema serialized = *s;
-    serialized.text = sch_print(parsed, SCH_SERIALIZED);
-    json_t *o = version_json(&serialized);
-    (void)kb_free(serialized.text);
+        return q->registry->code == KC_REGISTRY_INVALID_SCHEMA ? version_json(s) : NULL;
+    Kvorum__RegistrySchema formatted = *s;
+    formatted.text = sch_print(parsed,
+                               sch_type_of(parsed) == SCH_AVRO ? SCH_RESOLVED : SCH_SERIALIZED);
+    json_t *o = version_json(&formatted);
+    (void)kb_free(formatted.text);
     (void)sch_free(parsed);
     return o;
 }
@@ -44,16 +66,13 @@ static struct cli_schema_filter filter_of(const struct http_rest *q)
 
 json_t *http_rest_get(struct http_rest *q)
 {
-    static const char *const of_version[] = {"subject", "version", "id", "deleted"};
     struct cli_schema_filter filter = filter_of(q);
     filter.deleted |= q->id != 0;
     filter.with_text = true;
     filter.limit = 1;
     const Kvorum__RegistryResponse *found = cli_registry_find(q->registry, filter);
     json_t *o = found != NULL ? formatted_json(q, found->schemas[0]) : NULL;
-    for (size_t i = 0; q->id != 0 && i < sizeof(of_version) / sizeof(of_version[0]); i++)
-        (void)json_object_del(o, of_version[i]);
-    return o;
+    return q->id != 0 ? without_version(o) : o;
 }
 
 json_t *http_rest_get_text(struct http_rest *q)
@@ -74,8 +93,17 @@ json_t *http_rest_look_up(struct http_rest *q, struct cli_candidate *c)
 
 json_t *http_rest_register(struct http_rest *q, struct cli_candidate *c)
 {
+    c->as_latest = c->schema.version == KC_REGISTRY_LATEST && !c->schema.has_id;
+    c->normalize &= !c->schema.has_id;
+    if (*c->schema.text == '\0' && !cli_candidate_copy_latest(q->registry, c))
+        return NULL;
     const Kvorum__RegistrySchema *s = cli_candidate_register(q->registry, c);
-    return s != NULL ? json_pack("{s:i}", "id", s->id) : NULL;
+    json_t *o = s != NULL ? formatted_json(q, s) : NULL;
+    (void)json_object_del(o, "subject");
+    /* A client that sends a descriptor in base64 caches this text, and cannot parse source. */
+    if (strcmp(c->schema.type, "PROTOBUF") == 0 && strpbrk(c->schema.text, ";{") == NULL)
+        (void)json_object_set_new(o, "schema", json_string(c->schema.text));
+    return o;
 }
 
 json_t *http_rest_check(struct http_rest *q, struct cli_candidate *c)

@@ -3,10 +3,15 @@
 #include <ctype.h>
 #include <strings.h>
 
+#include "proto/base/map.h"
+
 struct parser {
     struct sch_walk *w;
     struct avro_schema *schema;
-    json_t *names; /* indexes of schema->types, by full name */
+    json_t *names;        /* indexes of schema->types, by full name */
+    json_t *root;         /* of the document */
+    json_t *definitions;  /* [JSON, enclosing namespace] by full name; NULL until it is needed */
+    struct kb_map parsed; /* types by the address of their JSON */
     size_t document;
     bool strict;
 };
@@ -73,16 +78,24 @@ static bool check_aliases(struct parser *p, const json_t *aliases, size_t space_
     return ok || sch_expected(p->w, "an array of names in \"aliases\"", aliases);
 }
 
+/* A new string, or NULL. */
+static char *full_name_of(const json_t *json, const char *space)
+{
+    const char *name = sch_text(json_object_get(json, "name"));
+    const char *own = sch_text(json_object_get(json, "namespace"));
+    return name != NULL ? qualify(name, own != NULL ? own + strspn(own, ".") : space) : NULL;
+}
+
 /* `type` is the schema's newest. */
 static bool define(struct parser *p, struct avro_type *type, const char *space)
 {
-    const char *name = sch_text(json_object_get(type->json, "name"));
-    const char *own_space = sch_text(json_object_get(type->json, "namespace"));
+    char *name = full_name_of(type->json, space);
     const json_t *aliases = json_object_get(type->json, "aliases");
     if (name == NULL)
         return sch_fail(p->w, "the %s has no \"name\"", type->name);
     (void)kb_free(type->full_name);
-    type->full_name = qualify(name, own_space != NULL ? own_space + strspn(own_space, ".") : space);
+    type->full_name = name;
+    (void)kb_map_put(&p->parsed, (uintptr_t)type->json, type);
     const char *dot = strrchr(type->full_name, '.');
     type->name = dot != NULL ? dot + 1 : type->full_name;
     type->space = kb_strndup(type->full_name, dot != NULL ? (size_t)(dot - type->full_name) : 0);
@@ -191,16 +204,51 @@ static bool parse_body(struct parser *p, struct avro_type *type, const char *spa
     }
 }
 
+static void list_definitions(struct parser *p, json_t *json, const char *space)
+{
+    const char *word = sch_text(json_object_get(json, "type"));
+    enum avro_kind kind = word != NULL ? sch_avro_kind(word) : AVRO_UNION;
+    for (size_t i = 0; i < json_array_size(json); i++)
+        list_definitions(p, json_array_get(json, i), space);
+    if (kind == AVRO_ARRAY || kind == AVRO_MAP)
+        list_definitions(p, json_object_get(json, kind == AVRO_MAP ? "values" : "items"), space);
+    char *name = kind >= AVRO_RECORD && kind <= AVRO_FIXED ? full_name_of(json, space) : NULL;
+    if (name != NULL && sch_count_element(p->w, strlen(name))) {
+        const json_t *fields = kind == AVRO_RECORD ? json_object_get(json, "fields") : NULL;
+        char *dot = strrchr(name, '.');
+        (void)json_object_set_new(p->definitions, name, json_pack("[Os]", json, space));
+        *(dot != NULL ? dot : name) = '\0';
+        for (size_t i = 0; i < json_array_size(fields); i++)
+            list_definitions(p, json_object_get(json_array_get(fields, i), "type"), name);
+    }
+    (void)kb_free(name);
+}
+
+/* Java accepts a type that is used before its definition. */
+static const struct avro_type *parse_ahead(struct parser *p, const char *full_name)
+{
+    if (p->definitions == NULL) {
+        p->definitions = json_object();
+        list_definitions(p, p->root, "");
+    }
+    const json_t *found = json_object_get(p->definitions, full_name);
+    return found != NULL
+               ? parse_type(p, json_array_get(found, 0), sch_text(json_array_get(found, 1)))
+               : NULL;
+}
+
 static const struct avro_type *resolve(struct parser *p, const char *name, const char *space)
 {
     char *full_name = qualify(name, space);
     const struct avro_type *type = *name != '.' ? find_named(p, full_name) : NULL;
     if (type == NULL)
         type = find_named(p, name);
+    if (type == NULL && *name != '.')
+        type = parse_ahead(p, full_name);
     if (type == NULL && sch_avro_kind(name) != AVRO_UNION)
         sch_fail(p->w, "this type must be an object of its own: {\"type\": \"%s\", ...}", name);
     else if (type == NULL)
-        sch_fail(p->w, "the type \"%.200s\" is not defined earlier or by a reference", name);
+        sch_fail(p->w, "the type \"%.200s\" is not defined in the schema or by a reference", name);
     (void)kb_free(full_name);
     return type;
 }
@@ -210,6 +258,8 @@ static const struct avro_type *parse_type(struct parser *p, json_t *json, const 
     enum avro_kind kind = AVRO_UNION;
     if (!sch_count_element(p->w, 0))
         return NULL;
+    if (kb_map_get(&p->parsed, (uintptr_t)json) != NULL)
+        return kb_map_get(&p->parsed, (uintptr_t)json);
     if (!json_is_array(json)) {
         const json_t *name = json_is_object(json) ? json_object_get(json, "type") : json;
         if (sch_text(name) == NULL) {
@@ -239,6 +289,9 @@ static const struct avro_type *parse_type(struct parser *p, json_t *json, const 
 static const struct avro_type *parse_document(struct parser *p, struct kb_view text)
 {
     json_t *json = sch_json_load(p->w, text, SCH_AS_SCHEMA, NULL);
+    p->root = json;
+    json_decref(p->definitions);
+    p->definitions = NULL;
     return json_array_append_new(p->schema->documents, json) == 0 ? parse_type(p, json, "") : NULL;
 }
 
@@ -276,6 +329,8 @@ static void *parse(struct sch_walk *w, const struct sch_source *source)
         if (s->types[i]->kind == AVRO_RECORD)
             check_defaults(w, s->types[i]);
     json_decref(p.names);
+    json_decref(p.definitions);
+    kb_map_release(&p.parsed);
     return s;
 }
 

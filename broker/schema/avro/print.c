@@ -4,11 +4,11 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "proto/base/map.h"
-
 struct printer {
-    struct kb_map defined; /* named types, by address */
+    json_t *defined; /* a set of full names */
     bool normalize;
+    bool resolve;
+    unsigned depth; /* a chain of references can be deeper than any one text */
 };
 
 static json_t *print_type(struct printer *p, const struct avro_type *type, const char *space);
@@ -115,6 +115,7 @@ static json_t *print_field(struct printer *p, const struct avro_member *field, c
 static void print_named(struct printer *p, const struct avro_type *type, const char *space,
                         json_t *out)
 {
+    (void)json_object_set_new(p->defined, type->full_name, json_true());
     (void)json_object_set_new(out, "name", json_string(type->name));
     if (strcmp(type->space, space) != 0)
         (void)json_object_set_new(out, "namespace", json_string(type->space));
@@ -144,16 +145,19 @@ static json_t *print_type(struct printer *p, const struct avro_type *type, const
             (void)json_array_append_new(branches, print_type(p, type->members[i].type, space));
         return branches;
     }
+    bool is_elsewhere = type->document > 0 && (!p->resolve || p->depth > SCH_DEPTH_MAX);
     if (type->space != NULL &&
-        (type->document > 0 || kb_map_put(&p->defined, (uintptr_t)type, p) != NULL))
+        (is_elsewhere || json_object_get(p->defined, type->full_name) != NULL))
         return json_string(relative(type->full_name, space));
     json_t *out = json_object();
     copy_string(type->json, "type", out);
+    p->depth++;
     if (type->space != NULL)
         print_named(p, type, space, out);
     if (type->items != NULL)
         (void)json_object_set_new(out, type->kind == AVRO_MAP ? "values" : "items",
                                   print_type(p, type->items, space));
+    p->depth--;
     copy_properties(p, type->json, reserved + (type->kind != AVRO_ENUM), out);
     print_aliases(p, type->aliases, type->space, out);
     if (json_object_size(out) > 1)
@@ -164,9 +168,11 @@ static json_t *print_type(struct printer *p, const struct avro_type *type, const
 
 void sch_avro_print(const void *schema, enum sch_form form, struct kb_buf *to)
 {
-    struct printer p = {.normalize = form == SCH_NORMALIZED};
+    struct printer p = {.defined = json_object(),
+                        .normalize = form == SCH_NORMALIZED || form == SCH_IDENTITY,
+                        .resolve = form == SCH_RESOLVED || form == SCH_IDENTITY};
     json_t *json = print_type(&p, ((const struct avro_schema *)schema)->root, "");
     sch_json_print(json, form == SCH_PRETTY ? SCH_JSON_INDENTED : 0, to);
     json_decref(json);
-    kb_map_release(&p.defined);
+    json_decref(p.defined);
 }

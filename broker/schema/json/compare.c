@@ -6,6 +6,8 @@
  * some types. */
 #include "broker/schema/json/json.h"
 
+#include <math.h>
+
 enum demand { OWN, ANY_OF, ONE_OF };
 enum { DEMAND_SHIFT = 8 };
 static const char *const choices[] = {[ANY_OF] = "anyOf", [ONE_OF] = "oneOf"};
@@ -13,6 +15,7 @@ static const char *const choices[] = {[ANY_OF] = "anyOf", [ONE_OF] = "oneOf"};
 struct comparison {
     struct sch_comparison base; /* first, for the callbacks of sch_compare_once */
     const struct js_schema *reader, *writer;
+    struct kb_map *last_branches; /* by the address of a choice: the number of its last match */
 };
 
 static bool accepts(struct comparison *c, json_t *r, json_t *w, unsigned types);
@@ -28,7 +31,7 @@ static bool would_accept(struct comparison *c, json_t *r, json_t *w, unsigned ty
 
 static bool writer_would_accept(struct comparison *c, json_t *r, json_t *w)
 {
-    struct comparison reversed = {c->base, c->writer, c->reader};
+    struct comparison reversed = {c->base, c->writer, c->reader, c->last_branches};
     bool ok = would_accept(&reversed, w, r, JS_ANY);
     c->base = reversed.base;
     return ok;
@@ -48,6 +51,12 @@ static bool unchanged(struct comparison *c, const json_t *r, const json_t *w, co
     if (json_is_string(a))
         return sch_step(&c->base.walk, json_string_length(a)) && json_equal(a, b);
     return (a == NULL) == (b == NULL) && sch_js_number(a) == sch_js_number(b);
+}
+
+static long double number_or(const json_t *node, const char *keyword, long double absent)
+{
+    const json_t *value = json_object_get(node, keyword);
+    return json_is_number(value) ? sch_js_number(value) : absent;
 }
 
 static bool accepts_keyword(struct comparison *c, const json_t *r, const json_t *w,
@@ -94,8 +103,9 @@ static bool accepts_arrays(struct comparison *c, const json_t *r, const json_t *
         !json_is_true(json_object_get(w, "uniqueItems")))
         ok = stricter(c, "UNIQUE_ITEMS_ADDED", "uniqueItems");
     if (contains != NULL &&
-        !(contained != NULL && unchanged(c, r, w, "minContains") &&
-          unchanged(c, r, w, "maxContains") && would_accept(c, contains, contained, JS_ANY) &&
+        !(contained != NULL && number_or(r, "minContains", 1) <= number_or(w, "minContains", 1) &&
+          number_or(r, "maxContains", INFINITY) >= number_or(w, "maxContains", INFINITY) &&
+          would_accept(c, contains, contained, JS_ANY) &&
           (json_object_get(r, "maxContains") == NULL ||
            writer_would_accept(c, contains, contained))))
         ok = stricter(c, "KEYWORD_NARROWED", "contains");
@@ -214,8 +224,11 @@ static bool accepts_objects(struct comparison *c, const json_t *r, const json_t 
     json_t *node;
     bool ok = accepts_required(c, json_object_get(r, "required"), json_object_get(w, "required"),
                                r_properties);
-    json_object_foreach (r_properties, name, node)
+    json_object_foreach (r_properties, name, node) {
         ok &= accepts_property(c, r, w, name);
+        if (!ok && c->base.walk.quiet > 0)
+            return false;
+    }
     json_object_foreach (w_properties, name, node)
         if (json_object_get(r_properties, name) == NULL)
             ok &= accepts_property(c, r, w, name);
@@ -278,12 +291,17 @@ static bool a_branch_accepts(struct comparison *c, const json_t *r, const char *
     const json_t *branches = json_object_get(r, keyword);
     json_t *closest = NULL;
     size_t candidates = 0;
-    for (size_t i = 0; i < json_array_size(branches) && !c->base.walk.stopped; i++) {
+    /* Versions mostly keep the order of their branches, which makes this search linear. */
+    size_t last = (size_t)kb_map_get(c->last_branches, (uintptr_t)branches);
+    for (size_t k = 0; k < json_array_size(branches) && !c->base.walk.stopped; k++) {
+        size_t i = (k + last - (last > 0)) % json_array_size(branches);
         json_t *branch = sch_js_follow(&c->base.walk, c->reader, json_array_get(branches, i));
         if ((sch_js_types(branch) & type) == 0)
             continue;
-        if (would_accept(c, branch, w, type))
+        if (would_accept(c, branch, w, type)) {
+            (void)kb_map_put(c->last_branches, (uintptr_t)branches, (void *)(i + 1));
             return true;
+        }
         closest = branch;
         candidates++;
     }
@@ -328,6 +346,54 @@ static bool accepts_values(struct comparison *c, json_t *r, json_t *w, json_t *v
     return ok;
 }
 
+/* Whether two of the reader's nodes share no value, as far as their types and enums show. */
+static bool values_differ(struct comparison *c, json_t *a, json_t *b)
+{
+    struct sch_walk *walk = &c->base.walk;
+    a = sch_js_follow(walk, c->reader, a);
+    b = sch_js_follow(walk, c->reader, b);
+    json_t *values = kb_map_get(&c->reader->values, (uintptr_t)a);
+    const char *text;
+    json_t *value;
+    if ((sch_js_types(a) & sch_js_types(b)) == 0)
+        return true;
+    json_object_foreach (values, text, value)
+        if (!sch_step(walk, 0) || sch_js_allows(walk, c->reader, b, value))
+            return false;
+    return values != NULL;
+}
+
+/* The same, or a property that `a` requires tells their objects apart. */
+static bool excludes(struct comparison *c, json_t *a, json_t *b)
+{
+    a = sch_js_follow(&c->base.walk, c->reader, a);
+    b = sch_js_follow(&c->base.walk, c->reader, b);
+    bool only_objects = (sch_js_types(a) & sch_js_types(b)) == JS_OBJECT;
+    const json_t *required = only_objects ? json_object_get(a, "required") : NULL;
+    for (size_t i = 0; i < json_array_size(required); i++) {
+        const char *name = sch_text(json_array_get(required, i));
+        if (values_differ(c, json_object_get(json_object_get(a, "properties"), name),
+                          json_object_get(json_object_get(b, "properties"), name)))
+            return true;
+    }
+    return values_differ(c, a, b);
+}
+
+/* A value may match several branches of the writer's anyOf, but only one of the reader's oneOf. */
+static bool has_exclusive_branches(struct comparison *c, const json_t *r)
+{
+    const json_t *branches = json_object_get(r, "oneOf");
+    for (size_t i = 0; i < json_array_size(branches); i++) {
+        for (size_t k = 0; k < i; k++) {
+            json_t *a = json_array_get(branches, i);
+            json_t *b = json_array_get(branches, k);
+            if (!excludes(c, a, b) && !excludes(c, b, a))
+                return stricter(c, "COMBINED_TYPE_CHANGED", "oneOf");
+        }
+    }
+    return true;
+}
+
 /* Tries each way. If the walk is not quiet, each of them adds its messages. */
 static bool meets_somehow(struct comparison *c, enum demand demand, json_t *r, json_t *w,
                           unsigned types)
@@ -338,7 +404,9 @@ static bool meets_somehow(struct comparison *c, enum demand demand, json_t *r, j
     for (enum demand choice = ANY_OF; choice <= ONE_OF; choice++) {
         const json_t *branches = json_object_get(w, choices[choice]);
         combines = combines || branches != NULL;
-        if (meets_by_branches(c, demand, r, branches, types))
+        bool narrows = demand == ONE_OF && choice == ANY_OF && json_array_size(branches) > 1;
+        if (meets_by_branches(c, demand, r, branches, types) &&
+            (!narrows || has_exclusive_branches(c, r)))
             return true;
     }
     for (size_t i = 0; i < json_array_size(parts); i++)
@@ -411,8 +479,10 @@ static bool accepts(struct comparison *c, json_t *r, json_t *w, unsigned types)
 
 bool sch_js_compare(struct sch_comparison *c, const void *reader, const void *writer)
 {
-    struct comparison own = {*c, reader, writer};
+    struct kb_map last_branches = {0};
+    struct comparison own = {*c, reader, writer, &last_branches};
     bool ok = accepts(&own, own.reader->root, own.writer->root, JS_ANY);
     *c = own.base;
+    kb_map_release(&last_branches);
     return ok;
 }

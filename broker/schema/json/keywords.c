@@ -197,6 +197,27 @@ static int charge_match(pcre2_callout_block *block, void *context)
     return sch_step(m->w, scanned) ? 0 : PCRE2_ERROR_CALLOUT;
 }
 
+static bool is_class_escape(struct kb_view pattern, size_t at)
+{
+    return at + 1 < pattern.size && pattern.data[at] == '\\' &&
+           memchr("dDsSwW", pattern.data[at + 1], 6) != NULL;
+}
+
+/* The hyphen of [\w-.] is a literal, which PCRE2 accepts only with a backslash. */
+static void escape_hyphens(struct kb_view pattern, struct kb_buf *to)
+{
+    bool after_class = false;
+    for (size_t at = 0; at < pattern.size;) {
+        size_t size = pattern.data[at] == '\\' && at + 1 < pattern.size ? 2 : 1;
+        if (pattern.data[at] == '-' && (after_class || is_class_escape(pattern, at + 1)))
+            kb_buf_append_str(to, "\\");
+        kb_buf_append(to, pattern.data + at, size);
+        after_class = is_class_escape(pattern, at);
+        at += size;
+    }
+    kb_buf_append(to, "", 1);
+}
+
 /* Patterns are ECMAScript's. They often have lookaheads, which RE2 lacks. */
 bool sch_js_matches(struct sch_walk *w, struct kb_view pattern, struct kb_view text)
 {
@@ -206,7 +227,10 @@ bool sch_js_matches(struct sch_walk *w, struct kb_view pattern, struct kb_view t
     int result;
     if (!sch_step(w, pattern.size + text.size))
         return false;
-    pcre2_code *code = pcre2_compile(pattern.data, pattern.size, options, &result, &size, NULL);
+    struct kb_buf escaped = {0};
+    escape_hyphens(pattern, &escaped);
+    pcre2_code *code = pcre2_compile(escaped.data, escaped.size - 1, options, &result, &size, NULL);
+    kb_buf_release(&escaped);
     if (code == NULL)
         return sch_stop(w, "the pattern \"%.80s\" is invalid at position %zu", pattern.data, size);
     (void)pcre2_pattern_info(code, PCRE2_INFO_SIZE, &size);

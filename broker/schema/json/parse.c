@@ -95,6 +95,9 @@ struct visited {
     json_t *node;
     struct scope scope;
     bool is_alias;
+    bool is_definition; /* it counts only if a $ref leads to it */
+    bool is_used;
+    size_t end; /* the index after the nodes within it */
 };
 
 struct parser {
@@ -216,10 +219,15 @@ static bool visit_keyword(struct parser *p, json_t *value, enum shape shape, str
         sch_pop(p->w, mark);
     }
     json_object_foreach (value, key, child) {
+        size_t index = p->count;
+        if (shape == DEFINITIONS && !json_is_object(child))
+            continue; /* such as "$comment" */
         sch_push(p->w, key);
         if (!visit_keyword(p, child, shape == DEPENDENCIES && json_is_array(child) ? NAMES : NODE,
                            scope))
             return false;
+        if (shape == DEFINITIONS && index < p->count)
+            p->nodes[index].is_definition = true;
         sch_pop(p->w, mark);
     }
     return true;
@@ -281,6 +289,7 @@ static bool visit(struct parser *p, json_t *node, struct scope scope)
             return false;
         sch_pop(p->w, mark);
     }
+    p->nodes[index].end = p->count;
     p->w->depth--;
     return true;
 }
@@ -347,6 +356,31 @@ static void resolve(struct parser *p, struct visited from)
     sch_pop(p->w, mark);
 }
 
+/* A $ref may lead nowhere in a definition that nothing uses. */
+static void check_used_refs(struct parser *p)
+{
+    size_t *pending = kb_new_array(size_t, p->count + 1); /* each node adds at most one */
+    for (size_t count = 1; count > 0;) {
+        size_t first = pending[--count];
+        for (size_t i = first; i < p->nodes[first].end;) {
+            struct visited *v = &p->nodes[i];
+            if (v->is_used || (v->is_definition && i != first)) {
+                i = v->end;
+                continue;
+            }
+            const json_t *target = kb_map_get(&p->s->targets, (uintptr_t)v->node);
+            size_t number = (size_t)kb_map_get(&p->numbers, (uintptr_t)target);
+            if (number > 0)
+                pending[count++] = number - 1;
+            if (v->scope.strict)
+                (void)sch_js_follow(p->w, p->s, v->node);
+            v->is_used = true;
+            i++;
+        }
+    }
+    (void)kb_free(pending);
+}
+
 static json_t *load(struct parser *p, struct kb_view text, struct scope scope,
                     struct kb_buf *compact)
 {
@@ -380,9 +414,8 @@ static void *parse(struct sch_walk *w, const struct sch_source *source)
     }
     for (size_t i = 0; i < p.count && w->why == NULL; i++)
         resolve(&p, p.nodes[i]);
-    for (size_t i = 0; i < p.count && w->why == NULL; i++)
-        if (p.nodes[i].scope.strict)
-            (void)sch_js_follow(w, s, p.nodes[i].node);
+    if (source->strict && p.count > 0 && w->why == NULL)
+        check_used_refs(&p);
     json_decref(p.by_url);
     kb_map_release(&p.numbers);
     (void)kb_free(p.nodes);
@@ -403,7 +436,7 @@ static void destroy(void *schema)
 static void print(const void *schema, enum sch_form form, struct kb_buf *to)
 {
     const struct js_schema *s = schema;
-    if (form == SCH_NORMALIZED || form == SCH_PRETTY)
+    if (form == SCH_NORMALIZED || form == SCH_IDENTITY || form == SCH_PRETTY)
         sch_json_print(s->root, form == SCH_PRETTY ? SCH_JSON_INDENTED : SCH_JSON_SORTED, to);
     else
         kb_buf_append(to, s->compact.data, s->compact.size);

@@ -29,6 +29,13 @@ const char *type_name(const Field *f)
     return f->message_type() != nullptr ? f->message_type()->full_name().c_str() : f->type_name();
 }
 
+/* A record does not name the package of a field's type, so an import may move to another. */
+std::string name_in_package(const pb::Descriptor *type)
+{
+    size_t size = type->file()->package().size();
+    return type->full_name().substr(size > 0 ? size + 1 : 0);
+}
+
 struct Comparer {
     using Pair = std::pair<const pb::Descriptor *, const pb::Descriptor *>;
     sch_comparison *c;
@@ -74,7 +81,7 @@ void Comparer::field(const Field *r, const Field *w)
     if (encoding_of(r) != encoding_of(w))
         rule = messages > 0 ? "FIELD_KIND_CHANGED" : "FIELD_SCALAR_KIND_CHANGED";
     else if (messages > 0 && !(r->is_map() && w->is_map()) &&
-             strcmp(type_name(r), type_name(w)) != 0)
+             name_in_package(r->message_type()) != name_in_package(w->message_type()))
         rule = "FIELD_NAMED_TYPE_CHANGED";
     if (rule != nullptr)
         ok = sch_differ(c, rule, "field %d is %s in the %s schema, and %s in the %s schema",
@@ -110,7 +117,7 @@ void Comparer::message(const pb::Descriptor *r, const pb::Descriptor *w)
     At in_message(&c->walk, r->full_name());
     for (int i = 0; i < r->field_count() && sch_step(&c->walk, 0); i++) {
         const Field *written = w->FindFieldByNumber(r->field(i)->number());
-        At at(&c->walk, r->field(i)->name());
+        At at(&c->walk, unmarked(r->field(i)->name()));
         if (written != nullptr)
             field(r->field(i), written);
         if (r->field(i)->is_required() && (written == nullptr || !written->is_required()))
@@ -121,7 +128,7 @@ void Comparer::message(const pb::Descriptor *r, const pb::Descriptor *w)
     for (int i = 0; i < w->field_count() && sch_step(&c->walk, 0); i++) {
         const Field *kept = r->FindFieldByNumber(w->field(i)->number());
         const pb::OneofDescriptor *group = w->field(i)->real_containing_oneof();
-        At at(&c->walk, w->field(i)->name());
+        At at(&c->walk, unmarked(w->field(i)->name()));
         if (kept == nullptr && w->field(i)->is_required())
             ok = sch_differ(c, "REQUIRED_FIELD_REMOVED",
                             "the %s schema requires this field, and the %s schema lacks it",

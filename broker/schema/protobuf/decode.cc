@@ -88,7 +88,7 @@ json_t *decode_value(sch_walk *w, const Field *f, const Item &item)
         return json_boolean(bits != 0);
     case Field::CPPTYPE_ENUM:
         if (const pb::EnumValueDescriptor *value = f->enum_type()->FindValueByNumber((int)bits))
-            return holds_null(f) ? json_null() : json_string(value->name().c_str());
+            return holds_null(f) ? json_null() : json_string(unmarked(value->name()).c_str());
         return json_integer((int32_t)bits);
     case Field::CPPTYPE_STRING:
         return f->type() == Field::TYPE_BYTES ? decode_bytes(w, item.bytes)
@@ -186,7 +186,7 @@ json_t *decode_message(sch_walk *w, const pb::Descriptor *type, const Items &par
     for (int i = 0; i < type->field_count() && w->why == nullptr; i++) {
         const Field *f = type->field(i);
         if (!f->has_presence() || found.count(f->number()) > 0 || is_map_entry(type))
-            put(f, f->name());
+            put(f, unmarked(f->name()));
     }
     while (!found.empty() && w->why == nullptr) {
         const Field *f = type->file()->pool()->FindExtensionByNumber(type, found.begin()->first);

@@ -50,6 +50,11 @@ bool put_enum(sch_walk *w, const Field *f, const json_t *value, kb_buf *to)
 {
     const char *name = json_is_null(value) && holds_null(f) ? "NULL_VALUE" : sch_text(value);
     const auto *named = name != nullptr ? f->enum_type()->FindValueByName(name) : nullptr;
+    for (int i = 0;
+         name != nullptr && named == nullptr && i < f->enum_type()->value_count() && sch_step(w, 0);
+         i++)
+        if (unmarked(f->enum_type()->value(i)->name()) == name)
+            named = f->enum_type()->value(i);
     if (named != nullptr)
         sch_put_varint((uint64_t)named->number(), to);
     return named != nullptr || put_integer<int32_t>(w, f, value, to);
@@ -136,7 +141,7 @@ bool put_map(sch_walk *w, const Field *f, json_t *map, kb_buf *to)
 
 bool put_field(sch_walk *w, const Field *f, json_t *value, kb_buf *to)
 {
-    At in_field(w, f->name());
+    At in_field(w, unmarked(f->name()));
     if (f->is_map())
         return put_map(w, f, value, to);
     if (!f->is_repeated())
@@ -158,9 +163,13 @@ bool put_field(sch_walk *w, const Field *f, json_t *value, kb_buf *to)
 const Field *find_field(sch_walk *w, const pb::Descriptor *type, const std::string &key)
 {
     const Field *f = type->FindFieldByName(key);
-    for (int i = 0; f == nullptr && i < type->field_count() && (i % 16 != 0 || sch_step(w, 0)); i++)
-        if (type->field(i)->json_name() == key)
-            f = type->field(i);
+    for (bool json : {false, true})
+        for (int i = 0; f == nullptr && i < type->field_count() && (i % 32 != 0 || sch_step(w, 0));
+             i++)
+            if (json ? type->field(i)->json_name() == key
+                     : type->field(i)->name().rfind(key, 0) == 0 &&
+                           unmarked(type->field(i)->name()) == key)
+                f = type->field(i);
     if (f == nullptr && key[0] == '[' && key.back() == ']')
         f = type->file()->pool()->FindExtensionByName(key.substr(1, key.size() - 2));
     return f != nullptr && f->containing_type() == type ? f : nullptr;

@@ -65,12 +65,22 @@ bool screen_text(sch_walk *w, kb_view text)
     return !w->stopped;
 }
 
-bool parse_text(sch_walk *w, kb_view text, pb::FileDescriptorProto *ret)
+std::string with_line_feeds(kb_view text)
 {
     /* If all lines end with CR, the first comment would hide the rest of the file. */
-    std::string lines(text.data, text.data + text.size);
-    if (lines.find('\n') == std::string::npos)
-        std::replace(lines.begin(), lines.end(), '\r', '\n');
+    bool only_cr = std::count(text.data, text.data + text.size, '\n') == 0;
+    std::string lines;
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] == '\n' && i > 0 && text.data[i - 1] == '\r')
+            lines.pop_back();
+        lines += only_cr && text.data[i] == '\r' ? '\n' : (char)text.data[i];
+    }
+    return lines;
+}
+
+bool parse_text(sch_walk *w, kb_view text, pb::FileDescriptorProto *ret)
+{
+    std::string lines = expand_option_lists(w, with_line_feeds(text));
     text = kb_view_of(lines.data(), lines.size());
     Errors errors(w);
     pb::io::ArrayInputStream stream(text.data, (int)text.size);
@@ -93,11 +103,20 @@ bool parse_binary(kb_view text, pb::FileDescriptorProto *ret)
     return ok;
 }
 
+bool is_explicit_entry(const pb::DescriptorProto &type)
+{
+    const auto &options = type.options().uninterpreted_option();
+    return std::any_of(options.begin(), options.end(), [](const auto &option) {
+        return option.name(0).name_part() == "map_entry" && option.identifier_value() == "true";
+    });
+}
+
 struct Loader {
     sch_walk *w;
     const sch_source *source;
     Schema *schema;
     std::set<std::string> started = {};
+    std::string missing_import = {};
     size_t messages = 0;
     size_t widest = 0;          /* the most fields in a message */
     size_t widest_option = 0;   /* the same, when the last file with an extension was read */
@@ -107,6 +126,8 @@ struct Loader {
 
     const pb::FileDescriptor *load(const std::string &path, kb_view text);
     bool load_import(const std::string &path);
+    void move_entries_last(pb::DescriptorProto *type, bool is_own);
+    const pb::FileDescriptor *link(pb::FileDescriptorProto *proto, bool strict);
     bool screen(pb::Message *element, size_t name_bytes);
     void screen_option(pb::UninterpretedOption *option);
     void screen_field(pb::FieldDescriptorProto *field);
@@ -183,7 +204,14 @@ bool Loader::screen(pb::Message *element, size_t name_bytes)
 /* The pool allows unknown names, so that it keeps unknown options. Unknown types are errors. */
 template <class Type> void Loader::check_defined(const Type *type)
 {
-    if (type != nullptr && type->file()->is_placeholder())
+    if (type == nullptr || !type->file()->is_placeholder())
+        return;
+    if (!missing_import.empty())
+        sch_stop(w,
+                 "the type \"%.200s\" is not defined, and no reference has the name of the import "
+                 "\"%.200s\"",
+                 type->full_name().c_str(), missing_import.c_str());
+    else
         sch_stop(w, "the type \"%.200s\" is not defined in the file or its imports",
                  type->full_name().c_str());
 }
@@ -202,17 +230,18 @@ void Loader::check_field(const Field *field, const pb::FieldDescriptorProto &wri
 
 void Loader::check_message(const pb::Descriptor *type, const pb::DescriptorProto &written)
 {
-    int declared = 0; /* the nested types up to the last map's or group's */
+    int declared = 0; /* the nested types up to the last group's */
+    if (!is_binary && written.options().map_entry())
+        schema->implicit_entries.insert(type);
     for (int i = 0; i < type->field_count(); i++) {
         const Field *field = type->field(i);
         check_field(field, written.field(i));
-        if (w->stopped || (!field->is_map() && field->type() != Field::TYPE_GROUP))
+        if (w->stopped || field->type() != Field::TYPE_GROUP)
             continue;
         const pb::Descriptor *own = field->message_type();
         bool named_alike = strcasecmp(own->name().c_str(), field->name().c_str()) == 0 &&
                            field->name() == field->lowercase_name();
-        if (!field->is_map() &&
-            (!named_alike || own->containing_type() != type || own->index() < declared))
+        if (!named_alike || own->containing_type() != type || own->index() < declared)
             sch_stop(w, "no text can describe the group %s", field->full_name().c_str());
         declared = std::max(declared, own->index() + 1);
     }
@@ -224,6 +253,10 @@ void Loader::check_message(const pb::Descriptor *type, const pb::DescriptorProto
 
 void Loader::check_file(const pb::FileDescriptor *file, const pb::FileDescriptorProto &written)
 {
+    for (int i = 0; source->strict && i < file->public_dependency_count(); i++)
+        if (file->public_dependency(i)->is_placeholder())
+            sch_stop(w, "no reference has the name of the import \"%.200s\"",
+                     file->public_dependency(i)->name().c_str());
     for (int i = 0; i < file->message_type_count(); i++)
         check_message(file->message_type(i), written.message_type(i));
     for (int i = 0; i < file->extension_count(); i++)
@@ -252,9 +285,45 @@ bool Loader::load_import(const std::string &path)
                sch_stop(w, "a reference defines a name of %s", path.c_str());
     }
     std::string text = builtin(path);
-    if (text.empty())
-        return sch_stop(w, "no reference has the name of the import \"%.200s\"", path.c_str());
-    return load(path, kb_view_str(text.c_str())) != nullptr;
+    if (!text.empty())
+        return load(path, kb_view_str(text.c_str())) != nullptr;
+    /* It may define only options. check_defined finds the types that are missing. */
+    started.erase(path);
+    missing_import = path;
+    return true;
+}
+
+/* A record's positions count the messages that the text declares. protoc also counts each map<>. */
+void Loader::move_entries_last(pb::DescriptorProto *type, bool is_own)
+{
+    auto *nested = type->mutable_nested_type();
+    auto counts = [&](const pb::DescriptorProto *t) {
+        return !t->options().map_entry() && !(source->skips_map_entries && is_explicit_entry(*t));
+    };
+    auto entry = std::find_if_not(nested->pointer_begin(), nested->pointer_end(), counts);
+    auto moved = std::find_if(entry, nested->pointer_end(), counts);
+    if (is_own && moved != nested->pointer_end() && schema->warning.empty())
+        schema->warning =
+            type->name() + "." + (*moved)->name() +
+            " is declared after a map, so a record of that type may be read as another message";
+    std::stable_partition(entry, nested->pointer_end(), counts);
+    for (auto &inner : *nested)
+        move_entries_last(&inner, is_own);
+}
+
+/* A file is adapted only as far as it must be. A failed attempt leaves nothing in the pool. */
+const pb::FileDescriptor *Loader::link(pb::FileDescriptorProto *proto, bool strict)
+{
+    Errors errors(w);
+    if (const pb::FileDescriptor *file = schema->pool.BuildFile(*proto))
+        return file;
+    mark_clashes(proto);
+    if (!strict) {
+        if (const pb::FileDescriptor *file = schema->pool.BuildFile(*proto))
+            return file;
+        for_each_element(proto, drop_unlinked_options);
+    }
+    return schema->pool.BuildFileCollectingErrors(*proto, &errors);
 }
 
 /* The path of the schema itself is "". */
@@ -281,9 +350,12 @@ const pb::FileDescriptor *Loader::load(const std::string &path, kb_view text)
         sch_stop(w, "the values of options may have more than %d fields", OPTION_FIELDS_MAX);
     if (w->stopped)
         return nullptr;
-    Errors errors(w);
+    if (!binary && path.empty())
+        schema->source = with_line_feeds(text);
+    for (int i = 0; !binary && i < proto.message_type_size(); i++)
+        move_entries_last(proto.mutable_message_type(i), path.empty());
     proto.set_name(path.empty() ? "default" : path);
-    const pb::FileDescriptor *file = schema->pool.BuildFileCollectingErrors(proto, &errors);
+    const pb::FileDescriptor *file = link(&proto, source->strict && path.empty());
     if (file != nullptr)
         check_file(file, proto);
     return w->stopped ? nullptr : file;
@@ -298,6 +370,12 @@ void *parse(sch_walk *w, const sch_source *source)
     if (loader.schema->file == nullptr)
         sch_stop(w, "libprotobuf refuses the schema");
     return loader.schema;
+}
+
+const char *warning(const void *schema)
+{
+    const std::string &text = static_cast<const Schema *>(schema)->warning;
+    return text.empty() ? nullptr : text.c_str();
 }
 
 void destroy(void *schema)
@@ -328,5 +406,6 @@ Wire wire_of(const Field *field)
 } // namespace sch
 
 const struct sch_format sch_protobuf = {
-    "PROTOBUF", sch::parse, sch::destroy, sch::print, sch::compare, sch::decode, sch::encode,
+    "PROTOBUF",   sch::parse,  sch::destroy, sch::print,
+    sch::compare, sch::decode, sch::encode,  sch::warning,
 };

@@ -1,5 +1,5 @@
-/* A record names its message by position, and the implicit types of maps and groups have positions
- * too. libprotobuf's own printer moves them, so this one keeps the order of all messages. */
+/* A record names its message by position. Groups and explicit map entries have positions too.
+ * libprotobuf's own printer moves them, so this one keeps the position of every message. */
 #include "broker/schema/protobuf/protobuf.hh"
 
 #include <cmath>
@@ -17,6 +17,15 @@ bool is_utf8(const std::string &text)
     bool valid = string != nullptr;
     json_decref(string);
     return valid;
+}
+
+std::string default_json_name(const std::string &name)
+{
+    std::string out;
+    for (size_t i = 0; i < name.size(); i++)
+        if (name[i] != '_')
+            out += i > 0 && name[i - 1] == '_' ? (char)toupper(name[i]) : name[i];
+    return out;
 }
 
 namespace
@@ -53,15 +62,6 @@ string range(int first, int last, int max)
 {
     return to_string(first) +
            (last == first ? "" : " to " + (last == max ? "max" : to_string(last)));
-}
-
-string default_json_name(const string &name)
-{
-    string out;
-    for (size_t i = 0; i < name.size(); i++)
-        if (name[i] != '_')
-            out += i > 0 && name[i - 1] == '_' ? (char)toupper(name[i]) : name[i];
-    return out;
 }
 
 string option_value(const pb::Message &options, const Field *field, int index)
@@ -127,6 +127,7 @@ struct Printer {
     string out = {};
     size_t indent = 0;
     std::map<const pb::Descriptor *, int> printed = {}; /* how many of its nested types */
+    std::set<const pb::Descriptor *> folded = {};       /* the entries that it prints as map<> */
 
     void line(const string &text);
     void lines(Texts texts);
@@ -139,6 +140,7 @@ struct Printer {
     template <class Scope> void enums_and_extensions(const Scope *scope);
     string type_name(const Field *f) const;
     void nested_types(const pb::Descriptor *type, int count);
+    void fold_entries(const pb::Descriptor *type);
     bool declares_type(const Field *f);
     void field(const Field *f);
     void oneof(const pb::OneofDescriptor *group, const std::vector<const Field *> &members);
@@ -240,14 +242,25 @@ string Printer::type_name(const Field *f) const
 void Printer::nested_types(const pb::Descriptor *type, int count)
 {
     for (int &next = printed[type]; next < count; next++)
-        message(type->nested_type(next), "message " + type->nested_type(next)->name());
+        if (folded.count(type->nested_type(next)) == 0)
+            message(type->nested_type(next), "message " + type->nested_type(next)->name());
 }
 
-/* If so, it first prints the types before that one. A map whose entry had to be printed earlier
- * becomes a repeated field of it, which means the same. */
+/* An entry that is followed by a message must stay explicit, or that message would move. */
+void Printer::fold_entries(const pb::Descriptor *type)
+{
+    std::map<const pb::Descriptor *, int> uses;
+    for (int i = 0; i < type->field_count(); i++)
+        uses[type->field(i)->message_type()] += type->field(i)->is_map();
+    for (int i = type->nested_type_count(); i-- > 0 && uses[type->nested_type(i)] == 1;)
+        if (normalize || schema.implicit_entries.count(type->nested_type(i)) > 0)
+            folded.insert(type->nested_type(i));
+}
+
+/* If so, it first prints the types before that one. */
 bool Printer::declares_type(const Field *f)
 {
-    if (f->is_extension() || (!f->is_map() && f->type() != Field::TYPE_GROUP))
+    if (f->is_extension() || f->type() != Field::TYPE_GROUP)
         return false;
     nested_types(f->containing_type(), f->message_type()->index());
     return printed[f->containing_type()] == f->message_type()->index();
@@ -258,7 +271,7 @@ void Printer::field(const Field *f)
     pb::FieldDescriptorProto proto;
     f->CopyTo(&proto);
     Texts all = options(f->options());
-    if (f->has_json_name() && f->json_name() != default_json_name(f->name()))
+    if (f->has_json_name() && f->json_name() != default_json_name(unmarked(f->name())))
         all.push_back("json_name = " + quote(f->json_name()));
     if (f->has_default_value())
         all.push_back("default = " + (f->cpp_type() == Field::CPPTYPE_STRING
@@ -272,9 +285,9 @@ void Printer::field(const Field *f)
     const pb::Descriptor *type = f->message_type();
     bool declares = declares_type(f);
     printed[f->containing_type()] += declares;
-    if (f->type() == Field::TYPE_GROUP && declares)
+    if (declares)
         message(type, label + "group " + type->name() + tail);
-    else if (declares)
+    else if (folded.count(type) > 0 && !f->is_extension())
         line("map<" + type_name(type->field(0)) + ", " + type_name(type->field(1)) + "> " +
              f->name() + tail + ";");
     else
@@ -307,6 +320,7 @@ void Printer::message(const pb::Descriptor *type, const string &head)
                   [](const Field *a, const Field *b) { return a->number() < b->number(); });
     for (const Field *f : fields)
         members[f->real_containing_oneof()].push_back(f);
+    fold_entries(type);
     begin(head);
     option_lines(type->options());
     reserved(type, 1, Field::kMaxNumber);
@@ -385,21 +399,27 @@ void Printer::file(const pb::FileDescriptor *f)
         service(f->service(i));
 }
 
-/* Clients link the descriptor, and would refuse options that nothing defines. */
-void drop_unknown_options(pb::Message *element)
+/* Clients link the descriptor, and would refuse options and imports that nothing defines. */
+string serialized(const pb::FileDescriptor *file)
 {
-    const pb::Reflection *reflection = element->GetReflection();
-    std::vector<const Field *> parts;
-    reflection->ListFields(*element, &parts);
-    for (const Field *part : parts) {
-        if (part->name() == "uninterpreted_option")
-            reflection->ClearField(element, part);
-        else if (part->message_type() != nullptr && !part->is_repeated())
-            drop_unknown_options(reflection->MutableMessage(element, part));
-        else if (part->message_type() != nullptr)
-            for (int i = 0; i < reflection->FieldSize(*element, part); i++)
-                drop_unknown_options(reflection->MutableRepeatedMessage(element, part, i));
+    pb::FileDescriptorProto proto;
+    file->CopyTo(&proto);
+    file->CopyJsonNameTo(&proto);
+    for_each_element(&proto, drop_unlinked_options);
+    for_each_element(&proto, unmark);
+    const std::set<int> exported(proto.public_dependency().begin(),
+                                 proto.public_dependency().end());
+    proto.clear_dependency();
+    proto.clear_public_dependency();
+    proto.clear_weak_dependency();
+    for (int i = 0; i < file->dependency_count(); i++) {
+        if (file->dependency(i)->is_placeholder())
+            continue;
+        if (exported.count(i) > 0)
+            proto.add_public_dependency(proto.dependency_size());
+        proto.add_dependency(file->dependency(i)->name());
     }
+    return proto.SerializeAsString();
 }
 
 } // namespace
@@ -407,17 +427,16 @@ void drop_unknown_options(pb::Message *element)
 void print(const void *schema, sch_form form, kb_buf *to)
 {
     pb::LogSilencer no_warnings;
-    Printer printer{*static_cast<const Schema *>(schema), form == SCH_NORMALIZED};
+    const Schema &s = *static_cast<const Schema *>(schema);
     if (form == SCH_SERIALIZED) {
-        pb::FileDescriptorProto proto;
-        printer.schema.file->CopyTo(&proto);
-        printer.schema.file->CopyJsonNameTo(&proto);
-        drop_unknown_options(&proto);
-        string bytes = proto.SerializeAsString();
+        string bytes = serialized(s.file);
         kb_base64_encode(KB_BASE64, kb_view_of(bytes.data(), bytes.size()), to);
+    } else if (form == SCH_STORED && !s.source.empty() && is_utf8(s.source)) {
+        kb_buf_append_str(to, s.source.c_str());
     } else {
-        printer.file(printer.schema.file);
-        kb_buf_append(to, printer.out.data(), printer.out.size());
+        Printer printer{s, form == SCH_NORMALIZED || form == SCH_IDENTITY};
+        printer.file(s.file);
+        kb_buf_append_str(to, unmarked(printer.out).c_str());
     }
 }
 

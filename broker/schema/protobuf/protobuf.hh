@@ -26,6 +26,9 @@ struct Schema {
     pb::DescriptorPool pool;
     const pb::FileDescriptor *file = nullptr;
     std::map<const Field *, std::string> written_types; /* as the text spells them */
+    std::set<const pb::Descriptor *> implicit_entries;  /* of the fields that it spells map<> */
+    std::string source;                                 /* empty if it came as a descriptor */
+    std::string warning;
 };
 
 enum Wire { VARINT, FIXED64, SIZED, GROUP, GROUP_END, FIXED32 };
@@ -53,8 +56,25 @@ bool is_map_entry(const pb::Descriptor *type);
 /* A file without messages stands for its only public import. */
 const pb::FileDescriptor *with_messages(const pb::FileDescriptor *file);
 bool is_utf8(const std::string &text);
+std::string default_json_name(const std::string &name);
 /* The text of an import that needs no reference, or "". */
 std::string builtin(const std::string &path);
+
+/* ---- dialect.cc: what other registries accept, and libprotobuf does not ---- */
+
+/* Turns `name = [a, b]` into one option for each value. */
+std::string expand_option_lists(sch_walk *w, const std::string &text);
+/* Appends a mark to the names of fields and enum values that would clash. */
+void mark_clashes(pb::FileDescriptorProto *file);
+/* A name, or any text with names, as its author wrote it. */
+std::string unmarked(const std::string &text);
+/* Applies one of the next two to a part of a descriptor, and to all within it. */
+void for_each_element(pb::Message *element, void (*change)(pb::Message *));
+void unmark(pb::Message *element);
+/* Drops the options that are not linked, except those that decide how a record is read. */
+void drop_unlinked_options(pb::Message *element);
+
+/* ---- records ---- */
 
 /* Between a message's fields and the special JSON of a well-known type. Both return a new
  * reference, which is the argument for other types. The second returns NULL after a failure. */

@@ -111,7 +111,7 @@ bool same(const char *a, const char *b)
 {
     struct sch_schema *first = parse(a, NULL);
     struct sch_schema *second = parse(b, NULL);
-    bool result = sch_same(first, second);
+    bool result = sch_same(first, second, SCH_IDENTITY);
     (void)sch_free(first);
     (void)sch_free(second);
     return result;

@@ -32,6 +32,7 @@ START_TEST(print__ignores_spelling)
     use_type(SCH_AVRO);
     prints("\xef\xbb\xbf{ // why\r\n'type': /* \" */ 'string'}\r\n", SCH_CANONICAL, "'string'");
     prints("['null',{'type':'int'}]", SCH_PRETTY, "[\n  'null',\n  'int'\n]");
+    prints("[" FIELD("'E'") "," ENUM("'A'") "]", SCH_STORED, "[" FIELD(ENUM("'A'")) ",'E']");
     ck_assert(same(FIELD("'double','default':1.0,'a':1,'b':2"),
                    FIELD("'double','b':2,'a':1,'default':1")));
     ck_assert(!same(FIELD("'int','default':1"), FIELD("'int','default':2")));
@@ -46,6 +47,7 @@ START_TEST(references__stay_names)
     use_reference("Order", FIELD("'E'"));
     use_reference("E", "ignored");
     prints("['Order']", SCH_CANONICAL, "['Order']");
+    prints("['Order','E']", SCH_RESOLVED, "[" FIELD(ENUM("'A','B'")) ",'E']");
     converts("['Order']", "{'f':'B'}", "0002");
 }
 END_TEST

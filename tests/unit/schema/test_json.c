@@ -18,6 +18,9 @@ START_TEST(parse__names_the_mistake)
            "{'title':'a b','maximum':18446744073709551615}");
     prints("{'title':'a','multipleOf':0.01}", SCH_NORMALIZED, "{'multipleOf':0.01,'title':'a'}");
     parses("{'items':{'$id':'ignored','$ref':'#/n'},'n':{}}", NULL);
+    parses("{'$defs':{'$comment':'x','a':{'$ref':'#/$defs/b'},'b':{'not':{'$ref':'gone'}}}}", NULL);
+    parses("{'$ref':'#/$defs/a','$defs':{'a':{'$ref':'#/$defs/b'},'b':{'not':{'$ref':'gone'}}}}",
+           "'gone' is not in the schema");
     use_inherited();
     decodes("{'$ref':'gone','type':7}", "5b315d", "[1]");
     evolves("{'$ref':'gone'}", INTEGER, "NOT_COMPARABLE");
@@ -74,6 +77,14 @@ START_TEST(compare__names_the_field_and_the_rule)
     evolves("{'maximum':5,'exclusiveMaximum':true}", "{'exclusiveMaximum':5}", NULL);
     evolves("{'maximum':5}", "{'exclusiveMaximum':5}", "MAXIMUM_DECREASED");
     evolves("{'multipleOf':0.3}", "{'multipleOf':0.1}", NULL);
+    evolves("{'contains':{},'minContains':5,'maxContains':6}", "{'contains':{},'maxContains':7}",
+            NULL);
+    evolves("{'contains':{},'minContains':0}", "{'contains':{}}", "KEYWORD_NARROWED");
+    evolves("{'contains':{}}", "{'contains':{},'maxContains':7}", "KEYWORD_NARROWED");
+    const char *tagged = "{'%s':[{'type':'null'},{'type':'object','required':['k'],'properties':{'"
+                         "k':{'const':1}}}," OPEN("'k':{'enum':[%d,3]}") "]}";
+    evolves(text_of(tagged, "anyOf", 2), text_of(tagged, "oneOf", 2), NULL);
+    evolves(text_of(tagged, "anyOf", 1), text_of(tagged, "oneOf", 1), "COMBINED_TYPE_CHANGED");
 }
 END_TEST
 
@@ -96,6 +107,7 @@ START_TEST(encode__validates)
     validates(CLOSED(""), "{'a':1}", "a: the schema allows no value here");
     validates(NULLABLE(OPEN("'a':{'minimum':1}")), "{'a':0}", "a: the value breaks 'minimum': 1");
     validates("{'pattern':'('}", "'a'", "the pattern '(' is invalid");
+    validates("{'pattern':'^[\\\\w-.][+-\\\\d]\\\\d-[a-c]$'}", "'--1-b'", NULL);
     validates("{}", "1 2", "invalid JSON");
     use_message("M");
     validates("{}", "1", "only a Protobuf schema");

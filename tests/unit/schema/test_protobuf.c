@@ -11,7 +11,8 @@ START_TEST(parse__names_the_mistake)
     parses(M("\nint32 a = 1"), "line 2, column 12: Expected ';'");
     parses(M("Gone a = 1;"), "M.a: the type 'Gone' is not defined");
     parses(M("int32 a = 1; int32 b = 1;"), "M.b: Field number 1 has already been used");
-    parses("import 'a.proto';", "no reference has the name of the import 'a.proto'");
+    parses(M("A a = 1;") "import 'a.proto';", "no reference has the name of the import 'a.proto'");
+    parses("import public 'a.proto';", "no reference has the name of the import 'a.proto'");
     parses("edition = '2023';", "editions are not supported");
     parses("import 'google/protobuf/api.proto'; import 'google/protobuf/empty.proto';"
            "import 'google/protobuf/field_mask.proto'; import 'confluent/types/decimal.proto';",
@@ -27,8 +28,9 @@ START_TEST(print__keeps_positions_and_options)
     prints("\xef\xbb\xbf" M(
                "// why\r\nmessage A {} map<string,A> m=1 [(x.y).z={a:1},(n)=-2]; message B {}"),
            SCH_CANONICAL,
-           PROTO3 "\n\nmessage M {\n  message A {\n  }\n  map<string, A> m = 1 [(x.y).z = { a : 1 "
-                  "}, (n) = -2];\n\n  message B {\n  }\n}\n");
+           PROTO3 "\n\nmessage M {\n  map<string, A> m = 1 [(x.y).z = { a : 1 }, (n) = -2];\n\n"
+                  "  message A {\n  }\n  message B {\n  }\n}\n");
+    prints("\xef\xbb\xbf" M("// why\r\n"), SCH_STORED, M("// why\n"));
     ck_assert(same(M("M a = 1; int32 b = 2;"), M("int32 b = 2; .M a = 1;")));
     ck_assert(!same(M("message A {} message B {}"), M("message B {} message A {}")));
     ck_assert(same(M("map<string, int32> m = 1;"),
@@ -47,6 +49,53 @@ START_TEST(print__keeps_positions_and_options)
                       "3; } service S { rpc R (stream M) returns (M) {} }";
     prints(printed(old, SCH_CANONICAL), SCH_SERIALIZED, printed(old, SCH_SERIALIZED));
     converts(old, "{'b':'','[e]':'A'}", "000a004801");
+}
+END_TEST
+
+#define ENTRY                                                                                      \
+    "repeated MEntry m = 1; message MEntry { option map_entry = true; bool key = 1; bool value = " \
+    "2; }"
+#define MAP "map<bool, bool> m = 1;"
+#define NESTED "message A { int32 a = 1; } message B { int32 b = 1; }"
+
+START_TEST(positions__count_the_declarations_of_the_text)
+{
+    use_type(SCH_PROTOBUF);
+    for (enum sch_form form = SCH_CANONICAL; form <= SCH_IDENTITY; form++) {
+        decodes(printed(M(ENTRY NESTED), form), "0400020805", "{'a':5}");
+        decodes(printed(M(MAP NESTED), form), "0400020805", "{'b':5}");
+    }
+    ck_assert(!same(M(ENTRY NESTED), M(MAP NESTED)));
+    ck_assert(same(M(NESTED ENTRY), M(MAP NESTED)));
+}
+END_TEST
+
+START_TEST(parse__accepts_what_other_registries_store)
+{
+    use_type(SCH_PROTOBUF);
+    for (enum sch_form form = SCH_CANONICAL; form <= SCH_IDENTITY; form++) {
+        converts(printed(M("int32 user_id = 1; int32 userId = 2; int32 userid = 3;"), form),
+                 "{'user_id':1,'userId':2,'userid':3}", "00080110021803");
+        converts(
+            printed(
+                M("enum A { N = 0; X = 1; } enum B { N = 0; X = 2; B_X = 3; } A a = 1; B b = 2;"),
+                form),
+            "{'a':'X','b':'X'}", "0008011002");
+        ck_assert(!strstr(
+            printed(
+                "enum A { X = 1; } enum B { X = 1; } message M { optional B b = 1 [default = X]; }",
+                form),
+            "kvorum"));
+    }
+    ck_assert(same(M("option (a) = [{b: [1, 2]}, {}]; M m = 1 [(c).d = ['x', 'y'], (e) = 1];"),
+                   M("option (a) = {b: [1, 2]}; option (a) = {}; M m = 1 [(c).d = 'x', (c).d = "
+                     "'y', (e) = 1];")));
+    ck_assert(same(printed(M("M m = 1 [(v.rules).min = 1];") "import 'v.proto';", SCH_SERIALIZED),
+                   M("M m = 1;")));
+    parses(M("int32 a = 1; int32 a = 2;"), "already defined");
+    parses(M("int32 a = 1 [deprecated = 7];"), "boolean option");
+    use_inherited();
+    converts(M("repeated int32 a = 1 [deprecated = 7, packed = false];"), "{'a':[1]}", "000801");
 }
 END_TEST
 
@@ -76,6 +125,9 @@ START_TEST(compare__names_the_field_and_the_rule)
     use_reference("1", PROTO3 "message N { int32 n = 1; }");
     use_reference("2", PROTO3 "message N { string n = 1; }");
     evolves(M("N a = 1;") "import '1';", M("N a = 1;") "import '2';", "N.n: field 1");
+    use_reference("3", PROTO3 "package v2; message N { int64 n = 1; }");
+    evolves(M("N a = 1;") "import '1';", M("v2.N a = 1;") "import '3';", NULL);
+    evolves(M("N a = 1;") "import '2';", M("v2.N a = 1;") "import '3';", "N.n: field 1");
 }
 END_TEST
 
@@ -98,7 +150,7 @@ START_TEST(records__convert_both_ways)
     decodes(M(""), "0202", "!no message at the position");
     decodes(M("M a = 1;"), "000a0108", "!a: the record ends too early");
     use_message("M.N");
-    converts(M("map<bool, M> m = 1; message N {}") "package p;", "{}", "040002");
+    converts(M("map<bool, M> m = 1; message N {}") "package p;", "{}", "040000");
     validates(M(""), "{}", "the schema has no message M.N");
 }
 END_TEST
@@ -125,5 +177,6 @@ START_TEST(limits__protect_the_library)
 END_TEST
 
 UNIT_MAIN("schema_protobuf", parse__names_the_mistake, print__keeps_positions_and_options,
+          positions__count_the_declarations_of_the_text, parse__accepts_what_other_registries_store,
           compare__names_the_field_and_the_rule, records__convert_both_ways,
           limits__protect_the_library)
