@@ -5,6 +5,7 @@
 #include "broker/api/private_api.h"
 #include "broker/node/base/image.h"
 #include "broker/node/quorum/staleness.h"
+#include "broker/node/registry/lookup.h"
 #include "broker/node/request/audit.h"
 #include "broker/node/request/authorize.h"
 #include "coordinator/metadata/bucket/restore.h"
@@ -108,6 +109,13 @@ static void fail_uncommitted(struct node_request *rq, enum kw_error error)
                      " was not confirmed. It may still take effect.");
 }
 
+/* It need not wait for the records that confirm unknown ids. */
+static bool is_known_id(const struct reg_command *c)
+{
+    return c->request->kind_case == KVORUM__REGISTRY_REQUEST__KIND_FIND &&
+           c->request->find->has_id && c->response->code == KC_REGISTRY_OK;
+}
+
 static void serve_on_shard(struct registry_op *op, const struct meta_topic *t,
                            struct coord_shard *s)
 {
@@ -120,6 +128,11 @@ static void serve_on_shard(struct registry_op *op, const struct meta_topic *t,
         node_request_reject_no_memory(op->rq);
     } else if (fx.records_count > 0 && !coord_is_writable(s)) {
         postpone(op, "The topic " KC_REGISTRY_TOPIC " takes no writes now. See: kvorum status");
+    } else if (is_known_id(&command) && op->rq->listener == NULL &&
+               protobuf_c_message_get_packed_size(&op->response.base) > NODE_LOOKUP_BYTES_MAX) {
+        api_private_fail(op->rq, KW_MESSAGE_TOO_LARGE, NULL);
+    } else if (is_known_id(&command) && node_registry_is_committed(s)) {
+        api_respond(op->rq, &op->response);
     } else {
         if (fx.records_count > 0)
             audit(op);
@@ -214,8 +227,21 @@ static void serve(struct node_hold *hold)
         serve_without_topic(op);
 }
 
+static void identify(struct node_request *rq)
+{
+    Kvorum__RegistryResponse response = KVORUM__REGISTRY_RESPONSE__INIT;
+    response.principal = kc_str(rq->principal);
+    response.roles = kc_str(rq->roles);
+    node_request_respond(rq, &response);
+}
+
 void api_registry(struct node_request *rq)
 {
+    const Kvorum__RegistryRequest *q = rq->message;
+    if (q->kind_case == KVORUM__REGISTRY_REQUEST__KIND_IDENTIFY) {
+        identify(rq);
+        return;
+    }
     struct registry_op *op = kb_arena_new(&rq->arena, struct registry_op);
     if (op == NULL) {
         node_request_reject_no_memory(rq);

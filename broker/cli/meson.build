@@ -105,6 +105,7 @@ cli_lib = static_library('cli', files(
     'cmd/backup/restore_finish.c',
     'cmd/schema.c',
     'cmd/schema_file.c',
+    'cmd/schema_verify.c',
     'cmd/selection.c',
     'cmd/status.c',
     'cmd/recovery/stray.c',

@@ -1,4 +1,4 @@
-/* The only part of this module that runs on the state thread. */
+/* Opens the listeners, and publishes the broker's state to them. It runs on the state thread. */
 #include "broker/http/service.h"
 
 #include <string.h>
@@ -7,7 +7,6 @@
 #include "broker/node/base/expiries.h"
 #include "broker/node/base/state.h"
 #include "broker/node/node.h"
-#include "broker/node/request/visitor.h"
 #include "broker/server/certificates.h"
 #include "proto/base/err.h"
 #include "proto/base/log.h"
@@ -81,13 +80,12 @@ static void service_start(void *service, srv_started_fn *started, void *arg)
 {
     struct service *s = service;
     const struct srv_http_setting *http = &s->config->http;
-    uint64_t key = node_visitor_key(srv_service_node(s->broker));
+    struct node *n = srv_service_node(s->broker);
     char *why = NULL;
     if (http->listener.port != 0)
-        s->console = http_listener_open(&http_console_site, &http->listener, s->config, key, &why);
+        s->console = http_listener_open(&http_console_site, &http->listener, s->config, n, &why);
     if (http->registry.port != 0 && why == NULL)
-        s->registry = http_listener_open(&http_registry_site, &http->registry, s->config, key,
-                                         &why);
+        s->registry = http_listener_open(&http_registry_site, &http->registry, s->config, n, &why);
     if (why != NULL) {
         started(arg, -KB_EINVAL, why);
         (void)kb_free(why);

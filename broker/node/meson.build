@@ -133,6 +133,7 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'quorum/relocation.c',
     'quorum/staleness.c',
     'quorum/start_plan.c',
+    'registry/lookup.c',
     'registry/registry.c',
     'request/address_limits.c',
     'request/admission.c',

@@ -122,6 +122,8 @@ static const struct node_message_type message_types[] = {
                                             META_KVORUM_V6)},
     [BODY(MIRROR_CALL)] = {DATA_CALL(node_mirror_serve, MIRROR_RESULT, HALF, META_KVORUM_V7)},
     [BODY(BACKUP_CALL)] = {DATA_CALL(node_backups_serve, BACKUP_RESULT, HALF, META_KVORUM_V8)},
+    [BODY(REGISTRY_LOOKUP)] = {DATA_CALL(node_clients_take_forward, FORWARD_RESPONSE, QUARTER,
+                                         META_KVORUM_V10)},
 };
 
 static struct node_quorum_summary quorum_summary(const struct node *n)

@@ -422,6 +422,9 @@ enum reg_outcome reg_shard_run(const struct reg_shard *s, const struct reg_comma
     case KVORUM__REGISTRY_REQUEST__KIND_CONFIGURE:
         run_configure(s, c);
         break;
+    case KVORUM__REGISTRY_REQUEST__KIND_SURVEY:
+        reg_survey(s, c);
+        break;
     default:
         (void)reg_refuse(c, KC_REGISTRY_NOT_PERMITTED, "This broker does not know the request.");
     }

@@ -6,6 +6,7 @@
 
 enum {
     PAGE_BYTES = 1 << 20, /* of the arena; a response ends with the schema that passes it */
+    PROBLEMS_MAX = 1000,  /* of a survey */
     DEPTH_MAX = 1000,     /* of references. Other registries have no limit */
 };
 
@@ -276,4 +277,44 @@ void reg_find(const struct reg_shard *s, const struct reg_command *c)
         (void)reg_refuse(c, KC_REGISTRY_NO_SCHEMA, "Schema %d not found", q.id);
     else if (q.subject != NULL)
         (void)reg_refuse(c, KC_REGISTRY_NO_SCHEMA, "Schema not found");
+}
+
+/* ---- the survey ---- */
+
+void reg_respond_problem(const struct reg_command *c, const char *subject, const char *text)
+{
+    Kvorum__RegistryResponse *r = c->response;
+    if (r->n_problems == PROBLEMS_MAX) {
+        r->has_more = r->more = true;
+        return;
+    }
+    Kvorum__RegistryProblem *problem = kb_arena_new(c->arena, Kvorum__RegistryProblem);
+    if (r->problems == NULL)
+        r->problems = kb_arena_new_array(c->arena, Kvorum__RegistryProblem *, PROBLEMS_MAX);
+    if (problem == NULL || r->problems == NULL)
+        return;
+    kvorum__registry_problem__init(problem);
+    problem->subject = copy(c, subject);
+    problem->text = kc_str(text);
+    r->problems[r->n_problems++] = problem;
+}
+
+static void survey_config(const struct reg_command *c, const struct reg_subject *subject)
+{
+    const struct reg_setting *config = &subject->settings[REG_CONFIG];
+    if (!config->has_ignored ||
+        (subject->name != NULL && !c->allows(c->arg, KW_ACL_DESCRIBE, subject->name, false)))
+        return;
+    char *names = reg_config_ignored(config->value);
+    reg_respond_problem(c, subject->name,
+                        kb_arena_printf(c->arena, "These settings have no effect: %.500s", names));
+    (void)kb_free(names);
+}
+
+void reg_survey(const struct reg_shard *s, const struct reg_command *c)
+{
+    survey_config(c, &s->global);
+    for (const struct reg_subject *at = s->subjects; at != NULL && !c->response->more;
+         at = at->hh.next)
+        survey_config(c, at);
 }

@@ -32,7 +32,8 @@ struct reg_list {
 
 enum reg_setting_kind { REG_CONFIG, REG_MODE, REG_SETTING_KINDS };
 struct reg_setting {
-    char *value; /* NULL: not set */
+    char *value;      /* NULL: not set */
+    bool has_ignored; /* members of a config */
     struct reg_key *keys;
 };
 
@@ -96,6 +97,8 @@ struct reg_version *reg_version_as_stored(const Kvorum__RegistrySchema *schema, 
 /* A new string: `stored`, which may be NULL, with the members of `changes`. NULL if those are no
  * JSON object. */
 char *reg_config_merge(const char *stored, const char *changes);
+/* The names of the members that have no effect, in a new string. NULL if there are none. */
+char *reg_config_ignored(const char *config);
 void reg_write_version(struct coord_effects *fx, const Kvorum__RegistrySchema *schema);
 void reg_write_setting(struct coord_effects *fx, const char *subject, enum reg_setting_kind kind,
                        const char *value);
@@ -106,6 +109,7 @@ void reg_write_tombstones(struct coord_effects *fx, const struct reg_key *keys);
 /* ---- find.c ---- */
 
 void reg_find(const struct reg_shard *s, const struct reg_command *c);
+void reg_survey(const struct reg_shard *s, const struct reg_command *c);
 /* Sets the response's code and message. Returns false. */
 bool reg_refuse(const struct reg_command *c, enum kc_registry_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));

@@ -1,6 +1,7 @@
 /* The records of _schemas: JSON as Confluent's registry writes it. README.md lists them. */
 #include <jansson.h>
 
+#include "coordinator/schemas/json_text.h"
 #include "coordinator/schemas/private.h"
 
 #define HIGHEST_ID_SUBJECT "kvorum.max.id"
@@ -35,53 +36,6 @@ static json_t *parse(struct kb_view bytes)
     return NULL;
 }
 
-/* Copies the rest of a JSON string that has only common escapes. Returns its closing quote, or NULL
- * for any other text. */
-static const uint8_t *unescape(const uint8_t *at, const uint8_t *end, char *to)
-{
-    static const char escapes[256] = {['"'] = '"', ['\\'] = '\\', ['n'] = '\n', ['t'] = '\t'};
-    for (; at + 1 < end && *at != '"'; at++, to++) {
-        *to = (char)(*at == '\\' ? escapes[*++at] : *at);
-        if (*at < ' ' || *to == '\0')
-            return NULL;
-    }
-    return at < end && *at == '"' ? at : NULL;
-}
-
-/* The same result as parse. jansson reads about 20 MB/s, which would be most of a failover's time,
- * so it gets the value with a placeholder for the schema's text. */
-static json_t *parse_value(struct kb_view bytes)
-{
-    static const char name[] = "\"schema\":";
-    static const char placeholder[] = "-7654321";
-    if (bytes.size == 0 || bytes.size > JSON_BYTES_MAX)
-        return NULL;
-    const uint8_t *end = bytes.data + bytes.size;
-    const uint8_t *first = memmem(bytes.data, bytes.size, name, strlen(name));
-    if (first == NULL || memmem(bytes.data, bytes.size, placeholder, strlen(placeholder)) != NULL)
-        return parse(bytes);
-    for (first += strlen(name); first < end && *first == ' ';)
-        first++;
-    char *text = kb_alloc(bytes.size);
-    const uint8_t *last = first < end && *first == '"' ? unescape(first + 1, end, text) : NULL;
-    struct kb_buf rest = {0};
-    if (last != NULL) {
-        kb_buf_append(&rest, bytes.data, (size_t)(first - bytes.data));
-        kb_buf_printf(&rest, "%s ", placeholder);
-        kb_buf_append(&rest, last + 1, (size_t)(end - last - 1));
-    }
-    json_t *value = parse(kb_view_of(rest.data, rest.size));
-    /* What was cut out may have been in a nested object. */
-    if (json_integer_value(json_object_get(value, "schema")) != strtol(placeholder, NULL, 10) ||
-        json_object_set_new(value, "schema", json_string(text)) != 0) {
-        json_decref(value);
-        value = parse(bytes);
-    }
-    kb_buf_release(&rest);
-    (void)kb_free(text);
-    return value;
-}
-
 static char *print(const json_t *object, size_t flags)
 {
     char *text = json_dumps(object, JSON_COMPACT | flags);
@@ -93,6 +47,75 @@ static char *print(const json_t *object, size_t flags)
 static char *object_text(const json_t *json)
 {
     return json_is_object(json) ? print(json, JSON_SORT_KEYS) : NULL;
+}
+
+/* The large members of a version, in the order in which registries write them. */
+enum member { METADATA, RULE_SET, SCHEMA, MEMBERS };
+static const char *const member_names[MEMBERS] = {"metadata", "ruleSet", "schema"};
+#define PLACEHOLDER "-7654321" /* the member's number follows */
+
+/* Moves the input up to this member to `rest`, with a placeholder as its value. Returns its text as
+ * a new string, or NULL without a change. */
+static json_t *cut_member(enum member member, struct kb_view *in, struct kb_buf *rest)
+{
+    char name[16];
+    size_t size = (size_t)snprintf(name, sizeof(name), "\"%s\":", member_names[member]);
+    const uint8_t *end = in->data + in->size;
+    const uint8_t *first = memmem(in->data, in->size, name, size);
+    if (first == NULL)
+        return NULL;
+    for (first += size; first < end && *first == ' ';)
+        first++;
+    char *text = member == SCHEMA ? kb_alloc(in->size) : NULL;
+    const uint8_t *last = member == SCHEMA ? reg_json_read_string(first, end, text)
+                                           : reg_json_skip_object(first, end);
+    json_t *cut = NULL;
+    if (last != NULL)
+        cut = member == SCHEMA ? json_string(text)
+                               : json_stringn((const char *)first, (size_t)(last - first));
+    if (cut != NULL) {
+        kb_buf_append(rest, in->data, (size_t)(first - in->data));
+        kb_buf_printf(rest, PLACEHOLDER "%d ", (int)member);
+        *in = kb_view_of(last, (size_t)(end - last));
+    }
+    (void)kb_free(text);
+    return cut;
+}
+
+/* As parse, but "metadata" and "ruleSet" are their object_text, or absent. */
+static json_t *parse_version(struct kb_view bytes)
+{
+    if (bytes.size == 0 || bytes.size > JSON_BYTES_MAX)
+        return NULL;
+    json_t *cut[MEMBERS];
+    struct kb_view in = bytes;
+    struct kb_buf rest = {0};
+    for (enum member m = METADATA; m < MEMBERS; m++)
+        cut[m] = cut_member(m, &in, &rest);
+    kb_buf_append(&rest, in.data, in.size);
+    json_t *value = parse(kb_view_of(rest.data, rest.size));
+    /* What was cut out may have been in a nested object. */
+    bool usable = memmem(bytes.data, bytes.size, PLACEHOLDER, strlen(PLACEHOLDER)) == NULL;
+    for (enum member m = METADATA; m < MEMBERS; m++)
+        usable &= cut[m] == NULL || json_integer_value(json_object_get(value, member_names[m])) ==
+                                        strtol(PLACEHOLDER "0", NULL, 10) - (long)m;
+    if (!usable) {
+        json_decref(value);
+        value = parse(bytes);
+    }
+    for (enum member m = METADATA; m < MEMBERS; m++) {
+        if (usable && cut[m] != NULL) {
+            (void)json_object_set(value, member_names[m], cut[m]);
+        } else if (m != SCHEMA) {
+            char *text = object_text(json_object_get(value, member_names[m]));
+            (void)json_object_del(value, member_names[m]);
+            (void)json_object_set_new(value, member_names[m], json_string(text));
+            (void)kb_free(text);
+        }
+        json_decref(cut[m]);
+    }
+    kb_buf_release(&rest);
+    return value;
 }
 
 static char *text_member(const json_t *object, const char *name)
@@ -125,8 +148,8 @@ static struct reg_version *read_version(const char *subject, int32_t version, co
     if (text_member(value, "schemaType") != NULL)
         m.type = text_member(value, "schemaType");
     m.text = text_member(value, "schema");
-    m.metadata = object_text(json_object_get(value, "metadata"));
-    m.rule_set = object_text(json_object_get(value, "ruleSet"));
+    m.metadata = text_member(value, "metadata");
+    m.rule_set = text_member(value, "ruleSet");
     m.references = kb_new_array(Kvorum__RegistryReference *, count);
     /* Numbers can grow in print, and a soft deletion must be able to parse the objects again. */
     bool valid = m.id >= 0 && m.text != NULL && reg_contents_bytes(&m) <= JSON_BYTES_MAX;
@@ -140,8 +163,6 @@ static struct reg_version *read_version(const char *subject, int32_t version, co
         valid = r->name != NULL && r->subject != NULL;
     }
     struct reg_version *v = valid ? reg_version_new(&m) : NULL;
-    (void)kb_free(m.metadata);
-    (void)kb_free(m.rule_set);
     (void)kb_free(m.references);
     (void)kb_free(references);
     return v;
@@ -264,16 +285,17 @@ static bool replay_record(struct reg_shard *s, const struct record *r, const cha
 
 void reg_shard_replay(struct reg_shard *s, int64_t offset, struct kb_view key, struct kb_view value)
 {
-    struct record r = {
-        .offset = offset, .key_bytes = key, .key = parse(key), .value = parse_value(value)};
+    struct record r = {.offset = offset, .key_bytes = key, .key = parse(key)};
     const char *type = text_member(r.key, "keytype");
+    bool is_version = type != NULL && strcmp(type, "SCHEMA") == 0;
+    r.value = is_version ? parse_version(value) : parse(value);
     r.subject = text_member(r.key, "subject");
     /* Karapace writes an empty value as its tombstone. */
     bool parsed = type != NULL && (r.value != NULL || value.size == 0);
     if (!(parsed && replay_record(s, &r, type)) && value.size > 0) {
         s->stats.unreadable++;
         s->stats.unreadable_offset = offset;
-        if (type != NULL && strcmp(type, "SCHEMA") == 0)
+        if (is_version)
             note_id_of_unreadable(s, value);
     }
     json_decref(r.key);
@@ -308,13 +330,25 @@ static json_t *subject_key(const char *type, const char *subject)
     return json_pack("{ss ss* si}", "keytype", type, "subject", subject, "magic", 0);
 }
 
-static int set_object(json_t *to, const char *name, const char *text)
+/* False if the text is no object. */
+static bool append_object(struct kb_buf *to, enum member member, const char *text)
 {
-    return text != NULL ? json_object_set_new(to, name, parse(kb_view_str(text))) : 0;
+    if (text == NULL)
+        return true;
+    const struct kb_view in = kb_view_str(text);
+    bool is_usual = reg_json_skip_object(in.data, in.data + in.size) == in.data + in.size;
+    json_t *object = is_usual ? NULL : parse(in);
+    char *printed = object_text(object);
+    bool valid = is_usual || printed != NULL;
+    kb_buf_printf(to, ",\"%s\":", member_names[member]);
+    kb_buf_append_str(to, printed != NULL ? printed : text);
+    json_decref(object);
+    (void)kb_free(printed);
+    return valid;
 }
 
-/* NULL if a text is missing, is not UTF-8, or is no object where it must be. */
-static json_t *version_value(const Kvorum__RegistrySchema *m)
+/* The small members. NULL if a text is missing or is not UTF-8. */
+static json_t *version_head(const Kvorum__RegistrySchema *m)
 {
     json_t *value = json_pack("{ss si si}", "subject", m->subject, "version", m->version, "id",
                               m->id);
@@ -329,38 +363,75 @@ static json_t *version_value(const Kvorum__RegistrySchema *m)
             json_object_get(value, "references"),
             json_pack("{ss ss si}", "name", r->name, "subject", r->subject, "version", r->version));
     }
-    failed |= set_object(value, "metadata", m->metadata);
-    failed |= set_object(value, "ruleSet", m->rule_set);
-    failed |= json_object_set_new(value, "schema", json_string(m->text));
-    failed |= json_object_set_new(value, "deleted", json_boolean(m->deleted));
     if (failed == 0)
         return value;
     json_decref(value);
     return NULL;
 }
 
+/* A new string, which only parse_version checks for UTF-8. NULL if a member is missing or wrong. */
+static char *version_value(const Kvorum__RegistrySchema *m)
+{
+    json_t *head = m->text != NULL ? version_head(m) : NULL;
+    if (head == NULL)
+        return NULL;
+    struct kb_buf value = {0};
+    char *text = print(head, 0);
+    kb_buf_append(&value, text, strlen(text) - strlen("}"));
+    bool valid = append_object(&value, METADATA, m->metadata) &&
+                 append_object(&value, RULE_SET, m->rule_set);
+    kb_buf_append_str(&value, ",\"schema\":");
+    reg_json_write_string(m->text, &value);
+    kb_buf_printf(&value, ",\"deleted\":%s}", m->deleted ? "true" : "false");
+    kb_buf_append(&value, "", 1);
+    json_decref(head);
+    (void)kb_free(text);
+    return valid ? (char *)value.data : kb_free(value.data);
+}
+
 struct reg_version *reg_version_as_stored(const Kvorum__RegistrySchema *schema, size_t *ret_bytes)
 {
     enum { KEY_AND_NUMBERS_BYTES = 100 };
-    json_t *written = version_value(schema);
-    if (written == NULL)
+    char *text = version_value(schema);
+    if (text == NULL)
         return NULL;
-    char *text = print(written, 0);
-    json_t *value = parse_value(kb_view_str(text));
+    json_t *value = parse_version(kb_view_str(text));
     struct reg_version *v = read_version(schema->subject, schema->version, value);
     *ret_bytes = strlen(text) + 2 * strlen(schema->subject) + KEY_AND_NUMBERS_BYTES;
     json_decref(value);
-    json_decref(written);
     (void)kb_free(text);
     return v;
 }
 
 void reg_write_version(struct coord_effects *fx, const Kvorum__RegistrySchema *schema)
 {
-    add_json(fx,
-             json_pack("{ss ss si si}", "keytype", "SCHEMA", "subject", schema->subject, "version",
-                       schema->version, "magic", 1),
-             version_value(schema));
+    json_t *key = json_pack("{ss ss si si}", "keytype", "SCHEMA", "subject", schema->subject,
+                            "version", schema->version, "magic", 1);
+    char *key_text = print(key, 0);
+    char *value = version_value(schema);
+    KB_ASSERT(value != NULL);
+    add_text(fx, key_text, value);
+    (void)kb_free(key_text);
+    (void)kb_free(value);
+    json_decref(key);
+}
+
+char *reg_config_ignored(const char *config)
+{
+    json_t *members = parse(kb_view_str(config));
+    struct kb_buf names = {0};
+    (void)json_object_del(members, "compatibilityLevel");
+    (void)json_object_del(members, "normalize");
+    for (void *at = json_object_iter(members); at != NULL;
+         at = json_object_iter_next(members, at)) {
+        const json_t *value = json_object_iter_value(at);
+        if (json_is_true(value) || json_string_length(value) > 0 || json_object_size(value) > 0)
+            kb_buf_printf(&names, "%s%s", names.size > 0 ? ", " : "", json_object_iter_key(at));
+    }
+    char *text = names.size > 0 ? kb_strndup((const char *)names.data, names.size) : NULL;
+    kb_buf_release(&names);
+    json_decref(members);
+    return text;
 }
 
 char *reg_config_merge(const char *stored, const char *changes)

@@ -20,8 +20,10 @@ void reg_shard_no_op(struct coord_effects *fx);
 
 struct reg_stats {
     size_t versions;
-    size_t bytes;       /* of memory */
-    int32_t highest_id; /* of all that were replayed, also deleted and unreadable ones */
+    size_t bytes;           /* of memory */
+    int32_t highest_id;     /* of all that were replayed, also deleted and unreadable ones */
+    int64_t changed_at;     /* the offset of the last change of a version or setting, or -1 */
+    size_t ignored_configs; /* inherited ones with a member that has no effect */
     /* Records that were skipped. */
     uint64_t unreadable;
     int64_t unreadable_offset; /* of the last one */
@@ -57,6 +59,10 @@ enum reg_outcome {
     REG_NEEDS_RECORDED_ID, /* it must reach the id of the request */
 };
 enum reg_outcome reg_shard_run(const struct reg_shard *s, const struct reg_command *c);
+
+/* Adds to the response of a survey. The subject is copied, and may be NULL. The text is in the
+ * arena. */
+void reg_respond_problem(const struct reg_command *c, const char *subject, const char *text);
 
 /* The topic whose ACLs apply to a subject: a prefix of it. */
 struct kw_str reg_subject_topic(const char *subject);

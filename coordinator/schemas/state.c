@@ -297,6 +297,11 @@ void reg_setting_put(struct reg_shard *s, const char *subject, enum reg_setting_
         s->stats.bytes -= SETTING_BYTES + length(subject) + strlen(setting->value);
     (void)kb_free(setting->value);
     setting->value = copy(value);
+    char *ignored = kind == REG_CONFIG && value != NULL ? reg_config_ignored(value) : NULL;
+    s->stats.ignored_configs -= setting->has_ignored;
+    setting->has_ignored = ignored != NULL;
+    s->stats.ignored_configs += setting->has_ignored;
+    (void)kb_free(ignored);
     if (value == NULL) {
         keys_clear(s, &setting->keys);
         return;
@@ -308,7 +313,7 @@ void reg_setting_put(struct reg_shard *s, const char *subject, enum reg_setting_
 void reg_subject_changed(struct reg_shard *s, const char *subject, int64_t offset)
 {
     struct reg_subject *found = subject_get(s, subject);
-    found->changed_at = offset;
+    found->changed_at = s->stats.changed_at = offset;
     if (subject == NULL || found->settings[REG_CONFIG].value != NULL ||
         found->settings[REG_MODE].value != NULL ||
         reg_version_find(s, subject, KC_REGISTRY_LATEST, true) != NULL)
@@ -330,7 +335,7 @@ int64_t reg_changed_at(const struct reg_shard *s, const char *subject)
 struct reg_shard *reg_shard_new(void)
 {
     struct reg_shard *s = kb_new(struct reg_shard);
-    s->global.changed_at = -1;
+    s->global.changed_at = s->stats.changed_at = -1;
     s->stats.ambiguous_id = -1;
     return s;
 }

@@ -160,6 +160,8 @@ SCENARIOS = [
     Scenario("registry", "rest", "A schema registry with 20,000 schemas", schemas.run,
              [Row("failover_s", "s without lookups after a kill", True), Row("rate", "lookups by id/s"),
               Row("id_times", "times the time with 200, by id", True), Row("text_times", "the same by text", True),
+              Row("cpu_us", "CPU µs per lookup from 50 addresses", True), Row("address_times", "times that from one address", True),
+              Row("unknown_times", "times the time, beside 60 clients with an unknown id", True),
               Row("idle_mb", "RSS of three nodes with 200, MB", True), Row("large_mb", "the same with 20,000", True)], ("kvorum",)),
     Scenario("production-default", "production", "TLS, zstd, three groups, default threads", production.run, PRODUCTION_ROWS,
              ("kvorum",), tls.SETTINGS),

@@ -2,10 +2,13 @@
 import contextlib
 import http.client
 import json
+import os
 import random
 import statistics
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from admin_command import Admin
 from brokers import Cluster
@@ -30,6 +33,16 @@ def stored(n):
     return json.dumps({"keytype": "SCHEMA", **place, "magic": 1}) + "|" + json.dumps(place | {"id": n, "schema": schema(n)})
 
 
+def cpu_seconds(pids):
+    """Of these processes and their children, running or ended."""
+    ticks = 0
+    for process in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            fields = (process / "stat").read_text().rpartition(")")[2].split()
+            ticks += sum(map(int, fields[11:15])) if pids & {int(process.name), int(fields[1])} else 0
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
 class Registry:
     """Three nodes that have taken over a topic with so many schemas, which is quicker than registering them."""
 
@@ -52,18 +65,19 @@ class Registry:
     def wait_healthy(self):
         wait_until("a healthy cluster", lambda: self.admin.run("health", code=None).returncode == 0, pause=0.2)
 
-    def request(self, broker, path, body=None):
+    def request(self, broker, path, body=None, source="127.0.0.1", status=200):
         def attempt():
-            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.ports[broker], timeout=60)) as connection:
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.ports[broker], timeout=60, source_address=(source, 0))) as connection:
                 connection.request("POST" if body else "GET", path, body, {"Content-Type": "application/json"})
                 response = connection.getresponse()
-                expect(response.status in (200, 503), "%s: status %d", path, response.status)
-                return response.status == 200 and json.load(response)
+                expect(response.status in (status, 503), "%s: status %d", path, response.status)
+                return response.status == status and json.load(response)
         return wait_until(path, attempt)
 
-    def by_id(self, broker):
+    def by_id(self, broker, addresses=1):
         n = random.randint(1, self.count)
-        expect(self.request(broker, f"/schemas/ids/{n}")["schema"] == schema(n), "id %d has another schema", n)
+        source = f"127.0.0.{random.randint(1, addresses)}"
+        expect(self.request(broker, f"/schemas/ids/{n}", source=source)["schema"] == schema(n), "id %d has another schema", n)
 
     def by_text(self, broker):
         n = random.randint(1, self.count)
@@ -82,6 +96,29 @@ class Registry:
         with ThreadPoolExecutor(CLIENTS) as pool:
             count = sum(pool.map(lambda _: len(self.times(Registry.by_id, seconds)), range(CLIENTS)))
         return count / (time.monotonic() - start)
+
+    def cpu_us(self, addresses, seconds):
+        """Of all brokers for one lookup, including its connection. The kernel counts in ticks, so it is at least one."""
+        pids = {broker.process.pid for broker in self.cluster.brokers}
+        before = cpu_seconds(pids)
+        count = len(self.times(lambda _, broker: self.by_id(broker, addresses), seconds))
+        return 1e6 * max(cpu_seconds(pids) - before, 1 / os.sysconf("SC_CLK_TCK")) / count
+
+    def delay_by_unknown_ids(self, seconds):
+        """The time of a lookup while 60 clients repeat an unknown id, as a multiple of the usual one."""
+        usual, stop = statistics.mean(self.times(Registry.by_id, seconds)), threading.Event()
+
+        def repeat(broker):
+            while not stop.is_set():
+                self.request(broker, "/schemas/ids/999999", status=404)
+        with ThreadPoolExecutor(60) as pool:
+            clients = pool.map(repeat, self.cluster.brokers * 20)
+            try:
+                beside = statistics.mean(self.times(Registry.by_id, seconds))
+            finally:
+                stop.set()
+            list(clients)
+        return beside / usual
 
     def failover_seconds(self):
         leader = self.cluster.broker(self.admin.json("topic", "describe", TOPIC)["topics"][0]["partitions"][0]["leader"])
@@ -105,5 +142,7 @@ def run(who, sizes):
         def ratio(look_up):
             return statistics.mean(large.times(look_up, sizes.seconds)) / statistics.mean(small.times(look_up, sizes.seconds))
         for _ in range(sizes.rounds):
+            one, fifty = (large.cpu_us(addresses, sizes.seconds) for addresses in (1, 50))
             yield memory | {"id_times": ratio(Registry.by_id), "text_times": ratio(Registry.by_text),
+                            "cpu_us": fifty, "address_times": fifty / one, "unknown_times": large.delay_by_unknown_ids(sizes.seconds),
                             "rate": large.rate(sizes.seconds), "failover_s": large.failover_seconds()}

@@ -13,7 +13,8 @@ from load import wait_until
 
 READS = {
     "status", "health", "top", "events", "node can-stop", "quorum status", "quorum replication", "feature ls", "topic ls",
-    "topic describe", "topic sizes", "trash ls", "config get", "config explain", "schema ls", "schema get", "schema check", "group ls",
+    "topic describe", "topic sizes", "trash ls", "config get", "config explain", "schema ls", "schema get", "schema check",
+    "schema verify", "group ls",
     "group describe", "txn ls", "txn describe", "txn find-hanging", "profile ls", "user ls", "acl ls", "acl check", "quota ls", "dir ls",
     "stray ls", "log dump", "mirror ls", "mirror status", "backup ls", "backup status", "backup verify", "backup folders",
     "export", "version", "completion", "man", "help",

@@ -1,6 +1,9 @@
 /* Records of _schemas, and requests on the state that they make.
  * Input: lines. "KEY<tab>VALUE" is a record, and "KEY" a tombstone. A line that starts with '!' is
  * a packed RegistryRequest, in which '~' stands for the byte of a newline. */
+#include <jansson.h>
+
+#include "coordinator/schemas/json_text.h"
 #include "coordinator/schemas/shard.h"
 #include "proto/base/assert.h"
 #include "proto/cluster/unpack.h"
@@ -52,12 +55,29 @@ static Kvorum__RegistryResponse run(struct stage *s, const Kvorum__RegistryReque
     return response;
 }
 
+/* What the quick reader accepts, jansson prints unchanged, unless it is not UTF-8. */
+static void check_object(const uint8_t *data, size_t size)
+{
+    const uint8_t *end = reg_json_skip_object(data, data + size);
+    json_t *text = end != NULL ? json_stringn((const char *)data, (size_t)(end - data)) : NULL;
+    if (text == NULL)
+        return;
+    json_t *object = json_loads(json_string_value(text), 0, NULL);
+    char *printed = json_dumps(object, JSON_COMPACT | JSON_SORT_KEYS);
+    KB_ASSERT(printed != NULL);
+    KB_ASSERT(strcmp(printed, json_string_value(text)) == 0);
+    free(printed);
+    json_decref(object);
+    json_decref(text);
+}
+
 static void take_line(struct stage *s, const uint8_t *data, size_t size)
 {
     uint8_t *line = kb_arena_memdup(&s->arena, data, size);
     const uint8_t *tab = memchr(line, '\t', size);
     size_t key_size = tab != NULL ? (size_t)(tab - line) : size;
     ProtobufCMessage *request = NULL;
+    check_object(data, size);
     if (line[0] != '!') {
         reg_shard_replay(s->shard, s->offset++, kb_view_of(line, key_size),
                          tab != NULL ? kb_view_of(tab + 1, size - key_size - 1)

@@ -1,6 +1,7 @@
 """The registry's port: its settings, logins and limits."""
 import base64
 import contextlib
+import json
 import socket
 import subprocess
 import urllib.request
@@ -58,17 +59,60 @@ def test_many_applications_start_at_once(registry):
     assert len(ids) == 1 and registry.ok("GET", "/subjects/crowd/versions") == [1]
 
 
-def test_query_processes_are_reused_limited_and_ended(registry):
-    def children():
-        return set(subprocess.run(["pgrep", "-P", str(registry.cluster.broker(1).process.pid)], capture_output=True, check=False).stdout.split())
+def children(registry, node=1):
+    return set(subprocess.run(["pgrep", "-P", str(registry.cluster.broker(node).process.pid)], capture_output=True, check=False).stdout.split())
 
+
+@pytest.mark.layouts(["separate-mtls"])
+def test_an_id_needs_no_process_and_has_the_acls_of_its_address(new_registry):
+    need("need_packages procps")
+    r = new_registry()
+    schema_id = r.register("orders-value", "message M {}", "PROTOBUF")
+    path, rule = f"/schemas/ids/{schema_id}", ("User:stranger", "read", "topic:orders", "--host", "127.0.0.7")
+
+    def statuses(node, user, target):
+        return [r.call("GET", target, node=node, user=user, source=f"127.0.0.{n}").status for n in range(4, 8)]
+
+    def starts_no_process(node, target, status):
+        """It may while a login is renewed."""
+        before = children(r, node)
+        assert statuses(node, "admin", target) == [status] * 4
+        return children(r, node) <= before
+    for node in 1, 2, 3:
+        for case in (path, 200), (f"{path}?format=serialized", 200), ("/schemas/ids/999", 404):
+            wait_until("lookups without a process", lambda n=node, c=case: starts_no_process(n, *c), 30)
+    for command, status in (("allow", *rule), 200), (("rm", "allow", *rule, "--yes"), 403):
+        r.admin("acl", *command)
+        wait_until("the ACLs apply", lambda s=status: statuses(1, "stranger", path)[-1] == s)
+        assert [statuses(node, "stranger", f"{path}?format=serialized") for node in (1, 2, 3)] == [[403, 403, 403, status]] * 3
+    wrong = {"Authorization": "Basic " + base64.b64encode(b"admin:wrong").decode()}
+    with ThreadPoolExecutor(4) as pool:
+        assert set(pool.map(lambda _: r.error("GET", path, headers=wrong), range(4))) == {401}
+    assert 'event=http_denied user="stranger" host=127.0.0.4' in Path(r.cluster.broker(1).log).read_text()
+
+
+def test_a_broker_stops_while_lookups_wait(new_registry):
+    r = new_registry(1)
+    large = record() | {"doc": "x" * 200000}
+    assert json.loads(r.ok("GET", f"/schemas/ids/{r.register('large', large)}")["schema"]) == large
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(connect(r)) for _ in range(20)]
+        for connection in connections:
+            connection.sendall(b"GET /schemas/ids/999 HTTP/1.1\r\n\r\n" * 100)
+        for connection in connections[:10]:
+            assert connection.recv(100).split()[1] in (b"404", b"503")
+            connection.close()
+        assert r.cluster.stop()
+
+
+def test_query_processes_are_reused_limited_and_ended(registry):
     def after_request(source):
         assert registry.ok("GET", "/mode", source=source) == {"mode": "READWRITE"}
-        return children()
+        return children(registry)
     need("need_packages procps")
     wait_until("a process serves two requests", lambda: after_request("127.0.0.2") == after_request("127.0.0.2") != set())
     assert all(len(after_request(f"127.0.0.{n}")) <= 3 for n in range(3, 9))
-    wait_until("idle processes end", lambda: not children())
+    wait_until("idle processes end", lambda: not children(registry))
 
 
 def test_it_runs_beside_the_console_in_the_least_memory(new_registry):

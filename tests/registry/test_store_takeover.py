@@ -1,10 +1,12 @@
 """The brokers read the topic of another registry, take it over, and give it back."""
 import itertools
 import json
+from base64 import b64decode
 from pathlib import Path
 
 import pytest
 from data import records
+from google.protobuf.descriptor_pb2 import FileDescriptorProto
 from load import wait_until
 from registries import body_of, record
 from stores import (
@@ -64,6 +66,72 @@ def test_takeover_and_compaction(new_registry, writer):
     assert registry.ok("GET", "/subjects?deleted=true") == ["broken", "money", "payments-value", "retired"]
     assert registry.ok("GET", "/config/orders-value?defaultToGlobal=true")["compatibilityLevel"] == "BACKWARD"
     assert new_id(registry, "later") > highest
+
+
+def test_each_of_two_inherited_spellings_is_found(new_registry):
+    twins = [f'syntax = "proto3";\npackage p;\n\nmessage A {{}}\nmessage B {{\n  {name} a = 1;\n}}\n' for name in ("A", ".p.A")]
+    other = Writer("confluent")
+    for version, text in enumerate(twins, 1):
+        other.schema("twins", version, version, text, schemaType="PROTOBUF")
+    registry = inherit(new_registry, other.records)
+    for version, text in enumerate(twins, 1):
+        for sent in text, " ".join(text.split()):
+            assert registry.ok("POST", "/subjects/twins", body_of(sent, "PROTOBUF"))["version"] == version
+
+
+@pytest.mark.parametrize(("text", "value"), [
+    ("message M { int32 userid = 1; int32 user_id = 2; }", {"userid": 1, "user_id": 2}),
+    ('import "validate/validate.proto"; message M { int32 a = 1 [(validate.rules).int32.gt = 0]; }', {"a": 1}),
+    ('import "confluent/meta.proto"; message M { int32 a = 1 [(confluent.field_meta).tags = ["PII","X"]]; }', {"a": 1}),
+    ("enum A { UNKNOWN = 0; } enum B { UNKNOWN = 0; } message M { A a = 1; B b = 2; }", {"a": "UNKNOWN", "b": "UNKNOWN"})],
+    ids=["names", "import", "list", "enums"])
+def test_protobuf_that_protoc_refuses_is_usable(registry, request, text, value):
+    name, text = request.node.callspec.id, 'syntax = "proto3"; ' + text
+    schema_id = new_id(registry, f"before_{name}") + 100
+    registry.ok("PUT", f"/mode/{name}", {"mode": "IMPORT"})
+    registry.register(name, text, "PROTOBUF", id=schema_id)
+    registry.ok("DELETE", f"/mode/{name}")
+    assert registry.ok("GET", f"/schemas/ids/{schema_id}")["schema"] == text
+    file = FileDescriptorProto.FromString(b64decode(registry.ok("GET", f"/schemas/ids/{schema_id}?format=serialized")["schema"]))
+    assert [field.name for field in file.message_type[0].field] == list(value)
+    registry.admin("topic", "create", name, "-p", "1")
+    registry.admin("produce", name, "--schema", name, lines=[json.dumps(value)])
+    assert json.loads(registry.admin("consume", name, "--exit", "--decode")) == value
+    assert registry.register(name, text + " message Added {}", "PROTOBUF") > schema_id
+    assert "0 problems" in registry.admin("schema", "verify")
+
+
+def test_what_will_not_work_is_listed_before_the_takeover(new_registry):
+    """The subjects `safe` and `folded` have the text that 0.6.0 stored for Java's spelling."""
+    def event(fields):
+        return f'syntax = "proto3";\n\nmessage Event {{\n  {fields}\n}}\n'
+    tags, paid = "map<string, string> tags = 1;", "\n\n  message Paid {\n  }"
+    entry = "repeated .Event.TagsEntry tags = 1; message TagsEntry { option map_entry = true; string key = 1; string value = 2; }"
+    other = Writer("confluent")
+    for n, (subject, text) in enumerate({"safe": event(tags), "folded": event(tags + paid), "edition": 'edition = "2023";'}.items(), 1):
+        other.schema(subject, 1, n, text, schemaType="PROTOBUF")
+    other.schema("default", 1, 4, record({"name": "a", "type": "int", "default": None}))
+    other.schema(":.test:a", 1, 5, record())
+    other.write("CONFIG", "nickname", {"alias": "safe"})
+    other.write("CONFIG", "major", {"compatibilityLevel": "FULL", "compatibilityGroup": "major"})
+    other.write("CONFIG", None, {"compatibilityLevel": "BACKWARD", "validateFields": False})
+    registry = new_registry(1, OFF)
+    create_topic(registry)
+    produce(registry, other.records)
+    found = {p["subject"]: p["problem"] for p in json.loads(registry.admin.run("schema", "verify", "-o", "json", code=10).stdout)["problems"]}
+    expected = {None: "contexts", "nickname": "alias", "major": "compatibilityGroup", "folded": "Event.Paid", "edition": "editions", "default": "next version"}
+    assert found.keys() == expected.keys() and all(words in found[subject] for subject, words in expected.items()), found
+
+    restart(registry)
+    wait_for_warning(registry, "kvorum schema verify")
+    for subject in "nickname", "major":
+        registry.admin("schema", "config", subject, "--compatibility", "default")
+    wait_for_warning(registry, "kvorum schema verify", present=False)
+    assert registry.register("safe", event(entry), "PROTOBUF") == 1
+    assert registry.register("folded", event(f"{tags} message Paid {{}}"), "PROTOBUF") == 2
+    assert registry.register("folded", event(entry + paid), "PROTOBUF") > 4
+    registry.ok("PUT", "/mode/copy", {"mode": "IMPORT"})
+    assert registry.ok("POST", "/subjects/copy/versions", registry.ok("GET", "/schemas/ids/3?format=serialized") | {"id": 3})["id"] == 3
 
 
 def test_only_one_registry_writes(new_registry, tmp_path):

@@ -58,6 +58,13 @@ static const struct cli_command commands[] = {
      .examples = {"kvorum schema check orders-value order.avsc"},
      .option_docs = {{&opt_version, "compare it only with this version"}}},
     {.noun = "schema",
+     .verb = "verify",
+     .with_client = cli_schema_verify,
+     .summary = "list the stored schemas and settings that may not work",
+     .description = "Run it before you take over from another registry. It changes nothing, and "
+                    "exits with 10 if it finds a problem.",
+     .examples = {"kvorum schema verify"}},
+    {.noun = "schema",
      .verb = "rm",
      .alias = "delete",
      .with_client = cli_schema_rm,

@@ -23,6 +23,8 @@ struct http_job {
     size_t requests_count;
     uint64_t deadline_ms;
     struct http_process process; /* none while it is queued */
+    http_job_fn *watcher;        /* may be NULL */
+    void *arg;
     TAILQ_ENTRY(http_job) entries;
 };
 
@@ -64,6 +66,8 @@ static void fail(struct http_job *j, const char *why)
     http_process_end(&j->process);
     if (is_change(j->query) && started)
         http_change_log(j->listener, j->query, HTTP_STATUS_UNAVAILABLE);
+    if (j->watcher != NULL)
+        (void)j->watcher(j->arg, (struct http_job_result){HTTP_STATUS_UNAVAILABLE});
     for (size_t i = 0; i < j->requests_count; i++)
         j->listener->site->refuse(j->requests[i], HTTP_STATUS_UNAVAILABLE, text);
     (void)kb_free(text);
@@ -71,18 +75,17 @@ static void fail(struct http_job *j, const char *why)
 }
 
 /* The broker's own line for a failed login shows only the address of the query process. */
-static void log_refusal(struct http_job *j, enum http_status status, const char *path)
+void http_log_refusal(struct http_listener *l, const json_t *query, enum http_status status)
 {
-    const char *user =
-        json_string_value(json_object_get(json_object_get(j->query, "login"), "user"));
+    const char *path = json_string_value(json_object_get(query, "path"));
+    const char *user = json_string_value(json_object_get(json_object_get(query, "login"), "user"));
     const char *host =
-        json_string_value(json_object_get(json_object_get(j->query, "visitor"), "host"));
+        json_string_value(json_object_get(json_object_get(query, "visitor"), "host"));
     uint64_t suppressed = 0;
-    if (kb_log_burst_allow(&j->listener->refusals, cli_now_ms(), &suppressed))
+    if (kb_log_burst_allow(&l->refusals, cli_now_ms(), &suppressed))
         kb_log_warn("audit", "event=%s user=%s host=%s path=%s suppressed=%llu",
                     status == HTTP_STATUS_FORBIDDEN ? "http_denied" : "http_login_failed",
-                    KB_QUOTE(user != NULL ? user : ""), host,
-                    is_console(j->listener) ? path : KB_QUOTE(path),
+                    KB_QUOTE(user != NULL ? user : ""), host, is_console(l) ? path : KB_QUOTE(path),
                     (unsigned long long)suppressed);
 }
 
@@ -95,7 +98,7 @@ static void succeed(struct http_job *j, enum http_status status, struct evbuffer
                        : payload ? "application/octet-stream"
                                  : j->listener->site->content_type;
     if (status == HTTP_STATUS_UNAUTHORIZED || status == HTTP_STATUS_FORBIDDEN)
-        log_refusal(j, status, path);
+        http_log_refusal(j->listener, j->query, status);
     if (is_change(j->query))
         http_change_log(j->listener, j->query, status);
     for (size_t i = 0; i < j->requests_count; i++) {
@@ -121,6 +124,9 @@ static bool finish(struct http_job *j, size_t size)
     (void)evbuffer_remove_buffer(output, body, size - STATUS_DIGITS);
     (void)evbuffer_drain(output, SIZE_MAX);
     enum http_status status = (enum http_status)strtol(digits, NULL, 10);
+    if (j->watcher != NULL &&
+        j->watcher(j->arg, (struct http_job_result){status, body, j->process.started_ms}))
+        j->requests_count = 0;
     /* After these two, its client may have given up on a broker. */
     if (j->process.pid > 0 && status != HTTP_STATUS_UNAUTHORIZED &&
         status != HTTP_STATUS_UNAVAILABLE)
@@ -277,6 +283,12 @@ static size_t body_bytes(const json_t *query)
 
 void http_job_submit(struct http_listener *l, struct evhttp_request *rq, json_t *query)
 {
+    http_job_watch(l, rq, query, NULL, NULL);
+}
+
+void http_job_watch(struct http_listener *l, struct evhttp_request *rq, json_t *query,
+                    http_job_fn *fn, void *arg)
+{
     struct http_job *same = NULL;
     struct http_job *j = NULL;
     size_t waiting = 0;
@@ -289,6 +301,8 @@ void http_job_submit(struct http_listener *l, struct evhttp_request *rq, json_t 
             same = j;
     }
     if (waiting >= l->connections_max / 2 || bytes > HTTP_REQUESTS_BYTES_MAX) {
+        if (fn != NULL)
+            (void)fn(arg, (struct http_job_result){HTTP_STATUS_UNAVAILABLE});
         http_add_header(rq, "Retry-After", "1");
         l->site->refuse(rq, HTTP_STATUS_UNAVAILABLE, "too many requests are waiting. Try again");
     } else if (same != NULL) {
@@ -299,6 +313,8 @@ void http_job_submit(struct http_listener *l, struct evhttp_request *rq, json_t 
                                .query = json_incref(query),
                                .requests = {rq},
                                .requests_count = 1,
+                               .watcher = fn,
+                               .arg = arg,
                                .deadline_ms = cli_now_ms() +
                                               (is_change(query) ? CHANGE_QUEUE_MS : HTTP_QUERY_MS)};
         TAILQ_INSERT_TAIL(&l->jobs, j, entries);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "broker/http/listener/private.h"
+#include "broker/node/request/visitor.h"
 #include "broker/server/base/thread.h"
 #include "broker/server/config/config_text.h"
 #include "broker/tls/trial.h"
@@ -64,6 +65,7 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
     l->tls_refusal = why;
     (void)pthread_mutex_unlock(&l->lock);
     http_jobs_expire(l, cli_now_ms());
+    http_lookups_forget_logins(l->lookups, cli_now_ms());
     http_connections_trim(l);
     (void)evconnlistener_enable(l->acceptor);
 }
@@ -84,7 +86,8 @@ static void on_stop(evutil_socket_t fd, short what, void *arg)
 static void *run(void *arg)
 {
     struct http_listener *l = arg;
-    (void)event_base_dispatch(l->base);
+    while (event_base_loop(l->base, EVLOOP_ONCE) == 0 && !event_base_got_break(l->base))
+        http_lookups_next_round(l->lookups);
     return NULL;
 }
 
@@ -135,7 +138,7 @@ static const char *listen_on(struct http_listener *l, const char *host)
     return evhttp_bind_listener(l->http, l->acceptor) != NULL ? NULL : strerror(ENOMEM);
 }
 
-static const char *start(struct http_listener *l)
+static const char *start(struct http_listener *l, struct node *node)
 {
     const struct timeval second = {.tv_sec = 1};
     const char *host = l->url->host;
@@ -148,6 +151,8 @@ static const char *start(struct http_listener *l)
     if (l->http == NULL || l->stop == NULL || l->tick == NULL || event_add(l->stop, NULL) < 0 ||
         event_add(l->tick, &second) < 0)
         return strerror(ENOMEM);
+    if (l->site == &http_registry_site && !http_lookups_open(l, node))
+        return strerror(EMFILE);
     evhttp_set_max_headers_size(l->http, HTTP_HEADER_BYTES_MAX);
     evhttp_set_max_body_size(l->http, (ev_ssize_t)l->site->body_bytes_max);
     evhttp_set_allowed_methods(l->http, EVHTTP_REQ_GET | EVHTTP_REQ_HEAD | EVHTTP_REQ_OPTIONS |
@@ -175,7 +180,7 @@ static size_t connections_max(const struct http_site *site)
 }
 
 struct http_listener *http_listener_open(const struct http_site *site, const struct srv_url *url,
-                                         const struct srv_config *config, uint64_t visitor_key,
+                                         const struct srv_config *config, struct node *node,
                                          char **ret_why)
 {
     struct http_listener *l = kb_new(struct http_listener);
@@ -185,7 +190,7 @@ struct http_listener *http_listener_open(const struct http_site *site, const str
     l->connections_max = connections_max(site);
     l->config = config;
     l->limits = http_query_limits(config);
-    l->visitor_key = visitor_key;
+    l->visitor_key = node_visitor_key(node);
     l->changes.enabled = srv_config_bool(config, HTTP_CHANGES_KEY);
     l->changes.ids = json_array();
     l->stop_fd = eventfd(0, EFD_CLOEXEC);
@@ -195,7 +200,7 @@ struct http_listener *http_listener_open(const struct http_site *site, const str
     (void)pthread_mutex_init(&l->lock, NULL);
     http_listener_publish(l, NODE_STARTING, 0, json_array());
     char *tls_error = load_certificate(l);
-    const char *why = tls_error != NULL ? tls_error : start(l);
+    const char *why = tls_error != NULL ? tls_error : start(l, node);
     if (why == NULL)
         return l;
     *ret_why = kb_asprintf("cannot serve HTTP on %s: %s. Correct this, or change %s",
@@ -212,6 +217,7 @@ struct http_listener *http_listener_close(struct http_listener *l)
         (void)eventfd_write(l->stop_fd, 1);
         (void)pthread_join(l->thread, NULL);
     }
+    l->lookups = http_lookups_close(l->lookups);
     if (l->http != NULL)
         evhttp_free(l->http);
     http_connections_free(l);

@@ -5,6 +5,8 @@
 
 #include "broker/server/config/config.h"
 
+struct node;
+
 /* What a listener serves. */
 struct http_site;
 extern const struct http_site http_console_site, http_registry_site;
@@ -12,9 +14,10 @@ extern const struct http_site http_console_site, http_registry_site;
 /* An HTTP listener and its thread. The broker's state thread calls these functions. */
 struct http_listener;
 
-/* url and config outlive the listener. On failure, returns NULL and a sentence to be freed. */
+/* url, config and node outlive the listener. On failure, returns NULL and a sentence to be freed.
+ */
 struct http_listener *http_listener_open(const struct http_site *site, const struct srv_url *url,
-                                         const struct srv_config *config, uint64_t visitor_key,
+                                         const struct srv_config *config, struct node *node,
                                          char **ret_why);
 /* Ends the thread and its queries. Accepts NULL; returns NULL. */
 struct http_listener *http_listener_close(struct http_listener *l);

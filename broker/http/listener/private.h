@@ -25,6 +25,8 @@ enum {
     HTTP_RESPONSE_BYTES_MAX = 64 << 20, /* of one response, and at most of all unsent ones */
     HTTP_EXCHANGE_MS = 30000,           /* from one request of a connection to the next */
     HTTP_QUERY_MS = 15000,              /* including its time in the queue, unless it is a change */
+    /* How long the registry reuses a login, and so how long a changed password still works. */
+    HTTP_LOGIN_MS = 5000,
 };
 
 /* What the state thread last published. */
@@ -89,6 +91,7 @@ struct http_listener {
     struct kb_log_rate rate;
     struct kb_log_burst refusals;
     struct http_changes changes;
+    struct http_lookups *lookups; /* NULL for the console */
 };
 
 /* ---- reply.c: each ends the request ---- */
@@ -116,8 +119,34 @@ void http_connections_free(struct http_listener *l);
 struct http_query_limits http_query_limits(const struct srv_config *config);
 /* Respond to rq with the result of a query (query/query.h). Takes the query. */
 void http_job_submit(struct http_listener *l, struct evhttp_request *rq, json_t *query);
+/* The same for the registry, and fn sees the result first, exactly once. If it returns true, which
+ * it may only with a body, it takes the request back. It must not submit a job. */
+struct http_job_result {
+    enum http_status status;
+    struct evbuffer *body; /* borrowed; NULL if no process has responded */
+    uint64_t login_ms;     /* when that process started */
+};
+typedef bool http_job_fn(void *arg, struct http_job_result result);
+void http_job_watch(struct http_listener *l, struct evhttp_request *rq, json_t *query,
+                    http_job_fn *fn, void *arg);
+/* Writes the audit line of a 401 or 403. */
+void http_log_refusal(struct http_listener *l, const json_t *query, enum http_status status);
 /* Fail the jobs whose deadline is not after now_ms. */
 void http_jobs_expire(struct http_listener *l, uint64_t now_ms);
+
+/* ---- lookups.c ---- */
+
+/* The state thread calls these two while the HTTP thread does not run. The first sets l->lookups,
+ * also if it fails. The second accepts NULL and returns NULL. */
+bool http_lookups_open(struct http_listener *l, struct node *node);
+struct http_lookups *http_lookups_close(struct http_lookups *all);
+/* Responds to a request of the registry: from memory if it asks for an id, or else with a job.
+ * Takes the query. */
+void http_lookups_submit(struct http_lookups *all, struct evhttp_request *rq, json_t *query);
+/* Call it after each round of the loop. Accepts NULL. */
+void http_lookups_next_round(struct http_lookups *all);
+/* Those that have expired. Accepts NULL. */
+void http_lookups_forget_logins(struct http_lookups *all, uint64_t now_ms);
 
 /* ---- spares.c ---- */
 

@@ -1,4 +1,4 @@
-/* The schema registry's site. Everything but the probes goes to a query process, unparsed. */
+/* The schema registry's site. It passes bodies on unparsed. */
 #include "broker/http/listener/private.h"
 #include "proto/cluster/registry.h"
 
@@ -43,7 +43,7 @@ static void submit(struct http_listener *l, struct evhttp_request *rq, const cha
         return;
     (void)json_object_set_new(query, "method", json_string(method_of(rq)));
     if (json_object_set_new(query, "body", take_body(rq)) == 0)
-        http_job_submit(l, rq, json_incref(query));
+        http_lookups_submit(l->lookups, rq, json_incref(query));
     else
         refuse(rq, HTTP_STATUS_BAD_REQUEST, "the body must be JSON in UTF-8");
     json_decref(query);

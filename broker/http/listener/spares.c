@@ -5,9 +5,6 @@
 
 #include "broker/http/listener/private.h"
 
-/* From its start. This is also how long a password works after it was changed. */
-enum { LIFETIME_MS = 5000 };
-
 struct http_spare {
     struct http_listener *listener;
     json_t *caller;
@@ -76,7 +73,7 @@ void http_spares_trim(struct http_listener *l, size_t count_max, uint64_t now_ms
     size_t count = 0;
     for (struct http_spare *s = TAILQ_FIRST(&l->spares); s != NULL; s = next) {
         next = TAILQ_NEXT(s, entries);
-        if (s->process.started_ms + LIFETIME_MS <= now_ms || ++count > count_max)
+        if (s->process.started_ms + HTTP_LOGIN_MS <= now_ms || ++count > count_max)
             spare_free(s);
     }
 }

@@ -6,6 +6,18 @@
 
 enum { UNAUTHORIZED = 401 };
 
+static json_t *identify(struct cli_registry *r)
+{
+    Kvorum__RegistryRequest request = KVORUM__REGISTRY_REQUEST__INIT;
+    request.kind_case = KVORUM__REGISTRY_REQUEST__KIND_IDENTIFY;
+    const Kvorum__RegistryResponse *response = cli_registry_send(r, &request);
+    if (response == NULL)
+        return NULL;
+    json_t *o = json_pack("{s:s, s:s}", "principal", response->principal, "roles",
+                          response->roles != NULL ? response->roles : "");
+    return o != NULL ? o : cli_registry_refuse(r, HTTP_BADREQUEST, "The principal is not UTF-8");
+}
+
 static const struct route {
     const char *method;
     const char *pattern;
@@ -93,6 +105,8 @@ static json_t *run(const struct route *route, struct http_rest *q)
 json_t *http_registry_serve(struct cli_registry *r, const struct http_registry_request *request)
 {
     struct http_rest q = {.registry = r, .params = request->params};
+    if (strcmp(request->method, HTTP_REGISTRY_IDENTIFY) == 0)
+        return log_in(r) ? identify(r) : NULL;
     const struct route *route = log_in(r) ? find_route(r, request) : NULL;
     if (route == NULL || !http_rest_read_path(&q, route->pattern, request->path) ||
         !http_rest_read_page(&q))

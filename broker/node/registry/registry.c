@@ -111,15 +111,24 @@ static void describe_records(const struct reg_stats *stats, struct kb_buf *text)
             stats->ambiguous_id);
 }
 
+/* Each sentence follows a space. */
+static void describe_topic(const struct machine *m, const struct meta_topic *t, struct kb_buf *text)
+{
+    const char *fault = m->state != NULL ? topic_fault(m->task.node, t) : TOO_LARGE;
+    if (fault != NULL)
+        kb_buf_printf(text, " %s", fault);
+    if (m->state != NULL)
+        describe_records(reg_shard_stats(m->state), text);
+}
+
 static void update_notice(struct machine *m, const struct meta_topic *t)
 {
     struct node *n = m->task.node;
     struct kb_buf text = {0};
-    const char *fault = m->state != NULL ? topic_fault(n, t) : TOO_LARGE;
-    if (fault != NULL)
-        kb_buf_printf(&text, " %s", fault);
-    if (m->state != NULL)
-        describe_records(reg_shard_stats(m->state), &text);
+    describe_topic(m, t, &text);
+    if (m->state != NULL && reg_shard_stats(m->state)->ignored_configs > 0)
+        kb_buf_printf(&text,
+                      " The registry ignores some inherited settings. See: kvorum schema verify");
     if (text.size == 0)
         (void)node_notice_clear(n, NOTICE);
     else if (node_notice_set(n, NOTICE,
@@ -213,6 +222,23 @@ static const char *confirm(struct machine *m, const struct reg_command *c, uint6
     return NULL;
 }
 
+static void survey_topic(const struct machine *m, const struct reg_command *c)
+{
+    struct kb_buf text = {0};
+    describe_topic(m, topic_of(m), &text);
+    if (text.size > 0)
+        reg_respond_problem(c, NULL,
+                            kb_arena_strndup(c->arena, (const char *)text.data + 1, text.size - 1));
+    kb_buf_release(&text);
+}
+
+bool node_registry_is_committed(const struct coord_shard *s)
+{
+    const struct machine *m = coord_machine(s);
+    return m->state != NULL && reg_shard_stats(m->state)->changed_at <
+                                   node_partition_high_watermark(coord_partition(s));
+}
+
 const char *node_registry_run(struct coord_shard *s, struct reg_command *c, uint64_t received_us)
 {
     struct machine *m = coord_machine(s);
@@ -240,6 +266,8 @@ const char *node_registry_run(struct coord_shard *s, struct reg_command *c, uint
     case REG_DONE:
         break;
     }
+    if (c->request->kind_case == KVORUM__REGISTRY_REQUEST__KIND_SURVEY)
+        survey_topic(m, c);
     return needs_confirmation(m, c) ? confirm(m, c, received_us) : NULL;
 }
 

@@ -24,4 +24,7 @@ bool node_registry_differs(const struct node *n, const struct kb_uuid *topic_id)
  * the arena has not failed. Otherwise it returns, as static sentences, why to try again later. */
 const char *node_registry_run(struct coord_shard *s, struct reg_command *c, uint64_t received_us);
 
+/* Whether all that an active shard holds is committed. Records that change nothing do not count. */
+bool node_registry_is_committed(const struct coord_shard *s);
+
 #endif

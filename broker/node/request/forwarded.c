@@ -1,4 +1,5 @@
-/* Runs a Kafka request that another broker forwarded to the active controller (rule 6.11). */
+/* Runs a Kafka request that another broker forwarded to the active controller (rule 6.11), or to
+ * the leader of _schemas (18.5). */
 #include "broker/node/base/state.h"
 #include "broker/node/request/client.h"
 
@@ -27,5 +28,9 @@ void node_clients_take_forward(struct node *n, const struct node_message *msg)
     struct forwarded *f = kb_new(struct forwarded);
     f->node = n;
     f->reply = msg->reply;
-    node_clients_forwarded(n, msg->frame, msg->payload, msg->m->forward_request, on_forwarded, f);
+    node_clients_forwarded(n, msg->frame, msg->payload,
+                           msg->m->body_case == KVORUM__PEER_MESSAGE__BODY_REGISTRY_LOOKUP
+                               ? msg->m->registry_lookup
+                               : msg->m->forward_request,
+                           on_forwarded, f);
 }

@@ -353,7 +353,8 @@ void node_clients_forwarded(struct node *n, struct kb_block *frame, struct kb_vi
                        ? (enum node_acl_mode)origin->acl_mode
                        : NODE_ACL_DENY_BY_DEFAULT;
     node_request_set_principal(rq, node_principal_new(principal, origin->roles));
-    if (api == NULL || !api->forward)
+    bool is_lookup = rq->header.api_key == KW_API_KVORUM_REGISTRY && node_acls_are_current(n);
+    if (api == NULL || !(api->forward || is_lookup))
         node_request_reject(rq, "the controller does not handle this request");
     else
         node_request_dispatch(rq);

@@ -234,6 +234,57 @@ START_TEST(add__gives_equal_contents_one_id)
     end();
 }
 
+static size_t allocations;
+
+static void *count_allocation(size_t size)
+{
+    allocations++;
+    return malloc(size);
+}
+
+START_TEST(add__builds_no_tree_of_sorted_metadata)
+{
+    begin();
+    struct kb_buf properties = {0};
+    for (int i = 0; i < 50000; i++)
+        kb_buf_printf(&properties, "'p%05d':'v',", i);
+    Kvorum__RegistrySchema m = schema("a", "x");
+    m.metadata = json(kb_arena_printf(&arena, "{'properties':{%.*s'schema':''},'tags':[]}",
+                                      (int)properties.size, properties.data));
+    json_set_alloc_funcs(count_allocation, free);
+    IS(submit(m), "a/1=1");
+    IS(FIND(ID(1), .with_text = true), "a/1=1");
+    ck_assert(strcmp(response.schemas[0]->metadata, m.metadata) == 0);
+    IS(drop("a", 1, false), "a/1=1");
+    json_set_alloc_funcs(malloc, free);
+    ck_assert_uint_lt(allocations, 1000);
+    kb_buf_release(&properties);
+    end();
+}
+
+START_TEST(add__stores_the_metadata_that_jansson_prints)
+{
+    static const char usual[] =
+        "{'':0,'a':[10,true,{}],'ab':{'ruleSet':{},'schema':'\\n'},'b':null}";
+    begin();
+    for (size_t at = 0; at < strlen(usual); at++) {
+        for (const char *c = "\"\\{}[],: 0-.ac\n\xff"; *c != '\0'; c++) {
+            Kvorum__RegistrySchema m = schema(kb_arena_printf(&arena, "%zu.%d", at, *c), "x");
+            m.metadata = json(usual);
+            m.metadata[at] = *c;
+            json_t *object = json_loads(m.metadata, 0, NULL);
+            char *expected = json_dumps(object, JSON_COMPACT | JSON_SORT_KEYS);
+            ck_assert((strcmp(submit(m), "42201") == 0) == (expected == NULL));
+            (void)FIND(SUBJECT(m.subject), .with_text = true);
+            ck_assert_pstr_eq(response.n_schemas > 0 ? response.schemas[0]->metadata : NULL,
+                              expected);
+            json_decref(object);
+            free(expected);
+        }
+    }
+    end();
+}
+
 START_TEST(add__refuses_bad_input)
 {
     begin();
@@ -571,6 +622,7 @@ START_TEST(compaction__changes_nothing)
 }
 
 UNIT_MAIN("schemas_shard", add__gives_equal_contents_one_id, add__refuses_bad_input,
+          add__builds_no_tree_of_sorted_metadata, add__stores_the_metadata_that_jansson_prints,
           add__is_stale_after_a_change_of_the_subject_or_the_defaults,
           limits__refuse_only_what_is_new, remove__is_soft_and_then_permanent,
           records__are_those_of_confluent, remove__writes_a_tombstone_for_each_spelling,
