@@ -24,17 +24,19 @@ def stored(subject, version, schema_id, schema, **more):
 
 @pytest.fixture(scope="module")
 def node():
-    with ServedCluster(1).running() as c:
+    with ServedCluster(1, settings={"kvorum.http.changes.enable": "true"}).running() as c:
         assert c.api("subjects")["subjects"] == []
         c.admin("topic", "create", "_schemas", "-p", 1, "-c", "cleanup.policy=compact")
-        c.admin("topic", "create", "orders", "large", "-p", 1)
+        c.admin("topic", "create", "orders", "large", "paid", "-p", 1)
         c.produce("_schemas", [
             stored("orders-value", 1, 1, avro(FIELDS)),
             stored("orders-value", 2, 2, avro(FIELDS[:1]), deleted=True),
             stored("orders-value", 3, 3, avro([FIELDS[0], {"name": "city", "type": "bytes"}, FIELDS[2]], doc=MARKUP)),
             stored("orders-key", 1, 4, '"string"'),
+            stored("paid-key", 1, 4, '"string"'),
+            stored("paid-value", 1, 6, 'syntax = "proto3"; message A {} message Paid { int32 cents = 1; }', schemaType="PROTOBUF"),
             stored(ODD_SUBJECT, 1, 5, MARKUP, schemaType="PROTOBUF", references=[{"name": MARKUP, "subject": "orders-key", "version": 1}])])
-        wait_for(lambda: len(c.api("subjects")["subjects"]) == 3, "the schemas")
+        wait_for(lambda: len(c.api("subjects")["subjects"]) == 5, "the schemas")
         c.admin("produce", "orders", "--schema", "orders-value:1", "--schema-key", "orders-key", "-K", "|",
                 input="".join(f'"k{i}"|{order}\n' for i, order in enumerate(ORDERS)))
         c.produce("orders", [{"key": struct.pack(">q", 1 << 40), "value": struct.pack(">bi", 0, 99) + b"\xff"}])
@@ -44,17 +46,44 @@ def node():
 def test_decoded_and_raw_records(page, node):
     page.goto(f"{node.url()}/#/topics?name=orders&start=oldest")
     expect(page.locator(".record td:nth-child(5)")).to_have_text([*ORDERS, "Not decoded 00 00 00 00 63 ff"])
-    expect(page.locator(".record td:nth-child(4)")).to_have_text(['"k0"', '"k1"', f"{1 << 40} int64"])
+    expect(page.locator(".record td:nth-child(4)")).to_have_text(['"k0"', '"k1"', f"No schema {1 << 40} int64"])
     for button in page.locator(".expand").all():
         button.click()
     expect(page.locator("pre").nth(1)).to_have_text('{ "id": 9007199254740993, "city": "Oslo", "total": 19.99 }')
-    expect(page.locator(".details .notice")).to_contain_text("cannot load schema 99")
+    expect(page.locator(".details .notice")).to_contain_text(["This key has no schema id", "cannot load schema 99"])
     page.get_by_role("button", name="Hex").click()
     expect(page.locator("pre").first).to_contain_text("00 00 00 00 04 04 6b 30")
     page.get_by_role("link", name="Schema 1", exact=True).first.click()
     expect(page.locator(".schema pre")).to_contain_text('"name": "Order"')
     page.get_by_role("link", name="orders-value").click()
     expect(page.get_by_label("Version", exact=True)).to_have_value("1")
+
+
+def test_the_form_produces_with_the_schemas_of_the_topic(page, node):
+    page.goto(f"{node.url()}/#/topics?name=paid&start=oldest")
+    page.get_by_role("button", name="Produce record").click()
+    form = page.get_by_role("dialog")
+    produce = form.get_by_role("button", name="Produce", exact=True)
+    expect(form).to_contain_text("encoded with version 1 of paid-value")
+    form.get_by_label("Key", exact=True).fill('"bo"')
+    form.locator("textarea").fill('{"cents":6}')
+    produce.click()
+    expect(form).to_contain_text('A has no field "cents"')
+    form.get_by_label("Message type").fill("Paid")
+    produce.click()
+    expect(form).to_contain_text("at offset 0")
+    form.get_by_label("Write plain text").check()
+    expect(produce).to_be_disabled()
+    form.get_by_label("I accept that").check()
+    produce.click()
+    expect(form).to_contain_text("at offset 1")
+    form.get_by_label("Write plain text").uncheck()
+    form.get_by_label("Tombstone").check()
+    produce.click()
+    expect(form).to_contain_text("at offset 2")
+    expect(page.locator(".record td:nth-child(4)")).to_have_text(['"bo"', 'No schema "bo"', '"bo"'])
+    expect(page.locator(".record td:nth-child(5)")).to_have_text(['{"cents":6}', 'No schema {"cents":6}', "null"])
+    assert [r.get("value_schema_id") for r in node.api("records", topic="paid", offset=0)["records"]] == [6, None, None]
 
 
 def test_searches_see_decoded_records(page, node):

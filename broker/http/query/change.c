@@ -7,7 +7,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/quote.h"
 
-enum { OPTIONS_MAX = 6, VALUES_MAX = 64, PASSWORD_BYTES_MAX = 4096 };
+enum { OPTIONS_MAX = 7, VALUES_MAX = 64, PASSWORD_BYTES_MAX = 4096 };
 
 /* How much of a value may be logged. */
 enum exposure { WHOLE, BEFORE_EQUALS, NOTHING };
@@ -47,6 +47,8 @@ static const struct command {
                  {"key", SINGLE, NOTHING},
                  {"value", SINGLE, NOTHING},
                  {"tombstone", SWITCH, WHOLE},
+                 {"schema", SINGLE, WHOLE},
+                 {"schema-key", SINGLE, WHOLE},
                  {"header", REPEATED, NOTHING}}},
     {"group reset", 1,
      .options = {{"topic", REPEATED, WHOLE},

@@ -47,8 +47,10 @@ int http_query_subjects(const struct cli_args *args, const json_t *params)
     int64_t id = 0;
     if (!http_param_number(params, "id", 1, INT32_MAX, &id))
         return CLI_USAGE;
-    const struct cli_schema_filter filter = {
-        .id = (int32_t)id, .deleted = id > 0, .version = id > 0 ? 0 : KC_REGISTRY_LATEST};
+    const struct cli_schema_filter filter = {.subject_prefix = http_param(params, "prefix"),
+                                             .id = (int32_t)id,
+                                             .deleted = id > 0,
+                                             .version = id > 0 ? 0 : KC_REGISTRY_LATEST};
     return show(args, filter, subjects_json);
 }
 
@@ -73,7 +75,7 @@ int http_query_subject(const struct cli_args *args, const json_t *params)
 static json_t *schema_json(struct cli_registry *r, const Kvorum__RegistryResponse *found)
 {
     const Kvorum__RegistrySchema *s = found->schemas[0];
-    struct sch_schema *parsed = cli_registry_parse(r, s, found, false);
+    struct sch_schema *parsed = cli_registry_parse(r, s, found, 0);
     char *pretty = parsed != NULL ? sch_print(parsed, SCH_PRETTY) : NULL;
     json_t *o = version_json(s);
     (void)json_object_set_new(o, "schema",

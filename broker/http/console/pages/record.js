@@ -3,6 +3,7 @@ import { get, homeNode, HttpError, once, poll, session } from "../lib/api.js";
 import { h, redraw } from "../lib/dom.js";
 import { bytes, capital, dateTime, number, plural } from "../lib/format.js";
 import { bytesOf, payload, plainText, preview } from "../lib/payload.js";
+import { topicSchemas } from "../lib/subjects.js";
 import { badge, card, empty, facts, href, loaded, notice } from "../lib/widgets.js";
 
 const FORMATS = { json: "JSON", text: "Text", integer: "Integer", hex: "Hex" };
@@ -62,6 +63,7 @@ export class RecordView {
   /** @param {AbortSignal} signal @param {string} topic @param {() => KafkaRecord[]} shown */
   constructor(signal, topic, shown) {
     this.topic = topic;
+    this.schemas = once(signal, () => topicSchemas(topic));
     poll(signal, () => this.updateOutcomes(shown()), () => OUTCOME_POLL_MS);
   }
 
@@ -101,10 +103,18 @@ export class RecordView {
     return this.format === "json" && text !== undefined ? { [field]: text } : undefined;
   }
 
+  /** Why its consumers may fail, if the topic has a schema and it has none. @param {KafkaRecord} record @param {"key" | "value"} field */
+  lack(record, field) {
+    const schema = record[field] !== null && !record[`${field}_schema_id`] && this.schemas.data?.[field];
+    return schema && `This ${field} has no schema id, so consumers that expect ${schema.subject} may stop at it.`;
+  }
+
   /** Every small int64 starts like a record with a schema, so it gets no badge. @param {KafkaRecord} record @param {"key" | "value"} field */
   cell(record, field) {
     const error = record[`${field}_bytes`] !== 8 && record[`${field}_decode_error`];
-    return h("td", { title: error }, error && [badge("warn", "Not decoded"), " "], h("code", {}, preview(this.decoded(record, field) ?? record, field, this)));
+    const warning = error || this.lack(record, field);
+    return h("td", { title: warning }, warning && [badge("warn", error ? "Not decoded" : "No schema"), " "],
+      h("code", {}, preview(this.decoded(record, field) ?? record, field, this)));
   }
 
   /** @param {KafkaRecord} record */
@@ -134,6 +144,7 @@ export class RecordView {
     const decoded = part.header ? undefined : this.decoded(record, field);
     const error = !part.header && record[`${field}_decode_error`];
     const id = !part.header && record[`${field}_schema_id`];
+    const lack = !part.header && this.lack(record, field);
     const text = async () => (!decoded ? plainText(await this.bytesOf(record, part), this.format)
       : record.truncated ? plainText(await this.bytesOf(record, { field, decode: "true" }), "text") : decoded[field]);
     return [
@@ -142,6 +153,7 @@ export class RecordView {
         this.button(record, `Copy ${name}`, "Copy", async () => copyText(await text())),
         this.button(record, `Download ${name}`, "Download", async () => save(await this.bytesOf(record, part), file))]),
       error && notice("warn", `Not decoded: ${error}`),
+      lack && notice("warn", lack),
       payload(decoded ?? holder, field, this),
     ];
   }
