@@ -86,16 +86,16 @@ static bool on_formatted(void *arg, struct http_job_result result)
 {
     struct lookup *k = arg;
     struct http_lookups *all = k->all;
-    if (result.status == HTTP_STATUS_OK) {
-        size_t size = evbuffer_get_length(result.body);
+    size_t size = result.status == HTTP_STATUS_OK ? evbuffer_get_length(result.body) : 0;
+    const char *body = size > 0 ? (const char *)evbuffer_pullup(result.body, -1) : NULL;
+    /* An unchanged schema has not parsed. It may once a lost reference has been imported. */
+    if (body != NULL && memmem(k->format_key, strlen(k->format_key), body, size) == NULL) {
         if (all->formatted_bytes + size > FORMATTED_BYTES_MAX) {
             (void)json_object_clear(all->formatted);
             all->formatted_bytes = 0;
         }
         all->formatted_bytes += strlen(k->format_key) + size;
-        (void)json_object_set_new(
-            all->formatted, k->format_key,
-            json_stringn((const char *)evbuffer_pullup(result.body, -1), size));
+        (void)json_object_set_new(all->formatted, k->format_key, json_stringn(body, size));
     }
     lookup_free(k);
     return false;

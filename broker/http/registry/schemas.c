@@ -32,7 +32,8 @@ bool http_registry_reformats(const json_t *params, const Kvorum__RegistrySchema 
 {
     const char *format = cli_json_text(params, "format");
     return (strcmp(s->type, "PROTOBUF") == 0 && strcasecmp(format, "serialized") == 0) ||
-           (strcmp(s->type, "AVRO") == 0 && strcasecmp(format, "resolved") == 0);
+           (strcmp(s->type, "AVRO") == 0 && strcasecmp(format, "resolved") == 0 &&
+            s->n_references > 0);
 }
 
 /* An inherited schema that does not parse is served as it is stored. */
