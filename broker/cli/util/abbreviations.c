@@ -21,6 +21,7 @@ static const struct {
     {{"k", "ke"}, "key-separator", COMMANDS("produce")}, /* cli_produce decides what --key means */
     {{"p", "pa"}, "partition", COMMANDS("produce", "consume")},
     {{"p", "pa"}, "partitions", COMMANDS("topic create", "topic alter")},
+    {{"pr"}, "profile", COMMANDS("apply")},
     {{"s"}, "source", COMMANDS("mirror create")},
     {{"t"},
      "timeout",

@@ -185,6 +185,8 @@ static const struct {
     {"backup restore", PROFILED "as cancel copy-history dry-run groups latest quiet skip-existing "
                                 "topic unlimited-retention yes"},
     {"backup rm", PROFILED "dry-run quiet yes"},
+    /* 5710702c */
+    {"apply", PROFILED "accept-loss check dry-run force yes"},
 };
 
 /* In those releases, a name had the same letter in all commands. `partition` had one of two. */
