@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "broker/server/base/batching.h"
 #include "broker/server/base/log_sink.h"
 #include "broker/server/base/memory.h"
 #include "broker/server/base/thread.h"
@@ -319,6 +320,7 @@ int srv_env_new(const struct srv_env_options *options, struct srv_env **ret)
                                     .reader_threads = e->options.reader_threads,
                                     .job_threads = e->options.job_threads,
                                     .cpu_threads = kb_cpu_jobs_max(&e->base),
+                                    .append_threads = e->options.cpu_threads,
                                     .never_read_now = e->options.never_read_now};
     struct srv_net_options net = {.pool_keep_bytes = e->options.pool_keep_bytes,
                                   .conns_max = e->options.conns_max,
@@ -428,16 +430,16 @@ void srv_env_resolve(struct srv_env *e, const char *host, srv_env_resolved_fn *f
 static bool finish_round(struct srv_env *e)
 {
     bool moved = true;
+    srv_net_receive(e->net);
     bool soon = srv_timers_run_soon(&e->loop.timers);
     e->rounds++;
-    srv_mailbox_next_round(&e->loop.mailbox);
     srv_disk_submit(e->disk); /* the disk starts before the sending does */
     srv_loop_slice_reset(&e->loop);
     for (int i = 0; i < STEPS_PER_ROUND && moved && !srv_loop_slice_over(&e->loop); i++)
         moved = srv_net_step(e->net);
     srv_loop_slice_reset(&e->loop); /* the events that follow have one of their own */
     srv_disk_submit(e->disk);
-    return moved || soon || !TAILQ_EMPTY(&e->loop.timers.soon);
+    return srv_net_end_round(e->net, moved || soon || !TAILQ_EMPTY(&e->loop.timers.soon));
 }
 
 static void round_nothing(void *arg)
@@ -447,16 +449,13 @@ static void round_nothing(void *arg)
 
 void srv_env_round(struct srv_env *e, uint64_t wait_ms)
 {
-    bool more = finish_round(e);
-    int flags = EVLOOP_ONCE;
+    bool may_wait = !finish_round(e) && wait_ms != 0 && !e->stopping;
     struct kb_timer *limit = NULL;
-    if (more || wait_ms == 0 || e->stopping)
-        flags |= EVLOOP_NONBLOCK;
-    else if (wait_ms != ROUND_FOREVER) {
+    if (may_wait && wait_ms != ROUND_FOREVER) {
         limit = timer_new(&e->base, round_nothing, NULL);
         kb_timer_arm(limit, wait_ms);
     }
-    (void)event_base_loop(e->loop.events, flags);
+    srv_loop_run_once(&e->loop, may_wait);
     (void)kb_timer_free(limit);
     (void)finish_round(e);
 }
@@ -464,10 +463,13 @@ void srv_env_round(struct srv_env *e, uint64_t wait_ms)
 static void *run(void *arg)
 {
     struct srv_env *e = arg;
+    struct srv_batching batching = {0};
     while (!e->stopping) {
         /* A callback in it may stop the loop as well: then nothing may be waited for. */
         bool more = finish_round(e) || e->stopping;
-        (void)event_base_loop(e->loop.events, EVLOOP_ONCE | (more ? EVLOOP_NONBLOCK : 0));
+        if (srv_batching_update(&batching, srv_net_frames(e->net), srv_now_us()))
+            srv_threads_set_batching(batching.on);
+        srv_loop_run_once(&e->loop, !more);
     }
     (void)finish_round(e);
     e->stopping = false;

@@ -47,6 +47,14 @@ void srv_loop_release(struct srv_loop *loop)
     event_base_free(loop->events);
 }
 
+void srv_loop_run_once(struct srv_loop *loop, bool may_wait)
+{
+    srv_timers_program(&loop->timers);
+    srv_mailbox_next_round(&loop->mailbox);
+    (void)event_base_loop(loop->events, EVLOOP_ONCE | (may_wait ? 0 : EVLOOP_NONBLOCK));
+    srv_mailbox_deliver(&loop->mailbox); /* what came meanwhile shares this round's output */
+}
+
 bool srv_loop_slice_over(struct srv_loop *loop)
 {
     uint64_t now = srv_now_us();

@@ -18,6 +18,8 @@ struct srv_loop {
 /* 0, or negative and there is nothing to release. */
 int srv_loop_init(struct srv_loop *loop);
 void srv_loop_release(struct srv_loop *loop);
+/* Runs the events that are ready. With may_wait, it waits for the first one. */
+void srv_loop_run_once(struct srv_loop *loop, bool may_wait);
 /* Whether clients have used up their time slice. The first call after a reset starts it. */
 bool srv_loop_slice_over(struct srv_loop *loop);
 void srv_loop_slice_reset(struct srv_loop *loop);

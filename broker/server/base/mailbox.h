@@ -6,8 +6,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct event;
-struct event_base;
+#include "broker/server/base/wakeup.h"
 
 /* Results from helper threads to the loop: a locked list and one eventfd. The loop is woken at most
  * once for all that gathers between two of its rounds. */
@@ -24,18 +23,18 @@ struct srv_mailbox {
     size_t capacity;
     struct srv_post *taken; /* the loop's */
     size_t taken_capacity;
-    unsigned turns; /* deliveries in this round */
-    int event_fd;
-    struct event *event;
+    struct srv_wakeup wakeup;
 };
 /* 0 or negative; the mailbox may be released in either case. */
 int srv_mailbox_init(struct srv_mailbox *m, struct event_base *loop);
 void srv_mailbox_release(struct srv_mailbox *m);
-/* Between rounds: what has had its turns in the last one is listened to again. */
+/* Runs the posts that are waiting. */
+void srv_mailbox_deliver(struct srv_mailbox *m);
+/* Before each run of the event loop, which then delivers once if there are posts. */
 void srv_mailbox_next_round(struct srv_mailbox *m);
 /* Hand every waiting post to fn instead of delivering it; for the end. fn must not post. */
 void srv_mailbox_drain(struct srv_mailbox *m, void (*fn)(const struct srv_post *post));
-/* From any thread. */
+/* From any thread. The mailbox must outlive the call, even if the posts have already run. */
 void srv_mailbox_post(struct srv_mailbox *m, const struct srv_post *posts, size_t count);
 
 #endif

@@ -14,6 +14,7 @@
 struct member {
     LIST_ENTRY(member) link;
     size_t group;
+    pthread_t id;
     clockid_t clock;
     uint64_t sampled_us; /* its CPU time at the last sample */
     uint32_t percent;    /* between the last two */
@@ -24,10 +25,11 @@ struct member {
 static const struct {
     const char *prefix; /* of the thread's name */
     const char *name;
+    bool batches;
 } groups[] = {
-    {"kvorum", "state"},     {"kv-net", "network"}, {"kv-cpu", "io"},
-    {"kv-tls", "handshake"}, {"kv-data", "append"}, {"kv-read", "reader"},
-    {"kv-bucket", "bucket"}, {"kv-job", "job"},     {"", "other"},
+    {"kvorum", "state", true}, {"kv-net", "network", true}, {"kv-cpu", "io", true},
+    {"kv-tls", "handshake"},   {"kv-data", "append", true}, {"kv-read", "reader"},
+    {"kv-bucket", "bucket"},   {"kv-job", "job"},           {"", "other"},
 };
 enum { GROUPS = sizeof(groups) / sizeof(groups[0]) };
 _Static_assert((int)GROUPS <= (int)KB_THREAD_GROUPS_MAX, "callers have room for all groups");
@@ -38,6 +40,7 @@ static struct {
     LIST_HEAD(, member) members;
     uint64_t ended_us[GROUPS]; /* CPU time of threads that have ended */
     uint64_t sampled_us;
+    bool batching;
 } census = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 static uint64_t cpu_us(const struct member *m)
@@ -59,7 +62,8 @@ static struct member *member_new(const char *name, void *(*fn)(void *), void *ar
 static void *run_counted(void *arg)
 {
     struct member *m = arg;
-    (void)pthread_getcpuclockid(pthread_self(), &m->clock);
+    m->id = pthread_self();
+    (void)pthread_getcpuclockid(m->id, &m->clock);
     m->sampled_us = cpu_us(m);
     (void)pthread_mutex_lock(&census.lock);
     LIST_INSERT_HEAD(&census.members, m, link);
@@ -89,6 +93,22 @@ void srv_threads_sample(uint64_t now_us)
         m->percent = (uint32_t)(100 * used_us / MAX(now_us - census.sampled_us, used_us + 1));
     }
     census.sampled_us = now_us;
+    (void)pthread_mutex_unlock(&census.lock);
+}
+
+void srv_threads_set_batching(bool on)
+{
+    const struct member *m = NULL;
+    if (on == census.batching || (on && sched_getscheduler(0) != SCHED_OTHER))
+        return;
+    census.batching = on;
+    (void)pthread_mutex_lock(&census.lock);
+    LIST_FOREACH(m, &census.members, link)
+    {
+        if (groups[m->group].batches || !on) /* a new thread inherits the policy */
+            (void)pthread_setschedparam(m->id, on ? SCHED_BATCH : SCHED_OTHER,
+                                        &(struct sched_param){0});
+    }
     (void)pthread_mutex_unlock(&census.lock);
 }
 

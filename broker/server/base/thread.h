@@ -2,6 +2,7 @@
 #define SRV_THREAD_H
 
 #include <pthread.h>
+#include <stdbool.h>
 #include <stdint.h>
 
 struct kb_thread_group;
@@ -16,5 +17,9 @@ void srv_thread_run_state(void *(*fn)(void *), void *arg);
 size_t srv_thread_groups(struct kb_thread_group *ret);
 /* Ends the period that busiest_percent describes. */
 void srv_threads_sample(uint64_t now_us);
+/* Moves the threads on a request's path to SCHED_BATCH, or all threads back. Such a thread starts
+ * at once on an idle core, but preempts nobody. So when cores are short, it finds more work per
+ * wake-up. Nothing changes if the process was started with another policy. On the state thread. */
+void srv_threads_set_batching(bool on);
 
 #endif

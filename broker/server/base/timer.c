@@ -90,7 +90,7 @@ static void heap_remove(struct srv_timers *t, struct srv_timer *timer)
 /* Set the timerfd when the first deadline is earlier than what it waits for. A later first deadline
  * leaves it alone: it then fires once for nothing, which is cheaper than a call per cancelled
  * timer. */
-static void program(struct srv_timers *t)
+void srv_timers_program(struct srv_timers *t)
 {
     if (t->count == 0 || t->heap[0]->deadline_us >= t->programmed_us)
         return;
@@ -102,13 +102,10 @@ static void program(struct srv_timers *t)
     t->programmed_us = us;
 }
 
+/* The event is edge-triggered, so the counter need not be read. */
 static void on_timerfd(evutil_socket_t fd, short what, void *arg)
 {
     struct srv_timers *t = arg;
-    uint64_t expirations = 0;
-    (void)what;
-    ssize_t n = read(fd, &expirations, sizeof(expirations));
-    (void)n;
     t->programmed_us = UINT64_MAX;
     event_active(t->run_event, EV_TIMEOUT, 0);
 }
@@ -146,7 +143,6 @@ static void run_due(evutil_socket_t fd, short what, void *arg)
         unlink_timer(t, timer);
         timer->fn(timer->arg);
     }
-    program(t);
 }
 
 bool srv_timers_run_soon(struct srv_timers *t)
@@ -163,7 +159,7 @@ int srv_timers_init(struct srv_timers *t, struct event_base *loop)
     t->fd = timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC);
     if (t->fd < 0)
         return -KB_ELIMIT;
-    t->fd_event = event_new(loop, t->fd, EV_READ | EV_PERSIST, on_timerfd, t);
+    t->fd_event = event_new(loop, t->fd, EV_READ | EV_PERSIST | EV_ET, on_timerfd, t);
     t->run_event = event_new(loop, -1, 0, run_due, t);
     if (t->fd_event == NULL || t->run_event == NULL)
         return -KB_ENOMEM;
@@ -223,7 +219,6 @@ void srv_timer_arm(struct kb_timer *kt, uint64_t delay_ms)
     kb_array_reserve(t->heap, t->count, t->capacity);
     t->count++;
     sift_up(t, timer, t->count - 1);
-    program(t);
 }
 
 void srv_timer_cancel(struct kb_timer *kt)

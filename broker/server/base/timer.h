@@ -39,6 +39,8 @@ int srv_timers_init(struct srv_timers *t, struct event_base *loop);
 /* Frees timers that are still armed, too; others belong to their holders. */
 void srv_timers_release(struct srv_timers *t);
 
+/* Before each run of the event loop. All timers of a round share one system call. */
+void srv_timers_program(struct srv_timers *t);
 /* Those that are due at once and were armed before this call. True when there are others now. */
 bool srv_timers_run_soon(struct srv_timers *t);
 

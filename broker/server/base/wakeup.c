@@ -16,13 +16,16 @@ static void on_signal(evutil_socket_t fd, short what, void *arg)
 {
 }
 
-int srv_wakeup_init(struct srv_wakeup *w, struct event_base *loop)
+int srv_wakeup_init(struct srv_wakeup *w, struct event_base *loop,
+                    void (*fn)(int fd, short what, void *arg), void *arg)
 {
     *w = (struct srv_wakeup){.fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)};
     if (w->fd < 0)
         return -KB_ELIMIT;
-    w->event = event_new(loop, w->fd, EV_READ | EV_PERSIST | EV_ET, on_signal, NULL);
-    if (w->event == NULL || event_priority_set(w->event, SRV_PRIORITY_CLIENTS) < 0 ||
+    w->event = event_new(loop, w->fd, EV_READ | EV_PERSIST | EV_ET, fn != NULL ? fn : on_signal,
+                         arg);
+    if (w->event == NULL ||
+        event_priority_set(w->event, fn != NULL ? SRV_PRIORITY_OWN : SRV_PRIORITY_CLIENTS) < 0 ||
         event_add(w->event, NULL) < 0)
         return -KB_ENOMEM;
     return 0;

@@ -14,8 +14,10 @@ struct srv_wakeup {
     struct event *event;
 };
 
-/* 0 or negative; release it in either case. */
-int srv_wakeup_init(struct srv_wakeup *w, struct event_base *loop);
+/* 0 or negative; release it in either case. fn may be NULL. It runs before the clients' events when
+ * a signal ends a sleep. */
+int srv_wakeup_init(struct srv_wakeup *w, struct event_base *loop,
+                    void (*fn)(int fd, short what, void *arg), void *arg);
 void srv_wakeup_release(struct srv_wakeup *w);
 void srv_wakeup_clear(struct srv_wakeup *w);
 /* False if it was signalled since srv_wakeup_clear. */

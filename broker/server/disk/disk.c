@@ -43,7 +43,9 @@ static int device_init(struct device *v, const struct srv_disk *d)
     v->completions.mailbox = d->mailbox;
     srv_files_init(&v->files, d->options.open_files_max / d->options.disks);
     for (int i = 0; i < KB_LANE_COUNT_; i++) {
-        int started = srv_lane_init(&v->lanes[i], names[i], &v->files, &v->completions);
+        int started = srv_lane_init(&v->lanes[i], names[i],
+                                    i == KB_LANE_DATA ? d->options.append_threads : 1, &v->files,
+                                    &v->completions);
         r = r < 0 ? r : started;
     }
     int r2 = srv_workers_init(&v->jobs, "kv-job", d->options.job_threads, &v->files,

@@ -14,8 +14,9 @@ struct srv_disk_options {
     size_t open_files_max;   /* the disks get equal parts */
     unsigned reader_threads; /* of each disk, like job_threads */
     unsigned job_threads;
-    unsigned cpu_threads; /* of all disks together, for kb_cpu_job */
-    bool never_read_now;  /* act as on a file system without RWF_NOWAIT */
+    unsigned cpu_threads;    /* of all disks together, for kb_cpu_job */
+    unsigned append_threads; /* of each disk, at most; 0 counts as 1 */
+    bool never_read_now;     /* act as on a file system without RWF_NOWAIT */
 };
 
 /* Starts the threads. The mailbox is borrowed. 0 or negative. */

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -17,6 +18,8 @@
 
 /* Then it is synced: on a slow disk who waits hears something in between. */
 #define ROUND_BYTES_MAX ((uint64_t)16 * 1024 * 1024)
+/* Less than this is not worth waking another thread for. */
+#define THREAD_BYTES_MIN ((uint64_t)128 * 1024)
 
 /* A write of the round in work. Once "written" of an unsynced write is posted its owner may free
  * it, so what is needed later is kept here. */
@@ -36,6 +39,9 @@ struct srv_lane_item {
 struct srv_lane_dirty {
     struct srv_file *file;
     struct srv_open *open;
+    struct srv_lane_item *items; /* its writes, until they are done */
+    size_t count;
+    uint64_t size_bytes;
     int result; /* of the sync */
     bool sync;
 };
@@ -60,22 +66,40 @@ void srv_lane_stage(struct srv_lane *l, void *request, bool is_job)
     queue_push(&l->staged, (struct srv_lane_entry){request, since_us, is_job, awaited});
 }
 
+static uint64_t write_bytes(const struct srv_lane_entry *e)
+{
+    return ((const struct kb_write *)e->request)->chain.size;
+}
+
+static uint64_t queued_bytes(const struct srv_lane_queue *q)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < q->count; i++)
+        bytes += q->entries[i].is_job ? 0 : write_bytes(&q->entries[i]);
+    return bytes;
+}
+
 void srv_lane_submit(struct srv_lane *l)
 {
     if (l->staged.count == 0)
         return;
     (void)pthread_mutex_lock(&l->lock);
     bool wake = l->inbox.count == 0;
-    if (wake) {
+    if (l->gather_bytes > 0) {
+        uint64_t bytes = queued_bytes(&l->staged);
+        l->gather_bytes -= MIN(bytes, l->gather_bytes);
+        wake |= l->gather_bytes == 0;
+    }
+    if (l->inbox.count == 0) {
         queue_swap(&l->staged, &l->inbox);
     } else {
         for (size_t i = 0; i < l->staged.count; i++)
             queue_push(&l->inbox, l->staged.entries[i]);
     }
     l->staged.count = 0;
-    if (wake)
-        (void)pthread_cond_signal(&l->filled);
     (void)pthread_mutex_unlock(&l->lock);
+    if (wake) /* afterwards, or the thread wakes only to wait for the lock */
+        (void)pthread_cond_signal(&l->filled);
 }
 
 /* Time of the first awaited entry at or behind from; 0 when there is none. */
@@ -135,11 +159,15 @@ static int compare_items(const void *pa, const void *pb)
     return a->seq < b->seq ? -1 : a->seq > b->seq;
 }
 
-static int compare_seq(const void *pa, const void *pb)
+static void restore_order(struct srv_lane_item *items, size_t count)
 {
-    const struct srv_lane_item *a = pa;
-    const struct srv_lane_item *b = pb;
-    return a->seq < b->seq ? -1 : a->seq > b->seq;
+    for (size_t i = 0; i < count; i++) {
+        while (items[i].seq != i) {
+            struct srv_lane_item item = items[i];
+            items[i] = items[item.seq];
+            items[item.seq] = item;
+        }
+    }
 }
 
 /* All of iov at position; *ret_done bytes were written when it fails. */
@@ -170,20 +198,20 @@ static int write_all(int fd, struct iovec *iov, size_t count, uint64_t position,
     return 0;
 }
 
-static size_t add_iov(struct srv_lane *l, size_t n_iov, const struct kb_chain *c)
+static size_t add_iov(struct srv_lane_vector *v, size_t n_iov, const struct kb_chain *c)
 {
     for (size_t i = 0; i < c->count; i++) {
         const struct kb_slice *s = &c->slices[i];
         KB_ASSERT(s->block != NULL);
-        kb_array_reserve(l->iov, n_iov, l->iov_capacity);
-        l->iov[n_iov++] = (struct iovec){s->block->data + s->position, (size_t)s->size};
+        kb_array_reserve(v->iov, n_iov, v->capacity);
+        v->iov[n_iov++] = (struct iovec){s->block->data + s->position, (size_t)s->size};
     }
     return n_iov;
 }
 
 /* Writes of one file, in order: each run of adjacent ones is one pwritev. After the first failure
  * the file is doubtful and nothing more is written to it. */
-static void write_file(struct srv_lane *l, struct srv_lane_item *items, size_t count, int fd)
+static void write_file(struct srv_lane_vector *v, struct srv_lane_item *items, size_t count, int fd)
 {
     size_t i = 0;
     while (i < count && !items[i].file->failed) {
@@ -192,11 +220,11 @@ static void write_file(struct srv_lane *l, struct srv_lane_item *items, size_t c
         size_t n_iov = 0;
         size_t j = i;
         for (; j < count && items[j].position == end; j++) {
-            n_iov = add_iov(l, n_iov, &items[j].write->chain);
+            n_iov = add_iov(v, n_iov, &items[j].write->chain);
             end += items[j].size;
         }
         uint64_t done = 0;
-        int r = write_all(fd, l->iov, n_iov, start, &done);
+        int r = write_all(fd, v->iov, n_iov, start, &done);
         for (; i < j && items[i].position + items[i].size <= start + done; i++)
             items[i].result = 0;
         if (r < 0) {
@@ -208,9 +236,9 @@ static void write_file(struct srv_lane *l, struct srv_lane_item *items, size_t c
         items[i].result = -KB_EIO;
 }
 
-/* Open and write one file's share; returns 1 if it was added to the dirty list at index. */
-static size_t write_share(struct srv_lane *l, struct srv_lane_item *items, size_t count,
-                          size_t index)
+/* Open the file of these writes; returns 1 if it was added to the dirty list at index. */
+static size_t open_share(struct srv_lane *l, struct srv_lane_item *items, size_t count,
+                         size_t index)
 {
     struct srv_file *f = items[0].file;
     struct srv_open *o = NULL;
@@ -221,15 +249,36 @@ static size_t write_share(struct srv_lane *l, struct srv_lane_item *items, size_
             items[i].result = i == 0 ? r : -KB_EIO;
         return 0;
     }
-    write_file(l, items, count, o->fd);
-    bool sync = false;
+    kb_array_reserve(l->dirty, index, l->dirty_capacity);
+    l->dirty[index] = (struct srv_lane_dirty){.file = f, .open = o, .items = items, .count = count};
     for (size_t i = 0; i < count; i++) {
         items[i].dirty = index;
-        sync = sync || (items[i].sync && items[i].result == 0);
+        l->dirty[index].size_bytes += items[i].size;
     }
-    kb_array_reserve(l->dirty, index, l->dirty_capacity);
-    l->dirty[index] = (struct srv_lane_dirty){.file = f, .open = o, .sync = sync};
     return 1;
+}
+
+static void write_share(void *lane, size_t index, unsigned thread)
+{
+    struct srv_lane *l = lane;
+    struct srv_lane_dirty *d = &l->dirty[index];
+    write_file(&l->vectors[thread], d->items, d->count, d->open->fd);
+    for (size_t i = 0; i < d->count; i++)
+        d->sync = d->sync || (d->items[i].sync && d->items[i].result == 0);
+}
+
+static size_t threads_for(const struct srv_lane *l, uint64_t bytes)
+{
+    return MIN(bytes / THREAD_BYTES_MIN, l->threads_max);
+}
+
+/* Each file is written by one thread, so its writes keep their order. */
+static void write_dirty(struct srv_lane *l, size_t n_dirty)
+{
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < n_dirty; i++)
+        bytes += l->dirty[i].size_bytes;
+    srv_parallel_for(l->parallel, threads_for(l, bytes), n_dirty, write_share, l);
 }
 
 /* Add the results of count items to the next report, in the order they were queued. */
@@ -266,17 +315,26 @@ static bool is_all_journaled(const struct srv_lane_item *items, size_t count)
     return true;
 }
 
+static void start_sync(void *lane, size_t index, unsigned thread)
+{
+    srv_sync_start(((struct srv_lane *)lane)->sync_files[index].fd);
+}
+
 /* Sync the dirty files that asked for it, and unpin all. True when there was any to sync. */
 static bool sync_dirty(struct srv_lane *l, size_t n_dirty)
 {
     size_t n = 0;
+    uint64_t bytes = 0;
     for (size_t i = 0; i < n_dirty; i++) {
         struct srv_lane_dirty *d = &l->dirty[i];
         if (!d->sync)
             continue;
         kb_array_reserve(l->sync_files, n, l->sync_files_capacity);
         l->sync_files[n++] = (struct srv_sync_file){.fd = d->open->fd};
+        bytes += d->size_bytes;
     }
+    if (n > 1 && threads_for(l, bytes) > 1) /* most of a sync's CPU time */
+        srv_parallel_for(l->parallel, threads_for(l, bytes), n, start_sync, l);
     srv_sync_files(l->sync_files, n);
     bool synced = n > 0;
     n = 0;
@@ -364,19 +422,6 @@ static void set_done(struct srv_lane *l, size_t done)
     (void)pthread_mutex_unlock(&l->lock);
 }
 
-static uint64_t write_bytes(const struct srv_lane_entry *e)
-{
-    return ((const struct kb_write *)e->request)->chain.size;
-}
-
-static uint64_t queued_bytes(const struct srv_lane_queue *q)
-{
-    uint64_t bytes = 0;
-    for (size_t i = 0; i < q->count; i++)
-        bytes += q->entries[i].is_job ? 0 : write_bytes(&q->entries[i]);
-    return bytes;
-}
-
 /* Sync the round and count it. Figures change before the report that lets others look at them. */
 static void sync_round(struct srv_lane *l, size_t count, size_t n_dirty, bool synced)
 {
@@ -395,7 +440,7 @@ static void sync_round(struct srv_lane *l, size_t count, size_t n_dirty, bool sy
     if (synced)
         kb_histogram_add(&l->syncs, took_us);
     l->gather_us = srv_pace_gather_us(n_files, bytes, took_us);
-    l->gather_bytes = l->gather_us > 0 ? bytes + queued_bytes(&l->inbox) : 0;
+    l->gather_bytes = l->gather_us > 0 ? bytes : 0;
     (void)pthread_mutex_unlock(&l->lock);
 }
 
@@ -430,12 +475,14 @@ static void run_writes(struct srv_lane *l, const struct srv_lane_entry *entries,
         if (items[i].direct)
             continue;
         if (n_dirty == l->files->open_max) { /* more would take descriptors from all others */
+            write_dirty(l, n_dirty);
             synced = settle(l, items, i, n_dirty) || synced;
             n_dirty = 0;
         }
-        n_dirty += write_share(l, items + i, j - i, n_dirty);
+        n_dirty += open_share(l, items + i, j - i, n_dirty);
     }
-    qsort(items, count, sizeof(*items), compare_seq);
+    write_dirty(l, n_dirty);
+    restore_order(items, count);
     if (!sync)
         set_done(l, done);
     bool one_report = is_all_journaled(items, count);
@@ -491,17 +538,18 @@ static size_t run_ahead(struct srv_lane *l)
 /* Wait until as much has come back as the last round answered. Called with the lock held. */
 static void gather(struct srv_lane *l)
 {
-    enum { STEP_US = 1000 };
-    uint64_t pause_us = l->gather_us;
-    l->gather_us = 0;
-    if (pause_us == 0 || srv_now_us() > l->progress_us + SRV_PACE_GATHER_MAX_US)
-        return;
-    uint64_t until_us = srv_now_us() + pause_us;
-    while (!l->stopping && queued_bytes(&l->inbox) < l->gather_bytes && srv_now_us() < until_us) {
-        (void)pthread_mutex_unlock(&l->lock);
-        (void)usleep(STEP_US);
-        (void)pthread_mutex_lock(&l->lock);
+    enum { NS_PER_S = 1000000000 };
+    if (l->gather_bytes > 0 && srv_now_us() <= l->progress_us + SRV_PACE_GATHER_MAX_US) {
+        struct timespec until;
+        (void)clock_gettime(CLOCK_MONOTONIC, &until);
+        until.tv_nsec += (long)l->gather_us * 1000;
+        until.tv_sec += until.tv_nsec / NS_PER_S;
+        until.tv_nsec %= NS_PER_S;
+        while (!l->stopping && l->gather_bytes > 0 &&
+               pthread_cond_timedwait(&l->filled, &l->lock, &until) == 0)
+            ;
     }
+    l->gather_bytes = 0;
 }
 
 static void *lane_main(void *arg)
@@ -535,12 +583,19 @@ static void *lane_main(void *arg)
     }
 }
 
-int srv_lane_init(struct srv_lane *l, const char *name, struct srv_files *files,
-                  struct srv_completions *completions)
+int srv_lane_init(struct srv_lane *l, const char *name, unsigned threads_max,
+                  struct srv_files *files, struct srv_completions *completions)
 {
-    *l = (struct srv_lane){.files = files, .completions = completions};
+    *l = (struct srv_lane){.files = files,
+                           .completions = completions,
+                           .parallel = srv_parallel_new(name),
+                           .threads_max = threads_max};
     (void)pthread_mutex_init(&l->lock, NULL);
-    (void)pthread_cond_init(&l->filled, NULL);
+    pthread_condattr_t monotonic;
+    (void)pthread_condattr_init(&monotonic);
+    (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    (void)pthread_cond_init(&l->filled, &monotonic);
+    (void)pthread_condattr_destroy(&monotonic);
     int r = srv_thread_start(name, lane_main, l, &l->thread);
     l->started = r == 0;
     return r;
@@ -569,7 +624,9 @@ void srv_lane_release(struct srv_lane *l)
     l->items = kb_free(l->items);
     l->dirty = kb_free(l->dirty);
     l->sync_files = kb_free(l->sync_files);
-    l->iov = kb_free(l->iov);
+    l->parallel = srv_parallel_free(l->parallel);
+    for (size_t i = 0; i < SRV_PARALLEL_THREADS_MAX; i++)
+        l->vectors[i].iov = kb_free(l->vectors[i].iov);
     l->posts = kb_free(l->posts);
     l->ahead = kb_free(l->ahead);
     (void)pthread_cond_destroy(&l->filled);

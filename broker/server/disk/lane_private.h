@@ -6,6 +6,7 @@
 #include "broker/server/disk/file_private.h"
 #include "broker/server/disk/completion_private.h"
 #include "broker/server/disk/direct_private.h"
+#include "broker/server/disk/parallel_private.h"
 #include "broker/server/disk/sync.h"
 #include "proto/base/env.h"
 #include "proto/base/histogram.h"
@@ -36,6 +37,7 @@ struct srv_lane {
     size_t active_done;           /* under lock: entries before this one are finished */
     uint64_t progress_us;         /* under lock: when that last moved */
     uint64_t ahead_us;            /* under lock: oldest awaited of `ahead`; 0 none */
+    uint64_t gather_bytes;        /* under lock: what is still to come */
     bool stopping;                /* under lock */
     bool started;
     pthread_t thread;
@@ -48,18 +50,22 @@ struct srv_lane {
     size_t dirty_capacity;
     struct srv_sync_file *sync_files;
     size_t sync_files_capacity;
-    struct iovec *iov;
-    size_t iov_capacity;
+    struct srv_parallel *parallel;
+    unsigned threads_max;
+    struct srv_lane_vector {
+        struct iovec *iov;
+        size_t capacity;
+    } vectors[SRV_PARALLEL_THREADS_MAX];
     struct srv_post *posts;
     size_t posts_count, posts_capacity;
-    uint64_t gather_us, gather_bytes; /* the next round waits so long for so much */
+    uint64_t gather_us; /* the next round may wait so long for gather_bytes */
     struct kb_job **ahead;
     size_t ahead_capacity;
 };
 
-/* 0 or negative; release either way. */
-int srv_lane_init(struct srv_lane *l, const char *name, struct srv_files *files,
-                  struct srv_completions *completions);
+/* Up to threads_max threads write the files of a large round. 0 or negative; release either way. */
+int srv_lane_init(struct srv_lane *l, const char *name, unsigned threads_max,
+                  struct srv_files *files, struct srv_completions *completions);
 /* Finish what was handed over and end the thread. */
 void srv_lane_stop(struct srv_lane *l);
 void srv_lane_release(struct srv_lane *l);

@@ -31,12 +31,17 @@ static int wait_for_data(int fd)
     return absent ? 0 : kb_err_from_errno(errno);
 }
 
+void srv_sync_start(int fd)
+{
+    (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+}
+
 void srv_sync_files(struct srv_sync_file *files, size_t count)
 {
     /* With all writes started, the disk works on them together and one file system commit covers
      * most files. This call does not wait, so it leaves write errors for fdatasync to report. */
     for (size_t i = 0; i < count && count > 1; i++)
-        (void)sync_file_range(files[i].fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+        srv_sync_start(files[i].fd);
     /* A file whose data is still on its way would miss that commit and need another. Waiting
      * takes the file's write error, so a failure here is a failed sync. */
     for (size_t i = 0; i < count; i++)

@@ -12,6 +12,8 @@ struct srv_sync_file {
 /* fdatasync of one file that is open for writing, from any thread; 0, or negative: its bytes may be
  * lost. Not for directories, which fsync serves. */
 int srv_sync_fd(int fd);
+/* Starts to write the file's dirty pages. It leaves write errors for the sync to report. */
+void srv_sync_start(int fd);
 /* Sync count files; each gets its result. */
 void srv_sync_files(struct srv_sync_file *files, size_t count);
 

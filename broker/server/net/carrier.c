@@ -150,19 +150,43 @@ static void obey(struct srv_conn *c, struct srv_orders *o)
     srv_conn_fail(c, KB_CLOSE_LOCAL);
 }
 
+static bool can_leave(const struct srv_conn *c)
+{
+    return c != NULL && srv_conn_is_at_rest(c) && c->queued_bytes == 0 && !c->paused &&
+           !c->reading_off && !srv_conn_input_pending(c);
+}
+
+/* Ends the carrier, but neither its socket nor its TLS session. */
+static void leave(struct srv_relay *r)
+{
+    struct srv_conn *c = r->carrier.conn;
+    c->handler = NULL;
+    c->stream.fd = -1;
+    srv_conn_fail(c, KB_CLOSE_LOCAL);
+    r->carrier.conn = NULL;
+    begin_report(r)->left = true;
+    end_report(r, true);
+}
+
 void srv_carrier_take_orders(struct srv_net_thread *t)
 {
     struct srv_orders orders = {0};
     (void)pthread_mutex_lock(&t->lock);
     struct srv_relay *r = TAILQ_FIRST(&t->queues[SRV_TO_THREAD]);
-    bool open = r != NULL && !r->shared.report.closed;
-    if (r != NULL) {
+    bool open = r != NULL && !r->shared.report.closed && !r->shared.report.left;
+    bool leaves = open && r->shared.orders.leave && !t->stopping && can_leave(r->carrier.conn);
+    if (r != NULL)
         srv_relay_dequeue(r, SRV_TO_THREAD);
+    if (open && !leaves) {
         orders = r->shared.orders;
         r->shared.orders.output = (struct kb_chain){0};
         r->shared.orders.buffer = NULL;
     }
     (void)pthread_mutex_unlock(&t->lock);
+    if (leaves) {
+        leave(r);
+        return;
+    }
     if (open && r->carrier.conn == NULL)
         r->carrier.conn = carrier_new(r);
     if (open)

@@ -273,8 +273,6 @@ static bool step_ready(struct srv_net *net, enum srv_priority priority)
 bool srv_net_step(struct srv_net *net)
 {
     struct srv_conn *c = NULL;
-    if (net->threads != NULL)
-        srv_net_threads_collect(net->threads);
     bool moved = srv_conns_unblock(net);
     moved = step_ready(net, SRV_PRIORITY_OWN) || moved;
     moved = step_ready(net, SRV_PRIORITY_CLIENTS) || moved;
@@ -285,7 +283,20 @@ bool srv_net_step(struct srv_net *net)
             c->handler->on_close(&c->base, c->user, c->reason);
         conn_free(c);
     }
-    return net->threads != NULL ? srv_net_threads_notify(net->threads, moved) : moved;
+    return moved;
+}
+
+void srv_net_receive(struct srv_net *net)
+{
+    if (net->threads == NULL)
+        return;
+    srv_net_threads_collect(net->threads);
+    (void)srv_net_step(net);
+}
+
+bool srv_net_end_round(struct srv_net *net, bool busy)
+{
+    return net->threads != NULL ? srv_net_threads_notify(net->threads, busy) : busy;
 }
 
 /* ---- the calls of env.h ---- */

@@ -176,6 +176,7 @@ void srv_conn_deliver(struct srv_conn *c)
     c->sized = false;
     c->prefix_size = 0;
     c->heard = true;
+    c->net->frames++;
     if (srv_conn_is_carrier(c)) {
         srv_carrier_frame_is_whole(c);
         return;

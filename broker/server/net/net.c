@@ -67,6 +67,11 @@ struct srv_resolver *srv_net_resolver(struct srv_net *net)
     return net->resolver;
 }
 
+uint64_t srv_net_frames(const struct srv_net *net)
+{
+    return net->frames;
+}
+
 struct srv_net_stats srv_net_stats(const struct srv_net *net)
 {
     struct srv_net_stats stats = net->stats;

@@ -37,6 +37,13 @@ void srv_net_halt(struct srv_net *net);
 struct srv_net *srv_net_free(struct srv_net *net);
 /* Delivers buffered frames, sends output and runs on_close. True if more may be due. */
 bool srv_net_step(struct srv_net *net);
+/* How many it has delivered so far. */
+uint64_t srv_net_frames(const struct srv_net *net);
+/* Delivers what the network threads have read, as socket events do without threads. */
+void srv_net_receive(struct srv_net *net);
+/* Wakes the threads that have orders. True if the loop is busy, or must not sleep because of them.
+ */
+bool srv_net_end_round(struct srv_net *net, bool busy);
 struct srv_resolver *srv_net_resolver(struct srv_net *net);
 struct srv_net_stats srv_net_stats(const struct srv_net *net);
 uint64_t srv_net_failed_handshakes(const struct srv_net *net);

@@ -39,6 +39,7 @@ struct srv_net {
     struct srv_listener_list listeners;
     struct srv_handshakes *handshakes[2]; /* of clients, of nodes; NULL until needed */
     uint64_t failed_handshakes;           /* of accepted connections */
+    uint64_t frames;
     size_t n_conns;
     size_t n_clients;  /* accepted, without the control flag */
     size_t n_controls; /* and with it */
@@ -233,8 +234,8 @@ void srv_handshakes_close_listener(struct srv_net *net, const struct srv_listene
 /* After all connections are freed; the loop must not run again. Accepts NULL; returns NULL. */
 struct srv_handshakes *srv_handshakes_free(struct srv_handshakes *pool);
 
-/* threads.c. A step of the state loop begins with collect and ends with notify, which returns
- * whether another step is due before the loop may sleep. */
+/* threads.c. A round of the state loop begins with collect and ends with notify, which returns
+ * whether another one is due before the loop may sleep. */
 void srv_net_threads_collect(struct srv_net_threads *all);
 bool srv_net_threads_notify(struct srv_net_threads *all, bool busy);
 void srv_net_threads_add_stats(struct srv_net_threads *all, struct srv_net_stats *sum);

@@ -1,6 +1,7 @@
 /* The state loop's half of a connection whose socket is on a network thread. It admits and delivers
  * frames with the ordinary code, and holds the references to all that the carrier uses. */
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "broker/server/net/relay_private.h"
 #include "proto/base/assert.h"
@@ -21,8 +22,7 @@ static void end_orders(struct srv_relay *r)
 
 /* ---- moving to a thread ---- */
 
-/* Nothing is half read or half written. */
-static bool is_at_rest(const struct srv_conn *c)
+bool srv_conn_is_at_rest(const struct srv_conn *c)
 {
     return c->state == SRV_CONN_OPEN && !c->ending && c->prefix_size == 0 && c->rest == NULL &&
            !c->writing_on && !c->write_wants_read && !c->waiting_disk && c->window == NULL &&
@@ -31,7 +31,7 @@ static bool is_at_rest(const struct srv_conn *c)
 
 bool srv_proxy_try_start(struct srv_conn *c)
 {
-    if (c->net->threads == NULL || (c->options.control && !c->base.bulk) || !is_at_rest(c))
+    if (c->net->threads == NULL || (c->options.control && !c->base.bulk) || !srv_conn_is_at_rest(c))
         return false;
     bool is_link = c->options.answers == NULL;
     struct srv_net_thread *thread = srv_net_threads_choose(c->net->threads, is_link);
@@ -40,7 +40,7 @@ bool srv_proxy_try_start(struct srv_conn *c)
     struct srv_relay *r = kb_new(struct srv_relay);
     r->proxy.conn = c;
     r->proxy.is_link = is_link;
-    r->thread = thread;
+    r->thread = r->proxy.placement.home = thread;
     r->thread->relays[r->proxy.is_link]++;
     r->transport = c->transport;
     r->of_client = !r->proxy.is_link;
@@ -53,6 +53,18 @@ bool srv_proxy_try_start(struct srv_conn *c)
     (void)begin_orders(r);
     end_orders(r);
     return true;
+}
+
+/* The carrier has left its thread. The orders that wait make the next thread create another. */
+static void change_thread(struct srv_relay *r)
+{
+    begin_orders(r)->leave = false;
+    r->shared.report.left = false;
+    srv_relay_dequeue(r, SRV_TO_THREAD);
+    (void)pthread_mutex_unlock(&r->thread->lock);
+    r->thread = r->proxy.placement.wanted;
+    (void)begin_orders(r);
+    end_orders(r);
 }
 
 /* ---- input ---- */
@@ -108,6 +120,7 @@ static void deliver_frames(struct srv_conn *c)
         if (a == NULL || !srv_conn_admit_frame(c, a->size) || r->proxy.whole_frames == 0)
             break;
         r->proxy.whole_frames--;
+        r->proxy.placement.excess_bytes += a->size;
         drop_first_arrival(r);
         srv_conn_deliver(c);
     }
@@ -155,7 +168,10 @@ static void forward_output(struct srv_conn *c)
     if (lent.count == 0 && c->ending == r->proxy.ending &&
         (c->queued_bytes == 0 || answers_short == r->proxy.answers_short))
         return;
+    r->proxy.placement.excess_bytes += (int64_t)lent.size;
+    r->proxy.placement.wanted = srv_relay_place(r);
     struct srv_orders *o = begin_orders(r);
+    o->leave = r->proxy.placement.wanted != r->thread && !c->ending;
     kb_chain_move(&o->output, &lent);
     o->answers_short = r->proxy.answers_short = answers_short;
     o->awaits_sending = c->congested || answers_short || srv_conns_blocked(c->net);
@@ -193,7 +209,7 @@ static void retire(struct srv_conn *c)
         drop_first_arrival(r);
     kb_chain_release(&r->proxy.dropped);
     (void)kb_free(r->shared.orders.output.slices);
-    r->thread->relays[r->proxy.is_link]--;
+    r->proxy.placement.home->relays[r->proxy.is_link]--;
     c->relay = kb_free(r);
     srv_conn_drop_socket(c);
     TAILQ_INSERT_TAIL(&c->net->closing, c, closing_link);
@@ -214,6 +230,8 @@ void srv_proxy_close(struct srv_conn *c)
 
 void srv_proxy_abandon(struct srv_conn *c)
 {
+    if (c->relay->shared.report.left)
+        (void)close(c->relay->stream.fd);
     c->relay->proxy.last.closed = true;
     if (c->state == SRV_CONN_CLOSED)
         retire(c);
@@ -230,6 +248,8 @@ static void apply_report(struct srv_relay *r, const struct srv_report *report)
         c->progress_us = srv_now_us();
     r->proxy.last = *report;
     r->proxy.whole_frames += report->whole_frames;
+    if (report->left)
+        change_thread(r);
     if (report->cold != NULL)
         srv_disk_read(c->net->disk, report->cold);
     if (c->state == SRV_CONN_CLOSED) {

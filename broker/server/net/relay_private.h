@@ -22,6 +22,7 @@ struct srv_orders {
     struct kb_block *buffer; /* for the frame that waits for one */
     bool answers_short;      /* see srv_conn_answers_short */
     bool awaits_sending;     /* wake the loop when bytes have been sent */
+    bool leave; /* if the connection is at rest, another thread is to carry out these orders */
     bool close_after_send;
     bool close;
 };
@@ -35,6 +36,7 @@ struct srv_report {
     /* The current state. */
     uint32_t partial_bytes; /* of the newest arrival, unless it is whole */
     size_t buffer_bytes;    /* of file ranges that are in memory */
+    bool left;              /* no thread has the socket, and the orders are still waiting */
     bool input_ended;
     bool closed; /* the thread will not touch the relay or anything borrowed again */
     enum kb_close_reason reason;
@@ -42,9 +44,16 @@ struct srv_report {
 
 enum srv_direction { SRV_TO_THREAD, SRV_TO_LOOP, SRV_DIRECTIONS };
 
+struct srv_placement {
+    struct srv_net_thread *home;
+    struct srv_net_thread *wanted; /* as last ordered */
+    int64_t excess_bytes;          /* of recent messages, above the size of small ones */
+    bool is_small;
+};
+
 /* Joins a proxy and its carrier. The loop frees it. */
 struct srv_relay {
-    struct srv_net_thread *thread;
+    struct srv_net_thread *thread; /* the loop changes it, after the carrier has left */
     const struct srv_transport *transport;
     struct srv_stream stream; /* the thread closes the socket; the loop releases the state */
     bool of_client;           /* when the relay began */
@@ -60,6 +69,7 @@ struct srv_relay {
 
     struct { /* the loop's */
         struct srv_conn *conn;
+        struct srv_placement placement;
         struct srv_report last;
         struct srv_arrivals arrivals;
         size_t whole_frames;     /* at the head of arrivals */
@@ -93,7 +103,8 @@ struct srv_net_thread {
     /* The loop's. */
     bool running;
     bool has_orders;
-    size_t relays[2]; /* of clients, of links */
+    size_t relays[2]; /* of clients, of links, whose home it is */
+    uint64_t sampled_cpu_us;
 
     /* The thread's. */
     struct srv_loop loop;
@@ -107,11 +118,22 @@ struct srv_net_threads {
     _Atomic size_t ahead_bytes;
     struct srv_net_thread *list;
     unsigned count;
+    unsigned shared_count; /* the first so many threads have the connections with small messages */
+    uint64_t sampled_us;
     struct kb_log_rate blocked_rate;
 };
 
-/* On the loop: the thread for a new connection. NULL if all are blocked. */
+/* placement.c, on the loop. The home of a new connection. NULL if all are blocked. */
 struct srv_net_thread *srv_net_threads_choose(struct srv_net_threads *all, bool is_link);
+/* Where the connection belongs. Call it once for each output, after adding to excess_bytes. */
+struct srv_net_thread *srv_relay_place(struct srv_relay *r);
+/* Adapts shared_count to the load, if that is due. */
+void srv_net_threads_sample(struct srv_net_threads *all);
+/* The next shared_count, from the CPU use of the busiest shared thread. */
+unsigned srv_net_threads_needed(unsigned shared_count, unsigned count, uint64_t busiest_percent);
+
+/* proxy.c. Nothing is half read or half written, so the socket can move to another thread. */
+bool srv_conn_is_at_rest(const struct srv_conn *c);
 
 /* threads.c. Both need the thread's lock, and do nothing if the relay is already in or out. */
 void srv_relay_enqueue(struct srv_relay *r, enum srv_direction direction);

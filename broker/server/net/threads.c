@@ -1,6 +1,4 @@
 /* The network threads. Each runs an event loop and a srv_net of its own. */
-#include <event2/event.h>
-
 #include "broker/server/base/thread.h"
 #include "broker/server/net/relay_private.h"
 #include "proto/base/assert.h"
@@ -9,8 +7,7 @@
 enum {
     POOL_KEEP_BYTES = 512 * 1024,
     STEPS_PER_ROUND = 2,
-    BLOCKED_MS = 5000,
-    REPORT_DELAY_MS = 20, /* a report that is not urgent waits this long for the loop to wake */
+    REPORT_DELAY_MS = 100, /* a report that is not urgent waits this long for the loop to wake */
 };
 
 void srv_relay_enqueue(struct srv_relay *r, enum srv_direction direction)
@@ -55,7 +52,6 @@ static void notify_loop(struct srv_net_thread *t)
 static bool finish_round(struct srv_net_thread *t)
 {
     bool moved = true;
-    srv_mailbox_next_round(&t->loop.mailbox);
     srv_loop_slice_reset(&t->loop);
     for (int i = 0; i < STEPS_PER_ROUND && moved; i++) {
         srv_wakeup_clear(&t->wakeup);
@@ -77,7 +73,7 @@ static void *run(void *arg)
     struct srv_net_thread *t = arg;
     while (!t->stopping) {
         bool more = finish_round(t) || t->stopping || !srv_wakeup_may_sleep(&t->wakeup);
-        (void)event_base_loop(t->loop.events, EVLOOP_ONCE | (more ? EVLOOP_NONBLOCK : 0));
+        srv_loop_run_once(&t->loop, !more);
         srv_wakeup_clear(&t->wakeup);
         notify_loop(t);
     }
@@ -87,36 +83,12 @@ static void *run(void *arg)
 
 /* ---- on the state loop ---- */
 
-/* sendfile waits for the disk if a page was evicted just before, and that disk may hang. */
-static bool is_blocked(struct srv_net_thread *t)
-{
-    uint64_t woken_ms = t->woken_ms;
-    uint64_t now_ms = kb_env_now_ms(t->net->owner);
-    if (woken_ms == 0 || now_ms < woken_ms + BLOCKED_MS)
-        return false;
-    kb_log_rate_warn(&t->all->blocked_rate, now_ms, "server",
-                     "event=network_thread_blocked ms=%llu",
-                     (unsigned long long)(now_ms - woken_ms));
-    return true;
-}
-
-/* Links are few and heavy, so they are spread by themselves, starting at the other end. */
-struct srv_net_thread *srv_net_threads_choose(struct srv_net_threads *all, bool is_link)
-{
-    struct srv_net_thread *best = NULL;
-    for (struct srv_net_thread *t = all->list; t < all->list + all->count; t++) {
-        if (!is_blocked(t) &&
-            (best == NULL || t->relays[is_link] < best->relays[is_link] + is_link))
-            best = t;
-    }
-    return best;
-}
-
 static void wake(struct srv_net_thread *t)
 {
     if (t->woken_ms == 0)
         t->woken_ms = kb_env_now_ms(t->net->owner);
     srv_wakeup_signal(&t->wakeup);
+    srv_net_threads_sample(t->all);
 }
 
 void srv_net_threads_collect(struct srv_net_threads *all)
@@ -165,7 +137,7 @@ static int add_thread(struct srv_net *net, unsigned total)
     t->net->of_carriers = true;
     t->net->rest_bytes_max = SRV_READ_AHEAD_BYTES / 2 / total;
     t->report_timer = srv_timer_new(&t->loop.timers, net->owner, on_report_timer, t);
-    r = srv_wakeup_init(&t->wakeup, t->loop.events);
+    r = srv_wakeup_init(&t->wakeup, t->loop.events, NULL, NULL);
     if (r == 0)
         r = srv_thread_start("kv-net", run, t, &t->id);
     t->running = r == 0;
@@ -177,8 +149,9 @@ int srv_net_start_threads(struct srv_net *net, unsigned count)
     if (count == 0)
         return 0;
     net->threads = kb_new(struct srv_net_threads);
+    net->threads->shared_count = 1;
     net->threads->list = kb_new_array(struct srv_net_thread, count);
-    int r = srv_wakeup_init(&net->threads->wakeup, net->loop->events);
+    int r = srv_wakeup_init(&net->threads->wakeup, net->loop->events, NULL, NULL);
     while (r == 0 && net->threads->count < count)
         r = add_thread(net, count);
     return r;

@@ -582,7 +582,59 @@ START_TEST(lane__direct_writes_of_any_size_share_a_sync)
 }
 END_TEST
 
-UNIT_MAIN("env_lanes", lane__syncs_each_dirty_file, lane__direct_writes_of_any_size_share_a_sync,
+static unsigned append_threads(const struct world *w)
+{
+    struct kb_thread_group groups[KB_THREAD_GROUPS_MAX];
+    size_t i = w->env->ops->thread_groups(groups);
+    while (strcmp(groups[--i].name, "append") != 0)
+        ;
+    return groups[i].threads;
+}
+
+/* Each write overlaps the one before it in its file, so the content shows their order. */
+START_TEST(lane__threads_share_a_large_round_and_keep_its_order)
+{
+    enum { FILES = 6, WRITES = 4 * FILES, SIZE = 100000, BROKEN = 2 };
+    static char text[SIZE + 1];
+    struct world w;
+    struct story s = {0};
+    struct kb_buf expected = {0};
+    struct kb_file *files[FILES];
+    struct write *writes[WRITES];
+    world_open(&w, &(struct srv_env_options){.cpu_threads = 4});
+    for (int i = 0; i < FILES; i++) {
+        const char name[] = {(char)('a' + i), '\0'};
+        char *path = i == BROKEN ? kb_strdup("/dev/full") : world_file(&w, name, 0);
+        files[i] = kb_file_new(w.env, 0, path);
+        (void)kb_free(path);
+    }
+    for (int i = 0; i < WRITES; i++) {
+        memset(text, '0' + i / FILES, SIZE);
+        writes[i] = put(&w, &s, files[i % FILES], i, (uint64_t)i / FILES, text, true);
+    }
+    ck_assert_int_eq(srv_env_quiesce(w.srv, 10000), 0);
+    for (int i = 0; i < 2 * WRITES; i++)
+        kb_buf_printf(&expected, " %c%d%s", i < WRITES ? 'w' : 'd', i % WRITES,
+                      i % FILES == BROKEN ? "!" : "");
+    check_story(&s, (const char *)expected.data + 1);
+    WORLD_UNTIL(&w, append_threads(&w) == 4);
+    for (int i = 0; i < FILES; i++) {
+        int fd = open(kb_file_path(files[i]), O_RDONLY | O_CLOEXEC);
+        ck_assert_int_eq(read(fd, text, SIZE), SIZE);
+        ck_assert(i == BROKEN ||
+                  (memcmp(text, "012", 3) == 0 && strspn(text + 3, "3") == SIZE - 3));
+        (void)close(fd);
+        (void)kb_file_unref(files[i]);
+    }
+    for (int i = 0; i < WRITES; i++)
+        (void)kb_free(writes[i]);
+    kb_buf_release(&expected);
+    world_close(&w);
+}
+END_TEST
+
+UNIT_MAIN("env_lanes", lane__threads_share_a_large_round_and_keep_its_order,
+          lane__syncs_each_dirty_file, lane__direct_writes_of_any_size_share_a_sync,
           lane__reports_written_then_durable_in_order_around_jobs,
           lane__an_awaited_job_that_hangs_is_a_stall,
           lane__thousand_writes_to_many_files_with_few_descriptors,

@@ -6,7 +6,7 @@
 
 #include "broker/server/base/timer.h"
 #include "broker/server/base/wakeup.h"
-#include "broker/server/net/transport.h"
+#include "broker/server/net/relay_private.h"
 #include "tests/unit/server/service.h"
 
 enum { PATIENCE_MS = 3000 }; /* below the period of the loop's own timer */
@@ -20,6 +20,7 @@ static struct srv_transport transport;
 static pthread_t state_thread;
 static _Atomic size_t bytes_on_loop, bytes_on_threads;
 static _Atomic bool hold_read, read_held, saw_end;
+static _Atomic pid_t last_writer;
 static struct kb_file *truncated;
 
 static ssize_t counted(ssize_t n)
@@ -41,6 +42,7 @@ static ssize_t watched_read(struct srv_stream *s, const struct iovec *iov, int c
 
 static ssize_t watched_write(struct srv_stream *s, const struct iovec *iov, int count)
 {
+    last_writer = gettid();
     return counted(srv_transport_plaintext.write(s, iov, count));
 }
 
@@ -51,7 +53,7 @@ static ssize_t overtaken_sendfile(struct srv_stream *s, int fd, uint64_t positio
     return (ssize_t)size;
 }
 
-static void start(const struct kb_conn_options *options)
+static void start_threads(const struct kb_conn_options *options, unsigned count)
 {
     transport = srv_transport_plaintext;
     transport.read = watched_read;
@@ -61,10 +63,15 @@ static void start(const struct kb_conn_options *options)
     bytes_on_loop = bytes_on_threads = 0;
     saw_end = false;
     world_open(&world, &(struct srv_env_options){
-                           .network_threads = 1, .conns_max = 1, .transport = &transport});
+                           .network_threads = count, .conns_max = count, .transport = &transport});
     service_open(&service, &world, options);
     client = client_open(&service);
     WORLD_UNTIL(&world, service.last != NULL);
+}
+
+static void start(const struct kb_conn_options *options)
+{
+    start_threads(options, 1);
 }
 
 static void finish(void)
@@ -92,7 +99,7 @@ START_TEST(wakeup__is_never_lost_and_is_free_while_awake)
     struct event_base *loop = event_base_new();
     struct srv_wakeup w;
     ck_assert_int_eq(event_base_priority_init(loop, SRV_PRIORITIES), 0);
-    ck_assert_int_eq(srv_wakeup_init(&w, loop), 0);
+    ck_assert_int_eq(srv_wakeup_init(&w, loop, NULL, NULL), 0);
     struct pollfd signalled = {.fd = w.fd, .events = POLLIN};
     srv_wakeup_signal(&w);
     ck_assert(!srv_wakeup_may_sleep(&w));
@@ -258,7 +265,55 @@ START_TEST(accept__waits_for_the_descriptors_of_displaced_connections)
 }
 END_TEST
 
-UNIT_MAIN("env_threads", accept__waits_for_the_descriptors_of_displaced_connections,
+/* Sends two frames in a row, and returns the thread that has echoed them. */
+static pid_t echo(int fd, size_t size)
+{
+    static uint8_t out[2 * 100000];
+    static uint8_t in[sizeof(out)];
+    static uint64_t position;
+    for (size_t i = 0; i < 2 * size; i++)
+        out[i] = world_byte(position++);
+    for (size_t i = 0; i < 2; i++) {
+        kb_put_be32(out + i * size, (uint32_t)size - 4);
+        client_write(&service, fd, out + i * size, size);
+        rounds(&service, 1);
+    }
+    (void)client_read(&service, fd, in, 2 * size);
+    ck_assert_mem_eq(in, out, 2 * size);
+    return last_writer;
+}
+
+START_TEST(placement__small_messages_share_a_thread_and_large_ones_do_not)
+{
+    start_threads(&plain, 2);
+    pid_t home = echo(client, 20); /* links are spread from the last thread */
+    int other = client_open(&service);
+    pid_t shared = echo(other, 20);
+    ck_assert_int_ne(home, shared);
+    for (int i = 0; i < 3; i++) {
+        WORLD_UNTIL(&world, echo(client, 20) == shared);
+        WORLD_UNTIL(&world, echo(client, 100000) == home);
+    }
+    ck_assert_uint_eq(service.n_closed, 0);
+    (void)close(other);
+    finish();
+}
+END_TEST
+
+START_TEST(placement__shares_more_threads_under_load)
+{
+    ck_assert_uint_eq(srv_net_threads_needed(1, 6, 49), 1);
+    ck_assert_uint_eq(srv_net_threads_needed(1, 6, 50), 2);
+    ck_assert_uint_eq(srv_net_threads_needed(4, 6, 90), 6);
+    ck_assert_uint_eq(srv_net_threads_needed(6, 6, 25), 6);
+    ck_assert_uint_eq(srv_net_threads_needed(6, 6, 10), 3);
+    ck_assert_uint_eq(srv_net_threads_needed(1, 6, 0), 1);
+}
+END_TEST
+
+UNIT_MAIN("env_threads", placement__small_messages_share_a_thread_and_large_ones_do_not,
+          placement__shares_more_threads_under_load,
+          accept__waits_for_the_descriptors_of_displaced_connections,
           wakeup__is_never_lost_and_is_free_while_awake,
           control__stays_on_the_loop_until_it_is_bulk,
           pause__keeps_the_order_of_frames_and_of_the_end, pause__bounds_the_read_ahead,

@@ -1,4 +1,5 @@
 /* When housekeeping jobs and a follower's catch-up yield to producers. */
+#include "broker/server/base/batching.h"
 #include "broker/node/partition/catch_up.h"
 #include "broker/server/disk/pace_private.h"
 #include "tests/unit/unit.h"
@@ -84,7 +85,21 @@ START_TEST(catch_up__overtakes_the_producers_even_if_it_never_gets_a_turn)
 }
 END_TEST
 
-UNIT_MAIN("pace", job__pauses_only_while_clients_write,
+START_TEST(batching__is_on_only_while_messages_queue_up)
+{
+    static const unsigned frames_per_round[] = {1, 3, 20, 1, 20, 0};
+    struct srv_batching b = {0};
+    uint64_t now_us = 0;
+    for (size_t i = 0; i < sizeof(frames_per_round) / sizeof(frames_per_round[0]); i++) {
+        for (int round = 0; round < 200; round++)
+            (void)srv_batching_update(&b, b.frames + frames_per_round[i], now_us += 1000);
+        ck_assert_int_eq(b.on, frames_per_round[i] == 20);
+    }
+}
+END_TEST
+
+UNIT_MAIN("pace", batching__is_on_only_while_messages_queue_up,
+          job__pauses_only_while_clients_write,
           job__does_not_pause_while_another_waits_for_a_thread,
           lane__gathers_only_after_small_syncs_of_several_files,
           catch_up__is_paced_only_while_producers_wait_for_the_follower,
