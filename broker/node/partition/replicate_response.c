@@ -66,6 +66,8 @@ static void hw_clear(struct follow *f)
 {
     if (f->hw_state == HW_DELAYED)
         TAILQ_REMOVE(&f->session->delayed, f, delayed_entries);
+    if (f->hw_state == HW_DELAYED && TAILQ_EMPTY(&f->session->delayed))
+        kb_timer_cancel(f->session->hw_timer);
     f->hw_state = HW_NONE;
 }
 
@@ -503,6 +505,23 @@ static void judge(struct follow *f)
         node_partition_run(p, &fx);
 }
 
+/* A response that leaves anyway saves them one of their own. */
+static void add_delayed_hws(struct session *s)
+{
+    struct follow *f = NULL;
+    struct follow *next = NULL;
+    TAILQ_FOREACH_SAFE(f, &s->delayed, delayed_entries, next)
+    {
+        if (s->items_count == 0 || s->items_count >= ITEMS_MAX)
+            return;
+        if (f->ready || f->reading)
+            continue;
+        hw_clear(f);
+        f->hw_state = HW_DUE;
+        judge(f);
+    }
+}
+
 /* With id 0 the response is streamed. */
 static void send_items(struct session *s, uint64_t id)
 {
@@ -566,6 +585,7 @@ void node_replicate_respond(struct session *s)
         else if (!f->reading)
             judge(f);
     }
+    add_delayed_hws(s);
     s->building = false;
     if (s->reads > 0)
         return;
