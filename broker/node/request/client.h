@@ -21,7 +21,8 @@ struct node_partition;
 #define NODE_PRINCIPAL_BROKER "Broker:internal"
 
 /* A pipeline stops growing at this many requests, or when all pipelines together hold this many
- * bytes. That is enough to keep the disk busy; a longer queue would only delay other clients. */
+ * bytes for each I/O thread. That is enough to keep the disk busy; a longer queue would only delay
+ * other clients. */
 enum { NODE_PIPELINE_REQUESTS_MAX = 64, NODE_PIPELINE_BYTES_MAX = 8 << 20 };
 
 /* A request's place among those of its connection. Private to pipeline.c. */

@@ -4,6 +4,8 @@
  * them for a check, so that they share syncs and replication round trips. Any other request runs
  * alone. Responses leave in request order. Hence only the newest running request can be held or
  * yielded. */
+#include <sys/param.h>
+
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
 #include "proto/base/mutant.h"
@@ -42,6 +44,15 @@ static bool has_response_memory(const struct node *n)
     return n->clients->pipelines_bytes <= quarter && n->answer_budget.used_bytes <= 3 * quarter;
 }
 
+/* The bytes in flight bound the rate, so they grow with the cores that can reach a higher one.
+ * Without I/O threads they also bound the loop's own work (rule 7.7). */
+static uint64_t appended_bytes_max(const struct node *n)
+{
+    enum { MEMORY_PARTS = 32 };
+    uint64_t by_threads = (uint64_t)NODE_PIPELINE_BYTES_MAX * n->env->cpu_threads;
+    return MAX(NODE_PIPELINE_BYTES_MAX, MIN(by_threads, n->config.memory_max_bytes / MEMORY_PARTS));
+}
+
 static bool has_room(const struct node_client *c)
 {
     const struct node_request *last = TAILQ_LAST(&c->requests, node_pipeline);
@@ -53,7 +64,7 @@ static bool has_room(const struct node_client *c)
     /* Writes that wait for a dead follower must leave memory for the requests of a failover. */
     return (last->slot_.admits_next || reads_ahead) &&
            c->requests_count < NODE_PIPELINE_REQUESTS_MAX &&
-           c->node->clients->appended_bytes < NODE_PIPELINE_BYTES_MAX &&
+           c->node->clients->appended_bytes < appended_bytes_max(c->node) &&
            !kb_budget_above(&c->node->client_budget, 2) && has_response_memory(c->node);
 }
 
