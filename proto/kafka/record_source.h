@@ -7,7 +7,8 @@
  * are compressed or not. Has a sticky error: -KB_EINVAL where the bytes end too early or a varint
  * is malformed, else what the decoder said. */
 
-#define KW_SOURCE_BUFFER_BYTES 16384
+/* zstd and lz4 save a copy if a frame or block fits. From 128 KiB, malloc may map it each time. */
+#define KW_SOURCE_BUFFER_BYTES ((size_t)120 * 1024)
 
 struct kw_source {
     const uint8_t *next; /* bytes at hand */
