@@ -6,24 +6,27 @@
 #define READ_SENDFILE_MIN (256u << 10) /* from here on a file range is cheaper */
 #define READ_RANGE_MAX (4u << 20)
 #define READ_PROBE_STEP (64u << 10)
-enum { READ_WALK_MAX = 80 };
+enum {
+    READ_CALL_BYTES = 2048, /* a system call costs about as much as copying these */
+    READ_WALK_BYTES_MAX = 80 * READ_WINDOW_BYTES,
+};
 
 /* ---- finding batch borders ---- */
 
 static int64_t heads_read_now(struct heads *hs, uint64_t position, void *ret, size_t size)
 {
-    if (hs->fills_left == 0)
+    hs->cost_bytes += size > READ_CALL_BYTES ? size : READ_CALL_BYTES;
+    if (hs->cost_bytes > READ_WALK_BYTES_MAX)
         return -KB_EAGAIN;
-    hs->fills_left--;
     return kb_env_read_now(hs->env, hs->file, position, ret, size);
 }
 
 int log_heads_at(struct heads *hs, uint64_t position, struct log_head *ret)
 {
     if (position < hs->start || position + LOG_HEAD_SIZE > hs->start + hs->size) {
-        /* After a batch longer than the window, the rest of a window would hold no further header.
-         */
-        bool sparse = hs->batch_bytes > sizeof(hs->window);
+        /* Among large batches, a window would hold too few headers. A job may wait for the disk
+         * with each read, so it reads ahead whenever that can find another header. */
+        bool sparse = hs->batch_bytes > (hs->fs != NULL ? sizeof(hs->window) : READ_CALL_BYTES);
         int64_t n = hs->read(hs, position, hs->window, sparse ? LOG_HEAD_SIZE : sizeof(hs->window));
         if (n < 0)
             return (int)n;
@@ -191,11 +194,9 @@ static int read_resident(struct log *log, struct log_read *r, size_t segment, co
                          uint64_t position)
 {
     struct log_segment *s = log->segments[segment];
-    struct heads hs = {.read = heads_read_now,
-                       .env = log->env,
-                       .file = s->file,
-                       .log = log,
-                       .fills_left = READ_WALK_MAX};
+    struct heads hs = {.read = heads_read_now, .env = log->env, .file = s->file, .log = log};
+    if (w->max_bytes >= READ_SENDFILE_MIN && position + READ_SENDFILE_MIN <= s->size_bytes)
+        hs.batch_bytes = SIZE_MAX; /* the first window could not hold the whole result */
     struct range g;
     int e = log_heads_find(&hs, position, w, &g);
     if (e < 0)

@@ -16,8 +16,8 @@ struct heads {
     const struct log *log; /* on the loop: heads that contradict it end the search, -KB_EAGAIN */
     struct kb_fs *fs;      /* in a job */
     struct kb_fd *fd;
-    uint64_t end;        /* in a job: no byte from here on is read */
-    unsigned fills_left; /* on the loop: how often it may go on */
+    uint64_t end;      /* in a job: no byte from here on is read */
+    size_t cost_bytes; /* on the loop: of its reads so far, which are limited */
     uint64_t start;
     size_t size;
     size_t batch_bytes; /* of the last header found */
