@@ -27,6 +27,7 @@ struct coord_runtime {
     size_t types_capacity;
     uint64_t last_token;
     struct coord_hints *hints;
+    TAILQ_HEAD(, coord_shard) shards; /* those that have a partition */
     /* Closed shards whose file read is still in flight: env cannot cancel a read. */
     LIST_HEAD(, coord_shard) orphans;
 };
@@ -41,6 +42,7 @@ struct coord_shard {
     bool failed; /* the next timer event unloads the shard */
     uint64_t reload_ms;
     struct kb_timer *timer;
+    TAILQ_ENTRY(coord_shard) entries;
     LIST_ENTRY(coord_shard) orphans;
 
     /* loader.c */

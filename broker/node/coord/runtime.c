@@ -7,6 +7,7 @@
 void coord_runtime_init(struct node *n)
 {
     n->coord = kb_new(struct coord_runtime);
+    TAILQ_INIT(&n->coord->shards);
     n->coord->hints = coord_hints_new(n);
 }
 
@@ -166,11 +167,10 @@ struct coord_shard *coord_find_readable(struct node *n, const struct coord_type 
 struct coord_shard *coord_next(struct node *n, const struct coord_type *type,
                                const struct coord_shard *previous)
 {
-    struct node_partition *p = previous != NULL ? node_partition_next(previous->partition)
-                                                : node_partition_first(n);
-    for (; p != NULL; p = node_partition_next(p)) {
-        struct coord_shard *s = node_partition_shard(p);
-        if (s != NULL && s->type == type && coord_machine(s) != NULL)
+    struct coord_shard *s = previous != NULL ? TAILQ_NEXT(previous, entries)
+                                             : TAILQ_FIRST(&n->coord->shards);
+    for (; s != NULL; s = TAILQ_NEXT(s, entries)) {
+        if (s->type == type && coord_machine(s) != NULL)
             return s;
     }
     return NULL;

@@ -156,6 +156,7 @@ void coord_shard_open(struct node_partition *p, const struct coord_registration 
     TAILQ_INIT(&s->batches);
     s->timer = kb_timer_new(s->node->env, on_timer, s);
     node_partition_set_shard(p, s);
+    TAILQ_INSERT_TAIL(&s->node->coord->shards, s, entries);
     coord_load_start(s);
 }
 
@@ -173,6 +174,7 @@ void coord_shard_close(struct node_partition *p)
     struct node_request *rq = NULL;
     size_t cursor = 0;
     node_partition_set_shard(p, NULL);
+    TAILQ_REMOVE(&s->node->coord->shards, s, entries);
     unload(s);
     while ((rq = kb_map_next(&s->parked, &cursor, NULL)) != NULL)
         node_request_free(rq);

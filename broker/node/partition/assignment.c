@@ -114,8 +114,26 @@ void node_partition_settle(struct node_partition *p)
 void node_partitions_path_freed(struct node *n)
 {
     n->replicas->refresh_soon |= n->replicas->has_case_conflict;
+    n->replicas->path_freed |= n->replicas->blocked_topics.size > 0;
+}
+
+static void note_blocked(struct node_dir *d, const struct meta_partition *m)
+{
+    struct kb_buf *ids = &d->node->replicas->blocked_topics;
+    const struct kb_uuid *id = &m->topic->id;
+    uint64_t at = meta_replica_since(m, d->node->config.node_id);
+    if (d->replicas->path_taken == 0 || at < d->replicas->path_taken)
+        d->replicas->path_taken = at;
+    if (ids->size == 0 || memcmp(ids->data + ids->size - sizeof(*id), id, sizeof(*id)) != 0)
+        kb_buf_append(ids, id, sizeof(*id));
+}
+
+static void forget_blocked(struct node *n)
+{
     for (size_t i = 0; i < n->dirs_count; i++)
-        n->replicas->refresh_soon |= n->dirs[i].replicas->path_taken != 0;
+        n->dirs[i].replicas->path_taken = 0;
+    kb_buf_release(&n->replicas->blocked_topics);
+    n->replicas->path_freed = false;
 }
 
 /* Whether the rival's log is there to stay. The replica then gets no log, and must not hold up the
@@ -155,9 +173,7 @@ static void partition_assigned(struct node *n, const char *topic, const struct k
         if (rival != NULL || log_dir_log_find(d->store, topic, index) != NULL ||
             log_dir_is_leaving(d->store, topic, index) || node_trash_is_busy(d, topic_id, index)) {
             /* The log of a deleted topic or of an earlier assignment must leave first. */
-            uint64_t at = meta_replica_since(m, n->config.node_id);
-            if (d->replicas->path_taken == 0 || at < d->replicas->path_taken)
-                d->replicas->path_taken = at;
+            note_blocked(d, m);
             return;
         }
         p = node_partition_new(d, topic, topic_id, index);
@@ -187,8 +203,7 @@ void node_partitions_refresh_all(struct node *n)
     struct assign_walk walk = {.n = n};
     if (n->broker_epoch == 0)
         return;
-    for (size_t i = 0; i < n->dirs_count; i++)
-        n->dirs[i].replicas->path_taken = 0;
+    forget_blocked(n);
     (void)node_notice_clear(n, UNPROVED_NOTICE);
     (void)node_notice_clear(n, CASE_NOTICE);
     n->replicas->has_case_conflict = false;
@@ -198,6 +213,25 @@ void node_partitions_refresh_all(struct node *n)
             remove_replica(p);
     }
     node_image_each_assigned(n, assign_one, &walk);
+    for (size_t i = 0; i < n->dirs_count; i++)
+        node_creations_record(&n->dirs[i]);
+}
+
+void node_partitions_retry_blocked(struct node *n)
+{
+    if (!n->replicas->path_freed || n->broker_epoch == 0)
+        return;
+    struct kb_buf ids = n->replicas->blocked_topics;
+    n->replicas->blocked_topics = (struct kb_buf){0};
+    forget_blocked(n);
+    for (size_t at = 0; at < ids.size; at += sizeof(struct kb_uuid)) {
+        const struct meta_topic *t = meta_image_topic_by_id(n->image, (void *)(ids.data + at));
+        for (int32_t i = 0; t != NULL && (size_t)i < t->partitions_count; i++) {
+            if (node_image_assigns(n, &t->id, i) && node_partition_find(n, &t->id, i) == NULL)
+                partition_assigned(n, t->name, &t->id, i);
+        }
+    }
+    kb_buf_release(&ids);
     for (size_t i = 0; i < n->dirs_count; i++)
         node_creations_record(&n->dirs[i]);
 }
@@ -215,12 +249,12 @@ void node_partitions_refresh_topics(struct node *n, const struct meta_delta *del
         return;
     }
     n->replicas->refresh_soon |= n->replicas->has_case_conflict;
-    HASH_ITER(hh, n->replicas->partitions, p, next)
-    {
-        if (meta_delta_topic(delta, &p->topic_id) == NULL)
-            continue;
-        p->config_seen = 0;
-        node_partition_settle(p);
+    for (size_t i = 0; i < delta->topics_count; i++) {
+        for (p = node_partition_first_of(n, &delta->topics[i].id); p != NULL; p = next) {
+            next = TAILQ_NEXT(p, topic_entries);
+            p->config_seen = 0;
+            node_partition_settle(p);
+        }
     }
 }
 
@@ -252,6 +286,7 @@ void node_partition_refresh(struct node_partition *p)
     if (!node_image_partition(n, &p->topic_id, p->index, &image, replicas) || is_misplaced(p))
         return;
     struct log_config config;
+    node_creations_watch(p, true);
     node_origin_in_service(p);
     node_partition_log_config(p, &config);
     node_upkeep_hooks(p)->configured(p, &config);

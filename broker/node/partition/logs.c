@@ -11,7 +11,8 @@ enum {
     CREATIONS_BESIDE_WRITERS_MAX = 256, /* appends wait behind a shared sync */
     WRITERS_MS = 1000,
     REMOVALS_RUNNING_MAX = 4,
-    RECORD_PAUSE_MS = 200, /* between two records of creations, while there are more to come */
+    DELETIONS_RUNNING_MAX = 32, /* of logs that are not kept: they share a sync */
+    RECORD_PAUSE_MS = 200,      /* between two records of creations, while there are more to come */
 };
 
 static void line_done(struct node_dir *d, size_t *running);
@@ -25,6 +26,15 @@ static uint64_t assigned_index(const struct node_partition *p)
     return meta_replica_since(m, p->node->config.node_id);
 }
 
+void node_creations_watch(struct node_partition *p, bool changed)
+{
+    if (changed && !p->changed)
+        TAILQ_INSERT_TAIL(&p->dir->replicas->changed, p, changed_entries);
+    if (!changed && p->changed)
+        TAILQ_REMOVE(&p->dir->replicas->changed, p, changed_entries);
+    p->changed = changed;
+}
+
 /* New logs count as durable only after the directory has recorded up to which Raft index it made
  * them (8.2): one such record serves all that are waiting. */
 static void creations_recorded(void *arg, int result)
@@ -33,18 +43,19 @@ static void creations_recorded(void *arg, int result)
     struct node *n = d->node;
     struct node_partition *p = NULL;
     struct node_partition *next = NULL;
-    d->replicas->creations_writing = false;
     if (result < 0) {
+        d->replicas->creations_writing = false;
         d->replicas->creations_retry_ms = node_now(n) + NODE_DISK_RETRY_MS;
         return;
     }
     d->replicas->creations_recorded = d->replicas->creations_upto;
-    HASH_ITER(hh, n->replicas->partitions, p, next)
+    TAILQ_FOREACH_SAFE(p, &d->replicas->changed, changed_entries, next)
     {
-        if (p->dir == d && p->state == NODE_PARTITION_CREATED &&
+        if (p->state == NODE_PARTITION_CREATED &&
             assigned_index(p) <= d->replicas->creations_recorded)
             node_partition_opened(p);
     }
+    d->replicas->creations_writing = false; /* only now, so that nothing prunes the list above */
     node_creations_record(d);
 }
 
@@ -53,7 +64,8 @@ static void creations_recorded(void *arg, int result)
 void node_creations_record(struct node_dir *d)
 {
     struct node *n = d->node;
-    const struct node_partition *p = NULL;
+    struct node_partition *p = NULL;
+    struct node_partition *next = NULL;
     uint64_t now_ms = node_now(n);
     uint64_t upto = node_quorum_applied(n);
     uint64_t waiting = UINT64_MAX;
@@ -67,9 +79,8 @@ void node_creations_record(struct node_dir *d)
     if (d->replicas->path_taken > d->replicas->creations_recorded &&
         d->replicas->path_taken <= upto)
         upto = d->replicas->path_taken - 1;
-    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
-        if (p->dir != d)
-            continue;
+    TAILQ_FOREACH_SAFE(p, &d->replicas->changed, changed_entries, next)
+    {
         uint64_t index = assigned_index(p);
         /* An operator has moved it here. */
         bool brought = n->dirs_count > 1 && p->state == NODE_PARTITION_OPEN &&
@@ -81,6 +92,8 @@ void node_creations_record(struct node_dir *d)
             waiting = index < waiting ? index : waiting;
         else if (to_be_made && index > d->replicas->creations_recorded && index <= upto)
             upto = index - 1;
+        else if (p->state == NODE_PARTITION_OPEN)
+            node_creations_watch(p, false);
     }
     d->replicas->creations_ms = now_ms + RECORD_PAUSE_MS;
     if (waiting > upto)
@@ -402,8 +415,10 @@ static struct node_partition *line_first(struct node_dir *d)
     struct node_partition *p = TAILQ_FIRST(&d->replicas->creating_line);
     if (p != NULL)
         return d->replicas->creations_running < creations_max(d) ? p : NULL;
-    return d->replicas->removals_running < REMOVALS_RUNNING_MAX
-               ? TAILQ_FIRST(&d->replicas->leaving_line)
+    p = TAILQ_FIRST(&d->replicas->leaving_line);
+    bool is_kept = p != NULL && (p->to_trash || p->set_aside);
+    return d->replicas->removals_running < (is_kept ? REMOVALS_RUNNING_MAX : DELETIONS_RUNNING_MAX)
+               ? p
                : NULL;
 }
 

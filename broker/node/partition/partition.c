@@ -140,7 +140,7 @@ void node_partition_free(struct node_partition *p)
 {
     KB_ASSERT(p->shard == NULL);
     node_upkeep_hooks(p)->removed(p);
-    HASH_DEL(p->node->replicas->partitions, p);
+    node_partition_remove(p);
     node_partition_dequeue(p);
     if (p->dir->store != NULL)
         log_dir_forget(p->dir->store, p); /* a flush of its marks may be on its way */
@@ -183,6 +183,7 @@ void node_partitions_free(struct node *n)
         log_origins_release(&n->dirs[i].replicas->origins.writing);
         n->dirs[i].replicas = kb_free(n->dirs[i].replicas);
     }
+    kb_buf_release(&n->replicas->blocked_topics);
     n->replicas = kb_free(n->replicas);
 }
 

@@ -87,7 +87,11 @@ struct node_partition {
     struct meta_log_config config;          /* the topic's, as of configs_changed == config_seen */
     bool leader_throttled, follower_throttled; /* by the topic's lists (throttle.h) */
     uint64_t config_seen;                      /* 0: look it up again */
-    UT_hash_handle hh;                         /* by (topic id, index) */
+    struct node_local_topic *local_topic;      /* table.c */
+    TAILQ_ENTRY(node_partition) topic_entries;
+    bool changed; /* in its directory's list of that name */
+    TAILQ_ENTRY(node_partition) changed_entries;
+    UT_hash_handle hh; /* by (topic id, index) */
 };
 
 /* trash.c */
@@ -110,6 +114,7 @@ struct node_dir_replicas {
     uint64_t durable_ms; /* when an append to any log last became durable; 0 = never */
     /* A former topic's log is where one assigned at this index is to be; 0: none. */
     uint64_t path_taken;
+    struct node_line changed; /* includes all that node_creations_record must consider */
     bool creations_writing;
     uint64_t creations_retry_ms; /* more logs, or a full disk: again then; 0 = no */
     uint64_t creations_upto;     /* what is being written … */
@@ -129,11 +134,13 @@ struct node_dir_replicas {
 struct node_replicas {
     const struct node_partition_handler *handler;
     struct node_partition *partitions; /* uthash by key */
+    struct node_local_topic *topics;   /* uthash by id */
     bool recovered;
     bool has_copies;
-    bool refresh_soon; /* a path was freed that one waits for: node_partitions_refresh_all at the
-                          next tick */
-    bool has_case_conflict; /* a replica has no log, because another topic's has its path */
+    bool refresh_soon;            /* node_partitions_refresh_all at the next tick */
+    struct kb_buf blocked_topics; /* ids of those with a replica whose path is taken */
+    bool path_freed;              /* they are tried again at the next tick */
+    bool has_case_conflict;       /* a replica has no log, because another topic's has its path */
     struct kb_log_rate create_rate;
     struct kb_log_rate sequence_rate;
     struct kb_log_rate timestamp_rate;
@@ -192,6 +199,14 @@ void node_partitions_path_freed(struct node *n);
 
 /* Add a new partition, whose topic id and index are set, to the table. */
 void node_partition_insert(struct node_partition *p);
+void node_partition_remove(struct node_partition *p);
+/* The others follow through topic_entries. Hidden and leaving replicas are included. */
+struct node_partition *node_partition_first_of(const struct node *n,
+                                               const struct kb_uuid *topic_id);
+/* Call it with true when the replica's state or assignment may have changed. */
+void node_creations_watch(struct node_partition *p, bool changed);
+/* Creates the replicas whose paths have become free. */
+void node_partitions_retry_blocked(struct node *n);
 /* Some topics were removed, or have other settings. */
 void node_partitions_refresh_topics(struct node *n, const struct meta_delta *delta);
 void node_partition_refresh(struct node_partition *p);

@@ -45,6 +45,7 @@ void node_partition_set_state(struct node_partition *p, enum node_partition_stat
     if (next == NODE_PARTITION_MISSING || next == NODE_PARTITION_FAILED)
         KB_ASSERT(p->log == NULL);
     p->state = next;
+    node_creations_watch(p, true);
     node_delay_free(p);
     node_partition_touch(p);
     node_partition_wake(p);

@@ -6,6 +6,12 @@
 /* A smaller part of the memory would slow down the one busy disk of many. */
 enum { QUEUE_DIVISOR_MAX = 4 };
 
+struct node_local_topic {
+    struct kb_uuid id;
+    struct node_line partitions; /* never empty */
+    UT_hash_handle hh;
+};
+
 void node_partitions_init(struct node *n, const struct node_partition_handler *handler)
 {
     n->replicas = kb_new(struct node_replicas);
@@ -21,6 +27,7 @@ void node_partitions_init(struct node *n, const struct node_partition_handler *h
                                                                : QUEUE_DIVISOR_MAX;
         TAILQ_INIT(&d->replicas->creating_line);
         TAILQ_INIT(&d->replicas->leaving_line);
+        TAILQ_INIT(&d->replicas->changed);
         TAILQ_INIT(&d->replicas->epoch_saves.waiting);
         TAILQ_INIT(&d->replicas->disk_waits);
     }
@@ -62,12 +69,47 @@ struct node_partition *node_partition_find_named(struct node *n, struct kw_str t
     return NULL;
 }
 
+static struct node_local_topic *find_topic(const struct node *n, const struct kb_uuid *id)
+{
+    struct node_local_topic *t = NULL;
+    HASH_FIND(hh, n->replicas->topics, id, sizeof(*id), t);
+    return t;
+}
+
+struct node_partition *node_partition_first_of(const struct node *n, const struct kb_uuid *topic_id)
+{
+    const struct node_local_topic *t = find_topic(n, topic_id);
+    return t != NULL ? TAILQ_FIRST(&t->partitions) : NULL;
+}
+
 void node_partition_insert(struct node_partition *p)
 {
     KB_ASSERT(p->hh.tbl == NULL);
     p->key = p->table_key = key_of(&p->topic_id, p->index);
     HASH_ADD(hh, p->node->replicas->partitions, table_key, sizeof(p->key), p);
+    struct node_local_topic *t = find_topic(p->node, &p->topic_id);
+    if (t == NULL) {
+        t = kb_new(struct node_local_topic);
+        t->id = p->topic_id;
+        TAILQ_INIT(&t->partitions);
+        HASH_ADD(hh, p->node->replicas->topics, id, sizeof(t->id), t);
+    }
+    p->local_topic = t;
+    TAILQ_INSERT_TAIL(&t->partitions, p, topic_entries);
+    node_creations_watch(p, true);
     node_tick_add(p);
+}
+
+void node_partition_remove(struct node_partition *p)
+{
+    struct node_local_topic *t = p->local_topic;
+    HASH_DEL(p->node->replicas->partitions, p);
+    node_creations_watch(p, false);
+    TAILQ_REMOVE(&t->partitions, p, topic_entries);
+    if (TAILQ_EMPTY(&t->partitions)) {
+        HASH_DEL(p->node->replicas->topics, t);
+        (void)kb_free(t);
+    }
 }
 
 /* uthash keeps the hash value that it computed, so p stays where it is, also for a loop that is

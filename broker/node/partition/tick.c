@@ -248,6 +248,8 @@ void node_partitions_tick(struct node *n, uint64_t now_ms)
         n->replicas->refresh_soon = false;
         node_partitions_refresh_all(n);
     }
+    if (n->replicas->partitions_closed == NULL)
+        node_partitions_retry_blocked(n);
     if (n->replicas->ticks != NULL)
         visit_due(n->replicas->ticks, now_ms);
     for (size_t i = 0; i < n->dirs_count; i++) {

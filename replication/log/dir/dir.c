@@ -468,6 +468,8 @@ struct log_dir *log_dir_free(struct log_dir *dir)
         }
     while (dir->logs != NULL)
         (void)log_dir_log_remove(dir, dir->logs);
+    for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++)
+        dir_checkpoint_prune(&dir->checkpoints[m], UINT64_MAX);
     dir_trash_free(dir);
     (void)log_journal_free(dir->journal);
     (void)kb_free(dir->path);

@@ -158,10 +158,35 @@ static void delete_settle(struct dir_op *op, int result)
     dir_op_submit_background(sweep);
 }
 
+/* Also renames the logs of the deletions that wait directly behind it, so that all share one sync.
+ * Those operations exist until their own turn on this lane. */
+static int delete_run(struct dir_op *op, struct kb_fs *fs)
+{
+    bool renamed = false;
+    size_t count = 0;
+    if (op->ran_early)
+        return op->result;
+    for (struct dir_op *o = op; o != NULL; o = o->result == 0 ? o->next_deletion : NULL) {
+        int r = kb_fs_rename(fs, o->path, o->to);
+        o->result = r == -KB_ENOENT ? 0 : r; /* it never was on this disk */
+        o->ran_early = true;
+        renamed |= r == 0;
+        count++;
+    }
+    int synced = renamed ? kb_fs_sync_dir(fs, op->parent) : 0;
+    for (struct dir_op *o = op; count > 0; o = o->next_deletion, count--)
+        o->result = o->result < 0 ? o->result : synced;
+    return op->result;
+}
+
 void log_dir_delete(struct log_dir *dir, struct log_dir_log *log, log_dir_done_fn *fn, void *arg)
 {
     struct dir_op *op = move_new(dir, log, DIR_SUFFIX_DELETE, fn, arg);
+    struct dir_op *previous = TAILQ_LAST(&dir->ops, dir_op_list);
+    op->work = delete_run;
     op->settle = delete_settle;
     dir_op_submit(op);
+    if (dir->failed == 0 && previous != NULL && previous->settle == delete_settle)
+        previous->next_deletion = op;
     (void)log_dir_log_remove(dir, log);
 }

@@ -1,4 +1,5 @@
 /* The directory's logs and their checkpointed offsets. */
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -56,6 +57,17 @@ static void pass_on_to_copies(struct log_dir *dir, struct dir_checkpoint *c)
     }
 }
 
+void dir_checkpoint_prune(struct dir_checkpoint *c, uint64_t version)
+{
+    struct kb_map kept = {0};
+    uint64_t *change = NULL;
+    uint64_t key = 0;
+    for (size_t cursor = 0; (change = kb_map_next(&c->removed, &cursor, &key)) != NULL;)
+        (void)kb_free(*change > version ? kb_map_put(&kept, key, change) : change);
+    kb_map_release(&c->removed);
+    c->removed = kept;
+}
+
 static void checkpoint_settle(struct dir_op *op, int result)
 {
     struct log_dir *dir = op->dir;
@@ -64,6 +76,7 @@ static void checkpoint_settle(struct dir_op *op, int result)
     if (result == 0) {
         c->saved = op->version;
         c->sequence++;
+        dir_checkpoint_prune(c, c->saved);
         dir_copies_follow(dir, op->mark);
         if (dir_copies_pending(dir))
             pass_on_to_copies(dir, c);
@@ -206,13 +219,32 @@ void dir_mark_gone(struct log_dir *dir, int mark)
     dir->checkpoints[mark].gone = ++dir->checkpoints[mark].changed;
 }
 
+/* FNV-1a. A collision only costs a checkpoint. Some file systems ignore letter case. */
+static uint64_t name_hash(const char *name)
+{
+    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+    for (; *name != '\0'; name++)
+        hash = (hash ^ (uint64_t)tolower((unsigned char)*name)) * UINT64_C(0x100000001b3);
+    return hash;
+}
+
+static void note_removal(struct dir_checkpoint *c, uint64_t key)
+{
+    (void)kb_free(kb_map_put(&c->removed, key, kb_memdup(&c->changed, sizeof(c->changed))));
+}
+
 void log_dir_log_renew(struct log_dir *dir, struct log_dir_log *log)
 {
+    uint64_t key = name_hash(log->name);
     for (int m = 0; m < LOG_DIR_MARK_COUNT_; m++) {
-        if (log->marks[m] >= 0)
-            dir_mark_gone(dir, m);
+        struct dir_checkpoint *c = &dir->checkpoints[m];
+        if (log->marks[m] >= 0) {
+            c->changed++;
+            note_removal(c, key);
+        }
+        const uint64_t *removed = kb_map_get(&c->removed, key);
         log->marks[m] = -1;
-        log->gone[m] = dir->checkpoints[m].gone;
+        log->gone[m] = removed != NULL && *removed > c->gone ? *removed : c->gone;
     }
     dir_copy_forget(dir, log);
 }
@@ -268,5 +300,7 @@ void log_dir_mark_set(struct log_dir *dir, struct log_dir_log *log, enum log_dir
         return;
     log->marks[mark] = offset;
     dir->checkpoints[mark].changed++;
+    if (offset < 0)
+        note_removal(&dir->checkpoints[mark], name_hash(log->name));
     dir_copy_note(dir, log, mark, before);
 }

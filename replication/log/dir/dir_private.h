@@ -3,6 +3,7 @@
 
 /* An open data directory, shared by dir.c, dir_marks.c and dir_leave.c. */
 
+#include "proto/base/map.h"
 #include "replication/log/dir/dir.h"
 #include "replication/log/dir/dir_internal.h"
 
@@ -21,7 +22,9 @@ struct dir_op {
     int result; /* what refuse_run answers; farewell_run: the error that forbids the marker */
     bool sole;  /* the end of log_dir_close: runs though the directory has failed */
     bool moves; /* renames the directory of a log */
-    struct log_dir_log *log; /* being set aside */
+    struct log_dir_log *log;                /* being set aside */
+    _Atomic(struct dir_op *) next_deletion; /* queued directly behind this deletion */
+    bool ran_early; /* an earlier deletion has done its work, and set its result */
     uint64_t moved_bytes;
     int verdict; /* settle may set it: fn gets this error, which is no failure of the disk */
     enum log_dir_mark mark;
@@ -41,10 +44,11 @@ struct dir_waiter {
 TAILQ_HEAD(dir_waiter_list, dir_waiter);
 
 struct dir_checkpoint {
-    uint64_t changed; /* counts changes */
-    uint64_t saved;   /* as of this change */
-    uint64_t gone;    /* the last change that took a mark out */
-    int64_t sequence; /* of the last durable file */
+    uint64_t changed;      /* counts changes */
+    uint64_t saved;        /* as of this change */
+    uint64_t gone;         /* the last change that took out a mark of an unknown log */
+    struct kb_map removed; /* hash of a log's name -> the unsaved change that took its mark out */
+    int64_t sequence;      /* of the last durable file */
     bool writing;
     struct dir_waiter_list waiters;
     struct dir_waiter_list ready; /* being told */
@@ -126,6 +130,8 @@ void dir_space_adopt(struct log_dir *dir, const struct log_volume_check *check);
 void dir_checkpoint_start(struct log_dir *dir, enum log_dir_mark mark);
 /* Notes that the checkpoint file has a line that is no longer valid. */
 void dir_mark_gone(struct log_dir *dir, int mark);
+/* Forgets the removals up to this change. */
+void dir_checkpoint_prune(struct dir_checkpoint *c, uint64_t version);
 /* Calls those who wait for this change or an earlier one. */
 void dir_waiters_tell(struct dir_checkpoint *c, uint64_t version, int result);
 /* Gives the logs that the start has found their offsets. */

@@ -301,9 +301,29 @@ void dir_checkpoint_end(struct kb_buf *b, const struct dir_checkpoint_label *lab
     kb_buf_printf(b, " 0 %u\n", kb_crc32c(0, b->data, b->size));
 }
 
+/* Writes a space and the number so that they end before `end`. Returns where they begin. */
+static char *prepend_field(char *end, int64_t number)
+{
+    uint64_t rest = number < 0 ? -(uint64_t)number : (uint64_t)number;
+    do {
+        *--end = (char)('0' + rest % 10);
+        rest /= 10;
+    } while (rest > 0);
+    if (number < 0)
+        *--end = '-';
+    *--end = ' ';
+    return end;
+}
+
+/* Without printf, because the state thread formats a line for each log every second. */
 void dir_checkpoint_line(struct kb_buf *b, const char *topic, int32_t partition, int64_t offset)
 {
-    kb_buf_printf(b, "%s %d %lld\n", topic, partition, (long long)offset);
+    char text[sizeof(" -2147483648 -9223372036854775808")];
+    char *last = text + sizeof(text) - 1;
+    *last = '\n';
+    const char *first = prepend_field(prepend_field(last, offset), partition);
+    kb_buf_append_str(b, topic);
+    kb_buf_append(b, first, (size_t)(last + 1 - first));
 }
 
 /* ---- names ---- */

@@ -366,7 +366,10 @@ START_TEST(marks_gone__of_its_own_place)
             log_dir_mark_set(l.dir, log, (enum log_dir_mark)m, 5);
     }
     (void)log_dir_log_remove(l.dir, log_dir_log_find(l.dir, "orders", 0));
-    struct log_dir_log *log = log_dir_log_add(l.dir, "orders", 0);
+    struct log_dir_log *log = log_dir_log_add(l.dir, "unrelated", 0);
+    log_dir_log_renew(l.dir, log);
+    ck_assert(log_dir_marks_gone(l.dir, log, on_done, &a));
+    log = log_dir_log_add(l.dir, "orders", 0);
     log_dir_log_renew(l.dir, log);
     int32_t others = 0;
     for (; !log_dir_marks_gone(l.dir, log, on_done, &a) && others < OTHERS; a.came = false) {
