@@ -1,17 +1,21 @@
 """The shape of production: TLS, zstd batches of about 16 KB and three consumer groups, with the CPU of each thread."""
 import re
 import time
+from collections.abc import Iterator
+from typing import Any
 
 import light
 import machine
 import tls
-from contestants import ONE_NODE
+from contestants import ONE_NODE, Contestant, Kvorum
 from topics import Topic
 
 THREADS = {"num.network.threads": 4, "num.io.threads": 4}
 SETTINGS = tls.SETTINGS | THREADS
 SINGLE_SETTINGS = SETTINGS | ONE_NODE
 SHAPE = {"mode": "fanout", "groups": 3, "clients": 4, "size": 1000, "burst": 68, "window": 24, "batch": 69000}
+ONE_BATCH = SHAPE | {"clients": 12, "window": 1}
+SINGLE_RECORDS = light.SINGLE | {"clients": 99}
 RATIO = 4  # of compression, roughly
 
 
@@ -36,8 +40,9 @@ def measure(who, sizes):
     if who.kind == "kvorum":
         state = sum(threads.pop(pid) for pid, threads in zip(pids, used, strict=True))
         other = sum(max(threads.values()) for threads in used)
-        sample |= {"state_share": state / cpu, "state_cpu_s": state / gb, "state_aes": state / gb / aes_seconds_per_gb(),
-                   "other_share": other / cpu, "ceiling_mb_s": 1000 * gb / max(state, other)}
+        aes = aes_seconds_per_gb()
+        sample |= {"state_share": state / cpu, "state_cpu_s": state / gb, "state_aes": state / gb / aes,
+                   "busiest_aes": max(state, other) / gb / aes, "other_share": other / cpu, "ceiling_mb_s": 1000 * gb / max(state, other)}
     return sample
 
 
@@ -57,3 +62,23 @@ def warm(who, sizes):
 def run(who, sizes):
     for _ in range(sizes.rounds):
         yield measure(who, sizes)
+
+
+def thread_cost(who: Contestant, sizes: Any, shape: dict[str, Any]) -> Iterator[dict[str, float]]:
+    """The CPU per record of a cluster with threads, against one without."""
+    def cost(contestant: Contestant, topic: Topic) -> tuple[float, float]:
+        machine.settle(sizes.bytes)
+        with light.Client(topic, seconds=sizes.seconds, records=sizes.bytes // 1000, **shape) as client:
+            cpu, state = contestant.system.cpu_seconds(), contestant.system.state_thread_seconds()
+            requests = client.report()["records"] / shape["burst"]
+            return ((contestant.system.cpu_seconds() - cpu) * 1e6 / requests,
+                    (contestant.system.state_thread_seconds() - state) * 3e6 / requests)
+    plain = Contestant(who.name, who.kind, Kvorum(who.system.binary), who.topic_configs)
+    try:
+        plain.system.up(tls.SETTINGS | dict.fromkeys(THREADS, 0))
+        for _ in range(sizes.rounds):
+            with Topic(who, 12) as topic, Topic(plain, 12) as other:
+                (cpu_us, state_us), (plain_us, _) = cost(who, topic), cost(plain, other)
+            yield {"times": cpu_us / plain_us, "cpu_us": cpu_us, "state_us": state_us, "plain_cpu_us": plain_us}
+    finally:
+        plain.system.down()

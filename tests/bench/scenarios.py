@@ -13,6 +13,7 @@ import mirrors
 import moves
 import production
 import quotas
+import scaling
 import schemas
 import scrape
 import storage
@@ -100,6 +101,19 @@ def crash_start(partitions: int, title: str) -> Scenario:
                     partial(storage.crash_start, partitions=partitions), rows, ("kvorum",), storage.SETTINGS)
 
 
+def thread_cost(name: str, title: str, shape: dict) -> Scenario:
+    rows = [Row("times", "times the CPU without threads", True), Row("cpu_us", "CPU µs/batch", True),
+            Row("state_us", "of those, on state threads", True), Row("plain_cpu_us", "CPU µs/batch without threads", True)]
+    return Scenario(f"threads-{name}", "production", title, partial(production.thread_cost, shape=shape), rows, ("kvorum",),
+                    production.SETTINGS)
+
+
+def catch_up_reads(kilobytes: int) -> Scenario:
+    rows = [Row("read_per_byte", "bytes that the state thread reads per byte", True), Row("state_cpu_s", "its CPU s/GB", True)]
+    return Scenario(f"lookups-{kilobytes}k", "storage", f"Catch-up read of {kilobytes} KB batches",
+                    partial(scaling.catch_up_reads, kilobytes=kilobytes), rows, ("kvorum",), production.THREADS | ONE_NODE)
+
+
 def rest(name, title, run, *rows):
     return Scenario(name, "rest", title, run, rows or [rate(), cpu()])
 
@@ -115,6 +129,7 @@ VOLUME_ROWS = [Row("bandwidth", "share of the bandwidth"), Row("amplification", 
 PRODUCTION_ROWS = [Row("cpu_s", "CPU s/GB", True), Row("mb_s", "compressed MB/s"), Row("ratio", "compression ratio"),
                    Row("state_share", "state thread's share of the CPU", True), Row("state_cpu_s", "state thread's CPU s/GB", True),
                    Row("state_aes", "the same, times AES-128-GCM", True), Row("other_share", "busiest other thread's share", True),
+                   Row("busiest_aes", "busiest thread, times AES-128-GCM", True),
                    Row("ceiling_mb_s", "MB/s that would fill the busiest thread")]
 PROMPT = {"log.retention.check.interval.ms": 50, "log.cleaner.backoff.ms": 50, "log.segment.delete.delay.ms": 0}
 
@@ -167,6 +182,8 @@ SCENARIOS = [
              ("kvorum",), tls.SETTINGS),
     Scenario("production-3", "production", "TLS, zstd, three groups, four threads of each kind", production.run, PRODUCTION_ROWS,
              ("kvorum",), production.SETTINGS),
+    thread_cost("single", "TLS, 99 clients with single records", production.SINGLE_RECORDS),
+    thread_cost("batch", "TLS, zstd, three groups, one batch per request", production.ONE_BATCH),
     Scenario("production-1", "production", "The same on one node", production.run, PRODUCTION_ROWS,
              settings=production.SINGLE_SETTINGS, warm=production.warm),
     Scenario("idle", "production", "50,000 idle partitions on one node", idle.run, [Row("percent", "% of a core", True)],
@@ -196,6 +213,13 @@ SCENARIOS = [
               Row("delete_seconds", "s until deleted", True),
               Row("delete_share", "share of the calm rate, deletion"),
               Row("delete_max_ms", STALL.unit, True)], ("kvorum", "release", "limit")),
+    Scenario("topic-cycles", "isolation", "A short-lived topic beside 10,000 partitions", scaling.topic_cycles,
+             [Row("times", "times the CPU on an empty broker", True), Row("full_ms", "state thread's ms", True),
+              Row("empty_ms", "the same when empty", True), Row("delete_seconds", "s to delete the 10,000", True)], ("kvorum",), ONE_NODE),
+    Scenario("failover-30", "isolation", "One of 30 brokers killed, 10,000 partitions", scaling.wide_failover,
+             [Row("seconds", "s until all partitions are served", True)], ("kvorum",), None),
+    catch_up_reads(16),
+    catch_up_reads(4),
     crash_start(1, "one segment"),
     crash_start(100, "100 segments"),
     compacting(3),

@@ -34,7 +34,7 @@ class Topic:
         configs = {key: str(value) for key, value in (contestant.topic_configs | (configs or {})).items()}
         first = min(partitions, KAFKA_PARTITIONS_AT_ONCE) if contestant.kind.startswith("kafka") else partitions
         with self.connect() as connection:
-            error, message = connection.create_topic(self.name, first, len(self.cluster.brokers), configs,
+            error, message = connection.create_topic(self.name, first, min(3, len(self.cluster.brokers)), configs,
                                                      replicas and [replicas] * partitions, PATIENCE * 1000)
         if error:
             raise Failure(f"CreateTopics: error {error}: {message}")
