@@ -7,7 +7,8 @@
 #define READ_RANGE_MAX (4u << 20)
 #define READ_PROBE_STEP (64u << 10)
 enum {
-    READ_CALL_BYTES = 2048, /* a system call costs about as much as copying these */
+    READ_CALL_BYTES = 4096,   /* the least that a read counts */
+    READ_SPARSE_BYTES = 7000, /* below this batch size, a call per header costs more than windows */
     READ_WALK_BYTES_MAX = 80 * READ_WINDOW_BYTES,
 };
 
@@ -26,7 +27,7 @@ int log_heads_at(struct heads *hs, uint64_t position, struct log_head *ret)
     if (position < hs->start || position + LOG_HEAD_SIZE > hs->start + hs->size) {
         /* Among large batches, a window would hold too few headers. A job may wait for the disk
          * with each read, so it reads ahead whenever that can find another header. */
-        bool sparse = hs->batch_bytes > (hs->fs != NULL ? sizeof(hs->window) : READ_CALL_BYTES);
+        bool sparse = hs->batch_bytes > (hs->fs != NULL ? sizeof(hs->window) : READ_SPARSE_BYTES);
         int64_t n = hs->read(hs, position, hs->window, sparse ? LOG_HEAD_SIZE : sizeof(hs->window));
         if (n < 0)
             return (int)n;
@@ -37,6 +38,7 @@ int log_heads_at(struct heads *hs, uint64_t position, struct log_head *ret)
     if (!log_head_parse(hs->window + at, hs->size - at, ret))
         return -KB_ECORRUPT;
     hs->batch_bytes = ret->size;
+    hs->skipped_pages |= ret->size > READ_PROBE_STEP;
     return 0;
 }
 
@@ -164,10 +166,11 @@ static void read_answer(struct log *log, struct log_read *r, const struct log_se
 
 /* ---- at once ---- */
 
-static bool range_is_resident(struct log *log, struct kb_file *file, const struct range *g)
+static bool range_is_resident(struct log *log, const struct heads *hs, const struct range *g)
 {
+    struct kb_file *file = hs->file;
     uint8_t byte;
-    for (uint64_t at = 0; at < g->size; at += READ_PROBE_STEP) {
+    for (uint64_t at = 0; hs->skipped_pages && at < g->size; at += READ_PROBE_STEP) {
         if (kb_env_read_now(log->env, file, g->position + at, &byte, 1) != 1)
             return false;
     }
@@ -206,7 +209,7 @@ static int read_resident(struct log *log, struct log_read *r, size_t segment, co
     if (!range_is_sound(s, &g))
         return -KB_EAGAIN;
     if ((g.size >= READ_SENDFILE_MIN && !r->parsed) || r->as_files) {
-        if (!range_is_resident(log, s->file, &g))
+        if (!range_is_resident(log, &hs, &g))
             return -KB_EAGAIN;
         kb_chain_add_file(&r->records, s->file, g.position, g.size);
         read_answer(log, r, s, &g);

@@ -21,6 +21,7 @@ struct heads {
     uint64_t start;
     size_t size;
     size_t batch_bytes; /* of the last header found */
+    bool skipped_pages; /* the headers were too far apart to show that the range is resident */
     uint8_t window[READ_WINDOW_BYTES];
 };
 /* 0, -KB_ECORRUPT when no batch begins there, or another error. */
