@@ -4,8 +4,6 @@
  * them for a check, so that they share syncs and replication round trips. Any other request runs
  * alone. Responses leave in request order. Hence only the newest running request can be held or
  * yielded. */
-#include <sys/param.h>
-
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
 #include "proto/base/mutant.h"
@@ -50,7 +48,9 @@ static uint64_t appended_bytes_max(const struct node *n)
 {
     enum { MEMORY_PARTS = 32 };
     uint64_t by_threads = (uint64_t)NODE_PIPELINE_BYTES_MAX * n->env->cpu_threads;
-    return MAX(NODE_PIPELINE_BYTES_MAX, MIN(by_threads, n->config.memory_max_bytes / MEMORY_PARTS));
+    uint64_t by_memory = n->config.memory_max_bytes / MEMORY_PARTS;
+    uint64_t bytes = by_threads < by_memory ? by_threads : by_memory;
+    return bytes > NODE_PIPELINE_BYTES_MAX ? bytes : NODE_PIPELINE_BYTES_MAX;
 }
 
 static bool has_room(const struct node_client *c)
