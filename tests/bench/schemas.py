@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import random
+import socket
 import statistics
 import threading
 import time
@@ -65,19 +66,18 @@ class Registry:
     def wait_healthy(self):
         wait_until("a healthy cluster", lambda: self.admin.run("health", code=None).returncode == 0, pause=0.2)
 
-    def request(self, broker, path, body=None, source="127.0.0.1", status=200):
+    def request(self, broker, path, body=None):
         def attempt():
-            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.ports[broker], timeout=60, source_address=(source, 0))) as connection:
+            with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.ports[broker], timeout=60)) as connection:
                 connection.request("POST" if body else "GET", path, body, {"Content-Type": "application/json"})
                 response = connection.getresponse()
-                expect(response.status in (status, 503), "%s: status %d", path, response.status)
-                return response.status == status and json.load(response)
+                expect(response.status in (200, 503), "%s: status %d", path, response.status)
+                return response.status == 200 and json.load(response)
         return wait_until(path, attempt)
 
-    def by_id(self, broker, addresses=1):
+    def by_id(self, broker):
         n = random.randint(1, self.count)
-        source = f"127.0.0.{random.randint(1, addresses)}"
-        expect(self.request(broker, f"/schemas/ids/{n}", source=source)["schema"] == schema(n), "id %d has another schema", n)
+        expect(self.request(broker, f"/schemas/ids/{n}")["schema"] == schema(n), "id %d has another schema", n)
 
     def by_text(self, broker):
         n = random.randint(1, self.count)
@@ -97,27 +97,41 @@ class Registry:
             count = sum(pool.map(lambda _: len(self.times(Registry.by_id, seconds)), range(CLIENTS)))
         return count / (time.monotonic() - start)
 
+    def crowd(self, addresses, choose_id, status, is_over):
+        """60 clients ask together, again and again. One thread with plain sockets leaves the CPU to the brokers. Returns their responses' number."""
+        with contextlib.ExitStack() as stack:
+            clients = [stack.enter_context(socket.create_connection(("127.0.0.1", port), 60, (f"127.0.0.{1 + n % addresses}", 0)))
+                       for n, port in enumerate([*self.ports.values()] * 20)]
+            count = 0
+            while count == 0 or not is_over():
+                for client in clients:
+                    client.sendall(b"GET /schemas/ids/%d HTTP/1.1\r\n\r\n" % choose_id())
+                for client in clients:
+                    response = b""
+                    while not response.rstrip().endswith(b'"}'):
+                        response += (part := client.recv(65536))
+                        expect(part, "the registry has closed a connection")
+                    expect(int(response[9:12]) in (status, 503), "a lookup got %r", response)
+                    count += int(response[9:12]) == status
+            return count
+
     def cpu_us(self, addresses, seconds):
-        """Of all brokers for one lookup, including its connection. The kernel counts in ticks, so it is at least one."""
+        """Of all brokers, for one lookup. The kernel counts in ticks, so their sum is at least one."""
         pids = {broker.process.pid for broker in self.cluster.brokers}
-        before = cpu_seconds(pids)
-        count = len(self.times(lambda _, broker: self.by_id(broker, addresses), seconds))
+        before, end = cpu_seconds(pids), time.monotonic() + seconds
+        count = self.crowd(addresses, lambda: random.randint(1, self.count), 200, lambda: time.monotonic() > end)
         return 1e6 * max(cpu_seconds(pids) - before, 1 / os.sysconf("SC_CLK_TCK")) / count
 
     def delay_by_unknown_ids(self, seconds):
         """The time of a lookup while 60 clients repeat an unknown id, as a multiple of the usual one."""
         usual, stop = statistics.mean(self.times(Registry.by_id, seconds)), threading.Event()
-
-        def repeat(broker):
-            while not stop.is_set():
-                self.request(broker, "/schemas/ids/999999", status=404)
-        with ThreadPoolExecutor(60) as pool:
-            clients = pool.map(repeat, self.cluster.brokers * 20)
+        with ThreadPoolExecutor(1) as pool:
+            crowd = pool.submit(self.crowd, 1, lambda: 999999, 404, stop.is_set)
             try:
                 beside = statistics.mean(self.times(Registry.by_id, seconds))
             finally:
                 stop.set()
-            list(clients)
+            crowd.result()
         return beside / usual
 
     def failover_seconds(self):

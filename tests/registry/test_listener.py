@@ -80,7 +80,7 @@ def test_an_id_needs_no_process_and_has_the_acls_of_its_address(new_registry):
         return children(r, node) <= before
     for node in 1, 2, 3:
         for case in (path, 200), (f"{path}?format=serialized", 200), ("/schemas/ids/999", 404):
-            wait_until("lookups without a process", lambda n=node, c=case: starts_no_process(n, *c), 30)
+            wait_until("lookups without a process", lambda n=node, c=case: starts_no_process(n, *c), PATIENCE)
     for command, status in (("allow", *rule), 200), (("rm", "allow", *rule, "--yes"), 403):
         r.admin("acl", *command)
         wait_until("the ACLs apply", lambda s=status: statuses(1, "stranger", path)[-1] == s)

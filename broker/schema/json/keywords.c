@@ -199,8 +199,8 @@ static int charge_match(pcre2_callout_block *block, void *context)
 
 static bool is_class_escape(struct kb_view pattern, size_t at)
 {
-    return at + 1 < pattern.size && pattern.data[at] == '\\' &&
-           memchr("dDsSwW", pattern.data[at + 1], 6) != NULL;
+    return at + 1 < pattern.size && pattern.data[at] == '\\' && pattern.data[at + 1] != '\0' &&
+           strchr("dDsSwW", pattern.data[at + 1]) != NULL;
 }
 
 /* The hyphen of [\w-.] is a literal, which PCRE2 accepts only with a backslash. */
