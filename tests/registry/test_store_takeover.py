@@ -121,6 +121,7 @@ def test_what_will_not_work_is_listed_before_the_takeover(new_registry):
     found = {p["subject"]: p["problem"] for p in json.loads(registry.admin.run("schema", "verify", "-o", "json", code=10).stdout)["problems"]}
     expected = {None: "contexts", "nickname": "alias", "major": "compatibilityGroup", "folded": "Event.Paid", "edition": "editions", "default": "next version"}
     assert found.keys() == expected.keys() and all(words in found[subject] for subject, words in expected.items()), found
+    assert "auto.register.schemas=false" in found["folded"]
 
     restart(registry)
     wait_for_warning(registry, "kvorum schema verify")
