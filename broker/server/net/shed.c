@@ -67,8 +67,8 @@ static bool keeps_memory(const struct srv_conn *c, uint64_t now_us)
     uint64_t unread_us = now_us - c->drained_us;
     if (unread_us >= ABANDONED_US)
         return kb_budget_above(b, 2);
-    if (c->base.bulk)
-        return srv_conn_answers_spent(c) && unread_us >= OWING_LIMIT_US;
+    if (c->base.bulk) /* from here on, other consumers may be waiting for room */
+        return b->used_bytes >= b->limit_bytes / 8 * 6 && unread_us >= OWING_LIMIT_US;
     return b->used_bytes > b->limit_bytes / 8 * 7 &&
            (unread_us >= UNREAD_LIMIT_US || now_us - c->owing_us >= OWING_LIMIT_US);
 }

@@ -354,12 +354,13 @@ static void pass_time(struct service *s, time_t seconds)
         srv_env_round(s->w->srv, 0);
 }
 
-START_TEST(answers__a_consumer_may_pause_for_a_minute)
+/* For how many seconds a consumer may leave this share of the budget unread. */
+static time_t seconds_until_closed(size_t percent)
 {
     enum { BYTES = 100 << 20 }; /* the socket takes only a few percent */
     struct world w;
     struct service s;
-    struct kb_budget answers = {.limit_bytes = BYTES + 1024};
+    struct kb_budget answers = {.limit_bytes = BYTES / percent * 100};
     struct kb_conn_options o = {
         .frame_bytes_max = 1024, .send_high_bytes = 1 << 20, .answers = &answers};
     struct kb_chain response = {0};
@@ -372,11 +373,11 @@ START_TEST(answers__a_consumer_may_pause_for_a_minute)
     kb_chain_add_block(&response, block, 0, BYTES);
     s.last->bulk = true;
     (void)kb_conn_send(s.last, &response);
-    for (int i = 0; i < 4; i++)
-        pass_time(&s, 10);
-    ck_assert_uint_eq(s.n_closed, 0);
+    time_t seconds = 0;
+    for (; seconds < 1000 && answers.used_bytes > 0; seconds += 2)
+        pass_time(&s, 2);
     for (int i = 0; i < 1000 && s.n_closed == 0; i++)
-        pass_time(&s, 10);
+        pass_time(&s, 0);
     ck_assert_uint_eq(s.n_closed, 1);
     ck_assert_uint_eq(answers.used_bytes, 0);
     (void)kb_block_unref(block);
@@ -384,6 +385,17 @@ START_TEST(answers__a_consumer_may_pause_for_a_minute)
     service_close(&s);
     world_close(&w);
     skipped_s = 0; /* Check reads this clock too */
+    return seconds;
+}
+
+/* Real time passes too, so the bounds are loose. */
+START_TEST(answers__a_consumer_may_pause_longer_while_nobody_waits)
+{
+    time_t with_room = seconds_until_closed(70);
+    time_t without_room = seconds_until_closed(99);
+    ck_assert_int_ge(with_room, 40);
+    ck_assert_int_ge(without_room, 6);
+    ck_assert_int_lt(without_room, 56);
 }
 END_TEST
 
@@ -428,4 +440,5 @@ UNIT_MAIN("env_memory", budget__stops_reading_and_goes_on_when_given_back,
           answers__who_does_not_read_is_closed_when_memory_is_short,
           frame__of_a_stranger_is_small_between_brokers, pause__what_was_read_early_is_bounded,
           budget__frames_that_trickle_make_room_for_others,
-          answers__a_consumer_may_pause_for_a_minute, connections__strangers_leave_descriptors)
+          answers__a_consumer_may_pause_longer_while_nobody_waits,
+          connections__strangers_leave_descriptors)
