@@ -130,6 +130,9 @@ def test_what_will_not_work_is_listed_before_the_takeover(new_registry):
     wait_for_warning(registry, "kvorum schema verify", present=False)
     assert registry.register("safe", event(entry), "PROTOBUF") == 1
     assert registry.register("folded", event(f"{tags} message Paid {{}}"), "PROTOBUF") == 2
+    registry.admin("topic", "create", "events", "-p", "1")
+    registry.admin("produce", "events", "--schema", "folded", lines=["{}"])
+    assert "schema 2: Event.Paid" in registry.admin.run("consume", "events", "--exit", "--decode").stderr
     assert registry.register("folded", event(entry + paid), "PROTOBUF") > 4
     registry.ok("PUT", "/mode/copy", {"mode": "IMPORT"})
     assert registry.ok("POST", "/subjects/copy/versions", registry.ok("GET", "/schemas/ids/3?format=serialized") | {"id": 3})["id"] == 3

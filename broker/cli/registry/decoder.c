@@ -63,6 +63,8 @@ static struct entry load(struct cli_decoder *d, int32_t id)
         e.schema = cli_registry_load(&r, (struct cli_schema_filter){.id = id}, NULL);
     if (e.schema == NULL)
         e.why = kb_asprintf("cannot load schema %d: %s", id, r.message);
+    else if (sch_warning(e.schema) != NULL) /* a record does not say how its writer counted */
+        cli_error("warning: schema %d: %s", id, sch_warning(e.schema));
     if (e.schema == NULL && r.code == KC_REGISTRY_UNAVAILABLE) {
         (void)kb_free(d->outage);
         d->outage = kb_strdup(r.message);
