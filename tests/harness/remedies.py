@@ -6,7 +6,7 @@ from page import run_in_cluster
 # These only show something.
 READ_ONLY = {"acl check", "backup ls", "backup status", "backup verify", "config explain", "consume", "dir ls", "events",
              "group describe", "health", "log dump", "mirror status", "node can-stop", "quorum status", "status", "stray ls", "top",
-             "topic describe", "topic ls", "trash ls", "txn describe", "txn find-hanging"}
+             "schema verify", "topic describe", "topic ls", "trash ls", "txn describe", "txn find-hanging"}
 
 # command: {situation: test}
 REMEDIES = {
