@@ -134,7 +134,8 @@ def test_broker_configs_are_described_as_by_kafka(admin: Client) -> None:
     assert configs["super.users"]["is_sensitive"] and set(values(configs["super.users"], "value")) == {None}
     assert configs["broker.id"]["value"] == "1"
     dedupe = configs["log.cleaner.dedupe.buffer.size"]
-    assert (dedupe["value"], dedupe["config_source"]) == ("8053062", 5)  # the default, capped at 3 % of 256 MiB
+    share = int(configs["kvorum.memory.max.bytes"]["value"]) // 100 * 3
+    assert (dedupe["value"], dedupe["config_source"]) == (str(min(128 << 20, share)), 5)  # the default, capped at its share
 
 
 def test_members_are_described_with_a_slash_before_their_address(cluster: SecuredCluster, coordinator: Client) -> None:
