@@ -7,7 +7,7 @@
 /* Memory is short: readers that do not read and senders that do not go on make room for the
  * others. Output in memory is charged to the budget of answers when it is queued, whatever that
  * budget says; above its limit no more requests are taken, and shortly before that those who keep
- * it are closed. Records stay below that point (response_room.h), so consumers are spared. */
+ * it are closed. Records stay below that point (response_room.h), so consumers get longer. */
 
 #define SHED_CHECK_MS 200
 #define UNREAD_LIMIT_US (1 * 1000000ull) /* the other side took nothing for so long */
