@@ -8,7 +8,7 @@
 #include "broker/node/registry/lookup.h"
 #include "broker/node/request/audit.h"
 #include "broker/node/request/authorize.h"
-#include "coordinator/metadata/bucket/restore.h"
+#include "coordinator/metadata/backup/restore.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror.h"
 

@@ -14,7 +14,7 @@
 #include "coordinator/metadata/disks/directory.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "proto/cluster/trash.pb-c.h"
 #include "replication/log/dir/trash.h"
 #include "replication/log/ranges.h"

@@ -3,11 +3,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "coordinator/metadata/bucket/backup_private.h"
+#include "coordinator/metadata/backup/backup_private.h"
 #include "coordinator/metadata/image_private.h"
-#include "coordinator/metadata/bucket/restore_private.h"
-#include "coordinator/metadata/bucket/scrub_private.h"
-#include "coordinator/metadata/bucket/tier_private.h"
+#include "coordinator/metadata/backup/restore_private.h"
+#include "coordinator/metadata/backup/scrub_private.h"
+#include "coordinator/metadata/tier/tier_private.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "coordinator/metadata/mirror/mirror.h"
-#include "coordinator/metadata/schema_ids.h"
+#include "coordinator/metadata/registry/schema_ids.h"
 #include "proto/base/assert.h"
 #include "proto/cluster/registry.h"
 

@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "coordinator/metadata/bucket/backup_private.h"
+#include "coordinator/metadata/backup/backup_private.h"
 #include "coordinator/metadata/image_private.h"
-#include "coordinator/metadata/bucket/tier_private.h"
+#include "coordinator/metadata/tier/tier_private.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"

@@ -4,14 +4,14 @@
  *   u32 size | u32 CRC32C of the record | record      (big-endian, repeated) */
 #include <string.h>
 
-#include "coordinator/metadata/bucket/backup_private.h"
+#include "coordinator/metadata/backup/backup_private.h"
 #include "coordinator/metadata/bucket/folder_private.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/image_private.h"
-#include "coordinator/metadata/bucket/restore_private.h"
-#include "coordinator/metadata/bucket/scrub_private.h"
-#include "coordinator/metadata/bucket/tier_private.h"
-#include "coordinator/metadata/schema_ids.h"
+#include "coordinator/metadata/backup/restore_private.h"
+#include "coordinator/metadata/backup/scrub_private.h"
+#include "coordinator/metadata/tier/tier_private.h"
+#include "coordinator/metadata/registry/schema_ids.h"
 #include "proto/base/arena.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/err.h"

@@ -4,7 +4,7 @@
 
 #include "coordinator/metadata/admin_private.h"
 #include "coordinator/metadata/query.h"
-#include "coordinator/metadata/bucket/tier_admin_private.h"
+#include "coordinator/metadata/tier/tier_admin_private.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/cluster/unpack.h"

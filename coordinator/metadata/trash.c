@@ -2,7 +2,7 @@
 #include "coordinator/metadata/trash.h"
 
 #include "coordinator/metadata/image_private.h"
-#include "coordinator/metadata/bucket/tier_private.h"
+#include "coordinator/metadata/tier/tier_private.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 

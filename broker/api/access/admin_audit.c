@@ -2,7 +2,7 @@
  * change nothing log nothing. They are written on append, because this node may lose its leadership
  * before it sees the commit. */
 #include "broker/api/access/access.h"
-#include "coordinator/metadata/bucket/backup_admin.h"
+#include "coordinator/metadata/backup/backup_admin.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "coordinator/metadata/config/store_configs.h"
 #include "coordinator/metadata/trash.h"

@@ -9,10 +9,10 @@
 #include "broker/node/controller/controller.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/tier/folder.h"
-#include "coordinator/metadata/bucket/backup_admin.h"
+#include "coordinator/metadata/backup/backup_admin.h"
 #include "coordinator/metadata/features.h"
-#include "coordinator/metadata/bucket/restore.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/backup/restore.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "proto/base/bucket.h"
 
 enum { MISSING_MAX = 1000 };

@@ -6,8 +6,8 @@
 #include "broker/node/tier/findings.h"
 #include "broker/node/tier/folder.h"
 #include "broker/node/tier/tier.h"
-#include "coordinator/metadata/bucket/backup.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/backup/backup.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "proto/base/bucket.h"
 
 #define SET(message, field, v)                                                                     \

@@ -2,7 +2,7 @@
 
 #include "broker/node/backup/private.h"
 #include "coordinator/metadata/features.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 
 struct node_backups *node_backups_of(struct node *n)
 {

@@ -3,7 +3,7 @@
 #include "broker/node/backup/private.h"
 #include "broker/node/coord/runtime.h"
 #include "broker/node/quorum/quorum.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 
 enum {
     CALL_TIMEOUT_MS = 10000,

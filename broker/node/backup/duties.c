@@ -6,9 +6,9 @@
 #include "broker/node/backup/run_private.h"
 #include "broker/node/base/agreement.h"
 #include "broker/node/tier/identity.h"
-#include "coordinator/metadata/bucket/backup_admin.h"
-#include "coordinator/metadata/bucket/restore.h"
-#include "coordinator/metadata/bucket/scrub.h"
+#include "coordinator/metadata/backup/backup_admin.h"
+#include "coordinator/metadata/backup/restore.h"
+#include "coordinator/metadata/backup/scrub.h"
 
 enum {
     PAUSE_MS = 60000,          /* between two scheduled backups, so that objects can be deleted */

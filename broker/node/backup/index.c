@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "coordinator/metadata/bucket/scrub.h"
+#include "coordinator/metadata/backup/scrub.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/err.h"
 #include "proto/base/mutant.h"

@@ -3,7 +3,7 @@
 
 /* The formats of a backup's index and summary; see README.md. No I/O. */
 
-#include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "proto/base/arena.h"
 #include "proto/cluster/backup_index.pb-c.h"
 

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 
 #include "broker/node/tier/load.h"
-#include "coordinator/metadata/bucket/restore.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/backup/restore.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/cluster/unpack.h"
 #include "replication/tier/placeholder.h"

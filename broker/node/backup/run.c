@@ -5,7 +5,7 @@
 
 #include "broker/node/backup/run_private.h"
 #include "broker/node/quorum/quorum.h"
-#include "coordinator/metadata/bucket/backup_admin.h"
+#include "coordinator/metadata/backup/backup_admin.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"

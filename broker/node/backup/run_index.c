@@ -5,7 +5,7 @@
 #include "broker/node/base/agreement.h"
 #include "broker/node/base/image.h"
 #include "broker/node/tier/label.h"
-#include "coordinator/metadata/bucket/backup_admin.h"
+#include "coordinator/metadata/backup/backup_admin.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/quote.h"
 

@@ -7,7 +7,7 @@
 #include "broker/node/tier/identity.h"
 #include "broker/node/tier/load.h"
 #include "broker/node/upkeep/upkeep.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "proto/base/mutant.h"
 #include "replication/log/ranges.h"
 

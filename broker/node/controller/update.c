@@ -7,7 +7,7 @@
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin.h"
-#include "coordinator/metadata/schema_ids.h"
+#include "coordinator/metadata/registry/schema_ids.h"
 #include "coordinator/metadata/update.h"
 
 enum { UPDATE_TIMEOUT_MS = 10000, ARENA_BYTES = 64 << 20 };

@@ -6,7 +6,7 @@
 #include "broker/node/partition/query.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/groups/mirrored.h"
-#include "coordinator/metadata/bucket/restore.h"
+#include "coordinator/metadata/backup/restore.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/mutant.h"
 

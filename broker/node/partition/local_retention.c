@@ -6,7 +6,7 @@
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/remote.h"
 #include "broker/node/partition/tiered.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "proto/base/mutant.h"
 #include "replication/log/clean.h"
 #include "replication/log/ranges.h"

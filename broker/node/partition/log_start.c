@@ -5,7 +5,7 @@
 #include "broker/node/partition/tiered.h"
 #include "broker/node/partition/truncation.h"
 #include "proto/base/mutant.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "replication/log/dir/copies.h"
 
 struct node_log_start {

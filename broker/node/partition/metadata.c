@@ -1,7 +1,7 @@
 /* Translates the committed image into what a partition's log and replica need. */
 #include "coordinator/metadata/mirror/mirror.h"
 #include "broker/node/base/agreement.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 #include "broker/node/partition/private.h"

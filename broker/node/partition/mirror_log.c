@@ -2,7 +2,7 @@
 
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/tiered.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "coordinator/metadata/mirror/mirror.h"
 
 enum { EPOCHS_MAX = 200 };

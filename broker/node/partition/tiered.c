@@ -3,7 +3,7 @@
 
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "proto/base/mutant.h"
 
 static int64_t min_offset(int64_t a, int64_t b)

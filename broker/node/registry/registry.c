@@ -5,7 +5,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/task/calls.h"
 #include "coordinator/metadata/mirror/mirror.h"
-#include "coordinator/metadata/schema_ids.h"
+#include "coordinator/metadata/registry/schema_ids.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/mutant.h"
 #include "proto/cluster/unpack.h"

@@ -6,7 +6,7 @@
 #include "broker/node/base/agreement.h"
 #include "broker/node/restore/private.h"
 #include "broker/node/share/share.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 
 enum { TOPICS_LISTED = 10000, CHANGES_LISTED = 20 };
 

@@ -5,7 +5,7 @@
  * level. Arguments are borrowed until `done`, which runs once, in a later event. */
 
 #include "broker/node/base/state.h"
-#include "coordinator/metadata/bucket/restore.h"
+#include "coordinator/metadata/backup/restore.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/cluster/restore.pb-c.h"
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/node/restore/private.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 
 static const struct node_retry_policy retry_policy = {.pause_ms = 100, .pause_ms_max = 3200};
 

@@ -3,8 +3,8 @@
 
 #include "broker/node/restore/private.h"
 #include "broker/node/txn/txn.h"
-#include "coordinator/metadata/bucket/restore_configs.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/backup/restore_configs.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "proto/base/mutant.h"
 
 enum { TOPIC_EPOCHS_MAX = 20000 }; /* inherited by all its partitions */

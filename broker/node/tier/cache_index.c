@@ -1,7 +1,7 @@
 /* Manifests, pages and footers, by name. Their contents never change, so they are never stale. */
 #include "broker/node/tier/cache_private.h"
 #include "broker/node/tier/findings.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 
 enum { LOADS_MAX = 64, LOADS_BUSY = 32 };
 _Static_assert((int)META_MANIFEST_NAME_MAX < (int)TIER_NAME_SIZE,

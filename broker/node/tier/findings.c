@@ -6,7 +6,7 @@
 #include "broker/node/tier/heal_private.h"
 #include "broker/node/tier/identity.h"
 #include "broker/node/tier/load.h"
-#include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "coordinator/metadata/features.h"
 #include "proto/cluster/scrub.pb-c.h"
 

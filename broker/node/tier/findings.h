@@ -5,7 +5,7 @@
  * and take effect in their order once they are committed. Below kvorum.version 9, a broker keeps
  * those of the tiered partitions that it leads in memory. The broker must have a bucket. */
 
-#include "coordinator/metadata/bucket/scrub.h"
+#include "coordinator/metadata/backup/scrub.h"
 #include "replication/tier/manifest.h"
 
 struct meta_backup_key;

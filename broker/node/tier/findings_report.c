@@ -3,7 +3,7 @@
 
 #include "broker/node/base/notices.h"
 #include "broker/node/tier/heal_private.h"
-#include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "coordinator/metadata/mirror/mirror.h"
 
 enum { RANGES_SHOWN = 5 };

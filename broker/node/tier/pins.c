@@ -6,7 +6,7 @@
 #include "broker/node/task/calls.h"
 #include "broker/node/tier/findings.h"
 #include "broker/node/tier/load.h"
-#include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "proto/base/mutant.h"
 
 enum { QUIET_FAILURES = 2 };

@@ -10,7 +10,7 @@
 #include "broker/node/tier/share.h"
 #include "broker/node/tier/sweep_private.h"
 #include "broker/node/tier/tier.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "replication/tier/manifest.h"
 
 /* What retention needs to know of an object or a page. */

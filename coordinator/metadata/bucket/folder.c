@@ -1,6 +1,6 @@
 #include "coordinator/metadata/bucket/folder_private.h"
 
-#include "coordinator/metadata/bucket/backup_private.h"
+#include "coordinator/metadata/backup/backup_private.h"
 #include "coordinator/metadata/controller.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"

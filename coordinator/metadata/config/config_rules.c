@@ -7,7 +7,7 @@
 #include "coordinator/metadata/config/dynamic_config.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/config/store_configs.h"
-#include "coordinator/metadata/bucket/tier_admin_private.h"
+#include "coordinator/metadata/tier/tier_admin_private.h"
 
 struct meta_verdict meta_need_level(const struct meta_image *image, struct kb_arena *arena,
                                     int16_t level)

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "coordinator/metadata/image_private.h"
-#include "coordinator/metadata/bucket/restore.h"
+#include "coordinator/metadata/backup/restore.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"

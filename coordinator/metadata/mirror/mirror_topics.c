@@ -2,7 +2,7 @@
  */
 #include <string.h>
 
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
 #include "coordinator/metadata/mirror/tiering.h"
 #include "proto/base/assert.h"

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "coordinator/metadata/features.h"
 
 bool meta_mirror_can_tier(const struct meta_image *image)

@@ -1,8 +1,8 @@
 /* Loses and corrupts objects, pages and manifests, and checks that the cluster heals (P46, P49,
  * P50). A tiered partition has one fault at a time, so it always can, unless a fault of the cluster
  * takes the local records too. Then the operator puts the object back. */
-#include "coordinator/metadata/bucket/backup.h"
-#include "coordinator/metadata/bucket/scrub.h"
+#include "coordinator/metadata/backup/backup.h"
+#include "coordinator/metadata/backup/scrub.h"
 #include "tests/sim/tier/sim_tier_private.h"
 
 enum { FAULTS_MAX = 16 };

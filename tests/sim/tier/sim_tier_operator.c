@@ -1,5 +1,5 @@
 /* The source's operator. It repeats each request until the image shows its effect. */
-#include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/cluster/backup.pb-c.h"
 #include "proto/cluster/trash.pb-c.h"

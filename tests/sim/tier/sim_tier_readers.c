@@ -1,5 +1,5 @@
 /* Each request names the leader epoch, which tells the log that its response belongs to. */
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "tests/sim/tier/sim_tier_private.h"
 
 enum { READERS = 2, FETCH_BYTES_MAX = 3000, FETCH_WAIT_MS = 50, LIST_OFFSETS_VERSION = 7 };

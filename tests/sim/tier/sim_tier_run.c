@@ -2,8 +2,8 @@
  * the garbage must go, and most runs restore the last backup under new faults. */
 #include "tests/sim/tier/sim_tier_run.h"
 
-#include "coordinator/metadata/bucket/backup.h"
-#include "coordinator/metadata/bucket/restore.h"
+#include "coordinator/metadata/backup/backup.h"
+#include "coordinator/metadata/backup/restore.h"
 #include "proto/cluster/restore.pb-c.h"
 #include "proto/cluster/unpack.h"
 #include "tests/sim/disks/sim_cluster_disks.h"

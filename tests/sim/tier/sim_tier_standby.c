@@ -1,7 +1,7 @@
 /* The mirror may begin late or copy a topic again, and then reads it from the source's bucket. Its
  * checker gets the ledgers of the tiered run, because a source's disk holds only the newest
  * records. */
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "tests/sim/tier/sim_tier_private.h"
 
 enum { CREATE_MS_MAX = 12000, NEXT_TICK_MS = 10 };

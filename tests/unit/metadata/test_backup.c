@@ -1,7 +1,7 @@
 /* Backups in the image: their states, snapshots and names. */
-#include "coordinator/metadata/bucket/backup_admin.h"
-#include "coordinator/metadata/bucket/backup_private.h"
-#include "coordinator/metadata/bucket/scrub_private.h"
+#include "coordinator/metadata/backup/backup_admin.h"
+#include "coordinator/metadata/backup/backup_private.h"
+#include "coordinator/metadata/backup/scrub_private.h"
 #include "proto/base/err.h"
 #include "proto/cluster/unpack.h"
 #include "tests/unit/unit.h"

@@ -1,5 +1,5 @@
 /* The controller's steps of a restore. */
-#include "coordinator/metadata/bucket/restore.h"
+#include "coordinator/metadata/backup/restore.h"
 #include "coordinator/metadata/update.h"
 #include "proto/cluster/restore_state.pb-c.h"
 #include "proto/cluster/unpack.h"

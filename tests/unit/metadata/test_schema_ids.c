@@ -1,5 +1,5 @@
 /* The controller gives out schema ids, and skips ahead when it cannot know which were given. */
-#include "coordinator/metadata/schema_ids.h"
+#include "coordinator/metadata/registry/schema_ids.h"
 #include "proto/cluster/registry.h"
 #include "proto/cluster/unpack.h"
 #include "tests/unit/metadata/toy.h"

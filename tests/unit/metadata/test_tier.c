@@ -1,7 +1,7 @@
 /* Tiered topics in the image, and the controller's checks of their configs and records. */
-#include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "coordinator/metadata/recover.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "coordinator/metadata/trash.h"
 #include "coordinator/metadata/update.h"
 #include "proto/cluster/unpack.h"

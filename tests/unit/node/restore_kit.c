@@ -1,7 +1,7 @@
 #include "tests/unit/node/restore_kit.h"
 
 #include "broker/node/partition/offsets.h"
-#include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "proto/base/crc32c.h"
 
 enum { BATCH_HEADER_BYTES = 61 };

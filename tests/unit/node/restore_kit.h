@@ -3,7 +3,7 @@
 
 /* Backups and restores between the clusters of two_clusters.h, which share a bucket. */
 
-#include "coordinator/metadata/bucket/restore.h"
+#include "coordinator/metadata/backup/restore.h"
 #include "proto/cluster/backup.pb-c.h"
 #include "proto/cluster/restore.pb-c.h"
 #include "tests/sim/sim_bucket.h"

@@ -1,7 +1,7 @@
 /* Backups of three brokers with a separate controller: what they hold, and how they are scheduled,
  * verified and removed while brokers and the bucket fail. */
 #include "broker/node/coord/group.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "tests/unit/node/backup_kit.h"
 
 static void begin_with_orders(uint64_t seed, int records)

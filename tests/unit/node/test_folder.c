@@ -2,7 +2,7 @@
 #include "broker/node/controller/controller.h"
 #include "broker/node/tier/folder.h"
 #include "broker/node/tier/folder_listing.h"
-#include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "tests/unit/node/tiered_fleet.h"
 
 static const struct meta_image *image(void)

@@ -6,7 +6,7 @@
 #include "coordinator/metadata/config/dynamic_config.h"
 #include "coordinator/metadata/access/quota.h"
 #include "coordinator/metadata/access/scram.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "tests/sim/sim_net.h"
 #include "tests/unit/node/restore_kit.h"
 

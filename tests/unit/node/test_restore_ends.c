@@ -1,5 +1,5 @@
 /* Restores that end before or after their backup. */
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "replication/tier/manifest.h"
 #include "tests/unit/node/restore_kit.h"
 

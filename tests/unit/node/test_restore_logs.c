@@ -1,5 +1,5 @@
 /* What consumers read after a restore of transactions and of compacted topics. */
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "replication/tier/manifest.h"
 #include "tests/unit/node/restore_kit.h"
 

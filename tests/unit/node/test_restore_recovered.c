@@ -1,6 +1,6 @@
 /* The backups that a cluster has made before a quorum recovery. */
 #include "broker/node/quorum/recovery.h"
-#include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "tests/unit/node/restore_kit.h"
 
 enum { RECOVERED = TARGET, OTHER = SOURCE, ELECT_UNCLEAN = 1 };

@@ -1,7 +1,7 @@
 /* Objects, pages and manifests of a tiered partition are lost or corrupt, on three nodes. */
 #include "broker/node/tier/findings.h"
 #include "broker/node/tier/tier.h"
-#include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "coordinator/metadata/features.h"
 #include "tests/unit/node/tiered_fleet.h"
 

@@ -2,7 +2,7 @@
 #define TESTS_NODE_TIERED_FLEET_H
 
 #include "broker/node/partition/tiered.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "replication/tier/object.h"
 #include "tests/sim/sim_bucket.h"
 #include "tests/unit/node/fleet.h"

@@ -1,8 +1,8 @@
 /* The controller's decisions about a restore: its start, its steps, the seals and its end. */
-#include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
-#include "coordinator/metadata/bucket/restore_state_private.h"
+#include "coordinator/metadata/backup/restore_state_private.h"
 #include "coordinator/metadata/update.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"

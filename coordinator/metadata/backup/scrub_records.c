@@ -1,7 +1,7 @@
 /* The scrub's records: packing, replay, snapshots, and the controller's check. */
 #include "coordinator/metadata/controller_private.h"
 #include "coordinator/metadata/features.h"
-#include "coordinator/metadata/bucket/scrub_private.h"
+#include "coordinator/metadata/backup/scrub_private.h"
 #include "coordinator/metadata/update.h"
 #include "proto/base/err.h"
 #include "proto/cluster/scrub.pb-c.h"

@@ -4,7 +4,7 @@
 /* What brokers have found out about the bucket's objects, and how far the scrub has come (rule
  * 15.14). Pointers are valid until the next change. */
 
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 
 /* Further findings are dropped. Brokers keep half of the room for those that they can repair. */
 enum { META_FINDINGS_MAX = 2000 };

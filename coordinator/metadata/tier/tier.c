@@ -1,5 +1,5 @@
 /* Tiered topics in the image: lookups, replay and snapshots. */
-#include "coordinator/metadata/bucket/tier_private.h"
+#include "coordinator/metadata/tier/tier_private.h"
 
 #include "proto/base/err.h"
 #include "proto/base/mutant.h"

@@ -1,8 +1,8 @@
 /* Creating the topics of a restore. */
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
-#include "coordinator/metadata/bucket/restore_configs.h"
-#include "coordinator/metadata/bucket/restore_state_private.h"
-#include "coordinator/metadata/bucket/tier_private.h"
+#include "coordinator/metadata/backup/restore_configs.h"
+#include "coordinator/metadata/backup/restore_state_private.h"
+#include "coordinator/metadata/tier/tier_private.h"
 #include "proto/base/quote.h"
 #include "proto/cluster/unpack.h"
 

@@ -1,5 +1,5 @@
 /* Resolves each conflict that meta_topic_configs_check and meta_check_tiering refuse. */
-#include "coordinator/metadata/bucket/restore_configs.h"
+#include "coordinator/metadata/backup/restore_configs.h"
 
 #include <string.h>
 

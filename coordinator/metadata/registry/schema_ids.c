@@ -1,4 +1,4 @@
-#include "coordinator/metadata/schema_ids.h"
+#include "coordinator/metadata/registry/schema_ids.h"
 
 #include "coordinator/metadata/controller_private.h"
 #include "coordinator/metadata/features.h"

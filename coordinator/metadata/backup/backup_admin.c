@@ -1,14 +1,14 @@
-#include "coordinator/metadata/bucket/backup_admin.h"
+#include "coordinator/metadata/backup/backup_admin.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "coordinator/metadata/bucket/backup_private.h"
+#include "coordinator/metadata/backup/backup_private.h"
 #include "coordinator/metadata/controller_private.h"
 #include "coordinator/metadata/features.h"
-#include "coordinator/metadata/bucket/restore.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/backup/restore.h"
+#include "coordinator/metadata/tier/tier.h"
 #include "coordinator/metadata/update.h"
 #include "proto/cluster/unpack.h"
 #include "proto/kafka/error.h"

@@ -4,7 +4,7 @@
 /* The image's hooks for the scrub. */
 
 #include "coordinator/metadata/image_private.h"
-#include "coordinator/metadata/bucket/scrub.h"
+#include "coordinator/metadata/backup/scrub.h"
 
 /* body is Record.scrub. 0, or -KB_ECORRUPT and nothing has changed. */
 int meta_scrub_apply(struct meta_image *image, struct kb_view body);

@@ -2,7 +2,7 @@
 #define META_TIER_ADMIN_PRIVATE_H
 
 #include "coordinator/metadata/admin_private.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 
 /* Checks all configs that a topic would have. It may exist or be about to. */
 struct meta_verdict meta_check_tiering(const struct meta_controller *c, struct kb_arena *arena,

@@ -1,9 +1,9 @@
 /* The controller's checks of what a leader has uploaded (rule 15.2). */
-#include "coordinator/metadata/bucket/tier_admin_private.h"
+#include "coordinator/metadata/tier/tier_admin_private.h"
 
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/bucket/folder_private.h"
-#include "coordinator/metadata/bucket/tier_private.h"
+#include "coordinator/metadata/tier/tier_private.h"
 #include "coordinator/metadata/update.h"
 #include "proto/base/mutant.h"
 #include "proto/cluster/unpack.h"

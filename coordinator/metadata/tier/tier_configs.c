@@ -4,7 +4,7 @@
 
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror.h"
-#include "coordinator/metadata/bucket/tier_admin_private.h"
+#include "coordinator/metadata/tier/tier_admin_private.h"
 
 struct check {
     const struct meta_controller *c;

@@ -3,7 +3,7 @@
 
 /* The image's hooks for backups. */
 
-#include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "coordinator/metadata/image_private.h"
 
 /* body is Record.backup. 0, or an error of meta_image_apply and nothing has changed. A change sets

@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "coordinator/metadata/bucket/backup_admin.h"
-#include "coordinator/metadata/bucket/backup_private.h"
+#include "coordinator/metadata/backup/backup_admin.h"
+#include "coordinator/metadata/backup/backup_private.h"
 #include "coordinator/metadata/bucket/folder_private.h"
-#include "coordinator/metadata/bucket/scrub_private.h"
+#include "coordinator/metadata/backup/scrub_private.h"
 #include "proto/base/err.h"
 #include "proto/cluster/unpack.h"
 

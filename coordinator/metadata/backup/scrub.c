@@ -1,7 +1,7 @@
 /* The scrub's lists, and what their findings mean for tiered partitions and backups. */
-#include "coordinator/metadata/bucket/scrub_private.h"
+#include "coordinator/metadata/backup/scrub_private.h"
 
-#include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "coordinator/metadata/trash.h"
 
 /* ---- lookups ---- */

@@ -3,7 +3,7 @@
 
 /* The controller's commands for backups, as described in controller.h. */
 
-#include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "coordinator/metadata/controller.h"
 #include "proto/cluster/backup_record.pb-c.h"
 #include "proto/cluster/metadata.pb-c.h"

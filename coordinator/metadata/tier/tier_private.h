@@ -2,7 +2,7 @@
 #define META_TIER_PRIVATE_H
 
 #include "coordinator/metadata/image_private.h"
-#include "coordinator/metadata/bucket/tier.h"
+#include "coordinator/metadata/tier/tier.h"
 
 /* Its fields agree with each other. */
 bool meta_tier_is_well_formed(const Kc__TierRecord *r);

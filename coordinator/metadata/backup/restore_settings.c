@@ -1,6 +1,6 @@
 /* Restoring users, ACLs, quotas and dynamic configs. What this cluster has is never replaced. */
 #include "coordinator/metadata/access/quota.h"
-#include "coordinator/metadata/bucket/restore_state_private.h"
+#include "coordinator/metadata/backup/restore_state_private.h"
 #include "coordinator/metadata/access/scram.h"
 #include "proto/base/mutant.h"
 

@@ -4,7 +4,7 @@
 /* Shared by the files about restores. */
 
 #include "coordinator/metadata/admin_private.h"
-#include "coordinator/metadata/bucket/restore.h"
+#include "coordinator/metadata/backup/restore.h"
 #include "proto/base/assert.h"
 #include "proto/cluster/restore_state.pb-c.h"
 

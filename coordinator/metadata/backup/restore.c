@@ -1,7 +1,7 @@
 /* Looking up the restore in the image. */
-#include "coordinator/metadata/bucket/restore_state_private.h"
+#include "coordinator/metadata/backup/restore_state_private.h"
 
-#include "coordinator/metadata/bucket/backup.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "proto/base/mutant.h"
 
 const char *meta_restore_phase_name(enum meta_restore_phase phase)
