@@ -130,6 +130,20 @@ need_python() {
     need_venv "$VENV" "$root/tests/requirements.txt"
 }
 
+# need_jars POM DIRECTORY [OPTION…]: the POM's dependencies in DIRECTORY/libs. They are copied again when it changes.
+need_jars() {
+    need_packages ca-certificates default-jdk-headless maven
+    mkdir -p "$2" "$HOME/.m2"
+    # One lock for all folders, because Maven does not lock its own downloads.
+    cmp -s "$1" "$2/pom.xml" || locked "$HOME/.m2" copy_jars "$@" >&2
+}
+
+copy_jars() {
+    cmp -s "$1" "$2/pom.xml" && return 0 # another test has had the lock first
+    rm -rf "$2/libs"
+    mvn -q -B -f "$1" "${@:3}" dependency:copy-dependencies -DoutputDirectory="$2/libs" && cp "$1" "$2/pom.xml"
+}
+
 # pytest_suite FOLDER [ARGUMENT…]: replace this shell with pytest on tests/FOLDER (tests/harness/README.md). JOBS tests run at once.
 pytest_suite() {
     need_python

@@ -68,8 +68,12 @@ need_go() {
 
 # npm_packages SOURCE DIRECTORY: what SOURCE's package-lock.json names, in DIRECTORY/node_modules, again only if it changed.
 npm_packages() {
+    mkdir -p "$2"
+    locked "$2" install_npm_packages "$@"
+}
+
+install_npm_packages() {
     local source=$1 dir=$2
-    mkdir -p "$dir"
     cmp -s "$source/package-lock.json" "$dir/node_modules/.installed-lock.json" && return 0
     cp "$source/package.json" "$source/package-lock.json" "$dir/"
     (cd "$dir" && NODE_NO_WARNINGS=1 npm ci --no-audit --no-fund --loglevel=error >&2)
