@@ -1,5 +1,6 @@
 subdir('node')
 subdir('api')
+subdir('features')
 subdir('tls')
 subdir('kerberos')
 subdir('server')

@@ -4,7 +4,7 @@ api_lib = static_library('api', files(
     'admin.c',
     'access/admin_access.c',
     'access/admin_audit.c',
-    'api_versions.c', 'bucket/backup.c',
+    'api_versions.c',
     'configs_describe.c',
     'configs_list.c',
     'configs_local.c',
@@ -30,10 +30,6 @@ api_lib = static_library('api', files(
     'log_repair.c',
     'membership.c',
     'metadata.c',
-    'mirror/mirror.c',
-    'mirror/mirror_source.c',
-    'mirror/mirror_status.c',
-    'bucket/restore.c',
     'otlp.c',
     'private_api.c',
     'produce.c',
@@ -42,7 +38,6 @@ api_lib = static_library('api', files(
     'access/quotas.c',
     'reassign.c',
     'records.c',
-    'registry.c',
     'replica_dirs.c',
     'access/scram.c',
     'share/share_fetch.c',
@@ -68,7 +63,7 @@ api_lib = static_library('api', files(
     'txn/txn_offsets.c',
     'util.c',
   ),
-  include_directories: root_inc, dependencies: [node_dep],
+  include_directories: root_inc, dependencies: [node_core_dep],
   implicit_include_directories: false)
-api_dep = declare_dependency(link_with: api_lib, include_directories: root_inc,
-  dependencies: [node_dep])
+api_core_dep = declare_dependency(link_with: api_lib, include_directories: root_inc,
+  dependencies: [node_core_dep])

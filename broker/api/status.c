@@ -14,10 +14,10 @@
 #include "broker/node/peer/discovery.h"
 #include "broker/node/peer/route.h"
 
-#include "broker/node/registry/registry.h"
+#include "broker/features/registry/registry.h"
 #include "broker/node/request/stats.h"
 #include "broker/node/request/visitor.h"
-#include "broker/node/restore/restore.h"
+#include "broker/features/restore/restore.h"
 #include "broker/node/upkeep/repair.h"
 #include "proto/cluster/status.pb-c.h"
 #include "broker/node/watch.h"

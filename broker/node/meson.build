@@ -1,8 +1,4 @@
-subdir('backup')
-subdir('mirror')
-subdir('restore')
-subdir('tier')
-node_lib = static_library('node', node_backup_sources, node_mirror_sources, node_restore_sources, node_tier_sources, files(
+node_lib = static_library('node', files(
     'base/agreed_settings.c',
     'base/agreement.c',
     'base/clock.c',
@@ -41,10 +37,6 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'coord/runtime.c',
     'coord/shard.c',
     'directories.c',
-    'import/call.c',
-    'import/groups.c',
-    'import/serve.c',
-    'import/share_expiry.c',
     'lifecycle/dir_health.c',
     'lifecycle/disk_speed.c',
     'lifecycle/lifecycle.c',
@@ -133,8 +125,6 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
     'quorum/relocation.c',
     'quorum/staleness.c',
     'quorum/start_plan.c',
-    'registry/lookup.c',
-    'registry/registry.c',
     'request/address_limits.c',
     'request/admission.c',
     'request/audit.c',
@@ -191,5 +181,5 @@ node_lib = static_library('node', node_backup_sources, node_mirror_sources, node
   ),
   include_directories: root_inc, dependencies: [kcl_dep, rep_dep, tier_dep, raft_dep, meta_dep, group_dep, txn_dep, share_dep, reg_dep],
   implicit_include_directories: false)
-node_dep = declare_dependency(link_with: node_lib, include_directories: root_inc,
+node_core_dep = declare_dependency(link_with: node_lib, include_directories: root_inc,
   dependencies: [kcl_dep, rep_dep, tier_dep, raft_dep, meta_dep, group_dep, txn_dep, share_dep, reg_dep])

@@ -1,7 +1,7 @@
 /* A backup's own files in the bucket. The first byte selects an index, a summary, pins or a name.
  * Trailers are added here, so that changes reach the parsers. */
-#include "broker/node/backup/index.h"
-#include "broker/node/tier/folder_listing.h"
+#include "broker/features/backup/index.h"
+#include "broker/features/tier/folder_listing.h"
 #include "proto/base/assert.h"
 #include "replication/tier/pins.h"
 #include "replication/tier/private.h"

@@ -3,7 +3,7 @@
  * mirror's properties file. Otherwise each step changes the source's next response of one API:
  *   api position(2) size(2) bytes    these overwrite the frame there; bit 7 of api: and end it
  * The node keeps running, leaks nothing, and its copy never shrinks. */
-#include "broker/node/mirror/settings.h"
+#include "broker/features/mirror/settings.h"
 #include "tests/fuzz/input.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/unit/node/scripted_source.h"

@@ -4,10 +4,10 @@
  * while:
  *   api position(2) size(1) bytes    these overwrite the body there */
 #include "broker/node/coord/group.h"
-#include "broker/node/mirror/check.h"
-#include "broker/node/mirror/inventory.h"
-#include "broker/node/mirror/verify.h"
-#include "broker/node/mirror/verify_compare.h"
+#include "broker/features/mirror/check.h"
+#include "broker/features/mirror/inventory.h"
+#include "broker/features/mirror/verify.h"
+#include "broker/features/mirror/verify_compare.h"
 #include "tests/fuzz/input.h"
 #include "tests/unit/node/scripted_source.h"
 

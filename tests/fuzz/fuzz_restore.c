@@ -6,7 +6,7 @@
 #include "broker/api/api.h"
 #include "broker/node/controller/update.h"
 #include "broker/node/request/create_topic.h"
-#include "broker/node/restore/request.h"
+#include "broker/features/restore/request.h"
 #include "coordinator/metadata/backup/backup_admin.h"
 #include "proto/cluster/restore_state.pb-c.h"
 #include "tests/fuzz/input.h"

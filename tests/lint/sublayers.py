@@ -6,7 +6,8 @@ import subprocess
 
 # Lowest layer first. "." stands for the files directly in the module's folder.
 ORDER = {
-    "broker/node": ["base", "peer", "quorum", "controller", "task", "partition", "upkeep", "lifecycle", "tier", "request", "coord", "txn", "share", "registry", "import", "mirror", "backup", "restore", "."],
+    "broker/node": ["base", "peer", "quorum", "controller", "task", "partition", "upkeep", "lifecycle", "request", "coord", "txn", "share", "."],
+    "broker/features": ["import", "tier", "registry", "mirror", "backup", "restore", "."],
     "broker/server": ["base", "config", "disk", "net", "bucket", ".", "copy"],
     "broker/cli": ["util", "client", "report", "registry", "plan", "scale", "cmd", "apply", "dump", "demo", "table", "compat", "."],
     "broker/http": ["registry", "query", "listener", "."],
@@ -14,6 +15,7 @@ ORDER = {
 }
 # Their sub-folders sort features and are no layers. The features share the private headers.
 BY_FEATURE = ("coordinator/metadata/", "broker/api/", "broker/cli/cmd/")
+HANDLER = re.compile(r"broker/features/\w+/api")
 PARTITION = "broker/node/partition/"
 # Headers that only these folders may include, even through other files. This binds tests too.
 SEALED = {
@@ -81,7 +83,7 @@ def check_includes(paths):
         for header in headers:
             if points_up(path, header):
                 yield f"{path} includes {header}, which is in a higher layer"
-            if not PRIVATE.search(header):
+            if not PRIVATE.search(header) or (header == "broker/api/internal.h" and HANDLER.match(path)):
                 continue
             if folder_of(header) != folder_of(path):
                 yield f"{path} includes {header}, which is private to its folder"

@@ -6,7 +6,7 @@
 #include "broker/http/registry/input.h"
 #include "broker/http/registry/registry.h"
 #include "broker/node/base/state.h"
-#include "broker/node/registry/lookup.h"
+#include "broker/features/registry/lookup.h"
 #include "broker/server/base/mailbox.h"
 #include "broker/server/env.h"
 #include "proto/cluster/unpack.h"

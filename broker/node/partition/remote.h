@@ -1,7 +1,7 @@
 #ifndef NODE_PARTITION_REMOTE_H
 #define NODE_PARTITION_REMOTE_H
 
-/* How the partition layer reads what only the bucket has. broker/node/tier implements it. */
+/* How the partition layer reads what only the bucket has. broker/features/tier implements it. */
 
 #include "broker/node/partition/partition.h"
 

@@ -1,7 +1,7 @@
 #ifndef SRV_COPY_PRIVATE_H
 #define SRV_COPY_PRIVATE_H
 
-#include "broker/node/backup/index.h"
+#include "broker/features/backup/index.h"
 #include "broker/server/bucket/bucket.h"
 #include "broker/server/copy/copy.h"
 #include "broker/server/env.h"

@@ -2,8 +2,8 @@
 #define META_BACKUP_H
 
 /* This cluster's backups in the image. Their contents are only in the bucket; see
- * broker/node/backup/README.md. meta_bucket_broker coordinates them. Pointers are valid until the
- * next apply. */
+ * broker/features/backup/README.md. meta_bucket_broker coordinates them. Pointers are valid until
+ * the next apply. */
 
 #include "coordinator/metadata/bucket/folder.h"
 #include "coordinator/metadata/image.h"

@@ -1,9 +1,9 @@
 #ifndef META_RESTORE_H
 #define META_RESTORE_H
 
-/* The restore that is running, or else the last one; see broker/node/restore/README.md. Its topics
- * are copies as in mirror.h, without a mirror. Everything here is read-only, belongs to the image
- * and is valid until its next apply. A change sets meta_delta.restores. */
+/* The restore that is running, or else the last one; see broker/features/restore/README.md. Its
+ * topics are copies as in mirror.h, without a mirror. Everything here is read-only, belongs to the
+ * image and is valid until its next apply. A change sets meta_delta.restores. */
 
 #include "coordinator/metadata/access/acl.h"
 #include "coordinator/metadata/mirror/mirror.h"

@@ -1,5 +1,5 @@
 /* The target's operator. It repeats each command until the image shows its effect. */
-#include "broker/node/mirror/sync.h"
+#include "broker/features/mirror/sync.h"
 #include "proto/cluster/mirror.pb-c.h"
 #include "proto/cluster/unpack.h"
 #include "tests/sim/mirror/sim_mirror_private.h"

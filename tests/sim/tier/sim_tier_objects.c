@@ -1,8 +1,8 @@
 /* Checks each backup when it is committed (P50), and each put and delete when it takes effect
  * (P47). What is needed follows from the manifests, and not from the backups' own pins. */
-#include "broker/node/backup/index.h"
-#include "broker/node/tier/folder_listing.h"
-#include "broker/node/tier/identity.h"
+#include "broker/features/backup/index.h"
+#include "broker/features/tier/folder_listing.h"
+#include "broker/features/tier/identity.h"
 #include "tests/sim/sim_env.h"
 #include "tests/sim/tier/sim_tier_private.h"
 

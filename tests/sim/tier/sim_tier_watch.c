@@ -2,7 +2,7 @@
  * in which the first node applies it. So no broker can have acted on either before. */
 #include "broker/node/base/state.h"
 #include "broker/node/partition/inspect.h"
-#include "broker/node/tier/folder.h"
+#include "broker/features/tier/folder.h"
 #include "coordinator/metadata/backup/backup.h"
 #include "coordinator/metadata/tier/tier.h"
 #include "coordinator/metadata/trash.h"

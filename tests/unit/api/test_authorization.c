@@ -4,7 +4,7 @@
 
 #include "broker/api/api.h"
 #include "broker/node/base/state.h"
-#include "broker/node/mirror/update.h"
+#include "broker/features/mirror/update.h"
 #include "broker/node/request/authorize.h"
 #include "broker/node/request/private.h"
 #include "coordinator/metadata/mirror/mirror.h"

@@ -1,6 +1,6 @@
 /* The mirror request, and what clients may do with a copy, on whole brokers. The source cannot be
  * reached, so the tests send the polling broker's updates themselves. */
-#include "broker/node/mirror/update.h"
+#include "broker/features/mirror/update.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/cluster/unpack.h"
 #include "tests/unit/api/calls.h"

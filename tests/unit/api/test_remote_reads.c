@@ -4,7 +4,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/base/shares.h"
 #include "broker/node/partition/tiered.h"
-#include "broker/node/tier/cache.h"
+#include "broker/features/tier/cache.h"
 #include "replication/tier/name.h"
 #include "tests/sim/sim_bucket.h"
 #include "tests/unit/api/calls.h"

@@ -4,7 +4,7 @@
 /* The clusters of two_clusters.h with one bucket. Requests go to TARGET unless a node is given.
  * Results live until kit_end. */
 
-#include "broker/node/backup/index.h"
+#include "broker/features/backup/index.h"
 #include "tests/sim/sim_bucket.h"
 #include "tests/unit/node/two_records.h"
 

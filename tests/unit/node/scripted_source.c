@@ -2,7 +2,7 @@
 
 #include "broker/api/api.h"
 #include "broker/node/controller/controller.h"
-#include "broker/node/mirror/update.h"
+#include "broker/features/mirror/update.h"
 #include "coordinator/metadata/mirror/mirror_admin.h"
 #include "proto/kafka/messages_table.h"
 

@@ -5,7 +5,7 @@
  * "kafka:9092" and has the topic "orders" with one partition. It declines fetch sessions, and like
  * Kafka it sends no offsets with an error. */
 
-#include "broker/node/mirror/mirror.h"
+#include "broker/features/mirror/mirror.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/sasl/server.h"
 #include "tests/sim/sim_solo.h"

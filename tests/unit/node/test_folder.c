@@ -1,7 +1,7 @@
 /* The folder's marker on three nodes: mismatches, folders without a marker, and a new folder. */
 #include "broker/node/controller/controller.h"
-#include "broker/node/tier/folder.h"
-#include "broker/node/tier/folder_listing.h"
+#include "broker/features/tier/folder.h"
+#include "broker/features/tier/folder_listing.h"
 #include "coordinator/metadata/backup/backup.h"
 #include "tests/unit/node/tiered_fleet.h"
 

@@ -1,6 +1,6 @@
 /* The broker's Kafka client against a scripted source, and the settings that it connects with. */
-#include "broker/node/mirror/settings.h"
-#include "broker/node/mirror/source.h"
+#include "broker/features/mirror/settings.h"
+#include "broker/features/mirror/source.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/unit/node/scripted_source.h"
 #include "tests/unit/unit.h"

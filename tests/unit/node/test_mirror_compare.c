@@ -4,7 +4,7 @@
  * and one that begins with '(' is an aborted transaction. With '[' it is committed. */
 #include <ctype.h>
 
-#include "broker/node/mirror/verify_compare.h"
+#include "broker/features/mirror/verify_compare.h"
 #include "proto/kafka/batch.h"
 #include "replication/log/format/head.h"
 #include "tests/unit/unit.h"

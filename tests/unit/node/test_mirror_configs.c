@@ -1,5 +1,5 @@
 /* Which of a source topic's configs its copy gets. */
-#include "broker/node/mirror/sync_configs.h"
+#include "broker/features/mirror/sync_configs.h"
 #include "proto/kafka/error.h"
 #include "tests/unit/unit.h"
 

@@ -1,5 +1,5 @@
 /* A copy falls behind a source that compacts or deletes records, or behind its throttle. */
-#include "broker/node/mirror/mirror.h"
+#include "broker/features/mirror/mirror.h"
 #include "tests/unit/node/two_records.h"
 
 static void act(Kvorum__MirrorRequest__ActionCase action)

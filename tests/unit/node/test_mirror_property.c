@@ -8,7 +8,7 @@
  * MIRROR_SEEDS=FIRST..LAST runs other seeds; raise CK_TIMEOUT_MULTIPLIER for many. */
 #include <stdio.h>
 
-#include "broker/node/mirror/mirror.h"
+#include "broker/features/mirror/mirror.h"
 #include "broker/node/partition/tiered.h"
 #include "proto/cluster/mirror_verdict.h"
 #include "tests/sim/sim_net.h"

@@ -5,8 +5,8 @@
 #include <unistd.h>
 
 #include "broker/node/base/notices.h"
-#include "broker/node/import/import.h"
-#include "broker/node/tier/purge.h"
+#include "broker/features/import/import.h"
+#include "broker/features/tier/purge.h"
 #include "proto/cluster/scrub.pb-c.h"
 #include "tests/sim/sim_bucket.h"
 #include "tests/sim/sim_solo.h"

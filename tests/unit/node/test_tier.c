@@ -6,11 +6,11 @@
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/inspect.h"
 #include "broker/node/quorum/recovery.h"
-#include "broker/node/tier/tier.h"
+#include "broker/features/tier/tier.h"
 #include "coordinator/metadata/reassign.h"
 #include "coordinator/metadata/trash.h"
 #include "tests/sim/sim_client.h"
-#include "broker/node/tier/findings.h"
+#include "broker/features/tier/findings.h"
 #include "tests/unit/node/tiered_fleet.h"
 
 static int64_t remote_end(void)

@@ -1,6 +1,6 @@
 /* Objects, pages and manifests of a tiered partition are lost or corrupt, on three nodes. */
-#include "broker/node/tier/findings.h"
-#include "broker/node/tier/tier.h"
+#include "broker/features/tier/findings.h"
+#include "broker/features/tier/tier.h"
 #include "coordinator/metadata/backup/backup.h"
 #include "coordinator/metadata/features.h"
 #include "tests/unit/node/tiered_fleet.h"

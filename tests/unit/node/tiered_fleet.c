@@ -4,7 +4,7 @@
 
 #include "broker/node/controller/controller.h"
 #include "broker/node/partition/inspect.h"
-#include "broker/node/tier/identity.h"
+#include "broker/features/tier/identity.h"
 #include "replication/log/format/head.h"
 
 enum { VALUE_BYTES = 100 };

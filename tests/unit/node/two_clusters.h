@@ -5,7 +5,7 @@
  * is node 5. Both allow everything that no ACL covers. All requests go over the network and must
  * succeed unless their result is returned. Results live until two_end. */
 
-#include "broker/node/mirror/sync.h"
+#include "broker/features/mirror/sync.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/cluster/mirror.pb-c.h"
 #include "tests/unit/node/fleet.h"

@@ -1,0 +1,268 @@
+/* The partitions that this broker saves for the running backup: which may begin, and the reports
+ * that the coordinator polls. */
+#include <stdio.h>
+
+#include "broker/features/backup/save_private.h"
+
+enum {
+    RUNNING_MAX = 4,
+    UNASKED_MS = 5000,    /* then the coordinator has given up, or is gone: retry no more */
+    PINS_BYTES = 4 << 20, /* in one response; one more partition may follow */
+};
+
+struct backup_saves {
+    struct node_task task;
+    uint64_t sequence, attempt;
+    struct backup_save *by_key;
+    TAILQ_HEAD(, backup_save) unfinished; /* in the order of their arrival */
+    size_t charged_bytes;
+    uint64_t checked_bytes;
+};
+
+static void save_free(struct backup_saves *all, struct backup_save *s)
+{
+    backup_upload_free(s);
+    HASH_DEL(all->by_key, s);
+    if (s->is_queued)
+        TAILQ_REMOVE(&all->unfinished, s, unfinished);
+    log_epochs_release(&s->tiered_epochs);
+    tier_pins_release(&s->pins);
+    node_task_release(&s->task);
+    (void)kb_free(s->lacks);
+    (void)kb_free(s);
+}
+
+void backup_saves_free(struct node *n)
+{
+    struct backup_saves *all = n->backups->saves;
+    if (all == NULL)
+        return;
+    while (all->by_key != NULL)
+        save_free(all, all->by_key);
+    kb_budget_give(&n->answer_budget, all->charged_bytes);
+    node_task_release(&all->task);
+    n->backups->saves = kb_free(all);
+}
+
+static void forget_ended_backup(struct node *n)
+{
+    const struct backup_saves *all = node_backups_of(n)->saves;
+    const struct meta_backup *b = all != NULL ? meta_backup_find(n->image, all->sequence) : NULL;
+    if (b == NULL || b->state != META_BACKUP_RUNNING)
+        backup_saves_free(n);
+}
+
+/* ---- taking turns ---- */
+
+static bool may_continue(const struct backup_save *s, uint64_t now_ms)
+{
+    return s->state == BACKUP_SAVE_WAITING &&
+           (s->upload == NULL ||
+            (node_retry_is_due(s->task.node, &s->task.retry) && now_ms < s->asked_ms + UNASKED_MS));
+}
+
+static void give_turns(struct node_task *t)
+{
+    struct node *n = t->node;
+    struct backup_save *s = NULL;
+    struct backup_save *next = NULL;
+    size_t running = 0;
+    forget_ended_backup(n);
+    struct backup_saves *all = n->backups->saves;
+    if (all == NULL)
+        return;
+    TAILQ_FOREACH_SAFE(s, &all->unfinished, unfinished, next)
+    {
+        running += s->state == BACKUP_SAVE_RUNNING;
+        if (s->state == BACKUP_SAVE_DONE) {
+            TAILQ_REMOVE(&all->unfinished, s, unfinished);
+            s->is_queued = false;
+        } else if (backup_save_partition(s) == NULL) {
+            save_free(all, s);
+        }
+    }
+    for (s = TAILQ_FIRST(&all->unfinished); s != NULL && running < RUNNING_MAX;
+         s = TAILQ_NEXT(s, unfinished)) {
+        if (!may_continue(s, node_now(n)))
+            continue;
+        backup_upload_continue(s);
+        running += s->state == BACKUP_SAVE_RUNNING;
+    }
+    kb_budget_give(&n->answer_budget, all->charged_bytes);
+    all->charged_bytes = HASH_COUNT(all->by_key) * sizeof(*s);
+    kb_budget_charge(&n->answer_budget, all->charged_bytes);
+}
+
+void backup_saves_wake(struct node *n)
+{
+    node_task_wake(&n->backups->saves->task);
+}
+
+bool backup_saves_may_download(struct node *n, uint64_t bytes)
+{
+    if (bytes > n->config.backup.check_bytes - n->backups->saves->checked_bytes)
+        return false;
+    n->backups->saves->checked_bytes += bytes;
+    return true;
+}
+
+/* ---- the coordinator's requests ---- */
+
+static struct backup_saved saved_of(const Kvorum__BackupPartition *from)
+{
+    struct backup_saved saved = {0};
+    if (from == NULL || from->manifest == NULL || !backup_partition_is_valid(from))
+        return saved;
+    saved.start_offset = from->start_offset;
+    saved.end_offset = from->end_offset;
+    saved.tiered_end = from->tiered_end;
+    saved.last_epoch = from->last_epoch;
+    saved.compaction = (struct backup_compaction){from->cleaned_below, from->purged_below};
+    (void)snprintf(saved.manifest, TIER_NAME_SIZE, "%s", from->manifest);
+    if (from->tiered_manifest != NULL)
+        (void)snprintf(saved.tiered_manifest, TIER_NAME_SIZE, "%s", from->tiered_manifest);
+    return saved;
+}
+
+/* NULL unless this broker leads, with a high watermark that its predecessor's does not exceed. */
+static struct backup_save *save_new(struct node *n, const Kvorum__BackupPeerRequest *q,
+                                    const struct node_partition_key *key)
+{
+    struct backup_saves *all = n->backups->saves;
+    struct kb_uuid id;
+    int64_t high_watermark = 0;
+    memcpy(id.bytes, key->topic_id, sizeof(id.bytes));
+    struct node_partition *p = node_partition_find(n, &id, key->index);
+    if (p == NULL || node_partition_check_leader(p, -1) != KW_NONE ||
+        !node_partition_latest(p, &high_watermark))
+        return NULL;
+    struct backup_save *s = kb_new(struct backup_save);
+    *s = (struct backup_save){.key = *key,
+                              .topic_id = id,
+                              .sequence = q->sequence,
+                              .attempt = q->attempt,
+                              .leader_epoch = node_partition_leader_epoch(p),
+                              .is_queued = true};
+    node_task_init(&s->task, n);
+    HASH_ADD(hh, all->by_key, key, sizeof(s->key), s);
+    TAILQ_INSERT_TAIL(&all->unfinished, s, unfinished);
+    backup_saves_wake(n);
+    return s;
+}
+
+/* Another attempt has read the group offsets again, so the log must be saved further. What the
+ * earlier one has uploaded is kept. */
+static struct backup_save *save_for(struct node *n, const Kvorum__BackupPeerRequest *q,
+                                    const Kvorum__BackupPeerRequest__Partition *item)
+{
+    struct backup_saves *all = n->backups->saves;
+    struct node_partition_key key = {.index = item->partition};
+    struct backup_save *s = NULL;
+    if (item->topic_id.len != sizeof(key.topic_id))
+        return NULL;
+    memcpy(key.topic_id, item->topic_id.data, sizeof(key.topic_id));
+    HASH_FIND(hh, all->by_key, &key, sizeof(key), s);
+    if (s != NULL && (s->state != BACKUP_SAVE_DONE || s->attempt == q->attempt))
+        return s;
+    const struct backup_saved previous = s != NULL ? s->saved : saved_of(item->previous);
+    uint64_t uploaded_bytes = s != NULL ? s->uploaded_bytes : 0;
+    if (s != NULL)
+        save_free(all, s);
+    s = save_new(n, q, &key);
+    if (s != NULL) {
+        s->previous = previous;
+        s->uploaded_bytes = uploaded_bytes;
+    }
+    return s;
+}
+
+static void describe_tier(struct backup_save *s, struct kb_arena *arena, Kvorum__BackupPartition *p)
+{
+    const struct log_epochs *epochs = &s->tiered_epochs;
+    p->has_tiered_end = p->has_tiered_bytes = p->has_tiered_max_timestamp = true;
+    p->tiered_end = s->saved.tiered_end;
+    p->tiered_bytes = s->tiered.data_bytes;
+    p->tiered_max_timestamp = s->tiered.max_timestamp;
+    p->tiered_manifest = s->saved.tiered_manifest;
+    p->n_tiered_epochs = p->n_tiered_epoch_starts = epochs->count;
+    p->tiered_epochs = kb_arena_new_array(arena, int32_t, epochs->count);
+    p->tiered_epoch_starts = kb_arena_new_array(arena, int64_t, epochs->count);
+    for (size_t i = 0; i < epochs->count; i++) {
+        p->tiered_epochs[i] = epochs->entries[i].epoch;
+        p->tiered_epoch_starts[i] = epochs->entries[i].start_offset;
+    }
+}
+
+static Kvorum__BackupPartition *describe(struct backup_save *s, struct kb_arena *arena)
+{
+    Kvorum__BackupPartition *p = kb_arena_new(arena, Kvorum__BackupPartition);
+    kvorum__backup_partition__init(p);
+    p->has_start_offset = p->has_end_offset = p->has_last_epoch = p->has_leader_epoch = true;
+    p->has_data_bytes = p->has_records = p->has_max_timestamp = true;
+    p->start_offset = s->saved.start_offset;
+    p->end_offset = s->saved.end_offset;
+    p->manifest = s->saved.manifest[0] != '\0' ? s->saved.manifest : NULL;
+    p->last_epoch = s->saved.last_epoch;
+    p->leader_epoch = s->leader_epoch;
+    p->data_bytes = s->total.data_bytes;
+    p->records = s->total.records;
+    p->max_timestamp = s->total.max_timestamp;
+    p->cleaned_below = s->saved.compaction.cleaned_below;
+    p->purged_below = s->saved.compaction.purged_below;
+    p->has_cleaned_below = p->cleaned_below > 0;
+    p->has_purged_below = p->purged_below > 0;
+    if (s->saved.tiered_end > 0)
+        describe_tier(s, arena, p);
+    return p;
+}
+
+static void report(struct backup_save *s, bool with_result, struct kb_arena *arena,
+                   Kvorum__BackupPeerResponse__Partition *ret)
+{
+    ret->has_error = true;
+    if (s == NULL) {
+        ret->error = KW_NOT_LEADER_OR_FOLLOWER;
+        ret->message = kc_str("its leader is not ready, or has too few in-sync replicas");
+        return;
+    }
+    s->asked_ms = node_now(s->task.node);
+    ret->error = s->error;
+    ret->message = s->error != KW_NONE ? s->task.retry.error : NULL;
+    ret->has_uploaded_bytes = ret->has_pending_bytes = true;
+    ret->uploaded_bytes = s->uploaded_bytes;
+    ret->pending_bytes = backup_upload_pending_bytes(s);
+    if (s->state == BACKUP_SAVE_DONE && with_result) {
+        ret->saved = describe(s, arena);
+        ret->error = s->lacks != NULL ? KW_CORRUPT_MESSAGE : KW_NONE;
+        ret->message = s->lacks;
+        ret->has_pins = s->pins.hashes.size > 0;
+        ret->pins = (ProtobufCBinaryData){s->pins.hashes.size, s->pins.hashes.data};
+    }
+}
+
+void backup_saves_serve(struct node *n, const Kvorum__BackupPeerRequest *q, struct kb_arena *arena,
+                        Kvorum__BackupPeerResponse *ret)
+{
+    size_t pins_bytes = 0;
+    forget_ended_backup(n);
+    if (n->backups->saves == NULL) {
+        n->backups->saves = kb_new(struct backup_saves);
+        n->backups->saves->sequence = q->sequence;
+        node_task_init(&n->backups->saves->task, n);
+        node_task_poll(&n->backups->saves->task, give_turns);
+        TAILQ_INIT(&n->backups->saves->unfinished);
+    }
+    KB_ASSERT(n->backups->saves->sequence == q->sequence);
+    if (n->backups->saves->attempt != q->attempt)
+        node_folder_require_current(n);
+    n->backups->saves->attempt = q->attempt;
+    ret->n_partitions = q->n_partitions;
+    ret->partitions = kb_arena_calloc(arena, q->n_partitions, sizeof(void *));
+    for (size_t i = 0; i < q->n_partitions; i++) {
+        ret->partitions[i] = kb_arena_new(arena, Kvorum__BackupPeerResponse__Partition);
+        kvorum__backup_peer_response__partition__init(ret->partitions[i]);
+        report(save_for(n, q, q->partitions[i]), pins_bytes < PINS_BYTES, arena,
+               ret->partitions[i]);
+        pins_bytes += ret->partitions[i]->pins.len;
+    }
+}

@@ -1,0 +1,71 @@
+#ifndef FEATURES_IMPORT_IMPORT_H
+#define FEATURES_IMPORT_IMPORT_H
+
+/* What a mirror and a restore need of this cluster's brokers when they bring data in: free space,
+ * high watermarks, and a way to write the offsets of groups. The messages have the mirror's names.
+ */
+
+#include "broker/node/task/calls.h"
+#include "proto/cluster/mirror_sync.pb-c.h"
+
+enum {
+    IMPORT_DECODED_BYTES_MAX = 32 << 20, /* of a message between brokers */
+    IMPORT_REQUEST_BYTES = 512 << 10,    /* of offsets for a coordinator; one more may follow */
+    IMPORT_OFFSET_BYTES = 48,            /* in such a request, without its metadata, at most */
+};
+
+/* ---- call.c: these have no deadline, so the task needs its `exceeded` ---- */
+
+/* The response is borrowed. It is NULL if the broker could not be reached. */
+typedef void import_response_fn(struct node_task *t, void *arg,
+                                const Kvorum__MirrorPeerResponse *response);
+/* q is borrowed for the call. fn may be NULL. */
+void import_ask_broker(struct node_task *t, int32_t broker_id, const Kvorum__MirrorPeerRequest *q,
+                       import_response_fn *fn, void *arg);
+
+struct import_space {
+    bool complete;  /* every active broker has reported its free space */
+    size_t brokers; /* that have */
+    uint64_t sum_bytes, least_bytes;
+};
+/* The task waits until *ret is filled in. */
+void import_read_space(struct node_task *t, struct import_space *ret);
+
+/* ---- groups.c ---- */
+
+/* Whether the topic for the offsets of consumer or share groups exists. If not, they request it. */
+bool import_ensure_offsets_topic(struct node *n);
+bool import_ensure_share_topic(struct node *n);
+
+/* These build a request in an arena that does not refuse. It borrows the ids and the metadata. An
+ * offset belongs to the last group. All groups of a request must have the same shard. */
+void import_add_group(Kvorum__MirrorPeerRequest *q, struct kb_arena *arena, struct kw_str id,
+                      bool share);
+struct import_offset {
+    const struct kb_uuid *topic_id;
+    int32_t partition;
+    int64_t offset;
+    struct kw_str metadata;
+    bool at_least; /* a higher offset of the group stays. Needs kvorum.version 9 */
+};
+void import_add_offset(Kvorum__MirrorPeerRequest *q, struct kb_arena *arena,
+                       struct import_offset o);
+/* Sends it to their coordinator. */
+void import_send_groups(struct node_task *t, const Kvorum__MirrorPeerRequest *q,
+                        import_response_fn *fn, void *arg);
+/* The result for group i of a request that had count groups. Accepts a NULL response. */
+enum kw_error import_group_error(const Kvorum__MirrorPeerResponse *r, size_t i, size_t count);
+static inline struct kw_str import_str_of(const ProtobufCBinaryData *field)
+{
+    return field->len > 0 ? kw_str_of_view(kc_view(field)) : KW_STR("");
+}
+
+/* ---- serve.c ---- */
+
+/* Adds the high watermarks of the topic's partitions that this broker leads. */
+typedef void import_describe_fn(struct node *n, struct kb_arena *arena,
+                                Kvorum__MirrorOffsets *topic);
+/* The other end of import_ask_broker. */
+void import_serve(struct node *n, const struct node_message *msg, import_describe_fn *describe);
+
+#endif

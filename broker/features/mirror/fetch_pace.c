@@ -1,0 +1,95 @@
+/* How much and how often links fetch: memory, both sides' throttles, and room for local clients. */
+#include "broker/features/mirror/fetch_private.h"
+
+enum {
+    FETCH_BYTES_MAX = 4 << 20,
+    FETCH_BYTES_MIN = 1 << 10,
+    BUDGET_PARTS = 8, /* each link has two responses, so all use a quarter of the budget */
+    THROTTLED_FETCHES_PER_SECOND = 4,
+    BUSY_MS = 200,               /* after a client's append */
+    YIELD_FETCH_BYTES = 2 << 20, /* for all links and one more */
+    YIELD_FETCH_BYTES_MIN = 256 << 10,
+    /* A disk stores what three leaders copy, so each may use a sixth of its time. */
+    REST_PER_WORK = 5,
+    REST_MS_MAX = 1000,
+    PARTITIONS_PER_MS = 50, /* of the pause between small fetches */
+    PAUSE_MS_MAX = 100,
+    SOURCE_THROTTLE_MS_MAX = 60000,
+};
+
+/* Their rate cannot tell: it falls when the mirror makes them wait. */
+static bool clients_are_busy(struct node *n)
+{
+    struct node_mirrors *all = n->mirrors;
+    if (all->client_appends != n->counters.client_appends)
+        all->clients_busy_until_ms = node_now(n) + BUSY_MS;
+    all->client_appends = n->counters.client_appends;
+    return node_now(n) < all->clients_busy_until_ms;
+}
+
+int32_t mirror_pace_bytes(const struct mirror_link *l)
+{
+    const struct mirror_feed *f = l->feed;
+    const struct mirror_feed *other = NULL;
+    uint64_t links = 1;
+    TAILQ_FOREACH(other, &f->node->mirrors->feeds, entries)
+    {
+        links += other->links_count;
+    }
+    uint64_t bytes = f->node->client_budget.limit_bytes / BUDGET_PARTS / links;
+    uint64_t throttled = f->share.bytes / THROTTLED_FETCHES_PER_SECOND / f->links_count;
+    if (f->share.bytes > 0 && throttled < bytes)
+        bytes = throttled;
+    uint64_t most = clients_are_busy(f->node) ? YIELD_FETCH_BYTES / links : FETCH_BYTES_MAX;
+    if (most < YIELD_FETCH_BYTES_MIN)
+        most = YIELD_FETCH_BYTES_MIN;
+    if (bytes > most)
+        bytes = most;
+    return bytes > FETCH_BYTES_MIN ? (int32_t)bytes : FETCH_BYTES_MIN;
+}
+
+static void wait_until(struct mirror_link *l, uint64_t until_ms)
+{
+    if (until_ms > l->not_before_ms)
+        l->not_before_ms = until_ms;
+}
+
+void mirror_pace_fetched(struct mirror_link *l, size_t size_bytes, int32_t throttle_time_ms)
+{
+    struct mirror_feed *f = l->feed;
+    bool behind = size_bytes >= (size_t)l->fetch_bytes / 4;
+    uint64_t pause_ms = HASH_COUNT(l->members) / PARTITIONS_PER_MS;
+    /* For each fetch, the source looks at every partition of the session. */
+    if (!behind)
+        wait_until(l, l->sent_ms + (pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX));
+    if (throttle_time_ms > SOURCE_THROTTLE_MS_MAX)
+        throttle_time_ms = SOURCE_THROTTLE_MS_MAX;
+    if (throttle_time_ms > 0)
+        wait_until(l, node_now(f->node) + (uint64_t)throttle_time_ms);
+    l->yields = clients_are_busy(f->node) && behind;
+    l->working_ms = l->yields ? node_now(f->node) : 0;
+    f->share.fetched_bytes += size_bytes;
+    if (f->share.bytes == 0 || size_bytes == 0)
+        return;
+    if (f->throttled_until_us < l->sent_ms * 1000)
+        f->throttled_until_us = l->sent_ms * 1000;
+    f->throttled_until_us += (uint64_t)size_bytes * 1000000 / f->share.bytes;
+}
+
+/* While clients write, a link that is far behind rests in proportion to the time from a response to
+ * its commit. The way to the source does not count, because it costs the clients nothing. */
+uint64_t mirror_pace_time(struct mirror_link *l, uint64_t now_ms)
+{
+    struct node_mirrors *all = l->feed->node->mirrors;
+    uint64_t throttled_ms = l->feed->throttled_until_us / 1000;
+    if (l->working_ms != 0) {
+        uint64_t rest_ms = (now_ms - l->working_ms) * REST_PER_WORK;
+        uint64_t until_ms = now_ms + (rest_ms < REST_MS_MAX ? rest_ms : REST_MS_MAX);
+        if (until_ms > all->rest_until_ms)
+            all->rest_until_ms = until_ms;
+        /* Once only, or other links could extend its rest for ever. */
+        wait_until(l, all->rest_until_ms);
+        l->working_ms = 0;
+    }
+    return throttled_ms > l->not_before_ms ? throttled_ms : l->not_before_ms;
+}
