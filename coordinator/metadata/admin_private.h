@@ -87,8 +87,8 @@ struct meta_verdict meta_place_count(struct meta_placer *p, struct kb_arena *are
 
 /* All zero for a client. */
 struct meta_creator {
-    const struct meta_mirror *mirror; /* may take the names that it has reserved */
-    const int32_t *epochs;            /* per topic: its first leader epoch is at least this */
+    uint64_t id;           /* it may take the names that are reserved for this id */
+    const int32_t *epochs; /* per topic: its first leader epoch is at least this */
 };
 /* meta_controller_create_topics. */
 int meta_create_topics(struct meta_controller *c, const struct kw_create_topics_request *req,

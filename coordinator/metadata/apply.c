@@ -4,15 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "coordinator/metadata/backup/backup_private.h"
 #include "coordinator/metadata/disks/directory.h"
-#include "coordinator/metadata/bucket/folder_private.h"
+#include "coordinator/metadata/extension.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/image_private.h"
-#include "coordinator/metadata/backup/restore_private.h"
-#include "coordinator/metadata/backup/scrub_private.h"
-#include "coordinator/metadata/tier/tier_private.h"
-#include "coordinator/metadata/registry/schema_ids.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/arena.h"
 #include "proto/base/err.h"
@@ -358,8 +353,8 @@ static int apply_broker_remove(struct meta_image *image, const Kc__BrokerRemoveR
 /* ---- topics -----------------------------------------------------------------------------------
  */
 
-static int apply_topic(struct meta_image *image, uint64_t index, const Kc__TopicRecord *r,
-                       bool snapshot, struct meta_delta *delta)
+static int apply_topic(struct meta_image *image, const Kc__TopicRecord *r,
+                       const struct meta_replay *replay)
 {
     struct kb_uuid id;
     if (kc_uuid_get(r->has_topic_id, &r->topic_id, &id) < 0 || kb_uuid_is_zero(&id) ||
@@ -371,19 +366,18 @@ static int apply_topic(struct meta_image *image, uint64_t index, const Kc__Topic
         (at_id < image->topics_count && kb_uuid_equal(&image->topics_by_id[at_id]->id, &id)))
         return -KB_ECORRUPT;
     if (r->restored_epoch < 0 || r->n_strays > META_STRAY_PARTITIONS_MAX ||
-        (meta_trash_find(image, &id) != NULL && (snapshot || r->restored_epoch == 0)))
+        (meta_trash_find(image, &id) != NULL && (replay->snapshot || r->restored_epoch == 0)))
         return -KB_ECORRUPT;
     struct meta_topic *t = kb_new(struct meta_topic);
     t->id = id;
     t->restored_epoch = r->restored_epoch;
     t->restored_ms = r->restored_ms;
     t->is_tail = r->is_tail;
-    meta_mirrored_restore(image, t, meta_trash_find(image, &id), delta);
-    meta_tiered_restore(t, (struct meta_topic *)meta_trash_find(image, &id));
+    meta_extensions_topic_changed(replay, t);
     (void)meta_trash_drop(&image->trash, &id, NULL);
     meta_topic_set_strays(t, r->strays, r->n_strays);
     t->name = kb_strdup(r->name);
-    t->created_index = snapshot ? r->created_index : index;
+    t->created_index = replay->snapshot ? r->created_index : replay->index;
     size_t count = image->topics_count;
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     meta_array_insert(image->topics_by_id, at_id, count, image->topics_by_id_capacity);
@@ -391,17 +385,17 @@ static int apply_topic(struct meta_image *image, uint64_t index, const Kc__Topic
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     meta_array_insert(image->topics, at, image->topics_count, image->topics_capacity);
     image->topics[at] = t;
-    meta_delta_add_topic(delta, t, META_TOPIC_CREATED);
+    meta_delta_add_topic(replay->delta, t, META_TOPIC_CREATED);
     return 0;
 }
 
 static int apply_topic_remove(struct meta_image *image, const Kc__TopicRemoveRecord *r,
-                              bool snapshot, struct meta_delta *delta)
+                              const struct meta_replay *replay)
 {
     struct kb_uuid id;
     if (kc_uuid_get(r->has_topic_id, &r->topic_id, &id) < 0)
         return -KB_ECORRUPT;
-    if (!r->has_expires_ms && meta_trash_drop(&image->trash, &id, delta))
+    if (!r->has_expires_ms && meta_trash_drop(&image->trash, &id, replay->delta))
         return 0;
     size_t at_id = meta_topics_id_lower_bound(image, &id);
     if (at_id == image->topics_count || !kb_uuid_equal(&image->topics_by_id[at_id]->id, &id))
@@ -414,14 +408,14 @@ static int apply_topic_remove(struct meta_image *image, const Kc__TopicRemoveRec
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     meta_array_remove(image->topics, at, image->topics_count);
     image->partitions_count -= t->partitions_count;
-    if (!snapshot)
+    if (!replay->snapshot)
         meta_deleted_topic_add(image, t);
-    meta_mirrored_deleted(image, t, snapshot, delta);
-    meta_delta_add_topic(delta, t, META_TOPIC_REMOVED);
+    meta_extensions_topic_changed(replay, t);
+    meta_delta_add_topic(replay->delta, t, META_TOPIC_REMOVED);
     t->deleted_ms = r->deleted_ms;
     t->expires_ms = r->expires_ms;
     if (r->has_expires_ms)
-        meta_trash_add(&image->trash, t, delta);
+        meta_trash_add(&image->trash, t, replay->delta);
     else
         meta_trash_discard(&image->trash, t);
     return 0;
@@ -574,7 +568,7 @@ static int apply_partition(struct meta_image *image, uint64_t index, const Kc__P
  */
 
 static int apply_config(struct meta_image *image, const Kc__ConfigRecord *r,
-                        struct meta_delta *delta)
+                        const struct meta_replay *replay)
 {
     if (!r->has_resource_type || !text_ok(r->resource_name) || !text_ok(r->name) ||
         (r->value != NULL && !text_ok(r->value)))
@@ -584,8 +578,8 @@ static int apply_config(struct meta_image *image, const Kc__ConfigRecord *r,
         if (t == NULL)
             return -KB_ECORRUPT;
         meta_configs_set(&t->configs, r->name, r->value);
-        meta_tiered_configure(t);
-        meta_delta_add_topic(delta, t, META_TOPIC_CONFIG);
+        meta_extensions_topic_changed(replay, t);
+        meta_delta_add_topic(replay->delta, t, META_TOPIC_CONFIG);
         return 0;
     }
     size_t at = meta_resources_lower_bound(image, r->resource_type, r->resource_name);
@@ -602,9 +596,9 @@ static int apply_config(struct meta_image *image, const Kc__ConfigRecord *r,
         meta_configs_release(&image->resources[at].configs);
         meta_array_remove(image->resources, at, image->resources_count);
     }
-    if (delta != NULL) {
-        delta->default_configs |= r->resource_type == META_RESOURCE_BROKER;
-        delta->broker_configs = true;
+    if (replay->delta != NULL) {
+        replay->delta->default_configs |= r->resource_type == META_RESOURCE_BROKER;
+        replay->delta->broker_configs = true;
     }
     return 0;
 }
@@ -639,14 +633,12 @@ static int apply_feature(struct meta_image *image, const Kc__FeatureRecord *r,
     return 0;
 }
 
-static int apply_acl(struct meta_image *image, const Kc__AclRecord *r)
+static int apply_acl(const struct meta_replay *replay)
 {
-    if (r->has_mirror_id && meta_mirror_by_id(image, r->mirror_id) == NULL)
-        return -KB_ECORRUPT;
-    int result = meta_acls_apply(&image->acls, r);
-    if (result == 0)
-        meta_mirror_note_acl(image, r);
-    return result;
+    int result = meta_extensions_apply(replay);
+    if (result < 0 && result != -KB_EUNSUPPORTED)
+        return result;
+    return meta_acls_apply(&replay->image->acls, replay->record->acl);
 }
 
 /* ---- the record --------------------------------------------------------------------------------
@@ -655,6 +647,7 @@ static int apply_acl(struct meta_image *image, const Kc__AclRecord *r)
 int meta_image_apply_unpacked(struct meta_image *image, uint64_t index, const Kc__Record *record,
                               bool snapshot, struct meta_delta *delta)
 {
+    const struct meta_replay replay = {image, index, record, snapshot, delta};
     switch (record->kind_case) {
     case KC__RECORD__KIND_NO_OP:
         return 0;
@@ -671,13 +664,13 @@ int meta_image_apply_unpacked(struct meta_image *image, uint64_t index, const Kc
     case KC__RECORD__KIND_BROKER_REMOVE:
         return apply_broker_remove(image, record->broker_remove, delta);
     case KC__RECORD__KIND_TOPIC:
-        return apply_topic(image, index, record->topic, snapshot, delta);
+        return apply_topic(image, record->topic, &replay);
     case KC__RECORD__KIND_TOPIC_REMOVE:
-        return apply_topic_remove(image, record->topic_remove, snapshot, delta);
+        return apply_topic_remove(image, record->topic_remove, &replay);
     case KC__RECORD__KIND_PARTITION:
         return apply_partition(image, index, record->partition, snapshot, delta);
     case KC__RECORD__KIND_CONFIG:
-        return apply_config(image, record->config, delta);
+        return apply_config(image, record->config, &replay);
     case KC__RECORD__KIND_PRODUCER_IDS:
         return apply_producer_ids(image, record->producer_ids);
     case KC__RECORD__KIND_FEATURE:
@@ -688,34 +681,9 @@ int meta_image_apply_unpacked(struct meta_image *image, uint64_t index, const Kc
         return meta_quotas_apply(&image->quotas, record->quota);
     case KC__RECORD__KIND_ACL:
         image->acls_changed_index = index;
-        return apply_acl(image, record->acl);
-    case KC__RECORD__KIND_MIRROR:
-        return meta_mirror_apply(image, index, record->mirror, snapshot, delta);
-    case KC__RECORD__KIND_MIRROR_TOPIC:
-        return meta_mirror_apply_topic(image, record->mirror_topic, snapshot, delta);
-    case KC__RECORD__KIND_MIRROR_PARTITION:
-        return meta_mirror_apply_partition(image, record->mirror_partition, snapshot, delta);
-    case KC__RECORD__KIND_MIRROR_ABSENT:
-        return meta_mirror_apply_absent(image, record->mirror_absent, delta);
-    case KC__RECORD__KIND_TIER:
-        return meta_tier_apply(image, record->tier, snapshot, delta);
-    case KC__RECORD__KIND_TIER_CLEANUP:
-        return meta_tier_apply_cleanup(image, record->tier_cleanup, snapshot);
-    case KC__RECORD__KIND_BUCKET_ID:
-        return meta_bucket_id_apply(image, record->bucket_id);
-    case KC__RECORD__KIND_FOLDER:
-        return meta_folder_apply(image, record->folder, snapshot, delta);
-    case KC__RECORD__KIND_BACKUP:
-        return meta_backup_apply(image, index, kc_view(&record->backup), snapshot, delta);
-    case KC__RECORD__KIND_SCRUB:
-        return meta_scrub_apply(image, kc_view(&record->scrub));
-    case KC__RECORD__KIND_SCHEMA_IDS:
-        return meta_schema_ids_apply(image, record->schema_ids);
-    case KC__RECORD__KIND_RESTORE:
-        return meta_restore_apply(image, index, kc_view(&record->restore), snapshot, delta);
+        return apply_acl(&replay);
     default:
-        /* Set by a newer build, or a snapshot's frame inside the log. */
-        return -KB_EUNSUPPORTED;
+        return meta_extensions_apply(&replay);
     }
 }
 

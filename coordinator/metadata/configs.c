@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "coordinator/metadata/config/config_rules_private.h"
+#include "coordinator/metadata/copy.h"
 #include "coordinator/metadata/policy.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"

@@ -3,11 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "coordinator/metadata/backup/backup_private.h"
+#include "coordinator/metadata/extension.h"
 #include "coordinator/metadata/image_private.h"
-#include "coordinator/metadata/backup/restore_private.h"
-#include "coordinator/metadata/backup/scrub_private.h"
-#include "coordinator/metadata/tier/tier_private.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 
@@ -116,8 +113,8 @@ struct meta_topic *meta_topic_free(struct meta_topic *t)
     for (size_t i = 0; i < t->strays_count; i++)
         free(t->strays[i]);
     free(t->strays);
-    (void)meta_mirrored_free(t->mirrored);
-    (void)meta_tiered_free(t->tiered);
+    META_EACH_EXTENSION (release_topic)
+        (*e)->release_topic(t);
     free(t->name);
     return kb_free(t);
 }
@@ -149,8 +146,8 @@ struct meta_topic *meta_topic_copy(const struct meta_topic *from)
         t->partitions[i]->topic = t;
     }
     meta_configs_copy(&t->configs, &from->configs);
-    t->mirrored = meta_mirrored_copy(from->mirrored);
-    t->tiered = meta_tiered_copy(from->tiered);
+    META_EACH_EXTENSION (copy_topic)
+        (*e)->copy_topic(t, from);
     return t;
 }
 
@@ -229,10 +226,8 @@ struct meta_image *meta_image_free(struct meta_image *image)
     meta_scram_release(&image->scram);
     meta_quotas_release(&image->quotas);
     meta_acls_release(&image->acls);
-    meta_mirrors_release(&image->mirrors);
-    (void)meta_backups_free(image->backups);
-    (void)meta_scrub_free(image->scrub);
-    (void)meta_restores_free(image->restores);
+    META_EACH_EXTENSION (release)
+        (*e)->release(image);
     return kb_free(image);
 }
 
@@ -271,10 +266,8 @@ struct meta_image *meta_image_clone(const struct meta_image *image)
     meta_scram_copy(&to->scram, &image->scram);
     meta_quotas_copy(&to->quotas, &image->quotas);
     meta_acls_copy(&to->acls, &image->acls);
-    meta_mirrors_copy(&to->mirrors, &image->mirrors);
-    to->backups = meta_backups_copy(image->backups);
-    to->scrub = meta_scrub_copy(image->scrub);
-    to->restores = meta_restores_copy(image->restores);
+    META_EACH_EXTENSION (copy)
+        (*e)->copy(to, image);
     to->resources = kb_new_array(struct meta_resource_configs, image->resources_count);
     to->resources_capacity = image->resources_count;
     for (size_t i = 0; i < image->resources_count; i++) {

@@ -2,9 +2,7 @@
 #define META_IMAGE_PRIVATE_H
 
 #include "coordinator/metadata/access/acl_private.h"
-#include "coordinator/metadata/bucket/folder.h"
 #include "coordinator/metadata/image.h"
-#include "coordinator/metadata/mirror/mirror_private.h"
 #include "coordinator/metadata/access/quota_private.h"
 #include "coordinator/metadata/recover.h"
 #include "coordinator/metadata/access/scram_private.h"
@@ -43,6 +41,12 @@ struct meta_trash {
     size_t partitions_count;
     struct meta_cleanups cleanups;
 };
+struct meta_mirrors {
+    struct meta_mirror_entry *entries; /* by name */
+    size_t count;
+    size_t capacity;
+    size_t topics_count; /* live topics with meta_topic.mirrored */
+};
 struct meta_image {
     uint64_t last_index;
     uint64_t last_term;
@@ -74,8 +78,6 @@ struct meta_image {
     size_t features_count;
     size_t features_capacity;
     int64_t next_producer_id;
-    int32_t highest_schema_id; /* schema_ids.h */
-    uint64_t schema_ids_origin;
     struct meta_deleted_topics deleted;
     struct meta_trash trash;
     struct meta_acls acls;
@@ -83,10 +85,13 @@ struct meta_image {
     uint64_t acls_changed_index;
     struct meta_scram scram;
     struct meta_quotas quotas;
+    /* Only the optional features change the rest (extension.h). */
     struct meta_mirrors mirrors;
+    int32_t highest_schema_id; /* schema_ids.h */
+    uint64_t schema_ids_origin;
     uint64_t bucket_id;
     uint64_t new_folders[META_RECOVERIES_MAX + 1]; /* by history; 0: its bootstrap id */
-    struct meta_folder_marker folder_marker;
+    uint64_t marker_generation, marker_token;
     struct meta_backups *backups;   /* NULL until a record needs it */
     struct meta_scrub *scrub;       /* likewise */
     struct meta_restores *restores; /* likewise */
@@ -139,6 +144,7 @@ void meta_trash_add(struct meta_trash *t, struct meta_topic *topic, struct meta_
 bool meta_trash_drop(struct meta_trash *t, const struct kb_uuid *id, struct meta_delta *delta);
 /* Frees a topic that is gone for good, and enters it among the cleanups if it was tiered. */
 void meta_trash_discard(struct meta_trash *t, struct meta_topic *topic);
+void meta_cleanups_add(struct meta_cleanups *c, const struct kb_uuid *id);
 void meta_trash_copy(struct meta_trash *to, const struct meta_trash *from);
 void meta_trash_release(struct meta_trash *t);
 

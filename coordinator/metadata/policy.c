@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "coordinator/metadata/mirror/mirror.h"
-#include "coordinator/metadata/registry/schema_ids.h"
+#include "coordinator/metadata/copy.h"
+#include "coordinator/metadata/image_private.h"
 #include "proto/base/assert.h"
 #include "proto/cluster/registry.h"
 
@@ -98,7 +98,7 @@ struct meta_permit meta_owner_permits(enum meta_owner owner, enum meta_operation
 
 bool meta_has_registry(const struct meta_image *image)
 {
-    return meta_highest_schema_id(image) > 0;
+    return image->highest_schema_id > 0;
 }
 
 struct meta_permit meta_topic_permits(const struct meta_image *image, const struct meta_topic *t,

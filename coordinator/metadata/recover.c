@@ -2,9 +2,8 @@
 
 #include <string.h>
 
-#include "coordinator/metadata/backup/backup_private.h"
+#include "coordinator/metadata/extension.h"
 #include "coordinator/metadata/image_private.h"
-#include "coordinator/metadata/tier/tier_private.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
@@ -108,10 +107,7 @@ void meta_image_recover(struct meta_image *image, const struct meta_recovery *r)
             b->directories[k].stalled = b->directories[k].slow = false;
     }
     recover_topics(image);
-    meta_mirrors_recover(image);
-    meta_tiers_recover(image);
-    meta_backups_recover(image);
-    image->folder_marker = (struct meta_folder_marker){0};
+    meta_extensions_recover(image);
     if (!KB_MUTANT("recover-keeps-producer-ids"))
         image->next_producer_id += META_RECOVERY_PRODUCER_ID_STEP;
     if (!KB_MUTANT("recover-reuses-entries"))

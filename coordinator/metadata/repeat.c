@@ -1,5 +1,6 @@
 #include "coordinator/metadata/repeat.h"
 
+#include "coordinator/metadata/extension.h"
 #include "coordinator/metadata/image_private.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/cluster/unpack.h"
@@ -19,11 +20,6 @@ static uint64_t created_index_by_id(const struct meta_image *image,
     return created_index(t != NULL ? t : meta_trash_find(image, &id));
 }
 
-static uint64_t changed_index(const struct meta_mirror *m)
-{
-    return m != NULL ? m->changed_index : 0;
-}
-
 /* Since which index the thing that the record changes has been there; 0 if that does not matter. */
 static uint64_t target_index(const struct meta_image *image, const Kc__Record *r)
 {
@@ -40,9 +36,12 @@ static uint64_t target_index(const struct meta_image *image, const Kc__Record *r
                    : 0;
     case KC__RECORD__KIND_ACL:
         return image->acls_changed_index;
-    case KC__RECORD__KIND_MIRROR:
-        return changed_index(meta_mirror_find(image, r->mirror->name));
     default:
+        META_EACH_EXTENSION (changed_index) {
+            uint64_t index = (*e)->changed_index(image, r);
+            if (index != 0)
+                return index;
+        }
         return 0;
     }
 }

@@ -4,14 +4,9 @@
  *   u32 size | u32 CRC32C of the record | record      (big-endian, repeated) */
 #include <string.h>
 
-#include "coordinator/metadata/backup/backup_private.h"
-#include "coordinator/metadata/bucket/folder_private.h"
+#include "coordinator/metadata/extension.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/image_private.h"
-#include "coordinator/metadata/backup/restore_private.h"
-#include "coordinator/metadata/backup/scrub_private.h"
-#include "coordinator/metadata/tier/tier_private.h"
-#include "coordinator/metadata/registry/schema_ids.h"
 #include "proto/base/arena.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/err.h"
@@ -278,7 +273,8 @@ static void emit_configs(const struct meta_configs *configs, int32_t type, const
     }
 }
 
-static void emit_topic(const struct meta_topic *t, meta_emit_fn *emit, void *arg)
+static void emit_topic(const struct meta_image *image, const struct meta_topic *t,
+                       meta_emit_fn *emit, void *arg)
 {
     Kc__TopicRecord topic;
     meta_topic_record_fill(&topic, t);
@@ -302,15 +298,14 @@ static void emit_topic(const struct meta_topic *t, meta_emit_fn *emit, void *arg
         emit(arg, &r.record);
     }
     emit_configs(&t->configs, META_RESOURCE_TOPIC, t->name, emit, arg);
-    meta_mirrored_emit(t, emit, arg);
-    meta_tiered_emit(t, emit, arg);
+    meta_extensions_emit(image, META_IN_TOPIC, t, emit, arg);
 }
 
 /* Before the live topics, which may have the same names. */
-static void emit_trash(const struct meta_trash *trash, meta_emit_fn *emit, void *arg)
+static void emit_trash(const struct meta_image *image, meta_emit_fn *emit, void *arg)
 {
-    for (size_t i = 0; i < trash->count; i++) {
-        const struct meta_topic *t = trash->topics[i];
+    for (size_t i = 0; i < image->trash.count; i++) {
+        const struct meta_topic *t = image->trash.topics[i];
         Kc__TopicRemoveRecord gone = KC__TOPIC_REMOVE_RECORD__INIT;
         gone.has_topic_id = gone.has_deleted_ms = gone.has_expires_ms = 1;
         gone.topic_id = kc_uuid_field(&t->id);
@@ -319,7 +314,7 @@ static void emit_trash(const struct meta_trash *trash, meta_emit_fn *emit, void 
         Kc__Record record = KC__RECORD__INIT;
         record.kind_case = KC__RECORD__KIND_TOPIC_REMOVE;
         record.topic_remove = &gone;
-        emit_topic(t, emit, arg);
+        emit_topic(image, t, emit, arg);
         emit(arg, &record);
     }
 }
@@ -339,26 +334,20 @@ static void emit_all(const struct meta_image *image, meta_emit_fn *emit, void *a
         emit(arg, &record);
         kb_arena_reset(&arena);
     }
-    meta_mirrors_emit(image, emit, arg);
-    emit_trash(&image->trash, emit, arg);
+    meta_extensions_emit(image, META_BEFORE_TOPICS, NULL, emit, arg);
+    emit_trash(image, emit, arg);
     for (size_t i = 0; i < image->topics_count; i++)
-        emit_topic(image->topics[i], emit, arg);
+        emit_topic(image, image->topics[i], emit, arg);
     for (size_t i = 0; i < image->resources_count; i++)
         emit_configs(&image->resources[i].configs, image->resources[i].type,
                      image->resources[i].name, emit, arg);
-    meta_cleanups_emit(&image->trash.cleanups, emit, arg);
-    meta_bucket_id_emit(image, emit, arg);
-    meta_schema_ids_emit(image, emit, arg);
-    meta_folders_emit(image, emit, arg);
-    meta_backups_emit(image, emit, arg);
-    meta_scrub_emit(image, emit, arg);
-    meta_restores_emit(image, emit, arg);
+    meta_extensions_emit(image, META_AFTER_TOPICS, NULL, emit, arg);
     meta_scram_emit(&image->scram, emit, arg);
     meta_quotas_emit(&image->quotas, emit, arg);
     for (size_t i = 0; i < image->acls.count; i++) {
         struct meta_acl_record r;
         const Kc__Record *record = meta_acl_record_fill(&r, image->acls.entries[i], false);
-        r.acl.mirror_id = meta_mirror_acl_owner(image, image->acls.entries[i]);
+        r.acl.mirror_id = meta_extensions_acl_owner(image, image->acls.entries[i]);
         r.acl.has_mirror_id = r.acl.mirror_id != 0;
         emit(arg, record);
     }

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "coordinator/metadata/admin_private.h"
+#include "coordinator/metadata/extension.h"
 #include "coordinator/metadata/query.h"
-#include "coordinator/metadata/tier/tier_admin_private.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/cluster/unpack.h"
@@ -18,7 +18,7 @@ enum {
 struct alike;
 struct creation {
     struct meta_controller *c;
-    const struct meta_mirror *mirror; /* that creates it, or NULL */
+    uint64_t creator_id; /* 0 for a client */
     int32_t leader_epoch_min;
     struct alike *alike;
     struct kb_arena *arena;
@@ -157,11 +157,11 @@ static struct meta_verdict check_name(struct creation *cr)
     if (meta_image_topic(cr->c->image, cr->name) != NULL)
         return meta_refuse(cr->arena, KW_TOPIC_ALREADY_EXISTS, "Topic '%s' already exists.",
                            cr->name);
-    const struct meta_mirror *reserving = meta_mirror_reserving(cr->c->image, cr->name);
-    if (reserving != NULL && reserving != cr->mirror)
-        return meta_refuse(cr->arena, KW_POLICY_VIOLATION,
-                           "Mirror %s is about to copy topic '%s' anew. Choose another name.",
-                           reserving->name, cr->name);
+    META_EACH_EXTENSION (check_name) {
+        struct meta_verdict v = (*e)->check_name(cr->c->image, cr->arena, cr->name, cr->creator_id);
+        if (v.error != KW_NONE)
+            return v;
+    }
     if (alike_taken(cr->alike, cr->c->image, cr->name))
         return meta_refuse(
             cr->arena, KW_INVALID_TOPIC_EXCEPTION,
@@ -338,7 +338,9 @@ static struct meta_verdict take_configs(struct creation *cr)
     if (meta_topic_configs_check(cr->c->image, &cr->c->config.statics, &cr->configs, &why) < 0)
         return meta_refuse(cr->arena, KW_INVALID_CONFIG, "%s", why);
     struct meta_verdict v = meta_check_topic_level(cr->c->image, cr->arena, &cr->configs);
-    return v.error != KW_NONE ? v : meta_check_tiering(cr->c, cr->arena, cr->name, &cr->configs);
+    return v.error != KW_NONE
+               ? v
+               : meta_extensions_check_configs(cr->c, cr->arena, cr->name, &cr->configs);
 }
 
 static void answer_configs(struct creation *cr, struct kw_create_topics_response_topic *ret)
@@ -499,7 +501,7 @@ int meta_create_topics(struct meta_controller *c, const struct kw_create_topics_
     for (size_t i = 0; i < count && !arena->failed; i++) {
         struct kw_create_topics_response_topic *t = &ret->topics[ret->topics_count];
         struct creation cr = {.c = c,
-                              .mirror = creator.mirror,
+                              .creator_id = creator.id,
                               .leader_epoch_min = creator.epochs != NULL ? creator.epochs[i] : 0,
                               .alike = &alike,
                               .arena = arena,

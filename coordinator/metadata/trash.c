@@ -2,7 +2,6 @@
 #include "coordinator/metadata/trash.h"
 
 #include "coordinator/metadata/image_private.h"
-#include "coordinator/metadata/tier/tier_private.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 
@@ -30,6 +29,12 @@ const struct meta_topic *meta_trash_find(const struct meta_image *image, const s
 {
     size_t at = position_of(&image->trash, id);
     return at < image->trash.count ? image->trash.topics[at] : NULL;
+}
+
+void meta_cleanups_add(struct meta_cleanups *c, const struct kb_uuid *id)
+{
+    kb_array_reserve(c->ids, c->count, c->capacity);
+    c->ids[c->count++] = *id;
 }
 
 void meta_trash_discard(struct meta_trash *t, struct meta_topic *topic)

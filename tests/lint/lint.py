@@ -126,7 +126,7 @@ def banned():
 
 def policy():
     """Only the topic policy and the features that own topics look at the state behind an owner."""
-    owners = re.compile(r"tests/|.*/(mirror|restore|registry|bucket)/|coordinator/metadata/(tier/|backup/|policy\.|image\.)")
+    owners = re.compile(r"tests/|.*/(mirror|restore|registry|bucket)/|coordinator/metadata/(tier/|backup/|copy\.|policy\.|image\.)")
     for path in files(".c", ".h"):
         m = None if owners.match(path) else re.search(r"meta_topic_(is_read_only|refuses_clients)|\b(t|topic)->fenced_by", code_of(path))
         if m:

@@ -1,6 +1,7 @@
 #include "coordinator/metadata/access/acl_admin.h"
 
 #include "coordinator/metadata/admin_private.h"
+#include "coordinator/metadata/extension.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/image_private.h"
 
@@ -69,7 +70,7 @@ static struct meta_verdict create_one(struct change *c, const struct kw_acl *acl
     bool present = meta_acls_has_at(acls, meta_acls_lower_bound(acls, acl, META_ACL_BY_ALL), acl,
                                     META_ACL_BY_ALL);
     /* A client's record takes the entry from its mirror, which could otherwise remove it. */
-    if (present && (c->mirror_id != 0 || meta_mirror_acl_owner(c->image, acl) == 0))
+    if (present && (c->mirror_id != 0 || meta_extensions_acl_owner(c->image, acl) == 0))
         return meta_fine();
     if (!present && (acls->count + c->records->count >= META_ACLS_MAX ||
                      acls->text_bytes + c->text_bytes + bytes > META_ACLS_TEXT_BYTES_MAX))
@@ -95,7 +96,7 @@ struct meta_verdict meta_change_mirrored_acl(const struct meta_controller *c,
                             .mirror_id = mirror_id};
     if (!remove)
         return create_one(&change, acl);
-    if (meta_mirror_acl_owner(c->image, acl) == mirror_id)
+    if (meta_extensions_acl_owner(c->image, acl) == mirror_id)
         (void)emit(&change, *acl, true);
     return meta_fine();
 }

@@ -5,8 +5,10 @@
 
 #include "coordinator/metadata/backup/backup_admin.h"
 #include "coordinator/metadata/backup/backup_private.h"
+#include "coordinator/metadata/backup/restore_state_private.h"
 #include "coordinator/metadata/bucket/folder_private.h"
 #include "coordinator/metadata/backup/scrub_private.h"
+#include "coordinator/metadata/extension.h"
 #include "proto/base/err.h"
 #include "proto/cluster/unpack.h"
 
@@ -168,7 +170,7 @@ void meta_backup_emit(const struct meta_backup *b, meta_emit_fn *emit, void *arg
     kb_buf_release(&body);
 }
 
-void meta_backups_emit(const struct meta_image *image, meta_emit_fn *emit, void *arg)
+static void emit_backups(const struct meta_image *image, meta_emit_fn *emit, void *arg)
 {
     const struct meta_backups *all = backups_of(image);
     const struct meta_backup last = {.sequence = all->last_sequence, .state = META_BACKUP_REMOVED};
@@ -192,7 +194,7 @@ static void append(struct meta_backups *all, struct meta_backup b)
     all->items[all->count++] = copy_of(b);
 }
 
-struct meta_backups *meta_backups_copy(const struct meta_backups *from)
+static struct meta_backups *backups_copy(const struct meta_backups *from)
 {
     if (from == NULL)
         return NULL;
@@ -203,7 +205,7 @@ struct meta_backups *meta_backups_copy(const struct meta_backups *from)
     return to;
 }
 
-struct meta_backups *meta_backups_free(struct meta_backups *all)
+static struct meta_backups *backups_free(struct meta_backups *all)
 {
     if (all == NULL)
         return NULL;
@@ -215,7 +217,7 @@ struct meta_backups *meta_backups_free(struct meta_backups *all)
 
 void meta_backups_recover(struct meta_image *image)
 {
-    image->backups = meta_backups_free(image->backups);
+    image->backups = backups_free(image->backups);
     meta_scrub_forget_backups(image);
 }
 
@@ -261,8 +263,8 @@ static int apply(struct meta_backups *all, const Kc__BackupRecord *r, bool snaps
     return 0;
 }
 
-int meta_backup_apply(struct meta_image *image, uint64_t index, struct kb_view body, bool snapshot,
-                      struct meta_delta *delta)
+static int apply_backup(struct meta_image *image, uint64_t index, struct kb_view body,
+                        bool snapshot, struct meta_delta *delta)
 {
     struct kb_arena arena;
     ProtobufCMessage *record = NULL;
@@ -341,3 +343,52 @@ int meta_backup_key_parse(const char *text, struct meta_backup_key *ret)
     *ret = key;
     return 0;
 }
+
+/* ---- hooks, also of the scrub and of restores ---- */
+
+static int apply_record(const struct meta_replay *r)
+{
+    switch (r->record->kind_case) {
+    case KC__RECORD__KIND_BACKUP:
+        return apply_backup(r->image, r->index, kc_view(&r->record->backup), r->snapshot, r->delta);
+    case KC__RECORD__KIND_SCRUB:
+        return meta_scrub_apply(r->image, kc_view(&r->record->scrub));
+    case KC__RECORD__KIND_RESTORE:
+        return meta_restore_apply(r->image, r->index, kc_view(&r->record->restore), r->snapshot,
+                                  r->delta);
+    default:
+        return -KB_EUNSUPPORTED;
+    }
+}
+
+static void emit_section(const struct meta_image *image, enum meta_section section,
+                         const struct meta_topic *t, meta_emit_fn *emit, void *arg)
+{
+    if (section != META_AFTER_TOPICS)
+        return;
+    emit_backups(image, emit, arg);
+    meta_scrub_emit(image, emit, arg);
+    meta_restores_emit(image, emit, arg);
+}
+
+static void copy_all(struct meta_image *to, const struct meta_image *from)
+{
+    to->backups = backups_copy(from->backups);
+    to->scrub = meta_scrub_copy(from->scrub);
+    to->restores = meta_restores_copy(from->restores);
+}
+
+static void release_all(struct meta_image *image)
+{
+    (void)backups_free(image->backups);
+    (void)meta_scrub_free(image->scrub);
+    (void)meta_restores_free(image->restores);
+}
+
+const struct meta_extension meta_backup_extension = {
+    .apply = apply_record,
+    .recover = meta_backups_recover,
+    .emit = emit_section,
+    .copy = copy_all,
+    .release = release_all,
+};

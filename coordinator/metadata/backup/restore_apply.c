@@ -1,7 +1,6 @@
 /* Replay and snapshots of a restore's records, and the memory that they own. */
-#include "coordinator/metadata/backup/restore_private.h"
-
 #include "coordinator/metadata/backup/restore_state_private.h"
+
 #include "proto/base/err.h"
 #include "proto/cluster/unpack.h"
 

@@ -22,6 +22,15 @@ bool meta_restore_can_seal(const struct meta_image *image, const struct meta_res
 
 /* ---- restore_apply.c ---- */
 
+/* body is Record.restore. 0, or an error of meta_image_apply and nothing has changed. A change sets
+ * delta->restores; delta may be NULL. */
+int meta_restore_apply(struct meta_image *image, uint64_t index, struct kb_view body, bool snapshot,
+                       struct meta_delta *delta);
+/* Both accept NULL. */
+struct meta_restores *meta_restores_copy(const struct meta_restores *from);
+struct meta_restores *meta_restores_free(struct meta_restores *all);
+/* For snapshots; the records follow all topics. */
+void meta_restores_emit(const struct meta_image *image, meta_emit_fn *emit, void *arg);
 /* Whether replay accepts these options and texts. */
 bool meta_restore_head_is_valid(const Kvorum__RestoreHead *h);
 /* Borrows from r and *options. */

@@ -2,6 +2,7 @@
 
 #include "coordinator/metadata/backup/backup_private.h"
 #include "coordinator/metadata/controller.h"
+#include "coordinator/metadata/extension.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 
@@ -28,7 +29,7 @@ size_t meta_folder_first_history(const struct meta_image *image)
 
 struct meta_folder_marker meta_folder_marker(const struct meta_image *image)
 {
-    return image->folder_marker;
+    return (struct meta_folder_marker){image->marker_generation, image->marker_token};
 }
 
 /* ---- replay ---- */
@@ -36,27 +37,36 @@ struct meta_folder_marker meta_folder_marker(const struct meta_image *image)
 bool meta_folder_is_next_marker(const struct meta_image *image, const Kc__FolderRecord *r)
 {
     return r->folder == meta_bucket_folder(image) && r->generation > 0 &&
-           r->generation == image->folder_marker.generation + 1;
+           r->generation == image->marker_generation + 1;
 }
 
-int meta_folder_apply(struct meta_image *image, const Kc__FolderRecord *r, bool snapshot,
-                      struct meta_delta *delta)
+static void forget_marker(struct meta_image *image)
 {
+    image->marker_generation = image->marker_token = 0;
+}
+
+static int apply_record(const struct meta_replay *replay)
+{
+    if (replay->record->kind_case != KC__RECORD__KIND_FOLDER)
+        return -KB_EUNSUPPORTED;
+    struct meta_image *image = replay->image;
+    const Kc__FolderRecord *r = replay->record->folder;
     if (r->generation > 0) {
-        if (snapshot ? r->folder != meta_bucket_folder(image)
-                     : !meta_folder_is_next_marker(image, r))
+        if (replay->snapshot ? r->folder != meta_bucket_folder(image)
+                             : !meta_folder_is_next_marker(image, r))
             return -KB_ECORRUPT;
-        image->folder_marker = (struct meta_folder_marker){r->generation, r->token};
+        image->marker_generation = r->generation;
+        image->marker_token = r->token;
         return 0;
     }
     if (r->folder == 0 || r->history > image->recoveries ||
-        (!snapshot && r->history != image->recoveries))
+        (!replay->snapshot && r->history != image->recoveries))
         return -KB_ECORRUPT;
     image->new_folders[r->history] = r->folder;
-    image->folder_marker = (struct meta_folder_marker){0};
+    forget_marker(image);
     meta_backups_recover(image);
-    if (delta != NULL)
-        delta->backups = true;
+    if (replay->delta != NULL)
+        replay->delta->backups = true;
     return 0;
 }
 
@@ -85,16 +95,25 @@ void meta_folder_leave(const struct meta_image *image, uint64_t id, struct meta_
     meta_records_add(&result->records, &record);
 }
 
-void meta_folders_emit(const struct meta_image *image, meta_emit_fn *emit, void *arg)
+static void emit_section(const struct meta_image *image, enum meta_section section,
+                         const struct meta_topic *t, meta_emit_fn *emit, void *arg)
 {
     Kc__FolderRecord r;
     Kc__Record record;
+    if (section != META_AFTER_TOPICS)
+        return;
     for (size_t i = 0; i <= image->recoveries; i++) {
         record = record_of(&r, image->new_folders[i], i, (struct meta_folder_marker){0});
         if (r.folder != 0)
             emit(arg, &record);
     }
-    record = record_of(&r, meta_bucket_folder(image), 0, image->folder_marker);
+    record = record_of(&r, meta_bucket_folder(image), 0, meta_folder_marker(image));
     if (r.generation > 0)
         emit(arg, &record);
 }
+
+const struct meta_extension meta_bucket_extension = {
+    .apply = apply_record,
+    .recover = forget_marker,
+    .emit = emit_section,
+};

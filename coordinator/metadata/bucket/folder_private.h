@@ -8,10 +8,5 @@
 size_t meta_folder_first_history(const struct meta_image *image);
 /* Whether the record commits the next marker of the present folder. */
 bool meta_folder_is_next_marker(const struct meta_image *image, const Kc__FolderRecord *r);
-/* 0, or -KB_ECORRUPT and nothing has changed. */
-int meta_folder_apply(struct meta_image *image, const Kc__FolderRecord *r, bool snapshot,
-                      struct meta_delta *delta);
-/* For snapshots, before the backups. */
-void meta_folders_emit(const struct meta_image *image, meta_emit_fn *emit, void *arg);
 
 #endif

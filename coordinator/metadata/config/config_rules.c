@@ -5,9 +5,9 @@
 #include "coordinator/metadata/address.h"
 #include "coordinator/metadata/config/client_metrics.h"
 #include "coordinator/metadata/config/dynamic_config.h"
+#include "coordinator/metadata/extension.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/config/store_configs.h"
-#include "coordinator/metadata/tier/tier_admin_private.h"
 
 struct meta_verdict meta_need_level(const struct meta_image *image, struct kb_arena *arena,
                                     int16_t level)
@@ -343,5 +343,5 @@ struct meta_verdict meta_config_check_all(const struct meta_config_target *t,
     struct meta_verdict v = meta_check_topic_level(t->c->image, t->arena, next);
     if (v.error == KW_NONE)
         v = check_lower_delay(t, next);
-    return v.error != KW_NONE ? v : meta_check_tiering(t->c, t->arena, t->name, next);
+    return v.error != KW_NONE ? v : meta_extensions_check_configs(t->c, t->arena, t->name, next);
 }

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "coordinator/metadata/image_private.h"
+#include "coordinator/metadata/mirror/mirror_private.h"
 #include "proto/base/assert.h"
 
 #define LOWER_CASE "abcdefghijklmnopqrstuvwxyz"
@@ -118,15 +118,21 @@ bool meta_mirror_excludes(const struct meta_mirror *m, const char *topic,
             kb_uuid_equal(&absent->source_topic_id, source_id));
 }
 
-const struct meta_mirror *meta_mirror_reserving(const struct meta_image *image, const char *topic)
+struct meta_verdict meta_mirror_check_name(const struct meta_image *image, struct kb_arena *arena,
+                                           const char *name, uint64_t creator_id)
 {
     for (size_t i = 0; i < image->mirrors.count; i++) {
         const struct meta_mirror *m = meta_mirror_at(image, i);
-        const struct meta_mirror_absent *absent = meta_mirror_absent_find(m, topic);
-        if (absent != NULL && absent->recopy && m->phase != META_MIRROR_ENDED)
-            return m;
+        const struct meta_mirror_absent *absent = meta_mirror_absent_find(m, name);
+        if (absent == NULL || !absent->recopy || m->phase == META_MIRROR_ENDED)
+            continue;
+        if (m->id == creator_id)
+            break;
+        return meta_refuse(arena, KW_POLICY_VIOLATION,
+                           "Mirror %s is about to copy topic '%s' anew. Choose another name.",
+                           m->name, name);
     }
-    return NULL;
+    return meta_fine();
 }
 
 size_t meta_mirror_acls_count(const struct meta_mirror *m)
@@ -151,51 +157,7 @@ uint64_t meta_mirror_acl_owner(const struct meta_image *image, const struct kw_a
     return 0;
 }
 
-/* What describes the data. Durability, replication and the use of the disk are this cluster's. */
-bool meta_mirror_copies_config(enum meta_topic_key key)
-{
-    switch (key) {
-    case META_CLEANUP_POLICY:
-    case META_COMPRESSION_GZIP_LEVEL:
-    case META_COMPRESSION_LZ4_LEVEL:
-    case META_COMPRESSION_TYPE:
-    case META_COMPRESSION_ZSTD_LEVEL:
-    case META_DELETE_RETENTION_MS:
-    case META_DEAD_LETTER_QUEUE_ENABLE:
-    case META_DELIVERY_DELAY_MS:
-    case META_INDEX_INTERVAL_BYTES:
-    case META_MAX_COMPACTION_LAG_MS:
-    case META_MAX_DECOMPRESSED_MESSAGE_BYTES:
-    case META_MAX_MESSAGE_BYTES:
-    case META_TIMESTAMP_AFTER_MAX_MS:
-    case META_TIMESTAMP_BEFORE_MAX_MS:
-    case META_TIMESTAMP_TYPE:
-    case META_MIN_CLEANABLE_DIRTY_RATIO:
-    case META_MIN_COMPACTION_LAG_MS:
-    case META_RETENTION_BYTES:
-    case META_RETENTION_MS:
-    case META_SEGMENT_BYTES:
-    case META_SEGMENT_INDEX_BYTES:
-    case META_SEGMENT_JITTER_MS:
-    case META_SEGMENT_MS:
-        return true;
-    default:
-        return false;
-    }
-}
-
 /* ---- topics and partitions ---- */
-
-size_t meta_mirrored_topics_count(const struct meta_image *image)
-{
-    return image->mirrors.topics_count;
-}
-
-const struct meta_mirrored_partition *meta_mirrored_partition(const struct meta_partition *p)
-{
-    const struct meta_mirrored *m = p->topic->mirrored;
-    return m != NULL && (size_t)p->index < m->partitions_count ? &m->partitions[p->index] : NULL;
-}
 
 int64_t meta_mirror_start_offset(const struct meta_partition *p)
 {

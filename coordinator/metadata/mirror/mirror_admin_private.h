@@ -3,6 +3,7 @@
 
 #include "coordinator/metadata/admin_private.h"
 #include "coordinator/metadata/mirror/mirror_admin.h"
+#include "coordinator/metadata/mirror/mirror_private.h"
 
 /* One command at work. */
 struct meta_mirror_command {
@@ -22,7 +23,7 @@ static inline bool meta_mirror_owns(const struct meta_mirror *m, const struct me
 
 /* ---- mirror_admin.c ---- */
 
-/* A meta_mirror_emit_fn whose arg is a struct meta_result. */
+/* A meta_emit_fn whose arg is a struct meta_result. */
 void meta_mirror_add_record(void *result, const Kc__Record *record);
 /* Replaces the mirror's state, which also raises its changed_index. */
 void meta_mirror_write(struct meta_mirror_command *k, const struct meta_mirror *next);

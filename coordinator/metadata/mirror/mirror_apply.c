@@ -1,7 +1,7 @@
 /* Replay of the mirrors' records, and the memory that they own. */
 #include <string.h>
 
-#include "coordinator/metadata/image_private.h"
+#include "coordinator/metadata/mirror/mirror_private.h"
 #include "coordinator/metadata/backup/restore.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/assert.h"
@@ -37,10 +37,11 @@ static void set_start_offsets(struct meta_mirrored *m, const int64_t *offsets, s
     m->start_offsets_count = count;
 }
 
-struct meta_mirrored *meta_mirrored_copy(const struct meta_mirrored *from)
+static void copy_topic(struct meta_topic *to, const struct meta_topic *t)
 {
+    const struct meta_mirrored *from = t->mirrored;
     if (from == NULL)
-        return NULL;
+        return;
     struct meta_mirrored *m = kb_memdup(from, sizeof(*from));
     m->mirror_name = kb_strdup(from->mirror_name);
     set_start_offsets(m, from->start_offsets, from->start_offsets_count);
@@ -55,20 +56,21 @@ struct meta_mirrored *meta_mirrored_copy(const struct meta_mirrored *from)
                         ? kb_memdup(old->epochs, old->epochs_count * sizeof(old->epochs[0]))
                         : NULL;
     }
-    return m;
+    to->mirrored = m;
 }
 
-struct meta_mirrored *meta_mirrored_free(struct meta_mirrored *m)
+static void release_topic(struct meta_topic *t)
 {
+    struct meta_mirrored *m = t->mirrored;
     if (m == NULL)
-        return NULL;
+        return;
     for (size_t i = 0; i < m->partitions_count; i++)
         partition_release(&m->partitions[i]);
     (void)kb_free(m->partitions);
     (void)kb_free(m->mirror_name);
     (void)kb_free(m->start_offsets);
     halt_release(&m->halt);
-    return kb_free(m);
+    t->mirrored = kb_free(m);
 }
 
 /* Replaces the borrowed texts by copies. */
@@ -105,8 +107,10 @@ static void entry_release(struct meta_mirror_entry *e)
     meta_acls_release(&e->acls);
 }
 
-void meta_mirrors_copy(struct meta_mirrors *to, const struct meta_mirrors *from)
+static void copy_mirrors(struct meta_image *copy, const struct meta_image *image)
 {
+    const struct meta_mirrors *from = &image->mirrors;
+    struct meta_mirrors *to = &copy->mirrors;
     *to = *from;
     to->entries = kb_new_array(struct meta_mirror_entry, from->count);
     to->capacity = from->count;
@@ -125,8 +129,9 @@ void meta_mirrors_copy(struct meta_mirrors *to, const struct meta_mirrors *from)
     }
 }
 
-void meta_mirrors_release(struct meta_mirrors *all)
+static void release_mirrors(struct meta_image *image)
 {
+    struct meta_mirrors *all = &image->mirrors;
     for (size_t i = 0; i < all->count; i++)
         entry_release(&all->entries[i]);
     (void)kb_free(all->entries);
@@ -189,8 +194,8 @@ static void lift_fences(struct meta_image *image, uint64_t mirror_id)
     }
 }
 
-int meta_mirror_apply(struct meta_image *image, uint64_t index, const Kc__MirrorRecord *r,
-                      bool snapshot, struct meta_delta *delta)
+static int apply_mirror(struct meta_image *image, uint64_t index, const Kc__MirrorRecord *r,
+                        bool snapshot, struct meta_delta *delta)
 {
     struct meta_mirrors *all = &image->mirrors;
     if (!mirror_valid(image, index, r, snapshot))
@@ -237,15 +242,20 @@ int meta_mirror_apply(struct meta_image *image, uint64_t index, const Kc__Mirror
     return 0;
 }
 
-void meta_mirror_note_acl(struct meta_image *image, const Kc__AclRecord *r)
+static int apply_acl(struct meta_image *image, const Kc__AclRecord *r)
 {
+    if (r->has_mirror_id && meta_mirror_by_id(image, r->mirror_id) == NULL)
+        return -KB_ECORRUPT;
     for (size_t i = 0; i < image->mirrors.count; i++) {
         struct meta_mirror_entry *e = &image->mirrors.entries[i];
         Kc__AclRecord own = *r;
         own.removed = r->removed || r->mirror_id != e->mirror.id;
         int result = meta_acls_apply(&e->acls, &own);
-        KB_ASSERT(result == 0);
+        KB_ASSERT(result == 0 || i == 0); /* an invalid entry is invalid in every list */
+        if (result < 0)
+            return result;
     }
+    return 0;
 }
 
 /* ---- topics whose copy is gone ---- */
@@ -271,8 +281,8 @@ static void absent_remove(struct meta_mirror_entry *e, const char *topic)
     meta_array_remove(e->absent, at, e->absent_count);
 }
 
-int meta_mirror_apply_absent(struct meta_image *image, const Kc__MirrorAbsentRecord *r,
-                             struct meta_delta *delta)
+static int apply_absent(struct meta_image *image, const Kc__MirrorAbsentRecord *r,
+                        struct meta_delta *delta)
 {
     struct meta_mirror_entry *e = entry_by_id(image, r->mirror_id);
     struct kb_uuid source_id;
@@ -288,8 +298,8 @@ int meta_mirror_apply_absent(struct meta_image *image, const Kc__MirrorAbsentRec
     return 0;
 }
 
-void meta_mirrored_deleted(struct meta_image *image, const struct meta_topic *t, bool snapshot,
-                           struct meta_delta *delta)
+static void topic_deleted(struct meta_image *image, const struct meta_topic *t, bool snapshot,
+                          struct meta_delta *delta)
 {
     if (t->mirrored == NULL)
         return;
@@ -305,12 +315,12 @@ void meta_mirrored_deleted(struct meta_image *image, const struct meta_topic *t,
 }
 
 /* The mirror may have copied the topic anew or be gone, so a restored copy is on its own. */
-void meta_mirrored_restore(struct meta_image *image, struct meta_topic *t,
+static void topic_restored(struct meta_image *image, struct meta_topic *t,
                            const struct meta_topic *deleted, struct meta_delta *delta)
 {
     if (deleted == NULL || deleted->mirrored == NULL)
         return;
-    t->mirrored = meta_mirrored_copy(deleted->mirrored);
+    copy_topic(t, deleted);
     t->mirrored->mirror_id = 0;
     if (meta_topic_is_copying(t)) {
         t->mirrored->state = META_MIRRORED_SEALING;
@@ -324,8 +334,8 @@ void meta_mirrored_restore(struct meta_image *image, struct meta_topic *t,
 }
 
 /* The lost metadata may have made topics writable. Copying would then put the source's records
- * behind the clients', and the source's ACLs and configs in place of theirs. */
-void meta_mirrors_recover(struct meta_image *image)
+ * behind the clients', and the source's ACLs and configs in place of theirs (rule 14.10). */
+static void recover(struct meta_image *image)
 {
     for (size_t i = 0; i < image->mirrors.count; i++) {
         struct meta_mirror *m = &image->mirrors.entries[i].mirror;
@@ -397,7 +407,7 @@ static void mark(struct meta_image *image, struct meta_topic *t, const Kc__Mirro
                  bool snapshot)
 {
     image->mirrors.topics_count -= t->mirrored != NULL;
-    (void)meta_mirrored_free(t->mirrored);
+    release_topic(t);
     if (!snapshot)
         t->fenced_by = 0;
     t->mirrored = kb_new(struct meta_mirrored);
@@ -447,8 +457,8 @@ static int apply_fence(struct meta_image *image, struct meta_topic *t, uint64_t 
     return 0;
 }
 
-int meta_mirror_apply_topic(struct meta_image *image, const Kc__MirrorTopicRecord *r, bool snapshot,
-                            struct meta_delta *delta)
+static int apply_topic(struct meta_image *image, const Kc__MirrorTopicRecord *r, bool snapshot,
+                       struct meta_delta *delta)
 {
     struct meta_topic *t = topic_of(image, r->has_topic_id, &r->topic_id);
     if (t == NULL)
@@ -508,8 +518,8 @@ static bool partition_valid(const struct meta_partition *p, const Kc__MirrorPart
     return r->seal_epoch == old->seal_epoch && (r->sealed || !old->sealed);
 }
 
-int meta_mirror_apply_partition(struct meta_image *image, const Kc__MirrorPartitionRecord *r,
-                                bool snapshot, struct meta_delta *delta)
+static int apply_partition(struct meta_image *image, const Kc__MirrorPartitionRecord *r,
+                           bool snapshot, struct meta_delta *delta)
 {
     struct meta_topic *t = topic_of(image, r->has_topic_id, &r->topic_id);
     const struct meta_partition *p = meta_topic_partition(t, r->partition);
@@ -542,3 +552,52 @@ int meta_mirror_apply_partition(struct meta_image *image, const Kc__MirrorPartit
     note_change(delta);
     return 0;
 }
+
+/* ---- hooks ---- */
+
+static int apply_record(const struct meta_replay *r)
+{
+    switch (r->record->kind_case) {
+    case KC__RECORD__KIND_MIRROR:
+        return apply_mirror(r->image, r->index, r->record->mirror, r->snapshot, r->delta);
+    case KC__RECORD__KIND_MIRROR_TOPIC:
+        return apply_topic(r->image, r->record->mirror_topic, r->snapshot, r->delta);
+    case KC__RECORD__KIND_MIRROR_PARTITION:
+        return apply_partition(r->image, r->record->mirror_partition, r->snapshot, r->delta);
+    case KC__RECORD__KIND_MIRROR_ABSENT:
+        return apply_absent(r->image, r->record->mirror_absent, r->delta);
+    case KC__RECORD__KIND_ACL:
+        return apply_acl(r->image, r->record->acl);
+    default:
+        return -KB_EUNSUPPORTED;
+    }
+}
+
+static void topic_changed(const struct meta_replay *r, struct meta_topic *t)
+{
+    if (r->record->kind_case == KC__RECORD__KIND_TOPIC)
+        topic_restored(r->image, t, meta_trash_find(r->image, &t->id), r->delta);
+    else if (r->record->kind_case == KC__RECORD__KIND_TOPIC_REMOVE)
+        topic_deleted(r->image, t, r->snapshot, r->delta);
+}
+
+static uint64_t changed_index(const struct meta_image *image, const Kc__Record *r)
+{
+    bool is_own = r->kind_case == KC__RECORD__KIND_MIRROR;
+    const struct meta_mirror *m = is_own ? meta_mirror_find(image, r->mirror->name) : NULL;
+    return m != NULL ? m->changed_index : 0;
+}
+
+const struct meta_extension meta_mirror_extension = {
+    .apply = apply_record,
+    .topic_changed = topic_changed,
+    .recover = recover,
+    .emit = meta_mirror_emit_section,
+    .copy = copy_mirrors,
+    .copy_topic = copy_topic,
+    .release = release_mirrors,
+    .release_topic = release_topic,
+    .check_name = meta_mirror_check_name,
+    .acl_owner = meta_mirror_acl_owner,
+    .changed_index = changed_index,
+};

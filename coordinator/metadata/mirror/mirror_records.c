@@ -1,5 +1,5 @@
 /* Mirrors and their topics as records, for the controller and for snapshots. */
-#include "coordinator/metadata/image_private.h"
+#include "coordinator/metadata/mirror/mirror_private.h"
 #include "proto/base/assert.h"
 #include "proto/cluster/unpack.h"
 
@@ -42,7 +42,7 @@ Kc__MirrorTopicRecord meta_mirror_topic_record(const struct kb_uuid *topic_id)
     return r;
 }
 
-void meta_mirror_emit(Kc__MirrorRecord *r, meta_mirror_emit_fn *emit, void *arg)
+void meta_mirror_emit(Kc__MirrorRecord *r, meta_emit_fn *emit, void *arg)
 {
     Kc__Record record = KC__RECORD__INIT;
     record.kind_case = KC__RECORD__KIND_MIRROR;
@@ -50,7 +50,7 @@ void meta_mirror_emit(Kc__MirrorRecord *r, meta_mirror_emit_fn *emit, void *arg)
     emit(arg, &record);
 }
 
-void meta_mirror_emit_topic(Kc__MirrorTopicRecord *r, meta_mirror_emit_fn *emit, void *arg)
+void meta_mirror_emit_topic(Kc__MirrorTopicRecord *r, meta_emit_fn *emit, void *arg)
 {
     Kc__Record record = KC__RECORD__INIT;
     record.kind_case = KC__RECORD__KIND_MIRROR_TOPIC;
@@ -59,8 +59,8 @@ void meta_mirror_emit_topic(Kc__MirrorTopicRecord *r, meta_mirror_emit_fn *emit,
 }
 
 void meta_mirror_emit_partition(const struct meta_partition *p,
-                                const struct meta_mirrored_partition *state,
-                                meta_mirror_emit_fn *emit, void *arg)
+                                const struct meta_mirrored_partition *state, meta_emit_fn *emit,
+                                void *arg)
 {
     int32_t leader_epochs[META_MIRROR_EPOCHS_MAX];
     int32_t source_epochs[META_MIRROR_EPOCHS_MAX];
@@ -104,8 +104,8 @@ void meta_mirror_emit_partition(const struct meta_partition *p,
     emit(arg, &record);
 }
 
-void meta_mirror_emit_fence(const struct meta_topic *t, uint64_t mirror_id,
-                            meta_mirror_emit_fn *emit, void *arg)
+void meta_mirror_emit_fence(const struct meta_topic *t, uint64_t mirror_id, meta_emit_fn *emit,
+                            void *arg)
 {
     Kc__MirrorTopicRecord r = meta_mirror_topic_record(&t->id);
     r.has_fenced_by = 1;
@@ -114,7 +114,7 @@ void meta_mirror_emit_fence(const struct meta_topic *t, uint64_t mirror_id,
 }
 
 void meta_mirror_emit_absent(const struct meta_mirror *m, struct meta_mirror_absent absent,
-                             meta_mirror_emit_fn *emit, void *arg)
+                             meta_emit_fn *emit, void *arg)
 {
     Kc__MirrorAbsentRecord r = KC__MIRROR_ABSENT_RECORD__INIT;
     r.has_mirror_id = 1;
@@ -129,7 +129,7 @@ void meta_mirror_emit_absent(const struct meta_mirror *m, struct meta_mirror_abs
     emit(arg, &record);
 }
 
-void meta_mirrors_emit(const struct meta_image *image, meta_mirror_emit_fn *emit, void *arg)
+static void emit_mirrors(const struct meta_image *image, meta_emit_fn *emit, void *arg)
 {
     for (size_t i = 0; i < image->mirrors.count; i++) {
         const struct meta_mirror_entry *e = &image->mirrors.entries[i];
@@ -142,7 +142,7 @@ void meta_mirrors_emit(const struct meta_image *image, meta_mirror_emit_fn *emit
     }
 }
 
-void meta_mirrored_emit(const struct meta_topic *t, meta_mirror_emit_fn *emit, void *arg)
+static void emit_copy(const struct meta_topic *t, meta_emit_fn *emit, void *arg)
 {
     const struct meta_mirrored *m = t->mirrored;
     if (t->fenced_by != 0)
@@ -170,4 +170,13 @@ void meta_mirrored_emit(const struct meta_topic *t, meta_mirror_emit_fn *emit, v
     /* A restored topic gets its partitions one record at a time. */
     for (size_t i = 0; i < m->partitions_count && i < t->partitions_count; i++)
         meta_mirror_emit_partition(t->partitions[i], &m->partitions[i], emit, arg);
+}
+
+void meta_mirror_emit_section(const struct meta_image *image, enum meta_section section,
+                              const struct meta_topic *t, meta_emit_fn *emit, void *arg)
+{
+    if (section == META_BEFORE_TOPICS)
+        emit_mirrors(image, emit, arg);
+    else if (section == META_IN_TOPIC)
+        emit_copy(t, emit, arg);
 }

@@ -305,7 +305,7 @@ static bool create_collected(struct updates *u)
     struct kw_create_topics_response resp;
     bool created = false;
     if (u->creations.topics_count == 0 ||
-        meta_create_topics(k->c, &u->creations, (struct meta_creator){.mirror = k->mirror},
+        meta_create_topics(k->c, &u->creations, (struct meta_creator){.id = k->mirror->id},
                            k->arena, k->result, &resp) < 0)
         return false;
     KB_ASSERT(resp.topics_count == u->creations.topics_count);

@@ -1,9 +1,8 @@
 #include "coordinator/metadata/registry/schema_ids.h"
 
-#include "coordinator/metadata/controller_private.h"
+#include "coordinator/metadata/copy.h"
+#include "coordinator/metadata/extension.h"
 #include "coordinator/metadata/features.h"
-#include "coordinator/metadata/image_private.h"
-#include "coordinator/metadata/mirror/mirror.h"
 #include "coordinator/metadata/recover.h"
 #include "proto/base/mutant.h"
 #include "proto/base/siphash.h"
@@ -19,8 +18,12 @@ int32_t meta_highest_schema_id(const struct meta_image *image)
     return image->highest_schema_id;
 }
 
-int meta_schema_ids_apply(struct meta_image *image, const Kc__SchemaIdsRecord *r)
+static int apply_record(const struct meta_replay *replay)
 {
+    if (replay->record->kind_case != KC__RECORD__KIND_SCHEMA_IDS)
+        return -KB_EUNSUPPORTED;
+    struct meta_image *image = replay->image;
+    const Kc__SchemaIdsRecord *r = replay->record->schema_ids;
     if (r->highest < image->highest_schema_id || r->highest == 0)
         return -KB_ECORRUPT;
     image->highest_schema_id = r->highest;
@@ -40,13 +43,18 @@ static Kc__Record record_of(Kc__SchemaIdsRecord *ids, int32_t highest, uint64_t 
     return record;
 }
 
-void meta_schema_ids_emit(const struct meta_image *image, meta_emit_fn *emit, void *arg)
+static void emit_section(const struct meta_image *image, enum meta_section section,
+                         const struct meta_topic *t, meta_emit_fn *emit, void *arg)
 {
+    if (section != META_AFTER_TOPICS)
+        return;
     Kc__SchemaIdsRecord ids;
     const Kc__Record record = record_of(&ids, image->highest_schema_id, image->schema_ids_origin);
     if (ids.highest > 0 && !KB_MUTANT("snapshot-forgets-schema-ids"))
         emit(arg, &record);
 }
+
+const struct meta_extension meta_registry_extension = {.apply = apply_record, .emit = emit_section};
 
 /* Changes whenever ids may have been given that this metadata does not know: with each promotion
  * or restore of the topic, and each quorum recovery. 0 before the first. */

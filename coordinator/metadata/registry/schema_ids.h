@@ -13,9 +13,4 @@ int32_t meta_highest_schema_id(const struct meta_image *image);
 /* The body is a RegistryIdsUpdate, and the response a SchemaIdsRecord. A repeat wastes an id. */
 int16_t meta_controller_schema_ids_update(struct meta_controller *c, const struct meta_update *u);
 
-/* For apply.c and snapshot.c. */
-int meta_schema_ids_apply(struct meta_image *image, const Kc__SchemaIdsRecord *r);
-void meta_schema_ids_emit(const struct meta_image *image,
-                          void (*emit)(void *arg, const Kc__Record *record), void *arg);
-
 #endif

@@ -1,24 +1,12 @@
 /* Tiered topics in the image: lookups, replay and snapshots. */
 #include "coordinator/metadata/tier/tier_private.h"
 
+#include "coordinator/metadata/extension.h"
 #include "proto/base/err.h"
 #include "proto/base/mutant.h"
 #include "proto/cluster/unpack.h"
 
 /* ---- lookups ---- */
-
-const struct meta_tier *meta_tier_state(const struct meta_partition *p)
-{
-    static const struct meta_tier none;
-    const struct meta_tiered *t = p->topic->tiered;
-    return t != NULL && (size_t)p->index < t->partitions_count ? &t->partitions[p->index] : &none;
-}
-
-const struct meta_tier *meta_partition_tier(const struct meta_partition *p)
-{
-    const struct meta_tier *tier = p != NULL ? meta_tier_state(p) : NULL;
-    return tier != NULL && tier->manifest != NULL ? tier : NULL;
-}
 
 size_t meta_tier_cleanups(const struct meta_image *image, const struct kb_uuid **ret)
 {
@@ -79,27 +67,29 @@ static void free_members(struct meta_tier *tier)
     (void)kb_free(tier->epoch_starts);
 }
 
-struct meta_tiered *meta_tiered_copy(const struct meta_tiered *from)
+static void copy_topic(struct meta_topic *copy, const struct meta_topic *topic)
 {
+    const struct meta_tiered *from = topic->tiered;
     if (from == NULL)
-        return NULL;
+        return;
     struct meta_tiered *to = kb_memdup(from, sizeof(*from));
     to->partitions = kb_new_array(struct meta_tier, from->partitions_count);
     for (size_t i = 0; i < from->partitions_count; i++) {
         to->partitions[i] = from->partitions[i];
         own_members(&to->partitions[i]);
     }
-    return to;
+    copy->tiered = to;
 }
 
-struct meta_tiered *meta_tiered_free(struct meta_tiered *t)
+static void release_topic(struct meta_topic *topic)
 {
+    struct meta_tiered *t = topic->tiered;
     if (t == NULL)
-        return NULL;
+        return;
     for (size_t i = 0; i < t->partitions_count; i++)
         free_members(&t->partitions[i]);
     (void)kb_free(t->partitions);
-    return kb_free(t);
+    topic->tiered = kb_free(t);
 }
 
 /* The topic's state, with an entry for each partition. */
@@ -113,12 +103,6 @@ static struct meta_tiered *tiered_of(struct meta_topic *topic)
     while (t->partitions_count < topic->partitions_count)
         t->partitions[t->partitions_count++] = (struct meta_tier){0};
     return t;
-}
-
-void meta_cleanups_add(struct meta_cleanups *c, const struct kb_uuid *id)
-{
-    kb_array_reserve(c->ids, c->count, c->capacity);
-    c->ids[c->count++] = *id;
 }
 
 size_t meta_cleanups_find(const struct meta_cleanups *c, const struct kb_uuid *id)
@@ -159,8 +143,8 @@ bool meta_tier_may_follow(const struct meta_partition *p, const Kc__TierRecord *
            (r->start_offset >= old->start_offset && r->end_offset >= old->end_offset);
 }
 
-int meta_tier_apply(struct meta_image *image, const Kc__TierRecord *r, bool snapshot,
-                    struct meta_delta *delta)
+static int apply_tier(struct meta_image *image, const Kc__TierRecord *r, bool snapshot,
+                      struct meta_delta *delta)
 {
     struct kb_uuid id;
     if (kc_uuid_get(r->has_topic_id, &r->topic_id, &id) < 0)
@@ -190,7 +174,7 @@ int meta_tier_apply(struct meta_image *image, const Kc__TierRecord *r, bool snap
     return 0;
 }
 
-int meta_tier_apply_cleanup(struct meta_image *image, const Kc__TierCleanupRecord *r, bool snapshot)
+static int apply_cleanup(struct meta_image *image, const Kc__TierCleanupRecord *r, bool snapshot)
 {
     struct meta_cleanups *c = &image->trash.cleanups;
     struct kb_uuid id;
@@ -207,7 +191,7 @@ int meta_tier_apply_cleanup(struct meta_image *image, const Kc__TierCleanupRecor
     return 0;
 }
 
-int meta_bucket_id_apply(struct meta_image *image, uint64_t id)
+static int apply_bucket_id(struct meta_image *image, uint64_t id)
 {
     if (id == 0 || image->bucket_id != 0)
         return -KB_ECORRUPT;
@@ -225,7 +209,7 @@ static void disable(struct meta_tiered *t)
     t->enabled = false;
 }
 
-void meta_tiered_configure(struct meta_topic *t)
+static void topic_configured(struct meta_topic *t)
 {
     const char *value = meta_configs_get(&t->configs, "remote.storage.enable");
     if (value != NULL && strcmp(value, "true") == 0)
@@ -235,7 +219,7 @@ void meta_tiered_configure(struct meta_topic *t)
 }
 
 /* The records of its configs follow, and enable it again. */
-void meta_tiered_restore(struct meta_topic *t, struct meta_topic *deleted)
+static void topic_restored(struct meta_topic *t, struct meta_topic *deleted)
 {
     if (deleted == NULL || deleted->tiered == NULL || KB_MUTANT("tier-restore-loses-history"))
         return;
@@ -253,7 +237,7 @@ static void recover_topic(struct meta_topic *topic)
         t->partitions[i].recoveries++;
 }
 
-void meta_tiers_recover(struct meta_image *image)
+static void recover(struct meta_image *image)
 {
     for (size_t i = 0; i < image->topics_count; i++)
         recover_topic(image->topics[i]);
@@ -288,7 +272,7 @@ void meta_tier_record_fill(Kc__TierRecord *r, const struct kb_uuid *topic_id, in
     r->n_epochs = r->n_epoch_starts = tier->epochs_count;
 }
 
-void meta_tiered_emit(const struct meta_topic *t, meta_emit_fn *emit, void *arg)
+static void emit_topic(const struct meta_topic *t, meta_emit_fn *emit, void *arg)
 {
     for (size_t i = 0; t->tiered != NULL && i < t->partitions_count; i++) {
         const struct meta_tier *tier = meta_tier_state(t->partitions[i]);
@@ -303,7 +287,7 @@ void meta_tiered_emit(const struct meta_topic *t, meta_emit_fn *emit, void *arg)
     }
 }
 
-void meta_cleanups_emit(const struct meta_cleanups *c, meta_emit_fn *emit, void *arg)
+static void emit_cleanups(const struct meta_cleanups *c, meta_emit_fn *emit, void *arg)
 {
     for (size_t i = 0; i < c->count; i++) {
         Kc__TierCleanupRecord r = KC__TIER_CLEANUP_RECORD__INIT;
@@ -316,7 +300,7 @@ void meta_cleanups_emit(const struct meta_cleanups *c, meta_emit_fn *emit, void 
     }
 }
 
-void meta_bucket_id_emit(const struct meta_image *image, meta_emit_fn *emit, void *arg)
+static void emit_bucket_id(const struct meta_image *image, meta_emit_fn *emit, void *arg)
 {
     Kc__Record record = KC__RECORD__INIT;
     record.kind_case = KC__RECORD__KIND_BUCKET_ID;
@@ -324,3 +308,48 @@ void meta_bucket_id_emit(const struct meta_image *image, meta_emit_fn *emit, voi
     if (image->bucket_id != 0)
         emit(arg, &record);
 }
+
+/* ---- hooks ---- */
+
+static int apply_record(const struct meta_replay *r)
+{
+    switch (r->record->kind_case) {
+    case KC__RECORD__KIND_TIER:
+        return apply_tier(r->image, r->record->tier, r->snapshot, r->delta);
+    case KC__RECORD__KIND_TIER_CLEANUP:
+        return apply_cleanup(r->image, r->record->tier_cleanup, r->snapshot);
+    case KC__RECORD__KIND_BUCKET_ID:
+        return apply_bucket_id(r->image, r->record->bucket_id);
+    default:
+        return -KB_EUNSUPPORTED;
+    }
+}
+
+static void topic_changed(const struct meta_replay *r, struct meta_topic *t)
+{
+    if (r->record->kind_case == KC__RECORD__KIND_TOPIC)
+        topic_restored(t, (struct meta_topic *)meta_trash_find(r->image, &t->id));
+    else if (r->record->kind_case == KC__RECORD__KIND_CONFIG)
+        topic_configured(t);
+}
+
+static void emit_section(const struct meta_image *image, enum meta_section section,
+                         const struct meta_topic *t, meta_emit_fn *emit, void *arg)
+{
+    if (section == META_IN_TOPIC) {
+        emit_topic(t, emit, arg);
+    } else if (section == META_AFTER_TOPICS) {
+        emit_cleanups(&image->trash.cleanups, emit, arg);
+        emit_bucket_id(image, emit, arg);
+    }
+}
+
+const struct meta_extension meta_tier_extension = {
+    .apply = apply_record,
+    .topic_changed = topic_changed,
+    .recover = recover,
+    .emit = emit_section,
+    .copy_topic = copy_topic,
+    .release_topic = release_topic,
+    .check_configs = meta_check_tiering,
+};

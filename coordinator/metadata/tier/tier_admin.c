@@ -1,25 +1,13 @@
 /* The controller's checks of what a leader has uploaded (rule 15.2). */
-#include "coordinator/metadata/tier/tier_admin_private.h"
+#include "coordinator/metadata/tier/tier_private.h"
 
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/bucket/folder_private.h"
-#include "coordinator/metadata/tier/tier_private.h"
 #include "coordinator/metadata/update.h"
 #include "proto/base/mutant.h"
 #include "proto/cluster/unpack.h"
 
 enum { BODY_BYTES_MAX = 4096 };
-
-void meta_emit_tier(struct meta_result *result, const struct kb_uuid *topic_id, int32_t partition,
-                    const struct meta_tier *tier)
-{
-    Kc__TierRecord r;
-    Kc__Record record = KC__RECORD__INIT;
-    meta_tier_record_fill(&r, topic_id, partition, tier);
-    record.kind_case = KC__RECORD__KIND_TIER;
-    record.tier = &r;
-    meta_records_add(&result->records, &record);
-}
 
 /* A new object continues the old ones, or the log starts in it and they are gone. */
 static bool is_contiguous(const struct meta_tier *old, const Kc__TierRecord *r)

@@ -3,8 +3,8 @@
 #include <inttypes.h>
 
 #include "coordinator/metadata/features.h"
-#include "coordinator/metadata/mirror/mirror.h"
-#include "coordinator/metadata/tier/tier_admin_private.h"
+#include "coordinator/metadata/copy.h"
+#include "coordinator/metadata/tier/tier_private.h"
 
 struct check {
     const struct meta_controller *c;

@@ -4,3 +4,6 @@ foreach name : ['acls', 'alter', 'backup', 'brokers', 'configs', 'defaults', 'di
   test('metadata_' + name, executable('test_metadata_' + name, 'test_' + name + '.c',
     dependencies: [meta_toy_dep]), suite: 'unit', protocol: 'exitcode')
 endforeach
+# Linking every object of the core shows that none needs a feature.
+test('metadata_extension', executable('test_metadata_extension', 'test_extension.c', link_whole: meta_core_lib,
+  dependencies: [meta_core_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
