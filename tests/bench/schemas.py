@@ -2,11 +2,11 @@
 import contextlib
 import http.client
 import json
+import multiprocessing
 import os
 import random
 import socket
 import statistics
-import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -124,14 +124,17 @@ class Registry:
 
     def delay_by_unknown_ids(self, seconds):
         """The time of a lookup while 60 clients repeat an unknown id, as a multiple of the usual one."""
-        usual, stop = statistics.mean(self.times(Registry.by_id, seconds)), threading.Event()
-        with ThreadPoolExecutor(1) as pool:
-            crowd = pool.submit(self.crowd, 1, lambda: 999999, 404, stop.is_set)
-            try:
-                beside = statistics.mean(self.times(Registry.by_id, seconds))
-            finally:
-                stop.set()
-            crowd.result()
+        usual, processes = statistics.mean(self.times(Registry.by_id, seconds)), multiprocessing.get_context("fork")
+        stop = processes.Event()
+        # As a thread, it would delay the measured client through the interpreter's lock.
+        crowd = processes.Process(target=self.crowd, args=(1, lambda: 999999, 404, stop.is_set))
+        crowd.start()
+        try:
+            beside = statistics.mean(self.times(Registry.by_id, seconds))
+        finally:
+            stop.set()
+            crowd.join()
+        expect(crowd.exitcode == 0, "the clients with unknown ids have failed")
         return beside / usual
 
     def failover_seconds(self):
