@@ -9,7 +9,7 @@
 #include "broker/cli/cli.h"
 #include "broker/cli/compat/compat.h"
 #include "broker/cli/manual.h"
-#include "broker/cli/util/local.h"
+#include "broker/admin/util/local.h"
 #include "broker/commit.h"
 #include "broker/http/query/query.h"
 #include "broker/http/service.h"

@@ -5,6 +5,7 @@ subdir('tls')
 subdir('kerberos')
 subdir('server')
 subdir('schema')
+subdir('admin')
 subdir('cli')
 subdir('http')
 

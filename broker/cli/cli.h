@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "broker/cli/util/exit.h"
+#include "broker/admin/util/exit.h"
 
 /* The admin command: `kvorum NOUN VERB`. It knows clusters only through their wire protocol. */
 

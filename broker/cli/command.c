@@ -7,8 +7,8 @@
 #include "broker/cli/cmd/access/credentials.h"
 #include "broker/cli/cmd/profile.h"
 #include "broker/cli/help.h"
-#include "broker/cli/report/client_text.h"
-#include "broker/cli/util/units.h"
+#include "broker/admin/report/client_text.h"
+#include "broker/admin/util/units.h"
 
 enum { CONFIGS_BYTES_MAX = 1 << 20 };
 

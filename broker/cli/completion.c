@@ -5,12 +5,12 @@
 #include <string.h>
 
 #include "broker/cli/cmd/configs.h"
-#include "broker/cli/cmd/group/group.h"
+#include "broker/admin/report/group.h"
 #include "broker/cli/cmd/profile_store.h"
 #include "broker/cli/command.h"
 #include "broker/cli/manual.h"
-#include "broker/cli/util/local.h"
-#include "broker/cli/util/options.h"
+#include "broker/admin/util/local.h"
+#include "broker/admin/util/options.h"
 
 enum { PATIENCE_MS = 2000 };
 

@@ -4,8 +4,8 @@
 
 #include "broker/cli/cli.h"
 #include "broker/cli/command.h"
-#include "broker/cli/util/options.h"
-#include "broker/cli/util/util.h"
+#include "broker/admin/util/options.h"
+#include "broker/admin/util/util.h"
 
 enum { PAGE_COLUMNS = 80, MARKDOWN_COLUMNS = 130 };
 

@@ -1,7 +1,7 @@
 #ifndef CLI_HELP_H
 #define CLI_HELP_H
 
-#include "broker/cli/util/args.h"
+#include "broker/admin/util/args.h"
 
 /* Help pages and the manual's reference, from the tables of commands and options. */
 

@@ -4,7 +4,7 @@
 #include "broker/cli/command.h"
 #include "broker/cli/help.h"
 #include "broker/cli/manual.h"
-#include "broker/cli/util/options.h"
+#include "broker/admin/util/options.h"
 #include "proto/base/mem.h"
 
 static const char introduction[] =

@@ -7,15 +7,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/cli/client/client.h"
+#include "broker/admin/client/client.h"
 #include "broker/cli/cmd/group/offsets_file.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/command.h"
 #include "broker/cli/compat/acls_private.h"
 #include "broker/cli/compat/configs_private.h"
-#include "broker/cli/util/args.h"
-#include "broker/cli/util/record_reader.h"
-#include "broker/cli/util/units.h"
+#include "broker/admin/util/args.h"
+#include "broker/admin/util/record_reader.h"
+#include "broker/admin/util/units.h"
 #include "broker/tls/pattern.h"
 #include "proto/base/assert.h"
 #include "proto/kafka/batch.h"

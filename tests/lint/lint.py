@@ -23,10 +23,13 @@ ROOMS = ["proto/base", "proto/kafka", "proto/cluster", "proto/sasl", "proto/clie
          "replication/tier",
          "coordinator/raft", "coordinator/metadata", "coordinator/common", "coordinator/groups",
          "coordinator/transactions", "coordinator/share", "coordinator/schemas", "broker/node", "broker/api", "broker/features",
-         "broker/tls", "broker/kerberos", "broker/server", "broker/schema", "broker/cli", "broker/http"]
+         "broker/tls", "broker/kerberos", "broker/server", "broker/schema", "broker/admin", "broker/cli", "broker/http"]
 # Rooms of one of these never include the other.
 APART = ("replication/", "coordinator/")
 PURE = ["broker/schema", "coordinator/", "replication/replica", "replication/tier"]
+# These run outside the broker, and include only the listed rooms. `log dump` reads files.
+CLIENTS = {"broker/admin": ("proto/", "broker/tls", "broker/kerberos", "broker/schema")}
+CLIENTS["broker/cli"] = (*CLIENTS["broker/admin"], "broker/admin", "replication/log")
 FUNCTION_LINES_MAX = 70
 FILE_LINES_MAX = 900
 BANNED = r"\b(strcpy|strcat|sprintf|vsprintf|gets|strtok|system|rand|srand|atoi|alloca|setjmp|longjmp)\s*\("
@@ -52,7 +55,7 @@ GLOBALS = {"libsrv.a": {"sink", "expat", "census"}, "libktls.a": {"libcurl"}, "l
            "libkc_proto.a": {"kvorum__registry_schema__type__default_value"},  # a constant, which protoc-c does not declare const
            "libkb.a": {"sink", "table", "table_once", "lane_shift", "lane_once"}}
 # The command line and the world's own room may touch the world; so may programs that stand outside the broker.
-WORLDLY = ("broker/tls/", "broker/kerberos/", "broker/server/", "broker/cli/", "broker/http/", "broker/main.c", "tests/")
+WORLDLY = ("broker/tls/", "broker/kerberos/", "broker/server/", "broker/admin/", "broker/cli/", "broker/http/", "broker/main.c", "tests/")
 COMMENT = re.compile(r"/\*.*?\*/|//[^\n]*|'(?:\\.|[^'\\])'|\"(?:\\.|[^\"\\])*\"", re.S)
 
 
@@ -104,8 +107,7 @@ def layers():
                     yield "%s:%d: %s includes %s" % (path, number, room, other)
                 if any(room.startswith(p) for p in PURE) and m.group(1) == "proto/base/env.h":
                     yield "%s:%d: a pure room includes env.h" % (path, number)
-                if room == "broker/cli" and not other.startswith(("proto/", "broker/tls", "broker/kerberos", "broker/schema",
-                                                                  "replication/log")):  # log dump reads files
+                if room in CLIENTS and not other.startswith(CLIENTS[room]):
                     yield "%s:%d: the admin command knows brokers by their protocol and their logs" % (path, number)
 
 
@@ -156,7 +158,7 @@ def types():
 def variables(build):
     """Rooms hold no state of their own: two brokers fit into one process."""
     for room in ROOMS:
-        if room == "broker/cli" or not os.path.isdir(os.path.join(build, room)):
+        if room in CLIENTS or not os.path.isdir(os.path.join(build, room)):
             continue
         for library in sorted(os.listdir(os.path.join(build, room))):
             if not library.endswith(".a"):

@@ -9,13 +9,17 @@ ORDER = {
     "broker/node": ["base", "peer", "quorum", "controller", "task", "partition", "upkeep", "lifecycle", "request", "coord", "txn", "share", "."],
     "broker/features": ["import", "tier", "registry", "mirror", "backup", "restore", "."],
     "broker/server": ["base", "config", "disk", "net", "bucket", ".", "copy"],
-    "broker/cli": ["util", "client", "report", "registry", "plan", "scale", "cmd", "apply", "dump", "demo", "table", "compat", "."],
+    "broker/admin": ["util", "client", "report", "registry"],
+    "broker/cli": ["plan", "scale", "cmd", "apply", "dump", "demo", "table", "compat", "."],
     "broker/http": ["registry", "query", "listener", "."],
     "replication/log": ["format", "journal", "dir", "compact", "."],
 }
 # Their sub-folders sort features and are no layers. The features share the private headers.
 BY_FEATURE = ("coordinator/metadata/", "broker/api/", "broker/cli/cmd/")
 HANDLER = re.compile(r"broker/features/\w+/api")
+# The console runs commands, and shows configs as `kvorum config` does. All else that it shares with them is in broker/admin.
+CONSOLE_COMMANDS = ("broker/cli/command.", "broker/cli/cmd/configs.")
+FEATURE_COMMANDS = re.compile(r"broker/cli/cmd/(mirror|backup|registry)/")
 PARTITION = "broker/node/partition/"
 # Headers that only these folders may include, even through other files. This binds tests too.
 SEALED = {
@@ -42,6 +46,10 @@ def layer_of(path):
 
 
 def points_up(source, target):
+    if source.startswith("broker/admin/") and target.startswith(("broker/cli/", "broker/http/")):
+        return True
+    if source.startswith("broker/http/") and target.startswith("broker/cli/"):
+        return not (source.startswith("broker/http/query/") and target.startswith(CONSOLE_COMMANDS))
     a, b = layer_of(source), layer_of(target)
     if a is None or b is None or a[0] != b[0]:
         return False
@@ -81,6 +89,9 @@ def check_includes(paths):
         with open(path, encoding="utf-8") as f:
             headers = INCLUDE.findall(f.read())
         for header in headers:
+            feature = FEATURE_COMMANDS.match(header)
+            if feature and not path.startswith((feature[0], "broker/cli/table/")):
+                yield f"{path} includes {header}, which is only for its feature and the command tables"
             if points_up(path, header):
                 yield f"{path} includes {header}, which is in a higher layer"
             if not PRIVATE.search(header) or (header == "broker/api/internal.h" and HANDLER.match(path)):

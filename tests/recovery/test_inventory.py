@@ -6,7 +6,7 @@ from page import PAGE, RECOVERY_PAGES
 from remedies import BY_HAND, READ_ONLY, REMEDIES
 
 ROOT = PAGE.parents[2]
-SOURCES = ["broker/cli/report/*.[ch]", "broker/cli/cmd/status.c", "broker/cli/cmd/health.c", "broker/api/**/status*.c",
+SOURCES = ["broker/admin/report/*.[ch]", "broker/cli/cmd/status.c", "broker/cli/cmd/health.c", "broker/api/**/status*.c",
            "broker/node/**/*.[ch]", "broker/features/**/*.[ch]",
            "broker/server/**/*.[ch]", "replication/**/*.[ch]", "coordinator/metadata/policy.c"]
 PAGES = [*RECOVERY_PAGES, *map(PAGE.with_name, ["alerts.md", "bucket-damage.md", "log-events.md", "troubleshooting.md"]),

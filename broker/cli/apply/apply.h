@@ -3,7 +3,7 @@
 
 /* kvorum export and kvorum apply. Each prints its own errors and returns the exit code. */
 
-#include "broker/cli/client/client.h"
+#include "broker/admin/client/client.h"
 
 int cli_export(struct cli_client *c, struct kb_arena *arena);
 int cli_apply(struct cli_client *c, struct kb_arena *arena);

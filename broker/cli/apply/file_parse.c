@@ -2,7 +2,7 @@
 #include "broker/cli/cmd/access/acl_words.h"
 #include "broker/cli/cmd/access/doubts.h"
 #include "broker/cli/cmd/access/quota.h"
-#include "broker/cli/util/units.h"
+#include "broker/admin/util/units.h"
 #include "proto/kafka/acl_host.h"
 
 /* The limits on ACLs are a broker's. A short entry can stand for very many. */

@@ -1,10 +1,10 @@
 #include "broker/cli/apply/private.h"
-#include "broker/cli/client/security.h"
+#include "broker/admin/client/security.h"
 #include "broker/cli/cmd/access/acl_open.h"
 #include "broker/cli/cmd/access/doubts.h"
 #include "broker/cli/cmd/local_retention.h"
-#include "broker/cli/report/mirrors.h"
-#include "broker/cli/report/trash.h"
+#include "broker/admin/report/mirrors.h"
+#include "broker/admin/report/trash.h"
 
 static const char FAILURE[] = "cannot check your rights";
 

@@ -3,7 +3,7 @@
 #include "broker/cli/apply/private.h"
 #include "broker/cli/cmd/cleanup_change.h"
 #include "broker/cli/cmd/topic.h"
-#include "broker/cli/report/trash.h"
+#include "broker/admin/report/trash.h"
 
 static const char RELEASE[] = "waiting records are released early";
 

@@ -5,7 +5,7 @@
 
 #include "broker/cli/apply/file.h"
 #include "broker/cli/apply/private.h"
-#include "broker/cli/util/files.h"
+#include "broker/admin/util/files.h"
 
 struct sources {
     struct apply_state *state;

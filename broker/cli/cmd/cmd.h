@@ -1,7 +1,7 @@
 #ifndef CLI_CMD_H
 #define CLI_CMD_H
 
-#include "broker/cli/util/args.h"
+#include "broker/admin/util/args.h"
 
 /* The commands that talk to a cluster. Each prints its own errors and returns the exit code. */
 
@@ -54,5 +54,9 @@ int cli_stray_ls(const struct cli_args *args);
 int cli_stray_rm(const struct cli_args *args);
 int cli_produce(const struct cli_args *args);
 int cli_consume(const struct cli_args *args);
+
+/* The open transactions of the partitions that --topic names. */
+int cli_txn_describe_open(struct cli_client *c, struct kb_arena *arena);
+int cli_txn_abort_hanging(struct cli_client *c, struct kb_arena *arena);
 
 #endif

@@ -3,8 +3,8 @@
 #include <fnmatch.h>
 #include <string.h>
 
-#include "broker/cli/util/local.h"
-#include "broker/cli/util/util.h"
+#include "broker/admin/util/local.h"
+#include "broker/admin/util/util.h"
 
 static const char *member(const json_t *key, const char *name)
 {

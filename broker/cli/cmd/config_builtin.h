@@ -3,7 +3,7 @@
 
 #include <jansson.h>
 
-#include "broker/cli/util/args.h"
+#include "broker/admin/util/args.h"
 
 /* Explain a key from this program's own tables, without a cluster.
  * Returns CLI_OK, or CLI_NOT_FOUND after a suggestion on stderr. */

@@ -8,10 +8,10 @@
 #include "broker/cli/cmd/deletions.h"
 #include "broker/cli/cmd/local_retention.h"
 #include "broker/cli/cmd/topic.h"
-#include "broker/cli/report/client_text.h"
-#include "broker/cli/util/local.h"
-#include "broker/cli/util/secret.h"
-#include "broker/cli/util/units.h"
+#include "broker/admin/report/client_text.h"
+#include "broker/admin/util/local.h"
+#include "broker/admin/util/secret.h"
+#include "broker/admin/util/units.h"
 #include "proto/base/assert.h"
 
 enum { OPERATION_SET = 0, OPERATION_DELETE = 1 };

@@ -4,7 +4,7 @@
 /* The config requests of `kvorum config` and kafka-configs. Functions that return an int print
  * their error and return the exit code. */
 
-#include "broker/cli/report/client_text.h"
+#include "broker/admin/report/client_text.h"
 
 /* Kafka's resource types. */
 enum {
@@ -46,5 +46,7 @@ int cli_configs_validate(struct cli_client *c, struct kb_arena *arena,
 const char *cli_config_source_name(int8_t source);
 /* A static name such as "long". */
 const char *cli_config_type_name(int8_t type);
+json_t *cli_config_json(const struct kw_describe_configs_response_config *w);
+bool cli_config_is_default(const struct kw_describe_configs_response_config *w);
 
 #endif

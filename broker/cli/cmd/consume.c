@@ -2,13 +2,13 @@
 #include <signal.h>
 #include <stdlib.h>
 
-#include "broker/cli/client/consume_group.h"
+#include "broker/admin/client/consume_group.h"
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/cmd/group/group.h"
+#include "broker/admin/report/group.h"
 #include "broker/cli/cmd/records.h"
-#include "broker/cli/report/causes.h"
-#include "broker/cli/report/produce_words.h"
-#include "broker/cli/util/format.h"
+#include "broker/admin/report/causes.h"
+#include "broker/admin/report/produce_words.h"
+#include "broker/admin/util/format.h"
 
 enum { OUT_BYTES = 256 << 10, TOPIC_POLL_MS = 100 };
 enum {

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/records.h"
-#include "broker/cli/report/client_text.h"
+#include "broker/admin/report/client_text.h"
 
 /* The records are already printed, so a slow broker only costs the notice. */
 enum { TIMEOUT_MS = 3000, MAX_TIMESTAMP = -3 };

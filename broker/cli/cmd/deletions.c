@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "broker/cli/cmd/topic.h"
-#include "broker/cli/report/cluster.h"
+#include "broker/admin/report/cluster.h"
 
 enum { EARLIEST_LOCAL = -4, TOPICS_PER_REQUEST = 500 };
 

@@ -8,8 +8,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "broker/cli/report/client_text.h"
-#include "broker/cli/report/directories.h"
+#include "broker/admin/report/client_text.h"
+#include "broker/admin/report/directories.h"
 #include "proto/cluster/directory.pb-c.h"
 
 #define REPLACE_FILE "kvorum.replace"

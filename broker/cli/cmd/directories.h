@@ -3,7 +3,7 @@
 
 /* kvorum dir ls, remove and replace. The verbs that move or cordon are in scale/. */
 
-#include "broker/cli/util/args.h"
+#include "broker/admin/util/args.h"
 
 int cli_dir_ls(const struct cli_args *args);
 int cli_dir_remove(const struct cli_args *args);

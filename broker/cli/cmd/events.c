@@ -1,7 +1,7 @@
 /* kvorum events: elections, lost nodes, leader moves and ISR changes, as the node with the best
  * view of the cluster recorded them. */
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/report/failover.h"
+#include "broker/admin/report/failover.h"
 
 enum {
     POLL_MS = 250,

@@ -1,7 +1,7 @@
 /* kvorum feature ls and kvorum feature upgrade. */
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/report/client_text.h"
-#include "broker/cli/report/levels.h"
+#include "broker/admin/report/client_text.h"
+#include "broker/admin/report/levels.h"
 
 static const char FAILURE[] = "cannot finalize";
 

@@ -4,8 +4,8 @@
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/status.h"
-#include "broker/cli/report/cluster.h"
-#include "broker/cli/util/local.h"
+#include "broker/admin/report/cluster.h"
+#include "broker/admin/util/local.h"
 
 enum { WAIT_MS = 250 };
 

@@ -5,7 +5,7 @@
  * user who expects it to limit the disk's use gets a warning on stderr. `entries` are the
  * "NAME=VALUE" and "NAME" of a change that has succeeded. */
 
-#include "broker/cli/report/client_text.h"
+#include "broker/admin/report/client_text.h"
 
 /* It also warns of a retention.ms that seems to lack its unit. */
 void cli_local_retention_check_created(struct kw_str topic, const char *const *entries,

@@ -1,7 +1,7 @@
 #ifndef CLI_MOVING_H
 #define CLI_MOVING_H
 
-#include "broker/cli/client/client.h"
+#include "broker/admin/client/client.h"
 
 /* Metadata lists the old and the new replicas of a moving partition as one set. This tells them
  * apart, for commands that show partitions. */

@@ -1,7 +1,7 @@
 /* kvorum topic sizes: the disk space of each partition and replica, from DescribeLogDirs. */
 #include <stdlib.h>
 
-#include "broker/cli/cmd/broadcast.h"
+#include "broker/admin/report/broadcast.h"
 #include "broker/cli/cmd/cmd.h"
 
 struct row {

@@ -3,12 +3,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "broker/cli/client/consumer.h"
+#include "broker/admin/client/consumer.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/records.h"
-#include "broker/cli/report/client_text.h"
-#include "broker/cli/report/meter.h"
-#include "broker/cli/report/produce_words.h"
+#include "broker/admin/report/client_text.h"
+#include "broker/admin/report/meter.h"
+#include "broker/admin/report/produce_words.h"
 #include "proto/base/prng.h"
 
 enum {

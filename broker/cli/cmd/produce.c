@@ -7,13 +7,13 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "broker/cli/client/partitioner.h"
+#include "broker/admin/client/partitioner.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/produce_check.h"
 #include "broker/cli/cmd/records.h"
-#include "broker/cli/report/client_text.h"
-#include "broker/cli/report/produce_words.h"
-#include "broker/cli/util/record_reader.h"
+#include "broker/admin/report/client_text.h"
+#include "broker/admin/report/produce_words.h"
+#include "broker/admin/util/record_reader.h"
 
 enum {
     READ_BYTES = 64 << 10,

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "broker/cli/cmd/access/credentials.h"
-#include "broker/cli/util/files.h"
+#include "broker/admin/util/files.h"
 
 /* ---- selection ---- */
 

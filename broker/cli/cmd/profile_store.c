@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "broker/cli/util/files.h"
+#include "broker/admin/util/files.h"
 
 #define PROFILES "profiles"
 #define SUFFIX ".properties"

@@ -9,7 +9,7 @@
  * Functions that return an int print their error, which never contains a value of a profile, and
  * return the exit code. */
 
-#include "broker/cli/util/util.h"
+#include "broker/admin/util/util.h"
 
 /* The values that follow those of enum cli_login_option. */
 enum { CLI_PROFILE_BOOTSTRAP = CLI_LOGIN_OPTIONS, CLI_PROFILE_PASSWORD, CLI_PROFILE_VALUES };

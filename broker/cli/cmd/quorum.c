@@ -2,8 +2,8 @@
  * The names in JSON are those of kafka-metadata-quorum, in snake_case. */
 
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/report/client_text.h"
-#include "broker/cli/report/cluster.h"
+#include "broker/admin/report/client_text.h"
+#include "broker/admin/report/cluster.h"
 
 #define METADATA_TOPIC "__cluster_metadata"
 

@@ -1,7 +1,7 @@
 #ifndef CLI_RECORDS_H
 #define CLI_RECORDS_H
 
-#include "broker/cli/client/consumer.h"
+#include "broker/admin/client/consumer.h"
 
 /* `produce` and `consume` for callers that have their own line format. Both print their errors and
  * return the exit code. */

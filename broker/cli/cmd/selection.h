@@ -1,7 +1,7 @@
 #ifndef CLI_SELECTION_H
 #define CLI_SELECTION_H
 
-#include "broker/cli/cmd/group/group.h"
+#include "broker/admin/report/group.h"
 
 /* Adds a row to *ret for each partition that the texts TOPIC[:P,…] name in c->metadata, and sorts
  * the rows. Their topic names are C strings in the arena. CLI_OK, or the exit code after

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/report/cluster.h"
+#include "broker/admin/report/cluster.h"
 #include "proto/base/histogram.h"
 
 enum { TOPIC_ROWS_MAX = 10 };

@@ -1,7 +1,7 @@
 #ifndef CLI_TOPIC_H
 #define CLI_TOPIC_H
 
-#include "broker/cli/report/client_text.h"
+#include "broker/admin/report/client_text.h"
 
 /* What the topic and config commands share. */
 
@@ -20,8 +20,6 @@ int cli_topic_configs(struct cli_client *c, struct kb_arena *arena, const char *
 /* NULL when there is none of that name. */
 const struct kw_describe_configs_response_config *
 cli_config_find(const struct kw_describe_configs_response_result *all, const char *name);
-json_t *cli_config_json(const struct kw_describe_configs_response_config *w);
-bool cli_config_is_default(const struct kw_describe_configs_response_config *w);
 const char *cli_config_source(const struct kw_describe_configs_response_config *w);
 /* Tell that args->configs were refused, with the nearest name of one that does not exist. */
 void cli_config_fail(struct cli_client *c, const char *what, int16_t error, struct kw_str message);

@@ -3,11 +3,12 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/cmd.h"
+#include "broker/cli/cmd/configs.h"
 #include "broker/cli/cmd/moving.h"
 #include "broker/cli/cmd/topic.h"
-#include "broker/cli/report/causes.h"
-#include "broker/cli/report/client_text.h"
-#include "broker/cli/report/mirrors.h"
+#include "broker/admin/report/causes.h"
+#include "broker/admin/report/client_text.h"
+#include "broker/admin/report/mirrors.h"
 
 enum { PAGE_PARTITIONS = 2000, PAGES_MAX = 1000 };
 

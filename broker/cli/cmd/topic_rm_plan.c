@@ -1,5 +1,5 @@
 /* What kvorum topic rm tells before it deletes. */
-#include "broker/cli/cmd/group/group.h"
+#include "broker/admin/report/group.h"
 #include "broker/cli/cmd/trash.h"
 
 enum {

@@ -1,6 +1,6 @@
 /* The disk space of each topic, for topic ls. */
 #include "broker/cli/cmd/topic.h"
-#include "broker/cli/report/mirrors.h"
+#include "broker/admin/report/mirrors.h"
 
 json_t *cli_topic_sizes(const struct cli_args *args, json_t **ret_mirrored)
 {

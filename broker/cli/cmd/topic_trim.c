@@ -3,6 +3,7 @@
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/configs.h"
+#include "broker/cli/cmd/group/changes.h"
 #include "broker/cli/cmd/selection.h"
 
 static const char FAILURE[] = "cannot trim";

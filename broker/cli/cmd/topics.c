@@ -7,7 +7,7 @@
 #include "broker/cli/cmd/moving.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/cmd/trash.h"
-#include "broker/cli/report/client_text.h"
+#include "broker/admin/report/client_text.h"
 #include "broker/cli/scale/scale.h"
 
 enum { CREATE_CAP = 6, DELETE_BY_ID = 6 };

@@ -4,7 +4,7 @@
 /* The commands about deleted topics and stray logs, and what they share. Responses live in the
  * arena of the command. Functions that return an exit code have printed their errors. */
 
-#include "broker/cli/report/trash.h"
+#include "broker/admin/report/trash.h"
 
 int cli_trash_ls(struct cli_client *c, struct kb_arena *arena);
 int cli_trash_rm(const struct cli_args *args);

@@ -1,5 +1,5 @@
 /* kvorum txn ls, and describe and abort by transactional id. */
-#include "broker/cli/cmd/txn.h"
+#include "broker/admin/report/txn.h"
 
 #include "broker/cli/cmd/cmd.h"
 

@@ -4,8 +4,8 @@
 #include "broker/cli/cmd/access/acl_requests.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/topic.h"
-#include "broker/cli/cmd/txn.h"
-#include "broker/cli/report/mirrors.h"
+#include "broker/admin/report/txn.h"
+#include "broker/admin/report/mirrors.h"
 
 struct scan {
     struct cli_client *client;

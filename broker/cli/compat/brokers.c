@@ -1,7 +1,7 @@
 /* kafka-broker-api-versions and kafka-cluster, the usual health checks of Kafka containers. */
 #include <stdlib.h>
 
-#include "broker/cli/client/controllers.h"
+#include "broker/admin/client/controllers.h"
 #include "broker/cli/compat/private.h"
 
 enum { CLUSTER_ID = 1, LIST_ENDPOINTS = 2, API_VERSIONS_CAP = 2, ENDPOINT_CONTROLLERS = 2 };

@@ -1,5 +1,5 @@
 /* kafka-configs, and its part for topics, brokers, loggers and groups. */
-#include "broker/cli/cmd/broadcast.h"
+#include "broker/admin/report/broadcast.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/compat/configs_private.h"
 #include "proto/base/assert.h"

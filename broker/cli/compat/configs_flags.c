@@ -2,7 +2,7 @@
 #include <ctype.h>
 
 #include "broker/cli/compat/configs_private.h"
-#include "broker/cli/util/files.h"
+#include "broker/admin/util/files.h"
 
 const struct compat_flag compat_configs_flags[] = {
     {{"alter"}, NULL, "change the configs of one entity", COMPAT_ACTION, COMPAT_CONFIGS_ALTER},

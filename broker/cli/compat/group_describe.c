@@ -1,5 +1,5 @@
 /* The three views of kafka-consumer-groups --describe. */
-#include "broker/cli/cmd/group/group.h"
+#include "broker/admin/report/group.h"
 #include "broker/cli/compat/private.h"
 
 enum { MEMBER_COLUMNS = 5, VERBOSE_MEMBER_COLUMNS = 9 };

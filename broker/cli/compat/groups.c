@@ -1,7 +1,7 @@
 /* kafka-consumer-groups. */
 #include <strings.h>
 
-#include "broker/cli/cmd/group/group.h"
+#include "broker/admin/report/group.h"
 #include "broker/cli/compat/private.h"
 
 enum { LIST = 1, DESCRIBE = 2, DELETE = 4, RESET = 8, PER_GROUP = DESCRIBE | DELETE | RESET };

@@ -3,7 +3,7 @@
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/compat/compat.h"
-#include "broker/cli/report/client_text.h"
+#include "broker/admin/report/client_text.h"
 
 /* Unless stated otherwise, a function here that returns int prints its errors on stderr and returns
  * an enum cli_exit. Tables end with a zeroed row. */

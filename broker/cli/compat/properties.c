@@ -3,7 +3,7 @@
 #include <strings.h>
 
 #include "broker/cli/compat/private.h"
-#include "broker/cli/util/files.h"
+#include "broker/admin/util/files.h"
 #include "proto/client/keys.h"
 
 #define TUNING "tunes the Java client; no effect"

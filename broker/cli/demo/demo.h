@@ -4,7 +4,7 @@
 #include <stdatomic.h>
 #include <sys/types.h>
 
-#include "broker/cli/report/cluster.h"
+#include "broker/admin/report/cluster.h"
 
 /* kvorum demo: three brokers of this machine as child processes, a verified load, and somebody who
  * kills them: a person at the keyboard (demo_screen.c) or a script (demo_script.c). The parent

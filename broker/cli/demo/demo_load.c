@@ -9,9 +9,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "broker/cli/client/consumer.h"
+#include "broker/admin/client/consumer.h"
 #include "broker/cli/demo/demo.h"
-#include "broker/cli/client/producer.h"
+#include "broker/admin/client/producer.h"
 
 enum {
     PERIOD_MS = 20,   /* between two records of a partition */

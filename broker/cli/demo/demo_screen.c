@@ -5,7 +5,7 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "broker/cli/client/loop.h"
+#include "broker/admin/client/loop.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/demo/demo.h"
 

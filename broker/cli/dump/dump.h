@@ -1,7 +1,7 @@
 #ifndef CLI_DUMP_H
 #define CLI_DUMP_H
 
-#include "broker/cli/util/util.h"
+#include "broker/admin/util/util.h"
 #include "replication/log/format/epochs.h"
 
 /* `kvorum log dump`: files of a partition, offline. Each line is one object that begins with its

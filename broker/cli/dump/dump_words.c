@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "broker/cli/dump/dump.h"
-#include "broker/cli/util/secret.h"
+#include "broker/admin/util/secret.h"
 #include "proto/cluster/metadata.pb-c.h"
 #include "proto/cluster/unpack.h"
 #include "proto/kafka/messages_table.h"

@@ -1,5 +1,5 @@
 /* kvorum dir move, cordon and uncordon. Their first two operands are a node and its directory. */
-#include "broker/cli/report/directories.h"
+#include "broker/admin/report/directories.h"
 #include "broker/cli/scale/private.h"
 
 struct target {

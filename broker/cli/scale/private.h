@@ -2,10 +2,10 @@
 #define CLI_SCALE_PRIVATE_H
 
 #include "broker/cli/plan/plan.h"
-#include "broker/cli/report/client_text.h"
-#include "broker/cli/report/cluster.h"
+#include "broker/admin/report/client_text.h"
+#include "broker/admin/report/cluster.h"
 #include "broker/cli/scale/scale.h"
-#include "broker/cli/util/progress.h"
+#include "broker/admin/util/progress.h"
 
 /* Functions that return int give CLI_OK, or print the error and give the exit code.
  * In this folder, a plan_list holds node ids. */

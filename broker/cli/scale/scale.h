@@ -1,7 +1,7 @@
 #ifndef CLI_SCALE_H
 #define CLI_SCALE_H
 
-#include "broker/cli/util/args.h"
+#include "broker/admin/util/args.h"
 
 /* The commands that grow and shrink a cluster. Each prints its errors and returns the exit code. */
 

@@ -3,7 +3,7 @@
 #include <poll.h>
 #include <stdarg.h>
 
-#include "broker/cli/report/levels.h"
+#include "broker/admin/report/levels.h"
 #include "broker/cli/scale/private.h"
 
 enum { OUTAGE_MS = 60000, REQUEST_MS_MAX = 30000, KVORUM_VERSION_MIN = 3 };

@@ -1,5 +1,5 @@
 /* The deleted topics that lose copies with a node. No reassignment moves the trash. */
-#include "broker/cli/report/trash.h"
+#include "broker/admin/report/trash.h"
 #include "broker/cli/scale/private.h"
 
 enum { TOPICS_SHOWN = 20 }; /* beyond that, only those that lose a last copy */

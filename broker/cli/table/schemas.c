@@ -1,4 +1,4 @@
-#include "broker/cli/cmd/schema.h"
+#include "broker/cli/cmd/registry/schema.h"
 #include "broker/cli/table/table.h"
 
 static CLI_OPTION(opt_deleted, 0, "deleted", NULL, CLI_SWITCH, schema.deleted,

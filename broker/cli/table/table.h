@@ -1,7 +1,7 @@
 #ifndef CLI_TABLE_H
 #define CLI_TABLE_H
 
-#include "broker/cli/util/options.h"
+#include "broker/admin/util/options.h"
 
 /* The commands, with one file for each section of `kvorum help`. The verbs of a noun are adjacent.
  */

@@ -7,7 +7,7 @@
 #include <event2/http.h>
 #include <pthread.h>
 
-#include "broker/cli/util/util.h"
+#include "broker/admin/util/util.h"
 #include "broker/http/listener/listener.h"
 #include "broker/http/query/query.h"
 #include "broker/tls/context.h"

@@ -1,5 +1,5 @@
 /* What the overview does not tell about one node: its listeners and replicas. */
-#include "broker/cli/report/cluster.h"
+#include "broker/admin/report/cluster.h"
 #include "broker/http/query/private.h"
 
 /* A broker that hangs must not cost the page what the others know about it. */

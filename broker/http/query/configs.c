@@ -1,7 +1,6 @@
 /* The configs of a topic, broker or group, with their types and meanings. */
 #include "broker/cli/cmd/configs.h"
 
-#include "broker/cli/cmd/topic.h"
 #include "broker/http/query/private.h"
 #include "coordinator/metadata/config/config_keys.h"
 

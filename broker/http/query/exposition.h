@@ -1,7 +1,7 @@
 #ifndef HTTP_EXPOSITION_H
 #define HTTP_EXPOSITION_H
 
-#include "broker/cli/util/util.h"
+#include "broker/admin/util/util.h"
 #include "proto/cluster/status.pb-c.h"
 
 /* Prometheus's text format. The samples of a family must directly follow its header. */

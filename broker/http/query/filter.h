@@ -1,7 +1,7 @@
 #ifndef HTTP_FILTER_H
 #define HTTP_FILTER_H
 
-#include "broker/cli/registry/decoder.h"
+#include "broker/admin/registry/decoder.h"
 #include "proto/kafka/batch.h"
 
 /* Which records a search returns: a text (match.h) or conditions (fields.h), applied to the

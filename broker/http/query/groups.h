@@ -1,7 +1,7 @@
 #ifndef HTTP_GROUPS_H
 #define HTTP_GROUPS_H
 
-#include "broker/cli/cmd/group/group.h"
+#include "broker/admin/report/group.h"
 
 /* Many groups with their offsets and log ends, loaded in batches. Nothing is retried: the console
  * and Prometheus ask again anyway. Zero-initialise to start. */

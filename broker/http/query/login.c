@@ -1,6 +1,6 @@
 /* The visitor's credentials, which the serving broker checks like any client's. */
-#include "broker/cli/client/calls.h"
-#include "broker/cli/client/security.h"
+#include "broker/admin/client/calls.h"
+#include "broker/admin/client/security.h"
 #include "broker/http/query/private.h"
 #include "proto/sasl/server.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <wctype.h>
 
-#include "broker/cli/util/args.h"
+#include "broker/admin/util/args.h"
 #include "proto/base/mem.h"
 
 enum { CHUNK_BYTES = 16 << 10 }; /* folded at once, so that a large value needs no copy */

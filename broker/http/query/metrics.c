@@ -6,7 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "broker/cli/report/directories.h"
+#include "broker/admin/report/directories.h"
 #include "broker/http/query/exposition.h"
 #include "broker/http/query/private.h"
 

@@ -1,5 +1,5 @@
 /* The metrics of mirrors. Each node reports the partitions that it leads. */
-#include "broker/cli/report/mirrors.h"
+#include "broker/admin/report/mirrors.h"
 #include "broker/http/query/exposition.h"
 #include "broker/http/query/private.h"
 

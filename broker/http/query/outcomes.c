@@ -5,7 +5,7 @@
  * tells which are open, and the producer's next marker in the log decides the others. */
 #include <stdlib.h>
 
-#include "broker/cli/client/aborted.h"
+#include "broker/admin/client/aborted.h"
 #include "broker/http/query/private.h"
 #include "broker/http/query/reader.h"
 

@@ -1,6 +1,6 @@
 /* The cluster's state and traffic, cheap enough to poll at any number of partitions. */
-#include "broker/cli/cmd/status.h"
-#include "broker/cli/report/timeline.h"
+#include "broker/admin/report/cluster.h"
+#include "broker/admin/report/timeline.h"
 #include "broker/http/query/private.h"
 #include "proto/base/histogram.h"
 

@@ -1,7 +1,7 @@
 #ifndef HTTP_QUERY_PRIVATE_H
 #define HTTP_QUERY_PRIVATE_H
 
-#include "broker/cli/report/client_text.h"
+#include "broker/admin/report/client_text.h"
 #include "proto/cluster/status.pb-c.h"
 
 /* Queries work like admin commands: they print to args->out, report errors with cli_error and

@@ -9,7 +9,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "broker/cli/client/security.h"
+#include "broker/admin/client/security.h"
 #include "broker/cli/command.h"
 #include "broker/http/query/grant.h"
 #include "broker/http/query/private.h"

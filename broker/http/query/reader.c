@@ -2,7 +2,7 @@
 
 #include <errno.h>
 
-#include "broker/cli/util/format.h"
+#include "broker/admin/util/format.h"
 #include "broker/http/query/private.h"
 #include "proto/base/assert.h"
 

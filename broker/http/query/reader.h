@@ -1,8 +1,8 @@
 #ifndef HTTP_READER_H
 #define HTTP_READER_H
 
-#include "broker/cli/registry/decoder.h"
-#include "broker/cli/report/client_text.h"
+#include "broker/admin/registry/decoder.h"
+#include "broker/admin/report/client_text.h"
 #include "broker/http/query/page.h"
 #include "proto/kafka/batch.h"
 

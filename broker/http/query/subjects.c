@@ -1,5 +1,5 @@
 /* The schema registry's subjects, their versions, and one schema. */
-#include "broker/cli/registry/registry.h"
+#include "broker/admin/registry/registry.h"
 #include "broker/http/query/private.h"
 #include "broker/http/query/reader.h"
 

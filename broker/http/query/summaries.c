@@ -1,6 +1,6 @@
 /* Columns that the console adds to the lists of the admin command, each for all rows at once. */
 #include "broker/cli/cmd/configs.h"
-#include "broker/cli/cmd/txn.h"
+#include "broker/admin/report/txn.h"
 #include "broker/http/query/private.h"
 
 bool http_lacks_coordinator(const struct cli_client *c, const char *topic)

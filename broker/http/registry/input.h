@@ -3,7 +3,7 @@
 
 /* Parsers for the parts of a request. They send nothing, and record a failure in the registry. */
 
-#include "broker/cli/registry/candidate.h"
+#include "broker/admin/registry/candidate.h"
 
 /* One request, whose path has been matched. */
 struct http_rest {

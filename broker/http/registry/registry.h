@@ -3,7 +3,7 @@
 
 /* The REST API of Confluent's schema registry. It runs in a query process. */
 
-#include "broker/cli/registry/registry.h"
+#include "broker/admin/registry/registry.h"
 
 /* The listener's own method, for any path. Its response has the caller's "principal" and "roles".
  */

@@ -1,7 +1,7 @@
 /* A script of an earlier release abbreviates an option. Every prefix that was unique in that
  * release must still select the same option, whatever options have been added since. */
 #include "broker/cli/command.h"
-#include "broker/cli/util/options.h"
+#include "broker/admin/util/options.h"
 #include "tests/unit/unit.h"
 
 #define ONLINE "bootstrap-server timeout "

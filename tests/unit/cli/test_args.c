@@ -2,9 +2,9 @@
  * of brokers come in the forms people use. */
 #include "broker/cli/cli.h"
 #include "broker/cli/command.h"
-#include "broker/cli/report/cluster.h"
-#include "broker/cli/util/local.h"
-#include "broker/cli/util/util.h"
+#include "broker/admin/report/cluster.h"
+#include "broker/admin/util/local.h"
+#include "broker/admin/util/util.h"
 #include "tests/unit/unit.h"
 
 static int parse(const char *const *words_given, struct cli_args *ret)

@@ -5,7 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "broker/cli/report/cluster.h"
+#include "broker/admin/report/cluster.h"
 #include "tests/unit/unit.h"
 
 enum { NODES_MAX = 5 };

@@ -1,12 +1,12 @@
 /* produce, consume and demo, without a cluster: where keyed records go, how records are printed,
  * who of a group reads what, and how a demo's samples are summed up. */
-#include "broker/cli/client/assign.h"
-#include "broker/cli/client/partitioner.h"
+#include "broker/admin/client/assign.h"
+#include "broker/admin/client/partitioner.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/command.h"
 #include "broker/cli/demo/demo.h"
-#include "broker/cli/report/produce_words.h"
-#include "broker/cli/util/format.h"
+#include "broker/admin/report/produce_words.h"
+#include "broker/admin/util/format.h"
 #include "tests/unit/unit.h"
 
 /* ---- keys ---- */

@@ -1,6 +1,6 @@
 /* A node goes away and somebody asks the others what happened: the story is found among their
  * events, whatever else they tell of. */
-#include "broker/cli/report/failover.h"
+#include "broker/admin/report/failover.h"
 #include "tests/unit/unit.h"
 
 enum { EVENTS_MAX = 32 };

@@ -5,7 +5,7 @@
 #include <pthread.h>
 #include <unistd.h>
 
-#include "broker/cli/cmd/group/group.h"
+#include "broker/admin/report/group.h"
 #include "tests/unit/unit.h"
 
 static void write_body(struct kw_writer *w, const struct kw_request_header *h)

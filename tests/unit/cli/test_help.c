@@ -1,8 +1,8 @@
 /* A user reads a command's help: it has a description and examples that work as they are printed.
  */
 #include "broker/cli/command.h"
-#include "broker/cli/util/options.h"
-#include "broker/cli/util/util.h"
+#include "broker/admin/util/options.h"
+#include "broker/admin/util/util.h"
 #include "tests/unit/unit.h"
 
 enum { WORDS_MAX = 32 };

@@ -8,7 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "broker/cli/client/calls.h"
+#include "broker/admin/client/calls.h"
 #include "proto/cluster/status.pb-c.h"
 #include "tests/unit/unit.h"
 

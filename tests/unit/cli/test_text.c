@@ -1,8 +1,8 @@
 /* What people type and read: numbers, times, lists of partitions, similar words, tables, JSON; and
  * where a reset would set offsets. */
-#include "broker/cli/cmd/group/group.h"
+#include "broker/cli/cmd/group/changes.h"
 #include "broker/cli/cmd/topic.h"
-#include "broker/cli/util/units.h"
+#include "broker/admin/util/units.h"
 #include "tests/unit/unit.h"
 
 static struct cli_args to_text(char **text, size_t *size)

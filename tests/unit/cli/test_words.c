@@ -1,6 +1,6 @@
 /* What is wrong with a cluster, in sentences: partitions without a leader name the nodes to start,
  * a missing quorum says what still works. */
-#include "broker/cli/report/cluster.h"
+#include "broker/admin/report/cluster.h"
 #include "tests/unit/unit.h"
 
 enum { PARTITIONS = 24 };

@@ -1,5 +1,5 @@
 /* The parts of the console and the metrics that need no cluster. */
-#include "broker/cli/report/timeline.h"
+#include "broker/admin/report/timeline.h"
 #include "broker/http/listener/guard.h"
 #include "broker/http/query/exposition.h"
 #include "broker/http/query/match.h"

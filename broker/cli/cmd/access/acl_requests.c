@@ -1,6 +1,6 @@
 #include "broker/cli/cmd/access/acl_requests.h"
 
-#include "broker/cli/report/levels.h"
+#include "broker/admin/report/levels.h"
 #include "proto/kafka/roles.h"
 
 enum { REMOVALS_MAX = 1000 }; /* per request */

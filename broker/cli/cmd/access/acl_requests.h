@@ -4,7 +4,7 @@
 /* The ACL requests of `kvorum acl`, `kvorum txn` and kafka-acls. Functions that return an int print
  * their error and return the exit code. */
 
-#include "broker/cli/report/client_text.h"
+#include "broker/admin/report/client_text.h"
 #include "proto/cluster/status.pb-c.h"
 #include "proto/kafka/acl.h"
 

@@ -3,7 +3,7 @@
 
 /* How `kvorum acl` reads and shows ACLs: allow User:app read,write topic:orders group:app-* */
 
-#include "broker/cli/util/util.h"
+#include "broker/admin/util/util.h"
 #include "proto/kafka/acl.h"
 
 /* The operands, which may come in any order. Texts are borrowed from them. */

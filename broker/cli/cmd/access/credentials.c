@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "broker/cli/util/files.h"
+#include "broker/admin/util/files.h"
 #include "proto/client/keys.h"
 #include "proto/sasl/jaas.h"
 

@@ -3,7 +3,7 @@
 
 /* Builds args->security from flags, the environment or a profile, and a properties file. */
 
-#include "broker/cli/client/security.h"
+#include "broker/admin/client/security.h"
 #include "broker/cli/cmd/profile_store.h"
 
 /* properties: those of a Kafka tool, or NULL. Returns CLI_OK, or CLI_USAGE after printing why. In

@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <fnmatch.h>
 
-#include "broker/cli/util/util.h"
+#include "broker/admin/util/util.h"
 #include "proto/kafka/acl_host.h"
 
 /* `parts` ends with NULL. */

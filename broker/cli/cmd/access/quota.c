@@ -6,7 +6,7 @@
 
 #include "broker/cli/cmd/access/doubts.h"
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/util/units.h"
+#include "broker/admin/util/units.h"
 
 enum { USER, CLIENT, IP, PARTS };
 enum { KEYS = 5, BYTE_KEYS = 2, CLIENT_KEYS = 4 }; /* the last is that of an address */

@@ -4,7 +4,7 @@
 /* The quota requests of `kvorum quota` and kafka-configs. Both print their error and return the
  * exit code. */
 
-#include "broker/cli/report/client_text.h"
+#include "broker/admin/report/client_text.h"
 
 enum { CLI_QUOTA_MATCH_EXACT, CLI_QUOTA_MATCH_DEFAULT, CLI_QUOTA_MATCH_ANY };
 

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/util/files.h"
+#include "broker/admin/util/files.h"
 #include "proto/base/assert.h"
 
 int cli_users_describe(struct cli_client *c, struct kb_arena *arena, const char *const *names,

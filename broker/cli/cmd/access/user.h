@@ -4,7 +4,7 @@
 /* The SCRAM requests of `kvorum user` and kafka-configs. Functions that return an int print their
  * error and return the exit code. */
 
-#include "broker/cli/report/client_text.h"
+#include "broker/admin/report/client_text.h"
 #include "proto/sasl/scram.h"
 
 enum { CLI_SCRAM_MECHANISMS = 2 };

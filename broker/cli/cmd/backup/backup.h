@@ -4,9 +4,9 @@
 /* kvorum backup, and what its commands share. A command may end at
  * any time. Functions that return an exit code have printed their errors. */
 
-#include "broker/cli/report/client_text.h"
-#include "broker/cli/report/cluster.h"
-#include "broker/cli/util/progress.h"
+#include "broker/admin/report/client_text.h"
+#include "broker/admin/report/cluster.h"
+#include "broker/admin/util/progress.h"
 #include "proto/cluster/backup.pb-c.h"
 #include "proto/cluster/restore.pb-c.h"
 

@@ -1,7 +1,7 @@
 /* kvorum backup copy. This process does the work, so the brokers never have the destination's
  * credentials. */
 #include "broker/cli/cmd/backup/backup.h"
-#include "broker/cli/util/local.h"
+#include "broker/admin/util/local.h"
 
 static const char *text_of(const json_t *report, const char *key)
 {

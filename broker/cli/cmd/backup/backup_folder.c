@@ -1,6 +1,6 @@
 /* kvorum backup new-folder. */
 #include "broker/cli/cmd/backup/backup.h"
-#include "broker/cli/report/levels.h"
+#include "broker/admin/report/levels.h"
 
 struct survey {
     uint64_t folder;

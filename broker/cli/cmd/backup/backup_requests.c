@@ -3,8 +3,8 @@
 #include <openssl/rand.h>
 
 #include "broker/cli/cmd/backup/backup.h"
-#include "broker/cli/report/bucket.h"
-#include "broker/cli/report/levels.h"
+#include "broker/admin/report/bucket.h"
+#include "broker/admin/report/levels.h"
 #include "proto/base/assert.h"
 
 enum {

@@ -4,10 +4,11 @@
 #include <time.h>
 
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/cmd/group/group_types.h"
+#include "broker/admin/report/group_types.h"
+#include "broker/cli/cmd/group/changes.h"
 #include "broker/cli/cmd/group/offsets_file.h"
 #include "broker/cli/cmd/selection.h"
-#include "broker/cli/util/files.h"
+#include "broker/admin/util/files.h"
 
 enum { COMMIT_CAP = 9 };
 

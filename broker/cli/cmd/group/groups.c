@@ -2,19 +2,10 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/cmd/group/group.h"
+#include "broker/cli/cmd/group/changes.h"
 
 /* ---- describe ---------------------------------------------------------------------------------
  */
-
-int64_t cli_group_lag(const struct cli_group_row *row)
-{
-    if (row->is_share)
-        return row->share_lag;
-    if (row->committed < 0 || row->log_end < 0)
-        return -1;
-    return row->log_end > row->committed ? row->log_end - row->committed : 0;
-}
 
 static int64_t total_lag(const struct cli_group *g)
 {
@@ -164,14 +155,6 @@ static json_t *members_json(const struct cli_group *g)
             add_tasks(json_array_get(list, (size_t)i), &g->streams->members[i]);
     }
     return list;
-}
-
-json_t *cli_group_rebalance_json(const struct cli_group *g)
-{
-    if (g->rebalance_reason.size <= 0)
-        return json_null();
-    return json_pack("{s:o, s:I}", "reason", cli_str_json(g->rebalance_reason), "time_ms",
-                     (json_int_t)g->rebalance_wall_ms);
 }
 
 static json_t *group_json(const struct cli_group *g)

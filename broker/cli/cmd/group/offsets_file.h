@@ -1,7 +1,7 @@
 #ifndef CLI_OFFSETS_FILE_H
 #define CLI_OFFSETS_FILE_H
 
-#include "broker/cli/cmd/group/group.h"
+#include "broker/admin/report/group.h"
 
 /* Reads the JSON of `group describe` for one group, or lines of topic, partition and offset, into
  * the committed offsets of *ret. It overwrites the text. Returns NULL or the reason for a refusal,

@@ -1,7 +1,7 @@
 /* kvorum mirror pause, resume, recopy and rm: one request each. */
 #include "broker/cli/cmd/mirror/mirror.h"
 
-#include "broker/cli/report/levels.h"
+#include "broker/admin/report/levels.h"
 
 int cli_mirror_report(const struct cli_mirror_run *run, const char *status, const char *sentence)
 {

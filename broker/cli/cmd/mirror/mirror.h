@@ -4,8 +4,8 @@
 /* kvorum mirror, and what its commands share. The first operand is the mirror's name. Functions
  * that return an exit code have printed their errors. */
 
-#include "broker/cli/report/client_text.h"
-#include "broker/cli/report/mirrors.h"
+#include "broker/admin/report/client_text.h"
+#include "broker/admin/report/mirrors.h"
 #include "proto/base/regex.h"
 
 int cli_mirror_create(const struct cli_args *args);

@@ -1,7 +1,7 @@
 /* kvorum mirror alter, and the options that it shares with create. */
 #include "broker/cli/cmd/mirror/mirror.h"
-#include "broker/cli/report/levels.h"
-#include "broker/cli/util/util.h"
+#include "broker/admin/report/levels.h"
+#include "broker/admin/util/util.h"
 
 enum { LEVEL_WITH_OPTIONS = 9 }; /* of kvorum.version */
 

@@ -2,7 +2,7 @@
 #include <errno.h>
 
 #include "broker/cli/cmd/mirror/mirror.h"
-#include "broker/cli/report/levels.h"
+#include "broker/admin/report/levels.h"
 
 enum { LEVEL_WITH_MIRRORS = 7 }; /* of kvorum.version */
 

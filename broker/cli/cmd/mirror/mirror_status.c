@@ -1,6 +1,6 @@
 /* kvorum mirror ls and status. */
 #include "broker/cli/cmd/mirror/mirror.h"
-#include "broker/cli/util/progress.h"
+#include "broker/admin/util/progress.h"
 
 enum { PAUSE_MS = 1000, NAMED_MAX = 20 }; /* lines of one kind; JSON has all */
 

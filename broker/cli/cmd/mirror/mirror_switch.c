@@ -1,7 +1,7 @@
 /* kvorum mirror promote and failover. The cluster does the work, so the command may end at any time
  * and be repeated. */
 #include "broker/cli/cmd/mirror/mirror.h"
-#include "broker/cli/util/progress.h"
+#include "broker/admin/util/progress.h"
 
 enum { STRAGGLER_MS = 15000 }; /* for a broker in service that this command cannot ask */
 

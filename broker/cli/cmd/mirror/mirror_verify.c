@@ -4,7 +4,7 @@
 #include <sys/param.h>
 
 #include "broker/cli/cmd/mirror/mirror.h"
-#include "broker/cli/util/progress.h"
+#include "broker/admin/util/progress.h"
 #include "proto/cluster/mirror_verdict.h"
 
 enum {

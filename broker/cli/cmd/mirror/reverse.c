@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/access/credentials.h"
-#include "broker/cli/report/levels.h"
+#include "broker/admin/report/levels.h"
 #include "proto/base/assert.h"
 
 enum { LEVEL_WITH_REVERSAL = 9 }; /* of kvorum.version */

@@ -6,7 +6,7 @@
  * a cli_wait, and take the reversal. */
 
 #include "broker/cli/cmd/mirror/mirror.h"
-#include "broker/cli/util/progress.h"
+#include "broker/admin/util/progress.h"
 #include "proto/cluster/reversal.h"
 
 struct cli_reversed_topic {

@@ -1,6 +1,6 @@
 /* The old primary's groups are deleted, so that the new mirror copies theirs (rule 14.12). Their
  * offsets may also point into a diverged tail. */
-#include "broker/cli/cmd/group/group.h"
+#include "broker/cli/cmd/group/changes.h"
 #include "broker/cli/cmd/mirror/reverse.h"
 
 /* The offset will lie among other records than those that the group has read. */

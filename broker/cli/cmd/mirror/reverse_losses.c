@@ -3,7 +3,7 @@
 
 #include "broker/cli/cmd/mirror/reverse.h"
 #include "broker/cli/cmd/topic.h"
-#include "broker/cli/report/trash.h"
+#include "broker/admin/report/trash.h"
 
 /* An estimate of what the brokers there can write before they erase their trash. */
 static double room_bytes(const struct cli_reversal *r)

@@ -1,6 +1,6 @@
 /* Waits until the old primary has the group offsets that this cluster had when the wait began. It
  * looks at all selected groups, because a repeated command does not know which were deleted. */
-#include "broker/cli/cmd/group/group.h"
+#include "broker/admin/report/group.h"
 #include "broker/cli/cmd/mirror/reverse.h"
 
 enum { GRACE_MS = 20000 }; /* for the coordinators there to load */

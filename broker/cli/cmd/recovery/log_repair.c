@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/report/client_text.h"
+#include "broker/admin/report/client_text.h"
 
 enum {
     ARENA_BYTES = 1 << 30,

@@ -4,7 +4,7 @@
 /* kvorum log repair: log_repair.c runs it, repair_plan.c compares the replicas, and repair_print.c
  * prints the outcome. */
 
-#include "broker/cli/report/cluster.h"
+#include "broker/admin/report/cluster.h"
 #include "proto/cluster/log_repair.h"
 
 struct cli_repair_replica {

@@ -1,9 +1,9 @@
 /* kvorum quorum recover and rejoin: the plan, the question and the result. The broker's side of
  * this program does the work, on the data directory of a stopped node. */
 #include "broker/cli/cmd/cmd.h"
-#include "broker/cli/report/client_text.h"
-#include "broker/cli/util/local.h"
-#include "broker/cli/util/util.h"
+#include "broker/admin/report/client_text.h"
+#include "broker/admin/util/local.h"
+#include "broker/admin/util/util.h"
 
 struct session {
     const struct cli_args *args;

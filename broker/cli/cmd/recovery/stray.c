@@ -4,8 +4,8 @@
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/trash.h"
-#include "broker/cli/report/client_text.h"
-#include "broker/cli/report/cluster.h"
+#include "broker/admin/report/client_text.h"
+#include "broker/admin/report/cluster.h"
 
 enum {
     ARENA_BYTES = 512 << 20,

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/recovery/unclean_private.h"
-#include "broker/cli/report/levels.h"
+#include "broker/admin/report/levels.h"
 
 enum {
     ITEMS_MAX = 2000,     /* per request */

@@ -1,7 +1,7 @@
 #ifndef CLI_UNCLEAN_H
 #define CLI_UNCLEAN_H
 
-#include "broker/cli/report/client_text.h"
+#include "broker/admin/report/client_text.h"
 
 /* Unclean elections with a plan, from kvorum.version 6. */
 

@@ -1,10 +1,10 @@
 /* What the plan of unclean elections shows: the candidates, their losses, and affected groups. */
 #include <stdlib.h>
 
-#include "broker/cli/cmd/group/group.h"
+#include "broker/admin/report/group.h"
 #include "broker/cli/cmd/recovery/unclean_private.h"
-#include "broker/cli/report/cluster.h"
-#include "broker/cli/report/rejoin.h"
+#include "broker/admin/report/cluster.h"
+#include "broker/admin/report/rejoin.h"
 
 enum { FOLD_MIN = 10 }; /* partitions of one topic */
 

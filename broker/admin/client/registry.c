@@ -1,0 +1,161 @@
+#include "broker/admin/client/registry.h"
+
+#include <errno.h>
+
+enum {
+    REGISTRY_LEVEL = 9, /* of kvorum.version */
+    PATIENCE_MS = 1500, /* longer than a broker holds a request */
+};
+
+struct call {
+    struct cli_client *client;
+    struct kb_arena *arena;
+    Kvorum__RegistryRequest *request;
+    int32_t node_id;
+    unsigned timeouts;
+    Kvorum__RegistryResponse last; /* its error may be an errno */
+};
+
+static void fail(struct call *k, int error, const char *text)
+{
+    kvorum__registry_response__init(&k->last);
+    kc_response_set_error(&k->last.base, error, text);
+}
+
+/* Apache Kafka and earlier releases close the connection on a request that they do not know. */
+static bool lacks_registry(struct call *k)
+{
+    struct kw_api_versions_request request;
+    struct cli_request r = {.api_key = KW_API_API_VERSIONS, .request = &request};
+    kw_api_versions_request_init(&request);
+    request.client_software_name = KW_STR("kvorum");
+    request.client_software_version = KW_STR("1");
+    if (cli_client_ask(k->client, k->arena, &r) < 0)
+        return false;
+    const struct kw_api_versions_response *versions = r.response;
+    for (int32_t i = 0; i < versions->supported_features_count; i++) {
+        if (kw_str_is(versions->supported_features[i].name, "kvorum.version"))
+            return versions->supported_features[i].max_version < REGISTRY_LEVEL;
+    }
+    return true;
+}
+
+/* A leader whose host has died stays silent, while its successor could respond. */
+static void exchange(struct call *k, struct cli_request *r, bool repeatable)
+{
+    struct cli_client *c = k->client;
+    uint64_t deadline_ms = c->deadline_ms;
+    uint64_t patience_ms = cli_now_ms() + (uint64_t)PATIENCE_MS * (k->timeouts + 1);
+    if (repeatable && patience_ms < deadline_ms)
+        c->deadline_ms = patience_ms;
+    k->timeouts += cli_client_call(c, k->arena, r, 1) == -ETIMEDOUT;
+    c->deadline_ms = deadline_ms;
+}
+
+/* Returns whether to try again. */
+static bool attempt(struct call *k)
+{
+    struct cli_request r = {.node_id = k->node_id, .message = &k->request->base};
+    /* A second deletion of the latest version would delete another one. */
+    bool repeatable = k->request->kind_case != KVORUM__REGISTRY_REQUEST__KIND_REMOVE;
+    cli_client_prepare(k->client, &r, 1);
+    if (r.result < 0) {
+        fail(k, r.result,
+             k->node_id == CLI_ANY_NODE ? "No broker can be reached."
+                                        : "The leader of " KC_REGISTRY_TOPIC " cannot be reached.");
+        return k->node_id != CLI_ANY_NODE;
+    }
+    exchange(k, &r, repeatable);
+    if (r.result == 0) {
+        k->last = *(const Kvorum__RegistryResponse *)r.response;
+        return k->last.error == KW_REQUEST_TIMED_OUT ? repeatable : cli_retriable(k->last.error);
+    }
+    if (r.result != -ETIMEDOUT && k->node_id == CLI_ANY_NODE && lacks_registry(k)) {
+        fail(k, -EPROTONOSUPPORT, "This cluster has no built-in schema registry.");
+        return false;
+    }
+    if (!repeatable)
+        fail(k, r.result, "The broker did not respond. The deletion may have taken effect.");
+    else if (k->last.error != KW_COORDINATOR_NOT_AVAILABLE) /* that says more than a timeout */
+        fail(k, r.result, "The broker did not respond.");
+    return repeatable && cli_retriable(r.result);
+}
+
+static void call_leader(struct call *k)
+{
+    while (attempt(k)) {
+        if (k->node_id == CLI_ANY_NODE && k->last.leader_id >= 0) {
+            k->node_id = k->last.leader_id;
+            if (!cli_client_knows(k->client, k->node_id))
+                (void)cli_client_refresh(k->client, NULL, 0);
+            continue;
+        }
+        k->node_id = CLI_ANY_NODE;
+        if (!cli_client_pause(k->client))
+            return;
+    }
+}
+
+/* Puts the earlier entries in front of the list. */
+static void join(struct kb_arena *arena, Kvorum__RegistrySchema ***list, size_t *count,
+                 Kvorum__RegistrySchema *const *earlier, size_t earlier_count)
+{
+    size_t total = earlier_count + *count;
+    Kvorum__RegistrySchema **all = kb_arena_new_array(arena, Kvorum__RegistrySchema *, total);
+    for (size_t i = 0; all != NULL && i < total; i++)
+        all[i] = i < earlier_count ? earlier[i] : (*list)[i - earlier_count];
+    *list = all;
+    *count = all != NULL ? total : 0;
+}
+
+static void read_further_pages(struct call *k)
+{
+    Kvorum__RegistryFind *original = k->request->find;
+    Kvorum__RegistryFind next = *original;
+    Kvorum__RegistryResponse *r = &k->last;
+    k->request->find = &next;
+    while (r->more && r->n_schemas > 0) {
+        const Kvorum__RegistryResponse earlier = *r;
+        next.after_subject = r->schemas[r->n_schemas - 1]->subject;
+        next.after_version = r->schemas[r->n_schemas - 1]->version;
+        next.has_after_version = true;
+        if (original->has_limit && original->limit > 0)
+            next.limit = original->limit - (uint32_t)r->n_schemas;
+        call_leader(k);
+        if (r->error != KW_NONE || r->code != KC_REGISTRY_OK)
+            break;
+        r->changed_at = earlier.changed_at; /* a change between two pages makes an add stale */
+        join(k->arena, &r->schemas, &r->n_schemas, earlier.schemas, earlier.n_schemas);
+        join(k->arena, &r->dependencies, &r->n_dependencies, earlier.dependencies,
+             earlier.n_dependencies);
+    }
+    k->request->find = original;
+}
+
+const Kvorum__RegistryResponse *cli_registry_call(struct cli_client *c, struct kb_arena *arena,
+                                                  Kvorum__RegistryRequest *request)
+{
+    static Kvorum__RegistrySettings no_settings = KVORUM__REGISTRY_SETTINGS__INIT;
+    static Kvorum__RegistryResponse no_memory;
+    struct call k = {.client = c, .arena = arena, .request = request, .node_id = CLI_ANY_NODE};
+    Kvorum__RegistryResponse *response = kb_arena_new(arena, Kvorum__RegistryResponse);
+    call_leader(&k);
+    if (request->kind_case == KVORUM__REGISTRY_REQUEST__KIND_FIND)
+        read_further_pages(&k);
+    if (response == NULL || arena->failed) {
+        fail(&k, -ENOMEM, "The registry's response is too large.");
+        response = &no_memory;
+    }
+    *response = k.last;
+    if (response->error == KW_UNSUPPORTED_VERSION)
+        response->error = -EPROTONOSUPPORT;
+    if (response->error != KW_NONE)
+        response->code = KC_REGISTRY_UNAVAILABLE;
+    else if (response->code == KC_REGISTRY_UNAVAILABLE)
+        response->error = KW_COORDINATOR_NOT_AVAILABLE;
+    if (response->code != KC_REGISTRY_OK && response->message == NULL)
+        response->message = kc_str("The schema registry is not available.");
+    if (response->settings == NULL)
+        response->settings = &no_settings;
+    return response;
+}

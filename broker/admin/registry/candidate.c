@@ -1,0 +1,391 @@
+#include "broker/admin/registry/candidate.h"
+
+#include "proto/base/assert.h"
+#include "proto/cluster/unpack.h"
+
+void cli_candidate_init(struct cli_candidate *c)
+{
+    *c = (struct cli_candidate){.schema = KVORUM__REGISTRY_SCHEMA__INIT, .conflicts = json_array()};
+}
+
+void cli_candidate_release(struct cli_candidate *c)
+{
+    json_decref(c->conflicts);
+    (void)sch_free(c->parsed_);
+    (void)kb_free(c->referenced_.dependencies);
+}
+
+void cli_candidate_refer(struct cli_candidate *c, struct kb_arena *arena, const char *name,
+                         const char *subject, int32_t version)
+{
+    Kvorum__RegistryReference *to = kb_arena_new(arena, Kvorum__RegistryReference);
+    kvorum__registry_reference__init(to);
+    to->name = kc_str(name);
+    to->subject = kc_str(subject);
+    to->has_version = true;
+    to->version = version;
+    if (c->schema.references == NULL)
+        c->schema.references = kb_arena_calloc(arena, KC_REGISTRY_REFERENCES_MAX, sizeof(void *));
+    KB_ASSERT(c->schema.n_references < KC_REGISTRY_REFERENCES_MAX);
+    c->schema.references[c->schema.n_references++] = to;
+}
+
+bool cli_candidate_copy_latest(struct cli_registry *r, struct cli_candidate *c)
+{
+    const struct cli_schema_filter filter = {
+        .subject = c->schema.subject, .version = KC_REGISTRY_LATEST, .with_text = true};
+    const Kvorum__RegistryResponse *found = cli_registry_find(r, filter);
+    if (found == NULL && cli_registry_status(r) == 404)
+        (void)cli_registry_refuse(r, KC_REGISTRY_INVALID_SCHEMA,
+                                  "Invalid schema: a subject's first version needs \"schema\"");
+    if (found == NULL)
+        return false;
+    c->schema.type = found->schemas[0]->type;
+    c->schema.text = found->schemas[0]->text;
+    c->schema.references = found->schemas[0]->references;
+    c->schema.n_references = found->schemas[0]->n_references;
+    c->as_latest = true;
+    return true;
+}
+
+/* ---- parsing ---- */
+
+static void keep_referenced(struct cli_candidate *c, Kvorum__RegistrySchema **list, size_t count)
+{
+    Kvorum__RegistryResponse *all = &c->referenced_;
+    for (size_t i = 0; i < count; i++) {
+        kb_array_reserve(all->dependencies, all->n_dependencies, c->referenced_capacity_);
+        all->dependencies[all->n_dependencies++] = list[i];
+    }
+}
+
+static bool fetch_references(struct cli_registry *r, struct cli_candidate *c)
+{
+    c->referenced_.n_dependencies = 0;
+    for (size_t i = 0; i < c->schema.n_references; i++) {
+        Kvorum__RegistryReference *to = c->schema.references[i];
+        const struct cli_schema_filter filter = {.subject = to->subject,
+                                                 .version = to->version,
+                                                 .deleted = to->version != KC_REGISTRY_LATEST,
+                                                 .with_dependencies = true};
+        const Kvorum__RegistryResponse *found = cli_registry_find(r, filter);
+        if (found == NULL && cli_registry_status(r) == 404)
+            (void)cli_registry_refuse(r, KC_REGISTRY_INVALID_SCHEMA,
+                                      "Invalid schema reference '%s': %s", to->name, r->message);
+        if (found == NULL)
+            return false;
+        to->version = found->schemas[0]->version;
+        keep_referenced(c, found->schemas, found->n_schemas);
+        keep_referenced(c, found->dependencies, found->n_dependencies);
+    }
+    return true;
+}
+
+static bool parse(struct cli_registry *r, struct cli_candidate *c, bool strict)
+{
+    (void)sch_free(c->parsed_);
+    c->parsed_ = cli_registry_parse(r, &c->schema, &c->referenced_,
+                                    (strict ? CLI_PARSE_STRICT : 0) |
+                                        (c->normalize ? CLI_PARSE_SKIPS_MAP_ENTRIES : 0));
+    return c->parsed_ != NULL;
+}
+
+/* ---- looking up ---- */
+
+static bool has_references_of(const Kvorum__RegistrySchema *s, const Kvorum__RegistrySchema *other)
+{
+    bool found = true;
+    for (size_t i = 0; found && i < other->n_references; i++) {
+        const Kvorum__RegistryReference *a = other->references[i];
+        found = false;
+        for (size_t k = 0; !found && k < s->n_references; k++) {
+            const Kvorum__RegistryReference *b = s->references[k];
+            found = a->version == b->version &&
+                    kw_str_equal(kw_str_of(a->name), kw_str_of(b->name)) &&
+                    kw_str_equal(kw_str_of(a->subject), kw_str_of(b->subject));
+        }
+    }
+    return found;
+}
+
+static bool has_same_references(const Kvorum__RegistrySchema *a, const Kvorum__RegistrySchema *b)
+{
+    return has_references_of(a, b) && has_references_of(b, a);
+}
+
+static bool is_absent_or_equal(const char *sent, const char *stored)
+{
+    json_t *a = cli_registry_object(sent);
+    json_t *b = cli_registry_object(stored);
+    bool equal = a == NULL || json_equal(a, b) || json_object_size(a) + json_object_size(b) == 0;
+    json_decref(a);
+    json_decref(b);
+    return equal;
+}
+
+static bool matches_besides_text(const Kvorum__RegistrySchema *sent,
+                                 const Kvorum__RegistrySchema *stored)
+{
+    return strcmp(sent->type, stored->type) == 0 && (!sent->has_id || sent->id == stored->id) &&
+           (!sent->has_version || sent->version == stored->version) &&
+           is_absent_or_equal(sent->metadata, stored->metadata) &&
+           is_absent_or_equal(sent->rule_set, stored->rule_set);
+}
+
+/* These two return false if the search cannot go on. They set *ret only for a match. */
+static bool find_text(struct cli_registry *r, const struct cli_candidate *c, const char *text,
+                      bool deleted, const Kvorum__RegistrySchema **ret)
+{
+    const struct cli_schema_filter filter = {.subject = c->schema.subject,
+                                             .version = c->as_latest ? KC_REGISTRY_LATEST : 0,
+                                             .text = text,
+                                             .deleted = deleted,
+                                             .with_text = true,
+                                             .may_be_empty = true};
+    const Kvorum__RegistryResponse *found = cli_registry_find(r, filter);
+    for (size_t i = 0; found != NULL && i < found->n_schemas; i++) {
+        if (matches_besides_text(&c->schema, found->schemas[i]) &&
+            has_same_references(&c->schema, found->schemas[i]))
+            *ret = found->schemas[i];
+    }
+    return found != NULL;
+}
+
+/* The usual case, whose cost does not grow with the subject. It also finds an inherited schema that
+ * does not parse. Without a match, the candidate is parsed, unless it is an invalid import. */
+static bool match_text(struct cli_registry *r, struct cli_candidate *c, bool deleted,
+                       const Kvorum__RegistrySchema **ret)
+{
+    if (!fetch_references(r, c))
+        return false;
+    bool valid = parse(r, c, false);
+    if (strlen(c->schema.text) > SCH_TEXT_BYTES_MAX && !valid)
+        return false;
+    /* Who asks for normalizing writes records for the normalized text, and not for the sent one. */
+    bool as_sent = !c->normalize || !valid;
+    if (as_sent && !find_text(r, c, c->schema.text, deleted, ret))
+        return false;
+    if (*ret != NULL || !valid)
+        return *ret != NULL || c->schema.has_id;
+    char *text = sch_print(c->parsed_, c->normalize ? SCH_NORMALIZED : SCH_STORED);
+    bool ok = (as_sent && strcmp(text, c->schema.text) == 0) || find_text(r, c, text, deleted, ret);
+    (void)kb_free(text);
+    return ok;
+}
+
+enum likeness { DIFFERENT, SAME_MEANING, SAME_SPELLING };
+
+static enum likeness likeness_of(struct cli_registry *r, const struct cli_candidate *c,
+                                 const Kvorum__RegistryResponse *versions,
+                                 const Kvorum__RegistrySchema *stored)
+{
+    /* Java's Avro serializer sends the referenced types within the schema. */
+    bool is_inlined = c->schema.n_references == 0 && sch_type_of(c->parsed_) == SCH_AVRO;
+    if (!matches_besides_text(&c->schema, stored) ||
+        (!is_inlined && !has_same_references(&c->schema, stored)))
+        return DIFFERENT;
+    struct sch_schema *old = cli_registry_parse(r, stored, versions, 0);
+    enum likeness likeness = DIFFERENT;
+    if (old != NULL && sch_same(c->parsed_, old, SCH_IDENTITY)) {
+        char *sent = sch_print(c->parsed_, c->normalize ? SCH_NORMALIZED : SCH_CANONICAL);
+        char *kept = sch_print(old, SCH_CANONICAL);
+        likeness = strcmp(sent, kept) == 0 ? SAME_SPELLING : SAME_MEANING;
+        (void)kb_free(sent);
+        (void)kb_free(kept);
+    }
+    (void)sch_free(old);
+    return likeness;
+}
+
+/* Another registry keeps two spellings as two versions, and other schemas refer to one of them. So
+ * the closest counts, and of equally close ones the newest. */
+static const Kvorum__RegistrySchema *match_meaning(struct cli_registry *r,
+                                                   const struct cli_candidate *c,
+                                                   const Kvorum__RegistryResponse *versions)
+{
+    const Kvorum__RegistrySchema *closest = NULL;
+    for (size_t i = versions->n_schemas; c->parsed_ != NULL && i-- > 0;) {
+        enum likeness likeness = likeness_of(r, c, versions, versions->schemas[i]);
+        if (likeness == SAME_SPELLING || (likeness == SAME_MEANING && closest == NULL))
+            closest = versions->schemas[i];
+        if (likeness == SAME_SPELLING || c->as_latest)
+            break;
+    }
+    return closest != NULL ? closest
+                           : cli_registry_refuse(r, KC_REGISTRY_NO_SCHEMA, "Schema not found");
+}
+
+const Kvorum__RegistrySchema *cli_candidate_look_up(struct cli_registry *r, struct cli_candidate *c,
+                                                    bool deleted)
+{
+    const struct cli_schema_filter all = {
+        .subject = c->schema.subject, .deleted = deleted, .with_dependencies = true};
+    const Kvorum__RegistrySchema *same = NULL;
+    if (!match_text(r, c, deleted, &same) || same != NULL)
+        return same;
+    const Kvorum__RegistryResponse *versions = cli_registry_find(r, all);
+    return versions != NULL ? match_meaning(r, c, versions) : NULL;
+}
+
+/* ---- checking ---- */
+
+static void compare(struct cli_registry *r, struct cli_candidate *c,
+                    const Kvorum__RegistryResponse *versions, size_t index, int direction)
+{
+    const Kvorum__RegistrySchema *stored = versions->schemas[index];
+    struct sch_schema *old = cli_registry_parse(r, stored, versions, 0);
+    json_t *messages = json_array();
+    if (old == NULL)
+        (void)json_array_append_new(messages, cli_text_json(r->message));
+    else if (!sch_compatible(c->parsed_, old, (enum sch_direction)direction, messages))
+        KB_ASSERT(json_array_size(messages) > 0);
+    for (size_t i = 0; i < json_array_size(messages); i++)
+        (void)json_array_append_new(c->conflicts,
+                                    json_sprintf("version %d: %s", stored->version,
+                                                 json_string_value(json_array_get(messages, i))));
+    c->compared++;
+    json_decref(messages);
+    (void)sch_free(old);
+}
+
+/* From the newest version back to the first one that conflicts. */
+static bool check_against(struct cli_registry *r, struct cli_candidate *c,
+                          const Kvorum__RegistryResponse *versions)
+{
+    c->level = cli_registry_level(r, versions->settings);
+    c->compared = 0;
+    const struct cli_schema_level *level = cli_registry_level_named(r, c->level);
+    if (level == NULL || !parse(r, c, true))
+        return false;
+    for (size_t i = versions->n_schemas; level->direction != 0 && i-- > 0;) {
+        compare(r, c, versions, i, level->direction);
+        if (!level->transitive || json_array_size(c->conflicts) > 0)
+            break;
+    }
+    return true;
+}
+
+static const Kvorum__RegistryResponse *live_versions(struct cli_registry *r,
+                                                     const struct cli_candidate *c, int32_t version)
+{
+    return cli_registry_find(r, (struct cli_schema_filter){.subject = c->schema.subject,
+                                                           .version = version,
+                                                           .with_dependencies = true,
+                                                           .may_be_empty = version <= 0});
+}
+
+bool cli_candidate_check(struct cli_registry *r, struct cli_candidate *c, int32_t version)
+{
+    const Kvorum__RegistryResponse *versions = live_versions(r, c, version);
+    return versions != NULL && fetch_references(r, c) && check_against(r, c, versions);
+}
+
+/* ---- registering ---- */
+
+/* Clients match the first words. */
+static void *refuse_conflicts(struct cli_registry *r, const struct cli_candidate *c)
+{
+    struct kb_buf list = {0};
+    for (size_t i = 0; i < json_array_size(c->conflicts); i++)
+        kb_buf_printf(&list, "%s%s", i > 0 ? "; " : "",
+                      json_string_value(json_array_get(c->conflicts, i)));
+    (void)cli_registry_refuse(r, CLI_REGISTRY_INCOMPATIBLE,
+                              "Schema being registered is incompatible with an earlier schema for "
+                              "subject \"%s\" at level %s: %.*s",
+                              c->schema.subject, c->level, (int)list.size, (const char *)list.data);
+    kb_buf_release(&list);
+    return NULL;
+}
+
+/* In the arena, or NULL. Records exist for an imported id, so its text stays as it is. */
+static char *text_to_store(struct cli_registry *r, const struct cli_candidate *c,
+                           const Kvorum__RegistrySettings *settings)
+{
+    if (c->schema.has_id)
+        return c->schema.text;
+    json_t *config = cli_registry_config(settings);
+    bool normalize = c->normalize || json_is_true(json_object_get(config, "normalize"));
+    char *text = sch_print(c->parsed_, normalize ? SCH_NORMALIZED : SCH_STORED);
+    char *kept = kb_arena_strndup(r->arena, text, strlen(text));
+    json_decref(config);
+    (void)kb_free(text);
+    return kept;
+}
+
+/* Without a number, the broker would return an older version with these contents. */
+static bool number_as_next(struct cli_registry *r, Kvorum__RegistrySchema *schema)
+{
+    const struct cli_schema_filter filter = {.subject = schema->subject,
+                                             .version = KC_REGISTRY_LATEST,
+                                             .deleted = true,
+                                             .may_be_empty = true};
+    const Kvorum__RegistryResponse *last = cli_registry_find(r, filter);
+    if (last != NULL && last->n_schemas > 0 && last->schemas[0]->version < INT32_MAX) {
+        schema->has_version = true;
+        schema->version = last->schemas[0]->version + 1;
+    }
+    return last != NULL;
+}
+
+static const Kvorum__RegistrySchema *store(struct cli_registry *r, struct cli_candidate *c,
+                                           const Kvorum__RegistryResponse *versions)
+{
+    Kvorum__RegistryRequest request = KVORUM__REGISTRY_REQUEST__INIT;
+    Kvorum__RegistryAdd add = KVORUM__REGISTRY_ADD__INIT;
+    Kvorum__RegistrySchema schema = c->schema;
+    schema.text = text_to_store(r, c, versions->settings);
+    if (c->as_latest && !schema.has_version && !number_as_next(r, &schema))
+        return NULL;
+    /* Serializers send neither, and must not drop a rule that encrypts a field. */
+    if (versions->n_schemas > 0 && !schema.has_id) {
+        const Kvorum__RegistrySchema *latest = versions->schemas[versions->n_schemas - 1];
+        schema.metadata = schema.metadata != NULL ? schema.metadata : latest->metadata;
+        schema.rule_set = schema.rule_set != NULL ? schema.rule_set : latest->rule_set;
+    }
+    add.schema = &schema;
+    add.has_changed_at = true;
+    add.changed_at = versions->changed_at;
+    request.kind_case = KVORUM__REGISTRY_REQUEST__KIND_ADD;
+    request.add = &add;
+    const Kvorum__RegistryResponse *response = cli_registry_send(r, &request);
+    if (response == NULL)
+        return NULL;
+    if (response->n_schemas == 0)
+        return cli_registry_refuse(r, KC_REGISTRY_UNAVAILABLE, "The response is incomplete");
+    schema.id = response->schemas[0]->id;
+    schema.version = response->schemas[0]->version;
+    *response->schemas[0] = schema;
+    c->added = true;
+    return response->schemas[0];
+}
+
+static const Kvorum__RegistrySchema *try_to_register(struct cli_registry *r,
+                                                     struct cli_candidate *c)
+{
+    const Kvorum__RegistryResponse *versions = live_versions(r, c, 0);
+    if (versions == NULL)
+        return NULL;
+    const Kvorum__RegistrySchema *same = match_meaning(r, c, versions);
+    if (same != NULL)
+        return same;
+    /* An import is not checked. The broker takes an id only in that mode. */
+    if (!c->schema.has_id && !check_against(r, c, versions))
+        return NULL;
+    return json_array_size(c->conflicts) > 0 ? refuse_conflicts(r, c) : store(r, c, versions);
+}
+
+const Kvorum__RegistrySchema *cli_candidate_register(struct cli_registry *r,
+                                                     struct cli_candidate *c)
+{
+    const Kvorum__RegistrySchema *version = NULL;
+    if (!match_text(r, c, false, &version) || version != NULL)
+        return version;
+    /* The broker refuses a write if the subject has changed since the check. */
+    do {
+        version = try_to_register(r, c);
+        if (version != NULL || r->code != KC_REGISTRY_STALE)
+            return version;
+    } while (cli_now_ms() < r->client->deadline_ms);
+    return cli_registry_refuse(r, KC_REGISTRY_UNAVAILABLE,
+                               "Others keep changing subject '%s'. Try again", c->schema.subject);
+}

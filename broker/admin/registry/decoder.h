@@ -1,0 +1,30 @@
+#ifndef CLI_REGISTRY_DECODER_H
+#define CLI_REGISTRY_DECODER_H
+
+/* Decodes keys and values that start with a schema id. It has its own connections, which it opens
+ * for the first id, and it caches schemas. It prints nothing. */
+
+#include "broker/admin/util/util.h"
+
+struct cli_decoder;
+
+/* All zero if the bytes have no schema id. Otherwise either value or why is set. */
+struct cli_decoded {
+    int32_t id;
+    json_t *value;
+    char *why;
+};
+
+/* Borrows args. A lookup blocks for up to patience_ms; after such a wait, none follows for 30 s. */
+struct cli_decoder *cli_decoder_new(const struct cli_args *args, int64_t patience_ms);
+/* Accepts NULL and returns NULL. */
+struct cli_decoder *cli_decoder_free(struct cli_decoder *d);
+/* The caller releases the result. A key of 8 bytes with an unknown id counts as an integer. */
+struct cli_decoded cli_decode(struct cli_decoder *d, struct kw_bytes bytes, bool key);
+void cli_decoded_release(struct cli_decoded *decoded);
+/* The value as JSON text, which replaces the buffer's contents. */
+struct kw_bytes cli_decoded_text(const struct cli_decoded *decoded, struct kb_buf *buffer);
+/* Sets FIELD_schema_id and FIELD_decode_error in a record's object, where they apply. */
+void cli_decoded_describe(const struct cli_decoded *decoded, const char *field, json_t *record);
+
+#endif

@@ -1,0 +1,181 @@
+#include "broker/admin/report/levels.h"
+
+#include "broker/admin/client/client.h"
+
+/* Grows from release to release. */
+static int64_t level_sum(const Kvorum__StatusResponse *s)
+{
+    int64_t sum = 0;
+    for (size_t i = 0; s != NULL && i < s->n_features; i++)
+        sum += s->features[i]->level_max;
+    return sum;
+}
+
+static bool supports(const Kvorum__StatusResponse *s, const struct cli_feature *f)
+{
+    for (size_t i = 0; i < s->n_features; i++) {
+        if (strcmp(s->features[i]->name, f->name) == 0)
+            return s->features[i]->level_max >= f->level_max;
+    }
+    return false;
+}
+
+bool cli_feature_at(const struct cli_cluster *c, size_t index, struct cli_feature *ret)
+{
+    const Kvorum__StatusResponse *view = c->best;
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        if (level_sum(c->nodes[i].status) > level_sum(view))
+            view = c->nodes[i].status;
+    }
+    if (view == NULL || index >= view->n_features)
+        return false;
+    const Kvorum__StatusFeature *f = view->features[index];
+    *ret = (struct cli_feature){.name = f->name,
+                                .finalized = f->finalized,
+                                .level_min = f->level_min,
+                                .level_max = f->level_max,
+                                .blocker = f->blocker};
+    /* An old controller records no ranges, so the metadata may blame a node that is upgraded. */
+    for (size_t i = 0; i < c->nodes_count && f->finalized < f->level_max; i++) {
+        const Kvorum__StatusResponse *s = c->nodes[i].status;
+        if (s != NULL && s->cluster_id != NULL && !supports(s, ret)) {
+            ret->blocker = c->nodes[i].id;
+            break;
+        }
+    }
+    return true;
+}
+
+json_t *cli_features_json(const struct cli_cluster *c)
+{
+    json_t *list = json_array();
+    struct cli_feature f;
+    for (size_t i = 0; cli_feature_at(c, i, &f); i++)
+        cli_row_add(list, "{s:s, s:i, s:i, s:i, s:b, s:o}", "name", f.name, "finalized",
+                    f.finalized, "supported_min", f.level_min, "supported_max", f.level_max,
+                    "can_finalize", c->changes && f.finalized < f.level_max && f.blocker < 0,
+                    "waiting_for_node", f.blocker >= 0 ? json_integer(f.blocker) : json_null());
+    return list;
+}
+
+static const char *version_of(const struct cli_node *n)
+{
+    return n->status != NULL ? n->status->version : NULL;
+}
+
+static bool runs(const struct cli_node *n, const char *version)
+{
+    return version_of(n) != NULL && strcmp(version_of(n), version) == 0;
+}
+
+/* "node 1" or "nodes 1, 3". */
+static void append_nodes(const struct cli_cluster *c, const char *version, struct kb_buf *to)
+{
+    size_t count = 0;
+    size_t shown = 0;
+    for (size_t i = 0; i < c->nodes_count; i++)
+        count += runs(&c->nodes[i], version);
+    kb_buf_append_str(to, count == 1 ? "node " : "nodes ");
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        if (runs(&c->nodes[i], version))
+            kb_buf_printf(to, "%s%d", shown++ > 0 ? ", " : "", c->nodes[i].id);
+    }
+}
+
+void cli_versions_print(const struct cli_cluster *c, FILE *out)
+{
+    struct kb_buf text = {0};
+    struct kb_buf safe = {0};
+    size_t versions = 0;
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const char *version = version_of(&c->nodes[i]);
+        size_t first = 0;
+        if (version == NULL)
+            continue;
+        while (!runs(&c->nodes[first], version))
+            first++;
+        if (first < i)
+            continue;
+        kb_buf_printf(&text, "%s%s on ", versions++ > 0 ? "; " : "", version);
+        append_nodes(c, version, &text);
+    }
+    if (versions > 1) {
+        cli_escape_controls((struct kw_str){(const char *)text.data, (int32_t)text.size}, &safe);
+        (void)fprintf(out, "versions: %.*s\n", (int)safe.size, (const char *)safe.data);
+    }
+    kb_buf_release(&text);
+    kb_buf_release(&safe);
+}
+
+/* The blocker, and every other responding node that lacks the level. */
+static void print_blockers(const struct cli_cluster *c, const struct cli_feature *f, FILE *out)
+{
+    (void)fprintf(out, "Level %d waits for node %d", f->level_max, f->blocker);
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const Kvorum__StatusResponse *s = c->nodes[i].status;
+        if (c->nodes[i].id != f->blocker && s != NULL && s->cluster_id != NULL && !supports(s, f))
+            (void)fprintf(out, " and node %d", c->nodes[i].id);
+    }
+    (void)fputs(" to run the new release.\n", out);
+}
+
+void cli_features_print_pending(const struct cli_cluster *c, FILE *out)
+{
+    struct cli_feature f;
+    for (size_t i = 0; cli_feature_at(c, i, &f); i++) {
+        if (f.finalized >= f.level_max)
+            continue;
+        (void)fprintf(out, "upgrade: %s is %d. ", f.name, f.finalized);
+        if (f.blocker >= 0)
+            print_blockers(c, &f, out);
+        else
+            (void)fprintf(
+                out,
+                "Level %d can be finalized, which rules out a rollback: kvorum feature upgrade\n",
+                f.level_max);
+    }
+}
+
+int cli_need_level(const struct cli_cluster *c, const char *what, int32_t level)
+{
+    const Kvorum__StatusResponse *s = c->best;
+    if (s->cluster_id == NULL) {
+        cli_error("%s: no node that responded is part of a cluster. See: kvorum status", what);
+        return CLI_FAILED;
+    }
+    return cli_finalized_level(s) >= level ? CLI_OK : cli_level_fail(what, level);
+}
+
+int32_t cli_finalized_level(const Kvorum__StatusResponse *s)
+{
+    for (size_t i = 0; s != NULL && i < s->n_features; i++) {
+        if (kw_str_is(kw_str_of(s->features[i]->name), "kvorum.version"))
+            return s->features[i]->finalized;
+    }
+    return 0;
+}
+
+int32_t cli_broker_level(struct cli_client *c, struct kb_arena *arena)
+{
+    struct kw_api_versions_request request;
+    struct cli_request r = {.api_key = KW_API_API_VERSIONS, .version_cap = 3, .request = &request};
+    kw_api_versions_request_init(&request);
+    request.client_software_name = KW_STR("kvorum");
+    request.client_software_version = KW_STR("1");
+    if (cli_client_ask(c, arena, &r) < 0)
+        return 0;
+    const struct kw_api_versions_response *got = r.response;
+    for (int32_t i = 0; i < got->finalized_features_count; i++) {
+        if (kw_str_is(got->finalized_features[i].name, "kvorum.version"))
+            return got->finalized_features[i].max_version_level;
+    }
+    return 0;
+}
+
+int cli_level_fail(const char *what, int32_t level)
+{
+    cli_error(
+        "%s: this needs kvorum.version %d. Upgrade every node, then run: kvorum feature upgrade",
+        what, level);
+    return CLI_FAILED;
+}

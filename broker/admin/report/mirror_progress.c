@@ -1,0 +1,200 @@
+/* Lag, progress and state of a mirror, of its topics and of their partitions. */
+#include <sys/param.h>
+
+#include "broker/admin/report/mirrors.h"
+
+static void add_clamped(int64_t *sum, int64_t value)
+{
+    if (value > 0)
+        *sum = value < INT64_MAX - *sum ? *sum + value : INT64_MAX;
+}
+
+void cli_copy_add(struct cli_copy_progress *sum, const Kvorum__MirrorPartitionStatus *p)
+{
+    bool is_retrying = p->halt_reason == NULL && p->activity == CLI_FETCH_RETRYING;
+    sum->partitions++;
+    sum->halted += p->halt_reason != NULL;
+    sum->retrying += is_retrying;
+    sum->stale += !p->sealed && (p->halt_reason != NULL || p->activity >= CLI_FETCH_RETRYING ||
+                                 (!p->has_lag_records && p->has_recorded_lag_records));
+    sum->size_bytes += p->size_bytes;
+    if (is_retrying && sum->error == NULL)
+        sum->error = p->error;
+    if (p->log_start >= 0 && p->high_watermark > p->log_start)
+        add_clamped(&sum->offsets, p->high_watermark - p->log_start);
+    if (p->has_lag_records && !p->sealed) {
+        add_clamped(&sum->lag_records, p->lag_records);
+        sum->lag_ms = MAX(sum->lag_ms, p->lag_ms);
+        return;
+    }
+    sum->unreported += !p->sealed;
+    sum->unknown += !p->has_recorded_lag_records;
+    add_clamped(&sum->lag_records, p->recorded_lag_records);
+    /* Nothing is known about what the source has received since then. */
+    if (!p->sealed && p->recorded_ms > 0)
+        sum->lag_ms = MAX(sum->lag_ms, p->has_lag_ms ? p->lag_ms : cli_wall_ms() - p->recorded_ms);
+}
+
+static void add_topic(struct cli_copy_progress *sum, const Kvorum__MirrorTopicStatus *t)
+{
+    for (size_t i = 0; i < t->n_partitions; i++)
+        cli_copy_add(sum, t->partitions[i]);
+}
+
+struct cli_copy_progress cli_topic_progress(const Kvorum__MirrorTopicStatus *t)
+{
+    struct cli_copy_progress sum = {0};
+    add_topic(&sum, t);
+    return sum;
+}
+
+/* No topic has been created, and the source has not said that there is none. */
+static bool is_starting(const Kvorum__MirrorStatus *m)
+{
+    return m->phase == CLI_MIRROR_OPEN && m->n_topics + m->hidden_topics == 0 &&
+           (m->sync == NULL || !m->sync->has_age_ms);
+}
+
+struct cli_copy_progress cli_mirror_progress(const Kvorum__MirrorStatus *m)
+{
+    struct cli_copy_progress sum = {0};
+    for (size_t i = 0; i < m->n_topics; i++) {
+        if (m->topics[i]->state != CLI_COPY_WRITABLE)
+            add_topic(&sum, m->topics[i]);
+    }
+    /* The partitions of these topics are not listed. */
+    size_t unlisted = is_starting(m) + m->n_recopied_topics;
+    unlisted += m->phase != CLI_MIRROR_ENDED ? m->hidden_topics : 0;
+    sum.unreported += unlisted;
+    sum.unknown += unlisted;
+    return sum;
+}
+
+static size_t count_topics(const Kvorum__MirrorStatus *m, uint32_t state)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < m->n_topics; i++)
+        count += m->topics[i]->state == state;
+    return count;
+}
+
+size_t cli_mirror_read_only_topics(const Kvorum__MirrorStatus *m)
+{
+    return m->n_topics - count_topics(m, CLI_COPY_WRITABLE);
+}
+
+uint32_t cli_mirror_skipped_topics(const Kvorum__MirrorStatus *m)
+{
+    return m->sync != NULL ? m->sync->skipped_topics_count : 0;
+}
+
+int64_t cli_copy_percent(const struct cli_copy_progress *p)
+{
+    double total = (double)p->offsets + (double)p->lag_records;
+    if (p->stale > 0)
+        return -1;
+    if (p->lag_records == 0 && p->unknown == 0)
+        return 100;
+    return total > 0 ? (int64_t)((double)p->offsets * 99 / total) : 0;
+}
+
+static const char *copying_state(const Kvorum__MirrorStatus *m, const struct cli_copy_progress *p,
+                                 bool is_promoting)
+{
+    if (m->paused)
+        return "paused";
+    if (p->halted > 0)
+        return "halted";
+    if (p->retrying > 0)
+        return "retrying";
+    if (is_promoting)
+        return "promoting";
+    /* A leader that waits for its throttle does not know what the source has received meanwhile. */
+    return p->lag_records > 0 || p->lag_ms > 0 || p->unreported > 0 ? "copying" : "caught_up";
+}
+
+const char *cli_copy_state(const Kvorum__MirrorStatus *m, const Kvorum__MirrorTopicStatus *t,
+                           const struct cli_copy_progress *p)
+{
+    if (t->state == CLI_COPY_WRITABLE)
+        return t->failed_over ? "failed_over" : "promoted";
+    if (t->state == CLI_COPY_SEALING)
+        return "sealing";
+    return copying_state(m, p, t->state == CLI_COPY_PROMOTING);
+}
+
+const char *cli_mirror_error(const Kvorum__MirrorStatus *m)
+{
+    if (m->paused || m->phase == CLI_MIRROR_ENDED)
+        return NULL;
+    const char *error = cli_mirror_progress(m).error;
+    return error == NULL && m->sync != NULL ? m->sync->error : error;
+}
+
+const char *cli_mirror_state(const Kvorum__MirrorStatus *m)
+{
+    if (m->reversal != CLI_REVERSAL_NONE)
+        return m->reversal == CLI_REVERSAL_PREPARING ? "reversing" : "reversed";
+    if (m->phase == CLI_MIRROR_ENDED) {
+        size_t failed_over = 0;
+        for (size_t i = 0; i < m->n_topics; i++)
+            failed_over += m->topics[i]->failed_over != 0;
+        if (cli_mirror_read_only_topics(m) > 0)
+            return "sealing";
+        return failed_over == 0             ? "promoted"
+               : failed_over == m->n_topics ? "failed_over"
+                                            : "writable";
+    }
+    struct cli_copy_progress p = cli_mirror_progress(m);
+    p.retrying += cli_mirror_error(m) != NULL;
+    if (is_starting(m) && !m->paused && p.retrying == 0)
+        return "starting";
+    bool is_promoting = m->phase == CLI_MIRROR_PROMOTING || count_topics(m, CLI_COPY_PROMOTING) > 0;
+    if (cli_mirror_skipped_topics(m) > 0 && !m->paused && p.halted + p.retrying == 0 &&
+        !is_promoting)
+        return "incomplete";
+    /* Only a poll shows that the source has no other topics. */
+    p.unreported += m->sync == NULL || !m->sync->has_age_ms;
+    return copying_state(m, &p, is_promoting);
+}
+
+json_t *cli_copy_lag_json(json_t *object, const struct cli_copy_progress *p)
+{
+    (void)json_object_set_new(object, "lag_records",
+                              p->unknown + p->stale == 0 ? json_integer(p->lag_records)
+                                                         : json_null());
+    (void)json_object_set_new(object, "min_lag_records", json_integer(p->lag_records));
+    (void)json_object_set_new(object, "lag_ms",
+                              p->unknown == 0 ? json_integer(p->lag_ms) : json_null());
+    return object;
+}
+
+static json_t *pattern_json(const char *pattern)
+{
+    return pattern != NULL && *pattern != '\0' ? cli_text_json(pattern) : json_null();
+}
+
+json_t *cli_mirror_summary_json(const Kvorum__MirrorStatus *m)
+{
+    const Kvorum__MirrorSettings *s = m->settings;
+    const struct cli_copy_progress p = cli_mirror_progress(m);
+    json_t *o = json_pack(
+        "{s:o, s:s, s:o, s:o, s:o, s:o, s:b, s:I, s:I, s:I, s:I, s:o, s:I, s:I, s:o}", "name",
+        cli_text_json(m->name), "state", cli_mirror_state(m), "source", cli_text_json(s->source),
+        "source_cluster_id", cli_text_json(s->source_cluster_id), "topic_pattern",
+        pattern_json(s->topics), "group_pattern", pattern_json(s->groups), "copies_acls", s->acls,
+        "throttle_bytes", (json_int_t)s->throttle_bytes, "created_ms", (json_int_t)m->created_ms,
+        "mirrored_topics", (json_int_t)cli_mirror_read_only_topics(m), "halted_partitions",
+        (json_int_t)p.halted, "progress_percent",
+        cli_number_json(p.stale == 0, cli_copy_percent(&p)), "size_bytes", (json_int_t)p.size_bytes,
+        "copied_bytes", (json_int_t)m->copied_bytes, "error", cli_text_json(cli_mirror_error(m)));
+    (void)json_object_update_new(
+        o, json_pack("{s:o, s:o, s:s, s:o, s:o}", "excluded_topic_pattern",
+                     pattern_json(s->exclude_topics), "excluded_group_pattern",
+                     pattern_json(s->exclude_groups), "deletions",
+                     s->follows_deletions ? "follow" : "halt", "source_brokers",
+                     cli_text_json(m->source_brokers), "address_error",
+                     cli_text_json(m->sync != NULL ? m->sync->address_error : NULL)));
+    (void)json_object_set_new(o, "pending_start_ms", cli_number_json(s->has_start_ms, s->start_ms));
+    return cli_copy_lag_json(o, &p);
+}

@@ -1,0 +1,28 @@
+#include "broker/admin/report/space.h"
+
+/* Retention of a tiered topic needs the bucket. While that fails, a shorter one frees nothing, and
+ * deletes the history afterwards. A follower may not know that its leader cannot upload. */
+void cli_space_remedy(const Kvorum__StatusResponse *s, struct kb_buf *text)
+{
+    bool tiering = s != NULL && s->bucket != NULL && s->bucket->tiering;
+    bool failing = tiering && s->bucket->last_error != NULL;
+    if (failing)
+        kb_buf_append_str(text, "The bucket fails, so tiered topics keep their records on the "
+                                "disk. Repair the bucket, and they free their space. ");
+    else if (tiering)
+        kb_buf_append_str(text, "Tiered topics free their space once they are uploaded, so check "
+                                "the bucket and the upload lag first. ");
+    kb_buf_append_str(text, "To keep all records, enlarge the volume or move replicas off it. ");
+    if (s != NULL && s->stray_logs > 0)
+        kb_buf_append_str(text, "Stray logs take space too, but may be the only copy of their "
+                                "records (kvorum stray ls). ");
+    if (!failing)
+        kb_buf_printf(text,
+                      "Otherwise find a large topic%s (kvorum topic ls), and delete its older "
+                      "records for good (kvorum config set topic NAME retention.ms=MS). ",
+                      tiering ? " that is not tiered" : "");
+    if (tiering)
+        kb_buf_append_str(text, "Do not shorten the retention of a tiered topic: that deletes its "
+                                "history in the bucket. ");
+    kb_buf_append_str(text, "Never delete log segments.");
+}

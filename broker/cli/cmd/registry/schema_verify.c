@@ -1,0 +1,105 @@
+/* kvorum schema verify: what in _schemas will not work as it did with its writer. */
+#include "broker/cli/cmd/registry/schema.h"
+#include "broker/admin/registry/registry.h"
+
+struct report {
+    json_t *problems;
+    size_t versions;
+};
+
+/* subject and s may be NULL. */
+static void add(struct report *report, const char *subject, const Kvorum__RegistrySchema *s,
+                const char *text)
+{
+    (void)cli_row_add(report->problems, "{s:o, s:o, s:o, s:o}", "subject", cli_text_json(subject),
+                      "version", cli_known_json(s != NULL ? s->version : -1), "id",
+                      cli_known_json(s != NULL ? s->id : -1), "problem", cli_text_json(text));
+}
+
+static void verify_version(struct cli_registry *r, const Kvorum__RegistryResponse *found,
+                           size_t index, struct report *report)
+{
+    const Kvorum__RegistrySchema *s = found->schemas[index];
+    struct sch_schema *parsed = cli_registry_parse(r, s, found, 0);
+    report->versions++;
+    if (parsed == NULL) {
+        add(report, s->subject, s,
+            kb_arena_printf(r->arena,
+                            "It is served only as stored, and cannot be decoded or compared. %s",
+                            r->message));
+        return;
+    }
+    if (sch_warning(parsed) != NULL)
+        add(report, s->subject, s, sch_warning(parsed));
+    (void)sch_free(parsed);
+    for (size_t later = index + 1; later < found->n_schemas; later++) {
+        if (!found->schemas[later]->deleted)
+            return;
+    }
+    parsed = cli_registry_parse(r, s, found, CLI_PARSE_STRICT);
+    if (parsed == NULL && !s->deleted)
+        add(report, s->subject, s,
+            kb_arena_printf(r->arena, "Its next version must correct this. %s", r->message));
+    (void)sch_free(parsed);
+}
+
+/* All texts together may not fit into one arena. Records outlive a soft deletion. */
+static int verify_subject(struct cli_client *c, const char *subject, struct report *report)
+{
+    const struct cli_schema_filter filter = {
+        .subject = subject, .deleted = true, .with_dependencies = true, .may_be_empty = true};
+    struct kb_arena arena;
+    struct cli_registry r = {c, &arena};
+    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    cli_client_renew(c);
+    const Kvorum__RegistryResponse *found = cli_registry_find(&r, filter);
+    int code = found != NULL ? CLI_OK : cli_registry_fail(&r, "cannot read the schemas");
+    for (size_t i = 0; found != NULL && i < found->n_schemas; i++)
+        verify_version(&r, found, i, report);
+    kb_arena_release(&arena);
+    return code;
+}
+
+static int verify_settings(struct cli_registry *r, struct report *report)
+{
+    Kvorum__RegistryRequest request = KVORUM__REGISTRY_REQUEST__INIT;
+    request.kind_case = KVORUM__REGISTRY_REQUEST__KIND_SURVEY;
+    const Kvorum__RegistryResponse *survey = cli_registry_send(r, &request);
+    if (survey == NULL && r->code != KC_REGISTRY_NOT_PERMITTED)
+        return cli_registry_fail(r, "cannot read the settings");
+    for (size_t i = 0; survey != NULL && i < survey->n_problems; i++)
+        add(report, survey->problems[i]->subject, NULL, survey->problems[i]->text);
+    if (survey == NULL)
+        add(report, NULL, NULL, "The settings were not checked, because the broker runs 0.6.0");
+    else if (survey->more)
+        add(report, NULL, NULL, "There are too many problems with settings to list them all");
+    return CLI_OK;
+}
+
+int cli_schema_verify(struct cli_client *c, struct kb_arena *arena)
+{
+    const struct cli_column columns[] = {{"SUBJECT", "subject", cli_cell_escaped},
+                                         {">VERSION", "version"},
+                                         {">ID", "id"},
+                                         {"PROBLEM", "problem", cli_cell_escaped},
+                                         {NULL}};
+    struct cli_registry r = {c, arena};
+    const Kvorum__RegistryResponse *subjects = cli_registry_find(
+        &r, (struct cli_schema_filter){.version = KC_REGISTRY_LATEST, .deleted = true});
+    if (subjects == NULL)
+        return cli_registry_fail(&r, "cannot list schemas");
+    struct report report = {.problems = json_array()};
+    int code = verify_settings(&r, &report);
+    for (size_t i = 0; code == CLI_OK && i < subjects->n_schemas; i++)
+        code = verify_subject(c, subjects->schemas[i]->subject, &report);
+    size_t count = json_array_size(report.problems);
+    if (code == CLI_OK && (count > 0 || c->args->json))
+        cli_report_print(c->args, "problems", columns,
+                         json_pack("{s:O, s:I}", "problems", report.problems, "versions",
+                                   (json_int_t)report.versions));
+    if (code == CLI_OK && !c->args->json && !c->args->no_headers)
+        cli_say(c->args, "checked the %zu version%s that you may read: %zu problem%s",
+                report.versions, CLI_PLURAL(report.versions), count, CLI_PLURAL(count));
+    json_decref(report.problems);
+    return code == CLI_OK && count > 0 ? CLI_UNHEALTHY : code;
+}
