@@ -1,9 +1,8 @@
 /* Kvorum's own request behind `kvorum log repair`: describe, scrub and repair one local replica. */
 #include "broker/api/log_dirs.h"
 #include "broker/api/private_api.h"
+#include "broker/node/hooks.h"
 #include "broker/node/request/audit.h"
-#include "broker/features/tier/findings.h"
-#include "broker/features/tier/loss.h"
 #include "broker/node/upkeep/repair.h"
 #include "broker/node/upkeep/repair_command.h"
 #include "coordinator/metadata/features.h"
@@ -70,41 +69,6 @@ static void describe_ranges(struct call *c, const struct log *log)
     }
 }
 
-static Kvorum__CorruptRange *new_range(struct call *c, int64_t from, int64_t to)
-{
-    Kvorum__CorruptRange *item = api_new_array(c->rq, Kvorum__CorruptRange, 1);
-    if (item == NULL)
-        return NULL;
-    kvorum__corrupt_range__init(item);
-    item->has_from_offset = item->has_to_offset = true;
-    item->from_offset = from;
-    item->to_offset = to;
-    return item;
-}
-
-static void describe_tier(struct call *c, const struct node_partition *p)
-{
-    Kvorum__LogRepairResponse *out = &c->response;
-    const struct meta_scrub_entry *all = NULL;
-    const struct node_tier_span *spans = NULL;
-    size_t count = meta_scrub_of_partition(node_findings(c->rq->node), META_SCRUB_FINDINGS,
-                                           &c->topic_id, c->index, &all);
-    out->tiered_lost = kb_arena_calloc(&c->rq->arena, count, sizeof(void *));
-    for (size_t i = 0; i < count && !c->rq->arena.failed; i++) {
-        if (!meta_finding_is_in_tier(c->rq->node->image, &all[i]))
-            continue;
-        if (all[i].tier == META_FINDING_LOST)
-            out->tiered_lost[out->n_tiered_lost++] = new_range(c, all[i].start_offset,
-                                                               all[i].end_offset);
-        else
-            out->has_tiered_repairing = out->tiered_repairing = true;
-    }
-    count = node_tier_given_up(p, &spans);
-    out->tiered_given_up = kb_arena_calloc(&c->rq->arena, count, sizeof(void *));
-    for (size_t i = 0; i < count && !c->rq->arena.failed; i++)
-        out->tiered_given_up[out->n_tiered_given_up++] = new_range(c, spans[i].from, spans[i].to);
-}
-
 static void describe_loss(struct call *c, const struct log_loss *loss, int result)
 {
     Kvorum__LogRepairResponse *out = &c->response;
@@ -128,7 +92,7 @@ static void respond(struct call *c)
     struct node *n = c->rq->node;
     Kvorum__LogRepairResponse *out = &c->response;
     const struct meta_partition *m = meta_image_partition(n->image, &c->topic_id, c->index);
-    const struct node_partition *p = node_partition_find(n, &c->topic_id, c->index);
+    struct node_partition *p = node_partition_find(n, &c->topic_id, c->index);
     out->has_topic_id = true;
     out->topic_id = (ProtobufCBinaryData){sizeof(c->topic_id.bytes), c->topic_id.bytes};
     out->replicas = m != NULL ? api_new_array(c->rq, int32_t, m->replicas_count) : NULL;
@@ -143,7 +107,7 @@ static void respond(struct call *c)
         out->obstacle = obstacle_of(p);
         out->producers_incomplete = log_producers_are_incomplete(node_partition_log(p));
         describe_ranges(c, node_partition_log(p));
-        describe_tier(c, p);
+        NODE_CALL_HOOKS(n, repair, c->rq, p, out);
     }
     api_respond(c->rq, out);
 }
@@ -227,14 +191,6 @@ static void accept_loss(struct call *c, struct node_partition *p,
     (void)kb_free(loss);
 }
 
-static void accept_tiered_loss(struct call *c, struct node_partition *p,
-                               const Kvorum__CorruptRange *in)
-{
-    if (node_tier_accept_loss(p, (struct node_tier_span){in->from_offset, in->to_offset}))
-        node_audit(c->rq, "accept_loss", "tp=%s from=%lld to=%lld", node_partition_name(p),
-                   (long long)in->from_offset, (long long)in->to_offset);
-}
-
 static void act(struct call *c, struct node_partition *p, const Kvorum__LogRepairRequest *in)
 {
     switch (in->action_case) {
@@ -248,9 +204,6 @@ static void act(struct call *c, struct node_partition *p, const Kvorum__LogRepai
     case KVORUM__LOG_REPAIR_REQUEST__ACTION_LOSS:
         accept_loss(c, p, in->loss);
         return;
-    case KVORUM__LOG_REPAIR_REQUEST__ACTION_TIERED_LOSS:
-        accept_tiered_loss(c, p, in->tiered_loss);
-        break;
     case KVORUM__LOG_REPAIR_REQUEST__ACTION_SOURCE:
         node_audit(c->rq, "repair_log", "tp=%s source=%d", node_partition_name(p), in->source);
         if (log_has_ranges(node_partition_log(p)))

@@ -47,7 +47,6 @@ api_lib = static_library('api', files(
     'share/share_offsets.c',
     'state.c',
     'status.c',
-    'bucket/status_bucket.c',
     'status_corrupt.c',
     'status_dirs.c',
     'status_metrics.c',

@@ -12,11 +12,10 @@ void api_private_fail(struct node_request *rq, int error, const char *text);
 /* Checks an operation on the cluster. False: the request has failed with "WHAT needs the …". */
 bool api_private_admit(struct node_request *rq, enum kw_acl_operation operation, const char *what);
 
-void api_backup(struct node_request *rq);
-bool api_backup_locally(struct node_request *rq);
 void api_elect(struct node_request *rq);
 void api_log_repair(struct node_request *rq);
-void api_registry(struct node_request *rq);
-void api_restore(struct node_request *rq);
+
+/* Sets an optional field of a response. */
+#define API_SET(message, field, v) ((message)->has_##field = true, (message)->field = (v))
 
 #endif

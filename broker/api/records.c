@@ -4,7 +4,7 @@
 #include "broker/api/leader_wait.h"
 #include "broker/node/base/image.h"
 #include "broker/node/partition/partition.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "coordinator/metadata/policy.h"
 
 /* ---- OffsetForLeaderEpoch

@@ -1,24 +1,23 @@
 /* Status: what this node believes, without asking anybody. Private, api key 32000. */
 #include "broker/api/access/access.h"
+#include "broker/api/private_api.h"
 #include "broker/node/base/agreement.h"
 #include "broker/api/log_dirs.h"
-#include "broker/api/bucket/status_bucket.h"
 #include "broker/api/status_corrupt.h"
 #include "broker/api/status_dirs.h"
 #include "broker/api/status_metrics.h"
 #include "broker/api/txn/txn_status.h"
 #include "broker/node/base/image.h"
 #include "broker/node/base/notices.h"
+#include "broker/node/hooks.h"
 #include "broker/node/node.h"
-#include "broker/node/partition/tiered.h"
 #include "broker/node/peer/discovery.h"
 #include "broker/node/peer/route.h"
 
-#include "broker/features/registry/registry.h"
 #include "broker/node/request/stats.h"
 #include "broker/node/request/visitor.h"
-#include "broker/features/restore/restore.h"
 #include "broker/node/upkeep/repair.h"
+#include "broker/node/upkeep/upkeep.h"
 #include "proto/cluster/status.pb-c.h"
 #include "broker/node/watch.h"
 #include "broker/node/lifecycle/disk_speed.h"
@@ -29,7 +28,6 @@
 #include "broker/node/partition/producers.h"
 #include "coordinator/metadata/disks/directory.h"
 #include "coordinator/metadata/config/dynamic_config.h"
-#include "coordinator/metadata/mirror/mirror.h"
 
 enum {
     STATUS_PARTITIONS_MAX = 20000,
@@ -52,11 +50,7 @@ struct status_build {
     Kvorum__StatusResponse resp;
 };
 
-#define SET(message, field, v)                                                                     \
-    do {                                                                                           \
-        (message)->has_##field = true;                                                             \
-        (message)->field = (v);                                                                    \
-    } while (0)
+#define SET API_SET
 
 static uint64_t age(const struct status_build *b, uint64_t at_ms)
 {
@@ -244,10 +238,8 @@ static void list_partition(struct status_build *b, const struct meta_partition *
     w->n_isr = p->isr_count;
     w->elr = p->elr;
     w->n_elr = p->elr_count;
-    if (local != NULL && node_partition_status(local).has_log) {
+    if (local != NULL && node_partition_status(local).has_log)
         fill_local(b, w, local);
-        w->tier = api_status_tier(b->arena, p, local);
-    }
     b->resp.partitions[b->resp.n_partitions++] = w;
 }
 
@@ -480,19 +472,9 @@ static void fill_counters(struct status_build *b)
         {"producer_ids_evicted_early", node_producers_stats(b->n)->evicted_early},
         {"aborted_memory_bytes", node_producers_stats(b->n)->aborted_bytes},
         {"unrejoined_nodes", node_history_unrejoined_count(b->n)},
-        {"mirrors", meta_mirrors_count(b->n->image)},
     };
-    size_t count = sizeof(all) / sizeof(all[0]);
-    b->resp.counters = pointers(b, count);
-    for (size_t i = 0; !b->refused && i < count; i++) {
-        Kvorum__StatusCounter *w = array(b, 1, sizeof(*w));
-        if (w == NULL)
-            return;
-        kvorum__status_counter__init(w);
-        w->name = kc_str(all[i].name);
-        SET(w, value, all[i].value);
-        b->resp.counters[b->resp.n_counters++] = w;
-    }
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+        api_status_add_counter(b->rq, &b->resp, all[i].name, all[i].value);
 }
 
 static Kvorum__StatusEvent *make_event(struct status_build *b, const struct node_event *from)
@@ -649,9 +631,7 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
     fill_settings(&b);
     fill_cleanup_defaults(&b);
     fill_limits(&b);
-    node_restores_check_replicas(b.n);
-    node_registry_check_trash(b.n);
-    fill_notices(&b);
+    node_check_restored_replicas(b.n);
     fill_raft(&b);
     fill_voters(&b);
     fill_unknown_servers(&b);
@@ -664,7 +644,6 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
     fill_events(&b);
     if (!b.refused)
         api_status_dirs(b.n, b.arena, &b.resp);
-    api_status_bucket(b.n, b.arena, &b.resp);
     b.refused |= b.arena->failed;
     if (req->partitions || req->metrics) {
         b.resp.transactions = api_status_open_transactions(rq);
@@ -677,6 +656,10 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
         b.resp.metrics = api_status_metrics(rq, req);
         b.refused |= b.resp.metrics == NULL;
     }
+    if (!b.refused)
+        NODE_CALL_HOOKS(b.n, status, rq, &b.resp);
+    fill_notices(&b);
+    b.refused |= b.arena->failed;
     if (b.refused || !api_status_transactions(rq, &b.resp) || !api_status_corrupt_logs(rq, &b.resp))
         node_request_reject_no_memory(rq);
     else

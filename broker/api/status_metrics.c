@@ -2,11 +2,9 @@
  * formats them, off the state thread. */
 #include "broker/api/status_metrics.h"
 
-#include "broker/api/bucket/status_bucket.h"
 #include "broker/node/base/expiries.h"
 #include "broker/node/base/state.h"
 #include "broker/node/partition/partition.h"
-#include "broker/node/partition/tiered.h"
 #include "broker/node/request/quota.h"
 #include "broker/node/request/stats.h"
 
@@ -127,7 +125,6 @@ static Kvorum__StatusTopic *make_topic(struct node_request *rq, const struct met
     w->has_partitions = w->has_size_bytes = w->has_not_preferred = true;
     w->has_produce_bytes = w->has_produce_records = w->has_fetch_bytes = true;
     w->partitions = (uint32_t)topic->partitions_count;
-    api_status_tiered_topic(rq->node, topic, w);
     for (size_t i = 0; i < topic->partitions_count; i++) {
         const struct meta_partition *p = topic->partitions[i];
         const struct node_partition *local = node_partition_find(rq->node, &topic->id, p->index);
@@ -183,4 +180,21 @@ void api_status_threads(struct node_request *rq, Kvorum__StatusResponse *r)
         w->busy_us = groups[i].busy_us;
         w->busiest_percent = groups[i].busiest_percent;
     }
+}
+
+void api_status_add_counter(struct node_request *rq, Kvorum__StatusResponse *r, const char *name,
+                            uint64_t value)
+{
+    enum { COUNTERS_MAX = 64 };
+    Kvorum__StatusCounter *w = kb_arena_new(&rq->arena, Kvorum__StatusCounter);
+    if (r->counters == NULL)
+        r->counters = kb_arena_calloc(&rq->arena, COUNTERS_MAX, sizeof(void *));
+    if (w == NULL || r->counters == NULL)
+        return;
+    KB_ASSERT(r->n_counters < COUNTERS_MAX);
+    kvorum__status_counter__init(w);
+    w->name = kc_str(name);
+    w->has_value = true;
+    w->value = value;
+    r->counters[r->n_counters++] = w;
 }

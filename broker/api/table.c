@@ -5,9 +5,7 @@
 #include "broker/api/group/consumer_groups.h"
 #include "broker/api/access/delegation_tokens.h"
 #include "broker/api/log_dirs.h"
-#include "broker/features/mirror/api_source.h"
 #include "broker/api/membership.h"
-#include "broker/features/mirror/api.h"
 #include "broker/api/access/quotas.h"
 #include "broker/api/private_api.h"
 #include "broker/api/reassign.h"
@@ -16,6 +14,7 @@
 #include "broker/api/share/share_groups.h"
 #include "broker/api/group/streams_groups.h"
 #include "broker/api/share/share_fetch.h"
+#include "broker/node/base/feature.h"
 #include "broker/node/request/login.h"
 #include "broker/api/stores.h"
 #include "broker/api/telemetry.h"
@@ -37,7 +36,7 @@
     }
 
 /* Versions are those of proto/kafka/api.h; below a schema's minimum only Produce is advertised. */
-static struct node_api table[] = {
+static const struct node_api core[] = {
     {.key = KW_API_PRODUCE,
      .access = NEEDS(WRITE, TOPIC, "in a transaction, also Write on TransactionalId"),
      .handle = api_produce},
@@ -318,42 +317,10 @@ static struct node_api table[] = {
      .access = NEEDS_CLUSTER(ALTER, NULL),
      .fail = api_private_fail,
      .handle = api_remove_log_dir},
-    {.key = KW_API_KVORUM_REGISTRY,
-     .access = NEEDS(DESCRIBE, TOPIC,
-                     "to change a subject, Write, AlterConfigs or Delete; for global settings and "
-                     "imports, Alter on Cluster"),
-     .fail = api_private_fail,
-     .handle = api_registry},
-    {.key = KW_API_KVORUM_MIRROR_SOURCE,
-     .access = NEEDS_CLUSTER(
-         DESCRIBE, "to check a source or halt a copy, also Alter; to verify, Read on Topic"),
-     .fail = api_private_fail,
-     .handle = api_mirror_source},
-    {.key = KW_API_KVORUM_BACKUP,
-     .access = NEEDS(DESCRIBE, CLUSTER, "to create, verify or remove a backup, also Alter"),
-     .handle = api_backup,
-     .handle_locally = api_backup_locally,
-     .timeout_ms = api_private_timeout_ms,
-     .forward = true,
-     .controller_level = META_KVORUM_V8,
-     .fail = api_private_fail},
     {.key = KW_API_KVORUM_LOG_REPAIR,
      .access = NEEDS_CLUSTER(ALTER, NULL),
      .fail = api_private_fail,
      .handle = api_log_repair},
-    {.key = KW_API_KVORUM_MIRROR,
-     .access = NEEDS(DESCRIBE, CLUSTER,
-                     "to list a topic, also Describe on it; to change a mirror, Alter"),
-     .handle = api_mirror,
-     .handle_locally = api_mirror_locally,
-     .timeout_ms = api_private_timeout_ms,
-     .forward = true,
-     .controller_level = META_KVORUM_V7,
-     .fail = api_private_fail},
-    {.key = KW_API_KVORUM_RESTORE,
-     .access = NEEDS_CLUSTER(DESCRIBE, "to plan, start or cancel a restore, Alter"),
-     .fail = api_private_fail,
-     .handle = api_restore},
     {.key = KW_API_KVORUM_TRASH,
      .access = NEEDS(
          DESCRIBE, TOPIC,
@@ -375,7 +342,18 @@ static struct node_api table[] = {
 
 const struct node_api *api_table(size_t *ret_count)
 {
-    size_t count = sizeof(table) / sizeof(table[0]);
+    enum { APIS_MAX = 128 };
+    static struct node_api table[APIS_MAX];
+    _Static_assert(sizeof(core) <= sizeof(table), "the core's rows fit");
+    size_t count = sizeof(core) / sizeof(core[0]);
+    memcpy(table, core, sizeof(core));
+    for (size_t i = 0; node_features[i] != NULL; i++) {
+        for (const struct node_api *a = node_features[i]->apis; a != NULL && a->handle != NULL;
+             a++) {
+            KB_ASSERT(count < APIS_MAX);
+            table[count++] = *a;
+        }
+    }
     for (size_t i = 0; i < count; i++) {
         const struct kw_api *a = kw_api_find(table[i].key);
         if (a == NULL)

@@ -1,6 +1,7 @@
 /* The life of a node: start, clock, stop. */
 #include "broker/node/base/controller_settings.h"
 #include "broker/node/base/agreement.h"
+#include "broker/node/hooks.h"
 #include "broker/node/peer/opinions.h"
 #include "broker/node/base/expiries.h"
 #include "broker/node/base/notices.h"
@@ -13,19 +14,9 @@
 #include "broker/node/private.h"
 #include "broker/node/base/token_roles.h"
 #include "broker/node/coord/group.h"
-#include "broker/features/backup/backup.h"
-#include "broker/features/registry/registry.h"
 #include "broker/node/task/task.h"
-#include "broker/features/tier/copy.h"
-#include "broker/features/tier/pins.h"
-#include "broker/features/tier/tier.h"
-#include "broker/features/mirror/mirror.h"
-#include "broker/features/mirror/repair.h"
-#include "broker/features/mirror/sync.h"
 #include "broker/node/request/pressure.h"
-#include "broker/features/restore/restore.h"
 #include "broker/node/share/share.h"
-#include "broker/features/tier/cache.h"
 #include "broker/node/txn/txn.h"
 #include "broker/node/upkeep/upkeep.h"
 #include "broker/node/watch.h"
@@ -88,11 +79,10 @@ struct node *node_new(struct kb_env *env, const struct node_config *config)
     node_partitions_init(n, &node_partition_wiring);
     node_producers_init(n);
     node_upkeep_init(n);
-    node_repair_set_source(n, node_mirror_refetch);
     node_watch_init(n);
     coord_runtime_init(n);
     coord_register(n, &coord_groups);
-    coord_register(n, &coord_schemas);
+    NODE_CALL_HOOKS(n, init, n);
     node_txn_init(n);
     node_share_init(n);
     return n;
@@ -134,14 +124,7 @@ struct node *node_free(struct node *n)
     node_holds_free(n);
     if (n->api != NULL)
         n->api_free(n);
-    node_restores_stop(n);
-    node_backups_free(n);
-    node_tier_free(n);
-    node_tier_copies_free(n);
-    node_tier_pins_free(n);
-    node_repair_set_source(n, NULL);
-    node_mirror_sync_free(n);
-    node_mirrors_free(n);
+    node_hooks_cancel(n);
     node_yields_free(n);
     node_validator_free(n);
     for (size_t i = 0; i < n->dirs_count; i++)
@@ -164,7 +147,7 @@ struct node *node_free(struct node *n)
     node_dir_health_free(n);
     node_dirs_free(n);
     (void)log_cache_free(n->cache);
-    node_tier_cache_free(n);
+    node_hooks_free(n);
     node_tasks_free(n);
     (void)kb_pool_free(n->read_pool);
     node_agreement_free(n);
@@ -234,7 +217,7 @@ static void make_room_for_state(struct node *n, uint64_t now_ms)
     node_producers_tick(n, now_ms, used);
     used += (size_t)(producers->bytes + producers->aborted_bytes);
     used += node_waiting_bytes(n);
-    used += node_tier_cache_fit(n, used);
+    NODE_CALL_HOOKS(n, fit_memory, n, &used);
     n->data_budget.limit_bytes = node_share_bytes(&n->config, NODE_SHARE_REPLICATION, used);
     n->read_budget.limit_bytes = node_share_bytes(&n->config, NODE_SHARE_READS, used);
     log_cache_set_limit(n->cache, node_share_bytes(&n->config, NODE_SHARE_CACHE, used));
@@ -274,8 +257,7 @@ static void on_tick(void *arg)
     node_controller_tick(n, now_ms, gap_ms);
     node_lifecycle_tick(n, now_ms);
     node_partitions_tick(n, now_ms);
-    node_tier_tick(n, now_ms);
-    node_backups_tick(n); /* before the polls, which rely on it */
+    NODE_CALL_HOOKS(n, tick, n, now_ms);
     node_tasks_tick(n);
     node_holds_tick(n, now_ms);
     node_clients_tick(n, now_ms);
@@ -432,9 +414,8 @@ static void stop_partitions_closed(struct node *n)
 static void stop_handed_over(struct node *n)
 {
     node_clients_stop(n);
-    node_mirrors_stop(n);
-    node_backups_stop(n);
-    node_restores_stop(n);
+    KB_ASSERT(!node_partitions_closing(n));
+    NODE_CALL_HOOKS(n, stop, n);
     node_partitions_close(n, stop_partitions_closed);
 }
 

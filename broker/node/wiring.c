@@ -1,17 +1,11 @@
 /* Connects the layers: which of them hear of each event, and in what order. */
+#include "broker/node/hooks.h"
 #include "broker/node/private.h"
 #include "broker/node/base/agreement.h"
 #include "broker/node/peer/opinions.h"
-#include "broker/features/backup/backup.h"
 #include "broker/node/base/scram_users.h"
 #include "broker/node/coord/runtime.h"
-#include "broker/features/mirror/mirror.h"
-#include "broker/features/mirror/sync.h"
-#include "broker/features/restore/restore.h"
-#include "broker/features/mirror/sync_serve.h"
 #include "broker/node/share/share.h"
-#include "broker/features/tier/cache.h"
-#include "broker/features/tier/tier.h"
 #include "broker/node/txn/txn.h"
 #include "broker/node/upkeep/repair.h"
 #include "broker/node/upkeep/upkeep.h"
@@ -79,16 +73,11 @@ static void on_forward(struct node *n, const struct node_message *msg)
 }
 
 #define BODY(name) KVORUM__PEER_MESSAGE__BODY_##name
-#define CALL(on, handler, result, limit)                                                           \
-    .link = (on), .serve = (handler), .response = BODY(result), .calls_max = (limit)
-#define DATA_CALL(handler, result, limit, since)                                                   \
-    CALL(NODE_ON_SENDERS_DATA, handler, result, limit), .level = (since)
+#define CALL(handler, result)                                                                      \
+    .link = NODE_ON_CONTROL, .serve = (handler), .response = BODY(result),                         \
+    .calls_max = NODE_PEER_RPCS_MAX
 #define CONTROLLER_CALL(request, result)                                                           \
-    CALL(NODE_ON_CONTROL, node_controller_message, result, ALL),                                   \
-        .node_id_at = offsetof(Kvorum__##request, node_id)
-
-/* Only replication may use all requests of a data link. */
-enum { ALL = NODE_PEER_RPCS_MAX, HALF = ALL / 2, QUARTER = ALL / 4 };
+    CALL(node_controller_message, result), .node_id_at = offsetof(Kvorum__##request, node_id)
 
 /* A message's link is part of the protocol: released brokers close any other that carries it. */
 static const struct node_message_type message_types[] = {
@@ -111,19 +100,15 @@ static const struct node_message_type message_types[] = {
                                      .level = META_KVORUM_V7},
     [BODY(UPDATE_REQUEST)] = {CONTROLLER_CALL(UpdateRequest, UPDATE_RESPONSE),
                               .level = META_KVORUM_V8},
-    [BODY(FORWARD_REQUEST)] = {CALL(NODE_ON_CONTROL, on_forward, FORWARD_RESPONSE, ALL)},
-    [BODY(LOG_INFO_REQUEST)] = {CALL(NODE_ON_CONTROL, node_log_info_serve, LOG_INFO_RESPONSE, ALL)},
+    [BODY(FORWARD_REQUEST)] = {CALL(on_forward, FORWARD_RESPONSE)},
+    [BODY(LOG_INFO_REQUEST)] = {CALL(node_log_info_serve, LOG_INFO_RESPONSE)},
 
-    [BODY(FETCH_REQUEST)] = {DATA_CALL(node_replicate_fetch, FETCH_RESPONSE, ALL, 0)},
-    [BODY(TXN_VERIFY_REQUEST)] = {DATA_CALL(node_txn_serve, TXN_RESPONSE, HALF, META_KVORUM_V2)},
-    [BODY(TXN_MARKERS_REQUEST)] = {DATA_CALL(node_txn_serve, TXN_RESPONSE, HALF, META_KVORUM_V2)},
-    [BODY(SHARE_REQUEST)] = {DATA_CALL(node_share_serve, SHARE_RESPONSE, QUARTER, 0)},
-    [BODY(READ_RANGE_REQUEST)] = {DATA_CALL(node_repair_serve, READ_RANGE_RESPONSE, HALF,
-                                            META_KVORUM_V6)},
-    [BODY(MIRROR_CALL)] = {DATA_CALL(node_mirror_serve, MIRROR_RESULT, HALF, META_KVORUM_V7)},
-    [BODY(BACKUP_CALL)] = {DATA_CALL(node_backups_serve, BACKUP_RESULT, HALF, META_KVORUM_V8)},
-    [BODY(REGISTRY_LOOKUP)] = {DATA_CALL(node_clients_take_forward, FORWARD_RESPONSE, QUARTER,
-                                         META_KVORUM_V10)},
+    /* Only replication may use all requests of a data link. */
+    NODE_DATA_CALL(FETCH_REQUEST, node_replicate_fetch, FETCH_RESPONSE, 1, 0),
+    NODE_DATA_CALL(TXN_VERIFY_REQUEST, node_txn_serve, TXN_RESPONSE, 2, META_KVORUM_V2),
+    NODE_DATA_CALL(TXN_MARKERS_REQUEST, node_txn_serve, TXN_RESPONSE, 2, META_KVORUM_V2),
+    NODE_DATA_CALL(SHARE_REQUEST, node_share_serve, SHARE_RESPONSE, 4, 0),
+    NODE_DATA_CALL(READ_RANGE_REQUEST, node_repair_serve, READ_RANGE_RESPONSE, 2, META_KVORUM_V6),
 };
 
 static struct node_quorum_summary quorum_summary(const struct node *n)
@@ -169,13 +154,10 @@ static void on_applied(struct node *n, const struct meta_delta *delta)
     if (delta->all || delta->brokers_count > 0)
         node_lifecycle_applied(n);
     node_check_scram_users(n);
-    node_tier_cache_applied(n, delta);
+    NODE_CALL_HOOKS(n, invalidate, n, delta);
     node_partitions_applied(n, delta);
-    node_tier_applied(n, delta);
     coord_metadata_changed(n, delta);
-    node_mirrors_applied(n, delta);
-    node_mirror_sync_applied(n, delta);
-    node_restores_applied(n, delta);
+    NODE_CALL_HOOKS(n, applied, n, delta);
     node_liveness_applied(n);
     node_lifecycle_committed(n);
     node_watch_applied(n, delta);
@@ -206,8 +188,7 @@ const struct node_quorum_handler node_quorum_wiring = {
 static void on_leadership_changed(struct node_partition *p, bool leading)
 {
     coord_leadership_changed(p, leading);
-    node_mirrors_leadership_changed(p, leading);
-    node_restores_leadership_changed(node_partition_node(p));
+    NODE_CALL_HOOKS(node_partition_node(p), leadership_changed, p, leading);
 }
 
 const struct node_partition_handler node_partition_wiring = {
@@ -215,6 +196,5 @@ const struct node_partition_handler node_partition_wiring = {
     .leadership_changed = on_leadership_changed,
     .high_watermark_advanced = coord_high_watermark_advanced,
     .verify = node_txn_verify,
-    .remote = &node_tier_reader,
     .upkeep = &node_upkeep_handler,
 };

@@ -67,9 +67,6 @@ srv_lib = static_library('srv',
     'config/local.c',
     'config/providers.c',
     'config/url.c',
-    'copy/catalog.c',
-    'copy/copy.c',
-    'copy/objects.c',
     'disk/completion.c',
     'disk/direct.c',
     'disk/disk.c',
@@ -109,7 +106,12 @@ srv_lib = static_library('srv',
   ),
   c_args: '-DKVORUM_VERSION="' + meson.project_version() + '"',
   include_directories: root_inc,
-  dependencies: [api_dep, libevent_dep, tls_dep, kerb_dep, jansson_dep, curl_headers_dep, expat_headers_dep],
+  dependencies: [api_core_dep, libevent_dep, tls_dep, kerb_dep, jansson_dep, curl_headers_dep, expat_headers_dep],
   implicit_include_directories: false)
-srv_dep = declare_dependency(link_with: srv_lib, include_directories: root_inc,
-  dependencies: [api_dep, libevent_dep, tls_dep, kerb_dep, jansson_dep])
+srv_core_dep = declare_dependency(link_with: srv_lib, include_directories: root_inc,
+  dependencies: [api_core_dep, libevent_dep, tls_dep, kerb_dep, jansson_dep])
+
+# `kvorum backup copy` belongs to a feature.
+srv_copy_lib = static_library('srv_copy', files('copy/catalog.c', 'copy/copy.c', 'copy/objects.c'),
+  dependencies: [srv_core_dep, node_dep], implicit_include_directories: false)
+srv_dep = declare_dependency(link_with: srv_copy_lib, dependencies: [srv_core_dep, node_dep])

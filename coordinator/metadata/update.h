@@ -10,8 +10,10 @@
  * broker's updates arrive in their order, but may be repeated. */
 struct meta_update {
     int32_t broker_id;
+    uint64_t broker_epoch, controller_term;
     int64_t wall_ms;
-    struct kb_view body; /* a packed message, which the handler checks */
+    const struct meta_trash_period *trash; /* for topics that it deletes */
+    struct kb_view body;                   /* a packed message, which the handler checks */
     struct kb_arena *arena;
     struct meta_result *result;
     struct kb_buf *response; /* empty at first; the handler may append a packed message */

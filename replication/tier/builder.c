@@ -52,11 +52,6 @@ int64_t tier_builder_end_offset(const struct tier_builder *b)
     return b->footer.end_offset;
 }
 
-uint64_t tier_builder_data_bytes(const struct tier_builder *b)
-{
-    return b->entry.data_bytes;
-}
-
 static bool may_skip_to(const struct tier_builder *b, int64_t offset)
 {
     return offset <= b->footer.end_offset || b->footer.end_offset < b->gaps_below;

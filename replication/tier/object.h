@@ -62,7 +62,6 @@ struct tier_builder *tier_builder_free(struct tier_builder *b);
 int tier_builder_add(struct tier_builder *b, struct kb_view batches);
 /* After the last batch that was accepted; start_offset before the first. */
 int64_t tier_builder_end_offset(const struct tier_builder *b);
-uint64_t tier_builder_data_bytes(const struct tier_builder *b);
 /* Append the footer to ret_footer and describe the object; then free the builder. end_offset is
  * above start_offset and at least tier_builder_end_offset; more than that is a gap. `aborted` is
  * what log_aborted_find gives for the range, at or below the last stable offset, in any order.

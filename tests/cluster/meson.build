@@ -5,4 +5,5 @@ if rdkafka_dep.found()
     dependencies: [rdkafka_dep, threads_dep])
 endif
 executable('syncer', 'syncer.c', include_directories: root_inc, dependencies: [srv_dep, threads_dep])
+executable('core_broker', 'core_broker.c', dependencies: [srv_core_dep, threads_dep])
 shared_library('odd_volume', 'odd_volume.c')

@@ -50,7 +50,8 @@ HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h", "sys/auxv.h"}
                "coordinator/metadata/address.c": {"arpa/inet.h"},
                "proto/base/arena.c": {"sanitizer/asan_interface.h"}}
 # Static variables that change: the log sink, the list of threads, tables filled once, and zstd contexts that were reset for reuse.
-GLOBALS = {"libsrv.a": {"sink", "expat", "census"}, "libktls.a": {"libcurl"}, "libkerb.a": {"libgssapi"}, "libkw.a": {"spares"},
+GLOBALS = {"libapi.a": {"table"},
+           "libsrv.a": {"sink", "expat", "census"}, "libktls.a": {"libcurl"}, "libkerb.a": {"libgssapi"}, "libkw.a": {"spares"},
            "libsch.a": {"_ZStL8__ioinit"},  # from <iostream>, which libprotobuf includes
            "libkc_proto.a": {"kvorum__registry_schema__type__default_value"},  # a constant, which protoc-c does not declare const
            "libkb.a": {"sink", "table", "table_once", "lane_shift", "lane_once"}}
@@ -101,7 +102,7 @@ def layers():
                     yield "%s:%d: \"%s\" is not a path from the root" % (path, number, m.group(1))
                 if other is None or other == room:
                     continue
-                if ROOMS.index(other) > ROOMS.index(room) and other != "broker/features":
+                if ROOMS.index(other) > ROOMS.index(room):
                     yield "%s:%d: %s includes %s, which is below it" % (path, number, room, other)
                 if any(room.startswith(a) and other.startswith(b) for a in APART for b in APART if a != b):
                     yield "%s:%d: %s includes %s" % (path, number, room, other)

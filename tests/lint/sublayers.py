@@ -7,7 +7,7 @@ import subprocess
 # Lowest layer first. "." stands for the files directly in the module's folder.
 ORDER = {
     "broker/node": ["base", "peer", "quorum", "controller", "task", "partition", "upkeep", "lifecycle", "request", "coord", "txn", "share", "."],
-    "broker/features": ["import", "tier", "registry", "mirror", "backup", "restore", "."],
+    "broker/features": ["import", "tier", "registry", "mirror", "backup", "restore", "delay", "."],
     "broker/server": ["base", "config", "disk", "net", "bucket", ".", "copy"],
     "broker/admin": ["util", "client", "report", "registry"],
     "broker/cli": ["plan", "scale", "cmd", "apply", "dump", "demo", "table", "compat", "."],
@@ -16,16 +16,21 @@ ORDER = {
 }
 # Their sub-folders sort features and are no layers. The features share the private headers.
 BY_FEATURE = ("coordinator/metadata/", "broker/api/", "broker/cli/cmd/")
-HANDLER = re.compile(r"broker/features/\w+/api")
 # The console runs commands, and shows configs as `kvorum config` does. All else that it shares with them is in broker/admin.
 CONSOLE_COMMANDS = ("broker/cli/command.", "broker/cli/cmd/configs.")
 FEATURE_COMMANDS = re.compile(r"broker/cli/cmd/(mirror|backup|registry)/")
+# The optional features and their lists. Apart from them, only the programs in ABOVE_CORE may use them.
+FEATURES = ("broker/features/", "broker/server/copy/", "broker/schema/", "coordinator/schemas/", "replication/tier/",
+            "coordinator/metadata/extensions.c",
+            *(f"coordinator/metadata/{name}/" for name in ("backup", "bucket", "mirror", "registry", "tier")))
+ABOVE_CORE = ("broker/admin/", "broker/cli/", "broker/http/", "broker/main.c", "tests/")
+HANDLER = re.compile(r"broker/features/\w+/(api|feature)")
 PARTITION = "broker/node/partition/"
 # Headers that only these folders may include, even through other files. This binds tests too.
 SEALED = {
     PARTITION + "private.h": (PARTITION,),
     PARTITION + "inspect.h": (PARTITION, "tests/"),
-    PARTITION + "maintenance.h": (PARTITION, "broker/node/upkeep/", "tests/"),
+    PARTITION + "maintenance.h": (PARTITION, "broker/node/upkeep/", "broker/features/import/append.c", "tests/"),
 }
 PARTITION_STRUCT = re.compile(r"\bstruct\s+node_partition\s*\{")
 ANY_INCLUDE = re.compile(r'^\s*#\s*include\s*["<]([^">]+)', re.MULTILINE)
@@ -92,6 +97,8 @@ def check_includes(paths):
             feature = FEATURE_COMMANDS.match(header)
             if feature and not path.startswith((feature[0], "broker/cli/table/")):
                 yield f"{path} includes {header}, which is only for its feature and the command tables"
+            if header.startswith(FEATURES) and not path.startswith(FEATURES + ABOVE_CORE):
+                yield f"{path} is in the core and includes {header}: see \"Adding a feature\" in broker/README.md"
             if points_up(path, header):
                 yield f"{path} includes {header}, which is in a higher layer"
             if not PRIVATE.search(header) or (header == "broker/api/internal.h" and HANDLER.match(path)):

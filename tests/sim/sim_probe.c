@@ -5,7 +5,7 @@
 
 #include "broker/node/upkeep/repair.h"
 #include "broker/node/partition/inspect.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "broker/node/quorum/private.h"
 #include "coordinator/raft/core.h"
 #include "proto/base/crc32c.h"

@@ -66,6 +66,9 @@ int api_run_incremental_alter_configs(struct node_request *rq,
 
 /* admin_audit.c: log the changes that a request has just appended to the metadata log. */
 void api_audit_records(const struct node_request *rq, const struct meta_records *records);
+/* The id of a topic whose creation is not committed yet stands in for its name. */
+const char *api_audit_topic_name(const struct node_request *rq, const ProtobufCBinaryData *field,
+                                 char id_text[KB_UUID_TEXT_SIZE]);
 
 /* acls.c */
 void api_describe_acls(struct node_request *rq);

@@ -2,16 +2,14 @@
  * change nothing log nothing. They are written on append, because this node may lose its leadership
  * before it sees the commit. */
 #include "broker/api/access/access.h"
-#include "coordinator/metadata/backup/backup_admin.h"
-#include "coordinator/metadata/mirror/mirror.h"
+#include "broker/node/hooks.h"
 #include "coordinator/metadata/config/store_configs.h"
 #include "coordinator/metadata/trash.h"
 
 enum { RECORD_ARENA_BYTES = 4 * META_RECORD_BYTES_MAX };
 
-/* The id of a topic whose creation is not committed yet stands in for its name. */
-static const char *topic_name(const struct node_request *rq, const ProtobufCBinaryData *field,
-                              char id_text[KB_UUID_TEXT_SIZE])
+const char *api_audit_topic_name(const struct node_request *rq, const ProtobufCBinaryData *field,
+                                 char id_text[KB_UUID_TEXT_SIZE])
 {
     struct kb_uuid id;
     memcpy(id.bytes, field->data, sizeof(id.bytes));
@@ -76,7 +74,7 @@ static void audit_reassignment(const struct node_request *rq, const Kc__Partitio
     for (size_t i = 0; i < (r->has_target_count ? r->target_count : r->n_replicas); i++)
         kb_buf_printf(&list, "%s%d", i > 0 ? "," : "", r->replicas[i]);
     node_audit(rq, "reassign_partition", "topic=%s partition=%d replicas=%.*s",
-               topic_name(rq, &r->topic_id, id), r->partition, (int)list.size,
+               api_audit_topic_name(rq, &r->topic_id, id), r->partition, (int)list.size,
                (const char *)list.data);
     kb_buf_release(&list);
 }
@@ -91,7 +89,7 @@ static void audit_partition(const struct node_request *rq, const Kc__PartitionRe
     if (created || rq->header.api_key == KW_API_ELECT_LEADERS ||
         rq->header.api_key == KW_API_KVORUM_ELECT)
         node_audit(rq, created ? "create_partition" : "elect_leader",
-                   "topic=%s partition=%d leader=%d", topic_name(rq, &r->topic_id, id),
+                   "topic=%s partition=%d leader=%d", api_audit_topic_name(rq, &r->topic_id, id),
                    r->partition, r->has_leader ? r->leader : -1);
 }
 
@@ -104,54 +102,6 @@ static void audit_voters(const struct node_request *rq, const Kc__VotersRecord *
     kb_buf_release(&ids);
 }
 
-/* The committed image may lag, so the line has the whole new state instead of a difference. */
-static void audit_mirror(const struct node_request *rq, const Kc__MirrorRecord *r)
-{
-    static const char *const PHASES[] = {"open", "promoting", "ended"};
-    char *options = kb_asprintf("exclude_topics=%s exclude_groups=%s start_ms=%lld deletions=%s",
-                                KB_QUOTE(r->exclude_topics != NULL ? r->exclude_topics : ""),
-                                KB_QUOTE(r->exclude_groups != NULL ? r->exclude_groups : ""),
-                                (long long)r->start_ms, r->follows_deletions ? "follow" : "halt");
-    if (r->removed)
-        node_audit(rq, "delete_mirror", "mirror=%s", r->name);
-    else if (r->has_id)
-        node_audit(rq, "alter_mirror",
-                   "mirror=%s phase=%s paused=%s throttle=%llu source=%s topics=%s groups=%s %s",
-                   r->name, PHASES[r->phase], r->paused ? "true" : "false",
-                   (unsigned long long)r->throttle_bytes, KB_QUOTE(r->source), KB_QUOTE(r->topics),
-                   KB_QUOTE(r->groups), options);
-    else
-        node_audit(rq, "create_mirror", "mirror=%s source=%s topics=%s groups=%s acls=%s %s",
-                   r->name, KB_QUOTE(r->source), KB_QUOTE(r->topics), KB_QUOTE(r->groups),
-                   r->acls ? "true" : "false", options);
-    (void)kb_free(options);
-}
-
-static void audit_mirrored_topic(const struct node_request *rq, const Kc__MirrorTopicRecord *r)
-{
-    char id[KB_UUID_TEXT_SIZE];
-    const char *action = r->has_fenced_by                      ? "fence_topic"
-                         : r->has_mirror_id                    ? "reverse_topic"
-                         : r->failed_over                      ? "fail_over_topic"
-                         : r->state == META_MIRRORED_PROMOTING ? "promote_topic"
-                                                               : "resume_topic";
-    node_audit(rq, action, "topic=%s", topic_name(rq, &r->topic_id, id));
-}
-
-static void audit_backup(const struct node_request *rq, struct kb_view body)
-{
-    struct kb_arena arena;
-    ProtobufCMessage *message = NULL;
-    kb_arena_init(&arena, META_RECORD_BYTES_MAX);
-    if (kc_unpack(&kc__backup_record__descriptor, &arena, body, body.size, &message) == 0) {
-        const Kc__BackupRecord *r = (const Kc__BackupRecord *)message;
-        const char *event = r->state == META_BACKUP_FAILED ? "cancel_backup" : "remove_backup";
-        node_audit(rq, r->state == META_BACKUP_RUNNING ? "create_backup" : event, "backup=%llu",
-                   (unsigned long long)r->sequence);
-    }
-    kb_arena_release(&arena);
-}
-
 static void audit_record(const struct node_request *rq, const Kc__Record *r)
 {
     char id[KB_UUID_TEXT_SIZE];
@@ -162,7 +112,7 @@ static void audit_record(const struct node_request *rq, const Kc__Record *r)
         break;
     case KC__RECORD__KIND_TOPIC_REMOVE:
         node_audit(rq, rq->header.api_key == KW_API_KVORUM_TRASH ? "purge_topic" : "delete_topic",
-                   "topic=%s", topic_name(rq, &r->topic_remove->topic_id, id));
+                   "topic=%s", api_audit_topic_name(rq, &r->topic_remove->topic_id, id));
         break;
     case KC__RECORD__KIND_PARTITION:
         audit_partition(rq, r->partition);
@@ -186,28 +136,13 @@ static void audit_record(const struct node_request *rq, const Kc__Record *r)
     case KC__RECORD__KIND_ACL:
         audit_acl(rq, r->acl);
         break;
-    case KC__RECORD__KIND_MIRROR:
-        audit_mirror(rq, r->mirror);
-        break;
-    case KC__RECORD__KIND_MIRROR_TOPIC:
-        audit_mirrored_topic(rq, r->mirror_topic);
-        break;
-    case KC__RECORD__KIND_MIRROR_ABSENT:
-        if (!r->mirror_absent->forgotten)
-            node_audit(rq, "recopy_topic", "topic=%s", r->mirror_absent->topic);
-        break;
-    case KC__RECORD__KIND_FOLDER:
-        node_audit(rq, "new_folder", "folder=%016llx", (unsigned long long)r->folder->folder);
-        break;
-    case KC__RECORD__KIND_BACKUP:
-        audit_backup(rq, kc_view(&r->backup));
-        break;
     case KC__RECORD__KIND_SCRAM:
         node_audit(rq, r->scram->has_stored_key ? "set_credential" : "delete_credential",
                    "user=%s mechanism=SCRAM-SHA-%d", KB_QUOTE(r->scram->user),
                    r->scram->mechanism == 1 ? 256 : 512);
         break;
     default:
+        NODE_CALL_HOOKS(rq->node, audit, rq, r);
         break;
     }
 }

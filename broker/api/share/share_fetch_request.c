@@ -8,7 +8,7 @@
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/share/share.h"
 #include "broker/node/share/state_topic.h"
-#include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/copy.h"
 
 enum { MEMBER_ID_BYTES_MAX = 36 };
 

@@ -29,7 +29,7 @@ static void resign(struct node *n)
     n->backups->coordinator = (struct backup_coordinator){0};
 }
 
-void node_backups_tick(struct node *n)
+void node_backups_tick(struct node *n, uint64_t now_ms)
 {
     if (!is_ready(n))
         return;

@@ -5,7 +5,7 @@
 
 #include "broker/node/peer/link.h"
 
-void node_backups_tick(struct node *n);
+void node_backups_tick(struct node *n, uint64_t now_ms);
 /* A peer's backup_call. */
 void node_backups_serve(struct node *n, const struct node_message *msg);
 /* Cancels all work. Call it before the logs are closed or freed. */
@@ -23,5 +23,9 @@ struct node_backup_report {
 };
 /* All zero on any other broker. */
 struct node_backup_report node_backup_report(struct node *n);
+
+struct node_request;
+void api_backup(struct node_request *rq);
+bool api_backup_locally(struct node_request *rq);
 
 #endif

@@ -2,7 +2,7 @@
  * watermark, and a manifest of all. Each step is chosen from the state, so any can be repeated. */
 #include "broker/features/backup/chain.h"
 #include "broker/features/backup/save_private.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "broker/features/tier/copy.h"
 #include "broker/features/tier/identity.h"
 #include "broker/features/tier/load.h"

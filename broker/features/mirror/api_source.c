@@ -1,6 +1,6 @@
 /* Kvorum's own request that asks a mirror's source: the check before `kvorum mirror create`, and
  * the steps of `kvorum mirror verify`. Also the polling broker's part of a mirror's status. */
-#include "broker/features/mirror/api_source.h"
+#include "broker/features/mirror/api.h"
 
 #include "broker/api/access/access.h"
 #include "broker/api/private_api.h"

@@ -1,9 +1,8 @@
 /* What one broker knows about mirrors: its image, and the partitions that it leads. */
 #include "broker/api/access/access.h"
-#include "broker/features/mirror/api_source.h"
 #include "broker/features/mirror/api.h"
 #include "broker/features/mirror/mirror.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/partition.h"
 #include "coordinator/metadata/mirror/mirror.h"
 
 static char *copy_text(struct node_request *rq, const char *text)

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "broker/features/mirror/fetch_private.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"
 

@@ -7,13 +7,8 @@
 
 #include "broker/features/mirror/fetch_private.h"
 #include "broker/features/mirror/verify_compare.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/partition.h"
 #include "proto/base/mutant.h"
-
-static int64_t higher(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
 
 void mirror_proof_begin(struct mirror_copy *c)
 {
@@ -50,7 +45,7 @@ void mirror_proof_found_nothing(struct mirror_copy *c)
 
 void mirror_proof_found_start(struct mirror_copy *c, int64_t start)
 {
-    c->proof.low = higher(c->proof.low, start);
+    c->proof.low = node_max_offset(c->proof.low, start);
     search_on(c);
 }
 
@@ -66,7 +61,7 @@ static void compare(struct mirror_copy *c, const struct kw_batch *local)
         .source = {.views = &views[0], .views_count = 1},
         .local = {.views = &views[1], .views_count = 1},
         .compacted = true,
-        .next_offset = higher(c->proof.read.offset, local->base_offset),
+        .next_offset = node_max_offset(c->proof.read.offset, local->base_offset),
         .end_offset = kw_batch_last_offset(source) + 1,
     };
     verify_compare(&v);
@@ -133,7 +128,7 @@ static struct found find_batch(const struct mirror_proof *p, struct kb_view reco
             break;
         if (b.record_count > 0 && b.base_offset < p->high && kw_batch_last_offset(&b) >= f.reach)
             f.batch = b;
-        f.reach = higher(f.reach, kw_batch_last_offset(&b) + 1);
+        f.reach = node_max_offset(f.reach, kw_batch_last_offset(&b) + 1);
     }
     return f;
 }
@@ -142,8 +137,8 @@ void mirror_proof_fetched(struct mirror_copy *c, struct kb_view records, struct 
 {
     struct mirror_proof *p = &c->proof;
     const struct found f = find_batch(p, records);
-    int64_t start = higher(c->source.start, node_partition_log_start(c->partition));
-    p->low = higher(p->low, start);
+    int64_t start = node_max_offset(c->source.start, node_partition_log_start(c->partition));
+    p->low = node_max_offset(p->low, start);
     if (f.corrupt) {
         mirror_copy_retry_corrupt(c, f.reach);
     } else if (p->offset < start) {
@@ -156,7 +151,7 @@ void mirror_proof_fetched(struct mirror_copy *c, struct kb_view records, struct 
         p->low = f.reach;
         p->batch = f.batch;
         p->read = (struct node_read_op){.partition = c->partition,
-                                        .offset = higher(f.batch.base_offset, start),
+                                        .offset = node_max_offset(f.batch.base_offset, start),
                                         .max_bytes = 1,
                                         .min_one = true,
                                         .parsed = true,

@@ -3,7 +3,7 @@
  * results are here too, which the next checkpoint proves (sync_checkpoint.c). */
 #include "broker/node/base/image.h"
 #include "broker/features/mirror/fetch_private.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/partition.h"
 #include "coordinator/metadata/features.h"
 
 int64_t mirror_copy_start(const struct mirror_copy *c)

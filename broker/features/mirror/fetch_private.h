@@ -9,7 +9,7 @@
 
 #include "broker/features/mirror/mirror.h"
 #include "broker/features/mirror/source.h"
-#include "broker/node/partition/mirror_append.h"
+#include "broker/features/import/append.h"
 #include "broker/node/task/task.h"
 #include "coordinator/metadata/mirror/mirror.h"
 

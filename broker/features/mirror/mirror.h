@@ -4,6 +4,7 @@
 /* Copying from other clusters: each leader of a mirrored partition fetches from the source. */
 
 #include "broker/node/partition/partition.h"
+#include "broker/node/upkeep/repair_source.h"
 
 /* ---- for node.c and wiring.c ---- */
 
@@ -51,5 +52,8 @@ struct mirror_counters {
 struct mirror_counters node_mirror_counters(struct node *n, const char *mirror_name);
 /* Bytes per second that this broker needs of a mirror's throttle. UINT64_MAX: all it can get. */
 uint64_t node_mirror_demand(const struct node *n, uint64_t mirror_id);
+
+/* Only the leader of a copy asks its source. Followers then repair from the leader. */
+node_refetch_fn node_mirror_refetch;
 
 #endif

@@ -1,11 +1,11 @@
 /* Fetches a copy's corrupt offsets from the source again (rule 14.2). A restored source reuses
  * offsets and epochs, so it must also have the *anchor*: the copy's last intact batch. */
-#include "broker/features/mirror/repair.h"
+#include "broker/features/mirror/mirror.h"
 
 #include <stddef.h>
 
 #include "broker/features/mirror/sync_survey.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "proto/base/mutant.h"
 #include "replication/log/format/head.h"
 

@@ -40,4 +40,8 @@ struct mirror_sync_report {
 /* NULL unless this broker polls for the mirror. Valid until the next event. */
 const struct mirror_sync_report *node_mirror_sync_report(const struct node *n, uint64_t mirror_id);
 
+struct node_message;
+/* import_serve, with the progress of the copies that this broker leads. */
+void node_mirror_serve(struct node *n, const struct node_message *msg);
+
 #endif

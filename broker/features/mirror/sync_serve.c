@@ -1,10 +1,10 @@
-#include "broker/features/mirror/sync_serve.h"
+#include "broker/features/mirror/sync.h"
 
 #include "broker/features/import/import.h"
 #include "broker/features/mirror/mirror.h"
 #include "broker/features/mirror/sync_private.h"
 #include "broker/node/partition/query.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/partition.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror.h"
 

@@ -9,7 +9,7 @@
 #include "broker/features/mirror/sync_private.h"
 #include "broker/features/mirror/verify_compare.h"
 #include "broker/node/partition/partition.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "proto/base/mutant.h"
 
 enum { VERIFIES_MAX = 8, STEP_BYTES = 4 << 20, CLIENT_IDLE_MS = 30000 };
@@ -53,16 +53,6 @@ struct mirror_verify {
 static struct mirror_verify *verify_of(struct node_task *t)
 {
     return (struct mirror_verify *)t;
-}
-
-static int64_t lower(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static int64_t higher(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
 }
 
 /* ---- life ---- */
@@ -191,8 +181,8 @@ static void extend_end(struct mirror_verify *v)
     if (v->is_sealed || !verify_keys_await_records(&c->missing_keys) ||
         c->records == (uint64_t)(c->next_offset - r->from_offset))
         return;
-    r->wanted_end = higher(r->wanted_end, v->newest_end);
-    r->end_offset = higher(r->end_offset, v->read.high_watermark);
+    r->wanted_end = node_max_offset(r->wanted_end, v->newest_end);
+    r->end_offset = node_max_offset(r->end_offset, v->read.high_watermark);
 }
 
 /* The difference is reported even if the controller has not recorded it. */
@@ -338,7 +328,7 @@ static void on_read(struct node_read_op *op)
     struct mirror_verify *v =
         (struct mirror_verify *)((char *)op - offsetof(struct mirror_verify, read));
     node_wait_end(&v->reading);
-    v->newest_end = higher(v->newest_end, op->high_watermark);
+    v->newest_end = node_max_offset(v->newest_end, op->high_watermark);
     if (op->error == KW_CORRUPT_MESSAGE)
         refuse(v, op->error, "the copy is corrupt here. See: kvorum log repair");
     else if (op->error == KW_KAFKA_STORAGE_ERROR)
@@ -372,7 +362,7 @@ static void on_fetched(struct node_task *t, void *arg, struct mirror_response *r
                                kw_error_name((enum kw_error)p->error_code)));
     v->fetched = mirror_response_ref(response);
     v->fetched_records = kw_bytes_view(p->records);
-    v->newest_end = higher(v->newest_end, p->high_watermark);
+    v->newest_end = node_max_offset(v->newest_end, p->high_watermark);
     struct verify_side *side = &v->comparison.source;
     for (int32_t i = 0; i < p->aborted_transactions_count; i++)
         *NODE_PUSH(&t->arena, side->aborted, side->aborted_count) = (struct verify_aborted){
@@ -410,16 +400,16 @@ static void read_copy(struct node_task *t)
         respond(t);
         return;
     }
-    v->read =
-        (struct node_read_op){.partition = p,
-                              .offset = higher(v->comparison.next_offset, v->result.local_start),
-                              .max_bytes = (uint32_t)v->fetch.max_bytes,
-                              .read_committed = v->comparison.stable,
-                              .min_one = true,
-                              .parsed = true,
-                              .current_leader_epoch = -1,
-                              .last_fetched_epoch = -1,
-                              .done = on_read};
+    v->read = (struct node_read_op){
+        .partition = p,
+        .offset = node_max_offset(v->comparison.next_offset, v->result.local_start),
+        .max_bytes = (uint32_t)v->fetch.max_bytes,
+        .read_committed = v->comparison.stable,
+        .min_one = true,
+        .parsed = true,
+        .current_leader_epoch = -1,
+        .last_fetched_epoch = -1,
+        .done = on_read};
     node_wait_begin(&v->reading, t, cancel_read, &v->read);
     node_read(&v->read);
     node_task_then(t, compare);
@@ -430,8 +420,10 @@ static void skip_to_start(struct mirror_verify *v)
 {
     struct verify_comparison *c = &v->comparison;
     Kvorum__MirrorVerifyResponse *r = &v->result;
-    int64_t start = higher(r->source_start, v->is_sealed ? r->local_start : v->start_offset);
-    int64_t first = higher(c->next_offset, lower(r->source_start, r->local_start));
+    int64_t start = node_max_offset(r->source_start,
+                                    v->is_sealed ? r->local_start : v->start_offset);
+    int64_t first = node_max_offset(c->next_offset,
+                                    node_min_offset(r->source_start, r->local_start));
     if (c->next_offset >= start)
         return;
     if (first < start && r->source_start != r->local_start)
@@ -447,10 +439,10 @@ static void stop_at_open_transaction(struct mirror_verify *v, int64_t source_sta
                                      int64_t local_stable)
 {
     struct verify_comparison *c = &v->comparison;
-    c->stable = c->next_offset < lower(source_stable, c->end_offset);
+    c->stable = c->next_offset < node_min_offset(source_stable, c->end_offset);
     if (!c->stable)
         return;
-    c->end_offset = lower(c->end_offset, lower(source_stable, local_stable));
+    c->end_offset = node_min_offset(c->end_offset, node_min_offset(source_stable, local_stable));
     if (local_stable <= c->next_offset) /* its marker is not copied yet */
         v->result.end_offset = c->next_offset;
 }
@@ -473,7 +465,7 @@ static void after_bounds(struct node_task *t)
     r->source_end = source->end;
     r->local_start = node_partition_log_start(p);
     r->wanted_end = v->request->has_end_offset ? v->request->end_offset
-                                               : higher(r->end_offset, r->source_end);
+                                               : node_max_offset(r->end_offset, r->source_end);
     skip_to_start(v);
     r->from_offset = c->next_offset < r->end_offset ? c->next_offset : r->end_offset;
     c->end_offset = r->end_offset < r->source_end ? r->end_offset : r->source_end;

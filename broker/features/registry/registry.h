@@ -27,4 +27,6 @@ const char *node_registry_run(struct coord_shard *s, struct reg_command *c, uint
 /* Whether all that an active shard holds is committed. Records that change nothing do not count. */
 bool node_registry_is_committed(const struct coord_shard *s);
 
+void api_registry(struct node_request *rq);
+
 #endif

@@ -3,8 +3,8 @@
  *
  * An append can end the leadership before it returns. So a download looks its partition up in each
  * event, and only the tick frees it. */
-#include "broker/node/partition/mirror_append.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/features/import/append.h"
+#include "broker/node/partition/partition.h"
 #include "broker/features/restore/private.h"
 #include "broker/features/tier/scan.h"
 #include "broker/features/tier/tier.h"

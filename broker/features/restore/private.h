@@ -7,7 +7,7 @@
 #include "broker/node/base/image.h"
 #include "broker/features/import/import.h"
 #include "broker/features/restore/request.h"
-#include "broker/features/restore/restore.h"
+#include "broker/node/partition/partition.h"
 #include "proto/cluster/restore_state.pb-c.h"
 
 enum {

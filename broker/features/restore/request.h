@@ -28,4 +28,12 @@ void node_restore_request_cancel(struct node_restore_request *r);
  */
 Kvorum__RestoreStatus *node_restore_status(const struct meta_image *image, struct kb_arena *arena);
 
+void node_restores_applied(struct node *n, const struct meta_delta *delta);
+void node_restores_leadership_changed(struct node *n);
+/* Before the partitions close. May be repeated. */
+void node_restores_stop(struct node *n);
+
+struct node_request;
+void api_restore(struct node_request *rq);
+
 #endif

@@ -109,11 +109,11 @@ size_t node_tier_cache_bytes(const struct node *n)
     return c != NULL ? cache_index_bytes(c->index) + cache_extents_bytes(c->extents) : 0;
 }
 
-size_t node_tier_cache_fit(struct node *n, size_t state_bytes)
+void node_tier_cache_fit(struct node *n, size_t *state_bytes)
 {
     if (n->tier_cache != NULL)
-        set_limit(n->tier_cache, state_bytes);
-    return node_tier_cache_bytes(n);
+        set_limit(n->tier_cache, *state_bytes);
+    *state_bytes += node_tier_cache_bytes(n);
 }
 
 void node_tier_cache_free(struct node *n)

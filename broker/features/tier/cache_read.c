@@ -1,7 +1,7 @@
 /* Serves reads from the extents, and decides what to download: first what reads have missed, topic
  * by topic in turn, and then what lies ahead of them. */
 #include "broker/node/base/response_room.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "broker/features/tier/cache_private.h"
 #include "proto/base/mutant.h"
 

@@ -6,7 +6,7 @@
 
 #include "broker/node/base/image.h"
 #include "broker/node/partition/partition.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "broker/node/task/calls.h"
 #include "broker/features/tier/identity.h"
 #include "broker/node/upkeep/upkeep.h"

@@ -2,8 +2,8 @@
 #include "broker/features/tier/task_private.h"
 
 #include "broker/node/partition/deletable.h"
-#include "broker/node/partition/mirror_append.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/features/import/append.h"
+#include "broker/node/partition/partition.h"
 #include "broker/features/tier/copy.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/mutant.h"

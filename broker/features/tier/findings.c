@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/partition.h"
 #include "broker/features/tier/heal_private.h"
 #include "broker/features/tier/identity.h"
 #include "broker/features/tier/load.h"

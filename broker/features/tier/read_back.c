@@ -1,6 +1,6 @@
 /* An object may have been in the bucket for weeks when local retention reaches its segment. That is
  * the last moment at which it can be repaired, so the leader downloads it first (rule 15.15). */
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/partition.h"
 #include "broker/features/tier/check.h"
 #include "broker/features/tier/heal_private.h"
 #include "proto/base/mutant.h"
@@ -27,11 +27,6 @@ static void stop(struct node_task *t)
     r->check = NULL;
 }
 
-static int64_t min_offset(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
 static void on_step(void *arg, const struct node_check_step *step)
 {
     struct tier_read_back *r = arg;
@@ -40,7 +35,7 @@ static void on_step(void *arg, const struct node_check_step *step)
     if (step->result < 0)
         (void)node_retry_pause(r->task.node, &r->task.retry, &retry_policy);
     else
-        r->verified_end = min_offset(step->offset, r->wanted);
+        r->verified_end = node_min_offset(step->offset, r->wanted);
     if (step->result < 0 || step->entry == NULL)
         stop(&r->task);
     else
@@ -84,7 +79,7 @@ static int64_t verified_end(struct tier_task *t, const struct node_partition *p,
         tier_turns_admit(&n->tier->reading_back, &t->key))
         start(r, p, wanted);
     /* Otherwise an outage of the bucket would stop the producers, although it has the records. */
-    return urgent && r->bucket_fails ? wanted : min_offset(r->verified_end, wanted);
+    return urgent && r->bucket_fails ? wanted : node_min_offset(r->verified_end, wanted);
 }
 
 /* Where the first damaged object begins of which this disk has records, or INT64_MAX. */
@@ -98,7 +93,7 @@ static int64_t damage_start(const struct node_partition *p)
     for (size_t i = 0; i < count; i++) {
         if (all[i].end_offset > log_start_offset(node_partition_log(p)) &&
             meta_finding_is_in_tier(node_partition_node(p)->image, &all[i]))
-            start = min_offset(start, all[i].start_offset);
+            start = node_min_offset(start, all[i].start_offset);
     }
     return start;
 }
@@ -109,7 +104,7 @@ int64_t tier_removable_end(struct node_partition *p, int64_t wanted, bool urgent
     if (KB_MUTANT("tier-retention-trusts-bucket") || KB_MUTANT("tier-retention-past-remote-end") ||
         KB_MUTANT("tier-retention-of-diverged-log"))
         return wanted;
-    wanted = min_offset(wanted, damage_start(p));
+    wanted = node_min_offset(wanted, damage_start(p));
     if (wanted <= log_start_offset(node_partition_log(p)) || !n->config.tier.reads_back)
         return wanted;
     struct tier_task *t = tier_task_find(n, node_partition_key(p));

@@ -5,7 +5,7 @@
  * wins. */
 #include <stdlib.h>
 
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "broker/features/tier/heal_private.h"
 #include "broker/features/tier/load.h"
 #include "proto/base/mutant.h"

@@ -3,7 +3,7 @@
  *
  * A range that is found nowhere gets a *placeholder*: the entry of a page that does not exist. It
  * keeps the manifest contiguous, stops the folder's sweeps, and is repaired like any lost page. */
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/partition.h"
 #include "broker/features/tier/check.h"
 #include "broker/features/tier/copy.h"
 #include "broker/features/tier/heal_private.h"

@@ -3,7 +3,7 @@
  *
  * A lost marker would join two transactions of a producer. So the object before the range is read
  * first: its batches show which transactions are open, and a footer shows which of them abort. */
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "broker/features/tier/heal_private.h"
 #include "broker/features/tier/load.h"
 #include "proto/kafka/batch.h"

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "broker/node/partition/log_start.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "broker/node/quorum/staleness.h"
 #include "broker/features/tier/heal_private.h"
 #include "broker/features/tier/identity.h"

@@ -5,7 +5,7 @@
 
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/deletable.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/partition.h"
 #include "broker/features/tier/copy.h"
 #include "broker/features/tier/heal_private.h"
 #include "broker/features/tier/label.h"

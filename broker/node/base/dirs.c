@@ -90,12 +90,3 @@ size_t node_dir_position(const struct node_dir *d)
     KB_ASSERT(d->holds_replicas);
     return d->node->dirs[0].holds_replicas ? d->disk : d->disk - 1;
 }
-
-bool node_dirs_all_full(const struct node *n)
-{
-    for (const struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
-        if (d->holds_replicas && d->state != NODE_DIR_FAILED && !d->full)
-            return false;
-    }
-    return true;
-}

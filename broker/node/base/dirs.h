@@ -59,8 +59,6 @@ struct node_dir *node_dir_find(const struct node *n, const struct kb_uuid *id);
 /* Where the image puts this node's replica, which may be a failed directory. NULL if it has no
  * replica, or that belongs to a directory which is not in log.dirs. m may be NULL. */
 struct node_dir *node_dir_assigned(const struct node *n, const struct meta_partition *m);
-/* No online log directory has space. */
-bool node_dirs_all_full(const struct node *n);
 
 /* Its position among those that hold replicas. */
 size_t node_dir_position(const struct node_dir *d);

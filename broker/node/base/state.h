@@ -145,26 +145,28 @@ struct node {
     struct node_tasks *tasks;     /* NULL until it is needed */
     struct node_replicas *replicas;
     struct node_upkeep *upkeep;
-    struct node_tier_cache *tier_cache; /* NULL until the first read from the bucket */
-    struct node_tier *tier;             /* these five are NULL until they are needed */
-    struct node_tier_copies *tier_copies;
-    struct node_tier_pins *tier_pins;
-    struct node_backups *backups;
-    struct node_restores *restores;
     struct node_lifecycle *lifecycle;
     struct node_client_table *clients;
     struct node_yields *yields;
     struct coord_runtime *coord;
     struct node_transactions *transactions;
     struct node_share_groups *share_groups;
-    struct mirror_loads *mirror_loads; /* these three are NULL until a mirror needs them */
-    struct node_mirrors *mirrors;
-    struct node_mirror_sync *mirror_sync;
     struct node_watch *watch;
     struct node_directories *directories;
     struct node_process *process;
     struct api_state *api;
     void (*api_free)(struct node *n);
+
+    /* The same for features. Each is NULL until it is needed, and the core never uses it. */
+    struct node_tier_cache *tier_cache;
+    struct node_tier *tier;
+    struct node_tier_copies *tier_copies;
+    struct node_tier_pins *tier_pins;
+    struct node_backups *backups;
+    struct node_restores *restores;
+    struct mirror_loads *mirror_loads;
+    struct node_mirrors *mirrors;
+    struct node_mirror_sync *mirror_sync;
 };
 
 /* Call every NODE_TICK_MS. Returns for how many ms the loop was paused, or 0 (rule 7.3). */

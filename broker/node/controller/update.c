@@ -1,13 +1,13 @@
 #include "broker/node/controller/update.h"
 
 #include "broker/node/base/agreement.h"
+#include "broker/node/base/feature.h"
 #include "broker/node/base/image.h"
 #include "broker/node/controller/private.h"
 #include "broker/node/peer/rpc.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/features.h"
-#include "coordinator/metadata/mirror/mirror_admin.h"
-#include "coordinator/metadata/registry/schema_ids.h"
+#include "coordinator/metadata/trash.h"
 #include "coordinator/metadata/update.h"
 
 enum { UPDATE_TIMEOUT_MS = 10000, ARENA_BYTES = 64 << 20 };
@@ -164,33 +164,20 @@ static struct meta_trash_period trash_period(struct node *n)
     return p;
 }
 
-/* A mirror's update carries the term, and its result the error. */
-static int16_t decide_mirror(struct node *n, uint64_t broker_epoch, const struct meta_update *u)
+static int16_t ask_feature(struct node *n, uint32_t kind, const struct meta_update *u)
 {
-    enum { MESSAGES_MAX = 2000 };
-    struct node_control *ctl = n->control;
-    ProtobufCMessage *message = NULL;
-    Kvorum__MirrorUpdateResult verdict;
-    if (kc_unpack(&kvorum__mirror_update__descriptor, u->arena, u->body, NODE_UPDATE_BYTES_MAX,
-                  &message) < 0 ||
-        ((const Kvorum__MirrorUpdate *)message)->controller_term != ctl->term)
-        return KW_NOT_CONTROLLER;
-    meta_controller_mirror_update(ctl->c, (struct meta_mirror_sender){u->broker_id, broker_epoch},
-                                  (const Kvorum__MirrorUpdate *)message, u->wall_ms,
-                                  trash_period(n), u->arena, u->result, &verdict);
-    verdict.has_error = 1;
-    /* Refusals' messages could outgrow a frame, although the update did not. */
-    for (size_t i = MESSAGES_MAX; i < verdict.n_refusals; i++)
-        verdict.refusals[i]->message = NULL;
-    (void)kc_pack(u->response, &verdict.base);
-    return KW_NONE;
+    for (size_t i = 0; kind < NODE_UPDATE_KINDS_MAX && node_features[i] != NULL; i++) {
+        if (node_features[i]->decide[kind] != NULL)
+            return node_features[i]->decide[kind](n->control->c, u);
+    }
+    return KW_INVALID_REQUEST;
 }
 
 /* Within one term a broker's updates arrive in their order (rule 1.4), so a delayed one cannot undo
  * a later one. */
-static int16_t decide(struct node_control *ctl, const Kvorum__UpdateRequest *q, uint64_t now_ms,
-                      const struct meta_update *u)
+static int16_t decide(struct node *n, const Kvorum__UpdateRequest *q, const struct meta_update *u)
 {
+    const struct node_control *ctl = n->control;
     const struct meta_image *image = meta_controller_image(ctl->c);
     const struct meta_broker *b = meta_image_broker(image, q->node_id);
     if (q->term != ctl->term)
@@ -199,22 +186,11 @@ static int16_t decide(struct node_control *ctl, const Kvorum__UpdateRequest *q, 
         return KW_UNSUPPORTED_VERSION;
     if (b == NULL || b->epoch != q->broker_epoch)
         return KW_STALE_BROKER_EPOCH;
-    switch (q->kind) {
-    case NODE_UPDATE_TIER:
-        return meta_controller_tier_update(ctl->c, u);
-    case NODE_UPDATE_BACKUP:
-        return meta_controller_backup_update(ctl->c, u);
-    case NODE_UPDATE_RESTORE:
-        return meta_controller_restore_update(ctl->c, u);
-    case NODE_UPDATE_SCRUB:
-        return meta_controller_scrub_update(ctl->c, u);
-    case NODE_UPDATE_SCHEMA_IDS:
-        return meta_controller_schema_ids_update(ctl->c, u);
-    case NODE_UPDATE_DIRECTORY:
-        return meta_controller_directory_update(ctl->c, now_ms, u);
-    default:
+    if (q->kind == NODE_UPDATE_DIRECTORY)
+        return meta_controller_directory_update(ctl->c, node_now(n), u);
+    if (q->kind == NODE_UPDATE_MIRROR) /* it has a message of its own */
         return KW_INVALID_REQUEST;
-    }
+    return ask_feature(n, q->kind, u);
 }
 
 void node_update_serve(struct node *n, const struct node_message *msg)
@@ -228,7 +204,11 @@ void node_update_serve(struct node *n, const struct node_message *msg)
     s->mirror = msg->m->body_case == KVORUM__PEER_MESSAGE__BODY_MIRROR_UPDATE_REQUEST;
     const Kvorum__UpdateRequest *q = s->mirror ? msg->m->mirror_update_request
                                                : msg->m->update_request;
+    const struct meta_trash_period trash = trash_period(n);
     const struct meta_update u = {.broker_id = q->node_id,
+                                  .broker_epoch = q->broker_epoch,
+                                  .controller_term = n->control->term,
+                                  .trash = &trash,
                                   .wall_ms = node_wall_ms(n),
                                   .body = kc_view(&q->body),
                                   .arena = &arena,
@@ -236,9 +216,9 @@ void node_update_serve(struct node *n, const struct node_message *msg)
                                   .response = &s->response};
     kb_arena_init(&arena, ARENA_BYTES);
     if (s->mirror)
-        s->error = decide_mirror(n, q->broker_epoch, &u);
+        s->error = ask_feature(n, NODE_UPDATE_MIRROR, &u);
     else
-        s->error = decide(n->control, q, node_now(n), &u);
+        s->error = decide(n, q, &u);
     kb_arena_release(&arena);
     KB_ASSERT(s->error == KW_NONE || result.records.count == 0);
     int r = s->error != KW_NOT_CONTROLLER ? node_controller_submit(n, &result, respond, s)

@@ -7,7 +7,7 @@
 
 enum { NODE_UPDATE_BYTES_MAX = 1 << 20 }; /* packed */
 
-/* The values are sent between nodes. coordinator/metadata/update.h has the handlers. */
+/* The values are sent between nodes. */
 enum node_update_kind {
     NODE_UPDATE_MIRROR, /* use mirror.h */
     NODE_UPDATE_TIER,

@@ -6,7 +6,7 @@
 #include "broker/node/coord/private.h"
 #include "coordinator/metadata/config/config_keys.h"
 #include "coordinator/metadata/config/dynamic_config.h"
-#include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/copy.h"
 #include "coordinator/metadata/trash.h"
 
 enum {

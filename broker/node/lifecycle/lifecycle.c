@@ -13,7 +13,7 @@
 #include "broker/node/quorum/staleness.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/peer/rpc.h"
-#include "coordinator/metadata/tier/tier.h"
+#include "coordinator/metadata/remote.h"
 #include "proto/base/bucket.h"
 
 enum {

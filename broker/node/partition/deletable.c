@@ -1,7 +1,7 @@
 #include "broker/node/partition/deletable.h"
 
 #include "broker/node/base/agreement.h"
-#include "broker/node/partition/delay.h"
+#include "broker/node/partition/gate.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/quorum/staleness.h"
 #include "coordinator/metadata/policy.h"
@@ -40,7 +40,7 @@ static int64_t bound_of(const struct node_partition *p, enum node_deleter kind)
         (kind == NODE_DELETE_COMPACTED && node_awaits_agreement(p->node)))
         return -1;
     bool expires = kind == NODE_DELETE_EXPIRED || kind == NODE_DELETE_TIERED;
-    return expires && !is_urgent(p, kind) ? node_delay_retention_end(p)
+    return expires && !is_urgent(p, kind) ? node_gate_retention_end(p)
                                           : node_partition_last_stable(p);
 }
 

@@ -1,8 +1,8 @@
 /* Carrying out what a replica's state machine asks for, and feeding it what its log reports. */
 #include "proto/base/mutant.h"
-#include "broker/node/partition/delay.h"
+#include "broker/node/partition/gate.h"
 #include "broker/node/partition/log_start.h"
-#include "broker/node/partition/mirror_append.h"
+#include "broker/node/partition/writer.h"
 #include "broker/node/partition/origin.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/trash.h"
@@ -77,7 +77,7 @@ static void carry_out(struct node_partition *p, const struct rep_effects *fx)
         run_role(p);
     if (p->log == NULL)
         return;
-    node_delay_update(p);
+    node_gate_update(p);
     if ((flags & REP_FX_ASSIGN_EPOCH) != 0 && !KB_MUTANT("epoch-not-entered"))
         log_epoch_assign(p->log, fx->epoch_start.epoch);
     if (flags & REP_FX_TRUNCATE)
@@ -94,8 +94,7 @@ static void carry_out(struct node_partition *p, const struct rep_effects *fx)
         if (log_producers(p->log) != NULL)
             log_producers_settle(log_producers(p->log), fx->high_watermark);
         node_produce_check(p);
-        if (p->mirror != NULL)
-            node_mirror_continue(p);
+        node_writer_resume(p);
         p->node->replicas->handler->high_watermark_advanced(p);
         if (!KB_MUTANT("fetch-misses-high-watermark"))
             node_partition_wake(p);
@@ -116,7 +115,8 @@ static void carry_out(struct node_partition *p, const struct rep_effects *fx)
     if (flags & REP_FX_REPORT)
         node_report(p, fx->report);
     if (flags & REP_FX_ASSIGN_EPOCH) {
-        node_mirror_lead(p);
+        if (p->node->replicas->writer != NULL)
+            p->node->replicas->writer->epoch_began(p);
         node_restore_abort_txns(p);
     }
 }
@@ -190,8 +190,7 @@ static void on_space(struct log *log, void *user)
     struct node_partition *p = user;
     (void)log;
     node_partition_touch(p);
-    if (p->mirror != NULL)
-        node_mirror_continue(p);
+    node_writer_resume(p);
     node_restore_abort_txns(user);
     node_produce_retry(user);
     node_fetcher_space(user);

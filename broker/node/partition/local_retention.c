@@ -5,8 +5,7 @@
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/remote.h"
-#include "broker/node/partition/tiered.h"
-#include "coordinator/metadata/tier/tier.h"
+#include "coordinator/metadata/remote.h"
 #include "proto/base/mutant.h"
 #include "replication/log/clean.h"
 #include "replication/log/ranges.h"
@@ -75,7 +74,9 @@ static int64_t removable_end(struct node_partition *p, int64_t wanted, bool urge
 {
     if (wanted <= log_start_offset(p->log))
         return wanted;
-    return p->node->replicas->handler->remote->removable_end(p, wanted, urgent);
+    int64_t end = p->node->replicas->remote->removable_end(p, wanted, urgent);
+    KB_ASSERT(end <= wanted);
+    return end;
 }
 
 static void raise_start(struct node_partition *p, int64_t offset)

@@ -1,11 +1,11 @@
-/* Makes a log's start offset durable, and tells the replica when it is. */
+/* A log's start offset: where it is, how it rises, and when that is durable. */
 #include "broker/node/partition/log_start.h"
 
 #include "broker/node/partition/private.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "broker/node/partition/truncation.h"
 #include "proto/base/mutant.h"
-#include "coordinator/metadata/tier/tier.h"
+#include "coordinator/metadata/remote.h"
 #include "replication/log/dir/copies.h"
 
 struct node_log_start {
@@ -18,6 +18,22 @@ struct node_log_start {
     bool flushing;
     bool no_space; /* waits for node_log_start_retry */
 };
+
+int64_t node_partition_local_start(const struct node_partition *p)
+{
+    return rep_log_start(p->rep);
+}
+
+/* A leader's start is above the tier record's from a deletion until the uploader commits it. */
+int64_t node_partition_log_start(const struct node_partition *p)
+{
+    const struct meta_tier *remote = node_partition_remote(p);
+    int64_t start = rep_log_start(p->rep);
+    if (remote == NULL)
+        return start;
+    int64_t deleted = node_min_offset(node_log_start_deleted(p).offset, start);
+    return node_min_offset(node_max_offset(deleted, remote->start_offset), rep_hw(p->rep));
+}
 
 static void on_flushed(void *arg, int result)
 {

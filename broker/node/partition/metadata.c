@@ -1,7 +1,7 @@
 /* Translates the committed image into what a partition's log and replica need. */
-#include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/copy.h"
 #include "broker/node/base/agreement.h"
-#include "coordinator/metadata/tier/tier.h"
+#include "coordinator/metadata/remote.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 #include "broker/node/partition/private.h"
@@ -69,6 +69,14 @@ bool node_partition_is_copying(const struct node_partition *p)
         return false;
     const struct meta_topic *t = meta_image_topic_by_id(image, &p->topic_id);
     return t != NULL && meta_topic_is_copying(t);
+}
+
+bool node_partition_awaits_backup(const struct node_partition *p)
+{
+    const struct meta_image *image = p->node->image;
+    return image != NULL && meta_mirrored_topics_count(image) > 0 &&
+           meta_topic_awaits_backup(meta_image_topic_by_id(image, &p->topic_id)) &&
+           !KB_MUTANT("restore-serves-part");
 }
 
 void node_partition_log_config(struct node_partition *p, struct log_config *ret)

@@ -1,6 +1,6 @@
 /* Fetching from the nearest replica (KIP-392, rule 10.6). */
 #include "broker/node/partition/private.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 
 /* A healthy follower polls twice in this time. */
 enum { POLLED_MS = 2 * NODE_FETCH_WAIT_MS };

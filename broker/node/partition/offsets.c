@@ -3,10 +3,9 @@
 
 #include <stddef.h>
 
-#include "broker/node/partition/delay.h"
-#include "broker/node/partition/mirror_append.h"
+#include "broker/node/partition/gate.h"
 #include "broker/node/partition/private.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "proto/base/mutant.h"
 
 struct node_offsets node_partition_offsets(const struct node_partition *p)
@@ -24,7 +23,7 @@ struct node_offsets node_partition_offsets(const struct node_partition *p)
 
 void node_read_show_offsets(struct node_read_op *op, int64_t high_watermark, int64_t log_start)
 {
-    int64_t end = op->only_due ? node_delay_visible_end(op->partition, op->offset) : INT64_MAX;
+    int64_t end = op->only_due ? node_gate_visible_end(op->partition, op->offset) : INT64_MAX;
     int64_t last_stable = node_partition_last_stable(op->partition);
     op->high_watermark = high_watermark < end ? high_watermark : end;
     op->last_stable_offset = last_stable < end ? last_stable : end;
@@ -105,7 +104,7 @@ static bool search_remote(struct node_list_offset_op *op)
                                          : p->node->config.tier.list_offsets_timeout_ms,
         .done = on_remote_found,
     };
-    op->remote_ = p->node->replicas->handler->remote;
+    op->remote_ = p->node->replicas->remote;
     op->remote_->search(p, &op->search_);
     return true;
 }
@@ -180,7 +179,7 @@ static bool answer_from_memory(struct node_list_offset_op *op, int64_t bound, in
     op->leader_epoch = rep_leader_epoch(p->rep);
     if (op->error != KW_NONE)
         return false;
-    int64_t due_end = node_delay_due_end(op->partition);
+    int64_t due_end = node_gate_due_end(op->partition);
     op->offset = *ret_end;
     op->waiting = due_end < op->offset ? op->offset - due_end : 0;
     return false;
@@ -225,7 +224,7 @@ static void on_due_found(struct node_list_offset_op *found)
         op->done(op);
         return;
     }
-    int64_t tracked = node_delay_due_end(op->partition);
+    int64_t tracked = node_gate_due_end(op->partition);
     look_up(op, end > tracked ? end : tracked);
 }
 
@@ -235,13 +234,13 @@ void node_list_offset(struct node_list_offset_op *op)
     KB_ASSERT(op->timestamp >= NODE_OFFSET_EARLIEST_PENDING_UPLOAD);
     op->offset = op->found_timestamp = op->leader_epoch = -1;
     if (!op->only_due || op->timestamp == NODE_OFFSET_EARLIEST || check_replica(op) != KW_NONE ||
-        node_delay_due_end(p) >= rep_hw(p->rep) || KB_MUTANT("delay-lists-high-watermark")) {
+        node_gate_due_end(p) >= rep_hw(p->rep) || KB_MUTANT("delay-lists-high-watermark")) {
         look_up(op, INT64_MAX);
         return;
     }
     struct node_due_search *s = op->due_search_ = kb_new(struct node_due_search);
     s->parent = op;
-    s->end = node_delay_plan_search(p, &s->op);
+    s->end = node_gate_plan_search(p, &s->op);
     s->op.timeout_ms = op->timeout_ms;
     s->op.done = on_due_found;
     node_list_offset(&s->op);

@@ -2,15 +2,15 @@
 #include <stdlib.h>
 
 #include "broker/node/base/hold.h"
-#include "broker/node/partition/delay.h"
+#include "broker/node/partition/gate.h"
 #include "broker/node/partition/log_start.h"
-#include "broker/node/partition/mirror_append.h"
+#include "broker/node/partition/writer.h"
 #include "broker/node/partition/move.h"
 #include "broker/node/partition/origin.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/producers.h"
 #include "broker/node/partition/throttle.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "replication/log/dir/copies.h"
 #include "replication/log/ranges.h"
 #include "broker/node/partition/truncation.h"
@@ -150,9 +150,9 @@ void node_partition_free(struct node_partition *p)
     node_replicate_forget(p);
     node_fetcher_forget(p);
     node_verify_fail_all(p);
-    node_mirror_fail(p);
+    node_writer_fail(p);
     node_refused_free(p);
-    node_delay_free(p);
+    node_gate_free(p);
     (void)rep_free(p->rep);
     (void)log_free(p->log);
     node_truncation_free(p);

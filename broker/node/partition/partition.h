@@ -23,7 +23,6 @@
 #include "replication/replica/replica.h"
 
 struct coord_shard;
-struct node_remote_reader;
 struct node_sender;
 
 /* How the partition layer reports upward. A callback may append and read; the replica's effects
@@ -33,7 +32,6 @@ struct node_partition_handler {
     void (*leadership_changed)(struct node_partition *p, bool leading);
     void (*high_watermark_advanced)(struct node_partition *p);
     void (*verify)(struct node_verification *v); /* ask the transaction coordinator */
-    const struct node_remote_reader *remote;     /* remote.h */
     const struct node_upkeep_handler *upkeep;    /* maintenance.h */
 };
 /* handler outlives the node. */

@@ -44,11 +44,11 @@ struct node_partition {
     struct kb_view told_producers;      /* by the answer being taken: what a reset begins with */
     struct node_truncation *truncation; /* truncation.c; NULL before the first one */
     int64_t deleted_end; /* restore.c: the HW with which its log left the trash; -1: it is new */
-    struct node_log_start *log_start;  /* log_start.c; NULL until the start moves */
-    uint64_t checkpoint_retry_ms;      /* one of these two found no space: retry then; 0 = no */
-    struct node_mirror_writer *mirror; /* mirror_append.c; NULL unless it leads a copy */
-    struct node_move *move;            /* move.c; NULL unless it is moving to another directory */
-    struct node_delay *delay;          /* delay.c; NULL unless the topic has a delivery delay */
+    struct node_log_start *log_start; /* log_start.c; NULL until the start moves */
+    uint64_t checkpoint_retry_ms;     /* one of these two found no space: retry then; 0 = no */
+    struct node_writer *writer;       /* writer.h; NULL unless it leads a copy */
+    struct node_move *move;           /* move.c; NULL unless it is moving to another directory */
+    struct node_gate *gate;           /* gate.h; NULL unless the topic has a delivery delay */
     struct {
         struct log_origin file;
         bool unwritten;
@@ -133,6 +133,9 @@ struct node_dir_replicas {
 
 struct node_replicas {
     const struct node_partition_handler *handler;
+    const struct node_remote_reader *remote; /* these three are NULL unless a feature has one */
+    const struct node_gate_type *gate;
+    const struct node_writer_type *writer;
     struct node_partition *partitions; /* uthash by key */
     struct node_local_topic *topics;   /* uthash by id */
     bool recovered;
@@ -174,7 +177,8 @@ static inline const struct node_upkeep_handler *node_upkeep_hooks(const struct n
 }
 /* What a consumer gets for an offset that cannot be read (2.16). */
 enum kw_error node_partition_read_error(const struct node_partition *p, int64_t offset);
-bool node_partition_may_be_compacted(const struct node_partition *p); /* it needs a log */
+/* A restore has not sealed its topic yet. A consumer would take a part of it for all of it. */
+bool node_partition_awaits_backup(const struct node_partition *p);
 /* Another replica of the partition may enter the table. */
 void node_partition_hide(struct node_partition *p);
 /* offline.c: hides it and ends its role, without showing it the image. */

@@ -1,17 +1,15 @@
 /* Appends of clients and of this broker's own coordinators: checks, the append, and who waits for
  * what. */
-#include "broker/node/partition/tiered.h"
 #include "broker/node/base/image.h"
 #include "coordinator/metadata/policy.h"
 #include "proto/cluster/registry.h"
 #include "replication/log/format/head.h"
 #include "proto/base/mutant.h"
-#include "broker/node/partition/mirror_append.h"
+#include "broker/node/partition/writer.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/producers.h"
 #include "broker/node/partition/trash.h"
 #include "coordinator/metadata/disks/directory.h"
-#include "coordinator/metadata/mirror/mirror.h"
 
 static void finish(struct node_append_op *op, enum kw_error error)
 {
@@ -86,7 +84,7 @@ static enum kw_error check_role(struct node_partition *p, int16_t acks, uint64_t
                                                  : KW_NOT_LEADER_OR_FOLLOWER;
     switch (rep_check_append(p->rep, acks, now_ms)) {
     case REP_APPEND_OK:
-        if (p->mirror != NULL && node_mirror_is_resealing(p))
+        if (p->writer != NULL && p->writer->exclusive)
             return KW_NOT_LEADER_OR_FOLLOWER;
         return node_restore_has_open_txn(p) ? KW_NOT_LEADER_OR_FOLLOWER : KW_NONE;
     case REP_APPEND_NOT_LEADER:
@@ -170,7 +168,7 @@ void node_produce_fail_all(struct node_partition *p, enum rep_fail_reason reason
         refuse(p, op, KW_NOT_LEADER_OR_FOLLOWER);
     }
     node_verify_fail_all(p);
-    node_mirror_fail(p);
+    node_writer_fail(p);
 }
 
 void node_produce_refuse_queued(struct node_partition *p)
@@ -406,8 +404,6 @@ static bool check_sequence(struct node_partition *p, struct node_append_op *op)
 static bool check_writable(struct node_partition *p, struct node_append_op *op)
 {
     const struct meta_image *image = p->node->image;
-    if (meta_mirrored_topics_count(image) + meta_mirrors_count(image) == 0)
-        return true;
     const struct meta_topic *t = meta_image_topic_by_id(image, &p->topic_id);
     if (KB_MUTANT("mirror-accepts-clients"))
         return true;
@@ -423,12 +419,8 @@ static bool check_writable(struct node_partition *p, struct node_append_op *op)
         return false;
     }
     op->error_text = permit.text;
-    const struct meta_mirror *mirror = owner == META_OWNER_MIRROR
-                                           ? meta_mirror_by_id(image, t->mirrored->mirror_id)
-                                           : NULL;
-    if (mirror != NULL && mirror->reverses_ms != 0) /* a promotion would make two primaries */
-        op->error_text = "The topic is a read-only copy since its mirror was reversed. Write to "
-                         "the new primary.";
+    if (owner == META_OWNER_MIRROR)
+        op->error_text = p->node->replicas->writer->explain(image, t, permit.text);
     finish(op, permit.error);
     return false;
 }

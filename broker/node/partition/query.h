@@ -74,8 +74,20 @@ bool node_partition_is_damaged(const struct node_partition *p);
 void node_partition_replication(const struct node_partition *p, uint64_t now_ms,
                                 struct rep_inspect *ret);
 
-/* ---- offsets; tiered.h has the two starts ---- */
+/* ---- offsets ---- */
 
+static inline int64_t node_min_offset(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+static inline int64_t node_max_offset(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
+/* The first offset that clients may read, and the first one on this disk. They are equal unless the
+ * log has a remote prefix (remote.h). */
+int64_t node_partition_log_start(const struct node_partition *p);
+int64_t node_partition_local_start(const struct node_partition *p);
 int64_t node_partition_high_watermark(const struct node_partition *p);
 /* The same for a client. False unless it leads and has committed the start of its epoch (10.1). */
 bool node_partition_latest(const struct node_partition *p, int64_t *ret_offset);
@@ -87,6 +99,7 @@ uint64_t node_partition_size_bytes(const struct node_partition *p);  /* 0 withou
 
 int64_t node_partition_log_end(const struct node_partition *p);
 int64_t node_partition_last_stable(const struct node_partition *p);
+bool node_partition_may_be_compacted(const struct node_partition *p);
 int64_t node_partition_cleaner_offset(const struct node_partition *p); /* the first dirty one */
 size_t node_partition_segment_count(const struct node_partition *p);
 struct log_segment_info node_partition_segment(const struct node_partition *p, size_t index);

@@ -1,12 +1,11 @@
 /* Client reads of one partition: the replica's bounds, then the log's bytes or the bucket's. */
 #include "broker/node/base/response_room.h"
-#include "broker/node/partition/delay.h"
+#include "broker/node/partition/gate.h"
 #include "broker/node/partition/local_retention.h"
 #include "broker/node/partition/log_start.h"
-#include "broker/node/partition/mirror_append.h"
 #include "broker/node/partition/offsets.h"
 #include "broker/node/partition/private.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "proto/base/mutant.h"
 #include "replication/log/ranges.h"
 
@@ -196,8 +195,7 @@ static void read_remote(struct node_read_op *op, int64_t bound)
     int64_t end = node_partition_remote_only_end(p);
     int64_t local_start = node_partition_local_start(p);
     op->error = KW_NONE;
-    int64_t next = op->offset < end ? p->node->replicas->handler->remote->read(op, bound)
-                                    : op->offset;
+    int64_t next = op->offset < end ? p->node->replicas->remote->read(op, bound) : op->offset;
     int64_t next_local = next > local_start ? next : local_start;
     if (op->records.size == 0)
         node_read_release(op);
@@ -211,7 +209,7 @@ static void read_remote(struct node_read_op *op, int64_t bound)
 
 static void read_below(struct node_read_op *op, int64_t bound)
 {
-    int64_t due_end = op->only_due ? node_delay_due_end(op->partition) : INT64_MAX;
+    int64_t due_end = op->only_due ? node_gate_due_end(op->partition) : INT64_MAX;
     if (due_end < bound && !KB_MUTANT("delay-checks-first-batch"))
         bound = due_end;
     op->not_due = op->offset >= due_end;

@@ -2,7 +2,7 @@
  */
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/trash.h"
-#include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/copy.h"
 #include "coordinator/metadata/policy.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/mutant.h"

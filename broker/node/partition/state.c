@@ -1,5 +1,5 @@
 /* The states of a local replica's log. Every change of state passes through this file. */
-#include "broker/node/partition/delay.h"
+#include "broker/node/partition/gate.h"
 #include "broker/node/partition/move.h"
 #include "broker/node/partition/private.h"
 
@@ -46,7 +46,7 @@ void node_partition_set_state(struct node_partition *p, enum node_partition_stat
         KB_ASSERT(p->log == NULL);
     p->state = next;
     node_creations_watch(p, true);
-    node_delay_free(p);
+    node_gate_free(p);
     node_partition_touch(p);
     node_partition_wake(p);
     node_partition_check_offsets(p);

@@ -1,4 +1,5 @@
 /* The table of local partitions. */
+#include "broker/node/base/feature.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/throttle.h"
 #include "coordinator/metadata/config/dynamic_config.h"
@@ -12,10 +13,22 @@ struct node_local_topic {
     UT_hash_handle hh;
 };
 
+static void adopt_interfaces(struct node_replicas *all, const struct node_feature *f)
+{
+    KB_ASSERT(f->remote == NULL || all->remote == NULL);
+    KB_ASSERT(f->gate == NULL || all->gate == NULL);
+    KB_ASSERT(f->writer == NULL || all->writer == NULL);
+    all->remote = f->remote != NULL ? f->remote : all->remote;
+    all->gate = f->gate != NULL ? f->gate : all->gate;
+    all->writer = f->writer != NULL ? f->writer : all->writer;
+}
+
 void node_partitions_init(struct node *n, const struct node_partition_handler *handler)
 {
     n->replicas = kb_new(struct node_replicas);
     n->replicas->handler = handler;
+    for (size_t i = 0; node_features[i] != NULL; i++)
+        adopt_interfaces(n->replicas, node_features[i]);
     n->replicas->configs_changed = 1;
     n->replicas->leader_throttle = node_throttle_new(n, META_LEADER_THROTTLED_RATE);
     n->replicas->follower_throttle = node_throttle_new(n, META_FOLLOWER_THROTTLED_RATE);

@@ -1,7 +1,7 @@
 #include "broker/node/partition/tick.h"
 
 #include "broker/node/partition/log_start.h"
-#include "broker/node/partition/mirror_append.h"
+#include "broker/node/partition/writer.h"
 #include "broker/node/partition/origin.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/producers.h"
@@ -113,7 +113,7 @@ static int64_t first_unstable(const struct node_partition *p)
 static bool is_settled(const struct node_partition *p)
 {
     struct rep_inspect i;
-    if (p->shard != NULL || p->mirror != NULL || p->verifications.count > 0)
+    if (p->shard != NULL || p->writer != NULL || p->verifications.count > 0)
         return false;
     rep_inspect(p->rep, node_now(p->node), &i);
     for (size_t k = 0; k < i.n_peers; k++) {
@@ -133,7 +133,7 @@ static uint64_t deadline_of(const struct node_ticks *t, const struct node_partit
     uint64_t at_ms = p->rep_deadline_ms == REP_NEVER || is_settled(p) ? UINT64_MAX
                                                                       : p->rep_deadline_ms;
     if (first_unstable(p) >= 0 || p->unstable_offset >= 0 ||
-        (p->mirror != NULL && node_mirror_is_resealing(p)))
+        (p->writer != NULL && p->writer->exclusive))
         return earlier(at_ms, t->unstable_check_ms);
     return at_ms;
 }
@@ -159,8 +159,8 @@ static uint64_t next_visit(const struct node_ticks *t, const struct node_partiti
 static void watch_unstable(struct node_partition *p, uint64_t now_ms)
 {
     int64_t offset = first_unstable(p);
-    if (p->mirror != NULL && node_mirror_is_resealing(p))
-        node_mirror_continue(p);
+    if (p->writer != NULL && p->writer->exclusive)
+        node_writer_resume(p);
     if (offset >= 0)
         node_restore_abort_txns(p); /* if an earlier attempt failed */
     if (offset != p->unstable_offset)

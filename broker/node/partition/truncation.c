@@ -7,8 +7,8 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
-#include "broker/node/partition/tiered.h"
-#include "coordinator/metadata/mirror/mirror.h"
+#include "broker/node/partition/remote.h"
+#include "coordinator/metadata/copy.h"
 #include "coordinator/metadata/trash.h"
 #include "replication/log/tail.h"
 

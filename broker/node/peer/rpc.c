@@ -2,6 +2,7 @@
  * keeps the id until the response arrives, because the peer owes that even for a cancelled call. */
 #include "broker/node/peer/rpc.h"
 
+#include "broker/node/base/feature.h"
 #include "broker/node/peer/frame.h"
 #include "broker/node/peer/private.h"
 
@@ -30,11 +31,15 @@ void node_link_send(struct node_link *l, Kvorum__PeerMessage *m, struct kb_chain
     kb_conn_send(l->conn, &chain);
 }
 
-static const struct node_message_type *type_of(const struct node *n, const Kvorum__PeerMessage *m)
+const struct node_message_type *node_message_type(const struct node_peer_handler *h, size_t body)
 {
-    const struct node_peer_handler *h = n->network->handler;
-    size_t index = (size_t)m->body_case;
-    return index < h->types_count && h->types[index].serve != NULL ? &h->types[index] : NULL;
+    if (body < h->types_count && h->types[body].serve != NULL)
+        return &h->types[body];
+    for (const struct node_feature *const *f = node_features; *f != NULL; f++) {
+        if (body < (*f)->messages_count && (*f)->messages[body].serve != NULL)
+            return &(*f)->messages[body];
+    }
+    return NULL;
 }
 
 /* ---- the end of a call ---- */
@@ -208,7 +213,8 @@ static struct node_pending_call *call_new(struct node *n, const struct node_mess
 
 bool node_call_send(struct node *n, struct node_call call)
 {
-    const struct node_message_type *type = type_of(n, call.request);
+    const struct node_message_type *type = node_message_type(n->network->handler,
+                                                             call.request->body_case);
     KB_ASSERT(type != NULL);
     KB_ASSERT(type->calls_max > 0);
     uint64_t id = ++n->network->call_id;
@@ -262,7 +268,8 @@ static void refuse_message(struct node *n, const struct node_message *msg, const
 
 void node_message_dispatch(struct node *n, const struct node_message *msg)
 {
-    const struct node_message_type *type = type_of(n, msg->m);
+    const struct node_message_type *type = node_message_type(n->network->handler,
+                                                             msg->m->body_case);
     if (type == NULL)
         refuse_message(n, msg, "unexpected_message");
     else if (!is_on_its_link(type, msg))

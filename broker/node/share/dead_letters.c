@@ -5,7 +5,7 @@
  * 3. Have the leader of the dead-letter partition commit it.
  * 4. Archive the records. A failure before that is committed repeats their dead letters. */
 #include "broker/node/base/image.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/partition.h"
 #include "broker/node/share/private.h"
 #include "coordinator/metadata/policy.h"
 #include "coordinator/share/dead_letter.h"

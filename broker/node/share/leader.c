@@ -1,6 +1,6 @@
 /* The phases of a share partition, from loading it to the end of the leader epoch. */
 #include "broker/node/partition/offsets.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "broker/node/share/private.h"
 #include "coordinator/metadata/config/dynamic_config.h"
 #include "proto/base/quote.h"

@@ -5,7 +5,7 @@
 #include "broker/node/partition/move.h"
 #include "broker/node/partition/trash.h"
 #include "broker/node/upkeep/private.h"
-#include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/copy.h"
 #include "proto/base/mutant.h"
 #include "replication/log/format/head.h"
 #include "replication/log/format/index.h"

@@ -6,7 +6,7 @@
 
 #include "broker/node/base/notices.h"
 #include "broker/node/partition/log_start.h"
-#include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/copy.h"
 #include "proto/base/mutant.h"
 #include "replication/log/format/scan.h"
 

@@ -2,7 +2,7 @@
 #include "broker/node/partition/deletable.h"
 #include "broker/node/partition/local_retention.h"
 #include "broker/node/partition/log_start.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "broker/node/quorum/staleness.h"
 #include "broker/node/upkeep/private.h"
 #include "proto/base/mutant.h"

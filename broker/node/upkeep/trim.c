@@ -5,7 +5,7 @@
 #include "replication/log/trim.h"
 #include "broker/node/base/notices.h"
 #include "broker/node/upkeep/private.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 
 enum {
     PAUSE_FACTOR = 4, /* a trim that freed nothing may have read a whole segment */

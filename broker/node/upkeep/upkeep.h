@@ -23,4 +23,8 @@ bool node_compaction_is_running(const struct node_partition *p);
 /* The fewest new bytes for which a log writes a savepoint. Simulated logs need a lower value. */
 void node_savepoints_set_unit(struct node *n, uint64_t bytes);
 
+/* Updates the notice about topics that have left the trash with too few replicas. It visits every
+ * topic, so it is for the status request. */
+void node_check_restored_replicas(struct node *n);
+
 #endif

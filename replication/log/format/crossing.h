@@ -28,7 +28,7 @@ struct log_crossing {
 /* As log_scan_run. Corruption that cannot be bounded stops the scan as it would there: the epochs
  * of a range must be known, from s->known or because both neighbours have the same one. */
 int log_scan_across(struct kb_fs *fs, struct kb_fd *fd, struct log_scan *s, struct log_crossing *c);
-/* As log_rebuild_run; it sets c->fn. */
+/* The same for a rebuild; it sets c->fn. */
 int log_rebuild_across(struct kb_fs *fs, struct kb_fd *fd, struct log_rebuild *b,
                        struct log_crossing *c);
 

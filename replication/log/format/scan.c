@@ -323,12 +323,6 @@ void log_rebuild_release(struct log_rebuild *b)
     log_index_release(&b->index);
 }
 
-int log_rebuild_run(struct kb_fs *fs, struct kb_fd *fd, struct log_rebuild *b)
-{
-    b->scan.arg = b;
-    return log_scan_run(fs, fd, &b->scan);
-}
-
 /* ---- names and index files ---- */
 
 char *log_segment_path(const char *dir, int64_t base_offset, const char *suffix)

@@ -71,7 +71,6 @@ struct log_rebuild {
 };
 void log_rebuild_init(struct log_rebuild *b, int64_t segment_base, uint64_t index_interval_bytes);
 void log_rebuild_release(struct log_rebuild *b);
-int log_rebuild_run(struct kb_fs *fs, struct kb_fd *fd, struct log_rebuild *b);
 
 /* "DIR/00000000000000000042.log"; suffix with its dot. Heap string. */
 char *log_segment_path(const char *dir, int64_t base_offset, const char *suffix);

@@ -2,7 +2,6 @@
  * of it, and before compaction can remove it. */
 #include "broker/node/base/state.h"
 #include "broker/node/partition/partition.h"
-#include "broker/node/partition/tiered.h"
 #include "tests/sim/sim_logs.h"
 #include "tests/sim/mirror/sim_mirror_private.h"
 #include "tests/sim/sim_probe.h"

@@ -1,6 +1,6 @@
 /* The clients of a reversal run. Every replica of the standby must read like the primary (P32,
  * P33). An acknowledged record must be there, or after a failover in the trash (P35). */
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/partition.h"
 #include "proto/base/assert.h"
 #include "tests/sim/mirror/sim_reverse.h"
 

@@ -9,7 +9,6 @@
 #include "broker/node/base/state.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/query.h"
-#include "broker/node/partition/tiered.h"
 #include "tests/sim/recovery/sim_trash_check.h"
 #include "tests/sim/sim_result.h"
 

@@ -3,7 +3,7 @@
 #include "broker/node/partition/inspect.h"
 #include "broker/node/base/notices.h"
 #include "broker/node/base/shares.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/partition.h"
 #include "broker/features/tier/cache.h"
 #include "replication/tier/name.h"
 #include "tests/sim/sim_bucket.h"
@@ -606,7 +606,9 @@ START_TEST(cache__takes_its_memory_from_the_other_shares)
     ck_assert_uint_gt(node_tier_cache_bytes(n), 15 * percent);
     ck_assert_uint_lt(n->data_budget.limit_bytes, normal - 3 * percent);
     scenario_run_for(&s, 6000);
-    ck_assert_uint_le(node_tier_cache_fit(n, NODE_STATE_PERCENT * percent), percent);
+    size_t used = NODE_STATE_PERCENT * percent;
+    node_tier_cache_fit(n, &used);
+    ck_assert_uint_le(used - NODE_STATE_PERCENT * percent, percent);
     scenario_run_for(&s, 20000);
     ck_assert_uint_eq(n->data_budget.limit_bytes, normal);
     end();

@@ -2,7 +2,7 @@
  * it reuses of the previous one. */
 #include <stdio.h>
 
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "proto/cluster/restore.pb-c.h"
 #include "tests/sim/sim_net.h"
 #include "tests/unit/node/backup_kit.h"

@@ -1,7 +1,7 @@
 /* The local part of a tiered partition on three whole brokers. Each record has its own batch. */
 #include "broker/node/partition/local_retention.h"
 #include "broker/node/partition/inspect.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "broker/node/upkeep/repair.h"
 #include "tests/sim/sim_bucket.h"
 #include "tests/sim/sim_logs.h"

@@ -1,7 +1,7 @@
 /* A mirrored partition among whole brokers. The test takes the place of the fetcher: the mirror's
  * source cannot be reached. */
 #include "broker/features/mirror/update.h"
-#include "broker/node/partition/mirror_append.h"
+#include "broker/features/import/append.h"
 #include "broker/node/partition/offsets.h"
 #include "broker/node/partition/inspect.h"
 #include "coordinator/metadata/mirror/mirror.h"

@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 #include "broker/features/mirror/mirror.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/partition.h"
 #include "proto/cluster/mirror_verdict.h"
 #include "tests/sim/sim_net.h"
 #include "tests/unit/node/two_records.h"

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "broker/node/coord/group.h"
-#include "broker/features/mirror/sync_serve.h"
+#include "broker/features/mirror/sync.h"
 #include "broker/node/partition/offsets.h"
 #include "broker/node/peer/rpc.h"
 #include "coordinator/metadata/access/acl.h"

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "broker/node/coord/group.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 #include "coordinator/metadata/config/dynamic_config.h"
 #include "coordinator/metadata/access/quota.h"
 #include "coordinator/metadata/access/scram.h"

@@ -187,8 +187,10 @@ START_TEST(table__keeps_the_links_of_released_messages)
     };
     for (int link = NODE_ON_CONTROL; link <= NODE_ON_ANY; link++) {
         for (const int *body = released[link]; *body != 0; body++) {
-            ck_assert(node_peer_wiring.types[*body].serve != NULL);
-            ck_assert_int_eq(node_peer_wiring.types[*body].link, link);
+            const struct node_message_type *type = node_message_type(&node_peer_wiring,
+                                                                     (size_t)*body);
+            ck_assert(type != NULL);
+            ck_assert_int_eq(type->link, link);
         }
     }
 }

@@ -5,6 +5,7 @@
 #include "broker/node/controller/controller.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/inspect.h"
+#include "broker/node/partition/remote.h"
 #include "broker/node/quorum/recovery.h"
 #include "broker/features/tier/tier.h"
 #include "coordinator/metadata/reassign.h"

@@ -1,7 +1,7 @@
 #ifndef TESTS_NODE_TIERED_FLEET_H
 #define TESTS_NODE_TIERED_FLEET_H
 
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/partition.h"
 #include "coordinator/metadata/tier/tier.h"
 #include "replication/tier/object.h"
 #include "tests/sim/sim_bucket.h"

@@ -1,27 +1,17 @@
-#include "broker/node/partition/mirror_log.h"
+#include "broker/features/mirror/log.h"
 
-#include "broker/node/partition/private.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/base/state.h"
+#include "broker/node/partition/remote.h"
 #include "coordinator/metadata/tier/tier.h"
 #include "coordinator/metadata/mirror/mirror.h"
 
 enum { EPOCHS_MAX = 200 };
 
-static int64_t lower(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
-
-static int64_t higher(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* Where the records of this and later epochs begin. Too high if the log has no earlier one. */
 static int64_t epoch_start(const struct node_partition *p, int32_t epoch)
 {
     struct log_epochs all = {0};
-    int64_t offset = log_end_offset(p->log);
+    int64_t offset = node_partition_log_end(p);
     node_partition_epochs(p, node_partition_log_start(p), offset, SIZE_MAX, &all);
     for (size_t i = all.count; i > 0 && all.entries[i - 1].epoch >= epoch; i--)
         offset = all.entries[i - 1].start_offset;
@@ -32,17 +22,17 @@ static int64_t epoch_start(const struct node_partition *p, int32_t epoch)
 /* The seal has aborted every transaction that was open at its offset. */
 static int64_t stable_before_seal(const struct node_partition *p, int64_t offset)
 {
-    const struct log_aborted *aborted = log_aborted(p->log);
+    const struct log_aborted *aborted = log_aborted(node_partition_log(p));
     int64_t stable = offset;
     for (size_t i = aborted->count; i > 0 && aborted->entries[i - 1].marker_offset >= offset; i--)
-        stable = lower(stable, aborted->entries[i - 1].first_offset);
+        stable = node_min_offset(stable, aborted->entries[i - 1].first_offset);
     return stable;
 }
 
 void node_mirror_report_end(const struct node_partition *p, Kvorum__MirrorPartitionUpdate *u)
 {
     const struct meta_partition *m = node_partition_metadata(p);
-    if (!meta_kvorum_at_least(p->node->image, META_KVORUM_V9))
+    if (!meta_kvorum_at_least(node_partition_node(p)->image, META_KVORUM_V9))
         return;
     u->has_copied_end = u->has_stable_end = true;
     u->copied_end = epoch_start(p, meta_mirrored_partition(m)->seal_epoch);
@@ -78,7 +68,7 @@ static void describe_copied(const struct node_partition *p, const struct meta_pa
     /* The log knows better after an unclean election, and if the seal recorded nothing. */
     int64_t end = epoch_start(p, state->seal_epoch);
     if (end <= ret->start || node_partition_epoch_at(p, end - 1) < 0)
-        end = lower(end, state->copied_end);
+        end = node_min_offset(end, state->copied_end);
     ret->has_copied_end = ret->has_start_offset = true;
     ret->copied_end = end;
     ret->has_stable_end = end == state->copied_end;
@@ -86,7 +76,8 @@ static void describe_copied(const struct node_partition *p, const struct meta_pa
     ret->start_offset = meta_mirror_start_offset(m);
     ret->copied = epochs_new(arena, state->epochs_count + 1);
     for (size_t i = 0; i <= state->epochs_count; i++) {
-        int64_t offset = i < state->epochs_count ? lower(state->epochs[i].offset, end) : end;
+        int64_t offset = i < state->epochs_count ? node_min_offset(state->epochs[i].offset, end)
+                                                 : end;
         int32_t epoch = -1;
         if (offset > ret->start &&
             meta_mirror_source_epoch(m, node_partition_epoch_at(p, offset - 1), offset - 1, &epoch))
@@ -100,8 +91,9 @@ static int64_t compacted_below(const struct node_partition *p, const struct meta
     if (!node_partition_may_be_compacted(p))
         return 0;
     int64_t active = node_partition_segment(p, node_partition_segment_count(p) - 1).base_offset;
-    return m->last_removal_epoch > 0 ? higher(active, epoch_start(p, m->last_removal_epoch))
-                                     : active;
+    return m->last_removal_epoch > 0
+               ? node_max_offset(active, epoch_start(p, m->last_removal_epoch))
+               : active;
 }
 
 Kvorum__MirrorLog *node_mirror_describe_log(const struct node_partition *p, struct kb_arena *arena)
@@ -113,7 +105,7 @@ Kvorum__MirrorLog *node_mirror_describe_log(const struct node_partition *p, stru
         return NULL;
     kvorum__mirror_log__init(ret);
     ret->has_partition = ret->has_compacted_below = true;
-    ret->partition = p->index;
+    ret->partition = node_partition_index(p);
     ret->compacted_below = compacted_below(p, m);
     if (!node_partition_leads(p) || node_partition_is_cut_off(p))
         return ret;

@@ -1,5 +1,5 @@
-#ifndef NODE_PARTITION_MIRROR_APPEND_H
-#define NODE_PARTITION_MIRROR_APPEND_H
+#ifndef FEATURES_IMPORT_APPEND_H
+#define FEATURES_IMPORT_APPEND_H
 
 /* What the leader of a mirrored partition does with its log: append the source's batches at their
  * own offsets, follow the source's log start offset, and seal the copy. Followers replicate all of
@@ -72,19 +72,5 @@ void node_mirror_follow_start(struct node_partition *p, int64_t source_start);
  * it returns true: this broker leads, and the seal and everything before it are committed. Any
  * leader may repeat it. Once the topic is writable, it does nothing and returns false. */
 bool node_mirror_seal(struct node_partition *p);
-
-/* A restore has not sealed its topic yet. A consumer would take a part of it for all of it. */
-bool node_partition_awaits_backup(const struct node_partition *p);
-
-/* ---- for the partition layer ---- */
-
-/* The high watermark has moved, or the log takes appends again. p->mirror is not NULL. */
-void node_mirror_continue(struct node_partition *p);
-/* The leader epoch has ended, the leader is isolated, or the partition closes. */
-void node_mirror_fail(struct node_partition *p);
-/* A leader epoch has begun. If an unclean election has lost the seal, append it again. */
-void node_mirror_lead(struct node_partition *p);
-/* Until then, the partition takes no other append. p->mirror is not NULL. */
-bool node_mirror_is_resealing(const struct node_partition *p);
 
 #endif

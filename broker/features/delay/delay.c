@@ -3,11 +3,11 @@
  * Its append time is exact, and survives restarts. But a leader whose clock was a year ahead would
  * block the partition for a year. So each replica also samples its high watermark on the monotonic
  * clock. The samples also keep records flowing while a search fails. */
-#include "broker/node/partition/delay.h"
-
+#include "broker/node/base/feature.h"
+#include "broker/node/base/state.h"
+#include "broker/node/partition/gate.h"
 #include "broker/node/partition/offsets.h"
-#include "broker/node/partition/private.h"
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/partition.h"
 #include "proto/base/mutant.h"
 
 enum {
@@ -23,16 +23,15 @@ struct sample {
 };
 
 struct node_delay {
-    struct node_list_offset_op search; /* first */
+    struct node_gate gate; /* first */
+    struct node_list_offset_op search;
+    struct node *node;
     struct node_partition *partition;
     uint64_t delay_ms;
-    int64_t due_end;
     int64_t high_watermark; /* as last sampled */
     bool searching;
-    bool asked; /* a consumer has fetched since the last search began */
     int64_t search_end;
     uint64_t search_ms; /* the next search does not begin earlier */
-    uint64_t known_ms;  /* from then on, due_end is only a lower bound */
     struct kb_timer *timer;
     uint64_t timer_ms; /* UINT64_MAX unless it is armed */
     size_t samples_count;
@@ -44,7 +43,7 @@ struct node_delay {
 /* Replacing the newest sample can only make its records later. */
 static void add_sample(struct node_delay *d, int64_t high_watermark)
 {
-    uint64_t now_ms = node_now(d->partition->node);
+    uint64_t now_ms = node_now(d->node);
     uint64_t period_ms = d->delay_ms / SAMPLES + PAUSE_MS;
     size_t count = d->samples_count;
     if (count == 0 || (count < sizeof(d->samples) / sizeof(d->samples[0]) &&
@@ -53,8 +52,8 @@ static void add_sample(struct node_delay *d, int64_t high_watermark)
     if (KB_MUTANT("delay-sample-keeps-time") && count == d->samples_count)
         now_ms = d->samples[count - 1].at_ms;
     d->samples[d->samples_count - 1] = (struct sample){high_watermark, now_ms};
-    if (d->due_end == d->high_watermark)
-        d->known_ms = now_ms + OVERDUE_MS;
+    if (d->gate.due_end == d->high_watermark)
+        d->gate.known_ms = now_ms + OVERDUE_MS;
     d->high_watermark = high_watermark;
 }
 
@@ -71,21 +70,18 @@ static uint64_t oldest_sample_due_ms(const struct node_delay *d)
 static void advance(struct node_delay *d, int64_t due_end)
 {
     KB_ASSERT(due_end <= d->high_watermark);
-    if (due_end <= d->due_end)
+    if (due_end <= d->gate.due_end)
         return;
-    d->due_end = due_end;
+    d->gate.due_end = due_end;
     d->search_ms = 0;
     if (!KB_MUTANT("delay-wakes-nobody"))
         node_partition_wake(d->partition);
 }
 
-/* A leader searches without consumers too, because it reports how many records wait. */
 static bool needs_search(const struct node_delay *d)
 {
-    const struct node_partition *p = d->partition;
-    return !d->searching && d->due_end < d->high_watermark &&
-           (p->leading ||
-            (rep_state(p->rep) == REP_FOLLOWER && (d->asked || !TAILQ_EMPTY(&p->fetch_waits))));
+    return !d->searching && d->gate.due_end < d->high_watermark &&
+           node_gate_is_watched(d->partition);
 }
 
 static void schedule(struct node_delay *d)
@@ -95,7 +91,7 @@ static void schedule(struct node_delay *d)
         at_ms = d->search_ms;
     if (at_ms >= d->timer_ms)
         return;
-    uint64_t now_ms = node_now(d->partition->node);
+    uint64_t now_ms = node_now(d->node);
     d->timer_ms = at_ms;
     kb_timer_arm(d->timer, at_ms > now_ms ? at_ms - now_ms : 0);
 }
@@ -103,20 +99,20 @@ static void schedule(struct node_delay *d)
 /* Records with an earlier append time are due. */
 static int64_t due_before_ms(const struct node_delay *d)
 {
-    int64_t now_ms = node_due_or_own_ms(d->partition->node, -1); /* no jump releases any */
+    int64_t now_ms = node_due_or_own_ms(d->node, -1); /* no jump releases any */
     if (KB_MUTANT("delay-follows-clock-jump"))
-        now_ms = kb_env_wall_ms(d->partition->node->env);
+        now_ms = kb_env_wall_ms(d->node->env);
     return now_ms > (int64_t)d->delay_ms ? now_ms - (int64_t)d->delay_ms : 0;
 }
 
 static bool is_known(const struct node_delay *d)
 {
-    return node_now(d->partition->node) < d->known_ms;
+    return node_now(d->node) < d->gate.known_ms;
 }
 
 static void on_found(struct node_list_offset_op *op)
 {
-    struct node_delay *d = (struct node_delay *)op;
+    struct node_delay *d = (void *)((char *)op - offsetof(struct node_delay, search));
     bool found = op->offset >= 0;
     bool remote = found && op->offset < node_partition_local_start(d->partition);
     int64_t wait_ms = op->error != KW_NONE || remote ? SLOW_PAUSE_MS : PAUSE_MS;
@@ -124,29 +120,28 @@ static void on_found(struct node_list_offset_op *op)
     if (op->error == KW_NONE)
         advance(d, found && op->offset < d->search_end ? op->offset : d->search_end);
     /* A record above the high watermark may still be truncated. */
-    if (op->offset == d->due_end && op->offset < d->search_end && left_ms > wait_ms)
+    if (op->offset == d->gate.due_end && op->offset < d->search_end && left_ms > wait_ms)
         wait_ms = left_ms;
     d->searching = false;
-    d->search_ms = node_now(d->partition->node) + (uint64_t)wait_ms + 1;
+    d->search_ms = node_now(d->node) + (uint64_t)wait_ms + 1;
     bool was_known = is_known(d);
     if (op->error == KW_NONE)
-        d->known_ms = d->search_ms + OVERDUE_MS;
+        d->gate.known_ms = d->search_ms + OVERDUE_MS;
     schedule(d);
     if (!was_known && op->error == KW_NONE)
         node_partition_wake(d->partition);
 }
 
 /* Markers and records from before the delay was set have no append time, and hold nothing back. */
-int64_t node_delay_plan_search(struct node_partition *p, struct node_list_offset_op *ret)
+static int64_t plan_search(const struct node_gate *gate, struct node_list_offset_op *ret)
 {
-    const struct node_delay *d = p->delay;
-    KB_ASSERT(d != NULL);
-    int64_t written = log_written_offset(p->log);
-    *ret = (struct node_list_offset_op){.partition = p,
+    const struct node_delay *d = (const struct node_delay *)gate;
+    int64_t written = log_written_offset(node_partition_log(d->partition));
+    *ret = (struct node_list_offset_op){.partition = d->partition,
                                         .timestamp = due_before_ms(d),
                                         .current_leader_epoch = -1,
                                         .whole_log = true,
-                                        .from_offset = d->due_end,
+                                        .from_offset = d->gate.due_end,
                                         .append_times = true};
     return written < d->high_watermark ? written : d->high_watermark;
 }
@@ -154,8 +149,8 @@ int64_t node_delay_plan_search(struct node_partition *p, struct node_list_offset
 static void search(struct node_delay *d)
 {
     d->searching = true;
-    d->asked = false;
-    d->search_end = node_delay_plan_search(d->partition, &d->search);
+    d->gate.asked = false;
+    d->search_end = plan_search(&d->gate, &d->search);
     d->search.done = on_found;
     node_list_offset(&d->search);
 }
@@ -163,7 +158,7 @@ static void search(struct node_delay *d)
 static void on_timer(void *arg)
 {
     struct node_delay *d = arg;
-    uint64_t now_ms = node_now(d->partition->node);
+    uint64_t now_ms = node_now(d->node);
     d->timer_ms = UINT64_MAX;
     while (oldest_sample_due_ms(d) <= now_ms) {
         advance(d, d->samples[0].high_watermark);
@@ -179,75 +174,47 @@ static void on_timer(void *arg)
 static struct node_delay *delay_new(struct node_partition *p, uint64_t delay_ms)
 {
     struct node_delay *d = kb_new(struct node_delay);
+    d->node = node_partition_node(p);
     d->partition = p;
     d->delay_ms = delay_ms;
-    d->timer = kb_timer_new(p->node->env, on_timer, d);
+    d->timer = kb_timer_new(d->node->env, on_timer, d);
     d->timer_ms = UINT64_MAX;
     if (KB_MUTANT("delay-forgotten-at-start"))
-        d->due_end = rep_hw(p->rep);
-    if (rep_hw(p->rep) > 0)
-        add_sample(d, rep_hw(p->rep));
-    d->known_ms = 0; /* these records may be of any age */
+        d->gate.due_end = node_partition_high_watermark(p);
+    if (node_partition_high_watermark(p) > 0)
+        add_sample(d, node_partition_high_watermark(p));
+    d->gate.known_ms = 0; /* these records may be of any age */
     return d;
 }
 
-void node_delay_update(struct node_partition *p)
+static void update(struct node_partition *p, struct node_gate **gate)
 {
-    uint64_t delay_ms = (uint64_t)p->config.delivery_delay_ms;
+    struct node_delay *d = (struct node_delay *)*gate;
+    uint64_t delay_ms = (uint64_t)node_partition_settings(p)->delivery_delay_ms;
     /* After an unclean election, other records get the offsets that were due. */
-    if (p->delay != NULL &&
-        (p->delay->delay_ms != delay_ms ||
-         (rep_hw(p->rep) < p->delay->high_watermark && !KB_MUTANT("delay-survives-truncation")))) {
-        node_delay_free(p);
+    if (d != NULL &&
+        (d->delay_ms != delay_ms || (node_partition_high_watermark(p) < d->high_watermark &&
+                                     !KB_MUTANT("delay-survives-truncation")))) {
+        node_gate_free(p);
         node_partition_wake(p);
     }
-    if (delay_ms == 0 || p->state != NODE_PARTITION_OPEN)
+    if (delay_ms == 0 || !node_partition_is_open(p))
         return;
-    if (p->delay == NULL)
-        p->delay = delay_new(p, delay_ms);
-    if (rep_hw(p->rep) > p->delay->high_watermark)
-        add_sample(p->delay, rep_hw(p->rep));
-    schedule(p->delay);
+    if (*gate == NULL)
+        *gate = &delay_new(p, delay_ms)->gate;
+    d = (struct node_delay *)*gate;
+    if (node_partition_high_watermark(p) > d->high_watermark)
+        add_sample(d, node_partition_high_watermark(p));
+    schedule(d);
 }
 
-int64_t node_delay_due_end(struct node_partition *p)
+static void delay_free(struct node_gate *gate)
 {
-    KB_ASSERT(p->state == NODE_PARTITION_OPEN);
-    node_delay_update(p);
-    if (KB_MUTANT("delay-only-on-leader") && !p->leading)
-        return INT64_MAX;
-    if (p->delay == NULL)
-        return INT64_MAX;
-    int64_t log_start = node_partition_log_start(p);
-    return p->delay->due_end > log_start ? p->delay->due_end : log_start;
+    struct node_delay *d = (struct node_delay *)gate;
+    node_list_offset_cancel(&d->search);
+    (void)kb_timer_free(d->timer);
+    (void)kb_free(d);
 }
 
-int64_t node_delay_visible_end(struct node_partition *p, int64_t position)
-{
-    if (p->delay != NULL)
-        p->delay->asked = true;
-    int64_t due_end = node_delay_due_end(p);
-    if (p->delay == NULL || !is_known(p->delay) || KB_MUTANT("delay-shows-high-watermark"))
-        return INT64_MAX;
-    return due_end > position ? due_end : position;
-}
-
-int64_t node_delay_retention_end(const struct node_partition *p)
-{
-    int64_t stable = node_partition_last_stable(p);
-    if (p->config.delivery_delay_ms == 0)
-        return stable;
-    int64_t end = node_partition_log_start(p);
-    if (p->delay != NULL && p->delay->due_end > end)
-        end = p->delay->due_end;
-    return end < stable ? end : stable;
-}
-
-void node_delay_free(struct node_partition *p)
-{
-    if (p->delay == NULL)
-        return;
-    node_list_offset_cancel(&p->delay->search);
-    (void)kb_timer_free(p->delay->timer);
-    p->delay = kb_free(p->delay);
-}
+static const struct node_gate_type gate_type = {update, plan_search, delay_free};
+const struct node_feature node_delay_feature = {.gate = &gate_type};

@@ -1,8 +1,10 @@
 /* Releases up to 0.5.0 restored a deleted topic without the replicas of removed brokers, and did
  * not record how many it had. This warns of the topics that look like it. */
 #include "broker/node/base/notices.h"
-#include "broker/features/restore/private.h"
+#include "broker/node/base/state.h"
+#include "broker/node/upkeep/upkeep.h"
 #include "coordinator/metadata/query.h"
+#include "coordinator/metadata/trash.h"
 
 static const char NOTICE[] = "restored_replicas";
 
@@ -38,7 +40,7 @@ static bool is_first_broker(const struct node *n)
     return false;
 }
 
-void node_restores_check_replicas(struct node *n)
+void node_check_restored_replicas(struct node *n)
 {
     (void)node_notice_clear(n, NOTICE);
     if (n->state != NODE_RUNNING || !is_first_broker(n))

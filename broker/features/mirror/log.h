@@ -1,5 +1,5 @@
-#ifndef NODE_PARTITION_MIRROR_LOG_H
-#define NODE_PARTITION_MIRROR_LOG_H
+#ifndef FEATURES_MIRROR_LOG_H
+#define FEATURES_MIRROR_LOG_H
 
 /* What a reversal needs to know about an open replica's log. */
 

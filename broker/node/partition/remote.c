@@ -1,15 +1,10 @@
 /* Joins a partition's local log and its tier record into what clients see. */
-#include "broker/node/partition/tiered.h"
+#include "broker/node/partition/remote.h"
 
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
-#include "coordinator/metadata/tier/tier.h"
+#include "coordinator/metadata/remote.h"
 #include "proto/base/mutant.h"
-
-static int64_t min_offset(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
 
 /* NULL unless its topic is tiered. */
 static const struct meta_partition *tiered_metadata(const struct node_partition *p)
@@ -19,8 +14,7 @@ static const struct meta_partition *tiered_metadata(const struct node_partition 
     return t != NULL && meta_topic_is_tiered(t) ? meta_topic_partition(t, p->index) : NULL;
 }
 
-/* NULL unless the bucket holds records. */
-static const struct meta_tier *tier_of(const struct node_partition *p)
+const struct meta_tier *node_partition_remote(const struct node_partition *p)
 {
     return meta_partition_tier(tiered_metadata(p));
 }
@@ -32,36 +26,17 @@ bool node_partition_is_tiered(const struct node_partition *p)
 
 /* ---- offsets ---- */
 
-int64_t node_partition_local_start(const struct node_partition *p)
-{
-    return rep_log_start(p->rep);
-}
-
-static int64_t log_start_with(const struct node_partition *p, const struct meta_tier *tier)
-{
-    int64_t local = rep_log_start(p->rep);
-    if (tier == NULL)
-        return local;
-    int64_t deleted = min_offset(node_log_start_deleted(p).offset, local);
-    return min_offset(deleted > tier->start_offset ? deleted : tier->start_offset, rep_hw(p->rep));
-}
-
-int64_t node_partition_log_start(const struct node_partition *p)
-{
-    return log_start_with(p, tier_of(p));
-}
-
 int64_t node_partition_remote_end(const struct node_partition *p)
 {
-    const struct meta_tier *tier = tier_of(p);
-    if (tier == NULL || log_start_with(p, tier) >= tier->end_offset)
+    const struct meta_tier *tier = node_partition_remote(p);
+    if (tier == NULL || node_partition_log_start(p) >= tier->end_offset)
         return -1;
     return tier->end_offset;
 }
 
 int64_t node_partition_remote_only_end(const struct node_partition *p)
 {
-    return min_offset(node_partition_remote_end(p), rep_log_start(p->rep));
+    return node_min_offset(node_partition_remote_end(p), rep_log_start(p->rep));
 }
 
 /* Without a manifest, a first upload from before the deletion may still be committed. Any later
@@ -93,7 +68,7 @@ bool node_partition_awaits_start(const struct node_partition *p)
 /* The record's epochs below the local start, and then the log's. */
 static void join_epochs(const struct node_partition *p, struct log_epochs *ret)
 {
-    const struct meta_tier *tier = tier_of(p);
+    const struct meta_tier *tier = node_partition_remote(p);
     int64_t local = log_start_offset(p->log);
     struct log_epochs own = {0};
     ret->count = 0;
@@ -133,7 +108,7 @@ struct log_epoch_end node_partition_epoch_end(const struct node_partition *p, in
 
 bool node_partition_is_within_tier(const struct node_partition *p)
 {
-    const struct meta_tier *tier = tier_of(p);
+    const struct meta_tier *tier = node_partition_remote(p);
     int64_t last = log_end_offset(p->log) - 1;
     int32_t epoch = -1;
     if (tier == NULL || meta_tier_is_stale(tiered_metadata(p)) || last < log_start_offset(p->log) ||

@@ -1,0 +1,52 @@
+#include "broker/api/feature.h"
+#include "broker/features/restore/request.h"
+#include "broker/node/partition/query.h"
+
+static void leadership_changed(struct node_partition *p, bool leading)
+{
+    node_restores_leadership_changed(node_partition_node(p));
+}
+
+static Kvorum__StatusBackups__Restore *make_restore(struct node *n, struct kb_arena *arena)
+{
+    if (meta_restore_running(n->image) == NULL)
+        return NULL;
+    const Kvorum__RestoreStatus *s = node_restore_status(n->image, arena);
+    Kvorum__StatusBackups__Restore *w = kb_arena_new(arena, Kvorum__StatusBackups__Restore);
+    if (s == NULL || w == NULL)
+        return NULL;
+    kvorum__status_backups__restore__init(w);
+    w->backup = s->options->backup;
+    API_SET(w, partitions, s->partitions);
+    API_SET(w, complete_partitions, s->complete_partitions);
+    API_SET(w, total_bytes, s->total_bytes);
+    API_SET(w, done_bytes, s->done_bytes);
+    for (size_t i = 0; i < s->n_problems; i++)
+        API_SET(w, stuck, w->stuck || s->problems[i]->lasting);
+    return w;
+}
+
+static void status(struct node_request *rq, Kvorum__StatusResponse *ret)
+{
+    if (ret->backups != NULL)
+        ret->backups->restore = make_restore(rq->node, &rq->arena);
+}
+
+static const struct node_api apis[] = {
+    {.key = KW_API_KVORUM_RESTORE,
+     .access = {NODE_CHECK_CLUSTER, KW_ACL_DESCRIBE, KW_ACL_CLUSTER,
+                "to plan, start or cancel a restore, Alter"},
+     .fail = api_private_fail,
+     .handle = api_restore},
+    {0},
+};
+
+const struct node_feature node_restore_feature = {
+    .stop = node_restores_stop,
+    .cancel = node_restores_stop,
+    .applied = node_restores_applied,
+    .leadership_changed = leadership_changed,
+    .decide[NODE_UPDATE_RESTORE] = meta_controller_restore_update,
+    .apis = apis,
+    .status = status,
+};
