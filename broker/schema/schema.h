@@ -51,6 +51,8 @@ struct sch_source {
     /* Positions count the `message` declarations of a Protobuf text. With this, they skip explicit
      * map entries, as Java's serializer does with normalize.schemas. */
     bool skips_map_entries;
+    /* With this, positions also count each map<>, as protoc and release 0.6.0 do. */
+    bool counts_maps;
 };
 
 struct sch_schema;

@@ -87,7 +87,7 @@ struct meta_image {
     struct meta_quotas quotas;
     /* Only the optional features change the rest (extension.h). */
     struct meta_mirrors mirrors;
-    int32_t highest_schema_id; /* schema_ids.h */
+    int32_t highest_schema_id, highest_legacy_schema_id; /* schema_ids.h */
     uint64_t schema_ids_origin;
     uint64_t bucket_id;
     uint64_t new_folders[META_RECOVERIES_MAX + 1]; /* by history; 0: its bootstrap id */

@@ -84,6 +84,8 @@ void reg_respond_settings(const struct reg_shard *s, const struct reg_command *c
     if (to == NULL)
         return;
     kvorum__registry_settings__init(to);
+    c->response->has_highest_legacy_id = true;
+    c->response->highest_legacy_id = c->highest_legacy_id;
     if (subject != NULL) {
         to->config = copy(c, reg_setting_get(s, subject, REG_CONFIG)->value);
         to->mode = copy(c, reg_setting_get(s, subject, REG_MODE)->value);

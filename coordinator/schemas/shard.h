@@ -51,6 +51,7 @@ struct reg_command {
      * highest_id has reached it. The controller reserves none up to recorded_id any more. */
     int32_t reserved_id;
     int32_t recorded_id;
+    int32_t highest_legacy_id; /* for the response */
 };
 /* After the last two there is neither a response nor a record: run the command again later. */
 enum reg_outcome {

@@ -102,7 +102,6 @@ def test_protobuf_that_protoc_refuses_is_usable(registry, request, text, value):
 
 
 def test_what_will_not_work_is_listed_before_the_takeover(new_registry):
-    """The subjects `safe` and `folded` have the text that 0.6.0 stored for Java's spelling."""
     def event(fields):
         return f'syntax = "proto3";\n\nmessage Event {{\n  {fields}\n}}\n'
     tags, paid = "map<string, string> tags = 1;", "\n\n  message Paid {\n  }"

@@ -8,6 +8,8 @@ from admin_command import Admin
 from claims import free_ports
 from load import wait_until
 from mirrors import Mirror
+from registries import Registry, body_of
+from rolling import finalize, start, stop, wait_healthy
 
 RELEASE = "FOURTH"
 DELAYED = ("-p", "1", "-c", "kvorum.delivery.delay.ms=3600000")
@@ -57,6 +59,44 @@ class State(stored_state.State):
 @pytest.mark.parametrize("layout", [pytest.param("combined-plaintext", marks=pytest.mark.smoke), "separate-sasl"])
 def test_schemas_and_delays(bench, old, note):
     stored_state.upgrade_and_roll_back(bench, old, note, State)
+
+
+@pytest.mark.smoke
+def test_protobuf_messages_after_a_map_keep_their_ids_and_types(bench, old):
+    """0.6.0 stored Java's explicit map entry as map<>, but went on counting it as a position."""
+    def event(name, tags):
+        return f'syntax = "proto3"; message {name} {{ {tags} message Paid {{ int32 paid = 1; }} message Refunded {{ int32 refunded = 1; }} }}'
+
+    def look_up(tags, query=""):
+        return registry.ok("POST", f"/subjects/events-value{query}", body_of(event("Event", tags), "PROTOBUF"))["id"]
+
+    def observe():
+        return ([look_up(entry), look_up(entry, "?normalize=true"), look_up(source)],
+                [json.loads(line) for line in admin.read("events", "--decode")], registry.ok("GET", "/schemas/ids/1?format=serialized"))
+
+    source = "map<string, string> tags = 1;"
+    entry = "repeated TagsEntry tags = 1; message TagsEntry { option map_entry = true; string key = 1; string value = 2; }"
+    registry = Registry(bench, 1)
+    admin, broker = registry.admin, registry.cluster.broker(1)
+    start(broker, old)
+    wait_healthy(bench, registry.cluster)
+    assert registry.register("events-value", event("Event", entry), "PROTOBUF") == 1
+    admin("topic", "create", "events", "-p", "1")
+    Admin(old, [broker])("produce", "events", "--schema", "events-value:1:Event.Paid", lines=['{"paid": 990}'])
+    before = observe()
+    assert before[:2] == ([1, 1, 1], [{"paid": 990}])
+    stop(broker)
+    start(broker, bench.binary)
+    wait_healthy(bench, registry.cluster)
+    assert observe() == before
+    finalize(admin)
+    assert observe() == before
+    assert "Event.Paid" in admin.run("schema", "verify", code=10).stdout
+
+    assert registry.register("events-value", event("Event", entry), "PROTOBUF") == 2
+    assert observe() == ([2, 1, 1], *before[1:])
+    registry.register("later", event("Later", source), "PROTOBUF")
+    assert registry.error("POST", "/subjects/later", body_of(event("Later", entry), "PROTOBUF")) == 40403
 
 
 def test_its_mirror_and_admin_command_see_waiting_records(bench, new_cluster, old):

@@ -177,14 +177,14 @@ enum likeness { DIFFERENT, SAME_MEANING, SAME_SPELLING };
 
 static enum likeness likeness_of(struct cli_registry *r, const struct cli_candidate *c,
                                  const Kvorum__RegistryResponse *versions,
-                                 const Kvorum__RegistrySchema *stored)
+                                 const Kvorum__RegistrySchema *stored, unsigned flags)
 {
     /* Java's Avro serializer sends the referenced types within the schema. */
     bool is_inlined = c->schema.n_references == 0 && sch_type_of(c->parsed_) == SCH_AVRO;
     if (!matches_besides_text(&c->schema, stored) ||
         (!is_inlined && !has_same_references(&c->schema, stored)))
         return DIFFERENT;
-    struct sch_schema *old = cli_registry_parse(r, stored, versions, 0);
+    struct sch_schema *old = cli_registry_parse(r, stored, versions, flags);
     enum likeness likeness = DIFFERENT;
     if (old != NULL && sch_same(c->parsed_, old, SCH_IDENTITY)) {
         char *sent = sch_print(c->parsed_, c->normalize ? SCH_NORMALIZED : SCH_CANONICAL);
@@ -201,11 +201,12 @@ static enum likeness likeness_of(struct cli_registry *r, const struct cli_candid
  * the closest counts, and of equally close ones the newest. */
 static const Kvorum__RegistrySchema *match_meaning(struct cli_registry *r,
                                                    const struct cli_candidate *c,
-                                                   const Kvorum__RegistryResponse *versions)
+                                                   const Kvorum__RegistryResponse *versions,
+                                                   unsigned flags)
 {
     const Kvorum__RegistrySchema *closest = NULL;
     for (size_t i = versions->n_schemas; c->parsed_ != NULL && i-- > 0;) {
-        enum likeness likeness = likeness_of(r, c, versions, versions->schemas[i]);
+        enum likeness likeness = likeness_of(r, c, versions, versions->schemas[i], flags);
         if (likeness == SAME_SPELLING || (likeness == SAME_MEANING && closest == NULL))
             closest = versions->schemas[i];
         if (likeness == SAME_SPELLING || c->as_latest)
@@ -224,7 +225,15 @@ const Kvorum__RegistrySchema *cli_candidate_look_up(struct cli_registry *r, stru
     if (!match_text(r, c, deleted, &same) || same != NULL)
         return same;
     const Kvorum__RegistryResponse *versions = cli_registry_find(r, all);
-    return versions != NULL ? match_meaning(r, c, versions) : NULL;
+    if (versions == NULL)
+        return NULL;
+    same = match_meaning(r, c, versions, 0);
+    /* Release 0.6.0 stored a serializer's map entries as map<>. A producer that may not register
+     * must still find that version. One that registers gets a new one, which every client reads
+     * alike. */
+    if (same == NULL && versions->highest_legacy_id > 0)
+        same = match_meaning(r, c, versions, CLI_PARSE_FOR_RECORDS);
+    return same;
 }
 
 /* ---- checking ---- */
@@ -365,7 +374,7 @@ static const Kvorum__RegistrySchema *try_to_register(struct cli_registry *r,
     const Kvorum__RegistryResponse *versions = live_versions(r, c, 0);
     if (versions == NULL)
         return NULL;
-    const Kvorum__RegistrySchema *same = match_meaning(r, c, versions);
+    const Kvorum__RegistrySchema *same = match_meaning(r, c, versions, 0);
     if (same != NULL)
         return same;
     /* An import is not checked. The broker takes an id only in that mode. */

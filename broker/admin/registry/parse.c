@@ -52,7 +52,9 @@ struct sch_schema *cli_registry_parse(struct cli_registry *r, const Kvorum__Regi
 {
     struct sch_source source = {.text = kb_view_str(s->text),
                                 .strict = flags & CLI_PARSE_STRICT,
-                                .skips_map_entries = flags & CLI_PARSE_SKIPS_MAP_ENTRIES};
+                                .skips_map_entries = flags & CLI_PARSE_SKIPS_MAP_ENTRIES,
+                                .counts_maps = (flags & CLI_PARSE_FOR_RECORDS) &&
+                                               s->id <= found->highest_legacy_id};
     if (!sch_type_parse(s->type, &source.type))
         return cli_registry_refuse(r, KC_REGISTRY_INVALID_SCHEMA,
                                    "Invalid schema type '%s'. Use AVRO, PROTOBUF or JSON", s->type);
@@ -83,7 +85,8 @@ struct sch_schema *cli_registry_load(struct cli_registry *r, struct cli_schema_f
     const Kvorum__RegistryResponse *found = cli_registry_find(r, filter);
     if (found == NULL)
         return NULL;
-    struct sch_schema *parsed = cli_registry_parse(r, found->schemas[0], found, 0);
+    struct sch_schema *parsed = cli_registry_parse(r, found->schemas[0], found,
+                                                   CLI_PARSE_FOR_RECORDS);
     if (parsed != NULL && ret_stored != NULL)
         *ret_stored = found->schemas[0];
     return parsed;

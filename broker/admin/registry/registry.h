@@ -60,7 +60,11 @@ json_t *cli_registry_object(const char *text);
 
 /* Parses a schema whose references are among the dependencies of `found`. The flags are those of
  * sch_source. Fails with KC_REGISTRY_INVALID_SCHEMA. */
-enum { CLI_PARSE_STRICT = 1, CLI_PARSE_SKIPS_MAP_ENTRIES = 2 };
+enum {
+    CLI_PARSE_STRICT = 1,
+    CLI_PARSE_SKIPS_MAP_ENTRIES = 2,
+    CLI_PARSE_FOR_RECORDS = 4, /* counts_maps, if the id dates from kvorum.version 9 */
+};
 struct sch_schema *cli_registry_parse(struct cli_registry *r, const Kvorum__RegistrySchema *s,
                                       const Kvorum__RegistryResponse *found, unsigned flags);
 /* Finds and parses a schema: by its id, also if it is soft-deleted, or by subject and version.

@@ -256,6 +256,7 @@ const char *node_registry_run(struct coord_shard *s, struct reg_command *c, uint
                               : 0;
     c->reserved_id = m->reserved_id;
     c->recorded_id = meta_highest_schema_id(n->image);
+    c->highest_legacy_id = meta_highest_legacy_schema_id(n->image);
     switch (reg_shard_run(m->state, c)) {
     case REG_NEEDS_RESERVED_ID:
         update_ids(m, 0, true);

@@ -305,9 +305,12 @@ void Loader::move_entries_last(pb::DescriptorProto *type, bool is_own)
     if (is_own && moved != nested->pointer_end() && schema->warning.empty())
         schema->warning =
             type->name() + "." + (*moved)->name() +
-            " is declared after a map, so a record of that type may be read as another message. "
-            "A serializer with auto.register.schemas=false may not find this version for any type";
-    std::stable_partition(entry, nested->pointer_end(), counts);
+            " is declared after a map, so a record of that type may be read as another message" +
+            (source->counts_maps ? ""
+                                 : ". A serializer with auto.register.schemas=false may not find "
+                                   "this version for any type");
+    if (!source->counts_maps)
+        std::stable_partition(entry, nested->pointer_end(), counts);
     for (auto &inner : *nested)
         move_entries_last(&inner, is_own);
 }

@@ -18,6 +18,12 @@ int32_t meta_highest_schema_id(const struct meta_image *image)
     return image->highest_schema_id;
 }
 
+int32_t meta_highest_legacy_schema_id(const struct meta_image *image)
+{
+    return meta_kvorum_at_least(image, META_KVORUM_V10) ? image->highest_legacy_schema_id
+                                                        : INT32_MAX;
+}
+
 static int apply_record(const struct meta_replay *replay)
 {
     if (replay->record->kind_case != KC__RECORD__KIND_SCHEMA_IDS)
@@ -28,6 +34,10 @@ static int apply_record(const struct meta_replay *replay)
         return -KB_ECORRUPT;
     image->highest_schema_id = r->highest;
     image->schema_ids_origin = r->origin;
+    if (r->has_highest_legacy)
+        image->highest_legacy_schema_id = r->highest_legacy;
+    else if (!meta_kvorum_at_least(image, META_KVORUM_V10))
+        image->highest_legacy_schema_id = r->highest;
     return 0;
 }
 
@@ -50,6 +60,8 @@ static void emit_section(const struct meta_image *image, enum meta_section secti
         return;
     Kc__SchemaIdsRecord ids;
     const Kc__Record record = record_of(&ids, image->highest_schema_id, image->schema_ids_origin);
+    ids.highest_legacy = image->highest_legacy_schema_id;
+    ids.has_highest_legacy = ids.highest_legacy > 0 && meta_kvorum_at_least(image, META_KVORUM_V10);
     if (ids.highest > 0 && !KB_MUTANT("snapshot-forgets-schema-ids"))
         emit(arg, &record);
 }

@@ -42,6 +42,8 @@ static int32_t update(int32_t broker, int32_t highest, bool reserve)
     meta_snapshot_write(t->committed, &bytes);
     ck_assert_int_eq(meta_snapshot_read(kb_view_of(bytes.data, bytes.size), &read), 0);
     int32_t result = error == KW_NONE ? meta_highest_schema_id(read) : -error;
+    ck_assert_int_eq(meta_highest_legacy_schema_id(read),
+                     meta_highest_legacy_schema_id(t->committed));
     (void)meta_image_free(read);
     kb_buf_release(&body);
     kb_buf_release(&bytes);
@@ -60,6 +62,20 @@ START_TEST(ids__never_fall)
     ck_assert_int_eq(update(1, 3, true), 41);
     ck_assert_int_eq(update(1, INT32_MAX, true), INT32_MAX);
     t = toy_free(t);
+}
+
+START_TEST(legacy_ids__end_when_level_10_is_finalized)
+{
+    for (int32_t legacy = 0; legacy <= 7; legacy += 7) {
+        begin(CLOCK);
+        toy_finalize(t, META_KVORUM_V9);
+        ck_assert_int_eq(update(1, legacy, false), legacy);
+        ck_assert_int_eq(meta_highest_legacy_schema_id(t->committed), INT32_MAX);
+        toy_finalize(t, META_KVORUM_V10);
+        ck_assert_int_eq(update(1, 0, true), legacy + 1);
+        ck_assert_int_eq(meta_highest_legacy_schema_id(t->committed), legacy);
+        t = toy_free(t);
+    }
 }
 
 /* The first id of a cluster whose metadata has `highest` from another origin than the topic's. */
@@ -94,4 +110,5 @@ START_TEST(skip__parts_two_restores_by_their_times)
     ck_assert_int_le(first_id(5, INT64_C(1) << 40), 1 << 30);
 }
 
-UNIT_MAIN("metadata_schema_ids", ids__never_fall, skip__parts_two_restores_by_their_times)
+UNIT_MAIN("metadata_schema_ids", ids__never_fall, legacy_ids__end_when_level_10_is_finalized,
+          skip__parts_two_restores_by_their_times)

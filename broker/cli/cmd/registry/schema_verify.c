@@ -20,7 +20,7 @@ static void verify_version(struct cli_registry *r, const Kvorum__RegistryRespons
                            size_t index, struct report *report)
 {
     const Kvorum__RegistrySchema *s = found->schemas[index];
-    struct sch_schema *parsed = cli_registry_parse(r, s, found, 0);
+    struct sch_schema *parsed = cli_registry_parse(r, s, found, CLI_PARSE_FOR_RECORDS);
     report->versions++;
     if (parsed == NULL) {
         add(report, s->subject, s,
