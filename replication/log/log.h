@@ -272,7 +272,7 @@ struct log_read {
     struct kb_budget *budget; /* charged for bytes brought into memory, until the chain's last
                                  reference goes; NULL = the log's */
     bool as_files; /* memory is short: the answer is file ranges only, which keep none of it */
-    bool parsed;   /* the reader needs the bytes: no file ranges. Excludes as_files. */
+    bool parsed;   /* the reader needs the bytes: no file ranges. as_files then asks for `file`. */
     bool doubted;  /* the reader has refused these bytes: nothing is given without a look at them */
     void (*done)(struct log_read *r, int result);
     void *user;
@@ -281,6 +281,10 @@ struct log_read {
     struct kb_chain records;
     int64_t first_offset; /* base of the first batch; `offset` when empty */
     int64_t next_offset;  /* behind the last batch; `offset` when empty */
+    /* Where a file has the same bytes as `records` has in memory, or NULL if that is unknown.
+     * Borrowed until the next event. */
+    struct kb_file *file;
+    uint64_t file_position;
     struct log_read_op *op_;
 };
 /* LOG_READ_OK: the answer is in r now and done is not called. LOG_READ_PENDING: done comes later

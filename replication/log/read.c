@@ -161,6 +161,8 @@ static void read_answer(struct log *log, struct log_read *r, const struct log_se
 {
     r->first_offset = g->first_offset;
     r->next_offset = g->next_offset;
+    r->file = s->file;
+    r->file_position = g->position;
     log_hint_add(log, s->base_offset, g->next_offset, g->position + g->size);
 }
 
@@ -208,7 +210,7 @@ static int read_resident(struct log *log, struct log_read *r, size_t segment, co
         return log_proof_blocked(log, s, w->offset, &g) ? LOG_READ_OK : -KB_EAGAIN;
     if (!range_is_sound(s, &g))
         return -KB_EAGAIN;
-    if ((g.size >= READ_SENDFILE_MIN && !r->parsed) || r->as_files) {
+    if (!r->parsed && (g.size >= READ_SENDFILE_MIN || r->as_files)) {
         if (!range_is_resident(log, &hs, &g))
             return -KB_EAGAIN;
         kb_chain_add_file(&r->records, s->file, g.position, g.size);
@@ -275,6 +277,7 @@ int log_read_try(struct log *log, struct log_read *r, unsigned tries, size_t blo
 int log_read(struct log *log, struct log_read *r)
 {
     r->records = (struct kb_chain){0};
+    r->file = NULL;
     r->op_ = NULL;
     return log_read_try(log, r, 0, 0);
 }

@@ -115,7 +115,9 @@ static int answer(struct log *log, struct log_read_op *op, struct log_read *r, s
         else
             s = NULL;
     }
-    if (r->as_files && s != NULL) { /* it was read to be looked at, and is resident now */
+    r->file = s != NULL ? s->file : NULL;
+    r->file_position = g->position;
+    if (r->as_files && !r->parsed && s != NULL) { /* checking the range has made it resident */
         kb_chain_add_file(&r->records, s->file, g->position, g->size);
         return 0;
     }

@@ -1,4 +1,5 @@
 """Consumers that want more than the response memory holds, and take their time, get everything and stop nobody."""
+import select
 import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -16,6 +17,10 @@ PARTITIONS, BATCHES, VALUE = 24, 6, bytes(100000)  # 14 MB
 LIMIT = 256 * MB
 PAUSE_SECONDS = 3  # longer than any other client may leave its responses unread
 TIERED = {"remote.storage.enable": "true", "retention.ms": "-1", "local.retention.bytes": "0", "segment.ms": "1000"}
+SHARE_GROUPS = {"group.share.record.lock.duration.ms": 600000, "group.share.max.record.lock.duration.ms": 600000,
+                "offsets.topic.num.partitions": 1, "share.coordinator.state.topic.num.partitions": 1,
+                "offsets.topic.replication.factor": 1, "share.coordinator.state.topic.replication.factor": 1,
+                "share.coordinator.state.topic.min.isr": 1, "broker.session.timeout.ms": 60000}
 
 
 class Consumer:
@@ -81,11 +86,7 @@ def is_only_in_the_bucket(c):
 def test_paused_consumers(new_cluster, tmp_path, long, kind):
     count = 200 if long else 12
     cluster = new_cluster(1, {"kvorum.memory.max.bytes": LIMIT, "remote.log.storage.system.enable": "true", "kvorum.bucket.dir": tmp_path,
-                              "log.retention.check.interval.ms": 50, "remote.log.manager.task.interval.ms": 50,
-                              "group.share.record.lock.duration.ms": 600000, "group.share.max.record.lock.duration.ms": 600000,
-                              "offsets.topic.num.partitions": 1, "share.coordinator.state.topic.num.partitions": 1,
-                              "offsets.topic.replication.factor": 1, "share.coordinator.state.topic.replication.factor": 1,
-                              "share.coordinator.state.topic.min.isr": 1, "broker.session.timeout.ms": 60000})
+                              "log.retention.check.interval.ms": 50, "remote.log.manager.task.interval.ms": 50} | SHARE_GROUPS)
     broker = cluster.broker(1)
     with ExitStack() as stack:
         c, *connections = (stack.enter_context(broker.connect(120)) for _ in range(count + 1))
@@ -109,3 +110,22 @@ def test_paused_consumers(new_cluster, tmp_path, long, kind):
             list(pool.map(Consumer.finish, consumers))
     assert "readers_closed" not in Path(broker.log).read_text()
     assert proc_kb(broker.process.pid, "VmHWM:") << 10 < LIMIT + BASE
+
+
+@pytest.mark.smoke
+@pytest.mark.layouts(["combined-plaintext"])
+def test_stalled_share_consumers_leave_room_for_the_next(new_cluster):
+    """Their first batches alone exceed the response memory."""
+    broker = new_cluster(1, {"kvorum.memory.max.bytes": LIMIT} | SHARE_GROUPS).broker(1)
+    with ExitStack() as stack:
+        c, *connections = (stack.enter_context(broker.connect(120)) for _ in range(81))
+        create(c, "t", PARTITIONS)
+        records = wire.batch([VALUE] * BATCHES)
+        for p in range(PARTITIONS):
+            assert c.produce("t", p, records, timeout_ms=60000)[0] == wire.NONE
+        for i, own in enumerate(connections):
+            consumer = ShareConsumer(own, f"g{i}")
+            consumer.ask()
+            assert select.select([own.socket], [], [], 120)[0]
+        consumer.finish()
+    assert "readers_closed" not in Path(broker.log).read_text()

@@ -100,8 +100,9 @@ static void on_read(struct node_read_op *read)
     } else {
         f->round.records += node_share_acquire(&it->share, &demand, read);
         f->round.bytes += it->share.records.size;
-        f->charged_bytes += it->share.records.size;
-        kb_budget_charge(&f->rq->node->answer_budget, it->share.records.size);
+        size_t memory_bytes = kb_chain_memory_bytes(&it->share.records);
+        f->charged_bytes += memory_bytes;
+        kb_budget_charge(&f->rq->node->answer_budget, memory_bytes);
     }
     f->round.more |= read->more;
     node_read_release(read);

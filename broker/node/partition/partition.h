@@ -177,6 +177,10 @@ struct node_read_op {
     uint32_t aborted_version_;
 };
 void node_read(struct node_read_op *op);
+/* Only within `done` of a parsed read. If memory is short and a local file has the records, it adds
+ * these bytes of them to a response as a file range. Otherwise it returns false. */
+bool node_read_add_from_file(const struct node_read_op *op, uint64_t position, uint64_t size,
+                             struct kb_chain *to);
 /* Free the results. Accepts a zeroed operation. */
 void node_read_release(struct node_read_op *op);
 /* The in-sync follower in this rack to which the leader sends a consumer at this offset, or -1. */

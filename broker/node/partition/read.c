@@ -173,8 +173,7 @@ static void read_local(struct node_read_op *op, int64_t offset, int64_t bound, b
         .min_one = op->min_one,
         .budget = &p->node->read_budget,
         .parsed = op->parsed,
-        .as_files = as_files ||
-                    (!op->parsed && !node_response_may_buffer(&p->node->answer_budget, 0)),
+        .as_files = as_files || !node_response_may_buffer(&p->node->answer_budget, 0),
         .done = on_log_read,
         .user = op,
     };
@@ -276,8 +275,20 @@ void node_read(struct node_read_op *op)
     read_below(op, answer.bound);
 }
 
+bool node_read_add_from_file(const struct node_read_op *op, uint64_t position, uint64_t size,
+                             struct kb_chain *to)
+{
+    KB_ASSERT(op->parsed && position + size <= op->records.size);
+    if (op->log_read.file == NULL ||
+        node_response_may_buffer(&op->partition->node->answer_budget, op->records.size))
+        return false;
+    kb_chain_add_file(to, op->log_read.file, op->log_read.file_position + position, size);
+    return true;
+}
+
 void node_read_release(struct node_read_op *op)
 {
+    op->log_read.file = NULL;
     kb_chain_release(&op->records);
     op->aborted = kb_free(op->aborted);
     op->aborted_count = 0;

@@ -171,17 +171,20 @@ static void scan_read(struct scan *s, const struct node_read_op *read)
     }
 }
 
-static void collect_records(const struct scan *s, struct kb_chain *ret)
+static void collect_records(const struct scan *s, const struct node_read_op *read,
+                            struct kb_chain *ret)
 {
+    uint64_t position = 0; /* in the read's records */
     for (size_t i = 0; i < s->count; i++) {
         struct kb_slice run = s->places[i];
-        if (!s->batches[i].acquired)
-            continue;
-        while (i + 1 < s->count && s->batches[i + 1].acquired &&
+        bool acquired = s->batches[i].acquired;
+        while (acquired && i + 1 < s->count && s->batches[i + 1].acquired &&
                s->places[i + 1].block == run.block &&
                s->places[i + 1].position == run.position + run.size)
             run.size += s->places[++i].size;
-        kb_chain_add_block(ret, run.block, (size_t)run.position, (size_t)run.size);
+        if (acquired && !node_read_add_from_file(read, position, run.size, ret))
+            kb_chain_add_block(ret, run.block, (size_t)run.position, (size_t)run.size);
+        position += run.size;
     }
 }
 
@@ -207,7 +210,7 @@ int32_t node_share_acquire(struct node_share_op *op, const struct node_share_dem
     int32_t count = share_partition_acquire(&sp->state, &rules, &a, &op->acquired);
     if (count > 0)
         op->acquire_version_ = sp->state.version;
-    collect_records(&s, &op->records);
+    collect_records(&s, read, &op->records);
     if (s.count > 0) {
         sp->record_bytes = s.records > 0 ? (uint32_t)(read->records.size / s.records + 1) : 0;
         sp->batch_bytes = (uint32_t)(read->records.size / s.count);
