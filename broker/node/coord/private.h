@@ -3,6 +3,7 @@
 
 #include "broker/node/coord/marker.h"
 #include "broker/node/coord/runtime.h"
+#include "broker/node/task/retry.h"
 #include "replication/log/format/producers.h"
 #include "broker/node/base/state.h"
 #include "broker/node/base/load.h"
@@ -10,7 +11,7 @@
 enum { COORD_RETRY_MS = 200 }; /* before a reload, or a tick that could not append */
 
 enum coord_state {
-    COORD_UNLOADED,  /* no machine; loading starts at reload_ms */
+    COORD_UNLOADED,  /* no machine; loading starts when `reload` is due */
     COORD_REPLAYING, /* reading the log up to load_end */
     COORD_REPLAYED,  /* waiting for the high watermark to reach load_end */
     COORD_ACTIVE,
@@ -40,7 +41,7 @@ struct coord_shard {
     void *machine;
     enum coord_state state;
     bool failed; /* the next timer event unloads the shard */
-    uint64_t reload_ms;
+    struct node_retry reload;
     struct kb_timer *timer;
     TAILQ_ENTRY(coord_shard) entries;
     LIST_ENTRY(coord_shard) orphans;

@@ -121,11 +121,11 @@ static void on_timer(void *arg)
     struct coord_shard *s = arg;
     if (s->failed) {
         unload(s);
-        s->reload_ms = node_now(s->node) + COORD_RETRY_MS;
+        (void)node_retry_pause(s->node, &s->reload, &(struct node_retry_policy){COORD_RETRY_MS});
     }
     switch (s->state) {
     case COORD_UNLOADED:
-        if (!s->copying && node_now(s->node) >= s->reload_ms)
+        if (!s->copying && node_retry_is_due(s->node, &s->reload))
             coord_load_start(s);
         else
             kb_timer_arm(s->timer, COORD_RETRY_MS);

@@ -13,25 +13,26 @@
 #include "broker/node/quorum/staleness.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/peer/rpc.h"
+#include "broker/node/task/retry.h"
 #include "coordinator/metadata/remote.h"
 #include "proto/base/bucket.h"
 
 enum {
-    RETRY_MS = 100,
     CALL_TIMEOUT_MS = 1500, /* an answer this late is not waited for */
     EXIT_AFTER_MS = 1000,   /* after a failed disk: time to hand leaderships over */
     STOP_APPLY_MS = 300,    /* for what the controller moved to be replayed here */
     STOP_ALONE_MS = 1000,   /* without a majority nobody can take leaderships over */
     KEEP_GROUPS_MS = 5000,  /* longer than a client waits before it asks again */
 };
+static const struct node_retry_policy retry_policy = {.pause_ms = 100};
 
 struct node_lifecycle {
     struct node *node;
     int32_t controller; /* whom we registered with; -1 nobody */
     uint64_t controller_term;
     struct node_calls registration, heartbeat;
-    bool registered;      /* this controller has our registration and reports */
-    uint64_t register_ms; /* not before */
+    bool registered; /* this controller has our registration and reports */
+    struct node_retry register_retry;
     uint64_t office_term; /* of the newest controller that is seen to be in office */
     uint64_t beat_ms;     /* next heartbeat */
     uint64_t beat_sent_ms;
@@ -197,7 +198,7 @@ static void send_registration(struct node *n)
     add_abilities(n, &arena, &q);
     fill_endpoints(n, &arena, &q);
     node_partitions_report(n, &arena, &q.logs, &q.n_logs);
-    y->register_ms = node_now(n) + RETRY_MS;
+    (void)node_retry_pause(n, &y->register_retry, &retry_policy);
     node_calls_cancel(&y->heartbeat);
     (void)node_call_send(n, (struct node_call){.node_id = node_quorum_leader_id(n),
                                                .request = &m,
@@ -214,7 +215,7 @@ static bool can_register(struct node *n)
     struct node_lifecycle *y = n->lifecycle;
     return y != NULL && !n->freeing && node_partitions_recovered(n) && y->controller >= 0 &&
            !y->registered && !node_calls_pending(&y->registration) && node_quorum_core(n) != NULL &&
-           node_now(n) >= y->register_ms && n->state != NODE_STOPPED &&
+           node_retry_is_due(n, &y->register_retry) && n->state != NODE_STOPPED &&
            !node_partitions_closing(n) && y->exit_ms == 0;
 }
 
@@ -248,7 +249,7 @@ void node_lifecycle_leader(struct node *n)
         y->registered = false;
         node_calls_cancel(&y->registration);
         node_calls_cancel(&y->heartbeat);
-        y->register_ms = 0;
+        node_retry_reset(n, &y->register_retry);
         node_propose_again(n);
     }
     register_if_due(n);
@@ -264,7 +265,7 @@ void node_lifecycle_link(struct node *n, struct node_peer *peer)
         node_calls_cancel(&y->heartbeat);
         return;
     }
-    y->register_ms = 0;
+    node_retry_reset(n, &y->register_retry);
     register_if_due(n);
     if (y->registered)
         beat(n);
@@ -359,7 +360,7 @@ static void on_beat_answer(void *arg, const Kvorum__PeerMessage *answer, struct 
         kb_log_rate_warn(&y->rate, node_now(n), "lifecycle", "event=heartbeat_refused error=%s",
                          kw_error_name((enum kw_error)r->error));
         y->registered = false;
-        y->register_ms = 0;
+        node_retry_reset(n, &y->register_retry);
         register_if_due(n);
         return;
     }
@@ -477,7 +478,7 @@ void node_lifecycle_committed(struct node *n)
         (node_controller_get(n) == NULL && y->office_term == y->controller_term))
         return;
     y->office_term = y->controller_term;
-    y->register_ms = 0;
+    node_retry_reset(n, &y->register_retry);
     register_if_due(n);
 }
 

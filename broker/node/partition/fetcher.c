@@ -12,16 +12,14 @@
 #include "replication/log/format/head.h"
 
 enum {
-    RETRY_MS = 30, /* after an error for a partition; a new image comes sooner */
-    RETRY_MAX_MS = 500,
     ANSWERED_MS = 2 * NODE_FETCH_WAIT_MS,
     CALLS_MAX = 2,
     REQUEST_ITEMS_MAX = 2000,
     BATCH_HEAD_BYTES = 61,
 };
 
-static const struct node_retry_policy retry_policy = {.pause_ms = RETRY_MS,
-                                                      .pause_ms_max = RETRY_MAX_MS};
+/* After an error for a partition. A new image ends the pause. */
+static const struct node_retry_policy retry_policy = {.pause_ms = 30, .pause_ms_max = 500};
 
 struct fetcher;
 
@@ -453,7 +451,7 @@ static void entry_finish(struct node_fetcher_entry *e, int64_t streamed_to)
         log_dir_mark_set(p->dir->store, p->dir_log, LOG_DIR_PURGED, purged > 0 ? purged : -1);
     if (declined) { /* by then the broker knows that its disk is full */
         fx.flags &= ~(uint32_t)REP_FX_FETCH;
-        entry_due(e, RETRY_MAX_MS);
+        entry_due(e, retry_policy.pause_ms_max);
     }
     node_partition_run(p, &fx);
 }

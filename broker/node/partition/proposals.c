@@ -3,15 +3,16 @@
 #include "broker/node/partition/private.h"
 #include "broker/node/peer/rpc.h"
 #include "broker/node/quorum/quorum.h"
+#include "broker/node/task/retry.h"
 #include "coordinator/metadata/disks/directory.h"
 
 enum {
     ANSWER_TIMEOUT_MS = 1500, /* an answer this late is not waited for */
-    PROPOSE_RETRY_MS = 50,    /* after a lost proposal; a new controller ends the wait */
     REPORT_RETRY_MS = 500,
     ALTER_ITEMS_MAX = 1000,
     REPORT_ITEMS_MAX = 64,
 };
+static const struct node_retry_policy retry_policy = {.pause_ms = 50};
 
 struct alter_item {
     struct kb_uuid topic_id;
@@ -28,7 +29,7 @@ struct alter_call {
 struct node_proposals {
     struct node *node;
     struct kb_timer *flush_timer; /* proposals and reports of this round */
-    uint64_t flush_ms;            /* not before: a proposal was lost, e.g. without a controller */
+    struct node_retry retry;      /* of a lost proposal; a new controller ends the pause */
     struct node_calls alters;
     uint64_t number; /* of the last request */
     struct kb_log_rate rate;
@@ -95,7 +96,7 @@ static void on_altered(void *arg, const Kvorum__PeerMessage *answer, struct kb_b
             result = REP_PROPOSAL_STALE;
         }
         if (result == REP_PROPOSAL_LOST && current)
-            n->replicas->proposals->flush_ms = node_now(n) + PROPOSE_RETRY_MS;
+            (void)node_retry_pause(n, &n->replicas->proposals->retry, &retry_policy);
         alter_answer(n, &c->items[i], result);
     }
     alter_free(c);
@@ -132,12 +133,11 @@ alter_item_new(struct kb_arena *a, struct node_partition *p, const struct rep_pr
 
 static void flush_soon(struct node *n)
 {
-    uint64_t now = node_now(n);
     if (n->replicas->proposals == NULL)
         return; /* logs are still being opened: a standing report goes out once registered */
-    uint64_t from = n->replicas->proposals->flush_ms;
+    uint64_t wait_ms = node_retry_wait_ms(n, &n->replicas->proposals->retry);
     if (!kb_timer_armed(n->replicas->proposals->flush_timer))
-        kb_timer_arm(n->replicas->proposals->flush_timer, from > now ? from - now : 0);
+        kb_timer_arm(n->replicas->proposals->flush_timer, wait_ms);
 }
 
 static void flush_proposals(struct node *n)
@@ -268,7 +268,7 @@ void node_propose_again(struct node *n)
 {
     struct node_proposals *y = n->replicas->proposals;
     node_calls_expire(&y->alters);
-    y->flush_ms = 0;
+    node_retry_reset(n, &y->retry);
     if (kb_timer_armed(y->flush_timer))
         kb_timer_arm(y->flush_timer, 0);
 }

@@ -5,15 +5,16 @@
 #include "broker/node/request/authorize.h"
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
+#include "broker/node/task/retry.h"
 #include "coordinator/common/holdings.h"
 #include "proto/base/mutant.h"
 
 enum {
     FORWARD_TIMEOUT_MS = 10000, /* of requests that carry none */
-    FORWARD_RETRY_MS = 50,
-    FORWARD_CHECK_MS = 1500, /* longer than the metadata log needs to get the reserve's space */
+    FORWARD_CHECK_MS = 1500,    /* longer than the metadata log needs to get the reserve's space */
     FORWARDS_MAX = 1000,
 };
+static const struct node_retry_policy retry_policy = {.pause_ms = 50};
 
 /* A request that belongs to the active controller, on its way there and back (rule 6.11). */
 struct forward {
@@ -23,7 +24,7 @@ struct forward {
     struct kb_view payload;
     struct node_calls call;
     struct kb_timer *deadline;
-    uint64_t retry_ms;
+    struct node_retry retry;
     uint32_t application;
     TAILQ_ENTRY(forward) entries;
 };
@@ -154,9 +155,9 @@ static void forward_try(struct forward *f);
 static void forward_try_later(struct forward *f)
 {
     struct kb_timer *timer = f->node->clients->forwards->timer;
-    f->retry_ms = node_now(f->node) + FORWARD_RETRY_MS;
+    uint64_t pause_ms = node_retry_pause(f->node, &f->retry, &retry_policy);
     if (!kb_timer_armed(timer)) /* others wait for it: newcomers do not put them off */
-        kb_timer_arm(timer, FORWARD_RETRY_MS);
+        kb_timer_arm(timer, pause_ms);
 }
 
 static void on_forward_answer(void *arg, const Kvorum__PeerMessage *answer, struct kb_block *frame,
@@ -228,15 +229,14 @@ static void on_forward_timer(void *arg)
     struct node_forwards *t = arg;
     struct forward *f = NULL;
     struct forward *next = NULL;
-    uint64_t now_ms = node_now(t->node);
     TAILQ_FOREACH_SAFE(f, &t->list, entries, next)
     {
         if (node_calls_pending(&f->call) || f->answer != NULL)
             continue;
-        if (now_ms >= f->retry_ms)
+        if (node_retry_is_due(t->node, &f->retry))
             forward_try(f);
         else if (!kb_timer_armed(t->timer))
-            kb_timer_arm(t->timer, f->retry_ms - now_ms);
+            kb_timer_arm(t->timer, node_retry_wait_ms(t->node, &f->retry));
     }
 }
 
