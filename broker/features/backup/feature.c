@@ -19,16 +19,20 @@ static void fill_scrub(const struct node *n, int64_t now_ms, Kvorum__StatusBacku
                 now_ms > at->finished_ms ? (uint64_t)(now_ms - at->finished_ms) : 0);
 }
 
-static Kvorum__StatusBackups *make_backups(struct node *n, struct kb_arena *arena)
+static void status(struct node_request *rq, Kvorum__StatusResponse *ret)
 {
+    struct node *n = rq->node;
+    if (ret->bucket == NULL && meta_backup_last_sequence(n->image) == 0 &&
+        meta_restore_running(n->image) == NULL)
+        return;
     const struct meta_backup *complete = meta_backup_last_done(n->image, true);
     const struct meta_backup *done = meta_backup_last_done(n->image, false);
     const struct meta_backup *failed = meta_backup_last_failure(n->image);
     const struct meta_backup *running = meta_backup_active(n->image);
     const int64_t now_ms = node_wall_ms(n);
-    Kvorum__StatusBackups *w = kb_arena_new(arena, Kvorum__StatusBackups);
+    Kvorum__StatusBackups *w = ret->backups = kb_arena_new(&rq->arena, Kvorum__StatusBackups);
     if (w == NULL)
-        return NULL;
+        return;
     kvorum__status_backups__init(w);
     API_SET(w, coordinator, meta_bucket_broker(n->image));
     fill_scrub(n, now_ms, w);
@@ -45,17 +49,9 @@ static Kvorum__StatusBackups *make_backups(struct node *n, struct kb_arena *aren
         w->failure = failed->error;
     } else if (done != NULL && done->totals.missing > 0) {
         API_SET(w, failed_sequence, done->sequence);
-        w->failure = kb_arena_printf(arena, "it lacks %u partition%s", done->totals.missing,
+        w->failure = kb_arena_printf(&rq->arena, "it lacks %u partition%s", done->totals.missing,
                                      done->totals.missing == 1 ? "" : "s");
     }
-    return w;
-}
-
-static void status(struct node_request *rq, Kvorum__StatusResponse *ret)
-{
-    if (ret->bucket != NULL || meta_backup_last_sequence(rq->node->image) > 0 ||
-        meta_restore_running(rq->node->image) != NULL)
-        ret->backups = make_backups(rq->node, &rq->arena);
 }
 
 static void audit_backup(const struct node_request *rq, struct kb_view body)

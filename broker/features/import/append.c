@@ -58,8 +58,7 @@ static void raise_start(struct node_partition *p)
     int64_t start = attached(p)->source_start;
     if (KB_MUTANT("mirror-start-passes-source") && start > 0)
         start = node_partition_high_watermark(p);
-    if (start > node_partition_high_watermark(p))
-        start = node_partition_high_watermark(p);
+    start = node_min_offset(start, node_partition_high_watermark(p));
     /* A tiered log continues a deletion by itself once its tier record allows that (15.9). */
     if (start > node_partition_log_start(p) && start > node_log_start_deleted(p).offset &&
         start > kept_below(p))

@@ -68,4 +68,8 @@ typedef void import_describe_fn(struct node *n, struct kb_arena *arena,
 /* The other end of import_ask_broker. */
 void import_serve(struct node *n, const struct node_message *msg, import_describe_fn *describe);
 
+/* On the group's coordinator: deletes a share group that the mirror's source has dropped, unless it
+ * has had a member, or has state for a topic that this mirror does not write. Copies the id. */
+void import_expire_share_group(struct node *n, uint64_t mirror_id, struct kw_str id);
+
 #endif

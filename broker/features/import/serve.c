@@ -2,7 +2,6 @@
 #include "broker/node/base/storage.h"
 #include "broker/node/coord/group.h"
 #include "broker/features/import/import.h"
-#include "broker/features/import/share_expiry.h"
 #include "broker/node/partition/query.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/groups/mirrored.h"

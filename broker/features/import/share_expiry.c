@@ -1,6 +1,7 @@
 /* The steps are those of DeleteGroups. If one fails, the group expires again later. */
-#include "broker/features/import/share_expiry.h"
+#include "broker/features/import/import.h"
 
+#include "broker/node/base/state.h"
 #include "broker/node/coord/group.h"
 #include "broker/node/share/admin.h"
 #include "coordinator/groups/share/share.h"

@@ -4,7 +4,7 @@
 #include "broker/api/private_api.h"
 #include "broker/api/trash.h"
 #include "broker/node/controller/controller.h"
-#include "broker/features/mirror/log.h"
+#include "broker/features/mirror/mirror.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin.h"
 #include "proto/cluster/reversal.h"

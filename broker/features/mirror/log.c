@@ -1,4 +1,4 @@
-#include "broker/features/mirror/log.h"
+#include "broker/features/mirror/mirror.h"
 
 #include "broker/node/base/state.h"
 #include "broker/node/partition/remote.h"

@@ -5,6 +5,7 @@
 
 #include "broker/node/partition/partition.h"
 #include "broker/node/upkeep/repair_source.h"
+#include "proto/cluster/mirror.pb-c.h"
 
 /* ---- for node.c and wiring.c ---- */
 
@@ -55,5 +56,10 @@ uint64_t node_mirror_demand(const struct node *n, uint64_t mirror_id);
 
 /* Only the leader of a copy asks its source. Followers then repair from the leader. */
 node_refetch_fn node_mirror_refetch;
+
+/* log.c. For the leader of a partition that is being sealed: adds where the copied records end. */
+void node_mirror_report_end(const struct node_partition *p, Kvorum__MirrorPartitionUpdate *u);
+/* In the arena, and void if that fails. The image has the partition. */
+Kvorum__MirrorLog *node_mirror_describe_log(const struct node_partition *p, struct kb_arena *arena);
 
 #endif

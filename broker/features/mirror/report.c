@@ -2,7 +2,7 @@
  * None is repeated: if it fails, its copy meets the same condition again. */
 #include "broker/features/mirror/update.h"
 #include "broker/features/mirror/fetch_private.h"
-#include "broker/features/mirror/log.h"
+#include "broker/features/mirror/mirror.h"
 
 enum {
     POLL_MS = 10,

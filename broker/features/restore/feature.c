@@ -7,14 +7,14 @@ static void leadership_changed(struct node_partition *p, bool leading)
     node_restores_leadership_changed(node_partition_node(p));
 }
 
-static Kvorum__StatusBackups__Restore *make_restore(struct node *n, struct kb_arena *arena)
+static void status(struct node_request *rq, Kvorum__StatusResponse *ret)
 {
-    if (meta_restore_running(n->image) == NULL)
-        return NULL;
-    const Kvorum__RestoreStatus *s = node_restore_status(n->image, arena);
-    Kvorum__StatusBackups__Restore *w = kb_arena_new(arena, Kvorum__StatusBackups__Restore);
+    if (ret->backups == NULL || meta_restore_running(rq->node->image) == NULL)
+        return;
+    const Kvorum__RestoreStatus *s = node_restore_status(rq->node->image, &rq->arena);
+    Kvorum__StatusBackups__Restore *w = kb_arena_new(&rq->arena, Kvorum__StatusBackups__Restore);
     if (s == NULL || w == NULL)
-        return NULL;
+        return;
     kvorum__status_backups__restore__init(w);
     w->backup = s->options->backup;
     API_SET(w, partitions, s->partitions);
@@ -23,13 +23,7 @@ static Kvorum__StatusBackups__Restore *make_restore(struct node *n, struct kb_ar
     API_SET(w, done_bytes, s->done_bytes);
     for (size_t i = 0; i < s->n_problems; i++)
         API_SET(w, stuck, w->stuck || s->problems[i]->lasting);
-    return w;
-}
-
-static void status(struct node_request *rq, Kvorum__StatusResponse *ret)
-{
-    if (ret->backups != NULL)
-        ret->backups->restore = make_restore(rq->node, &rq->arena);
+    ret->backups->restore = w;
 }
 
 static const struct node_api apis[] = {

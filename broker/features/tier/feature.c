@@ -22,11 +22,6 @@ static void cancel(struct node *n)
 
 /* ---- status; nothing here asks the bucket ---- */
 
-static char *copy_of(struct kb_arena *arena, const char *text)
-{
-    return text != NULL ? kb_arena_strndup(arena, text, strlen(text)) : NULL;
-}
-
 static Kvorum__StatusTier *make_tier(struct kb_arena *arena, const struct meta_partition *p,
                                      struct node_partition *local)
 {
@@ -45,7 +40,7 @@ static Kvorum__StatusTier *make_tier(struct kb_arena *arena, const struct meta_p
         API_SET(w, pending_bytes, progress.pending_bytes);
         API_SET(w, lag_bytes, progress.lag_bytes);
         API_SET(w, lag_ms, progress.lag_ms);
-        w->error = copy_of(arena, progress.error);
+        w->error = progress.error != NULL ? kb_arena_printf(arena, "%s", progress.error) : NULL;
     }
     return w;
 }
@@ -165,9 +160,8 @@ static Kvorum__CorruptRange *new_range(struct node_request *rq, int64_t from, in
     if (item == NULL)
         return NULL;
     kvorum__corrupt_range__init(item);
-    item->has_from_offset = item->has_to_offset = true;
-    item->from_offset = from;
-    item->to_offset = to;
+    API_SET(item, from_offset, from);
+    API_SET(item, to_offset, to);
     return item;
 }
 

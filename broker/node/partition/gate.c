@@ -52,9 +52,7 @@ int64_t node_gate_retention_end(const struct node_partition *p)
     if (p->config.delivery_delay_ms == 0)
         return stable;
     int64_t end = node_partition_log_start(p);
-    if (p->gate != NULL && p->gate->due_end > end)
-        end = p->gate->due_end;
-    return end < stable ? end : stable;
+    return node_min_offset(p->gate != NULL ? node_max_offset(end, p->gate->due_end) : end, stable);
 }
 
 void node_gate_free(struct node_partition *p)
