@@ -4,6 +4,7 @@
 #include "coordinator/metadata/controller_private.h"
 #include "coordinator/metadata/query.h"
 #include "coordinator/metadata/trash.h"
+#include "proto/cluster/levels.h"
 #include "proto/kafka/codec.h"
 #include "proto/kafka/error.h"
 #include "proto/kafka/messages.h"

@@ -232,7 +232,7 @@ int meta_controller_elect(struct meta_controller *c, uint64_t now_ms,
                            .dry_run = req->dry_run};
     kvorum__elect_response__init(ret);
     ret->has_error = true;
-    if (!meta_kvorum_at_least(c->image, META_KVORUM_V6)) {
+    if (!meta_kvorum_at_least(c->image, KC_LEVEL_ELECTION_PLANS)) {
         ret->error = KW_UNSUPPORTED_VERSION;
         ret->message = kc_str("this needs kvorum.version 6. Run: kvorum feature upgrade");
         return 0;

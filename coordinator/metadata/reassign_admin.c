@@ -111,7 +111,7 @@ int meta_controller_reassign(struct meta_controller *c, uint64_t now_ms,
 {
     *ret = (struct kw_alter_partition_reassignments_response){
         .allow_replication_factor_change = req->allow_replication_factor_change};
-    if (!meta_kvorum_at_least(c->image, META_KVORUM_V3)) {
+    if (!meta_kvorum_at_least(c->image, KC_LEVEL_REASSIGNMENT)) {
         ret->error_code = KW_UNSUPPORTED_VERSION;
         ret->error_message = kw_str_of("Reassignment needs kvorum.version 3. Upgrade every node, "
                                        "then run: kvorum feature upgrade");

@@ -46,7 +46,7 @@ void meta_controller_expire_trash(struct meta_controller *c, int64_t wall_ms,
 
 static struct meta_verdict check_level(const struct meta_controller *c, struct kb_arena *arena)
 {
-    if (meta_kvorum_at_least(c->image, META_KVORUM_V6))
+    if (meta_kvorum_at_least(c->image, KC_LEVEL_TRASH))
         return meta_fine();
     return meta_refuse(arena, KW_UNSUPPORTED_VERSION,
                        "This needs kvorum.version 6. Upgrade every node, then run: kvorum feature "

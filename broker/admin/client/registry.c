@@ -1,9 +1,9 @@
 #include "broker/admin/client/registry.h"
+#include "proto/cluster/levels.h"
 
 #include <errno.h>
 
 enum {
-    REGISTRY_LEVEL = 9, /* of kvorum.version */
     PATIENCE_MS = 1500, /* longer than a broker holds a request */
 };
 
@@ -35,7 +35,7 @@ static bool lacks_registry(struct call *k)
     const struct kw_api_versions_response *versions = r.response;
     for (int32_t i = 0; i < versions->supported_features_count; i++) {
         if (kw_str_is(versions->supported_features[i].name, "kvorum.version"))
-            return versions->supported_features[i].max_version < REGISTRY_LEVEL;
+            return versions->supported_features[i].max_version < KC_LEVEL_REGISTRY;
     }
     return true;
 }

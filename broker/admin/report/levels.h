@@ -2,6 +2,7 @@
 #define CLI_LEVELS_H
 
 #include "broker/admin/report/cluster.h"
+#include "proto/cluster/levels.h"
 
 /* The cluster's feature levels, as the newest build among the responding nodes sees them. */
 struct cli_feature {

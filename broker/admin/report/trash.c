@@ -5,11 +5,9 @@
 
 #include "broker/admin/report/levels.h"
 
-enum { LEVEL_WITH_TRASH = 6 }; /* of kvorum.version */
-
 bool cli_trash_is_supported(struct cli_client *c, struct kb_arena *arena)
 {
-    return cli_broker_level(c, arena) >= LEVEL_WITH_TRASH;
+    return cli_broker_level(c, arena) >= KC_LEVEL_TRASH;
 }
 
 int cli_trash_begin(struct cli_client *c, struct kb_arena *arena, const char *what)
@@ -17,7 +15,7 @@ int cli_trash_begin(struct cli_client *c, struct kb_arena *arena, const char *wh
     int r = cli_refresh_for(c, what, NULL, 0);
     if (r != CLI_OK || cli_trash_is_supported(c, arena))
         return r;
-    return cli_level_fail(what, LEVEL_WITH_TRASH);
+    return cli_level_fail(what, KC_LEVEL_TRASH);
 }
 
 const struct cli_request *cli_ask_brokers(struct cli_client *c, struct kb_arena *arena,

@@ -2,9 +2,9 @@
  * at a time. Below kvorum.version 9, such a replica leaves the ISR until it is copied. */
 #include "broker/cli/plan/directories.h"
 #include "broker/cli/scale/private.h"
+#include "proto/cluster/levels.h"
 
 enum {
-    COPYING_LEVEL = 9, /* of kvorum.version */
     WAVE_REPLICAS_MAX = 32,
     WAVE_THROTTLED_S = 10,
     POLL_MS_MIN = 50,
@@ -147,7 +147,7 @@ static void plan_and_explain(struct scale *s, const struct scale_broker *b, bool
 
 void scale_plan_directories(struct scale *s)
 {
-    bool copies = !scale_is_below_level(s, COPYING_LEVEL);
+    bool copies = !scale_is_below_level(s, KC_LEVEL_DIRECTORY_COPIES);
     s->directory_moves.count = s->directory_moves.stranded = 0;
     for (size_t i = 0; i < s->state.brokers_count; i++) {
         if (s->state.brokers[i].directories_count > 1)

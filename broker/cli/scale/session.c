@@ -6,7 +6,7 @@
 #include "broker/admin/report/levels.h"
 #include "broker/cli/scale/private.h"
 
-enum { OUTAGE_MS = 60000, REQUEST_MS_MAX = 30000, KVORUM_VERSION_MIN = 3 };
+enum { OUTAGE_MS = 60000, REQUEST_MS_MAX = 30000 };
 
 int scale_run(const struct cli_args *args, const char *what, int (*run)(struct scale *))
 {
@@ -87,11 +87,11 @@ bool scale_is_below_level(struct scale *s, int32_t level)
 int scale_confirm(struct scale *s)
 {
     /* The controller would refuse too, but an older one cannot say why. */
-    if (scale_is_below_level(s, KVORUM_VERSION_MIN))
+    if (scale_is_below_level(s, KC_LEVEL_REASSIGNMENT))
         return scale_fail(
             s, CLI_FAILED,
             "this needs kvorum.version %d. Upgrade all nodes, then run: kvorum feature upgrade",
-            KVORUM_VERSION_MIN);
+            KC_LEVEL_REASSIGNMENT);
     bool is_new = scale_show_plan(s);
     scale_warn_of_trash(s);
     if (s->args->dry_run)

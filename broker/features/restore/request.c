@@ -2,6 +2,7 @@
  * then start or cancel the restore at the controller. */
 #include "broker/features/restore/private.h"
 #include "coordinator/metadata/features.h"
+#include "proto/cluster/levels.h"
 
 struct node_restore_request {
     struct node_task task; /* first */
@@ -321,7 +322,7 @@ static void begin(struct node_task *t)
     else if (problem != NULL)
         finish(r, KW_INVALID_REQUEST, problem);
     else if ((r->wanted.has_until_ms || r->wanted.roll_forward) &&
-             !meta_kvorum_at_least(t->node->image, META_KVORUM_V9))
+             !meta_kvorum_at_least(t->node->image, KC_LEVEL_RESTORE_ENDS))
         finish(r, KW_UNSUPPORTED_VERSION, "--until and --roll-forward need kvorum.version 9.");
     else if (is_repeat(r))
         finish(r, KW_NONE, NULL);

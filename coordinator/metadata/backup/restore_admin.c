@@ -126,7 +126,7 @@ static struct meta_verdict begin(struct meta_restore_command *k,
     head.options = b->head->options;
     head.principal = b->head->principal;
     head.host = b->head->host;
-    head.roles = meta_kvorum_at_least(k->c->image, META_KVORUM_V9) ? b->head->roles : NULL;
+    head.roles = meta_kvorum_at_least(k->c->image, KC_LEVEL_ROLES) ? b->head->roles : NULL;
     head.has_request_id = head.has_phase = head.has_started_ms = 1;
     head.request_id = b->head->request_id;
     head.phase = head.options->topic != NULL ? META_RESTORE_TOPICS : META_RESTORE_SETTINGS;

@@ -103,7 +103,8 @@ static int16_t move(struct meta_plan *plan, const struct meta_broker *b,
     const struct kb_uuid *now = meta_replica_directory(p, b->id);
     if (d == NULL)
         return KW_LOG_DIR_NOT_FOUND;
-    if (now == NULL || (bool)q->has_partition_epoch != meta_kvorum_at_least(image, META_KVORUM_V9))
+    if (now == NULL ||
+        (bool)q->has_partition_epoch != meta_kvorum_at_least(image, KC_LEVEL_DIRECTORY_COPIES))
         return KW_REPLICA_NOT_AVAILABLE;
     if (d->failed)
         return KW_KAFKA_STORAGE_ERROR;

@@ -91,7 +91,7 @@ static struct meta_verdict create(struct meta_mirror_command *k, char *name,
     struct meta_verdict v = meta_mirror_take_options(k, s, &m);
     if (v.error != KW_NONE)
         return v;
-    if (m.reverses_ms != 0 && !meta_kvorum_at_least(k->c->image, META_KVORUM_V9))
+    if (m.reverses_ms != 0 && !meta_kvorum_at_least(k->c->image, KC_LEVEL_REVERSAL))
         return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION, META_REVERSAL_NEEDS_LEVEL);
     if (k->mirror != NULL && k->mirror->phase != META_MIRROR_OPEN)
         return meta_refuse(k->arena, KW_DUPLICATE_RESOURCE,
@@ -432,7 +432,7 @@ static struct meta_verdict run(struct meta_mirror_command *k, const Kvorum__Mirr
                                const struct meta_trash_period *period)
 {
     const char *problem = meta_mirror_name_problem(req->name);
-    if (!meta_kvorum_at_least(k->c->image, META_KVORUM_V7))
+    if (!meta_kvorum_at_least(k->c->image, KC_LEVEL_MIRRORS))
         return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION, META_MIRROR_NEEDS_LEVEL);
     if (problem != NULL)
         return meta_refuse(k->arena, KW_INVALID_REQUEST, "%s", problem);

@@ -19,7 +19,7 @@ bool meta_mirror_text_is_plain(const char *text, bool ascii)
 
 static struct meta_verdict check_level(const struct meta_mirror_command *k)
 {
-    if (meta_kvorum_at_least(k->c->image, META_KVORUM_V9))
+    if (meta_kvorum_at_least(k->c->image, KC_LEVEL_MIRROR_OPTIONS))
         return meta_fine();
     return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION,
                        "These settings of a mirror need kvorum.version 9. Upgrade every node, then "

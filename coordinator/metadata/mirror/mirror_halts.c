@@ -32,7 +32,7 @@ struct meta_verdict meta_mirror_end_halts(struct meta_mirror_command *k,
                                           const struct meta_topic *const *topics, size_t count,
                                           bool skip_deleted)
 {
-    if (skip_deleted && !meta_kvorum_at_least(k->c->image, META_KVORUM_V9))
+    if (skip_deleted && !meta_kvorum_at_least(k->c->image, KC_LEVEL_MIRROR_SKIPS))
         return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION,
                            "Skipping deleted records needs kvorum.version 9. Finalize the upgrade "
                            "first.");

@@ -263,7 +263,7 @@ struct meta_verdict meta_mirror_reverse(struct meta_mirror_command *k,
 {
     const struct meta_mirror *m = k->mirror;
     bool preparing = m->reversal == META_REVERSAL_PREPARING;
-    if (!meta_kvorum_at_least(k->c->image, META_KVORUM_V9))
+    if (!meta_kvorum_at_least(k->c->image, KC_LEVEL_REVERSAL))
         return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION, META_REVERSAL_NEEDS_LEVEL);
     if (req->action_case == KVORUM__MIRROR_REQUEST__ACTION_FENCE && preparing)
         return fence(k, req->fence);

@@ -314,7 +314,7 @@ static struct meta_verdict run(struct meta_mirror_command *k, struct meta_mirror
     bool has_findings = update->source_brokers != NULL || update->started;
     int parts = has_findings + (update->n_partitions > 0) + (update->n_topics > 0) +
                 (update->n_acls > 0) + (update->ready != NULL);
-    if (!meta_kvorum_at_least(k->c->image, META_KVORUM_V7))
+    if (!meta_kvorum_at_least(k->c->image, KC_LEVEL_MIRRORS))
         return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION, META_MIRROR_NEEDS_LEVEL);
     if (b == NULL || b->epoch != sender.broker_epoch)
         return (struct meta_verdict){.error = KW_STALE_BROKER_EPOCH};

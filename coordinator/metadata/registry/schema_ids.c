@@ -101,7 +101,7 @@ int16_t meta_controller_schema_ids_update(struct meta_controller *c, const struc
         meta_topic_partition(meta_image_topic(image, KC_REGISTRY_TOPIC), 0);
     ProtobufCMessage *message = NULL;
     Kc__SchemaIdsRecord ids;
-    if (!meta_kvorum_at_least(image, META_KVORUM_V9))
+    if (!meta_kvorum_at_least(image, KC_LEVEL_REGISTRY))
         return KW_UNSUPPORTED_VERSION;
     if (kc_unpack(&kvorum__registry_ids_update__descriptor, u->arena, u->body, u->body.size,
                   &message) < 0)

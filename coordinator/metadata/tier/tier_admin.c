@@ -58,7 +58,7 @@ static int16_t check_bucket_id(const struct meta_image *image, uint64_t id)
 
 static int16_t check_marker(const struct meta_image *image, const Kc__FolderRecord *r)
 {
-    if (!meta_kvorum_at_least(image, META_KVORUM_V9))
+    if (!meta_kvorum_at_least(image, KC_LEVEL_BUCKET_FOLDERS))
         return KW_INVALID_REQUEST;
     return meta_folder_is_next_marker(image, r) ? KW_NONE : KW_INVALID_UPDATE_VERSION;
 }

@@ -59,13 +59,12 @@ int cli_acls_describe(struct cli_client *c, struct kb_arena *arena, const struct
 static bool may_be_ignored(struct cli_client *c, struct kb_arena *arena,
                            const struct cli_acl_list *list)
 {
-    enum { LEVEL_WITH_ROLES = 9 };
     bool denies_role = false;
     for (size_t i = 0; i < list->count; i++)
         denies_role |= list->items[i].permission == KW_ACL_DENY &&
                        kw_is_role(kw_str_view(list->items[i].principal));
     int32_t level = denies_role ? cli_broker_level(c, arena) : 0;
-    return level > 0 && level < LEVEL_WITH_ROLES;
+    return level > 0 && level < KC_LEVEL_ROLES;
 }
 
 int cli_acls_guard_roles(struct cli_client *c, struct kb_arena *arena, const char *where,

@@ -27,11 +27,10 @@ static int ask_brokers(struct cli_backup_run *run, const struct cli_cluster *c, 
 /* Where only some brokers have an outdated bucket, the new folder could end up in that one. */
 static int survey(struct cli_backup_run *run, struct survey *s)
 {
-    enum { LEVEL_WITH_FOLDERS = 9 };
     struct cli_cluster c;
     int r = cli_cluster_await(run->args, false, run->client.deadline_ms, &c);
     if (r == CLI_OK)
-        r = cli_need_level(&c, run->what, LEVEL_WITH_FOLDERS);
+        r = cli_need_level(&c, run->what, KC_LEVEL_BUCKET_FOLDERS);
     if (r == CLI_OK)
         r = ask_brokers(run, &c, s);
     cli_cluster_release(&c);

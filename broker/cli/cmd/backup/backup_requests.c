@@ -8,9 +8,7 @@
 #include "proto/base/assert.h"
 
 enum {
-    LEVEL_WITH_BACKUPS = 8, /* of kvorum.version */
-    LEVEL_WITH_ENDS = 9,    /* an earlier broker would ignore --until */
-    REQUEST_MS = 120000,    /* a broker may wait for the bucket's timeouts */
+    REQUEST_MS = 120000, /* a broker may wait for the bucket's timeouts */
     POLL_REQUEST_MS = 5000,
 };
 
@@ -25,7 +23,7 @@ static int check_cluster(const struct cli_backup_run *run)
                   "--help",
                   run->what);
     if (r == CLI_OK)
-        r = cli_need_level(&c, run->what, moves_ends ? LEVEL_WITH_ENDS : LEVEL_WITH_BACKUPS);
+        r = cli_need_level(&c, run->what, moves_ends ? KC_LEVEL_RESTORE_ENDS : KC_LEVEL_BACKUPS);
     for (size_t i = 0; i < c.nodes_count; i++)
         has_broker |= cli_node_serves(&c.nodes[i]) && !c.nodes[i].controller_only;
     if (r == CLI_OK && has_broker && !cli_has_bucket(&c)) {

@@ -39,7 +39,6 @@ int cli_mirror_pause(const struct cli_args *args)
 
 static int send_resume(struct cli_mirror_run *run, Kvorum__MirrorRequest *request)
 {
-    enum { LEVEL_WITH_SKIPS = 9 }; /* of kvorum.version */
     if (run->topics != NULL && request->n_resumed_topics == 0) {
         cli_error("%s: no topic of the mirror matches --topics. See: kvorum mirror status %s",
                   run->what, run->name);
@@ -48,7 +47,7 @@ static int send_resume(struct cli_mirror_run *run, Kvorum__MirrorRequest *reques
     request->action_case = KVORUM__MIRROR_REQUEST__ACTION_RESUME;
     request->resume = true;
     request->has_skip_deleted = request->skip_deleted = run->args->mirror.skip_deleted;
-    int r = request->skip_deleted ? cli_need_level(&run->cluster, run->what, LEVEL_WITH_SKIPS)
+    int r = request->skip_deleted ? cli_need_level(&run->cluster, run->what, KC_LEVEL_MIRROR_SKIPS)
                                   : CLI_OK;
     return r == CLI_OK && !run->args->dry_run ? cli_mirror_change(run, request) : r;
 }

@@ -3,8 +3,6 @@
 #include "broker/admin/report/levels.h"
 #include "broker/admin/util/util.h"
 
-enum { LEVEL_WITH_OPTIONS = 9 }; /* of kvorum.version */
-
 static bool parse_start(const char *text, int64_t *ret_ms)
 {
     *ret_ms = strcmp(text, "latest") == 0 ? -1 : 0;
@@ -36,7 +34,7 @@ int cli_mirror_read_settings(struct cli_mirror_run *run, Kvorum__MirrorSettings 
     /* An older controller would ignore them. */
     if (o->exclude_topics != NULL || o->exclude_groups != NULL || ret->start_ms != 0 ||
         ret->follows_deletions)
-        return cli_need_level(&run->cluster, run->what, LEVEL_WITH_OPTIONS);
+        return cli_need_level(&run->cluster, run->what, KC_LEVEL_MIRROR_OPTIONS);
     return CLI_OK;
 }
 
@@ -116,7 +114,7 @@ static int alter(struct cli_mirror_run *run)
     request.alter = &change;
     int r = cli_mirror_read_settings(run, &settings);
     if (r == CLI_OK && change.settings != NULL)
-        r = cli_need_level(&run->cluster, run->what, LEVEL_WITH_OPTIONS);
+        r = cli_need_level(&run->cluster, run->what, KC_LEVEL_MIRROR_OPTIONS);
     if (r == CLI_OK && needs_check(&args->mirror))
         r = check(run, &settings);
     if (r == CLI_OK && args->dry_run)

@@ -4,8 +4,6 @@
 #include "broker/cli/cmd/mirror/mirror.h"
 #include "broker/admin/report/levels.h"
 
-enum { LEVEL_WITH_MIRRORS = 7 }; /* of kvorum.version */
-
 static int compile(const char *option, const char *pattern, struct kb_regex **ret)
 {
     struct kb_regex_error error = {0};
@@ -76,7 +74,7 @@ int cli_mirror_with(const struct cli_args *args, const char *what, bool must_exi
     if (r == CLI_OK)
         r = load(&run);
     if (r == CLI_OK)
-        r = cli_need_level(&run.cluster, what, LEVEL_WITH_MIRRORS);
+        r = cli_need_level(&run.cluster, what, KC_LEVEL_MIRRORS);
     if (r == CLI_OK && must_exist && run.mirror == NULL)
         r = refuse_name(&run);
     if (r == CLI_OK)

@@ -13,8 +13,6 @@
 #include "broker/admin/report/levels.h"
 #include "proto/base/assert.h"
 
-enum { LEVEL_WITH_REVERSAL = 9 }; /* of kvorum.version */
-
 static int await(struct cli_reversal *r, int (*look)(void *, struct kb_buf *))
 {
     const struct cli_wait w = {.look = look,
@@ -249,7 +247,7 @@ static int finish(struct cli_reversal *r, json_t *rows)
 
 static int read_cluster_id(struct cli_mirror_run *side, const char **ret)
 {
-    int code = cli_need_level(&side->cluster, side->what, LEVEL_WITH_REVERSAL);
+    int code = cli_need_level(&side->cluster, side->what, KC_LEVEL_REVERSAL);
     cli_client_renew(&side->client);
     if (code == CLI_OK)
         code = cli_refresh_for(&side->client, side->what, NULL, 0);

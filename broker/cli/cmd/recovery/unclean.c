@@ -7,10 +7,9 @@
 #include "broker/admin/report/levels.h"
 
 enum {
-    ITEMS_MAX = 2000,     /* per request */
-    TIMEOUT_MS = 20000,   /* the controller waits up to 10 s for a silent replica */
-    RESPONSE_MS = 200,    /* of the timeout, for the broker's own response */
-    LEVEL_WITH_PLANS = 6, /* of kvorum.version */
+    ITEMS_MAX = 2000,   /* per request */
+    TIMEOUT_MS = 20000, /* the controller waits up to 10 s for a silent replica */
+    RESPONSE_MS = 200,  /* of the timeout, for the broker's own response */
 };
 
 static const char FAILURE[] = "cannot elect leaders";
@@ -45,7 +44,7 @@ int cli_unclean_has_plans(struct cli_client *c, struct kb_arena *arena)
     const Kvorum__StatusResponse *status = choose_broker(&e);
     if (status != NULL && status->denied != NULL)
         return -EACCES;
-    return cli_finalized_level(status) >= LEVEL_WITH_PLANS;
+    return cli_finalized_level(status) >= KC_LEVEL_ELECTION_PLANS;
 }
 
 /* ---- requests ---- */
