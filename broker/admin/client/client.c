@@ -312,6 +312,17 @@ static void learn_broker(struct cli_client *c, int32_t id, struct kw_str host, i
     cli_wire_learn_broker(c->wire, id, host, port);
 }
 
+const struct kw_api_versions_response *cli_client_versions(struct cli_client *c,
+                                                           struct kb_arena *arena)
+{
+    struct kw_api_versions_request request;
+    struct cli_request r = {.api_key = KW_API_API_VERSIONS, .version_cap = 3, .request = &request};
+    kw_api_versions_request_init(&request);
+    request.client_software_name = KW_STR("kvorum");
+    request.client_software_version = KW_STR("1");
+    return cli_client_ask(c, arena, &r) == 0 ? r.response : NULL;
+}
+
 int cli_client_refresh(struct cli_client *c, const char *const *topics, int32_t count)
 {
     struct kw_metadata_request request;

@@ -37,11 +37,13 @@ struct cli_request {
     const void *request; /* struct kw_X_request, of kw_X_request_init */
     /* One of Kvorum's own requests, instead of the three above. The client sets its timeout. */
     ProtobufCMessage *message;
-    bool patient;   /* cli_client_ask also repeats the message while the broker starts or is busy */
-                    /* Results. */
-    unsigned tries; /* more than 1: an earlier one may have been carried out */
-    int result;     /* 0, or a negative errno: -EPROTONOSUPPORT = the node does not speak it */
-    int16_t version;      /* that was used; set by prepare as well */
+    /* It has its own deadline, and is also repeated while the broker starts or is busy. */
+    bool patient;
+    struct cli_progress *line; /* cli_admin ends it before it prints; may be NULL */
+    /* Results. */
+    unsigned tries;  /* more than 1: an earlier one may have been carried out */
+    int result;      /* 0, or a negative errno: -EPROTONOSUPPORT = the node does not speak it */
+    int16_t version; /* that was used; set by prepare as well */
     const void *response; /* decoded, in the arena of the call; NULL unless result is 0 */
     /* Private. */
     struct wire_peer *peer_;
@@ -63,6 +65,9 @@ int cli_client_call(struct cli_client *c, struct kb_arena *arena, struct cli_req
  * repeated while its response says that there is no controller. */
 int cli_client_ask(struct cli_client *c, struct kb_arena *arena, struct cli_request *request);
 
+/* Any broker's ApiVersions response, with its features. NULL after a failure. */
+const struct kw_api_versions_response *cli_client_versions(struct cli_client *c,
+                                                           struct kb_arena *arena);
 /* Metadata of these topics (count -1: all), without creating any; brokers become known by id. 0 and
  * c->metadata (which lives until the next refresh), or a negative errno. */
 int cli_client_refresh(struct cli_client *c, const char *const *topics, int32_t count);

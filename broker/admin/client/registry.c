@@ -3,9 +3,7 @@
 
 #include <errno.h>
 
-enum {
-    PATIENCE_MS = 1500, /* longer than a broker holds a request */
-};
+enum { PATIENCE_MS = 1500 }; /* longer than a broker holds a request */
 
 struct call {
     struct cli_client *client;
@@ -25,14 +23,9 @@ static void fail(struct call *k, int error, const char *text)
 /* Apache Kafka and earlier releases close the connection on a request that they do not know. */
 static bool lacks_registry(struct call *k)
 {
-    struct kw_api_versions_request request;
-    struct cli_request r = {.api_key = KW_API_API_VERSIONS, .request = &request};
-    kw_api_versions_request_init(&request);
-    request.client_software_name = KW_STR("kvorum");
-    request.client_software_version = KW_STR("1");
-    if (cli_client_ask(k->client, k->arena, &r) < 0)
+    const struct kw_api_versions_response *versions = cli_client_versions(k->client, k->arena);
+    if (versions == NULL)
         return false;
-    const struct kw_api_versions_response *versions = r.response;
     for (int32_t i = 0; i < versions->supported_features_count; i++) {
         if (kw_str_is(versions->supported_features[i].name, "kvorum.version"))
             return versions->supported_features[i].max_version < KC_LEVEL_REGISTRY;

@@ -5,6 +5,7 @@
 
 #include "broker/admin/report/client_text.h"
 #include "broker/admin/report/cluster.h"
+#include "broker/admin/util/progress.h"
 
 enum { REFRESH_TRIES_MAX = 3 };
 
@@ -245,7 +246,14 @@ int cli_admin(struct cli_client *c, struct kb_arena *arena, const char *what,
     uint64_t late_ms = cli_now_ms() + (uint64_t)cli_server_timeout_ms(c) / 10 * 9;
     int r = cli_client_ask(c, arena, request);
     bool late = r == -ETIMEDOUT || (r == 0 && cli_now_ms() >= late_ms);
-    if (late && cli_tell_no_quorum(c->args)) {
+    if (r < 0 && request->line != NULL)
+        cli_progress_end(request->line);
+    if (r == -ETIMEDOUT && request->patient) {
+        (void)cli_tell_no_quorum(c->args);
+        cli_error("%s: the broker has not responded in time. See: kvorum status", what);
+        return CLI_TIMEOUT;
+    }
+    if (late && !request->patient && cli_tell_no_quorum(c->args)) {
         cli_error("%s: it did not finish within %.3g s (REQUEST_TIMED_OUT)", what,
                   (double)c->args->timeout_ms / 1000);
         return CLI_TIMEOUT;

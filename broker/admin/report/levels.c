@@ -157,15 +157,8 @@ int32_t cli_finalized_level(const Kvorum__StatusResponse *s)
 
 int32_t cli_broker_level(struct cli_client *c, struct kb_arena *arena)
 {
-    struct kw_api_versions_request request;
-    struct cli_request r = {.api_key = KW_API_API_VERSIONS, .version_cap = 3, .request = &request};
-    kw_api_versions_request_init(&request);
-    request.client_software_name = KW_STR("kvorum");
-    request.client_software_version = KW_STR("1");
-    if (cli_client_ask(c, arena, &r) < 0)
-        return 0;
-    const struct kw_api_versions_response *got = r.response;
-    for (int32_t i = 0; i < got->finalized_features_count; i++) {
+    const struct kw_api_versions_response *got = cli_client_versions(c, arena);
+    for (int32_t i = 0; got != NULL && i < got->finalized_features_count; i++) {
         if (kw_str_is(got->finalized_features[i].name, "kvorum.version"))
             return got->finalized_features[i].max_version_level;
     }

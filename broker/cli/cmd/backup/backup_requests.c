@@ -1,5 +1,4 @@
 /* Asking a cluster about backups and restores, and waiting for them. */
-#include <errno.h>
 #include <openssl/rand.h>
 
 #include "broker/cli/cmd/backup/backup.h"
@@ -57,19 +56,12 @@ int cli_backup_with(const struct cli_args *args, const char *what, cli_backup_fn
 /* Every request gets all of --timeout, because the question before it may have taken any time. */
 static const void *ask(struct cli_backup_run *run, ProtobufCMessage *request, int *ret_code)
 {
-    struct cli_request r = {.message = request, .patient = true};
+    struct cli_request r = {.message = request, .patient = true, .line = &run->line};
     const int64_t given_ms = run->args->timeout_ms;
     const bool is_shorter = CLI_GIVEN(run->args, timeout_ms) && given_ms < REQUEST_MS;
     run->client.deadline_ms = cli_now_ms() + (uint64_t)(is_shorter ? given_ms : REQUEST_MS);
-    if (cli_client_ask(&run->client, &run->arena, &r) == 0)
-        return r.response;
-    cli_progress_end(&run->line);
-    if (r.result == -ETIMEDOUT) {
-        (void)cli_tell_no_quorum(run->args);
-        cli_error("%s: the broker has not responded in time. See: kvorum status", run->what);
-    }
-    *ret_code = r.result == -ETIMEDOUT ? CLI_TIMEOUT : cli_client_fail(&run->client, run->what, &r);
-    return NULL;
+    *ret_code = cli_admin(&run->client, &run->arena, run->what, &r);
+    return r.response;
 }
 
 int cli_backup_ask(struct cli_backup_run *run, Kvorum__BackupRequest *request,
