@@ -39,6 +39,12 @@ struct meta_verdict meta_uneven_assignment(struct kb_arena *arena, int32_t count
 /* Refuses a topic's creation, deletion or growth if the request has used up its mutation quota. */
 struct meta_verdict meta_check_mutations(const struct meta_result *result);
 
+/* A meta_emit_fn for a struct meta_records. */
+static inline void meta_add_record(void *records, const Kc__Record *record)
+{
+    meta_records_add(records, record);
+}
+
 /* Names already seen in one request. Zero-initialise to start. */
 struct meta_names {
     struct meta_name *table; /* borrows the names */

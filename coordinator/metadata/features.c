@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "coordinator/metadata/image_private.h"
 #include "coordinator/metadata/records.h"
 #include "proto/cluster/unpack.h"
 
@@ -103,8 +104,5 @@ void meta_records_add_feature(struct meta_records *r, enum meta_feature_id id, i
     feature.name = kc_str(meta_feature_table[id].name);
     feature.has_level = 1;
     feature.level = level;
-    Kc__Record record = KC__RECORD__INIT;
-    record.kind_case = KC__RECORD__KIND_FEATURE;
-    record.feature = &feature;
-    meta_records_add(r, &record);
+    meta_records_add(r, META_RECORD(FEATURE, .feature = &feature));
 }

@@ -155,6 +155,11 @@ void meta_delta_add_partition(struct meta_delta *d, const struct meta_partition 
                               const struct meta_partition *former);
 void meta_delta_add_broker(struct meta_delta *d, int32_t id);
 
+/* Points to a record until the end of the enclosing block: META_RECORD(TIER, .tier = &r). */
+#define META_RECORD(kind, ...)                                                                     \
+    (&(Kc__Record){.base.descriptor = &kc__record__descriptor,                                     \
+                   .kind_case = KC__RECORD__KIND_##kind,                                           \
+                   __VA_ARGS__})
 /* Takes one record of a snapshot, which borrows from the caller. */
 typedef void meta_emit_fn(void *arg, const Kc__Record *record);
 

@@ -26,10 +26,7 @@ void meta_emit_topic_removal(struct meta_result *result, const struct kb_uuid *i
         gone.deleted_ms = period->deleted_ms;
         gone.expires_ms = period->expires_ms;
     }
-    Kc__Record record = KC__RECORD__INIT;
-    record.kind_case = KC__RECORD__KIND_TOPIC_REMOVE;
-    record.topic_remove = &gone;
-    meta_records_add(&result->records, &record);
+    meta_records_add(&result->records, META_RECORD(TOPIC_REMOVE, .topic_remove = &gone));
 }
 
 void meta_controller_expire_trash(struct meta_controller *c, int64_t wall_ms,
@@ -128,10 +125,7 @@ static struct meta_verdict emit_topic(struct restore *r)
         return v;
     Kc__TopicRecord topic;
     meta_topic_record_fill(&topic, &r->topic);
-    Kc__Record record = KC__RECORD__INIT;
-    record.kind_case = KC__RECORD__KIND_TOPIC;
-    record.topic = &topic;
-    meta_records_add(&r->result->records, &record);
+    meta_records_add(&r->result->records, META_RECORD(TOPIC, .topic = &topic));
     for (size_t i = 0; i < r->topic.configs.count; i++)
         meta_emit_config(r->result, META_RESOURCE_TOPIC, r->topic.name,
                          r->topic.configs.entries[i].name, r->topic.configs.entries[i].value);

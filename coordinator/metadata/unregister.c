@@ -73,11 +73,8 @@ static void emit_removal(struct meta_result *result, const struct meta_image *im
     removal.has_broker_id = removal.has_broker_epoch = 1;
     removal.broker_id = b->id;
     removal.broker_epoch = b->epoch;
-    Kc__Record record = KC__RECORD__INIT;
-    record.kind_case = KC__RECORD__KIND_BROKER_REMOVE;
-    record.broker_remove = &removal;
     remove_configs(result, image, b->id);
-    meta_records_add(&result->records, &record);
+    meta_records_add(&result->records, META_RECORD(BROKER_REMOVE, .broker_remove = &removal));
     meta_note(result, "event=broker_unregistered broker=%d", b->id);
 }
 

@@ -162,10 +162,7 @@ int meta_quotas_apply(struct meta_quotas *s, const Kc__QuotaRecord *r)
 
 void meta_quota_emit(const struct meta_quota *q, meta_quota_emit_fn *emit, void *arg)
 {
-    Kc__Record record = KC__RECORD__INIT;
     Kc__QuotaRecord r = KC__QUOTA_RECORD__INIT;
-    record.kind_case = KC__RECORD__KIND_QUOTA;
-    record.quota = &r;
     r.user = kc_str(q->user.data);
     r.client_id = kc_str(q->client_id.data);
     r.ip = kc_str(q->ip.data);
@@ -179,7 +176,7 @@ void meta_quota_emit(const struct meta_quota *q, meta_quota_emit_fn *emit, void 
     r.has_request_percentage = r.request_percentage > 0;
     r.has_controller_mutation_rate = r.controller_mutation_rate > 0;
     r.has_connection_creation_rate = r.connection_creation_rate > 0;
-    emit(arg, &record);
+    emit(arg, META_RECORD(QUOTA, .quota = &r));
 }
 
 void meta_quotas_emit(const struct meta_quotas *s, meta_quota_emit_fn *emit, void *arg)

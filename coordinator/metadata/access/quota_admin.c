@@ -204,11 +204,6 @@ struct alteration {
     size_t entities; /* including those that this request adds */
 };
 
-static void add_record(void *records, const Kc__Record *record)
-{
-    meta_records_add(records, record);
-}
-
 static struct meta_verdict alter_entity(struct alteration *a,
                                         const struct kw_alter_client_quotas_request_entry *e,
                                         struct meta_quota *q)
@@ -231,7 +226,7 @@ static struct meta_verdict alter_entity(struct alteration *a,
     if (meta_records_bytes(a->records) > META_PLAN_BYTES_MAX)
         return meta_refuse(a->arena, KW_POLICY_VIOLATION, "the request is too large; send several");
     a->entities += old == NULL;
-    meta_quota_emit(q, add_record, a->records);
+    meta_quota_emit(q, meta_add_record, a->records);
     return v;
 }
 

@@ -161,12 +161,9 @@ struct meta_backup meta_backup_of_record(const Kc__BackupRecord *r)
 void meta_backup_emit(const struct meta_backup *b, meta_emit_fn *emit, void *arg)
 {
     Kc__BackupRecord backup = meta_backup_record(b);
-    Kc__Record record = KC__RECORD__INIT;
     struct kb_buf body = {0};
     (void)kc_pack(&body, &backup.base);
-    record.kind_case = KC__RECORD__KIND_BACKUP;
-    record.backup = (ProtobufCBinaryData){body.size, body.data};
-    emit(arg, &record);
+    emit(arg, META_RECORD(BACKUP, .backup = {body.size, body.data}));
     kb_buf_release(&body);
 }
 

@@ -23,14 +23,9 @@ refuse(struct meta_backup_verdict *v, enum kw_error error, const char *format, .
     va_end(args);
 }
 
-static void take_record(void *arg, const Kc__Record *record)
-{
-    meta_records_add(arg, record);
-}
-
 static void add_record(struct meta_result *result, const struct meta_backup *b)
 {
-    meta_backup_emit(b, take_record, &result->records);
+    meta_backup_emit(b, meta_add_record, &result->records);
 }
 
 void meta_controller_backup_create(struct meta_controller *c, const struct meta_backup *wanted,
@@ -140,16 +135,13 @@ static void export_configs(const struct meta_resource_configs *from,
                            void (*emit)(void *, const Kc__Record *), void *arg)
 {
     Kc__ConfigRecord config = KC__CONFIG_RECORD__INIT;
-    Kc__Record record = KC__RECORD__INIT;
-    record.kind_case = KC__RECORD__KIND_CONFIG;
-    record.config = &config;
     config.has_resource_type = true;
     config.resource_type = from->type;
     config.resource_name = from->name;
     for (size_t i = 0; i < from->configs.count; i++) {
         config.name = from->configs.entries[i].name;
         config.value = from->configs.entries[i].value;
-        emit(arg, &record);
+        emit(arg, META_RECORD(CONFIG, .config = &config));
     }
 }
 

@@ -14,7 +14,7 @@ enum { UPDATE_BYTES_MAX = 1 << 20, SEAL_PARTITIONS = 10000 /* one more topic may
 
 void meta_restore_add(struct meta_restore_command *k, const Kvorum__RestoreRecord *r)
 {
-    meta_restore_emit(r, meta_mirror_add_record, k->result);
+    meta_restore_emit(r, meta_add_record, &k->result->records);
 }
 
 static void add_head(struct meta_restore_command *k, Kvorum__RestoreHead *head)
@@ -99,15 +99,12 @@ static bool is_available(const struct meta_image *image, const char *backup)
 static void skip_producer_ids(struct meta_restore_command *k, int64_t issued)
 {
     Kc__ProducerIdsRecord ids = KC__PRODUCER_IDS_RECORD__INIT;
-    Kc__Record record = KC__RECORD__INIT;
     if (issued < 0 || issued > INT64_MAX / 2 || KB_MUTANT("restore-keeps-producer-ids"))
         return;
     ids.has_next_id = 1;
     ids.next_id = issued + META_RECOVERY_PRODUCER_ID_STEP;
-    record.kind_case = KC__RECORD__KIND_PRODUCER_IDS;
-    record.producer_ids = &ids;
     if (ids.next_id > meta_image_next_producer_id(k->c->image))
-        meta_records_add(&k->result->records, &record);
+        meta_records_add(&k->result->records, META_RECORD(PRODUCER_IDS, .producer_ids = &ids));
 }
 
 static struct meta_verdict begin(struct meta_restore_command *k,

@@ -234,11 +234,8 @@ int meta_restore_apply(struct meta_image *image, uint64_t index, struct kb_view 
 void meta_restore_emit(const Kvorum__RestoreRecord *r, meta_emit_fn *emit, void *arg)
 {
     struct kb_buf body = {0};
-    Kc__Record record = KC__RECORD__INIT;
     (void)kc_pack(&body, &r->base);
-    record.kind_case = KC__RECORD__KIND_RESTORE;
-    record.restore = (ProtobufCBinaryData){body.size, body.data};
-    emit(arg, &record);
+    emit(arg, META_RECORD(RESTORE, .restore = {body.size, body.data}));
     kb_buf_release(&body);
 }
 

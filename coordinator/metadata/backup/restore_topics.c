@@ -73,7 +73,7 @@ static void mark(struct meta_restore_command *k, const Kvorum__RestoreNewTopic *
     copy.state = META_MIRRORED_COPYING;
     copy.partitions = (uint32_t)t->n_size_bytes;
     copy.wall_ms = k->wall_ms;
-    meta_mirror_emit_topic(&copy, meta_mirror_add_record, k->result);
+    meta_records_add(&k->result->records, META_RECORD(MIRROR_TOPIC, .mirror_topic = &copy));
     topic.has_topic_id = 1;
     topic.topic_id = copy.topic_id;
     topic.size_bytes = t->size_bytes;
@@ -83,13 +83,10 @@ static void mark(struct meta_restore_command *k, const Kvorum__RestoreNewTopic *
     meta_restore_add(k, &r);
     for (size_t i = 0; i < t->n_inherited; i++) {
         Kc__TierRecord tier = *t->inherited[i];
-        Kc__Record record = KC__RECORD__INIT;
         tier.has_topic_id = tier.has_sequence = 1;
         tier.topic_id = copy.topic_id;
         tier.sequence = 1;
-        record.kind_case = KC__RECORD__KIND_TIER;
-        record.tier = &tier;
-        meta_records_add(&k->result->records, &record);
+        meta_records_add(&k->result->records, META_RECORD(TIER, .tier = &tier));
     }
     meta_note(k->result, "event=restore_topic_created topic=%s partitions=%zu", t->name,
               t->n_size_bytes);

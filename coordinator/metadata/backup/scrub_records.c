@@ -130,12 +130,9 @@ int meta_scrub_apply(struct meta_image *image, struct kb_view body)
 
 static void emit_change(const struct meta_scrub_change *c, meta_emit_fn *emit, void *arg)
 {
-    Kc__Record record = KC__RECORD__INIT;
     struct kb_buf body = {0};
     meta_scrub_change_pack(c, &body);
-    record.kind_case = KC__RECORD__KIND_SCRUB;
-    record.scrub = (ProtobufCBinaryData){body.size, body.data};
-    emit(arg, &record);
+    emit(arg, META_RECORD(SCRUB, .scrub = {body.size, body.data}));
     kb_buf_release(&body);
 }
 
@@ -157,7 +154,6 @@ void meta_scrub_emit(const struct meta_image *image, meta_emit_fn *emit, void *a
 int16_t meta_controller_scrub_update(struct meta_controller *c, const struct meta_update *u)
 {
     ProtobufCMessage *message = NULL;
-    Kc__Record record = KC__RECORD__INIT;
     struct meta_scrub_change change;
     if (!meta_kvorum_at_least(c->image, META_KVORUM_V9))
         return KW_UNSUPPORTED_VERSION;
@@ -168,10 +164,8 @@ int16_t meta_controller_scrub_update(struct meta_controller *c, const struct met
         if (!parse(kc_view(&update->records[i]), &change))
             return KW_INVALID_REQUEST;
     }
-    record.kind_case = KC__RECORD__KIND_SCRUB;
     for (size_t i = 0; i < update->n_records; i++) {
-        record.scrub = update->records[i];
-        meta_records_add(&u->result->records, &record);
+        meta_records_add(&u->result->records, META_RECORD(SCRUB, .scrub = update->records[i]));
     }
     return KW_NONE;
 }

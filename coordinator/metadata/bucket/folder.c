@@ -1,7 +1,6 @@
 #include "coordinator/metadata/bucket/folder_private.h"
 
 #include "coordinator/metadata/backup/backup_private.h"
-#include "coordinator/metadata/controller.h"
 #include "coordinator/metadata/extension.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
@@ -72,44 +71,36 @@ static int apply_record(const struct meta_replay *replay)
 
 /* ---- records ---- */
 
-static Kc__Record record_of(Kc__FolderRecord *r, uint64_t folder, size_t history,
-                            struct meta_folder_marker marker)
+static void emit_folder(uint64_t folder, size_t history, struct meta_folder_marker marker,
+                        meta_emit_fn *emit, void *arg)
 {
-    Kc__Record record = KC__RECORD__INIT;
-    kc__folder_record__init(r);
-    r->has_folder = r->has_history = r->has_generation = r->has_token = true;
-    r->folder = folder;
-    r->history = (uint32_t)history;
-    r->generation = marker.generation;
-    r->token = marker.token;
-    record.kind_case = KC__RECORD__KIND_FOLDER;
-    record.folder = r;
-    return record;
+    Kc__FolderRecord r = KC__FOLDER_RECORD__INIT;
+    r.has_folder = r.has_history = r.has_generation = r.has_token = true;
+    r.folder = folder;
+    r.history = (uint32_t)history;
+    r.generation = marker.generation;
+    r.token = marker.token;
+    emit(arg, META_RECORD(FOLDER, .folder = &r));
 }
 
 void meta_folder_leave(const struct meta_image *image, uint64_t id, struct meta_result *result)
 {
-    Kc__FolderRecord r;
-    const Kc__Record record = record_of(&r, id, image->recoveries, (struct meta_folder_marker){0});
     KB_ASSERT(id != 0);
-    meta_records_add(&result->records, &record);
+    emit_folder(id, image->recoveries, (struct meta_folder_marker){0}, meta_add_record,
+                &result->records);
 }
 
 static void emit_section(const struct meta_image *image, enum meta_section section,
                          const struct meta_topic *t, meta_emit_fn *emit, void *arg)
 {
-    Kc__FolderRecord r;
-    Kc__Record record;
     if (section != META_AFTER_TOPICS)
         return;
     for (size_t i = 0; i <= image->recoveries; i++) {
-        record = record_of(&r, image->new_folders[i], i, (struct meta_folder_marker){0});
-        if (r.folder != 0)
-            emit(arg, &record);
+        if (image->new_folders[i] != 0)
+            emit_folder(image->new_folders[i], i, (struct meta_folder_marker){0}, emit, arg);
     }
-    record = record_of(&r, meta_bucket_folder(image), 0, meta_folder_marker(image));
-    if (r.generation > 0)
-        emit(arg, &record);
+    if (image->marker_generation > 0)
+        emit_folder(meta_bucket_folder(image), 0, meta_folder_marker(image), emit, arg);
 }
 
 const struct meta_extension meta_bucket_extension = {

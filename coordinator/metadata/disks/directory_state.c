@@ -10,16 +10,13 @@ void meta_emit_directory_change(struct meta_result *result, const struct meta_br
                                 const struct meta_directory *d, Kc__BrokerDirectory change)
 {
     Kc__BrokerChangeRecord broker = KC__BROKER_CHANGE_RECORD__INIT;
-    Kc__Record record = KC__RECORD__INIT;
     KB_ASSERT(meta_broker_directory(b, &d->id) == d);
     change.has_id = broker.has_broker_id = broker.has_broker_epoch = 1;
     change.id = kc_uuid_field(&d->id);
     broker.broker_id = b->id;
     broker.broker_epoch = b->epoch;
     broker.directory = &change;
-    record.kind_case = KC__RECORD__KIND_BROKER_CHANGE;
-    record.broker_change = &broker;
-    meta_records_add(&result->records, &record);
+    meta_records_add(&result->records, META_RECORD(BROKER_CHANGE, .broker_change = &broker));
 }
 
 bool meta_directories_heartbeat(struct meta_controller *c, const struct meta_broker *b,

@@ -121,7 +121,6 @@ static void emit_mark(struct meta_result *result, const struct disk *d, bool slo
 {
     const struct meta_broker *b = d->broker;
     Kc__BrokerChangeRecord change = KC__BROKER_CHANGE_RECORD__INIT;
-    Kc__Record record = KC__RECORD__INIT;
     KB_ASSERT(slow != d->slow);
     if (d->directory != NULL) {
         emit_directory_mark(result, d, slow);
@@ -131,9 +130,7 @@ static void emit_mark(struct meta_result *result, const struct disk *d, bool slo
     change.broker_id = b->id;
     change.broker_epoch = b->epoch;
     change.slow = slow;
-    record.kind_case = KC__RECORD__KIND_BROKER_CHANGE;
-    record.broker_change = &change;
-    meta_records_add(&result->records, &record);
+    meta_records_add(&result->records, META_RECORD(BROKER_CHANGE, .broker_change = &change));
     meta_note(result, "event=broker_disk_%s broker=%d wait_ms=%llu", slow ? "slow" : "fast_again",
               b->id, (unsigned long long)(d->watch->wait_us / 1000));
 }

@@ -8,15 +8,10 @@
 
 /* ---- records ---- */
 
-void meta_mirror_add_record(void *result, const Kc__Record *record)
-{
-    meta_records_add(&((struct meta_result *)result)->records, record);
-}
-
 void meta_mirror_write(struct meta_mirror_command *k, const struct meta_mirror *next)
 {
     Kc__MirrorRecord r = meta_mirror_record(next);
-    meta_mirror_emit(&r, meta_mirror_add_record, k->result);
+    meta_records_add(&k->result->records, META_RECORD(MIRROR, .mirror = &r));
 }
 
 static Kc__MirrorTopicRecord state_record(const struct meta_mirror_command *k,
@@ -34,7 +29,7 @@ void meta_mirror_set_state(struct meta_mirror_command *k, const struct meta_topi
                            enum meta_mirrored_state state)
 {
     Kc__MirrorTopicRecord r = state_record(k, t, state);
-    meta_mirror_emit_topic(&r, meta_mirror_add_record, k->result);
+    meta_records_add(&k->result->records, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
 }
 
 const struct meta_partition *meta_mirror_halted_partition(const struct meta_topic *t)
@@ -301,7 +296,7 @@ struct meta_verdict meta_mirror_stop(struct meta_mirror_command *k,
         }
         Kc__MirrorTopicRecord r = state_record(k, t, META_MIRRORED_SEALING);
         r.has_failed_over = r.failed_over = failover || meta_mirror_halted_partition(t) != NULL;
-        meta_mirror_emit_topic(&r, meta_mirror_add_record, k->result);
+        meta_records_add(&k->result->records, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
     }
     if (end) {
         next.phase = META_MIRROR_ENDED;
@@ -367,7 +362,7 @@ static struct meta_verdict recopy(struct meta_mirror_command *k,
     if (t != NULL)
         meta_emit_topic_removal(k->result, &t->id, period);
     meta_mirror_emit_absent(k->mirror, (struct meta_mirror_absent){req->topic, true},
-                            meta_mirror_add_record, k->result);
+                            meta_add_record, &k->result->records);
     meta_mirror_write(k, k->mirror);
     meta_note(k->result, "event=mirror_recopy mirror=%s topic=%s", k->mirror->name, req->topic);
     return meta_fine();
@@ -399,7 +394,7 @@ static struct meta_verdict remove_mirror(struct meta_mirror_command *k)
                            sealing, name, name);
     Kc__MirrorRecord r = meta_mirror_record(k->mirror);
     r.has_removed = r.removed = 1;
-    meta_mirror_emit(&r, meta_mirror_add_record, k->result);
+    meta_records_add(&k->result->records, META_RECORD(MIRROR, .mirror = &r));
     meta_note(k->result, "event=mirror_removed mirror=%s", name);
     return meta_fine();
 }

@@ -23,8 +23,6 @@ static inline bool meta_mirror_owns(const struct meta_mirror *m, const struct me
 
 /* ---- mirror_admin.c ---- */
 
-/* A meta_emit_fn whose arg is a struct meta_result. */
-void meta_mirror_add_record(void *result, const Kc__Record *record);
 /* Replaces the mirror's state, which also raises its changed_index. */
 void meta_mirror_write(struct meta_mirror_command *k, const struct meta_mirror *next);
 void meta_mirror_set_state(struct meta_mirror_command *k, const struct meta_topic *t,

@@ -85,10 +85,7 @@ void meta_mirror_forget(struct meta_mirror_command *k, char *topic)
     r.has_mirror_id = r.has_forgotten = r.forgotten = 1;
     r.mirror_id = k->mirror->id;
     r.topic = topic;
-    Kc__Record record = KC__RECORD__INIT;
-    record.kind_case = KC__RECORD__KIND_MIRROR_ABSENT;
-    record.mirror_absent = &r;
-    meta_mirror_add_record(k->result, &record);
+    meta_records_add(&k->result->records, META_RECORD(MIRROR_ABSENT, .mirror_absent = &r));
 }
 
 /* ---- an operator's settings ---- */
@@ -167,6 +164,6 @@ struct meta_verdict meta_mirror_take_findings(struct meta_mirror_command *k,
     Kc__MirrorRecord r = meta_mirror_record(&next);
     r.has_changed_index = 1; /* so that a poll or a promotion continues */
     r.changed_index = next.changed_index;
-    meta_mirror_emit(&r, meta_mirror_add_record, k->result);
+    meta_records_add(&k->result->records, META_RECORD(MIRROR, .mirror = &r));
     return v;
 }

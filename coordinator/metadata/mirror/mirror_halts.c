@@ -50,7 +50,7 @@ struct meta_verdict meta_mirror_end_halts(struct meta_mirror_command *k,
         r.has_skips_deleted = skip_deleted != t->mirrored->skips_deleted;
         r.skips_deleted = skip_deleted;
         if (r.resumed || r.has_skips_deleted)
-            meta_mirror_emit_topic(&r, meta_mirror_add_record, k->result);
+            meta_records_add(&k->result->records, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
     }
     return meta_fine();
 }
@@ -82,5 +82,5 @@ void meta_mirror_note_retention(struct meta_mirror_command *k, const struct meta
     if (former_value_matters(t->mirrored) &&
         t->mirrored->former_delete_retention_ms < before.delete_retention_ms)
         r.former_delete_retention_ms = t->mirrored->former_delete_retention_ms;
-    meta_mirror_emit_topic(&r, meta_mirror_add_record, k->result);
+    meta_records_add(&k->result->records, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
 }

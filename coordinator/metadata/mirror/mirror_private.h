@@ -34,8 +34,6 @@ bool meta_mirror_reason_valid(const char *reason);
 Kc__MirrorRecord meta_mirror_record(const struct meta_mirror *m);
 /* A record that changes nothing yet. */
 Kc__MirrorTopicRecord meta_mirror_topic_record(const struct kb_uuid *topic_id);
-void meta_mirror_emit(Kc__MirrorRecord *r, meta_emit_fn *emit, void *arg);
-void meta_mirror_emit_topic(Kc__MirrorTopicRecord *r, meta_emit_fn *emit, void *arg);
 void meta_mirror_emit_partition(const struct meta_partition *p,
                                 const struct meta_mirrored_partition *state, meta_emit_fn *emit,
                                 void *arg);

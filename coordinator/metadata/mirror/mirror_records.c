@@ -42,22 +42,6 @@ Kc__MirrorTopicRecord meta_mirror_topic_record(const struct kb_uuid *topic_id)
     return r;
 }
 
-void meta_mirror_emit(Kc__MirrorRecord *r, meta_emit_fn *emit, void *arg)
-{
-    Kc__Record record = KC__RECORD__INIT;
-    record.kind_case = KC__RECORD__KIND_MIRROR;
-    record.mirror = r;
-    emit(arg, &record);
-}
-
-void meta_mirror_emit_topic(Kc__MirrorTopicRecord *r, meta_emit_fn *emit, void *arg)
-{
-    Kc__Record record = KC__RECORD__INIT;
-    record.kind_case = KC__RECORD__KIND_MIRROR_TOPIC;
-    record.mirror_topic = r;
-    emit(arg, &record);
-}
-
 void meta_mirror_emit_partition(const struct meta_partition *p,
                                 const struct meta_mirrored_partition *state, meta_emit_fn *emit,
                                 void *arg)
@@ -98,10 +82,7 @@ void meta_mirror_emit_partition(const struct meta_partition *p,
     r.kept_below = state->rewind.kept_below;
     r.has_tail_topic_id = !kb_uuid_is_zero(&state->rewind.tail_topic_id);
     r.tail_topic_id = kc_uuid_field(&state->rewind.tail_topic_id);
-    Kc__Record record = KC__RECORD__INIT;
-    record.kind_case = KC__RECORD__KIND_MIRROR_PARTITION;
-    record.mirror_partition = &r;
-    emit(arg, &record);
+    emit(arg, META_RECORD(MIRROR_PARTITION, .mirror_partition = &r));
 }
 
 void meta_mirror_emit_fence(const struct meta_topic *t, uint64_t mirror_id, meta_emit_fn *emit,
@@ -110,7 +91,7 @@ void meta_mirror_emit_fence(const struct meta_topic *t, uint64_t mirror_id, meta
     Kc__MirrorTopicRecord r = meta_mirror_topic_record(&t->id);
     r.has_fenced_by = 1;
     r.fenced_by = mirror_id;
-    meta_mirror_emit_topic(&r, emit, arg);
+    emit(arg, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
 }
 
 void meta_mirror_emit_absent(const struct meta_mirror *m, struct meta_mirror_absent absent,
@@ -123,10 +104,7 @@ void meta_mirror_emit_absent(const struct meta_mirror *m, struct meta_mirror_abs
     r.has_recopy = r.recopy = absent.recopy;
     r.has_source_topic_id = !kb_uuid_is_zero(&absent.source_topic_id);
     r.source_topic_id = kc_uuid_field(&absent.source_topic_id);
-    Kc__Record record = KC__RECORD__INIT;
-    record.kind_case = KC__RECORD__KIND_MIRROR_ABSENT;
-    record.mirror_absent = &r;
-    emit(arg, &record);
+    emit(arg, META_RECORD(MIRROR_ABSENT, .mirror_absent = &r));
 }
 
 static void emit_mirrors(const struct meta_image *image, meta_emit_fn *emit, void *arg)
@@ -136,7 +114,7 @@ static void emit_mirrors(const struct meta_image *image, meta_emit_fn *emit, voi
         Kc__MirrorRecord r = meta_mirror_record(&e->mirror);
         r.has_changed_index = 1;
         r.changed_index = e->mirror.changed_index;
-        meta_mirror_emit(&r, emit, arg);
+        emit(arg, META_RECORD(MIRROR, .mirror = &r));
         for (size_t k = 0; k < e->absent_count; k++)
             meta_mirror_emit_absent(&e->mirror, e->absent[k], emit, arg);
     }
@@ -166,7 +144,7 @@ static void emit_copy(const struct meta_topic *t, meta_emit_fn *emit, void *arg)
     r.former_until_ms = m->former_until_ms;
     r.halt_reason = m->halt.reason;
     r.halt_message = m->halt.message;
-    meta_mirror_emit_topic(&r, emit, arg);
+    emit(arg, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
     /* A restored topic gets its partitions one record at a time. */
     for (size_t i = 0; i < m->partitions_count && i < t->partitions_count; i++)
         meta_mirror_emit_partition(t->partitions[i], &m->partitions[i], emit, arg);

@@ -20,7 +20,7 @@ static struct meta_verdict fence(struct meta_mirror_command *k, const Kvorum__Mi
             return meta_refuse(k->arena, KW_POLICY_VIOLATION,
                                "Topic %s is internal, or another mirror or a restore writes it.",
                                t->name);
-        meta_mirror_emit_fence(t, k->mirror->id, meta_mirror_add_record, k->result);
+        meta_mirror_emit_fence(t, k->mirror->id, meta_add_record, &k->result->records);
         meta_note(k->result, "event=mirror_topic_fenced mirror=%s topic=%s", k->mirror->name,
                   t->name);
     }
@@ -54,11 +54,8 @@ static bool trash_has_room(const struct takeover *o)
 static void emit_topic(struct meta_result *result, const struct meta_topic *t)
 {
     Kc__TopicRecord topic;
-    Kc__Record record = KC__RECORD__INIT;
     meta_topic_record_fill(&topic, t);
-    record.kind_case = KC__RECORD__KIND_TOPIC;
-    record.topic = &topic;
-    meta_records_add(&result->records, &record);
+    meta_records_add(&result->records, META_RECORD(TOPIC, .topic = &topic));
     for (size_t i = 0; i < t->configs.count; i++)
         meta_emit_config(result, META_RESOURCE_TOPIC, t->name, t->configs.entries[i].name,
                          t->configs.entries[i].value);
@@ -118,7 +115,7 @@ static struct meta_verdict replace(const struct takeover *o)
                                 meta_trash_replication(t->partitions[i]));
     (void)meta_placer_free(placer);
     Kc__MirrorTopicRecord r = copy_record(o, &next.id, count);
-    meta_mirror_emit_topic(&r, meta_mirror_add_record, k->result);
+    meta_records_add(&k->result->records, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
     meta_note(k->result, "event=mirror_recopy mirror=%s topic=%s", k->mirror->name, t->name);
     return meta_fine();
 }
@@ -180,7 +177,7 @@ static void emit_rewind(const struct takeover *o, size_t index, const struct kb_
     for (size_t i = 0; i < state.epochs_count; i++)
         epochs[i] = (struct meta_source_epoch){.source_epoch = item->source_epochs->epochs[i],
                                                .offset = item->source_epochs->offsets[i]};
-    meta_mirror_emit_partition(p, &state, meta_mirror_add_record, o->k->result);
+    meta_mirror_emit_partition(p, &state, meta_add_record, &o->k->result->records);
 }
 
 static struct meta_verdict rewind_logs(const struct takeover *o)
@@ -211,7 +208,7 @@ static struct meta_verdict rewind_logs(const struct takeover *o)
     }
     if (diverged > 0 && trash_has_room(o))
         tail_id = emit_tail_topic(o);
-    meta_mirror_emit_topic(&r, meta_mirror_add_record, k->result);
+    meta_records_add(&k->result->records, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
     for (size_t i = 0; i < t->partitions_count; i++)
         emit_rewind(o, i, &tail_id);
     meta_note(k->result, "event=mirror_topic_reversed mirror=%s topic=%s diverged_partitions=%zu",

@@ -122,7 +122,7 @@ static struct meta_verdict halt_topic(struct meta_mirror_command *k, const struc
     Kc__MirrorTopicRecord r = meta_mirror_topic_record(&t->id);
     r.halt_reason = halt.reason;
     r.halt_message = halt.message;
-    meta_mirror_emit_topic(&r, meta_mirror_add_record, k->result);
+    meta_records_add(&k->result->records, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
     meta_note(k->result, "event=mirror_halted mirror=%s topic=%s reason=%s", k->mirror->name,
               t->name, reason);
     return v;
@@ -293,7 +293,7 @@ static void mark_copy(struct meta_mirror_command *k, const Kvorum__MirrorTopicUp
                                                         : META_MIRRORED_COPYING;
     r.partitions = (uint32_t)item->partitions;
     r.wall_ms = k->wall_ms;
-    meta_mirror_emit_topic(&r, meta_mirror_add_record, k->result);
+    meta_records_add(&k->result->records, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
     meta_note(k->result, "event=mirror_topic_created mirror=%s topic=%s partitions=%d",
               k->mirror->name, item->name, item->partitions);
 }
@@ -341,7 +341,7 @@ static void grow_collected(struct updates *u)
         r.has_partitions = r.has_wall_ms = 1;
         r.partitions = (uint32_t)u->growths.topics[i].count;
         r.wall_ms = k->wall_ms;
-        meta_mirror_emit_topic(&r, meta_mirror_add_record, k->result);
+        meta_records_add(&k->result->records, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
         meta_note(k->result, "event=mirror_partitions_added mirror=%s topic=%s partitions=%u",
                   k->mirror->name, t->name, r.partitions);
     }

@@ -161,7 +161,7 @@ static struct meta_verdict update_partition(struct partition_updates *all,
     }
     take_progress(&next, p, u);
     if (next.changed)
-        meta_mirror_emit_partition(p, &next.state, meta_mirror_add_record, k->result);
+        meta_mirror_emit_partition(p, &next.state, meta_add_record, &k->result->records);
     if (next.state.sealed)
         count_seal(all, p->topic);
     return meta_fine();

@@ -43,14 +43,11 @@ static int apply_record(const struct meta_replay *replay)
 
 static Kc__Record record_of(Kc__SchemaIdsRecord *ids, int32_t highest, uint64_t origin)
 {
-    Kc__Record record = KC__RECORD__INIT;
     kc__schema_ids_record__init(ids);
     ids->has_highest = ids->has_origin = true;
     ids->highest = highest;
     ids->origin = origin;
-    record.kind_case = KC__RECORD__KIND_SCHEMA_IDS;
-    record.schema_ids = ids;
-    return record;
+    return *META_RECORD(SCHEMA_IDS, .schema_ids = ids);
 }
 
 static void emit_section(const struct meta_image *image, enum meta_section section,

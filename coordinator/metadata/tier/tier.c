@@ -277,13 +277,10 @@ static void emit_topic(const struct meta_topic *t, meta_emit_fn *emit, void *arg
     for (size_t i = 0; t->tiered != NULL && i < t->partitions_count; i++) {
         const struct meta_tier *tier = meta_tier_state(t->partitions[i]);
         Kc__TierRecord r;
-        Kc__Record record = KC__RECORD__INIT;
         if (tier->sequence == 0 && tier->recoveries == 0)
             continue;
         meta_tier_record_fill(&r, &t->id, (int32_t)i, tier);
-        record.kind_case = KC__RECORD__KIND_TIER;
-        record.tier = &r;
-        emit(arg, &record);
+        emit(arg, META_RECORD(TIER, .tier = &r));
     }
 }
 
@@ -291,22 +288,10 @@ static void emit_cleanups(const struct meta_cleanups *c, meta_emit_fn *emit, voi
 {
     for (size_t i = 0; i < c->count; i++) {
         Kc__TierCleanupRecord r = KC__TIER_CLEANUP_RECORD__INIT;
-        Kc__Record record = KC__RECORD__INIT;
         r.has_topic_id = 1;
         r.topic_id = kc_uuid_field(&c->ids[i]);
-        record.kind_case = KC__RECORD__KIND_TIER_CLEANUP;
-        record.tier_cleanup = &r;
-        emit(arg, &record);
+        emit(arg, META_RECORD(TIER_CLEANUP, .tier_cleanup = &r));
     }
-}
-
-static void emit_bucket_id(const struct meta_image *image, meta_emit_fn *emit, void *arg)
-{
-    Kc__Record record = KC__RECORD__INIT;
-    record.kind_case = KC__RECORD__KIND_BUCKET_ID;
-    record.bucket_id = image->bucket_id;
-    if (image->bucket_id != 0)
-        emit(arg, &record);
 }
 
 /* ---- hooks ---- */
@@ -340,7 +325,8 @@ static void emit_section(const struct meta_image *image, enum meta_section secti
         emit_topic(t, emit, arg);
     } else if (section == META_AFTER_TOPICS) {
         emit_cleanups(&image->trash.cleanups, emit, arg);
-        emit_bucket_id(image, emit, arg);
+        if (image->bucket_id != 0)
+            emit(arg, META_RECORD(BUCKET_ID, .bucket_id = image->bucket_id));
     }
 }
 
