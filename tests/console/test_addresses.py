@@ -1,6 +1,7 @@
 """The addresses that the listener binds, and the one that ACLs see."""
 import contextlib
 import http.client
+import os
 import socket
 
 import pytest
@@ -76,10 +77,33 @@ def test_a_client_cannot_claim_an_address(cluster, node, signature):
         assert client.closed(PATIENCE)
 
 
-def test_a_wildcard_binds_both_families(cluster):
+def need_ipv6():
     with socket.socket(socket.AF_INET6) as probe:
         try:
             probe.bind(("::1", 0))
         except OSError:
             pytest.skip("this machine has no IPv6")
+
+
+def test_a_wildcard_binds_both_families(cluster):
+    need_ipv6()
     assert get(cluster.http_port, "/livez", "::1", target="::1")[0] == 200
+
+
+@pytest.mark.parametrize(("name", "address"), [("six.test", "::1"), ("both.test", "127.0.0.1")])
+def test_a_name_binds_its_address(tmp_path, name, address):
+    need_ipv6()
+    hosts = tmp_path / "hosts"
+    hosts.write_text("::1 six.test both.test\n127.0.0.1 localhost both.test\n")
+    with_hosts = ["unshare", "--mount", *["--map-root-user"] * (os.geteuid() != 0), "env", "RESOLV_MULTI=on",
+                  "sh", "-ec", 'mount --bind "$0" /etc/hosts; exec "$@"', str(hosts)]
+    console, registry = free_ports(2)
+    c = Cluster(KVORUM, 1, {"kvorum.http.listener": f"{name}:{console}", "kvorum.registry.listener": f"{name}:{registry}",
+                            "kvorum.reserve.bytes": 1 << 20}, wrap=lambda _: with_hosts)
+    try:
+        c.start()
+        assert kvorum("health", "--wait", "-b", c.bootstrap(), "--timeout", PATIENCE).returncode == 0
+        for port, path in (console, "/readyz"), (registry, "/subjects"):
+            assert get(port, path, address, target=address, headers={"Host": f"{name}:{port}"})[0] == 200
+    finally:
+        c.remove()

@@ -112,18 +112,20 @@ static int bind_socket(const struct addrinfo *address, int backlog)
     return -1;
 }
 
-/* Returns NULL or a static error. */
+/* Binds a name's first IPv4 address, or else its first. Returns NULL or a static error. */
 static const char *listen_on(struct http_listener *l, const char *host)
 {
-    const struct addrinfo hints = {.ai_family = strchr(host, ':') != NULL ? AF_INET6 : AF_INET,
-                                   .ai_socktype = SOCK_STREAM};
+    const struct addrinfo hints = {.ai_family = AF_UNSPEC, .ai_socktype = SOCK_STREAM};
     struct addrinfo *address = NULL;
     char port[8];
     (void)snprintf(port, sizeof(port), "%u", l->url->port);
     int r = getaddrinfo(host, port, &hints, &address);
     if (r != 0)
         return gai_strerror(r);
-    int fd = bind_socket(address, (int)l->connections_max);
+    const struct addrinfo *v4 = address;
+    while (v4 != NULL && v4->ai_family != AF_INET)
+        v4 = v4->ai_next;
+    int fd = bind_socket(v4 != NULL ? v4 : address, (int)l->connections_max);
     int error = errno;
     freeaddrinfo(address);
     if (fd < 0)
