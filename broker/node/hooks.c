@@ -18,7 +18,7 @@ void node_hook_leave(const struct node *n, struct node_hook_guard before)
     KB_ASSERT(after.image_index == before.image_index);
     KB_ASSERT(after.broker_epoch == before.broker_epoch);
     KB_ASSERT(after.partitions_count == before.partitions_count);
-    KB_ASSERT(after.state == before.state);
+    KB_ASSERT(after.state == before.state || n->state == NODE_FAILED); /* a disk may fail */
 }
 
 void node_hooks_cancel(struct node *n)
