@@ -1,5 +1,6 @@
 // A producer and a group member with kafkajs, all settings at their defaults but acks and idempotence. With KAFKAJS_TUNED in the
-// environment its consumer has those of kafkajs-tuned/README.md.
+// environment its consumer has those of kafkajs-tuned/README.md. TLS_CA and TLS_STORE name PEM files for mutual TLS.
+import { readFileSync } from 'node:fs';
 import kafkajs from 'kafkajs';
 import { transform } from './transform.js';
 
@@ -16,7 +17,9 @@ function say(...words) {
 }
 
 function client(bootstrap) {
-    return new Kafka({ clientId: 'kafkajs-test', brokers: bootstrap.split(','), logLevel: logLevel.WARN,
+    const { TLS_CA, TLS_STORE } = process.env;
+    const ssl = TLS_CA && { ca: readFileSync(TLS_CA), key: readFileSync(TLS_STORE), cert: readFileSync(TLS_STORE) };
+    return new Kafka({ clientId: 'kafkajs-test', brokers: bootstrap.split(','), ssl, logLevel: logLevel.WARN,
         logCreator: () => entry => process.stderr.write(JSON.stringify(entry) + '\n') });
 }
 
