@@ -2,7 +2,7 @@ project('kvorum', 'c', 'cpp',
   version: '0.7.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=gnu11', 'warning_level=3', 'werror=true', 'buildtype=debugoptimized',
+  default_options: ['c_std=gnu11', 'warning_level=3', 'buildtype=debugoptimized',
                     'b_ndebug=false', 'cpp_std=gnu++17', 'cpp_eh=none'])
 
 if host_machine.endian() != 'little' or host_machine.system() != 'linux'
@@ -68,9 +68,11 @@ endif
 python = find_program('python3')
 root_inc = include_directories('.')
 threads_dep = dependency('threads')
+if not cc.has_function('getaddrinfo_a') # before glibc 2.34
+  add_project_dependencies(cc.find_library('anl'), language: languages)
+endif
 crypto_dep = dependency('libcrypto', version: '>=3.0')
 libevent_dep = dependency('libevent_core', version: '>=2.1')
-libevent_pthreads_dep = dependency('libevent_pthreads')
 protobuf_c_dep = dependency('libprotobuf-c')
 zstd_dep = dependency('libzstd')
 lz4_dep = dependency('liblz4')

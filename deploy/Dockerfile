@@ -17,7 +17,7 @@ COPY coordinator coordinator
 COPY broker broker
 # For "kvorum --version": --build-arg KVORUM_COMMIT=$(git rev-parse --short=8 HEAD)
 ARG KVORUM_COMMIT
-RUN meson setup /build -Dtests=false -Doptimization=2 -Ddebug=false && \
+RUN meson setup /build -Dtests=false -Dprotobuf=enabled -Doptimization=2 -Ddebug=false && \
     ninja -C /build
 COPY deploy/image image
 RUN image/assemble /build/broker/kvorum /image

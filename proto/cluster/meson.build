@@ -1,4 +1,4 @@
-protoc_c = find_program('protoc-c')
+protoc_c = find_program('protoc-c', 'protoc') # protobuf-c 1.5 may have only its plug-in for protoc
 kc_proto_sources = []
 # One line per .proto file; the header is proto/cluster/NAME.pb-c.h in the build folder.
 foreach name : ['backup', 'backup_index', 'backup_record',

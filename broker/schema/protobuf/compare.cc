@@ -24,16 +24,17 @@ Field::Type encoding_of(const Field *f)
     }
 }
 
-const char *type_name(const Field *f)
+std::string type_name(const Field *f)
 {
-    return f->message_type() != nullptr ? f->message_type()->full_name().c_str() : f->type_name();
+    return f->message_type() != nullptr ? full_name_of(f->message_type())
+                                        : std::string(f->type_name());
 }
 
 /* A record does not name the package of a field's type, so an import may move to another. */
 std::string name_in_package(const pb::Descriptor *type)
 {
     size_t size = type->file()->package().size();
-    return type->full_name().substr(size > 0 ? size + 1 : 0);
+    return full_name_of(type).substr(size > 0 ? size + 1 : 0);
 }
 
 struct Comparer {
@@ -63,7 +64,7 @@ void Comparer::declared(const pb::DescriptorPool &reader, const pb::Descriptor *
         return;
     const pb::Descriptor *r = reader.FindMessageTypeByName(w->full_name());
     if (r == nullptr) {
-        At at(&c->walk, w->full_name());
+        At at(&c->walk, full_name_of(w));
         ok = sch_differ(c, "MESSAGE_REMOVED",
                         "the %s schema has this message, and the %s schema lacks it", c->writer,
                         c->reader);
@@ -85,7 +86,8 @@ void Comparer::field(const Field *r, const Field *w)
         rule = "FIELD_NAMED_TYPE_CHANGED";
     if (rule != nullptr)
         ok = sch_differ(c, rule, "field %d is %s in the %s schema, and %s in the %s schema",
-                        r->number(), type_name(w), c->writer, type_name(r), c->reader);
+                        r->number(), type_name(w).c_str(), c->writer, type_name(r).c_str(),
+                        c->reader);
     else if (messages > 0)
         add(r->message_type(), w->message_type());
     else if (r->is_repeated() != w->is_repeated() && wire_of(r) != SIZED)
@@ -98,7 +100,7 @@ void Comparer::field(const Field *r, const Field *w)
 void Comparer::oneof(const pb::OneofDescriptor *r, const pb::Descriptor *w)
 {
     const Field *first = nullptr;
-    At at(&c->walk, r->name());
+    At at(&c->walk, name_of(r));
     for (int i = 0; i < r->field_count(); i++) {
         const Field *f = w->FindFieldByNumber(r->field(i)->number());
         if (first == nullptr)
@@ -108,16 +110,16 @@ void Comparer::oneof(const pb::OneofDescriptor *r, const pb::Descriptor *w)
             ok = sch_differ(
                 c, "MULTIPLE_FIELDS_MOVED_TO_ONEOF",
                 "the %s schema may set both %s and %s, and the %s schema has them in this oneof",
-                c->writer, first->name().c_str(), f->name().c_str(), c->reader);
+                c->writer, name_of(first).c_str(), name_of(f).c_str(), c->reader);
     }
 }
 
 void Comparer::message(const pb::Descriptor *r, const pb::Descriptor *w)
 {
-    At in_message(&c->walk, r->full_name());
+    At in_message(&c->walk, full_name_of(r));
     for (int i = 0; i < r->field_count() && sch_step(&c->walk, 0); i++) {
         const Field *written = w->FindFieldByNumber(r->field(i)->number());
-        At at(&c->walk, unmarked(r->field(i)->name()));
+        At at(&c->walk, unmarked(name_of(r->field(i))));
         if (written != nullptr)
             field(r->field(i), written);
         if (r->field(i)->is_required() && (written == nullptr || !written->is_required()))
@@ -128,7 +130,7 @@ void Comparer::message(const pb::Descriptor *r, const pb::Descriptor *w)
     for (int i = 0; i < w->field_count() && sch_step(&c->walk, 0); i++) {
         const Field *kept = r->FindFieldByNumber(w->field(i)->number());
         const pb::OneofDescriptor *group = w->field(i)->real_containing_oneof();
-        At at(&c->walk, unmarked(w->field(i)->name()));
+        At at(&c->walk, unmarked(name_of(w->field(i))));
         if (kept == nullptr && w->field(i)->is_required())
             ok = sch_differ(c, "REQUIRED_FIELD_REMOVED",
                             "the %s schema requires this field, and the %s schema lacks it",
@@ -137,7 +139,7 @@ void Comparer::message(const pb::Descriptor *r, const pb::Descriptor *w)
         if (group != nullptr && (kept == nullptr || kept->containing_oneof() != group))
             ok = sch_differ(c, "ONEOF_FIELD_REMOVED",
                             "only the %s schema has this field in the oneof %s", c->writer,
-                            group->name().c_str());
+                            name_of(group).c_str());
     }
     for (int i = 0; i < r->real_oneof_decl_count(); i++)
         oneof(r->oneof_decl(i), w);
@@ -152,7 +154,8 @@ bool compare(sch_comparison *c, const void *reader, const void *writer)
     if (r->package() != w->package())
         return sch_differ(c, "PACKAGE_CHANGED",
                           "the package is \"%s\" in the %s schema, and \"%s\" in the %s schema",
-                          w->package().c_str(), c->writer, r->package().c_str(), c->reader);
+                          std::string(w->package()).c_str(), c->writer,
+                          std::string(r->package()).c_str(), c->reader);
     Comparer comparer{c};
     w = with_messages(w);
     for (int i = 0; i < w->message_type_count(); i++)

@@ -88,7 +88,7 @@ json_t *decode_value(sch_walk *w, const Field *f, const Item &item)
         return json_boolean(bits != 0);
     case Field::CPPTYPE_ENUM:
         if (const pb::EnumValueDescriptor *value = f->enum_type()->FindValueByNumber((int)bits))
-            return holds_null(f) ? json_null() : json_string(unmarked(value->name()).c_str());
+            return holds_null(f) ? json_null() : json_string(unmarked(name_of(value)).c_str());
         return json_integer((int32_t)bits);
     case Field::CPPTYPE_STRING:
         return f->type() == Field::TYPE_BYTES ? decode_bytes(w, item.bytes)
@@ -186,11 +186,11 @@ json_t *decode_message(sch_walk *w, const pb::Descriptor *type, const Items &par
     for (int i = 0; i < type->field_count() && w->why == nullptr; i++) {
         const Field *f = type->field(i);
         if (!f->has_presence() || found.count(f->number()) > 0 || is_map_entry(type))
-            put(f, unmarked(f->name()));
+            put(f, unmarked(name_of(f)));
     }
     while (!found.empty() && w->why == nullptr) {
         const Field *f = type->file()->pool()->FindExtensionByNumber(type, found.begin()->first);
-        put(f, "[" + f->full_name() + "]");
+        put(f, "[" + full_name_of(f) + "]");
     }
     w->depth--;
     json_t *out = to_well_known(type, fields);

@@ -15,12 +15,6 @@ using std::string;
 
 constexpr std::string_view MARK = "_kvorumclash"; /* a number follows */
 
-struct NoErrors : pb::io::ErrorCollector {
-    void AddError(int, int, const string &) override
-    {
-    }
-};
-
 /* libprotobuf compares names without their case and underscores. */
 string folded(const string &name)
 {
@@ -71,6 +65,18 @@ struct Marker {
             message(&type);
     }
 
+    /* Since version 22, libprotobuf also compares the values of `json_name`. */
+    void json_names(pb::DescriptorProto *type)
+    {
+        std::set<string> taken;
+        for (const auto &f : type->field())
+            if (!f.has_json_name())
+                taken.insert(default_json_name(f.name()));
+        for (auto &f : *type->mutable_field())
+            if (f.has_json_name() && !taken.insert(f.json_name()).second)
+                mark(f.mutable_json_name());
+    }
+
     void message(pb::DescriptorProto *type)
     {
         std::set<string> names;
@@ -88,6 +94,7 @@ struct Marker {
                 }
             }
         }
+        json_names(type);
         types(type, type->mutable_nested_type(), names);
         for (auto &f : *type->mutable_field()) {
             auto found = values.find(last_part(f.type_name()) + "." + f.default_value());
@@ -112,11 +119,11 @@ bool is_dispensable(const pb::UninterpretedOption &option)
 
 } // namespace
 
-string expand_option_lists(sch_walk *w, const string &text)
+string adapt_options(sch_walk *w, const string &text)
 {
-    NoErrors errors;
+    ErrorSink ignored;
     pb::io::ArrayInputStream stream(text.data(), (int)text.size());
-    pb::io::Tokenizer tokens(&stream, &errors);
+    pb::io::Tokenizer tokens(&stream, &ignored);
     string out;
     string head;   /* what starts a repeat of the current option */
     int depth = 0; /* within a list */
@@ -129,6 +136,10 @@ string expand_option_lists(sch_walk *w, const string &text)
             out += depth == 0 ? "" : depth == 1 && token == "," ? head : token + " ";
         } else if (token == "[" && tokens.previous().text == "=") {
             depth = 1;
+            changed = true;
+        } else if (!PARSES_MAP_ENTRY && token == "map_entry" &&
+                   tokens.previous().text == "option") {
+            out.append(token).append(MARK) += ' ';
             changed = true;
         } else {
             if (token == "[" || token == ",")
@@ -177,10 +188,14 @@ void drop_unlinked_options(pb::Message *element)
 
 void unmark(pb::Message *element)
 {
+    if (auto *part = dynamic_cast<pb::UninterpretedOption::NamePart *>(element))
+        part->set_name_part(unmarked(part->name_part()));
     if (auto *value = dynamic_cast<pb::EnumValueDescriptorProto *>(element))
         value->set_name(unmarked(value->name()));
     if (auto *field = dynamic_cast<pb::FieldDescriptorProto *>(element)) {
         field->set_name(unmarked(field->name()));
+        if (field->has_json_name())
+            field->set_json_name(unmarked(field->json_name()));
         if (field->has_default_value())
             field->set_default_value(unmarked(field->default_value()));
     }

@@ -34,7 +34,7 @@ bool put_integer(sch_walk *w, const Field *f, const json_t *value, kb_buf *to)
     auto [end, error] = std::from_chars(text.c_str(), text.c_str() + text.size(), n);
     if (error != std::errc() || *end != '\0') {
         text = std::string("a value of ") +
-               (f->enum_type() != nullptr ? f->enum_type()->name() : f->type_name());
+               (f->enum_type() != nullptr ? name_of(f->enum_type()) : std::string(f->type_name()));
         return sch_expected(w, (sizeof(n) == 8 ? text + " in a string" : text).c_str(), value);
     }
     if (wire_of(f) != VARINT)
@@ -53,7 +53,7 @@ bool put_enum(sch_walk *w, const Field *f, const json_t *value, kb_buf *to)
     for (int i = 0;
          name != nullptr && named == nullptr && i < f->enum_type()->value_count() && sch_step(w, 0);
          i++)
-        if (unmarked(f->enum_type()->value(i)->name()) == name)
+        if (unmarked(name_of(f->enum_type()->value(i))) == name)
             named = f->enum_type()->value(i);
     if (named != nullptr)
         sch_put_varint((uint64_t)named->number(), to);
@@ -141,7 +141,7 @@ bool put_map(sch_walk *w, const Field *f, json_t *map, kb_buf *to)
 
 bool put_field(sch_walk *w, const Field *f, json_t *value, kb_buf *to)
 {
-    At in_field(w, unmarked(f->name()));
+    At in_field(w, unmarked(name_of(f)));
     if (f->is_map())
         return put_map(w, f, value, to);
     if (!f->is_repeated())
@@ -166,9 +166,10 @@ const Field *find_field(sch_walk *w, const pb::Descriptor *type, const std::stri
     for (bool json : {false, true})
         for (int i = 0; f == nullptr && i < type->field_count() && (i % 32 != 0 || sch_step(w, 0));
              i++)
-            if (json ? type->field(i)->json_name() == key
+            if (json ? type->field(i)->json_name().rfind(key, 0) == 0 &&
+                           unmarked(std::string(type->field(i)->json_name())) == key
                      : type->field(i)->name().rfind(key, 0) == 0 &&
-                           unmarked(type->field(i)->name()) == key)
+                           unmarked(name_of(type->field(i))) == key)
                 f = type->field(i);
     if (f == nullptr && key[0] == '[' && key.back() == ']')
         f = type->file()->pool()->FindExtensionByName(key.substr(1, key.size() - 2));
@@ -186,18 +187,18 @@ bool put_fields(sch_walk *w, const pb::Descriptor *type, json_t *object, kb_buf 
     json_object_foreach (object, key, value) {
         const Field *f = find_field(w, type, key);
         if (f == nullptr)
-            return sch_fail(w, "%s has no field \"%.80s\"", type->name().c_str(), key);
+            return sch_fail(w, "%s has no field \"%.80s\"", name_of(type).c_str(), key);
         if (json_is_null(value) && (f->is_repeated() || !holds_null(f)))
             continue;
         if (!given.insert({f->number(), {f, value}}).second)
-            return sch_fail(w, "the field %s is given twice", f->name().c_str());
+            return sch_fail(w, "the field %s is given twice", name_of(f).c_str());
         if (f->containing_oneof() != nullptr && !chosen.insert(f->containing_oneof()).second)
             return sch_fail(w, "more than one field of the oneof %s is given",
-                            f->containing_oneof()->name().c_str());
+                            name_of(f->containing_oneof()).c_str());
     }
     for (int i = 0; i < type->field_count(); i++)
         if (type->field(i)->is_required() && given.count(type->field(i)->number()) == 0)
-            return sch_fail(w, "the required field %s is missing", type->field(i)->name().c_str());
+            return sch_fail(w, "the required field %s is missing", name_of(type->field(i)).c_str());
     for (const auto &[number, member] : given)
         if (!put_field(w, member.first, member.second, to))
             return false;
@@ -219,7 +220,8 @@ const pb::Descriptor *find_type(const pb::FileDescriptor *file, const char *name
 {
     if (name == nullptr)
         return file->message_type_count() > 0 ? file->message_type(0) : nullptr;
-    const pb::Descriptor *type = file->pool()->FindMessageTypeByName(file->package() + "." + name);
+    const pb::Descriptor *type =
+        file->pool()->FindMessageTypeByName(std::string(file->package()) + "." + name);
     if (type == nullptr)
         type = file->pool()->FindMessageTypeByName(name);
     return type != nullptr && type->file() == file && !is_map_entry(type) ? type : nullptr;

@@ -20,27 +20,16 @@ enum {
     OPTION_FIELDS_MAX = 4000000,
 };
 
-struct Errors : pb::io::ErrorCollector, pb::DescriptorPool::ErrorCollector {
+struct Errors : ErrorSink {
     sch_walk *w;
     explicit Errors(sch_walk *walk) : w(walk)
     {
     }
 
-    void report(const std::string &where, const std::string &text) const
+    void report(const std::string &where, const std::string &text) override
     {
         int size = (int)text.size() - (!text.empty() && text.back() == '.');
         sch_stop(w, "%.200s: %.*s", where.c_str(), size, text.c_str());
-    }
-
-    void AddError(int line, int column, const std::string &text) override
-    {
-        report("line " + std::to_string(line + 1) + ", column " + std::to_string(column + 1), text);
-    }
-
-    void AddError(const std::string &, const std::string &element, const pb::Message *,
-                  ErrorLocation, const std::string &text) override
-    {
-        report(element, text);
     }
 };
 
@@ -80,14 +69,19 @@ std::string with_line_feeds(kb_view text)
 
 bool parse_text(sch_walk *w, kb_view text, pb::FileDescriptorProto *ret)
 {
-    std::string lines = expand_option_lists(w, with_line_feeds(text));
+    std::string lines = adapt_options(w, with_line_feeds(text));
     text = kb_view_of(lines.data(), lines.size());
     Errors errors(w);
     pb::io::ArrayInputStream stream(text.data, (int)text.size);
     pb::io::Tokenizer tokens(&stream, &errors);
     pb::compiler::Parser parser;
     parser.RecordErrorsTo(&errors);
-    return (screen_text(w, text) && parser.Parse(&tokens, ret)) || sch_stop(w, "invalid syntax");
+    if (!screen_text(w, text) || !parser.Parse(&tokens, ret))
+        return sch_stop(w, "invalid syntax");
+    ret->clear_source_code_info();
+    if (!PARSES_MAP_ENTRY)
+        for_each_element(ret, unmark);
+    return true;
 }
 
 bool parse_binary(kb_view text, pb::FileDescriptorProto *ret)
@@ -109,6 +103,19 @@ bool is_explicit_entry(const pb::DescriptorProto &type)
     return std::any_of(options.begin(), options.end(), [](const auto &option) {
         return option.name(0).name_part() == "map_entry" && option.identifier_value() == "true";
     });
+}
+
+/* Later versions decide which fields are maps before they interpret options. */
+void interpret_map_entry(pb::Message *element)
+{
+    auto *type = dynamic_cast<pb::DescriptorProto *>(element);
+    if (type == nullptr || !is_explicit_entry(*type))
+        return;
+    auto *options = type->mutable_options()->mutable_uninterpreted_option();
+    for (int i = options->size(); i-- > 0;)
+        if (options->Get(i).name(0).name_part() == "map_entry")
+            options->DeleteSubrange(i, 1);
+    type->mutable_options()->set_map_entry(true);
 }
 
 struct Loader {
@@ -181,7 +188,7 @@ bool Loader::screen(pb::Message *element, size_t name_bytes)
     std::vector<const Field *> parts;
     reflection->ListFields(*element, &parts);
     for (const Field *part : parts) {
-        const std::string &name = part->name();
+        const std::string name = name_of(part);
         bool is_options = name == "uninterpreted_option";
         if (part->type() == Field::TYPE_STRING && !part->is_repeated()) {
             size_t size = reflection->GetStringReference(*element, part, &bytes).size();
@@ -210,15 +217,15 @@ template <class Type> void Loader::check_defined(const Type *type)
         sch_stop(w,
                  "the type \"%.200s\" is not defined, and no reference has the name of the import "
                  "\"%.200s\"",
-                 type->full_name().c_str(), missing_import.c_str());
+                 full_name_of(type).c_str(), missing_import.c_str());
     else
         sch_stop(w, "the type \"%.200s\" is not defined in the file or its imports",
-                 type->full_name().c_str());
+                 full_name_of(type).c_str());
 }
 
 void Loader::check_field(const Field *field, const pb::FieldDescriptorProto &written)
 {
-    At at(w, field->full_name());
+    At at(w, full_name_of(field));
     check_defined(field->message_type());
     check_defined(field->enum_type());
     check_defined(field->containing_type());
@@ -239,10 +246,10 @@ void Loader::check_message(const pb::Descriptor *type, const pb::DescriptorProto
         if (w->stopped || field->type() != Field::TYPE_GROUP)
             continue;
         const pb::Descriptor *own = field->message_type();
-        bool named_alike = strcasecmp(own->name().c_str(), field->name().c_str()) == 0 &&
+        bool named_alike = strcasecmp(name_of(own).c_str(), name_of(field).c_str()) == 0 &&
                            field->name() == field->lowercase_name();
         if (!named_alike || own->containing_type() != type || own->index() < declared)
-            sch_stop(w, "no text can describe the group %s", field->full_name().c_str());
+            sch_stop(w, "no text can describe the group %s", full_name_of(field).c_str());
         declared = std::max(declared, own->index() + 1);
     }
     for (int i = 0; i < type->extension_count(); i++)
@@ -256,7 +263,7 @@ void Loader::check_file(const pb::FileDescriptor *file, const pb::FileDescriptor
     for (int i = 0; source->strict && i < file->public_dependency_count(); i++)
         if (file->public_dependency(i)->is_placeholder())
             sch_stop(w, "no reference has the name of the import \"%.200s\"",
-                     file->public_dependency(i)->name().c_str());
+                     name_of(file->public_dependency(i)).c_str());
     for (int i = 0; i < file->message_type_count(); i++)
         check_message(file->message_type(i), written.message_type(i));
     for (int i = 0; i < file->extension_count(); i++)
@@ -319,6 +326,12 @@ void Loader::move_entries_last(pb::DescriptorProto *type, bool is_own)
 const pb::FileDescriptor *Loader::link(pb::FileDescriptorProto *proto, bool strict)
 {
     Errors errors(w);
+    pb::FileDescriptorProto copy; /* check_message must still see which entries were explicit */
+    if (!PARSES_MAP_ENTRY) {
+        copy = *proto;
+        proto = &copy;
+        for_each_element(proto, interpret_map_entry);
+    }
     if (const pb::FileDescriptor *file = schema->pool.BuildFile(*proto))
         return file;
     mark_clashes(proto);
@@ -354,6 +367,8 @@ const pb::FileDescriptor *Loader::load(const std::string &path, kb_view text)
         sch_stop(w, "the values of options may have more than %d fields", OPTION_FIELDS_MAX);
     if (w->stopped)
         return nullptr;
+    if (path.empty())
+        schema->is_proto3 = proto.syntax() == "proto3";
     if (!binary && path.empty())
         schema->source = with_line_feeds(text);
     for (int i = 0; !binary && i < proto.message_type_size(); i++)
@@ -367,7 +382,7 @@ const pb::FileDescriptor *Loader::load(const std::string &path, kb_view text)
 
 void *parse(sch_walk *w, const sch_source *source)
 {
-    pb::LogSilencer no_warnings;
+    LogSilencer no_warnings;
     Loader loader{w, source, new Schema};
     loader.schema->pool.AllowUnknownDependencies();
     loader.schema->file = loader.load("", source->text);

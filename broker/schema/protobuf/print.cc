@@ -108,7 +108,7 @@ void list_options(const pb::Message &options, bool custom, Texts *to)
     for (const Field *field : fields) {
         if (field->is_extension() != custom)
             continue;
-        string name = custom ? "(" + field->full_name() + ")" : field->name();
+        string name = custom ? "(" + full_name_of(field) + ")" : name_of(field);
         int count = field->is_repeated() ? reflection->FieldSize(options, field) : 0;
         for (int i = count > 0 ? 0 : -1; i < count; i++) {
             if (name == "uninterpreted_option")
@@ -214,7 +214,7 @@ template <class Type> void Printer::reserved(const Type *type, int end_offset, i
                         ";");
     }
     for (int i = 0; i < type->reserved_name_count(); i++)
-        texts.push_back("reserved " + quote(type->reserved_name(i)) + ";");
+        texts.push_back("reserved " + quote(string(type->reserved_name(i))) + ";");
     lines(texts);
 }
 
@@ -223,7 +223,7 @@ template <class Scope> void Printer::enums_and_extensions(const Scope *scope)
     for (int i = 0; i < scope->enum_type_count(); i++)
         enumeration(scope->enum_type(i));
     for (int i = 0; i < scope->extension_count(); i++) {
-        begin("extend ." + scope->extension(i)->containing_type()->full_name());
+        begin("extend ." + full_name_of(scope->extension(i)->containing_type()));
         field(scope->extension(i));
         end();
     }
@@ -232,18 +232,18 @@ template <class Scope> void Printer::enums_and_extensions(const Scope *scope)
 string Printer::type_name(const Field *f) const
 {
     if (f->message_type() == nullptr && f->enum_type() == nullptr)
-        return f->type_name();
+        return string(f->type_name());
     if (!normalize)
         return schema.written_types.at(f);
-    return "." + (f->enum_type() != nullptr ? f->enum_type()->full_name()
-                                            : f->message_type()->full_name());
+    return "." + (f->enum_type() != nullptr ? full_name_of(f->enum_type())
+                                            : full_name_of(f->message_type()));
 }
 
 void Printer::nested_types(const pb::Descriptor *type, int count)
 {
     for (int &next = printed[type]; next < count; next++)
         if (folded.count(type->nested_type(next)) == 0)
-            message(type->nested_type(next), "message " + type->nested_type(next)->name());
+            message(type->nested_type(next), "message " + name_of(type->nested_type(next)));
 }
 
 /* An entry that is followed by a message must stay explicit, or that message would move. */
@@ -271,27 +271,30 @@ void Printer::field(const Field *f)
     pb::FieldDescriptorProto proto;
     f->CopyTo(&proto);
     Texts all = options(f->options());
-    if (f->has_json_name() && f->json_name() != default_json_name(unmarked(f->name())))
-        all.push_back("json_name = " + quote(f->json_name()));
+    if (f->has_json_name() &&
+        unmarked(string(f->json_name())) != default_json_name(unmarked(name_of(f))))
+        all.push_back("json_name = " + quote(string(f->json_name())));
     if (f->has_default_value())
         all.push_back("default = " + (f->cpp_type() == Field::CPPTYPE_STRING
-                                          ? quote(f->default_value_string())
+                                          ? quote(string(f->default_value_string()))
                                           : proto.default_value()));
     string tail = " = " + to_string(f->number()) + bracketed(all);
-    string label = f->is_repeated()            ? "repeated "
-                   : f->is_required()          ? "required "
-                   : f->has_optional_keyword() ? "optional "
-                                               : "";
+    bool says_optional = schema.is_proto3 ? proto.proto3_optional()
+                                          : f->containing_oneof() == nullptr;
+    string label = f->is_repeated()   ? "repeated "
+                   : f->is_required() ? "required "
+                   : says_optional    ? "optional "
+                                      : "";
     const pb::Descriptor *type = f->message_type();
     bool declares = declares_type(f);
     printed[f->containing_type()] += declares;
     if (declares)
-        message(type, label + "group " + type->name() + tail);
+        message(type, label + "group " + name_of(type) + tail);
     else if (folded.count(type) > 0 && !f->is_extension())
         line("map<" + type_name(type->field(0)) + ", " + type_name(type->field(1)) + "> " +
-             f->name() + tail + ";");
+             name_of(f) + tail + ";");
     else
-        line(label + type_name(f) + " " + f->name() + tail + ";");
+        line(label + type_name(f) + " " + name_of(f) + tail + ";");
 }
 
 void Printer::oneof(const pb::OneofDescriptor *group, const std::vector<const Field *> &members)
@@ -299,7 +302,7 @@ void Printer::oneof(const pb::OneofDescriptor *group, const std::vector<const Fi
     for (const Field *f : members)
         if (declares_type(f)) /* a oneof cannot contain the types before it */
             break;
-    begin("oneof " + group->name());
+    begin("oneof " + name_of(group));
     option_lines(group->options());
     for (const Field *f : members)
         field(f);
@@ -351,25 +354,25 @@ void Printer::enumeration(const pb::EnumDescriptor *type)
         std::sort(values.begin() + 1, values.end(), [](auto *a, auto *b) {
             return std::pair(a->number(), a->index()) < std::pair(b->number(), b->index());
         });
-    begin("enum " + type->name());
+    begin("enum " + name_of(type));
     option_lines(type->options());
     reserved(type, 0, INT32_MAX);
     for (const auto *value : values)
-        line(value->name() + " = " + to_string(value->number()) +
+        line(name_of(value) + " = " + to_string(value->number()) +
              bracketed(options(value->options())) + ";");
     end();
 }
 
 void Printer::service(const pb::ServiceDescriptor *s)
 {
-    begin("service " + s->name());
+    begin("service " + name_of(s));
     option_lines(s->options());
     for (int i = 0; i < s->method_count(); i++) {
         const pb::MethodDescriptor *m = s->method(i);
-        begin("rpc " + m->name() + (m->client_streaming() ? " (stream ." : " (.") +
-              m->input_type()->full_name() +
+        begin("rpc " + name_of(m) + (m->client_streaming() ? " (stream ." : " (.") +
+              full_name_of(m->input_type()) +
               (m->server_streaming() ? ") returns (stream ." : ") returns (.") +
-              m->output_type()->full_name() + ")");
+              full_name_of(m->output_type()) + ")");
         option_lines(m->options());
         end();
     }
@@ -384,16 +387,16 @@ void Printer::file(const pb::FileDescriptor *f)
         exported.insert(f->public_dependency(i));
     for (int i = 0; i < f->dependency_count(); i++)
         imports[i] = (exported.count(f->dependency(i)) > 0 ? "import public " : "import ") +
-                     quote(f->dependency(i)->name()) + ";";
-    line("syntax = " + quote(pb::FileDescriptor::SyntaxName(f->syntax())) + ";");
+                     quote(name_of(f->dependency(i))) + ";";
+    line("syntax = " + quote(schema.is_proto3 ? "proto3" : "proto2") + ";");
     if (!f->package().empty())
-        line("package " + f->package() + ";");
+        line("package " + string(f->package()) + ";");
     gap();
     lines(imports);
     gap();
     option_lines(f->options());
     for (int i = 0; i < f->message_type_count(); i++)
-        message(f->message_type(i), "message " + f->message_type(i)->name());
+        message(f->message_type(i), "message " + name_of(f->message_type(i)));
     enums_and_extensions(f);
     for (int i = 0; i < f->service_count(); i++)
         service(f->service(i));
@@ -417,7 +420,7 @@ string serialized(const pb::FileDescriptor *file)
             continue;
         if (exported.count(i) > 0)
             proto.add_public_dependency(proto.dependency_size());
-        proto.add_dependency(file->dependency(i)->name());
+        proto.add_dependency(name_of(file->dependency(i)));
     }
     return proto.SerializeAsString();
 }
@@ -426,7 +429,7 @@ string serialized(const pb::FileDescriptor *file)
 
 void print(const void *schema, sch_form form, kb_buf *to)
 {
-    pb::LogSilencer no_warnings;
+    LogSilencer no_warnings;
     const Schema &s = *static_cast<const Schema *>(schema);
     if (form == SCH_SERIALIZED) {
         string bytes = serialized(s.file);

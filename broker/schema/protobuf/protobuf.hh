@@ -4,12 +4,13 @@
 /* A Protobuf schema, parsed and linked by libprotobuf, which has no C interface. */
 
 #include <algorithm>
-#include <google/protobuf/descriptor.h>
 #include <jansson.h>
 #include <map>
 #include <set>
 #include <string>
 #include <vector>
+
+#include "broker/schema/protobuf/versions.hh"
 
 extern "C" {
 #include "broker/schema/format.h"
@@ -19,7 +20,6 @@ extern "C" {
 namespace sch
 {
 
-namespace pb = google::protobuf;
 using Field = pb::FieldDescriptor;
 
 struct Schema {
@@ -29,6 +29,7 @@ struct Schema {
     std::set<const pb::Descriptor *> implicit_entries;  /* of the fields that it spells map<> */
     std::string source;                                 /* empty if it came as a descriptor */
     std::string warning;
+    bool is_proto3 = false;
 };
 
 enum Wire { VARINT, FIXED64, SIZED, GROUP, GROUP_END, FIXED32 };
@@ -62,8 +63,9 @@ std::string builtin(const std::string &path);
 
 /* ---- dialect.cc: what other registries accept, and libprotobuf does not ---- */
 
-/* Turns `name = [a, b]` into one option for each value. */
-std::string expand_option_lists(sch_walk *w, const std::string &text);
+/* Turns `name = [a, b]` into one option for each value. Marks `map_entry` unless PARSES_MAP_ENTRY.
+ */
+std::string adapt_options(sch_walk *w, const std::string &text);
 /* Appends a mark to the names of fields and enum values that would clash. */
 void mark_clashes(pb::FileDescriptorProto *file);
 /* A name, or any text with names, as its author wrote it. */

@@ -103,7 +103,7 @@ json_t *from_well_known(sch_walk *w, const pb::Descriptor *type, json_t *value)
                                      "number_value", "bool_value", "bool_value",   "null_value"};
     bool is_timestamp = is(type, "Timestamp");
     if (is_wrapper(type))
-        return json_pack("{sO}", type->field(0)->name().c_str(), value);
+        return json_pack("{sO}", name_of(type->field(0)).c_str(), value);
     if (is(type, "Value"))
         return json_pack("{sO}", kinds[json_typeof(value)], value);
     if (json_is_object(value) || (!is_timestamp && !is(type, "Duration")))

@@ -27,9 +27,20 @@ static uint64_t resident_bytes(void)
     return resident * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
+static uint64_t allocated_bytes(void)
+{
+#if __GLIBC_PREREQ(2, 33)
+    struct mallinfo2 m = mallinfo2();
+    return m.uordblks + m.hblkhd;
+#else
+    /* These counts wrap at 4 GiB, so a larger heap is trimmed at every call. */
+    struct mallinfo m = mallinfo();
+    return (uint64_t)(unsigned)m.uordblks + (unsigned)m.hblkhd;
+#endif
+}
+
 void srv_memory_trim(void)
 {
-    struct mallinfo2 m = mallinfo2();
-    if (resident_bytes() > m.uordblks + m.hblkhd + TRIM_ABOVE_BYTES)
+    if (resident_bytes() > allocated_bytes() + TRIM_ABOVE_BYTES)
         (void)malloc_trim(TRIM_KEEP_BYTES);
 }
