@@ -8,7 +8,7 @@ from pathlib import Path
 from urllib.request import urlopen
 
 import pytest
-from programs import ROOT
+from programs import BUILD, ROOT
 from setup_tools import project
 
 END = "end of the command, status "
@@ -61,3 +61,31 @@ def test_the_tutorial(tmp_path):
                         assert json.load(response)["verdict"] == "degraded"
         assert compared >= 9
         assert not compose.name(1)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("shell", ["bash", "powershell"])
+def test_the_alias_reads_files_and_keeps_a_profile(shell, tmp_path):
+    """In a clone with the line ends of Git for Windows, and a space in its path."""
+    clone = tmp_path / "my clone"
+    subprocess.run(["git", "clone", "-qc", "core.autocrlf=true", ROOT, clone], check=True)
+    assert not [path for path in clone.glob("deploy/image/*") if b"\r" in path.read_bytes()]
+    if shell == "bash":
+        command = ["bash", "-e", "-O", "expand_aliases"]
+        lines = [line for line, _ in steps() if line.startswith(("export", "alias"))]
+    else:
+        subprocess.run([ROOT / "tests/conda/install", BUILD / "docker/powershell", "powershell"], check=True)
+        command = ["env", f"DOTNET_ROOT={BUILD}/docker/powershell/lib/dotnet", "POWERSHELL_TELEMETRY_OPTOUT=1", "POWERSHELL_UPDATECHECK=Off",
+                   "DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1", BUILD / "docker/powershell/bin/pwsh"]
+        lines = ["$ErrorActionPreference = 'Stop'; $PSNativeCommandUseErrorActionPreference = $true",
+                 *re.findall(r"```powershell\n(.*?)```", Path(ROOT, "deploy/docs/tutorial.md").read_text(), re.DOTALL)]
+        clone.chmod(0o777)  # as Docker Desktop shows a Windows folder
+    lines += ["docker compose up -d", "kvorum health --wait --timeout 2m", "kvorum topic create notes -p 1 --timeout 1m",
+              "kvorum export > cluster.yaml", "kvorum apply cluster.yaml", "kvorum profile create mine -b 'kvorum-2:9092,kvorum-3:9092'",
+              "echo piped | kvorum produce notes --timeout 1m", "kvorum consume notes -e --profile mine --timeout 1m"]
+    with project("deploy/docker-compose.yml") as compose:
+        script = tmp_path / "script.ps1"
+        script.write_text("\n".join(lines).replace("docker compose", shlex.join(compose.command[: compose.command.index("-p")])))
+        out = subprocess.check_output([*command, script], cwd=clone, env=dict(compose.env, COMPOSE_PROJECT_NAME=compose.project),
+                                      stdin=subprocess.DEVNULL, text=True)
+    assert out.endswith("piped\n") and "notes" in (clone / "cluster.yaml").read_text()
