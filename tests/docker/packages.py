@@ -58,8 +58,11 @@ def build_package(tmp_path):
 
 
 def test_debian_package(tmp_path):
-    packages = build_package(tmp_path)
-    install = f"{APT} install --reinstall /packages/kvorum_*.deb"
+    check_service(build_package(tmp_path))
+
+
+def check_service(packages):
+    install = f"{APT} install --reinstall /packages/kvorum_*_$(dpkg --print-architecture).deb"
     start = "systemctl enable --now kvorum; kvorum health --wait --timeout 2m"
     with container(*SYSTEMD) as name:
         output("docker", "cp", packages, f"{name}:/packages")
