@@ -155,7 +155,10 @@ static void number_places(struct sim_replicas *r)
             r->retired[at->number] = at->there;
             continue;
         }
-        if (r->held[at->number] == NULL)
+        /* A deleted topic's log may still be leaving while its successor serves from another disk.
+         */
+        if (r->held[at->number] == NULL ||
+            (at->view.open && node_partition_status(r->held[at->number]).leaving))
             r->held[at->number] = at->there;
         if (r->led[at->number] == NULL && at->view.open && at->view.leader)
             r->led[at->number] = at->there;
