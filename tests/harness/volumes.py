@@ -68,6 +68,9 @@ class Volume:
         while subprocess.check_output([*SUDO, "losetup", "--associated", self.image]):
             if time.monotonic() > deadline:
                 raise RuntimeError("%s is still mounted in another mount namespace" % self.image)
+            with contextlib.suppress(OSError):
+                os.rmdir(self.path)  # the kernel then unmounts it in every namespace, also in those of other tests
+                os.mkdir(self.path)
             time.sleep(0.02)
 
     def cut_power(self):
