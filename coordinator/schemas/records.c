@@ -5,6 +5,7 @@
 #include "coordinator/schemas/private.h"
 
 #define HIGHEST_ID_SUBJECT "kvorum.max.id"
+#define LEGACY_ID_SUBJECT "kvorum.legacy.id"
 #define NO_OP_KEY "{\"keytype\":\"NOOP\",\"magic\":0}"
 
 enum { JSON_BYTES_MAX = 8 << 20 }; /* the largest schema, with every character escaped */
@@ -205,6 +206,7 @@ static bool replay_version(struct reg_shard *s, const struct record *r)
                                              : reg_version_find(s, r->subject, version, true);
     if (v == NULL)
         return r->value == NULL;
+    s->stats.had_protobuf |= strcmp(v->schema.type, "PROTOBUF") == 0;
     if (r->value != NULL)
         reg_version_put(s, v, r->key_bytes);
     else
@@ -256,6 +258,12 @@ static void replay_clearing(struct reg_shard *s, const struct record *r)
     }
 }
 
+static void replay_legacy_mark(struct reg_shard *s, const struct record *r)
+{
+    s->stats.highest_legacy_id = number_member(r->value, "highest");
+    s->stats.has_legacy_mark = s->stats.highest_legacy_id >= 0;
+}
+
 /* False: the record is malformed. */
 static bool replay_record(struct reg_shard *s, const struct record *r, const char *type)
 {
@@ -280,6 +288,8 @@ static bool replay_record(struct reg_shard *s, const struct record *r, const cha
         replay_subject_deletion(s, r);
     else if (strcmp(type, "CLEAR_SUBJECT") == 0 && r->value != NULL)
         replay_clearing(s, r);
+    else if (strcmp(type, "NOOP") == 0 && kw_str_is(kw_str_of(r->subject), LEGACY_ID_SUBJECT))
+        replay_legacy_mark(s, r);
     return true;
 }
 
@@ -463,6 +473,12 @@ void reg_write_subject_deletion(struct coord_effects *fx, const char *subject, i
 void reg_write_highest_id(struct coord_effects *fx, int32_t id)
 {
     add_json(fx, subject_key("NOOP", HIGHEST_ID_SUBJECT), json_pack("{si}", "id", id));
+}
+
+void reg_shard_mark_legacy(struct coord_effects *fx, int32_t highest_id)
+{
+    KB_ASSERT(highest_id >= 0);
+    add_json(fx, subject_key("NOOP", LEGACY_ID_SUBJECT), json_pack("{si}", "highest", highest_id));
 }
 
 void reg_write_tombstones(struct coord_effects *fx, const struct reg_key *keys)

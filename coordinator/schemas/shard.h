@@ -17,6 +17,8 @@ struct reg_shard *reg_shard_free(struct reg_shard *s);
 void reg_shard_replay(struct reg_shard *s, int64_t offset, struct kb_view key,
                       struct kb_view value);
 void reg_shard_no_op(struct coord_effects *fx);
+/* A record that sets highest_legacy_id, and that other registries ignore. */
+void reg_shard_mark_legacy(struct coord_effects *fx, int32_t highest_id);
 
 struct reg_stats {
     size_t versions;
@@ -24,6 +26,9 @@ struct reg_stats {
     int32_t highest_id;     /* of all that were replayed, also deleted and unreadable ones */
     int64_t changed_at;     /* the offset of the last change of a version or setting, or -1 */
     size_t ignored_configs; /* inherited ones with a member that has no effect */
+    bool had_protobuf;      /* a version of that type was replayed */
+    bool has_legacy_mark;
+    int32_t highest_legacy_id; /* with the mark: the ids up to it date from kvorum.version 9 */
     /* Records that were skipped. */
     uint64_t unreadable;
     int64_t unreadable_offset; /* of the last one */

@@ -62,7 +62,7 @@ def test_schemas_and_delays(bench, old, note):
 
 
 @pytest.mark.smoke
-def test_protobuf_messages_after_a_map_keep_their_ids_and_types(bench, old):
+def test_protobuf_messages_after_a_map_keep_their_ids_and_types(bench, old, tmp_path):
     """0.6.0 stored Java's explicit map entry as map<>, but went on counting it as a position."""
     def event(name, tags):
         return f'syntax = "proto3"; message {name} {{ {tags} message Paid {{ int32 paid = 1; }} message Refunded {{ int32 refunded = 1; }} }}'
@@ -72,11 +72,15 @@ def test_protobuf_messages_after_a_map_keep_their_ids_and_types(bench, old):
 
     def observe():
         return ([look_up(entry), look_up(entry, "?normalize=true"), look_up(source)],
-                [json.loads(line) for line in admin.read("events", "--decode")], registry.ok("GET", "/schemas/ids/1?format=serialized"))
+                [json.loads(line) for line in registry.admin.read("events", "--decode")], registry.ok("GET", "/schemas/ids/1?format=serialized"))
 
+    def expect_new_rule():
+        assert registry.error("POST", "/subjects/later", body_of(event("Later", entry), "PROTOBUF")) == 40403
+
+    bucket = {"kvorum.bucket.dir": tmp_path}
     source = "map<string, string> tags = 1;"
     entry = "repeated TagsEntry tags = 1; message TagsEntry { option map_entry = true; string key = 1; string value = 2; }"
-    registry = Registry(bench, 1)
+    registry = Registry(bench, 1, bucket)
     admin, broker = registry.admin, registry.cluster.broker(1)
     start(broker, old)
     wait_healthy(bench, registry.cluster)
@@ -85,6 +89,7 @@ def test_protobuf_messages_after_a_map_keep_their_ids_and_types(bench, old):
     Admin(old, [broker])("produce", "events", "--schema", "events-value:1:Event.Paid", lines=['{"paid": 990}'])
     before = observe()
     assert before[:2] == ([1, 1, 1], [{"paid": 990}])
+    old_backup = admin.json("backup", "create")["backup"]["id"]
     stop(broker)
     start(broker, bench.binary)
     wait_healthy(bench, registry.cluster)
@@ -96,7 +101,23 @@ def test_protobuf_messages_after_a_map_keep_their_ids_and_types(bench, old):
     assert registry.register("events-value", event("Event", entry), "PROTOBUF") == 2
     assert observe() == ([2, 1, 1], *before[1:])
     registry.register("later", event("Later", source), "PROTOBUF")
-    assert registry.error("POST", "/subjects/later", body_of(event("Later", entry), "PROTOBUF")) == 40403
+    expect_new_rule()
+
+    after, new_backup = observe(), admin.json("backup", "create")["backup"]["id"]
+    primary, registry = registry, Registry(bench, 1).start()
+    mirror = Mirror(registry.cluster, primary.cluster.bootstrap())
+    mirror.create()
+    mirror.wait("both topics are copied", lambda status: len(status["topics"]) == 2 and status["lag_records"] == 0)
+    mirror("promote", "--yes")
+    assert observe() == after
+    expect_new_rule()
+    for backup, expected in (old_backup, before), (new_backup, after):
+        registry = Registry(bench, 1, bucket).start()
+        registry.admin("backup", "restore", backup, "--yes")
+        assert observe() == expected
+        registry.register("later", event("Later", source), "PROTOBUF")
+        expect_new_rule()
+        assert observe() == expected
 
 
 def test_its_mirror_and_admin_command_see_waiting_records(bench, new_cluster, old):

@@ -5,6 +5,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/task/calls.h"
 #include "coordinator/metadata/mirror/mirror.h"
+#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/registry/schema_ids.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/mutant.h"
@@ -16,7 +17,11 @@
 #define NEEDS_ID "A new schema id needs the controller. See: kvorum status"
 #define TOO_LARGE TOPIC " does not fit into the registry's memory. Raise kvorum.registry.max.bytes."
 
-enum { BATCH_OVERHEAD_BYTES = 100, RESPONSE_ARENA_BYTES = 4096, CONFIRM_PAUSE_US = 100000 };
+enum {
+    BATCH_OVERHEAD_BYTES = 200 /* with room for the legacy mark */,
+    RESPONSE_ARENA_BYTES = 4096,
+    CONFIRM_PAUSE_US = 100000
+};
 
 struct machine {
     struct node_task task; /* first */
@@ -174,6 +179,38 @@ static void update_ids(struct machine *m, int32_t imported_id, bool reserve)
     node_task_update(&m->task, NODE_UPDATE_SCHEMA_IDS, &q.base, on_ids, m);
 }
 
+/* The Protobuf schemas up to this id are read as release 0.6.0 read them. */
+static int32_t highest_legacy_id(const struct machine *m)
+{
+    const struct reg_stats *stats = reg_shard_stats(m->state);
+    struct node *n = m->task.node;
+    int32_t own = meta_highest_legacy_schema_id(n->image);
+    if (stats->has_legacy_mark)
+        return stats->highest_legacy_id;
+    /* A later release would have marked the topic with its first Protobuf schema. */
+    if (own == 0 && meta_topic_is_from_backup(topic_of(m)) && node_writes_schemas(n))
+        return stats->highest_id;
+    return own;
+}
+
+/* Backups and standby clusters lack this cluster's metadata, so the topic must carry that id. */
+static bool lacks_legacy_mark(const struct machine *m)
+{
+    return !reg_shard_stats(m->state)->has_legacy_mark &&
+           meta_kvorum_at_least(m->task.node->image, META_KVORUM_V10);
+}
+
+static void mark_legacy_ids(struct machine *m)
+{
+    struct coord_effects fx;
+    if (!lacks_legacy_mark(m) || node_registry_read_only(m->task.node, topic_of(m)) != NULL ||
+        !coord_is_writable(m->shard))
+        return;
+    coord_effects_init(&fx);
+    reg_shard_mark_legacy(&fx, highest_legacy_id(m));
+    coord_submit(m->shard, &fx);
+}
+
 /* Inherited ids are recorded without waiting for a new schema, because the topic may go first. */
 static void look(struct node_task *task)
 {
@@ -187,6 +224,8 @@ static void look(struct node_task *task)
         (!m->reported ||
          reg_shard_stats(m->state)->highest_id > meta_highest_schema_id(task->node->image)))
         update_ids(m, 0, false);
+    if (m->state != NULL && reg_shard_stats(m->state)->had_protobuf)
+        mark_legacy_ids(m);
 }
 
 /* ---- commands ---- */
@@ -239,6 +278,12 @@ bool node_registry_is_committed(const struct coord_shard *s)
                                    node_partition_high_watermark(coord_partition(s));
 }
 
+static bool adds_protobuf(const Kvorum__RegistryRequest *q)
+{
+    return q->kind_case == KVORUM__REGISTRY_REQUEST__KIND_ADD &&
+           strcmp(q->add->schema->type, "PROTOBUF") == 0;
+}
+
 const char *node_registry_run(struct coord_shard *s, struct reg_command *c, uint64_t received_us)
 {
     struct machine *m = coord_machine(s);
@@ -256,8 +301,12 @@ const char *node_registry_run(struct coord_shard *s, struct reg_command *c, uint
                               : 0;
     c->reserved_id = m->reserved_id;
     c->recorded_id = meta_highest_schema_id(n->image);
-    c->highest_legacy_id = meta_highest_legacy_schema_id(n->image);
-    switch (reg_shard_run(m->state, c)) {
+    c->highest_legacy_id = highest_legacy_id(m);
+    enum reg_outcome outcome = reg_shard_run(m->state, c);
+    if (outcome == REG_DONE && c->fx->records_count > 0 && adds_protobuf(c->request) &&
+        lacks_legacy_mark(m))
+        reg_shard_mark_legacy(c->fx, c->highest_legacy_id);
+    switch (outcome) {
     case REG_NEEDS_RESERVED_ID:
         update_ids(m, 0, true);
         return NEEDS_ID;
