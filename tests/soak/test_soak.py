@@ -117,4 +117,4 @@ def test_soak(bench, pytestconfig, note):
         say(f"{name}: {trends}")
         problems += [f"{resource} of {name} grows: {trend}" for resource, trend in trends.items() if not levels_off(resource, trend)]
     expect(not problems, "%d problems:\n%s", len(problems), "\n".join(problems))
-    note(f"nothing lost in {usage.seconds() // 60} minutes, and all resources level off")
+    note(f"nothing lost in {usage.seconds() // 60} minutes, and no resource grew by more than its allowance")
