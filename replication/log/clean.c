@@ -189,6 +189,7 @@ void log_front_moved(struct log *log)
         log->start = base;
     log_epochs_truncate_start(&log->epochs, base);
     log_aborted_trim(log, base);
+    log_cache_trim(log, base);
 }
 
 /* Take the first `count` segments out. They are out of reach at once. */
@@ -241,6 +242,7 @@ void log_set_start_offset(struct log *log, int64_t offset)
     if (offset <= log->start && !KB_MUTANT("delete-lowers-start"))
         return;
     log->start = offset;
+    log_cache_trim(log, offset); /* nobody can read these batches any more */
     (void)log_clean_below_start(log);
 }
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 # A resource may grow by a tenth, plus this much. The metadata log and the journal change by whole files, whose sizes are built in.
 STORED = {"disk_kb": 1024, "metadata_log_kb": 16 << 10, "journal_kb": 8 << 10, "files": 20}
-SLACK = {"memory_kb": 1024, "descriptors": 10, "threads": 0} | STORED
+SLACK = {"memory_kb": 256, "descriptors": 10, "threads": 0} | STORED
 
 
 def kind_of(parent, name):

@@ -331,6 +331,10 @@ START_TEST(cache__is_bounded_over_logs_and_large_frames)
     lw_settle(&l);
     ck_assert_uint_gt(log_cache_bytes(l.cache), 15000);
     ck_assert_uint_eq(frame->refs, 1);
+    /* Deleted batches leave it, also from the active segment. */
+    log_set_start_offset(l.log, log_end_offset(l.log) - 2);
+    ck_assert_uint_gt(log_cache_bytes(l.cache), batch->size);
+    ck_assert_uint_lt(log_cache_bytes(l.cache), 2 * batch->size);
     /* One that is too large for the cache empties it: what is cached reaches up to the end. */
     ck_assert_int_eq(lw_append(&l, 1, 1, 30000, 1000), 0);
     ck_assert_uint_eq(log_cache_bytes(l.cache), 0);
