@@ -65,6 +65,19 @@ def test_a_cordon_of_a_directory_ends(bench):
     assert admin.read("orders") == VALUES
 
 
+def test_weak_defaults_that_outlive_the_files_are_raised(bench, new_cluster):
+    cluster = new_cluster(3, {"min.insync.replicas": 1, "log.flush.interval.messages": 10000})
+    admin = with_orders(cluster)
+    assert "less durable" not in admin("status", code=None)
+    assert cluster.stop(60)
+    for node in cluster.nodes:
+        node.write_config({})
+    bench.start(cluster)
+    for setting in "min.insync.replicas=2", "log.flush.interval.messages=1":
+        follow(cluster, admin, f"config set broker all {setting}")
+    assert admin.read("orders") == VALUES
+
+
 def test_a_record_that_is_too_large_gets_room(new_cluster):
     cluster = new_cluster(1)
     admin = with_orders(cluster, "-c", "max.message.bytes=2000")

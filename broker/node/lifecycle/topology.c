@@ -215,4 +215,5 @@ void node_topology_tick(struct node_topology *t, uint64_t now_ms)
     check_shared_address(t->node);
     check_listed_voters(t->node);
     check_own_address(t, now_ms);
+    node_check_recorded_durability(t->node);
 }

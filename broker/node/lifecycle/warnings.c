@@ -1,6 +1,8 @@
 /* Warns when this node's settings are risky or differ from the cluster's. */
 #include "broker/node/lifecycle/lifecycle.h"
 #include "broker/node/base/image.h"
+#include "broker/node/base/notices.h"
+#include "broker/node/lifecycle/topology.h"
 #include "broker/node/peer/discovery.h"
 #include "coordinator/metadata/query.h"
 
@@ -78,6 +80,38 @@ static void tell_config(const struct node *n, enum meta_topic_key key)
                                : "in the settings of every node (in a container, as a KAFKA_ "
                                  "variable without CFG_); after kvorum feature upgrade, "
                                  "only recorded values that keep records longer apply");
+}
+
+static bool is_less_durable(const struct node *n, enum meta_topic_key key, const char *cluster,
+                            const char *here)
+{
+    int64_t applied = 0;
+    int64_t wanted = 0;
+    if (!meta_parse_long(cluster, &applied) || !meta_parse_long(here, &wanted))
+        return false;
+    if (key == META_FLUSH_MESSAGES)
+        return applied > wanted;
+    /* Without a spare replica, the higher minimum would let one failure stop all writes. */
+    return applied < wanted && wanted < (int64_t)meta_query_default_replication(n->image);
+}
+
+void node_check_recorded_durability(struct node *n)
+{
+    static const enum meta_topic_key keys[] = {META_FLUSH_MESSAGES, META_MIN_INSYNC_REPLICAS};
+    for (size_t i = 0; i < sizeof(keys) / sizeof(*keys) && !n->config.controller_only; i++) {
+        const struct meta_topic_key_info *info = meta_topic_key_info(keys[i]);
+        enum meta_config_source source = META_SOURCE_DEFAULT;
+        const char *here = value_here(n, info);
+        const char *cluster = meta_topic_value(n->image, NULL, NULL, keys[i], &source);
+        if (source == META_SOURCE_STATIC && is_less_durable(n, keys[i], cluster, here))
+            (void)node_notice_set(
+                n, info->name, NODE_NOTICE_WARNING,
+                "topics are less durable than this node's settings say, because the cluster "
+                "recorded %s=%s when it formed. To change that: kvorum config set broker all %s=%s",
+                info->broker_name, cluster, info->broker_name, here);
+        else
+            (void)node_notice_clear(n, info->name);
+    }
 }
 
 static void warn_unclean_default(const struct node *n)
