@@ -257,6 +257,13 @@ def test_a_reload_that_would_break_the_links_is_refused(pair, w, pki):
     wait_for(lambda: warnings(pair) == "[]", "the end of the warning")
 
 
+def test_the_check_names_a_certificate_for_another_host(w, pki):
+    store = {KEYSTORE: pki.issue("CN=kafka", ["one.test"]).pem}
+    for host in "one.test", "two.test":
+        result = check(w, store | {"advertised.listeners": f"SSL://{host}:9092"})
+        assert (result.returncode, f"not valid for the advertised host {host}" in result.stderr) == (0, host == "two.test")
+
+
 def test_the_inter_broker_listener_keeps_its_working_stores(new_cluster, w, pki):
     identity = pki.issue("CN=kafka", LOOPBACK)
     own = identity.write("client.pem", identity.pem.read_bytes())

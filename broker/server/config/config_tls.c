@@ -83,6 +83,19 @@ static bool is_for_links(const struct srv_config *c, const struct srv_listener_s
     return l->controller || (l->inter_broker && used);
 }
 
+/* Only a warning, because clients may skip the check, or reach a proxy with its own certificate. */
+static void check_advertised_host(struct srv_config *c, const struct srv_listener_setting *l)
+{
+    if (l->tls_context == NULL || l->controller || l->advertised_host == NULL)
+        return;
+    X509 *certificate = SSL_CTX_get0_certificate(l->tls_context);
+    if (certificate != NULL && !tls_certificate_has_name(certificate, l->advertised_host, false))
+        srv_config_warn(c,
+                        "listener %s: the certificate is not valid for the advertised host %s, so "
+                        "clients that verify host names will refuse it",
+                        l->name, l->advertised_host);
+}
+
 static void load_listener(struct srv_config *c, struct srv_listener_setting *l)
 {
     char *why = NULL;
@@ -94,6 +107,7 @@ static void load_listener(struct srv_config *c, struct srv_listener_setting *l)
     l->tls_context = srv_listener_load_tls(l, c->node_id, &l->tls_warnings, &why);
     if (l->tls_warnings != NULL) /* certificates.c shows them in status until the files change */
         srv_config_warn(c, "listener %s: %s", l->name, l->tls_warnings);
+    check_advertised_host(c, l);
     if (why == NULL && l->protocol == NODE_SSL && !l->controller)
         l->principal_rules = tls_rules_parse(
             srv_config_listener_text(c, l->name, "ssl.principal.mapping.rules"), &why);
