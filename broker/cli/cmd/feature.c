@@ -129,7 +129,8 @@ static void print_finalized(const struct cli_args *args,
     if (args->json)
         cli_json_print(args, json_pack("{s:O}", "features", list));
     else if (rq->feature_updates_count == 0)
-        (void)fprintf(args->out, "all features are at their newest level\n");
+        (void)fprintf(args->out,
+                      "all features are at the newest level that the running broker supports\n");
     json_decref(list);
 }
 
