@@ -10,6 +10,7 @@ from base64 import b64encode
 
 import pytest
 import s3
+from applying import acl
 from aws import Cloud
 from chart import AUTH, CHART, ODD, ROOT, TLS, released_chart
 from installation import BROKERS, IMAGE, PASSWORD, QUICK, values_of_the_manual
@@ -151,6 +152,33 @@ def test_a_separate_controller_can_be_secured(cluster, security):
     cluster.kvorum("produce", "kept", stdin="one\n")
     assert cluster.kvorum("consume", "kept", "-O", "beginning", "-e", pod="kvorum-controller-0") == "one\n"
     assert cluster.status()["warnings"] == []
+
+
+@pytest.mark.long
+def test_the_apply_hook_creates_revokes_and_deletes(cluster):
+    def topics():
+        return cluster.kvorum("topic", "ls")
+
+    cluster.secure()
+    invoices = {"name": "invoices", "partitions": 4, "replication-factor": 3}
+    users = [{"name": "billing", "password-file": "/etc/kvorum/secrets/shop-password/password"}]
+    cluster.apply(extraSecrets=["shop-password"], apply={"topics": [invoices], "users": users, "acls": [acl("User:billing", "read", "topic:invoices")]})
+    assert "invoices" in topics() and "billing" in cluster.kvorum("user", "ls") and "User:billing" in cluster.kvorum("acl", "ls")
+    cluster.kvorum("produce", "invoices", stdin="one\n")
+
+    # The hook runs while the same upgrade restarts the brokers.
+    cluster.apply(config={"log.retention.ms": 86_400_001_000}, apply={"topics": [invoices], "users": users, "acls": [acl("User:billing")]})
+    cluster.check_rolled(BROKERS)
+    acls = cluster.kvorum("acl", "ls")
+    assert "User:billing" not in acls and "User:shop" in acls
+
+    deletion = {"topics": [{"name": "invoices", "delete": True}]}
+    cluster.release.refusal(apply=deletion)
+    code = re.search(r"applyAcceptLoss=(file-\w+)", cluster.kubectl("logs", "job/kvorum-users"))[1]
+    assert cluster.kvorum("consume", "invoices", "-O", "beginning", "-e") == "one\n"
+    cluster.apply(apply=deletion, applyAcceptLoss=code)
+    cluster.wait("the deletion", lambda: "invoices" not in topics(), 60)
+    assert cluster.history.stops == [], "a change of this value alone restarts no pod"
 
 
 @pytest.mark.long
