@@ -12,7 +12,7 @@ APT = "DEBIAN_FRONTEND=noninteractive apt-get -qq -y --no-install-recommends"
 # systemd becomes process 1 once it is installed. It gets a control group tree of its own.
 BOOT = """until [ -e /boot-now ]; do sleep 0.2; done
 umount -R /sys/fs/cgroup; mount -t cgroup2 none /sys/fs/cgroup; exec /lib/systemd/systemd --unit=basic.target"""
-SYSTEMD = ["--cgroupns=private", "--cap-add=SYS_ADMIN", "--security-opt=apparmor=unconfined", "--tmpfs=/run",
+SYSTEMD = ["--cgroupns=private", "--cap-add=SYS_ADMIN", "--cap-add=SYS_PTRACE", "--security-opt=apparmor=unconfined", "--tmpfs=/run",
            "-e", "container=docker", BASE, "sh", "-c", BOOT]
 
 
@@ -82,6 +82,8 @@ def check_service(packages):
         assert shell(name, f"stat -c %U /proc/{pid}") == "kvorum"
         shell(name, install)
         assert service(name, "MainPID") == pid, "an upgrade must leave the restart to the operator"
+        shell(name, f"{APT} install needrestart")
+        assert "kvorum.service" in shell(name, "needrestart -l -r a 2>&1") and service(name, "MainPID") == pid, "needrestart must only name it"
         shell(name, f"kill -9 {pid}")
         wait_until(lambda: service(name, "MainPID") not in ("0", pid), lambda: "no restart after a crash")
 
