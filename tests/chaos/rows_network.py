@@ -386,16 +386,19 @@ def spoiled(bench, times):
     stage = bench.stage(network_cuts=True, client=ATTACHED_CLIENT, start=False)
     stage.put_peer_proxies()
     stage.start()
+
+    def counts():
+        return {k: sum(p.counts[k] for p in stage.peer_proxies.values()) for k in ("spoiled", "chopped")}
     for _ in range(times):
         for p in stage.peer_proxies.values():
             p.spoil, p.chop = 0.002, 0.002
         time.sleep(12)
+        wait_until("three faults of each kind", counts, 180, accept=lambda hurt: min(hurt.values()) >= 3)  # a busy machine sends less
         for p in stage.peer_proxies.values():
             p.spoil = p.chop = 0
         stage.load.wait_full(90)
     stage.all_alive()
-    hurt = {k: sum(p.counts[k] for p in stage.peer_proxies.values()) for k in ("spoiled", "chopped")}
-    expect(min(hurt.values()) >= 3, "only %s: the test was idle", hurt)
+    hurt = counts()
     bench.figures.update(hurt)
     noise = spoiled_clients(stage)
     return "between brokers %d pieces spoiled and %d cut; %d spoiled batches of clients refused; %s" % (
