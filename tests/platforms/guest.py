@@ -6,7 +6,13 @@ import threading
 import time
 from pathlib import Path
 
-from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, Producer, TopicPartition
+from confluent_kafka import (
+    OFFSET_BEGINNING,
+    Consumer,
+    KafkaError,
+    Producer,
+    TopicPartition,
+)
 
 NODES, PARTITIONS = (1, 2, 3), 6
 CLIENT = {"bootstrap.servers": ",".join(f"127.0.0.1:{n}9092" for n in NODES), "security.protocol": "SSL", "ssl.ca.location": "/etc/ca.pem", "log_level": 0}
