@@ -105,7 +105,12 @@ void coord_gather(struct node_request *rq, const struct coord_gather *what)
 /* ---- a shard that is being loaded
  * ------------------------------------------------------------------ */
 
-enum { LOAD_WAIT_MS = 1000 };
+enum {
+    LOAD_WAIT_MS = 1000,
+    /* Every client expects a rebalance to take time. After the error, a kafkajs consumer crashes,
+     * and a NestJS client that has just connected fails its requests until that has restarted. */
+    REBALANCE_LOAD_WAIT_MS = 5000,
+};
 
 struct load_wait {
     struct node_hold hold;
@@ -141,7 +146,10 @@ static void look_again(struct node_hold *h)
 bool coord_wait_for_load(struct node_request *rq, const struct coord_type *type, struct kw_str key,
                          enum kw_error error)
 {
-    uint64_t until_ms = rq->received_us / 1000 + LOAD_WAIT_MS;
+    bool rebalances = rq->header.api_key == KW_API_JOIN_GROUP ||
+                      rq->header.api_key == KW_API_SYNC_GROUP;
+    uint64_t until_ms = rq->received_us / 1000 +
+                        (rebalances ? REBALANCE_LOAD_WAIT_MS : LOAD_WAIT_MS);
     if (error != KW_COORDINATOR_LOAD_IN_PROGRESS || node_now(rq->node) >= until_ms ||
         rq->node->state == NODE_STOPPING)
         return false;

@@ -32,8 +32,9 @@ struct coord_gather {
 void coord_gather(struct node_request *rq, const struct coord_gather *what);
 
 /* If error says that the key's shard is loading, take over rq and dispatch it again when the shard
- * is active, or after one second. A client that gets the error would back off for longer. key
- * points into the request's frame. Returns false when the caller must respond with the error. */
+ * is active, or after one second (five in a rebalance). A client that gets the error would back off
+ * for longer. key points into the request's frame. Returns false when the caller must respond with
+ * the error. */
 bool coord_wait_for_load(struct node_request *rq, const struct coord_type *type, struct kw_str key,
                          enum kw_error error);
 

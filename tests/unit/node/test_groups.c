@@ -291,38 +291,76 @@ START_TEST(loading__goes_a_megabyte_at_a_time)
 }
 END_TEST
 
+/* Kills the coordinator, and returns its successor, whose reads each take this long. */
+static int32_t start_slow_load(struct scenario *s, uint32_t read_us)
+{
+    int32_t id = -1;
+    scenario_start(s, 8);
+    scenario_until(s, commits, 20000, "a first commit");
+    for (uint32_t i = 0; i < 3; i++)
+        sim_cluster_kill(s->cluster, i, false);
+    scenario_run_for(s, 500);
+    for (uint32_t i = 0; i < 3; i++)
+        sim_cluster_start(s->cluster, i);
+    scenario_until(s, scenario_all_running, 30000, "the brokers are back");
+    scenario_run_for(s, 5000);
+    int32_t old = coordinator(s);
+    ck_assert_int_gt(old, 0);
+    for (uint32_t i = 0; i < 3; i++) {
+        struct sim_disk_settings *d =
+            sim_disk_settings(sim_host_disk(sim_cluster_host(s->cluster, i)));
+        d->cold_ppm = 1000000;
+        d->read_us_min = d->read_us_max = read_us;
+    }
+    sim_client_refresh(s->second);
+    scenario_run_for(s, 500);
+    sim_cluster_kill(s->cluster, (uint32_t)old - 1, false);
+    for (int i = 0; i < 2000 && id < 0; i++) {
+        scenario_run_for(s, 1);
+        id = loading_node(s);
+    }
+    ck_assert_int_gt(id, 0);
+    return id;
+}
+
+static void read_join_error(void *arg, const void *response)
+{
+    const struct kw_join_group_response *r = response;
+    *(int *)arg = r != NULL ? r->error_code : -2;
+}
+
+START_TEST(loading__for_seconds_fails_no_join)
+{
+    struct scenario s;
+    struct kw_join_group_request rq;
+    struct kw_join_group_request_protocol protocol;
+    int error = -1;
+    int32_t id = start_slow_load(&s, 1500000);
+    kw_join_group_request_init(&rq);
+    kw_join_group_request_protocol_init(&protocol);
+    rq.group_id = KW_STR("g");
+    rq.session_timeout_ms = rq.rebalance_timeout_ms = 30000;
+    rq.protocol_type = KW_STR("consumer");
+    rq.protocols = &protocol;
+    rq.protocols_count = 1;
+    protocol.name = KW_STR("range");
+    sim_client_set_version(s.second, KW_API_JOIN_GROUP, 5);
+    scenario_ask(&s, id, KW_API_JOIN_GROUP, &rq, read_join_error, &error);
+    scenario_run_for(&s, 1200);
+    ck_assert_int_eq(loading_node(&s), id);
+    scenario_run_for(&s, 5000);
+    ck_assert_int_eq(error, KW_MEMBER_ID_REQUIRED);
+    scenario_end(&s);
+}
+END_TEST
+
 /* A request that waits for its shard is looked at whenever something moves, and costs no more each
  * time. */
 START_TEST(loading__is_waited_for_at_no_growing_cost)
 {
     struct scenario s;
     struct commit c;
-    int32_t id = -1;
-    scenario_start(&s, 8);
-    scenario_until(&s, commits, 20000, "a first commit");
-    for (uint32_t i = 0; i < 3; i++)
-        sim_cluster_kill(s.cluster, i, false);
-    scenario_run_for(&s, 500);
-    for (uint32_t i = 0; i < 3; i++)
-        sim_cluster_start(s.cluster, i);
-    scenario_until(&s, scenario_all_running, 30000, "the brokers are back");
-    scenario_run_for(&s, 5000);
-    int32_t old = coordinator(&s);
-    ck_assert_int_gt(old, 0);
-    for (uint32_t i = 0; i < 3; i++) {
-        struct sim_disk_settings *d =
-            sim_disk_settings(sim_host_disk(sim_cluster_host(s.cluster, i)));
-        d->cold_ppm = 1000000;
-        d->read_us_min = d->read_us_max = 400000;
-    }
-    sim_client_refresh(s.second);
-    scenario_run_for(&s, 500);
-    sim_cluster_kill(s.cluster, (uint32_t)old - 1, false);
-    for (int i = 0; i < 2000 && id < 0; i++) {
-        scenario_run_for(&s, 1);
-        id = loading_node(&s);
-    }
-    ck_assert_int_gt(id, 0);
+    int32_t id = start_slow_load(&s, 400000);
     commit_init(&c, &s, 7);
     c.topic.partitions = kb_new_array(struct kw_offset_commit_request_partition, MANY);
     c.topic.partitions_count = MANY;
@@ -734,5 +772,6 @@ UNIT_MAIN("node_groups", offsets_topic__is_made_anew_when_deleted, offsets_topic
           fetch__of_many_groups, takeover__after_a_clock_jump_expires_nothing,
           start__believes_no_clock_that_jumps_afterwards, commit__that_does_not_end_is_answered,
           readers__wait_for_what_they_saw, loading__is_waited_for_at_no_growing_cost,
-          full_disks__cost_no_shard, topic_deleted__waits_until_it_can_be_appended,
+          loading__for_seconds_fails_no_join, full_disks__cost_no_shard,
+          topic_deleted__waits_until_it_can_be_appended,
           start__with_a_clock_that_is_set_right_expires_nothing)
