@@ -120,6 +120,21 @@ static void add_absent(struct meta_arrivals *a, const struct meta_broker *old)
     }
 }
 
+/* A new disk takes over the replicas at its path only in the registration that first records it.
+ * If it has failed by then, it stays unknown until it works. */
+static bool is_failed_replacement(const struct meta_broker *old,
+                                  const struct meta_directory_report *r)
+{
+    if (old == NULL || !r->offline || meta_broker_directory(old, &r->id) != NULL)
+        return false;
+    for (size_t i = 0; i < old->directories_count; i++) {
+        const char *path = old->directories[i].path;
+        if (path != NULL && meta_path_equal(path, strlen(path), r->path))
+            return true;
+    }
+    return false;
+}
+
 void meta_arrivals_init(struct meta_arrivals *a, const struct meta_image *image,
                         const struct meta_register_request *req)
 {
@@ -135,8 +150,9 @@ void meta_arrivals_init(struct meta_arrivals *a, const struct meta_image *image,
     if (req->directories_count == 0)
         add_reported(a, image, old, &a->only);
     for (size_t i = 0; i < req->directories_count; i++) {
-        if (!kb_uuid_is_zero(&req->directories[i].id))
-            add_reported(a, image, old, &req->directories[i]);
+        const struct meta_directory_report *r = &req->directories[i];
+        if (!kb_uuid_is_zero(&r->id) && !is_failed_replacement(old, r))
+            add_reported(a, image, old, r);
     }
     KB_ASSERT(a->count > 0);
     if (old != NULL && meta_kvorum_at_least(image, META_KVORUM_V8))

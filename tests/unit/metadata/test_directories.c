@@ -384,6 +384,15 @@ START_TEST(replacement__loses_only_its_own_replicas)
 }
 END_TEST
 
+START_TEST(replacement__that_fails_at_first_takes_over_later)
+{
+    begin();
+    ck_assert_int_eq(restart("aB+c"), KW_NONE);
+    toy_assert_state(t, "one", 1, AWAITED);
+    expect_loss_of_b("abc");
+}
+END_TEST
+
 START_TEST(rollback__loses_only_its_own_replicas)
 {
     begin();
@@ -538,7 +547,8 @@ UNIT_MAIN("directories", register__needs_level_8_for_several,
           absence__loses_nothing_and_an_empty_directory_is_forgotten,
           failure__may_lose_unsynced_records_without_a_reboot,
           stall__and_a_slow_disk_move_only_their_own_leaders,
-          replacement__loses_only_its_own_replicas, rollback__loses_only_its_own_replicas,
+          replacement__loses_only_its_own_replicas,
+          replacement__that_fails_at_first_takes_over_later, rollback__loses_only_its_own_replicas,
           rollback__is_judged_by_the_assigned_copy,
           removal__needs_an_offline_directory_and_force_for_a_last_copy,
           move__leaves_the_isr_only_above_the_minimum,
