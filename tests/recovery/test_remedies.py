@@ -65,15 +65,17 @@ def test_a_cordon_of_a_directory_ends(bench):
     assert admin.read("orders") == VALUES
 
 
-def test_weak_defaults_that_outlive_the_files_are_raised(bench, new_cluster):
-    cluster = new_cluster(3, {"min.insync.replicas": 1, "log.flush.interval.messages": 10000})
+@pytest.mark.parametrize("layout", ["separate-mtls"])
+@pytest.mark.parametrize("brokers, corrected, minimum", [(3, {}, 2), (5, {"min.insync.replicas": 3}, 3)], ids=["default", "five"])
+def test_weak_defaults_that_outlive_the_files_are_raised(bench, new_cluster, brokers, corrected, minimum):
+    cluster = new_cluster(brokers, {"min.insync.replicas": 1, "log.flush.interval.messages": 10000})
     admin = with_orders(cluster)
     assert "less durable" not in admin("status", code=None)
     assert cluster.stop(60)
     for node in cluster.nodes:
-        node.write_config({})
+        node.write_config(corrected)
     bench.start(cluster)
-    for setting in "min.insync.replicas=2", "log.flush.interval.messages=1":
+    for setting in f"min.insync.replicas={minimum}", "log.flush.interval.messages=1":
         follow(cluster, admin, f"config set broker all {setting}")
     assert admin.read("orders") == VALUES
 

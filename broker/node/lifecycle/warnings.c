@@ -91,8 +91,8 @@ static bool is_less_durable(const struct node *n, enum meta_topic_key key, const
         return false;
     if (key == META_FLUSH_MESSAGES)
         return applied > wanted;
-    /* Without a spare replica, the higher minimum would let one failure stop all writes. */
-    return applied < wanted && wanted < (int64_t)meta_query_default_replication(n->image);
+    /* Without a spare broker, the higher minimum would let one failure stop all writes. */
+    return applied < wanted && wanted < (int64_t)meta_image_broker_roles(n->image);
 }
 
 void node_check_recorded_durability(struct node *n)
