@@ -1,5 +1,7 @@
 """Brokers with two disks each. One disk fails, freezes, fills up, is added or is missing, and the other goes on."""
 import os
+import signal
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -147,6 +149,38 @@ def replace_disk(stage):
     stage.disk.replace()
     DirectoriesProcedure(stage.cluster, "Replacing a disk", {
         "/mnt/disk2/kvorum": stage.bad, "server.properties": Path(victim.config).name, "1h": "90s"}).run_rest()
+
+
+@pytest.mark.parametrize("layout", ["separate-mtls"])
+def test_new_disk_fails_before_registration(bench, note):
+    stage = Stage(bench)
+    victim, log = stage.victim, Path(stage.victim.log)
+    lost = replicas_in(victim, stage.bad, ("load",))
+    stage.stop_victim()
+    stage.disk.replace()
+    subprocess.run([bench.binary, "dir", "replace", stage.bad], check=True)
+    earlier = len(log.read_text())
+
+    def wait_logged(event):
+        wait_until(event, lambda: f"event={event} " in log.read_text()[earlier:], 60, 0.1)
+    for controller in stage.cluster.controllers:
+        controller.kill(signal.SIGTERM)
+    victim.start()
+    wait_logged("directory_formatted")
+    stage.disk.cut_power()
+    wait_logged("directory_failed")
+    for controller in stage.cluster.controllers:
+        controller.start()
+    wait_until("the good disk is in sync", lambda: any(victim.id in p["isr_nodes"] for p in stage.metadata("load").values()), 60, 0.2)
+
+    stage.stop_victim()
+    stage.disk.unmount()
+    stage.disk.mount()
+    victim.start()
+    stage.wait_healthy()
+    found = replicas_in(victim, stage.bad, ("load",))
+    expect(lost and found == lost, "the new disk has %s instead of %s", found, lost)
+    note(stage.load.verdict())
 
 
 def test_dir_freezes(bench, note):
