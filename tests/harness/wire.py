@@ -183,16 +183,16 @@ class Connection:
         self.socket.sendall(frame(key, version, body, self.number))
 
     def receive_exactly(self, size):
-        data = b""
+        data = bytearray()  # TLS delivers 16 KB at a time, so copying all of it each time would take minutes
         while len(data) < size:
             try:
-                part = self.socket.recv(size - len(data))
+                part = self.socket.recv(min(size - len(data), 65536))
             except ConnectionResetError:
                 part = b""
             if not part:
                 raise Closed()
             data += part
-        return data
+        return bytes(data)
 
     def receive(self):
         size = struct.unpack(">i", self.receive_exactly(4))[0]
