@@ -20,6 +20,7 @@ def run(who, sizes):
                   subprocess.Popen(command, stdout=subprocess.PIPE) as consumer):
                 late_ms = [time.time() * 1000 - int(appended_ms) - DELAY_MS for appended_ms in consumer.stdout]
                 producer.finish()
+            topic.wait("the last records are due", lambda: sum(topic.end_offsets() or []) >= topic.acknowledged)
         expect(len(late_ms) == count, "%d of %d records arrived", len(late_ms), count)
         expect(min(late_ms) >= 0, "a record was %.1f ms early", -min(late_ms))
         yield {"p99_ms": statistics.quantiles(late_ms, n=100)[98], "p50_ms": statistics.median(late_ms), "max_ms": max(late_ms)}

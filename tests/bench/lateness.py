@@ -68,6 +68,7 @@ def measure(cluster, kill, bootstrap, enter=()):
 
 def processes(who, sizes):
     cluster = who.system.cluster
+    operations.wait_for_preferred_leaders(cluster)  # an earlier scenario may have killed the victim
     for _ in range(sizes.rounds):
         sample = measure(cluster, cluster.broker(VICTIM).kill, cluster.bootstrap())
         who.system.start(cluster.broker(VICTIM))
