@@ -69,15 +69,19 @@ def test_a_cordon_of_a_directory_ends(bench):
 @pytest.mark.parametrize("brokers, corrected, minimum", [(3, {}, 2), (5, {"min.insync.replicas": 3}, 3)], ids=["default", "five"])
 def test_weak_defaults_that_outlive_the_files_are_raised(bench, new_cluster, brokers, corrected, minimum):
     cluster = new_cluster(brokers, {"min.insync.replicas": 1, "log.flush.interval.messages": 10000})
-    admin = with_orders(cluster)
+    admin = with_orders(cluster, "-r", str(minimum + 1))
     assert "less durable" not in admin("status", code=None)
     assert cluster.stop(60)
     for node in cluster.nodes:
         node.write_config(corrected)
     bench.start(cluster)
+    wait_status(admin, "A topic needs more replicas than the new minimum")
     for setting in f"min.insync.replicas={minimum}", "log.flush.interval.messages=1":
         follow(cluster, admin, f"config set broker all {setting}")
-    assert admin.read("orders") == VALUES
+    admin("health", "--wait")
+    cluster.broker(admin.json("topic", "describe", "orders")["topics"][0]["partitions"][0]["leader"]).kill()
+    admin("produce", "orders", lines=["after"])
+    assert admin.read("orders") == [*VALUES, "after"]
 
 
 def test_a_record_that_is_too_large_gets_room(new_cluster):

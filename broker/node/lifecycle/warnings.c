@@ -107,8 +107,14 @@ void node_check_recorded_durability(struct node *n)
             (void)node_notice_set(
                 n, info->name, NODE_NOTICE_WARNING,
                 "topics are less durable than this node's settings say, because the cluster "
-                "recorded %s=%s when it formed. To change that: kvorum config set broker all %s=%s",
-                info->broker_name, cluster, info->broker_name, here);
+                "recorded %s=%s when it formed. %sTo change the default: "
+                "kvorum config set broker all %s=%s",
+                info->broker_name, cluster,
+                keys[i] == META_MIN_INSYNC_REPLICAS
+                    ? "A topic needs more replicas than the new minimum, or one failed broker "
+                      "stops its writes. "
+                    : "",
+                info->broker_name, here);
         else
             (void)node_notice_clear(n, info->name);
     }
