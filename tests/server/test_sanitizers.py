@@ -40,6 +40,6 @@ def test_unit_program(unit, threads, tmp_path):
     variables = {"CK_FORK": "no", "KVORUM_TEST_THREADS": str(threads),
                  "TSAN_OPTIONS": f"halt_on_error=0 exitcode=66 report_thread_leaks=0 log_path={tmp_path}/report"}
     done = subprocess.run([*same_addresses(), *built("thread", f"tests/unit/server/test_server_{unit}")], env=os.environ | variables,
-                          timeout=600, check=False)
+                          cwd=tmp_path, timeout=600, check=False)
     found = "".join(Path(path).read_text() for path in reports(tmp_path))
     assert done.returncode == 0 and not found, found[:6000]
