@@ -41,8 +41,9 @@ need_packages_without_service() {
     done
 }
 
+# The binary names its commit. If a later suite installed git, the binary would be linked again while tests use it.
 need_build_packages() {
-    need_packages ca-certificates gcc g++ libc6-dev meson ninja-build pkg-config python3 libevent-dev protobuf-compiler \
+    need_packages ca-certificates git gcc g++ libc6-dev meson ninja-build pkg-config python3 libevent-dev protobuf-compiler \
         protobuf-c-compiler libprotobuf-c-dev libssl-dev check libzstd-dev liblz4-dev zlib1g-dev libsnappy-dev \
         libjansson-dev libsmartcols-dev libyaml-dev libpcre2-dev libre2-dev uthash-dev librdkafka-dev libcurl4-openssl-dev libexpat1-dev \
         libkrb5-dev libprotobuf-dev libprotoc-dev

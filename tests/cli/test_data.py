@@ -14,14 +14,14 @@ import time
 
 import pytest
 from load import wait_until
-from programs import KVORUM
+from programs import KVORUM, UNSHARE
 from shell import check
 from terminal import Terminal
 from wire import Connection, array, string
 
 WAIT_S = 60
 # The demo takes any port on which nothing listens, also that of another test's stopped node. So it gets a network of its own.
-DEMO = ["/usr/bin/unshare", "--net", *["--map-root-user"] * (os.geteuid() != 0), "sh", "-ec", 'ip link set lo up; exec "$0" demo "$@"', KVORUM]
+DEMO = [*UNSHARE, "--net", "sh", "-ec", 'ip link set lo up; exec "$0" demo "$@"', KVORUM]
 
 
 class Kvorum:

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 import wire
 from brokers import free_ports
+from programs import UNSHARE
 from schema_client import Client, errors
 from test_status import SMALL, WAIT_S, wait_for, wait_log
 
@@ -31,7 +32,7 @@ class Site:
         conf = Path(self.cluster.dir, "host.conf")
         conf.write_text("multi on\n")
         mounts = "".join(f"mount --bind {path} /etc/{path.name}; " for path in (self.hosts, switch, conf))
-        self.enter = ["unshare", "--mount", "--uts", "sh", "-ec", mounts + 'hostname nameless; exec "$@"', "-"]
+        self.enter = [*UNSHARE, "--mount", "--uts", "sh", "-ec", mounts + 'hostname nameless; exec "$@"', "-"]
 
     def set_hosts(self, *lines):
         self.hosts.write_text("\n".join(["127.0.0.1 localhost", *lines, ""]))

@@ -1,13 +1,12 @@
 """The addresses that the listener binds, and the one that ACLs see."""
 import contextlib
 import http.client
-import os
 import socket
 
 import pytest
 from brokers import Cluster, free_ports
 from layouts import LAYOUTS
-from programs import KVORUM, kvorum
+from programs import KVORUM, UNSHARE, kvorum
 from schema_client import Client
 from served import PATIENCE, wait_for
 
@@ -95,7 +94,7 @@ def test_a_name_binds_its_address(tmp_path, name, address):
     need_ipv6()
     hosts = tmp_path / "hosts"
     hosts.write_text("::1 six.test both.test\n127.0.0.1 localhost both.test\n")
-    with_hosts = ["unshare", "--mount", *["--map-root-user"] * (os.geteuid() != 0), "env", "RESOLV_MULTI=on",
+    with_hosts = [*UNSHARE, "--mount", "env", "RESOLV_MULTI=on",
                   "sh", "-ec", 'mount --bind "$0" /etc/hosts; exec "$@"', str(hosts)]
     console, registry = free_ports(2)
     c = Cluster(KVORUM, 1, {"kvorum.http.listener": f"{name}:{console}", "kvorum.registry.listener": f"{name}:{registry}",

@@ -5,7 +5,6 @@ The other timers only add work, so the lowest count of several passes is taken.
 """
 import contextlib
 import json
-import os
 import re
 import struct
 import subprocess
@@ -17,7 +16,7 @@ import disk
 import pytest
 import wire
 from load import Failure, poll, wait_until
-from programs import BUILD
+from programs import BUILD, UNSHARE
 
 CEILINGS = Path(__file__).with_name("ceilings.json")
 MARGIN = 1.5
@@ -130,8 +129,7 @@ def test_syncs_per_new_replica(bench, tmp_path, note):
     """A broker avoids syncfs while the machine has much to write, so these brokers see an idle machine's meminfo."""
     meminfo = tmp_path / "meminfo"
     meminfo.write_text(re.sub(r"(Dirty|Writeback): +\d+", r"\1: 0", Path("/proc/meminfo").read_text()))
-    idle = ["unshare", "--mount", *["--map-root-user"] * (os.geteuid() != 0),
-            "sh", "-ec", 'mount --bind "$0" /proc/meminfo; exec "$@"', meminfo]
+    idle = [*UNSHARE, "--mount", "sh", "-ec", 'mount --bind "$0" /proc/meminfo; exec "$@"', meminfo]
 
     def wrap(broker):
         return [*idle, *traced(broker), "--seccomp-bpf", "-e", "trace=" + ",".join(SYNCS)]

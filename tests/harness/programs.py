@@ -7,6 +7,8 @@ ROOT = Path(__file__).resolve().parents[2]
 BUILD = Path(os.environ.get("BUILD", ROOT / "build")).resolve()
 KVORUM = os.path.abspath(os.environ.get("KVORUM_BINARY") or BUILD / "broker/kvorum")
 JUDGE = str(BUILD / "tests/cluster/judge")
+# Other users than root can make namespaces only inside a user namespace.
+UNSHARE = ["/usr/bin/unshare", *["--map-root-user"] * (os.geteuid() != 0)]
 
 
 def kvorum(*words, **options):

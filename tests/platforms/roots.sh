@@ -21,6 +21,7 @@ make_root() {
 }
 
 # inside RELEASE COMMAND...: the mounts and processes end with the command.
+# It uses pivot_root, because tests need user namespaces, which a chroot does not have.
 inside() {
     local dir=$work/$1
     make_root "$1" || return
@@ -28,7 +29,8 @@ inside() {
     # shellcheck disable=SC2016 # the inner shell expands them
     unshare --mount --pid --fork sh -ec '
         mount --bind "$0" "$0"; mount -t proc proc "$0/proc"; mount --rbind /dev "$0/dev"; mount --rbind /sys "$0/sys"
-        exec chroot "$0" env -i -C /kvorum HOME=/root LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin "$@"' "$dir" "$@"
+        cd "$0"; pivot_root . mnt; umount --lazy /mnt
+        exec env -i -C /kvorum HOME=/root LANG=C.UTF-8 PATH=/usr/sbin:/usr/bin "$@"' "$dir" "$@"
 }
 
 # as_user RELEASE COMMAND...: with Debian's PATH for users, which lacks /usr/sbin.
