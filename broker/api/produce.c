@@ -190,10 +190,12 @@ static struct node_partition *find_unlisted(struct node *n, struct kw_str name,
     return by_id ? node_partition_find(n, id, index) : node_partition_find_named(n, name, index);
 }
 
-static enum kw_error find_partition(struct node_request *rq, struct kw_str name,
-                                    const struct kb_uuid *id, int32_t index,
-                                    struct node_partition **ret)
+static enum kw_error find_partition(const struct produce_item *it, struct node_partition **ret)
 {
+    struct node_request *rq = it->op->rq;
+    struct kw_str name = it->topic->name;
+    const struct kb_uuid *id = &it->topic->topic_id;
+    int32_t index = it->request->index;
     struct node *n = rq->node;
     bool by_id = rq->header.api_version >= 13;
     enum kw_error denial = api_check_topic(rq, KW_ACL_WRITE, by_id ? kw_str_null() : name, id);
@@ -211,7 +213,11 @@ static enum kw_error find_partition(struct node_request *rq, struct kw_str name,
         !kw_str_is(rq->header.client_id, "__admin_client"))
         return meta_owner_permits(META_OWNER_COORDINATOR, META_OP_PRODUCE).error;
     *ret = node_partition_find(n, &t->id, index);
-    return *ret != NULL ? KW_NONE : api_no_replica(n, t, index);
+    if (*ret != NULL)
+        return KW_NONE;
+    enum kw_error error = api_no_replica(n, t, index);
+    node_append_note_refused(n, &t->id, index, kw_bytes_view(it->request->records), error);
+    return error;
 }
 
 /* What can be said before anything is appended. */
@@ -219,15 +225,13 @@ static void check_item(struct produce_op *op, struct produce_item *it)
 {
     struct node_request *rq = op->rq;
     const struct kw_produce_request *req = op->req;
-    const struct kw_produce_request_topic *topic = it->topic;
     const struct kw_produce_request_partition *q = it->request;
     if (op->transaction_denied)
         it->error = KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     else if (req->acks < -1 || req->acks > 1)
         it->error = KW_INVALID_REQUIRED_ACKS;
     else
-        it->error = find_partition(rq, topic->name, &topic->topic_id, q->index,
-                                   &it->append.partition);
+        it->error = find_partition(it, &it->append.partition);
     if (it->error == KW_NONE && (q->records.data == NULL || q->records.size == 0))
         it->error = KW_INVALID_RECORD;
     if (it->error != KW_NONE)
@@ -268,8 +272,7 @@ static void refuse_repeated(struct produce_op *op)
 static void start_item(struct produce_item *it)
 {
     if (it->op->waited && it->error == KW_NONE) /* it may be gone by now */
-        it->error = find_partition(it->op->rq, it->topic->name, &it->topic->topic_id,
-                                   it->answer->index, &it->append.partition);
+        it->error = find_partition(it, &it->append.partition);
     if (it->error != KW_NONE) {
         set_error(it->op, it->answer, it->error);
         return;

@@ -119,7 +119,6 @@ struct node_partition *node_partition_new(struct node_dir *d, const char *topic,
         rep_set_broker_epoch(p->rep, (int64_t)n->broker_epoch);
     TAILQ_INIT(&p->produce_waits);
     TAILQ_INIT(&p->retry_waits);
-    TAILQ_INIT(&p->refused);
     TAILQ_INIT(&p->delete_waits);
     TAILQ_INIT(&p->fetch_waits);
     TAILQ_INIT(&p->pending_fx);
@@ -151,7 +150,6 @@ void node_partition_free(struct node_partition *p)
     node_fetcher_forget(p);
     node_verify_fail_all(p);
     node_writer_fail(p);
-    node_refused_free(p);
     node_gate_free(p);
     (void)rep_free(p->rep);
     (void)log_free(p->log);
@@ -174,6 +172,7 @@ void node_partitions_free(struct node *n)
     {
         node_partition_free(p);
     }
+    node_refused_expire(n, UINT64_MAX);
     node_tick_free(n);
     node_producers_free(n);
     node_proposals_free(n);

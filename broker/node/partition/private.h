@@ -69,10 +69,8 @@ struct node_partition {
     uint64_t report_ms;                       /* not before */
     bool hand_over;                           /* ask for another leader once */
     TAILQ_HEAD(, node_append_op) retry_waits; /* for validation or space, in order */
-    TAILQ_HEAD(, node_refused) refused;       /* refused.c */
-    size_t refused_count;
-    struct kb_map verifications; /* producer id -> struct node_verification */
-    int64_t unstable_offset;     /* of the oldest open transaction, up to a second ago */
+    struct kb_map verifications;              /* producer id -> struct node_verification */
+    int64_t unstable_offset; /* of the oldest open transaction, up to a second ago */
     uint64_t unstable_since_ms;
     TAILQ_HEAD(, node_delete_op) delete_waits;
     LIST_HEAD(, follow) follows; /* replicate.c: links that follow this partition */
@@ -138,6 +136,7 @@ struct node_replicas {
     const struct node_writer_type *writer;
     struct node_partition *partitions; /* uthash by key */
     struct node_local_topic *topics;   /* uthash by id */
+    struct node_refused *refused;      /* uthash; refused.c */
     bool recovered;
     bool has_copies;
     bool refresh_soon;            /* node_partitions_refresh_all at the next tick */
@@ -254,16 +253,16 @@ bool node_append_is_marker(const struct node_append_op *op, struct log_producer_
 void node_verify_note_marker(struct node_partition *p, const struct log_producer_batch *marker,
                              bool v2);
 void node_verify_fail_all(struct node_partition *p);
-void node_refused_add(struct node_partition *p, const struct node_sequence *sequence,
-                      enum kw_error error);
+void node_refused_add(struct node *n, const struct node_partition_key *partition,
+                      const struct node_sequence *sequence, enum kw_error error);
 /* The error of an earlier batch of this producer that was refused here; KW_NONE: there is none. */
 enum kw_error node_refused_before(struct node_partition *p, const struct node_sequence *sequence);
 /* This batch is in the log: what was refused up to it has come again. */
 void node_refused_passed(struct node_partition *p, const struct node_sequence *sequence);
 /* The producer's transaction has ended, so it will not send those batches again. */
 void node_refused_forget(struct node_partition *p, int64_t producer_id, int16_t producer_epoch);
-void node_refused_expire(struct node_partition *p, uint64_t now_ms);
-void node_refused_free(struct node_partition *p);
+/* UINT64_MAX frees the table. */
+void node_refused_expire(struct node *n, uint64_t now_ms);
 void node_deletes_check(struct node_partition *p);    /* done, or too late */
 void node_deletes_fail_all(struct node_partition *p); /* the epoch ended (1.5) */
 /* Put them into the item, in memory of the arena. False: no room there. */

@@ -126,9 +126,8 @@ static bool is_settled(const struct node_partition *p)
 static uint64_t deadline_of(const struct node_ticks *t, const struct node_partition *p)
 {
     if (!TAILQ_EMPTY(&p->produce_waits) || !TAILQ_EMPTY(&p->retry_waits) ||
-        !TAILQ_EMPTY(&p->delete_waits) || !TAILQ_EMPTY(&p->refused) || p->no_space ||
-        p->retry_ms != 0 || p->checkpoint_retry_ms != 0 || p->state != NODE_PARTITION_OPEN ||
-        p->leaving)
+        !TAILQ_EMPTY(&p->delete_waits) || p->no_space || p->retry_ms != 0 ||
+        p->checkpoint_retry_ms != 0 || p->state != NODE_PARTITION_OPEN || p->leaving)
         return 0;
     uint64_t at_ms = p->rep_deadline_ms == REP_NEVER || is_settled(p) ? UINT64_MAX
                                                                       : p->rep_deadline_ms;
@@ -187,7 +186,6 @@ static void partition_tick(struct node_partition *p, uint64_t now_ms)
     if (p->state != NODE_PARTITION_OPEN)
         return;
     node_produce_expire(p, now_ms);
-    node_refused_expire(p, now_ms);
     if (!TAILQ_EMPTY(&p->delete_waits))
         node_deletes_check(p);
     if (p->checkpoint_retry_ms != 0 && now_ms >= p->checkpoint_retry_ms) {
@@ -250,6 +248,7 @@ void node_partitions_tick(struct node *n, uint64_t now_ms)
     }
     if (n->replicas->partitions_closed == NULL)
         node_partitions_retry_blocked(n);
+    node_refused_expire(n, now_ms);
     if (n->replicas->ticks != NULL)
         visit_due(n->replicas->ticks, now_ms);
     for (size_t i = 0; i < n->dirs_count; i++) {

@@ -230,7 +230,52 @@ START_TEST(new_leader__waits_for_the_first_batch_of_a_producer)
 }
 END_TEST
 
-UNIT_MAIN("node_sequences", new_leader__waits_for_the_first_batch_of_a_producer,
+static void ignore(void *arg, const void *response)
+{
+}
+
+static void move_to(struct scenario *s, int32_t broker)
+{
+    struct kw_alter_partition_reassignments_request_partition partition = {.replicas = &broker,
+                                                                           .replicas_count = 1};
+    struct kw_alter_partition_reassignments_request_topic topic = {
+        .name = KW_STR("orders"), .partitions = &partition, .partitions_count = 1};
+    const struct kw_alter_partition_reassignments_request req = {
+        .timeout_ms = 5000,
+        .allow_replication_factor_change = true,
+        .topics = &topic,
+        .topics_count = 1};
+    ck_assert(scenario_call(s, broker, KW_API_ALTER_PARTITION_REASSIGNMENTS, &req, ignore, NULL));
+    scenario_run_for(s, 2000);
+    ck_assert_int_eq(scenario_leader(s), broker);
+}
+
+/* A broker refuses the first batch without a replica, or with one that it then loses. */
+START_TEST(first_batch__is_not_overtaken_on_a_new_replica)
+{
+    for (int has_replica = 0; has_replica <= 1; has_replica++) {
+        struct scenario s;
+        struct scenario_record first = {.value = "v", .producer_id = PRODUCER, .acks = -1};
+        int error = -1;
+        scenario_start(&s, 41);
+        int32_t leader = scenario_leader(&s);
+        int32_t other = leader % 3 + 1;
+        if (!has_replica)
+            move_to(&s, leader);
+        scenario_send(&s, other, &first, read_error, &error);
+        move_to(&s, leader);
+        ck_assert_int_eq(error, KW_NOT_LEADER_OR_FOLLOWER);
+        move_to(&s, other);
+        ck_assert_int_eq(send(&s, 1), KW_NOT_LEADER_OR_FOLLOWER);
+        ck_assert_int_eq(send(&s, 0), KW_NONE);
+        ck_assert_int_eq(send(&s, 1), KW_NONE);
+        scenario_end(&s);
+    }
+}
+END_TEST
+
+UNIT_MAIN("node_sequences", first_batch__is_not_overtaken_on_a_new_replica,
+          new_leader__waits_for_the_first_batch_of_a_producer,
           batch_behind_a_refused_one__refused_likewise, refused_batch__forgotten_after_ten_seconds,
           new_leader__is_patient_with_gaps, leader_that_hears_nobody__tells_of_no_gap,
           forgotten_producer__goes_on, forgotten_producer__in_order,
