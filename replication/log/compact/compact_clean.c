@@ -93,14 +93,13 @@ static int compare_last(const void *key, const void *member)
     return (id > p->producer_id) - (id < p->producer_id);
 }
 
-/* A replica that lacks the batch needs its header to recognize a retry once it leads. Transactional
- * batches are compacted only after their transaction, when nobody retries them. */
-static bool may_be_retried(const struct compact *c, const struct kw_batch *b,
-                           const struct log_producer_last *p)
+/* A replica that lacks the batch, or is added later, needs its header to recognize a retry once it
+ * leads. Transactional batches are compacted only after their transaction, when nobody retries
+ * them. */
+static bool may_be_retried(const struct kw_batch *b, const struct log_producer_last *p)
 {
-    int64_t last = kw_batch_last_offset(b);
-    return !kw_batch_is(b, KW_BATCH_TRANSACTIONAL) && last >= c->in->replicated_offset &&
-           last >= p->last_data_offset - p->remembered_span;
+    return !kw_batch_is(b, KW_BATCH_TRANSACTIONAL) &&
+           kw_batch_last_offset(b) >= p->last_data_offset - p->remembered_span;
 }
 
 /* Does the batch carry what is known of a live producer: its last sequences, or else its epoch? */
@@ -113,7 +112,7 @@ static bool is_last_of_producer(const struct compact *c, const struct kw_batch *
     if (p == NULL)
         return false;
     if (p->last_data_offset >= 0)
-        return kw_batch_last_offset(b) == p->last_data_offset || may_be_retried(c, b, p);
+        return kw_batch_last_offset(b) == p->last_data_offset || may_be_retried(b, p);
     return kw_batch_is(b, KW_BATCH_CONTROL) && b->producer_epoch == p->epoch;
 }
 

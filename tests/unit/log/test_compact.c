@@ -449,15 +449,15 @@ START_TEST(run__keeps_remembered_batches_for_an_absent_replica)
     kit_roll(&b.writer);
     kit_read(b.disk, &before);
     input_of(&b, &before, &in);
-    /* What stays is bounded by the replicated offset for producer 0, and by its span for 1. */
+    /* What stays is bounded by each span, even if all present replicas have the batches. */
     int64_t end = before.end_offset;
     int64_t from[KIT_PRODUCERS] = {end / 3, end / 3 * 2, end, end};
     const struct log_producer_last producers[] = {
-        {.producer_id = 0, .last_data_offset = end, .remembered_span = end},
+        {.producer_id = 0, .last_data_offset = end, .remembered_span = end - from[0]},
         {.producer_id = 1, .last_data_offset = end, .remembered_span = end - from[1]}};
     in.producers = producers;
     in.producer_count = 2;
-    in.replicated_offset = from[0];
+    in.replicated_offset = end;
     ck_assert_int_eq(log_compact_run(b.fs, &in, &result), 0);
     swap_all(&b, &before, &result);
     kit_read(b.disk, &after);
