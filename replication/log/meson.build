@@ -59,6 +59,7 @@ log_lib = static_library('log', files(
     'journal/saturation.c',
     'log.c',
     'loss.c',
+    'markers.c',
     'mirror.c',
     'producer_replay.c',
     'proof.c',

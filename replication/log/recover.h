@@ -121,6 +121,10 @@ int log_reset_run(struct kb_fs *fs, const char *dir, int64_t start_offset,
                   struct kb_view producers);
 /* What a "reset" cut-limit asks for: the rest of a log_reset_run that was cut short. */
 int log_reset_finish(struct kb_fs *fs, const char *dir, int64_t start_offset);
+/* Whether the segments show that compaction has removed the marker of an entry. It reads near each
+ * marker below gaps_below. Bytes that are corrupt or unreadable show nothing. */
+bool log_markers_any_purged(struct kb_fs *fs, const char *dir, const struct log_aborted *index,
+                            int64_t gaps_below);
 /* Load the newest good snapshot at or below offset_max into p, else reset p to floor. *ret_offset:
  * from where batches must follow. Also loads the aborted transactions below that offset. */
 int log_snapshot_load(struct kb_fs *fs, const char *dir, int64_t offset_max, int64_t floor,

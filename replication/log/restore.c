@@ -48,6 +48,9 @@ static int load_aborted(struct restore *s, int64_t offset)
         r = log_aborted_parse(bytes.data, bytes.size, index, &end) == 0 &&
             index->start_offset <= s->floor && end >= needed_end;
     log_aborted_truncate_end(index, needed_end);
+    /* An older copy of the file has entries that would make consumers skip committed records. */
+    if (r == 1 && log_markers_any_purged(s->fs, s->dir, index, s->gaps_below))
+        r = 0;
     s->index_lost = r == 0;
     if (s->index_lost)
         kb_log_warn("log",

@@ -32,7 +32,7 @@ void log_aborted_add(struct log_aborted *a, const struct log_aborted_txn *txn)
     a->has_file = true;
 }
 
-static size_t count_below(const struct log_aborted *a, int64_t offset)
+size_t log_aborted_count_below(const struct log_aborted *a, int64_t offset)
 {
     size_t low = 0;
     size_t high = a->count;
@@ -48,12 +48,12 @@ static size_t count_below(const struct log_aborted *a, int64_t offset)
 
 void log_aborted_truncate_end(struct log_aborted *a, int64_t offset)
 {
-    a->count = count_below(a, offset);
+    a->count = log_aborted_count_below(a, offset);
 }
 
 bool log_aborted_truncate_start(struct log_aborted *a, int64_t offset)
 {
-    size_t dropped = count_below(a, offset);
+    size_t dropped = log_aborted_count_below(a, offset);
     if (offset > a->start_offset)
         a->start_offset = offset;
     if (dropped == 0)
@@ -88,7 +88,7 @@ struct log_aborted_txn *log_aborted_find(const struct log_aborted *a, int64_t fr
                                          size_t *ret_count)
 {
     struct log_aborted found = {0};
-    for (size_t i = count_below(a, from); from < to && i < a->count; i++) {
+    for (size_t i = log_aborted_count_below(a, from); from < to && i < a->count; i++) {
         if (a->entries[i].first_offset < to)
             log_aborted_add(&found, &a->entries[i]);
         if (a->entries[i].stable_offset >= to)

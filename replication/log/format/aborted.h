@@ -30,6 +30,8 @@ void log_aborted_release(struct log_aborted *a);
 void log_aborted_shrink(struct log_aborted *a);
 /* The marker is above all others. */
 void log_aborted_add(struct log_aborted *a, const struct log_aborted_txn *txn);
+/* The number of entries whose markers are below offset. */
+size_t log_aborted_count_below(const struct log_aborted *a, int64_t offset);
 /* Drop the entries whose markers are at or above offset. */
 void log_aborted_truncate_end(struct log_aborted *a, int64_t offset);
 /* Drop the entries whose markers are below offset. Returns whether there were any. */

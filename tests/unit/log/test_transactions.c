@@ -284,6 +284,37 @@ START_TEST(purged_marker__neither_its_entry_nor_its_transaction_returns)
 }
 END_TEST
 
+START_TEST(purged_marker__does_not_return_with_an_older_index)
+{
+    for (uint64_t seed = 1; seed <= 2; seed++) {
+        struct model m;
+        struct kb_buf older = {0};
+        start(&m, seed);
+        append(&m, 0, DATA);
+        append(&m, 0, ABORT);
+        for (int run = 0; run < 2; run++) {
+            append(&m, 0, DATA);
+            append(&m, 0, COMMIT);
+            roll(&m);
+            compact(&m);
+        }
+        append(&m, 1, DATA);
+        append(&m, 1, ABORT); /* later snapshots need the file for this one */
+        roll(&m);
+        ck_assert_int_eq(kb_fs_read_all(sim_env_fs(m.l.env), INDEX_PATH, 100, &older), 0);
+        ck_assert_uint_eq(m.purged, 0);
+        compact(&m);
+        ck_assert_uint_eq(m.purged, 1);
+        lw_close(&m.l);
+        ck_assert_int_eq(kb_fs_replace(sim_env_fs(m.l.env), INDEX_PATH, older.data, older.size), 0);
+        lw_open(&m.l, true, 0);
+        check(&m, 1000);
+        kb_buf_release(&older);
+        finish(&m);
+    }
+}
+END_TEST
+
 START_TEST(last_stable__waits_for_the_marker_to_commit)
 {
     struct model m;
@@ -427,6 +458,7 @@ END_TEST
 
 UNIT_MAIN("log_transactions", consumer__sees_exactly_the_committed_records,
           purged_marker__neither_its_entry_nor_its_transaction_returns,
+          purged_marker__does_not_return_with_an_older_index,
           last_stable__waits_for_the_marker_to_commit,
           index__exists_only_after_an_abort_and_survives_every_bit_flip,
           reset__drops_the_aborts_of_the_old_log, weak_log__reports_a_marker_only_after_its_sync,
