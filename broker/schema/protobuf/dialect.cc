@@ -127,6 +127,7 @@ string adapt_options(sch_walk *w, const string &text)
     string out;
     string head;   /* what starts a repeat of the current option */
     int depth = 0; /* within a list */
+    int braces = 0; /* within a message value, which stays as it is */
     bool changed = false;
     while (tokens.Next() && out.size() <= SCH_TOTAL_BYTES_MAX) {
         const string &token = tokens.current().text;
@@ -134,6 +135,9 @@ string adapt_options(sch_walk *w, const string &text)
         if (depth > 0) {
             depth += (token == "[" || token == "{") - (token == "]" || token == "}");
             out += depth == 0 ? "" : depth == 1 && token == "," ? head : token + " ";
+        } else if (braces > 0 || (token == "{" && tokens.previous().text == "=")) {
+            braces += (token == "{") - (token == "}");
+            out += token + " ";
         } else if (token == "[" && tokens.previous().text == "=") {
             depth = 1;
             changed = true;
