@@ -188,6 +188,14 @@ uint32_t sim_cluster_clock_victim(const struct sim_cluster *c, uint32_t i)
     return c->options.right_clocks ? (uint32_t)(sim_cluster_seed(c) % c->options.nodes) : i;
 }
 
+void sim_cluster_correct_clock(struct sim_cluster *c, uint32_t i)
+{
+    sim_host_set_clock_skew(c->members[i].host, 0);
+    if (c->options.right_clocks && c->members[i].env != NULL &&
+        sim_metadata_check_level(sim_cluster_metadata(c)) < META_KVORUM_V10)
+        sim_cluster_restart(c, i, SIM_RESTART_STOP);
+}
+
 void sim_cluster_start(struct sim_cluster *c, uint32_t i)
 {
     struct member *m = &c->members[i];

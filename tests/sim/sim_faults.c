@@ -214,7 +214,7 @@ static void fault_end(struct episode *e)
             sim_env_thaw(env);
         break;
     case SIM_FAULT_CLOCK:
-        sim_host_set_clock_skew(sim_episode_host(e, e->node), 0);
+        sim_cluster_correct_clock(c, e->node);
         break;
     default:
         break;

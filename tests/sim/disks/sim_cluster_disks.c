@@ -202,8 +202,10 @@ void sim_cluster_replace_one_disk(struct sim_cluster *c, uint32_t i, uint32_t di
         sim_disk_restore(d, copy);
     else
         sim_disk_wipe(d);
-    if (copy == NULL && sim_host_disks(m->host) > 1)
+    if (copy == NULL && sim_host_disks(m->host) > 1) {
+        sim_disk_settings(d)->dead = false; /* another fault may have killed the old disk */
         sim_disk_put(d, REPLACE_MARKER, "", 0);
+    }
     if (disk == 0 && i < sim_cluster_voters(c))
         sim_raft_check_replaced(c->raft, i);
     sim_replica_check_replaced(c->replicas, i);
