@@ -70,10 +70,20 @@ static void add_batch(struct sim_log *l, const struct kw_batch *b, const char *s
     e->segment[size] = '\0';
 }
 
+/* A partial repair of missing oldest segments writes this in place of what no replica has. */
+static bool is_padding(struct kb_view v, uint64_t at)
+{
+    uint8_t padding[LOG_HEAD_SIZE];
+    memset(padding, 0xa5, sizeof(padding));
+    return v.size - at >= sizeof(padding) && memcmp(v.data + at, padding, sizeof(padding)) == 0;
+}
+
 static void read_segment(struct reading *r, const char *name, struct kb_view v, uint64_t at)
 {
     struct sim_log *l = r->log;
     struct kw_batch b;
+    while (l->count == 0 && is_padding(v, at))
+        at += LOG_HEAD_SIZE;
     while (at < v.size) {
         bool whole = kw_batch_parse(v.data + at, v.size - at, &b) == KW_BATCH_WHOLE &&
                      kw_batch_crc_ok(&b);
