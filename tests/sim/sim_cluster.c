@@ -430,6 +430,7 @@ static int32_t committed_level(void *arg)
 struct sim_cluster *sim_cluster_new(struct sim_world *w, const struct sim_cluster_options *options)
 {
     struct sim_cluster *c = kb_new(struct sim_cluster);
+    c->accept = sim_repair_accept_new();
     uint32_t voters = options->voters != 0 ? options->voters : options->nodes;
     struct sim_raft_options ro = {.checks = options->checks,
                                   .voter_count = options->voters_change ? options->nodes : voters,
@@ -504,6 +505,7 @@ struct sim_cluster *sim_cluster_free(struct sim_cluster *c)
         member_free(&c->members[i]);
         sim_replicas_release(&c->members[i].replicas);
     }
+    c->accept = sim_repair_accept_free(c->accept);
     c->dirs = sim_dirs_check_free(c->dirs);
     c->wire = sim_wire_check_free(c->wire);
     c->raft = sim_raft_check_free(c->raft);

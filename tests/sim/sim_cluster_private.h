@@ -11,6 +11,7 @@
 #include "proto/base/err.h"
 #include "proto/base/map.h"
 #include "proto/base/mem.h"
+#include "tests/sim/recovery/sim_repair_probe.h"
 #include "tests/sim/sim_cluster.h"
 #include "tests/sim/disks/sim_cluster_disks.h"
 #include "tests/sim/disks/sim_dirs_check.h"
@@ -89,6 +90,7 @@ struct sim_cluster {
     struct sim_wire_check *wire;
     struct sim_dirs_check *dirs; /* NULL with one disk */
     struct sim_heal_check heal;
+    struct sim_repair_accept *accept;
     uint64_t whole_at; /* committed index of the answer: */
     bool whole;
     char broken[96];

@@ -262,6 +262,8 @@ static void check_heal(struct sim_cluster *c)
         c->whole_at = committed;
         c->whole = sim_metadata_check_whole(sim_raft_check_metadata(c->raft), c->broken);
     }
+    if (!c->whole && sim_world_now_us(c->world) - c->heal.healed_us > SIM_HEAL_WHOLE_MS / 2 * 1000)
+        sim_repair_accept_tails(c->accept, c);
     bool leader = c->heal.judged_quorum || sim_cluster_controller(c) >= 0;
     sim_heal_check_step(&c->heal, sim_world_now_us(c->world), leader, committed,
                         c->whole ? NULL : c->broken);

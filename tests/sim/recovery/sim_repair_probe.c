@@ -52,12 +52,10 @@ static void on_accepted(void *arg, int result, const struct log_loss *loss)
     a->count += result == 0;
 }
 
-void sim_repair_accept_start(struct sim_repair_accept *a, struct sim_cluster *cluster,
-                             uint32_t node, const char *topic)
+static void accept_first(struct sim_repair_accept *a, struct sim_cluster *cluster, uint32_t node,
+                         struct node_partition *p)
 {
     struct log_range range;
-    struct node_partition *p = node_partition_find_named(sim_cluster_node(cluster, node),
-                                                         kw_str_of(topic), 0);
     bool found = node_partition_corrupt_range(p, 0, &range);
     KB_ASSERT(found);
     a->node = node;
@@ -66,6 +64,36 @@ void sim_repair_accept_start(struct sim_repair_accept *a, struct sim_cluster *cl
     if (node_repair_command_can_run(p) &&
         node_repair_accept_loss(p, &a->loss, false, on_accepted, a) != NULL)
         a->cluster = cluster;
+}
+
+void sim_repair_accept_start(struct sim_repair_accept *a, struct sim_cluster *cluster,
+                             uint32_t node, const char *topic)
+{
+    accept_first(a, cluster, node,
+                 node_partition_find_named(sim_cluster_node(cluster, node), kw_str_of(topic), 0));
+}
+
+static bool blocks_followers(const struct node_partition *p)
+{
+    struct log_range range;
+    const struct meta_partition *m = node_partition_metadata(p);
+    return node_partition_is_open(p) && node_partition_role(p) == REP_LEADER && m != NULL &&
+           m->isr_count == 1 && node_partition_corrupt_range(p, 0, &range) &&
+           range.from >= node_partition_high_watermark(p) &&
+           node_repair_obstacle(p) == NODE_REPAIR_NO_COPY;
+}
+
+void sim_repair_accept_tails(struct sim_repair_accept *a, struct sim_cluster *cluster)
+{
+    for (uint32_t i = 0; i < sim_cluster_nodes(cluster); i++) {
+        if (!sim_cluster_is_running(cluster, i) || sim_env_is_frozen(sim_cluster_env(cluster, i)))
+            continue;
+        struct node_partition *p = node_partition_first(sim_cluster_node(cluster, i));
+        for (; p != NULL && !sim_repair_accept_is_running(a); p = node_partition_next(p)) {
+            if (blocks_followers(p))
+                accept_first(a, cluster, i, p);
+        }
+    }
 }
 
 bool sim_repair_accept_is_running(const struct sim_repair_accept *a)

@@ -1,8 +1,8 @@
 #ifndef SIM_REPAIR_PROBE_H
 #define SIM_REPAIR_PROBE_H
 
-/* Looks at the corrupt ranges inside a node, and accepts their loss as `log repair` does. Both
- * concern partition 0 of a topic. */
+/* Looks at the corrupt ranges inside a node, and accepts their loss as `log repair` does. A
+ * topic name stands for its partition 0. */
 
 #include "tests/sim/sim_cluster.h"
 
@@ -22,6 +22,10 @@ struct sim_repair_accept *sim_repair_accept_free(struct sim_repair_accept *a);
 /* Give up the first range of the replica, which must have one and no transactions. */
 void sim_repair_accept_start(struct sim_repair_accept *a, struct sim_cluster *cluster,
                              uint32_t node, const char *topic);
+/* Give up a range above a leader's high watermark, if no replica has it and the leader is alone in
+ * its ISR. Only an operator can end that (rules 2.16 and 4.5). It excuses no acknowledged record.
+ */
+void sim_repair_accept_tails(struct sim_repair_accept *a, struct sim_cluster *cluster);
 bool sim_repair_accept_is_running(const struct sim_repair_accept *a);
 uint64_t sim_repair_accept_count(const struct sim_repair_accept *a); /* that succeeded */
 
