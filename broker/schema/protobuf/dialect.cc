@@ -125,8 +125,8 @@ string adapt_options(sch_walk *w, const string &text)
     pb::io::ArrayInputStream stream(text.data(), (int)text.size());
     pb::io::Tokenizer tokens(&stream, &ignored);
     string out;
-    string head;   /* what starts a repeat of the current option */
-    int depth = 0; /* within a list */
+    string head;    /* what starts a repeat of the current option */
+    int depth = 0;  /* within a list */
     int braces = 0; /* within a message value, which stays as it is */
     bool changed = false;
     while (tokens.Next() && out.size() <= SCH_TOTAL_BYTES_MAX) {
