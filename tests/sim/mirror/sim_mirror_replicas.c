@@ -1,5 +1,6 @@
 #include "broker/node/partition/partition.h"
-#include "tests/sim/disks/sim_cluster_disks.h"
+#include "tests/sim/disks/sim_dirs_probe.h"
+#include "tests/sim/disks/sim_mounts.h"
 #include "tests/sim/mirror/sim_mirror_private.h"
 #include "tests/sim/sim_probe.h"
 
@@ -25,7 +26,8 @@ bool sim_mirror_replica_look(const struct sim_mirror_side *side, uint32_t node,
         return false; /* a bit has flipped in its id */
     (void)snprintf(ret->dir, sizeof(ret->dir), "/data/%.31s-%d", node_partition_topic(p),
                    node_partition_index(p));
-    ret->disk = sim_cluster_log_disk(side->cluster, node, ret->dir);
+    /* Another disk may have returned with an earlier topic of this name. */
+    ret->disk = sim_host_disk_at(sim_cluster_host(side->cluster, node), sim_dirs_disk_of(p));
     return ret->view.open && !ret->view.removed && !ret->view.damaged && !ret->view.cutting;
 }
 
