@@ -136,7 +136,8 @@ struct node_replicas {
     const struct node_writer_type *writer;
     struct node_partition *partitions; /* uthash by key */
     struct node_local_topic *topics;   /* uthash by id */
-    struct node_refused *refused;      /* uthash; refused.c */
+    struct node_refused *refused;      /* uthash by partition; refused.c */
+    size_t refused_count;              /* producers, summed over those partitions */
     bool recovered;
     bool has_copies;
     bool refresh_soon;            /* node_partitions_refresh_all at the next tick */
@@ -253,6 +254,7 @@ bool node_append_is_marker(const struct node_append_op *op, struct log_producer_
 void node_verify_note_marker(struct node_partition *p, const struct log_producer_batch *marker,
                              bool v2);
 void node_verify_fail_all(struct node_partition *p);
+struct node_partition_key node_partition_key_of(const struct kb_uuid *topic_id, int32_t index);
 void node_refused_add(struct node *n, const struct node_partition_key *partition,
                       const struct node_sequence *sequence, enum kw_error error);
 /* The error of an earlier batch of this producer that was refused here; KW_NONE: there is none. */

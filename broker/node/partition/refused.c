@@ -14,37 +14,62 @@
 enum {
     REMEMBER_MS =
         10000, /* longer than requests wait in a socket; a client answered sends in order */
-    REFUSED_MAX = 32768, /* the oldest makes room */
+    PRODUCERS_MAX = 128, /* per partition; the oldest makes room */
+    TOTAL_MAX = 65536,   /* beyond this, only local replicas add refusals */
 };
 
-struct refused_key {
-    struct node_partition_key partition;
-    int32_t producer_epoch;
-    int64_t producer_id;
-};
-_Static_assert(sizeof(struct refused_key) == 32, "the key is hashed, so it must have no padding");
-
-struct node_refused {
-    struct refused_key key;
-    int32_t first_sequence; /* of the batches refused, that has not come again */
-    int32_t last_sequence;  /* where the last one of them begins */
+struct refusal {
+    struct node_sequence first; /* of the batches refused, that has not come again */
+    int32_t last_sequence;      /* where the last one of them begins */
     enum kw_error error;
     uint64_t until_ms;
+    TAILQ_ENTRY(refusal) entries;
+};
+
+/* Each partition has its own limit, so that its writers cannot displace those of another. */
+struct node_refused {
+    struct node_partition_key key;
+    TAILQ_HEAD(, refusal) refusals; /* oldest first */
+    size_t count;
+    uint64_t until_ms; /* of the newest refusal */
     UT_hash_handle hh; /* in the order of until_ms */
 };
 
-static void forget(struct node *n, struct node_refused *r)
+static void forget(struct node *n, struct node_refused *list, struct refusal *r)
 {
-    HASH_DELETE(hh, n->replicas->refused, r);
+    KB_ASSERT(list->count > 0);
+    TAILQ_REMOVE(&list->refusals, r, entries);
+    list->count--;
+    n->replicas->refused_count--;
     (void)kb_free(r);
 }
 
-static struct node_refused *find(struct node *n, const struct node_partition_key *partition,
-                                 const struct node_sequence *s)
+static void expire_list(struct node *n, struct node_refused *list, uint64_t now_ms)
 {
-    const struct refused_key key = {*partition, s->producer_epoch, s->producer_id};
-    struct node_refused *r = NULL;
-    HASH_FIND(hh, n->replicas->refused, &key, sizeof(key), r);
+    struct refusal *r = TAILQ_FIRST(&list->refusals);
+    while (r != NULL && r->until_ms <= now_ms) {
+        struct refusal *next = TAILQ_NEXT(r, entries);
+        forget(n, list, r);
+        r = next;
+    }
+}
+
+/* NULL, or a list without expired entries. */
+static struct node_refused *find_list(struct node *n, const struct node_partition_key *key)
+{
+    struct node_refused *list = NULL;
+    HASH_FIND(hh, n->replicas->refused, key, sizeof(*key), list);
+    if (list != NULL)
+        expire_list(n, list, node_now(n));
+    return list;
+}
+
+static struct refusal *find(struct node_refused *list, const struct node_sequence *s)
+{
+    struct refusal *r = list != NULL ? TAILQ_FIRST(&list->refusals) : NULL;
+    while (r != NULL &&
+           (r->first.producer_id != s->producer_id || r->first.producer_epoch != s->producer_epoch))
+        r = TAILQ_NEXT(r, entries);
     return r;
 }
 
@@ -57,41 +82,64 @@ static bool is_behind(int32_t a, int32_t b)
 
 void node_refused_expire(struct node *n, uint64_t now_ms)
 {
-    while (n->replicas->refused != NULL && n->replicas->refused->until_ms <= now_ms)
-        forget(n, n->replicas->refused);
+    struct node_refused *list = NULL;
+    while ((list = n->replicas->refused) != NULL && list->until_ms <= now_ms) {
+        expire_list(n, list, now_ms);
+        KB_ASSERT(list->count == 0);
+        HASH_DELETE(hh, n->replicas->refused, list);
+        (void)kb_free(list);
+    }
+}
+
+/* Finds or creates the partition's list, and makes it the last one to expire. */
+static struct node_refused *renew_list(struct node *n, const struct node_partition_key *key)
+{
+    struct node_refused *list = find_list(n, key);
+    if (list != NULL) {
+        HASH_DELETE(hh, n->replicas->refused, list);
+    } else {
+        list = kb_new(struct node_refused);
+        list->key = *key;
+        TAILQ_INIT(&list->refusals);
+    }
+    list->until_ms = node_now(n) + REMEMBER_MS;
+    HASH_ADD(hh, n->replicas->refused, key, sizeof(list->key), list);
+    return list;
 }
 
 void node_refused_add(struct node *n, const struct node_partition_key *partition,
                       const struct node_sequence *sequence, enum kw_error error)
 {
-    uint64_t now_ms = node_now(n);
     if (sequence->producer_id < 0 || sequence->base_sequence < 0)
         return;
-    node_refused_expire(n, now_ms);
-    struct node_refused *old = find(n, partition, sequence);
-    struct node_refused *r = kb_new(struct node_refused);
-    r->key = (struct refused_key){*partition, sequence->producer_epoch, sequence->producer_id};
-    r->first_sequence = r->last_sequence = sequence->base_sequence;
+    struct node_refused *list = renew_list(n, partition);
+    struct refusal *old = find(list, sequence);
+    struct refusal *r = kb_new(struct refusal);
+    r->first = *sequence;
+    r->last_sequence = sequence->base_sequence;
     r->error = error;
-    r->until_ms = now_ms + REMEMBER_MS;
+    r->until_ms = list->until_ms;
     if (old != NULL) {
-        if (is_behind(r->first_sequence, old->first_sequence))
-            r->first_sequence = old->first_sequence;
+        if (is_behind(r->first.base_sequence, old->first.base_sequence))
+            r->first = old->first;
         if (is_behind(old->last_sequence, r->last_sequence))
             r->last_sequence = old->last_sequence;
-        forget(n, old);
-    } else if (HASH_COUNT(n->replicas->refused) >= REFUSED_MAX) {
-        forget(n, n->replicas->refused);
+        forget(n, list, old);
+    } else if (list->count >= PRODUCERS_MAX) {
+        forget(n, list, TAILQ_FIRST(&list->refusals));
     }
-    HASH_ADD(hh, n->replicas->refused, key, sizeof(r->key), r);
+    TAILQ_INSERT_TAIL(&list->refusals, r, entries);
+    list->count++;
+    n->replicas->refused_count++;
 }
 
 void node_append_note_refused(struct node *n, const struct kb_uuid *topic_id, int32_t index,
                               struct kb_view batch, enum kw_error error)
 {
-    struct node_partition_key partition = {.index = index};
+    const struct node_partition_key partition = node_partition_key_of(topic_id, index);
     struct log_producer_batch b;
-    memcpy(partition.topic_id, topic_id->bytes, sizeof(partition.topic_id));
+    if (n->replicas->refused_count >= TOTAL_MAX)
+        return;
     if (batch.data != NULL && log_producer_batch_parse(batch.data, batch.size, &b) == 0)
         node_refused_add(n, &partition,
                          &(struct node_sequence){b.producer_id, b.producer_epoch, b.base_sequence},
@@ -100,9 +148,8 @@ void node_append_note_refused(struct node *n, const struct kb_uuid *topic_id, in
 
 enum kw_error node_refused_before(struct node_partition *p, const struct node_sequence *sequence)
 {
-    node_refused_expire(p->node, node_now(p->node));
-    struct node_refused *r = find(p->node, &p->key, sequence);
-    if (r == NULL || !is_behind(sequence->base_sequence, r->first_sequence))
+    struct refusal *r = find(find_list(p->node, &p->key), sequence);
+    if (r == NULL || !is_behind(sequence->base_sequence, r->first.base_sequence))
         return KW_NONE;
     if (is_behind(sequence->base_sequence, r->last_sequence))
         r->last_sequence = sequence->base_sequence;
@@ -111,21 +158,22 @@ enum kw_error node_refused_before(struct node_partition *p, const struct node_se
 
 void node_refused_passed(struct node_partition *p, const struct node_sequence *sequence)
 {
-    struct node_refused *r = find(p->node, &p->key, sequence);
-    if (r == NULL || is_behind(r->first_sequence, sequence->base_sequence))
+    struct node_refused *list = find_list(p->node, &p->key);
+    struct refusal *r = find(list, sequence);
+    if (r == NULL || is_behind(r->first.base_sequence, sequence->base_sequence))
         return;
     /* Others were refused behind it, and one that was sent before the client heard of that may
      * still come ahead of them (simulator seed 694276). */
     if (is_behind(r->last_sequence, sequence->base_sequence))
-        r->first_sequence = (int32_t)(((uint32_t)sequence->base_sequence + 1) & INT32_MAX);
+        r->first.base_sequence = (int32_t)(((uint32_t)sequence->base_sequence + 1) & INT32_MAX);
     else
-        forget(p->node, r);
+        forget(p->node, list, r);
 }
 
 void node_refused_forget(struct node_partition *p, int64_t producer_id, int16_t producer_epoch)
 {
-    struct node_refused *r = find(p->node, &p->key,
-                                  &(struct node_sequence){producer_id, producer_epoch, 0});
+    struct node_refused *list = find_list(p->node, &p->key);
+    struct refusal *r = find(list, &(struct node_sequence){producer_id, producer_epoch, 0});
     if (r != NULL)
-        forget(p->node, r);
+        forget(p->node, list, r);
 }

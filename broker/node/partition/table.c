@@ -46,7 +46,7 @@ void node_partitions_init(struct node *n, const struct node_partition_handler *h
     }
 }
 
-static struct node_partition_key key_of(const struct kb_uuid *topic_id, int32_t index)
+struct node_partition_key node_partition_key_of(const struct kb_uuid *topic_id, int32_t index)
 {
     struct node_partition_key key;
     memset(&key, 0, sizeof(key));
@@ -58,7 +58,7 @@ static struct node_partition_key key_of(const struct kb_uuid *topic_id, int32_t 
 struct node_partition *node_partition_find_any(struct node *n, const struct kb_uuid *topic_id,
                                                int32_t index)
 {
-    struct node_partition_key key = key_of(topic_id, index);
+    struct node_partition_key key = node_partition_key_of(topic_id, index);
     struct node_partition *p = NULL;
     if (index >= 0)
         HASH_FIND(hh, n->replicas->partitions, &key, sizeof(key), p);
@@ -98,7 +98,7 @@ struct node_partition *node_partition_first_of(const struct node *n, const struc
 void node_partition_insert(struct node_partition *p)
 {
     KB_ASSERT(p->hh.tbl == NULL);
-    p->key = p->table_key = key_of(&p->topic_id, p->index);
+    p->key = p->table_key = node_partition_key_of(&p->topic_id, p->index);
     HASH_ADD(hh, p->node->replicas->partitions, table_key, sizeof(p->key), p);
     struct node_local_topic *t = find_topic(p->node, &p->topic_id);
     if (t == NULL) {

@@ -274,7 +274,35 @@ START_TEST(first_batch__is_not_overtaken_on_a_new_replica)
 }
 END_TEST
 
-UNIT_MAIN("node_sequences", first_batch__is_not_overtaken_on_a_new_replica,
+START_TEST(refused_batch__is_not_displaced_by_another_partition)
+{
+    struct scenario s;
+    struct scenario_record first = {.value = "v", .producer_id = PRODUCER, .acks = -1};
+    enum { LENGTH_AT = 8, MAGIC_AT = 16, PRODUCER_ID_AT = 43 };
+    const struct kb_uuid busy = {{7}};
+    uint8_t batch[61] = {[MAGIC_AT] = 2};
+    kb_put_be32(batch + LENGTH_AT, sizeof(batch) - 12);
+    int error = -1;
+    scenario_start(&s, 41);
+    int32_t other = scenario_leader(&s) % 3 + 1;
+    struct node *n = sim_cluster_node(s.cluster, (uint32_t)other - 1);
+    scenario_send(&s, other, &first, read_error, &error);
+    scenario_run_for(&s, 100);
+    move_to(&s, other);
+    scenario_run_for(&s, 5000); /* a new leader refuses gaps anyway */
+    for (uint64_t id = 0; id < 100000; id++) {
+        kb_put_be64(batch + PRODUCER_ID_AT, id);
+        node_append_note_refused(n, &busy, 0, kb_view_of(batch, sizeof(batch)),
+                                 KW_NOT_LEADER_OR_FOLLOWER);
+    }
+    ck_assert_int_eq(send(&s, 1), KW_NOT_LEADER_OR_FOLLOWER);
+    ck_assert_int_eq(send(&s, 0), KW_NONE);
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_sequences", refused_batch__is_not_displaced_by_another_partition,
+          first_batch__is_not_overtaken_on_a_new_replica,
           new_leader__waits_for_the_first_batch_of_a_producer,
           batch_behind_a_refused_one__refused_likewise, refused_batch__forgotten_after_ten_seconds,
           new_leader__is_patient_with_gaps, leader_that_hears_nobody__tells_of_no_gap,
