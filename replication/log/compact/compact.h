@@ -22,9 +22,8 @@
  * delete.retention.ms, attribute bit 6); transaction markers while data of their transaction is
  * there, then until their horizon. Records of aborted transactions go. Offsets, sequences, epochs
  * and codecs never change. A batch that lost all its records stays as an empty one, without a
- * codec, when it holds the last sequence of a live producer, or is the last of its group: the log's
- * end and the segments' ends never move. A producer's other remembered batches also stay while a
- * replica lacks them. */
+ * codec, when it is the last batch of a live producer or one that it may still retry, or the last
+ * of its group: the log's end and the segments' ends never move. */
 
 struct log_compact_segment {
     int64_t base_offset;
