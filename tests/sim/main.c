@@ -1,9 +1,6 @@
 /* sim --seeds A..B [--jobs N] [--replay-every N] [--json FILE]   many runs, a summary
  *     --until-failure   no more runs once one has failed
- *     --only-mirrors    skip the seeds that are not mirror runs
- *     --only-tiers      likewise for tiered runs
- *     --only-disks      likewise for seeds whose brokers have several disks
- *     --only-mixed      likewise for the tiered runs that have all features together
+ *     --only WORKLOAD   skip the seeds without it; --only-mirrors means --only mirrors
  *     --digests FILE    a line for each run as it ends: its seed and its digest
  * sim --seed N [--trace] [--log]                                 one run, told in full
  * Exit status 0: every run kept every promise, and every replay gave the same trace. */
@@ -21,10 +18,9 @@
 #include "proto/base/assert.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
-#include "tests/sim/disks/sim_cluster_disks.h"
-#include "tests/sim/sim_kind.h"
 #include "tests/sim/sim_report.h"
 #include "tests/sim/sim_run.h"
+#include "tests/sim/sim_select.h"
 
 #define JOBS_MAX 64
 #define RUN_CPU_S 60 /* a run that takes longer goes round in a circle */
@@ -34,8 +30,8 @@ struct arguments {
     uint32_t jobs;
     uint64_t replay_every; /* run each n-th seed twice; 0 = never */
     const char *json;
-    FILE *digests;               /* or NULL */
-    bool (*only)(uint64_t seed); /* NULL: all seeds */
+    FILE *digests;                    /* or NULL */
+    const struct sim_selection *only; /* NULL: all seeds */
     bool one, trace, log, until_failure;
 };
 
@@ -100,16 +96,11 @@ struct worker {
     bool busy;
 };
 
-static bool is_chosen(const struct arguments *a, uint64_t seed)
-{
-    return a->only == NULL || a->only(seed);
-}
-
 static uint64_t count_chosen(const struct arguments *a)
 {
     uint64_t count = 0;
     for (uint64_t seed = a->first; seed <= a->last; seed++)
-        count += is_chosen(a, seed);
+        count += sim_selection_has(a->only, seed);
     return count;
 }
 
@@ -118,7 +109,7 @@ static void work(const struct arguments *a, uint32_t number, uint64_t from, int 
     struct itimerval limit = {.it_value.tv_sec = RUN_CPU_S};
     for (uint64_t seed = from; seed <= a->last; seed += a->jobs) {
         struct message m = {.worker = number};
-        if (!is_chosen(a, seed))
+        if (!sim_selection_has(a->only, seed))
             continue;
         m.result.seed = seed;
         if (write(pipe_fd, &m, sizeof(m)) != (ssize_t)sizeof(m))
@@ -274,28 +265,14 @@ static int run_many(const struct arguments *a)
 
 /* ---- arguments ---- */
 
-static bool is_mirror(uint64_t seed)
-{
-    return sim_kind_of(seed) == SIM_KIND_MIRROR;
-}
-
-static bool is_mixed(uint64_t seed)
-{
-    return sim_kind_of(seed) == SIM_KIND_MIXED;
-}
-
-static bool is_tiered(uint64_t seed)
-{
-    return sim_kind_of(seed) == SIM_KIND_TIER || is_mixed(seed);
-}
-
 static int usage(void)
 {
-    (void)fprintf(stderr,
-                  "usage: sim --seeds A..B [--jobs N] [--replay-every N] [--json FILE] "
-                  "[--until-failure] [--digests FILE]\n"
-                  "           [--only-mirrors | --only-tiers | --only-disks | --only-mixed]\n"
-                  "       sim --seed N [--trace] [--log]\n");
+    (void)fprintf(stderr, "usage: sim --seeds A..B [--jobs N] [--replay-every N] [--json FILE] "
+                          "[--until-failure] [--digests FILE]\n"
+                          "           [--only WORKLOAD]\n"
+                          "       sim --seed N [--trace] [--log]\n"
+                          "WORKLOAD is one of: ");
+    sim_selection_print_names(stderr);
     return 2;
 }
 
@@ -308,14 +285,21 @@ static bool parse_seeds(const char *text, struct arguments *a)
     return *end == '\0' && a->last >= a->first;
 }
 
-static const struct option options[] = {
-    {"seeds", required_argument, NULL, 's'},   {"seed", required_argument, NULL, 'o'},
-    {"jobs", required_argument, NULL, 'j'},    {"json", required_argument, NULL, 'J'},
-    {"digests", required_argument, NULL, 'd'}, {"replay-every", required_argument, NULL, 'r'},
-    {"trace", no_argument, NULL, 't'},         {"log", no_argument, NULL, 'l'},
-    {"until-failure", no_argument, NULL, 'u'}, {"only-mirrors", no_argument, NULL, 'm'},
-    {"only-tiers", no_argument, NULL, 'T'},    {"only-disks", no_argument, NULL, 'D'},
-    {"only-mixed", no_argument, NULL, 'X'},    {0}};
+static const struct option options[] = {{"seeds", required_argument, NULL, 's'},
+                                        {"seed", required_argument, NULL, 'o'},
+                                        {"jobs", required_argument, NULL, 'j'},
+                                        {"json", required_argument, NULL, 'J'},
+                                        {"digests", required_argument, NULL, 'd'},
+                                        {"replay-every", required_argument, NULL, 'r'},
+                                        {"trace", no_argument, NULL, 't'},
+                                        {"log", no_argument, NULL, 'l'},
+                                        {"until-failure", no_argument, NULL, 'u'},
+                                        {"only-mirrors", no_argument, NULL, 'm'},
+                                        {"only-tiers", no_argument, NULL, 'm'},
+                                        {"only-disks", no_argument, NULL, 'm'},
+                                        {"only-mixed", no_argument, NULL, 'm'},
+                                        {"only", required_argument, NULL, 'w'},
+                                        {0}};
 
 int main(int argc, char **argv)
 {
@@ -323,9 +307,10 @@ int main(int argc, char **argv)
     long cpus = sysconf(_SC_NPROCESSORS_ONLN);
     const char *digests = NULL;
     bool given = false;
+    int index = 0;
     int c;
     a.jobs = cpus > 0 && cpus < JOBS_MAX ? (uint32_t)cpus : 2;
-    while ((c = getopt_long(argc, argv, "", options, NULL)) != -1) {
+    while ((c = getopt_long(argc, argv, "", options, &index)) != -1) {
         switch (c) {
         case 's':
         case 'o':
@@ -354,14 +339,10 @@ int main(int argc, char **argv)
             a.until_failure = true;
             break;
         case 'm':
-        case 'T':
-            a.only = c == 'm' ? is_mirror : is_tiered;
-            break;
-        case 'D':
-            a.only = sim_disks_wanted;
-            break;
-        case 'X':
-            a.only = is_mixed;
+        case 'w':
+            a.only = sim_selection_named(c == 'w' ? optarg : options[index].name + strlen("only-"));
+            if (a.only == NULL)
+                return usage();
             break;
         default:
             return usage();

@@ -1,7 +1,7 @@
 # The simulated world alone, for unit tests of any room.
 sim_lib = static_library('sim',
   files('sim_bucket.c', 'sim_conn.c', 'sim_disk.c', 'sim_disk_cut.c', 'sim_disk_rot.c', 'sim_env.c', 'sim_fs.c', 'sim_image.c',
-    'sim_journal.c', 'sim_kind.c', 'sim_lane.c', 'sim_lookup.c', 'disks/sim_mounts.c', 'sim_net.c', 'sim_world.c'),
+    'sim_journal.c', 'sim_kind.c', 'sim_select.c', 'sim_lane.c', 'sim_lookup.c', 'disks/sim_mounts.c', 'sim_net.c', 'sim_world.c'),
   include_directories: root_inc, dependencies: [kb_dep, log_dep], override_options: often_run)
 sim_dep = declare_dependency(link_with: sim_lib, include_directories: root_inc,
   dependencies: kb_dep)

@@ -28,6 +28,24 @@ SEEDS_SOUND = "1..20"
 REMOVAL_SEEDS = 34000000000
 DELAY_SEEDS = 32000000000
 OUTLIER_SEEDS = 33000000000
+# The first pattern that is found in "NAME INVARIANT…" gives the seeds to try first. None: all of them.
+WORKLOADS = {
+    r"^(delay|agree|removal)-": None,
+    r"^mirror-": "mirrors",
+    rf" ({'|'.join(mutants_list.BUCKET_PROMISES)})\b": "tiers",
+    rf" ({'|'.join(mutants_list.DISK_PROMISES)})\b": "disks",
+    r"^share-": "share-groups",
+    r"^streams-": "streams-groups",
+    r"^consumer-": "consumer-groups",
+    r"^txn-|^compaction-drops-markers| T\d": "transactions",
+    r" G\d": "classic-groups",
+    r"^unregister-|^controller-gets-|^raft-(two-)?change": "membership",
+    r"^recover-| P27": "lost-majority",
+    r"^move": "moves",
+    r" P2[34]": "corruption",
+    r" P28": "trash",
+    r"": "one-cluster",
+}
 TEST_LIMIT_S = 600
 TEST_CPU_S = 120  # of any of its processes; none is left spinning when its test is given up
 
@@ -57,11 +75,13 @@ def run(command, name, limit_s=None):
 
 def by_seeds(name, seeds):
     """(seeds passed over or run, what failed or None)"""
-    only = ["--only-mirrors"] if name is not None and name.startswith("mirror-") else []
-    if any(m["name"] == name and set(m["promises"]) & set(mutants_list.BUCKET_PROMISES) for m in mutants_list.MUTANTS):
-        only = ["--only-tiers"]
-    if any(m["name"] == name and set(m["promises"]) & set(mutants_list.DISK_PROMISES) for m in mutants_list.MUTANTS):
-        only = ["--only-disks"]
+    text = " ".join(word for m in mutants_list.MUTANTS if m["name"] == name for word in (name, *m["promises"]))
+    workload = name and next(workload for pattern, workload in WORKLOADS.items() if re.search(pattern, text))
+    count, said = run_seeds(name, seeds, ["--only", workload] if workload else [])
+    return run_seeds(name, seeds, []) if said is None and workload else (count, said)
+
+
+def run_seeds(name, seeds, only):
     base = DELAY_SEEDS if name is not None and name.startswith("delay-") else 0
     if name is not None and name.startswith("agree-"):
         base = OUTLIER_SEEDS

@@ -25,9 +25,14 @@ struct sim_membership {
     uint32_t changes_before; /* of that node's vote, when the request was sent */
 };
 
+bool sim_membership_wanted(uint64_t seed)
+{
+    return seed % EVERY_SEEDS == 7;
+}
+
 struct sim_membership *sim_membership_new(uint64_t seed, struct sim_cluster_options *shape)
 {
-    if (seed % EVERY_SEEDS != 7)
+    if (!sim_membership_wanted(seed))
         return NULL;
     struct sim_membership *m = kb_new(struct sim_membership);
     kb_prng_init(&m->prng, seed ^ UINT64_C(0x766f7465));

@@ -16,5 +16,7 @@ void sim_membership_start(struct sim_membership *m, struct sim_world *world,
 void sim_membership_stop(struct sim_membership *m);
 /* After the faults: no vote has moved without a request, and the first nodes can give up theirs. */
 void sim_membership_check(struct sim_membership *m);
+/* Whether a run of one cluster with this seed can have this workload. */
+bool sim_membership_wanted(uint64_t seed);
 
 #endif

@@ -173,10 +173,15 @@ void sim_mixed_finish(struct sim_mixed *x)
     stop(x);
 }
 
+bool sim_mixed_wanted(uint64_t seed)
+{
+    return seed % MIXED_EVERY == 3;
+}
+
 struct sim_mixed *sim_mixed_new(struct sim_world *w, const struct sim_client_options *client,
                                 struct sim_checks *checks, bool enabled)
 {
-    if (sim_world_seed(w) % MIXED_EVERY != 3)
+    if (!sim_mixed_wanted(sim_world_seed(w)))
         return NULL;
     struct sim_mixed *x = kb_new(struct sim_mixed);
     x->group = (struct sim_mixed_group){.world = w,

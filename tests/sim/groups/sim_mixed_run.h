@@ -18,5 +18,7 @@ bool sim_mixed_prepare(struct sim_mixed *x);
 void sim_mixed_start(struct sim_mixed *x);
 /* Drives the healed world until the group has settled, also after one more partition. */
 void sim_mixed_finish(struct sim_mixed *x);
+/* Whether a run of one cluster with this seed can have this workload. */
+bool sim_mixed_wanted(uint64_t seed);
 
 #endif

@@ -31,19 +31,19 @@ struct sim_streams {
     bool calm;
 };
 
-static bool is_wanted(uint64_t seed)
+bool sim_streams_wanted(uint64_t seed)
 {
     return seed % STREAMS_EVERY == 9;
 }
 
 uint32_t sim_streams_withheld(uint64_t seed)
 {
-    return is_wanted(seed) ? 0 : 1U << META_FEATURE_STREAMS;
+    return sim_streams_wanted(seed) ? 0 : 1U << META_FEATURE_STREAMS;
 }
 
 void sim_streams_configure(uint64_t seed, struct node_config *config)
 {
-    if (!is_wanted(seed))
+    if (!sim_streams_wanted(seed))
         return;
     config->features_withheld = sim_streams_withheld(seed);
     config->streams_groups.session_ms = SIM_STREAMS_SESSION_MS;
@@ -190,7 +190,7 @@ bool sim_streams_step(struct sim_streams *x, enum sim_phase phase)
 struct sim_streams *sim_streams_new(uint64_t seed, const struct sim_workloads_options *o)
 {
     /* An upgrade finalizes only kvorum.version. */
-    if (!is_wanted(seed) || o->upgrades)
+    if (!sim_streams_wanted(seed) || o->upgrades)
         return NULL;
     struct sim_streams *x = kb_new(struct sim_streams);
     x->group = (struct sim_streams_group){.world = o->world,

@@ -16,5 +16,7 @@ struct sim_streams *sim_streams_new(uint64_t seed, const struct sim_workloads_op
 struct sim_streams *sim_streams_free(struct sim_streams *x);
 /* As sim_workloads_step. */
 bool sim_streams_step(struct sim_streams *x, enum sim_phase phase);
+/* Whether a run of one cluster with this seed can have this workload. */
+bool sim_streams_wanted(uint64_t seed);
 
 #endif

@@ -507,10 +507,15 @@ static void play(struct sim_majority *m)
         judge(m);
 }
 
+bool sim_majority_wanted(uint64_t seed)
+{
+    return seed % MAJORITY_EVERY == 3;
+}
+
 struct sim_majority *sim_majority_run(const struct sim_majority_options *options)
 {
     uint64_t seed = sim_world_seed(options->world);
-    if (seed % MAJORITY_EVERY != 3)
+    if (!sim_majority_wanted(seed))
         return NULL;
     struct sim_majority *m = kb_new(struct sim_majority);
     m->o = *options;

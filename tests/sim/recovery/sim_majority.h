@@ -21,5 +21,7 @@ struct sim_majority_options {
 struct sim_majority *sim_majority_run(const struct sim_majority_options *options);
 /* After the world is freed. NULL accepted; returns NULL. */
 struct sim_majority *sim_majority_free(struct sim_majority *m);
+/* Whether a run of one cluster with this seed can have this workload. */
+bool sim_majority_wanted(uint64_t seed);
 
 #endif

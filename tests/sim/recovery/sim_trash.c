@@ -39,7 +39,7 @@ struct sim_trash {
 };
 
 /* Such seeds have no other groups or transactions, whose checkers know all of theirs. */
-static bool has_operator(uint64_t seed)
+bool sim_trash_wanted(uint64_t seed)
 {
     return seed % 3 == 2 && seed % 12 != 5;
 }
@@ -47,7 +47,7 @@ static bool has_operator(uint64_t seed)
 /* The clock of a new controller may be far ahead. */
 void sim_trash_configure(uint64_t seed, struct node_config *config)
 {
-    if (has_operator(seed))
+    if (sim_trash_wanted(seed))
         config->trash_retention_ms = INT64_MAX;
     else if (seed % 2 == 0)
         config->trash_retention_ms = SHORT_RETENTION_MS;
@@ -324,7 +324,7 @@ struct sim_trash *sim_trash_new(uint64_t seed, const struct sim_workloads_option
 {
     struct sim_trash *t = kb_new(struct sim_trash);
     t->o = *options;
-    if (!has_operator(seed) || options->upgrades)
+    if (!sim_trash_wanted(seed) || options->upgrades)
         return t;
     kb_prng_init(&t->prng, seed ^ UINT64_C(0x7472617368));
     t->topic.compacted = draw(t, 0, 1) == 0;

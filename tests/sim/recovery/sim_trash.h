@@ -14,5 +14,7 @@ struct sim_trash *sim_trash_free(struct sim_trash *t);
 void sim_trash_configure(uint64_t seed, struct node_config *config);
 /* As sim_workloads_step. */
 bool sim_trash_step(struct sim_trash *t, enum sim_phase phase);
+/* Whether a run of one cluster with this seed can have this workload. */
+bool sim_trash_wanted(uint64_t seed);
 
 #endif
