@@ -5,7 +5,7 @@
 #include "replication/log/recover.h"
 
 enum { STOP_TO_SEEK = 1, STOP_PURGED };
-enum { SEEK_BYTES_MIN = 256 << 10 }; /* a scan reads this much at once */
+enum { WINDOW_BYTES = 8 << 10 }; /* by default, the index points at most 4 KiB before a batch */
 
 /* The search of one segment. */
 struct search {
@@ -30,7 +30,7 @@ static int inspect_batch(void *arg, const struct log_head *h, const uint8_t *bat
     if (h->base_offset > s->next->marker_offset || h->record_count == 0)
         return STOP_PURGED;
     s->next++;
-    return s->next == s->end || next_position(s) > position + SEEK_BYTES_MIN ? STOP_TO_SEEK : 0;
+    return s->next == s->end || next_position(s) > position + WINDOW_BYTES ? STOP_TO_SEEK : 0;
 }
 
 static bool finds_purged(struct kb_fs *fs, const char *dir, struct search *s)
@@ -49,6 +49,7 @@ static bool finds_purged(struct kb_fs *fs, const char *dir, struct search *s)
                                 .next_offset = s->base_offset,
                                 .stop_offset = INT64_MAX,
                                 .epoch = -1,
+                                .window_bytes = WINDOW_BYTES,
                                 .check_crc = true,
                                 .fn = inspect_batch,
                                 .arg = s};

@@ -93,7 +93,8 @@ static int64_t window_fill(struct kb_fs *fs, struct kb_fd *fd, struct scan_windo
     if (position < w->start || position > end || end - position < wanted) {
         window_slide(w, position, wanted);
         size_t needed = (size_t)(position - w->start) + wanted;
-        size_t capacity = needed > SCAN_WINDOW_BYTES ? needed : SCAN_WINDOW_BYTES;
+        size_t least = w->scan->window_bytes != 0 ? w->scan->window_bytes : SCAN_WINDOW_BYTES;
+        size_t capacity = needed > least ? needed : least;
         if (capacity > w->capacity) {
             w->data = kb_realloc(w->data, capacity);
             w->capacity = capacity;

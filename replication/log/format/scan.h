@@ -21,11 +21,12 @@ typedef int log_scan_fn(void *arg, const struct log_head *h, const uint8_t *batc
 struct log_scan {
     /* in */
     int64_t segment_base;
-    uint64_t position;   /* where to begin: a batch's first byte */
-    uint64_t limit;      /* read no byte from here on; UINT64_MAX: the file's end */
-    int64_t next_offset; /* the first batch's base is at least this (a compacted log has gaps) */
-    int64_t stop_offset; /* stop before the batch that holds it or lies behind; INT64_MAX: none */
-    int32_t epoch;       /* epochs do not fall below it; -1: any */
+    uint64_t position;     /* where to begin: a batch's first byte */
+    uint64_t limit;        /* read no byte from here on; UINT64_MAX: the file's end */
+    int64_t next_offset;   /* the first batch's base is at least this (a compacted log has gaps) */
+    int64_t stop_offset;   /* stop before the batch that holds it or lies behind; INT64_MAX: none */
+    int32_t epoch;         /* epochs do not fall below it; -1: any */
+    uint32_t window_bytes; /* the least that it reads at once; 0: a size for long scans */
     bool check_crc;
     bool fills_unreadable; /* a few unreadable sectors are bad bytes, and not -KB_EIO */
     /* What proves base offset and leader epoch, which no CRC covers. A batch that contradicts them,
