@@ -1,6 +1,7 @@
 /* Fetch: a round reads the session's due partitions one after the other against the limits. Too
  * little data parks the request until a partition changes or its time is up. */
 #include "broker/api/access/access.h"
+#include "broker/api/fetch_kafkajs.h"
 #include "broker/api/fetch_session.h"
 #include "broker/api/leader_wait.h"
 #include "broker/api/waiting_records.h"
@@ -49,6 +50,8 @@ struct fetch_op {
     size_t charged_bytes; /* the records in memory, until the connection has them */
     bool any_data;
     bool only_due;
+    bool kafkajs;     /* see fetch_kafkajs.h */
+    bool parse_next;  /* the next read repeats the last one, into memory */
     bool over_quota;  /* it gets no records */
     bool no_memory;   /* for something that could be read */
     bool downloading; /* a partition's records are on their way from the bucket */
@@ -385,8 +388,14 @@ static void on_read(struct node_read_op *read)
 {
     struct fetch_item *it = (struct fetch_item *)read;
     struct fetch_op *op = it->op;
+    enum fetch_kafkajs_step step = op->kafkajs ? fetch_kafkajs_adapt(read, &it->session->offset)
+                                               : FETCH_KAFKAJS_SEND;
     op->reading = false;
-    item_done(it);
+    op->parse_next = step == FETCH_KAFKAJS_PARSE;
+    if (step == FETCH_KAFKAJS_SEND)
+        item_done(it);
+    else
+        drop_last_item(op); /* its partition is the next one again */
     if (!op->in_loop)
         run(op);
 }
@@ -465,6 +474,7 @@ static void start_read(struct fetch_item *it)
     it->read = (struct node_read_op){
         .offset = it->session->offset,
         .max_bytes = (uint32_t)(max < left ? max : left),
+        .parsed = op->parse_next,
         .read_committed = op->req->isolation_level == 1,
         .from_follower = op->leaders.from_follower,
         .only_due = op->only_due,
@@ -478,6 +488,7 @@ static void start_read(struct fetch_item *it)
         .diverging_epoch = -1,
         .diverging_end_offset = -1,
     };
+    op->parse_next = false;
     it->moved = false;
     it->nearest = -1;
     enum kw_error error = find_partition(it);
@@ -650,6 +661,8 @@ void api_fetch(struct node_request *rq)
     op->only_due = !api_reads_waiting_records(rq->header.client_id);
     if (KB_MUTANT("delay-holds-mirrors"))
         op->only_due = true;
+    /* kafkajs uses no session, so an offset that it skips to does not outlive the request. */
+    op->kafkajs = req->session_epoch < 0 && coord_fetch_may_be_kafkajs(rq);
     api_leader_wait_init(&op->leaders, rq);
     /* Any other consumer is here by outdated metadata, and is better off at the leader. */
     op->leaders.from_follower = req->replica_id == API_DEBUGGING_REPLICA_ID ||

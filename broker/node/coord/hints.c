@@ -123,7 +123,7 @@ static bool is_harmless(const struct coord_hints *h, uint64_t key, uint64_t now_
     return h->spared.count < KEYS_MAX && !is_recent(&h->spared, key, now_ms);
 }
 
-static bool may_be_kafkajs(const struct node_request *rq)
+bool coord_fetch_may_be_kafkajs(const struct node_request *rq)
 {
     KB_ASSERT(rq->header.api_key == KW_API_FETCH);
     return rq->header.api_version == KAFKAJS_FETCH_VERSION &&
@@ -140,7 +140,7 @@ static bool needs_another(const struct mention *stranded, uint64_t hinted_ms)
 bool coord_hints_take(struct node_request *rq, struct kw_str topic, int32_t partition)
 {
     struct coord_hints *h = rq->node->coord->hints;
-    if (h->stranded.count == 0 || h->hinted.count >= KEYS_MAX || !may_be_kafkajs(rq))
+    if (h->stranded.count == 0 || h->hinted.count >= KEYS_MAX || !coord_fetch_may_be_kafkajs(rq))
         return false;
     uint64_t now_ms = node_now(rq->node);
     const struct group_reader sender = {kw_str_of(rq->client_host), rq->header.client_id, topic,
@@ -165,7 +165,7 @@ bool coord_hints_take(struct node_request *rq, struct kw_str topic, int32_t part
 uint64_t coord_hints_expected_until(struct node_request *rq)
 {
     struct node *n = rq->node;
-    if (!may_be_kafkajs(rq) ||
+    if (!coord_fetch_may_be_kafkajs(rq) ||
         kb_map_get(&n->coord->hints->hinted, node_request_connection(rq)) != NULL)
         return 0;
     uint64_t until_ms = node_failover_until(n, LOAD_MS);
