@@ -28,10 +28,10 @@ def printing(command, logs):
             process.terminate()
 
 
-def kafkajs(cluster, logs, *topics):
+def kafkajs(cluster, logs, *arguments, program="tail.js"):
     contract.Client("kafkajs", logs).setup()
     script = '. tests/lib.sh; . tests/clients/toolchains.sh; use_node; exec node "$@"'
-    return printing(["bash", "-c", script, "-", BUILD / "clients/kafkajs/tail.js", cluster.bootstrap(), *topics], logs)
+    return printing(["bash", "-c", script, "-", BUILD / "clients/kafkajs" / program, cluster.bootstrap(), *arguments], logs)
 
 
 @contextlib.contextmanager

@@ -1,0 +1,95 @@
+"""A kafkajs consumer with default settings reads exactly the committed records, past empty batches and overlapping aborts."""
+import random
+from pathlib import Path
+
+import pytest
+import wire
+from confluent_kafka import Producer
+from load import wait_until
+from mirrors import admin_of
+from test_default_consumers import SETTINGS, kafkajs
+
+pytestmark = pytest.mark.smoke
+COMPACT = ["cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01"]
+
+
+@pytest.fixture
+def brokers(new_cluster):
+    cluster = new_cluster(3, SETTINGS | {"transaction.state.log.num.partitions": 3, "log.cleaner.backoff.ms": 200})
+    with cluster.broker(1).connect() as leader:
+        leader.create_topic("t", assignments=[[1, 2, 3]], configs={"segment.bytes": str(1 << 20)})
+    return cluster
+
+
+def read(cluster, logs, offsets):
+    with kafkajs(cluster, logs, "t", *map(str, offsets), program="seek.js") as lines:
+        return [line.split() for line in wait_until("the end", lines, accept=lambda found: len(found) == len(offsets), timeout=120)]
+
+
+def end_in_a_new_segment(cluster):
+    with cluster.broker(1).connect() as leader:
+        assert leader.produce("t", 0, wire.batch([bytes((1 << 20) - 100)], key=b"end"))[0] == 0
+
+
+def compact(cluster):
+    admin_of(cluster)("config", "set", "topic", "t", *COMPACT, "--yes")
+    wait_until("the compaction", lambda: "event=compacted tp=t-0" in Path(cluster.broker(1).log).read_text())
+
+
+def write_overlapping_transactions(cluster, value_bytes):
+    """Returns the committed records' offsets and keys."""
+    rng, committed, unfinished = random.Random(1), [], {}
+    producers = [Producer({"bootstrap.servers": cluster.bootstrap(), "transactional.id": f"p{i}"}) for i in range(4)]
+    for producer in producers:
+        producer.init_transactions()
+        producer.list_topics("t")
+    for step in range(70):
+        producer = producers[i := rng.randrange(len(producers))]
+        if i not in unfinished:
+            producer.begin_transaction()
+        if i not in unfinished or rng.random() < 0.4:
+            sent = unfinished.setdefault(i, [])
+            producer.produce("t", bytes(value_bytes), str(step), on_delivery=lambda _, m, to=sent: to.append((m.offset(), m.key().decode())))
+            producer.flush()
+        elif rng.random() < 0.6:
+            producer.abort_transaction()
+            del unfinished[i]
+        else:
+            producer.commit_transaction()
+            committed += unfinished.pop(i)
+    for i in unfinished:
+        producers[i].abort_transaction()
+    return sorted(committed)
+
+
+@pytest.mark.parametrize("value_bytes", [10, 40000], ids=["aborts-in-memory", "aborts-in-file-ranges"])
+def test_overlapping_aborts(brokers, logs, value_bytes):
+    committed = write_overlapping_transactions(brokers, value_bytes)
+    end_in_a_new_segment(brokers)
+    starts = range(committed[-1][0])
+    expected = [[key for offset, key in committed if offset >= start] for start in starts]
+    assert read(brokers, logs, starts) == expected
+    compact(brokers)
+    assert read(brokers, logs, starts) == expected
+
+
+def test_segments_that_end_with_an_empty_batch(brokers, logs):
+    keys = [str(i) if i % 10 == 0 else "hot" for i in range(400)]
+    with brokers.broker(1).connect() as leader:
+        for key in keys:
+            assert leader.produce("t", 0, wire.batch([bytes(10000)], key=key.encode()))[0] == 0
+    end_in_a_new_segment(brokers)
+    compact(brokers)
+    assert read(brokers, logs, [0]) == [[*keys[::10], "hot"]]
+
+
+def test_more_empty_batches_than_fit_a_response(brokers, logs):
+    admin_of(brokers)("config", "set", "topic", "t", f"segment.bytes={2 << 20}")
+    with brokers.broker(1).connect() as leader:
+        for _, producer, epoch in [leader.init_producer_id() for _ in range(2000)]:
+            for sequence in range(10):
+                leader.send_produce("t", 0, wire.batch([b""], (producer, epoch, sequence), key=b"hot"), acks=0)
+        wait_until("all batches", lambda: leader.end_offset("t", 0), accept=(0, 20000).__eq__)
+    end_in_a_new_segment(brokers)
+    compact(brokers)
+    assert read(brokers, logs, [0]) == [["hot"]]
