@@ -122,7 +122,7 @@ mutant("raft-observers-vote", "R15", "any linked directory counts as a voter")
 mutant("raft-two-changes-at-once", "R15", "a voter is replaced in one step, and a second change does not wait for the first")
 mutant("raft-change-before-own-commit", "R15", "a leader takes office, and may change the voter set, before an entry of its term is committed")
 mutant("raft-removal-sent-uncommitted", "R14", "a voter gets the record that removes it before that is committed",
-       "node_membership", "it needs a power loss during the sync of a change from two voters to one")
+       "node_membership", "it needs a power loss during the sync of a voter change, while another voter is down")
 mutant("voter-change-loses-quorum", "R14", "voters are changed although the new set has no running majority",
        "node_membership", "the simulator starts all nodes again")
 mutant("leader-address-ignored", "R14", "a node with outdated voters does not learn the leader's address from its peers",

@@ -282,6 +282,30 @@ START_TEST(removal__lost_by_the_leader_leaves_a_quorum)
 }
 END_TEST
 
+/* With two voters left, rule 5.10 does not hold the entry back. */
+START_TEST(removal__reaches_the_voter_only_when_committed)
+{
+    struct raft_status status;
+    begin(true);
+    grow("123");
+    fleet_run_for(3000);
+    struct sim_disk_settings *disk = sim_disk_settings(fleet_disk(2));
+    const struct sim_disk_settings usual = *disk;
+    disk->sync_us_min = disk->sync_us_max = 800000;
+    struct kw_remove_raft_voter_request rq = {.voter_id = 3};
+    ck_assert_int_eq(call_for(KW_API_REMOVE_RAFT_VOTER, &rq, 300), KW_NETWORK_EXCEPTION);
+    raft_core_status(node_quorum_core(fleet_node(1)), &status);
+    ck_assert_uint_eq(status.voters.count, 2);
+    raft_core_status(node_quorum_core(fleet_node(3)), &status);
+    ck_assert_uint_eq(status.voters.count, 3);
+    *disk = usual;
+    fleet_run_for(3000);
+    via = 3;
+    ck_assert_str_eq(voters(), "12");
+    fleet_end();
+}
+END_TEST
+
 START_TEST(unregister__needs_a_stopped_node_without_vote_or_replicas)
 {
     begin(true);
@@ -408,6 +432,7 @@ UNIT_MAIN("node_membership", voter__restarted_while_it_is_removed_rejoins,
           cluster__grows_and_outlives_its_first_nodes, broker__finds_voters_that_it_never_knew,
           wiped_founder__joins_instead_of_bootstrapping, voter_change__is_refused_with_the_reason,
           removal__lost_by_the_leader_leaves_a_quorum,
+          removal__reaches_the_voter_only_when_committed,
           unregister__needs_a_stopped_node_without_vote_or_replicas,
           controller_only__with_a_full_disk_keeps_its_links,
           controller_only__votes_and_holds_no_replicas, level_2__allows_no_membership_change)
