@@ -23,7 +23,7 @@
  * there, then until their horizon. Records of aborted transactions go. Offsets, sequences, epochs
  * and codecs never change. A batch that lost all its records stays as an empty one, without a
  * codec, when it is the last batch of a live producer or one that it may still retry, or the last
- * of its group: the log's end and the segments' ends never move. */
+ * of its group: the log's end and the segments' ends never move. Such a marker stays whole. */
 
 struct log_compact_segment {
     int64_t base_offset;

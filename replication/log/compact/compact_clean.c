@@ -241,11 +241,12 @@ static int clean_control(struct compact_cleaner *cl, const struct kw_batch *b, b
         compact_open_remove(&cl->open, open);
         return put(cl, b->data, b->size);
     }
-    if (may_purge(c, b)) {
+    /* One whose header is needed stays whole, because aiokafka fails on an empty control batch. */
+    if (may_purge(c, b) && !needed) {
         if (info.marker == LOG_MARKER_ABORT)
             note_purged_abort(c->result, kw_batch_last_offset(b));
         c->result->purged_below = kw_batch_last_offset(b) + 1;
-        return put_empty(cl, b, needed);
+        return put_empty(cl, b, false);
     }
     if (has_horizon(c, b))
         return put(cl, b->data, b->size);

@@ -173,7 +173,8 @@ static void check_batch(const struct bench *b, const struct kit_log *before,
     const struct kit_record *stay[16];
     for (size_t k = 0; k < old->count; k++) {
         const struct kit_record *r = &old->records[k];
-        bool stays = control ? !(discardable && expired) : record_stays(b, before, at, r, map_end);
+        bool stays = control ? needed || !(discardable && expired)
+                             : record_stays(b, before, at, r, map_end);
         if (stays) {
             tombstones += !control && r->null_value && r->offset < map_end;
             stay[kept++] = r;
