@@ -10,6 +10,8 @@
 #include "replication/log/format/head.h"
 #include "replication/log/format/index.h"
 
+enum { BLOCKED_RETRY_MS = 600000 };
+
 /* One compaction under way. A disk job cannot be cancelled, so it may outlive its replica. */
 struct cleaner {
     struct kb_job job;
@@ -92,6 +94,8 @@ static void cleaner_end(struct cleaner *c, bool complete)
     bool failed = !complete || r->first_dirty == c->input.first_dirty;
     if (p != NULL) {
         node_partition_upkeep(p)->compaction.failed_ms = failed ? node_now(c->node) : 0;
+        node_partition_upkeep(p)->compaction.blocked_end = complete && failed ? c->input.end_offset
+                                                                              : 0;
         node_partition_compacted(p, complete ? r : NULL);
     }
     if (complete) {
@@ -298,6 +302,14 @@ static bool is_paused(const struct node_partition *p)
     return find_pause(t, node_partition_key(p)) < t->paused_count || node_move_is_running(p);
 }
 
+/* Another pass would read the same segments in vain, unless a truncation has replaced them. */
+static bool is_blocked(const struct node_partition *p, const struct log_compact_plan *plan)
+{
+    return plan->end_offset == node_partition_upkeep(p)->compaction.blocked_end &&
+           node_now(node_partition_node(p)) <
+               node_partition_upkeep(p)->compaction.failed_ms + BLOCKED_RETRY_MS;
+}
+
 static void consider(struct node_partition *p, struct candidate *best)
 {
     struct meta_log_config m;
@@ -317,7 +329,8 @@ static void consider(struct node_partition *p, struct candidate *best)
     int64_t wall_ms = node_due_ms(node_partition_node(p), m.min_compaction_lag_ms);
     log_compact_plan(segments, count, end, node_partition_cleaner_offset(p), &config, wall_ms,
                      &plan);
-    if (plan.due && plan.segment_count > 0 && comes_before(p, &plan, best)) {
+    if (plan.due && plan.segment_count > 0 && !is_blocked(p, &plan) &&
+        comes_before(p, &plan, best)) {
         (void)kb_free(best->segments);
         *best = (struct candidate){
             .partition = p, .plan = plan, .config = config, .segments = segments};

@@ -14,8 +14,9 @@ struct upkeep_replica {
         int64_t bound; /* of the last one */
     } trim;
     struct {
-        bool unfinished;    /* the last run ended because its map was full */
-        uint64_t failed_ms; /* when the last run ended without progress, or 0 */
+        int64_t blocked_end; /* where the segments of a pass without progress ended; else 0 */
+        bool unfinished;     /* the last run ended because its map was full */
+        uint64_t failed_ms;  /* when the last run ended without progress, or 0 */
     } compaction;
     struct upkeep_read_errors {
         int64_t offset; /* where the leader's reads fail */

@@ -322,6 +322,33 @@ START_TEST(compaction__keeps_a_marker_for_an_absent_replica)
 }
 END_TEST
 
+static void count_passes(void *arg, enum kb_log_level level, const char *component,
+                         const char *text)
+{
+    *(int *)arg += strstr(text, "event=compacted tp=" TOPIC) != NULL;
+}
+
+START_TEST(compaction__waits_while_the_marker_is_in_the_active_segment)
+{
+    struct test t;
+    int passes = 0;
+    start(&t);
+    scenario_set_config(&t.s, TOPIC, "segment.ms", "500");
+    scenario_set_config(&t.s, TOPIC, "cleanup.policy", "compact");
+    kb_log_set_sink(count_passes, &passes, KB_LOG_INFO);
+    produce(&t, "k");
+    scenario_run_for(&t.s, 2000);
+    end(&t, true);
+    scenario_run_for(&t.s, 60000);
+    ck_assert_int_eq(passes, 3); /* one on each replica */
+    produce(&t, "k");
+    scenario_run_for(&t.s, 20000);
+    ck_assert_int_eq(passes, 6);
+    kb_log_set_sink(NULL, NULL, KB_LOG_ERROR);
+    scenario_end(&t.s);
+}
+END_TEST
+
 START_TEST(offsets__are_pending_until_the_marker_also_after_a_load)
 {
     struct test t;
@@ -379,5 +406,6 @@ END_TEST
 
 UNIT_MAIN("read_committed", fetch__waits_for_the_marker_and_lists_aborts,
           retention__stops_at_an_open_transaction, compaction__keeps_a_marker_for_an_absent_replica,
+          compaction__waits_while_the_marker_is_in_the_active_segment,
           offsets__are_pending_until_the_marker_also_after_a_load,
           offsets__a_stale_marker_does_not_unload_the_shard)
