@@ -78,7 +78,6 @@ static bool needs_walk(const struct node_read_op *read)
 
 enum fetch_kafkajs_step fetch_kafkajs_adapt(struct node_read_op *read, int64_t *ret_offset)
 {
-    struct kb_chain file = {0};
     int64_t end = 0;
     if (needs_walk(read) && kb_chain_memory_bytes(&read->records) < read->records.size) {
         KB_ASSERT(!read->parsed);
@@ -89,10 +88,7 @@ enum fetch_kafkajs_step fetch_kafkajs_adapt(struct node_read_op *read, int64_t *
         *ret_offset = end;
         return FETCH_KAFKAJS_SKIP;
     }
-    if (read->parsed && read->records.size > 0 &&
-        node_read_add_from_file(read, 0, read->records.size, &file)) {
-        kb_chain_release(&read->records);
-        read->records = file;
-    }
+    if (read->parsed)
+        node_read_spare_memory(read);
     return FETCH_KAFKAJS_SEND;
 }

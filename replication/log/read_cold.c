@@ -61,12 +61,18 @@ static struct log_read *op_detach(struct log_read_op *op)
     return r;
 }
 
-/* The block goes first: one larger than the budget is given only when nothing else is charged. */
+/* Before any next read, which may need the whole budget. `done` may start one. */
+static void drop_block(struct log_read_op *op)
+{
+    log_queue_release(&op->charge);
+    op->block = kb_block_unref(op->block);
+}
+
 static void read_again(struct log *log, struct log_read *r, struct log_read_op *op,
                        size_t block_bytes)
 {
     unsigned tries = op->tries;
-    op->block = kb_block_unref(op->block);
+    drop_block(op);
     int result = tries < READ_TRIES_MAX ? log_read_try(log, r, tries + 1, block_bytes) : -KB_EIO;
     if (result != LOG_READ_PENDING)
         r->done(r, result);
@@ -221,6 +227,7 @@ static void fetch_done(struct kb_read *fetch, int64_t n)
         else if (verdict == FETCH_EMPTY &&
                  !log_proof_blocked(log, segment_of(log, op), op->want.offset, &op->range))
             verdict = -KB_ECORRUPT;
+        drop_block(op);
         r->done(r, verdict < 0 ? verdict : LOG_READ_OK);
     }
 out:
@@ -345,6 +352,7 @@ static void read_op_finish(struct log *log, struct log_job *j, int result)
     else if (result == 0 &&
              !log_proof_blocked(log, segment_of(log, op), op->want.offset, &op->range))
         result = -KB_ECORRUPT;
+    drop_block(op);
     r->done(r, result);
 }
 

@@ -1,5 +1,6 @@
 """A kafkajs consumer with default settings reads exactly the committed records, past empty batches and overlapping aborts."""
 import random
+import socket
 from pathlib import Path
 
 import pytest
@@ -7,6 +8,7 @@ import wire
 from confluent_kafka import Producer
 from load import wait_until
 from mirrors import admin_of
+from schema_codec import Request
 from test_default_consumers import SETTINGS, kafkajs
 
 pytestmark = pytest.mark.smoke
@@ -14,8 +16,8 @@ COMPACT = ["cleanup.policy=compact", "min.cleanable.dirty.ratio=0.01"]
 
 
 @pytest.fixture
-def brokers(new_cluster):
-    cluster = new_cluster(3, SETTINGS | {"transaction.state.log.num.partitions": 3, "log.cleaner.backoff.ms": 200})
+def brokers(new_cluster, request):
+    cluster = new_cluster(3, SETTINGS | {"transaction.state.log.num.partitions": 3, "log.cleaner.backoff.ms": 200} | getattr(request, "param", {}))
     with cluster.broker(1).connect() as leader:
         leader.create_topic("t", assignments=[[1, 2, 3]], configs={"segment.bytes": str(1 << 20)})
     return cluster
@@ -71,6 +73,20 @@ def test_overlapping_aborts(brokers, logs, value_bytes):
     assert read(brokers, logs, starts) == expected
     compact(brokers)
     assert read(brokers, logs, starts) == expected
+
+
+@pytest.mark.parametrize("brokers", [{"kvorum.memory.max.bytes": 16 << 20}], ids=["small-memory"], indirect=True)
+def test_beside_a_stalled_consumer(brokers, logs):
+    committed = write_overlapping_transactions(brokers, 40000)
+    end_in_a_new_segment(brokers)
+    with brokers.broker(1).connect() as stalled:
+        stalled.create_topic("wide", assignments=[[1]] * 40)
+        for partition in reversed(range(40)):  # the first ones fill the socket, and the small ones then wait in memory
+            assert stalled.produce("wide", partition, wire.batch([bytes(1000000 if partition < 6 else 135000)]))[0] == 0
+        partitions = [{"partition": i, "fetch_offset": 0, "partition_max_bytes": 1 << 20} for i in range(40)]
+        stalled.send_request(Request("Fetch", 4, max_bytes=50 << 20, topics=[{"topic": "wide", "partitions": partitions}]))
+        assert stalled.socket.recv(1, socket.MSG_PEEK)
+        assert read(brokers, logs, [0]) == [[key for _, key in committed]]
 
 
 def test_segments_that_end_with_an_empty_batch(brokers, logs):

@@ -148,6 +148,10 @@ struct node_disk_wait {
     TAILQ_ENTRY(node_disk_wait) entries;
 };
 
+/* Unsent responses leave this much of the read budget free. A larger parsed read may have to wait.
+ */
+enum { NODE_READ_BLOCK_BYTES = 1 << 20 };
+
 /* One client read. done runs exactly once, maybe before node_read returns. */
 struct node_read_op {
     struct node_partition *partition;
@@ -185,6 +189,8 @@ void node_read(struct node_read_op *op);
  * these bytes of them to a response as a file range. Otherwise it returns false. */
 bool node_read_add_from_file(const struct node_read_op *op, uint64_t position, uint64_t size,
                              struct kb_chain *to);
+/* Likewise, but it replaces all of `records` by the file range. */
+void node_read_spare_memory(struct node_read_op *op);
 /* Free the results. Accepts a zeroed operation. */
 void node_read_release(struct node_read_op *op);
 /* The in-sync follower in this rack to which the leader sends a consumer at this offset, or -1. */

@@ -91,6 +91,25 @@ static bool is_overtaken(const struct node_read_op *op)
 
 static void read_local(struct node_read_op *op, int64_t offset, int64_t bound, bool as_files);
 
+/* A block that was read from a file is charged to the read budget until the client has received it.
+ * Slow clients must leave room there for the reads that need a block. */
+static bool prefers_file(const struct node_read_op *op)
+{
+    const struct node *n = op->partition->node;
+    return op->log_read.file != NULL &&
+           (n->read_budget.used_bytes + NODE_READ_BLOCK_BYTES > n->read_budget.limit_bytes ||
+            !node_response_may_buffer(&n->answer_budget, op->records.size));
+}
+
+void node_read_spare_memory(struct node_read_op *op)
+{
+    uint64_t size = op->records.size;
+    if (kb_chain_memory_bytes(&op->records) == 0 || !prefers_file(op))
+        return;
+    kb_chain_release(&op->records);
+    kb_chain_add_file(&op->records, op->log_read.file, op->log_read.file_position, size);
+}
+
 /* File ranges keep no memory. They also let readers of the page cache pass those that wait for the
  * disk. */
 static bool needs_files(const struct node_read_op *op, int result)
@@ -117,6 +136,8 @@ static void log_result(struct node_read_op *op, int result)
         node_read(op);
         return;
     }
+    if (!op->parsed)
+        node_read_spare_memory(op);
     if (needs_files(op, result)) {
         node_read_release(op);
         read_local(op, op->log_read.offset, op->log_read.bound_offset, true);
@@ -279,8 +300,7 @@ bool node_read_add_from_file(const struct node_read_op *op, uint64_t position, u
                              struct kb_chain *to)
 {
     KB_ASSERT(op->parsed && position + size <= op->records.size);
-    if (op->log_read.file == NULL ||
-        node_response_may_buffer(&op->partition->node->answer_budget, op->records.size))
+    if (!prefers_file(op))
         return false;
     kb_chain_add_file(to, op->log_read.file, op->log_read.file_position + position, size);
     return true;
