@@ -41,6 +41,7 @@ WORKLOADS = {
     r" G\d": "classic-groups",
     r"^unregister-|^controller-gets-|^raft-(two-)?change": "membership",
     r"^recover-| P27": "lost-majority",
+    r"^unclean-": "unclean-choice",
     r"^move": "moves",
     r" P2[34]": "corruption",
     r" P28": "trash",

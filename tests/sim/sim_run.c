@@ -164,10 +164,10 @@ static bool nodes_running(struct run *run)
 /* ---- setting up ---- */
 
 /* Three nodes mostly; five voters, or three voters and two brokers, in every sixth seed each. */
-static void draw_shape(const struct run *run, struct sim_cluster_options *ret)
+void sim_run_draw_shape(uint64_t seed, struct sim_cluster_options *ret)
 {
     struct kb_prng prng;
-    kb_prng_init(&prng, run->options->seed ^ UINT64_C(0x5a5a5a5a5a5a5a5a));
+    kb_prng_init(&prng, seed ^ UINT64_C(0x5a5a5a5a5a5a5a5a));
     uint64_t shape = kb_prng_range(&prng, 0, 5);
     ret->nodes = shape < 2 ? 5 : 3;
     ret->voters = shape == 0 ? 5 : 3;
@@ -208,7 +208,7 @@ static void make_world(struct run *run)
                                      .topics = &run->topics,
                                      .apis = run->options->apis,
                                      .apis_count = run->options->apis_count};
-    draw_shape(run, &co);
+    sim_run_draw_shape(run->options->seed, &co);
     sim_disks_choose(run->options->seed, &co);
     sim_upgrade_init(&run->upgrade, run->options->seed);
     run->workloads = sim_workloads_new(run->options->seed, &co);

@@ -37,5 +37,8 @@ struct sim_result {
     char failure[400]; /* the first one in words: "P1: …" */
 };
 void sim_run(const struct sim_run_options *options, struct sim_result *ret);
+/* Sets the numbers of nodes and voters of a run of one cluster. A workload may change them. */
+struct sim_cluster_options;
+void sim_run_draw_shape(uint64_t seed, struct sim_cluster_options *ret);
 
 #endif

@@ -9,10 +9,12 @@
 #include "tests/sim/recovery/sim_corrupt.h"
 #include "tests/sim/recovery/sim_majority.h"
 #include "tests/sim/recovery/sim_trash.h"
+#include "tests/sim/recovery/sim_unclean.h"
 #include "tests/sim/sim_group_run.h"
 #include "tests/sim/sim_kind.h"
 #include "tests/sim/sim_membership.h"
 #include "tests/sim/sim_mover.h"
+#include "tests/sim/sim_run.h"
 #include "tests/sim/txn/sim_txn_run.h"
 
 struct sim_selection {
@@ -22,6 +24,14 @@ struct sim_selection {
 };
 
 enum { ONE_CLUSTER = 1U << SIM_KIND_ONE_CLUSTER };
+
+/* Only with five nodes does an unclean election have two candidates. */
+static bool has_unclean_choice(uint64_t seed)
+{
+    struct sim_cluster_options shape = {0};
+    sim_run_draw_shape(seed, &shape);
+    return shape.nodes == SIM_CLUSTER_NODES_MAX && sim_unclean_wanted(seed, shape.nodes);
+}
 
 static const struct sim_selection selections[] = {
     {"mirrors", 1U << SIM_KIND_MIRROR, NULL},
@@ -39,6 +49,7 @@ static const struct sim_selection selections[] = {
     {"moves", ONE_CLUSTER, sim_mover_wanted},
     {"corruption", ONE_CLUSTER, sim_corrupt_wanted},
     {"trash", ONE_CLUSTER, sim_trash_wanted},
+    {"unclean-choice", ONE_CLUSTER, has_unclean_choice},
     {0},
 };
 

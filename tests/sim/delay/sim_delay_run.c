@@ -342,6 +342,19 @@ static void jump_clock(struct run *r)
     run_for(r, 1000);
 }
 
+/* A majority outvotes one wrong clock. Only this leaves append times in the future. */
+static void set_all_clocks_back(struct run *r)
+{
+    r->writing = true;
+    run_for(r, 300);
+    r->writing = false;
+    for (uint32_t i = 0; i < NODES; i++) {
+        sim_cluster_kill(r->cluster, i, false);
+        sim_host_set_clock_skew(sim_cluster_host(r->cluster, i), -DAY_MS);
+    }
+    (void)await(r, is_read, SIM_CHECK_P52, "records from the future are read");
+}
+
 static void run_stages(struct run *r, struct sim_faults **ret_faults)
 {
     if (!await(r, is_created, SIM_CHECK_LIVE, "the topic is created") || !deliver_on_time(r))
@@ -360,8 +373,9 @@ static void run_stages(struct run *r, struct sim_faults **ret_faults)
     sim_faults_heal(*ret_faults);
     r->keeps_nodes_up = true;
     r->writing = false;
-    if (await(r, is_read, SIM_CHECK_P52, "all records are read after the faults"))
-        (void)deliver_on_time(r);
+    if (await(r, is_read, SIM_CHECK_P52, "all records are read after the faults") &&
+        deliver_on_time(r))
+        set_all_clocks_back(r);
 }
 
 /* ---- life ---- */

@@ -242,13 +242,24 @@ static bool on_election(void *arg, const struct sim_election *e)
     return true;
 }
 
+static bool draw_wanted(struct kb_prng *prng, uint64_t seed, bool five)
+{
+    kb_prng_init(prng, seed ^ UINT64_C(0x756e636c65616e));
+    return kb_prng_range(prng, 1, five ? EVERY_OF_FIVE : EVERY_OF_THREE) == 1 &&
+           !sim_mover_wanted(seed) && !sim_corrupt_wanted(seed);
+}
+
+bool sim_unclean_wanted(uint64_t seed, uint32_t nodes)
+{
+    struct kb_prng prng;
+    return draw_wanted(&prng, seed, nodes == SIM_CLUSTER_NODES_MAX);
+}
+
 struct sim_unclean *sim_unclean_new(uint64_t seed, struct sim_cluster_options *cluster)
 {
     struct kb_prng prng;
     bool five = cluster->nodes == SIM_CLUSTER_NODES_MAX;
-    kb_prng_init(&prng, seed ^ UINT64_C(0x756e636c65616e));
-    if (kb_prng_range(&prng, 1, five ? EVERY_OF_FIVE : EVERY_OF_THREE) != 1 ||
-        cluster->voters_change || sim_mover_wanted(seed) || sim_corrupt_wanted(seed))
+    if (!draw_wanted(&prng, seed, five) || cluster->voters_change)
         return NULL;
     struct sim_unclean *u = kb_new(struct sim_unclean);
     u->prng = prng;

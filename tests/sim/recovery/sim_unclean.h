@@ -15,5 +15,7 @@ bool sim_unclean_step(struct sim_unclean *u, const struct sim_workloads_options 
                       enum sim_phase phase);
 /* After the cluster's end: until then its topic may elect uncleanly. Accepts NULL; returns NULL. */
 struct sim_unclean *sim_unclean_free(struct sim_unclean *u);
+/* Whether a run of one cluster with this seed can have this workload. */
+bool sim_unclean_wanted(uint64_t seed, uint32_t nodes);
 
 #endif
