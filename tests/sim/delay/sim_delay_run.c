@@ -348,10 +348,8 @@ static void set_all_clocks_back(struct run *r)
     r->writing = true;
     run_for(r, 300);
     r->writing = false;
-    for (uint32_t i = 0; i < NODES; i++) {
-        sim_cluster_kill(r->cluster, i, false);
+    for (uint32_t i = 0; i < NODES; i++)
         sim_host_set_clock_skew(sim_cluster_host(r->cluster, i), -DAY_MS);
-    }
     (void)await(r, is_read, SIM_CHECK_P52, "records from the future are read");
 }
 
