@@ -149,6 +149,7 @@ static const struct kw_describe_configs_response_result *
 with_default(struct kb_arena *arena, const struct kw_describe_configs_response_result *described,
              const struct unset_key *key)
 {
+    KB_ASSERT(described != NULL);
     if (cli_config_find(described, key->name) != NULL)
         return described;
     struct kw_describe_configs_response_result *all = kb_arena_memdup(arena, described,
