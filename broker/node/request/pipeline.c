@@ -53,6 +53,30 @@ static uint64_t appended_bytes_max(const struct node *n)
     return bytes > NODE_PIPELINE_BYTES_MAX ? bytes : NODE_PIPELINE_BYTES_MAX;
 }
 
+/* What a request counts among the small ones; 0 if it is large, or not appended yet. */
+static uint64_t small_bytes_of(const struct node_request *rq)
+{
+    enum { SMALL_BYTES_MAX = 64 << 10 };
+    uint64_t bytes = rq->slot_.weight_bytes;
+    return bytes > 0 && bytes <= SMALL_BYTES_MAX ? bytes + OVERHEAD_BYTES : 0;
+}
+
+/* Writes that wait for a dead follower must leave memory for the requests of a failover. If large
+ * requests fill the limits, small ones keep a share. librdkafka sends a request for each partition,
+ * and would otherwise wait for the busy disk once for each. */
+static bool has_request_memory(const struct node *n, const struct node_request *last)
+{
+    enum { SHARE_PARTS = 64, SHARE_BYTES_MAX = NODE_PIPELINE_BYTES_MAX / 4 };
+    if (n->clients->appended_bytes < appended_bytes_max(n) &&
+        !kb_budget_above(&n->client_budget, 2))
+        return true;
+    uint64_t share = n->client_budget.limit_bytes / SHARE_PARTS;
+    if (share > SHARE_BYTES_MAX)
+        share = SHARE_BYTES_MAX;
+    return small_bytes_of(last) > 0 && n->clients->small_bytes < share &&
+           n->clients->appended_bytes > 2 * share;
+}
+
 static bool has_room(const struct node_client *c)
 {
     const struct node_request *last = TAILQ_LAST(&c->requests, node_pipeline);
@@ -61,11 +85,9 @@ static bool has_room(const struct node_client *c)
     if (last->slot_.may_duplicate && is_stalled(c))
         return false;
     bool reads_ahead = c->read_ahead_until_ms != 0 && last->slot_.state != NODE_SLOT_REJECTED;
-    /* Writes that wait for a dead follower must leave memory for the requests of a failover. */
     return (last->slot_.admits_next || reads_ahead) &&
-           c->requests_count < NODE_PIPELINE_REQUESTS_MAX &&
-           c->node->clients->appended_bytes < appended_bytes_max(c->node) &&
-           !kb_budget_above(&c->node->client_budget, 2) && has_response_memory(c->node);
+           c->requests_count < NODE_PIPELINE_REQUESTS_MAX && has_request_memory(c->node, last) &&
+           has_response_memory(c->node);
 }
 
 void node_pipeline_resume(struct node_client *c)
@@ -85,6 +107,7 @@ void node_request_admit_next(struct node_request *rq, uint64_t work_bytes, bool 
     /* Small frames that decompress to megabytes would otherwise stall the loop (rule 7.7). */
     rq->slot_.weight_bytes = work_bytes > rq->frame->size ? work_bytes : rq->frame->size;
     c->node->clients->appended_bytes += rq->slot_.weight_bytes;
+    c->node->clients->small_bytes += small_bytes_of(rq);
     node_pipeline_resume(c);
 }
 
@@ -152,6 +175,7 @@ void node_pipeline_remove(struct node_request *rq)
     TAILQ_REMOVE(&c->requests, rq, slot_.entries);
     c->requests_count--;
     c->node->clients->appended_bytes -= rq->slot_.weight_bytes;
+    c->node->clients->small_bytes -= small_bytes_of(rq);
     c->node->clients->pipelines_bytes -= rq->slot_.charged_bytes;
     kb_budget_give(&rq->node->answer_budget, rq->slot_.charged_bytes);
     kb_chain_release(&rq->slot_.response);

@@ -71,6 +71,7 @@ struct node_client_table {
     uint64_t accepted;       /* ever */
     uint64_t appended_bytes; /* weights of the Produce requests in all pipelines */
     size_t pipelines_bytes;  /* what they have charged to answer_budget */
+    uint64_t small_bytes;    /* of the small appended requests, with their overhead */
     struct node_pressure pressure;
     struct node_forwards *forwards;
     struct node_refusal refusals[NODE_REFUSALS];

@@ -110,6 +110,31 @@ START_TEST(pipeline__limits_decompressed_bytes)
 }
 END_TEST
 
+START_TEST(pipeline__of_small_requests_continues_beside_large_ones)
+{
+    enum { LARGE = 40, SMALL = 5 };
+    struct scenario s;
+    struct call calls[LARGE + SMALL];
+    start(&s);
+    struct kb_block *batch = zeros(&s, NODE_PIPELINE_BYTES_MAX / 32);
+    for (int i = 0; i < LARGE + SMALL; i++) {
+        calls[i] = produce;
+        calls[i].batch = i < LARGE ? batch : NULL;
+    }
+    send_all(&s, calls, LARGE);
+    int64_t large = appended(&s);
+    ck_assert_int_lt(large, LARGE);
+    for (int i = LARGE; i < LARGE + SMALL; i++)
+        call_send(&s, s.client, &calls[i]);
+    scenario_run_for(&s, STALL_MS / 4);
+    ck_assert_int_eq(appended(&s), large + SMALL);
+    for (int i = 0; i < LARGE + SMALL; i++)
+        ck_assert_int_eq(call_wait(&s, &calls[i]), KW_NONE);
+    (void)kb_block_unref(batch);
+    scenario_end(&s);
+}
+END_TEST
+
 START_TEST(pipeline__is_off_while_memory_is_short)
 {
     for (int i = 0; i < 2; i++) {
@@ -295,7 +320,9 @@ END_TEST
 
 UNIT_MAIN("pipeline", pipeline__appends_up_to_the_request_limit,
           pipeline__without_idempotence_stops_growing_in_a_stall,
-          pipeline__limits_decompressed_bytes, pipeline__is_off_while_memory_is_short,
+          pipeline__limits_decompressed_bytes,
+          pipeline__of_small_requests_continues_beside_large_ones,
+          pipeline__is_off_while_memory_is_short,
           pipeline__other_requests_see_exactly_the_earlier_writes,
           pipeline__errors_keep_their_place, pipeline__checks_ahead_with_acks_0,
           pipeline__checks_ahead_and_appends_in_order,
