@@ -88,6 +88,7 @@ static void put_entry(struct share_shard *s, struct kw_str id, const struct shar
     struct group *g = find_group(s, id);
     struct entry *e = find_entry(g, &stored->key);
     if (g == NULL) {
+        KB_ASSERT(id.size >= 0);
         g = kb_alloc(sizeof(*g) + (size_t)id.size);
         g->id_size = id.size;
         g->family = coord_family(id);
