@@ -68,7 +68,8 @@ def run(command, name, limit_s=None):
     if name is not None:
         environ["KB_MUTANT"] = name
     try:
-        return subprocess.run(command, capture_output=True, text=True, env=environ, cwd=ROOT, timeout=limit_s, check=False,
+        # A test that fails leaves its files, and deploy/release refuses a checkout that has them.
+        return subprocess.run(command, capture_output=True, text=True, env=environ, cwd=BUILD, timeout=limit_s, check=False,
                               errors="replace", preexec_fn=limit_cpu if limit_s is not None else None)
     except subprocess.TimeoutExpired:
         return subprocess.CompletedProcess(command, 124, "it does not end", "")
