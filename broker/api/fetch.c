@@ -465,8 +465,8 @@ static void start_read(struct fetch_item *it)
     struct fetch_op *op = it->op;
     size_t left = op->bytes < op->bytes_max ? op->bytes_max - op->bytes : 0;
     size_t max = it->session->max_bytes > 0 ? (size_t)it->session->max_bytes : 0;
-    if (op->parse_next && max > NODE_READ_BLOCK_BYTES)
-        max = NODE_READ_BLOCK_BYTES;
+    if (op->parse_next && max > LOG_READ_BLOCK_MAX)
+        max = LOG_READ_BLOCK_MAX;
     /* Even file ranges take some memory each. The client returns for the other partitions. */
     if (op->any_data && op->count > SHORT_PARTITIONS &&
         kb_budget_above(&op->rq->node->answer_budget, 2)) {

@@ -257,6 +257,12 @@ void log_flush(struct log *log);
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
+/* The most bytes that one disk read brings into memory, unless a single batch is larger. */
+#define LOG_READ_BLOCK_MAX (1u << 20)
+/* Whether the next read gets its block. A large batch then exceeds the budget until it is freed,
+ * because other readers might never leave enough room for it. */
+bool log_read_has_room(const struct kb_budget *budget);
+
 enum log_read_result {
     LOG_READ_OK = 0,
     LOG_READ_PENDING,      /* done() follows with the result */

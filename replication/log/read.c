@@ -140,14 +140,19 @@ static struct intact intact_around(const struct log *log, size_t segment, int64_
 
 /* ---- blocks ---- */
 
-/* A budget that nothing is charged to lets one block through, however large the batch is. */
+bool log_read_has_room(const struct kb_budget *budget)
+{
+    return budget->used_bytes == 0 ||
+           budget->used_bytes + LOG_READ_BLOCK_MAX <= budget->limit_bytes;
+}
+
 struct kb_block *log_read_block(struct log *log, const struct log_read *r, size_t size)
 {
     struct kb_budget *budget = r->budget != NULL ? r->budget : log->read_budget;
     if (log->read_pool == NULL)
         return kb_block_new(size);
     struct kb_block *b = kb_pool_take(log->read_pool, size, budget);
-    if (b == NULL && budget != NULL && budget->used_bytes == 0) {
+    if (b == NULL && budget != NULL && log_read_has_room(budget)) {
         size_t limit = budget->limit_bytes;
         budget->limit_bytes = SIZE_MAX;
         b = kb_pool_take(log->read_pool, size, budget);

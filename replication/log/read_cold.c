@@ -360,8 +360,8 @@ static int start_job(struct log *log, struct log_read *r, struct log_read_op *op
 {
     op->r = r;
     r->op_ = op;
-    if (op->want.max_bytes > READ_BLOCK_MAX)
-        op->want.max_bytes = READ_BLOCK_MAX;
+    if (op->want.max_bytes > LOG_READ_BLOCK_MAX)
+        op->want.max_bytes = LOG_READ_BLOCK_MAX;
     log_job_background(log, &op->j, read_op_run, read_op_finish, read_op_release);
     return LOG_READ_PENDING;
 }
@@ -372,9 +372,10 @@ int log_read_cold(struct log *log, struct log_read *r, const struct want *w,
                   const struct cold_read *c)
 {
     const struct log_segment *s = log->segments[c->segment];
-    size_t size = w->max_bytes < READ_BLOCK_MAX ? w->max_bytes : READ_BLOCK_MAX;
+    size_t size = w->max_bytes < LOG_READ_BLOCK_MAX ? w->max_bytes : LOG_READ_BLOCK_MAX;
     /* The pool rounds up to a power of two, so slack on top of the maximum would double it. */
-    size = size < READ_BLOCK_MAX - READ_SLACK_BYTES ? size + READ_SLACK_BYTES : READ_BLOCK_MAX;
+    size = size < LOG_READ_BLOCK_MAX - READ_SLACK_BYTES ? size + READ_SLACK_BYTES
+                                                        : LOG_READ_BLOCK_MAX;
     /* The whole block is charged to the budget, so take no more than the segment can fill. */
     if (c->position <= s->size_bytes && s->size_bytes - c->position + LOG_HEAD_SIZE < size)
         size = (size_t)(s->size_bytes - c->position) + LOG_HEAD_SIZE;

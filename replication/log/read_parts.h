@@ -6,7 +6,6 @@
 #include "replication/log/impl.h"
 
 #define READ_WINDOW_BYTES (16u << 10)
-#define READ_BLOCK_MAX (1u << 20) /* bytes brought into memory by one read */
 
 /* Heads of the batches of one segment file, through a window. */
 struct heads {

@@ -1,4 +1,5 @@
 """A kafkajs consumer with default settings reads exactly the committed records, past empty batches and overlapping aborts."""
+import contextlib
 import random
 import socket
 from pathlib import Path
@@ -23,8 +24,8 @@ def brokers(new_cluster, request):
     return cluster
 
 
-def read(cluster, logs, offsets):
-    with kafkajs(cluster, logs, "t", *map(str, offsets), program="seek.js") as lines:
+def read(cluster, logs, offsets, topic="t"):
+    with kafkajs(cluster, logs, topic, *map(str, offsets), program="seek.js") as lines:
         return [line.split() for line in wait_until("the end", lines, accept=lambda found: len(found) == len(offsets), timeout=120)]
 
 
@@ -75,18 +76,43 @@ def test_overlapping_aborts(brokers, logs, value_bytes):
     assert read(brokers, logs, starts) == expected
 
 
+def write_wide_topic(cluster):
+    with cluster.broker(1).connect() as leader:
+        leader.create_topic("wide", assignments=[[1]] * 40)
+        for partition in reversed(range(40)):  # the first ones fill the socket, and the small ones then wait in memory
+            assert leader.produce("wide", partition, wire.batch([bytes(1000000 if partition < 6 else 135000)]))[0] == 0
+
+
+@contextlib.contextmanager
+def stalled_consumer(cluster):
+    with cluster.broker(1).connect() as stalled:
+        partitions = [{"partition": i, "fetch_offset": 0, "partition_max_bytes": 1 << 20} for i in range(40)]
+        stalled.send_request(Request("Fetch", 4, max_bytes=50 << 20, topics=[{"topic": "wide", "partitions": partitions}]))
+        assert stalled.socket.recv(1, socket.MSG_PEEK)
+        yield
+
+
 @pytest.mark.parametrize("brokers", [{"kvorum.memory.max.bytes": 16 << 20}], ids=["small-memory"], indirect=True)
 def test_beside_a_stalled_consumer(brokers, logs):
     committed = write_overlapping_transactions(brokers, 40000)
     end_in_a_new_segment(brokers)
-    with brokers.broker(1).connect() as stalled:
-        stalled.create_topic("wide", assignments=[[1]] * 40)
-        for partition in reversed(range(40)):  # the first ones fill the socket, and the small ones then wait in memory
-            assert stalled.produce("wide", partition, wire.batch([bytes(1000000 if partition < 6 else 135000)]))[0] == 0
-        partitions = [{"partition": i, "fetch_offset": 0, "partition_max_bytes": 1 << 20} for i in range(40)]
-        stalled.send_request(Request("Fetch", 4, max_bytes=50 << 20, topics=[{"topic": "wide", "partitions": partitions}]))
-        assert stalled.socket.recv(1, socket.MSG_PEEK)
+    write_wide_topic(brokers)
+    with stalled_consumer(brokers):
         assert read(brokers, logs, [0]) == [[key for _, key in committed]]
+
+
+@pytest.mark.parametrize("brokers", [{"kvorum.memory.max.bytes": 16 << 20}], ids=["large-batch"], indirect=True)
+def test_a_batch_above_the_read_memory_beside_a_stalled_consumer(brokers, logs):
+    with brokers.broker(1).connect() as leader:
+        leader.create_topic("large", assignments=[[1]], configs={"max.message.bytes": str(4 << 20)})
+        for key in (b"first", b"end"):
+            assert leader.produce("large", 0, wire.batch([bytes(2000000)], key=key))[0] == 0
+    write_wide_topic(brokers)
+    assert brokers.stop()  # after a start, the first reader brings a batch into memory to check its CRC
+    brokers.start()
+    admin_of(brokers)("health", "--wait")
+    with stalled_consumer(brokers):
+        assert read(brokers, logs, [0], "large") == [["first"]]
 
 
 def test_segments_that_end_with_an_empty_batch(brokers, logs):

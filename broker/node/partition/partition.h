@@ -148,10 +148,6 @@ struct node_disk_wait {
     TAILQ_ENTRY(node_disk_wait) entries;
 };
 
-/* Unsent responses leave this much of the read budget free. A larger parsed read may have to wait.
- */
-enum { NODE_READ_BLOCK_BYTES = 1 << 20 };
-
 /* One client read. done runs exactly once, maybe before node_read returns. */
 struct node_read_op {
     struct node_partition *partition;

@@ -97,7 +97,7 @@ static bool prefers_file(const struct node_read_op *op)
 {
     const struct node *n = op->partition->node;
     return op->log_read.file != NULL &&
-           (n->read_budget.used_bytes + NODE_READ_BLOCK_BYTES > n->read_budget.limit_bytes ||
+           (!log_read_has_room(&n->read_budget) ||
             !node_response_may_buffer(&n->answer_budget, op->records.size));
 }
 

@@ -76,6 +76,34 @@ START_TEST(read__a_batch_larger_than_the_budget_comes_from_the_disk)
 }
 END_TEST
 
+/* A slow consumer may keep its part of the budget for hours. */
+START_TEST(read__a_large_batch_needs_only_the_room_of_one_block)
+{
+    enum { HELD_BYTES = 300000, BATCH_BYTES = 3 << 20 };
+    struct lw l;
+    struct kb_budget budget = {.limit_bytes = HELD_BYTES + LOG_READ_BLOCK_MAX};
+    struct kb_pool *pool = kb_pool_new(0);
+    struct log_read first = {.bound_offset = 1, .min_one = true, .parsed = true};
+    struct log_read second = first;
+    lw_init(&l, 2);
+    l.options.cache = NULL;
+    l.options.read_pool = pool;
+    l.options.read_budget = &budget;
+    l.options.config.segment_bytes = 2 * BATCH_BYTES;
+    lw_create(&l, 0);
+    ck_assert_int_eq(lw_append(&l, 1, 1, BATCH_BYTES, 1000), 0);
+    lw_settle(&l);
+    kb_budget_charge(&budget, HELD_BYTES);
+    ck_assert_int_eq(log_read(l.log, &first), LOG_READ_OK);
+    ck_assert_uint_gt(kb_chain_memory_bytes(&first.records), BATCH_BYTES);
+    ck_assert_int_eq(log_read(l.log, &second), -KB_ELIMIT);
+    kb_chain_release(&first.records);
+    ck_assert_uint_eq(budget.used_bytes, HELD_BYTES);
+    lw_release(&l);
+    (void)kb_pool_free(pool);
+}
+END_TEST
+
 /* A range waits for a slow reader while its topic is deleted. It knows its file by the path, where
  * the next topic of that name has other records. */
 START_TEST(free__makes_ranges_void)
@@ -102,4 +130,5 @@ START_TEST(free__makes_ranges_void)
 END_TEST
 
 UNIT_MAIN("large", append__gaps_cost_no_walk_through_all_batches,
-          read__a_batch_larger_than_the_budget_comes_from_the_disk, free__makes_ranges_void)
+          read__a_batch_larger_than_the_budget_comes_from_the_disk,
+          read__a_large_batch_needs_only_the_room_of_one_block, free__makes_ranges_void)
