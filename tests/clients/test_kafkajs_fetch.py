@@ -101,17 +101,21 @@ def test_beside_a_stalled_consumer(brokers, logs):
         assert read(brokers, logs, [0]) == [[key for _, key in committed]]
 
 
-@pytest.mark.parametrize("brokers", [{"kvorum.memory.max.bytes": 16 << 20}], ids=["large-batch"], indirect=True)
+@pytest.mark.parametrize("brokers", [{"kvorum.memory.max.bytes": 24 << 20}], ids=["large-batch"], indirect=True)
 def test_a_batch_above_the_read_memory_beside_a_stalled_consumer(brokers, logs):
     with brokers.broker(1).connect() as leader:
         leader.create_topic("large", assignments=[[1]], configs={"max.message.bytes": str(4 << 20)})
         for key in (b"first", b"end"):
-            assert leader.produce("large", 0, wire.batch([bytes(2000000)], key=key))[0] == 0
+            assert leader.produce("large", 0, wire.batch([bytes(3 << 20)], key=key))[0] == 0
     write_wide_topic(brokers)
     assert brokers.stop()  # after a start, the first reader brings a batch into memory to check its CRC
     brokers.start()
     admin_of(brokers)("health", "--wait")
-    with stalled_consumer(brokers):
+    with stalled_consumer(brokers), brokers.broker(1).connect() as leader:
+        for _, producer, epoch in [leader.init_producer_id() for _ in range(700)]:  # their ids shrink the read memory
+            for partition in range(40):
+                leader.send_produce("wide", partition, wire.batch([b""], (producer, epoch, 0)), acks=0)
+        wait_until("all batches", lambda: leader.end_offset("wide", 39), accept=(0, 701).__eq__)
         assert read(brokers, logs, [0], "large") == [["first"]]
 
 

@@ -1,5 +1,6 @@
 /* Client reads of one partition: the replica's bounds, then the log's bytes or the bucket's. */
 #include "broker/node/base/response_room.h"
+#include "broker/node/base/shares.h"
 #include "broker/node/partition/gate.h"
 #include "broker/node/partition/local_retention.h"
 #include "broker/node/partition/log_start.h"
@@ -92,12 +93,15 @@ static bool is_overtaken(const struct node_read_op *op)
 static void read_local(struct node_read_op *op, int64_t offset, int64_t bound, bool as_files);
 
 /* A block that was read from a file is charged to the read budget until the client has received it.
- * Slow clients must leave room there for the reads that need a block. */
+ * Slow clients must leave room there for the reads that need a block, even after client state has
+ * shrunk that budget. */
 static bool prefers_file(const struct node_read_op *op)
 {
     const struct node *n = op->partition->node;
+    struct kb_budget smallest = n->read_budget;
+    smallest.limit_bytes = node_share_bytes(&n->config, NODE_SHARE_READS, SIZE_MAX);
     return op->log_read.file != NULL &&
-           (!log_read_has_room(&n->read_budget) ||
+           (!log_read_has_room(&smallest) ||
             !node_response_may_buffer(&n->answer_budget, op->records.size));
 }
 
