@@ -61,7 +61,7 @@ static inline bool kw_str_equal(struct kw_str a, struct kw_str b)
 static inline int kw_str_compare(struct kw_str a, struct kw_str b)
 {
     size_t shared = (size_t)(a.size < b.size ? a.size : b.size);
-    int order = shared > 0 ? memcmp(a.data, b.data, shared) : 0;
+    int order = a.data != NULL && b.data != NULL ? memcmp(a.data, b.data, shared) : 0;
     return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
 }
 /* Same text as s; null equals nothing. */
