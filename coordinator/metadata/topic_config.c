@@ -110,7 +110,7 @@ static const struct meta_key KEYS[META_TOPIC_KEY_COUNT_] = {
         "Age at which uploaded segments of a tiered topic leave the disks; -2 means retention.ms."),
     [META_MAX_COMPACTION_LAG_MS] =
         LONG_KEY("max.compaction.lag.ms", FOREVER, 1, "log.cleaner.max.compaction.lag.ms",
-                 "Longest time a record stays uncompacted, in milliseconds."),
+                 "Age in milliseconds at which a record in a closed segment forces a compaction."),
     [META_MAX_DECOMPRESSED_MESSAGE_BYTES] =
         INT_KEY("max.decompressed.message.bytes", "2147483639", 1, 2147483639,
                 "max.decompressed.message.bytes",
