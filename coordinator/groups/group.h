@@ -353,8 +353,6 @@ bool group_member_matches(const struct group_member *m, const struct kw_join_gro
 const struct group_protocol *group_member_protocol(const struct group_member *m,
                                                    struct kw_str name);
 void group_member_session_restart(struct group_member *m, struct coord_now now);
-/* Shortens the session of an id that its client may have given up, until its next request. */
-void group_member_expect_soon(struct group_member *m, struct coord_now now);
 /* For a rebalance: shortens the session if the broker has just been paused for about that long. */
 void group_member_hurry(struct group_member *m, struct coord_now now);
 /* The member is alive as long as it waits for us. */

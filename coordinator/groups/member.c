@@ -307,23 +307,18 @@ bool group_member_waits(const struct group_member *m)
     return !m->is_new && (m->join_token != 0 || m->sync_token != 0);
 }
 
-void group_member_expect_soon(struct group_member *m, struct coord_now now)
-{
-    enum { GRACE_MS = 8000 }; /* default clients send a heartbeat every 3 to 5 s */
-    if (m->session_deadline_ms <= now.mono_ms + GRACE_MS)
-        return;
-    m->session_deadline_ms = now.mono_ms + GRACE_MS;
-    group_heap_want(m->group, m->session_deadline_ms);
-}
-
 /* A client that has had no response for its session timeout gives up its member id, and joins as a
  * new member. That rebalance must not wait a whole session for the old id (rule 7.9). */
 void group_member_hurry(struct group_member *m, struct coord_now now)
 {
+    enum { GRACE_MS = 8000 }; /* default clients send a heartbeat every 3 to 5 s */
     const struct group_options *o = &m->group->shard->options;
-    if (!m->is_new && o->recent_pause_ms != NULL &&
-        o->recent_pause_ms(o->topic_arg) >= (uint64_t)m->session_timeout_ms * 7 / 8)
-        group_member_expect_soon(m, now);
+    if (m->is_new || m->session_deadline_ms <= now.mono_ms + GRACE_MS ||
+        o->recent_pause_ms == NULL ||
+        o->recent_pause_ms(o->topic_arg) < (uint64_t)m->session_timeout_ms * 7 / 8)
+        return;
+    m->session_deadline_ms = now.mono_ms + GRACE_MS;
+    group_heap_want(m->group, m->session_deadline_ms);
 }
 
 void group_member_session_restart(struct group_member *m, struct coord_now now)

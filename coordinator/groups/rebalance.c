@@ -1,6 +1,5 @@
 /* The states of a group and its timers. */
 #include "coordinator/groups/group.h"
-#include "coordinator/groups/kafkajs.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"
 
@@ -340,15 +339,10 @@ void group_start(struct group *g, struct coord_now now, struct coord_effects *fx
     g->protocol_type = group_str_dup(g->image->protocol_type);
     if (g->image->members == NULL)
         return;
-    /* kafkajs forgets a new id if its JoinGroup fails. It reads nothing before its SyncGroup, so a
-     * member that expires early only has to join again. */
-    bool may_forget = group_is_kafkajs(g) && !has_assignments(g->image);
     for (im = g->image->members; im != NULL; im = im->hh.next) {
         struct group_member *m = group_member_load(g, im);
         group_member_session_restart(m, now);
         m->is_stranded = true;
-        if (may_forget && m->instance_id.data == NULL)
-            group_member_expect_soon(m, now);
         if (kw_str_equal(m->id, g->image->leader))
             g->leader = m;
     }
