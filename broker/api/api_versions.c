@@ -115,7 +115,7 @@ void api_api_versions(struct node_request *rq)
     }
     kw_api_versions_response_init(&resp);
     resp.error_code = (int16_t)check_request(rq, req);
-    if (resp.error_code == KW_NONE && rq->header.api_version >= 3 && api_telemetry_is_enabled(n))
+    if (resp.error_code == KW_NONE && rq->header.api_version >= 3)
         node_request_note_software(rq, req->client_software_name, req->client_software_version);
     resp.api_keys = api_new_array(rq, struct kw_api_versions_response_api_key,
                                   n->config.apis_count);

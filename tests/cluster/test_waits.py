@@ -163,6 +163,9 @@ def test_only_a_stranded_kafkajs_consumer_gets_a_hint(cluster):
             assert not all(errors(fetch(waiting[broker], own).receive_response()) for _ in range(3))
             assert not errors_on_a_new_connection(broker, other)
             assert not errors_on_a_new_connection(broker, own, version=12)
+            with broker.connect() as named:
+                named.request("ApiVersions", 3, client_software_name="librdkafka", client_software_version="2.0.2")
+                assert not errors(fetch(named, own).receive_response())
             assert len(waiting[broker].request("Metadata", 6, topics=[{"name": TOPIC}])["brokers"]) == 2
     assert kafkajs.join() == 1
     wait_until("the hints end", lambda: not any(errors_on_a_new_connection(b, own) for b, (own, _) in led.items()))
