@@ -229,7 +229,8 @@ START_TEST(process__failures_have_a_status_and_a_sentence)
          "disk or socket error\n"},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        child_start(&c, cases[i].mode, "log.dirs=d");
+        /* With the default port, the message would name a broker that runs on this machine. */
+        child_start(&c, cases[i].mode, "listeners=PLAINTEXT://:0");
         ck_assert_int_eq(child_status(&c), cases[i].status);
         ck_assert_msg(strstr(c.text, cases[i].text) != NULL, "%s", c.text);
         /* A refusal is one sentence. */
