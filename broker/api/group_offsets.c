@@ -153,6 +153,21 @@ static void hide_denied_offsets(struct node_request *rq, bool named,
     group->topics_count = kept;
 }
 
+/* A librdkafka consumer does not repeat an OffsetFetch that misses the coordinator, and then reads
+ * nothing until the next rebalance. Only KAFKA_STORAGE_ERROR makes it both look for the coordinator
+ * and retry. Its admin client retries nothing, and by default does not set require_stable. */
+static enum kw_error error_for_client(const struct node_request *rq, enum kw_error error)
+{
+    const struct kw_offset_fetch_request *req = rq->message;
+    if (!req->require_stable ||
+        (error != KW_NOT_COORDINATOR && error != KW_COORDINATOR_NOT_AVAILABLE))
+        return error;
+    const char *software = node_request_client_info(rq).software_name;
+    bool is_librdkafka = strstr(software, "rdkafka") != NULL ||
+                         strstr(software, "confluent-kafka-") == software;
+    return is_librdkafka ? KW_KAFKA_STORAGE_ERROR : error;
+}
+
 /* *ret: its shard, when it was asked. */
 static int fetch_one(struct node_request *rq, const struct kw_offset_fetch_request_group *q,
                      bool require_stable, struct kw_offset_fetch_response_group *answer,
@@ -163,7 +178,7 @@ static int fetch_one(struct node_request *rq, const struct kw_offset_fetch_reque
                             : NULL;
     kw_offset_fetch_response_group_init(answer);
     answer->group_id = q->group_id;
-    answer->error_code = (int16_t)error;
+    answer->error_code = (int16_t)error_for_client(rq, error);
     if (*ret == NULL)
         return 0;
     bool by_id = rq->header.api_version >= 10;
@@ -257,6 +272,7 @@ static void fail_fetch(struct node_request *rq, enum kw_error error)
     const struct kw_offset_fetch_request *req = rq->message;
     struct kw_offset_fetch_response resp;
     bool good = true;
+    error = error_for_client(rq, error);
     kw_offset_fetch_response_init(&resp);
     if (rq->header.api_version < 8) {
         good = old_refusal(rq, req, (int16_t)error, &resp);

@@ -105,7 +105,7 @@ bool groups_note(struct groups *g, int partition, int64_t offset, uint32_t numbe
 /* ---- one member
  * ------------------------------------------------------------------------------------------- */
 
-/* Left to ask for them itself, librdkafka before 2.12 gives a partition up at the first
+/* Left to ask for them itself, librdkafka gives a partition up at the first
  * NOT_COORDINATOR, until the next rebalance. */
 static rd_kafka_resp_err_t ask_committed(struct member *m, rd_kafka_topic_partition_list_t *list)
 {

@@ -199,7 +199,7 @@ class Exercise:
         self.members.append(subprocess.Popen(
             ["kcat", "-b", self.cluster.bootstrap(), "-G", "readers", "-q", "-u", "-f", "%p %o\n", "-X",
              "auto.offset.reset=earliest", "-X", "auto.commit.interval.ms=500", "-X", "session.timeout.ms=10000", TOPIC],
-            stdin=subprocess.DEVNULL, stdout=out, stderr=subprocess.DEVNULL))
+            stdin=subprocess.DEVNULL, stdout=out))
         out.close()
 
     async def trouble(self):
