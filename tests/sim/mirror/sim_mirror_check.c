@@ -377,7 +377,10 @@ int64_t sim_mirror_check_read(struct sim_mirror_check *c, const struct sim_copy 
     bool *ended = kb_new_array(bool, (size_t)(rs->aborted_transactions_count + 2));
     struct kw_batches it;
     struct kw_batch b;
-    check_stable(c, copy, rs);
+    /* A corrupt range that may hold a marker keeps the last stable offset back. Until its repair,
+     * only read_uncommitted is served. */
+    if (read_committed)
+        check_stable(c, copy, rs);
     kw_batches_init(&it, rs->records.data, (size_t)rs->records.size);
     while (kw_batches_next(&it, &b) == KW_BATCHES_ONE) {
         struct sim_entry entries[SIM_BATCH_RECORDS_MAX];
