@@ -12,6 +12,7 @@ enum { CLEAN_WRITE_BYTES = 256 << 10 };
 struct compact_cleaner {
     struct compact *compact;
     struct compact_open_list open; /* producers whose open transaction still has data here */
+    int64_t *last_aborts; /* of each producer in the input, or 0; NULL until it is needed */
     /* of the group at work */
     struct log_compact_group *group;
     const struct log_compact_segment *segment;
@@ -34,6 +35,7 @@ struct compact_cleaner *compact_cleaner_free(struct compact_cleaner *cl)
 {
     kb_buf_release(&cl->pending);
     (void)kb_free(cl->open.all);
+    (void)kb_free(cl->last_aborts);
     return kb_free(cl);
 }
 
@@ -93,6 +95,14 @@ static int compare_last(const void *key, const void *member)
     return (id > p->producer_id) - (id < p->producer_id);
 }
 
+static const struct log_producer_last *find_producer(const struct compact *c, int64_t id)
+{
+    if (id < 0 || c->in->producer_count == 0)
+        return NULL;
+    return bsearch(&id, c->in->producers, c->in->producer_count, sizeof(*c->in->producers),
+                   compare_last);
+}
+
 /* A replica that lacks the batch, or is added later, needs its header to recognize a retry once it
  * leads. Transactional batches are compacted only after their transaction, when nobody retries
  * them. */
@@ -105,15 +115,43 @@ static bool may_be_retried(const struct kw_batch *b, const struct log_producer_l
 /* Does the batch carry what is known of a live producer: its last sequences, or else its epoch? */
 static bool is_last_of_producer(const struct compact *c, const struct kw_batch *b)
 {
-    if (b->producer_id < 0 || c->in->producer_count == 0)
-        return false;
-    const struct log_producer_last *p = bsearch(&b->producer_id, c->in->producers,
-                                                c->in->producer_count, sizeof(*p), compare_last);
+    const struct log_producer_last *p = find_producer(c, b->producer_id);
     if (p == NULL)
         return false;
     if (p->last_data_offset >= 0)
         return kw_batch_last_offset(b) == p->last_data_offset || may_be_retried(b, p);
     return kw_batch_is(b, KW_BATCH_CONTROL) && b->producer_epoch == p->epoch;
+}
+
+static int note_abort(void *arg, const struct log_head *h, const uint8_t *data, uint64_t position)
+{
+    struct compact_cleaner *cl = arg;
+    struct log_producer_batch info;
+    (void)position;
+    if ((h->attributes & KW_BATCH_CONTROL) == 0 || !log_head_crc_holds(h, data))
+        return 0;
+    const struct log_producer_last *p = find_producer(cl->compact, h->producer_id);
+    if (p != NULL && log_producer_batch_parse(data, h->size, &info) == 0 &&
+        info.marker == LOG_MARKER_ABORT)
+        cl->last_aborts[p - cl->compact->in->producers] = h->base_offset;
+    return 0;
+}
+
+/* In protocol 1, any number of markers share a producer's epoch. After an abort, that one and those
+ * that follow restore its state in a replay. Returns 1 for an earlier marker, 0 or an error. */
+static int precedes_last_abort(struct compact_cleaner *cl, const struct kw_batch *marker)
+{
+    struct compact *c = cl->compact;
+    const struct log_producer_last *p = find_producer(c, marker->producer_id);
+    if (p == NULL || !p->aborted)
+        return 0;
+    if (cl->last_aborts == NULL) {
+        cl->last_aborts = kb_new_array(int64_t, c->in->producer_count);
+        int r = compact_scan_from(c, marker->base_offset, false, note_abort, cl);
+        if (r < 0)
+            return r;
+    }
+    return marker->base_offset < cl->last_aborts[p - c->in->producers];
 }
 
 /* A copied horizon began when the source removed the older records, which are still here. */
@@ -224,10 +262,11 @@ static void note_purged_abort(struct log_compact_result *r, int64_t offset)
     r->purged_aborts[r->purged_aborts_count++] = offset;
 }
 
-static int clean_control(struct compact_cleaner *cl, const struct kw_batch *b, bool needed)
+static int clean_control(struct compact_cleaner *cl, const struct kw_batch *b, bool ends_group)
 {
     struct compact *c = cl->compact;
     struct log_producer_batch info;
+    bool needed = ends_group || is_last_of_producer(c, b);
     if (b->record_count == 0)
         return put_empty(cl, b, needed);
     int r = log_producer_batch_parse(b->data, b->size, &info);
@@ -240,6 +279,12 @@ static int clean_control(struct compact_cleaner *cl, const struct kw_batch *b, b
     if (open != NULL && !KB_MUTANT("compaction-drops-markers")) {
         compact_open_remove(&cl->open, open);
         return put(cl, b->data, b->size);
+    }
+    if (needed && !ends_group && may_purge(c, b)) {
+        r = precedes_last_abort(cl, b);
+        if (r < 0)
+            return r;
+        needed = r == 0;
     }
     /* One whose header is needed stays whole, because aiokafka fails on an empty control batch. */
     if (may_purge(c, b) && !needed) {
@@ -317,10 +362,10 @@ static int clean_batch(void *arg, const struct log_head *h, const uint8_t *data,
     if (r < 0)
         return r;
     /* The last batch says where the segment ends, with or without records. */
-    bool needed = (cl->last_segment && position + h->size == cl->segment->size_bytes) ||
-                  is_last_of_producer(c, &b);
-    return kw_batch_is(&b, KW_BATCH_CONTROL) ? clean_control(cl, &b, needed)
-                                             : clean_data(cl, &b, needed);
+    bool ends_group = cl->last_segment && position + h->size == cl->segment->size_bytes;
+    return kw_batch_is(&b, KW_BATCH_CONTROL)
+               ? clean_control(cl, &b, ends_group)
+               : clean_data(cl, &b, ends_group || is_last_of_producer(c, &b));
 }
 
 /* ---- groups ---- */

@@ -624,7 +624,8 @@ struct log_producer_last *log_producers_last(const struct log_producers *p, size
             .producer_id = e->id,
             .last_data_offset = offset,
             .remembered_span = s->batch_count == 0 ? 0 : offset - e->batches[0].last_offset,
-            .epoch = s->epoch};
+            .epoch = s->epoch,
+            .aborted = s->any_sequence};
     }
     qsort(all, count, sizeof(*all), compare_last);
     *ret_count = count;

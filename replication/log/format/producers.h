@@ -144,6 +144,7 @@ struct log_producer_last {
     int64_t last_data_offset; /* last offset of its newest data batch; -1: none in this epoch */
     int64_t remembered_span;  /* how far below that its oldest remembered batch ends */
     int16_t epoch;            /* without data, the marker that carries this epoch is kept */
+    bool aborted;             /* an abort in this epoch has made it forget its batches */
 };
 struct log_producer_last *log_producers_last(const struct log_producers *p, size_t *ret_count);
 
