@@ -1,7 +1,7 @@
 /* Fetch: a round reads the session's due partitions one after the other against the limits. Too
  * little data parks the request until a partition changes or its time is up. */
 #include "broker/api/access/access.h"
-#include "broker/api/fetch_kafkajs.h"
+#include "broker/api/fetch_batches.h"
 #include "broker/api/fetch_session.h"
 #include "broker/api/leader_wait.h"
 #include "broker/api/waiting_records.h"
@@ -10,6 +10,7 @@
 #include "broker/node/partition/offsets.h"
 #include "broker/node/request/pressure.h"
 #include "broker/node/request/quota.h"
+#include "broker/node/request/workarounds.h"
 #include "broker/node/coord/hints.h"
 #include "proto/base/mutant.h"
 
@@ -37,6 +38,7 @@ struct fetch_item {
 };
 
 struct fetch_op {
+    struct node_hold hold; /* first; only for KW_WORKAROUND_SHORT_FETCH_WAIT */
     struct node_request *rq;
     struct kw_fetch_request *req;
     struct api_leader_wait leaders;
@@ -50,7 +52,7 @@ struct fetch_op {
     size_t charged_bytes; /* the records in memory, until the connection has them */
     bool any_data;
     bool only_due;
-    bool kafkajs;     /* see fetch_kafkajs.h */
+    bool closes;      /* the connection closes instead of a response */
     bool parse_next;  /* the next read repeats the last one, into memory */
     bool over_quota;  /* it gets no records */
     bool no_memory;   /* for something that could be read */
@@ -61,6 +63,8 @@ struct fetch_op {
     bool in_loop;
     bool parked;
     bool stale; /* something moved after it was read, while the rest was being read */
+    struct fetch_batches_rules rules;
+    int64_t skip_to; /* the next read continues the last one here; 0: it does not */
     uint64_t deadline_ms;
     struct kb_timer *timer;
 };
@@ -236,6 +240,7 @@ static void op_release(struct fetch_op *op)
 {
     drop_items(op);
     node_waiting_end(&op->waiting);
+    node_hold_remove(&op->hold);
     op->timer = kb_timer_free(op->timer);
     op->session->on_change = NULL;
     op->rq->op = NULL;
@@ -269,7 +274,9 @@ static void answer(struct fetch_op *op)
     rotate_served(op);
     node_request_note_left_out(rq, op->downloading);
     op_release(op);
-    if (built)
+    if (op->closes)
+        node_request_close(rq);
+    else if (built)
         node_request_respond(rq, &resp);
     else
         node_request_reject_no_memory(rq);
@@ -307,7 +314,8 @@ static void round_over(struct fetch_op *op)
 {
     struct node_request *rq = op->rq;
     const struct fetch_session *s = op->session;
-    uint64_t deadline_ms = op->deadline_ms;
+    uint64_t short_ms = node_request_short_wait_until(rq);
+    uint64_t deadline_ms = short_ms < op->deadline_ms ? short_ms : op->deadline_ms;
     bool enough = op->bytes >= (size_t)(op->req->min_bytes > 0 ? op->req->min_bytes : 0) ||
                   op->req->max_wait_ms <= 0 || op->more;
     if (op->downloading &&
@@ -357,10 +365,22 @@ static bool is_at_end(const struct fetch_item *it)
                                                                    : read->high_watermark));
 }
 
+/* A former leader that stops or has fallen behind. Kafka's would let the consumer wait. */
+static bool is_refused_by_follower(const struct fetch_item *it)
+{
+    const struct node_partition *p = it->read.partition;
+    if (it->read.error != KW_NOT_LEADER_OR_FOLLOWER || p == NULL)
+        return false;
+    const struct meta_partition *m = node_partition_metadata(p);
+    int32_t self = it->op->rq->node->config.node_id;
+    return m != NULL && m->leader >= 0 && m->leader != self && meta_partition_replica(m, self) >= 0;
+}
+
 static void item_done(struct fetch_item *it)
 {
     struct fetch_op *op = it->op;
     KB_ASSERT(it == op->items);
+    op->skip_to = 0;
     /* A full response also lists the quiet partitions. */
     if (is_at_end(it) && (!op->session->incremental || !is_news(it))) {
         note_sent(it);
@@ -372,6 +392,10 @@ static void item_done(struct fetch_item *it)
         node_isolated_fetch_progressed(op->rq);
     if (it->read.error == KW_NOT_LEADER_OR_FOLLOWER && !show_end_if_isolated(it))
         node_isolated_note_refusal(op->rq);
+    if (is_refused_by_follower(it) && node_request_needs(op->rq, KW_WORKAROUND_CLOSE_AT_FOLLOWER))
+        op->closes = true;
+    if (it->read.parsed && it->read.records.size > 0)
+        node_partition_count_fetched(it->read.partition, it->read.records.size);
     size_t in_memory = kb_chain_memory_bytes(&it->read.records);
     kb_budget_charge(&op->rq->node->answer_budget, in_memory);
     op->charged_bytes += in_memory;
@@ -388,11 +412,10 @@ static void on_read(struct node_read_op *read)
 {
     struct fetch_item *it = (struct fetch_item *)read;
     struct fetch_op *op = it->op;
-    enum fetch_kafkajs_step step = op->kafkajs ? fetch_kafkajs_adapt(read, &it->session->offset)
-                                               : FETCH_KAFKAJS_SEND;
+    enum fetch_batches_step step = fetch_batches_adapt(read, op->rules, &op->skip_to);
     op->reading = false;
-    op->parse_next = step == FETCH_KAFKAJS_PARSE;
-    if (step == FETCH_KAFKAJS_SEND)
+    op->parse_next = step == FETCH_BATCHES_PARSE;
+    if (step == FETCH_BATCHES_SEND)
         item_done(it);
     else
         drop_last_item(op); /* its partition is the next one again */
@@ -474,7 +497,7 @@ static void start_read(struct fetch_item *it)
         op->more = true;
     }
     it->read = (struct node_read_op){
-        .offset = it->session->offset,
+        .offset = op->skip_to != 0 ? op->skip_to : it->session->offset,
         .max_bytes = (uint32_t)(max < left ? max : left),
         .parsed = op->parse_next,
         .read_committed = op->req->isolation_level == 1,
@@ -482,7 +505,8 @@ static void start_read(struct fetch_item *it)
         .only_due = op->only_due,
         .min_one = !op->any_data && !op->over_quota,
         .current_leader_epoch = it->session->current_leader_epoch,
-        .last_fetched_epoch = it->session->last_fetched_epoch,
+        /* The first read has checked it, and the epoch may end among the skipped batches. */
+        .last_fetched_epoch = op->skip_to != 0 ? -1 : it->session->last_fetched_epoch,
         .done = on_read,
         .high_watermark = -1,
         .last_stable_offset = -1,
@@ -566,7 +590,7 @@ static void start_round(struct node_request *rq)
     op->downloading = false;
     op->more = false;
     op->answer_now = false;
-    fetch_session_refresh(op->session, rq, op->leaders.from_follower);
+    fetch_session_refresh(op->session, rq);
     run(op);
 }
 
@@ -590,6 +614,16 @@ static void on_change(void *arg)
     if (op->parked && !op->stale)
         kb_timer_arm(op->timer, 0);
     op->stale = true;
+}
+
+static void on_image_moved(struct node_hold *h)
+{
+    struct fetch_op *op = (struct fetch_op *)h;
+    if (op->rq->node->freeing)
+        return;
+    if (node_request_short_wait_until(op->rq) != UINT64_MAX)
+        on_change(op);
+    node_hold_add(op->rq->node, h);
 }
 
 static void cancel(struct node_request *rq)
@@ -643,6 +677,9 @@ static void serve(void *arg)
     op->timer = kb_timer_new(n->env, on_timer, op);
     rq->op = op;
     rq->cancel = cancel;
+    op->hold = (struct node_hold){.fn = on_image_moved, .deadline_ms = UINT64_MAX};
+    if (node_request_needs(rq, KW_WORKAROUND_SHORT_FETCH_WAIT))
+        node_hold_add(n, &op->hold);
     start_round(rq);
 }
 
@@ -660,23 +697,21 @@ void api_fetch(struct node_request *rq)
     }
     const struct kw_fetch_request *req = op->req;
     op->rq = rq;
-    op->only_due = !api_reads_waiting_records(rq->header.client_id);
-    if (KB_MUTANT("delay-holds-mirrors"))
-        op->only_due = true;
-    /* kafkajs uses no session, so an offset that it skips to does not outlive the request. */
-    op->kafkajs = req->session_epoch < 0 && coord_fetch_may_be_kafkajs(rq);
+    bool reads_whole_log = api_reads_waiting_records(rq->header.client_id);
+    op->only_due = !reads_whole_log || KB_MUTANT("delay-holds-mirrors");
+    op->rules = (struct fetch_batches_rules){
+        .omits_empty = !reads_whole_log && node_request_needs(rq, KW_WORKAROUND_OMIT_EMPTY_BATCHES),
+        .relists_aborted = node_request_needs(rq, KW_WORKAROUND_RELIST_ABORTED)};
     api_leader_wait_init(&op->leaders, rq);
-    /* Any other consumer is here by outdated metadata, and is better off at the leader. */
-    op->leaders.from_follower = req->replica_id == API_DEBUGGING_REPLICA_ID ||
-                                req->replica_state.replica_id == API_DEBUGGING_REPLICA_ID ||
-                                (rq->header.api_version >= 11 &&
-                                 (req->rack_id.size > 0 || rq->node->config.rack_aware_fetch));
+    op->leaders.from_follower = rq->header.api_version >= 11 ||
+                                req->replica_id == API_DEBUGGING_REPLICA_ID;
     for (int32_t i = 0; i < req->topics_count; i++) {
         struct api_partition_ref ref = {
             .topic = rq->header.api_version >= 13 ? kw_str_null() : req->topics[i].topic,
             .topic_id = req->topics[i].topic_id};
         for (int32_t k = 0; k < req->topics[i].partitions_count; k++) {
             ref.index = req->topics[i].partitions[k].partition;
+            ref.leader_epoch = req->topics[i].partitions[k].current_leader_epoch;
             api_leader_wait_add(&op->leaders, ref);
         }
     }

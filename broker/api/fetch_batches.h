@@ -1,22 +1,25 @@
-#ifndef API_FETCH_KAFKAJS_H
-#define API_FETCH_KAFKAJS_H
+#ifndef API_FETCH_BATCHES_H
+#define API_FETCH_BATCHES_H
 
-/* kafkajs sees a Fetch response as a list of records, without the batches. So it never passes a
- * response that has only empty batches. It also starts at most one aborted transaction per record,
- * and one that starts late shows aborted records or hides committed ones.
- *
- * The adapted response has the same meaning for any other client that is taken for kafkajs. */
+/* The workarounds that change the batches or the aborted transactions of a Fetch response
+ * (proto/kafka/workarounds.h). The result has the same meaning for every consumer. */
 
 #include "broker/node/partition/partition.h"
 
-enum fetch_kafkajs_step {
-    FETCH_KAFKAJS_SEND,
-    FETCH_KAFKAJS_PARSE, /* release the result, and repeat the read with `parsed` */
-    FETCH_KAFKAJS_SKIP,  /* release the result, and read from *ret_offset */
+struct fetch_batches_rules {
+    bool omits_empty;     /* KW_WORKAROUND_OMIT_EMPTY_BATCHES */
+    bool relists_aborted; /* KW_WORKAROUND_RELIST_ABORTED */
+};
+
+enum fetch_batches_step {
+    FETCH_BATCHES_SEND,
+    FETCH_BATCHES_PARSE, /* release the result, and repeat the read with `parsed` */
+    FETCH_BATCHES_SKIP,  /* release the result, and read from *ret_offset */
 };
 
 /* Call it within the read's `done`. It may replace `aborted` and `records`, which the read still
- * owns. It sets *ret_offset only with FETCH_KAFKAJS_SKIP, and always above the read's offset. */
-enum fetch_kafkajs_step fetch_kafkajs_adapt(struct node_read_op *read, int64_t *ret_offset);
+ * owns. It sets *ret_offset only with FETCH_BATCHES_SKIP, and always above the read's offset. */
+enum fetch_batches_step fetch_batches_adapt(struct node_read_op *read,
+                                            struct fetch_batches_rules rules, int64_t *ret_offset);
 
 #endif

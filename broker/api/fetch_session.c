@@ -1,6 +1,7 @@
 #include "broker/api/fetch_session.h"
 
 #include "broker/node/base/shares.h"
+#include "broker/node/peer/liveness.h"
 
 #include "proto/base/siphash.h"
 #include "proto/kafka/roles.h"
@@ -18,10 +19,8 @@ enum {
     PARTITION_BYTES_MORE = 32, /* hash table, allocator */
     CLIENT_ID_BYTES_MAX = 128,
     TALLY_MS = 1000,
-    /* Some results change with time alone: whether a leader is sure enough to report a divergence,
-     * and above all whether a follower may serve a consumer. */
+    /* Whether a leader is sure enough to report a divergence changes with time alone. */
     SCAN_MS = 5000,
-    FOLLOWER_SCAN_MS = 400,
 };
 
 static size_t partition_bytes(const struct fetch_partition *p)
@@ -247,26 +246,21 @@ void fetch_session_set_quiet(struct fetch_session *s, struct fetch_partition *p)
     p->due = false;
 }
 
-void fetch_session_refresh(struct fetch_session *s, const struct node_request *rq,
-                           bool from_follower)
+void fetch_session_refresh(struct fetch_session *s, const struct node_request *rq)
 {
     const struct kw_fetch_request *req = rq->message;
     /* The metadata has the ACLs and the start of a tiered log. ACLs also depend on the host, and on
      * the roles of the last login. */
-    const struct fetch_scan now = {node_now(rq->node),
-                                   meta_image_last_index(rq->node->image),
-                                   node_request_connection(rq),
-                                   req->isolation_level,
-                                   from_follower,
+    const struct fetch_scan now = {node_now(rq->node), meta_image_last_index(rq->node->image),
+                                   node_request_connection(rq), req->isolation_level,
                                    kw_roles_hash(rq->roles)};
-    /* Rule 3.7 may then apply to any leader, before the tick at which it wakes its waits. */
+    /* Rules 3.7 and 10.6 may then apply to any replica, before anything wakes its waits. */
     bool may_be_isolated = now.at_ms >
-                           rq->node->heartbeat_ms + rq->node->config.times.broker_session;
-    if (!may_be_isolated &&
-        now.at_ms < s->scan.at_ms + (from_follower ? FOLLOWER_SCAN_MS : SCAN_MS) &&
+                               rq->node->heartbeat_ms + rq->node->config.times.broker_session ||
+                           node_just_lost_all_peers(rq->node);
+    if (!may_be_isolated && now.at_ms < s->scan.at_ms + SCAN_MS &&
         now.metadata_index == s->scan.metadata_index && now.connection == s->scan.connection &&
-        now.isolation_level == s->scan.isolation_level && from_follower == s->scan.from_follower &&
-        now.roles_hash == s->scan.roles_hash)
+        now.isolation_level == s->scan.isolation_level && now.roles_hash == s->scan.roles_hash)
         return;
     s->scan = now;
     for (struct fetch_partition *p = s->map; p != NULL; p = p->hh.next)

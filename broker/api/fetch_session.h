@@ -64,7 +64,6 @@ struct fetch_session {
         uint64_t metadata_index;
         uint64_t connection;
         int8_t isolation_level;
-        bool from_follower;
         uint32_t roles_hash;
     } scan;
     uint64_t created_ms;
@@ -95,7 +94,6 @@ void fetch_session_rotate(struct fetch_session *s, struct fetch_partition *p);
 /* p must be due, and its wait registered. */
 void fetch_session_set_quiet(struct fetch_session *s, struct fetch_partition *p);
 /* Before each round of reads: makes all partitions due after a change that wakes none of them. */
-void fetch_session_refresh(struct fetch_session *s, const struct node_request *rq,
-                           bool from_follower);
+void fetch_session_refresh(struct fetch_session *s, const struct node_request *rq);
 
 #endif

@@ -7,6 +7,7 @@
 #include "broker/node/coord/gather.h"
 #include "broker/node/lifecycle/lifecycle.h"
 #include "broker/node/request/postpone.h"
+#include "broker/node/request/workarounds.h"
 
 /* ---- OffsetCommit
  * ------------------------------------------------------------------------------------------ */
@@ -162,10 +163,8 @@ static enum kw_error error_for_client(const struct node_request *rq, enum kw_err
     if (!req->require_stable ||
         (error != KW_NOT_COORDINATOR && error != KW_COORDINATOR_NOT_AVAILABLE))
         return error;
-    const char *software = node_request_client_info(rq).software_name;
-    bool is_librdkafka = strstr(software, "rdkafka") != NULL ||
-                         strstr(software, "confluent-kafka-") == software;
-    return is_librdkafka ? KW_KAFKA_STORAGE_ERROR : error;
+    return node_request_needs(rq, KW_WORKAROUND_RETRY_OFFSET_FETCH) ? KW_KAFKA_STORAGE_ERROR
+                                                                    : error;
 }
 
 /* *ret: its shard, when it was asked. */

@@ -59,8 +59,8 @@ static bool must_wait(struct api_leader_wait *w, const struct api_partition_ref 
     if (m == NULL)
         return metadata_may_lag(w);
     if (m->leader != n->config.node_id) /* a replica may just have been elected */
-        return !w->from_follower && meta_partition_replica(m, n->config.node_id) >= 0 &&
-               metadata_may_lag(w);
+        return (!w->from_follower || ref->leader_epoch > m->leader_epoch) &&
+               meta_partition_replica(m, n->config.node_id) >= 0 && metadata_may_lag(w);
     return log_is_opening(node_dir_assigned(n, m), node_partition_find(n, &t->id, ref->index));
 }
 

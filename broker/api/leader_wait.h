@@ -19,6 +19,7 @@ struct api_partition_ref {
     struct kw_str topic; /* null: use topic_id. Borrowed until serve runs. */
     struct kb_uuid topic_id;
     int32_t index;
+    int32_t leader_epoch; /* that the client knows; only read with from_follower */
 };
 
 struct api_awaited;

@@ -16,7 +16,7 @@ api_lib = static_library('api', files(
     'txn/describe_producers.c',
     'elect.c',
     'fetch.c',
-    'fetch_kafkajs.c',
+    'fetch_batches.c',
     'fetch_session.c',
     'find_coordinator.c',
     'group_admin.c',

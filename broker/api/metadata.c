@@ -7,6 +7,7 @@
 #include "broker/node/peer/liveness.h"
 #include "broker/node/request/isolation.h"
 #include "broker/node/partition/partition.h"
+#include "broker/node/request/workarounds.h"
 #include "proto/cluster/registry.h"
 
 enum {
@@ -38,11 +39,9 @@ static uint64_t held_until(struct metadata_op *op, const struct meta_topic *t)
     return until;
 }
 
-/* Clients without leader epochs. kafkajs, for one, asks any listed broker for a coordinator, and
- * keeps the list for five minutes. */
 static bool needs_live_brokers(const struct metadata_op *op)
 {
-    return op->wait.rq->header.api_version < 7;
+    return node_request_needs(op->wait.rq, KW_WORKAROUND_LIVE_BROKERS_ONLY);
 }
 
 static uint64_t brokers_held_until(const struct metadata_op *op)

@@ -146,6 +146,7 @@ node_lib = static_library('node', files(
     'request/session.c',
     'request/stats.c',
     'request/visitor.c',
+    'request/workarounds.c',
     'request/yield.c',
     'share/admin.c',
     'share/admin_task.c',

@@ -19,6 +19,7 @@
 #include "broker/node/partition/log_info.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/peer/rpc.h"
+#include "broker/node/request/workarounds.h"
 #include "broker/node/coord/hints.h"
 
 /* ---- the peer layer ---- */
@@ -158,6 +159,7 @@ static void on_applied(struct node *n, const struct meta_delta *delta)
     node_partitions_applied(n, delta);
     coord_metadata_changed(n, delta);
     NODE_CALL_HOOKS(n, applied, n, delta);
+    node_workarounds_applied(n, delta);
     node_liveness_applied(n);
     node_lifecycle_committed(n);
     node_watch_applied(n, delta);

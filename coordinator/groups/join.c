@@ -253,7 +253,7 @@ static void join_with_id(struct join *j)
     case GROUP_STABLE:
         /* A leader that joins wants new assignments. kafkajs also joins after a Fetch error, so its
          * SyncGroup decides. */
-        if (same && (g->leader != m || group_is_kafkajs(g)))
+        if (same && (g->leader != m || group_needs(g, KW_WORKAROUND_JOIN_WITHOUT_REBALANCE)))
             answer_present(j, m, g->leader == m);
         else
             rejoin(j, m, g->leader == m ? "the leader rejoined" : "a member's metadata changed");

@@ -4,16 +4,11 @@
 
 enum { ASSIGNMENT_ARENA_BYTES_MAX = 16 << 20 };
 
-/* kafkajs sends no software name. It has RoundRobinAssigner, and NestJS NestReplyPartitionAssigner,
- * while other clients have names such as "range" or spell it "assignor". */
-bool group_is_kafkajs(const struct group *g)
+bool group_needs(const struct group *g, enum kw_workaround which)
 {
-    const struct kw_str suffix = KW_STR("Assigner");
-    if (g->type != NULL || g->image == NULL || !group_is_consumer(g))
-        return false;
-    struct kw_str name = g->image->protocol;
-    return name.size >= suffix.size &&
-           kw_str_equal((struct kw_str){name.data + name.size - suffix.size, suffix.size}, suffix);
+    bool is_classic_consumer = g->type == NULL && g->image != NULL && group_is_consumer(g);
+    return is_classic_consumer &&
+           kw_client_needs(kw_client_of_assignor(g->image->protocol), 0, which);
 }
 
 static bool lacks_an_offset(const struct group *g, const struct kw_consumer_protocol_assignment *a)
@@ -58,7 +53,7 @@ void group_shard_list_kafkajs(const struct group_shard *s, group_reader_fn *fn, 
 {
     KB_ASSERT(s->loaded);
     for (const struct group *g = s->groups; g != NULL; g = g->hh.next) {
-        if (!group_is_kafkajs(g))
+        if (!group_needs(g, KW_WORKAROUND_FAILOVER_HINT))
             continue;
         for (const struct group_image_member *im = g->image->members; im != NULL;
              im = im->hh.next) {

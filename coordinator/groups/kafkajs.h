@@ -6,11 +6,12 @@
  */
 
 #include "coordinator/groups/shard.h"
+#include "proto/kafka/workarounds.h"
 
 struct group;
 
-/* Whether the members of this classic group are kafkajs consumers, by the name of its protocol. */
-bool group_is_kafkajs(const struct group *g);
+/* Whether the members of this group get the workaround, by the name of its protocol. */
+bool group_needs(const struct group *g, enum kw_workaround which);
 
 /* A partition that is assigned to a kafkajs member. */
 struct group_reader {

@@ -142,7 +142,8 @@ void group_shard_sync(struct group_shard *s, struct coord_now now,
         return;
     }
     KB_ASSERT(g->state == GROUP_STABLE);
-    if (g->leader == m && group_is_kafkajs(g) && !repeats_assignments(g, req)) {
+    if (g->leader == m && group_needs(g, KW_WORKAROUND_JOIN_WITHOUT_REBALANCE) &&
+        !repeats_assignments(g, req)) {
         group_reply_sync_error(fx, caller->token, KW_REBALANCE_IN_PROGRESS);
         group_rebalance(g, now, "the leader rejoined", fx);
         return;

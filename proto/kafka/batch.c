@@ -70,6 +70,17 @@ int kw_batch_parse(const void *data, size_t size, struct kw_batch *ret)
     return KW_BATCH_WHOLE;
 }
 
+bool kw_batches_have_empty(const void *data, size_t size)
+{
+    const uint8_t *p = data;
+    for (size_t at = 0; at + KW_BATCH_HEAD_BYTES <= size;
+         at += (size_t)kb_get_be32(p + at + AT_LENGTH) + KW_BATCH_FRAME_BYTES) {
+        if (kb_get_be32(p + at + AT_RECORD_COUNT) == 0)
+            return true;
+    }
+    return false;
+}
+
 bool kw_batch_crc_ok(const struct kw_batch *b)
 {
     return kb_crc32c(0, b->data + AT_ATTRIBUTES, b->size - AT_ATTRIBUTES) == b->crc;

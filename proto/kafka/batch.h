@@ -93,6 +93,8 @@ enum kw_batches_result {
 };
 /* A kw_batches_result, or what kw_batch_parse gave. CRCs are not checked. */
 int kw_batches_next(struct kw_batches *it, struct kw_batch *ret);
+/* Whether one of these batches has no records. It reads only their lengths and counts. */
+bool kw_batches_have_empty(const void *data, size_t size);
 
 /* ---- records --------------------------------------------------------------------------------- */
 

@@ -291,6 +291,7 @@ struct log_read {
      * Borrowed until the next event. */
     struct kb_file *file;
     uint64_t file_position;
+    bool has_empty; /* those bytes of the file include a batch without records */
     struct log_read_op *op_;
 };
 /* LOG_READ_OK: the answer is in r now and done is not called. LOG_READ_PENDING: done comes later

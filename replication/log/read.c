@@ -78,6 +78,7 @@ int log_heads_find(struct heads *hs, uint64_t position, const struct want *w, st
         if (hs->log != NULL && !head_is_due(hs->log, &h, ret))
             return -KB_EAGAIN;
         ret->size += h.size;
+        ret->has_empty |= h.record_count == 0;
         ret->next_offset = h.last_offset + 1;
         if (ret->next_offset >= w->bound || ret->size >= w->max_bytes)
             return 0;
@@ -168,6 +169,7 @@ static void read_answer(struct log *log, struct log_read *r, const struct log_se
     r->next_offset = g->next_offset;
     r->file = s->file;
     r->file_position = g->position;
+    r->has_empty = g->has_empty;
     log_hint_add(log, s->base_offset, g->next_offset, g->position + g->size);
 }
 

@@ -123,6 +123,7 @@ static int answer(struct log *log, struct log_read_op *op, struct log_read *r, s
     }
     r->file = s != NULL ? s->file : NULL;
     r->file_position = g->position;
+    r->has_empty = g->has_empty;
     if (r->as_files && !r->parsed && s != NULL) { /* checking the range has made it resident */
         kb_chain_add_file(&r->records, s->file, g->position, g->size);
         return 0;
@@ -155,6 +156,7 @@ static int take_sound(struct log_read_op *op, const uint8_t *p, size_t size)
         if (g->size == 0)
             g->first_offset = h.base_offset;
         g->size += h.size;
+        g->has_empty |= h.record_count == 0;
         g->next_offset = h.last_offset + 1;
     }
 }

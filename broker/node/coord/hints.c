@@ -4,6 +4,7 @@
 #include "broker/node/coord/private.h"
 #include "broker/node/partition/remote.h"
 #include "broker/node/peer/liveness.h"
+#include "broker/node/request/workarounds.h"
 #include "broker/node/task/task.h"
 #include "coordinator/groups/kafkajs.h"
 #include "proto/base/crc32c.h"
@@ -16,7 +17,6 @@ enum {
     KEYS_MAX = 100000, /* further partitions get no hint */
     REPEAT_AFTER_MS = 2000,
     REPEAT_FOR_MS = 10000,
-    KAFKAJS_FETCH_VERSION = 11,
 };
 
 /* The value of all maps. */
@@ -123,13 +123,6 @@ static bool is_harmless(const struct coord_hints *h, uint64_t key, uint64_t now_
     return h->spared.count < KEYS_MAX && !is_recent(&h->spared, key, now_ms);
 }
 
-bool coord_fetch_may_be_kafkajs(const struct node_request *rq)
-{
-    KB_ASSERT(rq->header.api_key == KW_API_FETCH);
-    return rq->header.api_version == KAFKAJS_FETCH_VERSION &&
-           strcmp(node_request_client_info(rq).software_name, "unknown") == 0;
-}
-
 /* The member's JoinGroup may fail. But it may also be dead, while its twin gets the hints. */
 static bool needs_another(const struct mention *stranded, uint64_t hinted_ms)
 {
@@ -140,7 +133,8 @@ static bool needs_another(const struct mention *stranded, uint64_t hinted_ms)
 bool coord_hints_take(struct node_request *rq, struct kw_str topic, int32_t partition)
 {
     struct coord_hints *h = rq->node->coord->hints;
-    if (h->stranded.count == 0 || h->hinted.count >= KEYS_MAX || !coord_fetch_may_be_kafkajs(rq))
+    if (h->stranded.count == 0 || h->hinted.count >= KEYS_MAX ||
+        !node_request_needs(rq, KW_WORKAROUND_FAILOVER_HINT))
         return false;
     uint64_t now_ms = node_now(rq->node);
     const struct group_reader sender = {kw_str_of(rq->client_host), rq->header.client_id, topic,
@@ -165,7 +159,7 @@ bool coord_hints_take(struct node_request *rq, struct kw_str topic, int32_t part
 uint64_t coord_hints_expected_until(struct node_request *rq)
 {
     struct node *n = rq->node;
-    if (!coord_fetch_may_be_kafkajs(rq) ||
+    if (!node_request_needs(rq, KW_WORKAROUND_FAILOVER_HINT) ||
         kb_map_get(&n->coord->hints->hinted, node_request_connection(rq)) != NULL)
         return 0;
     uint64_t until_ms = node_failover_until(n, LOAD_MS);

@@ -9,8 +9,6 @@
 
 #include "broker/node/request/client.h"
 
-/* Whether a Fetch request looks like those of kafkajs. Some other clients match too. */
-bool coord_fetch_may_be_kafkajs(const struct node_request *rq);
 /* Whether this partition of a Fetch request must fail as a hint. True once for each connection, and
  * every 2 s for a while if the member stays away. */
 bool coord_hints_take(struct node_request *rq, struct kw_str topic, int32_t partition);

@@ -1,6 +1,7 @@
-/* Fetching from the nearest replica (KIP-392, rule 10.6). */
+/* Fetching from a follower (KIP-392, rule 10.6). */
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/remote.h"
+#include "broker/node/peer/liveness.h"
 
 /* A healthy follower polls twice in this time. */
 enum { POLLED_MS = 2 * NODE_FETCH_WAIT_MS };
@@ -30,15 +31,24 @@ int32_t node_partition_nearest(struct node_partition *p, struct kw_str rack, int
     return best != NULL ? best->node_id : -1;
 }
 
+/* A consumer would wait here for records that never come. A silent leader alone does not show that:
+ * it is replaced, or it removes this replica from the ISR, and the controller reports either. */
+static bool may_be_behind(const struct node_partition *p, const struct meta_partition *m)
+{
+    struct node *n = p->node;
+    bool hears_controller = node_now(n) <= n->heartbeat_ms + n->config.times.broker_session &&
+                            !node_just_lost_all_peers(n);
+    return !meta_partition_in_isr(m, n->config.node_id) ||
+           (!hears_controller && !node_fetcher_is_answered(p, m->leader));
+}
+
 enum rep_read_result node_follower_read(struct node_partition *p, struct rep_read read,
                                         struct rep_read_answer *ret)
 {
     struct node *n = p->node;
     const struct meta_partition *m = meta_image_partition(n->image, &p->topic_id, p->index);
     struct rep_fetch_target own;
-    /* A consumer would wait here for records that never come. */
-    if (m == NULL || !meta_partition_in_isr(m, n->config.node_id) ||
-        !node_fetcher_is_answered(p, m->leader) || !rep_fetch_position(p->rep, &own))
+    if (m == NULL || may_be_behind(p, m) || !rep_fetch_position(p->rep, &own))
         return REP_READ_NOT_LEADER;
     read.from_follower = true;
     enum rep_read_result r = rep_consumer_read(p->rep, &read, node_now(n), ret);
@@ -50,8 +60,10 @@ enum rep_read_result node_follower_read(struct node_partition *p, struct rep_rea
         return REP_READ_NOT_LEADER;
     if (read.offset < own.fetch.leader_start)
         return REP_READ_OUT_OF_RANGE;
-    if (r == REP_READ_NOT_AVAILABLE && read.offset > ret->high_watermark &&
-        read.offset <= rep_log_end(p->rep))
-        return REP_READ_WAIT; /* the high watermark is on its way */
-    return r;
+    if (r != REP_READ_NOT_AVAILABLE)
+        return r;
+    /* Either the high watermark is on its way, or only the leader knows about this offset. */
+    return read.offset > ret->high_watermark && read.offset <= rep_log_end(p->rep)
+               ? REP_READ_WAIT
+               : REP_READ_NOT_LEADER;
 }

@@ -185,8 +185,6 @@ void node_read(struct node_read_op *op);
  * these bytes of them to a response as a file range. Otherwise it returns false. */
 bool node_read_add_from_file(const struct node_read_op *op, uint64_t position, uint64_t size,
                              struct kb_chain *to);
-/* Likewise, but it replaces all of `records` by the file range. */
-void node_read_spare_memory(struct node_read_op *op);
 /* Free the results. Accepts a zeroed operation. */
 void node_read_release(struct node_read_op *op);
 /* The in-sync follower in this rack to which the leader sends a consumer at this offset, or -1. */

@@ -105,7 +105,7 @@ static bool prefers_file(const struct node_read_op *op)
             !node_response_may_buffer(&n->answer_budget, op->records.size));
 }
 
-void node_read_spare_memory(struct node_read_op *op)
+static void spare_memory(struct node_read_op *op)
 {
     uint64_t size = op->records.size;
     if (kb_chain_memory_bytes(&op->records) == 0 || !prefers_file(op))
@@ -141,7 +141,7 @@ static void log_result(struct node_read_op *op, int result)
         return;
     }
     if (!op->parsed)
-        node_read_spare_memory(op);
+        spare_memory(op);
     if (needs_files(op, result)) {
         node_read_release(op);
         read_local(op, op->log_read.offset, op->log_read.bound_offset, true);

@@ -3,6 +3,7 @@
 
 #include "broker/node/base/state.h"
 #include "broker/node/request/client.h"
+#include "proto/kafka/workarounds.h"
 #include "broker/node/request/pressure.h"
 #include "proto/base/loggers.h"
 
@@ -33,6 +34,7 @@ struct node_client {
     uint16_t port;
     char *software_name; /* these two may be NULL */
     char *software_version;
+    enum kw_client_class class;
     char *visitor_host;           /* replaces host in requests (visitor.h); usually NULL */
     struct kb_block *principal;   /* from node_principal_new; NULL: anonymous */
     uint64_t active_ms;           /* last frame, answer, or look at what is still to be sent */
@@ -68,10 +70,11 @@ struct node_client_table {
     TAILQ_HEAD(, node_client) clients; /* longest idle first */
     struct node_admission *admission;
     struct node_address_limits *address_limits;
-    uint64_t accepted;       /* ever */
-    uint64_t appended_bytes; /* weights of the Produce requests in all pipelines */
-    size_t pipelines_bytes;  /* what they have charged to answer_budget */
-    uint64_t small_bytes;    /* of the small appended requests, with their overhead */
+    uint64_t accepted;           /* ever */
+    uint64_t unsettled_until_ms; /* workarounds.c */
+    uint64_t appended_bytes;     /* weights of the Produce requests in all pipelines */
+    size_t pipelines_bytes;      /* what they have charged to answer_budget */
+    uint64_t small_bytes;        /* of the small appended requests, with their overhead */
     struct node_pressure pressure;
     struct node_forwards *forwards;
     struct node_refusal refusals[NODE_REFUSALS];

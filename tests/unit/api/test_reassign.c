@@ -348,7 +348,7 @@ static struct kw_fetch_response_partition fetch(int32_t broker, const char *rack
     rq.topics = &topic;
     rq.topics_count = 1;
     rq.rack_id = kw_str_of(rack);
-    sim_client_set_version(s.client, KW_API_FETCH, 11);
+    sim_client_set_version(s.client, KW_API_FETCH, 12);
     ck_assert(scenario_call(&s, broker, KW_API_FETCH, &rq, on_fetched, &result));
     return result;
 }
@@ -378,9 +378,9 @@ START_TEST(nearest__serves_committed_records_while_in_sync)
     ck_assert_int_gt(fetch(1, "unknown", 0).records.size, 0);
     ck_assert_int_eq(fetch(1, "far", 9).error_code, KW_OFFSET_OUT_OF_RANGE);
     ck_assert_int_gt(fetch(3, "far", 2).records.size, 0);
-    ck_assert_int_eq(fetch(3, "far", 9).error_code, KW_OFFSET_NOT_AVAILABLE);
+    ck_assert_int_eq(fetch(3, "far", 9).error_code, KW_NOT_LEADER_OR_FOLLOWER);
     ck_assert_int_eq(fetch(3, "far", -1).error_code, KW_OFFSET_OUT_OF_RANGE);
-    ck_assert_int_eq(fetch(3, "", 0).error_code, KW_NOT_LEADER_OR_FOLLOWER);
+    ck_assert_int_gt(fetch(3, "", 0).records.size, 0);
 
     sim_disk_stall(call_disk(&s, 2), 600);
     struct call uncommitted = {

@@ -1,0 +1,50 @@
+#include "broker/node/request/workarounds.h"
+
+#include "broker/node/request/private.h"
+
+enum {
+    /* kafkajs notices a moved coordinator at its next heartbeat, which is due within 3 s. */
+    UNSETTLED_MS = 5000,
+    SHORT_WAIT_MS = 100,
+};
+
+enum kw_client_class node_request_class(const struct node_request *rq)
+{
+    return rq->client != NULL ? rq->client->class : KW_CLIENT_UNKNOWN;
+}
+
+bool node_request_needs(const struct node_request *rq, enum kw_workaround which)
+{
+    return kw_client_needs(node_request_class(rq), rq->header.api_version, which);
+}
+
+void node_request_close(struct node_request *rq)
+{
+    node_pipeline_finish(rq, NULL, true);
+}
+
+uint64_t node_request_short_wait_until(const struct node_request *rq)
+{
+    uint64_t received_ms = rq->received_us / 1000;
+    return received_ms < rq->node->clients->unsettled_until_ms &&
+                   node_request_needs(rq, KW_WORKAROUND_SHORT_FETCH_WAIT)
+               ? received_ms + SHORT_WAIT_MS
+               : UINT64_MAX;
+}
+
+static bool moves_a_leader(const struct node *n, const struct meta_delta *delta)
+{
+    for (size_t i = 0; i < delta->partitions_count; i++) {
+        const struct meta_delta_partition *d = &delta->partitions[i];
+        const struct meta_partition *m = meta_image_partition(n->image, &d->topic_id, d->index);
+        if (!d->created && m != NULL && m->leader != d->former_leader)
+            return true;
+    }
+    return false;
+}
+
+void node_workarounds_applied(struct node *n, const struct meta_delta *delta)
+{
+    if (n->clients != NULL && (delta->all || delta->brokers_count > 0 || moves_a_leader(n, delta)))
+        n->clients->unsettled_until_ms = node_now(n) + UNSETTLED_MS;
+}
