@@ -205,10 +205,16 @@ static enum kw_error find_partition(const struct produce_item *it, struct node_p
     if (meta_topic_partition(t, index) == NULL &&
         (*ret = find_unlisted(n, name, id, index, by_id)) != NULL)
         return KW_NONE;
-    if (t == NULL)
-        return by_id ? KW_UNKNOWN_TOPIC_ID : KW_UNKNOWN_TOPIC_OR_PARTITION;
-    if (meta_topic_partition(t, index) == NULL)
-        return KW_UNKNOWN_TOPIC_OR_PARTITION;
+    if (meta_topic_partition(t, index) == NULL) {
+        /* Other brokers may know the partition already. By the next batch, this one may lead it. */
+        node_append_note_refused(n,
+                                 t != NULL ? kw_str_of(t->name)
+                                 : by_id   ? kw_str_null()
+                                           : name,
+                                 id, index, kw_bytes_view(it->request->records),
+                                 KW_NOT_LEADER_OR_FOLLOWER);
+        return t == NULL && by_id ? KW_UNKNOWN_TOPIC_ID : KW_UNKNOWN_TOPIC_OR_PARTITION;
+    }
     if (meta_topic_owner(t, false) == META_OWNER_COORDINATOR &&
         !kw_str_is(rq->header.client_id, "__admin_client"))
         return meta_owner_permits(META_OWNER_COORDINATOR, META_OP_PRODUCE).error;
@@ -216,7 +222,8 @@ static enum kw_error find_partition(const struct produce_item *it, struct node_p
     if (*ret != NULL)
         return KW_NONE;
     enum kw_error error = api_no_replica(n, t, index);
-    node_append_note_refused(n, &t->id, index, kw_bytes_view(it->request->records), error);
+    node_append_note_refused(n, kw_str_of(t->name), &t->id, index,
+                             kw_bytes_view(it->request->records), error);
     return error;
 }
 

@@ -133,9 +133,10 @@ struct node_append_op {
 };
 void node_append(struct node_append_op *op);
 /* The batch gets this retriable error, because the broker has no replica for it. If one appears,
- * the producer's later batches must not overtake it. The bytes are borrowed, and may be invalid. */
-void node_append_note_refused(struct node *n, const struct kb_uuid *topic_id, int32_t index,
-                              struct kb_view batch, enum kw_error error);
+ * the producer's later batches must not overtake it. The bytes are borrowed, and may be invalid.
+ * topic_id counts only if the name is null. */
+void node_append_note_refused(struct node *n, struct kw_str topic, const struct kb_uuid *topic_id,
+                              int32_t index, struct kb_view batch, enum kw_error error);
 
 /* The caller goes away (connection closed): done will not run any more; the data stays. */
 void node_append_cancel(struct node_append_op *op);

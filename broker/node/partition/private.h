@@ -255,8 +255,8 @@ void node_verify_note_marker(struct node_partition *p, const struct log_producer
                              bool v2);
 void node_verify_fail_all(struct node_partition *p);
 struct node_partition_key node_partition_key_of(const struct kb_uuid *topic_id, int32_t index);
-void node_refused_add(struct node *n, const struct node_partition_key *partition,
-                      const struct node_sequence *sequence, enum kw_error error);
+void node_refused_add(struct node_partition *p, const struct node_sequence *sequence,
+                      enum kw_error error);
 /* The error of an earlier batch of this producer that was refused here; KW_NONE: there is none. */
 enum kw_error node_refused_before(struct node_partition *p, const struct node_sequence *sequence);
 /* This batch is in the log: what was refused up to it has come again. */

@@ -46,7 +46,7 @@ static void refuse(struct node_partition *p, struct node_append_op *op, enum kw_
         op->error_text = LEADER_FULL;
     else if (error == KW_NOT_ENOUGH_REPLICAS && has_stalled_follower(p))
         op->error_text = FOLLOWER_FULL;
-    node_refused_add(p->node, &p->key, &op->sequence_, error);
+    node_refused_add(p, &op->sequence_, error);
     finish(op, error);
 }
 

@@ -8,8 +8,12 @@
  * what follows a refused batch is refused with the same error until the batch comes again.
  *
  * Without that, an unknown producer's later batch would even be accepted, and the first never. The
- * table belongs to the broker, because a replica may be created or moved between the two. */
+ * table belongs to the broker, because a replica may be created or moved between the two. Its key
+ * is the topic's name, because this broker may not know the topic yet, or only a deleted one of
+ * that name. A request that has only an unknown id is kept under that id. */
 #include "broker/node/partition/private.h"
+
+#include "proto/base/siphash.h"
 
 enum {
     REMEMBER_MS =
@@ -73,6 +77,28 @@ static struct refusal *find(struct node_refused *list, const struct node_sequenc
     return r;
 }
 
+static struct node_partition_key key_of_name(struct kw_str topic, int32_t index)
+{
+    static const uint64_t seed[2] = {0};
+    uint64_t hash[2];
+    struct kb_uuid id;
+    kb_siphash(seed, kb_view_of(topic.data, (size_t)topic.size), hash);
+    memcpy(id.bytes, hash, sizeof(id.bytes));
+    return node_partition_key_of(&id, index);
+}
+
+/* The partition's lists: by its name, and by its id. Either may be NULL. */
+enum { LISTS = 2 };
+static void find_lists(struct node_partition *p, struct node_refused *ret[LISTS])
+{
+    ret[0] = ret[1] = NULL;
+    if (p->node->replicas->refused == NULL)
+        return;
+    const struct node_partition_key named = key_of_name(kw_str_of(p->topic), p->index);
+    ret[0] = find_list(p->node, &named);
+    ret[1] = find_list(p->node, &p->key);
+}
+
 /* Whether sequence a lies behind b; sequences wrap at 2^31. */
 static bool is_behind(int32_t a, int32_t b)
 {
@@ -107,8 +133,8 @@ static struct node_refused *renew_list(struct node *n, const struct node_partiti
     return list;
 }
 
-void node_refused_add(struct node *n, const struct node_partition_key *partition,
-                      const struct node_sequence *sequence, enum kw_error error)
+static void add(struct node *n, const struct node_partition_key *partition,
+                const struct node_sequence *sequence, enum kw_error error)
 {
     if (sequence->producer_id < 0 || sequence->base_sequence < 0)
         return;
@@ -133,47 +159,66 @@ void node_refused_add(struct node *n, const struct node_partition_key *partition
     n->replicas->refused_count++;
 }
 
-void node_append_note_refused(struct node *n, const struct kb_uuid *topic_id, int32_t index,
-                              struct kb_view batch, enum kw_error error)
+void node_refused_add(struct node_partition *p, const struct node_sequence *sequence,
+                      enum kw_error error)
 {
-    const struct node_partition_key partition = node_partition_key_of(topic_id, index);
+    const struct node_partition_key partition = key_of_name(kw_str_of(p->topic), p->index);
+    add(p->node, &partition, sequence, error);
+}
+
+void node_append_note_refused(struct node *n, struct kw_str topic, const struct kb_uuid *topic_id,
+                              int32_t index, struct kb_view batch, enum kw_error error)
+{
     struct log_producer_batch b;
-    if (n->replicas->refused_count >= TOTAL_MAX)
+    if (n->replicas->refused_count >= TOTAL_MAX || batch.data == NULL ||
+        log_producer_batch_parse(batch.data, batch.size, &b) != 0)
         return;
-    if (batch.data != NULL && log_producer_batch_parse(batch.data, batch.size, &b) == 0)
-        node_refused_add(n, &partition,
-                         &(struct node_sequence){b.producer_id, b.producer_epoch, b.base_sequence},
-                         error);
+    const struct node_partition_key partition = topic.size > 0
+                                                    ? key_of_name(topic, index)
+                                                    : node_partition_key_of(topic_id, index);
+    add(n, &partition, &(struct node_sequence){b.producer_id, b.producer_epoch, b.base_sequence},
+        error);
 }
 
 enum kw_error node_refused_before(struct node_partition *p, const struct node_sequence *sequence)
 {
-    struct refusal *r = find(find_list(p->node, &p->key), sequence);
-    if (r == NULL || !is_behind(sequence->base_sequence, r->first.base_sequence))
-        return KW_NONE;
-    if (is_behind(sequence->base_sequence, r->last_sequence))
-        r->last_sequence = sequence->base_sequence;
-    return r->error;
+    struct node_refused *lists[LISTS];
+    find_lists(p, lists);
+    for (size_t i = 0; i < LISTS; i++) {
+        struct refusal *r = find(lists[i], sequence);
+        if (r == NULL || !is_behind(sequence->base_sequence, r->first.base_sequence))
+            continue;
+        if (is_behind(sequence->base_sequence, r->last_sequence))
+            r->last_sequence = sequence->base_sequence;
+        return r->error;
+    }
+    return KW_NONE;
 }
 
 void node_refused_passed(struct node_partition *p, const struct node_sequence *sequence)
 {
-    struct node_refused *list = find_list(p->node, &p->key);
-    struct refusal *r = find(list, sequence);
-    if (r == NULL || is_behind(r->first.base_sequence, sequence->base_sequence))
-        return;
-    /* Others were refused behind it, and one that was sent before the client heard of that may
-     * still come ahead of them (simulator seed 694276). */
-    if (is_behind(r->last_sequence, sequence->base_sequence))
-        r->first.base_sequence = (int32_t)(((uint32_t)sequence->base_sequence + 1) & INT32_MAX);
-    else
-        forget(p->node, list, r);
+    struct node_refused *lists[LISTS];
+    find_lists(p, lists);
+    for (size_t i = 0; i < LISTS; i++) {
+        struct refusal *r = find(lists[i], sequence);
+        if (r == NULL || is_behind(r->first.base_sequence, sequence->base_sequence))
+            continue;
+        /* Others were refused behind it, and one that was sent before the client heard of that may
+         * still come ahead of them (simulator seed 694276). */
+        if (is_behind(r->last_sequence, sequence->base_sequence))
+            r->first.base_sequence = (int32_t)(((uint32_t)sequence->base_sequence + 1) & INT32_MAX);
+        else
+            forget(p->node, lists[i], r);
+    }
 }
 
 void node_refused_forget(struct node_partition *p, int64_t producer_id, int16_t producer_epoch)
 {
-    struct node_refused *list = find_list(p->node, &p->key);
-    struct refusal *r = find(list, &(struct node_sequence){producer_id, producer_epoch, 0});
-    if (r != NULL)
-        forget(p->node, list, r);
+    struct node_refused *lists[LISTS];
+    find_lists(p, lists);
+    for (size_t i = 0; i < LISTS; i++) {
+        struct refusal *r = find(lists[i], &(struct node_sequence){producer_id, producer_epoch, 0});
+        if (r != NULL)
+            forget(p->node, lists[i], r);
+    }
 }

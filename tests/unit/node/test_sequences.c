@@ -274,6 +274,71 @@ START_TEST(first_batch__is_not_overtaken_on_a_new_replica)
 }
 END_TEST
 
+static int send_to_late(struct scenario *s, int32_t broker, struct kb_uuid id, int32_t sequence)
+{
+    struct kw_batch_builder builder;
+    struct kb_block *batch = NULL;
+    int error = -1;
+    kw_batch_builder_init(&builder);
+    builder.producer_id = PRODUCER;
+    builder.producer_epoch = 0;
+    builder.base_sequence = sequence;
+    (void)kw_batch_builder_add(&builder, sim_world_wall_ms(s->world), kw_bytes_of("k", 1),
+                               kw_bytes_of("v", 1));
+    ck_assert_int_eq(kw_batch_builder_finish(&builder, &batch), 0);
+    struct kw_produce_request_partition partition = {
+        .records = kw_bytes_of(batch->data, batch->size)};
+    struct kw_produce_request_topic topic = {.name = KW_STR("late"),
+                                             .topic_id = id,
+                                             .partition_data = &partition,
+                                             .partition_data_count = 1};
+    const struct kw_produce_request rq = {.transactional_id = kw_str_null(),
+                                          .acks = -1,
+                                          .timeout_ms = 100,
+                                          .topic_data = &topic,
+                                          .topic_data_count = 1};
+    ck_assert(scenario_call(s, broker, KW_API_PRODUCE, &rq, read_error, &error));
+    kw_batch_builder_release(&builder);
+    (void)kb_block_unref(batch);
+    return error;
+}
+
+/* The leader hears of the topic only after the first batch (seed 9267098). */
+START_TEST(first_batch__is_not_overtaken_after_an_unknown_topic)
+{
+    for (int by_id = 0; by_id <= 1; by_id++) {
+        struct scenario s;
+        scenario_start(&s, 42);
+        uint32_t node = bystander(&s);
+        uint32_t controller = (uint32_t)sim_cluster_controller(s.cluster);
+        int32_t broker = (int32_t)node + 1;
+        struct kw_create_topics_request_assignment assignment = {.broker_ids = &broker,
+                                                                 .broker_ids_count = 1};
+        struct kw_create_topics_request_topic topic = {.name = KW_STR("late"),
+                                                       .num_partitions = -1,
+                                                       .replication_factor = -1,
+                                                       .assignments = &assignment,
+                                                       .assignments_count = 1};
+        const struct kw_create_topics_request rq = {
+            .topics = &topic, .topics_count = 1, .timeout_ms = 100};
+        sim_client_set_version(s.client, KW_API_PRODUCE, by_id ? 13 : 9);
+        scenario_isolate(&s, node, true);
+        ck_assert(
+            scenario_call(&s, (int32_t)controller + 1, KW_API_CREATE_TOPICS, &rq, ignore, NULL));
+        struct kb_uuid id =
+            meta_image_topic(sim_cluster_node(s.cluster, controller)->image, "late")->id;
+        ck_assert_int_eq(send_to_late(&s, broker, id, 0),
+                         by_id ? KW_UNKNOWN_TOPIC_ID : KW_UNKNOWN_TOPIC_OR_PARTITION);
+        scenario_isolate(&s, node, false);
+        scenario_run_for(&s, 8000); /* a new leader refuses gaps anyway */
+        ck_assert_int_eq(send_to_late(&s, broker, id, 1), KW_NOT_LEADER_OR_FOLLOWER);
+        ck_assert_int_eq(send_to_late(&s, broker, id, 0), KW_NONE);
+        ck_assert_int_eq(send_to_late(&s, broker, id, 1), KW_NONE);
+        scenario_end(&s);
+    }
+}
+END_TEST
+
 START_TEST(refused_batch__is_not_displaced_by_another_partition)
 {
     struct scenario s;
@@ -292,7 +357,7 @@ START_TEST(refused_batch__is_not_displaced_by_another_partition)
     scenario_run_for(&s, 5000); /* a new leader refuses gaps anyway */
     for (uint64_t id = 0; id < 100000; id++) {
         kb_put_be64(batch + PRODUCER_ID_AT, id);
-        node_append_note_refused(n, &busy, 0, kb_view_of(batch, sizeof(batch)),
+        node_append_note_refused(n, kw_str_null(), &busy, 0, kb_view_of(batch, sizeof(batch)),
                                  KW_NOT_LEADER_OR_FOLLOWER);
     }
     ck_assert_int_eq(send(&s, 1), KW_NOT_LEADER_OR_FOLLOWER);
@@ -303,6 +368,7 @@ END_TEST
 
 UNIT_MAIN("node_sequences", refused_batch__is_not_displaced_by_another_partition,
           first_batch__is_not_overtaken_on_a_new_replica,
+          first_batch__is_not_overtaken_after_an_unknown_topic,
           new_leader__waits_for_the_first_batch_of_a_producer,
           batch_behind_a_refused_one__refused_likewise, refused_batch__forgotten_after_ten_seconds,
           new_leader__is_patient_with_gaps, leader_that_hears_nobody__tells_of_no_gap,
