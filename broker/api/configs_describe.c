@@ -1,6 +1,7 @@
 /* DescribeConfigs. */
 #include "broker/api/access/access.h"
 #include "broker/node/base/agreement.h"
+#include "broker/node/base/defaults.h"
 #include "broker/node/request/postpone.h"
 #include "broker/api/configs.h"
 #include "broker/node/base/controller_settings.h"
@@ -291,8 +292,9 @@ static void describe_subscription(const struct description *d)
 static void describe_topic(const struct description *d)
 {
     const struct meta_query q = {.image = d->rq->node->image, .arena = &d->rq->arena};
+    const struct meta_topic *t = meta_find_topic(q.image, d->resource->resource_name);
     struct meta_static_configs statics =
-        node_overrule_configs(d->rq->node, node_static_configs_in_effect(d->rq->node), q.arena);
+        node_longest_defaults(d->rq->node, t, node_static_configs_in_effect(d->rq->node), q.arena);
     (void)meta_query_describe_topic_configs(&q, &statics, d->resource, d->req->include_synonyms,
                                             d->req->include_documentation, d->result);
 }
@@ -347,7 +349,7 @@ void api_describe_configs(struct node_request *rq)
     struct kw_describe_configs_response resp;
     int32_t keys_left = DESCRIBE_KEYS_MAX;
     /* A mirror would delete by what this broker's file says (19.5). */
-    if (rq->client != NULL && node_settings_are_awaited(rq->node)) {
+    if (rq->client != NULL && node_defaults_are_awaited(rq->node)) {
         node_request_postpone(rq, node_now(rq->node) + NODE_TICK_MS);
         return;
     }

@@ -2,7 +2,7 @@
 #include "broker/api/access/access.h"
 #include "broker/api/item_loop.h"
 #include "broker/api/leader_wait.h"
-#include "broker/node/base/image.h"
+#include "broker/node/base/defaults.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/remote.h"
 #include "coordinator/metadata/policy.h"

@@ -1,6 +1,6 @@
 #include "broker/api/trash.h"
 
-#include "broker/node/base/agreement.h"
+#include "broker/node/base/defaults.h"
 #include "broker/api/access/access.h"
 #include "broker/api/log_dirs.h"
 #include "broker/api/private_api.h"
@@ -35,7 +35,7 @@ static uint64_t retention_in_effect(const struct node *n)
     if (node_id == n->config.node_id)
         return node_trash_retention_ms(n);
     (void)meta_parse_long(value != NULL ? value : meta_setting(key).info.default_value, &ms);
-    ms = (int64_t)node_agreed_trash_ms(n, (uint64_t)ms);
+    ms = (int64_t)node_trash_default_ms(n, (uint64_t)ms);
     return (uint64_t)meta_broker_config_long(n->image, node_id, key, ms);
 }
 

@@ -1,9 +1,9 @@
 node_lib = static_library('node', files(
-    'base/agreed_settings.c',
     'base/agreement.c',
     'base/clock.c',
     'base/config.c',
     'base/controller_settings.c',
+    'base/defaults.c',
     'base/dirs.c',
     'base/events.c',
     'base/expiries.c',

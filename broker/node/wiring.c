@@ -142,7 +142,8 @@ const struct node_peer_handler node_peer_wiring = {
 
 static void on_applied(struct node *n, const struct meta_delta *delta)
 {
-    if ((delta->all || delta->voters || delta->brokers_count > 0) && node_agreement_update(n, true))
+    if ((delta->all || delta->voters || delta->brokers_count > 0 || delta->deletion_defaults) &&
+        node_agreement_update(n, true))
         node_partitions_defaults_changed(n);
     node_partitions_invalidate(n, delta);
     /* Not only when the id arrives: a crash may have come between a snapshot and saving its id. */

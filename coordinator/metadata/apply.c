@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "coordinator/metadata/disks/directory.h"
+#include "coordinator/metadata/deletion_private.h"
 #include "coordinator/metadata/extension.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/image_private.h"
@@ -344,6 +345,7 @@ static int apply_broker_remove(struct meta_image *image, const Kc__BrokerRemoveR
     if (b == NULL)
         return -KB_ECORRUPT;
     meta_delta_add_broker(delta, b->id);
+    meta_deletion_forget_node(image, b->id);
     (void)meta_broker_free(b);
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     meta_array_remove(image->brokers, at, image->brokers_count);
@@ -679,6 +681,9 @@ int meta_image_apply_unpacked(struct meta_image *image, uint64_t index, const Kc
         return meta_scram_apply(&image->scram, record->scram);
     case KC__RECORD__KIND_QUOTA:
         return meta_quotas_apply(&image->quotas, record->quota);
+    case KC__RECORD__KIND_DELETION_DEFAULTS:
+    case KC__RECORD__KIND_CONFIRMED_MS:
+        return meta_deletion_apply(&replay);
     case KC__RECORD__KIND_ACL:
         image->acls_changed_index = index;
         return apply_acl(&replay);

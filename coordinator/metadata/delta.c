@@ -152,7 +152,7 @@ void meta_delta_clear(struct meta_delta *d)
     d->partitions_count = 0;
     d->brokers_count = 0;
     d->cluster = d->voters = d->default_configs = d->broker_configs = d->all = false;
-    d->mirrors = d->backups = d->restores = false;
+    d->mirrors = d->backups = d->restores = d->deletion_defaults = false;
 }
 
 void meta_delta_release(struct meta_delta *d)

@@ -34,7 +34,8 @@ enum meta_kvorum_version {
     META_KVORUM_V8 = 8,
     META_KVORUM_V9 = 9,
     META_KVORUM_V10 = 10,
-    META_KVORUM_LATEST = META_KVORUM_V10,
+    META_KVORUM_V11 = 11,
+    META_KVORUM_LATEST = META_KVORUM_V11,
 };
 
 struct meta_feature_info {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "coordinator/metadata/deletion_private.h"
 #include "coordinator/metadata/extension.h"
 #include "coordinator/metadata/image_private.h"
 #include "proto/base/err.h"
@@ -226,6 +227,7 @@ struct meta_image *meta_image_free(struct meta_image *image)
     meta_scram_release(&image->scram);
     meta_quotas_release(&image->quotas);
     meta_acls_release(&image->acls);
+    free(image->deletion);
     META_EACH_EXTENSION (release)
         (*e)->release(image);
     return kb_free(image);
@@ -266,6 +268,7 @@ struct meta_image *meta_image_clone(const struct meta_image *image)
     meta_scram_copy(&to->scram, &image->scram);
     meta_quotas_copy(&to->quotas, &image->quotas);
     meta_acls_copy(&to->acls, &image->acls);
+    to->deletion = meta_deletion_copy(image->deletion);
     META_EACH_EXTENSION (copy)
         (*e)->copy(to, image);
     to->resources = kb_new_array(struct meta_resource_configs, image->resources_count);

@@ -196,10 +196,11 @@ struct meta_delta {
     bool voters;          /* the voter set changed */
     bool default_configs; /* founding or cluster-wide dynamic defaults: every topic is concerned */
     bool broker_configs;  /* dynamic configs of a broker or of groups */
-    bool mirrors;         /* a mirror, or one of its topics or partitions (mirror.h) */
-    bool backups;         /* backup.h */
-    bool restores;        /* restore.h */
-    bool all;             /* a snapshot replaced the image: everything may differ */
+    bool deletion_defaults; /* deletion.h */
+    bool mirrors;           /* a mirror, or one of its topics or partitions (mirror.h) */
+    bool backups;           /* backup.h */
+    bool restores;          /* restore.h */
+    bool all;               /* a snapshot replaced the image: everything may differ */
 };
 void meta_delta_finish(struct meta_delta *delta);
 /* After that: what changed of this topic, NULL = nothing. */

@@ -85,6 +85,8 @@ struct meta_image {
     uint64_t acls_changed_index;
     struct meta_scram scram;
     struct meta_quotas quotas;
+    struct meta_deletion *deletion; /* NULL until it is recorded */
+    int64_t confirmed_ms;
     /* Only the optional features change the rest (extension.h). */
     struct meta_mirrors mirrors;
     int32_t highest_schema_id, highest_legacy_schema_id; /* schema_ids.h */

@@ -4,6 +4,7 @@
  *   u32 size | u32 CRC32C of the record | record      (big-endian, repeated) */
 #include <string.h>
 
+#include "coordinator/metadata/deletion_private.h"
 #include "coordinator/metadata/extension.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/image_private.h"
@@ -334,6 +335,7 @@ static void emit_all(const struct meta_image *image, meta_emit_fn *emit, void *a
         emit(arg, &record);
         kb_arena_reset(&arena);
     }
+    meta_deletion_emit(image, emit, arg);
     meta_extensions_emit(image, META_BEFORE_TOPICS, NULL, emit, arg);
     emit_trash(image, emit, arg);
     for (size_t i = 0; i < image->topics_count; i++)

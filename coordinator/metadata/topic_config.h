@@ -110,6 +110,9 @@ struct meta_static_configs {
     size_t count;
     /* The broker's dynamic configs, from the image that is passed with this; may be NULL. */
     const struct meta_configs *dynamic;
+    /* These replace the file's values. */
+    const struct meta_config_entry *overrides;
+    size_t overrides_count;
 };
 
 /* The value that counts; never NULL. topic NULL = a topic without own configs. The default of

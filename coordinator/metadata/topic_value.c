@@ -145,6 +145,10 @@ static void levels_fill(const struct meta_image *image, const struct meta_topic 
         v1_ignored(statics, info->name) &&
         deletes_sooner(key, levels[OF_FILE].value, levels[OF_BOOTSTRAP].value))
         levels[OF_FILE].value = NULL;
+    for (size_t i = 0; statics != NULL && i < statics->overrides_count; i++) {
+        if (strcmp(statics->overrides[i].name, info->name) == 0)
+            levels[OF_FILE].value = statics->overrides[i].value;
+    }
     /* A controller of the first release ignores this key unless the topic itself sets it. */
     if (key == META_UNCLEAN_LEADER_ELECTION && topic != NULL &&
         !meta_kvorum_at_least(image, META_KVORUM_V2))

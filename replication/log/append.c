@@ -209,6 +209,9 @@ static bool must_roll(const struct log *log, const struct log_head *h, int64_t l
     int64_t age = s->first_timestamp >= 0 && h->max_timestamp >= 0
                       ? h->max_timestamp - s->first_timestamp
                       : kb_env_wall_ms(log->env) - s->made_wall_ms;
+    /* A leader's wrong clock must not keep the segment open, and its later records with it. */
+    if ((h->attributes & KW_BATCH_APPEND_TIME) != 0 && age < 0)
+        age = -age;
     if (log->config.tiered)
         age = log_tiered_age_ms(age, kb_env_wall_ms(log->env) - s->made_wall_ms);
     return age > log->config.segment_ms - log->config.segment_jitter_ms;

@@ -1,8 +1,9 @@
-"""One node's clock or file deletes nothing that the others would keep, and expired data still goes."""
+"""No node's clock or file deletes what the others would keep, and expired data still goes."""
 import signal
 import time
 
 import disk
+import growth
 import pytest
 import wire
 from admin_command import Admin
@@ -26,14 +27,15 @@ class Stage:
         bench.start(self.cluster)
         self.admin = Admin(self.cluster.binary, self.cluster.brokers)
         self.last = self.cluster.brokers[-1]
+        self.voters = self.cluster.voters()
 
     def set_clocks(self, seconds):
         for shim in self.shims.values():
             shim.set_clock(seconds)
 
-    def create(self, topic, configs=None):
+    def create(self, topic, configs=None, replicas=None):
         with self.last.connect(user="admin") as client:
-            replicas = [b.id for b in reversed(self.cluster.brokers)]
+            replicas = replicas or [b.id for b in reversed(self.cluster.brokers)]
             assert client.create_topic(topic, configs=configs, assignments=[replicas])[0] == wire.NONE
 
     def ask_last(self, api, version, **fields):
@@ -44,7 +46,8 @@ class Stage:
         batch = wire.batch([b"v"], key=b"k", timestamp=int((time.time() - age) * 1000))
         response = self.ask_last("Produce", 9, acks=-1, timeout_ms=10000, topic_data=[
             {"name": topic, "partition_data": [{"index": 0, "records": batch}]}])
-        return response["responses"][0]["partition_responses"][0]["base_offset"]
+        self.written = response["responses"][0]["partition_responses"][0]
+        return self.written["base_offset"]
 
     def start_of(self, topic):
         return self.ask_last("ListOffsets", 1, replica_id=-1, topics=[
@@ -61,6 +64,19 @@ class Stage:
         if settings is not None:
             self.last.write_config(self.bench.settings(PROMPT | settings))
         self.last.start()
+
+    def add_node(self, settings=None):
+        node = growth.new_node(self.cluster, PROMPT | {"controller.quorum.voters": self.voters} | (settings or {}))
+        self.shims[node.id] = disk.Shim(self.bench.tool("../chaos/libshim.so"), f"{node.dir}.rules")
+        node.start()
+        wait_until(f"node {node.id} is ready", lambda: self.bench.healthy(self.cluster, node))
+        return node
+
+    def edit(self, node, settings):
+        node.kill(signal.SIGTERM)
+        node.write_config(self.bench.settings(PROMPT | {"controller.quorum.voters": self.voters} | settings))
+        node.start()
+        wait_until(f"node {node.id} is ready", lambda: self.bench.healthy(self.cluster, node))
 
     def wait_status(self, words, shown=True):
         wait_until(f"status shows '{words}': {shown}", lambda: " ".join(self.admin.run("status", code=None).stdout.split()),
@@ -128,22 +144,114 @@ def test_the_controller_does_not_empty_the_trash_alone(bench):
 
 
 @pytest.mark.parametrize("layout", ["separate-mtls"])
-def test_a_default_applies_once_a_majority_has_it(bench):
+def test_a_shorter_default_applies_once_all_brokers_have_it(bench):
     stage = Stage(bench, settings={"log.retention.ms": -1})
     stage.create("kept")
     stage.create("old", {"retention.ms": "1"})
     stage.write("kept", age=30 * DAY)
+    first, second, _ = stage.cluster.brokers
     stage.restart_last(settings={})
+    stage.edit(second, {})
+    first.kill(signal.SIGTERM)
+    stage.restart_last()
     stage.see_expiry("old")
     assert stage.start_of("kept") == 0
-    second = stage.cluster.broker(2)
-    second.kill(signal.SIGTERM)
-    stage.restart_last()  # it now hears only of two different values
-    stage.see_expiry("old")
-    assert stage.start_of("kept") == 0
-    second.write_config(bench.settings(PROMPT))
-    second.start()
+    stage.wait_status("the file of node 1 keeps more")
+    stage.edit(first, {})
     wait_until("the new default applies", lambda: stage.start_of("kept") > 0)
+    stage.wait_status("log.retention.ms", shown=False)
+
+
+def test_new_nodes_delete_nothing_until_the_operator_says_so(bench):
+    """The steps of "From one node to three", with files that do not mention retention."""
+    stage = Stage(bench, 1, {"log.retention.hours": -1})
+    first = stage.last
+    stage.create("kept")
+    stage.write("kept", age=30 * DAY)
+    second, third = stage.add_node(), stage.add_node()
+    stage.wait_status("log.retention.ms differs")
+    stage.create("old", {"retention.ms": "1"}, [1])
+    stage.see_expiry("old")
+    assert stage.start_of("kept") == 0
+
+    stage.admin = Admin(stage.cluster.binary, stage.cluster.brokers)
+    stage.voters = stage.cluster.voters()
+    stage.admin("quorum", "add", "2", "3", "--yes")
+    stage.admin("node", "drain", "1", "--yes")
+    stage.admin("quorum", "remove", "1", "--yes")
+    first.kill(signal.SIGTERM)
+    stage.admin("node", "remove", "1", "--yes")
+    stage.wait_status('the cluster keeps the value "-1" from an earlier file')
+    stage.last = stage.cluster.broker(growth.partitions(stage.cluster, "kept")[0]["leader"])
+    stage.create("later", {"retention.ms": "1"}, [stage.last.id])
+    stage.see_expiry("later")
+    assert stage.start_of("kept") == 0
+
+    stage.edit(second, {"log.retention.hours": -1})
+    for node in second, third:
+        stage.edit(node, {})
+    wait_until("the warning's remedy applies the files' value", lambda: stage.start_of("kept") > 0)
+
+
+def test_a_longer_file_holds_back_only_its_own_replicas(bench):
+    stage = Stage(bench, 1)
+    stage.create("alone")
+    stage.add_node({"log.retention.hours": -1})
+    stage.wait_status("log.retention.ms differs")
+    stage.create("shared", replicas=[1, 2])
+    wait_until("the leader knows its follower's file", lambda: stage.admin("config", "get", "topic", "shared", "retention.ms"),
+               accept=lambda text: "-1" in text)
+    stage.write("shared", age=30 * DAY)
+    stage.see_expiry("alone", age=30 * DAY)
+    assert stage.start_of("shared") == 0
+
+
+@pytest.mark.parametrize("layout, voters", [("combined-plaintext", 1), ("separate-mtls", 3)])
+def test_a_lone_broker_that_restarts_goes_on_deleting(bench, voters):
+    stage = Stage(bench, voters, {"log.retention.ms": 2000})
+    if voters == 1:
+        stage.add_node({"log.retention.ms": 2000})
+    stage.last = stage.cluster.broker(1)
+    for topic, configs in {"default": {}, "timed": {"retention.ms": "1000"}, "sized": {"retention.ms": "-1", "retention.bytes": "1"},
+                           "keys": {"cleanup.policy": "compact"}}.items():
+        stage.create(topic, configs | {"segment.ms": "1"}, [1])
+    stage.see_expiry("timed")
+    for broker in stage.cluster.brokers[1:]:
+        broker.kill(signal.SIGTERM)
+    stage.restart_last()
+    stage.see_expiry("timed")
+    stage.see_expiry("default")
+    wait_until("the size limit applies", lambda: stage.write("sized") > 0 and stage.start_of("sized") > 0, pause=0.2)
+    admin = Admin(stage.cluster.binary, [stage.last])
+    wait_until("records are compacted", lambda: stage.write("keys") > len(admin.read("keys")), pause=0.2)
+
+
+def test_a_lone_broker_does_not_believe_its_clock(bench):
+    stage = Stage(bench, 1)
+    second = stage.add_node()
+    stage.create("kept", replicas=[1])
+    stage.create("old", replicas=[1])
+    stage.write("kept")
+    stage.see_expiry("old", age=8 * DAY)
+    second.kill(signal.SIGTERM)
+    stage.restart_last(clock=30 * DAY)
+    stage.see_expiry("old", age=8 * DAY)
+    assert stage.start_of("kept") == 0
+    stage.wait_status("data expires 30 days late")
+
+
+@pytest.mark.parametrize("configs", [{"message.timestamp.type": "LogAppendTime"}, {"kvorum.delivery.delay.ms": "1"}], ids=["plain", "delayed"])
+def test_without_a_majority_a_leader_stamps_by_its_own_clock(bench, configs):
+    stage = Stage(bench)
+    stage.last, wrong, _ = stage.cluster.brokers
+    stage.create("stamped", configs, [1])
+    stage.cluster.stop()
+    stage.shims[wrong.id].set_clock(30 * DAY)
+    stage.last.start()
+    wrong.start()
+    stage.wait_status("30 days behind that of node 2")
+    stage.write("stamped")
+    assert abs(stage.written["log_append_time_ms"] / 1000 - time.time()) < HOUR
 
 
 def test_a_corrected_clock_fences_no_transaction(bench):
@@ -179,25 +287,30 @@ def test_new_records_age_after_all_clocks_jump(bench, nodes):
     wait_until("a restart releases the older records", lambda: stage.start_of("kept") > 0)
 
 
-def test_topics_have_the_agreed_defaults(bench):
+def test_topics_show_the_defaults_that_apply(bench):
     """A mirror copies what a broker describes."""
+    def described():
+        stage.start_of("kept")
+        (found,) = stage.ask_last("DescribeConfigs", 2, resources=[
+            {"resource_type": 2, "resource_name": "kept", "configuration_keys": list(wanted)}])["results"]
+        return {config["name"]: config["value"] for config in found["configs"]}
+
     wanted = {"retention.ms": "-1", "message.timestamp.type": "LogAppendTime", "cleanup.policy": "delete"}
     stage = Stage(bench, settings={f"log.{key}": value for key, value in wanted.items()})
     stage.create("kept")
     stage.create("weekly", {"retention.ms": str(7 * DAY * 1000)})
     stage.create("old", {"retention.ms": "1"})
-    stage.restart_last(settings={"log.cleanup.policy": "compact"})
-    stage.start_of("kept")
-    (found,) = stage.ask_last("DescribeConfigs", 2, resources=[
-        {"resource_type": 2, "resource_name": "kept", "configuration_keys": list(wanted)}])["results"]
-    assert {config["name"]: config["value"] for config in found["configs"]} == wanted
+    stage.restart_last(settings={})
+    assert described() == wanted
     stage.see_expiry("old")
     stage.write("weekly", age=30 * DAY)
     stage.see_expiry("old")
     assert stage.start_of("weekly") == 0
+    stage.restart_last(settings={"log.cleanup.policy": "compact"})
+    assert described() == wanted | {"cleanup.policy": ""}  # its file forbids deleting, and the others' compacting
 
 
-def test_a_restore_compares_with_the_agreed_defaults(bench, tmp_path):
+def test_a_restore_compares_with_the_shortest_defaults(bench, tmp_path):
     bucket = {"kvorum.bucket.dir": tmp_path}
     source = Stage(bench, 1, bucket | {"log.retention.ms": -1})
     source.create("kept")
@@ -205,11 +318,12 @@ def test_a_restore_compares_with_the_agreed_defaults(bench, tmp_path):
     source.admin("backup", "create")
     assert source.cluster.stop()
     target = Stage(bench, settings=bucket)
+    target.create("old")  # from now on, one file does not change the cluster's default
     target.last = target.cluster.broker(1)  # it carries out the restore
     target.restart_last(settings=bucket | {"log.retention.ms": -1})
     target.wait_status("log.retention.ms differs")
-    target.admin("backup", "restore", "--latest", "--yes")
+    target.admin("backup", "restore", "--latest", "--skip-existing", "--yes")
+    target.restart_last(settings=bucket)
     target.last = target.cluster.brokers[-1]
-    target.create("old")
     target.see_expiry("old", age=8 * DAY)
     assert target.admin.read("kept") == ["v"]

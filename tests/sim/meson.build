@@ -40,7 +40,8 @@ sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_clus
     'disks/sim_slow_disk.c', 'disks/sim_faults_files.c',
     'disks/sim_cluster_disks.c', 'disks/sim_dirs_check.c', 'disks/sim_dirs_mover.c', 'disks/sim_dirs_probe.c', 'disks/sim_dirs_trial.c', 'disks/sim_faults_mount.c',
     'disks/sim_removal_run.c',
-    'delay/sim_delay_run.c', 'outlier/sim_outlier_run.c', 'schemas/sim_schemas_run.c', 'sim_workloads.c'),
+    'delay/sim_delay_run.c', 'outlier/sim_aging.c', 'outlier/sim_defaults_run.c', 'outlier/sim_outlier_run.c',
+    'schemas/sim_schemas_run.c', 'sim_workloads.c'),
   include_directories: root_inc, dependencies: [sim_clients_dep, node_dep, jansson_dep])
 sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directories: root_inc,
   dependencies: [sim_clients_dep, node_dep, jansson_dep])
@@ -49,6 +50,7 @@ sim_exe = executable('sim', 'main.c', dependencies: [sim_cluster_dep, api_dep])
 test('reversals', sim_exe, args: ['--seeds', '30000000001..30000000020', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 test('delays', sim_exe, args: ['--seeds', '32000000001..32000000010', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 test('outliers', sim_exe, args: ['--seeds', '33000000001..33000000012', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
+test('defaults', sim_exe, args: ['--seeds', '35000000001..35000000012', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 test('schemas', sim_exe, args: ['--seeds', '31000000001..31000000010', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 # Seeds that found something.
 foreach seed : ['6992', '521', '600', '1061', '1079', '2398', '477039', '3000125', '3000353', '3000450', '3000681', '3000888', '4633', '4753', '5903', '6272', '16297', '16413', '16609', '11628', '12103', '7622', '70017', '53852', '56720', '74192', '75467', '85848', '19248', '39637', '48064', '70969', '101515', '103090', '48943', '774838', '20755', '50219', '50256', '60167', '60329', '60452', '4995', '6782', '20700', '22025', '27164', '27712', '39203', '46323', '54615',

@@ -28,9 +28,10 @@ SEEDS_SOUND = "1..20"
 REMOVAL_SEEDS = 34000000000
 DELAY_SEEDS = 32000000000
 OUTLIER_SEEDS = 33000000000
+DEFAULTS_SEEDS = 35000000000
 # The first pattern that is found in "NAME INVARIANT…" gives the seeds to try first. None: all of them.
 WORKLOADS = {
-    r"^(delay|agree|removal)-": None,
+    r"^(delay|agree|defaults|removal)-": None,
     r"^mirror-": "mirrors",
     rf" ({'|'.join(mutants_list.BUCKET_PROMISES)})\b": "tiers",
     rf" ({'|'.join(mutants_list.DISK_PROMISES)})\b": "disks",
@@ -87,6 +88,8 @@ def run_seeds(name, seeds, only):
     base = DELAY_SEEDS if name is not None and name.startswith("delay-") else 0
     if name is not None and name.startswith("agree-"):
         base = OUTLIER_SEEDS
+    if name is not None and name.startswith("defaults-"):
+        base = DEFAULTS_SEEDS
     if name is not None and name.startswith("removal-"):
         base = REMOVAL_SEEDS
     first, last = (base + int(n) for n in seeds.split(".."))

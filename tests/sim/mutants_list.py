@@ -35,10 +35,19 @@ mutant("trim-forgets-producers", "P11", "the trimmed segment has no producer sna
 
 # ---- agreement
 mutant("agree-expires-by-own-clock", "P16", "a node deletes by its own clock")
-mutant("agree-uses-own-settings", "P16", "a node deletes by its own defaults")
-mutant("agree-needs-every-broker", "", "one broker's defaults stop retention")
+mutant("defaults-ignore-record", "P16", "a new node deletes by its own file")
+mutant("defaults-ignore-followers", "P16", "a leader deletes what a follower's file keeps")
+mutant("defaults-miss-new-replica", "P16", "a leader goes on deleting after a replica with a longer file is added")
+mutant("defaults-skip-unknown-file", "P16", "before the upgrade is finalized, a replica that is down has no say")
+mutant("defaults-follow-one-edit", "P16", "one edited file shortens the cluster's default")
+mutant("defaults-follow-remaining-nodes", "P16", "removing a node shortens the cluster's default")
+mutant("defaults-follow-longest-file", "", "a node that joins lengthens the cluster's default")
+mutant("defaults-never-shorten", "", "equal, edited files do not shorten the cluster's default")
+mutant("defaults-count-other-nodes", "", "a broker without a replica stops retention")
+mutant("defaults-lone-broker-waits", "", "a broker that restarts alone deletes nothing")
 mutant("agree-last-broker-decides", "P16", "a broker that starts while all others are fenced is a majority")
 mutant("agree-appends-own-time", "P16", "an outlier gives records its own append time")
+mutant("agree-appends-later-time", "P16", "a leader takes its append times from its only peer")
 mutant("delay-counts-from-own-time", "P52", "an age counts from an outlier's time")
 mutant("agree-jump-holds-new-records", "", "records from after a jump of all clocks do not age")
 

@@ -1,5 +1,6 @@
 #include "tests/sim/sim_cluster_private.h"
 
+#include "broker/node/base/agreement.h"
 #include "broker/node/upkeep/upkeep.h"
 
 #define STOP_TIMEOUT_MS 3000
@@ -188,11 +189,18 @@ uint32_t sim_cluster_clock_victim(const struct sim_cluster *c, uint32_t i)
     return c->options.right_clocks ? (uint32_t)(sim_cluster_seed(c) % c->options.nodes) : i;
 }
 
+static bool compares_clocks(const struct sim_cluster *c, uint32_t i)
+{
+    bool peer_does = false;
+    for (uint32_t k = 0; k < c->options.nodes; k++)
+        peer_does |= k != i && c->members[k].gives_opinions;
+    return peer_does && c->members[i].gives_opinions;
+}
+
 void sim_cluster_correct_clock(struct sim_cluster *c, uint32_t i)
 {
     sim_host_set_clock_skew(c->members[i].host, 0);
-    if (c->options.right_clocks && c->members[i].env != NULL &&
-        sim_metadata_check_level(sim_cluster_metadata(c)) < META_KVORUM_V10)
+    if (c->options.right_clocks && c->members[i].env != NULL && !compares_clocks(c, i))
         sim_cluster_restart(c, i, SIM_RESTART_STOP);
 }
 
@@ -216,6 +224,7 @@ void sim_cluster_start(struct sim_cluster *c, uint32_t i)
         sim_host_set_clock_skew(m->host, 0);
     m->env = sim_host_start(m->host);
     sim_member_configure(m, &config);
+    m->gives_opinions = node_gives_opinions(node_config_supported(&config));
     m->node = node_new(sim_env_kb(m->env), &config);
     node_config_release(&config);
     if (c->options.small_buffers)

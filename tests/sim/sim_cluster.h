@@ -67,8 +67,8 @@ uint64_t sim_cluster_seed(const struct sim_cluster *c);
 /* Whose clock a fault that has drawn node i may change. With right_clocks it is always the same
  * node, because a majority's time counts as right (rule 19.2). */
 uint32_t sim_cluster_clock_victim(const struct sim_cluster *c, uint32_t i);
-/* Before level 10, no peer may confirm the new time (rule 19.3). A workload that expects expiry
- * then restarts the node, as status advises. */
+/* If the node or all its peers run a release before level 10, nobody confirms the new time (rule
+ * 19.3). A workload that expects expiry then restarts the node, as status advises. */
 void sim_cluster_correct_clock(struct sim_cluster *c, uint32_t i);
 bool sim_cluster_has_neighbour(const struct sim_cluster *c);
 uint32_t sim_cluster_nodes(const struct sim_cluster *c);

@@ -12,6 +12,7 @@
 #include "replication/log/ranges.h"
 #include "tests/sim/sim_auditor.h"
 #include "tests/sim/delay/sim_delay_run.h"
+#include "tests/sim/outlier/sim_defaults_run.h"
 #include "tests/sim/outlier/sim_outlier_run.h"
 #include "tests/sim/disks/sim_removal_run.h"
 #include "tests/sim/disks/sim_cluster_disks.h"
@@ -745,11 +746,11 @@ static void run_one_cluster(const struct sim_run_options *options, struct sim_re
 void sim_run(const struct sim_run_options *options, struct sim_result *ret)
 {
     static void (*const runs[SIM_KINDS])(const struct sim_run_options *, struct sim_result *) = {
-        [SIM_KIND_REVERSAL] = sim_reverse_run,   [SIM_KIND_SCHEMAS] = sim_schemas_run,
-        [SIM_KIND_REMOVAL] = sim_removal_run,    [SIM_KIND_DELAY] = sim_delay_run,
-        [SIM_KIND_MIXED] = sim_tier_run,         [SIM_KIND_TIER] = sim_tier_run,
-        [SIM_KIND_MIRROR] = sim_mirror_run,      [SIM_KIND_OUTLIER] = sim_outlier_run,
-        [SIM_KIND_ONE_CLUSTER] = run_one_cluster};
+        [SIM_KIND_REVERSAL] = sim_reverse_run,  [SIM_KIND_SCHEMAS] = sim_schemas_run,
+        [SIM_KIND_REMOVAL] = sim_removal_run,   [SIM_KIND_DELAY] = sim_delay_run,
+        [SIM_KIND_MIXED] = sim_tier_run,        [SIM_KIND_TIER] = sim_tier_run,
+        [SIM_KIND_MIRROR] = sim_mirror_run,     [SIM_KIND_OUTLIER] = sim_outlier_run,
+        [SIM_KIND_DEFAULTS] = sim_defaults_run, [SIM_KIND_ONE_CLUSTER] = run_one_cluster};
     uint64_t cpu_start = cpu_ms();
     memset(ret, 0, sizeof(*ret));
     ret->seed = options->seed;

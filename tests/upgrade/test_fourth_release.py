@@ -56,12 +56,11 @@ class State(stored_state.State):
         super().advance(admin)
 
 
-@pytest.mark.parametrize("layout", [pytest.param("combined-plaintext", marks=pytest.mark.smoke), "separate-sasl"])
+@pytest.mark.parametrize("layout", ["combined-plaintext", "separate-sasl"])
 def test_schemas_and_delays(bench, old, note):
     stored_state.upgrade_and_roll_back(bench, old, note, State)
 
 
-@pytest.mark.smoke
 def test_protobuf_messages_after_a_map_keep_their_ids_and_types(bench, old, tmp_path):
     """0.6.0 stored Java's explicit map entry as map<>, but went on counting it as a position."""
     def event(name, tags):

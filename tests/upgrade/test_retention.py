@@ -40,7 +40,7 @@ class Expiring(Application):
         wait_until("every replica deletes another segment", self.starts, pause=0.1, accept=lambda starts: min(starts) > before)
 
 
-@pytest.mark.parametrize("layout", [pytest.param("combined-plaintext", marks=pytest.mark.smoke), "separate-mtls"])
+@pytest.mark.parametrize("layout", ["combined-plaintext", "separate-mtls"])
 def test_retention_goes_on(bench, old):
     cluster = bench.cluster(settings=SETTINGS)
     nodes = cluster.separate_controllers + cluster.brokers

@@ -316,11 +316,12 @@ static void warn_of_different_default(const struct cli_cluster *c, const char *k
         previous = value;
     }
     if (differs)
-        kb_buf_printf(&text,
-                      "%s differs between brokers (%s): topics without their own value lose what a "
-                      "majority would delete, or what one broker's dynamic config does. Set the "
-                      "same value on all.",
-                      key, (const char *)values.data);
+        kb_buf_printf(
+            &text,
+            "%s differs between brokers (%s): a new value in the files applies in full only when "
+            "all brokers have it, but one broker's dynamic config applies at once. Set "
+            "the same value on all.",
+            key, (const char *)values.data);
     cli_sentence_add(list, &text);
     kb_buf_release(&values);
 }

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "broker/features/backup/run_private.h"
-#include "broker/node/base/agreement.h"
+#include "broker/node/base/defaults.h"
 #include "broker/features/tier/identity.h"
 #include "coordinator/metadata/backup/backup_admin.h"
 #include "coordinator/metadata/backup/restore.h"
@@ -209,7 +209,7 @@ static const struct meta_backup *surplus(const struct node *n)
         enum rank rank = rank_of(n->image, b);
         if (b->state != META_BACKUP_DONE || b->token != 0)
             continue;
-        if (newer[rank] >= (uint64_t)node_agreed(n, NODE_AGREED_BACKUPS) &&
+        if (newer[rank] >= (uint64_t)node_default(n, META_DELETION_BACKUPS) &&
             !meta_restore_uses_backup(n->image, meta_bucket_folder(n->image), b->sequence))
             oldest = b;
         for (size_t k = 0; k <= rank; k++)

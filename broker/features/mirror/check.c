@@ -1,7 +1,7 @@
 /* The requests of a check. Only the first two must succeed: what the source does not tell after
  * them becomes a finding. */
 #include "broker/node/base/image.h"
-#include "broker/node/base/agreement.h"
+#include "broker/node/base/defaults.h"
 #include "broker/features/mirror/acl_scope.h"
 #include "broker/features/mirror/check_private.h"
 #include "broker/features/mirror/sync_configs.h"
@@ -88,8 +88,7 @@ static void on_configs(struct node_task *t, void *arg, struct mirror_response *r
     struct mirror_check *c = arg;
     const struct kw_describe_configs_response *r = response->message;
     const struct sync_configs_context context = {
-        t->node->image, node_overrule_configs(t->node, node_static_configs(t->node), &t->scratch),
-        &t->scratch, on_remark, c};
+        t->node->image, node_shortest_defaults(t->node, &t->scratch), &t->scratch, on_remark, c};
     if (!check_was_told(c, "topic configs", response, KW_NONE)) {
         c->next = c->survey.topics_count;
         return;

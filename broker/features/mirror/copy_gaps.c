@@ -1,6 +1,6 @@
 /* Whether a copy may pass offsets that the source has compacted. The poll's configs may be older
  * than the gap, so the leader asks the broker that sent the records, after it sent them. */
-#include "broker/node/base/image.h"
+#include "broker/node/base/defaults.h"
 #include "broker/features/mirror/fetch_private.h"
 #include "proto/base/mutant.h"
 

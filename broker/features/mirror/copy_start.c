@@ -1,7 +1,7 @@
 /* How far a copy follows the source's log start. In a topic without retention, an application
  * deletes the records that it has processed, as Kafka Streams does. They must stay here until its
  * results are here too, which the next checkpoint proves (sync_checkpoint.c). */
-#include "broker/node/base/image.h"
+#include "broker/node/base/defaults.h"
 #include "broker/features/mirror/fetch_private.h"
 #include "broker/node/partition/partition.h"
 #include "coordinator/metadata/features.h"

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "broker/node/base/agreement.h"
+#include "broker/node/base/defaults.h"
 #include "broker/node/base/image.h"
 #include "broker/node/coord/group.h"
 #include "broker/features/mirror/sync_configs.h"
@@ -448,7 +448,7 @@ static const char *config_difference(struct node_task *t, const struct sync_topi
     const struct meta_topic *copy = meta_image_topic_by_id(t->node->image, &topic->copy_id);
     const struct sync_configs_context context = {
         .image = t->node->image,
-        .statics = node_overrule_configs(t->node, node_static_configs(t->node), &t->scratch),
+        .statics = node_shortest_defaults(t->node, &t->scratch),
         .arena = &t->scratch};
     if (copy == NULL)
         return "its copy was deleted here";

@@ -1,6 +1,6 @@
 /* Creates copies, and gives them the source's partitions and configs. */
 #include "broker/node/base/image.h"
-#include "broker/node/base/agreement.h"
+#include "broker/node/base/defaults.h"
 #include "broker/features/mirror/sync_configs.h"
 #include "broker/features/mirror/sync_private.h"
 
@@ -133,7 +133,7 @@ static void on_configs(struct node_task *t, void *arg, struct mirror_response *r
     const struct kw_describe_configs_response *r = sync_message(t, response);
     const struct sync_configs_context context = {
         .image = t->node->image,
-        .statics = node_overrule_configs(t->node, node_static_configs(t->node), &t->scratch),
+        .statics = node_shortest_defaults(t->node, &t->scratch),
         .arena = &t->scratch};
     for (int32_t i = 0; r != NULL && i < r->results_count; i++) {
         struct sync_topic *topic = sync_find_topic(&p->survey, r->results[i].resource_name);

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stddef.h>
 
-#include "broker/node/base/image.h"
+#include "broker/node/base/defaults.h"
 #include "broker/features/mirror/sync_private.h"
 #include "broker/features/mirror/verify_compare.h"
 #include "broker/node/partition/partition.h"

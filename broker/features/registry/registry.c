@@ -1,6 +1,7 @@
 #include "broker/features/registry/registry.h"
 
 #include "broker/node/base/hold.h"
+#include "broker/node/base/defaults.h"
 #include "broker/node/base/image.h"
 #include "broker/node/base/notices.h"
 #include "broker/node/task/calls.h"

@@ -1,7 +1,7 @@
 /* One broker takes the restore through its phases. The metadata has the position, and the
  * controller takes a step only there, so a successor or a repeat changes nothing twice. */
 #include "broker/features/restore/private.h"
-#include "broker/node/base/agreement.h"
+#include "broker/node/base/defaults.h"
 #include "proto/base/mutant.h"
 
 enum {
@@ -150,10 +150,9 @@ static void take_topics(struct restore_driver *d, const struct meta_restore *r,
                         const Kvorum__BackupIndex *index)
 {
     struct kb_arena *arena = &d->task.scratch;
-    const struct restore_target target = {
-        d->task.node->image,
-        node_overrule_configs(d->task.node, node_static_configs(d->task.node), &d->task.scratch),
-        &r->options, index};
+    const struct restore_target target = {d->task.node->image,
+                                          node_shortest_defaults(d->task.node, &d->task.scratch),
+                                          &r->options, index};
     size_t bytes = 0;
     size_t partitions = 0;
     size_t at = r->next_item;

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/features/registry/registry.h"
-#include "broker/node/base/agreement.h"
+#include "broker/node/base/defaults.h"
 #include "broker/features/restore/private.h"
 #include "broker/node/share/share.h"
 #include "coordinator/metadata/tier/tier.h"
@@ -122,8 +122,7 @@ static void find_changes(struct restore_planner *p, struct survey *s, const char
 /* The backup's configs of all brokers are restored before its topics. They are sorted by name. */
 static struct meta_static_configs future_defaults(struct restore_planner *p)
 {
-    struct meta_static_configs defaults =
-        node_overrule_configs(p->node, node_static_configs(p->node), p->arena);
+    struct meta_static_configs defaults = node_shortest_defaults(p->node, p->arena);
     struct meta_configs *added = kb_arena_new(p->arena, struct meta_configs);
     for (size_t i = 0; p->options->topic == NULL && i < p->index->n_records; i++) {
         const Kc__Record *r = p->index->records[i];

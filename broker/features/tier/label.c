@@ -1,6 +1,6 @@
 #include "broker/features/tier/label.h"
 
-#include "broker/node/base/image.h"
+#include "broker/node/base/defaults.h"
 #include "broker/node/base/state.h"
 #include "coordinator/metadata/features.h"
 #include "proto/cluster/unpack.h"

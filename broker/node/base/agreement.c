@@ -3,13 +3,17 @@
 
 #include <stdlib.h>
 
+#include "broker/node/base/defaults.h"
+#include "broker/node/base/notices.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/mutant.h"
 
 enum {
     ASK_MS = 1000,
-    FIRST_ASK_MS = 200,       /* until a peer has given its settings */
+    FIRST_ASK_MS = 200,       /* until a peer has given its defaults */
     ROUND_TRIP_MS_MAX = 5000, /* a slower response says too little about a clock */
+    AWAITED_MS = 2000,
+    AWAITED_NOTICE_MS = 5000, /* a broker that joins is heard sooner */
 };
 
 void node_agreement_init(struct node *n)
@@ -17,14 +21,14 @@ void node_agreement_init(struct node *n)
     n->agreement = kb_new(struct node_agreement);
     n->agreement->own.id = n->config.node_id;
     n->agreement->clock = agreed_clock_new(n);
-    n->agreement->settings = agreed_settings_new(n);
+    node_defaults_init(n);
 }
 
 void node_agreement_free(struct node *n)
 {
     (void)kb_free(n->agreement->peers);
     (void)kb_free(n->agreement->clock);
-    (void)kb_free(n->agreement->settings);
+    n->defaults = kb_free(n->defaults);
     n->agreement = kb_free(n->agreement);
 }
 
@@ -51,8 +55,18 @@ static struct agreement_member *find_or_add(struct node_agreement *a, int32_t id
 
 void node_own_opinion(struct node *n, struct node_opinion *ret)
 {
+    const struct meta_deletion_defaults *defaults = node_own_defaults(n);
     agreed_clock_read(n);
     *ret = n->agreement->own.opinion;
+    ret->has_defaults = defaults != NULL;
+    if (defaults != NULL)
+        ret->defaults = *defaults;
+}
+
+const struct node_opinion *node_opinion_of(const struct node *n, int32_t id)
+{
+    const struct agreement_member *m = find(n->agreement, id);
+    return m != NULL && m->has_clock ? &m->opinion : NULL;
 }
 
 void node_agreement_take(struct node *n, int32_t id, const struct node_opinion *o, uint64_t took_ms)
@@ -77,7 +91,7 @@ bool node_agreement_asks(struct node *n, int32_t id)
     struct agreement_member *m = find_or_add(n->agreement, id);
     if (n->tick_ms < m->ask_ms)
         return false;
-    m->ask_ms = n->tick_ms + (m->opinion.has_settings ? ASK_MS : FIRST_ASK_MS);
+    m->ask_ms = n->tick_ms + (m->opinion.has_defaults ? ASK_MS : FIRST_ASK_MS);
     return true;
 }
 
@@ -88,8 +102,7 @@ bool node_gives_opinions(struct meta_supported supported)
 
 /* ---- majorities ---- */
 
-/* b is the node's registration, or NULL. */
-static bool abstains(const struct node *n, const struct meta_broker *b)
+bool node_abstains(const struct node *n, const struct meta_broker *b)
 {
     return !meta_kvorum_at_least(n->image, META_KVORUM_V10) &&
            (b == NULL || !node_gives_opinions(node_config_supported(&n->config)) ||
@@ -97,7 +110,6 @@ static bool abstains(const struct node *n, const struct meta_broker *b)
 }
 
 struct census {
-    enum agreement_scope scope;
     struct agreement_poll *poll;
     size_t awaited; /* not heard, but a voter or unfenced */
     size_t absent;  /* not heard, and perhaps gone for good */
@@ -107,16 +119,9 @@ static void add_node(const struct node *n, int32_t id, struct census *c)
 {
     const struct meta_broker *b = meta_image_broker(n->image, id);
     const struct agreement_member *m = find(n->agreement, id);
-    bool is_broker = id == n->config.node_id ? !n->config.controller_only
-                                             : b != NULL && !b->controller_only;
-    if ((c->scope == AGREEMENT_BROKERS && !is_broker) ||
-        (c->scope == AGREEMENT_VOTERS && !meta_image_is_voter(n->image, id)))
-        return;
-    bool heard = m != NULL &&
-                 (c->scope == AGREEMENT_CLOCKS ? m->has_clock : m->opinion.has_settings);
-    if (heard && c->poll->count < AGREEMENT_NODES_MAX)
+    if (m != NULL && m->has_clock && c->poll->count < AGREEMENT_NODES_MAX)
         c->poll->heard[c->poll->count++] = m;
-    else if (abstains(n, b))
+    else if (node_abstains(n, b))
         c->poll->abstentions++;
     else if (b == NULL || !b->fenced || meta_image_is_voter(n->image, id))
         c->awaited++;
@@ -124,12 +129,13 @@ static void add_node(const struct node *n, int32_t id, struct census *c)
         c->absent++;
 }
 
-void agreement_poll(const struct node *n, enum agreement_scope scope, struct agreement_poll *ret)
+void agreement_poll(const struct node *n, struct agreement_poll *ret)
 {
-    struct census c = {.scope = scope, .poll = ret};
+    struct census c = {.poll = ret};
     const struct meta_voter *voters = NULL;
     ret->count = ret->abstentions = 0;
     ret->majority = 1;
+    ret->alone = false;
     if (n->image == NULL || meta_image_cluster_id(n->image) == NULL)
         return;
     add_node(n, n->config.node_id, &c);
@@ -144,7 +150,8 @@ void agreement_poll(const struct node *n, enum agreement_scope scope, struct agr
             add_node(n, id, &c);
     }
     ret->majority = (ret->count + c.awaited) / 2 + 1;
-    if (ret->majority == 1 && c.absent > 0 && !KB_MUTANT("agree-last-broker-decides"))
+    ret->alone = ret->majority == 1 && c.absent > 0;
+    if (ret->alone && !KB_MUTANT("agree-last-broker-decides"))
         ret->majority = 2;
 }
 
@@ -162,6 +169,37 @@ int64_t agreement_nth_lowest(int64_t *values, size_t count, size_t place)
     return values[place - 1];
 }
 
+bool node_awaits_agreement(struct node *n)
+{
+    return node_due_ms(n, 0) == NODE_TIME_UNKNOWN || !node_defaults_are_known(n);
+}
+
+bool node_defaults_are_awaited(const struct node *n)
+{
+    uint64_t since_ms = n->agreement->awaited_since_ms;
+    return !node_defaults_are_known(n) && n->broker_epoch != 0 &&
+           (since_ms == 0 || n->tick_ms - since_ms < AWAITED_MS);
+}
+
+static void report_awaited(struct node *n)
+{
+    struct node_agreement *a = n->agreement;
+    if (!node_awaits_agreement(n)) {
+        a->awaited_since_ms = 0;
+        (void)node_notice_clear(n, "agreement");
+    } else if (a->awaited_since_ms == 0) {
+        a->awaited_since_ms = n->tick_ms;
+    } else if (n->tick_ms - a->awaited_since_ms >= AWAITED_NOTICE_MS) {
+        (void)node_notice_set(n, "agreement", NODE_NOTICE_WARNING,
+                              "%s, because too few nodes have confirmed its clock and defaults "
+                              "since it started. Start the other nodes, or remove those that are "
+                              "gone for good.",
+                              node_due_ms(n, 0) == NODE_TIME_UNKNOWN
+                                  ? "retention and compaction wait"
+                                  : "the default retention waits");
+    }
+}
+
 bool node_agreement_update(struct node *n, bool recount)
 {
     agreed_clock_read(n);
@@ -169,10 +207,11 @@ bool node_agreement_update(struct node *n, bool recount)
         return false;
     n->agreement->count_ms = n->tick_ms + ASK_MS;
     agreed_clock_count(n);
-    bool changed = agreed_settings_count(n);
+    bool changed = node_defaults_update(n);
     if (!recount && n->broker_epoch != 0) {
         agreed_clock_report(n);
-        agreed_settings_report(n);
+        node_defaults_report(n);
+        report_awaited(n);
     }
     return changed;
 }

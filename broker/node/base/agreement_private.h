@@ -18,21 +18,20 @@ struct agreement_member {
 struct node_agreement {
     struct agreement_member own, *peers;
     size_t peers_count, peers_capacity;
-    uint64_t count_ms; /* when to count again */
+    uint64_t count_ms;         /* when to count again */
+    uint64_t awaited_since_ms; /* 0: nothing was awaited at the last report */
     struct agreed_clock *clock;
-    struct agreed_settings *settings;
 };
 
-enum agreement_scope { AGREEMENT_CLOCKS, AGREEMENT_BROKERS, AGREEMENT_VOTERS };
-
-/* The opinions that count (rule 19.1). It borrows them until the next one arrives. */
+/* The clocks that count (rule 19.1). It borrows them until the next one arrives. */
 struct agreement_poll {
     const struct agreement_member *heard[AGREEMENT_NODES_MAX];
     size_t count;
     size_t majority;    /* at least 1; may exceed count */
     size_t abstentions; /* nodes of older releases */
+    bool alone;         /* all other nodes are fenced, and none was heard */
 };
-void agreement_poll(const struct node *n, enum agreement_scope scope, struct agreement_poll *ret);
+void agreement_poll(const struct node *n, struct agreement_poll *ret);
 /* Sorts the values, and returns the one at this place, counted from 1. */
 int64_t agreement_nth_lowest(int64_t *values, size_t count, size_t place);
 
@@ -41,10 +40,5 @@ struct agreed_clock *agreed_clock_new(struct node *n);
 void agreed_clock_read(struct node *n); /* into the node's own opinion */
 void agreed_clock_count(struct node *n);
 void agreed_clock_report(struct node *n);
-
-/* agreed_settings.c. The state is one allocation. */
-struct agreed_settings *agreed_settings_new(const struct node *n);
-bool agreed_settings_count(struct node *n); /* true: they have changed */
-void agreed_settings_report(struct node *n);
 
 #endif

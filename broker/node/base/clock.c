@@ -17,6 +17,7 @@ enum {
 struct verdict {
     bool known;
     bool unchecked;     /* there are other nodes, but they all abstain */
+    bool alone;         /* it is known only from the metadata (rule 19.8) */
     int64_t reached_ms; /* a majority has reached this time, ... */
     int64_t steady_ms;  /* ... and this one without its jumps */
     int64_t wall_ms, latest_ms;
@@ -28,6 +29,7 @@ struct verdict {
 struct agreed_clock {
     struct coord_clock own;
     bool was_set_back;
+    int64_t confirmed_offset_ms; /* the recorded time minus the monotonic time; INT64_MIN: none */
     struct verdict verdict;
 };
 
@@ -46,6 +48,7 @@ struct agreed_clock *agreed_clock_new(struct node *n)
 {
     struct agreed_clock *c = kb_new(struct agreed_clock);
     c->own.offset_ms = measure_offset_ms(n);
+    c->confirmed_offset_ms = INT64_MIN;
     return c;
 }
 
@@ -121,6 +124,23 @@ static void compare_with_own(struct agreed_clock *c, const struct agreement_poll
     c->verdict.confirmed = close >= poll->majority;
 }
 
+/* Rule 19.8. Before the registration, the image may have an older record. */
+static void count_alone(struct node *n)
+{
+    struct agreed_clock *c = n->agreement->clock;
+    struct verdict *v = &c->verdict;
+    int64_t confirmed_ms = meta_confirmed_ms(n->image);
+    if (confirmed_ms == 0 || n->broker_epoch == 0 || KB_MUTANT("defaults-lone-broker-waits"))
+        return;
+    if (c->confirmed_offset_ms == INT64_MIN)
+        c->confirmed_offset_ms = confirmed_ms - (int64_t)node_now(n);
+    int64_t least_ms = c->confirmed_offset_ms - c->own.offset_ms;
+    int64_t own_ms = -jumped_ms(n, UINT64_MAX);
+    v->known = v->alone = true;
+    v->reached_ms = v->steady_ms = least_ms < own_ms ? least_ms : own_ms;
+    v->latest_ms = least_ms > 0 ? least_ms : 0;
+}
+
 void agreed_clock_count(struct node *n)
 {
     struct agreed_clock *c = n->agreement->clock;
@@ -130,7 +150,7 @@ void agreed_clock_count(struct node *n)
     own->has_clock = true;
     own->offset_min_ms = own->offset_max_ms = c->own.offset_ms;
     own->opinion.jumped_ms = jumped_ms(n, UINT64_MAX);
-    agreement_poll(n, AGREEMENT_CLOCKS, &poll);
+    agreement_poll(n, &poll);
     *v = (struct verdict){.known = poll.count >= poll.majority,
                           .unchecked = poll.count == 1 && poll.abstentions > 0};
     if (poll.count == 0)
@@ -141,8 +161,11 @@ void agreed_clock_count(struct node *n)
     /* A clock that was set back may be behind by less than a round trip can show. */
     if (c->was_set_back || nth_reading(c, &poll, EARLIEST, upper) > ROUNDING_MS)
         v->latest_ms = not_passed_ms > 0 ? not_passed_ms : 0;
-    if (!v->known)
+    if (!v->known) {
+        if (poll.alone)
+            count_alone(n);
         return;
+    }
     size_t lower = poll.count + 1 - poll.majority;
     v->reached_ms = nth_reading(c, &poll, EARLIEST, lower);
     v->steady_ms = nth_reading(c, &poll, WITHOUT_JUMPS, lower);
@@ -158,6 +181,10 @@ void agreed_clock_count(struct node *n)
 int64_t node_wall_ms(struct node *n)
 {
     int64_t own_ms = read_own(n);
+    if (KB_MUTANT("agree-appends-own-time"))
+        return own_ms;
+    if (KB_MUTANT("agree-appends-later-time"))
+        return node_latest_ms(n);
     return own_ms + n->agreement->clock->verdict.wall_ms;
 }
 
@@ -169,13 +196,13 @@ int64_t node_latest_ms(struct node *n)
     return own_ms + n->agreement->clock->verdict.latest_ms;
 }
 
-int64_t node_append_ms(struct node *n)
+int64_t node_delay_start_ms(struct node *n)
 {
-    int64_t own_ms = read_own(n);
-    int64_t correction_ms = n->agreement->clock->verdict.latest_ms;
-    if (llabs(correction_ms) <= TOLERANCE_MS || KB_MUTANT("agree-appends-own-time"))
-        return own_ms;
-    return own_ms + correction_ms;
+    int64_t wall_ms = node_wall_ms(n);
+    int64_t latest_ms = node_latest_ms(n);
+    return n->agreement->clock->was_set_back || llabs(latest_ms - wall_ms) <= TOLERANCE_MS
+               ? latest_ms
+               : wall_ms;
 }
 
 /* Before the registration, the image may lack most nodes. */
@@ -205,7 +232,8 @@ int64_t node_due_ms(struct node *n, int64_t age_ms)
 int64_t node_due_or_own_ms(struct node *n, int64_t age_ms)
 {
     int64_t own_ms = read_own(n);
-    return own_ms + (is_known(n) ? due_offset_ms(n, (uint64_t)age_ms) : -jumped_ms(n, UINT64_MAX));
+    bool agreed = is_known(n) && !n->agreement->clock->verdict.alone;
+    return own_ms + (agreed ? due_offset_ms(n, (uint64_t)age_ms) : -jumped_ms(n, UINT64_MAX));
 }
 
 /* ---- for the operator ---- */
@@ -260,6 +288,12 @@ void agreed_clock_report(struct node *n)
                       "that of node %d, and no majority decides. Data expires by the earlier "
                       "time. Correct the wrong clock.",
                       v->farthest_id);
+    } else if (v->alone && node_clock_held_ms(n, &held_ms) && held_ms > NOTICE_MS) {
+        kb_buf_printf(&text, "data expires ");
+        print_span(&text, held_ms);
+        kb_buf_printf(&text, " late, because no other node has confirmed its clock since it "
+                             "started. Start another node, or remove those that are gone for "
+                             "good.");
     } else if (node_clock_held_ms(n, &held_ms) && held_ms > NOTICE_MS) {
         kb_buf_printf(&text, "the time jumped ahead by ");
         print_span(&text, held_ms);

@@ -10,12 +10,13 @@ struct node;
 
 enum { NODE_TIME_UNKNOWN = 0 }; /* nothing is old by it */
 
-/* This node's clock, or the majority's if that contradicts it. */
+/* This node's clock, or the majority's if that contradicts it. Records get this append time. */
 int64_t node_wall_ms(struct node *n);
 /* The time to store if an age will count from it. In doubt it is the later one. */
 int64_t node_latest_ms(struct node *n);
-/* The same without small corrections, which would make append times jitter. */
-int64_t node_append_ms(struct node *n);
+/* The append time of a delayed record. It is the later time only by a few seconds, or if this
+ * node has seen its own clock go back. */
+int64_t node_delay_start_ms(struct node *n);
 /* Whatever expires at the age of age_ms must be that old by this time. A majority has reached it,
  * and not by a jump within age_ms. A negative age is unlimited. May be NODE_TIME_UNKNOWN. */
 int64_t node_due_ms(struct node *n, int64_t age_ms);

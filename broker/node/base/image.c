@@ -1,7 +1,6 @@
 /* Queries of the committed metadata image. */
 #include "broker/node/base/image.h"
 
-#include "broker/node/base/agreement.h"
 #include "coordinator/metadata/config/dynamic_config.h"
 #include "coordinator/metadata/config/settings.h"
 #include "coordinator/metadata/features.h"
@@ -37,14 +36,6 @@ void node_static_configs_init(struct node *n)
         n->static_configs[i].name = n->config.topic_defaults[i].name;
         n->static_configs[i].value = n->config.topic_defaults[i].value;
     }
-}
-
-void node_topic_log_config(struct node *n, const struct kb_uuid *topic_id,
-                           struct meta_log_config *ret)
-{
-    struct meta_static_configs statics = node_settings_are_agreed(n) ? node_agreed_configs(n)
-                                                                     : node_static_configs(n);
-    meta_log_config(n->image, meta_image_topic_by_id(n->image, topic_id), &statics, ret);
 }
 
 bool node_writes_schemas(const struct node *n)

@@ -12,8 +12,6 @@ void node_static_configs_init(struct node *n);
 const struct node_setting *node_setting(const struct node *n, const char *name);
 /* The dynamic value of a broker config that cannot be negative, or else static_value. */
 uint64_t node_dynamic_config(const struct node *n, const char *name, uint64_t static_value);
-void node_topic_log_config(struct node *n, const struct kb_uuid *topic_id,
-                           struct meta_log_config *ret);
 /* While this broker leads _schemas, its registry writes to it and clients do not (rule 18.1). */
 bool node_writes_schemas(const struct node *n);
 bool node_image_assigns(struct node *n, const struct kb_uuid *topic_id, int32_t index);

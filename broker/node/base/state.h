@@ -136,6 +136,7 @@ struct node {
 
     /* Private state, from the lowest layer up. Only its owner sees the definition. */
     struct node_agreement *agreement;
+    struct node_defaults *defaults;
     struct node_hold_table *holds;
     struct node_controller_settings *controller_settings; /* NULL before the first registration */
     struct node_network *network;

@@ -1,7 +1,7 @@
 /* What only the active controller does: commands of brokers and clients become records, and answers
  * leave once those are committed (replication rules 6.2, 6.3). */
 #include "broker/node/base/controller_settings.h"
-#include "broker/node/base/agreement.h"
+#include "broker/node/base/defaults.h"
 #include "broker/node/base/sasl.h"
 #include "broker/node/peer/hello.h"
 #include "broker/node/controller/private.h"
@@ -14,7 +14,10 @@
 #include "coordinator/metadata/trash.h"
 #include "proto/base/loggers.h"
 
-enum { COMMAND_ARENA_BYTES = 16 << 20 };
+enum {
+    COMMAND_ARENA_BYTES = 16 << 20,
+    CONFIRM_MS = 5000, /* a broker that restarts alone delays expiry by up to this much more */
+};
 
 /* ---- records, commit
  * ---------------------------------------------------------------------------------- */
@@ -275,6 +278,21 @@ static void expire_trash(struct node *n)
         (void)node_controller_submit(n, &result, NULL, NULL); /* else in the next tick */
 }
 
+static void record_for_deletion(struct node *n, uint64_t now_ms)
+{
+    struct meta_result result = {0};
+    if (n->control == NULL)
+        return;
+    int64_t wall_ms = now_ms >= n->control->confirm_ms ? node_due_ms(n, -1) : NODE_TIME_UNKNOWN;
+    if (wall_ms > NODE_TIME_UNKNOWN)
+        meta_controller_confirm_time(n->control->c, wall_ms, &result);
+    if (result.records.count > 0)
+        n->control->confirm_ms = now_ms + CONFIRM_MS;
+    meta_controller_record_defaults(n->control->c, node_heard_defaults, n, &result);
+    if (result.records.count > 0)
+        (void)node_controller_submit(n, &result, NULL, NULL); /* else in a later tick */
+}
+
 void node_controller_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
 {
     if (n->control != NULL)
@@ -287,6 +305,7 @@ void node_controller_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
         run_ticks(n);
     create_initial_users(n);
     expire_trash(n);
+    record_for_deletion(n, now_ms);
 }
 
 void node_controller_link(struct node *n, struct node_peer *p)

@@ -12,6 +12,7 @@ struct node_control {
     struct kb_map newest_alters;      /* broker id -> struct newest_alter */
     struct node_log_surveys *surveys; /* NULL until it is needed */
     uint64_t elected_ms;
+    uint64_t confirm_ms; /* when to record the time again (rule 19.8) */
     struct kb_log_rate voters_rate;
 };
 

@@ -1,6 +1,6 @@
 #include "broker/node/controller/update.h"
 
-#include "broker/node/base/agreement.h"
+#include "broker/node/base/defaults.h"
 #include "broker/node/base/feature.h"
 #include "broker/node/base/image.h"
 #include "broker/node/controller/private.h"

@@ -1,7 +1,7 @@
 /* Appends a shard's records and delays responses until they are committed (rule 6.3). */
 #include "broker/node/coord/private.h"
 #include "proto/base/mutant.h"
-#include "broker/node/base/image.h"
+#include "broker/node/base/defaults.h"
 
 enum {
     BATCH_BYTES_LEAST = 512 << 10, /* half of the smallest segment */

@@ -1,7 +1,7 @@
 /* Connects coordinator/groups to the coordinator runtime. */
 #include "broker/node/coord/group.h"
 
-#include "broker/node/base/agreement.h"
+#include "broker/node/base/defaults.h"
 #include "broker/node/base/shares.h"
 #include "broker/node/coord/private.h"
 #include "coordinator/metadata/config/config_keys.h"
@@ -106,8 +106,8 @@ static void *create(struct node *n, void *shared)
     o.share_session_ms = n->config.share_session_ms;
     o.share_heartbeat_ms = n->config.share_heartbeat_ms;
     o.share_members_max = n->config.share_members_max;
-    o.offset_retention_ms = node_settings_are_agreed(n)
-                                ? (uint64_t)node_agreed(n, NODE_AGREED_OFFSETS_MS)
+    o.offset_retention_ms = node_defaults_are_known(n)
+                                ? (uint64_t)node_default(n, META_DELETION_OFFSETS_MS)
                                 : n->config.offsets_retention_ms;
     o.expiry_interval_ms = n->config.offsets_retention_check_ms;
     o.offset_metadata_max = n->config.offset_metadata_bytes_max;
@@ -308,7 +308,7 @@ static uint32_t expiry_delay_ms(const struct node *n)
 
 static int64_t refresh_retention(void *machine, const struct node *n)
 {
-    int64_t ms = node_agreed(n, NODE_AGREED_OFFSETS_MS);
+    int64_t ms = node_default(n, META_DELETION_OFFSETS_MS);
     group_shard_set_retention(machine, (uint64_t)ms);
     return ms;
 }

@@ -65,7 +65,7 @@ struct coord_type {
     void (*tick)(void *machine, struct coord_now now, struct coord_effects *fx);
     /* Optional. For so many ms after the broker's start, now.due_ms lets nothing expire. */
     uint32_t (*expiry_delay_ms)(const struct node *n);
-    /* With expiry_delay_ms. Before anything expires, it passes the agreed retention to the machine
+    /* With expiry_delay_ms. Before anything expires, it passes the default retention to the machine
      * and returns it. */
     int64_t (*refresh_retention)(void *machine, const struct node *n);
     /* Optional. A metadata batch was applied. May call the runtime. */

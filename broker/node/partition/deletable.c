@@ -1,6 +1,6 @@
 #include "broker/node/partition/deletable.h"
 
-#include "broker/node/base/agreement.h"
+#include "broker/node/base/defaults.h"
 #include "broker/node/partition/gate.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/quorum/staleness.h"
@@ -34,10 +34,16 @@ static bool is_urgent(const struct node_partition *p, enum node_deleter kind)
     return p->dir->full && kind != NODE_DELETE_TIERED;
 }
 
+static bool compaction_waits(const struct node_partition *p)
+{
+    return node_due_ms(p->node, 0) == NODE_TIME_UNKNOWN ||
+           node_compaction_is_doubtful(p->node, node_partition_metadata(p));
+}
+
 static int64_t bound_of(const struct node_partition *p, enum node_deleter kind)
 {
     if (!owner_permits(p, kind) || awaits_election(p) ||
-        (kind == NODE_DELETE_COMPACTED && node_awaits_agreement(p->node)))
+        (kind == NODE_DELETE_COMPACTED && compaction_waits(p)))
         return -1;
     bool expires = kind == NODE_DELETE_EXPIRED || kind == NODE_DELETE_TIERED;
     return expires && !is_urgent(p, kind) ? node_gate_retention_end(p)

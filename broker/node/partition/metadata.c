@@ -1,6 +1,6 @@
 /* Translates the committed image into what a partition's log and replica need. */
 #include "coordinator/metadata/copy.h"
-#include "broker/node/base/agreement.h"
+#include "broker/node/base/defaults.h"
 #include "coordinator/metadata/remote.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
@@ -37,7 +37,7 @@ static void to_log_config(const struct node *n, const struct meta_log_config *c,
     if (c->tiered && c->file_delete_delay_ms > TIERED_DELETE_DELAY_MS)
         ret->file_delete_delay_ms = TIERED_DELETE_DELAY_MS;
     ret->producer_expiration_ms = (int64_t)node_dynamic_config(
-        n, "producer.id.expiration.ms", (uint64_t)node_agreed(n, NODE_AGREED_PRODUCER_ID_MS));
+        n, "producer.id.expiration.ms", (uint64_t)node_default(n, META_DELETION_PRODUCER_ID_MS));
 }
 
 void node_default_log_config(struct node *n, struct log_config *ret)
@@ -54,9 +54,8 @@ void node_default_log_config(struct node *n, struct log_config *ret)
 const struct meta_log_config *node_partition_config(struct node_partition *p)
 {
     if (p->config_seen != p->node->replicas->configs_changed) {
-        const struct meta_image *image = p->node->image;
-        const struct meta_static_configs agreed = node_agreed_configs(p->node);
-        meta_log_config(image, meta_image_topic_by_id(image, &p->topic_id), &agreed, &p->config);
+        const struct meta_topic *t = meta_image_topic_by_id(p->node->image, &p->topic_id);
+        node_replica_log_config(p->node, t, meta_topic_partition(t, p->index), &p->config);
         p->config_seen = p->node->replicas->configs_changed;
     }
     return &p->config;
@@ -110,10 +109,9 @@ void node_partition_batch_rules(struct node_partition *p, struct kw_batch_rules 
      * their topics on the state loop. */
     if (!meta_kvorum_at_least(p->node->image, META_KVORUM_V2) || meta_topic_name_internal(p->topic))
         ret->output_bytes_max = p->node->config.request_bytes_max;
-    ret->now_ms = c->timestamp_type == META_LOG_APPEND_TIME ? node_append_ms(p->node)
-                                                            : node_wall_ms(p->node);
+    ret->now_ms = node_wall_ms(p->node);
     if (c->delivery_delay_ms > 0 && !KB_MUTANT("delay-stamps-clock-jump"))
-        ret->now_ms = node_latest_ms(p->node); /* rule 10.8 */
+        ret->now_ms = node_delay_start_ms(p->node); /* rule 10.8 */
     /* When all clocks jump, each node is outvoted for a moment. So its own time is valid too. */
     ret->before_ms_max = widen(c->timestamp_before_max_ms, -node_clock_error_ms(p->node));
     ret->after_ms_max = widen(c->timestamp_after_max_ms, node_clock_error_ms(p->node));
@@ -200,6 +198,13 @@ void node_partitions_invalidate(struct node *n, const struct meta_delta *delta)
     if (delta->all || delta->default_configs ||
         (delta->brokers_count > 0 && delta->topics_count > 0))
         n->replicas->configs_changed++;
+    /* A partition may have gained or lost the replica whose file keeps most. */
+    for (size_t i = 0; node_defaults_vary(n) && i < delta->partitions_count; i++) {
+        struct node_partition *p = node_partition_find(n, &delta->partitions[i].topic_id,
+                                                       delta->partitions[i].index);
+        if (p != NULL && !KB_MUTANT("defaults-miss-new-replica"))
+            p->config_seen = 0;
+    }
 }
 
 void node_partitions_applied(struct node *n, const struct meta_delta *delta)

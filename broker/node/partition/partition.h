@@ -50,7 +50,7 @@ bool node_partitions_close_failed(const struct node_dir *d);
 void node_partitions_start(struct node_dir *d, const struct log_dir_found *found,
                            const struct log_origins *origins);
 void node_partitions_refresh_all(struct node *n); /* the committed image changed widely */
-/* The agreed defaults have changed. Logs get them in the next node_partitions_tick. */
+/* The deletion defaults have changed. Logs get them in the next node_partitions_tick. */
 void node_partitions_defaults_changed(struct node *n);
 /* n->broker_epoch has been set. */
 void node_partitions_registered(struct node *n);

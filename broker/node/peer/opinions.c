@@ -61,8 +61,8 @@ static void respond(struct node *n, struct node_peer *p, const Kvorum__Opinion *
     response.has_wall_ms = response.has_jumped_ms = 1;
     response.wall_ms = own.wall_ms;
     response.jumped_ms = own.jumped_ms;
-    response.settings = own.settings;
-    response.n_settings = own.has_settings ? NODE_AGREED_COUNT_ : 0;
+    response.settings = own.defaults.values;
+    response.n_settings = own.has_defaults ? META_DELETION_KEYS : 0;
     send_opinion(p, &response);
 }
 
@@ -78,11 +78,12 @@ void node_opinions_serve(struct node *n, const struct node_message *msg)
         respond(n, msg->peer, m);
         return;
     }
-    struct node_opinion o = {.wall_ms = m->wall_ms,
+    struct node_opinion o = {.incarnation = msg->link->peer_incarnation,
+                             .wall_ms = m->wall_ms,
                              .jumped_ms = m->jumped_ms,
-                             .has_settings = m->n_settings >= NODE_AGREED_COUNT_};
-    for (size_t i = 0; o.has_settings && i < NODE_AGREED_COUNT_; i++)
-        o.settings[i] = m->settings[i] >= 0 ? m->settings[i] : NODE_KEEP_ALL;
+                             .has_defaults = m->n_settings >= META_DELETION_KEYS};
+    for (size_t i = 0; o.has_defaults && i < META_DELETION_KEYS; i++)
+        o.defaults.values[i] = m->settings[i] >= 0 ? m->settings[i] : META_KEEP_ALL;
     if (m->asker == n->incarnation && m->asked_ms <= node_now(n) && is_time(o.wall_ms) &&
         is_time(o.jumped_ms))
         node_agreement_take(n, msg->peer->id, &o, node_now(n) - m->asked_ms);

@@ -1,7 +1,7 @@
 #ifndef NODE_PEER_OPINIONS_H
 #define NODE_PEER_OPINIONS_H
 
-/* Asks the other nodes for their clocks and settings (base/agreement.h). This needs neither a
+/* Asks the other nodes for their clocks and defaults (base/agreement.h). This needs neither a
  * controller nor a disk, so that a full cluster can still free space. */
 
 #include "broker/node/peer/link.h"

@@ -4,7 +4,7 @@
  * 2. Read the records, if they are to be copied, and build the batch in a job.
  * 3. Have the leader of the dead-letter partition commit it.
  * 4. Archive the records. A failure before that is committed repeats their dead letters. */
-#include "broker/node/base/image.h"
+#include "broker/node/base/defaults.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/share/private.h"
 #include "coordinator/metadata/policy.h"

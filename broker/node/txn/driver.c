@@ -1,6 +1,6 @@
 /* Connects coordinator/transactions to the coordinator runtime, and keeps commands waiting. */
 #include "broker/node/base/shares.h"
-#include "broker/node/base/agreement.h"
+#include "broker/node/base/defaults.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/txn/private.h"
 #include "proto/base/loggers.h"
@@ -285,7 +285,7 @@ static uint32_t expiry_delay_ms(const struct node *n)
 
 static int64_t refresh_retention(void *machine, const struct node *n)
 {
-    int64_t ms = node_agreed(n, NODE_AGREED_TRANSACTIONAL_ID_MS);
+    int64_t ms = node_default(n, META_DELETION_TRANSACTIONAL_ID_MS);
     txn_shard_set_id_expiration(((struct node_txn_driver *)machine)->state, (uint64_t)ms);
     return ms;
 }

@@ -312,12 +312,11 @@ static bool is_blocked(const struct node_partition *p, const struct log_compact_
 
 static void consider(struct node_partition *p, struct candidate *best)
 {
-    struct meta_log_config m;
+    const struct meta_log_config m = *node_partition_settings(p);
     struct log_compact_config config;
     struct log_compact_segment *segments = NULL;
     struct log_compact_plan plan;
     int64_t end = 0;
-    node_topic_log_config(node_partition_node(p), node_partition_topic_id(p), &m);
     if (!m.cleanup_compact || log_has_ranges(log_of(p)) ||
         node_partition_deletable_end(p, NODE_DELETE_COMPACTED) < 0 || is_paused(p))
         return;

@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "broker/node/base/image.h"
+#include "broker/node/base/defaults.h"
 #include "broker/node/partition/inspect.h"
 #include "proto/base/map.h"
 #include "proto/base/mem.h"

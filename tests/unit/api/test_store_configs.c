@@ -1,6 +1,6 @@
 /* Configs of TLS stores, with a checker that the test plays; and internal.segment.bytes. */
 #include "broker/api/stores.h"
-#include "broker/node/base/image.h"
+#include "broker/node/base/defaults.h"
 #include "tests/unit/api/direct.h"
 
 enum { BROKER = META_RESOURCE_BROKER, TOPIC = META_RESOURCE_TOPIC };

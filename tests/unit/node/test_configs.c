@@ -1,7 +1,7 @@
 /* Configs of a topic change, or are not yet known, while brokers are away. Nothing is deleted by a
  * value that does not count, and no good copy loses its right to lead. */
 #include "tests/unit/node/scenario.h"
-#include "broker/node/base/image.h"
+#include "broker/node/base/defaults.h"
 #include "broker/node/partition/partition.h"
 
 enum { NODES = 3, RECORDS = 4, LIMIT_MS = 20000, CHANGES_FOR_A_SNAPSHOT = 100 };

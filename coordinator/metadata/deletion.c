@@ -1,0 +1,271 @@
+#include "coordinator/metadata/deletion_private.h"
+
+#include <string.h>
+
+#include "coordinator/metadata/controller_private.h"
+#include "coordinator/metadata/disks/directory.h"
+#include "coordinator/metadata/features.h"
+#include "proto/base/assert.h"
+#include "proto/base/err.h"
+#include "proto/base/mem.h"
+#include "proto/base/mutant.h"
+#include "proto/cluster/unpack.h"
+
+/* ---- the image ---- */
+
+static size_t size_for(size_t files_count)
+{
+    return sizeof(struct meta_deletion) + files_count * sizeof(struct meta_deletion_file);
+}
+
+static struct meta_deletion_file *find_file(struct meta_deletion *d, int32_t id)
+{
+    for (size_t i = 0; d != NULL && i < d->files_count; i++) {
+        if (d->files[i].node_id == id)
+            return &d->files[i];
+    }
+    return NULL;
+}
+
+bool meta_deletion_key_concerns(const struct meta_image *image, const struct meta_broker *node,
+                                enum meta_deletion_key key)
+{
+    return key == META_DELETION_TRASH_MS ? meta_image_is_voter(image, node->id)
+                                         : !node->controller_only;
+}
+
+const struct meta_deletion_defaults *meta_cluster_defaults(const struct meta_image *image)
+{
+    return image->deletion != NULL ? &image->deletion->cluster : NULL;
+}
+
+const struct meta_deletion_defaults *meta_file_defaults(const struct meta_image *image, int32_t id)
+{
+    const struct meta_deletion_file *file = find_file(image->deletion, id);
+    return file != NULL ? &file->defaults : NULL;
+}
+
+int64_t meta_confirmed_ms(const struct meta_image *image)
+{
+    return image->confirmed_ms;
+}
+
+struct meta_deletion *meta_deletion_copy(const struct meta_deletion *d)
+{
+    return d != NULL ? kb_memdup(d, size_for(d->files_count)) : NULL;
+}
+
+/* ---- records ---- */
+
+static bool read_values(const int64_t *values, size_t count, struct meta_deletion_defaults *ret)
+{
+    bool valid = count == META_DELETION_KEYS;
+    for (size_t key = 0; valid && key < count; key++) {
+        ret->values[key] = values[key];
+        valid = values[key] >= 0;
+    }
+    return valid;
+}
+
+static int apply_defaults(struct meta_image *image, const Kc__DeletionDefaultsRecord *r)
+{
+    if (r->n_files > image->brokers_count)
+        return -KB_ECORRUPT;
+    struct meta_deletion *d = kb_calloc(1, size_for(r->n_files));
+    bool valid = read_values(r->cluster, r->n_cluster, &d->cluster);
+    for (size_t i = 0; valid && i < r->n_files; i++) {
+        const Kc__DeletionDefaultsRecord__File *from = r->files[i];
+        struct meta_deletion_file *to = &d->files[d->files_count++];
+        to->node_id = from->node_id;
+        valid = meta_image_broker(image, to->node_id) != NULL &&
+                (i == 0 || to[-1].node_id < to->node_id) &&
+                kc_uuid_get(from->has_directory_id, &from->directory_id, &to->directory) == 0 &&
+                read_values(from->values, from->n_values, &to->defaults);
+    }
+    if (!valid) {
+        (void)kb_free(d);
+        return -KB_ECORRUPT;
+    }
+    (void)kb_free(image->deletion);
+    image->deletion = d;
+    return 0;
+}
+
+int meta_deletion_apply(const struct meta_replay *replay)
+{
+    const Kc__Record *record = replay->record;
+    if (record->kind_case == KC__RECORD__KIND_CONFIRMED_MS) {
+        if (record->confirmed_ms <= 0)
+            return -KB_ECORRUPT;
+        replay->image->confirmed_ms = record->confirmed_ms;
+        return 0;
+    }
+    int r = apply_defaults(replay->image, record->deletion_defaults);
+    if (r == 0 && replay->delta != NULL)
+        replay->delta->deletion_defaults = true;
+    return r;
+}
+
+void meta_deletion_forget_node(struct meta_image *image, int32_t id)
+{
+    struct meta_deletion *d = image->deletion;
+    const struct meta_deletion_file *file = find_file(d, id);
+    if (file == NULL)
+        return;
+    size_t at = (size_t)(file - d->files);
+    meta_array_remove(d->files, at, d->files_count);
+}
+
+static void emit_defaults(struct meta_deletion *d, meta_emit_fn *emit, void *arg)
+{
+    Kc__DeletionDefaultsRecord r = KC__DELETION_DEFAULTS_RECORD__INIT;
+    Kc__DeletionDefaultsRecord__File *files = kb_new_array(Kc__DeletionDefaultsRecord__File,
+                                                           d->files_count);
+    r.cluster = d->cluster.values;
+    r.n_cluster = META_DELETION_KEYS;
+    r.files = kb_new_array(Kc__DeletionDefaultsRecord__File *, d->files_count);
+    for (size_t i = 0; i < d->files_count; i++) {
+        kc__deletion_defaults_record__file__init(&files[i]);
+        files[i].has_node_id = files[i].has_directory_id = true;
+        files[i].node_id = d->files[i].node_id;
+        files[i].directory_id = kc_uuid_field(&d->files[i].directory);
+        files[i].values = d->files[i].defaults.values;
+        files[i].n_values = META_DELETION_KEYS;
+        r.files[r.n_files++] = &files[i];
+    }
+    emit(arg, META_RECORD(DELETION_DEFAULTS, .deletion_defaults = &r));
+    (void)kb_free((void *)r.files);
+    (void)kb_free(files);
+}
+
+void meta_deletion_emit(const struct meta_image *image, meta_emit_fn *emit, void *arg)
+{
+    if (image->deletion != NULL)
+        emit_defaults(image->deletion, emit, arg);
+    if (image->confirmed_ms != 0)
+        emit(arg, META_RECORD(CONFIRMED_MS, .confirmed_ms = image->confirmed_ms));
+}
+
+/* ---- the controller ---- */
+
+/* What the files that have a say on one key contain. */
+struct file_range {
+    int64_t lowest, highest; /* META_KEEP_ALL and 0 without a file */
+    size_t count;
+    bool complete; /* no node's file is unknown */
+    bool edited;   /* a node has come back with another value */
+};
+
+static struct file_range range_of(const struct meta_image *image, struct meta_deletion *next,
+                                  enum meta_deletion_key key)
+{
+    struct file_range range = {.lowest = META_KEEP_ALL, .complete = true};
+    for (size_t i = 0; i < image->brokers_count; i++) {
+        const struct meta_broker *b = image->brokers[i];
+        const struct meta_deletion_file *file = find_file(next, b->id);
+        const struct meta_deletion_file *old = find_file(image->deletion, b->id);
+        if (!meta_deletion_key_concerns(image, b, key))
+            continue;
+        range.complete &= file != NULL;
+        if (file == NULL)
+            continue;
+        int64_t value = file->defaults.values[key];
+        range.lowest = value < range.lowest ? value : range.lowest;
+        range.highest = value > range.highest ? value : range.highest;
+        range.count++;
+        range.edited |= old != NULL && old->defaults.values[key] != value &&
+                        meta_broker_directory(b, &old->directory) != NULL;
+    }
+    return range;
+}
+
+/* Rule 19.6. Only an edit that makes the files equal lowers the cluster's value. */
+static int64_t decide(const struct meta_image *image, int64_t recorded, struct file_range files)
+{
+    if (files.count == 0 || !files.complete)
+        return recorded;
+    if ((files.lowest == files.highest || KB_MUTANT("defaults-follow-one-edit")) &&
+        (files.edited || KB_MUTANT("defaults-follow-remaining-nodes")) &&
+        !KB_MUTANT("defaults-never-shorten"))
+        return files.lowest;
+    /* Before the first topic, the order in which the nodes started must not matter. */
+    bool is_new = image->deletion == NULL || image->topics_count == 0;
+    int64_t least = is_new || KB_MUTANT("defaults-follow-longest-file") ? files.highest
+                                                                        : files.lowest;
+    return least > recorded ? least : recorded;
+}
+
+static struct meta_deletion *gather_files(const struct meta_image *image, meta_file_fn *file_of,
+                                          void *arg)
+{
+    struct meta_deletion *next = kb_calloc(1, size_for(image->brokers_count));
+    for (size_t i = 0; i < image->brokers_count; i++) {
+        const struct meta_broker *b = image->brokers[i];
+        const struct meta_deletion_defaults *heard = file_of(arg, b);
+        const struct meta_deletion_file *old = find_file(image->deletion, b->id);
+        if (heard != NULL)
+            next->files[next->files_count++] =
+                (struct meta_deletion_file){b->id, b->directories[0].id, *heard};
+        else if (old != NULL)
+            next->files[next->files_count++] = *old;
+    }
+    return next;
+}
+
+static bool is_same(const struct meta_deletion *a, const struct meta_deletion *b)
+{
+    bool same = a != NULL && a->files_count == b->files_count &&
+                memcmp(&a->cluster, &b->cluster, sizeof(a->cluster)) == 0;
+    for (size_t i = 0; same && i < a->files_count; i++) {
+        const struct meta_deletion_file *x = &a->files[i];
+        const struct meta_deletion_file *y = &b->files[i];
+        same = x->node_id == y->node_id && kb_uuid_equal(&x->directory, &y->directory) &&
+               memcmp(&x->defaults, &y->defaults, sizeof(x->defaults)) == 0;
+    }
+    return same;
+}
+
+static void add_record(void *records, const Kc__Record *record)
+{
+    meta_records_add(records, record);
+}
+
+void meta_controller_record_defaults(struct meta_controller *c, meta_file_fn *file_of, void *arg,
+                                     struct meta_result *result)
+{
+    const struct meta_image *image = c->image;
+    const struct meta_deletion *old = image->deletion;
+    if (!meta_kvorum_at_least(image, META_KVORUM_V11))
+        return;
+    struct meta_deletion *next = gather_files(image, file_of, arg);
+    bool ready = true;
+    bool shortened = false;
+    for (enum meta_deletion_key key = 0; key < META_DELETION_KEYS; key++) {
+        struct file_range files = range_of(image, next, key);
+        int64_t recorded = old != NULL ? old->cluster.values[key] : 0;
+        /* The first record must keep what any file keeps, also that of a node that is down. */
+        ready &= old != NULL || (files.complete && files.count > 0);
+        next->cluster.values[key] = decide(image, recorded, files);
+        shortened |= next->cluster.values[key] < recorded;
+    }
+    if (ready && !is_same(old, next)) {
+        emit_defaults(next, add_record, &result->records);
+        if (shortened)
+            meta_note(result, "event=deletion_defaults_shortened");
+    }
+    (void)kb_free(next);
+}
+
+void meta_controller_confirm_time(struct meta_controller *c, int64_t wall_ms,
+                                  struct meta_result *result)
+{
+    const struct meta_image *image = c->image;
+    KB_ASSERT(wall_ms > 0);
+    /* With more voters, a broker whose metadata is current hears a majority of their clocks. */
+    if (!meta_kvorum_at_least(image, META_KVORUM_V11) || image->voters_count != 1 ||
+        image->brokers_count < 2)
+        return;
+    const struct meta_broker *voter = meta_image_broker(image, image->voters[0].id);
+    if (voter != NULL && !voter->controller_only)
+        meta_records_add(&result->records, META_RECORD(CONFIRMED_MS, .confirmed_ms = wall_ms));
+}

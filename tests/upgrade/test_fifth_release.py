@@ -1,0 +1,74 @@
+"""Upgrades from release 0.7.0, whose nodes delete by the defaults of a majority."""
+import time
+
+import growth
+import pytest
+import stored_state
+import test_fourth_release
+import test_retention
+import wire
+from admin_command import Admin
+from applications import Application, retry
+from load import wait_until
+from rolling import feature, finalize, start, stop, wait_healthy
+
+RELEASE = "FIFTH"
+PROMPT = {"log.retention.check.interval.ms": 100}
+MONTH_MS = 30 * 86400 * 1000
+
+
+@pytest.mark.parametrize("layout", [pytest.param("combined-plaintext", marks=pytest.mark.smoke), "separate-mtls"])
+def test_stored_state(bench, old, note):
+    stored_state.upgrade_and_roll_back(bench, old, note, test_fourth_release.State)
+
+
+@pytest.mark.parametrize("layout", [pytest.param("combined-plaintext", marks=pytest.mark.smoke), "separate-mtls"])
+def test_default_retention_goes_on(bench, old):
+    test_retention.test_retention_goes_on(bench, old)
+
+
+@pytest.mark.smoke
+def test_nodes_that_join_before_finalizing_delete_nothing(bench, old):
+    def ask(api, version, **fields):
+        return retry(api, lambda: Application.ask(None, first, api, version, **fields))
+
+    def write_old_record(topic):
+        batch = wire.batch([b"v"], timestamp=int(time.time() * 1000) - MONTH_MS)
+        return wire.produce_result(ask("Produce", 9, acks=-1, timeout_ms=10000, topic_data=[
+            {"name": topic, "partition_data": [{"index": 0, "records": batch}]}]))[1]
+
+    def start_of(topic):
+        return ask("ListOffsets", 1, replica_id=-1, topics=[
+            {"name": topic, "partitions": [{"partition_index": 0, "timestamp": -2}]}])["topics"][0]["partitions"][0]["offset"]
+
+    def expect_kept():
+        offset = write_old_record("timed")
+        wait_until("a topic's own retention applies", lambda: start_of("timed") > offset)
+        assert start_of("kept") == 0
+
+    cluster = bench.cluster(1, PROMPT | {"log.retention.hours": -1})
+    first, voters = cluster.broker(1), cluster.voters()
+    first.binary = old
+    bench.start(cluster)
+    admin = Admin(bench.binary, [first])
+    admin("topic", "create", "kept", "-p", "1")
+    admin("topic", "create", "timed", "-p", "1", "-c", "retention.ms=1000")
+    write_old_record("kept")
+    stop(first)
+    start(first, bench.binary)
+    joining = [growth.new_node(cluster, PROMPT | {"controller.quorum.voters": voters}) for _ in range(2)]
+    for binary in old, bench.binary:
+        for node in joining:
+            if node.alive():
+                stop(node)
+            start(node, binary)
+            wait_until(f"node {node.id} is ready", lambda node=node: bench.healthy(cluster, node))
+        wait_until("status names the difference", lambda: admin.run("status", code=None).stdout, accept=lambda text: "log.retention.ms" in text)
+        expect_kept()
+    assert feature(admin)["finalized"] == 10
+    finalize(admin)
+    for node in joining:
+        stop(node)
+        start(node, bench.binary)
+    wait_healthy(bench, cluster)
+    expect_kept()
