@@ -16,6 +16,13 @@
 #include "replication/log/trim.h"
 #include "replication/log/format/volume.h"
 
+/* A batch that must go before a trim of its segment is worthwhile. */
+struct log_trim_point {
+    uint64_t end_position; /* 0: not known */
+    int64_t last_offset;
+    int64_t newest_ms; /* of the batches up to it that were above the log's start */
+};
+
 struct log_segment {
     int64_t base_offset;
     uint32_t serial;     /* another one for each file that this life has met */
@@ -27,6 +34,7 @@ struct log_segment {
     int64_t made_wall_ms;    /* when this life first saw it */
     int64_t written_wall_ms; /* the last append */
     struct log_age_check age_check;
+    struct log_trim_point trim_points[LOG_TRIM_FULL]; /* by reason */
     /* Bytes below sound_to and from sound_from on were written or checked in this life. All others
      * are checked before they are given out, resident or not (rule 10.4): a read that found damage
      * further on, and readahead, make pages resident that nobody has looked at. A read that meets

@@ -12,7 +12,8 @@
 #include "replication/log/recover.h"
 
 enum {
-    GAIN_DIVISOR = 4, /* a trim frees at least this part, or each pass would copy for little */
+    SMALL_DIVISOR = 8192,     /* a segment below this part of segment.bytes waits for a full disk */
+    BYTES_PER_MS = 100 << 10, /* the assumed speed of a trim */
     WRITE_BYTES = 256 << 10,
     TRIM_WHOLE = LOG_TRIM_NO_ROOM + 1, /* of the copy job: nothing of the segment stays */
 };
@@ -38,6 +39,7 @@ struct trim {
     struct log_producers *producers; /* as of the new base; may be NULL */
     struct log_segment_facts facts;  /* of the new segment */
     struct log_index index;
+    struct log_trim_point point; /* if too little would be freed */
 };
 
 struct trim_job {
@@ -67,6 +69,13 @@ static struct trim *trim_of(struct kb_job *job)
     return ((struct trim_job *)LOG_JOB_OF(job))->trim;
 }
 
+/* A trim frees at least this much, or each pass would copy for little. */
+static uint64_t least_gain(enum log_trim_reason reason, uint64_t segment_bytes)
+{
+    uint64_t divisor = reason == LOG_TRIM_ROUTINE ? 2 : 4;
+    return (segment_bytes + divisor - 1) / divisor;
+}
+
 static bool is_expired(const struct log_config *c, int64_t timestamp, int64_t wall_ms)
 {
     return c->cleanup_delete && c->retention_ms >= 0 && wall_ms > timestamp &&
@@ -89,14 +98,18 @@ struct copy {
     int write_error;
 };
 
+static int64_t timestamp_of(const struct trim *t, const struct log_head *h)
+{
+    return h->max_timestamp >= 0 ? h->max_timestamp : t->old_newest_ms;
+}
+
 static int skip_batch(void *arg, const struct log_head *h, const uint8_t *batch, uint64_t position)
 {
     struct copy *c = arg;
     struct trim *t = c->trim;
     struct log_producer_batch b;
-    int64_t timestamp = h->max_timestamp >= 0 ? h->max_timestamp : t->old_newest_ms;
     bool goes = h->last_offset < t->start ||
-                is_expired(&t->config, timestamp, t->request.wall_ms) ||
+                is_expired(&t->config, timestamp_of(t, h), t->request.wall_ms) ||
                 is_surplus(&t->config, t->log_bytes - position - h->size);
     if (!goes && !KB_MUTANT("trim-ignores-retention"))
         return 1;
@@ -106,6 +119,29 @@ static int skip_batch(void *arg, const struct log_head *h, const uint8_t *batch,
         log_producers_advance(t->producers, h->last_offset + 1);
     }
     return 0;
+}
+
+/* If not even the first batch goes, that one is reason enough to wait. */
+static int extend_point(void *arg, const struct log_head *h, const uint8_t *batch,
+                        uint64_t position)
+{
+    struct trim *t = arg;
+    t->point.end_position = position + h->size;
+    t->point.last_offset = h->last_offset;
+    if (h->last_offset >= t->start && timestamp_of(t, h) > t->point.newest_ms)
+        t->point.newest_ms = timestamp_of(t, h);
+    return position == 0 || t->point.end_position >= least_gain(t->request.reason, t->old_bytes);
+}
+
+/* Continues the scan, so that later passes need not read the segment to learn that it is too early.
+ */
+static void find_point(struct kb_fs *fs, struct kb_fd *fd, struct log_scan *scan, struct trim *t)
+{
+    scan->fn = extend_point;
+    scan->arg = t;
+    scan->stop_offset = INT64_MAX;
+    if (log_scan_run(fs, fd, scan) < 0)
+        t->point = (struct log_trim_point){0};
 }
 
 static int write_pending(struct copy *c)
@@ -130,6 +166,16 @@ static int copy_batch(void *arg, const struct log_head *h, const uint8_t *batch,
     return c->pending.size >= WRITE_BYTES ? write_pending(c) : 0;
 }
 
+/* Producers go on writing, and must not find the disk full because of the copy. */
+static int admit_early(struct kb_fs *fs, const struct trim *t, uint64_t bytes)
+{
+    uint64_t free_bytes = 0;
+    int r = kb_fs_free_bytes(fs, t->dir, &free_bytes);
+    if (r == 0 && free_bytes < 2 * bytes) /* also without a reserve */
+        r = -KB_ENOSPC;
+    return r < 0 ? r : log_volume_admit(fs, &t->limits, 2 * bytes);
+}
+
 /* Continues the scan. A read error is for the scrub to judge, but a write error is final (9.3). */
 static int copy_tail(struct copy *c, struct kb_fd *from, struct log_scan *scan)
 {
@@ -138,7 +184,9 @@ static int copy_tail(struct copy *c, struct kb_fd *from, struct log_scan *scan)
     bool intact = false;
     scan->fn = copy_batch;
     scan->stop_offset = INT64_MAX;
-    int r = log_volume_borrow(c->fs, &t->limits, t->old_bytes - scan->position);
+    uint64_t bytes = t->old_bytes - scan->position;
+    int r = t->request.reason == LOG_TRIM_FULL ? log_volume_borrow(c->fs, &t->limits, bytes)
+                                               : admit_early(c->fs, t, bytes);
     if (r == 0)
         r = kb_fs_open(c->fs, path, KB_FS_WRITE | KB_FS_CREATE | KB_FS_TRUNCATE, &c->fd);
     if (r == 0) {
@@ -182,10 +230,15 @@ static int copy_run(struct kb_job *job, struct kb_fs *fs)
     if (r == 0)
         r = log_scan_run(fs, fd, &scan);
     t->facts.base_offset = scan.next_offset;
-    if (r < 0 || scan.bad || scan.position * GAIN_DIVISOR < t->old_bytes)
+    if (r < 0 || scan.bad) {
         r = LOG_TRIM_SKIPPED;
-    else
+    } else if (scan.position < least_gain(t->request.reason, t->old_bytes)) {
+        if (t->request.reason != LOG_TRIM_FULL)
+            find_point(fs, fd, &scan, t);
+        r = LOG_TRIM_SKIPPED;
+    } else {
         r = scan.position == t->old_bytes ? TRIM_WHOLE : copy_tail(&c, fd, &scan);
+    }
     t->facts.max_timestamp = t->index.max_timestamp;
     t->facts.max_timestamp_offset = t->facts.base_offset + t->index.max_timestamp_relative;
     (void)kb_fs_close(fs, fd);
@@ -360,6 +413,10 @@ static void copied(struct log *log, struct log_job *j, int result)
     const struct trim *t = ((struct trim_job *)j)->trim;
     bool fresh = log_is_open(log) && log->failure == 0 && !log->damaged &&
                  log->generation == t->generation;
+    if (fresh && t->point.end_position != 0) {
+        KB_ASSERT(log->segments[0]->serial == t->serial);
+        log->segments[0]->trim_points[t->request.reason] = t->point;
+    }
     if (fresh && (result == LOG_TRIM_DONE || result == TRIM_WHOLE)) {
         KB_ASSERT(log->segments[0]->serial == t->serial);
         KB_ASSERT(t->facts.base_offset <= t->request.bound);
@@ -428,14 +485,44 @@ static void begin(struct log *log, struct log_step *step)
     log_job_background(log, &job->j, copy_run, copied, job_release);
 }
 
-uint64_t log_trim_estimate(const struct log *log, int64_t wall_ms, int64_t bound)
+bool log_trim_should_wait(const struct log *log)
+{
+    if (!log_clean_allowed(log) || log->rolling)
+        return true;
+    const struct log_segment *active = log_active(log);
+    int64_t age_ms = kb_env_wall_ms(log->env) - active->made_wall_ms;
+    uint64_t bytes_per_ms = active->size_bytes / (uint64_t)(age_ms > 0 ? age_ms : 1);
+    uint64_t appended = bytes_per_ms * (log->segments[0]->size_bytes / BYTES_PER_MS);
+    return log->segment_count > 1 && appended > 0 &&
+           active->size_bytes + appended > log->config.segment_bytes;
+}
+
+static bool point_goes(const struct log *log, const struct log_trim_point *point,
+                       const struct log_trim *trim)
+{
+    return point->last_offset < trim->bound &&
+           (point->last_offset < log->start ||
+            is_expired(&log->config, point->newest_ms, trim->wall_ms) ||
+            is_surplus(&log->config, log_written_bytes(log) - point->end_position));
+}
+
+uint64_t log_trim_estimate(const struct log *log, const struct log_trim *trim)
 {
     const struct log_config *c = &log->config;
     const struct log_segment *s = log->segments[0];
-    if (!log_clean_allowed(log) || log->rolling || s->size_bytes == 0 || bound <= s->base_offset)
+    int64_t wall_ms = trim->wall_ms;
+    if (!log_clean_allowed(log) || log->rolling || s->size_bytes == 0 ||
+        trim->bound <= s->base_offset)
         return 0;
+    if (trim->reason != LOG_TRIM_FULL) {
+        const struct log_trim_point *point = &s->trim_points[trim->reason];
+        if (s->size_bytes < c->segment_bytes / SMALL_DIVISOR)
+            return 0;
+        if (point->end_position != 0 && point->end_position <= s->size_bytes)
+            return point_goes(log, point, trim) ? s->size_bytes : 0;
+    }
     uint64_t size = log_written_bytes(log);
-    uint64_t gain = s->size_bytes / GAIN_DIVISOR;
+    uint64_t gain = least_gain(trim->reason, s->size_bytes);
     int64_t oldest_ms = s->first_timestamp >= 0 ? s->first_timestamp : log_segment_newest_ms(s);
     if (log->start > s->base_offset || is_expired(c, oldest_ms, wall_ms) ||
         (size >= gain && is_surplus(c, size - gain)))

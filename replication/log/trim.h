@@ -3,17 +3,25 @@
 
 #include "replication/log/log.h"
 
-/* Retention inside the first segment, for a full disk (rule 9.8). The batches that must stay are
- * copied to a new segment, and the old one is removed at once. Its readers get an error. */
+/* Retention inside the first segment, for a full or almost full disk (rule 9.8). The batches that
+ * must stay are copied to a new segment, and the old one is removed at once. Its readers get an
+ * error. */
 
 enum log_trim_result {
     LOG_TRIM_DONE = 0,
     LOG_TRIM_SKIPPED, /* too little would be freed, the log changed, or the segment is corrupt */
-    LOG_TRIM_NO_ROOM, /* the batches that must stay do not fit into the free space and the reserve
-                       */
+    LOG_TRIM_NO_ROOM, /* the batches that must stay do not fit */
+};
+
+/* Only the last one may use the reserve. The others leave as much space free as they take. */
+enum log_trim_reason {
+    LOG_TRIM_ROUTINE, /* frees at least half, so all copies together are smaller than the segment */
+    LOG_TRIM_ORDERED, /* after a shorter retention or a deletion; frees at least a quarter */
+    LOG_TRIM_FULL,    /* frees at least a quarter */
 };
 
 struct log_trim {
+    enum log_trim_reason reason;
     int64_t wall_ms; /* as for log_clean_by_retention */
     int64_t bound;   /* records from here on stay */
     /* The records below offset may go. The owner agrees by raising the log's start to it. */
@@ -23,8 +31,10 @@ struct log_trim {
     void *user;
 };
 
+/* A trim cannot start now, or the log's next roll would have to wait for it, and so its appends. */
+bool log_trim_should_wait(const struct log *log);
 /* An upper estimate of the bytes that a trim would free. 0: do not start one. 1: not known. */
-uint64_t log_trim_estimate(const struct log *log, int64_t wall_ms, int64_t bound);
+uint64_t log_trim_estimate(const struct log *log, const struct log_trim *trim);
 /* One at a time, and only after a positive estimate. An active first segment is rolled. */
 void log_trim(struct log *log, const struct log_trim *trim);
 

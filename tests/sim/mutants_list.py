@@ -27,6 +27,7 @@ mutant("records-take-reserve", "P30", "records take space without looking at the
 mutant("reserve-not-restored", "P31", "a running broker never restores its reserve")
 mutant("full-disk-waits-for-round", "P31", "a full broker waits for the periodic retention check and the deletion delay")
 mutant("full-disk-keeps-segment", "P31", "a full broker removes only whole segments")
+mutant("almost-full-keeps-segment", "P31", "an almost full broker removes only whole segments")
 mutant("full-follower-waits", "P31", "a full follower fetches nothing until it has space",
        "node_full_disk", "a follower's own retention usually frees it as well")
 mutant("trim-ignores-retention", "P16", "a trim removes all committed batches of the segment", "log_trim", "few seeds trim a checked topic")

@@ -13,7 +13,9 @@
 
 struct sim_disk_settings {
     uint64_t capacity_bytes; /* 0 = endless */
-    bool no_allocate;        /* kb_fs_allocate answers -KB_EUNSUPPORTED */
+    uint64_t
+        foreign_bytes; /* other programs use so much more, which only the volume's size shows */
+    bool no_allocate;  /* kb_fs_allocate answers -KB_EUNSUPPORTED */
     /* The n-th call of a job from now that changes or syncs anything answers -KB_ENOSPC: real file
      * systems need space for names and journals, too. Counts down; 0 = none. */
     uint32_t no_space_at;

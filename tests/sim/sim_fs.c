@@ -263,7 +263,9 @@ static int fs_volume(struct kb_fs *fs, const char *path, struct kb_fs_volume *re
     int r = fs_free_bytes(fs, path, &ret->free_bytes);
     if (r < 0)
         return r;
-    ret->total_bytes = ret->free_bytes + sim_disk_used_bytes(locate(fs, path).disk);
+    struct sim_disk *d = locate(fs, path).disk;
+    ret->total_bytes = ret->free_bytes + sim_disk_used_bytes(d) +
+                       sim_disk_settings(d)->foreign_bytes;
     ret->path = kb_strdup(path);
     return 0;
 }

@@ -187,8 +187,7 @@ static inline bool cli_topic_is_internal(const char *name)
 }
 /* It reports a problem, or has recently refused ordinary requests at a limit. */
 bool cli_node_has_problem(const Kvorum__StatusResponse *s);
-/* Less than 15 % is free: of this volume, or of the node's fullest. */
-bool cli_volume_is_almost_full(uint64_t free_bytes, uint64_t total_bytes);
+/* Less than 15 % of the node's fullest volume is free. */
 bool cli_disk_is_almost_full(const Kvorum__StatusResponse *s);
 /* One of its bootstrap servers responds but cannot be part of its cluster. */
 bool cli_node_refuses_server(const Kvorum__StatusResponse *s);

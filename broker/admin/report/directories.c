@@ -1,5 +1,6 @@
 #include "broker/admin/report/directories.h"
 #include "broker/admin/report/space.h"
+#include "proto/cluster/space.h"
 
 static const Kvorum__StatusBroker *broker_in(const Kvorum__StatusResponse *view, int32_t node_id)
 {
@@ -153,7 +154,7 @@ static void tell_warning(const struct cli_node *n, const struct cli_directory *d
         if (d->replicas == 0)
             tell_offline(n, d, name, text);
     } else if (v != NULL && !cli_directory_is(d, "full") &&
-               cli_volume_is_almost_full(v->free_bytes, v->total_bytes)) {
+               kc_volume_is_almost_full(v->free_bytes, v->total_bytes)) {
         kb_buf_printf(text, "log directory %s of node %d is %.0f %% full, with %s free. ", name,
                       n->id, 100 - (double)v->free_bytes * 100 / (double)v->total_bytes,
                       CLI_BYTES_TEXT(v->free_bytes));

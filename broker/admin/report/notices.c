@@ -7,12 +7,12 @@
 #include "broker/admin/report/mirrors.h"
 #include "broker/admin/report/space.h"
 #include "broker/tls/certificate.h"
+#include "proto/cluster/space.h"
 
 enum {
     LIMIT_PROBLEM_MS = 30000, /* refused clients retry more often than this */
     LIMIT_WARNING_MS = 3600000,
     DAY_MS = 86400000,
-    FREE_PERCENT_MIN = 15,
 };
 
 void cli_sentence_add(json_t *list, struct kb_buf *text)
@@ -128,14 +128,9 @@ void cli_node_problems(const Kvorum__StatusResponse *s, json_t *list)
     report_servers(s, list);
 }
 
-bool cli_volume_is_almost_full(uint64_t free_bytes, uint64_t total_bytes)
-{
-    return (double)free_bytes * 100 < (double)total_bytes * FREE_PERCENT_MIN;
-}
-
 bool cli_disk_is_almost_full(const Kvorum__StatusResponse *s)
 {
-    return cli_volume_is_almost_full(s->volume_free_bytes, s->volume_bytes);
+    return kc_volume_is_almost_full(s->volume_free_bytes, s->volume_bytes);
 }
 
 static void warn_of_space(const Kvorum__StatusResponse *s, json_t *list)

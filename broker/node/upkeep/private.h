@@ -12,6 +12,10 @@ struct upkeep_replica {
         bool running;
         uint64_t began_ms, next_ms;
         int64_t bound; /* of the last one */
+        /* In an almost full directory: */
+        bool wanted, ordered; /* a trim is to be tried; for LOG_TRIM_ORDERED */
+        bool expires;         /* retention has run, so it may pass the log's start */
+        int64_t start;        /* of the log, when a deletion last made it wanted */
     } trim;
     struct {
         int64_t blocked_end; /* where the segments of a pass without progress ended; else 0 */
@@ -40,6 +44,7 @@ struct node_upkeep {
     struct node_savepoints *savepoints;
     struct node_scrub *scrub;
     struct node_repairs *repairs;
+    uint64_t early_trim_ms[KB_DISKS_MAX]; /* by disk: when node_trim_early looks again */
 };
 void node_retention_start(struct node_upkeep *u);
 void node_compaction_start(struct node_upkeep *u);
@@ -59,6 +64,11 @@ bool node_retention_may_run(struct node *n);
 void node_retention_begin_round(struct node *n);
 void node_retention_configure(struct node_partition *p, const struct log_config *config);
 void node_trim_next(struct node_dir *d);
+/* p has applied its retention to whole segments. An almost full directory goes on inside one. */
+void node_trim_after_retention(struct node_partition *p);
+/* Starts at most one of those trims, or one for deleted records, in a directory that is not full.
+ */
+void node_trim_early(struct node_dir *d);
 void node_trim_clear_notice(struct node *n);
 void node_scrub_progress(const struct node *n, uint64_t *ret_bytes, uint64_t *ret_percent);
 

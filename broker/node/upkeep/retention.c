@@ -66,6 +66,7 @@ static void retain(struct node_partition *p)
     if (u->retention_has_more && n->upkeep->retention->go_on_ms == 0)
         n->upkeep->retention->go_on_ms = node_now(n) + RETENTION_PAUSE_MS;
     log_removal(p, removed);
+    node_trim_after_retention(p);
     if (log_start_offset(log_of(p)) != start)
         node_log_start_delete(p, log_start_offset(log_of(p)));
 }
@@ -143,6 +144,7 @@ void node_retention_configure(struct node_partition *p, const struct log_config 
         return;
     node_partition_upkeep(p)->retention_has_more = true;
     node_partition_upkeep(p)->trim.next_ms = 0;
+    node_partition_upkeep(p)->trim.ordered = true;
     node_partition_node(p)->upkeep->retention->go_on_ms = node_now(node_partition_node(p));
 }
 
@@ -231,6 +233,10 @@ static void retain_if_due(struct node_task *task)
         retain_share(n);
     if (t->go_on_ms != 0 && now_ms >= t->go_on_ms)
         retain_more(n);
+    for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
+        if (!is_short_of_space(d, now_ms) && !KB_MUTANT("almost-full-keeps-segment"))
+            node_trim_early(d);
+    }
 }
 
 void node_retention_start(struct node_upkeep *u)

@@ -1,15 +1,18 @@
-/* Chooses the log whose first segment a full directory trims next (rule 9.8). */
+/* Chooses the log whose first segment a full or almost full directory trims next (rule 9.8). */
 #include "broker/node/partition/deletable.h"
 #include "broker/node/partition/local_retention.h"
 #include "broker/node/partition/log_start.h"
+#include "proto/cluster/space.h"
+#include "replication/log/dir/dir.h"
 #include "replication/log/trim.h"
 #include "broker/node/base/notices.h"
 #include "broker/node/upkeep/private.h"
 #include "broker/node/partition/remote.h"
 
 enum {
-    PAUSE_FACTOR = 4, /* a trim that freed nothing may have read a whole segment */
-    PAUSE_MS = 1000,  /* in addition, while its bound stays the same */
+    PAUSE_FACTOR = 4,      /* a trim that freed nothing may have read a whole segment */
+    PAUSE_MS = 1000,       /* in addition, while its bound stays the same */
+    EARLY_PAUSE_MS = 1000, /* between two passes over the logs of a directory that is not full */
 };
 #define NOTICE_KEY "retention:no_room"
 
@@ -60,6 +63,19 @@ static void on_done(struct log *log, void *user, int result)
         report_no_room(p);
 }
 
+/* Clients still use the disk, so these trims get at most half of the time. */
+static void on_early_done(struct log *log, void *user, int result)
+{
+    struct node_partition *p = user;
+    struct node *n = node_partition_node(p);
+    struct upkeep_trim *t = &node_partition_upkeep(p)->trim;
+    KB_ASSERT(t->running);
+    t->running = false;
+    n->upkeep->early_trim_ms[node_partition_dir(p)->disk] = 2 * node_now(n) - t->began_ms;
+    if (result == LOG_TRIM_NO_ROOM)
+        kb_log_warn("retention", "event=trim_no_room tp=%s", node_partition_name(p));
+}
+
 /* Full brokers may free their space in turn, when each one's return advances the high watermark of
  * the next. A pause at each of them would add up. */
 static bool is_paused(const struct node_partition *p, uint64_t now_ms)
@@ -68,12 +84,44 @@ static bool is_paused(const struct node_partition *p, uint64_t now_ms)
     return t->next_ms != 0 && now_ms < t->next_ms + (bound_of(p) > t->bound ? 0 : PAUSE_MS);
 }
 
-/* One at a time, because they share the free space; the largest gain first. */
+struct candidate {
+    struct log_trim trim; /* its user is the partition; NULL: none */
+    uint64_t bytes;
+};
+
+/* Keeps the one with the largest gain. False if p has nothing to free. */
+static bool consider(struct node_partition *p, enum log_trim_reason reason, int64_t bound,
+                     struct candidate *best)
+{
+    const struct log_trim trim = {.reason = reason,
+                                  .wall_ms = node_retention_wall_ms(p),
+                                  .bound = bound,
+                                  .on_expired = on_expired,
+                                  .done = reason == LOG_TRIM_FULL ? on_done : on_early_done,
+                                  .user = p};
+    uint64_t bytes = log_trim_estimate(log_of(p), &trim);
+    if (bytes > best->bytes)
+        *best = (struct candidate){trim, bytes};
+    return bytes > 0;
+}
+
+static void start(const struct log_trim *trim)
+{
+    struct node_partition *p = trim->user;
+    struct upkeep_trim *t = &node_partition_upkeep(p)->trim;
+    KB_ASSERT(!t->running);
+    t->running = true;
+    t->wanted = t->ordered = false;
+    t->began_ms = node_now(node_partition_node(p));
+    t->bound = trim->bound;
+    log_trim(log_of(p), trim);
+}
+
+/* One at a time, because they share the free space. */
 void node_trim_next(struct node_dir *d)
 {
     struct node *n = d->node;
-    struct node_partition *best = NULL;
-    uint64_t best_bytes = 0;
+    struct candidate best = {0};
     uint64_t now_ms = node_now(n);
     if (!meta_kvorum_at_least(n->image, META_KVORUM_V6))
         return;
@@ -83,23 +131,78 @@ void node_trim_next(struct node_dir *d)
             continue;
         if (node_partition_upkeep(p)->trim.running)
             return;
-        if (!may_trim(p) || is_paused(p, now_ms))
-            continue;
-        uint64_t bytes = log_trim_estimate(log_of(p), node_retention_wall_ms(p), bound_of(p));
-        if (bytes > best_bytes) {
-            best = p;
-            best_bytes = bytes;
-        }
+        if (may_trim(p) && !is_paused(p, now_ms))
+            (void)consider(p, LOG_TRIM_FULL, bound_of(p), &best);
     }
-    if (best == NULL)
+    if (best.bytes > 0)
+        start(&best.trim);
+}
+
+/* ---- before the directory is full ---- */
+
+static bool is_almost_full(const struct node_dir *d)
+{
+    const struct log_volume *v = d->state == NODE_DIR_ONLINE ? log_dir_volume(d->store) : NULL;
+    return v != NULL && kc_volume_is_almost_full(v->free_bytes, v->total_bytes);
+}
+
+void node_trim_after_retention(struct node_partition *p)
+{
+    struct upkeep_trim *t = &node_partition_upkeep(p)->trim;
+    t->expires = true;
+    t->wanted |= is_almost_full(node_partition_dir(p));
+}
+
+static void note_deletion(struct node_partition *p)
+{
+    struct upkeep_trim *t = &node_partition_upkeep(p)->trim;
+    int64_t start = log_start_offset(log_of(p));
+    if (start == t->start || start <= log_segment_info(log_of(p), 0).base_offset)
         return;
-    struct upkeep_trim *t = &node_partition_upkeep(best)->trim;
-    *t = (struct upkeep_trim){.running = true, .began_ms = now_ms, .bound = bound_of(best)};
-    log_trim(log_of(best), &(struct log_trim){.wall_ms = node_retention_wall_ms(best),
-                                              .bound = t->bound,
-                                              .on_expired = on_expired,
-                                              .done = on_done,
-                                              .user = best});
+    t->start = start;
+    t->wanted = t->ordered = true;
+}
+
+/* Returns whether p still wants a trim. Whole segments go first, because that needs no reading. */
+static bool consider_early(struct node_partition *p, struct candidate *best)
+{
+    const struct upkeep_replica *u = node_partition_upkeep(p);
+    if (u->retention_has_more || log_trim_should_wait(log_of(p)) ||
+        node_partition_deletable_end(p, NODE_DELETE_LOCAL) < 0)
+        return true;
+    int64_t bound = bound_of(p);
+    if (!u->trim.expires && bound > log_start_offset(log_of(p)))
+        bound = log_start_offset(log_of(p));
+    return consider(p, u->trim.ordered ? LOG_TRIM_ORDERED : LOG_TRIM_ROUTINE, bound, best);
+}
+
+/* A log that wants a trim gets it even if another one has ended the warning. So an operator's
+ * change frees what its plan said. */
+void node_trim_early(struct node_dir *d)
+{
+    struct node *n = d->node;
+    struct candidate best = {0};
+    if (node_now(n) < n->upkeep->early_trim_ms[d->disk] ||
+        !meta_kvorum_at_least(n->image, META_KVORUM_V6))
+        return;
+    n->upkeep->early_trim_ms[d->disk] = node_now(n) + EARLY_PAUSE_MS;
+    bool almost_full = is_almost_full(d);
+    bool running = false;
+    for (struct node_partition *p = node_partition_first(n); p != NULL;
+         p = node_partition_next(p)) {
+        struct upkeep_trim *t = &node_partition_upkeep(p)->trim;
+        if (node_partition_dir(p) != d)
+            continue;
+        running |= t->running;
+        if (t->running || !(almost_full || t->wanted) || !may_trim(p))
+            continue;
+        if (almost_full)
+            note_deletion(p);
+        if (t->wanted && !consider_early(p, &best))
+            t->wanted = t->ordered = false;
+    }
+    if (!running && best.bytes > 0)
+        start(&best.trim);
 }
 
 void node_trim_clear_notice(struct node *n)

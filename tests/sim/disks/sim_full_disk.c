@@ -1,6 +1,8 @@
 #include "tests/sim/disks/sim_full_disk.h"
 
 #include "broker/node/base/state.h"
+#include "broker/node/partition/partition.h"
+#include "broker/node/partition/query.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "proto/base/prng.h"
@@ -10,9 +12,12 @@
 #include "tests/sim/disks/sim_mounts.h"
 
 #define RESERVE_PATH "/data/kvorum.reserve"
+#define FOREIGN_BYTES (UINT64_C(1) << 44) /* makes even an endless disk almost full */
 
 enum {
     EVERY_SEEDS = 4,
+    ALMOST_FULL_SEEDS = 8,
+    EARLY_BYTES = 200 << 10,   /* in one segment of an almost full disk */
     RESERVE_BYTES = 256 << 10, /* its margin holds the metadata of this phase */
     ROOM_BYTES = 800 << 10,    /* of each disk before the fill, at least */
     ROOM_SPREAD_BYTES = 100 << 10,
@@ -32,7 +37,7 @@ struct sim_full_disk {
     struct sim_cluster *cluster;
     struct sim_world *world;
     struct kb_prng prng;
-    bool fills;
+    bool fills, almost_full;
     uint64_t reserve_bytes;
     struct place {
         struct sim_disk *disk;
@@ -51,6 +56,7 @@ struct sim_full_disk *sim_full_disk_new(uint64_t seed, struct sim_checks *checks
     f->checks = checks;
     kb_prng_init(&f->prng, seed ^ UINT64_C(0x66756c6c));
     f->fills = kb_prng_below(&f->prng, EVERY_SEEDS) == 0;
+    f->almost_full = kb_prng_below(&f->prng, ALMOST_FULL_SEEDS) == 0;
     return f;
 }
 
@@ -96,6 +102,7 @@ void sim_full_disk_watch(struct sim_full_disk *f, struct sim_cluster *cluster)
         for (uint32_t number = 0; number < sim_host_disks(host); number++) {
             struct sim_disk *d = sim_host_disk_at(host, number);
             f->disks[f->disks_count++] = (struct place){d, i, number};
+            sim_disk_settings(d)->foreign_bytes = f->almost_full ? FOREIGN_BYTES : 0;
             sim_disk_settings(d)->on_segment_allocated = on_segment_allocated;
             sim_disk_settings(d)->on_segment_allocated_arg = f;
         }
@@ -327,12 +334,61 @@ static void free_space(struct sim_full_disk *f)
               names[remedy], count_full(f), f->error);
 }
 
+static uint64_t largest_ballast(const struct sim_full_disk *f)
+{
+    uint64_t largest = 0;
+    for (uint32_t i = 0; i < sim_cluster_nodes(f->cluster); i++) {
+        struct node *n = sim_cluster_node(f->cluster, i);
+        const struct node_partition *p =
+            n != NULL ? node_partition_find_named(n, kw_str_of(f->topics.topic[BALLAST].name), 0)
+                      : NULL;
+        if (p != NULL && node_partition_is_open(p) &&
+            log_size_bytes(node_partition_log(p)) > largest)
+            largest = log_size_bytes(node_partition_log(p));
+    }
+    return largest;
+}
+
+static void set_foreign_bytes(struct sim_full_disk *f, uint64_t bytes)
+{
+    for (size_t i = 0; i < f->disks_count; i++)
+        sim_disk_settings(f->disks[i].disk)->foreign_bytes = bytes;
+}
+
+static bool free_early(struct sim_full_disk *f)
+{
+    if (!meta_kvorum_at_least(sim_cluster_node(f->cluster, 0)->image, META_KVORUM_V6))
+        return true;
+    uint64_t until_ms = now_ms(f) + SETUP_LIMIT_MS;
+    while (largest_ballast(f) < EARLY_BYTES && now_ms(f) < until_ms)
+        (void)produce(f, 0, -1, VALUE_BYTES_MAX / 2);
+    set_foreign_bytes(f, FOREIGN_BYTES);
+    bool applied = false;
+    bool freed = false;
+    for (until_ms = now_ms(f) + LIMIT_MS; !freed && now_ms(f) < until_ms;) {
+        applied = applied || apply(f, REMEDY_RETENTION_BYTES);
+        sim_world_run_for(f->world, STEP_MS);
+        freed = applied && largest_ballast(f) < EARLY_BYTES / 4;
+    }
+    set_foreign_bytes(f, 0);
+    while (freed && !set_config(f, "retention.bytes", "-1") &&
+           now_ms(f) < until_ms + SETUP_LIMIT_MS)
+        continue;
+    sim_world_run_for(f->world, CALL_MS); /* until all brokers have that */
+    return sim_check(f->checks, SIM_CHECK_P31, freed,
+                     "%d ms after retention.bytes, an almost full disk keeps %llu bytes", LIMIT_MS,
+                     (unsigned long long)largest_ballast(f));
+}
+
 static bool prepare(struct sim_full_disk *f)
 {
     uint64_t until_ms = now_ms(f) + SETUP_LIMIT_MS;
     bool ready = false;
     while (!ready && now_ms(f) < until_ms)
         ready = create(f, BALLAST) && create(f, PROBE) && takes_writes(f, 0);
+    if (ready && !free_early(f))
+        return false;
+    set_foreign_bytes(f, 0);
     for (size_t i = 0; i < f->disks_count; i++)
         sim_disk_settings(f->disks[i].disk)->capacity_bytes =
             sim_disk_used_bytes(f->disks[i].disk) + ROOM_BYTES +

@@ -5,7 +5,9 @@
 #include "tests/sim/sim_cluster.h"
 
 /* Checks P30 in every seed. In a quarter of them, it also fills all disks with one topic after the
- * run, crashes the brokers, deletes or expires that topic, and checks P31. */
+ * run, crashes the brokers, deletes or expires that topic, and checks P31. Before that, it checks
+ * that a shorter retention frees almost full disks. In one seed of eight, the disks are almost full
+ * during the whole run. */
 struct sim_full_disk;
 
 struct sim_full_disk *sim_full_disk_new(uint64_t seed, struct sim_checks *checks);

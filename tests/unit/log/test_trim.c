@@ -11,6 +11,7 @@ enum { BATCHES = 20, KEPT = 15, VALUE_BYTES = 1000, NOW_MS = 100000 };
 #define FIRST_SEGMENT LW_DIR "/00000000000000000000.log"
 
 static bool agrees;
+static enum log_trim_reason reason;
 
 static struct sim_disk *disk(struct lw *l)
 {
@@ -27,6 +28,7 @@ static void on_expired(struct log *log, void *user, int64_t offset)
 static void start(struct lw *l, struct log_volume *volume)
 {
     agrees = true;
+    reason = LOG_TRIM_FULL;
     lw_init(l, 5);
     l->options.volume = volume;
     l->options.config.segment_bytes = 1 << 20;
@@ -46,11 +48,18 @@ static void retain(struct lw *l, int64_t retention_ms, int64_t retention_bytes)
     log_set_config(l->log, &config);
 }
 
+static uint64_t estimate(struct lw *l, int64_t bound)
+{
+    return log_trim_estimate(
+        l->log, &(struct log_trim){.reason = reason, .wall_ms = NOW_MS, .bound = bound});
+}
+
 static void begin_trim(struct lw *l, int64_t bound)
 {
     l->done = false;
-    ck_assert_uint_gt(log_trim_estimate(l->log, NOW_MS, bound), 1);
-    log_trim(l->log, &(struct log_trim){.wall_ms = NOW_MS,
+    ck_assert_uint_gt(estimate(l, bound), 1);
+    log_trim(l->log, &(struct log_trim){.reason = reason,
+                                        .wall_ms = NOW_MS,
                                         .bound = bound,
                                         .on_expired = on_expired,
                                         .done = lw_on_done,
@@ -77,7 +86,7 @@ START_TEST(trim__frees_what_each_rule_lets_go)
         start(&l, NULL);
         const struct lw_batch *kept = &l.batches[KEPT];
         int64_t bound = rule == 0 ? kept->last_offset : log_end_offset(l.log);
-        ck_assert_uint_eq(log_trim_estimate(l.log, NOW_MS, bound), 0);
+        ck_assert_uint_eq(estimate(&l, bound), 0);
         if (rule == 0)
             retain(&l, 0, -1);
         else if (rule == 1)
@@ -139,6 +148,87 @@ START_TEST(trim__borrows_the_reserve_only_if_that_is_enough)
         ck_assert_int_eq(sim_disk_view(disk(&l), "/data/" LOG_FILE_RESERVE, false, &view),
                          fits ? -KB_ENOENT : 0);
         check_begins_at(&l, fits ? KEPT : 0);
+        lw_release(&l);
+    }
+}
+END_TEST
+
+static void let_go_before(struct lw *l, int rule, size_t batch)
+{
+    const struct lw_batch *kept = &l->batches[batch];
+    if (rule == 0)
+        retain(l, NOW_MS - kept->max_timestamp, -1);
+    else if (rule == 1)
+        retain(l, -1, (int64_t)(l->bytes.size - kept->position));
+    else
+        log_set_start_offset(l->log, kept->base_offset);
+}
+
+/* A segment that expires batch by batch is read in vain at most once, and copied less than once. */
+START_TEST(trim__of_an_almost_full_disk_does_little_work)
+{
+    for (int rule = 0; rule < 3; rule++) {
+        struct lw l;
+        uint64_t copied = 0;
+        int trims = 0;
+        int in_vain = 0;
+        start(&l, NULL);
+        reason = LOG_TRIM_ROUTINE;
+        for (size_t batch = 1; batch < BATCHES; batch++) {
+            let_go_before(&l, rule, batch);
+            if (estimate(&l, log_end_offset(l.log)) > 0) {
+                bool done = trim(&l, log_end_offset(l.log)) == LOG_TRIM_DONE;
+                trims += done;
+                in_vain += !done;
+                copied += done ? log_size_bytes(l.log) : 0;
+                if (done)
+                    check_begins_at(&l, batch);
+            }
+            ck_assert_int_le(in_vain, trims + 1);
+            ck_assert_uint_lt(log_size_bytes(l.log),
+                              2 * (l.bytes.size - l.batches[batch].position));
+        }
+        ck_assert_int_ge(trims, 3);
+        ck_assert_uint_lt(copied, l.bytes.size);
+        lw_release(&l);
+    }
+}
+END_TEST
+
+START_TEST(trim__that_is_ordered_needs_only_a_quarter)
+{
+    struct lw l;
+    start(&l, NULL);
+    let_go_before(&l, 0, BATCHES / 3);
+    reason = LOG_TRIM_ROUTINE;
+    ck_assert_int_eq(trim(&l, log_end_offset(l.log)), LOG_TRIM_SKIPPED);
+    reason = LOG_TRIM_ORDERED;
+    ck_assert_int_eq(trim(&l, log_end_offset(l.log)), LOG_TRIM_DONE);
+    check_begins_at(&l, BATCHES / 3);
+    lw_release(&l);
+}
+END_TEST
+
+START_TEST(trim__of_an_almost_full_disk_leaves_space_for_producers)
+{
+    static const uint8_t zeros[16000];
+    for (uint64_t halves = 3; halves <= 5; halves += 2) {
+        struct log_volume volume = {.limits = {"/data", sizeof(zeros)}};
+        struct kb_view view;
+        struct lw l;
+        start(&l, &volume);
+        reason = LOG_TRIM_ORDERED;
+        log_roll(l.log, lw_on_done, &l);
+        ck_assert_int_eq(lw_wait_done(&l), 0);
+        sim_disk_put(disk(&l), "/data/" LOG_FILE_RESERVE, zeros, sizeof(zeros));
+        sim_disk_settings(disk(&l))->capacity_bytes =
+            sim_disk_used_bytes(disk(&l)) + sizeof(zeros) / 4 +
+            (l.bytes.size - l.batches[KEPT].position) * halves / 2;
+        retain(&l, 0, -1);
+        ck_assert_int_eq(trim(&l, l.batches[KEPT].base_offset),
+                         halves == 5 ? LOG_TRIM_DONE : LOG_TRIM_NO_ROOM);
+        ck_assert_int_eq(sim_disk_view(disk(&l), "/data/" LOG_FILE_RESERVE, false, &view), 0);
+        check_begins_at(&l, halves == 5 ? KEPT : 0);
         lw_release(&l);
     }
 }
@@ -256,7 +346,9 @@ START_TEST(trim__a_log_reserves_little_of_a_nearly_full_volume)
 END_TEST
 
 UNIT_MAIN("log_trim", trim__a_log_reserves_little_of_a_nearly_full_volume,
-          trim__frees_what_each_rule_lets_go,
+          trim__frees_what_each_rule_lets_go, trim__of_an_almost_full_disk_does_little_work,
+          trim__that_is_ordered_needs_only_a_quarter,
+          trim__of_an_almost_full_disk_leaves_space_for_producers,
           trim__changes_nothing_without_gain_consent_or_intact_bytes,
           trim__borrows_the_reserve_only_if_that_is_enough,
           trim__interrupted_at_any_call_leaves_the_old_or_the_new_segment,
