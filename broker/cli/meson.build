@@ -39,6 +39,7 @@ cli_lib = static_library('cli', files(
     'cmd/directories.c',
     'cmd/events.c',
     'cmd/feature.c',
+    'cmd/freed_space.c',
     'cmd/group/group_offsets.c',
     'cmd/group/group_reset.c',
     'cmd/group/groups.c',

@@ -1,6 +1,7 @@
 """Producers fill the volumes. A deletion or a shorter retention must restore writes, also after crashes.
 
 The simulator checks the 10 s. The deadline here allows for a busy machine, but ends before any periodic work could help."""
+import os
 import subprocess
 import time
 from pathlib import Path
@@ -94,6 +95,39 @@ def test_deletion_frees_three_full_nodes_after_a_crash(bench, file_system):
     site.crash_and_join()
     Procedure(site.cluster, "A full disk").run("kvorum topic rm")
     site.expect_writes("the deletion", "other")
+
+
+@pytest.mark.parametrize("layout", ["separate-mtls"])
+def test_the_advice_for_an_almost_full_disk_frees_what_its_plan_says(bench):
+    site = Site(bench, 3, "ext4", size_mb=300, partitions=6)
+    site.admin("perf", "orders", "-n", "1800", "--size", "10000", "--rate", "0", "-q")
+    early = site.admin.json("topic", "trim", "orders", "--before-offset", "-50", "--dry-run")
+    assert early["freed_bytes"] == 0 and early["freed_later_bytes"] > 30e6, "a disk with space frees whole segments"
+    for volume in site.volumes.values():
+        usage = os.statvfs(volume.path)
+        with open(Path(volume.path, "lost+found", "other-program"), "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, int(usage.f_bavail - 0.11 * usage.f_blocks) * usage.f_frsize)
+
+    def expect_freed(*words):
+        wait_until("status warns", lambda: site.run("status").stdout.count("% full") >= 3)
+        before = sum(site.stored_bytes())
+        assert "This frees about" in site.admin(*words, "--dry-run")
+        plan = site.admin.json(*words, "--dry-run")
+        planned = plan.get("deletions", [plan])[0]["freed_bytes"]
+        assert planned > before / 4
+        site.admin(*words, "--yes")
+        wait_until("the space is free", lambda: before - sum(site.stored_bytes()), accept=lambda freed: 0.7 < freed / planned < 1.3)
+
+    cut_ms = int(time.time() * 1000)
+    time.sleep(0.01)
+    site.admin("perf", "orders", "-n", "300", "--size", "10000", "--rate", "0", "-q")
+    site.admin("produce", "orders", "-K", ":", lines=[f"{i}:newest" for i in range(12)])
+    kept = site.admin("consume", "orders", "--from-timestamp", str(cut_ms + 5), "-e", "-f", r"%p %o %v\n").splitlines()
+    expect_freed("config", "set", "topic", "orders", "retention.bytes=2000000")
+    expect_freed("topic", "trim", "orders", "--before-time", str(cut_ms + 5))
+    assert not any("event=disk_full" in Path(node.log).read_text() for node in site.cluster.brokers) and site.have_reserves()
+    site.crash_and_join()
+    assert sorted(site.admin("consume", "orders", "-e", "-f", r"%p %o %v\n").splitlines()) == sorted(kept)
 
 
 def test_full_standby_follows_the_deletions_of_its_source(bench, new_cluster):

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "broker/cli/cmd/freed_space.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/admin/report/cluster.h"
 
@@ -16,6 +17,7 @@ struct topic {
     uint64_t records, deleted;
     int32_t unknown_partitions;
     bool upload_fails;
+    struct cli_freed freed;
 };
 
 /* Borrows from the client's metadata, so nothing may refresh that meanwhile. */
@@ -193,8 +195,9 @@ static struct cli_offset *fetch_offsets(const struct survey *s, enum position po
     return list;
 }
 
-static void count_partition(const struct survey *s, struct topic *t,
-                            struct cli_offset *const offsets[POSITIONS], size_t at)
+/* Returns the number of records that go, or 0 if that is unknown. */
+static int64_t count_partition(const struct survey *s, struct topic *t,
+                               struct cli_offset *const offsets[POSITIONS], size_t at)
 {
     const Kvorum__StatusPartition *p = status_of(s, &offsets[START][at]);
     int64_t start = offsets[START][at].offset;
@@ -210,7 +213,7 @@ static void count_partition(const struct survey *s, struct topic *t,
         deleted = records_over(p, end - start, t->cleanup.retention_bytes);
     if (!known || deleted < 0) {
         t->unknown_partitions++;
-        return;
+        return 0;
     }
     for (size_t i = FIRST_KEPT; i < POSITIONS; i++) {
         int64_t kept = offsets[i][at].offset;
@@ -219,20 +222,37 @@ static void count_partition(const struct survey *s, struct topic *t,
     }
     t->records += (uint64_t)(end - start);
     t->deleted += (uint64_t)deleted;
+    return deleted;
 }
 
 static void count_records(const struct survey *s, size_t partitions)
 {
     struct cli_offset *offsets[POSITIONS];
+    struct cli_deletion *deletions = kb_new_array(struct cli_deletion, partitions + 1);
+    size_t count = 0;
     size_t at = 0;
     for (size_t i = 0; i < POSITIONS; i++)
         offsets[i] = fetch_offsets(s, (enum position)i, partitions);
     for (struct topic *t = s->topics; t < s->topics + s->count; t++) {
         for (int32_t i = 0; i < t->metadata->partitions_count; i++) {
-            if (is_affected(s, t, i))
-                count_partition(s, t, offsets, at++);
+            if (!is_affected(s, t, i))
+                continue;
+            const struct cli_offset *start = &offsets[START][at];
+            int64_t deleted = count_partition(s, t, offsets, at);
+            if (deleted > 0 && !t->cleanup.compacts)
+                deletions[count++] = (struct cli_deletion){.topic = start->topic,
+                                                           .partition = start->partition,
+                                                           .start = start->offset,
+                                                           .target = start->offset + deleted,
+                                                           .end = offsets[END][at].offset,
+                                                           .by_retention = true,
+                                                           .sum = &t->freed};
+            at++;
         }
+        t->freed.unknown = !t->described || t->unknown_partitions > 0 || t->cleanup.compacts;
     }
+    cli_freed_estimate(s->client, s->arena, deletions, count);
+    (void)kb_free(deletions);
     for (size_t i = 0; i < POSITIONS; i++)
         (void)kb_free(offsets[i]);
 }
@@ -279,12 +299,19 @@ static json_t *topic_json(const struct topic *t)
                       "cannot be read.",
                       t->unknown_partitions, CLI_PLURAL(t->unknown_partitions));
     describe_causes(&t->cleanup, &text);
-    if (t->upload_fails && !t->cleanup.drops_remote)
+    struct cli_freed freed = t->freed;
+    if (t->upload_fails && !t->cleanup.drops_remote) {
         kb_buf_append_str(&text, " Its uploads fail, so this may free no disk space.");
+        freed.unknown = true;
+    } else if (known) {
+        kb_buf_append_str(&text, " ");
+        cli_freed_describe(&freed, &text);
+    }
     json_t *o =
         json_pack("{s:o, s:o, s:o}", "topic", cli_str_json(t->metadata->name), "deleted_records",
                   known ? json_integer((json_int_t)t->deleted) : json_null(), "text",
                   cli_str_json((struct kw_str){(const char *)text.data, (int32_t)text.size}));
+    cli_freed_json(&freed, o);
     kb_buf_release(&text);
     return o;
 }
@@ -335,7 +362,8 @@ json_t *cli_deletions_plan(struct cli_client *c, struct kb_arena *arena,
     if (change->target.type == CLI_CONFIG_BROKER)
         (void)cli_parse_number(change->target.name, 0, INT32_MAX, &s.broker_id);
     if (cli_client_refresh(c, NULL, -1) < 0 || !add_topics(&s, topics, plan))
-        cli_row_add(plan, "{s:n, s:n, s:s}", "topic", "deleted_records", "text",
+        cli_row_add(plan, "{s:n, s:n, s:n, s:n, s:s}", "topic", "deleted_records", "freed_bytes",
+                    "freed_later_bytes", "text",
                     "Topics that you cannot list may lose an unknown number of records.");
     cli_cluster_release(&s.cluster);
     (void)kb_free(s.led);

@@ -3,6 +3,7 @@
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/configs.h"
+#include "broker/cli/cmd/freed_space.h"
 #include "broker/cli/cmd/group/changes.h"
 #include "broker/cli/cmd/selection.h"
 
@@ -24,6 +25,7 @@ struct trim {
     int64_t time_ms;    /* -1: by offset */
     int64_t records;    /* to delete; offsets without a record count too */
     size_t affected;
+    struct cli_freed freed;
     bool applied;
 };
 
@@ -149,6 +151,23 @@ static int make_plan(struct trim *t)
     return r;
 }
 
+static void estimate_space(struct trim *t)
+{
+    struct cli_deletion *list = kb_new_array(struct cli_deletion, t->affected + 1);
+    size_t count = 0;
+    for (const struct item *item = t->items; item < t->items + t->partitions.count; item++) {
+        if (item->target > item->row->log_start)
+            list[count++] = (struct cli_deletion){.topic = item->row->topic,
+                                                  .partition = item->row->partition,
+                                                  .start = item->row->log_start,
+                                                  .target = item->target,
+                                                  .end = item->row->log_end,
+                                                  .sum = &t->freed};
+    }
+    cli_freed_estimate(t->client, t->arena, list, count);
+    (void)kb_free(list);
+}
+
 static const char *status_of(const struct trim *t, const struct item *item)
 {
     if (item->target <= item->row->log_start)
@@ -177,8 +196,15 @@ static void print_items(const struct trim *t)
                                 "log_end", (json_int_t)row->log_end, "status", status_of(t, item));
         cli_row_cell(t->client->args, o, "DELETES", "%" PRId64, item->target - row->log_start);
     }
-    cli_report_print(t->client->args, "partitions", columns,
-                     json_pack("{s:b, s:o}", "applied", t->applied, "partitions", list));
+    json_t *report = json_pack("{s:b, s:o}", "applied", t->applied, "partitions", list);
+    cli_freed_json(&t->freed, report);
+    cli_report_print(t->client->args, "partitions", columns, report);
+    if (t->applied || t->affected == 0 || t->client->args->json)
+        return;
+    struct kb_buf text = {0};
+    cli_freed_describe(&t->freed, &text);
+    cli_say(t->client->args, "%.*s", (int)text.size, (const char *)text.data);
+    kb_buf_release(&text);
 }
 
 /* ---- carrying it out ---- */
@@ -336,8 +362,10 @@ int cli_topic_trim(struct cli_client *c, struct kb_arena *arena)
         r = note_topics(&t);
     if (r == CLI_OK)
         r = make_plan(&t);
-    if (r == CLI_OK)
+    if (r == CLI_OK) {
+        estimate_space(&t);
         r = confirm_and_trim(&t);
+    }
     (void)kb_free(t.items);
     cli_group_release(&t.partitions);
     return r;
