@@ -6,6 +6,7 @@ import os
 import re
 import subprocess
 import threading
+import zlib
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -176,6 +177,29 @@ def test_a_record_equals_that_of_the_shown_command(page, writable):
     assert [(r["key"], r["headers"]) for r in found] == [("-k '\\' $HOME " + MARKUP, [{"key": "<img>", "value": MARKUP}])] * 3
     expect_logged(writable, 'status=200 command="produce" target="notes" details=""\n')
     assert "$HOME" not in writable.log()
+
+
+def test_a_tombstone_goes_to_the_partitions_of_its_key(page, writable):
+    writable.admin("topic", "create", "people", "-p", 6)
+    for partition in 1, 4:
+        writable.admin("produce", f"people:{partition}", "--key", "id1", "--value", "secret")
+    page.goto(f"{writable.url()}/#/topics?name=people")
+    dialog = dialog_for(page, "Produce record")
+    dialog.get_by_label("Key", exact=True).fill("id1")
+    dialog.get_by_label("Tombstone").check()
+    submit(dialog, "Produce")
+    expect(dialog.locator(".notice.good")).to_contain_text("partitions 1, 4.")
+    assert sorted(r["partition"] for r in records(writable, "people") if r["value"] is None) == [1, 4]
+    dialog.get_by_label("Key", exact=True).fill("typo")
+    submit(dialog, "Produce")
+    expect(page.get_by_text("No partition of people holds this key")).to_be_visible()
+    dialog.get_by_label("Write to all partitions").check()
+    submit(dialog, "Produce")
+    expect(dialog.locator(".notice.good")).to_contain_text("partitions 0, 1, 2, 3, 4, 5.")
+    dialog.get_by_label("Tombstone").uncheck()
+    dialog.get_by_label("Hash like").select_option("librdkafka")
+    submit(dialog, "Produce")
+    expect(dialog.locator(".notice.good")).to_contain_text(f"partition {zlib.crc32(b'typo') % 6} ")
 
 
 def test_resetting_offsets_after_a_preview(page, writable):

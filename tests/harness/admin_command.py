@@ -8,13 +8,14 @@ from load import expect, wait_until
 class Admin:
     """The admin command of one build, for some brokers of a cluster."""
 
-    def __init__(self, binary, brokers):
+    def __init__(self, binary, brokers, user="admin"):
         self.binary = binary
         self.brokers = brokers
+        self.user = user
 
     def run(self, *words, lines=(), code=0, timeout="30s"):
         """The completed process. code is the expected exit code, or None for any."""
-        flags = self.brokers[0].cluster.admin_flags(self.brokers)
+        flags = self.brokers[0].cluster.admin_flags(self.brokers, self.user)
         done = subprocess.run([self.binary, *words, *flags, "--timeout", timeout], capture_output=True,
                               input="".join(line + "\n" for line in lines), text=True, timeout=120, check=False)
         expect(code in (None, done.returncode), "kvorum %s: exit code %d: %s", " ".join(words), done.returncode, done.stderr)

@@ -131,7 +131,7 @@ static void ask_records(struct cli_consumer *c, int32_t broker, struct consumer_
     struct kw_fetch_request rq;
     struct kw_fetch_request_topic *t = NULL;
     kw_fetch_request_init(&rq);
-    rq.max_wait_ms = CONSUMER_WAIT_MS;
+    rq.max_wait_ms = c->options.stops_at_end ? CONSUMER_BRIEF_MS : CONSUMER_WAIT_MS;
     rq.isolation_level = (int8_t)c->options.read_committed;
     rq.min_bytes = 1;
     rq.max_bytes = CONSUMER_FETCH_BYTES;
@@ -205,7 +205,7 @@ static int32_t leader_of(struct cli_consumer *c, struct consumer_part *p, uint64
         cli_wire_poke_in(w, CONSUMER_SLOW_MS);
         return -1;
     }
-    if (p->failed)
+    if (p->failed || (p->at_end && c->options.stops_at_end))
         return -1;
     if (p->retry_at_ms > now_ms) {
         cli_wire_poke_in(w, p->retry_at_ms - now_ms);

@@ -45,6 +45,7 @@ struct cli_consumer_options {
     void *arg;
     /* Skip aborted records. A partition then ends at its last stable offset. */
     bool read_committed;
+    bool stops_at_end; /* a partition is read only until it first reaches its end */
 };
 struct cli_consumer *cli_consumer_new(const struct cli_consumer_options *options);
 struct cli_consumer *cli_consumer_free(struct cli_consumer *c);

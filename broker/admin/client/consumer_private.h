@@ -8,6 +8,7 @@
 enum {
     CONSUMER_RETRY_MS = 20,
     CONSUMER_WAIT_MS = 500,  /* a fetch without news */
+    CONSUMER_BRIEF_MS = 50,  /* the same with stops_at_end */
     CONSUMER_SLOW_MS = 1000, /* an answer that takes longer: is it still the leader? */
     CONSUMER_ANSWER_MS = 10000,
     CONSUMER_LOST_MS = 5000,   /* an unknown partition is gone after that */

@@ -12,6 +12,7 @@ static const struct {
     const char *const *commands;
 } kept[] = {
     {{"a"}, "as", COMMANDS("topic restore")},
+    {{"a"}, "acks", COMMANDS("produce")},
     {{"c", "co"}, "codec", COMMANDS("produce")},
     {{"c", "co"}, "config", COMMANDS("topic create", "topic alter")},
     {{"c", "co"}, "count", COMMANDS("consume")},
@@ -20,6 +21,9 @@ static const struct {
     {{"d"}, "duration", COMMANDS("perf")},
     {{"k", "ke"}, "key-separator", COMMANDS("produce")}, /* cli_produce decides what --key means */
     {{"p", "pa"}, "partition", COMMANDS("produce", "consume")},
+    {{"par", "part"}, "partition", COMMANDS("produce")},
+    {{"parti", "partit"}, "partition", COMMANDS("produce")},
+    {{"partiti", "partitio"}, "partition", COMMANDS("produce")},
     {{"p", "pa"}, "partitions", COMMANDS("topic create", "topic alter")},
     {{"pr"}, "profile", COMMANDS("apply")},
     {{"s"}, "source", COMMANDS("mirror create")},

@@ -74,8 +74,8 @@ struct cli_records_options {
     const char *group;
     const char *schema, *key_schema; /* SUBJECT[:VERSION[:MESSAGE]] */
     const char *partitions;          /* a list such as 0,2,5-7; NULL: not given */
-    const char *fixed_key, *input;
-    bool keep_partition, keep_timestamp;
+    const char *fixed_key, *input, *partitioner;
+    bool keep_partition, keep_timestamp, all_partitions;
     bool stop_at_end, tombstone, raw, read_committed, include_waiting, decode;
 };
 

@@ -120,6 +120,8 @@ bool cli_record_read(struct cli_record_reader *r, struct kb_view line)
     if (json_object_get(o, "value") == NULL && json_object_get(o, "value_base64") == NULL)
         return refuse(r, "it has no \"value\" (null for a tombstone) or \"value_base64\"");
     r->partition = integer_of(o, "partition", 0, INT32_MAX);
+    r->topic = json_string_value(json_object_get(o, "topic"));
+    r->offset = integer_of(o, "offset", 0, 0x1p53 - 1);
     r->timestamp_ms = integer_of(o, "timestamp", -1, 0x1p53 - 1);
     return check_members(r, o, sizeof(members) / sizeof(members[0])) &&
            read_bytes(r, o, "key", "key_base64", &r->key) &&

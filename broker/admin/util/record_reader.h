@@ -9,7 +9,8 @@ struct cli_record_reader {
     struct kw_bytes key, value;
     struct kw_record_header *headers;
     size_t headers_count, headers_capacity;
-    int64_t partition, timestamp_ms; /* CLI_RECORD_ABSENT if missing or invalid */
+    const char *topic;                       /* NULL if missing or invalid */
+    int64_t partition, offset, timestamp_ms; /* CLI_RECORD_ABSENT if missing or invalid */
     char error[256];
     /* Private. */
     json_t *object_;

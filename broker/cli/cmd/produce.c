@@ -10,16 +10,15 @@
 #include "broker/admin/client/partitioner.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/produce_check.h"
+#include "broker/cli/cmd/produce_erase.h"
 #include "broker/cli/cmd/records.h"
 #include "broker/admin/report/client_text.h"
 #include "broker/admin/report/produce_words.h"
-#include "broker/admin/util/record_reader.h"
 
 enum {
     READ_BYTES = 64 << 10,
     LINE_BYTES_MAX = 64 << 20,
     BUFFERED_BYTES_MAX = 32 << 20, /* of records: then stdin waits */
-    WARNINGS_MAX = 10,             /* lines without a key that are named; the rest are counted */
     UNSENT_POLL_MS = 2,
     LAST_CALL_MS = 1000, /* after Ctrl-C: what is under way may still be acknowledged */
 };
@@ -33,6 +32,10 @@ struct produce {
     struct cli_producer *producer;
     size_t topic;
     int64_t partition; /* -1: not chosen */
+    enum cli_partitioner partitioner;
+    struct cli_erasure *erasure; /* NULL until a tombstone needs a search */
+    bool erased;                 /* the producer has all of its tombstones */
+    json_t *acks;                /* of the one key of the command line, for one report */
     struct cli_watch input;
     struct cli_timer last_call;
     struct kb_buf line; /* read, but not ended yet */
@@ -52,6 +55,13 @@ struct produce {
 /* ---- outcomes ----------------------------------------------------------------------------------
  */
 
+static void print_line(const struct produce *p, json_t *taken)
+{
+    (void)json_dumpf(taken, p->args->out, JSON_COMPACT);
+    (void)fputc('\n', p->args->out);
+    json_decref(taken);
+}
+
 static void print_acks(struct produce *p, const struct cli_delivery *d)
 {
     for (uint32_t i = 0; i < d->count; i++) {
@@ -59,10 +69,28 @@ static void print_acks(struct produce *p, const struct cli_delivery *d)
                               "line", (json_int_t)d->tags[i], "topic", p->args->operands[0],
                               "partition", (int)d->partition, "offset",
                               d->base_offset >= 0 ? json_integer(d->base_offset + i) : json_null());
-        (void)json_dumpf(o, p->args->out, JSON_COMPACT);
-        (void)fputc('\n', p->args->out);
-        json_decref(o);
+        if (p->acks != NULL)
+            (void)json_array_append_new(p->acks, o);
+        else
+            print_line(p, o);
     }
+}
+
+/* Programs expect one object, so it is the first acknowledgement with a list of all. */
+static void print_erasure(const struct produce *p)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < json_array_size(p->acks); i++) {
+        const json_t *ack = json_array_get(p->acks, i);
+        cli_row_add(list, "{s:O, s:O}", "partition", json_object_get(ack, "partition"), "offset",
+                    json_object_get(ack, "offset"));
+    }
+    json_t *o = json_incref(json_array_get(p->acks, 0));
+    (void)json_object_set_new(o, "partitions", list);
+    (void)json_object_set_new(o, "complete",
+                              json_boolean(p->erased && p->records == json_array_size(p->acks) &&
+                                           cli_erasure_is_complete(p->erasure)));
+    print_line(p, o);
 }
 
 static void on_delivery(void *arg, const struct cli_delivery *d)
@@ -128,12 +156,42 @@ static bool is_blank(struct kw_bytes line)
     return line.size == 0;
 }
 
+static int keep_for_search(struct produce *p, struct kw_bytes key)
+{
+    if (p->erasure == NULL)
+        p->erasure =
+            cli_erasure_new(&(struct cli_erasure_options){.args = p->args,
+                                                          .loop = &p->loop,
+                                                          .wire = p->wire,
+                                                          .topic = p->topic,
+                                                          .partitioner = p->partitioner,
+                                                          .search_ms = p->style->delivery_ms});
+    if (p->style->one_record)
+        p->acks = json_array();
+    if (cli_erasure_add(p->erasure, key, p->lines))
+        return 0;
+    cli_error("the keys exceed the limit of %d MB at line %" PRIu64
+              ". It and the following lines were not sent",
+              CLI_ERASURE_BYTES_MAX >> 20, p->lines);
+    return -KB_ETOOBIG;
+}
+
+static int32_t choose_partition(struct produce *p, const struct cli_input_record *in, int32_t count)
+{
+    if (in->origin >= 0 && in->origin < count)
+        return in->origin;
+    if (in->key.data == NULL)
+        return cli_producer_pick(p->producer, p->topic, count);
+    return cli_key_partition(p->partitioner, in->key.data, (size_t)in->key.size, count);
+}
+
 static int take_line(struct produce *p, const char *text, size_t size)
 {
     const struct cli_topic *t = cli_wire_topic_at(p->wire, p->topic);
     struct cli_input_record in = {.value = kw_bytes_of(text, size),
                                   .headers = p->headers,
                                   .partition = (int32_t)p->partition,
+                                  .origin = -1,
                                   .timestamp_ms = cli_wall_ms(),
                                   .headers_count = (int32_t)p->args->records.headers_count};
     p->lines++;
@@ -155,13 +213,13 @@ static int take_line(struct produce *p, const char *text, size_t size)
         cli_error("line %" PRIu64 " would be refused: %s", p->lines, refusal);
         return -KB_EINVAL;
     }
+    if (p->style->erases && partition < 0 && in.key.data != NULL)
+        return keep_for_search(p, in.key);
     p->records++;
     if (p->args->dry_run)
         return 0;
     if (partition < 0)
-        partition = in.key.data != NULL
-                        ? cli_key_partition(in.key.data, (size_t)in.key.size, t->partitions_count)
-                        : cli_producer_pick(p->producer, p->topic, t->partitions_count);
+        partition = choose_partition(p, &in, t->partitions_count);
     int r = cli_producer_add(p->producer, p->topic, partition, in.timestamp_ms, in.key, in.value,
                              in.headers, in.headers_count, p->lines);
     if (r < 0)
@@ -265,6 +323,33 @@ static void begin(struct produce *p)
     cli_watch_add(&p->loop, &p->input);
 }
 
+static bool is_erasing(const struct produce *p)
+{
+    return p->erasure != NULL && !p->erased && !p->loop.interrupted;
+}
+
+/* After the input has ended: the search, and then as many tombstones as the producer may buffer. */
+static void erase(struct produce *p)
+{
+    struct cli_tombstone t;
+    if (!cli_erasure_search(p->erasure))
+        return;
+    while (cli_producer_bytes(p->producer) <= BUFFERED_BYTES_MAX) {
+        p->erased = !cli_erasure_next(p->erasure, &t);
+        if (p->erased)
+            break;
+        p->records++;
+        if (!p->args->dry_run &&
+            cli_producer_add(p->producer, p->topic, t.partition, cli_wall_ms(), t.key,
+                             (struct kw_bytes){0}, p->headers,
+                             (int32_t)p->args->records.headers_count, t.line) < 0) {
+            cli_error("line %" PRIu64 " is too long for a record", t.line);
+            p->code = CLI_FAILED;
+        }
+    }
+    cli_producer_flush(p->producer);
+}
+
 static void on_change(void *arg)
 {
     struct produce *p = arg;
@@ -277,10 +362,12 @@ static void on_change(void *arg)
         begin(p);
         return;
     }
+    if (p->at_end && is_erasing(p))
+        erase(p);
     cli_producer_pump(p->producer);
     if (!p->at_end && cli_producer_bytes(p->producer) <= BUFFERED_BYTES_MAX / 2)
         cli_watch_add(&p->loop, &p->input);
-    if (p->at_end && cli_producer_pending(p->producer) == 0) {
+    if (p->at_end && !is_erasing(p) && cli_producer_pending(p->producer) == 0) {
         /* With acks=0 the bytes are still ours until the kernel has them. */
         p->loop.stop = cli_wire_unsent_all(p->wire) == 0;
         cli_wire_poke_in(p->wire, UNSENT_POLL_MS);
@@ -296,6 +383,8 @@ static void on_last_call(void *arg)
     if (open > 0)
         cli_error("interrupted with unacknowledged records (%zu), which may have been written",
                   open);
+    if (p->erasure != NULL && !p->erased)
+        cli_error("interrupted before all tombstones were sent");
     p->loop.stop = true;
 }
 
@@ -327,6 +416,11 @@ static int take_options(struct produce *p, struct cli_producer_options *o)
         cli_error("produce takes one partition, not the list %s", list);
         return CLI_USAGE;
     }
+    const char *partitioner = args->records.partitioner;
+    if (partitioner != NULL && !cli_partitioner_parse(partitioner, &p->partitioner)) {
+        cli_error("partitioner \"%s\" is not java, librdkafka or sarama", partitioner);
+        return CLI_USAGE;
+    }
     if (o->codec < 0) {
         cli_error("codec \"%s\" is not none, gzip, snappy, lz4 or zstd", args->records.codec);
         return CLI_USAGE;
@@ -343,9 +437,11 @@ static int take_options(struct produce *p, struct cli_producer_options *o)
 static void start(struct produce *p, struct cli_producer_options *o)
 {
     static const int signals[] = {SIGINT, SIGTERM, 0};
+    /* Brokers exempt the console from delivery delays, and a search must see waiting records. */
+    const char *client_id = p->style->erases ? "kvorum-console" : p->args->client_id;
     const struct cli_wire_options wo = {.loop = &p->loop,
                                         .bootstrap = p->args->bootstrap,
-                                        .client_id = p->args->client_id,
+                                        .client_id = client_id,
                                         .security = p->args->security,
                                         .connect_timeout_ms = CLI_NODE_TIMEOUT_MS,
                                         .auto_create = !p->args->dry_run,
@@ -382,6 +478,8 @@ int cli_produce_with(const struct cli_args *args, const struct cli_produce_style
     p.input = (struct cli_watch){.fd = STDIN_FILENO, .events = POLLIN, .fn = on_input, .arg = &p};
     p.last_call = (struct cli_timer){.fn = on_last_call, .arg = &p};
     start(&p, &o);
+    if (json_array_size(p.acks) > 0)
+        print_erasure(&p);
     if (p.failed > 1)
         cli_error("%" PRIu64 " records were not acknowledged", p.failed);
     code = p.loop.interrupted ? CLI_INTERRUPTED : p.code;
@@ -394,176 +492,9 @@ int cli_produce_with(const struct cli_args *args, const struct cli_produce_style
     p.failed = 0;
     (void)cli_wire_free(p.wire);
     (void)cli_producer_free(p.producer);
+    (void)cli_erasure_free(p.erasure);
+    json_decref(p.acks);
     cli_loop_release(&p.loop);
     kb_buf_release(&p.line);
-    return code;
-}
-
-/* ---- --key-separator ---- */
-
-struct keys {
-    const struct cli_args *args;
-    const char *written;     /* the separator as the user wrote it */
-    struct kb_buf separator; /* empty: lines have no key */
-    uint64_t missing;        /* lines without the separator */
-    struct cli_record_reader reader;
-};
-
-static void set_key(const char *key, struct cli_input_record *record)
-{
-    if (key != NULL)
-        record->key = kw_bytes_of(key, strlen(key));
-}
-
-static bool split_key(void *arg, uint64_t number, struct cli_input_record *record)
-{
-    struct keys *k = arg;
-    struct kw_str separator = {(const char *)k->separator.data, (int32_t)k->separator.size};
-    static const char dump[] = "{\"schema_version\":1,\"topic\":";
-    if (number == 1 && k->args->records.input == NULL && !k->args->quiet &&
-        (size_t)record->value.size >= strlen(dump) &&
-        memcmp(record->value.data, dump, strlen(dump)) == 0)
-        cli_error("warning: each line is sent as a value. To replay the output of consume -o "
-                  "jsonl, add --input jsonl");
-    set_key(k->args->records.fixed_key, record);
-    if (separator.size == 0 || cli_split_field(&record->value, separator, &record->key))
-        return true;
-    if (++k->missing <= WARNINGS_MAX && !k->args->quiet)
-        cli_error("warning: line %" PRIu64 " has no key separator \"%s\"; it is sent without a key",
-                  number, k->written);
-    return true;
-}
-
-/* ---- --input jsonl ---- */
-
-static bool is_jsonl(const struct cli_records_options *o)
-{
-    return o->input != NULL && strcmp(o->input, "jsonl") == 0;
-}
-
-static bool read_json(void *arg, uint64_t number, struct cli_input_record *record)
-{
-    struct keys *k = arg;
-    struct cli_record_reader *r = &k->reader;
-    const struct cli_records_options *o = &k->args->records;
-    const char *why = NULL;
-    if (!cli_record_read(r, kw_bytes_view(record->value)))
-        why = r->error;
-    else if (o->keep_partition && r->partition == CLI_RECORD_ABSENT)
-        why = "it has no valid \"partition\"";
-    else if (o->keep_timestamp && r->timestamp_ms == CLI_RECORD_ABSENT)
-        why = "it has no \"timestamp\" in milliseconds";
-    if (why != NULL) {
-        cli_error(
-            "line %" PRIu64
-            " is not a record of consume -o jsonl: %s. It and the following lines were not sent",
-            number, why);
-        return false;
-    }
-    for (int32_t i = 0; i < record->headers_count; i++) { /* those of --header */
-        kb_array_reserve(r->headers, r->headers_count, r->headers_capacity);
-        r->headers[r->headers_count++] = record->headers[i];
-    }
-    record->key = r->key;
-    record->value = r->value;
-    record->headers = r->headers;
-    record->headers_count = (int32_t)r->headers_count;
-    if (o->keep_partition)
-        record->partition = (int32_t)r->partition;
-    if (o->keep_timestamp)
-        record->timestamp_ms = r->timestamp_ms;
-    set_key(o->fixed_key, record);
-    return true;
-}
-
-/* ---- --key, --value and --tombstone ---- */
-
-static bool fill_record(void *arg, uint64_t number, struct cli_input_record *record)
-{
-    const struct cli_args *args = ((struct keys *)arg)->args;
-    set_key(args->records.key != NULL ? args->records.key : args->records.fixed_key, record);
-    record->value = args->records.tombstone
-                        ? (struct kw_bytes){0}
-                        : kw_bytes_of(args->records.value, strlen(args->records.value));
-    return true;
-}
-
-/* NULL, or why the options contradict each other. */
-static const char *conflict_of(const struct cli_args *args, bool one_record)
-{
-    const struct cli_records_options *o = &args->records;
-    bool has_keys = o->key != NULL || o->key_separator != NULL;
-    if (o->input != NULL && !is_jsonl(o) && strcmp(o->input, "lines") != 0)
-        return "--input must be lines or jsonl";
-    if (is_jsonl(o) && (has_keys || one_record))
-        return "--input jsonl cannot be used with --key, --key-separator, --value or --tombstone";
-    if (!is_jsonl(o) && (o->keep_partition || o->keep_timestamp))
-        return "--keep-partition and --keep-timestamp need --input jsonl";
-    if (o->keep_partition && o->partitions != NULL)
-        return "give either a partition or --keep-partition, not both";
-    if (o->fixed_key != NULL && has_keys)
-        return "--fixed-key cannot be used with --key or --key-separator";
-    if (args->records.value != NULL && args->records.tombstone)
-        return "a tombstone has no value. Give either --value or --tombstone";
-    if (args->records.key != NULL && !one_record &&
-        (args->records.key_separator != NULL || *args->records.key == '\0'))
-        return "--key needs --value or --tombstone. For keys on stdin, use --key-separator";
-    if (args->records.key_separator != NULL && one_record)
-        return "--key-separator applies only to stdin. With --value or --tombstone, use --key";
-    if (o->key_schema != NULL && !has_keys && o->fixed_key == NULL && !is_jsonl(o))
-        return "--schema-key needs keys. Give --key-separator, or --key with --value";
-    return NULL;
-}
-
-/* Earlier releases had no option --key, and took it as an abbreviation of --key-separator. */
-static const char *separator_of(const struct cli_args *args)
-{
-    if (args->records.key == NULL)
-        return args->records.key_separator;
-    if (!args->quiet)
-        cli_error("warning: to give each line this key, use --fixed-key. Without --value or "
-                  "--tombstone, --key means --key-separator");
-    return args->records.key;
-}
-
-static int produce(const struct cli_args *args)
-{
-    struct keys keys = {.args = args};
-    bool one_record = args->records.value != NULL || args->records.tombstone;
-    const char *conflict = conflict_of(args, one_record);
-    if (conflict != NULL) {
-        cli_error("%s", conflict);
-        return CLI_USAGE;
-    }
-    const struct cli_produce_style style = {
-        .parse = one_record                 ? fill_record
-                 : is_jsonl(&args->records) ? read_json
-                                            : split_key,
-        .skips_blank = is_jsonl(&args->records),
-        .one_record = one_record,
-        .arg = &keys,
-        .idempotent = args->records.acks == -1,
-        .linger_ms = CLI_LINGER_MS,
-        .delivery_ms = CLI_GIVEN(args, timeout_ms) ? (uint32_t)args->timeout_ms : CLI_DELIVERY_MS,
-    };
-    keys.written = one_record ? NULL : separator_of(args);
-    if (keys.written != NULL)
-        cli_unescape(keys.written, &keys.separator);
-    bool encoded = args->records.schema != NULL || args->records.key_schema != NULL;
-    int code = (encoded ? cli_produce_encoded : cli_produce_with)(args, &style);
-    if (keys.missing > WARNINGS_MAX && !args->quiet)
-        cli_error("warning: %" PRIu64 " lines in total had no key separator", keys.missing);
-    kb_buf_release(&keys.separator);
-    cli_record_reader_release(&keys.reader);
-    return code;
-}
-
-int cli_produce(const struct cli_args *args)
-{
-    struct cli_args plain = *args;
-    char *topic = cli_split_topic(args, args->operands[0], &plain.records.partitions);
-    plain.operands[0] = topic;
-    int code = topic != NULL ? produce(&plain) : CLI_USAGE;
-    (void)kb_free(topic);
     return code;
 }

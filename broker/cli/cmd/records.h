@@ -14,7 +14,8 @@ struct cli_input_record {
     struct kw_bytes value;
     const struct kw_record_header *headers;
     int32_t headers_count;
-    int32_t partition; /* -1: by its key */
+    int32_t partition; /* -1: by its origin or its key */
+    int32_t origin;    /* the partition that it came from, if the topic has it; -1: not known */
     int64_t timestamp_ms;
 };
 struct cli_produce_style {
@@ -25,6 +26,7 @@ struct cli_produce_style {
     const char *prompt; /* printed before each line, or NULL */
     bool one_record;    /* stdin is not read: parse is called once, with an empty line */
     bool skips_blank;   /* a line of white space is no record */
+    bool erases;        /* records with a key and no partition are tombstones for produce_erase.h */
     bool idempotent;    /* needs acks=all */
     uint32_t linger_ms;
     uint32_t delivery_ms;

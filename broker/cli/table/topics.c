@@ -41,8 +41,12 @@ static CLI_OPTION(opt_key, 0, "key", "TEXT", CLI_ANY_TEXT, records.key,
                   "the key for --value or --tombstone; without them, the same as -K");
 static CLI_OPTION(opt_fixed_key, 0, "fixed-key", "TEXT", CLI_ANY_TEXT, records.fixed_key,
                   "give every record this key");
-static CLI_OPTION(opt_input, 0, "input", "lines|jsonl", CLI_TEXT, records.input,
-                  "jsonl reads the records that consume -o jsonl prints (default lines)");
+static CLI_OPTION(opt_input, 0, "input", "lines|jsonl|keys", CLI_TEXT, records.input,
+                  "jsonl reads what consume -o jsonl prints; keys are for --tombstone");
+static CLI_OPTION(opt_partitioner, 0, "partitioner", "java|librdkafka|sarama", CLI_TEXT,
+                  records.partitioner, "hash keys as this client does (default java)");
+static CLI_OPTION(opt_all_partitions, 0, "all-partitions", NULL, CLI_SWITCH, records.all_partitions,
+                  "with --tombstone: write to every partition instead of searching");
 static CLI_OPTION(opt_keep_partition, 0, "keep-partition", NULL, CLI_SWITCH, records.keep_partition,
                   "with --input jsonl: use each record's partition, whatever its key");
 static CLI_OPTION(opt_keep_timestamp, 0, "keep-timestamp", NULL, CLI_SWITCH, records.keep_timestamp,
@@ -50,7 +54,7 @@ static CLI_OPTION(opt_keep_timestamp, 0, "keep-timestamp", NULL, CLI_SWITCH, rec
 static CLI_OPTION(opt_value, 0, "value", "TEXT", CLI_ANY_TEXT, records.value,
                   "write one record with this value instead of reading stdin");
 static CLI_OPTION(opt_tombstone, 0, "tombstone", NULL, CLI_SWITCH, records.tombstone,
-                  "write one record with a null value instead of reading stdin");
+                  "write a null value to each partition that holds --key, or a key of --input");
 static CLI_OPTION(opt_key_separator, 'K', "key-separator", "TEXT", CLI_TEXT, records.key_separator,
                   "split lines into key and value at this text; \\t, \\0 and \\xHH work");
 static CLI_OPTION(opt_raw, 0, "raw", NULL, CLI_SWITCH, records.raw,
@@ -153,8 +157,9 @@ static const struct cli_command commands[] = {
      .options = {&opt_before_offset, &opt_before_time, &cli_opt_yes, &cli_opt_dry_run},
      .operands = {"TOPIC[:P,…]…", 1, CLI_OPERANDS_MAX},
      .summary = "delete the oldest records of partitions",
-     .description = "It shows the new start offsets and asks. The records do not go to the trash, "
-                    "and the others keep their offsets. Disk space is freed in whole segments.",
+     .description = "It shows the new start offsets and the disk space that this frees, and asks. "
+                    "The records do not go to the trash, and the others keep their offsets. Space "
+                    "is freed in whole segments, unless the disk is over 85 % full.",
      .examples = {"kvorum topic trim orders --before-time 2026-01-31T00:00:00Z --dry-run",
                   "kvorum topic trim orders:3 --before-offset 5000",
                   "kvorum topic trim scratch --before-offset end --yes"}},
@@ -242,12 +247,15 @@ static const struct cli_command commands[] = {
      .run = cli_produce,
      .options = {&cli_opt_quiet, &opt_key, &opt_value, &opt_tombstone, &opt_key_separator,
                  &opt_fixed_key, &opt_input, &opt_keep_partition, &opt_keep_timestamp, &opt_raw,
-                 &opt_acks, &opt_into, &opt_codec, &opt_header, &opt_schema, &opt_schema_key,
-                 &cli_opt_dry_run},
+                 &opt_acks, &opt_into, &opt_partitioner, &opt_all_partitions, &opt_codec,
+                 &opt_header, &opt_schema, &opt_schema_key, &cli_opt_dry_run},
      .operands = {"TOPIC[:P]", 1, 1},
      .summary = "write each line of stdin as a record",
-     .description = "Keys map to the same partitions as in Kafka's Java client. A record is "
-                    "retried for 30 s, or for --timeout if given.",
+     .description =
+         "Keys map to the same partitions as in Kafka's Java client. Without --partitioner, a "
+         "replayed record returns to the partition that it came from. --tombstone reads the topic "
+         "to find the key, and warns if it could not read all of it. That search, and the retries "
+         "of a record, take up to 30 s, or --timeout if given.",
      .examples = {"echo 'id1:hello' | kvorum produce orders -K :",
                   "kvorum produce orders --input jsonl --codec zstd < dead-letters.jsonl",
                   "kvorum produce users --key id1 --tombstone"},

@@ -7,7 +7,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/quote.h"
 
-enum { OPTIONS_MAX = 7, VALUES_MAX = 64, PASSWORD_BYTES_MAX = 4096 };
+enum { OPTIONS_MAX = 9, VALUES_MAX = 64, PASSWORD_BYTES_MAX = 4096 };
 
 /* How much of a value may be logged. */
 enum exposure { WHOLE, BEFORE_EQUALS, NOTHING };
@@ -44,6 +44,8 @@ static const struct command {
     {"config unset", 2, CONFIG_OPERANDS, .with_more = true, .more_logged = BEFORE_EQUALS},
     {"produce", 1,
      .options = {{"partition", SINGLE, WHOLE},
+                 {"partitioner", SINGLE, WHOLE},
+                 {"all-partitions", SWITCH, WHOLE},
                  {"key", SINGLE, NOTHING},
                  {"value", SINGLE, NOTHING},
                  {"tombstone", SWITCH, WHOLE},

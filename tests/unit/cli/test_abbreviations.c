@@ -187,6 +187,9 @@ static const struct {
     {"backup rm", PROFILED "dry-run quiet yes"},
     /* 5710702c */
     {"apply", PROFILED "accept-loss check dry-run force yes"},
+    /* a878caef */
+    {"produce", PROFILED "acks codec dry-run fixed-key header input keep-partition keep-timestamp "
+                         "key key-separator partition quiet raw schema schema-key tombstone value"},
 };
 
 /* In those releases, a name had the same letter in all commands. `partition` had one of two. */

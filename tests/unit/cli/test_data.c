@@ -32,11 +32,12 @@ END_TEST
 
 START_TEST(key_partition__is_within_bounds)
 {
-    ck_assert_int_eq(cli_key_partition("21", 2, 1), 0);
+    ck_assert_int_eq(cli_key_partition(CLI_PARTITIONER_JAVA, "21", 2, 1), 0);
     /* A negative hash loses its sign before it is divided. */
-    ck_assert_int_eq(cli_key_partition("21", 2, 12), (-973932308 & 0x7fffffff) % 12);
+    ck_assert_int_eq(cli_key_partition(CLI_PARTITIONER_JAVA, "21", 2, 12),
+                     (-973932308 & 0x7fffffff) % 12);
     for (int32_t i = 0; i < 1000; i++) {
-        int32_t p = cli_key_partition(&i, sizeof(i), 7);
+        int32_t p = cli_key_partition(CLI_PARTITIONER_JAVA, &i, sizeof(i), 7);
         ck_assert(p >= 0 && p < 7);
     }
 }

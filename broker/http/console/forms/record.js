@@ -2,7 +2,10 @@
 import { resourceOf } from "../lib/api.js";
 import { h, withValue } from "../lib/dom.js";
 import { topicSchemas } from "../lib/subjects.js";
-import { consent, field, input, Pairs } from "./fields.js";
+import { consent, field, input, Pairs, select } from "./fields.js";
+
+/** @type {[string, string][]} */
+const PARTITIONERS = [["", "Java and kafkajs"], ["librdkafka", "librdkafka (Python, .NET, C)"], ["sarama", "sarama (Go)"]];
 
 /** @param {string} text */
 function jsonHint(text) {
@@ -17,10 +20,12 @@ function jsonHint(text) {
 
 /** @param {string} topic @returns {import("../lib/change.js").Form} */
 export function recordForm(topic) {
-  const state = { key: "", value: "", partition: "", message: "" };
+  const state = { key: "", value: "", partition: "", message: "", partitioner: "" };
   const headers = new Pairs("header");
   let tombstone = false;
+  let everywhere = false;
   let plain = false;
+  const byKey = () => Boolean(state.key) && !state.partition;
   const schemas = resourceOf(topicSchemas(topic));
   /** @param {"key" | "value"} part */
   const expected = (part) => ((part === "key" ? state.key : !tombstone) ? schemas.data?.[part] : undefined);
@@ -39,6 +44,8 @@ export function recordForm(topic) {
     operands: [topic],
     options: {
       partition: state.partition || undefined,
+      partitioner: (byKey() && !tombstone && state.partitioner) || undefined,
+      "all-partitions": (byKey() && tombstone && everywhere) || undefined,
       key: state.key || undefined,
       header: headers.rows.map(({ name, value }) => `${name}=${value}`),
       ...(tombstone ? { tombstone } : { value: state.value }),
@@ -55,10 +62,14 @@ export function recordForm(topic) {
     fields: () => [
       h("div.row", {},
         field("Key", input(state, "key", { placeholder: "None", autofocus: true }), schemaHint("key")),
-        field("Partition", input(state, "partition", { type: "number", min: 0, placeholder: state.key ? "By the key" : "Any" }))),
+        field("Partition", input(state, "partition", { type: "number", min: 0, placeholder: !state.key ? "Any" : tombstone ? "Where the key is" : "By the key" }))),
       field("Value", h("textarea", { rows: 6, spellcheck: "false", disabled: tombstone, oninput: withValue((value) => (state.value = value)) }),
         tombstone ? "In a compacted topic, this deletes the key's earlier records." : schemaHint("value") || jsonHint(state.value)),
       h("label.check", {}, h("input", { type: "checkbox", onchange: () => (tombstone = !tombstone) }), "Tombstone (null)"),
+      byKey() && (tombstone
+        ? h("label.check", { "data-key": "everywhere" }, h("input", { type: "checkbox", checked: everywhere, onchange: () => (everywhere = !everywhere) }),
+          "Write to all partitions, without a search")
+        : field("Hash like", select(state, "partitioner", PARTITIONERS))),
       headers.view(),
       (schemas.data?.key ?? schemas.data?.value)
         && h("label.check", {}, h("input", { type: "checkbox", onchange: () => (plain = !plain) }), "Write plain text, without the schema"),
@@ -67,8 +78,9 @@ export function recordForm(topic) {
     ],
     change,
     ready: () => Boolean(schemas.data ?? schemas.error) && risk.given(),
-    done(/** @type {{partition: number, offset: number}} */ { partition, offset }) {
+    done(/** @type {{partition: number, offset: number, partitions?: {partition: number}[]}} */ { partition, offset, partitions = [] }) {
       dispatchEvent(new Event("reopen")); // the list of records does not poll
+      if (partitions.length > 1) return `Wrote the tombstone to partitions ${partitions.map((p) => p.partition).sort((a, b) => a - b).join(", ")}.`;
       return `Wrote the record to partition ${partition} at offset ${offset}.`;
     },
   };
