@@ -365,17 +365,6 @@ static bool is_at_end(const struct fetch_item *it)
                                                                    : read->high_watermark));
 }
 
-/* A former leader that stops or has fallen behind. Kafka's would let the consumer wait. */
-static bool is_refused_by_follower(const struct fetch_item *it)
-{
-    const struct node_partition *p = it->read.partition;
-    if (it->read.error != KW_NOT_LEADER_OR_FOLLOWER || p == NULL)
-        return false;
-    const struct meta_partition *m = node_partition_metadata(p);
-    int32_t self = it->op->rq->node->config.node_id;
-    return m != NULL && m->leader >= 0 && m->leader != self && meta_partition_replica(m, self) >= 0;
-}
-
 static void item_done(struct fetch_item *it)
 {
     struct fetch_op *op = it->op;
@@ -392,7 +381,9 @@ static void item_done(struct fetch_item *it)
         node_isolated_fetch_progressed(op->rq);
     if (it->read.error == KW_NOT_LEADER_OR_FOLLOWER && !show_end_if_isolated(it))
         node_isolated_note_refusal(op->rq);
-    if (is_refused_by_follower(it) && node_request_needs(op->rq, KW_WORKAROUND_CLOSE_AT_FOLLOWER))
+    /* A hint has no partition. */
+    if (it->read.error == KW_NOT_LEADER_OR_FOLLOWER && it->read.partition != NULL &&
+        node_request_needs(op->rq, KW_WORKAROUND_CLOSE_FOR_NOT_LEADER))
         op->closes = true;
     if (it->read.parsed && it->read.records.size > 0)
         node_partition_count_fetched(it->read.partition, it->read.records.size);

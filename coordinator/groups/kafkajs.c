@@ -11,20 +11,6 @@ bool group_needs(const struct group *g, enum kw_workaround which)
            kw_client_needs(kw_client_of_assignor(g->image->protocol), 0, which);
 }
 
-static bool lacks_an_offset(const struct group *g, const struct kw_consumer_protocol_assignment *a)
-{
-    struct group_offset o;
-    for (int32_t i = 0; i < a->assigned_partitions_count; i++) {
-        for (int32_t k = 0; k < a->assigned_partitions[i].partitions_count; k++) {
-            if (!group_offset_find(g, a->assigned_partitions[i].topic,
-                                   a->assigned_partitions[i].partitions[k], &o) ||
-                o.offset < 0)
-                return true;
-        }
-    }
-    return false;
-}
-
 static void list_partitions(const struct group_member *live, const struct group_image_member *m,
                             group_reader_fn *fn, void *arg)
 {
@@ -37,8 +23,7 @@ static void list_partitions(const struct group_member *live, const struct group_
     bool valid = kw_consumer_protocol_assignment_read(&rd, 0, &arena, &assignment) == 0;
     struct group_reader reader = {.client_host = m->client_host,
                                   .client_id = m->client_id,
-                                  .is_stranded = live->is_stranded && !group_member_waits(live),
-                                  .may_skip = valid && lacks_an_offset(live->group, &assignment)};
+                                  .is_stranded = live->is_stranded && !group_member_waits(live)};
     for (int32_t i = 0; valid && i < assignment.assigned_partitions_count; i++) {
         reader.topic = assignment.assigned_partitions[i].topic;
         for (int32_t k = 0; k < assignment.assigned_partitions[i].partitions_count; k++) {

@@ -20,7 +20,6 @@ struct group_reader {
     struct kw_str topic;
     int32_t partition;
     bool is_stranded; /* the member was loaded with its group, and has sent nothing since */
-    bool may_skip;    /* it has a partition without a commit, which it resumes at the end */
 };
 /* The strings are borrowed for the call. */
 typedef void group_reader_fn(void *arg, const struct group_reader *reader);

@@ -64,13 +64,13 @@ static const struct kw_workaround_row rows[KW_WORKAROUND_COUNT] = {
                       "response, each at its first such batch.",
             .test = "tests/clients/test_kafkajs_fetch.py:test_overlapping_aborts",
         },
-    [KW_WORKAROUND_CLOSE_AT_FOLLOWER] =
+    [KW_WORKAROUND_CLOSE_FOR_NOT_LEADER] =
         {
             .client = KW_CLIENT_KAFKAJS,
             .affected = "kafkajs 2.2",
             .symptom = "After NOT_LEADER_OR_FOLLOWER it joins its group again and forgets its "
                        "positions, so it skips or repeats records.",
-            .remedy = "A follower that cannot serve its Fetch closes the connection. kafkajs then "
+            .remedy = "A replica that cannot serve its Fetch closes the connection. kafkajs then "
                       "finds the leader and keeps its positions.",
             .test = "tests/unit/api/test_follower_fetch.c:fetch__closes_for_kafkajs_outside_isr",
         },

@@ -166,6 +166,9 @@ def test_only_a_stranded_kafkajs_consumer_gets_a_hint(cluster):
             with broker.connect() as named:
                 named.request("ApiVersions", 3, client_software_name="librdkafka", client_software_version="2.0.2")
                 assert not errors(fetch(named, own).receive_response())
+            with broker.connect() as aiokafka:
+                aiokafka.request("ApiVersions", 0)
+                assert not errors(fetch(aiokafka, own).receive_response())
             assert len(waiting[broker].request("Metadata", 6, topics=[{"name": TOPIC}])["brokers"]) == 2
     assert kafkajs.join() == 1
     wait_until("the hints end", lambda: not any(errors_on_a_new_connection(b, own) for b, (own, _) in led.items()))
@@ -181,7 +184,7 @@ def test_hint_is_repeated_while_the_consumer_stays_away(cluster):
             wait_until("a hint", lambda: errors(fetch(c, partition["partition_index"]).receive_response()) == {NOT_LEADER})
 
 
-def test_no_hint_while_a_healthy_twin_could_skip_records(cluster):
+def test_no_hint_while_a_twin_is_healthy(cluster):
     stranded, twin = Consumer(cluster, "stranded", range(6)), Consumer(cluster, "twin", range(6))
     coordinator = coordinator_of(stranded, GROUP)
     partition = next(p for p in twin.describe()["partitions"] if p["leader_id"] != coordinator.id)
@@ -190,10 +193,11 @@ def test_no_hint_while_a_healthy_twin_could_skip_records(cluster):
         with cluster.broker(partition["leader_id"]).connect() as c:
             return errors(fetch(c, partition["partition_index"]).receive_response()) == {NOT_LEADER}
 
+    twin.to_coordinator(GROUP, "OffsetCommit", 5, group_id=twin.name, member_id=twin.identity["member_id"], generation_id_or_member_epoch=1,
+                        topics=[{"name": TOPIC, "partitions": [{"partition_index": p, "committed_offset": 0} for p in range(6)]}])
     coordinator.kill()
     wait_until("a hint", is_hinted)
     twin.join()
     wait_until("the hints end", lambda: not any(is_hinted() for _ in range(10)))
-    twin.to_coordinator(GROUP, "OffsetCommit", 5, group_id=twin.name, member_id=twin.identity["member_id"], generation_id_or_member_epoch=1,
-                        topics=[{"name": TOPIC, "partitions": [{"partition_index": p, "committed_offset": 0} for p in range(6)]}])
+    twin.to_coordinator(GROUP, "LeaveGroup", 1, group_id=twin.name, member_id=twin.identity["member_id"])
     wait_until("a hint", is_hinted)

@@ -39,7 +39,7 @@ sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_clus
     'tier/sim_tier_brokers.c', 'tier/sim_tier_standby.c',
     'disks/sim_slow_disk.c', 'disks/sim_faults_files.c',
     'disks/sim_cluster_disks.c', 'disks/sim_dirs_check.c', 'disks/sim_dirs_mover.c', 'disks/sim_dirs_probe.c', 'disks/sim_dirs_trial.c', 'disks/sim_faults_mount.c',
-    'disks/sim_removal_run.c',
+    'disks/sim_removal_run.c', 'groups/sim_hint_run.c',
     'delay/sim_delay_run.c', 'outlier/sim_aging.c', 'outlier/sim_defaults_run.c', 'outlier/sim_outlier_run.c',
     'schemas/sim_schemas_run.c', 'sim_workloads.c'),
   include_directories: root_inc, dependencies: [sim_clients_dep, node_dep, jansson_dep])
@@ -49,6 +49,7 @@ sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directo
 sim_exe = executable('sim', 'main.c', dependencies: [sim_cluster_dep, api_dep])
 test('reversals', sim_exe, args: ['--seeds', '30000000001..30000000020', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 test('delays', sim_exe, args: ['--seeds', '32000000001..32000000010', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
+test('hints', sim_exe, args: ['--seeds', '36000000001..36000000010', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 test('outliers', sim_exe, args: ['--seeds', '33000000001..33000000012', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 test('defaults', sim_exe, args: ['--seeds', '35000000001..35000000012', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 test('schemas', sim_exe, args: ['--seeds', '31000000001..31000000010', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)

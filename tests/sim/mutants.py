@@ -29,9 +29,10 @@ REMOVAL_SEEDS = 34000000000
 DELAY_SEEDS = 32000000000
 OUTLIER_SEEDS = 33000000000
 DEFAULTS_SEEDS = 35000000000
+HINT_SEEDS = 36000000000
 # The first pattern that is found in "NAME INVARIANT…" gives the seeds to try first. None: all of them.
 WORKLOADS = {
-    r"^(delay|agree|defaults|removal)-": None,
+    r"^(delay|agree|defaults|removal|hint)-": None,
     r"^mirror-": "mirrors",
     rf" ({'|'.join(mutants_list.BUCKET_PROMISES)})\b": "tiers",
     rf" ({'|'.join(mutants_list.DISK_PROMISES)})\b": "disks",
@@ -92,6 +93,8 @@ def run_seeds(name, seeds, only):
         base = DEFAULTS_SEEDS
     if name is not None and name.startswith("removal-"):
         base = REMOVAL_SEEDS
+    if name is not None and name.startswith("hint-"):
+        base = HINT_SEEDS
     first, last = (base + int(n) for n in seeds.split(".."))
     r = run([program("tests/sim/sim"), "--seeds", f"{first}..{last}", "--jobs", "1", "--replay-every", "0", "--until-failure", *only], name)
     failed = re.search(r"^FAILED seed (\d+): (.*)$", r.stdout, re.M)

@@ -11,7 +11,7 @@ BUCKET_PROMISES = [f"P{n}" for n in range(45, 52)]
 DISK_PROMISES = [f"P{n}" for n in range(39, 43)]
 # The invariants in the table of tests/evidence.md.
 PROMISES = ([f"R{n}" for n in range(1, 21)] + [f"P{n}" for n in range(1, 39)] + DISK_PROMISES + BUCKET_PROMISES + ["P52"]
-            + [f"G{n}" for n in range(1, 13)]
+            + [f"G{n}" for n in range(1, 14)]
             + [f"T{n}" for n in range(1, 14)] + [f"S{n}" for n in range(1, 7)])
 ROOMS = ("proto", "replication", "coordinator", "broker")
 
@@ -665,6 +665,11 @@ mutant("schemas-highest-id-not-stored", "R18", "compaction removes the highest i
 mutant("schemas-replace-lost-reference", "", "a new version takes the number of a lost one that is referenced", "schemas_shard", NO_FAULT)
 mutant("schemas-forget-key-spellings", "", "a deletion misses another registry's key", "schemas_shard", NO_FAULT)
 mutant("schemas-stale-check-accepted", "", "a version is added although its subject has changed since the check", "schemas_shard", NO_FAULT)
+
+# ---- failover hints
+mutant("hint-ignores-twins", "G13", "a healthy consumer gets the hint of one with its address and client id")
+mutant("hint-needs-no-confirmation", "G13", "a broker gives hints before every coordinator has named its healthy consumers")
+mutant("hint-needs-the-address", "G13", "a consumer behind a proxy for each broker gets no hint")
 
 # ---- delayed topics and the retry backoff
 mutant("delay-checks-first-batch", "P52", "a read that begins at a due record runs to the high watermark")

@@ -73,6 +73,7 @@ enum sim_check_id {
     /* Static member returns inside its timeout with no rebalance; a duplicate instance is fenced.
      */
     SIM_CHECK_G12,
+    SIM_CHECK_G13,
 
     /* No reader ever sees HW or LSO fall; a new leader answers OFFSET_NOT_AVAILABLE, not a smaller
      * offset, until HW reaches its epoch start (records and ListOffsets; a Fetch answer's HW field

@@ -19,6 +19,8 @@ enum sim_kind sim_kind_of(uint64_t seed)
         return SIM_KIND_OUTLIER;
     case 35:
         return SIM_KIND_DEFAULTS;
+    case 36:
+        return SIM_KIND_HINTS;
     }
     if (seed % (UINT64_C(2) * PERIOD) == 70)
         return SIM_KIND_REMOVAL;
@@ -36,6 +38,8 @@ enum sim_kind sim_kind_of(uint64_t seed)
     }
     if (seed % 44 == 39)
         return SIM_KIND_DEFAULTS;
+    if (seed % (UINT64_C(2) * PERIOD) == 50 || seed % (UINT64_C(2) * PERIOD) == 52)
+        return SIM_KIND_HINTS;
     if (seed * UINT64_C(0xe1f5553bdfa21cb7) >> 61 == 0)
         return SIM_KIND_MIRROR;
     if (seed * UINT64_C(0x2f91efb65cea2eff) >= UINT64_MAX / 7)

@@ -12,6 +12,7 @@
 #include "replication/log/ranges.h"
 #include "tests/sim/sim_auditor.h"
 #include "tests/sim/delay/sim_delay_run.h"
+#include "tests/sim/groups/sim_hint_run.h"
 #include "tests/sim/outlier/sim_defaults_run.h"
 #include "tests/sim/outlier/sim_outlier_run.h"
 #include "tests/sim/disks/sim_removal_run.h"
@@ -750,7 +751,8 @@ void sim_run(const struct sim_run_options *options, struct sim_result *ret)
         [SIM_KIND_REMOVAL] = sim_removal_run,   [SIM_KIND_DELAY] = sim_delay_run,
         [SIM_KIND_MIXED] = sim_tier_run,        [SIM_KIND_TIER] = sim_tier_run,
         [SIM_KIND_MIRROR] = sim_mirror_run,     [SIM_KIND_OUTLIER] = sim_outlier_run,
-        [SIM_KIND_DEFAULTS] = sim_defaults_run, [SIM_KIND_ONE_CLUSTER] = run_one_cluster};
+        [SIM_KIND_DEFAULTS] = sim_defaults_run, [SIM_KIND_ONE_CLUSTER] = run_one_cluster,
+        [SIM_KIND_HINTS] = sim_hint_run};
     uint64_t cpu_start = cpu_ms();
     memset(ret, 0, sizeof(*ret));
     ret->seed = options->seed;

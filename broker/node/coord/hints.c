@@ -1,5 +1,6 @@
 #include "broker/node/coord/hints.h"
 
+#include "broker/node/base/hold.h"
 #include "broker/node/coord/group.h"
 #include "broker/node/coord/private.h"
 #include "broker/node/partition/remote.h"
@@ -8,6 +9,7 @@
 #include "broker/node/task/task.h"
 #include "coordinator/groups/kafkajs.h"
 #include "proto/base/crc32c.h"
+#include "proto/base/mutant.h"
 #include "proto/base/quote.h"
 
 enum {
@@ -45,6 +47,19 @@ static uint64_t key_of(const struct group_reader *s)
         client = kb_crc32c(client, s->client_id.data, (size_t)s->client_id.size);
     uint32_t topic = kb_crc32c(0, s->topic.data, (size_t)s->topic.size);
     return (uint64_t)client << 32 | kb_crc32c(topic, index, sizeof(index));
+}
+
+/* Behind a proxy for each broker, every broker sees a client at another address. */
+static uint64_t key_without_host(struct group_reader reader)
+{
+    reader.client_host = KW_STR("");
+    return key_of(&reader);
+}
+
+/* Earlier releases do not spare such keys. */
+static bool has_keys_without_host(const struct node *n)
+{
+    return meta_kvorum_at_least(n->image, META_KVORUM_V11);
 }
 
 /* Returns whether the key is new. */
@@ -91,9 +106,11 @@ static void take_keys(struct coord_hints *h, int32_t sender, const Kvorum__Stran
         (void)mention(&h->spared, m->spared_keys[i], now_ms);
     if (m->n_keys > 0 || !kb_timer_armed(h->expiry))
         kb_timer_arm(h->expiry, VALID_MS);
-    for (struct node_partition *p = node_partition_first(h->node); has_new && p != NULL;
-         p = node_partition_next(p))
-        node_partition_wake(p); /* the fetches that wait */
+    if (has_new && h->stranded.count == 0)
+        node_holds_run(h->node); /* the fetches that expect a hint */
+    for (struct node_partition *p = node_partition_first(h->node);
+         has_new && h->stranded.count > 0 && p != NULL; p = node_partition_next(p))
+        node_partition_wake(p); /* the fetches that may get one */
 }
 
 void coord_hints_serve(struct node *n, const struct node_message *msg)
@@ -110,9 +127,7 @@ static bool is_recent(const struct kb_map *map, uint64_t key, uint64_t now_ms)
     return m != NULL && now_ms <= m->last_ms + VALID_MS;
 }
 
-/* A Fetch does not name its group, so the key may also be that of a healthy consumer. Every
- * coordinator must have confirmed that no such twin would skip records. */
-static bool is_harmless(const struct coord_hints *h, uint64_t key, uint64_t now_ms)
+static bool all_have_announced(const struct coord_hints *h, uint64_t now_ms)
 {
     const struct meta_image *image = h->node->image;
     for (size_t i = 0; i < meta_image_brokers_count(image); i++) {
@@ -120,7 +135,18 @@ static bool is_harmless(const struct coord_hints *h, uint64_t key, uint64_t now_
         if (!b->fenced && !b->controller_only && !is_recent(&h->senders, (uint64_t)b->id, now_ms))
             return false;
     }
-    return h->spared.count < KEYS_MAX && !is_recent(&h->spared, key, now_ms);
+    return true;
+}
+
+/* A Fetch does not name its group, so the key may also be that of a healthy consumer, which would
+ * skip or repeat records. Every coordinator must have confirmed that there is no such twin. */
+static bool is_harmless(const struct coord_hints *h, uint64_t key, uint64_t now_ms)
+{
+    if (!all_have_announced(h, now_ms) && !KB_MUTANT("hint-needs-no-confirmation"))
+        return false;
+    if (is_recent(&h->spared, key, now_ms) && !KB_MUTANT("hint-ignores-twins"))
+        return false;
+    return h->spared.count < KEYS_MAX;
 }
 
 /* The member's JoinGroup may fail. But it may also be dead, while its twin gets the hints. */
@@ -139,11 +165,14 @@ bool coord_hints_take(struct node_request *rq, struct kw_str topic, int32_t part
     uint64_t now_ms = node_now(rq->node);
     const struct group_reader sender = {kw_str_of(rq->client_host), rq->header.client_id, topic,
                                         partition};
-    const struct mention *stranded = kb_map_get(&h->stranded, key_of(&sender));
+    uint64_t key = key_of(&sender);
+    if (!is_recent(&h->stranded, key, now_ms) && !KB_MUTANT("hint-needs-the-address"))
+        key = key_without_host(sender);
+    const struct mention *stranded = kb_map_get(&h->stranded, key);
     const struct mention *hinted = kb_map_get(&h->hinted, node_request_connection(rq));
     if (stranded == NULL || now_ms > stranded->last_ms + VALID_MS ||
         (hinted != NULL && !needs_another(stranded, hinted->last_ms)) ||
-        !is_harmless(h, key_of(&sender), now_ms))
+        !is_harmless(h, key, now_ms))
         return false;
     (void)mention(&h->hinted, node_request_connection(rq), now_ms);
     uint64_t similar = 0;
@@ -154,37 +183,64 @@ bool coord_hints_take(struct node_request *rq, struct kw_str topic, int32_t part
     return true;
 }
 
-/* Records would make kafkajs commit to the dead broker. Each such failure stops its fetching for up
- * to 5 s, and the sixth crashes it. */
+static bool is_failing_over(struct node *n)
+{
+    return node_failover_until(n, LOAD_MS) > node_now(n) &&
+           meta_kvorum_at_least(n->image, META_KVORUM_V10);
+}
+
+/* Records would make kafkajs commit to the dead broker. It backs off after each such failure, and
+ * the sixth crashes it. */
 uint64_t coord_hints_expected_until(struct node_request *rq)
 {
     struct node *n = rq->node;
-    if (!node_request_needs(rq, KW_WORKAROUND_FAILOVER_HINT) ||
-        kb_map_get(&n->coord->hints->hinted, node_request_connection(rq)) != NULL)
+    const struct coord_hints *h = n->coord->hints;
+    if (!node_request_needs(rq, KW_WORKAROUND_FAILOVER_HINT) || !is_failing_over(n) ||
+        kb_map_get(&h->hinted, node_request_connection(rq)) != NULL)
         return 0;
-    uint64_t until_ms = node_failover_until(n, LOAD_MS);
-    return until_ms > node_now(n) && meta_kvorum_at_least(n->image, META_KVORUM_V10) ? until_ms : 0;
+    bool nobody_is_stranded = h->stranded.count == 0 && all_have_announced(h, node_now(n));
+    return nobody_is_stranded ? 0 : node_failover_until(n, LOAD_MS);
 }
 
 /* ---- on a coordinator ---- */
 
+struct keys {
+    uint64_t *all;
+    size_t count, capacity;
+};
+
 struct announcement {
-    Kvorum__StrandedConsumers body;
-    size_t capacity, spared_capacity;
+    struct keys stranded, spared;
+    bool without_host;
     bool failed_over; /* the shard that is being listed */
 };
 
-static void add_key(void *arg, const struct group_reader *reader)
+static void add_key(struct keys *keys, uint64_t key)
+{
+    if (keys->count >= KEYS_MAX)
+        return;
+    kb_array_reserve(keys->all, keys->count, keys->capacity);
+    keys->all[keys->count++] = key;
+}
+
+static void add_reader(void *arg, const struct group_reader *reader)
 {
     struct announcement *a = arg;
-    Kvorum__StrandedConsumers *m = &a->body;
-    if (reader->is_stranded && a->failed_over && m->n_keys < KEYS_MAX) {
-        kb_array_reserve(m->keys, m->n_keys, a->capacity);
-        m->keys[m->n_keys++] = key_of(reader);
-    } else if (!reader->is_stranded && reader->may_skip && m->n_spared_keys < KEYS_MAX) {
-        kb_array_reserve(m->spared_keys, m->n_spared_keys, a->spared_capacity);
-        m->spared_keys[m->n_spared_keys++] = key_of(reader);
+    struct keys *keys = reader->is_stranded && a->failed_over ? &a->stranded : &a->spared;
+    add_key(keys, key_of(reader));
+    if (a->without_host)
+        add_key(keys, key_without_host(*reader));
+}
+
+static bool is_loading(const struct node *n)
+{
+    const struct coord_shard *s = NULL;
+    TAILQ_FOREACH(s, &n->coord->shards, entries)
+    {
+        if (s->type == &coord_groups && !s->loaded)
+            return true;
     }
+    return false;
 }
 
 /* A former coordinator that still runs sends its members on by itself. */
@@ -215,22 +271,31 @@ static void send_to_peers(struct node *n, Kvorum__StrandedConsumers *body)
 static void announce(struct node_task *t)
 {
     struct node *n = t->node;
-    struct announcement a = {.body = KVORUM__STRANDED_CONSUMERS__INIT};
+    struct announcement a = {.without_host = has_keys_without_host(n)};
     struct coord_hints *h = (struct coord_hints *)t;
     if (!meta_kvorum_at_least(n->image, META_KVORUM_V10) || n->config.controller_only)
         return;
     for (const struct coord_shard *s = NULL; (s = coord_next(n, &coord_groups, s)) != NULL;) {
         a.failed_over = has_fenced_replica(s);
-        group_shard_list_kafkajs(coord_machine(s), add_key, &a);
+        group_shard_list_kafkajs(coord_machine(s), add_reader, &a);
     }
-    /* An incomplete list of spared members must confirm nothing. */
-    if ((a.body.n_keys > 0 || h->stranded.count > 0) && a.body.n_spared_keys < KEYS_MAX) {
-        send_to_peers(n, &a.body);
-        take_keys(h, n->config.node_id, &a.body);
-        node_task_after(t, ANNOUNCE_MS, announce);
+    bool some_are_stranded = a.stranded.count > 0 || h->stranded.count > 0;
+    /* Without stranded members, it ends the wait for a hint. An incomplete list of spared members
+     * must confirm nothing. */
+    if ((some_are_stranded || (is_failing_over(n) && !is_loading(n))) &&
+        a.spared.count < KEYS_MAX) {
+        Kvorum__StrandedConsumers body = KVORUM__STRANDED_CONSUMERS__INIT;
+        body.keys = a.stranded.all;
+        body.n_keys = a.stranded.count;
+        body.spared_keys = a.spared.all;
+        body.n_spared_keys = a.spared.count;
+        send_to_peers(n, &body);
+        take_keys(h, n->config.node_id, &body);
+        if (some_are_stranded)
+            node_task_after(t, ANNOUNCE_MS, announce);
     }
-    (void)kb_free(a.body.keys);
-    (void)kb_free(a.body.spared_keys);
+    (void)kb_free(a.stranded.all);
+    (void)kb_free(a.spared.all);
 }
 
 void coord_hints_look(struct coord_hints *h)

@@ -5,7 +5,8 @@
  * crashes, but looks for the new one when a Fetch gets NOT_LEADER_OR_FOLLOWER. A new coordinator
  * tells all brokers which members it has not heard from, and they fail one Fetch of each.
  *
- * Nothing here is replicated. A lost hint costs time, and a needless one costs a JoinGroup. */
+ * Nothing here is replicated. A lost hint costs time, and a needless one could make a consumer
+ * skip or repeat records. */
 
 #include "broker/node/request/client.h"
 

@@ -90,7 +90,7 @@ void node_request_note_software(struct node_request *rq, struct kw_str name, str
         return;
     keep_text(&rq->client->software_name, name);
     keep_text(&rq->client->software_version, version);
-    rq->client->class = kw_client_of_software(rq->client->software_name);
+    node_client_set_class(rq->client, rq, kw_client_of_software(rq->client->software_name));
 }
 
 void node_client_set_user(struct node_client *c, const char *name, const char *roles)
@@ -141,7 +141,8 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
     if (rq->header.api_key != KW_API_METADATA && rq->header.api_key != KW_API_FIND_COORDINATOR)
         c->leaderless_ms = 0;
     if (c->class == KW_CLIENT_UNKNOWN && rq->header.api_key >= 0)
-        c->class = kw_client_of_request(rq->header.api_key, rq->header.api_version);
+        node_client_set_class(c, rq,
+                              kw_client_of_request(rq->header.api_key, rq->header.api_version));
     const char *refusal = c->session != NULL ? node_session_admit(c, rq) : NULL;
     if (refusal != NULL)
         node_pipeline_reject(c, rq, refusal);

@@ -150,4 +150,10 @@ struct node_forwards *node_forwards_free(struct node_forwards *t);
 /* Take a request and send it to the active controller, retrying until its timeout. */
 void node_forward_start(struct node_request *rq);
 
+/* ---- workarounds.c ---- */
+
+/* rq is the request that has shown the class. */
+void node_client_set_class(struct node_client *c, const struct node_request *rq,
+                           enum kw_client_class class);
+
 #endif

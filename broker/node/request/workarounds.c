@@ -1,6 +1,7 @@
 #include "broker/node/request/workarounds.h"
 
 #include "broker/node/request/private.h"
+#include "proto/base/quote.h"
 
 enum {
     /* kafkajs notices a moved coordinator at its next heartbeat, which is due within 3 s. */
@@ -8,14 +9,21 @@ enum {
     SHORT_WAIT_MS = 100,
 };
 
-enum kw_client_class node_request_class(const struct node_request *rq)
+void node_client_set_class(struct node_client *c, const struct node_request *rq,
+                           enum kw_client_class class)
 {
-    return rq->client != NULL ? rq->client->class : KW_CLIENT_UNKNOWN;
+    const char *software = c->software_name != NULL ? c->software_name : "";
+    if (class != c->class && class != KW_CLIENT_OTHER)
+        kb_log_debug("client", "event=client_class class=%s software=%s client_id=%s",
+                     kw_client_class_name(class), KB_QUOTE(software),
+                     KB_QUOTE_BYTES(rq->header.client_id.data, rq->header.client_id.size));
+    c->class = class;
 }
 
 bool node_request_needs(const struct node_request *rq, enum kw_workaround which)
 {
-    return kw_client_needs(node_request_class(rq), rq->header.api_version, which);
+    enum kw_client_class class = rq->client != NULL ? rq->client->class : KW_CLIENT_UNKNOWN;
+    return kw_client_needs(class, rq->header.api_version, which);
 }
 
 void node_request_close(struct node_request *rq)

@@ -6,8 +6,6 @@
 #include "broker/node/request/client.h"
 #include "proto/kafka/workarounds.h"
 
-/* KW_CLIENT_UNKNOWN for a request without a connection. */
-enum kw_client_class node_request_class(const struct node_request *rq);
 bool node_request_needs(const struct node_request *rq, enum kw_workaround which);
 /* Closes the connection instead of responding, and frees the request. Unlike node_request_reject,
  * it does not blame the client. */

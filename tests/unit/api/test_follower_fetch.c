@@ -167,6 +167,36 @@ START_TEST(fetch__of_kafkajs_returns_at_a_failover)
 }
 END_TEST
 
+static void on_ignored(void *arg, const void *response)
+{
+    (void)arg;
+    (void)response;
+}
+
+/* aiokafka has kafkajs's version of Fetch, but asks for the versions first. */
+START_TEST(fetch__is_not_held_when_a_broker_without_groups_dies)
+{
+    struct result results[2];
+    const struct kw_api_versions_request versions = {0};
+    start();
+    int32_t leader = scenario_leader(&s);
+    struct sim_client *clients[] = {consumer(KAFKAJS), consumer(KAFKAJS)};
+    sim_client_set_version(clients[1], KW_API_API_VERSIONS, 0);
+    sim_client_call(clients[1], leader, KW_API_API_VERSIONS, &versions, on_ignored, NULL);
+    sim_cluster_kill(s.cluster, scenario_bystander(&s), false);
+    scenario_run_for(&s, 10);
+    for (int i = 0; i < 2; i++)
+        send_fetch(clients[i], leader, 0, 1000, &results[i]);
+    ck_assert_uint_lt(wait_for(&results[0]).took_ms, 150);
+    ck_assert_uint_lt(wait_for(&results[1]).took_ms, 5);
+    ck_assert(results[0].has_records && results[1].has_records);
+    (void)sim_client_free(clients[0]);
+    (void)sim_client_free(clients[1]);
+    scenario_end(&s);
+}
+END_TEST
+
 UNIT_MAIN("follower_fetch", fetch__is_served_by_a_follower_from_version_11,
           fetch__waits_at_a_follower_through_a_failover, fetch__closes_for_kafkajs_outside_isr,
-          fetch__of_kafkajs_returns_at_a_failover)
+          fetch__of_kafkajs_returns_at_a_failover,
+          fetch__is_not_held_when_a_broker_without_groups_dies)
