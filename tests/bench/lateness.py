@@ -13,6 +13,8 @@ from topics import numbers
 
 LIBRARIES = ("kafkajs", "nestjs", "java", "librdkafka")
 PARTITIONS, RATE, MEMBERS = 6, 20, 2
+# Each member gets one of these, and two idle ones on the other brokers. The victim leads the first.
+BUSY = (2, 3)
 # A kafkajs consumer that still uses its dead coordinator crashes within this time.
 WATCH_S = 20
 LIMIT_S = 180
@@ -48,7 +50,7 @@ def measure(cluster, kill, bootstrap, enter=()):
             wanted = range(len(sent), len(sent) + int(seconds * RATE))
             def send():
                 sent.append(time.monotonic())
-                libraries["librdkafka"].ask("writer", "send", f"{topic}:{len(sent) % PARTITIONS}:{len(sent) - 1}")
+                libraries["librdkafka"].ask("writer", "send", f"{topic}:{BUSY[len(sent) % len(BUSY)]}:{len(sent) - 1}")
                 return [name for name, group in groups.items() if not all(i in group.handled for i in wanted)]
             behind = poll(send, LIMIT_S, 1 / RATE, lambda names: not names)
             expect(not behind, "%s lack records after %d s", behind, LIMIT_S)
@@ -69,11 +71,15 @@ def measure(cluster, kill, bootstrap, enter=()):
 def processes(who, sizes):
     cluster = who.system.cluster
     operations.wait_for_preferred_leaders(cluster)  # an earlier scenario may have killed the victim
-    for _ in range(sizes.rounds):
+    quick = 0
+    kills = sizes.kills if who.kind == "kvorum" else sizes.rounds  # Kafka needs over a minute for each
+    for _ in range(kills):
         sample = measure(cluster, cluster.broker(VICTIM).kill, cluster.bootstrap())
+        quick += sample["kafkajs"] < 1
         who.system.start(cluster.broker(VICTIM))
         operations.wait_for_preferred_leaders(cluster)
         yield sample
+    print(f"{who.name}: kafkajs was under 1 s in {quick} of {kills} kills", flush=True)
 
 
 def containers(who, sizes):

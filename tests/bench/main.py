@@ -28,6 +28,7 @@ class Sizes:
     warm_seconds: float = 400
     sustained_seconds: float = 30  # a run on cloud volumes
     sustained_rounds: int = 2
+    kills: int = 10  # of Kvorum's coordinator
 
 
 def parse():
@@ -43,6 +44,7 @@ def parse():
         help="another Kvorum build, or just e1ff2496 for the release; --contestants then defaults to kvorum")
     add("--binary", help="the contestant kvorum (default: built from this tree)")
     add("--rounds", type=int, help="default: 3")
+    add("--kills", type=int, help="Kvorum's rounds in the scenario coordinator (default: 10)")
     add("--seconds", type=float, help="the longest time of a run (default: 2)")
     add("--megabytes", type=int, help="the most data of a run (default: 500)")
     add("--sustained-seconds", type=float, help="the time of a run on cloud volumes (default: 30)")
@@ -63,11 +65,11 @@ def parse():
     for name, path in args.against:
         if name in contestants.NAMES or not (shutil.which(path) if path else name == "e1ff2496"):
             parser.error(f"--against {name}={path}: give a new name and an executable file")
-    args.sizes = Sizes(1, 0.5, 24_000_000, 30, 24_000_000, 1, 1, 1) if args.tiny else Sizes()
+    args.sizes = Sizes(1, 0.5, 24_000_000, 30, 24_000_000, 1, 1, 1, 1) if args.tiny else Sizes()
     if args.quick:
         args.sizes.warm_seconds = min(args.sizes.warm_seconds, 120)
     args.bytes = args.megabytes and args.megabytes * 10**6
-    for key in ("rounds", "seconds", "bytes", "warm_seconds", "sustained_seconds", "sustained_rounds"):
+    for key in ("rounds", "seconds", "bytes", "warm_seconds", "sustained_seconds", "sustained_rounds", "kills"):
         if (value := getattr(args, key)) is not None:
             if value < (24_000_000 if key == "bytes" else 0.1):
                 parser.error("--rounds and times must be positive, and --megabytes at least 24")
@@ -96,7 +98,7 @@ def play(scenario, players, args, context):
             print(f"{scenario.name:17}{who.name:12}{figures}", flush=True)
 
     # The step after the last round lets each generator check and delete its topics.
-    for turn, action in enumerate([start] + [step] * (max(args.sizes.rounds, args.sizes.sustained_rounds) + 1)):
+    for turn, action in enumerate([start] + [step] * (max(args.sizes.rounds, args.sizes.sustained_rounds, args.sizes.kills) + 1)):
         for who in players[turn % len(players):] + players[:turn % len(players)]:
             try:
                 if who.name not in failures:

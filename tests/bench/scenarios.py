@@ -11,6 +11,7 @@ import idle
 import lateness
 import mirrors
 import moves
+import orders
 import production
 import quotas
 import scaling
@@ -163,6 +164,8 @@ SCENARIOS = [
     # These two leave one of Kafka's JVMs cold, so they are the last on this cluster.
     rest("failover", "Leader killed", disturbances.failover, STALL),
     late("coordinator", "Coordinator killed", lateness.processes),
+    Scenario("nestjs-example", "lateness", "The NestJS example's slowest response", orders.run,
+             [Row(f"{event}_s", f"s at a {event}", True) for event in ("kill", "stop", "return")], ("kvorum",)),
     late("compose-kill", "Coordinator killed in Compose", lateness.containers, settings=None),
     rest("restart", "Restart with 10 GB", disturbances.restart,
          Row("killed_s", "s after SIGKILL", True), Row("stopped_s", "s after SIGTERM", True)),

@@ -1,7 +1,6 @@
 """Follow the READMEs of deploy/examples on a three-broker cluster and compare the exact output."""
 
 import contextlib
-import http.client
 import json
 import os
 import re
@@ -12,16 +11,16 @@ import threading
 from pathlib import Path
 
 import confluent_kafka
+import nestjs_example
 import pytest
 from applications import checked, retry
 from claims import free_ports
 from data import records
 from load import wait_until
 from mirrors import admin_of
-from needs import need, need_node
+from nestjs_example import NESTJS, post
 from programs import BUILD, KVORUM, ROOT
 
-NESTJS = BUILD / "examples/nestjs"
 PYTHON = sys.executable
 QUEUE = ROOT / "deploy/examples/queue"
 TIMEOUT_S = 180
@@ -34,10 +33,7 @@ def cluster(new_cluster, monkeypatch):
 
 @pytest.fixture
 def nestjs():
-    """Compiles the example once for all tests. Packages and compiled files stay out of the source tree."""
-    need_node()
-    need("""use_node; source=deploy/examples/nestjs out=$BUILD/examples/nestjs; npm_packages $source "$out"
-            rm -rf "$out/src" "$out/dist"; cp -r $source/{src,*.json,*.js} "$out"; cd "$out"; npm run --silent build >&2""")
+    nestjs_example.build()
 
 
 def expect(what, actual, expected):
@@ -66,13 +62,6 @@ def service(name, quiet=True, **env):
             watchdog.cancel()
         if quiet:
             expect(f"the {name} prints nothing else", rest, "")
-
-
-def post(port, order):
-    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=TIMEOUT_S)) as connection:
-        connection.request("POST", "/orders", json.dumps(order), {"content-type": "application/json"})
-        response = connection.getresponse()
-        return response.status, response.read().decode()
 
 
 @pytest.mark.smoke
