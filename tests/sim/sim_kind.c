@@ -24,6 +24,8 @@ enum sim_kind sim_kind_of(uint64_t seed)
     }
     if (seed % (UINT64_C(2) * PERIOD) == 70)
         return SIM_KIND_REMOVAL;
+    if (seed % (UINT64_C(2) * PERIOD) == 18)
+        return SIM_KIND_DEFAULTS;
     if (seed % 41 == 21) /* each remainder of PERIOD has a kept seed */
         return SIM_KIND_OUTLIER;
     switch (seed % PERIOD) {
@@ -36,8 +38,6 @@ enum sim_kind sim_kind_of(uint64_t seed)
     case 41:
         return SIM_KIND_DELAY;
     }
-    if (seed % 44 == 39)
-        return SIM_KIND_DEFAULTS;
     if (seed % (UINT64_C(2) * PERIOD) == 50 || seed % (UINT64_C(2) * PERIOD) == 52)
         return SIM_KIND_HINTS;
     if (seed * UINT64_C(0xe1f5553bdfa21cb7) >> 61 == 0)

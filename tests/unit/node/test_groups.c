@@ -459,12 +459,12 @@ START_TEST(topic_deleted__waits_until_it_can_be_appended)
     ck_assert_int_eq(c.error, KW_NONE);
     ck_assert_uint_eq(offsets_held(&s, id), 2);
     scenario_set_config(&s, "__consumer_offsets", "min.insync.replicas", "3");
+    for (uint32_t i = 0; i < 3; i++)
+        sim_cluster_node(s.cluster, i)->config.trash_retention_ms = 0;
+    scenario_run_for(&s, 2500); /* until the controller has recorded it */
     uint32_t killed = other_than(id, sim_cluster_controller(s.cluster) + 1);
     sim_cluster_kill(s.cluster, killed, false);
     scenario_until(&s, isr_is_small, 10000, "the replica is out of the ISR");
-    for (uint32_t i = 1; i < 3; i++)
-        sim_cluster_node(s.cluster, (killed + i) % 3)->config.trash_retention_ms = 0;
-    scenario_run_for(&s, 2500); /* until they agree on it */
     ck_assert_int_eq(delete_topic(&s, KW_STR("gone")), KW_NONE);
     ck_assert_int_eq(gaps(&s, id, 3000), 0);
     ck_assert_uint_eq(offsets_held(&s, id), 2);
