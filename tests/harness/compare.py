@@ -60,6 +60,7 @@ def ask_leader(cluster: Cluster, partition: Partition, api: str, version: int, *
         if (leader := leaders(cluster).get(partition, -1)) < 0:
             raise RetryError("no leader")
         with cluster.broker(leader).connect() as client:
+            client.client_id = "kvorum-mirror-test"  # other consumers get no empty batches
             return dict(checked(api, client.request(api, version, **fields)))
     return dict(retry(f"{api} for {partition}", attempt))
 

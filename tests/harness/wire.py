@@ -117,8 +117,8 @@ def keyed_values(records):
         at += 12 + size
 
 
-def frame(key, version, body, correlation_id):
-    data = struct.pack(">hhi", key, version, correlation_id) + string("faults") + body
+def frame(key, version, body, correlation_id, client_id="faults"):
+    data = struct.pack(">hhi", key, version, correlation_id) + string(client_id) + body
     return struct.pack(">i", len(data)) + data
 
 
@@ -164,6 +164,7 @@ class Connection:
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname=host)
         self.number = 0
+        self.client_id = "faults"
         self.sent = None
 
     def close(self):
@@ -180,7 +181,7 @@ class Connection:
 
     def send(self, key, version, body):
         self.number += 1
-        self.socket.sendall(frame(key, version, body, self.number))
+        self.socket.sendall(frame(key, version, body, self.number, self.client_id))
 
     def receive_exactly(self, size):
         data = bytearray()  # TLS delivers 16 KB at a time, so copying all of it each time would take minutes

@@ -203,8 +203,8 @@ def test_tools_read_a_follower_with_the_debugging_replica_id(cluster: SecuredClu
         assert values(follower.request("ListOffsets", replica_id=DEBUGGING_REPLICA, **latest), "offset") == [1]
         assert names(follower.request("ListOffsets", replica_id=-1, **latest)) == {"NOT_LEADER_OR_FOLLOWER"}
         assert names(bystander.request("ListOffsets", replica_id=DEBUGGING_REPLICA, **latest)) == {"NOT_LEADER_OR_FOLLOWER"}
-        wait_for(lambda: any(values(follower.request("Fetch", 12, replica_id=DEBUGGING_REPLICA, **cases.fetch(topic)), "records")), "records")
-        assert names(follower.request("Fetch", 12, **cases.fetch(topic))) == {"NOT_LEADER_OR_FOLLOWER"}
+        wait_for(lambda: any(values(follower.request("Fetch", 10, replica_id=DEBUGGING_REPLICA, **cases.fetch(topic)), "records")), "records")
+        assert names(follower.request("Fetch", 10, **cases.fetch(topic))) == {"NOT_LEADER_OR_FOLLOWER"}
 
 
 @pytest.fixture(scope="module")

@@ -74,7 +74,8 @@ START_TEST(request__wrong_client_is_not_kept_waiting)
         struct call c = {.api = apis[i], .broker = follower, .topic = "absent"};
         ck_assert_int_eq(call_run(&s, c), KW_UNKNOWN_TOPIC_OR_PARTITION);
         c.topic = "orders";
-        ck_assert_int_eq(call_run(&s, c), KW_NOT_LEADER_OR_FOLLOWER);
+        ck_assert_int_eq(call_run(&s, c),
+                         apis[i] == KW_API_FETCH ? KW_NONE : KW_NOT_LEADER_OR_FOLLOWER);
         ck_assert_uint_lt(sim_world_now_us(s.world) - began_us, 30000); /* simulated time */
     }
     scenario_end(&s);
