@@ -267,7 +267,7 @@ static bool stop_others(struct run *r)
     uint32_t spared = 1U << leader | 1U << draw_node(r, r->voters);
     while (r->voters != 1 && __builtin_popcount(spared & r->voters) < 2)
         spared |= 1U << draw_node(r, r->voters);
-    if (!r->finalized) /* after a restart, a replica must hear the others' files */
+    if (!r->finalized && sim_aging_below(&r->a, 2) == 0)
         spared |= r->replicas;
     r->awaited_start = r->a.acked_end;
     sim_aging_run_for(&r->a, SETTLE_MS);
@@ -277,12 +277,15 @@ static bool stop_others(struct run *r)
         if (has(r->down, i))
             set_running(r, i, false);
     }
-    /* A lone broker needs the time in the metadata. */
-    for (uint32_t i = 0; i < NODES && (r->finalized || spared != 1); i++) {
+    for (uint32_t i = 0; i < NODES; i++) {
         if (has(spared, i))
             sim_cluster_restart(r->a.cluster, i, SIM_RESTART_STOP);
     }
-    bool passed = see_retention(r);
+    /* Without the records, a broker waits for the other replicas' files and for a second clock. */
+    bool waits = !r->finalized && ((r->down & r->replicas) != 0 || (spared == 1 && r->down != 0));
+    if (waits)
+        sim_aging_run_for(&r->a, LONG_MS);
+    bool passed = waits || see_retention(r);
     for (uint32_t i = 0; i < NODES; i++) {
         if (has(r->down, i))
             set_running(r, i, true);

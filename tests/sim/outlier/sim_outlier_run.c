@@ -11,7 +11,9 @@
 #include "broker/node/base/agreement.h"
 #include "broker/node/base/notices.h"
 #include "broker/node/partition/query.h"
+#include "tests/sim/disks/sim_cluster_disks.h"
 #include "tests/sim/outlier/sim_aging.h"
+#include "tests/sim/sim_cluster_history.h"
 
 enum { NODES = 3, FAULTS_MS = 12000, HOUR_MS = 3600000, SKEW_HOURS_MAX = 100, JUMP_HOURS = 8 };
 
@@ -197,6 +199,21 @@ static void leave_outlier_alone(struct sim_aging *a)
     a->keeps_nodes_up = true;
 }
 
+/* The third node is down and the other two restart, so no majority knows the time. Each leads. */
+static void leave_two_clocks(struct run *r)
+{
+    struct sim_aging *a = &r->a;
+    uint32_t third = (r->outlier + 2) % NODES;
+    sim_cluster_hold(a->cluster, third, true);
+    sim_cluster_kill(a->cluster, third, false);
+    for (uint32_t i = 2; i > 0; i--) {
+        sim_aging_run_for(a, 1000);
+        sim_cluster_restart(a->cluster, (r->outlier + i - 1) % NODES, SIM_RESTART_STOP);
+        sim_aging_run_for(a, 4000);
+    }
+    sim_cluster_hold(a->cluster, third, false);
+}
+
 /* A record with a future time stays until then, and so do all after it. The operator trims them. */
 static bool is_trimmed(struct sim_aging *a)
 {
@@ -231,6 +248,8 @@ static void run_stages(struct run *r)
         return;
     if (sim_cluster_voters(a->cluster) == 1)
         leave_outlier_alone(a);
+    else if (sim_aging_below(a, 4) == 0)
+        leave_two_clocks(r);
     else
         sim_aging_run_faults(a, FAULTS_MS);
     if (!sim_aging_await(a, outlier_leads, "the cluster recovers"))
