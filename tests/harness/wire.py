@@ -158,13 +158,14 @@ class Closed(Exception):
 
 
 class Connection:
+    client_id = "faults"
+
     def __init__(self, port, timeout=15, host="127.0.0.1", tls=None):
         """tls is an ssl.SSLContext."""
         self.socket = socket.create_connection((host, port), timeout)
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname=host)
         self.number = 0
-        self.client_id = "faults"
         self.sent = None
 
     def close(self):
