@@ -185,8 +185,15 @@ static char *set_trust(SSL_CTX *context, const struct tls_settings *s, enum tls_
             "both ssl.truststore.location and ssl.truststore.certificates are set. Remove one");
     char *why = has_file ? add_file(&store, key, s->truststore_location)
                          : add_text(&store, key, s->truststore_certificates);
-    if (why == NULL && !tls_trust_store(context, &store, role, warnings))
+    if (store.needs_password && SSL_CTX_get_verify_mode(context) == SSL_VERIFY_NONE) {
+        /* Kafka starts with such a store, too. */
+        kb_buf_printf(warnings,
+                      " The trust store is encrypted and is not read, because no client is asked "
+                      "for a certificate. Set ssl.truststore.password before you use it.");
+        why = kb_free(why);
+    } else if (why == NULL && !tls_trust_store(context, &store, role, warnings)) {
         why = kb_asprintf("%s holds no certificate", key);
+    }
     tls_store_release(&store);
     return why;
 }

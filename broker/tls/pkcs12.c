@@ -91,6 +91,7 @@ static const char *read_safe(struct reader *r, PKCS7 *safe)
     } else if (!PKCS7_type_is_encrypted(safe)) {
         return NULL;
     } else if (r->locked) {
+        r->store->needs_password = true;
         return r->store->wants_key ? "it is encrypted. Set ssl.keystore.password"
                                    : "it is encrypted. Set ssl.truststore.password";
     } else {

@@ -29,6 +29,8 @@ struct tls_store {
     STACK_OF(X509) * own;      /* the first certificate of each key entry */
     STACK_OF(X509) * unmarked; /* in PEM, all; in PKCS12, also the issuers of key entries */
 
+    bool needs_password; /* reading failed only because none is set */
+
     /* Private. */
     size_t certificates_count_;
     size_t keys_tried_;

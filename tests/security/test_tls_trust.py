@@ -193,8 +193,17 @@ def test_keys_with_their_own_password_or_an_old_cipher(listener, w, name):
     assert "Check ssl.key.password" in check(w, {**PASSWORDS, **settings, "ssl.key.password": "wrong"}).stderr
 
 
+def test_an_unused_trust_store_needs_no_password(listener, w):
+    settings = {TRUSTSTORE: w.dir / "openssl-ca.p12", "ssl.truststore.password": "", "ssl.client.auth": "none"}
+    done = check(w, settings)
+    assert done.returncode == 0 and "The trust store is encrypted and is not read" in done.stderr
+    assert is_served(listener(settings))
+    for change in {"ssl.client.auth": "requested"}, {"ssl.truststore.password": "wrong"}, {TRUSTSTORE: w.dir / "absent.p12"}:
+        assert check(w, settings | change).returncode == 2
+
+
 def test_messages_name_the_real_cause(w, tmp_path, monkeypatch):
-    assert "it is encrypted. Set ssl.truststore.password" in check(w, {TRUSTSTORE: w.dir / "openssl-ca.p12"}).stderr
+    assert "it is encrypted. Set ssl.truststore.password" in check(w, {TRUSTSTORE: w.dir / "openssl-ca.p12", "ssl.client.auth": "required"}).stderr
     monkeypatch.setenv("OPENSSL_MODULES", str(tmp_path))
     assert "legacy provider" in check(w, {KEYSTORE: w.node.cert, "ssl.key.location": w.dir / "PBE-MD5-DES", **PASSWORDS}).stderr
 

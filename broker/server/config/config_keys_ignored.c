@@ -74,6 +74,7 @@ static const struct srv_ignored_key keys[] = {
     {"metadata.max.idle.interval.ms", raft},
     {"background.threads", threads},
     {"num.recovery.threads.per.data.dir", threads},
+    {"num.replica.alter.log.dirs.threads", threads},
     {"group.coordinator.threads", threads},
     {"queued.max.requests", memory},
     {"queued.max.request.bytes", memory},

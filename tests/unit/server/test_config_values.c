@@ -232,6 +232,7 @@ START_TEST(unknown_keys__that_lack_a_word_get_a_suggestion)
 {
     struct srv_config c;
     check_file("group.rebalance.delay.ms=1", "Did you mean group.initial.rebalance.delay.ms?");
+    check_file("num.replica.alter.log.dirs.threads=2", "!unknown key|have no effect");
     check_file("quorum.voters=1@a:1", "Did you mean controller.quorum.voters?");
     finish_env(&c, "KAFKA_CFG_AUTHORIZER_CLASS=" AUTHORIZER);
     ck_assert_uint_eq(c.notices_count, 1);
