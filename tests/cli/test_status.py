@@ -8,12 +8,14 @@ import struct
 import subprocess
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import wire
 from admin_command import Admin
 from bench import show_logs
 from brokers import Cluster
+from claims import free_ports
 from load import wait_until
 from programs import KVORUM
 
@@ -80,6 +82,19 @@ def running(nodes, settings=lambda broker: {}, healthy=True, wrap=None):
 def write(broker, topic, value):
     with wire.Connection(broker.port) as c:
         wait_for(lambda: c.produce(topic, 0, wire.batch([value]))[0] == wire.NONE)
+
+
+def test_a_listener_that_other_brokers_lack():
+    [port] = free_ports(1)
+
+    def settings(broker):
+        usual = broker.cluster.credentials.node_settings(broker)["listeners"]
+        return {"listeners": f"{usual},HOST://127.0.0.1:{port}", "inter.broker.listener.name": "PLAINTEXT",
+                "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,HOST:PLAINTEXT"} if broker.id == 1 else {}
+    with running(3, settings) as brokers:
+        for asked in brokers, [SimpleNamespace(host="127.0.0.1", port=port)]:
+            wait_status(asked, "listener HOST is missing on nodes 2, 3")
+        assert len([text for text in status(brokers)["warnings"] if "is missing on" in text]) == 1
 
 
 def commit(c, group, partitions, metadata=""):

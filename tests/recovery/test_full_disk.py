@@ -74,6 +74,7 @@ class Site:
 @pytest.mark.parametrize("file_system", FILE_SYSTEMS)
 def test_shorter_retention_frees_three_full_nodes(bench, file_system):
     site = Site(bench, 3, file_system)
+    site.admin("consume", "other", "-G", "readers", "-e")
     site.fill()
     site.fill_all()
     assert all(len(list(Path(v.path).glob("orders-*/*.log"))) == 3 for v in site.volumes.values()), "one active segment each"
@@ -81,6 +82,7 @@ def test_shorter_retention_frees_three_full_nodes(bench, file_system):
                accept=lambda text: "disk is full" in text)
     steps = Procedure(site.cluster, "A full disk", {"3600000": 1000})
     assert "is full" in steps.run("kvorum status").text
+    wait_until("status names the groups", lambda: site.run("status").stdout, accept=lambda text: "cannot join or commit" in text)
     assert "orders" in steps.run("kvorum topic ls").out
     steps.run("retention.ms")
     site.expect_writes("retention.ms", "orders")
@@ -150,6 +152,7 @@ def test_retention_by_size_keeps_the_end_of_the_only_segment(bench, file_system)
     site.fill()
     last = site.admin("consume", "orders", "-O", "-100", "-e", "-f", r"%o %v\n")
     assert len(last.splitlines()) == 100
+    wait_until("status names the groups", lambda: "no broker has space. Groups cannot join or commit" in site.run("status").stdout)
     site.admin("config", "set", "topic", "orders", "retention.bytes=2000000")
     site.expect_writes("retention.bytes", "other")
     assert 2000000 <= site.stored_bytes()[0] < 4000000

@@ -355,6 +355,54 @@ static void warn_of_node(const struct cli_node *n, json_t *list)
     cli_sentence_add(list, &text);
 }
 
+static bool has_listener(const Kvorum__StatusBroker *b, const char *name)
+{
+    for (size_t i = 0; i < b->n_endpoints; i++) {
+        if (kw_str_is(kw_str_of(b->endpoints[i]->listener), name))
+            return true;
+    }
+    return false;
+}
+
+static bool takes_clients(const Kvorum__StatusBroker *b)
+{
+    return !b->fenced && !b->controller_only;
+}
+
+static void warn_of_missing_listener(const Kvorum__StatusResponse *s, const char *name,
+                                     json_t *list)
+{
+    struct kb_buf ids = {0};
+    struct kb_buf text = {0};
+    size_t count = 0;
+    for (size_t i = 0; i < s->n_brokers; i++) {
+        if (takes_clients(s->brokers[i]) && !has_listener(s->brokers[i], name))
+            kb_buf_printf(&ids, "%s%d", count++ > 0 ? ", " : "", s->brokers[i]->node_id);
+    }
+    if (count > 0)
+        kb_buf_printf(&text,
+                      "listener %s is missing on node%s %.*s, so its clients cannot reach the "
+                      "partitions and groups that are led there. Add it to listeners and "
+                      "advertised.listeners on every broker.",
+                      name, CLI_PLURAL(count), (int)ids.size, (const char *)ids.data);
+    cli_sentence_add(list, &text);
+    kb_buf_release(&ids);
+}
+
+static void warn_of_missing_listeners(const Kvorum__StatusResponse *s, json_t *list)
+{
+    json_t *seen = json_object();
+    for (size_t i = 0; i < s->n_brokers; i++) {
+        for (size_t k = 0; takes_clients(s->brokers[i]) && k < s->brokers[i]->n_endpoints; k++) {
+            const char *name = s->brokers[i]->endpoints[k]->listener;
+            if (name != NULL && json_object_get(seen, name) == NULL &&
+                json_object_set_new(seen, name, json_true()) == 0)
+                warn_of_missing_listener(s, name, list);
+        }
+    }
+    json_decref(seen);
+}
+
 json_t *cli_cluster_warnings(const struct cli_cluster *c)
 {
     json_t *list = json_array();
@@ -375,6 +423,7 @@ json_t *cli_cluster_warnings(const struct cli_cluster *c)
         for (size_t k = 0; k < c->nodes[i].status->n_listeners; k++)
             warn_of_listener(c->nodes[i].id, c->nodes[i].status->listeners[k], list);
     }
+    warn_of_missing_listeners(c->best, list);
     warn_of_trash(c, list);
     cli_mirrors_warn(c, list);
     cli_bucket_warn(c, list);

@@ -238,6 +238,7 @@ struct gathered {
     const char *topic;    /* last of topics */
     size_t topics_count;
     bool isolated; /* the leader of one of them is */
+    bool offsets;  /* one of them belongs to __consumer_offsets */
     bool *nodes;   /* to blame */
 };
 
@@ -279,6 +280,7 @@ static void gather_partition(const struct cli_cluster *c, enum trouble t,
     }
     g->count += (size_t)p->folded + 1;
     g->isolated |= is_isolated(c, p);
+    g->offsets |= strcmp(p->topic, "__consumer_offsets") == 0;
     blame(c, t, p, g);
 }
 
@@ -321,6 +323,22 @@ static void advise_start(const struct cli_cluster *c, const struct gathered *g, 
     }
     (void)kb_free(rejoin);
     (void)kb_free(start);
+}
+
+#define GROUPS_STOP "cannot join or commit, so their consumers may read nothing."
+
+static bool all_brokers_are_full(const struct cli_cluster *c)
+{
+    bool any = false;
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const struct cli_node *n = &c->nodes[i];
+        if (n->controller_only)
+            continue;
+        if (n->status == NULL || !n->status->disk_full)
+            return false;
+        any = true;
+    }
+    return any;
 }
 
 static bool all_run_without_a_directory(const struct cli_cluster *c, const bool *marks)
@@ -383,6 +401,8 @@ static void tell(const struct cli_cluster *c, enum trouble t, const struct gathe
             g->isolated
                 ? ". All writes to them fail."
                 : ". Writes with acks=all to them fail (NOT_ENOUGH_REPLICAS), but reads continue.");
+        if (g->offsets && !all_brokers_are_full(c))
+            kb_buf_append_str(ret, " Groups that keep their offsets there " GROUPS_STOP);
         advise_start(c, g, ret);
     }
 }
@@ -403,6 +423,9 @@ json_t *cli_words_problems(const struct cli_cluster *c)
                           n->id, n->refusal);
         cli_sentence_add(list, &text);
     }
+    if (all_brokers_are_full(c))
+        kb_buf_append_str(&text, "no broker has space. Groups " GROUPS_STOP);
+    cli_sentence_add(list, &text);
     if (!c->changes)
         cli_words_no_quorum(c, &text);
     else
