@@ -1,4 +1,4 @@
-admin_deps = [kw_dep, kc_dep, kcl_dep, tls_dep, kerb_dep, sch_dep, jansson_dep, smartcols_dep, zlib_dep]
+admin_deps = [kw_dep, kc_dep, kc_guid_dep, kcl_dep, tls_dep, kerb_dep, sch_dep, jansson_dep, smartcols_dep, zlib_dep]
 admin_lib = static_library('admin', files(
     'client/aborted.c',
     'client/assign.c',

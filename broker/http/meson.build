@@ -97,7 +97,8 @@ http_lib = static_library('http', http_assets, files(
     'registry/settings.c',
     'service.c',
   ),
-  c_args: '-DHTTP_SANITIZED=' + (get_option('b_sanitize') == 'none' ? 'false' : 'true'),
+  c_args: ['-DHTTP_SANITIZED=' + (get_option('b_sanitize') == 'none' ? 'false' : 'true'),
+    '-DKVORUM_VERSION="' + meson.project_version() + '"'],
   include_directories: root_inc, dependencies: http_deps,
   implicit_include_directories: false)
 http_dep = declare_dependency(link_with: http_lib, include_directories: root_inc,

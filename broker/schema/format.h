@@ -58,6 +58,10 @@ bool sch_compare_once(struct sch_comparison *c, struct sch_pair pair,
 enum sch_json_use { SCH_AS_SCHEMA, SCH_AS_RECORD };
 json_t *sch_json_load(struct sch_walk *w, struct kb_view text, enum sch_json_use use,
                       struct kb_buf *compact);
+/* Like sch_json_print, but each number is taken from `compact`, the value's text: as it was
+ * written, or with `one_spelling` in the same form as all equal numbers. */
+void sch_json_print_exact(const json_t *value, struct kb_view compact, bool one_spelling,
+                          unsigned flags, struct kb_buf *to);
 /* NULL unless it is a string without NUL. */
 const char *sch_text(const json_t *value);
 bool sch_text_is(const json_t *value, const char *text);

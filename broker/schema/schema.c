@@ -105,10 +105,12 @@ struct sch_schema *sch_parse(const struct sch_source *source, char **ret_why)
     struct sch_walk w = {0};
     struct sch_schema *schema = kb_new(struct sch_schema);
     schema->type = source->type;
-    schema->parsed = parse_within_limits(&w, *source);
+    struct sch_source own = *source;
+    own.strict &= !own.allows_mistakes;
+    schema->parsed = parse_within_limits(&w, own);
     for (enum sch_form form = SCH_CANONICAL; form <= SCH_NORMALIZED; form++)
         if (source->strict && w.why == NULL)
-            check_printed(&w, schema, *source, form);
+            check_printed(&w, schema, own, form);
     return finish(&w, ret_why) ? schema : sch_free(schema);
 }
 
@@ -127,6 +129,8 @@ enum sch_type sch_type_of(const struct sch_schema *schema)
 char *sch_print(const struct sch_schema *schema, enum sch_form form)
 {
     struct kb_buf text = {0};
+    if (form == SCH_ROUNDED && schema->type != SCH_JSON)
+        form = SCH_IDENTITY;
     formats[schema->type]->print(schema->parsed, form, &text);
     kb_buf_append(&text, "", 1);
     return (char *)text.data;

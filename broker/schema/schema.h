@@ -48,9 +48,13 @@ struct sch_source {
     /* Set it for a schema that is being registered. It refuses mistakes that other registries have
      * stored and that do not prevent decoding, such as an Avro default of the wrong type. */
     bool strict;
+    /* With both, it accepts those mistakes, and checks only that the schema can be stored. */
+    bool allows_mistakes;
     /* Positions count the `message` declarations of a Protobuf text. With this, they skip explicit
      * map entries, as Java's serializer does with normalize.schemas. */
     bool skips_map_entries;
+    /* The same for a descriptor. Python's serializer counts its entries even if it normalizes. */
+    bool skips_descriptor_entries;
     /* With this, positions also count each map<>, as protoc and release 0.6.0 do. */
     bool counts_maps;
 };
@@ -70,7 +74,8 @@ enum sch_form {
     SCH_PRETTY,     /* canonical, on several lines */
     SCH_STORED,   /* Protobuf source as it was sent, with LF as its line end; all else canonical */
     SCH_RESOLVED, /* format=resolved: canonical, and Avro includes the types of its references */
-    SCH_IDENTITY, /* normalized and resolved */
+    SCH_IDENTITY, /* normalized and resolved; equal numbers of a JSON Schema have one spelling */
+    SCH_ROUNDED,  /* the same, with those numbers rounded to 64 bits */
 };
 
 /* Never fails. With the same references, the text parses again and reads every record alike. */

@@ -150,9 +150,15 @@ static void **members_of(json_t *object, unsigned flags)
     return members;
 }
 
-static void print_value(const json_t *value, unsigned flags, int indent, struct kb_buf *to)
+/* `twin` is NULL, or the same value with a string in place of each number. */
+static void print_value(const json_t *value, const json_t *twin, unsigned flags, int indent,
+                        struct kb_buf *to)
 {
     size_t count = json_object_size(value) + json_array_size(value);
+    if (json_is_number(value) && json_is_string(twin)) {
+        kb_buf_append_str(to, json_string_value(twin));
+        return;
+    }
     if (count == 0) {
         print_scalar(value, flags, to);
         return;
@@ -162,6 +168,7 @@ static void print_value(const json_t *value, unsigned flags, int indent, struct 
     kb_buf_append_str(to, members != NULL ? "{" : "[");
     for (size_t i = 0; i < count; i++) {
         const json_t *item = json_array_get(value, i);
+        const json_t *item_twin = json_array_get(twin, i);
         if (i > 0)
             kb_buf_append_str(to, ",");
         if (indented)
@@ -173,8 +180,10 @@ static void print_value(const json_t *value, unsigned flags, int indent, struct 
             json_decref(key);
             kb_buf_append_str(to, indented ? ": " : ":");
             item = json_object_iter_value(members[i]);
+            item_twin = json_object_getn(twin, json_object_iter_key(members[i]),
+                                         json_object_iter_key_len(members[i]));
         }
-        print_value(item, flags, indent + 2, to);
+        print_value(item, item_twin, flags, indent + 2, to);
     }
     if (indented)
         kb_buf_printf(to, "\n%*s", indent, "");
@@ -184,7 +193,58 @@ static void print_value(const json_t *value, unsigned flags, int indent, struct 
 
 void sch_json_print(const json_t *value, unsigned flags, struct kb_buf *to)
 {
-    print_value(value, flags, 0, to);
+    print_value(value, NULL, flags, 0, to);
+}
+
+/* As digits without zeros at their ends, and an exponent. The token is a valid JSON number. */
+static void append_one_spelling(struct kb_view token, struct kb_buf *to)
+{
+    char *text = kb_strndup((const char *)token.data, token.size);
+    char *digits = kb_alloc(token.size + 1);
+    const char *at = text + (*text == '-');
+    size_t count = 0;
+    long long shift = 0;
+    for (bool fraction = false; isdigit((uint8_t)*at) || *at == '.'; at++) {
+        shift -= fraction;
+        fraction |= *at == '.';
+        if (*at != '.' && (count > 0 || *at != '0'))
+            digits[count++] = *at;
+    }
+    for (; count > 0 && digits[count - 1] == '0'; count--)
+        shift++;
+    long long exponent = *at != '\0' ? strtoll(at + 1, NULL, 10) : 0;
+    if (count == 0)
+        kb_buf_append_str(to, "0");
+    else if (exponent < INT32_MIN || exponent > INT32_MAX)
+        kb_buf_append_str(to, text);
+    else
+        kb_buf_printf(to, "%s%.*se%lld", *text == '-' ? "-" : "", (int)count, digits,
+                      exponent + shift);
+    (void)kb_free(digits);
+    (void)kb_free(text);
+}
+
+void sch_json_print_exact(const json_t *value, struct kb_view compact, bool one_spelling,
+                          unsigned flags, struct kb_buf *to)
+{
+    struct kb_buf quoted = {0};
+    for (size_t i = 0, size; i < compact.size; i += size) {
+        const uint8_t *at = compact.data + i;
+        /* The e of true and false starts no number. */
+        bool is_number = isdigit(*at) || *at == '-';
+        size = token_size(at, compact.size - i);
+        kb_buf_append_str(&quoted, is_number ? "\"" : "");
+        if (is_number && one_spelling)
+            append_one_spelling(kb_view_of(at, size), &quoted);
+        else
+            kb_buf_append(&quoted, at, size);
+        kb_buf_append_str(&quoted, is_number ? "\"" : "");
+    }
+    json_t *twin = json_loadb((const char *)quoted.data, quoted.size,
+                              JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+    print_value(value, twin, flags, 0, to);
+    json_decref(twin);
+    kb_buf_release(&quoted);
 }
 
 const char *sch_text(const json_t *value)

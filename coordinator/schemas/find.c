@@ -5,9 +5,11 @@
 #include "coordinator/schemas/private.h"
 
 enum {
-    PAGE_BYTES = 1 << 20, /* of the arena; a response ends with the schema that passes it */
-    PROBLEMS_MAX = 1000,  /* of a survey */
-    DEPTH_MAX = 1000,     /* of references. Other registries have no limit */
+    PAGE_BYTES = 1 << 20,       /* of the arena; a response ends with the schema that passes it */
+    PROBLEMS_MAX = 1000,        /* of a survey */
+    DEPTH_MAX = 1000,           /* of references. Other registries have no limit */
+    HASHED_BYTES_MAX = 4 << 20, /* by one request, because it holds up the state thread */
+    JSON_COST = 20,             /* a byte of metadata or rules counts as so many */
 };
 
 /* ---- responses ---- */
@@ -248,7 +250,7 @@ static bool select_subject(const struct reg_shard *s, const struct reg_command *
     if (q->referenced_by) {
         *list = reg_referrers(s, q->subject, v->schema.version);
         q->subject = NULL;
-        q->has_version = q->has_id = q->deleted = false;
+        q->has_version = q->has_id = false;
     } else if (q->has_version && !q->has_id) {
         list->items += reg_list_position(*list, q->subject, v->schema.version);
         list->count = 1;
@@ -256,8 +258,63 @@ static bool select_subject(const struct reg_shard *s, const struct reg_command *
     return true;
 }
 
+static size_t hashing_cost(const Kvorum__RegistrySchema *m)
+{
+    size_t text_bytes = strlen(m->text);
+    return text_bytes + JSON_COST * (reg_contents_bytes(m) - text_bytes + m->n_references + 16);
+}
+
+/* Fills a list that the caller frees. False: refused. */
+static bool select_guid(const struct reg_shard *s, const struct reg_command *c,
+                        ProtobufCBinaryData guid, struct reg_list *ret)
+{
+    size_t hashed_bytes = 0;
+    for (size_t i = 0; i < s->all.count && guid.len == sizeof(struct kb_uuid); i++) {
+        struct reg_version *v = s->all.items[i];
+        if (!v->has_guid && hashed_bytes > HASHED_BYTES_MAX)
+            return reg_refuse(c, KC_REGISTRY_STALE, "The GUIDs are still being computed.");
+        if (!v->has_guid) {
+            hashed_bytes += hashing_cost(&v->schema);
+            v->has_guid = kc_guid_of(&v->schema, &v->guid);
+        }
+        if (!v->has_guid)
+            return reg_refuse(c, KC_REGISTRY_NOT_PERMITTED,
+                              "OpenSSL offers no MD5, which GUIDs need.");
+        if (memcmp(v->guid.bytes, guid.data, guid.len) == 0) {
+            kb_array_reserve(ret->items, ret->count, ret->capacity);
+            ret->items[ret->count++] = v;
+        }
+    }
+    return true;
+}
+
+static void find_by_guid(const struct reg_shard *s, const struct reg_command *c)
+{
+    Kvorum__RegistryFind q = *c->request->find;
+    struct reg_list list = {0};
+    struct walk w = {.shard = s, .command = c};
+    q.subject = NULL; /* with one, collect would leave the ACLs to its caller */
+    reg_respond_settings(s, c, NULL);
+    bool selected = select_guid(s, c, q.guid, &list);
+    const char *denied = selected ? collect(&w, list, &q) : NULL;
+    kb_map_release(&w.seen);
+    (void)kb_free((void *)list.items);
+    if (!selected || c->response->n_schemas > 0)
+        return;
+    if (denied != NULL && !c->allows(c->arg, KW_ACL_DESCRIBE, denied, true))
+        (void)reg_refuse(c, KC_REGISTRY_DENIED,
+                         "Reading this schema needs the Describe permission on the topic of one of "
+                         "its subjects.");
+    else
+        (void)reg_refuse(c, KC_REGISTRY_NO_SCHEMA, "Schema not found");
+}
+
 void reg_find(const struct reg_shard *s, const struct reg_command *c)
 {
+    if (c->request->find->has_guid) {
+        find_by_guid(s, c);
+        return;
+    }
     Kvorum__RegistryFind q = *c->request->find;
     struct reg_list list = q.has_id ? reg_with_id(s, q.id) : s->all;
     struct walk w = {.shard = s, .command = c};

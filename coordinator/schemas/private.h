@@ -3,6 +3,7 @@
 
 #include <uthash.h>
 
+#include "proto/cluster/guid.h"
 #include "coordinator/schemas/shard.h"
 #include "proto/base/assert.h"
 #include "proto/base/map.h"
@@ -20,6 +21,8 @@ struct reg_key {
 struct reg_version {
     Kvorum__RegistrySchema schema; /* owns all that it points to */
     uint64_t text_hash;
+    struct kb_uuid guid; /* a cache, which reads fill */
+    bool has_guid;
     struct reg_key *keys;
 };
 

@@ -432,6 +432,7 @@ char *reg_config_ignored(const char *config)
     struct kb_buf names = {0};
     (void)json_object_del(members, "compatibilityLevel");
     (void)json_object_del(members, "normalize");
+    (void)json_object_del(members, "validateNewSchemas");
     for (void *at = json_object_iter(members); at != NULL;
          at = json_object_iter_next(members, at)) {
         const json_t *value = json_object_iter_value(at);

@@ -22,3 +22,9 @@ kc_lib = static_library('kc', files('mirror_verdict.c', 'private_api.c', 'revers
   implicit_include_directories: false)
 kc_dep = declare_dependency(link_with: [kc_lib, kc_proto_lib], include_directories: root_inc,
   sources: kc_header_files, dependencies: [kb_dep, protobuf_c_dep])
+
+# Apart, so that only its users link these two libraries.
+kc_guid_deps = [kc_dep, jansson_dep, crypto_dep]
+kc_guid_lib = static_library('kc_guid', files('guid.c'),
+  include_directories: root_inc, dependencies: kc_guid_deps, implicit_include_directories: false)
+kc_guid_dep = declare_dependency(link_with: kc_guid_lib, dependencies: kc_guid_deps)

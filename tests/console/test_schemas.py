@@ -1,4 +1,6 @@
 """Subjects and decoded records in Chromium. The test writes _schemas itself, like a registry beside the cluster."""
+import base64
+import hashlib
 import json
 import struct
 
@@ -57,6 +59,17 @@ def test_decoded_and_raw_records(page, node):
     expect(page.locator(".schema pre")).to_contain_text('"name": "Order"')
     page.get_by_role("link", name="orders-value").click()
     expect(page.get_by_label("Version", exact=True)).to_have_value("1")
+
+
+def test_a_record_with_the_guid_in_a_header(page, node):
+    node.admin("topic", "create", "headed", "-p", 1)
+    header = b"\1" + hashlib.md5(b'"string"').digest()
+    node.admin("produce", "headed", "--input", "jsonl", input=json.dumps(
+        {"value": "\x08Oslo", "headers": [{"key": "__value_schema_id", "value_base64": base64.b64encode(header).decode()}]}))
+    page.goto(f"{node.url()}/#/topics?name=headed&start=oldest")
+    expect(page.locator(".record td:nth-child(5)")).to_have_text(['"Oslo"'])
+    page.locator(".expand").click()
+    expect(page.get_by_role("link", name="Schema 4", exact=True)).to_be_visible()
 
 
 def test_the_form_produces_with_the_schemas_of_the_topic(page, node):

@@ -148,6 +148,12 @@ static void check_registry(const char *text)
         KB_ASSERT(*q.subject != '\0');
         KB_ASSERT(q.version != 0); /* which would delete the whole subject */
     }
+    struct kb_uuid guid;
+    char again[KC_GUID_TEXT_SIZE];
+    if (kc_guid_parse(text, &guid)) {
+        kc_guid_format(&guid, again);
+        KB_ASSERT(strcasecmp(text, again) == 0);
+    }
     r.code = 0;
     bool valid = http_rest_read_body(&q, text) && http_rest_read_schema(&q, &c);
     KB_ASSERT(valid == (r.code == 0));

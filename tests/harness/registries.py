@@ -1,9 +1,11 @@
 """A cluster whose brokers serve the schema registry."""
 import base64
 import contextlib
+import hashlib
 import http.client
 import json
 import ssl
+import uuid
 from dataclasses import dataclass
 from urllib.parse import quote
 
@@ -26,6 +28,11 @@ def body_of(schema, schema_type=None, **members):
     """The body of a registration. schema is text, or a value to write as JSON."""
     return {"schema": schema if isinstance(schema, str) else json.dumps(schema),
             **({"schemaType": schema_type} if schema_type else {}), **members}
+
+
+def guid_of(text):
+    """Of a schema without references, metadata and rules."""
+    return str(uuid.UUID(bytes=hashlib.md5(text.encode()).digest()))
 
 
 @dataclass

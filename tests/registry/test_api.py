@@ -6,7 +6,7 @@ from urllib.parse import quote
 
 import pytest
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
-from registries import CONTENT_TYPE, body_of, record
+from registries import CONTENT_TYPE, body_of, guid_of, record
 
 REQUIRED = {"name": "total", "type": "long"}
 
@@ -23,10 +23,10 @@ def test_a_serializer_registers_looks_up_and_reads(registry):
     assert first != second
     assert registry.register("orders-value", json.dumps(record("a"), indent=2)) == registry.register("other-value", record("a")) == first
     text = json.dumps(record("a"), separators=(",", ":"))
-    version = {"subject": "orders-value", "version": 1, "id": first, "schema": text}
+    version = {"subject": "orders-value", "version": 1, "id": first, "guid": guid_of(text), "schema": text}
     assert registry.ok("POST", "/subjects/orders-value?normalize=False&deleted=False", body_of(record("a"))) == version
     assert registry.ok("GET", "/subjects/orders-value/versions/1") == version
-    assert registry.ok("GET", f"/schemas/ids/{first}?fetchMaxId=false&subject=unrelated") == {"schema": text}
+    assert registry.ok("GET", f"/schemas/ids/{first}?fetchMaxId=false&subject=unrelated") == {"guid": guid_of(text), "schema": text}
     for path in f"/schemas/ids/{first}/schema", "//subjects/:.:orders-value/versions/1/schema/":
         response = registry.call("GET", path)
         assert (response.text, response.headers["Content-Type"]) == (text, CONTENT_TYPE)
@@ -134,7 +134,7 @@ def test_a_version_from_metadata_alone_or_from_an_old_schema(registry):
     assert add(body_of(record("a"))) == first
     assert [add(body_of(record("a"), version=-1)) for _ in range(2)] == [first | {"version": 4}] * 2
     amended = add(owner)
-    assert amended == add(owner) == first | owner | {"version": 5, "id": amended["id"]} and amended["id"] != first["id"]
+    assert amended == add(owner) == first | owner | {"version": 5, "id": amended["id"], "guid": amended["guid"]} and amended["id"] != first["id"]
 
 
 def test_lists_and_deletions(registry):
@@ -205,6 +205,43 @@ def test_bad_requests_get_their_codes_and_store_nothing(registry):
         for request in requests:
             assert registry.error(*request) == code, repr(request)[:200]
     assert registry.ok("GET", "/subjects?subjectPrefix=bad&deleted=true") == []
+
+
+def test_a_verbose_check_explains_an_invalid_schema(registry):
+    path = "/compatibility/subjects/unparsed/versions"
+    verdict = registry.ok("POST", f"{path}?verbose=true", body_of("{"))
+    assert verdict["is_compatible"] is False and "invalid JSON" in verdict["messages"][0]
+    assert registry.error("POST", path, body_of("{")) == 42201
+
+
+def test_the_cluster_names_itself(registry):
+    assert registry.ok("GET", "/v1/metadata/id")["scope"]["clusters"]["kafka-cluster"] == registry.admin.json("status")["cluster_id"]
+    assert registry.ok("GET", "/v1/metadata/version")["version"] in registry.admin.run("status", "-o", "json").stdout
+
+
+def test_deleted_schemas_are_referrers_on_request(registry):
+    registry.register("target", record("a", name="Target"))
+    referrer = registry.register("referrer", record({"name": "t", "type": "Target"}), references=[reference("Target", "target")])
+    registry.ok("DELETE", "/subjects/referrer")
+    assert [registry.ok("GET", f"/subjects/target/versions/1/referencedby{p}") for p in ("", "?deleted=true")] == [[], [referrer]]
+
+
+def test_a_rule_needs_a_type(registry):
+    assert registry.error("POST", "/subjects/untyped/versions", body_of('"int"', ruleSet={"domainRules": [{"name": "r"}]})) == 42210
+
+
+def test_validation_of_new_schemas_can_be_turned_off(registry):
+    note, more = {"name": "note", "type": "string", "default": None}, {"name": "x", "type": ["null", "int"], "default": None}
+    refusal = registry.call("POST", "/subjects/lax/versions", body_of(record(note)))
+    assert refusal.status == 422 and "expected a string, not null" in refusal.text and "validateNewSchemas" in refusal.text
+    assert registry.ok("PUT", "/config/lax", {"validateNewSchemas": False}) == {"validateNewSchemas": False}
+    for fields in [note], [note, more]:
+        registry.register("lax", record(*fields))
+    assert registry.ok("GET", "/subjects/lax/versions") == [1, 2]
+    assert [registry.error("POST", "/subjects/lax/versions", body_of(s)) for s in (record(note, REQUIRED), "{")] == [409, 42201]
+    registry.ok("PUT", "/config/lax", {"validateNewSchemas": True})
+    assert registry.error("POST", "/subjects/lax/versions", body_of(record(note, more, "y"))) == 42201
+    assert "sets nothing" in registry.call("PUT", "/config/lax", {"validateFields": False}).text
 
 
 def test_a_schema_near_the_size_limit(registry):

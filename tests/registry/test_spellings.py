@@ -13,6 +13,7 @@ from registries import PATIENCE, body_of, record
 
 PROTO3 = 'syntax = "proto3"; '
 MONEY = PROTO3 + "package common; message Money { map<string, int32> parts = 1; message Unit {} }"
+JAVA, PYTHON = ({"Confluent-Client-Version": client} for client in ("java/8.2.3", "python/2.16.1"))
 TO_MONEY = [{"name": "money.proto", "subject": "money.proto", "version": 1}]
 
 
@@ -56,7 +57,7 @@ def positions_in_text(text):
 
 
 def spellings_of(random, folder):
-    """What a client sends, whether it asks for normalizing, and the positions that it writes."""
+    """What a client sends, whether it asks for normalizing, the positions that it writes, and its headers."""
     head = PROTO3 + 'package shop; import "money.proto"; import "google/protobuf/timestamp.proto";\n'
     source = head + source_of(random, "A") + source_of(random, "B", 2)
     (folder / "money.proto").write_text(MONEY)
@@ -65,7 +66,8 @@ def spellings_of(random, folder):
     [file] = FileDescriptorSet.FromString((folder / "set").read_bytes()).file
     java, descriptor = head + "".join(map(as_java_spells, file.message_type)), b64encode(file.SerializeToString()).decode()
     folded, compiled = positions_in_text(source), positions_in_descriptor(file.message_type)
-    return [(source, False, folded), (java, False, compiled), (java, True, folded), (descriptor, False, compiled), (descriptor, True, compiled)]
+    return [(source, False, folded, {}), (java, False, compiled, JAVA), (java, True, folded, JAVA), (descriptor, False, compiled, JAVA),
+            (descriptor, True, compiled, PYTHON), (descriptor, True, folded, random.choice([JAVA, {"User-Agent": "Java/17.0.9"}]))]
 
 
 def test_every_protobuf_message_decodes_as_itself(registry, tmp_path):
@@ -76,11 +78,11 @@ def test_every_protobuf_message_decodes_as_itself(registry, tmp_path):
     for subject in (f"spelled-{n}" for n in range(30)):
         registry.ok("PUT", f"/config/{subject}", {"normalize": random.random() < 0.3})
         spellings, ids = spellings_of(random, tmp_path), set()
-        for text, normalize, positions in random.sample(spellings, len(spellings)):
+        for text, normalize, positions, headers in random.sample(spellings, len(spellings)):
             body = body_of(text, "PROTOBUF", references=TO_MONEY)
-            schema_id = registry.ok("POST", f"/subjects/{subject}/versions?normalize={normalize}", body)["id"]
+            schema_id = registry.ok("POST", f"/subjects/{subject}/versions?normalize={normalize}", body, headers=headers)["id"]
             ids.add(schema_id)
-            assert registry.ok("POST", f"/subjects/{subject}?normalize={normalize}", body)["id"] == schema_id
+            assert registry.ok("POST", f"/subjects/{subject}?normalize={normalize}", body, headers=headers)["id"] == schema_id
             assert positions_in_text(registry.ok("GET", f"/schemas/ids/{schema_id}")["schema"]) == positions
             served = FileDescriptorProto.FromString(b64decode(registry.ok("GET", f"/schemas/ids/{schema_id}?format=serialized")["schema"]))
             assert positions_in_descriptor(served.message_type) == positions
@@ -108,6 +110,23 @@ def test_avro_with_references_is_found_with_its_types_inlined(registry):
     assert registry.error("POST", "/subjects/x-value", body_of(record({"name": "c", "type": record("a", name="c.Cat")}))) == 40403
     for path in f"/schemas/ids/{schema_id}", "/subjects/x-value/versions/1":
         assert json.loads(registry.ok("GET", f"{path}?format=resolved")["schema"]) == inlined
+
+
+@pytest.mark.parametrize(("written", "equal", "rounded"), [
+    ("18446744073709551615", "1844674407370955161.50e1", "1.8446744073709552e+19"), ("999999999999999.9999", "9999999999999999999E-4", "1000000000000000"),
+    ("0.10", "1e-1", None), ("-0.0", "0", None)])
+def test_normalizing_keeps_the_numbers_of_a_json_schema(registry, written, equal, rounded):
+    def body(number):
+        return body_of(f'{{"title": "1.0 e-1", "maximum": {number}, "enum": [true, {{"b": {number}, "a": 1}}]}}', "JSON")
+    subject = f"/subjects/number{written}"
+    registry.ok("PUT", f"/config/number{written}", {"compatibility": "NONE"})
+    if rounded:  # as earlier releases stored it
+        old = registry.ok("POST", f"{subject}/versions?normalize=true", body(rounded))["id"]
+        assert registry.ok("POST", f"{subject}?normalize=true", body(written))["id"] == old
+    added = registry.ok("POST", f"{subject}/versions?normalize=true", body(written))
+    assert added["schema"] == f'{{"enum":[true,{{"a":1,"b":{written}}}],"maximum":{written},"title":"1.0 e-1"}}'
+    assert registry.ok("POST", f"{subject}/versions?normalize=true", body(equal)) == added
+    assert registry.ok("POST", f"{subject}?normalize=true", body(equal))["id"] == added["id"]
 
 
 def titled(schema):

@@ -81,13 +81,33 @@ static bool fetch_references(struct cli_registry *r, struct cli_candidate *c)
     return true;
 }
 
-static bool parse(struct cli_registry *r, struct cli_candidate *c, bool strict)
+static bool parse(struct cli_registry *r, struct cli_candidate *c, unsigned flags)
 {
+    if (c->normalize)
+        flags |= CLI_PARSE_SKIPS_MAP_ENTRIES |
+                 (c->from_java ? CLI_PARSE_SKIPS_DESCRIPTOR_ENTRIES : 0);
     (void)sch_free(c->parsed_);
-    c->parsed_ = cli_registry_parse(r, &c->schema, &c->referenced_,
-                                    (strict ? CLI_PARSE_STRICT : 0) |
-                                        (c->normalize ? CLI_PARSE_SKIPS_MAP_ENTRIES : 0));
+    c->parsed_ = cli_registry_parse(r, &c->schema, &c->referenced_, flags);
     return c->parsed_ != NULL;
+}
+
+static bool parse_as_new(struct cli_registry *r, struct cli_candidate *c,
+                         const Kvorum__RegistrySettings *settings)
+{
+    json_t *config = cli_registry_config(settings);
+    bool validates = !json_is_false(json_object_get(config, "validateNewSchemas"));
+    json_decref(config);
+    if (validates && parse(r, c, CLI_PARSE_STRICT))
+        return true;
+    const char *mistake = r->message;
+    if (!parse(r, c, CLI_PARSE_STRICT | CLI_PARSE_ALLOWS_MISTAKES))
+        return false;
+    if (validates)
+        (void)cli_registry_refuse(
+            r, KC_REGISTRY_INVALID_SCHEMA,
+            "%s. To accept this, set \"validateNewSchemas\" to false in the subject's config",
+            mistake);
+    return !validates;
 }
 
 /* ---- looking up ---- */
@@ -158,7 +178,7 @@ static bool match_text(struct cli_registry *r, struct cli_candidate *c, bool del
 {
     if (!fetch_references(r, c))
         return false;
-    bool valid = parse(r, c, false);
+    bool valid = parse(r, c, 0);
     if (strlen(c->schema.text) > SCH_TEXT_BYTES_MAX && !valid)
         return false;
     /* Who asks for normalizing writes records for the normalized text, and not for the sent one. */
@@ -177,16 +197,17 @@ enum likeness { DIFFERENT, SAME_MEANING, SAME_SPELLING };
 
 static enum likeness likeness_of(struct cli_registry *r, const struct cli_candidate *c,
                                  const Kvorum__RegistryResponse *versions,
-                                 const Kvorum__RegistrySchema *stored, unsigned flags)
+                                 const Kvorum__RegistrySchema *stored, bool as_earlier)
 {
     /* Java's Avro serializer sends the referenced types within the schema. */
     bool is_inlined = c->schema.n_references == 0 && sch_type_of(c->parsed_) == SCH_AVRO;
     if (!matches_besides_text(&c->schema, stored) ||
         (!is_inlined && !has_same_references(&c->schema, stored)))
         return DIFFERENT;
-    struct sch_schema *old = cli_registry_parse(r, stored, versions, flags);
+    struct sch_schema *old = cli_registry_parse(r, stored, versions,
+                                                as_earlier ? CLI_PARSE_FOR_RECORDS : 0);
     enum likeness likeness = DIFFERENT;
-    if (old != NULL && sch_same(c->parsed_, old, SCH_IDENTITY)) {
+    if (old != NULL && sch_same(c->parsed_, old, as_earlier ? SCH_ROUNDED : SCH_IDENTITY)) {
         char *sent = sch_print(c->parsed_, c->normalize ? SCH_NORMALIZED : SCH_CANONICAL);
         char *kept = sch_print(old, SCH_CANONICAL);
         likeness = strcmp(sent, kept) == 0 ? SAME_SPELLING : SAME_MEANING;
@@ -202,11 +223,11 @@ static enum likeness likeness_of(struct cli_registry *r, const struct cli_candid
 static const Kvorum__RegistrySchema *match_meaning(struct cli_registry *r,
                                                    const struct cli_candidate *c,
                                                    const Kvorum__RegistryResponse *versions,
-                                                   unsigned flags)
+                                                   bool as_earlier)
 {
     const Kvorum__RegistrySchema *closest = NULL;
     for (size_t i = versions->n_schemas; c->parsed_ != NULL && i-- > 0;) {
-        enum likeness likeness = likeness_of(r, c, versions, versions->schemas[i], flags);
+        enum likeness likeness = likeness_of(r, c, versions, versions->schemas[i], as_earlier);
         if (likeness == SAME_SPELLING || (likeness == SAME_MEANING && closest == NULL))
             closest = versions->schemas[i];
         if (likeness == SAME_SPELLING || c->as_latest)
@@ -227,12 +248,12 @@ const Kvorum__RegistrySchema *cli_candidate_look_up(struct cli_registry *r, stru
     const Kvorum__RegistryResponse *versions = cli_registry_find(r, all);
     if (versions == NULL)
         return NULL;
-    same = match_meaning(r, c, versions, 0);
-    /* Release 0.6.0 stored a serializer's map entries as map<>. A producer that may not register
-     * must still find that version. One that registers gets a new one, which every client reads
-     * alike. */
-    if (same == NULL && versions->highest_legacy_id > 0)
-        same = match_meaning(r, c, versions, CLI_PARSE_FOR_RECORDS);
+    same = match_meaning(r, c, versions, false);
+    /* Release 0.6.0 stored a serializer's map entries as map<>, and up to 0.7.0 normalizing rounded
+     * numbers. A producer that may not register must still find that version. One that registers
+     * gets a new one, which every client reads alike. */
+    if (same == NULL && (versions->highest_legacy_id > 0 || strcmp(c->schema.type, "JSON") == 0))
+        same = match_meaning(r, c, versions, true);
     return same;
 }
 
@@ -264,7 +285,7 @@ static bool check_against(struct cli_registry *r, struct cli_candidate *c,
     c->level = cli_registry_level(r, versions->settings);
     c->compared = 0;
     const struct cli_schema_level *level = cli_registry_level_named(r, c->level);
-    if (level == NULL || !parse(r, c, true))
+    if (level == NULL || !parse_as_new(r, c, versions->settings))
         return false;
     for (size_t i = versions->n_schemas; level->direction != 0 && i-- > 0;) {
         compare(r, c, versions, i, level->direction);
@@ -374,7 +395,7 @@ static const Kvorum__RegistrySchema *try_to_register(struct cli_registry *r,
     const Kvorum__RegistryResponse *versions = live_versions(r, c, 0);
     if (versions == NULL)
         return NULL;
-    const Kvorum__RegistrySchema *same = match_meaning(r, c, versions, 0);
+    const Kvorum__RegistrySchema *same = match_meaning(r, c, versions, false);
     if (same != NULL)
         return same;
     /* An import is not checked. The broker takes an id only in that mode. */

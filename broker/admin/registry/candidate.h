@@ -10,6 +10,7 @@ struct cli_candidate {
      * the latest version is given its number. */
     Kvorum__RegistrySchema schema;
     bool normalize;
+    bool from_java; /* with normalize, its positions skip the map entries of a descriptor too */
     bool as_latest; /* registering adds a version, unless the latest one has this schema */
     /* Results. */
     const char *level; /* of the last check */

@@ -1,16 +1,18 @@
 #ifndef CLI_REGISTRY_DECODER_H
 #define CLI_REGISTRY_DECODER_H
 
-/* Decodes keys and values that start with a schema id. It has its own connections, which it opens
- * for the first id, and it caches schemas. It prints nothing. */
+/* Decodes keys and values that start with a schema id, or have its id or GUID in a header. It has
+ * its own connections, which it opens for the first id, and it caches schemas. It prints nothing.
+ */
 
 #include "broker/admin/util/util.h"
+#include "proto/kafka/batch.h"
 
 struct cli_decoder;
 
 /* All zero if the bytes have no schema id. Otherwise either value or why is set. */
 struct cli_decoded {
-    int32_t id;
+    int32_t id; /* 0 also for a GUID that was not found */
     json_t *value;
     char *why;
 };
@@ -20,7 +22,7 @@ struct cli_decoder *cli_decoder_new(const struct cli_args *args, int64_t patienc
 /* Accepts NULL and returns NULL. */
 struct cli_decoder *cli_decoder_free(struct cli_decoder *d);
 /* The caller releases the result. A key of 8 bytes with an unknown id counts as an integer. */
-struct cli_decoded cli_decode(struct cli_decoder *d, struct kw_bytes bytes, bool key);
+struct cli_decoded cli_decode(struct cli_decoder *d, const struct kw_record *record, bool key);
 void cli_decoded_release(struct cli_decoded *decoded);
 /* The value as JSON text, which replaces the buffer's contents. */
 struct kw_bytes cli_decoded_text(const struct cli_decoded *decoded, struct kb_buf *buffer);

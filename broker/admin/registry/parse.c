@@ -50,11 +50,13 @@ static struct closure *gather(struct cli_registry *r, struct closure *c,
 struct sch_schema *cli_registry_parse(struct cli_registry *r, const Kvorum__RegistrySchema *s,
                                       const Kvorum__RegistryResponse *found, unsigned flags)
 {
-    struct sch_source source = {.text = kb_view_str(s->text),
-                                .strict = flags & CLI_PARSE_STRICT,
-                                .skips_map_entries = flags & CLI_PARSE_SKIPS_MAP_ENTRIES,
-                                .counts_maps = (flags & CLI_PARSE_FOR_RECORDS) &&
-                                               s->id <= found->highest_legacy_id};
+    struct sch_source source = {
+        .text = kb_view_str(s->text),
+        .strict = flags & CLI_PARSE_STRICT,
+        .skips_map_entries = flags & CLI_PARSE_SKIPS_MAP_ENTRIES,
+        .skips_descriptor_entries = flags & CLI_PARSE_SKIPS_DESCRIPTOR_ENTRIES,
+        .allows_mistakes = flags & CLI_PARSE_ALLOWS_MISTAKES,
+        .counts_maps = (flags & CLI_PARSE_FOR_RECORDS) && s->id <= found->highest_legacy_id};
     if (!sch_type_parse(s->type, &source.type))
         return cli_registry_refuse(r, KC_REGISTRY_INVALID_SCHEMA,
                                    "Invalid schema type '%s'. Use AVRO, PROTOBUF or JSON", s->type);
@@ -77,9 +79,9 @@ struct sch_schema *cli_registry_parse(struct cli_registry *r, const Kvorum__Regi
 struct sch_schema *cli_registry_load(struct cli_registry *r, struct cli_schema_filter filter,
                                      const Kvorum__RegistrySchema **ret_stored)
 {
-    if (filter.subject == NULL && filter.id <= 0)
+    if (filter.subject == NULL && filter.guid == NULL && filter.id <= 0)
         return cli_registry_refuse(r, KC_REGISTRY_NO_SCHEMA, "Schema %d not found", filter.id);
-    filter.deleted |= filter.id != 0;
+    filter.deleted |= filter.id != 0 || filter.guid != NULL;
     filter.with_dependencies = true;
     filter.limit = 1;
     const Kvorum__RegistryResponse *found = cli_registry_find(r, filter);

@@ -77,12 +77,23 @@ static bool is_complete(const Kvorum__RegistryResponse *found, const struct cli_
     return found->n_schemas > 0 || f->referenced_by || (f->subject == NULL && f->id == 0);
 }
 
+/* A leader of an earlier release ignores the GUID, and returns any schema or none. */
+static bool has_guid(const Kvorum__RegistryResponse *found, const struct kb_uuid *wanted)
+{
+    struct kb_uuid guid;
+    return found->n_schemas > 0 && kc_guid_of(found->schemas[0], &guid) &&
+           kb_uuid_equal(&guid, wanted);
+}
+
 const Kvorum__RegistryResponse *cli_registry_find(struct cli_registry *r,
                                                   struct cli_schema_filter filter)
 {
     Kvorum__RegistryRequest request = KVORUM__REGISTRY_REQUEST__INIT;
     Kvorum__RegistryFind find = KVORUM__REGISTRY_FIND__INIT;
-    filter.with_text |= filter.with_dependencies;
+    filter.with_text |= filter.with_dependencies || filter.guid != NULL;
+    struct kb_uuid guid = filter.guid != NULL ? *filter.guid : (struct kb_uuid){0};
+    find.has_guid = filter.guid != NULL;
+    find.guid = (ProtobufCBinaryData){.len = sizeof(guid.bytes), .data = guid.bytes};
     find.subject = kc_str(filter.subject);
     find.subject_prefix = kc_str(filter.subject_prefix);
     find.text = kc_str(filter.text);
@@ -99,10 +110,18 @@ const Kvorum__RegistryResponse *cli_registry_find(struct cli_registry *r,
     request.kind_case = KVORUM__REGISTRY_REQUEST__KIND_FIND;
     request.find = &find;
     const Kvorum__RegistryResponse *found = cli_registry_call(r->client, r->arena, &request);
+    while (found->code == KC_REGISTRY_STALE && cli_now_ms() < r->client->deadline_ms)
+        found = cli_registry_call(r->client, r->arena, &request);
+    if (found->code == KC_REGISTRY_STALE)
+        return cli_registry_refuse(r, KC_REGISTRY_UNAVAILABLE, "%s Try again", found->message);
     if (filter.may_be_empty && found->code / 100 == 404 && found->n_schemas == 0)
         return found;
     if (found->code == KC_REGISTRY_OK && !is_complete(found, &filter))
         return cli_registry_refuse(r, KC_REGISTRY_UNAVAILABLE, "The response is incomplete");
+    if (found->code == KC_REGISTRY_OK && filter.guid != NULL && !has_guid(found, filter.guid))
+        return cli_registry_refuse(r, KC_REGISTRY_UNAVAILABLE,
+                                   "The leader of " KC_REGISTRY_TOPIC
+                                   " cannot find schemas by GUID. Upgrade it to 0.8.0");
     return checked(r, found);
 }
 

@@ -7,6 +7,7 @@
 
 #include "broker/admin/client/registry.h"
 #include "broker/schema/schema.h"
+#include "proto/cluster/guid.h"
 
 enum { CLI_REGISTRY_INCOMPATIBLE = 409 };
 
@@ -36,6 +37,7 @@ struct cli_schema_filter {
     const char *subject;
     int32_t version; /* or KC_REGISTRY_LATEST */
     int32_t id;
+    const struct kb_uuid *guid; /* instead of a subject or an id; implies with_text */
     const char *subject_prefix;
     const char *text;
     uint32_t limit;
@@ -43,7 +45,8 @@ struct cli_schema_filter {
     bool with_dependencies; /* implies with_text */
     bool may_be_empty;      /* "not found" is an empty response, which has the settings */
 };
-/* With a subject or an id, a response has a schema, unless may_be_empty or referenced_by is set. */
+/* With a subject, an id or a GUID, a response has a schema, unless may_be_empty or referenced_by is
+ * set. */
 const Kvorum__RegistryResponse *cli_registry_find(struct cli_registry *r,
                                                   struct cli_schema_filter filter);
 /* version 0 is the whole subject. The response lists what was deleted. */
@@ -64,11 +67,13 @@ enum {
     CLI_PARSE_STRICT = 1,
     CLI_PARSE_SKIPS_MAP_ENTRIES = 2,
     CLI_PARSE_FOR_RECORDS = 4, /* counts_maps, if the id dates from kvorum.version 9 */
+    CLI_PARSE_SKIPS_DESCRIPTOR_ENTRIES = 8,
+    CLI_PARSE_ALLOWS_MISTAKES = 16,
 };
 struct sch_schema *cli_registry_parse(struct cli_registry *r, const Kvorum__RegistrySchema *s,
                                       const Kvorum__RegistryResponse *found, unsigned flags);
-/* Finds and parses a schema: by its id, also if it is soft-deleted, or by subject and version.
- * ret_stored may be NULL. */
+/* Finds and parses a schema: by its id or GUID, also if it is soft-deleted, or by subject and
+ * version. ret_stored may be NULL. */
 struct sch_schema *cli_registry_load(struct cli_registry *r, struct cli_schema_filter filter,
                                      const Kvorum__RegistrySchema **ret_stored);
 

@@ -113,7 +113,8 @@ static void fail_uncommitted(struct node_request *rq, enum kw_error error)
 static bool is_known_id(const struct reg_command *c)
 {
     return c->request->kind_case == KVORUM__REGISTRY_REQUEST__KIND_FIND &&
-           c->request->find->has_id && c->response->code == KC_REGISTRY_OK;
+           (c->request->find->has_id || c->request->find->has_guid) &&
+           c->response->code == KC_REGISTRY_OK;
 }
 
 static void serve_on_shard(struct registry_op *op, const struct meta_topic *t,

@@ -32,6 +32,15 @@ static json_t *take_body(struct evhttp_request *rq)
     return body;
 }
 
+/* Older versions of the client send only the JDK's User-Agent. */
+static bool is_from_java(struct evhttp_request *rq)
+{
+    const char *client = http_header(rq, "Confluent-Client-Version");
+    if (client == NULL)
+        client = http_header(rq, "User-Agent");
+    return client != NULL && strncasecmp(client, "java/", strlen("java/")) == 0;
+}
+
 static void submit(struct http_listener *l, struct evhttp_request *rq, const char *path)
 {
     /* A base URL that ends with a slash gives "//subjects/S", in which evhttp sees a host. */
@@ -42,6 +51,7 @@ static void submit(struct http_listener *l, struct evhttp_request *rq, const cha
     if (query == NULL)
         return;
     (void)json_object_set_new(query, "method", json_string(method_of(rq)));
+    (void)json_object_set_new(query, "from_java", json_boolean(is_from_java(rq)));
     if (json_object_set_new(query, "body", take_body(rq)) == 0)
         http_lookups_submit(l->lookups, rq, json_incref(query));
     else

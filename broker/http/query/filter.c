@@ -75,10 +75,12 @@ static bool value_passes(struct http_filter *f, const struct cli_decoded *d)
            http_match_text(f->match, kw_bytes_view(cli_decoded_text(d, &f->text)));
 }
 
-static bool field_passes(struct http_filter *f, struct kw_bytes bytes, bool key, bool *failed)
+static bool field_passes(struct http_filter *f, const struct kw_record *record, bool key,
+                         bool *failed)
 {
-    struct cli_decoded d = cli_decode(f->decoder, bytes, key);
-    if (d.id == 0 && f->fields != NULL && bytes.size > 0)
+    struct kw_bytes bytes = key ? record->key : record->value;
+    struct cli_decoded d = cli_decode(f->decoder, record, key);
+    if (d.id == 0 && d.why == NULL && f->fields != NULL && bytes.size > 0)
         d = parse_json(bytes);
     bool passes = d.value != NULL && value_passes(f, &d);
     if (d.why != NULL) {
@@ -93,8 +95,8 @@ bool http_filter_passes(struct http_filter *f, const struct kw_record *record)
 {
     bool failed = false;
     if ((f->match != NULL && http_match_record(f->match, record)) ||
-        (f->values && field_passes(f, record->value, false, &failed)) ||
-        (f->keys && field_passes(f, record->key, true, &failed)))
+        (f->values && field_passes(f, record, false, &failed)) ||
+        (f->keys && field_passes(f, record, true, &failed)))
         return true;
     f->undecoded += failed;
     return false;

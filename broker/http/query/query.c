@@ -184,7 +184,8 @@ static void respond_as_registry(struct cli_client *client, const json_t *request
 {
     const struct http_registry_request rest = {
         cli_json_text(request, "method"), cli_json_text(request, "path"),
-        json_object_get(request, "params"), cli_json_text(request, "body")};
+        json_object_get(request, "params"), cli_json_text(request, "body"),
+        json_is_true(json_object_get(request, "from_java"))};
     struct kb_arena arena;
     struct cli_registry r = {.client = client, .arena = &arena};
     kb_arena_init(&arena, CLI_ARENA_BYTES);

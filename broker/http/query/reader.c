@@ -302,7 +302,7 @@ static bool truncate_bytes(struct kw_bytes *b, int32_t size)
 static bool add_decoded(const struct http_reader *rd, const struct kw_record *r, bool key,
                         json_t *o)
 {
-    struct cli_decoded decoded = cli_decode(rd->decoder, key ? r->key : r->value, key);
+    struct cli_decoded decoded = cli_decode(rd->decoder, r, key);
     struct kb_buf buffer = {0};
     bool truncated = false;
     cli_decoded_describe(&decoded, key ? "key" : "value", o);

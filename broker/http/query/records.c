@@ -105,17 +105,17 @@ static struct kw_bytes header_value(const struct kw_record *record, int64_t inde
     return (struct kw_bytes){0};
 }
 
-static bool write_decoded(struct payload *p, struct kw_bytes bytes)
+static bool write_decoded(struct payload *p, const struct kw_record *record)
 {
-    struct cli_decoded decoded = cli_decode(p->decoder, bytes, strcmp(p->field, "key") == 0);
+    struct cli_decoded decoded = cli_decode(p->decoder, record, strcmp(p->field, "key") == 0);
     struct kb_buf buffer = {0};
     bool ok = decoded.value != NULL;
     if (ok) {
-        bytes = cli_decoded_text(&decoded, &buffer);
+        struct kw_bytes bytes = cli_decoded_text(&decoded, &buffer);
         (void)fwrite(bytes.data, 1, (size_t)bytes.size, p->out);
     } else {
         cli_error("cannot decode the %s: %s", p->field,
-                  decoded.id != 0 ? decoded.why : "it has no schema id");
+                  decoded.why != NULL ? decoded.why : "it has no schema id");
     }
     cli_decoded_release(&decoded);
     kb_buf_release(&buffer);
@@ -133,7 +133,7 @@ static bool write_payload(void *arg, const struct kw_record *record)
     p->found = true;
     p->written = bytes.data != NULL;
     if (p->written && p->decoder != NULL)
-        p->undecodable = !write_decoded(p, bytes);
+        p->undecodable = !write_decoded(p, record);
     else if (p->written)
         (void)fwrite(bytes.data, 1, (size_t)bytes.size, p->out);
     return false;

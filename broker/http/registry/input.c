@@ -62,6 +62,13 @@ static struct http_rest *read_segment(struct http_rest *q, char kind, const char
     if (kind == 'N' && !cli_parse_number(text, 1, INT32_MAX, &id))
         return cli_registry_refuse(q->registry, KC_REGISTRY_NO_SCHEMA, "Schema %s not found", text);
     q->id = (int32_t)id;
+    if (kind == 'G') {
+        struct kb_uuid *guid = kb_arena_new(q->registry->arena, struct kb_uuid);
+        if (guid == NULL || !kc_guid_parse(text, guid))
+            return cli_registry_refuse(q->registry, KC_REGISTRY_NO_SCHEMA, "Schema %s not found",
+                                       text);
+        q->guid = guid;
+    }
     return q;
 }
 
@@ -170,6 +177,7 @@ bool http_rest_read_schema(struct http_rest *q, struct cli_candidate *c)
         (void)cli_registry_refuse(q->registry, KC_REGISTRY_INVALID_SCHEMA, "Invalid schema: %s",
                                   why);
     c->normalize = http_rest_flag(q, "normalize");
+    c->from_java = q->from_java;
     return why == NULL;
 }
 

@@ -14,11 +14,13 @@ struct http_rest {
     const char *subject;
     int32_t version;
     int32_t id;
+    const struct kb_uuid *guid;
+    bool from_java;        /* the client is Confluent's for Java */
     int64_t offset, limit; /* the page of a list; a limit of -1 is all */
 };
 
-/* In a pattern, the segments S, V and N stand for a subject, a version and an id, and * for the
- * rest of the path. Empty segments of the path are ignored. */
+/* In a pattern, the segments S, V, N and G stand for a subject, a version, an id and a GUID, and *
+ * for the rest of the path. Empty segments of the path are ignored. */
 bool http_rest_matches(const char *pattern, const char *path);
 /* Fills in the subject, version and id from a path that matches. */
 bool http_rest_read_path(struct http_rest *q, const char *pattern, const char *path);

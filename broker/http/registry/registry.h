@@ -14,6 +14,7 @@ struct http_registry_request {
     const char *path;     /* still percent-encoded */
     const json_t *params; /* an object of strings */
     const char *body;
+    bool from_java;
 };
 
 /* Logs in, and returns the response as a new value. A string is the body itself, and any other

@@ -18,6 +18,22 @@ static json_t *identify(struct cli_registry *r)
     return o != NULL ? o : cli_registry_refuse(r, HTTP_BADREQUEST, "The principal is not UTF-8");
 }
 
+static json_t *cluster_id(struct http_rest *q)
+{
+    struct cli_client *c = q->registry->client;
+    if (cli_client_refresh(c, NULL, 0) < 0)
+        return cli_registry_refuse(q->registry, KC_REGISTRY_UNAVAILABLE,
+                                   "The broker did not respond");
+    return json_pack("{s:{s:[], s:{s:o, s:s}}, s:s}", "scope", "path", "clusters", "kafka-cluster",
+                     cli_str_json(c->metadata->cluster_id), "schema-registry-cluster",
+                     "schema-registry", "id", "");
+}
+
+static json_t *release(struct http_rest *q)
+{
+    return json_pack("{s:s}", "version", KVORUM_VERSION);
+}
+
 static const struct route {
     const char *method;
     const char *pattern;
@@ -33,6 +49,7 @@ static const struct route {
     {"GET", "/schemas/ids/N/schema", http_rest_get_text},
     {"GET", "/schemas/ids/N/subjects", http_rest_subjects},
     {"GET", "/schemas/ids/N/versions", http_rest_uses},
+    {"GET", "/schemas/guids/G", http_rest_get},
     {"GET", "/subjects", http_rest_subjects},
     {"POST", "/subjects/S", .with_schema = http_rest_look_up},
     {"DELETE", "/subjects/S", http_rest_delete},
@@ -56,6 +73,8 @@ static const struct route {
     {"GET", "/mode/S", http_rest_get_mode},
     {"PUT", "/mode/S", http_rest_put_mode},
     {"DELETE", "/mode/S", http_rest_delete_mode},
+    {"GET", "/v1/metadata/id", cluster_id},
+    {"GET", "/v1/metadata/version", release},
     /* Kvorum has neither contexts nor associations, but consoles and serializers ask for them. */
     {"GET", "/contexts", .constant = "[\".\"]"},
     {"GET", "/associations/resources/*", .constant = "[]"},
@@ -104,7 +123,8 @@ static json_t *run(const struct route *route, struct http_rest *q)
 
 json_t *http_registry_serve(struct cli_registry *r, const struct http_registry_request *request)
 {
-    struct http_rest q = {.registry = r, .params = request->params};
+    struct http_rest q = {
+        .registry = r, .params = request->params, .from_java = request->from_java};
     if (strcmp(request->method, HTTP_REGISTRY_IDENTIFY) == 0)
         return log_in(r) ? identify(r) : NULL;
     const struct route *route = log_in(r) ? find_route(r, request) : NULL;

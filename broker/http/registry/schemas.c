@@ -2,12 +2,25 @@
 #include "broker/http/registry/private.h"
 #include "broker/http/registry/registry.h"
 
+enum { INVALID_RULES = 42210 };
+
 /* ---- one schema ---- */
+
+static json_t *guid_json(const Kvorum__RegistrySchema *s)
+{
+    struct kb_uuid guid;
+    char text[KC_GUID_TEXT_SIZE];
+    if (!kc_guid_of(s, &guid))
+        return NULL;
+    kc_guid_format(&guid, text);
+    return json_string(text);
+}
 
 static json_t *version_json(const Kvorum__RegistrySchema *s)
 {
-    return json_pack("{s:o, s:i, s:i, s:o*, s:o*, s:o*, s:o*, s:o, s:o*}", "subject",
-                     cli_text_json(s->subject), "version", s->version, "id", s->id, "schemaType",
+    return json_pack("{s:o, s:i, s:i, s:o*, s:o*, s:o*, s:o*, s:o*, s:o, s:o*}", "subject",
+                     cli_text_json(s->subject), "version", s->version, "id", s->id, "guid",
+                     guid_json(s), "schemaType",
                      strcmp(s->type, "AVRO") != 0 ? cli_text_json(s->type) : NULL, "references",
                      s->n_references > 0 ? cli_schema_references_json(s) : NULL, "metadata",
                      cli_registry_object(s->metadata), "ruleSet", cli_registry_object(s->rule_set),
@@ -47,11 +60,10 @@ static json_t *formatted_json(struct http_rest *q, const Kvorum__RegistrySchema 
     struct sch_schema *parsed = cli_registry_load(q->registry, filter, NULL);
     if (parsed == NULL)
         return q->registry->code == KC_REGISTRY_INVALID_SCHEMA ? version_json(s) : NULL;
-    Kvorum__RegistrySchema formatted = *s;
-    formatted.text = sch_print(parsed,
-                               sch_type_of(parsed) == SCH_AVRO ? SCH_RESOLVED : SCH_SERIALIZED);
-    json_t *o = version_json(&formatted);
-    (void)kb_free(formatted.text);
+    char *text = sch_print(parsed, sch_type_of(parsed) == SCH_AVRO ? SCH_RESOLVED : SCH_SERIALIZED);
+    json_t *o = version_json(s); /* the GUID is that of the stored text */
+    (void)json_object_set_new(o, "schema", cli_text_json(text));
+    (void)kb_free(text);
     (void)sch_free(parsed);
     return o;
 }
@@ -61,6 +73,7 @@ static struct cli_schema_filter filter_of(const struct http_rest *q)
     return (struct cli_schema_filter){.subject = q->subject,
                                       .version = q->version,
                                       .id = q->id,
+                                      .guid = q->guid,
                                       .subject_prefix = http_rest_prefix(q),
                                       .deleted = http_rest_flag(q, "deleted")};
 }
@@ -68,12 +81,13 @@ static struct cli_schema_filter filter_of(const struct http_rest *q)
 json_t *http_rest_get(struct http_rest *q)
 {
     struct cli_schema_filter filter = filter_of(q);
-    filter.deleted |= q->id != 0;
+    bool by_contents = q->id != 0 || q->guid != NULL;
+    filter.deleted |= by_contents;
     filter.with_text = true;
     filter.limit = 1;
     const Kvorum__RegistryResponse *found = cli_registry_find(q->registry, filter);
     json_t *o = found != NULL ? formatted_json(q, found->schemas[0]) : NULL;
-    return q->id != 0 ? without_version(o) : o;
+    return by_contents ? without_version(o) : o;
 }
 
 json_t *http_rest_get_text(struct http_rest *q)
@@ -92,8 +106,25 @@ json_t *http_rest_look_up(struct http_rest *q, struct cli_candidate *c)
     return s != NULL ? formatted_json(q, s) : NULL;
 }
 
+/* Every serializer that meets such a rule fails. */
+static bool has_untyped_rule(const json_t *rule_set)
+{
+    static const char *const lists[] = {"migrationRules", "domainRules", "encodingRules"};
+    for (size_t k = 0; k < sizeof(lists) / sizeof(lists[0]); k++) {
+        const json_t *list = json_object_get(rule_set, lists[k]);
+        for (size_t i = 0; i < json_array_size(list); i++) {
+            if (!json_is_string(json_object_get(json_array_get(list, i), "type")))
+                return true;
+        }
+    }
+    return false;
+}
+
 json_t *http_rest_register(struct http_rest *q, struct cli_candidate *c)
 {
+    if (!c->schema.has_id && has_untyped_rule(json_object_get(q->body, "ruleSet")))
+        return cli_registry_refuse(q->registry, INVALID_RULES,
+                                   "Invalid ruleSet: each rule needs a \"type\"");
     c->as_latest = c->schema.version == KC_REGISTRY_LATEST && !c->schema.has_id;
     c->normalize &= !c->schema.has_id;
     if (*c->schema.text == '\0' && !cli_candidate_copy_latest(q->registry, c))
@@ -109,8 +140,11 @@ json_t *http_rest_register(struct http_rest *q, struct cli_candidate *c)
 
 json_t *http_rest_check(struct http_rest *q, struct cli_candidate *c)
 {
-    if (!cli_candidate_check(q->registry, c, q->version))
-        return NULL;
+    if (!cli_candidate_check(q->registry, c, q->version)) {
+        if (q->registry->code != KC_REGISTRY_INVALID_SCHEMA || !http_rest_flag(q, "verbose"))
+            return NULL;
+        (void)json_array_append_new(c->conflicts, cli_text_json(q->registry->message));
+    }
     return json_pack("{s:b, s:O*}", "is_compatible", json_array_size(c->conflicts) == 0, "messages",
                      http_rest_flag(q, "verbose") ? c->conflicts : NULL);
 }

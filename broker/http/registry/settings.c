@@ -1,6 +1,10 @@
 /* The routes under /config and /mode. */
 #include "broker/http/registry/private.h"
 
+#define SETTINGS                                                                                   \
+    "This registry has \"compatibility\" and the booleans \"normalize\" and "                      \
+    "\"validateNewSchemas\""
+
 enum { NO_CONFIG = 40408, NO_MODE = 40409 };
 
 static const Kvorum__RegistrySettings *configure(struct http_rest *q, const char *config,
@@ -53,13 +57,12 @@ static json_t *read_setting(struct http_rest *q, const char *key, json_t *config
         /* A client may send back what it has read, together with the new level. */
         if (strcmp(key, "compatibility") == 0 || *cli_json_text(q->body, "compatibility") == '\0')
             (void)json_object_set_new(config, "compatibilityLevel", json_string(level->name));
-    } else if (strcmp(key, "normalize") == 0 && json_is_boolean(value)) {
+    } else if ((strcmp(key, "normalize") == 0 || strcmp(key, "validateNewSchemas") == 0) &&
+               json_is_boolean(value)) {
         (void)json_object_set(config, key, value);
     } else if (json_is_true(value) || *text != '\0' || json_object_size(value) > 0) {
         return cli_registry_refuse(q->registry, KC_REGISTRY_INVALID_CONFIG,
-                                   "Cannot set \"%s\". This registry has \"compatibility\" and the "
-                                   "boolean \"normalize\"",
-                                   key);
+                                   "Cannot set \"%s\". " SETTINGS, key);
     }
     return config;
 }
@@ -72,7 +75,8 @@ json_t *http_rest_put_config(struct http_rest *q)
          at = json_object_iter_next(q->body, at))
         valid = read_setting(q, json_object_iter_key(at), config) != NULL;
     if (valid && json_object_size(config) == 0)
-        valid = cli_registry_level_named(q->registry, "") != NULL;
+        valid = cli_registry_refuse(q->registry, KC_REGISTRY_INVALID_CONFIG,
+                                    "The request sets nothing. " SETTINGS) != NULL;
     valid = valid && configure(q, http_rest_object_text(q, config), NULL) != NULL;
     json_decref(config);
     return valid ? json_incref(q->body) : NULL;

@@ -436,8 +436,12 @@ static void destroy(void *schema)
 static void print(const void *schema, enum sch_form form, struct kb_buf *to)
 {
     const struct js_schema *s = schema;
-    if (form == SCH_NORMALIZED || form == SCH_IDENTITY || form == SCH_PRETTY)
-        sch_json_print(s->root, form == SCH_PRETTY ? SCH_JSON_INDENTED : SCH_JSON_SORTED, to);
+    if (form == SCH_ROUNDED)
+        sch_json_print(s->root, SCH_JSON_SORTED, to);
+    else if (form == SCH_NORMALIZED || form == SCH_IDENTITY || form == SCH_PRETTY)
+        sch_json_print_exact(s->root, kb_view_of(s->compact.data, s->compact.size),
+                             form == SCH_IDENTITY,
+                             form == SCH_PRETTY ? SCH_JSON_INDENTED : SCH_JSON_SORTED, to);
     else
         kb_buf_append(to, s->compact.data, s->compact.size);
 }

@@ -371,7 +371,8 @@ const pb::FileDescriptor *Loader::load(const std::string &path, kb_view text)
         schema->is_proto3 = proto.syntax() == "proto3";
     if (!binary && path.empty())
         schema->source = with_line_feeds(text);
-    for (int i = 0; !binary && i < proto.message_type_size(); i++)
+    bool moves = !binary || (path.empty() && source->skips_descriptor_entries);
+    for (int i = 0; moves && i < proto.message_type_size(); i++)
         move_entries_last(proto.mutable_message_type(i), path.empty());
     proto.set_name(path.empty() ? "default" : path);
     const pb::FileDescriptor *file = link(&proto, source->strict && path.empty());

@@ -43,8 +43,8 @@ static struct kw_bytes decode(struct cli_decoding *d, const char *topic,
     struct kw_bytes bytes = key ? c->record->key : c->record->value;
     if (bytes.data == NULL || (object == NULL && !cli_format_has(d->format, key ? 'k' : 'v')))
         return bytes;
-    struct cli_decoded decoded = cli_decode(d->decoder, bytes, key);
-    if (decoded.id == 0 && !key) /* plain keys are usual */
+    struct cli_decoded decoded = cli_decode(d->decoder, c->record, key);
+    if (decoded.id == 0 && decoded.why == NULL && !key) /* plain keys are usual */
         decoded.why = kb_strdup("it does not start with a schema id");
     if (decoded.why != NULL && ++d->failures <= WARNINGS_MAX && !d->args->quiet)
         cli_error("warning: the %s at offset %" PRId64 " of %s-%d is not decoded: %s", field,

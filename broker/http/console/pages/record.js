@@ -105,7 +105,7 @@ export class RecordView {
 
   /** Why its consumers may fail, if the topic has a schema and it has none. @param {KafkaRecord} record @param {"key" | "value"} field */
   lack(record, field) {
-    const schema = record[field] !== null && !record[`${field}_schema_id`] && this.schemas.data?.[field];
+    const schema = record[field] !== null && !record[`${field}_schema_id`] && !record[`${field}_decode_error`] && this.schemas.data?.[field];
     return schema && `This ${field} has no schema id, so consumers that expect ${schema.subject} may stop at it.`;
   }
 
