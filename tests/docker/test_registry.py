@@ -24,7 +24,7 @@ def test_the_overlay_takes_over_from_an_outside_registry():
         compose.command += ["-f", "deploy/docker-compose.registry.yml"]
         up(compose, BROKERS)
         for port in compose.registry_ports:
-            assert curl(f"http://localhost:{port}/schemas/ids/7") == {"schema": '"int"'}
+            assert curl(f"http://localhost:{port}/schemas/ids/7")["schema"] == '"int"'
             assert curl(f"http://localhost:{port}/subjects/old/versions", "-d", json.dumps({"schema": '"long"'}))["id"] > 7
         assert "POLICY_VIOLATION" in compose.cli(*write)[2]
 

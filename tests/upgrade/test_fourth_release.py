@@ -70,8 +70,10 @@ def test_protobuf_messages_after_a_map_keep_their_ids_and_types(bench, old, tmp_
         return registry.ok("POST", f"/subjects/events-value{query}", body_of(event("Event", tags), "PROTOBUF"))["id"]
 
     def observe():
+        served = registry.ok("GET", "/schemas/ids/1?format=serialized")
+        served.pop("guid", None)  # since 0.8.0
         return ([look_up(entry), look_up(entry, "?normalize=true"), look_up(source)],
-                [json.loads(line) for line in registry.admin.read("events", "--decode")], registry.ok("GET", "/schemas/ids/1?format=serialized"))
+                [json.loads(line) for line in registry.admin.read("events", "--decode")], served)
 
     def expect_new_rule():
         assert registry.error("POST", "/subjects/later", body_of(event("Later", entry), "PROTOBUF")) == 40403
