@@ -57,6 +57,7 @@ static void judge_request(struct cstage *s, const void *message, struct cstage_w
         break;
     case KW_API_FETCH:
         ret->must_close = has_replica_id(message);
+        ret->may_close = ret->version == 11; /* KW_WORKAROUND_CLOSE_FOR_NOT_LEADER */
         ret->wait_ms = positive(((const struct kw_fetch_request *)message)->max_wait_ms);
         break;
     case KW_API_JOIN_GROUP:

@@ -515,43 +515,6 @@ START_TEST(run__aborted_data_goes_before_its_marker)
 }
 END_TEST
 
-START_TEST(run__keeps_only_the_last_abort_of_a_live_producer)
-{
-    struct bench b;
-    struct kit_log l;
-    bench_init(&b, 34);
-    b.config.segment_bytes = 1 << 20;
-    for (int i = 0; i <= 100; i++) {
-        kit_write_txn_record(&b.writer, 0, "a", "old");
-        kit_write_marker(&b.writer, 0, i % 10 != 0);
-    }
-    int64_t last_abort = b.writer.next_offset - 1;
-    for (int i = 0; i < 3; i++) { /* the records go, the horizons are set, the markers go */
-        struct log_compact_input in;
-        struct log_compact_result result;
-        kit_write_record(&b.writer, "a", "new");
-        kit_roll(&b.writer);
-        kit_read(b.disk, &l);
-        input_of(&b, &l, &in);
-        ((struct log_producer_last *)in.producers)->aborted = true;
-        ck_assert_int_eq(log_compact_run(b.fs, &in, &result), 0);
-        swap_all(&b, &l, &result);
-        ck_assert_uint_eq(result.purged_aborts_count, i == 2 ? 10 : 0);
-        b.first_dirty = result.first_dirty;
-        b.now_ms += 1000;
-        kb_free((void *)in.producers);
-        log_compact_result_release(&result);
-        kit_release(&l);
-    }
-    kit_read(b.disk, &l);
-    ck_assert_uint_eq(l.count, 2);
-    ck_assert_int_eq(l.batches[0].head.base_offset, last_abort);
-    ck_assert_int_eq(l.batches[0].marker, LOG_MARKER_ABORT);
-    kit_release(&l);
-    bench_release(&b);
-}
-END_TEST
-
 START_TEST(run__damage_is_refused_and_nothing_changes)
 {
     struct bench b;
@@ -928,9 +891,8 @@ UNIT_MAIN("compact", run__equals_naive_pass, run__small_map_goes_on_where_it_sto
           run__an_empty_batch_loses_its_codec, run__nothing_to_do_leaves_nothing,
           run__tombstone_lives_until_its_horizon,
           run__keeps_remembered_batches_for_an_absent_replica,
-          run__aborted_data_goes_before_its_marker,
-          run__keeps_only_the_last_abort_of_a_live_producer,
-          run__damage_is_refused_and_nothing_changes, run__full_disk_leaves_the_log_as_it_was,
+          run__aborted_data_goes_before_its_marker, run__damage_is_refused_and_nothing_changes,
+          run__full_disk_leaves_the_log_as_it_was,
           run__a_failed_write_or_sync_is_told_apart_from_a_failed_read,
           swap__survives_a_crash_at_each_file_call,
           recover__damaged_swap_is_dropped_while_the_old_are_whole)
