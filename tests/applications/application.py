@@ -7,6 +7,7 @@ import time
 
 import operations
 from applications import TRANSACTION
+from libraries import UNCOMMITTED_MODES
 
 PARTITIONS = 3
 ANY = -1  # the client chooses the partition
@@ -106,7 +107,10 @@ class Application:
         return outcome
 
     def start_group(self):
-        self.group = operations.new_group(self.cluster, self.name, self.topics)
+        if self.mode in UNCOMMITTED_MODES:
+            self.group = operations.name_on_victim(self.cluster, self.name)
+        else:
+            self.group = operations.new_group(self.cluster, self.name, self.topics)
         self.add_member()
 
     def start_producer(self):

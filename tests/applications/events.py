@@ -1,4 +1,4 @@
-"""The scenarios: what happens to a fleet that has started. They run unchanged on Kvorum and on Kafka."""
+"""The scenarios: what happens to a fleet. They run unchanged on Kvorum and on Kafka."""
 import signal
 import time
 
@@ -31,6 +31,7 @@ def leave_open(app):
 
 
 def idle(fleet):
+    fleet.start()
     fleet.step("two topics", lambda app: app.work(refund_among_orders))
     with fleet.traffic("steady"):
         time.sleep(10)
@@ -59,6 +60,7 @@ def write_until_read(app):
 
 
 def changes(fleet):
+    fleet.start()
     fleet.step("abort", leave_open, lambda app: app.end("abort"), Application.work)
     fleet.step("seek", Application.seek_to_start)
     with fleet.traffic("added partition"):
@@ -74,6 +76,7 @@ def changes(fleet):
 
 
 def restarts(fleet):
+    fleet.start()
     coordinator = fleet.coordinator()
     fleet.each(leave_open)
     fleet.wait()
@@ -91,6 +94,7 @@ def restarts(fleet):
 
 
 def kill(fleet):
+    fleet.start()
     fleet.step("second member", Application.add_member, Application.work)
     coordinator = fleet.coordinator()
     with fleet.traffic("coordinator killed"):
@@ -103,8 +107,56 @@ def kill(fleet):
 
 
 def pause(fleet):
+    fleet.start()
     with fleet.traffic("all nodes paused"):
         for number, seconds in ((signal.SIGSTOP, 45), (signal.SIGCONT, 10)):
             for node in fleet.cluster.nodes:
                 node.process.send_signal(number)
             time.sleep(seconds)
+
+
+def find_position(app):
+    """A new group may start at the end, so this writes to one partition until a record arrives. The others stay empty."""
+    while not (app.library.exited or app.account.handled):
+        app.work(lambda _: app.send([PARTITIONS - 1]))
+        time.sleep(2)
+    app.account.acknowledged.clear()
+
+
+def send_first_records(place):
+    """The second record shows whether the first was skipped. kafkajs would join again within 5 s of the move."""
+    def action(app):
+        for pause_s in (1, 7):
+            time.sleep(pause_s)
+            app.work(lambda _: app.start_send(place(app))())
+    return action
+
+
+def moves(fleet):
+    """Node 1 leads two quiet partitions of each application, and coordinates none."""
+    fleet.start(find_position)
+    time.sleep(3)
+    fleet.coordinator()
+    leader = fleet.cluster.broker(1)
+    fleet.each(send_first_records(lambda app: (app.refunds, 0)))
+    leader.kill(signal.SIGTERM)
+    fleet.step("clean stop")
+    leader.start()
+    operations.wait_for_preferred_leaders(fleet.cluster)
+    fleet.step("preferred election", send_first_records(lambda app: (app.orders, 0)))
+    fleet.step("afterwards", Application.work)
+
+
+def compacted(fleet):
+    """Each application also reads a compacted topic from its start."""
+    values = {app: [next(app.values) for _ in range(9)] for app in fleet.applications}
+    operations.overwrite_keys(fleet.cluster, {f"{app.name}.prices": found for app, found in values.items()})
+    for app, found in values.items():
+        app.topics[f"{app.name}.prices"] = 1
+        app.account.acknowledged |= dict.fromkeys(found[-2:], (f"{app.name}.prices", 0))
+    fleet.start()
+
+
+def proxies(fleet):
+    """As `kill`, but each broker sees the clients at the address of its own proxy."""
+    kill(fleet)

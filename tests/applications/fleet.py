@@ -6,7 +6,7 @@ import time
 import operations
 from application import Application
 from applications import TRANSACTION
-from libraries import MODES, Library, advised_settings
+from libraries import MODES, UNCOMMITTED_MODES, Library, advised_settings
 from load import poll
 from operations import VICTIM
 
@@ -14,7 +14,7 @@ PATIENCE_S = 100  # after a step's event, until an application counts as stalled
 
 
 class Fleet:
-    def __init__(self, bench, cluster, names, expected=None, advised=False):
+    def __init__(self, bench, cluster, names, expected=None, advised=False, bootstrap=None):
         """`names` are applications, as LIBRARY.MODE. No step waits for one that stalls in the `expected` outcomes."""
         self.cluster, self.expected = cluster, expected or {}
         self.outcomes = {}  # by step and application
@@ -22,12 +22,12 @@ class Fleet:
         credentials = cluster.credentials
         tls = credentials.authority and {"ca": str(credentials.authority), "store": f"{credentials.certificate('app')}.store"}
         for name, all_modes in MODES.items():
-            if modes := [mode for mode in all_modes if f"{name}.{mode}" in names]:
-                library = Library(name, cluster.bootstrap(), f"{cluster.dir}/{name}.log", tls, advised and advised_settings(name))
+            if modes := [mode for mode in all_modes + UNCOMMITTED_MODES if f"{name}.{mode}" in names]:
+                library = Library(name, bootstrap or cluster.bootstrap(), f"{cluster.dir}/{name}.log", tls, advised and advised_settings(name))
                 bench.others.append(library)
                 self.applications += [Application(cluster, library, mode) for mode in modes]
 
-    def start(self):
+    def start(self, first_work=Application.work):
         operations.create_topics(self.cluster, {topic: size for app in self.applications
                                                 for topic, size in (app.topics | app.reply_topics).items()})
         operations.coordinator(self.cluster, "creates-the-topic")
@@ -35,7 +35,7 @@ class Fleet:
         operations.wait_for_preferred_leaders(self.cluster)
         self.each(Application.start_group)
         self.wait(3 * PATIENCE_S)
-        self.step("start", Application.start_producer, Application.work)
+        self.step("start", Application.start_producer, first_work)
 
     def each(self, action):
         for app in self.applications:

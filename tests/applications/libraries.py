@@ -14,7 +14,10 @@ from programs import ROOT
 ALL_MODES = ("default", "idempotent", "transactional")
 # Java and franz-go are idempotent by default. NestJS has no transactions of its own, but requests with replies.
 MODES = {"kafkajs": ALL_MODES, "nestjs": ("default", "idempotent", "requests"), "confluent-js": ALL_MODES, "librdkafka": ALL_MODES,
-         "java": ("default", "transactional"), "franz-go": ("default", "transactional"), "sarama": ALL_MODES, "aiokafka": ALL_MODES}
+         "java": ("default", "transactional"), "franz-go": ("default", "transactional"), "sarama": ALL_MODES, "aiokafka": ALL_MODES,
+         "kafka-go": ("default",)}
+# Every library has these too. Their groups start without offsets, and the second never commits.
+UNCOMMITTED_MODES = ("new", "manual")
 EXITED = "the process has exited"
 
 

@@ -1,6 +1,7 @@
 """What an operator does around the applications, in requests that Kvorum and Kafka both take."""
 import contextlib
 import itertools
+import time
 
 import wire
 from applications import GROUP, checked, retry
@@ -22,11 +23,12 @@ def replicas(partition):
     return [NODES[(partition + i) % len(NODES)] for i in range(len(NODES))]
 
 
-def create_topics(cluster, sizes):
+def create_topics(cluster, sizes, configs=None):
     """`sizes` has each topic's number of partitions. A client may be the first to create a topic that was deleted."""
     with cluster.broker(1).connect(60, user="admin") as client:
         response = client.request("CreateTopics", 2, timeout_ms=60000, topics=[
             {"name": name, "num_partitions": -1, "replication_factor": -1,
+             "configs": [{"name": key, "value": value} for key, value in (configs or {}).items()],
              "assignments": [{"partition_index": p, "broker_ids": replicas(p)} for p in range(count)]} for name, count in sizes.items()])
     assert {topic["error_code"] for topic in response["topics"]} <= {0, TOPIC_ALREADY_EXISTS}, response
 
@@ -47,6 +49,31 @@ def new_group(cluster, prefix, sizes):
     ask(cluster, "OffsetCommit", 7, VICTIM, group_id=group, topics=[
         {"name": name, "partitions": [{"partition_index": p, "committed_offset": 0} for p in range(count)]} for name, count in sizes.items()])
     return group
+
+
+def overwrite_keys(cluster, topics):
+    """Updates one key of each topic as Java's producer does, which is idempotent. `topics` has their values. The last gets another key.
+
+    Returns when compaction has left only the last two records of each."""
+    create_topics(cluster, dict.fromkeys(topics, 1), {"cleanup.policy": "compact", "segment.ms": "1000", "min.cleanable.dirty.ratio": "0.01"})
+    found = ask(cluster, "InitProducerId", 0, transactional_id=None, transaction_timeout_ms=60000)
+    start_ms = int(time.time() * 1000) - 60000
+
+    def produce(topic, sequence, value, is_last):
+        batch = wire.batch([b"%d" % value], (found["producer_id"], found["producer_epoch"], sequence), key=b"last" if is_last else b"hot",
+                           timestamp=start_ms + is_last * 30000)
+        ask(cluster, "Produce", 7, acks=-1, timeout_ms=30000, topic_data=[{"name": topic, "partition_data": [{"index": 0, "records": batch}]}])
+
+    for topic, values in topics.items():
+        for sequence, value in enumerate(values[:-1]):
+            produce(topic, sequence, value, False)
+    time.sleep(1.5)  # the next record starts a segment
+    for topic, values in topics.items():
+        produce(topic, len(values) - 1, values[-1], True)
+    with cluster.broker(1).connect(60, user="admin") as client:
+        def is_compacted(topic):
+            return next(wire.values(client.fetch(topic, 0, 0)[2]), [None])[0] == len(topics[topic]) - 2
+        wait_until("the compaction", lambda: all(map(is_compacted, topics)), 200, 0.5)
 
 
 def stable_members(cluster, group):

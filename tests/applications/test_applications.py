@@ -13,12 +13,14 @@ import pytest
 import recording
 from application import Application
 from brokers import Cluster
+from claims import free_ports
 from fleet import Fleet
 from layouts import thread_settings
-from libraries import MODES, command
+from libraries import MODES, UNCOMMITTED_MODES, command
 from needs import need
 from network import Network
 from programs import BUILD, ROOT
+from proxy import Proxy
 
 LIBRARIES = os.environ.get("LIBRARIES", "").split() or MODES
 EVERYONE = {f"{library}.{mode}" for library in LIBRARIES for mode in MODES[library]}
@@ -35,19 +37,40 @@ def installed():
         command(library)
 
 
-def start_kafka(bench, settings):
+def applications_of(scenario):
+    if scenario is events.moves:
+        return {f"{library}.{mode}" for library in LIBRARIES for mode in UNCOMMITTED_MODES}
+    if scenario is events.compacted:
+        return {f"{library}.default" for library in LIBRARIES}
+    if scenario is events.proxies:
+        return {name for name in EVERYONE if name.startswith(ON_KAFKAJS) and name != "kafkajs.transactional"}
+    return EVERYONE
+
+
+def add_proxies(cluster, settings):
+    """Clients get a listener that advertises a proxy. Each proxy connects from its own address. Returns their bootstrap servers."""
+    addresses = []
+    for broker in cluster.brokers:
+        [port] = free_ports(1)
+        proxy = Proxy(broker.host, (broker.host, port), source=f"127.0.2.{broker.id}")
+        addresses.append(f"{broker.host}:{proxy.port}")
+        broker.write_config(settings | {
+            "listeners": f"{cluster.credentials.node_settings(broker)['listeners']},PROXIED://{broker.host}:{port}",
+            "advertised.listeners": f"PLAINTEXT://{broker.host}:{broker.port},PROXIED://{addresses[-1]}",
+            "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,PROXIED:PLAINTEXT"})
+    return ",".join(addresses)
+
+
+def new_kafka(bench, settings):
     """Always on combined nodes without TLS. More work for JVMs on a small machine would cause timeouts, which would excuse Kvorum's."""
     environment = ["env", f"APACHE_JARS={need('tests/bench/setup kafka')}"]
     cluster = Cluster(str(ROOT / "tests/ecosystem/apache-kafka"), 3, settings, bench.keep, lambda _: environment)
     bench.clusters.append(cluster)
-    cluster.start()
-    operations.wait_for_preferred_leaders(cluster)
     return cluster
 
 
 def play(fleet, scenario, logs):
     try:
-        fleet.start()
         scenario(fleet)
     finally:
         place = BUILD / "applications/logs" / logs
@@ -59,14 +82,18 @@ def play(fleet, scenario, logs):
 
 
 def breaks_a_promise(outcomes, step, name, kind):
-    """No bad luck explains these, unless the application was told of an error or did not ask for safety."""
+    """No bad luck explains these, unless the application was told of an error or did not ask for safety.
+
+    A group without commits skips records whenever it joins again, which a client also does after a timeout of its own."""
+    if kind == "lost" and name.endswith(UNCOMMITTED_MODES):
+        return False
     was_told = any("error" in found.get(name, ()) for found in outcomes.values())
     return step != "re-created topic" and kind in ("lost", "duplicate", "aborted") and not was_told and name not in WITH_ACKS_1
 
 
-def judge(bench, note, attempt, expected):
+def judge(bench, note, attempt, expected, names):
     """Clients have races of their own, which a few runs on Kafka may have missed. So other differences must appear in every attempt."""
-    names, lasting = EVERYONE, None
+    lasting = None
     for number in range(1, ATTEMPTS + 1):
         outcomes = attempt(names, number)
         bench.figures.setdefault("outcomes", outcomes)
@@ -84,8 +111,12 @@ def judge(bench, note, attempt, expected):
 
 
 def expect_quick_failover(outcomes):
-    """With the failover hint, no client may stall and kafkajs may not crash, however they fare on Kafka."""
+    """With the failover hint, no client may stall and kafkajs may not crash, however they fare on Kafka.
+
+    kafka-go joins as a new member, and its group may then wait for the old one's session."""
     for name, outcome in outcomes.items():
+        if name.startswith("kafka-go"):
+            continue
         outcome["seconds"] = 0
         outcome.pop("stall", None)
         if name.startswith(ON_KAFKAJS):
@@ -103,6 +134,16 @@ def add_expired_sessions(cluster, outcomes):
             outcomes[name]["expired"] = "the brokers' own pause ended a session"
 
 
+def check_classes(cluster):
+    """Which library got which class, by its default client id. The brokers do not log the class `other`."""
+    libraries = {"kafkajs": "kafkajs", "nestjs": "nestjs", "rdkafka": "librdkafka"}
+    expected = {("kafkajs", name) for name in ON_KAFKAJS if name in LIBRARIES}
+    expected |= {("librdkafka", "librdkafka") for name in ("librdkafka", "confluent-js") if name in LIBRARIES}
+    found = logged(cluster, r'client_class class=(\w+) software="(.*)" client_id="(\w*)')
+    assert {(kind, libraries.get(client, client)) for kind, _, client in found} == expected
+    assert len({software for kind, software, _ in found if kind == "librdkafka"}) == len({"librdkafka", "confluent-js"} & set(LIBRARIES))
+
+
 def case(scenario, layout, *marks, settings=None):
     return pytest.param(scenario, layout, SETTINGS | (settings or {}), id=scenario.__name__, marks=marks)
 
@@ -113,30 +154,45 @@ def case(scenario, layout, *marks, settings=None):
     case(events.restarts, "separate-mtls"),
     case(events.pause, "combined-plaintext"),
     case(events.kill, "separate-mtls", pytest.mark.smoke),
-    case(events.changes, "combined-plaintext")])
-def test_no_worse_than_kafka(bench, new_cluster, note, pytestconfig, scenario, settings):
-    name = scenario.__name__
+    case(events.changes, "combined-plaintext"),
+    case(events.moves, "separate-mtls"),
+    case(events.compacted, "separate-mtls", settings={"log.cleaner.backoff.ms": 500, "kvorum.log.level": "debug"}),
+    case(events.proxies, "combined-plaintext")])
+def test_no_worse_than_kafka(bench, note, pytestconfig, scenario, settings):
+    name, everyone = scenario.__name__, applications_of(scenario)
+    if not everyone:
+        pytest.skip("none of LIBRARIES takes part")
     if pytestconfig.option.record:
-        recording.add(name, play(Fleet(bench, start_kafka(bench, settings), EVERYONE), scenario, f"{name}-kafka"))
+        cluster = new_kafka(bench, settings)
+        bootstrap = add_proxies(cluster, settings) if scenario is events.proxies else None
+        cluster.start()
+        operations.wait_for_preferred_leaders(cluster)
+        recording.add(name, play(Fleet(bench, cluster, everyone, bootstrap=bootstrap), scenario, f"{name}-kafka"))
         return
     expected = recording.expectations(name)
-    if scenario is events.kill:
+    if scenario in (events.kill, events.proxies):
         expect_quick_failover(expected["coordinator killed"])
 
     def attempt(names, number):
-        cluster = new_cluster(3, settings)
-        outcomes = play(Fleet(bench, cluster, names, expected), scenario, f"{name}-{number}")
+        cluster = bench.cluster(3, settings)
+        bootstrap = add_proxies(cluster, bench.settings(settings)) if scenario is events.proxies else None
+        bench.start(cluster)
+        outcomes = play(Fleet(bench, cluster, names, expected, bootstrap=bootstrap), scenario, f"{name}-{number}")
         assert all(client.startswith(ON_KAFKAJS) for client in logged(cluster, r'failover_hint .* client_id=.(\S*)'))
         if scenario is events.pause:
             add_expired_sessions(cluster, outcomes["all nodes paused"])
+        if scenario is events.compacted and number == 1 and not any("exit" in found for found in outcomes["start"].values()):
+            check_classes(cluster)
         return outcomes
-    judge(bench, note, attempt, expected)
+    judge(bench, note, attempt, expected, everyone)
 
 
 @pytest.mark.long  # its short timeouts need a machine that is not overloaded
 @pytest.mark.parametrize("fault", ["frozen", "unreachable"])
 def test_lost_machine(bench, note, fault):
-    """Calls may fail meanwhile. A transactional kafkajs producer is left out, because one commit that times out disables it."""
+    """Calls may fail meanwhile. A transactional kafkajs producer is left out, because one commit that times out disables it.
+
+    The manual has no settings for kafka-go."""
     allowed = {"seconds": 5, "error": "", "crash": "", "repeat": ""}
     expected = defaultdict(lambda: {name: {"seconds": 5} for name in EVERYONE}, {"machine lost": dict.fromkeys(EVERYONE, allowed)})
 
@@ -149,6 +205,7 @@ def test_lost_machine(bench, note, fault):
         bench.start(cluster)
 
         def scenario(fleet):
+            fleet.start()
             fleet.step("second member", Application.add_member, Application.work)
             victim = fleet.coordinator()
             with fleet.traffic("machine lost"):
@@ -159,5 +216,5 @@ def test_lost_machine(bench, note, fault):
                 time.sleep(15)
             note("seconds: " + ", ".join(f"{name} {found['seconds']}" for name, found in fleet.outcomes["machine lost"].items()))
             fleet.step("afterwards", Application.work)
-        return play(Fleet(bench, cluster, names - {"kafkajs.transactional"}, advised=True), scenario, f"{fault}-{number}")
-    judge(bench, note, attempt, expected)
+        return play(Fleet(bench, cluster, names, advised=True), scenario, f"{fault}-{number}")
+    judge(bench, note, attempt, expected, {name for name in EVERYONE if name not in ("kafkajs.transactional", "kafka-go.default")})

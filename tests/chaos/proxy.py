@@ -36,8 +36,10 @@ def loop():
 
 
 class Proxy:
-    def __init__(self, host, target, frames=False):
+    def __init__(self, host, target, frames=False, source=None):
+        """source is the address from which it connects."""
         self.target = target
+        self.source = source and (source, 0)
         self.frames = frames
         self.delay_ms = None
         self.rate = None
@@ -54,7 +56,7 @@ class Proxy:
     async def serve(self, reader, writer):
         self.counts["connections"] += 1
         try:
-            up_reader, up_writer = await asyncio.open_connection(*self.target)
+            up_reader, up_writer = await asyncio.open_connection(*self.target, local_addr=self.source)
         except OSError:
             self.reset(writer)
             return

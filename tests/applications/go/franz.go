@@ -67,6 +67,9 @@ func (franzLibrary) consumer(name, mode, group string, topics []string) (consume
 	if mode == "transactional" {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
+	if mode == "manual" {
+		opts = append(opts, kgo.DisableAutoCommit())
+	}
 	client, err := newFranz(name, opts)
 	if err == nil {
 		go client.poll(name)

@@ -1,4 +1,4 @@
-// franz-go and sarama behind the line protocol of ../README.md.
+// franz-go, sarama and kafka-go behind the line protocol of ../README.md.
 package main
 
 import (
@@ -92,7 +92,7 @@ func execute(lib library, name, verb string, words []string) (err error) {
 }
 
 func main() {
-	lib := map[string]library{"franz-go": franzLibrary{}, "sarama": saramaLibrary{}}[os.Args[1]]
+	lib := map[string]library{"franz-go": franzLibrary{}, "sarama": saramaLibrary{}, "kafka-go": kafkaGoLibrary{}}[os.Args[1]]
 	if err := json.Unmarshal([]byte(os.Args[2]), &options); err != nil {
 		log.Fatal(err)
 	}

@@ -96,6 +96,7 @@ func (saramaLibrary) consumer(name, mode, group string, topics []string) (consum
 	if mode == "transactional" {
 		config.Consumer.IsolationLevel = sarama.ReadCommitted
 	}
+	config.Consumer.Offsets.AutoCommit.Enable = mode != "manual"
 	client, err := sarama.NewConsumerGroup(options.Brokers, group, config)
 	if err != nil {
 		return nil, err

@@ -52,10 +52,11 @@ public class Application {
         if (transactional) PRODUCERS.get(name).initTransactions();
     }
 
-    static void startConsumer(String name, boolean transactional, String group, List<String> topics) {
+    static void startConsumer(String name, String mode, String group, List<String> topics) {
         var config = new HashMap<>(CONFIG);
         config.put("group.id", group);
-        if (transactional) config.put("isolation.level", "read_committed");
+        if (mode.equals("transactional")) config.put("isolation.level", "read_committed");
+        if (mode.equals("manual")) config.put("enable.auto.commit", false);
         var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
         consumer.subscribe(topics);
         var member = new Member(name, consumer, Executors.newSingleThreadExecutor());
@@ -77,7 +78,7 @@ public class Application {
         try {
             switch (verb) {
                 case "producer" -> startProducer(name, words.get(0).equals("transactional"));
-                case "consumer" -> startConsumer(name, words.get(0).equals("transactional"), words.get(1), words.subList(2, words.size()));
+                case "consumer" -> startConsumer(name, words.get(0), words.get(1), words.subList(2, words.size()));
                 case "send" -> send(PRODUCERS.get(name), words);
                 case "begin" -> PRODUCERS.get(name).beginTransaction();
                 case "commit" -> PRODUCERS.get(name).commitTransaction();

@@ -66,9 +66,9 @@ export async function startProducer(producer) {
     };
 }
 
-export async function startConsumer(name, consumer, topics) {
+export async function startConsumer(name, consumer, topics, runOptions = {}) {
     await consumer.connect();
     await consumer.subscribe({ topics });
-    await consumer.run({ eachMessage: async payload => reportRecord(name, payload) });
+    await consumer.run({ ...runOptions, eachMessage: async payload => reportRecord(name, payload) });
     return seekCommand(consumer);
 }

@@ -12,5 +12,7 @@ serve({
         const options = { idempotent: { 'enable.idempotence': true }, transactional: { 'transactional.id': name } }[mode];
         return startProducer(kafka.producer(options));
     },
-    consumer: (name, _mode, group, ...topics) => startConsumer(name, kafka.consumer({ 'group.id': group }), topics),
+    consumer(name, mode, group, ...topics) {
+        return startConsumer(name, kafka.consumer({ 'group.id': group, 'enable.auto.commit': mode !== 'manual' }), topics);
+    },
 });

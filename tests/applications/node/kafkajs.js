@@ -6,9 +6,9 @@ serve({
         const options = { idempotent: { idempotent: true }, transactional: { idempotent: true, transactionalId: name } }[mode];
         return startProducer(new Kafka(kafkajsOptions()).producer({ ...options, ...nested('producer') }));
     },
-    consumer(name, _mode, groupId, ...topics) {
+    consumer(name, mode, groupId, ...topics) {
         const consumer = new Kafka(kafkajsOptions()).consumer({ groupId, ...nested('consumer') });
         reportCrashes(name, consumer);
-        return startConsumer(name, consumer, topics);
+        return startConsumer(name, consumer, topics, { autoCommit: mode !== 'manual' });
     },
 });

@@ -43,7 +43,8 @@ serve({
     async consumer(name, mode, group, ...topics) {
         class Root {}
         Module({ controllers: topics.map(topic => controller(name, topic, mode === 'requests' ? MessagePattern : EventPattern)) })(Root);
-        const app = await NestFactory.createMicroservice(Root, { transport: Transport.KAFKA, options: options(group) });
+        const run = { autoCommit: mode !== 'manual' };
+        const app = await NestFactory.createMicroservice(Root, { transport: Transport.KAFKA, options: { ...options(group), run } });
         await app.listen();
         const [, consumer] = app.unwrap();
         reportCrashes(name, consumer);

@@ -27,7 +27,7 @@ class Producer:
 
 class Consumer:
     async def start(self, name, mode, group, *topics):
-        more = {"isolation_level": "read_committed"} if mode == "transactional" else {}
+        more = {"transactional": {"isolation_level": "read_committed"}, "manual": {"enable_auto_commit": False}}.get(mode, {})
         self.client = AIOKafkaConsumer(*topics, group_id=group, **CONFIG, **more)
         await self.client.start()
         self.task = asyncio.create_task(self.poll(name))

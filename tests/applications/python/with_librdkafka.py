@@ -45,8 +45,8 @@ class Producer:
 
 
 class Consumer:
-    async def start(self, name, _mode, group, *topics):
-        self.client = confluent_kafka.Consumer(CONFIG | {"group.id": group})
+    async def start(self, name, mode, group, *topics):
+        self.client = confluent_kafka.Consumer(CONFIG | {"group.id": group, "enable.auto.commit": mode != "manual"})
         self.client.subscribe(list(topics))
         self.thread = ThreadPoolExecutor(1)  # a call from another thread would wait for the poll
         self.thread.submit(self.poll, name)
