@@ -95,6 +95,9 @@ void api_offset_for_leader_epoch(struct node_request *rq)
 /* ---- DeleteRecords
  * ------------------------------------------------------------------------------------------ */
 
+/* Kafka's leader deletes at once, so a request's timeout limits only the wait for followers. */
+enum { OWN_DISK_WAIT_MS = 10000 };
+
 struct delete_op;
 struct delete_item {
     struct node_delete_op del;
@@ -141,17 +144,22 @@ static enum kw_error delete_one(struct delete_item *it, const struct meta_topic 
     enum kw_error refusal = meta_topic_permits(rq->node->image, t, META_OP_DELETE_RECORDS).error;
     if (refusal != KW_NONE)
         return refusal;
-    node_topic_log_config(rq->node, &t->id, &config);
-    if (!config.cleanup_delete && config.cleanup_compact)
-        return KW_POLICY_VIOLATION;
     struct node_partition *p = node_partition_find(rq->node, &t->id, q->partition_index);
     if (p == NULL)
         return api_no_replica(rq->node, t, q->partition_index);
+    if (meta_topic_partition(t, q->partition_index)->leader != rq->node->config.node_id)
+        return KW_NOT_LEADER_OR_FOLLOWER;
+    node_topic_log_config(rq->node, &t->id, &config);
+    if (!config.cleanup_delete && config.cleanup_compact)
+        return KW_POLICY_VIOLATION;
     if (q->offset < -1)
         return KW_OFFSET_OUT_OF_RANGE;
     it->del.partition = p;
     it->del.offset = q->offset;
     it->del.timeout_ms = api_time_left_ms(rq, timeout_ms);
+    if (meta_topic_partition(t, q->partition_index)->isr_count == 1 &&
+        it->del.timeout_ms < OWN_DISK_WAIT_MS)
+        it->del.timeout_ms = OWN_DISK_WAIT_MS;
     it->del.done = on_deleted;
     it->pending = true;
     it->op->loop.pending++;
