@@ -67,7 +67,6 @@ void api_describe_cluster(struct node_request *rq)
         node_request_respond(rq, &resp);
         return;
     }
-    resp.cluster_id = api_str(rq->node->cluster_id);
     if (rq->header.api_version >= 1)
         resp.endpoint_type = controllers ? ENDPOINT_CONTROLLERS : ENDPOINT_BROKERS;
     if (req->endpoint_type != (controllers ? ENDPOINT_CONTROLLERS : ENDPOINT_BROKERS)) {
@@ -89,6 +88,7 @@ void api_describe_cluster(struct node_request *rq)
         resp.cluster_authorized_operations = node_allowed_operations(rq, KW_ACL_CLUSTER,
                                                                      KW_ACL_CLUSTER_NAME);
     }
+    resp.cluster_id = api_str(resp.error_code == KW_NONE ? rq->node->cluster_id : "");
     node_request_respond(rq, &resp);
 }
 

@@ -72,14 +72,24 @@ struct fetch_op {
 /* ---- the answer
  * -------------------------------------------------------------------------------------- */
 
-static void add_endpoints(struct node_request *rq, struct kw_fetch_response *resp)
+static bool is_named(const struct fetch_op *op, int32_t broker_id)
 {
+    for (const struct fetch_item *it = op->items; it != NULL; it = it->next) {
+        if (it->moved && it->leader_id == broker_id)
+            return true;
+    }
+    return false;
+}
+
+static void add_endpoints(const struct fetch_op *op, struct kw_fetch_response *resp)
+{
+    struct node_request *rq = op->rq;
     size_t count = meta_image_brokers_count(rq->node->image);
     resp->node_endpoints = api_new_array(rq, struct kw_fetch_response_node_endpoint, count);
     for (size_t i = 0; resp->node_endpoints != NULL && i < count; i++) {
         const struct meta_broker *b = meta_image_broker_at(rq->node->image, i);
         const struct meta_endpoint *e = api_broker_endpoint(rq, b->id);
-        if (e == NULL || b->fenced)
+        if (e == NULL || !is_named(op, b->id))
             continue;
         struct kw_fetch_response_node_endpoint *w =
             &resp->node_endpoints[resp->node_endpoints_count++];
@@ -94,8 +104,17 @@ static void add_endpoints(struct node_request *rq, struct kw_fetch_response *res
 static bool fill_aborted(struct fetch_item *it, struct kw_fetch_response_partition *w)
 {
     struct node_read_op *read = &it->read;
-    w->aborted_transactions_count = read->read_committed ? (int32_t)read->aborted_count : -1;
-    if (read->aborted_count == 0)
+    if (read->error != KW_NONE) { /* as in Kafka, it is null if the topic was looked up */
+        bool found = read->error != KW_UNKNOWN_TOPIC_OR_PARTITION &&
+                     read->error != KW_UNKNOWN_TOPIC_ID &&
+                     read->error != KW_TOPIC_AUTHORIZATION_FAILED;
+        w->aborted_transactions_count = found ? -1 : 0;
+        return true;
+    }
+    bool was_read = read->diverging_epoch < 0 && it->nearest < 0;
+    w->aborted_transactions_count = read->read_committed && was_read ? (int32_t)read->aborted_count
+                                                                     : -1;
+    if (w->aborted_transactions_count <= 0)
         return true;
     w->aborted_transactions = api_new_array(
         it->op->rq, struct kw_fetch_response_aborted_transaction, read->aborted_count);
@@ -134,14 +153,16 @@ static void fill_partition(struct fetch_item *it, struct kw_fetch_response_parti
     w->error_code = (int16_t)it->read.error;
     if (it->read.error == KW_KAFKA_STORAGE_ERROR && version <= 5)
         w->error_code = KW_NOT_LEADER_OR_FOLLOWER;
-    w->high_watermark = it->read.high_watermark;
-    w->last_stable_offset = it->read.last_stable_offset;
-    w->log_start_offset = it->read.log_start_offset;
+    /* Unlike on Kafka, OFFSET_OUT_OF_RANGE shows the range. The console relies on that. */
+    bool failed = it->read.error != KW_NONE && it->read.error != KW_OFFSET_OUT_OF_RANGE;
+    w->high_watermark = failed ? -1 : it->read.high_watermark;
+    w->last_stable_offset = failed ? -1 : it->read.last_stable_offset;
+    w->log_start_offset = failed ? -1 : it->read.log_start_offset;
     if (version >= 12) {
         w->diverging_epoch.epoch = it->read.diverging_epoch;
         w->diverging_epoch.end_offset = it->read.diverging_end_offset;
     }
-    if (it->moved && version >= 12) {
+    if (it->moved) {
         w->current_leader.leader_id = it->leader_id;
         w->current_leader.leader_epoch = it->leader_epoch;
     }
@@ -209,8 +230,8 @@ static bool build(struct fetch_op *op, struct kb_chain *chains, struct kw_fetch_
         w->records_chain = chains++;
         if (!fill_aborted(it, w))
             return false;
-        if (it->moved && rq->header.api_version >= 16 && resp->node_endpoints_count == 0)
-            add_endpoints(rq, resp);
+        if (it->moved && resp->node_endpoints == NULL)
+            add_endpoints(op, resp);
     }
     return true;
 }
@@ -420,7 +441,8 @@ static void name_leader(struct fetch_item *it)
     const struct meta_topic *t = api_topic(it->op->rq, fetch_partition_topic(it->session),
                                            &it->session->key.topic_id);
     const struct meta_partition *m = meta_topic_partition(t, it->session->key.index);
-    if (m == NULL || m->leader < 0 || node_leader_dead(n, m->leader))
+    if (it->op->rq->header.api_version < 16 || m == NULL ||
+        (m->leader >= 0 && node_leader_dead(n, m->leader)))
         return;
     it->moved = true;
     it->leader_id = m->leader;

@@ -344,8 +344,8 @@ static enum kw_error continue_session(struct node_request *rq, const struct kw_f
         return KW_INVALID_FETCH_SESSION_EPOCH;
     s->epoch = s->epoch == INT32_MAX ? 1 : s->epoch + 1;
     size_t before = s->bytes;
-    forget(s, req);
     bool good = take_all(s, rq, req);
+    forget(s, req);
     t->bytes = t->bytes - before + s->bytes;
     s->in_use = true; /* and stays when room is made */
     good = good && make_room(n, s);
@@ -357,6 +357,11 @@ static enum kw_error continue_session(struct node_request *rq, const struct kw_f
     TAILQ_REMOVE(&t->lru, s, lru);
     TAILQ_INSERT_TAIL(&t->lru, s, lru);
     s->incremental = true;
+    if (s->count == 0) { /* as in Kafka, the session ends, and the request is served without it */
+        session_remove(n, s);
+        s->incremental = false;
+        (void)take_all(s, rq, req);
+    }
     *ret = s;
     return KW_NONE;
 }
@@ -378,7 +383,7 @@ enum kw_error fetch_session_open(struct node_request *rq, const struct kw_fetch_
         session_free(n, s);
         return KW_UNKNOWN_SERVER_ERROR;
     }
-    if (rq->header.api_version >= 7 && req->session_epoch == 0 && s->count > 0) {
+    if (rq->header.api_version >= 7 && req->session_epoch == 0) {
         set_owner(s, rq);
         session_keep(n, s);
     }

@@ -44,7 +44,7 @@ static int describe_part(struct node_request *rq, const struct coord_gather *s, 
         w->rebalance_reason = kw_str_of(last.reason);
         w->rebalance_time_ms = last.wall_ms;
     }
-    if (req->include_authorized_operations)
+    if (req->include_authorized_operations && w->error_code == KW_NONE)
         w->authorized_operations = node_allowed_operations(rq, KW_ACL_GROUP, req->groups[i]);
     return r;
 }

@@ -72,10 +72,10 @@ static enum kw_error start_item(struct list_item *it, const struct meta_topic *t
                                 const struct kw_list_offsets_request_partition *q)
 {
     struct node_request *rq = it->op->loop.rq;
-    if (meta_topic_partition(t, q->partition_index) == NULL)
-        return api_no_partition(rq->node);
     if (!timestamp_known(q->timestamp, rq->header.api_version))
         return KW_UNSUPPORTED_VERSION;
+    if (meta_topic_partition(t, q->partition_index) == NULL)
+        return api_no_partition(rq->node);
     struct node_partition *p = node_partition_find(rq->node, &t->id, q->partition_index);
     if (p == NULL)
         return api_no_replica(rq->node, t, q->partition_index);
@@ -94,12 +94,12 @@ static enum kw_error start_item(struct list_item *it, const struct meta_topic *t
     return KW_NONE;
 }
 
-/* named: the items so far, by partition. */
-static bool is_repeated(struct kb_map *named, struct list_item *it, const struct meta_topic *t,
-                        int32_t index)
+/* The same for all mentions of a partition. An unknown one is matched only within its entry. */
+static uint64_t key_of(const struct meta_topic *t, int32_t entry, int32_t index)
 {
     const struct meta_partition *p = meta_topic_partition(t, index);
-    return p != NULL && kb_map_put(named, (uint64_t)(uintptr_t)p, it) != NULL;
+    return p != NULL ? (uint64_t)(uintptr_t)p
+                     : UINT64_C(1) << 63 | (uint64_t)entry << 32 | (uint32_t)index;
 }
 
 static bool prepare(struct list_op *op, const struct kw_list_offsets_request *req)
@@ -120,11 +120,6 @@ static bool prepare(struct list_op *op, const struct kw_list_offsets_request *re
         t->partitions = api_new_array(rq, struct kw_list_offsets_response_partition, count);
         if (t->partitions == NULL)
             return false;
-        t->partitions_count = count;
-        for (int32_t k = 0; k < count; k++) {
-            kw_list_offsets_response_partition_init(&t->partitions[k]);
-            t->partitions[k].partition_index = req->topics[i].partitions[k].partition_index;
-        }
     }
     return true;
 }
@@ -148,16 +143,24 @@ static void serve(void *arg)
     for (int32_t i = 0; i < req->topics_count; i++) {
         const struct meta_topic *t = api_topic(rq, req->topics[i].name, NULL);
         bool allowed = node_authorize(rq, KW_ACL_DESCRIBE, KW_ACL_TOPIC, req->topics[i].name);
+        struct kw_list_offsets_response_topic *w = &op->resp.topics[i];
         for (int32_t k = 0; k < req->topics[i].partitions_count; k++) {
-            struct list_item *it = &op->items[op->loop.count++];
-            it->op = op;
-            it->answer = &op->resp.topics[i].partitions[k];
-            it->topic = req->topics[i].name;
-            it->request = &req->topics[i].partitions[k];
-            if (!allowed)
-                it->answer->error_code = KW_TOPIC_AUTHORIZATION_FAILED;
-            else if (is_repeated(&named, it, t, it->request->partition_index))
+            const struct kw_list_offsets_request_partition *q = &req->topics[i].partitions[k];
+            uint64_t key = key_of(t, i, q->partition_index);
+            struct list_item *it = allowed ? kb_map_get(&named, key) : NULL;
+            if (it != NULL) { /* the response lists it once */
                 it->answer->error_code = KW_INVALID_REQUEST;
+                continue;
+            }
+            it = &op->items[op->loop.count++];
+            it->op = op;
+            it->answer = &w->partitions[w->partitions_count++];
+            it->topic = req->topics[i].name;
+            it->request = q;
+            kw_list_offsets_response_partition_init(it->answer);
+            it->answer->partition_index = q->partition_index;
+            it->answer->error_code = allowed ? KW_NONE : KW_TOPIC_AUTHORIZATION_FAILED;
+            (void)kb_map_put(&named, key, it);
         }
     }
     kb_map_release(&named);

@@ -4,6 +4,7 @@
 #include "broker/api/leader_wait.h"
 #include "coordinator/metadata/policy.h"
 #include "proto/base/map.h"
+#include "proto/kafka/batch_shape.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/request/isolation.h"
 #include "broker/node/partition/partition.h"
@@ -47,18 +48,29 @@ struct produce_op {
     bool started; /* all appends were asked for */
     bool waits;   /* for its next turn */
     bool waited;
-    bool leader_moved;
+    bool names_leader;
     bool transaction_denied;
 };
 
-static void add_endpoints(struct node_request *rq, struct kw_produce_response *resp)
+static bool is_named(const struct produce_op *op, int32_t broker_id)
 {
+    for (size_t i = 0; i < op->count; i++) {
+        if (op->items[i].answer->current_leader.leader_id == broker_id)
+            return true;
+    }
+    return false;
+}
+
+static void add_endpoints(struct produce_op *op)
+{
+    struct node_request *rq = op->rq;
+    struct kw_produce_response *resp = &op->resp;
     size_t count = meta_image_brokers_count(rq->node->image);
     resp->node_endpoints = api_new_array(rq, struct kw_produce_response_node_endpoint, count);
     for (size_t i = 0; resp->node_endpoints != NULL && i < count; i++) {
         const struct meta_broker *b = meta_image_broker_at(rq->node->image, i);
         const struct meta_endpoint *e = api_broker_endpoint(rq, b->id);
-        if (e == NULL || b->fenced)
+        if (e == NULL || !is_named(op, b->id))
             continue;
         struct kw_produce_response_node_endpoint *w =
             &resp->node_endpoints[resp->node_endpoints_count++];
@@ -88,8 +100,8 @@ static void finish(struct produce_op *op)
             node_request_done(rq);
         return;
     }
-    if (op->leader_moved && rq->header.api_version >= 10)
-        add_endpoints(rq, &op->resp);
+    if (op->names_leader)
+        add_endpoints(op);
     node_request_respond(rq, &op->resp);
 }
 
@@ -105,13 +117,25 @@ static void set_error(struct produce_op *op, struct kw_produce_response_partitio
 /* v10 and up: where the leader is now, if we know a newer one. */
 static void add_leader(struct produce_item *it)
 {
-    struct node_partition *p = it->append.partition;
-    const struct meta_partition *m = node_partition_metadata(p);
-    if (m == NULL || m->leader < 0 || node_leader_dead(node_partition_node(p), m->leader))
+    struct node_request *rq = it->op->rq;
+    if (rq->header.api_version < 10 || it->answer->error_code != KW_NOT_LEADER_OR_FOLLOWER)
+        return;
+    struct kw_str name = rq->header.api_version >= 13 ? kw_str_null() : it->topic->name;
+    const struct meta_partition *m = meta_topic_partition(api_topic(rq, name, &it->topic->topic_id),
+                                                          it->request->index);
+    if (m == NULL || (m->leader >= 0 && node_leader_dead(rq->node, m->leader)))
         return;
     it->answer->current_leader.leader_id = m->leader;
     it->answer->current_leader.leader_epoch = m->leader_epoch;
-    it->op->leader_moved = true;
+    it->op->names_leader = true;
+}
+
+/* Kafka omits it from the errors that it takes for routine. */
+static bool shows_log_start(enum kw_error error)
+{
+    return error != KW_NOT_LEADER_OR_FOLLOWER && error != KW_KAFKA_STORAGE_ERROR &&
+           error != KW_MESSAGE_TOO_LARGE && error != KW_RECORD_LIST_TOO_LARGE &&
+           error != KW_CORRUPT_MESSAGE;
 }
 
 static void add_record_errors(struct produce_op *op, struct kw_produce_response_partition *a,
@@ -144,17 +168,17 @@ static void on_appended(struct node_append_op *append)
     if (append->error == KW_TRANSACTION_ABORTABLE && op->rq->header.api_version < 11)
         append->error = KW_INVALID_TXN_STATE;
     set_error(op, a, append->error);
+    if (shows_log_start(append->error))
+        a->log_start_offset = append->log_start_offset;
     if (append->error == KW_NONE) {
         op->in_order += !it->in_order; /* a duplicate may be done without waiting */
         a->base_offset = append->base_offset;
         a->log_append_time_ms = append->log_append_time_ms;
-        a->log_start_offset = append->log_start_offset;
     } else {
         a->error_message = kw_str_of(append->error_text);
         if (append->error == KW_NOT_LEADER_OR_FOLLOWER)
             node_isolated_note_refusal(op->rq);
-        if (append->error == KW_NOT_LEADER_OR_FOLLOWER && op->rq->header.api_version >= 10)
-            add_leader(it);
+        add_leader(it);
     }
     if (append->bad_records_count > 0 && append->error != KW_NONE && op->rq != NULL)
         add_record_errors(op, a, append);
@@ -190,6 +214,21 @@ static struct node_partition *find_unlisted(struct node *n, struct kw_str name,
     return by_id ? node_partition_find(n, id, index) : node_partition_find_named(n, name, index);
 }
 
+/* As in Kafka, any broker reports these faults, so the producer does not look for the leader. */
+static enum kw_error check_contents(const struct produce_item *it)
+{
+    const struct kw_bytes records = it->request->records;
+    struct kw_batch_verdict verdict;
+    if (records.data == NULL || records.size == 0)
+        return KW_INVALID_RECORD;
+    kw_batch_check_shape(records.data, (size_t)records.size, it->op->rq->header.api_version >= 7,
+                         &verdict);
+    it->answer->error_message = kw_str_of(verdict.text);
+    if (verdict.error != KW_NONE)
+        return verdict.error;
+    return it->op->acks < -1 || it->op->acks > 1 ? KW_INVALID_REQUIRED_ACKS : KW_NONE;
+}
+
 static enum kw_error find_partition(const struct produce_item *it, struct node_partition **ret)
 {
     struct node_request *rq = it->op->rq;
@@ -204,7 +243,7 @@ static enum kw_error find_partition(const struct produce_item *it, struct node_p
     const struct meta_topic *t = api_topic(rq, by_id ? kw_str_null() : name, id);
     if (meta_topic_partition(t, index) == NULL &&
         (*ret = find_unlisted(n, name, id, index, by_id)) != NULL)
-        return KW_NONE;
+        return check_contents(it);
     if (meta_topic_partition(t, index) == NULL) {
         /* Other brokers may know the partition already. By the next batch, this one may lead it. */
         node_append_note_refused(n,
@@ -218,10 +257,11 @@ static enum kw_error find_partition(const struct produce_item *it, struct node_p
     if (meta_topic_owner(t, false) == META_OWNER_COORDINATOR &&
         !kw_str_is(rq->header.client_id, "__admin_client"))
         return meta_owner_permits(META_OWNER_COORDINATOR, META_OP_PRODUCE).error;
+    enum kw_error error = check_contents(it);
     *ret = node_partition_find(n, &t->id, index);
-    if (*ret != NULL)
-        return KW_NONE;
-    enum kw_error error = api_no_replica(n, t, index);
+    if (error != KW_NONE || *ret != NULL)
+        return error;
+    error = api_no_replica(n, t, index);
     node_append_note_refused(n, kw_str_of(t->name), &t->id, index,
                              kw_bytes_view(it->request->records), error);
     return error;
@@ -235,12 +275,8 @@ static void check_item(struct produce_op *op, struct produce_item *it)
     const struct kw_produce_request_partition *q = it->request;
     if (op->transaction_denied)
         it->error = KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-    else if (req->acks < -1 || req->acks > 1)
-        it->error = KW_INVALID_REQUIRED_ACKS;
     else
         it->error = find_partition(it, &it->append.partition);
-    if (it->error == KW_NONE && (q->records.data == NULL || q->records.size == 0))
-        it->error = KW_INVALID_RECORD;
     if (it->error != KW_NONE)
         return;
     it->append.block = rq->frame;
@@ -282,6 +318,7 @@ static void start_item(struct produce_item *it)
         it->error = find_partition(it, &it->append.partition);
     if (it->error != KW_NONE) {
         set_error(it->op, it->answer, it->error);
+        add_leader(it);
         return;
     }
     it->pending = true;

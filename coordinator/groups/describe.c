@@ -34,13 +34,13 @@ static int describe_unknown(int16_t version, bool exists, struct kb_arena *arena
 static int describe_member(const struct group_member *m, bool stable, struct kb_arena *arena,
                            struct kw_describe_groups_response_member *ret)
 {
-    const struct group_image_member *im = stable ? group_image_member(m->group, m->id) : NULL;
+    const struct group_image_member *im = group_image_member(m->group, m->id);
     kw_describe_groups_response_member_init(ret);
     ret->member_id = m->id;
     ret->group_instance_id = m->instance_id;
     ret->client_id = m->client_id;
     ret->client_host = m->client_host;
-    ret->member_metadata = im != NULL ? im->subscription : kw_bytes_of("", 0);
+    ret->member_metadata = im != NULL && stable ? im->subscription : kw_bytes_of("", 0);
     ret->member_assignment = im != NULL ? im->assignment : kw_bytes_of("", 0);
     return group_str_keep(arena, &ret->member_id) | group_str_keep(arena, &ret->group_instance_id) |
            group_str_keep(arena, &ret->client_id) | group_str_keep(arena, &ret->client_host) |

@@ -69,6 +69,7 @@ struct commit {
     struct group *group;
     struct coord_now now;
     int16_t version;
+    enum kw_error refusal; /* of the whole commit */
     int64_t expire_wall_ms;
     struct coord_effects *fx;
 };
@@ -98,6 +99,7 @@ static enum kw_error commit_partition(struct commit *c, struct kw_str topic,
     return KW_NONE;
 }
 
+/* As in Kafka, an unknown partition gets its own error even if the commit is refused. */
 static void commit_topic(struct commit *c, const struct kw_offset_commit_request_topic *q,
                          struct kw_offset_commit_response_topic *ret)
 {
@@ -111,7 +113,8 @@ static void commit_topic(struct commit *c, const struct kw_offset_commit_request
         if (!known && c->version >= 10)
             error = KW_UNKNOWN_TOPIC_ID;
         else if (known && index >= 0 && index < partitions)
-            error = commit_partition(c, name, &id, &q->partitions[k]);
+            error = c->refusal != KW_NONE ? c->refusal
+                                          : commit_partition(c, name, &id, &q->partitions[k]);
         ret->partitions[k].error_code = (int16_t)error;
     }
 }
@@ -268,9 +271,11 @@ int group_shard_commit(struct group_shard *s, struct coord_now now, int16_t vers
     struct group *g = group_find(s, req->group_id);
     struct commit c = {.shard = s, .now = now, .version = version, .fx = fx};
     group_handler_begin(s);
-    enum kw_error error = check_commit(s, g, version, req, fx);
-    int r = group_commit_refuse(req, error, arena, ret);
-    if (r < 0 || error != KW_NONE)
+    c.refusal = check_commit(s, g, version, req, fx);
+    int r = group_commit_refuse(req, c.refusal, arena, ret);
+    for (int32_t i = 0; r == 0 && c.refusal != KW_NONE && i < req->topics_count; i++)
+        commit_topic(&c, &req->topics[i], &ret->topics[i]);
+    if (r < 0 || c.refusal != KW_NONE)
         return r;
     c.group = g != NULL ? g : group_add(s, req->group_id);
     c.expire_wall_ms = -1;

@@ -159,7 +159,7 @@ static void describe_partition(const struct meta_query *q, const struct meta_par
                                struct kw_describe_topic_partitions_response_partition *out)
 {
     kw_describe_topic_partitions_response_partition_init(out);
-    out->error_code = leader_of(q, p, INT16_MAX, &out->leader_id);
+    (void)leader_of(q, p, INT16_MAX, &out->leader_id); /* unlike Metadata, without an error */
     out->partition_index = p->index;
     out->leader_epoch = p->leader_epoch;
     out->replica_nodes = ids_copy(q->arena, p->replicas, p->replicas_count);

@@ -433,7 +433,9 @@ static size_t create_one(struct creation *cr, size_t partitions_before, bool val
         result->limit = v.limit;
     if (v.error == KW_NONE && !validate_only)
         v = meta_check_mutations(result);
-    if (v.error == KW_NONE && !validate_only) {
+    if (v.error == KW_NONE && validate_only) {
+        ret->topic_id = meta_new_topic_id(cr->c); /* as in Kafka; no topic will have it */
+    } else if (v.error == KW_NONE) {
         struct kb_uuid id = meta_new_topic_id(cr->c);
         size_t before = result->records.count;
         emit_topic(cr, result, &id);

@@ -228,6 +228,8 @@ static struct txn_result prepare(struct run *r)
         r->record.previous = r->record.producer;
         r->record.producer.epoch++;
     }
+    if (r->record.state != TXN_ONGOING) /* an empty transaction starts with its abort */
+        r->record.start_ms = r->now.wall_ms;
     r->record.state = c->commit ? TXN_PREPARE_COMMIT : TXN_PREPARE_ABORT;
     r->record.v2 = c->v2;
     struct txn_result result = store(r);

@@ -1,4 +1,5 @@
 #include "proto/kafka/batch.h"
+#include "proto/kafka/batch_shape.h"
 
 #include "proto/base/assert.h"
 #include "proto/kafka/record_source.h"
@@ -163,14 +164,14 @@ static int check_shape(const void *data, size_t size, const struct kw_batch_rule
         return refuse(v, KW_INVALID_RECORD, -1, "Only record batches with magic 2 are accepted");
     if (r != KW_BATCH_WHOLE)
         return refuse(v, KW_INVALID_RECORD, -1, "The record batch is malformed or truncated");
-    if (v->batch.size != size)
-        return refuse(v, KW_INVALID_RECORD, -1,
-                      "A Produce request must have exactly one batch per partition");
     if (kw_batch_codec(&v->batch) >= KW_CODEC_COUNT)
         return refuse(v, KW_UNSUPPORTED_COMPRESSION_TYPE, -1, "Unknown compression codec");
     if (kw_batch_codec(&v->batch) == KW_CODEC_ZSTD && !rules->zstd_allowed)
         return refuse(v, KW_UNSUPPORTED_COMPRESSION_TYPE, -1,
                       "Produce requests below version 7 cannot carry zstd");
+    if (v->batch.size != size)
+        return refuse(v, KW_INVALID_RECORD, -1,
+                      "A Produce request must have exactly one batch per partition");
     return 0;
 }
 
@@ -211,6 +212,13 @@ static int check_head(const struct kw_batch_rules *rules, struct kw_batch_verdic
         return refuse(v, KW_INVALID_RECORD, -1,
                       "An lz4 frame must have independent blocks and no dictionary");
     return 0;
+}
+
+void kw_batch_check_shape(const void *data, size_t size, bool zstd_allowed,
+                          struct kw_batch_verdict *ret)
+{
+    *ret = (struct kw_batch_verdict){.error = KW_NONE, .bad_record = -1};
+    (void)check_shape(data, size, &(struct kw_batch_rules){.zstd_allowed = zstd_allowed}, ret);
 }
 
 int kw_batch_check(const void *data, size_t size, const struct kw_batch_rules *rules,

@@ -115,6 +115,25 @@ static void fail(struct node_request *rq, enum kw_error error)
     node_request_respond(rq, &op->response);
 }
 
+/* A commit that names only unknown partitions must not open a transaction. False if one is known.
+ */
+static bool refuse_unknown(struct node_request *rq, struct commit_op *op)
+{
+    bool by_id = rq->header.api_version >= VERSION_TOPIC_IDS;
+    for (int32_t i = 0; i < op->commit.topics_count; i++) {
+        struct kw_txn_offset_commit_response_topic *w = &op->response.topics[i];
+        const struct meta_topic *t = api_topic(rq, by_id ? kw_str_null() : w->name, &w->topic_id);
+        for (int32_t k = 0; k < w->partitions_count; k++) {
+            if (meta_topic_partition(t, w->partitions[k].partition_index) != NULL)
+                return false;
+            w->partitions[k].error_code = t == NULL && by_id ? KW_UNKNOWN_TOPIC_ID
+                                                             : KW_UNKNOWN_TOPIC_OR_PARTITION;
+        }
+    }
+    node_request_respond(rq, &op->response);
+    return true;
+}
+
 static void commit(struct node_request *rq)
 {
     struct commit_op *op = rq->op;
@@ -188,6 +207,8 @@ void api_txn_offset_commit(struct node_request *rq)
         fail(rq, s == NULL ? error : KW_INVALID_PRODUCER_ID_MAPPING);
         return;
     }
+    if (refuse_unknown(rq, op))
+        return;
     const struct node_partition *p = coord_partition(s);
     op->verify = (struct node_verify_op){
         .partition = node_partition_find(rq->node, node_partition_topic_id(p),

@@ -1,5 +1,6 @@
 #include "broker/node/coord/marker.h"
 
+#include "broker/node/base/defaults.h"
 #include "broker/node/coord/private.h"
 
 enum { COMMIT_TIMEOUT_MS = 30000 };
@@ -32,6 +33,21 @@ static enum kw_error check_shard(const struct coord_marker_op *op)
     return coord_commit_check(s, &marker, op->epoch_bumped);
 }
 
+static struct kb_block *new_marker(const struct coord_marker_op *op)
+{
+    struct node *n = node_partition_node(op->partition);
+    struct meta_log_config config;
+    int64_t now_ms = node_wall_ms(n);
+    struct kb_block *block = kw_batch_new_marker(op->commit ? KW_CONTROL_COMMIT : KW_CONTROL_ABORT,
+                                                 op->coordinator_epoch, op->producer_id,
+                                                 op->producer_epoch, now_ms);
+    node_topic_log_config(n, node_partition_topic_id(op->partition), &config);
+    /* With an append time, a marker would have to wait for a delivery delay (rule 10.8). */
+    if (config.timestamp_type == META_LOG_APPEND_TIME && config.delivery_delay_ms == 0)
+        kw_batch_set_max_timestamp(block->data, block->size, true, now_ms);
+    return block;
+}
+
 void coord_marker_append(struct coord_marker_op *op)
 {
     struct node_partition *p = op->partition;
@@ -44,9 +60,7 @@ void coord_marker_append(struct coord_marker_op *op)
         op->done(op);
         return;
     }
-    struct kb_block *block = kw_batch_new_marker(
-        op->commit ? KW_CONTROL_COMMIT : KW_CONTROL_ABORT, op->coordinator_epoch, op->producer_id,
-        op->producer_epoch, node_wall_ms(node_partition_node(p)));
+    struct kb_block *block = new_marker(op);
     if (replayed) {
         coord_shard_submit_marker(node_partition_shard(p), op, block);
     } else {

@@ -390,8 +390,7 @@ static bool check_sequence(struct node_partition *p, struct node_append_op *op)
     /* Rule 3.5: a duplicate waits exactly as its original would. */
     op->base_offset = original.base_offset;
     op->last_offset = original.last_offset;
-    if (op->log_append_time_ms >= 0)
-        op->log_append_time_ms = original.max_timestamp;
+    op->log_append_time_ms = original.max_timestamp; /* as in Kafka, even with CreateTime */
     op->leader_epoch_ = rep_leader_epoch(p->rep);
     op->log_start_offset = node_partition_log_start(p);
     if (KB_MUTANT("duplicate-answered-at-once"))
@@ -587,13 +586,20 @@ static void on_verified(struct node_verify_op *verify, enum kw_error error)
 {
     struct node_append_op *op = verify->user;
     struct kb_block *block = op->block_;
-    if (error == KW_NONE) {
+    if (error == KW_NONE && op->error == KW_NONE) {
         enqueue(op->partition, op);
         (void)kb_block_unref(block);
         return;
     }
     release_batch(op);
-    if (error == KW_COORDINATOR_NOT_AVAILABLE) {
+    if (error != KW_NONE) {
+        op->log_start_offset = -1;
+        op->bad_records_count = 0;
+        op->error_text = NULL;
+    }
+    if (error == KW_NONE) {
+        error = op->error;
+    } else if (error == KW_COORDINATOR_NOT_AVAILABLE) {
         op->error_text = "The transaction coordinator could not verify the write";
         error = KW_NOT_ENOUGH_REPLICAS; /* as in Kafka: every producer retries this error */
     } else if (error == KW_TRANSACTION_ABORTABLE) {
@@ -605,8 +611,11 @@ static void on_verified(struct node_verify_op *verify, enum kw_error error)
         finish(op, error);
 }
 
-static void verify(struct node_append_op *op)
+/* As in Kafka, a batch that is going to be refused still adds its partition to the transaction.
+ * Otherwise the producer, which counts the partition as added, could not commit. */
+static void verify(struct node_append_op *op, enum kw_error refusal)
 {
+    op->error = refusal;
     (void)kb_block_ref(op->block_);
     op->verify_ = (struct node_verify_op){
         .partition = op->partition,
@@ -664,23 +673,26 @@ void node_append(struct node_append_op *op)
     if (!check_writable(p, op))
         return;
     enum kw_error error = check_role(p, op->acks, node_now(p->node));
-    if (error != KW_NONE) {
+    if (error == KW_NONE || error == KW_NOT_ENOUGH_REPLICAS)
+        op->log_start_offset = node_partition_log_start(p);
+    bool verifies = op->transactional_ && op->idempotent;
+    if (error != KW_NONE && !(verifies && error == KW_NOT_ENOUGH_REPLICAS)) {
         refuse(p, op, error);
         return;
     }
     op->block_ = op->block;
     op->position_ = op->position;
     op->size_ = op->size;
-    if (!op->internal)
+    if (error == KW_NONE && !op->internal)
         error = validate(op, &v);
-    if (error != KW_NONE) {
+    if (error != KW_NONE && !verifies) {
         finish(op, error);
         return;
     }
     op->checked_ahead_ = op->validation_ != NULL && !v.large && !v.checked;
     note_marker(op);
     if (op->transactional_)
-        verify(op);
+        verify(op, error);
     else
         enqueue(p, op);
     (void)kb_block_unref(v.rewritten);

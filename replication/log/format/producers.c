@@ -524,8 +524,7 @@ bool log_producers_update(struct log_producers *p, const struct log_producer_bat
     if (created)
         e = producers_add(p, b->producer_id, now_ms);
     undo_push(p, e, last_offset, created);
-    if (b->max_timestamp > e->state.last_timestamp)
-        e->state.last_timestamp = b->max_timestamp;
+    e->state.last_timestamp = b->max_timestamp;
     e->end_offset = last_offset + 1;
     e->used_ms = now_ms;
     TAILQ_REMOVE(&p->list, e, link);

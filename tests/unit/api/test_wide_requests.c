@@ -83,6 +83,8 @@ START_TEST(list_offsets__in_slices)
     struct kw_list_offsets_request_topic topic = {
         .name = KW_STR("absent"), .partitions = items, .partitions_count = ITEMS};
     struct kw_list_offsets_request rq = {.replica_id = -1, .topics = &topic, .topics_count = 1};
+    for (int i = 0; i < ITEMS; i++)
+        items[i].partition_index = i;
     expect_slices(KW_API_LIST_OFFSETS, 7, &rq);
 }
 END_TEST

@@ -587,9 +587,9 @@ START_TEST(list_offsets__many_partitions)
     clock_t start = clock();
     struct answer a = call_at(&s, leader, KW_API_LIST_OFFSETS, 7, &rq, read_many);
     ck_assert_int_lt((clock() - start) / CLOCKS_PER_SEC, SLOWDOWN(2));
-    ck_assert_int_eq(a.first, KW_NONE);
-    ck_assert_int_eq(a.second, KW_INVALID_REQUEST);
-    ck_assert_int_eq(a.third, COUNT);
+    ck_assert_int_eq(a.first, KW_INVALID_REQUEST);
+    ck_assert_int_eq(a.second, KW_UNKNOWN_TOPIC_OR_PARTITION);
+    ck_assert_int_eq(a.third, COUNT - 1);
     scenario_end(&s);
     (void)kb_free(partitions);
 }
