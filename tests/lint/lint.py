@@ -13,6 +13,7 @@ import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
+import differences
 import new_code
 import reach
 import references
@@ -252,7 +253,8 @@ def main():
              ("unfinished", unfinished()), ("includes", sublayers.check_includes(files(".c", ".cc", ".h", ".hh"))),
              ("calls", sublayers.check_calls(build)), ("ruff", new_code.ruff()), ("mypy", new_code.mypy(build)),
              ("shellcheck", new_code.shellcheck()), ("links", references.check_links(files(""))),
-             ("citations", references.check_citations(files(""))), ("reach", reach.check(build, files("")))]
+             ("citations", references.check_citations(files(""))), ("reach", reach.check(build, files(""))),
+             ("differences", differences.check())]
     if len(sys.argv) > 2:
         known = dict(rules, tidy=tidy.check(build), go=new_code.go(), eslint=new_code.eslint(), java=new_code.java())
         rules = [(name, known.get(name, ["no such rule"])) for name in sys.argv[2:]]

@@ -1,0 +1,310 @@
+"""How to recognize the rows of differences.toml in a transcript. Each function is named after its row, and accepts as little as it can."""
+ABSENT = "(absent)"
+OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, NOT_COORDINATOR, NOT_ENOUGH_REPLICAS = 1, 3, 6, 16, 19
+ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, INVALID_SESSION_TIMEOUT, INVALID_REQUEST, OUT_OF_ORDER_SEQUENCE_NUMBER = 22, 25, 26, 42, 45
+INVALID_CONFIG, INVALID_TRANSACTION_TIMEOUT, GROUP_ID_NOT_FOUND, UNSTABLE_OFFSET_COMMIT, UNKNOWN_TOPIC_ID = 40, 50, 69, 88, 100
+INCONSISTENT_TOPIC_ID = 103
+ABORT = "\0\0\0\0"  # a marker's key
+DIVERGES = "diverges"
+RULES = {}
+
+
+def rule(function):
+    """The function gets a verdict.Difference. It returns DIVERGES instead of True if the clusters' states differ from then on."""
+    RULES[function.__name__.replace("_", "-")] = function
+    return function
+
+
+def row_for(difference):
+    """The name of the row that accepts it, or None, and whether the rest of the script can no longer be compared."""
+    for name, accepts in RULES.items():
+        if verdict := accepts(difference):
+            return name, verdict == DIVERGES
+    return None, False
+
+
+def is_error(d, api, kafka, kvorum):
+    return d.entry["api"] in api.split() and d.field == "error_code" and d.kafka in kafka and d.kvorum in kvorum
+
+
+def config_name(d):
+    return ".configs." in d.path and d.entry["api"] in ("CreateTopics", "DescribeConfigs") and d.parents[0]["name"]
+
+
+def structs(value):
+    """All that are nested in the value."""
+    if isinstance(value, dict):
+        yield value
+    for item in value.values() if isinstance(value, dict) else value if isinstance(value, list) else []:
+        yield from structs(item)
+
+
+def succeeded(entry):
+    return entry["response"] is not None and not any(struct.get("error_code") for struct in structs(entry["response"]))
+
+
+def earlier(d, api):
+    """The successful requests for the same topic, group or producer."""
+    return [entry for entry in d.history if (entry["api"], entry["subject"]) == (api, d.entry["subject"]) and succeeded(entry)]
+
+
+def log_start(d):
+    """Of the partition that has the difference, as DeleteRecords last reported it."""
+    starts = [struct["low_watermark"] for entry in earlier(d, "DeleteRecords") for struct in structs(entry["response"])
+              if struct.get("partition_index") == d.parents[0]["partition_index"]]
+    return starts[-1] if starts else 0
+
+
+def batch_of(entry):
+    """Of a Produce request, with its topic and partition."""
+    (partition,) = entry["request"]["topic_data"][0]["partition_data"]
+    return partition["batches"][0] | {"place": (entry["subject"], partition["index"])}
+
+
+# Configs
+
+
+@rule
+def default_flush(d):
+    return (config_name(d) in ("flush.messages", "log.flush.interval.messages") and (d.kafka, d.kvorum) == (str(2**63 - 1), "1") and
+            d.parents[0].get("config_source", d.parents[0].get("source")) == 5)
+
+
+@rule
+def min_isr_source(d):
+    """Kafka's controller copies the value of its file into the dynamic defaults. Kvorum's built-in default is 1 or 2."""
+    if config_name(d) != "min.insync.replicas":
+        return False
+    if d.field == "synonyms":
+        theirs = [synonym for synonym in d.kafka if synonym["source"] != 3]
+        return d.kvorum in (theirs, [*theirs[:-1], theirs[-1] | {"value": "2"}])
+    return d.field == "config_source" and (d.kafka, d.kvorum) == (3, 4)
+
+
+@rule
+def values_as_written(d):
+    return config_name(d) == "min.cleanable.dirty.ratio" and d.field == "value" and float(d.kafka) == float(d.kvorum)
+
+
+@rule
+def messages(d):
+    return d.field.endswith("error_message") and not succeeded(d.entry)
+
+
+# Records
+
+
+@rule
+def continued_epochs(d):
+    """All other epochs in a transcript count from this one."""
+    return d.entry["api"] == "first epoch" and d.kafka == 0 and any(
+        (e["api"], e["subject"]) == ("first epoch", d.entry["subject"]) for e in d.history)
+
+
+@rule
+def complete_batches(d):
+    return d.field == "incomplete_batch" and d.kafka
+
+
+@rule
+def empty_batches(d):
+    """If Kafka's response has only empty ones, Kvorum's continues after them."""
+    if d.field != "batches":
+        return False
+    if d.kvorum == ABSENT:
+        return not d.kafka["records"]
+    theirs = d.parents[0]["batches"]
+    return (d.kafka == ABSENT and d.kvorum["records"] and theirs and not any(batch["records"] for batch in theirs) and
+            d.kvorum["base_offset"] > theirs[-1]["last_offset"])
+
+
+def dropped(partition):
+    """The offsets that a read_committed consumer drops."""
+    waiting, aborting, offsets = list(partition["aborted_transactions"] or []), set(), set()
+    for batch in partition["batches"]:
+        aborting |= {txn["producer_id"] for txn in waiting if txn["first_offset"] <= batch["last_offset"]}
+        waiting = [txn for txn in waiting if txn["first_offset"] > batch["last_offset"]]
+        if batch["control"] and any(record["key"] == ABORT for record in batch["records"]):
+            aborting.discard(batch["producer_id"])
+        elif not batch["control"] and batch["transactional"] and batch["producer_id"] in aborting:
+            offsets |= {record["offset"] for record in batch["records"]}
+    return offsets
+
+
+@rule
+def aborted_list(d):
+    return (d.field == "aborted_transactions" and None not in (d.kafka, d.kvorum) and dropped(d.parents[0]) == dropped(d.parents[1]))
+
+
+@rule
+def range_in_error(d):
+    return (d.entry["api"] == "Fetch" and d.field in ("high_watermark", "last_stable_offset", "log_start_offset") and
+            d.parents[0]["error_code"] == OFFSET_OUT_OF_RANGE and d.kafka == -1)
+
+
+@rule
+def base_timestamp(d):
+    batch = d.parents[0]
+    return d.field == "base_timestamp" and len(batch["records"]) <= batch["last_offset"] - batch["base_offset"]
+
+
+@rule
+def behind_follower(d):
+    if d.entry["api"] != "Fetch" or d.entry["role"] not in ("follower", "session"):
+        return False
+    beyond = any(struct.get("error_code") == OFFSET_OUT_OF_RANGE or "diverging_epoch" in struct for struct in structs(d.entry["response"]))
+    closed = d.our_entry["response"] is None and d.entry["version"] == 11 and not d.entry["software"]
+    return beyond and (closed or is_error(d, "Fetch", (0, OFFSET_OUT_OF_RANGE), [NOT_LEADER_OR_FOLLOWER]) or
+                       (d.field, d.kafka) == ("node_endpoints", ABSENT))
+
+
+@rule
+def killed_broker(d):
+    return (d.entry["api"], d.field, d.kafka) == ("Metadata", "brokers", ABSENT) and d.entry["brokers"] < 3 and d.entry["version"] >= 7
+
+
+@rule
+def stable_offset_floor(d):
+    if d.entry["api"] == "ListOffsets" and d.entry["request"].get("isolation_level") and d.field in ("offset", "leader_epoch"):
+        return 0 <= d.parents[0]["offset"] < d.parents[1]["offset"] == log_start(d)
+    return d.field == "last_stable_offset" and 0 <= d.kafka < d.kvorum == log_start(d)
+
+
+@rule
+def max_timestamp(d):
+    if d.entry["api"] != "ListOffsets" or d.field not in ("offset", "timestamp", "leader_epoch"):
+        return False
+    request, theirs, ours = d.entry["request"], d.parents[0]["offset"], d.parents[1]["offset"]
+    hidden = theirs == -1 and request["isolation_level"]
+    return request["topics"][0]["partitions"][0]["timestamp"] == -3 and (hidden or 0 <= theirs < log_start(d)) and not 0 <= ours < log_start(d)
+
+
+@rule
+def session_order(d):
+    def served(entry):
+        return [struct["partition_index"] for struct in structs(entry["response"]) if struct.get("batches")]
+    if d.entry["role"] != "session":
+        return False
+    if is_error(d, "Fetch", (UNKNOWN_TOPIC_OR_PARTITION, INCONSISTENT_TOPIC_ID), [UNKNOWN_TOPIC_ID]):
+        return bool(earlier(d, "DeleteTopics"))
+    theirs, ours = served(d.entry), served(d.our_entry)
+    return d.field in ("batches", "partitions") and len(theirs) == len(ours) == 1 and theirs != ours
+
+
+@rule
+def kept_producers(d):
+    return (d.field, d.kafka) == ("active_producers", ABSENT) and bool(earlier(d, "DeleteRecords"))
+
+
+@rule
+def eligible_replicas(d):
+    partition = d.parents[1]
+    return (d.field == "eligible_leader_replicas" and set(d.kvorum) <= set(partition["replica_nodes"]) - set(partition["isr_nodes"]) and
+            bool(earlier(d, "AlterPartitionReassignments") or earlier(d, "IncrementalAlterConfigs")))
+
+
+@rule
+def ten_batches(d):
+    def offset(entry):
+        return entry["response"]["responses"][0]["partition_responses"][0]["base_offset"]
+    return is_error(d, "Produce", [OUT_OF_ORDER_SEQUENCE_NUMBER], [0]) and any(
+        e["api"] == "Produce" and e["request"]["topic_data"] == d.entry["request"]["topic_data"] and offset(e) == offset(d.our_entry)
+        for e in d.history)
+
+
+@rule
+def trim_below_minimum(d):
+    return is_error(d, "DeleteRecords", [0], [NOT_ENOUGH_REPLICAS]) and d.entry["brokers"] < 3 and DIVERGES
+
+
+# Transactions
+
+
+def has_aborted(d, producer_id):
+    """In protocol 1."""
+    return any(e["api"] == "EndTxn" and e["subject"] == "txn1" and not e["request"]["committed"] and
+               e["request"]["producer_id"] == producer_id for e in d.history)
+
+
+def follows_abort(d):
+    """Whether the transaction of protocol 1 was aborted after its last batch in this partition."""
+    for entry in reversed(d.history):
+        if entry["api"] == "EndTxn" and entry["subject"] == "txn1" and not entry["request"]["committed"] and succeeded(entry):
+            return True
+        if (entry["api"] == "Produce" and entry["request"].get("transactional_id") == "txn1" and succeeded(entry) and
+                batch_of(entry)["place"] == batch_of(d.entry)["place"]):
+            return False
+    return False
+
+
+@rule
+def abort_resets_sequences(d):
+    if d.field == "delete_horizon":  # no empty batch keeps the sequence, so the marker after it can go sooner
+        return d.kvorum and d.parents[0]["control"] and has_aborted(d, d.parents[0]["producer_id"])
+    if d.entry["api"] == "DescribeProducers":
+        return d.field == "last_sequence" and d.kvorum == -1 and has_aborted(d, d.parents[0]["producer_id"])
+    if d.entry["api"] != "Produce" or d.entry["request"].get("transactional_id") != "txn1":
+        return False
+    aborted = has_aborted(d, batch_of(d.entry)["producer_id"])
+    is_repeat = d.parents[0].get("log_append_time_ms", -1) != -1 and d.field in ("base_offset", "log_append_time_ms")
+    return aborted and ((is_error(d, "Produce", [OUT_OF_ORDER_SEQUENCE_NUMBER], [0]) and follows_abort(d)) or is_repeat) and DIVERGES
+
+
+@rule
+def next_sequence(d):
+    if not is_error(d, "Produce", [OUT_OF_ORDER_SEQUENCE_NUMBER], [0]) or not (batch := batch_of(d.entry))["transactional"]:
+        return False
+    ends = [b["base_sequence"] + len(b["records"]) for b in map(batch_of, earlier(d, "Produce"))
+            if all(b[key] == batch[key] for key in ("place", "producer_id", "producer_epoch"))]
+    return batch["base_sequence"] == max(ends, default=0) and DIVERGES
+
+
+@rule
+def superseded_offset(d):
+    return is_error(d, "OffsetFetch", [UNSTABLE_OFFSET_COMMIT], [0]) and 2 <= sum(
+        e["api"] in ("OffsetCommit", "TxnOffsetCommit") and e["subject"] == d.entry["subject"] and succeeded(e) for e in d.history)
+
+
+# Groups
+
+
+@rule
+def first_fault(d):
+    if is_error(d, "IncrementalAlterConfigs", (INVALID_CONFIG, INVALID_REQUEST), [UNKNOWN_TOPIC_OR_PARTITION]):
+        changes = [e["api"] for e in d.history if e["subject"] == d.entry["subject"] and e["api"] in ("first epoch", "DeleteTopics")]
+        return changes[-1:] != ["first epoch"]
+    faults = (INVALID_SESSION_TIMEOUT, INVALID_TRANSACTION_TIMEOUT, UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID)
+    return d.entry["role"] != "coordinator" and is_error(d, "JoinGroup InitProducerId OffsetCommit TxnOffsetCommit", faults, [NOT_COORDINATOR])
+
+
+def has_had_members(d, group):
+    for entry in reversed(d.history):
+        if entry["subject"] == group and succeeded(entry) and entry["api"] in ("JoinGroup", "ConsumerGroupHeartbeat", "DeleteGroups"):
+            return entry["api"] != "DeleteGroups"
+    return False
+
+
+@rule
+def unused_group(d):
+    """OffsetFetch still shows whether offsets were lost."""
+    if d.entry["api"] == "ListGroups":
+        return d.kvorum == ABSENT and d.field == "groups" and not has_had_members(d, d.kafka["group_id"])
+    unknown = (is_error(d, "DescribeGroups DeleteGroups OffsetDelete", [0], [GROUP_ID_NOT_FOUND]) or
+               is_error(d, "OffsetCommit TxnOffsetCommit", [UNKNOWN_MEMBER_ID], [GROUP_ID_NOT_FOUND, ILLEGAL_GENERATION]) or
+               (d.field, d.kafka, d.kvorum) == ("group_state", "Empty", "Dead"))
+    return unknown and not has_had_members(d, d.entry["subject"])
+
+
+@rule
+def stored_generation(d):
+    return (d.field, d.kvorum) == ("member_assignment", "") and d.entry["response"]["groups"][0]["group_state"] == "CompletingRebalance"
+
+
+@rule
+def short_heartbeats(d):
+    return d.field == "heartbeat_interval_ms" and 0 < d.kvorum < d.kafka
+
+
+@rule
+def join_with_subscription(d):
+    return is_error(d, "ConsumerGroupHeartbeat", [INVALID_REQUEST], [UNKNOWN_MEMBER_ID]) and d.entry["request"]["member_epoch"] == 0
