@@ -115,10 +115,7 @@ def test_one_mistake_stops_the_whole_file(new_apply):
 
 
 def test_whatever_keeps_fewer_records_needs_the_flag(new_apply, tmp_path):
-    """Brokers 2 and 3 have a short default, which therefore applies, but the command talks to broker 1."""
-    apply = new_apply(3, lambda node: {"kvorum.bucket.dir": tmp_path, "remote.log.storage.system.enable": "true"}
-                      | ({"log.retention.hours": 1} if node.id > 1 else {}))
-    apply.flags = apply.cluster.admin_flags(apply.cluster.brokers[:1])
+    apply = new_apply(3, {"kvorum.bucket.dir": tmp_path, "remote.log.storage.system.enable": "true", "log.retention.hours": 1})
     tiered, compact = {"remote.storage.enable": True, "remote.log.delete.on.disable": True}, {"cleanup.policy": "compact"}
     for index, (old, new, loss) in enumerate([
             ({"retention.ms": -1}, {"retention.ms": "900d"}, "expire"), ({"retention.ms": "1d"}, {}, "expire"),
