@@ -67,7 +67,7 @@ static struct sim_client *consumer(int16_t version)
                                                .bootstrap = s.bootstrap,
                                                .bootstrap_count = s.nodes,
                                                .port = SIM_CLUSTER_PORT,
-                                               .request_timeout_ms = 2 * LONG_WAIT_MS,
+                                               .request_timeout_ms = UINT64_C(2) * LONG_WAIT_MS,
                                                .client_id = "consumer"};
     struct sim_client *client = sim_client_new(sim_client_env(s.client), &options);
     sim_client_set_version(client, KW_API_FETCH, version);
