@@ -184,14 +184,14 @@ static int64_t decide(const struct meta_image *image, int64_t recorded, struct f
 {
     if (files.count == 0 || !files.complete)
         return recorded;
+    /* Before the first topic, the order in which the nodes started must not matter. */
+    if (image->deletion == NULL || image->topics_count + image->trash.count == 0)
+        return files.highest;
     if ((files.lowest == files.highest || KB_MUTANT("defaults-follow-one-edit")) &&
         (files.edited || KB_MUTANT("defaults-follow-remaining-nodes")) &&
         !KB_MUTANT("defaults-never-shorten"))
         return files.lowest;
-    /* Before the first topic, the order in which the nodes started must not matter. */
-    bool is_new = image->deletion == NULL || image->topics_count == 0;
-    int64_t least = is_new || KB_MUTANT("defaults-follow-longest-file") ? files.highest
-                                                                        : files.lowest;
+    int64_t least = KB_MUTANT("defaults-follow-longest-file") ? files.highest : files.lowest;
     return least > recorded ? least : recorded;
 }
 

@@ -6,6 +6,7 @@
 
 #include "proto/base/log.h"
 #include "proto/base/mutant.h"
+#include "proto/cluster/space.h"
 #include "replication/log/format/text.h"
 #include "replication/log/impl.h"
 #include "replication/log/ranges.h"
@@ -170,10 +171,11 @@ static int copy_batch(void *arg, const struct log_head *h, const uint8_t *batch,
 static int admit_early(struct kb_fs *fs, const struct trim *t, uint64_t bytes)
 {
     uint64_t free_bytes = 0;
+    uint64_t room = t->request.reason == LOG_TRIM_ORDERED ? kc_ordered_trim_room(bytes) : 2 * bytes;
     int r = kb_fs_free_bytes(fs, t->dir, &free_bytes);
-    if (r == 0 && free_bytes < 2 * bytes) /* also without a reserve */
+    if (r == 0 && free_bytes < room) /* also without a reserve */
         r = -KB_ENOSPC;
-    return r < 0 ? r : log_volume_admit(fs, &t->limits, 2 * bytes);
+    return r < 0 ? r : log_volume_admit(fs, &t->limits, room);
 }
 
 /* Continues the scan. A read error is for the scrub to judge, but a write error is final (9.3). */

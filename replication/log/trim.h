@@ -13,7 +13,7 @@ enum log_trim_result {
     LOG_TRIM_NO_ROOM, /* the batches that must stay do not fit */
 };
 
-/* Only the last one may use the reserve. The others leave as much space free as they take. */
+/* Only the last one may use the reserve. The others leave space for producers. */
 enum log_trim_reason {
     LOG_TRIM_ROUTINE, /* frees at least half, so all copies together are smaller than the segment */
     LOG_TRIM_ORDERED, /* after a shorter retention or a deletion; frees at least a quarter */

@@ -21,7 +21,7 @@ CASES = [
     ("NUL and hex escapes", r"-K '\0\x1f'", b"a\0\x1f1\nb\0\x1f2\n", PAIRS, 0, ""),
     ("--value ignores stdin", "--key k --value 'a\nb'", b"other\n", [("k", "a\nb")], 0, ""),
     ("empty key and value", "--key '' --value ''", b"", [("", "")], 0, ""),
-    ("--tombstone", "--key k --tombstone", b"", [("k", None)], 0, ""),
+    ("--tombstone", "--key k --tombstone", b"", [("k", None)], 0, ".*erases nothing.*\n"),
     ("--key abbreviates --key-separator", "--key :", b"a:1\nb:2\n", PAIRS, 0, ".*--key means --key-separator\n"),
     ("--ke", "--ke :", b"a:1\nb:2\n", PAIRS, 0, ""),
     ("--key with -K", "--key k -K :", b"", [], 2, ".*--key needs --value.*\n"),

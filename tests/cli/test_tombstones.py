@@ -90,8 +90,11 @@ def test_tombstones_go_exactly_where_their_keys_are(new_shell):
     assert places(records, None) == held and not any(r["headers"] for r in records)
 
     sh.expect("kvorum produce t:5 --key id1 --tombstone")
-    sh.expect("kvorum produce t --key typo --tombstone", err="no partition of t holds this key")
+    sh.expect("kvorum produce t --key typo --tombstone", err="no partition of t holds a value for this key")
     new = [r for r in sh.records("t") if r not in records]
+    for topic in "t", "mistyped":  # the first now has a tombstone, and the second is created with one partition
+        code, _, err = sh.run(f"kvorum produce {topic} --key typo --tombstone")
+        assert code == 0 and "holds a value for this key" in err, err
     assert sorted(r["key"] for r in new) == ["id1", "typo"] and ("id1", 5) in places(new, None)
     sh.expect("kvorum produce t --input jsonl", err="without a search", stdin=b'{"key": "id1", "value": null}')
     for words in ("--input keys", "--all-partitions", "--tombstone --all-partitions", "--tombstone --input keys --key k", "--partitioner md5",

@@ -192,7 +192,7 @@ def test_a_tombstone_goes_to_the_partitions_of_its_key(page, writable):
     assert sorted(r["partition"] for r in records(writable, "people") if r["value"] is None) == [1, 4]
     dialog.get_by_label("Key", exact=True).fill("typo")
     submit(dialog, "Produce")
-    expect(page.get_by_text("No partition of people holds this key")).to_be_visible()
+    expect(page.get_by_text("No partition of people holds a value for this key")).to_be_visible()
     dialog.get_by_label("Write to all partitions").check()
     submit(dialog, "Produce")
     expect(dialog.locator(".notice.good")).to_contain_text("partitions 0, 1, 2, 3, 4, 5.")

@@ -181,7 +181,7 @@ def test_new_nodes_delete_nothing_until_the_operator_says_so(bench):
     stage.admin("quorum", "remove", "1", "--yes")
     first.kill(signal.SIGTERM)
     stage.admin("node", "remove", "1", "--yes")
-    stage.wait_status('the cluster keeps the value "-1" from an earlier file')
+    stage.wait_status("the cluster keeps log.retention.ms=-1 from an earlier file")
     stage.last = stage.cluster.broker(growth.partitions(stage.cluster, "kept")[0]["leader"])
     stage.create("later", {"retention.ms": "1"}, [stage.last.id])
     stage.see_expiry("later")

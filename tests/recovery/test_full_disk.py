@@ -132,6 +132,24 @@ def test_the_advice_for_an_almost_full_disk_frees_what_its_plan_says(bench):
     assert sorted(site.admin("consume", "orders", "-e", "-f", r"%p %o %v\n").splitlines()) == sorted(kept)
 
 
+def test_a_plan_promises_no_space_if_the_rest_of_the_segment_cannot_be_copied(bench):
+    site = Site(bench, 1, "ext4", size_mb=300, partitions=1)
+    site.admin("perf", "orders", "-n", "10000", "--size", "10000", "--rate", "0", "-q")
+    (volume,) = site.volumes.values()
+    usage = os.statvfs(volume.path)
+    with open(Path(volume.path, "lost+found", "other-program"), "wb") as file:
+        os.posix_fallocate(file.fileno(), 0, int(usage.f_bavail - 0.11 * usage.f_blocks) * usage.f_frsize)
+    wait_until("status warns", lambda: "% full" in site.run("status").stdout)
+    before = sum(site.stored_bytes())
+    half = "topic", "trim", "orders", "--before-offset", "5000"
+    assert site.admin.json(*half, "--dry-run")["freed_bytes"] == 0 and "no room to copy" in site.admin(*half, "--dry-run")
+    site.admin(*half, "--yes")
+    wait_until("status says why", lambda: "no space to copy" in " ".join(site.run("status").stdout.split()))
+    site.admin("topic", "trim", "orders", "--before-offset", "9000", "--yes")
+    wait_until("deleting more frees the segment", lambda: sum(site.stored_bytes()) < before / 4)
+    wait_until("the warning ends", lambda: "no space to copy" not in " ".join(site.run("status").stdout.split()))
+
+
 def test_full_standby_follows_the_deletions_of_its_source(bench, new_cluster):
     source = new_cluster(1)
     primary = Admin(source.binary, source.brokers)

@@ -29,21 +29,22 @@ def test_default_retention_goes_on(bench, old):
 
 @pytest.mark.smoke
 def test_nodes_that_join_before_finalizing_delete_nothing(bench, old):
-    def ask(api, version, **fields):
-        return retry(api, lambda: Application.ask(None, first, api, version, **fields))
+    def ask(topic, api, version, **fields):
+        return retry(api, lambda: Application.ask(None, Application(cluster, topic).leader(), api, version, **fields))
 
     def write_old_record(topic):
         batch = wire.batch([b"v"], timestamp=int(time.time() * 1000) - MONTH_MS)
-        return wire.produce_result(ask("Produce", 9, acks=-1, timeout_ms=10000, topic_data=[
+        return wire.produce_result(ask(topic, "Produce", 9, acks=-1, timeout_ms=10000, topic_data=[
             {"name": topic, "partition_data": [{"index": 0, "records": batch}]}]))[1]
 
     def start_of(topic):
-        return ask("ListOffsets", 1, replica_id=-1, topics=[
+        return ask(topic, "ListOffsets", 1, replica_id=-1, topics=[
             {"name": topic, "partitions": [{"partition_index": 0, "timestamp": -2}]}])["topics"][0]["partitions"][0]["offset"]
 
     def expect_kept():
         offset = write_old_record("timed")
         wait_until("a topic's own retention applies", lambda: start_of("timed") > offset)
+        time.sleep(1)  # for a retention check of its own leader
         assert start_of("kept") == 0
 
     cluster = bench.cluster(1, PROMPT | {"log.retention.hours": -1})
@@ -66,6 +67,8 @@ def test_nodes_that_join_before_finalizing_delete_nothing(bench, old):
         wait_until("status names the difference", lambda: admin.run("status", code=None).stdout, accept=lambda text: "log.retention.ms" in text)
         expect_kept()
     assert feature(admin)["finalized"] == 10
+    admin("node", "drain", "1", "--yes")
+    expect_kept()
     finalize(admin)
     for node in joining:
         stop(node)

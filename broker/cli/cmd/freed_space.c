@@ -107,14 +107,18 @@ static void add_bytes(int64_t *sum, double bytes)
 }
 
 /* trims: the replica's broker also deletes inside a segment, as for LOG_TRIM_ORDERED. */
-static void add_replica(struct item *item, double size, bool trims)
+static void add_replica(struct item *item, double size, bool trims, double free_bytes)
 {
     double deleted = size * item->part;
     double freed = (double)(uint64_t)(deleted / item->segment_bytes) * item->segment_bytes;
     double next_segment = size - freed < item->segment_bytes ? size - freed : item->segment_bytes;
-    if ((trims && (deleted - freed) * 4 >= next_segment) ||
+    bool worthwhile = trims && (deleted - freed) * 4 >= next_segment;
+    bool fits = (double)kc_ordered_trim_room((uint64_t)(next_segment - (deleted - freed))) <=
+                free_bytes + freed;
+    if ((worthwhile && fits) ||
         (item->deletion->by_retention && item->deletion->target == item->deletion->end))
         freed = deleted;
+    item->deletion->sum->no_room |= worthwhile && !fits;
     add_bytes(&item->deletion->sum->now_bytes, freed);
     add_bytes(&item->deletion->sum->later_bytes, deleted - freed);
     item->measured = true;
@@ -133,7 +137,7 @@ static void add_directory(const struct kw_describe_log_dirs_response_result *dir
             const struct item key = {.deletion = &wanted};
             struct item *item = bsearch(&key, items, count, sizeof(key), by_partition);
             if (item != NULL && !p->is_future_key && p->partition_size >= 0)
-                add_replica(item, (double)p->partition_size, trims);
+                add_replica(item, (double)p->partition_size, trims, (double)dir->usable_bytes);
         }
     }
 }
@@ -189,8 +193,12 @@ void cli_freed_describe(const struct cli_freed *f, struct kb_buf *text)
         kb_buf_append_str(text, f->later_bytes > 0 ? "This may free no disk space yet."
                                                    : "This frees no disk space.");
     if (f->later_bytes > 0)
-        kb_buf_printf(text, " About %s can stay in segments that are not yet deleted.",
+        kb_buf_printf(text,
+                      " About %s of the deleted records stay on disk until their segments go.",
                       CLI_BYTES_TEXT((uint64_t)f->later_bytes));
+    if (f->no_room)
+        kb_buf_append_str(text, " A volume has no room to copy the rest of a segment. To free it "
+                                "now, delete more records.");
 }
 
 void cli_freed_json(const struct cli_freed *f, json_t *object)

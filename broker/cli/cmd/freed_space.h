@@ -10,6 +10,7 @@
 struct cli_freed {
     int64_t now_bytes;
     int64_t later_bytes; /* in a segment that also has records that stay */
+    bool no_room;        /* some of those would go now, if the rest could be copied */
     bool unknown;        /* a size or an offset could not be read */
 };
 
@@ -25,7 +26,7 @@ struct cli_deletion {
  * Prints nothing, and restarts the client's deadline. */
 void cli_freed_estimate(struct cli_client *c, struct kb_arena *arena,
                         const struct cli_deletion *list, size_t count);
-/* Appends one or two sentences. */
+/* Appends up to three sentences. */
 void cli_freed_describe(const struct cli_freed *f, struct kb_buf *text);
 /* Sets freed_bytes and freed_later_bytes, which are null if unknown. */
 void cli_freed_json(const struct cli_freed *f, json_t *object);

@@ -14,6 +14,7 @@ struct key {
     uint64_t line;
     int32_t *partitions; /* distinct */
     size_t count;
+    bool has_value; /* a record that is no tombstone was found */
     size_t size;
     uint8_t bytes[];
 };
@@ -27,6 +28,7 @@ struct cli_erasure {
     struct cli_consumer *consumer;
     uint64_t began_ms;
     uint64_t records; /* that were read */
+    size_t found;     /* keys with a value */
     struct cli_progress progress;
     char *obstacle; /* why some records were not read, or NULL */
     /* The next tombstone. */
@@ -103,8 +105,11 @@ static bool on_record(void *arg, const struct cli_consumed *c)
     struct cli_erasure *e = arg;
     struct key *k = c->record->key.data != NULL ? find(e, c->record->key) : NULL;
     e->records++;
-    if (k != NULL)
-        add_partition(k, c->partition);
+    if (k == NULL)
+        return true;
+    add_partition(k, c->partition);
+    e->found += !k->has_value && c->record->value.data != NULL;
+    k->has_value |= c->record->value.data != NULL;
     return true;
 }
 
@@ -125,7 +130,7 @@ static void begin_search(struct cli_erasure *e)
     e->partitions_count = cli_wire_topic_at(o->wire, o->topic)->partitions_count;
     e->began_ms = cli_now_ms();
     e->phase = SEARCHING;
-    if (e->keys == NULL || e->partitions_count == 1 || o->args->records.all_partitions)
+    if (e->keys == NULL || o->args->records.all_partitions)
         return;
     e->consumer = cli_consumer_new(&(struct cli_consumer_options){.loop = o->loop,
                                                                   .wire = o->wire,
@@ -151,7 +156,9 @@ static char *why_late(const struct cli_erasure *e)
 static bool read_on(struct cli_erasure *e)
 {
     uint64_t elapsed_ms = cli_now_ms() - e->began_ms;
-    if (cli_consumer_at_end(e->consumer))
+    /* A sole partition is searched only to report a key that it does not hold. */
+    bool is_sole = e->partitions_count == 1;
+    if (cli_consumer_at_end(e->consumer) || (is_sole && e->found == HASH_COUNT(e->keys)))
         return false;
     if (elapsed_ms >= e->options.search_ms) {
         if (e->obstacle == NULL)
@@ -173,20 +180,21 @@ static bool read_on(struct cli_erasure *e)
 static void warn(const struct cli_erasure *e, size_t missing, const struct key *first_missing)
 {
     const char *topic = cli_wire_topic_at(e->options.wire, e->options.topic)->name;
+    if (e->obstacle != NULL && e->partitions_count == 1)
+        return;
     if (e->obstacle != NULL)
-        cli_error("warning: %s was not searched completely, because %s. A key can remain in a "
-                  "partition that its hash does not name. To write the tombstone to every "
-                  "partition, add --all-partitions",
+        cli_error("warning: %s was not searched completely, because %s. The key may still have a "
+                  "value in another partition. To write the tombstone to every partition, add "
+                  "--all-partitions",
                   topic, e->obstacle);
     else if (missing > 0 && HASH_COUNT(e->keys) == 1)
-        cli_error("warning: no partition of %s holds this key, so the tombstone erases nothing. "
-                  "Keys are compared byte for byte",
+        cli_error("warning: no partition of %s holds a value for this key, so the tombstone erases "
+                  "nothing. Keys are compared byte for byte",
                   topic);
     else if (missing > 0)
-        cli_error(
-            "warning: no partition of %s holds %zu of the %u keys, first that of line %" PRIu64
-            ". Keys are compared byte for byte",
-            topic, missing, HASH_COUNT(e->keys), first_missing->line);
+        cli_error("warning: no partition of %s holds a value for %zu of the %u keys, first that of "
+                  "line %" PRIu64 ". Keys are compared byte for byte",
+                  topic, missing, HASH_COUNT(e->keys), first_missing->line);
 }
 
 static void end_search(struct cli_erasure *e)
@@ -194,7 +202,7 @@ static void end_search(struct cli_erasure *e)
     const struct key *first_missing = NULL;
     size_t missing = 0;
     for (struct key *k = e->keys; k != NULL; k = k->hh.next) {
-        if (k->count == 0 && missing++ == 0)
+        if (!k->has_value && missing++ == 0)
             first_missing = k;
         if (k->count == 0 || e->obstacle != NULL)
             add_partition(k, cli_key_partition(e->options.partitioner, k->bytes, k->size,
@@ -220,7 +228,7 @@ bool cli_erasure_search(struct cli_erasure *e)
 
 bool cli_erasure_is_complete(const struct cli_erasure *e)
 {
-    return e->phase == WRITING && e->obstacle == NULL;
+    return e->phase == WRITING && (e->obstacle == NULL || e->partitions_count == 1);
 }
 
 bool cli_erasure_next(struct cli_erasure *e, struct cli_tombstone *ret)

@@ -160,6 +160,16 @@ static void add_replicas(const struct node *n, const struct meta_partition *p, s
     }
 }
 
+static struct longest longest_of_partition(const struct node *n, const struct meta_partition *p)
+{
+    if ((!n->defaults->vary && !KB_MUTANT("defaults-forget-former-replica")) ||
+        KB_MUTANT("defaults-count-other-nodes"))
+        return n->defaults->of_all;
+    struct longest l = begin_longest(n);
+    add_replicas(n, p, &l);
+    return l;
+}
+
 static struct longest longest_of_topic(const struct node *n, const struct meta_topic *t)
 {
     if (t == NULL || !n->defaults->vary)
@@ -191,9 +201,11 @@ bool node_defaults_update(struct node *n)
         digest = kb_crc32c(digest, &one.incomplete, sizeof(one.incomplete));
         digest = kb_crc32c(digest, &one.defaults, sizeof(one.defaults));
     }
-    d->vary = d->of_all.incomplete ||
+    /* Without the cluster's values, only its file protects the records that a broker has had. */
+    d->vary = cluster_defaults(n) != NULL &&
               memcmp(&d->of_all.defaults, &base.defaults,
                      META_DELETION_TRASH_MS * sizeof(base.defaults.values[0])) != 0;
+    digest = kb_crc32c(digest, &d->vary, sizeof(d->vary));
     bool changed = digest != d->digest;
     d->digest = digest;
     return changed;
@@ -306,10 +318,7 @@ static void fill_log_config(const struct node *n, const struct meta_topic *t,
 void node_replica_log_config(const struct node *n, const struct meta_topic *t,
                              const struct meta_partition *p, struct meta_log_config *ret)
 {
-    struct longest l = begin_longest(n);
-    add_replicas(n, p, &l);
-    if (KB_MUTANT("defaults-count-other-nodes"))
-        l = n->defaults->of_all;
+    struct longest l = longest_of_partition(n, p);
     for (size_t key = 0; l.incomplete && key < META_DELETION_KEYS; key++) {
         if (keys[key].expires)
             l.defaults.values[key] = META_KEEP_ALL;
@@ -317,13 +326,10 @@ void node_replica_log_config(const struct node *n, const struct meta_topic *t,
     fill_log_config(n, t, &l.defaults, ret);
 }
 
-bool node_compaction_is_doubtful(const struct node *n, const struct meta_partition *p)
+bool node_compaction_is_doubtful(const struct node *n)
 {
-    if (n->defaults->own.values[META_DELETION_POLICY_COMPACT] != 0)
-        return false;
-    struct longest l = begin_longest(n);
-    add_replicas(n, p, &l);
-    return l.incomplete;
+    return n->defaults->own.values[META_DELETION_POLICY_COMPACT] == 0 &&
+           n->defaults->of_all.incomplete;
 }
 
 void node_topic_log_config(struct node *n, const struct kb_uuid *topic_id,
@@ -386,6 +392,18 @@ static const struct meta_broker *find_longer(const struct node *n, enum meta_del
     return found;
 }
 
+static const struct meta_broker *find_different(const struct node *n, enum meta_deletion_key key)
+{
+    for (size_t i = 0; i < meta_image_brokers_count(n->image); i++) {
+        const struct meta_broker *b = meta_image_broker_at(n->image, i);
+        const struct meta_deletion_defaults *file = file_of(n, b->id);
+        if (file != NULL && meta_deletion_key_concerns(n->image, b, key) &&
+            file->values[key] != n->defaults->own.values[key])
+            return b;
+    }
+    return NULL;
+}
+
 /* Returns whether it has set the notice. */
 static bool report_key(struct node *n, const struct meta_broker *self, enum meta_deletion_key key)
 {
@@ -409,12 +427,23 @@ static bool report_key(struct node *n, const struct meta_broker *self, enum meta
     }
     if (cluster == NULL || cluster->values[key] <= n->defaults->own.values[key])
         return false;
+    const struct meta_broker *other = find_different(n, key);
+    if (other != NULL) {
+        (void)node_notice_set(n, name, NODE_NOTICE_WARNING,
+                              "its %s applies only when all nodes have it, and node %d has "
+                              "another value.",
+                              name, other->id);
+        return true;
+    }
     print_value(cluster, key, text);
     (void)node_notice_set(n, name, NODE_NOTICE_WARNING,
-                          "its %s does not apply, because the cluster keeps the value \"%s\" from "
-                          "an earlier file. To keep that value, set it on all nodes. To change it, "
-                          "restart one node with it, and then set the new value on all.",
-                          name, text);
+                          "its %s does not apply, because the cluster keeps %s=%s from an earlier "
+                          "file. To keep that, put it into all files. To apply the files' value, "
+                          "%srestart one node with the earlier value, and again with the new one.",
+                          name, name, text,
+                          keys[key].topic_key != META_TOPIC_KEY_COUNT_
+                              ? "set it as a dynamic config for all brokers, or "
+                              : "");
     return true;
 }
 

@@ -5,8 +5,8 @@
  * value, this node's file, and the files of the nodes that hold the data. They take the place of
  * this node's file, so a topic's config and a dynamic config override them.
  *
- * Until the metadata has the cluster's defaults, the files come from the nodes' opinions
- * (agreement.h), and one that is not known yet keeps everything (rule 19.7). */
+ * Until the metadata has the cluster's defaults, all brokers' files count. They come from the
+ * nodes' opinions (agreement.h), and one that is not known yet keeps everything (rule 19.7). */
 
 #include "broker/node/base/state.h"
 #include "coordinator/metadata/deletion.h"
@@ -36,8 +36,8 @@ uint64_t node_trash_retention_ms(const struct node *n);
 /* The configs by which a replica of the partition deletes. p may be NULL. */
 void node_replica_log_config(const struct node *n, const struct meta_topic *t,
                              const struct meta_partition *p, struct meta_log_config *ret);
-/* Whether this node's file turns compaction on while a replica's file is unknown. */
-bool node_compaction_is_doubtful(const struct node *n, const struct meta_partition *p);
+/* Whether this node's file turns compaction on while another broker's file is unknown. */
+bool node_compaction_is_doubtful(const struct node *n);
 
 /* The rest is for whoever reports, saves or compares defaults, and ignores unknown files. */
 

@@ -36,8 +36,7 @@ static bool is_urgent(const struct node_partition *p, enum node_deleter kind)
 
 static bool compaction_waits(const struct node_partition *p)
 {
-    return node_due_ms(p->node, 0) == NODE_TIME_UNKNOWN ||
-           node_compaction_is_doubtful(p->node, node_partition_metadata(p));
+    return node_due_ms(p->node, 0) == NODE_TIME_UNKNOWN || node_compaction_is_doubtful(p->node);
 }
 
 static int64_t bound_of(const struct node_partition *p, enum node_deleter kind)

@@ -69,6 +69,9 @@ void node_trim_after_retention(struct node_partition *p);
 /* Starts at most one of those trims, or one for deleted records, in a directory that is not full.
  */
 void node_trim_early(struct node_dir *d);
+/* The retention of p has become shorter. */
+void node_trim_order(struct node_partition *p);
+/* Unless a directory is still almost full. */
 void node_trim_clear_notice(struct node *n);
 void node_scrub_progress(const struct node *n, uint64_t *ret_bytes, uint64_t *ret_percent);
 

@@ -143,8 +143,7 @@ void node_retention_configure(struct node_partition *p, const struct log_config 
     if (!shorter || !config->cleanup_delete || !node_partition_node(p)->caught_up)
         return;
     node_partition_upkeep(p)->retention_has_more = true;
-    node_partition_upkeep(p)->trim.next_ms = 0;
-    node_partition_upkeep(p)->trim.ordered = true;
+    node_trim_order(p);
     node_partition_node(p)->upkeep->retention->go_on_ms = node_now(node_partition_node(p));
 }
 

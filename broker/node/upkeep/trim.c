@@ -73,7 +73,7 @@ static void on_early_done(struct log *log, void *user, int result)
     t->running = false;
     n->upkeep->early_trim_ms[node_partition_dir(p)->disk] = 2 * node_now(n) - t->began_ms;
     if (result == LOG_TRIM_NO_ROOM)
-        kb_log_warn("retention", "event=trim_no_room tp=%s", node_partition_name(p));
+        report_no_room(p);
 }
 
 /* Full brokers may free their space in turn, when each one's return advances the high watermark of
@@ -159,6 +159,7 @@ static void note_deletion(struct node_partition *p)
     int64_t start = log_start_offset(log_of(p));
     if (start == t->start || start <= log_segment_info(log_of(p), 0).base_offset)
         return;
+    (void)node_notice_clear(node_partition_node(p), NOTICE_KEY); /* the trim sets it again */
     t->start = start;
     t->wanted = t->ordered = true;
 }
@@ -205,7 +206,18 @@ void node_trim_early(struct node_dir *d)
         start(&best.trim);
 }
 
+void node_trim_order(struct node_partition *p)
+{
+    node_partition_upkeep(p)->trim.next_ms = 0;
+    node_partition_upkeep(p)->trim.ordered = true;
+    (void)node_notice_clear(node_partition_node(p), NOTICE_KEY);
+}
+
 void node_trim_clear_notice(struct node *n)
 {
+    for (size_t i = 0; i < n->dirs_count; i++) {
+        if (is_almost_full(&n->dirs[i]))
+            return;
+    }
     (void)node_notice_clear(n, NOTICE_KEY);
 }

@@ -3,7 +3,8 @@
  * at kvorum.version 10.
  *
  * P16: no replica loses a record that the file of any replica keeps, or that the cluster kept when
- * its files were last made equal. Other records expire, also while nodes are down. */
+ * its files were last made equal. At level 10, the files of all brokers count instead. Other
+ * records expire, also while nodes are down. */
 #include "tests/sim/outlier/sim_defaults_run.h"
 
 #include "broker/node/base/state.h"
@@ -31,6 +32,7 @@ struct run {
     int64_t promised_ms[NODES]; /* the shorter of its old and new file, while it is edited */
     int64_t cluster_ms;         /* 0 unless finalized */
     uint32_t voters, members, down;
+    uint32_t settled;  /* the members whose files all have heard */
     uint32_t replicas; /* during a move, those that stay */
     uint32_t target;
     int64_t awaited_start;
@@ -71,7 +73,7 @@ static int64_t kept_ms(const struct run *r)
 {
     int64_t ms = r->cluster_ms;
     for (uint32_t i = 0; i < NODES; i++) {
-        if (has(r->replicas, i) && r->promised_ms[i] > ms)
+        if (has(r->finalized ? r->replicas : r->settled, i) && r->promised_ms[i] > ms)
             ms = r->promised_ms[i];
     }
     return ms;
@@ -165,6 +167,7 @@ static bool settle(struct run *r)
     sim_aging_run_for(&r->a, SETTLE_MS);
     memcpy(r->promised_ms, r->file_ms, sizeof(r->file_ms));
     r->replicas = r->target;
+    r->settled = r->members;
     if (r->finalized && shortest_file_ms(r, &equal) > r->cluster_ms)
         r->cluster_ms = shortest_file_ms(r, &equal);
     return true;
@@ -233,6 +236,7 @@ static bool remove_longest(struct run *r)
         return false;
     sim_world_note(r->a.world, "remove nodes %#x", leaving);
     r->members &= ~leaving;
+    r->settled &= ~leaving;
     for (uint32_t i = 0; i < NODES; i++) {
         if (has(leaving, i))
             set_running(r, i, false);
@@ -267,8 +271,6 @@ static bool stop_others(struct run *r)
     uint32_t spared = 1U << leader | 1U << draw_node(r, r->voters);
     while (r->voters != 1 && __builtin_popcount(spared & r->voters) < 2)
         spared |= 1U << draw_node(r, r->voters);
-    if (!r->finalized && sim_aging_below(&r->a, 2) == 0)
-        spared |= r->replicas;
     r->awaited_start = r->a.acked_end;
     sim_aging_run_for(&r->a, SETTLE_MS);
     r->down = r->members & ~spared;
@@ -281,8 +283,7 @@ static bool stop_others(struct run *r)
         if (has(spared, i))
             sim_cluster_restart(r->a.cluster, i, SIM_RESTART_STOP);
     }
-    /* Without the records, a broker waits for the other replicas' files and for a second clock. */
-    bool waits = !r->finalized && ((r->down & r->replicas) != 0 || (spared == 1 && r->down != 0));
+    bool waits = !r->finalized && r->down != 0; /* for the other brokers' files */
     if (waits)
         sim_aging_run_for(&r->a, LONG_MS);
     bool passed = waits || see_retention(r);

@@ -108,6 +108,19 @@ START_TEST(nodes__that_join_change_nothing)
     (void)toy_free(t);
 }
 
+START_TEST(empty_cluster__follows_its_longest_file)
+{
+    struct toy *t = toy_up(3);
+    toy_finalize(t, META_KVORUM_V11);
+    set_file(1, HOUR);
+    set_file(2, HOUR);
+    start(t, 3, FOREVER, false);
+    ck_assert_int_eq(retention(t), FOREVER);
+    start(t, 3, WEEK, true);
+    ck_assert_int_eq(retention(t), WEEK);
+    (void)toy_free(t);
+}
+
 START_TEST(node__that_is_replaced_is_no_edit)
 {
     struct toy *t = cluster_with(3, WEEK);
@@ -178,6 +191,6 @@ START_TEST(replay__rejects_corrupt_records)
 
 UNIT_MAIN("metadata_deletion", first_record__needs_the_level_and_all_files_and_keeps_most,
           edits__apply_with_the_last_file, nodes__that_join_change_nothing,
-          node__that_is_replaced_is_no_edit, file__of_an_unheard_node_stays,
-          trash__depends_only_on_the_voters, time__is_recorded_only_where_a_broker_can_be_alone,
-          replay__rejects_corrupt_records)
+          empty_cluster__follows_its_longest_file, node__that_is_replaced_is_no_edit,
+          file__of_an_unheard_node_stays, trash__depends_only_on_the_voters,
+          time__is_recorded_only_where_a_broker_can_be_alone, replay__rejects_corrupt_records)
