@@ -313,8 +313,9 @@ static void fail_a_broker(struct run *r)
     }
     run_for(r, HINT_MS);
     for (struct consumer *c = r->consumers; c < r->consumers + CONSUMERS; c++) {
+        /* After the hint, its FindCoordinator requests may go to the dead broker several times. */
         if (c->is_stranded && !has_twin(c))
-            sim_check(&r->checks, SIM_CHECK_G13, c->coordinator != r->victim,
+            sim_check(&r->checks, SIM_CHECK_G13, c->coordinator != r->victim || c->state == FINDING,
                       "%s still calls its dead coordinator", c->group);
     }
 }
