@@ -1,5 +1,6 @@
 """Roles from tokens, on three brokers and separate controllers with TLS. The user alice has no ACL of her own."""
 import contextlib
+import gc
 import http.client
 import json
 import subprocess
@@ -156,7 +157,12 @@ def librdkafka(site, roles, _):
         assert error is None or error.code() == KafkaError.TOPIC_AUTHORIZATION_FAILED, error
         return error is None
 
-    yield may
+    try:
+        yield may
+    finally:
+        # Otherwise the garbage collector may destroy a client inside its own token callback, which aborts the process.
+        producer = admin = None
+        gc.collect()
 
 
 @pytest.mark.parametrize("client", [java, librdkafka])
