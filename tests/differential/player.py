@@ -86,6 +86,7 @@ class Player:
         self.topics = {slot: Topic(slot, self.prefix + slot) for slot in ("a", "b")}
         self.producers, self.groups, self.sessions = {}, {}, {}
         self.step, self.transcript = None, []
+        self.last_seen = None  # the replicas' offsets, to explain why a step is stuck
 
     def key(self, slot, preferred):
         name = key_for(self.prefix + slot, preferred)
@@ -152,13 +153,20 @@ class Player:
         start = time.monotonic()
         while not (found := probe()):
             if (waited := time.monotonic() - start) > PATIENCE_S:
-                raise Stuck(what)
+                raise Stuck(what, {topic.slot: topic.partitions for topic in self.topics.values()}, self.last_seen)
             time.sleep(min(1, 0.1 + waited / 2))
         return found
 
     def barrier(self):
         self.target.barrier(self.request)
         self.refresh()
+
+    def wait_until_in_sync(self):
+        def is_in_sync():
+            self.refresh()
+            return all(self.target.is_in_sync(p) for topic in self.topics.values() for p in topic.partitions)
+        self.wait("the live replicas are in sync", is_in_sync)
+        self.barrier()
 
     def refresh(self):
         response = self.request(1, "Metadata", 12, topics=[{"name": t.name} for t in self.topics.values()], allow_auto_topic_creation=False)
@@ -190,6 +198,7 @@ class Player:
         elif end < topic.ends.get(index, 0):
             return False
         seen = [self.fetch(broker, topic, index, end) for broker in topic.partitions[index]["isr_nodes"]]
+        self.last_seen = seen
         return not errors(seen) and len({(p["high_watermark"], p["last_stable_offset"], p["log_start_offset"]) for p in seen}) == 1
 
     def settle(self, *topics):

@@ -68,12 +68,13 @@ def phases(script):
 
 
 def play_phase(player, steps):
-    """A script ends at a step that gets stuck. Its transcript says so, and the comparison never accepts that."""
+    """A script ends at a step that gets stuck. Its transcript says so."""
     if player.transcript and player.transcript[-1]["api"] == "stuck":
         return
     try:
         player.disconnect(keep=player.target.live)
-        player.refresh()
+        player.step = "event"
+        player.wait_until_in_sync()
         for name, number in steps:
             player.step = f"{name} {number}"
             STEPS[name](player, random.Random(number))

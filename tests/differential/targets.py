@@ -13,6 +13,7 @@ from schema_client import errors
 
 BROKERS = (1, 2, 3)
 INTERNAL = ("__consumer_offsets", "__transaction_state")
+SHARED = (*INTERNAL, "barrier")
 HOURS_MS = 4 * 3600 * 1000
 PATIENCE_S = 180
 TOPIC, SET = 2, 0
@@ -59,7 +60,7 @@ class Target:
         wait_until("all brokers have registered", self.has_settled, 2 * PATIENCE_S, 0.5)
         placed = [BROKERS[i:] + BROKERS[:i] for i in range(len(BROKERS))]
         with self.connect(1) as client:
-            for name in (*INTERNAL, "barrier"):
+            for name in SHARED:
                 error = client.create_topic(name, assignments=placed, configs={"cleanup.policy": "compact"}, timeout_ms=60000)
                 assert error[0] == 0, error
         self.settle()
@@ -71,19 +72,21 @@ class Target:
         with self.connect(broker) as client:
             return client.request(api, version, **fields)
 
+    def is_in_sync(self, partition):
+        """Whether its live replicas, and no others, are."""
+        live = set(partition["replica_nodes"]) & set(self.live)
+        return set(partition["isr_nodes"]) == live and (partition["leader_id"] in live or not live)
+
     def has_settled(self):
-        """Every live broker lists the live brokers, and knows that their replicas are in sync."""
-        def is_settled(partition):
-            live = set(partition["replica_nodes"]) & set(self.live)
-            return not live or (set(partition["isr_nodes"]) == live and partition["leader_id"] in live)
+        """Every live broker lists the live brokers, and the shared topics are in sync. Scripts wait for their own topics."""
         for broker in self.live:
             assert self.cluster.broker(broker).alive(), f"broker {broker} has exited"
             try:
-                found = self.request(broker, "Metadata", 12, topics=None)
+                found = self.request(broker, "Metadata", 12, topics=[{"name": name} for name in SHARED], allow_auto_topic_creation=False)
             except (OSError, wire.Closed):
                 return False
             if sorted(b["node_id"] for b in found["brokers"]) != self.live or not all(
-                    is_settled(p) for topic in found["topics"] for p in topic["partitions"]):
+                    self.is_in_sync(p) for topic in found["topics"] for p in topic["partitions"]):
                 return False
         return True
 

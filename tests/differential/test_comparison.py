@@ -59,8 +59,7 @@ class Pair:
         missing = {path: script for path, script in zip(paths, some, strict=True) if not path.exists()}
         played = dict(zip(missing, scripts.play(self.kafka, list(missing.values())), strict=True)) if missing else {}
         for path, transcript in played.items():
-            if transcript[-1]["api"] != "stuck":
-                save(path, transcript)
+            save(path, transcript)
         return [played.get(path) or load(path) for path in paths]
 
     def verdicts(self, some):
@@ -81,6 +80,10 @@ def summarize(verdicts, note):
          f"{sum(v.compared for v in verdicts.values())} responses compared, "
          f"{sum(v.left_out for v in verdicts.values())} left out after the clusters had diverged")
     note("accepted: " + ", ".join(f"{name} {count}" for name, count in sorted(rows.items())))
+    stuck = {seed: v.kafka_stuck for seed, v in verdicts.items() if v.kafka_stuck}
+    for seed, why in stuck.items():
+        note(f"seed {seed} was compared only until Kafka got stuck in {why[:200]}")
+    assert len(stuck) <= len(verdicts) // 20
     return kinds, rows
 
 

@@ -74,6 +74,7 @@ class Verdict:
     rows: Counter = field(default_factory=Counter)  # how often each row accepted a difference
     compared: int = 0  # responses
     left_out: int = 0  # because an earlier difference has given the clusters different states
+    kafka_stuck: str = ""  # why Kafka's transcript ends early
 
 
 def by_step(transcript):
@@ -87,7 +88,12 @@ def compare(kafka, kvorum):
     verdict, ours, history = Verdict(), by_step(kvorum), []
     for step, entries in by_step(kafka).items():
         for theirs, our in zip_longest(entries, ours.get(step, [])):
-            if not theirs or not our or any(theirs[key] != our[key] for key in ("api", "version", "role")) or our["api"] == "stuck":
+            if theirs and theirs["api"] == "stuck":
+                verdict.kafka_stuck = f"{step}: {theirs['response']['why']}"
+                return verdict
+            if not our and kvorum[-1]["api"] == "stuck":
+                our = kvorum[-1]
+            if not theirs or not our or any(theirs[key] != our[key] for key in ("api", "version", "role")):
                 asked = [entry and {key: entry[key] for key in ("api", "version", "role", "response")} for entry in (theirs, our)]
                 verdict.unaccepted.append(Difference("(course of the step)", *asked, (None, None), theirs or our, our or theirs, history))
                 verdict.left_out = len(kafka) - verdict.compared
@@ -106,4 +112,6 @@ def compare(kafka, kvorum):
                 verdict.left_out = len(kafka) - verdict.compared
                 return verdict
             history.append(theirs)
+    if kvorum[-1]["api"] == "stuck":  # in a step that has no entries on Kafka
+        verdict.unaccepted.append(Difference("(course of the step)", None, kvorum[-1]["response"], (None, None), kvorum[-1], kvorum[-1], history))
     return verdict
