@@ -48,6 +48,7 @@ void log_producers_reset(struct log_producers *p, int64_t offset)
     p->end_offset = offset;
     p->clear_until = offset == 0 ? INT64_MAX : -1;
     p->may_have_forgotten = offset != 0;
+    p->gap_end = 0;
 }
 
 struct log_producers *log_producers_free(struct log_producers *p)
@@ -407,16 +408,18 @@ static void add_batch(struct producer *e, const struct log_producer_batch *b)
     s->any_sequence = false;
 }
 
-static void add_marker(struct producer_state *s, const struct log_producer_batch *b)
+/* after_gap: compaction may have removed batches of the producer since its last known one. */
+static void add_marker(struct producer_state *s, const struct log_producer_batch *b, bool after_gap)
 {
     bool aborted = b->marker == LOG_MARKER_ABORT;
     if (b->producer_epoch != s->epoch) {
-        /* The first thing known of this producer may be an abort whose data was compacted away. */
+        /* The first thing known of this epoch may be an abort whose data was compacted away. */
         bool unknown = s->epoch == LOG_PRODUCER_NO_EPOCH;
         producer_state_clear_batches(s);
-        s->any_sequence = aborted && unknown;
+        s->any_sequence = aborted && (unknown || after_gap);
         s->epoch = b->producer_epoch;
-    } else if (aborted && s->batch_count > 0 && !KB_MUTANT("txn-abort-keeps-sequences")) {
+    } else if (aborted && (s->batch_count > 0 || after_gap) &&
+               !KB_MUTANT("txn-abort-keeps-sequences")) {
         /* Sequences of aborted batches may be used anew: they must not count as duplicates (P12).
          * After the repeat of a marker that bumped the epoch, the sequence still starts at 0. */
         producer_state_clear_batches(s);
@@ -508,6 +511,8 @@ bool log_producers_update(struct log_producers *p, const struct log_producer_bat
     KB_ASSERT(b->base_offset >= p->end_offset);
     if (b->producer_id >= 0 || b->base_offset > p->end_offset)
         end_clear(p);
+    if (b->base_offset > p->end_offset)
+        p->gap_end = b->base_offset;
     p->may_have_forgotten |= b->seal || b->base_offset > p->end_offset;
     p->end_offset = last_offset + 1;
     if (b->seal)
@@ -525,13 +530,14 @@ bool log_producers_update(struct log_producers *p, const struct log_producer_bat
         e = producers_add(p, b->producer_id, now_ms);
     undo_push(p, e, last_offset, created);
     e->state.last_timestamp = b->max_timestamp;
+    bool after_gap = p->gap_end > e->end_offset;
     e->end_offset = last_offset + 1;
     e->used_ms = now_ms;
     TAILQ_REMOVE(&p->list, e, link);
     TAILQ_INSERT_TAIL(&p->list, e, link);
     if (b->control) {
         if (!stale)
-            add_marker(&e->state, b);
+            add_marker(&e->state, b, after_gap);
         return end_txn(p, e, b, ret_ended);
     }
     if (!stale)

@@ -65,6 +65,7 @@ struct log_producers {
     size_t bytes; /* of the producers, with their part of the map */
     int64_t end_offset;
     bool may_have_forgotten;
+    int64_t gap_end;       /* of the last gap between the batches that it has taken in; not saved */
     int64_t clear_until;   /* the highest end offset at which it is clear; INT64_MAX: it still is */
     struct open_txn *open; /* by first offset */
     size_t open_count, open_capacity;
