@@ -3,7 +3,7 @@ ABSENT = "(absent)"
 OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, NOT_COORDINATOR, NOT_ENOUGH_REPLICAS = 1, 3, 6, 16, 19
 ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, INVALID_SESSION_TIMEOUT, INVALID_REQUEST, OUT_OF_ORDER_SEQUENCE_NUMBER = 22, 25, 26, 42, 45
 INVALID_CONFIG, INVALID_TRANSACTION_TIMEOUT, GROUP_ID_NOT_FOUND, UNSTABLE_OFFSET_COMMIT, UNKNOWN_TOPIC_ID = 40, 50, 69, 88, 100
-INCONSISTENT_TOPIC_ID = 103
+INVALID_REPLICA_ASSIGNMENT, INVALID_TXN_STATE, INCONSISTENT_TOPIC_ID, TRANSACTION_ABORTABLE = 39, 48, 103, 120
 ABORT = "\0\0\0\0"  # a marker's key
 DIVERGES = "diverges"
 RULES = {}
@@ -212,6 +212,38 @@ def ten_batches(d):
         for e in d.history)
 
 
+def was_compacted(d):
+    return any(e["step"].startswith("compact ") and e["subject"] == d.entry["subject"] for e in d.history)
+
+
+@rule
+def segment_ends(d):
+    """Only compaction rolls segments. The probe that reads a whole log still finds missing batches."""
+    if (d.entry["api"], d.field) != ("Fetch", "batches") or not was_compacted(d):
+        return False
+    extra, shorter = (d.kafka, d.parents[1]["batches"]) if d.kvorum == ABSENT else (d.kvorum, d.parents[0]["batches"])
+    return bool(shorter) and extra["base_offset"] > shorter[-1]["last_offset"] and bool(extra["records"])
+
+
+@rule
+def kept_epochs(d):
+    return was_compacted(d) and (((d.entry["api"], d.field) == ("ListOffsets", "leader_epoch") and d.kafka < d.kvorum) or
+                                 ((d.entry["api"], d.field) == ("OffsetForLeaderEpoch", "end_offset") and 0 <= d.kvorum < d.kafka))
+
+
+@rule
+def last_fetched_epoch(d):
+    if not is_error(d, "Fetch", [OFFSET_OUT_OF_RANGE], [0]) or d.entry["version"] < 12 or d.entry["role"] == "session":
+        return False
+    (asked,) = d.entry["request"]["topics"][0]["partitions"]
+    return asked["last_fetched_epoch"] >= 0 and asked["fetch_offset"] <= d.parents[1]["log_start_offset"]
+
+
+@rule
+def mixed_factors(d):
+    return is_error(d, "CreatePartitions", [INVALID_REPLICA_ASSIGNMENT], [0]) and earlier(d, "AlterPartitionReassignments") and DIVERGES
+
+
 @rule
 def trim_below_minimum(d):
     return is_error(d, "DeleteRecords", [0], [NOT_ENOUGH_REPLICAS]) and d.entry["brokers"] < 3 and DIVERGES
@@ -246,7 +278,10 @@ def abort_resets_sequences(d):
     if d.entry["api"] != "Produce" or d.entry["request"].get("transactional_id") != "txn1":
         return False
     aborted = has_aborted(d, batch_of(d.entry)["producer_id"])
-    is_repeat = d.parents[0].get("log_append_time_ms", -1) != -1 and d.field in ("base_offset", "log_append_time_ms")
+    is_repeat = any(e["request"]["topic_data"] == d.entry["request"]["topic_data"] for e in earlier(d, "Produce"))
+    if aborted and is_repeat and is_error(d, "Produce", [0], [OUT_OF_ORDER_SEQUENCE_NUMBER]):
+        return True
+    is_repeat &= d.field in ("base_offset", "log_append_time_ms")
     return aborted and ((is_error(d, "Produce", [OUT_OF_ORDER_SEQUENCE_NUMBER], [0]) and follows_abort(d)) or is_repeat) and DIVERGES
 
 
@@ -308,3 +343,30 @@ def short_heartbeats(d):
 @rule
 def join_with_subscription(d):
     return is_error(d, "ConsumerGroupHeartbeat", [INVALID_REQUEST], [UNKNOWN_MEMBER_ID]) and d.entry["request"]["member_epoch"] == 0
+
+
+@rule
+def refused_join(d):
+    group = d.kvorum.get("group_id") if isinstance(d.kvorum, dict) else d.entry["subject"]
+    joins = [(e["api"], succeeded(e)) for e in d.history if e["subject"] == group and e["api"] in ("JoinGroup", "ConsumerGroupHeartbeat")]
+    is_gone = (d.entry["api"], d.kafka) == ("ListGroups", ABSENT) or (d.field, d.kafka) in (("error_code", GROUP_ID_NOT_FOUND), ("member_epoch", 2))
+    return is_gone and ("ConsumerGroupHeartbeat", True) in joins and joins[-1] == ("JoinGroup", False) and DIVERGES
+
+
+@rule
+def abortable_error(d):
+    return is_error(d, "TxnOffsetCommit", [TRANSACTION_ABORTABLE], [INVALID_TXN_STATE]) and d.entry["version"] < 4
+
+
+@rule
+def fenced_init(d):
+    """Kafka's abort can show in any field, so this rule comes last."""
+    is_open = {}
+    for entry in d.history:
+        producer = entry["request"].get("transactional_id")
+        if succeeded(entry):
+            is_open[producer] = entry["api"] in ("Produce", "AddOffsetsToTxn", "TxnOffsetCommit")
+        elif (entry["api"], entry["role"]) == ("InitProducerId", "coordinator") and is_open.get(producer) and (
+                entry["request"].get("producer_epoch", -1) >= 0):
+            return DIVERGES
+    return False
