@@ -179,8 +179,14 @@ static bool may_begin(struct sim_start_check *c, uint32_t partition, int64_t sta
     struct partition *p = &c->partitions[partition];
     if (start <= sim_start_check_gone(c, partition, now_ms))
         return true;
-    if (p->retention_bytes < 0 || c->bytes == NULL ||
-        c->bytes(c->bytes_arg, partition, start) < (uint64_t)p->retention_bytes)
+    if (p->retention_bytes < 0 || c->bytes == NULL)
+        return false;
+    /* One trim may take young records by size, and then old ones by age (seed 110001431). */
+    int64_t by_size = start;
+    while (by_size > 0 && (size_t)by_size <= p->times_count && p->times[by_size - 1] != UNKNOWN &&
+           aged_from(p, by_size - 1, now_ms) >= start)
+        by_size--;
+    if (c->bytes(c->bytes_arg, partition, by_size) < (uint64_t)p->retention_bytes)
         return false;
     p->by_bytes = start;
     return true;
