@@ -212,23 +212,31 @@ END_TEST
 START_TEST(trim__of_an_almost_full_disk_leaves_space_for_producers)
 {
     static const uint8_t zeros[16000];
-    for (uint64_t halves = 3; halves <= 5; halves += 2) {
+    static const struct {
+        enum log_trim_reason reason;
+        uint64_t eighths; /* of the copy's size that are free */
+        bool fits;
+    } cases[] = {{LOG_TRIM_ORDERED, 9, false},
+                 {LOG_TRIM_ORDERED, 12, true},
+                 {LOG_TRIM_ROUTINE, 12, false},
+                 {LOG_TRIM_ROUTINE, 20, true}};
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         struct log_volume volume = {.limits = {"/data", sizeof(zeros)}};
         struct kb_view view;
         struct lw l;
         start(&l, &volume);
-        reason = LOG_TRIM_ORDERED;
+        reason = cases[i].reason;
         log_roll(l.log, lw_on_done, &l);
         ck_assert_int_eq(lw_wait_done(&l), 0);
         sim_disk_put(disk(&l), "/data/" LOG_FILE_RESERVE, zeros, sizeof(zeros));
         sim_disk_settings(disk(&l))->capacity_bytes =
             sim_disk_used_bytes(disk(&l)) + sizeof(zeros) / 4 +
-            (l.bytes.size - l.batches[KEPT].position) * halves / 2;
+            (l.bytes.size - l.batches[KEPT].position) * cases[i].eighths / 8;
         retain(&l, 0, -1);
         ck_assert_int_eq(trim(&l, l.batches[KEPT].base_offset),
-                         halves == 5 ? LOG_TRIM_DONE : LOG_TRIM_NO_ROOM);
+                         cases[i].fits ? LOG_TRIM_DONE : LOG_TRIM_NO_ROOM);
         ck_assert_int_eq(sim_disk_view(disk(&l), "/data/" LOG_FILE_RESERVE, false, &view), 0);
-        check_begins_at(&l, halves == 5 ? KEPT : 0);
+        check_begins_at(&l, cases[i].fits ? KEPT : 0);
         lw_release(&l);
     }
 }
