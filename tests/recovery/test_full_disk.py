@@ -1,6 +1,7 @@
 """Producers fill the volumes. A deletion or a shorter retention must restore writes, also after crashes.
 
 The simulator checks the 10 s. The deadline here allows for a busy machine, but ends before any periodic work could help."""
+import contextlib
 import os
 import subprocess
 import time
@@ -50,7 +51,9 @@ class Site:
         assert "KAFKA_STORAGE_ERROR" in self.fill("1", size)
 
     def stored_bytes(self):
-        return [sum(f.stat().st_size for f in Path(v.path).glob("orders-*/*.log")) for v in self.volumes.values()]
+        while True:
+            with contextlib.suppress(FileNotFoundError):  # a broker has just removed the segment
+                return [sum(f.stat().st_size for f in Path(v.path).glob("orders-*/*.log")) for v in self.volumes.values()]
 
     def have_reserves(self):
         return all(Path(v.path, "kvorum.reserve").exists() for v in self.volumes.values())
@@ -119,6 +122,8 @@ def test_the_advice_for_an_almost_full_disk_frees_what_its_plan_says(bench):
         assert planned > before / 4
         site.admin(*words, "--yes")
         wait_until("the space is free", lambda: before - sum(site.stored_bytes()), accept=lambda freed: 0.7 < freed / planned < 1.3)
+        sizes = []
+        wait_until("all trims have ended", lambda: sizes.append(site.stored_bytes()) or sizes[-3:] == [sizes[-1]] * 3, pause=1)
 
     cut_ms = int(time.time() * 1000)
     time.sleep(0.01)
