@@ -109,9 +109,9 @@ static int run_help(int argc, char *const *argv)
     return 0;
 }
 
-static char *local_address(void)
+static char *local_address(char **ret_note)
 {
-    return srv_local_address("", environ);
+    return srv_local_address("", environ, ret_note);
 }
 
 static bool ignores(int8_t resource_type, const char *name)
@@ -120,9 +120,9 @@ static bool ignores(int8_t resource_type, const char *name)
     return key != NULL && !meta_key_has_effect(key);
 }
 
-static const struct cli_local local = {local_address, srv_key_catalog,  srv_config_env_key,
-                                       srv_probe_ask, srv_recovery_run, srv_backup_copy,
-                                       ignores};
+static const struct cli_local local = {local_address, srv_key_catalog,         srv_config_env_key,
+                                       srv_probe_ask, srv_recovery_run,        srv_backup_copy,
+                                       ignores,       srv_local_settings_error};
 
 int main(int argc, char **argv)
 {

@@ -15,6 +15,7 @@ COPY proto proto
 COPY replication replication
 COPY coordinator coordinator
 COPY broker broker
+COPY deploy/monitoring/rules.yml deploy/monitoring/
 # For "kvorum --version": --build-arg KVORUM_COMMIT=$(git rev-parse --short=8 HEAD)
 ARG KVORUM_COMMIT
 RUN meson setup /build -Dtests=false -Dprotobuf=enabled -Doptimization=2 -Ddebug=false && \

@@ -13,6 +13,7 @@ x-env: &env
   KAFKA_SUPER_USERS: User:admin
   KAFKA_KVORUM_HTTP_LISTENER: https://0.0.0.0:8080
   KAFKA_KVORUM_HTTP_CHANGES_ENABLE: ${KVORUM_CONSOLE_CHANGES:-} # "true" lets the console make changes
+  KAFKA_AUTO_CREATE_TOPICS_ENABLE: ${KVORUM_AUTO_CREATE_TOPICS:-}
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
   KAFKA_MIN_INSYNC_REPLICAS: 2
   KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 3
@@ -66,9 +67,28 @@ services:
     profiles: ["cli"]
     healthcheck: {disable: true}
     volumes: [*shared]
-    environment:
+    environment: &admin
       KVORUM_BOOTSTRAP: kvorum-1:9092,kvorum-2:9092,kvorum-3:9092
       KVORUM_TLS_CA: /secrets/shared/ca.pem
       KVORUM_USER: admin
       KVORUM_PASSWORD_FILE: /secrets/shared/admin.password
+  monitoring-user:                   # these three: deploy/secure-cluster --profile monitoring up -d
+    <<: *image
+    pull_policy: never
+    profiles: ["monitoring"]
+    restart: on-failure              # until the cluster has formed
+    healthcheck: {disable: true}
+    volumes: [*shared, &metrics "${KVORUM_SECRETS}/metrics:/secrets/metrics:ro,z"]
+    environment: *admin
+    command: apply /secrets/metrics/access.yaml --yes --timeout 30s
+  prometheus:
+    image: ${KVORUM_PROMETHEUS_IMAGE:-prom/prometheus:v3.5.0}
+    profiles: ["monitoring"]
+    depends_on: [monitoring-user]
+    ports: ["127.0.0.1:${KVORUM_PROMETHEUS_PORT:-19090}:9090"]
+    volumes: [*metrics]
+    command: ["--config.file=/secrets/metrics/monitoring/prometheus.yml", "--storage.tsdb.path=/prometheus"]
+  grafana:
+    extends: {file: docker-compose.yml, service: grafana}
+    profiles: ["monitoring"]
 volumes: {kvorum-1: {}, kvorum-2: {}, kvorum-3: {}}

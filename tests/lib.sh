@@ -86,6 +86,11 @@ need_asan_build() {
         "-Db_sanitize=address,undefined -Db_lundef=false -Dfuzz=true -Dline_counts=true -Doptimization=0 -Ddebug=false -Dc_args=-g1" "$@"
 }
 
+# $BUILD-debug: for a debugger. No suite uses it.
+need_debug_build() {
+    build_in "$BUILD-debug" "-Doptimization=0 -Ddebug=true" "$@"
+}
+
 # $BUILD-tsan: ThreadSanitizer.
 need_tsan_build() {
     build_in "$BUILD-tsan" "-Db_sanitize=thread -Db_lundef=false -Doptimization=0 -Ddebug=false -Dc_args=-g1" "$@"

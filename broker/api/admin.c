@@ -11,31 +11,27 @@
 /* A command's answer waits for the commit. On the heap, because it may outlive the request. */
 struct admin_op {
     struct node_request *rq; /* NULL: it has timed out */
-    struct kb_timer *deadline;
     void *resp;
 };
 
-static void op_free(struct admin_op *op)
+static void abandon(struct node_request *rq)
 {
-    (void)kb_timer_free(op->deadline);
-    (void)kb_free(op);
+    ((struct admin_op *)rq->op)->rq = NULL;
 }
 
-static void on_deadline(void *arg)
+static void on_deadline(struct node_request *rq)
 {
-    struct admin_op *op = arg;
-    node_request_time_out(op->rq);
-    op->rq = NULL;
+    abandon(rq);
+    node_request_time_out(rq);
 }
 
 static void on_command(void *arg, int result, uint64_t index)
 {
     const struct admin_op op = *(struct admin_op *)arg;
     struct node_request *rq = op.rq;
-    op_free(arg);
+    (void)kb_free(arg);
     if (rq == NULL)
         return;
-    rq->op = NULL;
     if (rq->node->freeing) {
         node_request_free(rq);
         return;
@@ -104,13 +100,13 @@ void api_admin_submit(struct node_request *rq, int handled, struct meta_result *
     node_quota_charge_mutations(rq, &result->mutations);
     op->rq = rq;
     op->resp = resp;
-    if (rq->client != NULL) { /* a broker that forwarded the request keeps the time itself */
-        op->deadline = kb_timer_new(rq->node->env, on_deadline, op);
-        kb_timer_arm(op->deadline, node_request_time_left_ms(rq));
-    }
+    node_request_attach(rq, op, abandon);
+    rq->outlives_client = true; /* so that it reaches the next controller if this one is replaced */
+    if (rq->client != NULL)     /* a broker that forwarded the request keeps the time itself */
+        node_request_wait(rq, 0, node_now(rq->node) + node_request_time_left_ms(rq), on_deadline);
     int r = append_and_audit(rq, result, op);
     if (r < 0) {
-        op_free(op);
+        (void)kb_free(op);
         node_request_retry_later(rq);
     }
 }

@@ -2,7 +2,6 @@
 #include "broker/api/access/access.h"
 #include "broker/node/base/agreement.h"
 #include "broker/node/base/defaults.h"
-#include "broker/node/request/postpone.h"
 #include "broker/api/configs.h"
 #include "broker/node/base/controller_settings.h"
 #include "broker/node/base/image.h"

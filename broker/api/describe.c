@@ -1,5 +1,6 @@
 /* Read-only questions about the cluster, answered from the committed image by any broker. */
 #include "broker/api/access/access.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/node/quorum/quorum.h"
 
 enum { ENDPOINT_BROKERS = 1, ENDPOINT_CONTROLLERS = 2 };
@@ -55,7 +56,8 @@ void api_describe_cluster(struct node_request *rq)
     const struct kw_describe_cluster_request *req = rq->message;
     struct kw_describe_cluster_response resp;
     bool controllers = node_request_is_to_controller(rq);
-    if (controllers && node_request_is_restricted(rq) && !node_acls_are_current(rq->node)) {
+    if (controllers && node_request_is_restricted(rq) &&
+        !node_image_is(rq->node, NODE_IMAGE_JOINED)) {
         node_request_wait_for_acls(rq);
         return;
     }

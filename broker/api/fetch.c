@@ -10,12 +10,12 @@
 #include "broker/node/partition/offsets.h"
 #include "broker/node/request/pressure.h"
 #include "broker/node/request/quota.h"
+#include "broker/node/request/usage.h"
 #include "broker/node/request/workarounds.h"
 #include "broker/node/coord/hints.h"
 #include "proto/base/mutant.h"
 
 enum {
-    NO_MEMORY_RETRY_MS = 50,
     DOWNLOAD_RETRY_MS = 100, /* only a read repeats a download that has failed */
     SLICE_BYTES = 8 << 20,
     WIDE_PARTITIONS = 256,
@@ -30,15 +30,15 @@ struct fetch_item {
     struct fetch_item *next; /* in its list */
     struct fetch_op *op;
     struct fetch_partition *session;
-    bool served; /* the answer has records of it */
-    bool moved;  /* the answer names the newest leader */
+    struct kb_uuid topic_id; /* the session's key may stand for a name */
+    bool served;             /* the answer has records of it */
+    bool moved;              /* the answer names the newest leader */
     int32_t leader_id;
     int32_t leader_epoch;
     int32_t nearest; /* the follower that the consumer should read from, or -1 */
 };
 
 struct fetch_op {
-    struct node_hold hold; /* first; only for KW_WORKAROUND_SHORT_FETCH_WAIT */
     struct node_request *rq;
     struct kw_fetch_request *req;
     struct api_leader_wait leaders;
@@ -61,12 +61,11 @@ struct fetch_op {
     bool answer_now;  /* an error, a divergence or a redirection */
     bool reading;     /* a read is under way */
     bool in_loop;
-    bool parked;
     bool stale; /* something moved after it was read, while the rest was being read */
     struct fetch_batches_rules rules;
     int64_t skip_to; /* the next read continues the last one here; 0: it does not */
     uint64_t deadline_ms;
-    struct kb_timer *timer;
+    uint64_t next_round_ms; /* at the latest, while it waits */
 };
 
 /* ---- the answer
@@ -227,6 +226,7 @@ static bool build(struct fetch_op *op, struct kb_chain *chains, struct kw_fetch_
         *chains = it->read.records;
         it->read.records = (struct kb_chain){0};
         it->served = chains->size > 0;
+        node_usage_add_bytes(rq, NODE_USAGE_FETCH, &it->topic_id, chains->size);
         w->records_chain = chains++;
         if (!fill_aborted(it, w))
             return false;
@@ -252,7 +252,7 @@ static void drop_items(struct fetch_op *op)
 {
     while (op->items != NULL)
         drop_last_item(op);
-    kb_budget_give(&op->rq->node->answer_budget, op->charged_bytes);
+    kb_flow_give(&op->rq->node->flow, op->charged_bytes);
     op->charged_bytes = 0;
 }
 
@@ -261,11 +261,7 @@ static void op_release(struct fetch_op *op)
 {
     drop_items(op);
     node_waiting_end(&op->waiting);
-    node_hold_remove(&op->hold);
-    op->timer = kb_timer_free(op->timer);
     op->session->on_change = NULL;
-    op->rq->op = NULL;
-    op->rq->cancel = NULL;
 }
 
 static void rotate_served(struct fetch_op *op)
@@ -311,20 +307,20 @@ static void answer(struct fetch_op *op)
  * ------------------------------------------------------------------------------------------- */
 
 static void run(struct fetch_op *op);
+static void on_wake(struct node_request *rq);
 
-/* What was read is read anew then: others need the memory. */
+/* The next round reads the records again, because others need their memory meanwhile. */
 static void park(struct fetch_op *op, uint64_t deadline_ms)
 {
-    struct node *n = op->rq->node;
-    uint64_t now_ms = node_now(n);
+    struct node_request *rq = op->rq;
+    unsigned reasons = op->no_memory ? NODE_WAKE_MEMORY : 0;
+    if (node_request_needs(rq, KW_WORKAROUND_SHORT_FETCH_WAIT))
+        reasons |= NODE_WAKE_METADATA;
+    if (op->downloading && deadline_ms > node_now(rq->node) + DOWNLOAD_RETRY_MS)
+        deadline_ms = node_now(rq->node) + DOWNLOAD_RETRY_MS;
     drop_items(op);
-    op->parked = true;
-    uint64_t wait_ms = op->stale || deadline_ms <= now_ms ? 0 : deadline_ms - now_ms;
-    if (op->downloading && wait_ms > DOWNLOAD_RETRY_MS)
-        wait_ms = DOWNLOAD_RETRY_MS;
-    if (op->no_memory && wait_ms > NO_MEMORY_RETRY_MS)
-        wait_ms = NO_MEMORY_RETRY_MS;
-    kb_timer_arm(op->timer, wait_ms);
+    op->next_round_ms = op->stale ? 0 : deadline_ms;
+    node_request_wait(rq, reasons, op->next_round_ms, on_wake);
 }
 
 /* A fetch that has nothing else waits for the bucket as it would for a disk, whatever its own
@@ -408,9 +404,7 @@ static void item_done(struct fetch_item *it)
         op->closes = true;
     if (it->read.parsed && it->read.records.size > 0)
         node_partition_count_fetched(it->read.partition, it->read.records.size);
-    size_t in_memory = kb_chain_memory_bytes(&it->read.records);
-    kb_budget_charge(&op->rq->node->answer_budget, in_memory);
-    op->charged_bytes += in_memory;
+    op->charged_bytes += kb_flow_hold(&op->rq->node->flow, &it->read.records);
     op->bytes += it->read.records.size;
     op->any_data = op->any_data || it->read.records.size > 0;
     op->no_memory = op->no_memory || it->read.no_memory;
@@ -466,6 +460,7 @@ static enum kw_error find_partition(struct fetch_item *it)
     if (meta_topic_partition(t, s->key.index) == NULL)
         return api_no_partition(n);
     it->read.partition = node_partition_find(n, &t->id, s->key.index);
+    it->topic_id = t->id;
     if (it->read.partition == NULL)
         return api_no_replica(n, t, s->key.index);
     if (coord_hints_take(it->op->rq, name, s->key.index)) {
@@ -505,7 +500,7 @@ static void start_read(struct fetch_item *it)
         max = LOG_READ_BLOCK_MAX;
     /* Even file ranges take some memory each. The client returns for the other partitions. */
     if (op->any_data && op->count > SHORT_PARTITIONS &&
-        kb_budget_above(&op->rq->node->answer_budget, 2)) {
+        kb_flow_applies(&op->rq->node->flow, KB_FLOW_SHRINK)) {
         left = 0;
         op->more = true;
     }
@@ -607,36 +602,24 @@ static void start_round(struct node_request *rq)
     run(op);
 }
 
-/* Something moved, or the time is up: look again. */
-static void on_timer(void *arg)
+static void on_wake(struct node_request *rq)
 {
-    struct fetch_op *op = arg;
-    if (!op->parked)
-        return;
-    op->parked = false;
-    /* One record may wake many fetches whose responses list all their partitions. */
-    if (!op->session->incremental && op->session->count > WIDE_PARTITIONS)
-        node_request_yield(op->rq, start_round);
+    struct fetch_op *op = rq->op;
+    if (!op->stale && !op->no_memory && node_now(rq->node) < op->next_round_ms &&
+        node_request_short_wait_until(rq) == UINT64_MAX)
+        park(op, op->next_round_ms); /* that change of the metadata does not concern it */
+    else if (!op->session->incremental && op->session->count > WIDE_PARTITIONS)
+        node_request_yield(rq, start_round); /* one record may wake many such fetches */
     else
-        start_round(op->rq);
+        start_round(rq);
 }
 
 static void on_change(void *arg)
 {
     struct fetch_op *op = arg;
-    if (op->parked && !op->stale)
-        kb_timer_arm(op->timer, 0);
+    if (!op->stale)
+        node_request_wake(op->rq);
     op->stale = true;
-}
-
-static void on_image_moved(struct node_hold *h)
-{
-    struct fetch_op *op = (struct fetch_op *)h;
-    if (op->rq->node->freeing)
-        return;
-    if (node_request_short_wait_until(op->rq) != UINT64_MAX)
-        on_change(op);
-    node_hold_add(op->rq->node, h);
 }
 
 static void cancel(struct node_request *rq)
@@ -644,7 +627,6 @@ static void cancel(struct node_request *rq)
     struct fetch_op *op = rq->op;
     op_release(op);
     fetch_session_done(rq->node, op->session);
-    node_request_free(rq);
 }
 
 static void top_error(struct node_request *rq, enum kw_error error)
@@ -687,12 +669,7 @@ static void serve(void *arg)
     if (op->bytes_max > n->config.fetch_bytes_max)
         op->bytes_max = n->config.fetch_bytes_max;
     apply_quota(op);
-    op->timer = kb_timer_new(n->env, on_timer, op);
-    rq->op = op;
-    rq->cancel = cancel;
-    op->hold = (struct node_hold){.fn = on_image_moved, .deadline_ms = UINT64_MAX};
-    if (node_request_needs(rq, KW_WORKAROUND_SHORT_FETCH_WAIT))
-        node_hold_add(n, &op->hold);
+    node_request_attach(rq, op, cancel);
     start_round(rq);
 }
 

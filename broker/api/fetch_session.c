@@ -2,6 +2,7 @@
 
 #include "broker/node/base/shares.h"
 #include "broker/node/peer/liveness.h"
+#include "broker/node/quorum/freshness.h"
 
 #include "proto/base/siphash.h"
 #include "proto/kafka/roles.h"
@@ -71,7 +72,7 @@ static void partition_drop(struct fetch_session *s, struct fetch_partition *p)
 
 static void session_free(struct node *n, struct fetch_session *s)
 {
-    kb_budget_give(&n->answer_budget, s->charged_bytes);
+    kb_flow_give(&n->flow, s->charged_bytes);
     while (s->map != NULL)
         partition_drop(s, s->map);
     (void)kb_free((void *)s->owner.principal);
@@ -255,8 +256,7 @@ void fetch_session_refresh(struct fetch_session *s, const struct node_request *r
                                    node_request_connection(rq), req->isolation_level,
                                    kw_roles_hash(rq->roles)};
     /* Rules 3.7 and 10.6 may then apply to any replica, before anything wakes its waits. */
-    bool may_be_isolated = now.at_ms >
-                               rq->node->heartbeat_ms + rq->node->config.times.broker_session ||
+    bool may_be_isolated = !node_image_is(rq->node, NODE_IMAGE_LEASED) ||
                            node_just_lost_all_peers(rq->node);
     if (!may_be_isolated && now.at_ms < s->scan.at_ms + SCAN_MS &&
         now.metadata_index == s->scan.metadata_index && now.connection == s->scan.connection &&
@@ -389,7 +389,7 @@ enum kw_error fetch_session_open(struct node_request *rq, const struct kw_fetch_
     }
     if (s->id == 0) {
         s->charged_bytes = s->bytes;
-        kb_budget_charge(&n->answer_budget, s->bytes);
+        kb_flow_charge(&n->flow, s->bytes);
     }
     *ret = s;
     return KW_NONE;

@@ -7,7 +7,7 @@
 #include "broker/node/txn/txn.h"
 
 struct find_op {
-    struct api_wait wait; /* first */
+    struct node_request *rq;
     struct kw_find_coordinator_request *req;
     struct api_question question;
     const struct coord_type *type; /* NULL: an unsupported key type */
@@ -16,7 +16,7 @@ struct find_op {
 
 static bool asks_many(const struct find_op *op)
 {
-    return op->wait.rq->header.api_version >= 4;
+    return op->rq->header.api_version >= 4;
 }
 
 static struct kw_str key_at(const struct find_op *op, int32_t i)
@@ -27,7 +27,7 @@ static struct kw_str key_at(const struct find_op *op, int32_t i)
 static enum kw_error check_key(const struct find_op *op, struct kw_str key)
 {
     enum kw_acl_resource resource = op->req->key_type == 0 ? KW_ACL_GROUP : KW_ACL_TRANSACTIONAL_ID;
-    return api_check(op->wait.rq, KW_ACL_DESCRIBE, resource, key);
+    return api_check(op->rq, KW_ACL_DESCRIBE, resource, key);
 }
 
 /* A request without one must not create the coordinator's topic. */
@@ -46,15 +46,14 @@ static bool needs_upgrade(const struct find_op *op)
            !meta_kvorum_at_least(op->question.node->image, META_KVORUM_V2);
 }
 
-static uint64_t wait_until(struct api_wait *w)
+static uint64_t wait_until(struct find_op *op)
 {
-    struct find_op *op = (struct find_op *)w;
     uint64_t until = 0;
     if (op->type == NULL || needs_upgrade(op))
         return 0;
     if (!has_authorized_key(op))
         return 0;
-    if (meta_image_topic(op->wait.rq->node->image, op->type->topic) == NULL)
+    if (meta_image_topic(op->rq->node->image, op->type->topic) == NULL)
         return api_creation_until(&op->question, op->type->topic);
     for (int32_t i = 0; i < op->count; i++) {
         const struct meta_partition *p = coord_partition_of(op->question.node, op->type,
@@ -68,7 +67,7 @@ static uint64_t wait_until(struct api_wait *w)
 static enum kw_error find_one(struct find_op *op, struct kw_str key,
                               struct kw_find_coordinator_response_coordinator *ret)
 {
-    struct node_request *rq = op->wait.rq;
+    struct node_request *rq = op->rq;
     kw_find_coordinator_response_coordinator_init(ret);
     ret->key = key;
     ret->node_id = -1;
@@ -103,10 +102,11 @@ static enum kw_error find_one(struct find_op *op, struct kw_str key,
     return KW_NONE;
 }
 
-static void answer(struct api_wait *w)
+static void answer(struct node_request *rq)
 {
-    struct find_op *op = (struct find_op *)w;
-    struct node_request *rq = w->rq;
+    struct find_op *op = rq->op;
+    if (api_waits_until(rq, wait_until(op), answer))
+        return;
     struct kw_find_coordinator_response resp;
     kw_find_coordinator_response_init(&resp);
     struct kw_find_coordinator_response_coordinator *list =
@@ -141,9 +141,10 @@ void api_find_coordinator(struct node_request *rq)
         return;
     }
     op->req = rq->message;
-    op->wait.rq = rq;
+    op->rq = rq;
     op->type = coord_type_of_key(rq->node, op->req->key_type);
     op->count = asks_many(op) ? op->req->coordinator_keys_count : 1;
     api_question_init(&op->question, rq->node);
-    api_wait_start(&op->wait, rq, wait_until, answer);
+    rq->op = op;
+    answer(rq);
 }

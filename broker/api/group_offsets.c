@@ -195,6 +195,7 @@ static bool old_request(struct node_request *rq, const struct kw_offset_fetch_re
 {
     kw_offset_fetch_request_group_init(ret);
     ret->group_id = req->group_id;
+    ret->include_changed = req->include_changed;
     ret->topics_count = req->topics_count;
     if (req->topics_count < 0)
         return true;
@@ -258,6 +259,7 @@ static bool old_answer(struct node_request *rq, const struct kw_offset_fetch_req
             if (rq->header.api_version >= 5)
                 t->partitions[k].committed_leader_epoch = p->committed_leader_epoch;
             t->partitions[k].metadata = p->metadata;
+            t->partitions[k].changed_ms = p->changed_ms;
             t->partitions[k].error_code = p->error_code;
         }
         t->partitions_count = count;

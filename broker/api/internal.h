@@ -3,7 +3,7 @@
 
 /* What the files of this room share. */
 
-#include "broker/node/base/hold.h"
+#include "broker/node/base/state.h"
 #include "broker/node/request/client.h"
 
 /* The replica id with which tools read from any replica of a partition. */
@@ -88,18 +88,9 @@ const struct meta_endpoint *api_broker_endpoint(struct node_request *rq, int32_t
  */
 int32_t api_controller_id(struct node_request *rq);
 
-/* An answer that may have to wait for the image: until says for how long at the latest (a monotonic
- * ms, looked at again whenever the image moves; 0 = no longer), answer sends it and ends the
- * request. First member of an API's continuation, in the request's arena; a closing connection
- * drops it. */
-struct api_wait {
-    struct node_hold hold;
-    struct node_request *rq;
-    uint64_t (*until)(struct api_wait *w);
-    void (*answer)(struct api_wait *w);
-};
-void api_wait_start(struct api_wait *w, struct node_request *rq,
-                    uint64_t (*until)(struct api_wait *), void (*answer)(struct api_wait *));
+/* node_request_wait for NODE_WAKE_CLUSTER. False: respond now, because until_ms is 0 or the broker
+ * is stopping. */
+bool api_waits_until(struct node_request *rq, uint64_t until_ms, node_request_fn *resume);
 
 /* When a question came, for answers that name leaders (rule 10.5). */
 struct api_question {
@@ -138,6 +129,7 @@ struct api_state {
     struct api_store_checker *store_checker;
     struct api_telemetry *telemetry;           /* NULL without a collector */
     struct api_topic_refusals *topic_refusals; /* of streams groups' internal topics */
+    struct api_unread_cache *unread;
 };
 /* Created on first use, and freed with the node. */
 struct api_state *api_state(struct node *n);

@@ -6,8 +6,6 @@ static void respond_if_complete(struct api_item_loop *loop)
 {
     if (loop->pending > 0 || !loop->started_)
         return;
-    loop->rq->op = NULL;
-    loop->rq->cancel = NULL;
     node_request_respond(loop->rq, loop->response);
 }
 
@@ -23,7 +21,6 @@ static void cancel(struct node_request *rq)
     struct api_item_loop *loop = rq->op;
     for (size_t i = 0; i < loop->count; i++)
         loop->cancel(loop, i);
-    node_request_free(rq);
 }
 
 static void run_slice(struct node_request *rq)
@@ -40,7 +37,6 @@ static void run_slice(struct node_request *rq)
 
 void api_item_loop_run(struct api_item_loop *loop)
 {
-    loop->rq->op = loop;
-    loop->rq->cancel = cancel;
+    node_request_attach(loop->rq, loop, cancel);
     run_slice(loop->rq);
 }

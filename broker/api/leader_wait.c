@@ -1,42 +1,13 @@
 #include "broker/api/leader_wait.h"
 #include "broker/node/peer/liveness.h"
-#include "broker/node/quorum/quorum.h"
 #include "broker/node/partition/partition.h"
 
-enum {
-    DEFAULT_TIMEOUT_MS = 5000,
-    /* Short, because the client may just be wrong and should then hear so soon. */
-    CATCH_UP_MS = 1000,
-};
+enum { DEFAULT_TIMEOUT_MS = 5000 };
 
 struct api_awaited {
     struct api_partition_ref partition;
     struct api_awaited *next;
 };
-
-/* May another broker have applied metadata, before the request arrived, that this one has not?
- * A ping to the controller returns its applied index. The local Raft log counts too, because
- * followers can apply an entry before the controller has synced it. */
-static bool metadata_may_lag(struct api_leader_wait *w)
-{
-    struct node *n = w->rq_->node;
-    int32_t controller = node_quorum_leader_id(n);
-    if (w->catch_up_index_ != 0 && node_quorum_applied(n) >= w->catch_up_index_)
-        return false;
-    if (controller < 0 || node_now(n) >= w->rq_->received_us / 1000 + CATCH_UP_MS ||
-        node_quorum_is_full(n) ||
-        kb_lane_stall_ms(n->env, kb_lane_of(0, KB_LANE_RAFT)) > CATCH_UP_MS)
-        return false;
-    if (w->catch_up_index_ == 0) {
-        struct raft_status raft;
-        if (node_leader_unproven(n, controller, w->ping_since_))
-            return true;
-        raft_core_status(node_quorum_core(n), &raft);
-        w->catch_up_index_ = raft.last_index > node_peers_index(n) ? raft.last_index
-                                                                   : node_peers_index(n);
-    }
-    return node_quorum_applied(n) < w->catch_up_index_;
-}
 
 /* p is NULL while the log of a deleted topic with the same name is being removed. d is
  * NULL if log.dirs no longer lists the directory. */
@@ -57,46 +28,28 @@ static bool must_wait(struct api_leader_wait *w, const struct api_partition_ref 
     const struct meta_topic *t = api_topic(w->rq_, ref->topic, &ref->topic_id);
     const struct meta_partition *m = meta_topic_partition(t, ref->index);
     if (m == NULL)
-        return metadata_may_lag(w);
+        return node_image_awaits(n, &w->barrier_, w->rq_->received_us / 1000);
     if (m->leader != n->config.node_id) /* a replica may just have been elected */
         return (!w->from_follower || ref->leader_epoch > m->leader_epoch) &&
-               meta_partition_replica(m, n->config.node_id) >= 0 && metadata_may_lag(w);
+               meta_partition_replica(m, n->config.node_id) >= 0 &&
+               node_image_awaits(n, &w->barrier_, w->rq_->received_us / 1000);
     return log_is_opening(node_dir_assigned(n, m), node_partition_find(n, &t->id, ref->index));
 }
 
-static void cancel(struct node_request *rq)
+static void check(struct node_request *rq)
 {
     struct api_leader_wait *w = rq->op;
-    if (w->outlives_client && !rq->node->freeing)
-        return;
-    node_hold_remove(&w->hold_);
-    node_request_free(rq);
-}
-
-static void check(struct node_hold *h)
-{
-    struct api_leader_wait *w = (struct api_leader_wait *)h;
-    struct node_request *rq = w->rq_;
-    if (rq->node->freeing) {
-        node_request_free(rq);
-        return;
-    }
     while (w->awaited_ != NULL && !must_wait(w, &w->awaited_->partition))
         w->awaited_ = w->awaited_->next;
-    if (w->awaited_ != NULL && node_now(rq->node) < w->deadline_ms_) {
-        node_hold_add(rq->node, h);
-        return;
-    }
-    rq->op = NULL;
-    rq->cancel = NULL;
-    w->serve_(w->arg_);
+    if (w->awaited_ != NULL && node_now(rq->node) < w->deadline_ms_)
+        node_request_wait(rq, NODE_WAKE_CLUSTER, 0, check); /* each tick may find a failure */
+    else
+        w->serve_(w->arg_);
 }
 
 void api_leader_wait_init(struct api_leader_wait *w, struct node_request *rq)
 {
-    /* A hold with deadline 0 also runs at each tick, which notices failures and timeouts. */
-    *w = (struct api_leader_wait){
-        .hold_ = {.fn = check}, .rq_ = rq, .ping_since_ = node_proof_sequence(rq->node)};
+    *w = (struct api_leader_wait){.rq_ = rq, .barrier_.ping_since = node_proof_sequence(rq->node)};
 }
 
 void api_leader_wait_add(struct api_leader_wait *w, struct api_partition_ref partition)
@@ -120,8 +73,7 @@ void api_leader_wait_run(struct api_leader_wait *w, int32_t timeout_ms, void (*s
     w->deadline_ms_ = w->rq_->received_us / 1000 +
                       (uint64_t)(timeout_ms > 0 ? timeout_ms : DEFAULT_TIMEOUT_MS);
     w->rq_->op = w;
-    w->rq_->cancel = cancel;
-    check(&w->hold_);
+    check(w->rq_);
 }
 
 uint32_t api_time_left_ms(const struct node_request *rq, int32_t timeout_ms)

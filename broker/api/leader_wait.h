@@ -2,7 +2,7 @@
 #define API_LEADER_WAIT_H
 
 #include "broker/api/internal.h"
-#include "broker/node/base/hold.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/node/request/client.h"
 
 /* Delays a request for partitions that this broker is about to lead.
@@ -12,8 +12,8 @@
  * before it acts on any of them, and continues in `serve` when none is in either state or the time
  * is up. The wait chooses no error: the handler then finds whatever is true.
  *
- * Order is kept because a connection has one request in progress, and waiting requests resume in
- * order of arrival. */
+ * Order is kept because a waiting request holds up the later ones of its connection, and waiting
+ * requests resume in order of arrival. */
 
 struct api_partition_ref {
     struct kw_str topic; /* null: use topic_id. Borrowed until serve runs. */
@@ -25,25 +25,21 @@ struct api_partition_ref {
 struct api_awaited;
 /* Lives in the request's arena. */
 struct api_leader_wait {
-    struct node_hold hold_; /* first */
-    bool from_follower;     /* a follower may serve the request */
-    bool outlives_client;   /* set by the caller: serve even if the connection closes (acks=0) */
-    size_t ready_count;     /* partitions added that need no wait */
+    bool from_follower; /* a follower may serve the request */
+    size_t ready_count; /* partitions added that need no wait */
     /* Private. */
     struct node_request *rq_;
     struct api_awaited *awaited_;
     void (*serve_)(void *arg);
     void *arg_;
     uint64_t deadline_ms_;
-    uint64_t ping_since_;
-    uint64_t catch_up_index_; /* 0 until the controller has answered the ping */
+    struct node_barrier barrier_;
 };
 
 void api_leader_wait_init(struct api_leader_wait *w, struct node_request *rq);
 void api_leader_wait_add(struct api_leader_wait *w, struct api_partition_ref partition);
 /* Call serve(arg), before returning if nothing is awaited. timeout_ms counts from the arrival of
- * the request; 0 or less selects a default of 5 s. If the connection closes first, the request is
- * freed and serve does not run. Uses rq->op and rq->cancel until serve runs. */
+ * the request; 0 or less selects a default of 5 s. Uses rq->op until serve runs. */
 void api_leader_wait_run(struct api_leader_wait *w, int32_t timeout_ms, void (*serve)(void *arg),
                          void *arg);
 

@@ -17,33 +17,22 @@ enum {
 };
 
 struct scan_wait {
-    struct api_wait wait;
     uint64_t scans[KB_DISKS_MAX];
     uint64_t deadline_ms;
     api_scanned_fn *respond;
     const void *arg;
 };
 
-static bool is_scanned(const struct scan_wait *w)
+static void respond_when_scanned(struct node_request *rq)
 {
-    struct node *n = w->wait.rq->node;
-    for (size_t i = 0; i < n->dirs_count; i++) {
-        if (!node_storage_is_scanned(&n->dirs[i], w->scans[i]))
-            return false;
-    }
-    return true;
-}
-
-static uint64_t scan_until(struct api_wait *wait)
-{
-    const struct scan_wait *w = (struct scan_wait *)wait;
-    return is_scanned(w) || node_now(wait->rq->node) >= w->deadline_ms ? 0 : w->deadline_ms;
-}
-
-static void scan_over(struct api_wait *wait)
-{
-    const struct scan_wait *w = (struct scan_wait *)wait;
-    w->respond(wait->rq, w->arg, is_scanned(w));
+    const struct scan_wait *w = rq->op;
+    struct node *n = rq->node;
+    bool scanned = true;
+    for (size_t i = 0; i < n->dirs_count; i++)
+        scanned = scanned && node_storage_is_scanned(&n->dirs[i], w->scans[i]);
+    if (scanned || node_now(n) >= w->deadline_ms ||
+        !api_waits_until(rq, w->deadline_ms, respond_when_scanned))
+        w->respond(rq, w->arg, scanned);
 }
 
 void api_after_scan(struct node_request *rq, uint64_t wait_ms, api_scanned_fn *respond,
@@ -59,7 +48,8 @@ void api_after_scan(struct node_request *rq, uint64_t wait_ms, api_scanned_fn *r
     w->deadline_ms = node_now(rq->node) + wait_ms;
     w->respond = respond;
     w->arg = arg;
-    api_wait_start(&w->wait, rq, scan_until, scan_over);
+    node_request_attach(rq, w, NULL);
+    respond_when_scanned(rq);
 }
 
 int api_scan_error(struct node *n)

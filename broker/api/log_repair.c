@@ -144,7 +144,6 @@ static void on_command_done(void *arg, int result, const struct log_loss *loss)
 static void cancel(struct node_request *rq)
 {
     node_repair_command_abandon(((struct call *)rq->op)->command);
-    node_request_free(rq);
 }
 
 static void await(struct call *c, struct node_repair_command *command)
@@ -155,8 +154,7 @@ static void await(struct call *c, struct node_repair_command *command)
         return;
     }
     c->command = command;
-    c->rq->op = c;
-    c->rq->cancel = cancel;
+    node_request_attach(c->rq, c, cancel);
 }
 
 static bool read_loss(const Kvorum__LogRepairRequest__Loss *in, struct log_loss *ret)

@@ -7,6 +7,7 @@
 #include "broker/node/peer/liveness.h"
 #include "broker/node/request/isolation.h"
 #include "broker/node/partition/partition.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/node/request/workarounds.h"
 #include "proto/cluster/registry.h"
 
@@ -18,7 +19,7 @@ enum {
 };
 
 struct metadata_op {
-    struct api_wait wait; /* first */
+    struct node_request *rq;
     struct kw_metadata_request *req;
     struct api_question question;
     struct api_question creation; /* starts again whenever one of the missing topics appears */
@@ -41,12 +42,12 @@ static uint64_t held_until(struct metadata_op *op, const struct meta_topic *t)
 
 static bool needs_live_brokers(const struct metadata_op *op)
 {
-    return node_request_needs(op->wait.rq, KW_WORKAROUND_LIVE_BROKERS_ONLY);
+    return node_request_needs(op->rq, KW_WORKAROUND_LIVE_BROKERS_ONLY);
 }
 
 static uint64_t brokers_held_until(const struct metadata_op *op)
 {
-    struct node *n = op->wait.rq->node;
+    struct node *n = op->rq->node;
     uint64_t until = 0;
     for (size_t i = 0; needs_live_brokers(op) && i < meta_image_brokers_count(n->image); i++) {
         uint64_t u = 0;
@@ -58,7 +59,7 @@ static uint64_t brokers_held_until(const struct metadata_op *op)
 
 static bool may_create(const struct metadata_op *op)
 {
-    struct node *n = op->wait.rq->node;
+    struct node *n = op->rq->node;
     return !op->all && n->config.auto_create_topics && op->req->allow_auto_topic_creation;
 }
 
@@ -74,7 +75,7 @@ static bool is_reserved(const struct node *n, const char *name)
 static bool is_denied(const struct metadata_op *op, const struct kw_metadata_request_topic *q,
                       const struct meta_topic *t)
 {
-    struct node_request *rq = op->wait.rq;
+    struct node_request *rq = op->rq;
     if (t == NULL && q->name.data == NULL)
         return false;
     return api_check_topic(rq, KW_ACL_DESCRIBE, q->name, &q->topic_id) != KW_NONE ||
@@ -85,14 +86,14 @@ static bool is_denied(const struct metadata_op *op, const struct kw_metadata_req
  * clients take "no such topic" for the truth and drop what they have of it. */
 static bool asks_too_much(const struct metadata_op *op)
 {
-    struct node *n = op->wait.rq->node;
-    if (n->caught_up)
+    struct node *n = op->rq->node;
+    if (node_image_is(n, NODE_IMAGE_CAUGHT_UP))
         return false;
     if (op->all)
         return true;
     for (int32_t i = 0; i < op->req->topics_count; i++) {
         const struct kw_metadata_request_topic *q = &op->req->topics[i];
-        if (api_topic(op->wait.rq, q->name, &q->topic_id) == NULL)
+        if (api_topic(op->rq, q->name, &q->topic_id) == NULL)
             return true;
     }
     return false;
@@ -104,7 +105,7 @@ static void extend_creation_wait(struct metadata_op *op, uint64_t now_ms)
     int missing = 0;
     for (int32_t i = 0; i < op->req->topics_count; i++) {
         const struct kw_metadata_request_topic *q = &op->req->topics[i];
-        missing += api_topic(op->wait.rq, q->name, &q->topic_id) == NULL;
+        missing += api_topic(op->rq, q->name, &q->topic_id) == NULL;
     }
     if (op->missing == 0 && missing > 1) /* each waits behind the others' syncs */
         op->grace_ms = GRACE_PER_TOPIC_MS *
@@ -115,14 +116,13 @@ static void extend_creation_wait(struct metadata_op *op, uint64_t now_ms)
 }
 
 /* When all that is asked for can be answered: 0; else the time to look again at the latest. */
-static uint64_t wait_until(struct api_wait *w)
+static uint64_t wait_until(struct metadata_op *op)
 {
-    struct metadata_op *op = (struct metadata_op *)w;
-    struct node *n = op->wait.rq->node;
+    struct node *n = op->rq->node;
     uint64_t now_ms = node_now(n);
     uint64_t until = brokers_held_until(op);
     int creations = 0; /* only a few run at once, so asking for all would be wasted */
-    bool none_lives = api_controller_id(w->rq) < 0;
+    bool none_lives = api_controller_id(op->rq) < 0;
     if ((none_lives || asks_too_much(op)) && now_ms < op->question.started_ms + IMAGE_WAIT_MS)
         return op->question.started_ms + IMAGE_WAIT_MS;
     if (meta_image_brokers_count(n->image) == 0)
@@ -138,7 +138,7 @@ static uint64_t wait_until(struct api_wait *w)
         extend_creation_wait(op, now_ms);
     for (int32_t i = 0; i < op->req->topics_count; i++) {
         const struct kw_metadata_request_topic *q = &op->req->topics[i];
-        const struct meta_topic *t = api_topic(op->wait.rq, q->name, &q->topic_id);
+        const struct meta_topic *t = api_topic(op->rq, q->name, &q->topic_id);
         uint64_t u = 0;
         char name[META_TOPIC_NAME_MAX + 1];
         if (is_denied(op, q, t))
@@ -179,9 +179,9 @@ static int fill_topic(struct metadata_op *op, const struct meta_query *q,
                       const struct meta_topic *topic, struct kw_metadata_response_topic *ret)
 {
     kw_metadata_response_topic_init(ret);
-    int r = meta_query_metadata_topic(q, topic, op->wait.rq->header.api_version, ret);
+    int r = meta_query_metadata_topic(q, topic, op->rq->header.api_version, ret);
     if (r == 0)
-        hide_leaders(op->wait.rq, topic, ret);
+        hide_leaders(op->rq, topic, ret);
     return r;
 }
 
@@ -192,7 +192,7 @@ static void fill_unknown(struct metadata_op *op, const struct kw_metadata_reques
     kw_metadata_response_topic_init(ret);
     ret->name = q->name;
     ret->topic_id = q->topic_id;
-    if (!op->wait.rq->node->caught_up) { /* asked again, and not forgotten */
+    if (!node_image_is(op->rq->node, NODE_IMAGE_CAUGHT_UP)) { /* asked again, and not forgotten */
         ret->error_code = KW_LEADER_NOT_AVAILABLE;
         return;
     }
@@ -241,24 +241,23 @@ static void refuse_ids(struct node_request *rq, const struct kw_metadata_request
 static bool is_left_out(struct metadata_op *op, const struct meta_topic *t)
 {
     if (op->all)
-        return !node_allows(op->wait.rq, KW_ACL_DESCRIBE, KW_ACL_TOPIC, kw_str_of(t->name));
+        return !node_allows(op->rq, KW_ACL_DESCRIBE, KW_ACL_TOPIC, kw_str_of(t->name));
     return kb_map_put(&op->named, (uint64_t)(uintptr_t)t, op) != NULL;
 }
 
 static int fill_topics(struct metadata_op *op, const struct meta_query *q,
                        struct kw_metadata_response *resp)
 {
-    struct node *n = op->wait.rq->node;
+    struct node *n = op->rq->node;
     size_t count = op->all ? meta_image_topics_count(n->image) : (size_t)op->req->topics_count;
-    resp->topics = api_new_array(op->wait.rq, struct kw_metadata_response_topic, count);
+    resp->topics = api_new_array(op->rq, struct kw_metadata_response_topic, count);
     if (resp->topics == NULL)
         return -KB_ENOMEM;
     for (size_t i = 0; i < count; i++) {
         struct kw_metadata_response_topic *t = &resp->topics[resp->topics_count++];
         const struct kw_metadata_request_topic *asked = op->all ? NULL : &op->req->topics[i];
         const struct meta_topic *topic = op->all ? meta_image_topic_at(n->image, i)
-                                                 : api_topic(op->wait.rq, asked->name,
-                                                             &asked->topic_id);
+                                                 : api_topic(op->rq, asked->name, &asked->topic_id);
         if (asked != NULL && is_denied(op, asked, topic)) {
             fill_denied(asked, t);
             continue;
@@ -273,8 +272,7 @@ static int fill_topics(struct metadata_op *op, const struct meta_query *q,
             return -KB_ENOMEM;
         }
         if (op->req->include_topic_authorized_operations)
-            t->topic_authorized_operations = node_allowed_operations(op->wait.rq, KW_ACL_TOPIC,
-                                                                     t->name);
+            t->topic_authorized_operations = node_allowed_operations(op->rq, KW_ACL_TOPIC, t->name);
     }
     return 0;
 }
@@ -286,9 +284,9 @@ static int fill_topics(struct metadata_op *op, const struct meta_query *q,
 static int fill_brokers(struct metadata_op *op, const struct meta_query *q,
                         struct kw_metadata_response *resp)
 {
-    struct node *n = op->wait.rq->node;
+    struct node *n = op->rq->node;
     bool replaced_too = op->req->topics_count > 0 && !needs_live_brokers(op) &&
-                        api_controller_id(op->wait.rq) >= 0;
+                        api_controller_id(op->rq) >= 0;
     int32_t kept = 0;
     int r = meta_query_metadata_brokers(q, replaced_too, resp);
     if (r < 0)
@@ -302,10 +300,41 @@ static int fill_brokers(struct metadata_op *op, const struct meta_query *q,
     return 0;
 }
 
-static void answer(struct api_wait *w)
+static bool names_as_leader(const struct kw_metadata_response *resp, int32_t id)
 {
-    struct metadata_op *op = (struct metadata_op *)w;
-    struct node_request *rq = w->rq;
+    for (int32_t t = 0; t < resp->topics_count; t++) {
+        for (int32_t p = 0; p < resp->topics[t].partitions_count; p++) {
+            if (resp->topics[t].partitions[p].leader_id == id)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* The controller that the response names must be one of its brokers. */
+static void omit_leaving_brokers(const struct node *n, struct kw_metadata_response *resp)
+{
+    int32_t kept = 0;
+    bool controller_omitted = false;
+    for (int32_t i = 0; i < resp->brokers_count; i++) {
+        int32_t id = resp->brokers[i].node_id;
+        if (!meta_image_broker(n->image, id)->stopping || names_as_leader(resp, id))
+            resp->brokers[kept++] = resp->brokers[i];
+        else
+            controller_omitted |= id == resp->controller_id;
+    }
+    if (kept == 0)
+        return;
+    resp->brokers_count = kept;
+    if (controller_omitted)
+        resp->controller_id = resp->brokers[0].node_id;
+}
+
+static void answer(struct node_request *rq)
+{
+    struct metadata_op *op = rq->op;
+    if (api_waits_until(rq, wait_until(op), answer))
+        return;
     struct node *n = rq->node;
     struct kw_metadata_response resp;
     struct meta_query q = {
@@ -329,6 +358,8 @@ static void answer(struct api_wait *w)
                                                                      KW_ACL_CLUSTER_NAME);
     resp.cluster_id = kw_str_of(n->cluster_id);
     resp.controller_id = api_controller_id(rq);
+    if (op->req->topics_count > 0 && node_request_needs(rq, KW_WORKAROUND_OMIT_LEAVING_BROKER))
+        omit_leaving_brokers(n, &resp);
     node_request_respond(rq, &resp);
 }
 
@@ -359,11 +390,12 @@ void api_metadata(struct node_request *rq)
         refuse_ids(rq, op->req);
         return;
     }
-    op->wait.rq = rq;
+    op->rq = rq;
     api_question_init(&op->question, rq->node);
     op->creation = op->question;
     op->creation.creator = rq;
     op->all = op->req->topics_count < 0 ||
               (rq->header.api_version == 0 && op->req->topics_count == 0);
-    api_wait_start(&op->wait, rq, wait_until, answer);
+    rq->op = op;
+    answer(rq);
 }

@@ -7,6 +7,7 @@
 #include "proto/kafka/batch_shape.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/request/isolation.h"
+#include "broker/node/request/usage.h"
 #include "broker/node/partition/partition.h"
 
 /* Work is counted as in struct node_validation. */
@@ -46,7 +47,6 @@ struct produce_op {
     bool may_duplicate; /* it has a batch without a producer id */
     bool failed;
     bool started; /* all appends were asked for */
-    bool waits;   /* for its next turn */
     bool waited;
     bool names_leader;
     bool transaction_denied;
@@ -91,8 +91,6 @@ static void finish(struct produce_op *op)
         node_request_admit_next(rq, op->work_bytes, op->may_duplicate);
     if (op->pending > 0)
         return;
-    rq->op = NULL;
-    rq->cancel = NULL;
     if (op->acks == 0) {
         if (op->failed)
             node_request_reject(rq, "a batch sent with acks=0 was refused");
@@ -189,16 +187,11 @@ static void on_appended(struct node_append_op *append)
 static void cancel(struct node_request *rq)
 {
     struct produce_op *op = rq->op;
-    /* What has come is appended, whether or not somebody waits for the answer. With acks=0 nobody
-     * ever did: a batch that still waits for space was sent, as its producer sees it. */
-    if ((op->waits || op->acks == 0) && !rq->node->freeing)
-        return;
     for (size_t i = 0; i < op->count; i++) {
         if (op->items[i].pending)
             node_append_cancel(&op->items[i].append);
     }
     op->rq = NULL;
-    node_request_free(rq);
 }
 
 /* ---- one partition
@@ -277,6 +270,10 @@ static void check_item(struct produce_op *op, struct produce_item *it)
         it->error = KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     else
         it->error = find_partition(it, &it->append.partition);
+    node_usage_add_bytes(
+        rq, NODE_USAGE_PRODUCE,
+        it->append.partition != NULL ? node_partition_topic_id(it->append.partition) : NULL,
+        (uint64_t)q->records.size);
     if (it->error != KW_NONE)
         return;
     it->append.block = rq->frame;
@@ -334,7 +331,6 @@ static void run_slice(struct node_request *rq)
     uint64_t item_work = ITEM_WORK;
     if (rq->node->state == NODE_JOINING)
         item_work += (uint64_t)node_partitions_count(rq->node) * NAME_SEARCH_WORK;
-    op->waits = false;
     for (; op->checked < op->count && work < SLICE_WORK; work += item_work) {
         check_item(op, &op->items[op->checked++]);
         if (op->checked == op->count)
@@ -347,8 +343,10 @@ static void run_slice(struct node_request *rq)
         op->may_duplicate |= !it->append.idempotent;
     }
     op->work_bytes += work;
+    /* All batches that have arrived are appended, even if nobody waits for the response. */
+    rq->outlives_client = op->next < op->count || op->acks == 0;
     if (op->next < op->count) {
-        op->waits = op->waited = true;
+        op->waited = true;
         node_request_yield(rq, run_slice);
         return;
     }
@@ -420,8 +418,7 @@ static void serve(void *arg)
     struct node_request *rq = op->rq;
     const struct kw_produce_request *req = op->req;
     size_t next = 0;
-    rq->op = op;
-    rq->cancel = cancel;
+    node_request_attach(rq, op, cancel);
     for (int32_t i = 0; i < req->topic_data_count; i++) {
         const struct kw_produce_request_topic *q = &req->topic_data[i];
         for (int32_t k = 0; k < q->partition_data_count; k++) {
@@ -463,6 +460,6 @@ void api_produce(struct node_request *rq)
             api_leader_wait_add(&op->leaders, ref);
         }
     }
-    op->leaders.outlives_client = req->acks == 0;
+    rq->outlives_client = req->acks == 0; /* its producer counts the batches as sent */
     api_leader_wait_run(&op->leaders, req->timeout_ms, serve, op);
 }

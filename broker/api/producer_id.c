@@ -24,8 +24,6 @@ static void answer(struct node_request *rq, enum kw_error error, int64_t id, int
     resp.error_code = (int16_t)error;
     resp.producer_id = id;
     resp.producer_epoch = epoch;
-    rq->op = NULL;
-    rq->cancel = NULL;
     node_request_respond(rq, &resp);
 }
 
@@ -92,7 +90,6 @@ static void cancel(struct node_request *rq)
 {
     struct ids_op *op = rq->op;
     TAILQ_REMOVE(&api_state(rq->node)->producer_ids->waits, op, entries);
-    node_request_free(rq);
 }
 
 static enum kw_error check_access(const struct node_request *rq, struct kw_str transactional_id)
@@ -113,8 +110,7 @@ void api_take_producer_id(struct node_request *rq, api_producer_id_fn *fn, void 
         return;
     }
     *op = (struct ids_op){.rq = rq, .fn = fn, .arg = arg};
-    rq->op = op;
-    rq->cancel = cancel;
+    node_request_attach(rq, op, cancel);
     TAILQ_INSERT_TAIL(&ids_of(n)->waits, op, entries);
     serve(n);
 }

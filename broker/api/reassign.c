@@ -3,6 +3,7 @@
 #include "broker/api/access/access.h"
 #include "broker/api/internal.h"
 #include "broker/node/controller/controller.h"
+#include "broker/node/quorum/freshness.h"
 #include "coordinator/metadata/reassign.h"
 
 enum { LIST_WAIT_MS = 5000 }; /* for a controller */
@@ -66,8 +67,8 @@ void api_list_reassignments_fail(struct node_request *rq, int error, const char 
     struct kw_list_partition_reassignments_response resp = {.error_code = (int16_t)error,
                                                             .error_message = kw_str_of(text)};
     bool local = error != KW_CLUSTER_AUTHORIZATION_FAILED &&
-                 (!node_request_is_restricted(rq) ||
-                  (node_acls_are_current(rq->node) && node_authorize_cluster(rq, KW_ACL_DESCRIBE)));
+                 (!node_request_is_restricted(rq) || (node_image_is(rq->node, NODE_IMAGE_JOINED) &&
+                                                      node_authorize_cluster(rq, KW_ACL_DESCRIBE)));
     if (local && meta_list_reassignments(rq->node->image, req, &rq->arena, &resp) < 0)
         node_request_reject_no_memory(rq);
     else

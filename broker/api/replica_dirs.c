@@ -19,15 +19,13 @@ enum { MOVES_MAX = 10000 }; /* in one update; the client is told to repeat the o
 static void cancel(struct node_request *rq)
 {
     (void)node_update_cancel(*(struct node_update **)rq->op);
-    node_request_free(rq);
 }
 
 /* *handle is in the request's arena. fn must end the request. */
 static void ask_controller(struct node_request *rq, const Kvorum__DirectoryUpdate *update,
                            struct node_update **handle, node_update_fn *fn, void *arg)
 {
-    rq->op = handle;
-    rq->cancel = cancel;
+    node_request_attach(rq, handle, cancel);
     *handle = node_update_send(rq->node, NODE_UPDATE_DIRECTORY, &update->base, fn, arg);
 }
 
@@ -36,8 +34,6 @@ static const Kvorum__DirectoryResult *take_result(struct node_request *rq, int32
                                                   struct kb_view response)
 {
     ProtobufCMessage *message = NULL;
-    rq->op = NULL;
-    rq->cancel = NULL;
     if (error != KW_NONE || kc_unpack(&kvorum__directory_result__descriptor, &rq->arena, response,
                                       KC_FRAME_BYTES_MAX, &message) < 0)
         return NULL;

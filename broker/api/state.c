@@ -1,4 +1,5 @@
 #include "broker/api/internal.h"
+#include "broker/api/unread.h"
 
 static void state_free(struct node *n)
 {
@@ -8,6 +9,8 @@ static void state_free(struct node *n)
         api_producer_ids_free(n);
     if (n->api->telemetry != NULL)
         api_telemetry_free(n);
+    if (n->api->unread != NULL)
+        api_unread_free(n);
     (void)kb_free(n->api->creations);
     (void)kb_free(n->api->store_checker);
     (void)kb_free(n->api->topic_refusals);

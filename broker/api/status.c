@@ -6,9 +6,11 @@
 #include "broker/api/status_corrupt.h"
 #include "broker/api/status_dirs.h"
 #include "broker/api/status_metrics.h"
+#include "broker/api/status_stalls.h"
 #include "broker/api/txn/txn_status.h"
 #include "broker/node/base/image.h"
 #include "broker/node/base/notices.h"
+#include "broker/node/base/timeouts.h"
 #include "broker/node/hooks.h"
 #include "broker/node/node.h"
 #include "broker/node/peer/discovery.h"
@@ -26,6 +28,7 @@
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/producers.h"
+#include "broker/node/quorum/freshness.h"
 #include "coordinator/metadata/disks/directory.h"
 #include "coordinator/metadata/config/dynamic_config.h"
 
@@ -128,7 +131,8 @@ static Kvorum__StatusPeer *make_peer(struct status_build *b, struct node_peer *p
     SET(w, control_open, link_open(p, NODE_CONTROL));
     SET(w, data_open, link_open(p, NODE_DATA));
     SET(w, dead, p->dead);
-    if (p->refusal_ms != 0 && age(b, p->refusal_ms) < b->n->config.times.broker_session)
+    SET(w, data_stalls, p->data_stalls);
+    if (p->refusal_ms != 0 && age(b, p->refusal_ms) < node_silence_ms(b->n))
         w->refusal = p->refusal;
     w->failure = kc_str(node_route_failure(p, NODE_CONTROL));
     /* Brokers that are not controllers have no control link to each other. */
@@ -366,7 +370,7 @@ static void fill_voters(struct status_build *b)
         if (id >= 0)
             b->resp.voters[b->resp.n_voters++] = id;
     }
-    SET(&b->resp, hears_controller, node_lifecycle_hears_controller(b->n));
+    SET(&b->resp, hears_controller, node_image_is(b->n, NODE_IMAGE_LEASED));
     b->resp.unreachable_voters = array(b, NODE_VOTERS_MAX, sizeof(int32_t));
     if (!b->refused)
         b->resp.n_unreachable_voters =
@@ -461,8 +465,8 @@ static void fill_counters(struct status_build *b)
         {"repaired_bytes", repair.repaired_bytes},
         {"scrub_bytes", repair.scrub_bytes},
         {"scrub_percent", repair.scrub_percent},
-        {"client_memory_bytes", b->n->client_budget.used_bytes},
-        {"client_memory_limit_bytes", b->n->client_budget.limit_bytes},
+        {"client_memory_bytes", b->n->flow.requests.used_bytes},
+        {"client_memory_limit_bytes", b->n->flow.requests.limit_bytes},
         {"data_memory_bytes", b->n->data_budget.used_bytes},
         {"data_memory_limit_bytes", b->n->data_budget.limit_bytes},
         {"producer_ids", node_producers_stats(b->n)->ids},
@@ -644,6 +648,8 @@ static void respond(struct node_request *rq, const void *request, bool fresh)
     fill_events(&b);
     if (!b.refused)
         api_status_dirs(b.n, b.arena, &b.resp);
+    if (b.list)
+        api_status_stalls(b.n, b.arena, &b.resp);
     b.refused |= b.arena->failed;
     if (req->partitions || req->metrics) {
         b.resp.transactions = api_status_open_transactions(rq);
@@ -679,7 +685,7 @@ static void respond_denied(struct node_request *rq)
     SET(&resp, node_id, rq->node->config.node_id);
     resp.state = kc_str(node_state_name(rq->node->state));
     SET(&resp, replicas_catching_up, node_replicas_catching_up(rq->node) > 0); /* no count for it */
-    resp.denied = kc_str(node_acls_are_current(rq->node)
+    resp.denied = kc_str(node_image_is(rq->node, NODE_IMAGE_JOINED)
                              ? "the request needs the Describe permission on the cluster"
                              : "only super.users may ask a node that has not joined the cluster");
     node_request_respond(rq, &resp);

@@ -5,6 +5,7 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/partition/partition.h"
 #include "replication/log/format/scan.h"
+#include "proto/kafka/names.h"
 
 static bool is_corrupt(const struct node_partition *p)
 {
@@ -30,10 +31,11 @@ static Kvorum__StatusNotice *make_notice(struct kb_arena *arena, const struct no
     char *file = segment_of(node_partition_log(p), offset);
     char *text = kb_asprintf("%s-%d is corrupt from offset %lld on, in %s. The broker copies the "
                              "log again once the partition has a leader. If no intact replica can "
-                             "return, see what an election would lose: kvorum leader elect "
-                             "--unclean %s:%d --dry-run",
+                             "return, see what an election would lose: %s",
                              node_partition_topic(p), node_partition_index(p), (long long)offset,
-                             file, node_partition_topic(p), node_partition_index(p));
+                             file,
+                             KW_COMMAND("kvorum leader elect %s:%d --unclean --dry-run",
+                                        node_partition_topic(p), node_partition_index(p)));
     kvorum__status_notice__init(w);
     w->key = kc_str("corrupt-log");
     w->text = kb_arena_strndup(arena, text, strlen(text));

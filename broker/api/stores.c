@@ -134,7 +134,6 @@ static void cancel(struct node_request *rq)
 {
     const struct stores_op *op = rq->op;
     api_state(rq->node)->store_checker->cancel(op->check);
-    node_request_free(rq);
 }
 
 static void on_checked(void *arg, const char *why);
@@ -149,8 +148,7 @@ static void check_next(struct stores_op *op)
         struct meta_store_values values;
         if (!next_values(op, l, &values))
             continue;
-        rq->op = op;
-        rq->cancel = cancel;
+        node_request_attach(rq, op, cancel);
         op->check = checker->check(checker->owner, l->name, &values, on_checked, op);
         return;
     }
@@ -163,8 +161,6 @@ static void on_checked(void *arg, const char *why)
     struct stores_op *op = arg;
     struct node_request *rq = op->rq;
     const char *listener = rq->node->config.listeners[op->next_listener++].name;
-    rq->op = NULL;
-    rq->cancel = NULL;
     if (why == NULL)
         check_next(op);
     else

@@ -1,6 +1,7 @@
 #include "broker/api/api.h"
 
 #include "broker/api/access/access.h"
+#include "broker/api/clients.h"
 #include "broker/api/configs.h"
 #include "broker/api/group/consumer_groups.h"
 #include "broker/api/access/delegation_tokens.h"
@@ -20,6 +21,7 @@
 #include "broker/api/telemetry.h"
 #include "broker/api/txn/transactions.h"
 #include "broker/api/trash.h"
+#include "broker/api/unread.h"
 
 /* Every row declares its authorization check with one of these. See struct node_access. */
 #define OPEN(text)                                                                                 \
@@ -331,6 +333,14 @@ static const struct node_api core[] = {
      .forward = true,
      .controller_level = META_KVORUM_V6,
      .fail = api_private_fail},
+    {.key = KW_API_KVORUM_CLIENTS,
+     .access = NEEDS_CLUSTER(DESCRIBE, "to close connections, also Alter"),
+     .fail = api_private_fail,
+     .handle = api_clients},
+    {.key = KW_API_KVORUM_UNREAD,
+     .access = NEEDS(DESCRIBE, TOPIC, NULL),
+     .fail = api_private_fail,
+     .handle = api_unread},
     {.key = KW_API_DESCRIBE_LOG_DIRS,
      .access = NEEDS_CLUSTER(DESCRIBE, NULL),
      .fail = api_describe_log_dirs_fail,

@@ -94,7 +94,7 @@ static void enqueue(struct node_request *rq, const struct kb_buf *push)
     }
     t->queued_bytes += bytes;
     coord_holdings_add(&t->applications, application, bytes);
-    kb_budget_charge(&n->client_budget, bytes);
+    kb_budget_charge(&n->flow.requests, bytes);
     kb_array_reserve(t->waiting.items, t->waiting.count, t->waiting.capacity);
     t->waiting.items[t->waiting.count++] = kb_block_copy(push->data, push->size);
 }
@@ -113,7 +113,7 @@ void api_telemetry_release(struct node *n, struct api_pushes *pushes)
         size_t bytes = (size_t)pushes->items[i]->size + PUSH_OVERHEAD_BYTES;
         KB_ASSERT(n->api->telemetry->queued_bytes >= bytes);
         n->api->telemetry->queued_bytes -= bytes;
-        kb_budget_give(&n->client_budget, bytes);
+        kb_budget_give(&n->flow.requests, bytes);
         (void)kb_block_unref(pushes->items[i]);
     }
     (void)kb_free(pushes->items);
@@ -126,7 +126,7 @@ void api_telemetry_free(struct node *n)
     struct instance *i = NULL;
     api_telemetry_release(n, &t->waiting);
     KB_ASSERT(t->queued_bytes == 0);
-    kb_budget_give(&n->client_budget, t->instances.count * INSTANCE_BYTES);
+    kb_budget_give(&n->flow.requests, t->instances.count * INSTANCE_BYTES);
     for (size_t cursor = 0; (i = kb_map_next(&t->instances, &cursor, NULL)) != NULL;)
         (void)kb_free(i);
     kb_map_release(&t->instances);
@@ -171,7 +171,7 @@ static struct instance *add_instance(struct node *n, uint64_t key)
         (void)kb_map_remove(&t->instances, i->key);
     } else {
         i = kb_new(struct instance);
-        kb_budget_charge(&n->client_budget, INSTANCE_BYTES);
+        kb_budget_charge(&n->flow.requests, INSTANCE_BYTES);
     }
     *i = (struct instance){.key = key};
     (void)kb_map_put(&t->instances, key, i);

@@ -5,16 +5,20 @@
 
 #include "broker/cli/cli.h"
 #include "broker/cli/cmd/access/credentials.h"
+#include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/profile.h"
 #include "broker/cli/help.h"
 #include "broker/admin/report/client_text.h"
+#include "broker/admin/report/cluster.h"
+#include "broker/admin/util/local.h"
 #include "broker/admin/util/units.h"
 
 enum { CONFIGS_BYTES_MAX = 1 << 20 };
 
 const struct cli_section *const cli_sections[] = {
-    &cli_section_cluster, &cli_section_topics,  &cli_section_schemas, &cli_section_groups,
-    &cli_section_access,  &cli_section_storage, &cli_section_copies,  NULL};
+    &cli_section_cluster, &cli_section_topics, &cli_section_schemas,
+    &cli_section_groups,  &cli_section_access, &cli_section_storage,
+    &cli_section_copies,  &cli_section_setup,  NULL};
 const char *const cli_main_commands[] = {"server", "format", "version", "completion",
                                          "man",    "help",   NULL};
 
@@ -128,6 +132,24 @@ static int run_with_profile(const struct cli_command *c, struct cli_args *args,
     return r;
 }
 
+/* Inside a container, the default port often belongs to the listener for the host. Without a broker
+ * on this machine, it may belong to Apache Kafka, which would log the status request as an error.
+ */
+static int run_without_profile(const struct cli_command *c, const struct cli_args *args)
+{
+    struct cli_args chosen = *args;
+    const bool chooses_itself = c->run == cli_status || c->run == cli_health ||
+                                c->run == cli_quorum_status;
+    const bool chooses =
+        args->bootstrap == cli_default_bootstrap && !args->local && !chooses_itself &&
+        cli_local_address(chosen.local_address, sizeof(chosen.local_address), false);
+    char *address = chooses ? cli_cluster_choose_listener(args) : NULL;
+    chosen.bootstrap = address;
+    int r = cli_command_run(c, address != NULL ? &chosen : args);
+    (void)kb_free(address);
+    return r;
+}
+
 int cli_command_run_online(const struct cli_command *c, struct cli_args *args)
 {
     struct cli_profile profile = {0};
@@ -135,7 +157,7 @@ int cli_command_run_online(const struct cli_command *c, struct cli_args *args)
     if (r == CLI_OK && profile.name != NULL)
         r = run_with_profile(c, args, &profile);
     else if (r == CLI_OK && (r = cli_credentials_load(args, NULL)) == CLI_OK)
-        r = cli_command_run(c, args);
+        r = run_without_profile(c, args);
     (void)cli_security_free(args->security);
     cli_profile_release(&profile);
     return r;

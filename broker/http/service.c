@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "broker/http/listener/listener.h"
-#include "broker/node/base/expiries.h"
 #include "broker/node/base/state.h"
 #include "broker/node/node.h"
 #include "broker/server/certificates.h"
+#include "broker/server/env.h"
 #include "proto/base/err.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
@@ -17,6 +17,7 @@ enum { PUBLISH_MS = 100 };
 struct service {
     const struct srv_config *config;
     void *broker;
+    struct srv_certificates *certificates;    /* borrowed */
     struct http_listener *console, *registry; /* NULL if off */
     struct kb_timer *timer;
     uint32_t replicas_catching_up; /* counted only when the metadata has changed */
@@ -24,15 +25,13 @@ struct service {
 };
 
 /* Takes peers. */
-static void publish_to(struct service *s, struct http_listener *l, const char *name, json_t *peers)
+static void publish_to(struct service *s, struct http_listener *l, enum srv_https_site which,
+                       json_t *peers)
 {
-    struct node *n = srv_service_node(s->broker);
-    char *refusal = NULL;
-    http_listener_publish(l, node_state(n), s->replicas_catching_up, peers);
-    if (http_listener_refusal(l, &refusal))
-        srv_certificates_report_refusal(n, name, refusal);
-    (void)kb_free(refusal);
-    node_expiry_set(n, n->config.node_id, name, http_listener_expiry_ms(l));
+    http_listener_publish(l, node_state(srv_service_node(s->broker)), s->replicas_catching_up,
+                          peers);
+    http_listener_set_stores(l, srv_certificates_https(s->certificates, which),
+                             srv_certificates_query_trust(s->certificates));
 }
 
 static json_t *console_peers(struct node *n)
@@ -58,9 +57,9 @@ static void publish(void *arg)
         s->replicas_catching_up = node_replicas_catching_up(n);
     s->counted_index = index;
     if (s->console != NULL)
-        publish_to(s, s->console, "HTTP", console_peers(n));
+        publish_to(s, s->console, SRV_HTTPS_CONSOLE, console_peers(n));
     if (s->registry != NULL)
-        publish_to(s, s->registry, "REGISTRY", json_array());
+        publish_to(s, s->registry, SRV_HTTPS_REGISTRY, json_array());
     kb_timer_arm(s->timer, PUBLISH_MS);
 }
 
@@ -71,8 +70,23 @@ static void *service_open(struct kb_env *env, const struct srv_config *config, v
     s->broker = srv_node_service.open(env, config, arg);
     if (s->broker == NULL)
         return kb_free(s);
+    s->certificates = srv_env_certificates((struct srv_env *)env);
     s->timer = kb_timer_new(env, publish, s);
     return s;
+}
+
+static struct http_listener *open_site(struct service *s, const struct http_site *site,
+                                       const struct srv_url *url, enum srv_https_site which,
+                                       char **ret_why)
+{
+    char *why = url->tls ? srv_certificates_open_https(s->certificates, which) : NULL;
+    if (why != NULL) {
+        *ret_why = http_listener_failure(site, s->config, why);
+        return kb_free(why);
+    }
+    return http_listener_open(site, url, s->config, srv_service_node(s->broker),
+                              srv_certificates_https(s->certificates, which),
+                              srv_certificates_query_trust(s->certificates), ret_why);
 }
 
 /* The listeners open first, so that probes get a response during a long recovery. */
@@ -80,12 +94,11 @@ static void service_start(void *service, srv_started_fn *started, void *arg)
 {
     struct service *s = service;
     const struct srv_http_setting *http = &s->config->http;
-    struct node *n = srv_service_node(s->broker);
     char *why = NULL;
     if (http->listener.port != 0)
-        s->console = http_listener_open(&http_console_site, &http->listener, s->config, n, &why);
+        s->console = open_site(s, &http_console_site, &http->listener, SRV_HTTPS_CONSOLE, &why);
     if (http->registry.port != 0 && why == NULL)
-        s->registry = http_listener_open(&http_registry_site, &http->registry, s->config, n, &why);
+        s->registry = open_site(s, &http_registry_site, &http->registry, SRV_HTTPS_REGISTRY, &why);
     if (why != NULL) {
         started(arg, -KB_EINVAL, why);
         (void)kb_free(why);

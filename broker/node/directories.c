@@ -10,7 +10,7 @@
 #include "broker/node/private.h"
 #include "broker/node/quorum/files.h"
 #include "broker/node/quorum/relocation.h"
-#include "broker/node/quorum/staleness.h"
+#include "broker/node/quorum/freshness.h"
 #include "coordinator/metadata/disks/directory.h"
 #include "proto/base/quote.h"
 #include "replication/log/dir/copies.h"
@@ -124,7 +124,7 @@ static bool is_below_level(struct node_directories *all, uint64_t now_ms)
 {
     struct node *n = all->node;
     if (n->cluster_id == NULL || meta_image_cluster_id(n->image) == NULL ||
-        !node_image_has_caught_up(n))
+        !node_image_is(n, NODE_IMAGE_NEWEST))
         all->below_level_ms = 0;
     else if (all->below_level_ms == 0)
         all->below_level_ms = now_ms;
@@ -472,6 +472,8 @@ const char *node_directories_tick(struct node *n, uint64_t now_ms)
             log_dir_enable_journal(d->store);
         if (meta_kvorum_at_least(n->image, META_KVORUM_V9))
             log_dir_enable_copies(d->store);
+        if (meta_kvorum_at_least(n->image, META_KVORUM_V11))
+            log_journal_overlap_rolls(log_dir_journal(d->store));
         (void)log_dir_due(d->store, now_ms);
         log_dir_space_tick(d->store, now_ms);
         if (has_level && n->cluster_id != NULL)

@@ -62,10 +62,13 @@ struct node *node_new(struct kb_env *env, const struct node_config *config)
     node_config_copy(&n->config, config);
     n->incarnation = kb_env_random_u64(env) | 1;
     n->process_id = kb_env_random_u64(env) | 1;
-    n->client_budget.limit_bytes = node_share_bytes(config, NODE_SHARE_REQUESTS, 0);
+    kb_flow_init(&n->flow, node_share_bytes(config, NODE_SHARE_RESPONSES, 0));
+    n->flow.requests.limit_bytes = node_share_bytes(config, NODE_SHARE_REQUESTS, 0);
     n->data_budget.limit_bytes = node_share_bytes(config, NODE_SHARE_REPLICATION, 0);
-    n->read_budget.limit_bytes = node_share_bytes(config, NODE_SHARE_READS, 0);
-    n->answer_budget.limit_bytes = node_share_bytes(config, NODE_SHARE_RESPONSES, 0);
+    n->flow.reads.limit_bytes = node_share_bytes(config, NODE_SHARE_READS, 0);
+    n->flow.waiting.limit_bytes = (size_t)(config->memory_max_bytes * NODE_WAITING_PERCENT / 100);
+    n->background_budget.limit_bytes = (size_t)(config->memory_max_bytes / 100 * NODE_TASK_PERCENT);
+    node_holds_init(n);
     n->controller_listener = find_controller_listener(n);
     default_voters(n);
     node_dirs_init(n);
@@ -121,11 +124,10 @@ struct node *node_free(struct node *n)
         node_produce_fail_all(p, REP_FAIL_EPOCH_ENDED);
     node_controller_free(n); /* its surveys hold requests */
     node_clients_free(n);
-    node_holds_free(n);
     if (n->api != NULL)
         n->api_free(n);
     node_hooks_cancel(n);
-    node_yields_free(n);
+    node_requests_cancel(n); /* those that have begun to wait meanwhile */
     node_validator_free(n);
     for (size_t i = 0; i < n->dirs_count; i++)
         node_storage_free(&n->dirs[i]);
@@ -149,6 +151,9 @@ struct node *node_free(struct node *n)
     (void)log_cache_free(n->cache);
     node_hooks_free(n);
     node_tasks_free(n);
+    node_holds_free(n);
+    kb_flow_release(&n->flow);
+    KB_ASSERT(n->background_budget.used_bytes == 0);
     (void)kb_pool_free(n->read_pool);
     node_agreement_free(n);
     node_notices_free(n);
@@ -201,11 +206,11 @@ int32_t node_id(const struct node *n)
  * fit beside them would wait for ever. Frames of replication are not cached. */
 static void make_room_for_frames(struct node *n, struct kb_budget *b, enum node_limit limit)
 {
-    if (b->awaited_bytes > 0 && b == &n->client_budget)
+    if (b->awaited_bytes > 0 && b == &n->flow.requests)
         node_pressure_report(n, limit, b->limit_bytes);
     else if (b->awaited_bytes > 0)
         node_limit_hit(n, limit, b->limit_bytes, NULL);
-    if (b == &n->client_budget && b->awaited_bytes + log_cache_bytes(n->cache) > b->limit_bytes)
+    if (b == &n->flow.requests && b->awaited_bytes + log_cache_bytes(n->cache) > b->limit_bytes)
         log_cache_clear(n->cache);
     b->awaited_bytes = 0;
 }
@@ -216,10 +221,10 @@ static void make_room_for_state(struct node *n, uint64_t now_ms)
     size_t used = coord_memory_bytes(n) + node_share_memory_bytes(n);
     node_producers_tick(n, now_ms, used);
     used += (size_t)(producers->bytes + producers->aborted_bytes);
-    used += node_waiting_bytes(n);
+    used += n->flow.waiting.used_bytes + n->background_budget.used_bytes;
     NODE_CALL_HOOKS(n, fit_memory, n, &used);
     n->data_budget.limit_bytes = node_share_bytes(&n->config, NODE_SHARE_REPLICATION, used);
-    n->read_budget.limit_bytes = node_share_bytes(&n->config, NODE_SHARE_READS, used);
+    n->flow.reads.limit_bytes = node_share_bytes(&n->config, NODE_SHARE_READS, used);
     log_cache_set_limit(n->cache, node_share_bytes(&n->config, NODE_SHARE_CACHE, used));
 }
 
@@ -241,13 +246,17 @@ static void on_tick(void *arg)
 {
     struct node *n = arg;
     uint64_t now_ms = node_now(n);
+    uint64_t elapsed_ms = now_ms - n->tick_ms;
     uint64_t gap_ms = node_clock_tick(n, now_ms);
     kb_timer_arm(n->process->tick, NODE_TICK_MS);
     make_room_for_state(n, now_ms);
     make_room_for_frames(n, &n->data_budget, NODE_LIMIT_REPLICATION_MEMORY);
-    make_room_for_frames(n, &n->client_budget, NODE_LIMIT_REQUEST_MEMORY);
-    if (kb_budget_above(&n->answer_budget, 2))
-        node_pressure_report(n, NODE_LIMIT_RESPONSE_MEMORY, n->answer_budget.limit_bytes / 2);
+    make_room_for_frames(n, &n->flow.requests, NODE_LIMIT_REQUEST_MEMORY);
+    if (kb_flow_applies(&n->flow, KB_FLOW_SHRINK))
+        node_pressure_report(n, NODE_LIMIT_RESPONSE_MEMORY,
+                             kb_flow_threshold(&n->flow, KB_FLOW_SHRINK));
+    kb_flow_tick(&n->flow, gap_ms == 0 ? elapsed_ms : NODE_TICK_MS, node_holds_await_memory(n),
+                 kb_conn_evict);
     node_links_tick(n, now_ms, gap_ms);
     if (node_agreement_update(n, false))
         node_partitions_defaults_changed(n);

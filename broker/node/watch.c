@@ -111,6 +111,7 @@ static struct watched_broker *find_broker(struct node_watch *w, int32_t id)
 static void record_failover(struct node *n, const struct node_event *fenced)
 {
     const struct node_events *events = &n->watch->events;
+    const struct node_peer *p = node_peer_find(n, fenced->node_id);
     int64_t took_ms = fenced->silent_ms;
     for (size_t i = node_events_count(events); i > 0; i--) {
         const struct node_event *e = node_events_at(events, i - 1);
@@ -120,7 +121,7 @@ static void record_failover(struct node *n, const struct node_event *fenced)
             return;
         if (e->kind == NODE_EVENT_UNFENCED || e->kind == NODE_EVENT_PEER_BACK)
             break;
-        if (e->kind == NODE_EVENT_LINK_LOST)
+        if (e->kind == NODE_EVENT_LINK_LOST && (p == NULL || !p->fell_silent))
             took_ms = (int64_t)(fenced->mono_ms - e->mono_ms);
     }
     if (took_ms >= 0)
@@ -131,8 +132,10 @@ static void tell_fenced(struct node *n, const struct meta_broker *b)
 {
     struct node_event e = event_of(n, b->fenced ? NODE_EVENT_FENCED : NODE_EVENT_UNFENCED, b->id);
     struct node_peer *p = node_peer_find(n, b->id);
-    if (b->fenced && p != NULL && p->heard_ms != 0 && e.mono_ms >= p->heard_ms)
-        e.silent_ms = (int64_t)(e.mono_ms - p->heard_ms);
+    /* Two brokers without a vote share only data links. */
+    uint64_t heard_ms = p == NULL ? 0 : p->seen_ms > p->heard_ms ? p->seen_ms : p->heard_ms;
+    if (b->fenced && heard_ms != 0 && e.mono_ms >= heard_ms)
+        e.silent_ms = (int64_t)(e.mono_ms - heard_ms);
     if (b->fenced && n->watch->controller == n->config.node_id)
         record_failover(n, &e);
     node_events_add(&n->watch->events, &e);

@@ -44,16 +44,16 @@ static void on_opened(struct node *n, struct node_peer *p, struct node_link *l)
 static void on_closed(struct node *n, struct node_peer *p, struct node_link *l)
 {
     if (l->purpose == NODE_DATA) {
-        if (l->dialled) {
-            node_peer_suspect(n, p->id);
-        } else {
+        if (!l->dialled)
             node_replicate_link_closed(n, l);
-        }
+        else if (!p->fell_silent && !l->timed_out)
+            node_peer_suspect(n, p->id);
         return;
     }
     node_watch_link(n, p);
     node_quorum_link_closed(n, p, l);
-    node_controller_link(n, p);
+    if (node_peer_link(p, NODE_CONTROL) == NULL) /* the other link may be just as silent */
+        node_controller_link(n, p);
     node_lifecycle_link(n, p);
 }
 

@@ -3,10 +3,11 @@
 #include <openssl/ssl.h>
 
 #include "broker/api/stores.h"
+#include "broker/node/base/expiries.h"
 #include "broker/node/base/notices.h"
 #include "broker/node/base/state.h"
 #include "broker/server/net/tls.h"
-#include "broker/server/store_load.h"
+#include "broker/server/renewal.h"
 #include "broker/tls/certificate.h"
 #include "coordinator/metadata/config/dynamic_config.h"
 #include "proto/base/assert.h"
@@ -16,14 +17,19 @@
 
 #define DAY_MS ((int64_t)86400000)
 
-enum { CONFIGS_POLL_MS = 100 };
+enum {
+    CONFIGS_POLL_MS = 100,
+    UNSTABLE_RETRY_MS = 100,
+    LISTENERS_MAX = SRV_LISTENERS_MAX + SRV_HTTPS_SITES,
+    QUERY_CAS_MAX = 16, /* they travel with each query of the console */
+};
 
 struct listener {
-    struct kb_job reload;
     struct srv_certificates *owner;
     const struct srv_listener_setting *setting;
-    struct srv_tls tls;
-    struct kb_timer *timer;
+    const char *const *hosts;   /* as in srv_store_load */
+    struct srv_tls tls;         /* for HTTPS, only its context */
+    struct tls_digests digests; /* of the files in use */
     struct kb_log_rate expiry_rate;
     int64_t expiry_ms;
     char *warnings;                 /* about the stores in use; may be NULL */
@@ -34,12 +40,21 @@ struct listener {
      * renewals older, so a comparison with them says nothing. Never for a controller: its values
      * may not have been tried, and its own stores must work for it to get this far. */
     bool restoring;
-    bool loading;
+};
 
-    /* The job's while it runs. */
-    uint64_t fingerprint; /* of the files as last tried */
-    bool forced;
-    struct srv_store_load load;
+struct https_site {
+    struct srv_listener_setting setting;
+    const char *hosts[SRV_HTTP_URLS_MAX + 1];
+    struct listener *listener; /* NULL until it is opened */
+};
+
+/* The job's while it runs. */
+struct reload {
+    struct kb_job job;
+    struct srv_certificates *owner;
+    struct srv_renewal parts[LISTENERS_MAX]; /* in the order of the listeners */
+    size_t count;                            /* 0 while it does not run */
+    bool stable;
 };
 
 /* A trial of stores that an admin request wants to set. */
@@ -56,8 +71,13 @@ struct srv_certificates {
     struct kb_env *env;
     const struct srv_config *config;
     struct node *node; /* may be NULL */
-    struct listener listeners[SRV_LISTENERS_MAX];
-    size_t count;
+    struct listener listeners[LISTENERS_MAX];
+    size_t count;     /* of Kafka's protocol, which come first */
+    size_t all_count; /* with those of HTTPS */
+    struct https_site sites[SRV_HTTPS_SITES];
+    char *query_trust; /* see srv_certificates_query_trust */
+    struct reload reload;
+    struct kb_timer *reload_timer;
     struct listener *controller; /* NULL if nodes talk in plaintext */
     bool dials_plaintext;
     struct kb_timer *configs_timer;
@@ -67,29 +87,6 @@ struct srv_certificates {
 
 /* ---- reloading ---- */
 
-static int load_if_changed(struct kb_job *job, struct kb_fs *fs)
-{
-    struct listener *l = (struct listener *)job;
-    uint64_t fingerprint = srv_store_load_fingerprint(&l->load);
-    if (fingerprint != l->fingerprint || l->forced)
-        srv_store_load_run(&l->load);
-    l->fingerprint = fingerprint;
-    return 0;
-}
-
-void srv_certificates_report_refusal(struct node *node, const char *listener, const char *why)
-{
-    char *key = kb_asprintf("reload:%s", listener);
-    if (why != NULL)
-        (void)node_notice_set(node, key, NODE_NOTICE_WARNING,
-                              "listener %s keeps its previous certificates: %s. Correct the files "
-                              "before this node restarts.",
-                              listener, why);
-    else
-        (void)node_notice_clear(node, key);
-    (void)kb_free(key);
-}
-
 static void report(const struct listener *l)
 {
     struct node *node = l->owner->node;
@@ -97,13 +94,23 @@ static void report(const struct listener *l)
     if (node == NULL)
         return;
     char *stores_key = kb_asprintf("stores:%s", name);
+    char *refusal_key = kb_asprintf(TLS_REFUSAL_NOTICE "%s", name);
     if (l->warnings != NULL)
         (void)node_notice_set(node, stores_key, NODE_NOTICE_WARNING, "listener %s: %s", name,
                               l->warnings);
     else
         (void)node_notice_clear(node, stores_key);
+    if (l->refusal != NULL)
+        (void)node_notice_set(node, refusal_key, NODE_NOTICE_WARNING,
+                              "listener %s keeps its previous certificates: %s. Correct the files "
+                              "before this node restarts.",
+                              name, l->refusal);
+    else
+        (void)node_notice_clear(node, refusal_key);
+    if (l >= &l->owner->listeners[l->owner->count])
+        node_expiry_set(node, node->config.node_id, name, l->expiry_ms);
     (void)kb_free(stores_key);
-    srv_certificates_report_refusal(node, name, l->refusal);
+    (void)kb_free(refusal_key);
 }
 
 static long long days_left(const struct listener *l)
@@ -111,72 +118,124 @@ static long long days_left(const struct listener *l)
     return (l->expiry_ms - kb_env_wall_ms(l->owner->env)) / DAY_MS;
 }
 
-static void watch(struct listener *l)
+static void warn_of_expiry(struct listener *l)
 {
-    const struct srv_config *config = l->owner->config;
     uint64_t suppressed = 0;
     if (days_left(l) < TLS_EXPIRY_WARNING_DAYS &&
         kb_log_rate_allow(&l->expiry_rate, kb_env_now_ms(l->owner->env), DAY_MS, &suppressed))
         kb_log_warn("server", "event=certificate_expiring listener=%s days_left=%lld",
                     l->setting->name, days_left(l));
-    kb_timer_arm(l->timer, l->values_changed
-                               ? 0
-                               : (uint64_t)srv_config_int(config, "kvorum.ssl.reload.interval.ms"));
 }
 
-static void on_loaded(struct kb_job *job, int result)
+/* Before any connection has the listener's context. */
+static void keep_query_trust(const struct listener *l, const struct srv_store_values *values)
 {
-    struct listener *l = (struct listener *)job;
-    if (l->load.loaded != NULL) {
-        SSL_CTX_free(l->tls.context);
-        l->tls.context = l->load.loaded;
-        l->expiry_ms = l->load.expiry_ms;
-        l->load.loaded = NULL;
+    struct srv_certificates *c = l->owner;
+    if (l->setting != c->config->http.client)
+        return;
+    c->query_trust = kb_free(c->query_trust);
+    if (!srv_store_values_have_trust(values))
+        c->query_trust = tls_context_trusted_pem(l->tls.context, QUERY_CAS_MAX);
+}
+
+static void take_stores(struct listener *l, struct srv_renewal *part)
+{
+    SSL_CTX_free(l->tls.context);
+    l->tls.context = part->load.loaded;
+    l->digests = part->tried;
+    l->expiry_ms = part->load.expiry_ms;
+    (void)kb_free(l->warnings);
+    l->warnings = part->load.warnings;
+    part->load.loaded = NULL;
+    part->load.warnings = NULL;
+}
+
+static void take_result(struct listener *l, struct srv_renewal *part)
+{
+    const char *error = part->load.error;
+    if (part->load.loaded != NULL) {
+        take_stores(l, part);
+        keep_query_trust(l, &part->load.values);
         l->restoring &= l->values_changed;
         kb_log_info("server", "event=certificate_reloaded listener=%s days_left=%lld",
                     l->setting->name, days_left(l));
-        (void)kb_free(l->warnings);
-        l->warnings = l->load.warnings;
-        l->load.warnings = NULL;
         if (l->warnings != NULL)
             kb_log_warn("server", "event=certificate_warning listener=%s why=%s", l->setting->name,
                         KB_QUOTE(l->warnings));
-    } else if (l->load.error != NULL &&
-               (l->refusal == NULL || strcmp(l->load.error, l->refusal) != 0)) {
+    } else if (error != NULL && (l->refusal == NULL || strcmp(error, l->refusal) != 0)) {
         kb_log_warn("server",
                     "event=certificate_reload_failed listener=%s why=%s hint=\"the previous stores "
                     "remain in use\"",
-                    l->setting->name, KB_QUOTE(l->load.error));
+                    l->setting->name, KB_QUOTE(error));
     }
     (void)kb_free(l->refusal);
-    l->refusal = l->load.error;
-    l->load.error = NULL;
-    srv_store_load_release(&l->load);
-    l->loading = false;
+    l->refusal = part->load.error;
+    part->load.error = NULL;
     report(l);
-    watch(l);
+    warn_of_expiry(l);
+}
+
+static uint64_t reload_interval_ms(const struct srv_certificates *c)
+{
+    return (uint64_t)srv_config_int(c->config, "kvorum.ssl.reload.interval.ms");
+}
+
+static int run_reload(struct kb_job *job, struct kb_fs *fs)
+{
+    struct reload *r = (struct reload *)job;
+    r->stable = srv_renewal_run(r->parts, r->count);
+    return 0;
+}
+
+static void on_reloaded(struct kb_job *job, int result)
+{
+    struct reload *r = (struct reload *)job;
+    struct srv_certificates *c = r->owner;
+    uint64_t wait_ms = reload_interval_ms(c);
+    for (size_t i = 0; i < r->count; i++) {
+        struct listener *l = &c->listeners[i];
+        if (r->stable)
+            take_result(l, &r->parts[i]);
+        else
+            l->values_changed |= r->parts[i].forced;
+        wait_ms = l->values_changed ? 0 : wait_ms;
+        srv_store_load_release(&r->parts[i].load);
+    }
+    r->count = 0;
+    kb_timer_arm(c->reload_timer, r->stable ? wait_ms : UNSTABLE_RETRY_MS);
 }
 
 static void start_reload(void *arg)
 {
-    struct listener *l = arg;
-    struct meta_store_values values;
-    for (int i = 0; i < META_STORE_KEYS; i++)
-        values.of[i] = l->values.of[i];
-    srv_store_load_init(&l->load, l->owner->config, l->setting, &values,
-                        l->restoring ? NULL : l->tls.context);
-    /* Refused files are tried again, because the result also depends on the time. */
-    l->forced = l->values_changed || l->refusal != NULL;
-    l->values_changed = false;
-    l->loading = true;
-    l->reload = (struct kb_job){.run = load_if_changed, .done = on_loaded};
-    kb_env_job(l->owner->env, &l->reload);
+    struct srv_certificates *c = arg;
+    struct reload *r = &c->reload;
+    KB_ASSERT(r->count == 0);
+    for (; r->count < c->all_count; r->count++) {
+        struct listener *l = &c->listeners[r->count];
+        struct srv_renewal *part = &r->parts[r->count];
+        struct meta_store_values values;
+        for (int i = 0; i < META_STORE_KEYS; i++)
+            values.of[i] = l->values.of[i];
+        /* Refused files are tried again, because the result also depends on the time. */
+        *part = (struct srv_renewal){.in_use = l->digests,
+                                     .forced = l->values_changed || l->refusal != NULL,
+                                     .independent = l->restoring};
+        srv_store_load_init(&part->load, c->config, l->setting, &values,
+                            l->restoring ? NULL : l->tls.context);
+        part->load.hosts = l->hosts;
+        l->values_changed = false;
+    }
+    r->job = (struct kb_job){.run = run_reload, .done = on_reloaded};
+    if (r->count > 0)
+        kb_env_job(c->env, &r->job);
+    else
+        kb_timer_arm(c->reload_timer, reload_interval_ms(c));
 }
 
 static void reload_soon(struct listener *l)
 {
-    if (!l->loading)
-        kb_timer_arm(l->timer, 0);
+    if (l->owner->reload.count == 0)
+        kb_timer_arm(l->owner->reload_timer, 0);
 }
 
 /* ---- dynamic configs ---- */
@@ -265,7 +324,7 @@ void srv_certificates_attach(struct srv_certificates *c, struct node *node)
     api_stores_attach(node, &(struct api_store_checker){start_check, cancel_check, c});
     c->configs_timer = kb_timer_new(c->env, follow_configs, c);
     kb_timer_arm(c->configs_timer, CONFIGS_POLL_MS);
-    for (size_t i = 0; i < c->count; i++)
+    for (size_t i = 0; i < c->all_count; i++)
         report(&c->listeners[i]);
 }
 
@@ -277,10 +336,9 @@ static void add_listener(struct srv_certificates *c, const struct srv_listener_s
     const char *mode = srv_config_text(c->config, "kvorum.peer.tls.mode");
     l->owner = c;
     l->setting = setting;
-    l->fingerprint = setting->tls_fingerprint;
+    l->digests = setting->tls_digests;
     l->warnings = setting->tls_warnings != NULL ? kb_strdup(setting->tls_warnings) : NULL;
     l->expiry_ms = tls_context_expiry_ms(setting->tls_context);
-    l->timer = kb_timer_new(c->env, start_reload, l);
     (void)SSL_CTX_up_ref(setting->tls_context);
     l->tls.context = setting->tls_context;
     l->tls.rules = setting->protocol == NODE_SSL ? setting->principal_rules : NULL;
@@ -291,7 +349,8 @@ static void add_listener(struct srv_certificates *c, const struct srv_listener_s
         l->tls.accepts_plaintext = strcmp(mode, "require") != 0;
     }
     srv_tls_init(&l->tls, setting->name);
-    watch(l);
+    keep_query_trust(l, &l->values);
+    warn_of_expiry(l);
 }
 
 struct srv_certificates *srv_certificates_new(struct kb_env *env, const struct srv_config *config)
@@ -304,22 +363,35 @@ struct srv_certificates *srv_certificates_new(struct kb_env *env, const struct s
         if (node_protocol_has_tls(config->listeners[i].protocol))
             add_listener(c, &config->listeners[i]);
     }
-    return c->count > 0 ? c : kb_free(c);
+    if (c->count == 0 && !config->http.listener.tls && !config->http.registry.tls)
+        return kb_free(c);
+    c->all_count = c->count;
+    c->reload.owner = c;
+    c->reload_timer = kb_timer_new(env, start_reload, c);
+    kb_timer_arm(c->reload_timer, reload_interval_ms(c));
+    return c;
 }
 
 struct srv_certificates *srv_certificates_free(struct srv_certificates *c)
 {
-    for (size_t i = 0; c != NULL && i < c->count; i++) {
+    if (c == NULL)
+        return NULL;
+    for (size_t i = 0; i < c->all_count; i++) {
         struct listener *l = &c->listeners[i];
-        srv_tls_release(&l->tls);
-        srv_store_load_release(&l->load);
+        if (i < c->count)
+            srv_tls_release(&l->tls);
+        else
+            SSL_CTX_free(l->tls.context);
+        srv_store_load_release(&c->reload.parts[i].load);
         srv_store_values_release(&l->values);
         (void)kb_free(l->warnings);
         (void)kb_free(l->refusal);
-        (void)kb_timer_free(l->timer);
     }
-    for (struct check *k = c != NULL ? LIST_FIRST(&c->checks) : NULL, *next = NULL; k != NULL;
-         k = next) {
+    for (size_t i = 0; i < SRV_HTTPS_SITES; i++)
+        (void)kb_free(c->sites[i].setting.name);
+    (void)kb_free(c->query_trust);
+    (void)kb_timer_free(c->reload_timer);
+    for (struct check *k = LIST_FIRST(&c->checks), *next = NULL; k != NULL; k = next) {
         next = LIST_NEXT(k, entries);
         check_free(k);
     }
@@ -338,6 +410,46 @@ int64_t srv_certificates_expiry_ms(struct srv_certificates *c, const char *liste
 {
     const struct listener *l = find(c, listener);
     return l != NULL ? l->expiry_ms : 0;
+}
+
+/* ---- HTTPS ---- */
+
+char *srv_certificates_open_https(struct srv_certificates *c, enum srv_https_site which)
+{
+    const struct srv_http_setting *http = &c->config->http;
+    struct https_site *site = &c->sites[which];
+    struct srv_renewal first = {.forced = true};
+    KB_ASSERT(site->setting.name == NULL);
+    site->setting = (struct srv_listener_setting){
+        .name = kb_strdup(which == SRV_HTTPS_CONSOLE ? "HTTP" : "REGISTRY"),
+        .advertised_host = which == SRV_HTTPS_REGISTRY ? http->client->advertised_host : NULL,
+        .tls = http->tls};
+    for (size_t i = 0; i < http->urls_count; i++)
+        site->hosts[i] = http->urls[i].host;
+    srv_store_load_init(&first.load, c->config, &site->setting, &(struct meta_store_values){0},
+                        NULL);
+    (void)srv_renewal_run(&first, 1); /* the next reload notices a change meanwhile */
+    char *why = first.load.error != NULL ? kb_strdup(first.load.error) : NULL;
+    if (why == NULL) {
+        site->listener = &c->listeners[c->all_count++];
+        *site->listener =
+            (struct listener){.owner = c, .setting = &site->setting, .hosts = site->hosts};
+        take_stores(site->listener, &first);
+        report(site->listener);
+    }
+    srv_store_load_release(&first.load);
+    return why;
+}
+
+SSL_CTX *srv_certificates_https(const struct srv_certificates *c, enum srv_https_site which)
+{
+    const struct listener *l = c != NULL ? c->sites[which].listener : NULL;
+    return l != NULL ? l->tls.context : NULL;
+}
+
+const char *srv_certificates_query_trust(const struct srv_certificates *c)
+{
+    return c != NULL ? c->query_trust : NULL;
 }
 
 /* ---- certificates of nodes ---- */

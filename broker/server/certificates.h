@@ -18,8 +18,15 @@ struct srv_certificates *srv_certificates_free(struct srv_certificates *c);
 /* Follows this node's dynamic configs of stores, tries new ones for it, and shows warnings and
  * refused reloads in its status. NULL ends that. */
 void srv_certificates_attach(struct srv_certificates *c, struct node *node);
-/* Shows in the node's status why a listener has not reloaded its stores. NULL for why ends that. */
-void srv_certificates_report_refusal(struct node *node, const char *listener, const char *why);
+
+enum srv_https_site { SRV_HTTPS_CONSOLE, SRV_HTTPS_REGISTRY, SRV_HTTPS_SITES };
+/* Loads the stores of a site that uses TLS, and from then on reloads them with the others. Once per
+ * site; it blocks. NULL, or a new error. */
+char *srv_certificates_open_https(struct srv_certificates *c, enum srv_https_site which);
+/* These two results are borrowed until the loop continues. NULL if the site is not open. */
+SSL_CTX *srv_certificates_https(const struct srv_certificates *c, enum srv_https_site which);
+/* The CAs in use on the listener that HTTP queries connect to, as PEM. NULL: read its settings. */
+const char *srv_certificates_query_trust(const struct srv_certificates *c);
 
 /* NULL means plaintext. listener may be NULL. */
 const struct srv_transport *srv_certificates_transport(struct srv_certificates *c,

@@ -148,6 +148,8 @@ json_t *srv_recovery_run(const char *action, bool force, int argc, char *const *
     kb_log_set_level(KB_LOG_WARN);
     srv_config_init(&c);
     srv_config_load(&c, &this_machine, argc, argv, environ);
+    if (srv_config_load_packaged(&c) && c.files_read != NULL)
+        (void)fprintf(stderr, "kvorum: read %s\n", c.files_read);
     srv_config_finish(&c);
     json_t *report = run_with(&c, options, approve, arg);
     srv_config_release(&c);

@@ -371,6 +371,7 @@ static int report(const struct srv_config *c)
             return status;
         (void)printf("configuration is sound: node %d, %zu voters, data in %s\n", (int)c->node_id,
                      c->voters_count, srv_config_text(c, "log.dirs"));
+        (void)printf("read %s\n", c->files_read != NULL ? c->files_read : "no configuration file");
     }
     return 0;
 }
@@ -387,6 +388,8 @@ static int main_with(struct srv_config *c, int argc, char *const *argv, char *co
         kb_buf_release(&text);
         return 0;
     }
+    if (c->check_only)
+        (void)srv_config_load_packaged(c);
     srv_config_finish(c);
     int status = report(c);
     if (status != 0 || c->check_only)

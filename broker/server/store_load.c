@@ -157,6 +157,12 @@ static const char *dynamic_value(const void *values, const char *key)
     return NULL;
 }
 
+bool srv_store_values_have_trust(const struct srv_store_values *v)
+{
+    const struct tls_settings dynamic = tls_settings_of(dynamic_value, v);
+    return tls_settings_have_trust(&dynamic);
+}
+
 static void override(const char **setting, const char *dynamic)
 {
     if (dynamic != NULL)
@@ -179,10 +185,10 @@ static struct tls_settings settings_of(const struct srv_store_load *l)
     return s;
 }
 
-uint64_t srv_store_load_fingerprint(const struct srv_store_load *l)
+struct tls_digests srv_store_load_digests(const struct srv_store_load *l)
 {
     const struct tls_settings settings = settings_of(l);
-    return tls_settings_fingerprint(&settings);
+    return tls_settings_digests(&settings);
 }
 
 /* NULL, or a new sentence on why the loaded stores must not replace the current ones. */
@@ -191,6 +197,8 @@ static char *check_replacement(const struct srv_store_load *l)
     /* On the controller listener a node id may take the host's place, so check_links decides. */
     char *why = tls_trial_certificate(l->current, l->loaded,
                                       l->setting->controller ? NULL : l->setting->advertised_host);
+    for (size_t i = 0; why == NULL && l->hosts != NULL && l->hosts[i] != NULL; i++)
+        why = tls_trial_certificate(l->current, l->loaded, l->hosts[i]);
     return why == NULL && l->setting->tls_for_links ? check_links(l) : why;
 }
 
@@ -205,6 +213,11 @@ void srv_store_load_run(struct srv_store_load *l)
         l->expiry_ms = tls_context_expiry_ms(l->loaded);
         return;
     }
+    srv_store_load_discard(l);
+}
+
+void srv_store_load_discard(struct srv_store_load *l)
+{
     SSL_CTX_free(l->loaded);
     l->loaded = NULL;
     l->warnings = kb_free(l->warnings);

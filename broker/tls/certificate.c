@@ -1,10 +1,23 @@
 #include "broker/tls/certificate.h"
 
 #include <arpa/inet.h>
+#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 #include <time.h>
 
+#include "proto/base/assert.h"
 #include "proto/base/bytes.h"
+
+void tls_certificate_append_pem(const X509 *certificate, struct kb_buf *to)
+{
+    BIO *memory = BIO_new(BIO_s_mem());
+    char *text = NULL;
+    int written = memory != NULL ? PEM_write_bio_X509(memory, certificate) : 0;
+    KB_ASSERT(written == 1);
+    long size = BIO_get_mem_data(memory, &text);
+    kb_buf_append(to, text, (size_t)size);
+    BIO_free(memory);
+}
 
 /* Java prints all other attributes, even the e-mail address, as OID=#hex. */
 static const char *keyword_of(int nid)

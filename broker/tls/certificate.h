@@ -7,12 +7,18 @@
 
 /* What a certificate says. None of these functions verifies it. */
 
+struct kb_buf;
+
+void tls_certificate_append_pem(const X509 *certificate, struct kb_buf *to);
+
 /* The subject as Java prints it (RFC 2253), so that Kafka's ACLs and mapping rules still match.
  * Control characters are escaped as \XX. The caller frees the result. */
 char *tls_certificate_subject(const X509 *certificate);
 /* In ms since 1970. */
 int64_t tls_certificate_expiry_ms(const X509 *certificate);
 #define TLS_EXPIRY_WARNING_DAYS 21
+/* With a listener's name, the key of the notice that it has not taken its changed stores. */
+#define TLS_REFUSAL_NOTICE "reload:"
 /* Whether it is valid for a host name or an IP address. The common name counts only if there is no
  * DNS name, or with always_common_name. */
 bool tls_certificate_has_name(X509 *certificate, const char *name, bool always_common_name);

@@ -59,18 +59,28 @@ bool tls_settings_have_trust(const struct tls_settings *s)
     return value_of(s->truststore_location) != NULL || value_of(s->truststore_certificates) != NULL;
 }
 
-uint64_t tls_settings_fingerprint(const struct tls_settings *s)
+struct tls_digests tls_settings_digests(const struct tls_settings *s)
 {
-    const char *const paths[] = {s->keystore_location, s->key_location, s->truststore_location};
-    uint64_t sum = 0;
-    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+    const char *const paths[TLS_FILES] = {s->keystore_location, s->key_location,
+                                          s->truststore_location};
+    struct tls_digests digests = {0};
+    for (size_t i = 0; i < TLS_FILES; i++) {
         struct kb_buf file = {0};
         uint8_t digest[EVP_MAX_MD_SIZE] = {0};
         if (value_of(paths[i]) != NULL && tls_read_file(paths[i], &file) == NULL)
             (void)EVP_Digest(file.data, file.size, digest, NULL, EVP_sha256(), NULL);
-        sum = sum * 31 + kb_get_be64(digest);
+        digests.of[i] = kb_get_be64(digest);
         tls_wipe(&file);
     }
+    return digests;
+}
+
+uint64_t tls_settings_fingerprint(const struct tls_settings *s)
+{
+    const struct tls_digests digests = tls_settings_digests(s);
+    uint64_t sum = 0;
+    for (size_t i = 0; i < TLS_FILES; i++)
+        sum = sum * 31 + digests.of[i];
     return sum;
 }
 
@@ -404,6 +414,18 @@ int64_t tls_context_expiry_ms(SSL_CTX *context)
     (void)SSL_CTX_select_current_cert(context, first);
     ERR_clear_error();
     return earliest_ms;
+}
+
+char *tls_context_trusted_pem(SSL_CTX *context, int count_max)
+{
+    STACK_OF(X509) *cas = X509_STORE_get1_all_certs(SSL_CTX_get_cert_store(context));
+    struct kb_buf text = {0};
+    for (int i = 0; sk_X509_num(cas) <= count_max && i < sk_X509_num(cas); i++)
+        tls_certificate_append_pem(sk_X509_value(cas, i), &text);
+    char *pem = text.size > 0 ? kb_strndup((const char *)text.data, text.size) : NULL;
+    kb_buf_release(&text);
+    sk_X509_pop_free(cas, X509_free);
+    return pem;
 }
 
 bool tls_expect_host(SSL *ssl, const char *host, bool verify)

@@ -30,6 +30,12 @@ struct tls_settings tls_settings_of(const char *(*lookup)(const void *arg, const
                                     const void *arg);
 bool tls_settings_have_key(const struct tls_settings *s);
 bool tls_settings_have_trust(const struct tls_settings *s);
+/* A digest of the contents of each file that the settings name. 0 if unset or unreadable. */
+enum { TLS_FILES = 3 };
+struct tls_digests {
+    uint64_t of[TLS_FILES];
+};
+struct tls_digests tls_settings_digests(const struct tls_settings *s);
 /* Changes when the contents of one of the files do. */
 uint64_t tls_settings_fingerprint(const struct tls_settings *s);
 
@@ -52,6 +58,9 @@ char *tls_context_configure(SSL_CTX *context, const struct tls_settings *s, enum
 /* The earliest expiry in the context's own chains, in ms since 1970. 0 without a certificate.
  * No other thread may be using the context. */
 int64_t tls_context_expiry_ms(SSL_CTX *context);
+/* The CAs that it has from its trust store, as PEM in a new string. NULL if it has none, or more
+ * than count_max. No other thread may be using the context. */
+char *tls_context_trusted_pem(SSL_CTX *context, int count_max);
 
 /* Sends host as the server name and, with verify, requires a certificate for it. False if it is
  * not a valid name or IP address. */

@@ -74,7 +74,8 @@ struct group_offset {
     int32_t leader_epoch;
     int64_t offset;
     int64_t commit_wall_ms;
-    int64_t expire_wall_ms; /* -1: by retention */
+    int64_t expire_wall_ms;  /* -1: by retention */
+    int64_t changed_wall_ms; /* of the last commit that moved it, or later; not in the record */
     struct kb_uuid topic_id;
     struct kw_str metadata;
 };

@@ -4,12 +4,20 @@
  * fields that most offsets do not need live in a parallel array that is allocated on first use. */
 #include "coordinator/groups/group.h"
 
+/* A consumer that is stuck may keep committing the same offset. The time for which it has done so
+ * shares a word with the commit's time, which is therefore limited to the year 2527. */
+enum { COMMIT_BITS = 45, REPEATED_BITS = 19 };
+#define COMMIT_MS_MAX ((INT64_C(1) << (COMMIT_BITS - 1)) - 1)
+#define REPEATED_S_MAX ((INT64_C(1) << REPEATED_BITS) - 1) /* six days */
+
 struct group_offset_entry {
     int32_t partition;
     int32_t leader_epoch;
     int64_t offset;
-    int64_t commit_wall_ms;
+    __extension__ int64_t commit_wall_ms : COMMIT_BITS;
+    __extension__ uint64_t repeated_s : REPEATED_BITS;
 };
+_Static_assert(sizeof(struct group_offset_entry) == 24, "the memory of an offset");
 
 /* Present if the offset has metadata, its own expiry time, or another topic id than its topic. */
 struct group_offset_extra {
@@ -51,6 +59,7 @@ struct group_offset group_offset_at(const struct group_topic *t, size_t index)
         .leader_epoch = e->leader_epoch,
         .offset = e->offset,
         .commit_wall_ms = e->commit_wall_ms,
+        .changed_wall_ms = (int64_t)e->commit_wall_ms - 1000 * (int64_t)e->repeated_s,
         .expire_wall_ms = x != NULL ? x->expire_wall_ms : -1,
         .topic_id = x != NULL ? x->topic_id : t->id,
         .metadata = x != NULL && x->metadata_size > 0
@@ -157,12 +166,27 @@ static void shift(struct group_topic *t, size_t from, size_t to)
         memmove(&t->extras[to], &t->extras[from], (t->count - from) * sizeof(void *));
 }
 
+static int64_t clamp(int64_t value, int64_t min, int64_t max)
+{
+    return value < min ? min : value > max ? max : value;
+}
+
+/* Whole seconds of both times, so that frequent commits add up. */
+static int64_t repeated_s(const struct group_offset_entry *e, int64_t commit_wall_ms)
+{
+    return clamp((int64_t)e->repeated_s + commit_wall_ms / 1000 - (int64_t)e->commit_wall_ms / 1000,
+                 0, REPEATED_S_MAX);
+}
+
 void group_offset_put(struct group *g, struct kw_str topic, int32_t partition,
                       const struct kw_offset_commit_value *value)
 {
     struct group_topic *t = topic_add(g, topic, &value->topic_id);
     size_t i = position_of(t, partition);
-    if (i == t->count || t->entries[i].partition != partition) {
+    int64_t commit_wall_ms = clamp(value->commit_timestamp, -COMMIT_MS_MAX, COMMIT_MS_MAX);
+    bool exists = i < t->count && t->entries[i].partition == partition;
+    bool repeats = exists && t->entries[i].offset == value->offset;
+    if (!exists) {
         if (t->count == t->capacity)
             topic_resize(g, t);
         shift(t, i, i + 1);
@@ -176,7 +200,8 @@ void group_offset_put(struct group *g, struct kw_str topic, int32_t partition,
         .partition = partition,
         .leader_epoch = value->leader_epoch,
         .offset = value->offset,
-        .commit_wall_ms = value->commit_timestamp,
+        .commit_wall_ms = commit_wall_ms,
+        .repeated_s = repeats ? (uint64_t)repeated_s(&t->entries[i], commit_wall_ms) : 0,
     };
     extra_set(g, t, i, extra_new(t, value));
 }

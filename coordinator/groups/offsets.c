@@ -308,7 +308,7 @@ int group_shard_commit_txn(struct group_shard *s, struct coord_now now, int16_t 
 /* ---- OffsetFetch
  * ----------------------------------------------------------------------------- */
 
-static void fill_offset(const struct group_offset *o,
+static void fill_offset(const struct group_offset *o, bool with_changed,
                         struct kw_offset_fetch_response_group_topic_partition *ret)
 {
     ret->committed_offset = -1;
@@ -318,6 +318,7 @@ static void fill_offset(const struct group_offset *o,
     ret->committed_offset = o->offset;
     ret->committed_leader_epoch = group_client_epoch(o->leader_epoch);
     ret->metadata = o->metadata;
+    ret->changed_ms = with_changed ? o->changed_wall_ms : 0;
 }
 
 static int new_partitions(struct kb_arena *arena, size_t count,
@@ -329,6 +330,7 @@ static int new_partitions(struct kb_arena *arena, size_t count,
 }
 
 static int fetch_topic(const struct group_shard *s, const struct group *g,
+                       const struct kw_offset_fetch_request_group *req,
                        const struct kw_offset_fetch_request_group_topic *q, bool by_id,
                        struct kb_arena *arena, struct kw_offset_fetch_response_group_topic *ret)
 {
@@ -346,7 +348,7 @@ static int fetch_topic(const struct group_shard *s, const struct group *g,
         kw_offset_fetch_response_group_topic_partition_init(p);
         p->partition_index = q->partition_indexes[k];
         bool found = g != NULL && group_offset_lookup(g, name, &id, p->partition_index, &o);
-        fill_offset(found ? &o : NULL, p);
+        fill_offset(found ? &o : NULL, req->include_changed, p);
         if (!known && by_id)
             p->error_code = KW_UNKNOWN_TOPIC_ID;
         if (group_str_keep(arena, &p->metadata) < 0)
@@ -367,14 +369,16 @@ static int fetch_listed(const struct group_shard *s, const struct group *g,
     for (int32_t i = 0; i < req->topics_count; i++) {
         struct kw_offset_fetch_response_group_topic *t = &ret->topics[ret->topics_count++];
         kw_offset_fetch_response_group_topic_init(t);
-        if (fetch_topic(s, g, &req->topics[i], by_id, arena, t) < 0)
+        if (fetch_topic(s, g, req, &req->topics[i], by_id, arena, t) < 0)
             return -KB_ENOMEM;
     }
     return 0;
 }
 
-static int fill_all_of_topic(const struct group_shard *s, const struct group_topic *from,
-                             const struct kb_uuid *id, struct kb_arena *arena,
+static int fill_all_of_topic(const struct group_shard *s,
+                             const struct kw_offset_fetch_request_group *req,
+                             const struct group_topic *from, const struct kb_uuid *id,
+                             struct kb_arena *arena,
                              struct kw_offset_fetch_response_group_topic *ret)
 {
     if (new_partitions(arena, from->count, ret) < 0)
@@ -387,7 +391,7 @@ static int fill_all_of_topic(const struct group_shard *s, const struct group_top
             continue;
         kw_offset_fetch_response_group_topic_partition_init(p);
         p->partition_index = o.partition;
-        fill_offset(&o, p);
+        fill_offset(&o, req->include_changed, p);
         if (group_str_keep(arena, &p->metadata) < 0)
             return -KB_ENOMEM;
         ret->partitions_count++;
@@ -395,7 +399,8 @@ static int fill_all_of_topic(const struct group_shard *s, const struct group_top
     return 0;
 }
 
-static int fetch_all(const struct group_shard *s, const struct group *g, bool by_id,
+static int fetch_all(const struct group_shard *s, const struct group *g,
+                     const struct kw_offset_fetch_request_group *req, bool by_id,
                      struct kb_arena *arena, struct kw_offset_fetch_response_group *ret)
 {
     if (g == NULL)
@@ -413,7 +418,7 @@ static int fetch_all(const struct group_shard *s, const struct group *g, bool by
             (!find_topic(s, &t->name, &t->topic_id, &partitions) && by_id))
             continue;
         t->name = from->name;
-        if (fill_all_of_topic(s, from, &t->topic_id, arena, t) < 0 ||
+        if (fill_all_of_topic(s, req, from, &t->topic_id, arena, t) < 0 ||
             group_str_keep(arena, &t->name) < 0)
             return -KB_ENOMEM;
         if (t->partitions_count > 0)
@@ -435,7 +440,7 @@ int group_shard_fetch(struct group_shard *s, const struct kw_offset_fetch_reques
                                                                  req->member_epoch);
     if (ret->error_code != KW_NONE)
         return 0;
-    return req->topics_count < 0 ? fetch_all(s, g, by_id, arena, ret)
+    return req->topics_count < 0 ? fetch_all(s, g, req, by_id, arena, ret)
                                  : fetch_listed(s, g, req, by_id, arena, ret);
 }
 
@@ -455,7 +460,7 @@ bool group_shard_hide_unstable(struct group_shard *s, bool by_id,
             if (!group_offset_is_unstable(g, name, p->partition_index) ||
                 KB_MUTANT("txn-pending-offsets-stable"))
                 continue;
-            fill_offset(NULL, p);
+            fill_offset(NULL, false, p);
             p->committed_leader_epoch = -1;
             p->error_code = KW_UNSTABLE_OFFSET_COMMIT;
             hidden = true;

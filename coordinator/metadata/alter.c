@@ -17,74 +17,6 @@ static int16_t check_broker(const struct meta_controller *c, int32_t broker_id,
                                                                         : KW_STALE_BROKER_EPOCH;
 }
 
-/* ---- elections for links (rule 4.8)
- * --------------------------------------------------------------
- */
-
-static bool says_dead(const struct meta_controller *c, int32_t broker_id, int32_t leader)
-{
-    const struct meta_session *s = meta_session_find(c, broker_id);
-    return s != NULL && meta_ids_contain(s->dead_links, s->dead_links_count, leader);
-}
-
-bool meta_isr_reaches(const struct meta_controller *c, const struct meta_partition *p, int32_t id)
-{
-    for (size_t i = 0; i < p->isr_count; i++) {
-        if (p->isr[i] != id && says_dead(c, p->isr[i], id))
-            return false;
-    }
-    return true;
-}
-
-/* Once per 30 s and partition. */
-static bool link_election_allowed(struct meta_controller *c, const struct meta_partition *p,
-                                  uint64_t now_ms)
-{
-    size_t kept = 0;
-    bool allowed = true;
-    for (size_t i = 0; i < c->link_elections_count; i++) {
-        struct meta_link_election e = c->link_elections[i];
-        if (now_ms >= e.at_ms + c->config.link_election_ms)
-            continue;
-        if (e.partition == p->index && kb_uuid_equal(&e.topic_id, &p->topic->id)) {
-            if (e.former_epoch == p->leader_epoch)
-                continue;
-            allowed = false;
-        }
-        c->link_elections[kept++] = e;
-    }
-    c->link_elections_count = kept;
-    return allowed;
-}
-
-bool meta_elect_for_links(struct meta_change *ch, struct meta_plan *plan)
-{
-    struct meta_controller *c = plan->c;
-    const struct meta_partition *p = ch->old;
-    size_t voices = 0;
-    int32_t next = -1;
-    for (size_t i = 0; i < p->isr_count; i++) {
-        if (p->isr[i] == p->leader || !says_dead(c, p->isr[i], p->leader))
-            continue;
-        voices++;
-        if (next < 0 && meta_plan_fit(plan, p, p->isr[i]))
-            next = p->isr[i];
-    }
-    if (next < 0 || voices * 2 <= p->isr_count || !link_election_allowed(c, p, plan->now_ms))
-        return false;
-    kb_array_reserve(c->link_elections, c->link_elections_count, c->link_elections_capacity);
-    c->link_elections[c->link_elections_count++] =
-        (struct meta_link_election){.topic_id = p->topic->id,
-                                    .partition = p->index,
-                                    .former_epoch = p->leader_epoch,
-                                    .at_ms = plan->now_ms};
-    ch->leader = next;
-    meta_note(plan->result,
-              "event=leader_unreachable tp=" META_TP " leader=%d members=%zu new_leader=%d",
-              META_TP_ARGS(p), p->leader, voices, next);
-    return true;
-}
-
 /* ---- AlterPartition
  * ------------------------------------------------------------------------------
  */
@@ -125,6 +57,9 @@ static bool eligible(const struct meta_plan *plan, const struct meta_partition *
     const struct meta_broker *b = meta_image_broker(plan->c->image, id);
     if (b == NULL || (b->epoch != broker_epoch && !KB_MUTANT("stale-member-joins-isr")) ||
         (!meta_replica_live(plan->c->image, p, id) && !KB_MUTANT("unfit-member-joins-isr")))
+        return false;
+    /* It would be removed again at once (4.14). */
+    if (!meta_partition_in_isr(p, id) && meta_link_is_dead(plan->c, id, p->leader))
         return false;
     /* Members stay; a stopping or stalled one does not come in, and a slow one only if needed. */
     return meta_partition_in_isr(p, id) || meta_plan_fit(plan, p, id) ||

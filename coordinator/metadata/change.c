@@ -89,8 +89,9 @@ bool meta_plan_stalled(const struct meta_plan *plan, const struct meta_partition
 bool meta_plan_usable(const struct meta_plan *plan, const struct meta_partition *p,
                       int32_t broker_id)
 {
+    const struct meta_session *s = meta_session_find(plan->c, broker_id);
     return meta_plan_live(plan, p, broker_id) && broker_id != plan->avoiding &&
-           !meta_image_broker(plan->c->image, broker_id)->stopping &&
+           (s == NULL || !s->silent) && !meta_image_broker(plan->c->image, broker_id)->stopping &&
            !meta_plan_stalled(plan, p, broker_id);
 }
 

@@ -10,7 +10,9 @@
 void meta_controller_config_default(struct meta_controller_config *config)
 {
     *config = (struct meta_controller_config){
-        .session_timeout_ms = 1500,
+        .session_timeout_ms = 8000,
+        .silence_ms = 1500,
+        .dead_link_ms = 3000,
         .link_grace_ms = 150,
         .takeover_scan_ms = 300,
         .disk_stall_ms = 3000,
@@ -43,7 +45,10 @@ struct meta_controller *meta_controller_new(const struct meta_image *committed,
                                             const struct meta_evidence *evidence, size_t count)
 {
     struct meta_controller *c = kb_new(struct meta_controller);
+    KB_ASSERT(config->silence_ms <= config->session_timeout_ms);
+    KB_ASSERT(config->dead_link_ms <= config->session_timeout_ms);
     c->config = *config;
+    c->elected_ms = now_ms;
     c->image = meta_image_clone(committed);
     kb_prng_init(&c->prng, seed);
     c->scanning = true;

@@ -34,7 +34,9 @@ struct meta_survey; /* survey.h */
 struct meta_controller_config {
     int32_t node_id;             /* the own node: its link is always up */
     uint64_t incarnation;        /* of the own process, not 0 */
-    uint32_t session_timeout_ms; /* 1,500 */
+    uint32_t session_timeout_ms; /* 8,000: a silent broker is fenced */
+    uint32_t silence_ms;         /* 1,500: a silent follower leaves its ISRs; at most the session */
+    uint32_t dead_link_ms;       /* 3,000: brokers report a data link; at most the session */
     uint32_t link_grace_ms;      /* 150 */
     uint32_t takeover_scan_ms;   /* 300 */
     uint32_t disk_stall_ms;      /* 3,000: rule 9.4 */
@@ -126,6 +128,9 @@ void meta_controller_link(struct meta_controller *c, uint64_t now_ms, int32_t br
 /* Any frame came in over the control link (rule 7.1). */
 void meta_controller_heard(struct meta_controller *c, uint64_t now_ms, int32_t broker_id,
                            uint64_t incarnation);
+/* The latest time, up to now_ms, at which a broker died that the next tick would fence; 0 if there
+ * is none. The node must not tick before a majority has followed it since then (rule 7.10). */
+uint64_t meta_controller_last_death(const struct meta_controller *c, uint64_t now_ms);
 /* This process stood still for gap_ms: sessions get the gap on top (rule 7.3). */
 void meta_controller_stood_still(struct meta_controller *c, uint64_t now_ms, uint64_t gap_ms);
 /* When meta_controller_tick has something to do at the latest; UINT64_MAX = nothing. */
@@ -220,7 +225,7 @@ struct meta_heartbeat_request {
     /* With these, `disk` is unused, and the two fields before it concern all directories. */
     const struct meta_directory_health *directories;
     size_t directories_count;
-    const int32_t *dead_links; /* brokers whose data link has been down for 1 s (4.8) */
+    const int32_t *dead_links; /* brokers from which it cannot replicate (4.8) */
     size_t dead_links_count;
 };
 struct meta_heartbeat_response {

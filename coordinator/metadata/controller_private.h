@@ -25,6 +25,11 @@ enum {
     META_REQUEST_PARTITIONS_MAX = 10000, /* made by one request */
 };
 
+/* A broker says that it cannot replicate from this leader (rule 4.8). */
+struct meta_dead_link {
+    int32_t leader_id;
+    uint64_t since_ms; /* when this controller first heard so */
+};
 /* Soft state of one broker. */
 struct meta_session {
     int32_t broker_id;
@@ -32,6 +37,11 @@ struct meta_session {
     uint64_t link_since_ms;
     uint64_t incarnation; /* of the last hello; 0 = none */
     uint64_t heard_ms;    /* last sign of life of that incarnation; 0 = none */
+    uint64_t returned_ms; /* when its last pause in those signs ended, or this controller began */
+    uint64_t beat_ms;     /* its last heartbeat, or when this controller began */
+    bool silent;          /* rule 4.14, as of the last tick */
+    uint64_t deposed_ms;  /* when it last lost its leaderships although it ran (4.15); 0 = never */
+    uint64_t pause_ms;    /* it is no preferred leader for this long after that */
     uint64_t grace_ms;    /* rule 7.2, doubled by 7.5 */
     uint64_t grace_changed_ms;
     uint64_t fenced_ms;              /* by this controller; 0 = not, or it has returned since */
@@ -44,7 +54,7 @@ struct meta_session {
     uint64_t reported_epoch;         /* broker epoch the reports belong to; 0 = none */
     struct meta_log_report *reports; /* by (topic id, partition) */
     size_t reports_count;
-    int32_t *dead_links;
+    struct meta_dead_link *dead_links;
     size_t dead_links_count;
     struct meta_disk_watch *disks; /* one per directory, or one for the whole broker */
     size_t disks_count;
@@ -70,11 +80,12 @@ struct meta_controller {
     struct meta_session **sessions; /* by broker id */
     size_t sessions_count;
     size_t sessions_capacity;
+    uint64_t elected_ms;
     bool scanning;
     uint64_t scan_until_ms;
     bool recheck_all;           /* walk all partitions for members that are not live */
     bool recheck_stall;         /* a disk began or ceased to stall */
-    bool recheck_links;         /* a broker does not reach another one (4.8) */
+    bool recheck_links;         /* a broker is silent or does not reach another (4.8, 4.14) */
     bool recheck_moves;         /* a reassignment may be ready to complete */
     bool unbalanced;            /* some partition is not led by its preferred leader */
     uint64_t balance_ms;        /* when to move leaders back; META_NEVER = not planned */
@@ -102,6 +113,11 @@ bool meta_session_decided(const struct meta_controller *c, const struct meta_bro
 /* The control link of the registered incarnation lives (rule 1.3). */
 bool meta_session_lives(const struct meta_controller *c, const struct meta_broker *b,
                         uint64_t now_ms);
+/* Mark the brokers that have fallen silent (rule 4.14). */
+void meta_sessions_note_silence(struct meta_controller *c, uint64_t now_ms);
+/* It was heard so recently that the controller's link to it probably works. */
+bool meta_session_is_heard(const struct meta_controller *c, const struct meta_session *s,
+                           uint64_t now_ms);
 bool meta_session_stalled(const struct meta_controller *c, int32_t broker_id);
 /* This replica's recovery report of the broker's present registration; NULL = not handed in. */
 const struct meta_log_report *meta_session_report(const struct meta_controller *c,
@@ -151,7 +167,7 @@ bool meta_plan_live(const struct meta_plan *plan, const struct meta_partition *p
 /* Its directory or its whole broker is full or makes no progress. */
 bool meta_plan_stalled(const struct meta_plan *plan, const struct meta_partition *p,
                        int32_t broker_id);
-/* Live, and neither stopping nor stalled. */
+/* Live, and neither stopping, stalled nor silent. */
 bool meta_plan_usable(const struct meta_plan *plan, const struct meta_partition *p,
                       int32_t broker_id);
 /* Usable, and its disk is not slow. */
@@ -192,14 +208,22 @@ void meta_emit_broker_stall(struct meta_result *result, const struct meta_broker
 void meta_note(struct meta_result *result, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* ---- alter.c ------------------------------------------------------------------------------------
- */
+/* ---- links.c ---- */
 
-/* Rule 4.8: most members say the leader cannot be reached, so one of them leads instead. Once per
+/* Take the dead links of a heartbeat. */
+void meta_links_heartbeat(struct meta_controller *c, struct meta_session *s, uint64_t now_ms,
+                          const struct meta_heartbeat_request *req);
+/* The broker says that it cannot replicate from that leader. */
+bool meta_link_is_dead(const struct meta_controller *c, int32_t broker_id, int32_t leader_id);
+/* No other ISR member says so of this one. */
+bool meta_isr_reaches(const struct meta_controller *c, const struct meta_partition *p, int32_t id);
+/* Rule 4.8: most replicas cannot replicate from the leader, so one of them leads instead. Once per
  * 30 s and partition. */
 bool meta_elect_for_links(struct meta_change *ch, struct meta_plan *plan);
-/* No ISR member reports its link to that broker down. */
-bool meta_isr_reaches(const struct meta_controller *c, const struct meta_partition *p, int32_t id);
+/* A visit: apply rule 4.8, or else 4.14. */
+void meta_visit_links(struct meta_plan *plan, const struct meta_partition *p, void *arg);
+/* Rule 4.15: the broker was fenced although it ran, and is back. */
+void meta_links_returned(struct meta_session *s, uint64_t now_ms);
 
 /* ---- reassign.c ---- */
 

@@ -18,12 +18,6 @@ static void take_soft_state(struct meta_controller *c, struct meta_session *s,
     s->keeps_groups = req->keeps_groups;
     s->stalled = stalled;
     s->stall_known = true;
-    c->recheck_links |= req->dead_links_count > 0;
-    free(s->dead_links);
-    s->dead_links = kb_new_array(int32_t, req->dead_links_count);
-    s->dead_links_count = req->dead_links_count;
-    for (size_t i = 0; i < req->dead_links_count; i++)
-        s->dead_links[i] = req->dead_links[i];
 }
 
 /* Rule 7.5: it was not dead after all. */
@@ -33,11 +27,12 @@ static void widen_grace(struct meta_controller *c, struct meta_session *s, uint6
         return;
     if (now_ms < s->fenced_ms + META_RETURN_MS) {
         s->grace_ms *= 2;
-        if (s->grace_ms > c->config.session_timeout_ms)
-            s->grace_ms = c->config.session_timeout_ms;
+        if (s->grace_ms > c->config.silence_ms)
+            s->grace_ms = c->config.silence_ms;
         s->grace_changed_ms = now_ms;
     }
     s->fenced_ms = 0;
+    meta_links_returned(s, now_ms);
 }
 
 static void unfence(struct meta_plan *plan, const struct meta_broker *b)
@@ -100,8 +95,10 @@ void meta_controller_heartbeat(struct meta_controller *c, uint64_t now_ms,
         return;
     }
     struct meta_session *s = meta_session_get(c, req->broker_id);
+    s->beat_ms = now_ms;
     meta_controller_link(c, now_ms, req->broker_id, META_LINK_UP, req->incarnation);
     take_soft_state(c, s, b, req);
+    meta_links_heartbeat(c, s, now_ms, req);
     ret->fenced = b->fenced;
     /* No election may be held before a failure is replayed. */
     if (c->scanning || meta_directories_heartbeat(c, b, req, result))

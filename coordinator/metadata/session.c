@@ -5,6 +5,7 @@
 #include "coordinator/metadata/controller_private.h"
 #include "coordinator/metadata/survey.h"
 #include "proto/base/mem.h"
+#include "proto/base/mutant.h"
 
 static size_t session_lower_bound(const struct meta_controller *c, int32_t broker_id)
 {
@@ -29,6 +30,7 @@ struct meta_session *meta_session_get(struct meta_controller *c, int32_t broker_
     s = kb_new(struct meta_session);
     s->broker_id = broker_id;
     s->grace_ms = c->config.link_grace_ms;
+    s->returned_ms = s->beat_ms = c->elected_ms;
     size_t at = session_lower_bound(c, broker_id);
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     meta_array_insert(c->sessions, at, c->sessions_count, c->sessions_capacity);
@@ -62,6 +64,15 @@ static uint64_t last_sign(const struct meta_session *s)
     return open_later || s->heard_ms == 0 ? s->link_since_ms : s->heard_ms;
 }
 
+/* Rule 7.4: before the election, this node may have been the one that was cut off. Only the time
+ * that replacing a silent controller takes is charged to the broker. */
+static uint64_t session_end(const struct meta_controller *c, const struct meta_session *s)
+{
+    uint64_t end_ms = last_sign(s) + c->config.session_timeout_ms;
+    uint64_t earliest_ms = c->elected_ms + c->config.session_timeout_ms - c->config.silence_ms;
+    return end_ms > earliest_ms || KB_MUTANT("outage-counts-for-sessions") ? end_ms : earliest_ms;
+}
+
 uint64_t meta_session_dead_at(const struct meta_controller *c, const struct meta_broker *b)
 {
     const struct meta_session *s = meta_session_find(c, b->id);
@@ -79,7 +90,9 @@ uint64_t meta_session_dead_at(const struct meta_controller *c, const struct meta
     }
     if (b->id == c->config.node_id)
         return META_NEVER;
-    uint64_t silent = last_sign(s) + c->config.session_timeout_ms;
+    uint64_t silent = session_end(c, s);
+    if (c->scanning && silent < c->scan_until_ms)
+        silent = c->scan_until_ms;
     switch (s->link) {
     case META_LINK_UP:
     case META_LINK_ACCEPTING:
@@ -101,13 +114,61 @@ bool meta_session_lives(const struct meta_controller *c, const struct meta_broke
         return false;
     if (b->id == c->config.node_id)
         return true;
-    return s->link == META_LINK_UP && now_ms < last_sign(s) + c->config.session_timeout_ms;
+    return s->link == META_LINK_UP && now_ms < last_sign(s) + c->config.silence_ms;
 }
 
 bool meta_session_decided(const struct meta_controller *c, const struct meta_broker *b,
                           uint64_t now_ms)
 {
     return meta_session_lives(c, b, now_ms) || meta_session_dead_at(c, b) <= now_ms;
+}
+
+uint64_t meta_controller_last_death(const struct meta_controller *c, uint64_t now_ms)
+{
+    uint64_t last_ms = 0;
+    for (size_t i = 0; i < c->image->brokers_count; i++) {
+        const struct meta_broker *b = c->image->brokers[i];
+        uint64_t at_ms = b->fenced ? 0 : meta_session_dead_at(c, b);
+        if (at_ms <= now_ms && at_ms > last_ms)
+            last_ms = at_ms;
+    }
+    return last_ms;
+}
+
+/* If a link loses only large packets, pings still arrive, but registrations and heartbeats do not.
+ * The broker then cannot report its dead links. */
+static uint64_t silent_at(const struct meta_controller *c, const struct meta_session *s)
+{
+    if (s->broker_id == c->config.node_id)
+        return META_NEVER;
+    return earlier(last_sign(s) + c->config.silence_ms,
+                   s->beat_ms + c->config.dead_link_ms * UINT64_C(2));
+}
+
+void meta_sessions_note_silence(struct meta_controller *c, uint64_t now_ms)
+{
+    for (size_t i = 0; i < c->sessions_count; i++) {
+        struct meta_session *s = c->sessions[i];
+        if (!s->silent && now_ms >= silent_at(c, s))
+            s->silent = c->recheck_links = true;
+    }
+}
+
+bool meta_session_is_heard(const struct meta_controller *c, const struct meta_session *s,
+                           uint64_t now_ms)
+{
+    return s->broker_id == c->config.node_id || now_ms <= s->heard_ms + c->config.silence_ms / 2;
+}
+
+static void hear(struct meta_controller *c, struct meta_session *s, uint64_t now_ms)
+{
+    if (!meta_session_is_heard(c, s, now_ms))
+        s->returned_ms = now_ms;
+    s->heard_ms = now_ms;
+    if (s->silent && now_ms < silent_at(c, s)) {
+        s->silent = false;
+        c->unbalanced = true;
+    }
 }
 
 bool meta_session_stalled(const struct meta_controller *c, int32_t broker_id)
@@ -133,9 +194,11 @@ void meta_controller_link(struct meta_controller *c, uint64_t now_ms, int32_t br
         if (s->incarnation != incarnation) {
             s->stalled = s->stall_known = false;
             s->dead_links_count = 0;
+            s->fenced_ms = s->deposed_ms = s->pause_ms = 0;
+            s->beat_ms = now_ms;
         }
         s->incarnation = incarnation;
-        s->heard_ms = now_ms;
+        hear(c, s, now_ms);
     } else if (s->link != link) {
         s->link_since_ms = now_ms;
     }
@@ -147,7 +210,7 @@ void meta_controller_heard(struct meta_controller *c, uint64_t now_ms, int32_t b
 {
     struct meta_session *s = meta_session_find(c, broker_id);
     if (s != NULL && s->incarnation == incarnation && s->link == META_LINK_UP)
-        s->heard_ms = now_ms;
+        hear(c, s, now_ms);
 }
 
 void meta_controller_stood_still(struct meta_controller *c, uint64_t now_ms, uint64_t gap_ms)
@@ -156,6 +219,7 @@ void meta_controller_stood_still(struct meta_controller *c, uint64_t now_ms, uin
         struct meta_session *s = c->sessions[i];
         if (s->heard_ms != 0)
             s->heard_ms = earlier(s->heard_ms + gap_ms, now_ms);
+        s->beat_ms = earlier(s->beat_ms + gap_ms, now_ms);
         if (s->link == META_LINK_CLOSED || s->link == META_LINK_UP)
             s->link_since_ms = earlier(s->link_since_ms + gap_ms, now_ms);
     }
@@ -168,8 +232,11 @@ uint64_t meta_controller_deadline(const struct meta_controller *c)
         return 0;
     for (size_t i = 0; i < c->image->brokers_count; i++) {
         const struct meta_broker *b = c->image->brokers[i];
+        const struct meta_session *s = meta_session_find(c, b->id);
         if (!b->fenced)
             deadline = earlier(deadline, meta_session_dead_at(c, b));
+        if (!b->fenced && !c->scanning && s != NULL && !s->silent)
+            deadline = earlier(deadline, silent_at(c, s));
     }
     if (!c->scanning) {
         deadline = earlier(deadline, meta_waits_deadline(c));

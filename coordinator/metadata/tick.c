@@ -19,12 +19,12 @@ static void scan(struct meta_controller *c, uint64_t now_ms)
     }
     if (!decided && now_ms < c->scan_until_ms)
         return;
-    /* Everybody not linked now is absent. */
+    /* A broker that this node has never heard is absent. One that fell silent has its session. */
     for (size_t i = 0; i < c->image->brokers_count; i++) {
         const struct meta_broker *b = c->image->brokers[i];
         struct meta_session *s = meta_session_get(c, b->id);
-        if (!b->fenced && !meta_session_lives(c, b, now_ms) && s->link != META_LINK_DEAD &&
-            !(s->link == META_LINK_UP && s->incarnation != b->incarnation)) {
+        bool is_known = s->link != META_LINK_NONE && s->incarnation == b->incarnation;
+        if (!b->fenced && !is_known && s->link != META_LINK_DEAD && s->link != META_LINK_UP) {
             s->link = META_LINK_DEAD;
             s->link_since_ms = now_ms;
         }
@@ -130,21 +130,6 @@ static void recheck_stalls(struct meta_plan *plan)
     plan->c->recheck_stall = !whole || plan->result->records.count > 0;
 }
 
-/* ---- leaders that cannot be reached (rule 4.8)
- * -----------------------------------------------------------
- */
-
-/* Their own wish to shrink comes only after the lag time, and writes stand still until then. */
-static void visit_links(struct meta_plan *plan, const struct meta_partition *p, void *arg)
-{
-    struct meta_change ch;
-    if (p->leader < 0 || p->isr_count < 2)
-        return;
-    meta_change_begin(&ch, p);
-    if (meta_elect_for_links(&ch, plan))
-        (void)meta_change_emit(&ch, plan);
-}
-
 /* ---- waiting elections
  * ---------------------------------------------------------------------------
  */
@@ -177,16 +162,6 @@ static void visit_waits(struct meta_plan *plan)
  * ---------------------------------------------------------------------------
  */
 
-static bool had_link_election(const struct meta_controller *c, const struct meta_partition *p)
-{
-    for (size_t i = 0; i < c->link_elections_count; i++) {
-        const struct meta_link_election *e = &c->link_elections[i];
-        if (e->partition == p->index && kb_uuid_equal(&e->topic_id, &p->topic->id))
-            return true;
-    }
-    return false;
-}
-
 static void balance_again(struct meta_controller *c, uint64_t at_ms)
 {
     if (at_ms < c->balance_ms)
@@ -209,12 +184,15 @@ static void visit_preferred(struct meta_plan *plan, const struct meta_partition 
         balance_again(plan->c, s->gave_up_ms + META_GAVE_UP_MS);
         return;
     }
-    /* Rule 4.8 would take it away again. A link that has caused an election may be unstable. Any
-     * other report is most likely about a broker that has just restarted, and ends soon. */
+    if (s != NULL && plan->now_ms < s->deposed_ms + s->pause_ms) { /* 4.15 */
+        balance_again(plan->c, s->deposed_ms + s->pause_ms);
+        return;
+    }
+    /* Rule 4.8 would take it away again. The report is most likely about a broker that has just
+     * restarted, and ends soon. */
     if (!meta_isr_reaches(plan->c, p, preferred)) {
         enum { RESTARTED_MS = 2000 };
-        balance_again(plan->c, plan->now_ms + (had_link_election(plan->c, p) ? META_GAVE_UP_MS
-                                                                             : RESTARTED_MS));
+        balance_again(plan->c, plan->now_ms + RESTARTED_MS);
         return;
     }
     struct meta_change ch;
@@ -277,6 +255,7 @@ void meta_controller_tick(struct meta_controller *c, uint64_t now_ms, struct met
         return;
     decay_grace(c, now_ms);
     end_doubts(c, now_ms);
+    meta_sessions_note_silence(c, now_ms);
     /* One concern per batch: each reads the image as replay left it. */
     fence(c, now_ms, result);
     if (result->records.count > 0)
@@ -287,7 +266,7 @@ void meta_controller_tick(struct meta_controller *c, uint64_t now_ms, struct met
     if (result->records.count > 0)
         return;
     if (c->recheck_links)
-        c->recheck_links = !meta_walk(&plan, -1, visit_links, NULL);
+        c->recheck_links = !meta_walk(&plan, -1, meta_visit_links, NULL);
     if (result->records.count > 0)
         return;
     if (meta_waits_deadline(c) <= now_ms)

@@ -246,6 +246,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The lag of group {{ $labels.consumergroup }} on {{ $labels.topic }} keeps growing."
+      # A group that has had no member for an hour was probably stopped on purpose.
+      - alert: KvorumConsumerStuck
+        expr: >-
+          max by (env, consumergroup, topic, partition, offset) (kvorum_consumergroup_stuck_seconds)
+          and on (env, consumergroup) max_over_time(kafka_consumergroup_members[1h]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.consumergroup }} has been stuck at offset {{ $labels.offset }} of {{ $labels.topic }}-{{ $labels.partition }} for {{ $value | humanizeDuration }}. Run kvorum group ls."
       - alert: KvorumThreadSaturated
         expr: avg_over_time(kvorum_thread_busiest_ratio{pool=~"state|network|io|append"}[5m]) > 0.8
         for: 15m
@@ -253,7 +262,7 @@ groups:
         annotations:
           summary: "A thread of the {{ $labels.pool }} pool on {{ $labels.instance }} uses over 80 % of a core."
       - alert: KvorumLagUnknown
-        expr: kvorum_consumergroup_scrape_complete == 0
+        expr: kvorum_consumergroup_scrape_complete == 0 or kvorum_consumergroup_unknown_ages > 0
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -270,6 +279,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The certificate chain of listener {{ $labels.listener }} on node {{ $labels.node_id }} expires within 3 days, or has expired. Renew it now."
+      - alert: KvorumCertificateRefused
+        expr: max by (env, node_id, reason) (kvorum_certificate_refused) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node_id }} of {{ $labels.env }}: {{ $labels.reason }}"
       - alert: KvorumLoginsFailing
         expr: sum by (env) (increase(kvorum_failed_logins_total[10m])) > 20
         labels: {severity: warning}

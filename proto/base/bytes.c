@@ -121,6 +121,14 @@ static int pool_class(size_t capacity)
     return bits - POOL_CLASS_MIN_BITS;
 }
 
+void kb_block_charge(struct kb_block *b, struct kb_budget *budget)
+{
+    kb_budget_charge(budget, b->capacity);
+    if (b->budget != NULL)
+        kb_budget_give(b->budget, b->capacity);
+    b->budget = budget;
+}
+
 struct kb_block *kb_block_unref(struct kb_block *b)
 {
     if (b == NULL)

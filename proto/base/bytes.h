@@ -54,6 +54,8 @@ struct kb_block {
 struct kb_block *kb_block_new(size_t capacity);
 struct kb_block *kb_block_copy(const void *data, size_t size);
 struct kb_block *kb_block_ref(struct kb_block *b);
+/* Move its charge to this budget, even above the limit. */
+void kb_block_charge(struct kb_block *b, struct kb_budget *budget);
 /* Drop one reference (NULL accepted); always returns NULL. */
 struct kb_block *kb_block_unref(struct kb_block *b);
 

@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 #include "proto/base/bytes.h"
+#include "proto/base/flow.h"
 
 /* The seam: the only door from a broker to the world. broker/server implements it with libevent,
  * threads and Linux; tests/sim with a virtual clock, a lying network and a lying disk.
@@ -88,21 +89,17 @@ struct kb_conn_handler {
 };
 
 struct kb_conn_options {
-    uint32_t frame_bytes_max;  /* larger frames close the connection */
-    uint32_t send_high_bytes;  /* kb_conn_congested is true above it */
-    struct kb_budget *budget;  /* frames are charged to it while referenced; reading stops, in all
-                                  connections that share it, while it is exhausted; awaited_bytes is
-                                  set again and again meanwhile. May be NULL: never stops (control
-                                  links, replication rule 9.6). */
-    struct kb_budget *answers; /* Charged, also above its limit, for output that is in memory and
-                                  waits to be sent. Above the limit no frames are taken on the
-                                  connections that share it; from half of it on file ranges are
-                                  not brought into memory, and who does not read is closed. NULL: a
-                                  link between brokers, never held back by it, and served before
-                                  connections that have one; one frame larger than the whole of
-                                  `budget` is let through. */
-    bool control;              /* small frames, lowest latency. What comes first on an accepted
-                                  connection says who is there and has at most 64 KB. */
+    uint32_t frame_bytes_max; /* larger frames close the connection */
+    uint32_t send_high_bytes; /* kb_conn_congested is true above it */
+    struct kb_budget *budget; /* frames are charged to it while referenced; reading stops, in all
+                                 connections that share it, while it is exhausted; awaited_bytes is
+                                 set again and again meanwhile. May be NULL: never stops (control
+                                 links, replication rule 9.6). */
+    /* Charged for the output, and may stop the input. NULL: a link between brokers, which is served
+     * before clients and may bring one frame larger than the whole of `budget`. */
+    struct kb_flow *flow;
+    bool control; /* small frames, lowest latency. What comes first on an accepted
+                     connection says who is there and has at most 64 KB. */
     /* Listeners only; may be NULL. A connection has arrived, but the process has descriptors for
      * no more than conns_max. It is closed unseen, unless the callee closes another one and returns
      * true. arg is that of kb_env_listen. */
@@ -153,10 +150,12 @@ void kb_conn_set_limits(struct kb_conn *conn, uint32_t frame_bytes_max, struct k
  * more. Only in on_frame, before anything has been sent. */
 void kb_conn_make_link(struct kb_conn *conn, uint32_t frame_bytes_max, uint32_t send_high_bytes);
 /* The reverse, at the same moment: a client has connected to the listener for nodes. Takes the
- * limits and both budgets from options. */
+ * limits, the budget and the flow from options. */
 void kb_conn_make_client(struct kb_conn *conn, const struct kb_conn_options *options);
 /* Drop queued output and close; on_close(KB_CLOSE_LOCAL) follows as an event. */
 void kb_conn_close(struct kb_conn *conn);
+/* The same for kb_flow_tick. */
+void kb_conn_evict(struct kb_flow_account *output);
 /* Send what is queued, then close. */
 void kb_conn_close_after_send(struct kb_conn *conn);
 
@@ -359,6 +358,7 @@ enum kb_fs_type { KB_FS_NONE, KB_FS_FILE, KB_FS_DIR };
 struct kb_fs_stat {
     enum kb_fs_type type; /* KB_FS_NONE: not there */
     uint64_t size;
+    uint64_t allocated_bytes; /* of a file on its volume, with what is reserved after its end */
     int64_t modified_wall_ms;
 };
 int kb_fs_stat(struct kb_fs *fs, const char *path, struct kb_fs_stat *ret);
@@ -522,7 +522,8 @@ struct kb_conn {
     const char *principal;
     const char *failure;
     bool client_only;
-    bool bulk; /* Set by the node if the connection carries records, to a follower or a consumer. */
+    bool bulk; /* Set by the node if the connection carries records between brokers. */
+    struct kb_flow_account output;
 };
 struct kb_file {
     struct kb_env *env;

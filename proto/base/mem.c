@@ -130,4 +130,9 @@ void kb_budget_give(struct kb_budget *b, size_t size_bytes)
 {
     KB_ASSERT(b->used_bytes >= size_bytes);
     b->used_bytes -= size_bytes;
+    if (b->used_bytes < b->wake_below_bytes) {
+        b->wake_below_bytes = 0;
+        if (b->wake != NULL)
+            b->wake(b->wake_arg);
+    }
 }

@@ -34,6 +34,10 @@ struct kb_budget {
     size_t used_bytes;
     size_t peak_bytes;
     size_t awaited_bytes; /* a frame waits until so much is free; the owner reads and clears it */
+    /* When a give leaves less than this in use, it becomes 0 and wake (may be NULL) runs. */
+    size_t wake_below_bytes;
+    void (*wake)(void *arg);
+    void *wake_arg;
 };
 /* 0 and charged, or -KB_ELIMIT and nothing charged. */
 int kb_budget_take(struct kb_budget *b, size_t size_bytes);

@@ -1,6 +1,6 @@
 kb_mutants = get_option('mutants') ? files('../../tests/sim/mutant.c') : []
 kb_lib = static_library('kb', kb_mutants,
-  'address.c', 'arena.c', 'assert.c', 'base64.c', 'blank_crc.c', 'bucket.c', 'bytes.c', 'crc32c.c', 'env.c', 'err.c', 'log.c',
+  'address.c', 'arena.c', 'assert.c', 'base64.c', 'blank_crc.c', 'bucket.c', 'bytes.c', 'crc32c.c', 'env.c', 'err.c', 'flow.c', 'log.c',
   'map.c', 'mem.c', 'prng.c', 'properties.c', 'quote.c', 'siphash.c', 'uuid.c',
   c_args: get_option('b_sanitize').contains('address') ? ['-DKB_ADDRESS_SANITIZER'] : [],
   include_directories: root_inc, dependencies: threads_dep,

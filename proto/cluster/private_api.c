@@ -2,6 +2,7 @@
 
 #include "proto/base/assert.h"
 #include "proto/cluster/backup.pb-c.h"
+#include "proto/cluster/clients.pb-c.h"
 #include "proto/cluster/directory.pb-c.h"
 #include "proto/cluster/election.pb-c.h"
 #include "proto/cluster/log_repair.pb-c.h"
@@ -10,6 +11,7 @@
 #include "proto/cluster/restore.pb-c.h"
 #include "proto/cluster/status.pb-c.h"
 #include "proto/cluster/trash.pb-c.h"
+#include "proto/cluster/unread.pb-c.h"
 #include "proto/kafka/api.h"
 
 #define TYPE(name) (&kvorum__##name##__descriptor)
@@ -27,6 +29,8 @@ static const struct kc_private_api apis[] = {
     {KW_API_KVORUM_RESTORE, TYPE(restore_request), TYPE(restore_response)},
     {KW_API_KVORUM_REMOVE_LOG_DIR, TYPE(directory_removal), TYPE(directory_result)},
     {KW_API_KVORUM_REGISTRY, TYPE(registry_request), TYPE(registry_response)},
+    {KW_API_KVORUM_CLIENTS, TYPE(clients_request), TYPE(clients_response)},
+    {KW_API_KVORUM_UNREAD, TYPE(unread_request), TYPE(unread_response)},
 };
 enum { APIS = sizeof(apis) / sizeof(apis[0]) };
 

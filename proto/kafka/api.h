@@ -114,6 +114,8 @@ enum kw_api_key {
     KW_API_KVORUM_RESTORE = 32012,        /* likewise: restore a backup */
     KW_API_KVORUM_REMOVE_LOG_DIR = 32013, /* likewise: give up an offline log directory */
     KW_API_KVORUM_REGISTRY = 32014,       /* likewise: read and change the schema registry */
+    KW_API_KVORUM_CLIENTS = 32015,        /* likewise: list clients, and close connections */
+    KW_API_KVORUM_UNREAD = 32016,         /* likewise: the age of the oldest unread records */
 };
 
 /* One API with a schema, as Apache Kafka 4.4 supports it. Generated from schema/. */

@@ -37,7 +37,7 @@ kw_generated = custom_target('kw_messages',
 kw_lib = static_library('kw', kw_generated,
   files('acl.c', 'acl_host.c', 'batch.c', 'batch_build.c', 'batch_check.c', 'batch_rewrite.c',
     'call.c', 'codec_read.c', 'codec_write.c', 'compress.c',
-    'decompress.c', 'dump.c', 'error.c', 'header.c', 'record_source.c', 'records.c',
+    'decompress.c', 'dump.c', 'error.c', 'header.c', 'names.c', 'record_source.c', 'records.c',
     'workarounds.c'),
   include_directories: root_inc, dependencies: [kb_dep, zstd_dep, lz4_dep, zlib_dep, snappy_dep],
   implicit_include_directories: false)

@@ -12,7 +12,8 @@ const char *kw_client_class_name(enum kw_client_class client)
     static const char *const names[] = {[KW_CLIENT_UNKNOWN] = "unknown",
                                         [KW_CLIENT_OTHER] = "other",
                                         [KW_CLIENT_KAFKAJS] = "kafkajs",
-                                        [KW_CLIENT_LIBRDKAFKA] = "librdkafka"};
+                                        [KW_CLIENT_LIBRDKAFKA] = "librdkafka",
+                                        [KW_CLIENT_FRANZ_GO] = "franz-go"};
     return names[client];
 }
 
@@ -28,6 +29,8 @@ enum kw_client_class kw_client_of_request(int16_t api_key, int16_t api_version)
 
 enum kw_client_class kw_client_of_software(const char *name)
 {
+    if (strcmp(name, "kgo") == 0)
+        return KW_CLIENT_FRANZ_GO;
     return strstr(name, "rdkafka") != NULL || strstr(name, "confluent-kafka-") == name
                ? KW_CLIENT_LIBRDKAFKA
                : KW_CLIENT_OTHER;
@@ -123,6 +126,16 @@ static const struct kw_workaround_row rows[KW_WORKAROUND_COUNT] = {
             .remedy = "A request with `require_stable` gets KAFKA_STORAGE_ERROR instead of "
                       "NOT_COORDINATOR or COORDINATOR_NOT_AVAILABLE, and librdkafka retries that.",
             .test = "tests/clients/test_moved_coordinator.py:test_during_an_open_transaction",
+        },
+    [KW_WORKAROUND_OMIT_LEAVING_BROKER] =
+        {
+            .client = KW_CLIENT_FRANZ_GO,
+            .affected = "franz-go 1.22",
+            .symptom = "It keeps its closed connections to a broker that restarts. When that "
+                       "broker leads again, a consumer fails on them and pauses for 1.3 s.",
+            .remedy = "Metadata for named topics omits a stopping broker that leads none of their "
+                      "partitions, so the client drops those connections.",
+            .test = "tests/unit/node/test_stop.c:stop__hides_the_broker_from_franz_go",
         },
 };
 

@@ -13,6 +13,7 @@ enum kw_client_class {
     KW_CLIENT_OTHER,
     KW_CLIENT_KAFKAJS, /* also NestJS; of its connections, only those for Fetch */
     KW_CLIENT_LIBRDKAFKA,
+    KW_CLIENT_FRANZ_GO,
 };
 const char *kw_client_class_name(enum kw_client_class client);
 
@@ -32,6 +33,7 @@ enum kw_workaround {
     KW_WORKAROUND_JOIN_WITHOUT_REBALANCE,
     KW_WORKAROUND_LIVE_BROKERS_ONLY,
     KW_WORKAROUND_RETRY_OFFSET_FETCH,
+    KW_WORKAROUND_OMIT_LEAVING_BROKER,
     KW_WORKAROUND_COUNT
 };
 

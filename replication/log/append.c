@@ -308,6 +308,8 @@ static void append_write(struct log *log, struct kb_block *block, size_t positio
                      log_journal_queued(log->journal, &log->backlog, size, lw->queued_us) &&
                      (!log->unsynced || KB_MUTANT("journal-after-unsynced")) &&
                      log_journal_add(log->journal, log->dir, s->base_offset, &lw->w, &lw->entry);
+    if (log->name_unsynced && !journaled && !KB_MUTANT("append-to-unsynced-name"))
+        log_roll_sync_name(log);
     log->unsynced = !sync;
     lw->w.sync = sync && !journaled;
     lw->w.on_written = write_written;

@@ -232,6 +232,7 @@ static void cut_finish(struct log *log, struct log_job *j, int result)
     }
     if (!c->reset)
         adopt_cut(log, c);
+    log->closed_entries_end = 0; /* its fence has voided all entries */
     log->index_valid = true;
     log_proof_cut(log);
     log->written = log->durable = log->end;

@@ -76,8 +76,8 @@ int log_segments_unlink_above(struct kb_fs *fs, const char *dir, int64_t offset)
 
 /* ---- single files ---- */
 
-int log_segment_create(struct kb_fs *fs, const char *dir, int64_t base_offset,
-                       uint64_t allocate_bytes)
+static int create_segment(struct kb_fs *fs, const char *dir, int64_t base_offset,
+                          uint64_t allocate_bytes, bool sync)
 {
     char *path = log_segment_path(dir, base_offset, ".log");
     struct kb_fd *fd = NULL;
@@ -87,11 +87,23 @@ int log_segment_create(struct kb_fs *fs, const char *dir, int64_t base_offset,
         if (r == -KB_EUNSUPPORTED)
             r = 0;
     }
-    if (r == 0)
+    if (r == 0 && sync)
         r = kb_fs_sync(fs, fd);
     (void)kb_fs_close(fs, fd);
     free(path);
     return r;
+}
+
+int log_segment_create(struct kb_fs *fs, const char *dir, int64_t base_offset,
+                       uint64_t allocate_bytes)
+{
+    return create_segment(fs, dir, base_offset, allocate_bytes, true);
+}
+
+int log_segment_create_unsynced(struct kb_fs *fs, const char *dir, int64_t base_offset,
+                                uint64_t allocate_bytes)
+{
+    return create_segment(fs, dir, base_offset, allocate_bytes, false);
 }
 
 int log_segment_sync(struct kb_fs *fs, struct kb_fd *fd)

@@ -131,6 +131,7 @@ struct log {
     struct log_queue_account *queue_wait; /* where it waits; NULL: nowhere */
     TAILQ_ENTRY(log) queue_link;
     struct log_backlog backlog;
+    uint64_t closed_entries_end; /* journal entries below it may name closed segments */
     struct log_epoch_saves *epoch_saves;
 
     enum log_phase phase;
@@ -143,6 +144,7 @@ struct log {
     bool saving_tail; /* a job reads the segment files (tail.c) */
     bool index_valid; /* false while a cut rebuilds the index */
     bool checking_age;
+    bool name_unsynced; /* of the active segment, during an overlapped roll */
 
     int64_t start, end, written, durable;
     struct kb_uuid topic_id;
@@ -309,6 +311,8 @@ enum { LOG_CHUNK_MIN = 16 << 10, LOG_CHUNK_MAX = 4 << 20, LOG_SPACE_RETRY_MS = 1
 /* ---- roll.c ---- */
 
 void log_roll_start(struct log *log, log_done_fn *fn, void *user);
+/* Call before a write without a journal entry: no replay would create its segment again. */
+void log_roll_sync_name(struct log *log);
 /* Without producers yet; with the log's settings. */
 struct log_producers *log_producers_make(const struct log *log);
 /* The producers of a log that begins at offset; below: a snapshot of them, or empty. *ret: the same

@@ -87,6 +87,8 @@ static int prepare_run(struct log_range_op *op, struct kb_fs *fs)
     int r = in->gaps_below >= 0 ? log_epochs_copy_save(fs, dir, &in->view.epochs) : 0;
     if (r == 0 && in->gaps_below >= 0)
         r = log_metadata_save(fs, dir, &in->topic_id, in->gaps_below);
+    if (r == 0)
+        r = log_journal_debt_fence(fs, &in->debt, dir);
     if (r == 0 && in->voids_snapshots)
         r = log_savepoint_remove(fs, dir);
     if (r == 0 && in->voids_snapshots)
@@ -236,6 +238,7 @@ static void step_begin(struct log *log, struct log_step *step)
     }
     log->replacing = true;
     in->token = ++log->layout;
+    in->debt = log_journal_debt_below(log->journal, log->closed_entries_end);
     in->old_file = kb_file_ref(log->segments[at]->file);
     in->facts.written_wall_ms = log->segments[at]->written_wall_ms;
     in->gaps_below = in->has_gaps && in->to >= log->gaps_below ? in->to + 1 : -1;

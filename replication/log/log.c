@@ -320,6 +320,7 @@ static void open_adopt(struct log *log, struct open_job *o)
     log_ranges_copy(&log->corrupt.ranges, &rc->ranges);
     log->corrupt.gaps = rc->gaps;
     log->corrupt.unrecorded_below = rc->unrecorded_below;
+    log->closed_entries_end = o->debt.fence.sequence;
     log->cut_limit = rc->cut_limit;
     log->gaps_below = rc->gaps_below;
     log->topic_id = f->topic_id;

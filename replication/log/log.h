@@ -259,9 +259,6 @@ void log_flush(struct log *log);
 
 /* The largest block of a read that must wait for the disk, unless a single batch is larger. */
 #define LOG_READ_BLOCK_MAX (1u << 20)
-/* Whether the next read gets a block of any size. That may exceed the budget until it is freed,
- * because other readers might never leave enough room for it. */
-bool log_read_has_room(const struct kb_budget *budget);
 
 enum log_read_result {
     LOG_READ_OK = 0,

@@ -55,6 +55,7 @@ log_lib = static_library('log', files(
     'journal/entry.c',
     'journal/files.c',
     'journal/journal.c',
+    'journal/reach.c',
     'journal/replay.c',
     'journal/saturation.c',
     'log.c',

@@ -107,6 +107,7 @@ struct log_install {
     struct kb_uuid topic_id;
     struct log_volume_limits limits;
     struct log_staging staging; /* with stray_dir */
+    struct log_journal_debt debt;
     struct kb_file *old_file;
     uint32_t token;
     bool linked;

@@ -141,7 +141,9 @@ static struct intact intact_around(const struct log *log, size_t segment, int64_
 
 /* ---- blocks ---- */
 
-bool log_read_has_room(const struct kb_budget *budget)
+/* Then the next read gets a block of any size. That may exceed the budget until it is freed,
+ * because other readers might never leave enough room for it. */
+static bool has_room(const struct kb_budget *budget)
 {
     return budget->used_bytes == 0 ||
            budget->used_bytes + LOG_READ_BLOCK_MAX <= budget->limit_bytes;
@@ -153,11 +155,10 @@ struct kb_block *log_read_block(struct log *log, const struct log_read *r, size_
     if (log->read_pool == NULL)
         return kb_block_new(size);
     struct kb_block *b = kb_pool_take(log->read_pool, size, budget);
-    if (b == NULL && budget != NULL && log_read_has_room(budget)) {
-        size_t limit = budget->limit_bytes;
-        budget->limit_bytes = SIZE_MAX;
-        b = kb_pool_take(log->read_pool, size, budget);
-        budget->limit_bytes = limit;
+    if (b == NULL && budget != NULL && has_room(budget)) {
+        b = kb_pool_take(log->read_pool, size, NULL);
+        if (b != NULL)
+            kb_block_charge(b, budget);
     }
     return b;
 }

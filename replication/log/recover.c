@@ -511,6 +511,34 @@ static int load_producers(struct recover_try *t)
                              rc->gaps_below, rc->producers, &t->snapshot);
 }
 
+/* A crash may have interrupted a roll, and compaction must not get to the closed segment while the
+ * producer state depends on its batches. */
+static int save_missing_snapshot(const struct recover_try *t)
+{
+    const struct log_recovery *rc = t->rc;
+    int64_t newest = t->bases->bases[t->bases->count - 1];
+    if (rc->clean || rc->producers == NULL || t->snapshot >= newest || rc->ranges.count != 0 ||
+        log_producers_end_offset(rc->producers) != newest)
+        return 0;
+    struct kb_fs_stat st;
+    char *path = log_segment_path(rc->dir, newest, ".snapshot");
+    int r = kb_fs_stat(t->fs, path, &st);
+    free(path);
+    if (r < 0 || st.type != KB_FS_NONE)
+        return r;
+    struct kb_buf aborted = {0};
+    struct kb_buf snapshot = {0};
+    if (log_producers_aborted(rc->producers)->has_file)
+        log_aborted_format(log_producers_aborted(rc->producers), newest, &aborted);
+    log_producers_serialize(rc->producers, &snapshot);
+    r = log_aborted_save(t->fs, rc->dir, &aborted);
+    if (r == 0)
+        r = log_snapshot_save(t->fs, rc->dir, newest, kb_view_of(snapshot.data, snapshot.size));
+    kb_buf_release(&aborted);
+    kb_buf_release(&snapshot);
+    return r == -KB_ENOSPC ? 0 : r;
+}
+
 static int recover_once(struct recover_try *t)
 {
     struct log_recovery *rc = t->rc;
@@ -531,6 +559,8 @@ static int recover_once(struct recover_try *t)
         r = load_producers(t);
     for (size_t i = 0; r == 0 && t->damaged_from < 0 && i + 1 < t->bases->count; i++)
         r = recover_closed(t, i);
+    if (r == 0 && t->damaged_from < 0)
+        r = save_missing_snapshot(t);
     if (r == 0 && t->damaged_from < 0)
         r = recover_newest(t);
     else if (rc->resumed.position != 0) /* the index is not that of the last intact segment */

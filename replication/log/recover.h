@@ -103,6 +103,8 @@ int log_segment_unlink_file(struct kb_fs *fs, const char *dir, int64_t base, con
 /* A new empty segment file, synced; the directory is not. */
 int log_segment_create(struct kb_fs *fs, const char *dir, int64_t base_offset,
                        uint64_t allocate_bytes);
+int log_segment_create_unsynced(struct kb_fs *fs, const char *dir, int64_t base_offset,
+                                uint64_t allocate_bytes);
 /* The newest segment ends in a corrupt range, whose end only a successor's name can record: save
  * its index and create that successor, durably. -KB_ENOSPC leaves none. */
 int log_segment_close_at(struct kb_fs *fs, const char *dir, const struct log_rebuild *b);

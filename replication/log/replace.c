@@ -17,6 +17,7 @@ struct replace {
     int64_t gaps_below;       /* to be said first; -1: is said already */
     struct log_epochs epochs; /* to be copied then */
     struct kb_buf aborted;
+    struct log_journal_debt debt;
     struct kb_file **files; /* of the old ones, in step; NULL before it began */
 };
 
@@ -97,6 +98,8 @@ static int read_facts(struct kb_fs *fs, const char *dir, struct log_segment_fact
 static int act_commit(struct kb_fs *fs, const char *dir, struct replace *w)
 {
     int r = read_facts(fs, dir, &w->facts);
+    if (r == 0)
+        r = log_journal_debt_fence(fs, &w->debt, dir);
     if (r == 0 && w->gaps_below >= 0)
         r = log_epochs_copy_save(fs, dir, &w->epochs);
     if (r == 0 && w->gaps_below >= 0)
@@ -203,6 +206,7 @@ static void commit_finish(struct log *log, struct log_job *job, int result)
     }
     if (j->what.gaps_below > log->gaps_below)
         log->gaps_below = j->what.gaps_below;
+    log->closed_entries_end = 0;
     log->layout++; /* who reads by an old name asks again */
     replace_go_on(log, &j->what, act_finish, finish_finish);
 }
@@ -265,6 +269,7 @@ static void replace_begin(struct log *log, struct log_step *step)
     if (w.gaps_below >= 0)
         log_epochs_copy(&w.epochs, &log->epochs);
     log_aborted_take(log, &w.aborted);
+    w.debt = log_journal_debt_below(log->journal, log->closed_entries_end);
     replace_go_on(log, &w, act_commit, commit_finish);
 }
 

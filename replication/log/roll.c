@@ -50,7 +50,7 @@ static void seal_release(struct seal *s)
     kb_buf_release(&s->snapshot);
 }
 
-static int seal_write(struct kb_fs *fs, const struct seal *s)
+static int seal_segment(struct kb_fs *fs, const struct seal *s)
 {
     char *path = log_segment_path(s->dir, s->base_offset, ".log");
     struct kb_fd *fd = NULL;
@@ -68,16 +68,26 @@ static int seal_write(struct kb_fs *fs, const struct seal *s)
     if (r == 0 && s->sync)
         r = log_segment_sync(fs, fd);
     (void)kb_fs_close(fs, fd);
-    if (r == 0)
-        r = log_index_save(fs, s->dir, s->base_offset, &s->offsets, &s->times);
-    if (r == 0)
-        r = log_epochs_save(fs, s->dir, &s->epochs);
+    return r;
+}
+
+static int seal_state(struct kb_fs *fs, const struct seal *s)
+{
+    int r = log_epochs_save(fs, s->dir, &s->epochs);
     if (r == 0) /* before the snapshot that refers to it */
         r = log_aborted_save(fs, s->dir, &s->aborted);
     if (r == 0 && s->has_snapshot)
         r = log_snapshot_save(fs, s->dir, s->end_offset,
                               kb_view_of(s->snapshot.data, s->snapshot.size));
     return r;
+}
+
+static int seal_write(struct kb_fs *fs, const struct seal *s)
+{
+    int r = seal_segment(fs, s);
+    if (r == 0)
+        r = log_index_save(fs, s->dir, s->base_offset, &s->offsets, &s->times);
+    return r == 0 ? seal_state(fs, s) : r;
 }
 
 /* ---- roll ---- */
@@ -88,6 +98,7 @@ struct roll_job {
     uint64_t allocate_bytes;
     struct log_volume_limits limits;
     uint32_t generation;
+    struct log_journal *journal;
 };
 
 static void roll_release(struct log_work *work)
@@ -97,20 +108,15 @@ static void roll_release(struct log_work *work)
     free(r);
 }
 
-static int roll_run(struct kb_job *job, struct kb_fs *fs)
+static int create_next(struct kb_fs *fs, struct roll_job *j, bool sync)
 {
-    struct roll_job *j = (struct roll_job *)LOG_JOB_OF(job);
     const struct seal *s = &j->seal;
-    int r = KB_MUTANT("journal-roll-not-synced") ? 0 : log_journal_debt_sync(fs, &s->debt);
-    if (r == 0)
-        r = seal_write(fs, s);
-    if (r < 0)
-        return r;
     /* Retention must be able to roll on a full disk. */
     if (log_space_admit(fs, &j->limits, 0, &j->allocate_bytes) < 0)
         j->allocate_bytes = 0;
-    r = log_segment_create(fs, s->dir, s->end_offset, j->allocate_bytes);
-    if (r == 0)
+    int r = sync ? log_segment_create(fs, s->dir, s->end_offset, j->allocate_bytes)
+                 : log_segment_create_unsynced(fs, s->dir, s->end_offset, j->allocate_bytes);
+    if (r == 0 && sync)
         r = kb_fs_sync_dir(fs, s->dir);
     if (r == -KB_ENOSPC) {
         /* The old segment goes on, so no file may claim its continuation. */
@@ -123,6 +129,15 @@ static int roll_run(struct kb_job *job, struct kb_fs *fs)
             r = undone == -KB_ENOSPC ? -KB_EIO : undone;
     }
     return r;
+}
+
+static int roll_run(struct kb_job *job, struct kb_fs *fs)
+{
+    struct roll_job *j = (struct roll_job *)LOG_JOB_OF(job);
+    int r = KB_MUTANT("journal-roll-not-synced") ? 0 : log_journal_debt_sync(fs, &j->seal.debt);
+    if (r == 0)
+        r = seal_write(fs, &j->seal);
+    return r == 0 ? create_next(fs, j, true) : r;
 }
 
 static void roll_adopt(struct log *log, uint64_t allocate_bytes)
@@ -142,9 +157,8 @@ static void roll_adopt(struct log *log, uint64_t allocate_bytes)
     }
 }
 
-static void roll_finish(struct log *log, struct log_job *j, int result)
+static void resume_appends(struct log *log, const struct roll_job *r, int result)
 {
-    struct roll_job *r = (struct roll_job *)j;
     log->rolling = false;
     if (log->generation != r->generation) {
         /* A cut was asked for meanwhile; it follows and begins from what is on disk. */
@@ -152,8 +166,10 @@ static void roll_finish(struct log *log, struct log_job *j, int result)
             log_fail(log, result);
     } else if (result == 0) {
         log->space = log->space == LOG_SPACE_FULL ? LOG_SPACE_IDLE : log->space;
+        log->closed_entries_end = r->seal.debt.fence.sequence;
         roll_adopt(log, r->allocate_bytes);
     } else if (result == -KB_ENOSPC) {
+        log->write_end = 0; /* its snapshot may remain: see may_overlap */
         log->allocated_bytes = log_active(log)->size_bytes;
         log_space_full(log);
     } else {
@@ -162,8 +178,131 @@ static void roll_finish(struct log *log, struct log_job *j, int result)
     if (log->flush_again)
         log_flush(log);
     log_space_offer(log);
+}
+
+static void roll_finish(struct log *log, struct log_job *j, int result)
+{
+    resume_appends(log, (struct roll_job *)j, result);
     log_step_done(log, result);
 }
+
+/* ---- an overlapped roll: appends wait only until the files exist (DURABILITY.md) ---- */
+
+static bool may_overlap(const struct log *log)
+{
+    /* Without a write since the start, a truncation or a failed roll, the snapshot that ends the
+     * roll may be there already. A replay would then skip the roll's entries. */
+    bool appended = log->write_end == log->end;
+    bool epochs_saved = log->gaps_below != INT64_MAX && log->epochs_unsaved == INT64_MAX;
+    return log_journal_overlaps_rolls(log->journal) && log_is_strong(log) &&
+           log->durable == log->end && appended && epochs_saved && log->producers != NULL &&
+           !log_producers_are_incomplete(log) && !log_has_ranges(log) && !log->damaged &&
+           !log_is_full(log) && !log_volume_is_full(log);
+}
+
+static int write_index(struct kb_fs *fs, const struct seal *s, const char *suffix,
+                       const struct kb_buf *bytes)
+{
+    struct kb_fd *fd = NULL;
+    char *path = log_segment_path(s->dir, s->base_offset, suffix);
+    int r = kb_fs_open(fs, path, KB_FS_WRITE | KB_FS_CREATE | KB_FS_TRUNCATE, &fd);
+    if (r == 0 && bytes->size != 0)
+        r = kb_fs_pwrite(fs, fd, bytes->data, bytes->size, 0);
+    (void)kb_fs_close(fs, fd);
+    free(path);
+    return r;
+}
+
+/* Readers of a closed segment need its indexes at once. */
+static int switch_run(struct kb_job *job, struct kb_fs *fs)
+{
+    struct roll_job *j = (struct roll_job *)LOG_JOB_OF(job);
+    int r = write_index(fs, &j->seal, ".index", &j->seal.offsets);
+    if (r == 0)
+        r = write_index(fs, &j->seal, ".timeindex", &j->seal.times);
+    return r == 0 ? create_next(fs, j, false) : r;
+}
+
+static int sync_index(struct kb_fs *fs, const struct seal *s, const char *suffix)
+{
+    struct kb_fs_path index = {log_segment_path(s->dir, s->base_offset, suffix), KB_FS_FILE};
+    int r = kb_fs_sync_all(fs, &index, 1);
+    if (r == -KB_ENOSPC)
+        r = kb_fs_unlink(fs, index.path);
+    free(index.path);
+    return r == -KB_ENOENT ? 0 : r; /* the next start rebuilds it */
+}
+
+static int settle_run(struct kb_job *job, struct kb_fs *fs)
+{
+    struct roll_job *j = (struct roll_job *)LOG_JOB_OF(job);
+    const struct seal *s = &j->seal;
+    char *next = log_segment_path(s->dir, s->end_offset, ".log");
+    int r = KB_MUTANT("journal-roll-not-synced") ? 0 : log_journal_debt_sync(fs, &s->debt);
+    if (r == 0)
+        r = log_journal_segment_sync(fs, j->journal, next);
+    free(next);
+    if (r == 0)
+        r = kb_fs_sync_dir(fs, s->dir);
+    if (r < 0)
+        return r;
+    r = sync_index(fs, s, ".index");
+    if (r == 0)
+        r = sync_index(fs, s, ".timeindex");
+    if (r == 0)
+        r = seal_segment(fs, s);
+    if (r == 0)
+        r = seal_state(fs, s);
+    return r == -KB_ENOSPC ? 0 : r; /* the batches can replace what is missing */
+}
+
+static void settle_finish(struct log *log, struct log_job *j, int result)
+{
+    log->name_unsynced = false;
+    if (result < 0)
+        log_fail(log, result);
+    log_step_done(log, result);
+}
+
+static void switch_finish(struct log *log, struct log_job *j, int result)
+{
+    struct roll_job *r = (struct roll_job *)j;
+    if (result < 0) {
+        roll_finish(log, j, result);
+        return;
+    }
+    struct roll_job *next = kb_new(struct roll_job);
+    *next = *r;
+    next->j = (struct log_job){.job.awaited = true}; /* by the next roll */
+    r->seal = (struct seal){.debt.fence = r->seal.debt.fence};
+    /* Before the first append: the journal then forgets the old segment, so this job must precede
+     * those of its next checkpoint. */
+    log_job_lane(log, &next->j, settle_run, settle_finish, roll_release);
+    log->name_unsynced = true;
+    resume_appends(log, r, 0);
+}
+
+static int name_run(struct kb_job *job, struct kb_fs *fs)
+{
+    return kb_fs_sync_dir(fs, ((struct roll_job *)LOG_JOB_OF(job))->seal.dir);
+}
+
+static void name_finish(struct log *log, struct log_job *j, int result)
+{
+    if (result < 0)
+        log_fail(log, result);
+}
+
+void log_roll_sync_name(struct log *log)
+{
+    struct roll_job *r = kb_new(struct roll_job);
+    r->seal.dir = kb_strdup(log->dir);
+    r->j.job.awaited = true;
+    log->name_unsynced = false;
+    log_job_with_writes(log, &r->j, name_run, name_finish, roll_release);
+}
+
+/* ---- starting a roll ---- */
 
 /* Nothing to do, but answers come later. */
 static int nothing_run(struct kb_job *job, struct kb_fs *fs)
@@ -199,7 +338,13 @@ static void roll_begin(struct log *log, struct log_step *step)
     if (r->allocate_bytes > log->config.segment_bytes)
         r->allocate_bytes = log->config.segment_bytes;
     r->j.job.awaited = true;
-    log_job_lane(log, &r->j, roll_run, roll_finish, roll_release);
+    r->journal = log->journal;
+    if (log->space_wanted && may_overlap(log)) {
+        r->j.job.any_order = true;
+        log_job_with_writes(log, &r->j, switch_run, switch_finish, roll_release);
+    } else {
+        log_job_lane(log, &r->j, roll_run, roll_finish, roll_release);
+    }
 }
 
 void log_roll_start(struct log *log, log_done_fn *fn, void *user)
@@ -209,10 +354,15 @@ void log_roll_start(struct log *log, log_done_fn *fn, void *user)
     log_step_queue(log, log_step_new(roll_begin, true, fn, user));
 }
 
+static void again_finish(struct log *log, struct log_job *j, int result)
+{
+    log_step_done(log, log->failure);
+}
+
 /* Another roll is queued already: wait for it. */
 static void roll_again(struct log *log, struct log_step *step)
 {
-    log_job_background(log, kb_new(struct log_job), nothing_run, nothing_finish, nothing_release);
+    log_job_background(log, kb_new(struct log_job), nothing_run, again_finish, nothing_release);
 }
 
 void log_roll(struct log *log, log_done_fn *fn, void *user)

@@ -38,6 +38,8 @@ void rep_peer_forget(struct rep_peer *p)
     p->ends = (struct rep_ends){-1, -1, -1};
     p->mark_ms = 0;
     p->caught_up_ms = 0;
+    p->moved_ms = 0;
+    p->rejoin_offset = -1;
 }
 
 size_t rep_isr_size(const struct rep *r)
@@ -82,6 +84,7 @@ static struct rep_peer carry_over(const struct rep *r, const struct rep_image_re
     if (was->meta.in_isr && !is->in_isr) {
         p.left_reason = reason_left(was, is);
         p.left_ms = now_ms;
+        p.rejoin_offset = is->stalled ? -1 : r->log_end;
     }
     if (is->broker_epoch != was->meta.broker_epoch) { /* KIP-903: another life, other bytes */
         uint64_t caught_up_ms = p.caught_up_ms;

@@ -18,6 +18,8 @@ struct rep_peer {
     int64_t mark_offset;     /* 4.2: our LEO at mark_ms */
     uint64_t mark_ms;        /* 0 = no mark yet */
     uint64_t caught_up_ms;   /* 4.2; 0 = never in this epoch */
+    uint64_t moved_ms;       /* its counted end last rose; 0 = never in this epoch */
+    int64_t rejoin_offset;   /* our LEO when it left the ISR in this epoch (4.1); or -1 */
     bool joining;            /* proposed addition: part of the maximal ISR (3.3) */
     bool leaving;            /* proposed removal: still counts */
     enum rep_left_reason left_reason;
@@ -70,6 +72,8 @@ struct rep {
     uint64_t epoch_start_ms;   /* leader */
     int64_t sync_mark;         /* leader, image unsynced: its LEO when it saw that; -1 = none */
     int64_t low_watermark;     /* leader: as last told */
+    int64_t acknowledged;      /* leader: acks=1 succeeds below this offset (3.9) */
+    uint64_t alone_since_ms;   /* leader: no ISR member has copied from it since; 0 = none lags */
     bool cut_off;              /* leader: as last told (3.7) */
     uint64_t propose_after_ms; /* after a refusal, or when to send a lost one again */
     uint64_t proposed_ms;      /* when the proposal last went out */
@@ -135,6 +139,14 @@ uint64_t rep_leader_deadline(const struct rep *r, uint64_t now_ms);
 /* Edge of 3.7: tells once when the leader becomes cut off. */
 void rep_leader_tick(struct rep *r, uint64_t now_ms, struct rep_effects *fx);
 
+/* ---- acks.c ---- */
+/* The controller has acknowledged a recent heartbeat, and has had no cause to replace this leader
+ * since. */
+bool rep_controller_confirms(const struct rep *r, uint64_t now_ms);
+/* Raise the offset below which acks=1 succeeds (3.9). */
+void rep_acks_review(struct rep *r, uint64_t now_ms, struct rep_effects *fx);
+uint64_t rep_acks_deadline(const struct rep *r, uint64_t now_ms);
+
 /* ---- isr.c ---- */
 /* 4.1 but for the offsets. */
 bool rep_peer_eligible(const struct rep_peer *p);
@@ -142,6 +154,9 @@ bool rep_peer_eligible(const struct rep_peer *p);
 uint64_t rep_peer_lag_ms(const struct rep *r, const struct rep_peer *p, uint64_t now_ms);
 /* How far a peer may lag before it leaves the ISR or, outside it, no longer holds the HW back. */
 uint64_t rep_peer_lag_max_ms(const struct rep *r, const struct rep_peer *p);
+/* From then on, a lagging peer outside the ISR no longer holds the HW back, because it is silent
+ * or copies nothing (3.1). */
+uint64_t rep_peer_stuck_at_ms(const struct rep *r, const struct rep_peer *p);
 void rep_isr_enter(struct rep *r, uint64_t now_ms);
 /* Its counted end may have moved. */
 void rep_isr_peer_moved(const struct rep *r, struct rep_peer *p, uint64_t now_ms);

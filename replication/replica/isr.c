@@ -37,6 +37,13 @@ uint64_t rep_peer_lag_max_ms(const struct rep *r, const struct rep_peer *p)
                                                                             : r->config.lag_max_ms;
 }
 
+uint64_t rep_peer_stuck_at_ms(const struct rep *r, const struct rep_peer *p)
+{
+    uint64_t moved_ms = p->moved_ms > p->caught_up_ms ? p->moved_ms : p->caught_up_ms;
+    uint64_t heard_ms = rep_peer_heard_ms(r, p);
+    return (moved_ms < heard_ms ? moved_ms : heard_ms) + r->config.silence_ms;
+}
+
 void rep_isr_enter(struct rep *r, uint64_t now_ms)
 {
     for (size_t i = 0; i < r->n_peers; i++) {
@@ -104,6 +111,9 @@ static bool may_join(const struct rep *r, const struct rep_peer *p)
     if (p->partition_epoch < r->image.partition_epoch && !KB_MUTANT("join-by-old-report"))
         return false;
     if (p->ends.log_start < r->ends.log_start) /* it would bring deleted records back (P16) */
+        return false;
+    /* Below the minimum, the HW stays where a follower that cannot copy has stopped. */
+    if (counted < p->rejoin_offset)
         return false;
     return counted >= (KB_MUTANT("join-below-hw") ? 0 : r->hw) &&
            counted >= (KB_MUTANT("join-below-epoch-start") ? 0 : r->epoch_start); /* 4.1, P13 */
@@ -230,14 +240,25 @@ void rep_proposal_answered(struct rep *r, uint64_t id, enum rep_proposal_result 
     rep_fx_end(r, now_ms, fx);
 }
 
+static bool has_proposal_to_send(const struct rep *r, uint64_t now_ms)
+{
+    if (r->proposal_phase != REP_PROPOSAL_NONE)
+        return r->proposal_phase == REP_PROPOSAL_RESEND;
+    for (size_t i = 0; i < r->n_peers; i++) {
+        if (must_leave(r, &r->peers[i], now_ms) || may_join(r, &r->peers[i]))
+            return true;
+    }
+    return all_synced(r);
+}
+
 uint64_t rep_isr_deadline(const struct rep *r, uint64_t now_ms)
 {
     uint64_t deadline = REP_NEVER;
 
-    if (r->proposal_phase == REP_PROPOSAL_RESEND)
+    /* Also if it is overdue: any event replaces the deadline, and not all of them review the ISR.
+     */
+    if (has_proposal_to_send(r, now_ms))
         deadline = r->propose_after_ms > now_ms ? r->propose_after_ms : now_ms;
-    if (r->propose_after_ms > now_ms && all_synced(r) && r->propose_after_ms < deadline)
-        deadline = r->propose_after_ms;
     for (size_t i = 0; i < r->n_peers; i++) {
         const struct rep_peer *p = &r->peers[i];
         uint64_t lag = rep_peer_is_self(r, p) ? 0 : rep_peer_lag_ms(r, p, now_ms);
@@ -247,12 +268,11 @@ uint64_t rep_isr_deadline(const struct rep *r, uint64_t now_ms)
         } else {
             at = p->caught_up_ms + rep_peer_lag_max_ms(r, p) + 1;
         }
-        if (at <= now_ms) /* due already: waits for the proposal in flight */
-            at = r->propose_after_ms > now_ms ? r->propose_after_ms : REP_NEVER;
-        if (at < deadline)
+        if (!p->meta.in_isr && lag != 0 && rep_peer_stuck_at_ms(r, p) > now_ms &&
+            rep_peer_stuck_at_ms(r, p) < at)
+            at = rep_peer_stuck_at_ms(r, p);
+        if (at > now_ms && at < deadline)
             deadline = at;
-        if (r->propose_after_ms > now_ms && may_join(r, p) && r->propose_after_ms < deadline)
-            deadline = r->propose_after_ms;
     }
     return deadline;
 }

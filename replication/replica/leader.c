@@ -16,6 +16,8 @@ void rep_leader_enter(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
     r->epoch_start_ms = now_ms;
     r->low_watermark = -1;
     r->sync_mark = -1;
+    r->acknowledged = r->hw;
+    r->alone_since_ms = 0;
     r->cut_off = false;
     r->propose_after_ms = 0;
     rep_isr_enter(r, now_ms);
@@ -37,7 +39,8 @@ static bool holds_hw(const struct rep *r, const struct rep_peer *p, uint64_t now
     if (in_maximal_isr(p) || rep_peer_is_self(r, p))
         return true;
     return p->checked >= 0 && rep_peer_eligible(p) && !KB_MUTANT("hw-without-joiners") &&
-           rep_peer_lag_ms(r, p, now_ms) <= rep_peer_lag_max_ms(r, p);
+           rep_peer_lag_ms(r, p, now_ms) <= rep_peer_lag_max_ms(r, p) &&
+           now_ms < rep_peer_stuck_at_ms(r, p);
 }
 
 static bool is_below_minimum(const struct rep *r)
@@ -129,6 +132,7 @@ void rep_leader_react(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
 
     KB_ASSERT(r->state == REP_LEADER);
     review_hw(r, now_ms, fx);
+    rep_acks_review(r, now_ms, fx);
     rep_isr_review(r, now_ms, fx);
     low = rep_low_watermark(r);
     if (low != r->low_watermark) {
@@ -158,7 +162,17 @@ static uint64_t silent_from_ms(const struct rep *r, uint64_t heard_ms)
     return resumed_ms > heard_ms ? resumed_ms : heard_ms;
 }
 
-/* 3.7. *ret_at: when it would begin if nothing more is heard; REP_NEVER without other members. */
+/* Clients are refused only once the controller may have replaced this leader. Until then they wait,
+ * because some lose records or leave their group on an error. */
+static uint64_t patience_ms(const struct rep *r)
+{
+    bool looks_dead = r->view.looks_dead != NULL && r->view.looks_dead(r->view.arg);
+    return looks_dead || KB_MUTANT("outage-leader-gives-up-early") ? r->config.silence_ms
+                                                                   : r->config.session_timeout_ms;
+}
+
+/* 3.7. *ret_at: when it could next begin if nothing more is heard; REP_NEVER without other members.
+ */
 static bool silent_since(const struct rep *r, uint64_t now_ms, uint64_t *ret_at)
 {
     uint64_t oldest = REP_NEVER;
@@ -183,8 +197,11 @@ static bool silent_since(const struct rep *r, uint64_t now_ms, uint64_t *ret_at)
     if (r->epoch_start_ms > heard)
         heard = r->epoch_start_ms;
     heard = silent_from_ms(r, heard);
-    *ret_at = heard + r->config.session_timeout_ms + 1;
-    return rep_elapsed_ms(now_ms, heard) > r->config.session_timeout_ms;
+    uint64_t silent_ms = rep_elapsed_ms(now_ms, heard);
+    *ret_at = heard + patience_ms(r) + 1;
+    if (silent_ms + r->config.silence_ms < patience_ms(r)) /* a reset may shorten it */
+        *ret_at = now_ms + r->config.silence_ms + 1;
+    return silent_ms > patience_ms(r);
 }
 
 bool rep_cut_off_now(const struct rep *r, uint64_t now_ms)
@@ -217,11 +234,13 @@ void rep_leader_tick(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
 uint64_t rep_leader_deadline(const struct rep *r, uint64_t now_ms)
 {
     uint64_t deadline = rep_isr_deadline(r, now_ms);
-    uint64_t at;
+    uint64_t at = rep_acks_deadline(r, now_ms);
 
+    if (at < deadline && !r->cut_off)
+        deadline = at;
     (void)silent_since(r, now_ms, &at);
     if (at <= now_ms)
-        at = r->cut_off ? now_ms + r->config.session_timeout_ms : now_ms + 1;
+        at = r->cut_off ? now_ms + r->config.silence_ms : now_ms + 1;
     return at < deadline ? at : deadline;
 }
 
@@ -233,9 +252,9 @@ static size_t heard_members(const struct rep *r, uint64_t now_ms)
 
     for (size_t i = 0; i < r->n_peers; i++) {
         const struct rep_peer *p = &r->peers[i];
-        if (p->meta.in_isr && (rep_peer_is_self(r, p) ||
-                               rep_elapsed_ms(now_ms, silent_from_ms(r, rep_peer_heard_ms(r, p))) <=
-                                   r->config.session_timeout_ms))
+        if (p->meta.in_isr &&
+            (rep_peer_is_self(r, p) ||
+             rep_elapsed_ms(now_ms, silent_from_ms(r, rep_peer_heard_ms(r, p))) <= patience_ms(r)))
             n++;
     }
     return n;
@@ -265,7 +284,7 @@ enum rep_append_done rep_append_done(const struct rep *r, int32_t leader_epoch, 
     if (acks == 0)
         return REP_APPEND_DONE;
     if (acks == 1 || KB_MUTANT("acks-all-like-acks-1"))
-        done = rep_counted(r, r->ends) > last_offset || KB_MUTANT("acks-1-at-once");
+        done = r->acknowledged > last_offset || KB_MUTANT("acks-1-at-once");
     else
         done = r->hw > last_offset && rep_isr_size(r) >= (size_t)r->image.min_isr;
     return done ? REP_APPEND_DONE : REP_APPEND_WAIT;
@@ -388,6 +407,7 @@ static void record_frame(struct rep *r, struct rep_peer *p, const struct rep_fet
                          uint64_t now_ms, struct rep_effects *fx)
 {
     struct rep_ends ends = f->ends;
+    struct rep_ends old = p->ends;
 
     p->heard_ms = later(p->heard_ms, f->came_ms != 0 ? f->came_ms : now_ms);
     p->partition_epoch = f->partition_epoch;
@@ -396,6 +416,11 @@ static void record_frame(struct rep *r, struct rep_peer *p, const struct rep_fet
                           ? ends.durable
                           : rep_min(rep_max(ends.durable, 0), p->checked);
     p->ends.log_start = rep_min(rep_max(ends.log_start, 0), p->checked);
+    if (p->ends.written > old.written || p->ends.durable > old.durable) {
+        p->moved_ms = now_ms;
+        if (p->meta.in_isr)
+            r->alone_since_ms = 0;
+    }
     rep_isr_peer_moved(r, p, now_ms);
     rep_leader_react(r, now_ms, fx);
 }

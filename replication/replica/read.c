@@ -56,7 +56,7 @@ static bool all_follow(const struct rep *r, uint64_t now_ms)
             continue;
         if (p->checked >= 0)
             heard_ms = r->view.link_heard_ms(r->view.arg, p->meta.node_id, p->link);
-        if (rep_elapsed_ms(now_ms, heard_ms) > r->config.session_timeout_ms / 2)
+        if (rep_elapsed_ms(now_ms, heard_ms) > r->config.silence_ms / 2)
             return false;
     }
     return true;
@@ -64,17 +64,11 @@ static bool all_follow(const struct rep *r, uint64_t now_ms)
 
 /* A leader that was replaced and does not know it yet lacks what its successor appended: it may not
  * say that an offset above its end does not exist, nor that the reader's past is another one
- * (10.1). By silence it is replaced after a session; half a one without the controller is too long
- * to be sure. After a closed link it is replaced sooner: there the word of its followers tells. */
+ * (10.1). */
 static bool may_be_replaced(const struct rep *r, uint64_t now_ms)
 {
-    uint64_t heard_ms = 0;
-
-    if (r->view.controller_heard_ms == NULL || r->n_peers < 2)
-        return false;
-    heard_ms = r->view.controller_heard_ms(r->view.arg);
-    return rep_elapsed_ms(now_ms, heard_ms) > r->config.session_timeout_ms / 2 ||
-           !all_follow(r, now_ms);
+    return r->view.controller_heard_ms != NULL && r->n_peers > 1 &&
+           !(rep_controller_confirms(r, now_ms) && all_follow(r, now_ms));
 }
 
 static enum rep_read_result judge_divergence(const struct rep *r, const struct rep_read *read,

@@ -29,6 +29,7 @@ struct rep_config {
     int32_t node_id;
     uint64_t lag_max_ms;         /* replica.lag.time.max.ms */
     uint64_t session_timeout_ms; /* broker.session.timeout.ms: 3.6, 3.7 */
+    uint64_t silence_ms;         /* the silence timeout (12); at most the session timeout */
     uint64_t proposal_retry_ms;  /* wait after a refused proposal, and between lost ones */
     bool skips_tiered;           /* follower.fetch.last.tiered.offset.enable */
 };
@@ -53,6 +54,9 @@ struct rep_view {
     int64_t (*first_base)(void *arg);
     /* Last acknowledged controller heartbeat (3.7); 0 = never. May be NULL: never cut off. */
     uint64_t (*controller_heard_ms)(void *arg);
+    /* Whether something has happened since that heartbeat for which the controller replaces a
+     * leader without waiting for its session (3.7). May be NULL: no. */
+    bool (*looks_dead)(void *arg);
     /* When this process last resumed from a pause, in which it could hear nobody (3.6, 3.7). 0 or
      * NULL: never. */
     uint64_t (*resumed_ms)(void *arg);

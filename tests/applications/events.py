@@ -1,4 +1,5 @@
 """The scenarios: what happens to a fleet. They run unchanged on Kvorum and on Kafka."""
+import os
 import signal
 import time
 
@@ -10,6 +11,7 @@ EXPIRIES = {"producer.id.expiration.ms": 8000, "producer.id.expiration.check.int
             "connections.max.idle.ms": 40000,
             "transactional.id.expiration.ms": 50000, "transaction.remove.expired.transaction.cleanup.interval.ms": 1000,
             "offsets.retention.minutes": 1, "offsets.retention.check.interval.ms": 1000}
+OUTAGES = int(os.environ.get("OUTAGES", "3"))  # of each kind
 
 
 def refund_among_orders(app):
@@ -113,6 +115,23 @@ def pause(fleet):
             for node in fleet.cluster.nodes:
                 node.process.send_signal(number)
             time.sleep(seconds)
+
+
+def outages(fleet):
+    """The links fail for a few seconds, which Kafka rides out. Node 3 coordinates, and each node leads."""
+    fleet.start()
+    fleet.step("second member", Application.add_member, Application.work)
+    network = fleet.network
+    faults = {"cut from the others": lambda host: network.isolate_from(host, [other for other in network.nodes if other != host]),
+              "host offline": network.isolate,
+              "whole network": lambda _: [network.isolate(host) for host in network.nodes]}
+    for name, fault in faults.items():
+        with fleet.traffic(name):
+            for number in range(OUTAGES):
+                fault(3 - number % 3)
+                time.sleep(5 - 4 * number / (OUTAGES - 1))
+                network.heal()
+                time.sleep(7)
 
 
 def find_position(app):

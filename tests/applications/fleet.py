@@ -14,9 +14,9 @@ PATIENCE_S = 100  # after a step's event, until an application counts as stalled
 
 
 class Fleet:
-    def __init__(self, bench, cluster, names, expected=None, advised=False, bootstrap=None):
+    def __init__(self, bench, cluster, names, expected=None, advised=False, bootstrap=None, network=None):
         """`names` are applications, as LIBRARY.MODE. No step waits for one that stalls in the `expected` outcomes."""
-        self.cluster, self.expected = cluster, expected or {}
+        self.cluster, self.expected, self.network = cluster, expected or {}, network
         self.outcomes = {}  # by step and application
         self.applications = []
         credentials = cluster.credentials

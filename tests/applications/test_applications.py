@@ -61,10 +61,16 @@ def add_proxies(cluster, settings):
     return ",".join(addresses)
 
 
-def new_kafka(bench, settings):
+def new_network(bench):
+    need("need_packages iproute2 iptables util-linux")
+    bench.others.append(network := Network(3))
+    return network
+
+
+def new_kafka(bench, settings, places=None):
     """Always on combined nodes without TLS. More work for JVMs on a small machine would cause timeouts, which would excuse Kvorum's."""
     environment = ["env", f"APACHE_JARS={need('tests/bench/setup kafka')}"]
-    cluster = Cluster(str(ROOT / "tests/ecosystem/apache-kafka"), 3, settings, bench.keep, lambda _: environment)
+    cluster = Cluster(str(ROOT / "tests/ecosystem/apache-kafka"), 3, settings, bench.keep, lambda _: environment, places)
     bench.clusters.append(cluster)
     return cluster
 
@@ -134,12 +140,20 @@ def add_expired_sessions(cluster, outcomes):
             outcomes[name]["expired"] = "the brokers' own pause ended a session"
 
 
+def add_rebalances(cluster, outcomes):
+    """Each group has had two generations with members, or fewer if they joined together."""
+    for name, generation in logged(cluster, r'event=rebalance group="([\w-]+\.\w+)[^"]*" generation=(\d+) members=2'):
+        if name.startswith(ON_KAFKAJS) and name in outcomes and int(generation) >= 2:
+            outcomes[name]["rebalance"] = f"in generation {generation}"
+
+
 def check_classes(cluster):
     """Which library got which class, by its default client id. The brokers do not log the class `other`."""
     libraries = {"kafkajs": "kafkajs", "nestjs": "nestjs", "rdkafka": "librdkafka"}
     expected = {("kafkajs", name) for name in ON_KAFKAJS if name in LIBRARIES}
     expected |= {("librdkafka", "librdkafka") for name in ("librdkafka", "confluent-js") if name in LIBRARIES}
-    found = logged(cluster, r'client_class class=(\w+) software="(.*)" client_id="(\w*)')
+    expected |= {("franz-go", "kgo")} if "franz-go" in LIBRARIES else set()
+    found = logged(cluster, r'client_class class=([\w-]+) software="(.*)" client_id="(\w*)')
     assert {(kind, libraries.get(client, client)) for kind, _, client in found} == expected
     assert len({software for kind, software, _ in found if kind == "librdkafka"}) == len({"librdkafka", "confluent-js"} & set(LIBRARIES))
 
@@ -157,28 +171,37 @@ def case(scenario, layout, *marks, settings=None):
     case(events.changes, "combined-plaintext"),
     case(events.moves, "separate-mtls"),
     case(events.compacted, "separate-mtls", settings={"log.cleaner.backoff.ms": 500, "kvorum.log.level": "debug"}),
+    case(events.outages, "combined-mtls", settings={"kvorum.log.level": "debug"}),
     case(events.proxies, "combined-plaintext")])
 def test_no_worse_than_kafka(bench, note, pytestconfig, scenario, settings):
     name, everyone = scenario.__name__, applications_of(scenario)
     if not everyone:
         pytest.skip("none of LIBRARIES takes part")
     if pytestconfig.option.record:
-        cluster = new_kafka(bench, settings)
+        network = new_network(bench) if scenario is events.outages else None
+        cluster = new_kafka(bench, settings, network and network.places())
         bootstrap = add_proxies(cluster, settings) if scenario is events.proxies else None
         cluster.start()
         operations.wait_for_preferred_leaders(cluster)
-        recording.add(name, play(Fleet(bench, cluster, everyone, bootstrap=bootstrap), scenario, f"{name}-kafka"))
+        recording.add(name, play(Fleet(bench, cluster, everyone, bootstrap=bootstrap, network=network), scenario, f"{name}-kafka"))
         return
     expected = recording.expectations(name)
+    if scenario is events.outages:
+        # Its commit times out within 5 s if the coordinator is away. On Kafka it has nothing to commit, because all partitions wait.
+        for step in ("cut from the others", "host offline"):
+            expected[step]["kafka-go.default"] |= {"crash": "", "repeat": ""}
     if scenario in (events.kill, events.proxies):
         expect_quick_failover(expected["coordinator killed"])
 
     def attempt(names, number):
-        cluster = bench.cluster(3, settings)
+        network = new_network(bench) if scenario is events.outages else None
+        cluster = bench.cluster(3, settings, places=network and network.places())
         bootstrap = add_proxies(cluster, bench.settings(settings)) if scenario is events.proxies else None
         bench.start(cluster)
-        outcomes = play(Fleet(bench, cluster, names, expected, bootstrap=bootstrap), scenario, f"{name}-{number}")
+        outcomes = play(Fleet(bench, cluster, names, expected, bootstrap=bootstrap, network=network), scenario, f"{name}-{number}")
         assert all(client.startswith(ON_KAFKAJS) for client in logged(cluster, r'failover_hint .* client_id=.(\S*)'))
+        if scenario is events.outages:
+            add_rebalances(cluster, outcomes["whole network"])
         if scenario is events.pause:
             add_expired_sessions(cluster, outcomes["all nodes paused"])
         if scenario is events.compacted and number == 1 and not any("exit" in found for found in outcomes["start"].values()):
@@ -197,10 +220,7 @@ def test_lost_machine(bench, note, fault):
     expected = defaultdict(lambda: {name: {"seconds": 5} for name in EVERYONE}, {"machine lost": dict.fromkeys(EVERYONE, allowed)})
 
     def attempt(names, number):
-        network = None
-        if fault == "unreachable":
-            need("need_packages iproute2 iptables util-linux")
-            bench.others.append(network := Network(3))
+        network = new_network(bench) if fault == "unreachable" else None
         cluster = bench.cluster(3, SETTINGS, places=network and network.places())
         bench.start(cluster)
 

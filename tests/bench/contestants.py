@@ -8,6 +8,7 @@ from types import MappingProxyType
 
 import cloud
 import machine
+import regions
 import scrape
 import tls
 from brokers import Cluster
@@ -39,7 +40,8 @@ class Kvorum:
         self.down()
         self.settings = settings
         nodes = 1 if ONE_NODE.items() <= settings.items() else 3
-        self.cluster = Cluster(self.binary, nodes, keep=bool(os.environ.get("KEEP")))
+        places = regions.places() if regions.SETTINGS.keys() <= settings.keys() else None
+        self.cluster = Cluster(self.binary, nodes, keep=bool(os.environ.get("KEEP")), places=places)
         for broker, volume in zip(self.cluster.brokers, cloud.volumes() if self.on_volumes() else [], strict=False):
             broker.dir = tempfile.mkdtemp(dir=volume.path)
         for broker in self.cluster.brokers:
@@ -101,7 +103,7 @@ class Kafka(Kvorum):
 
     def start(self, broker):
         with open(broker.log, "ab") as log:
-            broker.process = subprocess.Popen([*machine.java("kafka.Kafka", *self.JVM), broker.config],
+            broker.process = subprocess.Popen([*broker.enter, *machine.java("kafka.Kafka", *self.JVM), broker.config],
                                               stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
 

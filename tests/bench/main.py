@@ -29,6 +29,7 @@ class Sizes:
     sustained_seconds: float = 30  # a run on cloud volumes
     sustained_rounds: int = 2
     kills: int = 10  # of Kvorum's coordinator
+    steady_load: float = 1  # a factor on the rates of the steady workloads
 
 
 def parse():
@@ -47,8 +48,9 @@ def parse():
     add("--kills", type=int, help="Kvorum's rounds in the scenario coordinator (default: 10)")
     add("--seconds", type=float, help="the longest time of a run (default: 2)")
     add("--megabytes", type=int, help="the most data of a run (default: 500)")
-    add("--sustained-seconds", type=float, help="the time of a run on cloud volumes (default: 30)")
-    add("--sustained-rounds", type=int, help="rounds on cloud volumes (default: 2)")
+    add("--sustained-seconds", type=float, help="the time of a steady run or one on cloud volumes (default: 30)")
+    add("--sustained-rounds", type=int, help="rounds of those (default: 2)")
+    add("--steady-load", type=float, metavar="FACTOR", help="scales the rates of the group steady (default: 1)")
     add("--warm-seconds", type=float, help="the longest time to warm Kafka (default: 400)")
     add("--out", type=Path, metavar="DIR", help="default: build/bench/DATE-TIME")
     add("--report", nargs="+", type=Path, metavar="JSON", help="run nothing; merge these results, later ones winning")
@@ -69,7 +71,7 @@ def parse():
     if args.quick:
         args.sizes.warm_seconds = min(args.sizes.warm_seconds, 120)
     args.bytes = args.megabytes and args.megabytes * 10**6
-    for key in ("rounds", "seconds", "bytes", "warm_seconds", "sustained_seconds", "sustained_rounds", "kills"):
+    for key in ("rounds", "seconds", "bytes", "warm_seconds", "sustained_seconds", "sustained_rounds", "kills", "steady_load"):
         if (value := getattr(args, key)) is not None:
             if value < (24_000_000 if key == "bytes" else 0.1):
                 parser.error("--rounds and times must be positive, and --megabytes at least 24")

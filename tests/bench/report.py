@@ -47,7 +47,9 @@ def conditions(context):
     sizes = context["sizes"]
     text = (f"Commit {context['commit']}, {context['date']}, {context['machine']}. Rounds: {sizes['rounds']}, each at "
             f"most {sizes['seconds']:g} s or {sizes['bytes'] // 10**6} MB.")
-    text += f" On cloud volumes: {sizes['sustained_rounds']} of {sizes['sustained_seconds']:g} s."
+    text += f" Steady or on cloud volumes: {sizes['sustained_rounds']} of {sizes['sustained_seconds']:g} s."
+    if sizes.get("steady_load", 1) != 1:
+        text += f" Steady rates are scaled by {sizes['steady_load']:g}."
     if warm := context.get("warm_up"):
         text += f" Kafka's rate was {'steady' if warm['steady'] else '**not yet steady**'} after {warm['seconds']:.0f} s of warm-up."
     return text + " **Tiny sizes: these figures only test the benchmark.**" * context["tiny"] + "\n"

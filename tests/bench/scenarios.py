@@ -14,9 +14,11 @@ import moves
 import orders
 import production
 import quotas
+import regions
 import scaling
 import schemas
 import scrape
+import steady
 import storage
 import sustained
 import throughput
@@ -78,6 +80,25 @@ def on_two_volumes(name: str, title: str, shape: dict[str, int]) -> Scenario:
                     partial(two_volumes.compare, partitions=12, shape=shape), rows, ("kvorum",), cloud.SETTINGS)
 
 
+def steady_scenarios(on_cloud: bool) -> list[Scenario]:
+    prefix, where = ("cloud", "cloud volumes") if on_cloud else ("steady", "shared disk")
+    costs = [Row("cores", "cores for three brokers", True)]
+    if on_cloud:
+        costs += [Row("amplification", "bytes written per byte", True), Row("writes_per_s", "writes/s", True)]
+
+    def scenario(name: str, title: str, run: Callable, rows: list[Row], *more_kinds: str) -> Scenario:
+        return Scenario(f"{prefix}-{name}", "steady", f"{title}, {where}", run, rows, ("kvorum", "kafka", *more_kinds),
+                        steady.SETTINGS | (cloud.SETTINGS if on_cloud else {}))
+    calm, rows = partial(steady.calm, on_volumes=on_cloud), [*STEADY_ROWS, Row("tail", "p99 in medians", True), *costs]
+    return [scenario("keyed", "Keyed records on 288 partitions", partial(calm, load=steady.KEYED), rows, "limit"),
+            scenario("many", "50 producers", partial(calm, load=steady.MANY), rows, "limit"),
+            scenario("retention", "At the retention limit", steady.retention,
+                     [*STEADY_ROWS, Row("unrolled_p99_ms", "p99 ms without rolls", True), Row("times", "times that p99", True), *costs]),
+            scenario("backlog", "Beside a cold backlog", steady.backlog, [*STEADY_ROWS, Row("drain_mb_s", "drained, MB/s")]),
+            scenario("restart", "A rolling restart", steady.rolling_restart,
+                     [Row("handler_max_ms", "longest time to the handler, ms", True), STALL, *STEADY_ROWS])]
+
+
 def late(name: str, title: str, run: Callable, **options: object) -> Scenario:
     rows = [*(Row(library, f"s, {library}", True) for library in lateness.LIBRARIES), Row("crashes", "consumer crashes", True)]
     return Scenario(name, "lateness", title, run, rows, warm=lambda *_: None, **options)
@@ -125,6 +146,7 @@ p50 = partial(Row, "p50_ms", "p50 ms", True)
 p99 = partial(Row, "p99_ms", "p99 ms", True)
 STALL = Row("max_ms", "longest wait, ms", True)
 RSS = Row("rss_mb", "peak RSS, MB", True)
+STEADY_ROWS = [p99(), p50(), Row("handler_p99_ms", "p99 ms to the handler", True)]
 VOLUME_ROWS = [Row("bandwidth", "share of the bandwidth"), Row("amplification", "bytes written per byte", True),
                Row("writes_per_mb", "writes per MB", True), Row("state_cpu_s", "state thread's CPU s/GB", True)]
 PRODUCTION_ROWS = [Row("cpu_s", "CPU s/GB", True), Row("mb_s", "compressed MB/s"), Row("ratio", "compression ratio"),
@@ -235,6 +257,10 @@ SCENARIOS = [
     tiered("replace", "Replacing a broker, ten times the remote history", tiering.replace,
            Row("times", "times as long", True), Row("seconds", "s", True), Row("short_s", "s with a tenth", True)),
     tiered("idle", "Three idle nodes without a bucket", tiering.idle, Row("total_mb", "RSS together, MB", True)),
+    *steady_scenarios(on_cloud=False),
+    Scenario("regions", "steady", "60 ms between the brokers", steady.distant, [Row("round_trips", "p99 in round trips", True), *STEADY_ROWS],
+             settings=regions.SETTINGS, warm=lambda *_: None),
+    *steady_scenarios(on_cloud=True),
     on_volumes("1", "16 KB batches, 1 partition", 1, BATCHES),
     on_volumes("12", "16 KB batches, 12 partitions", 12, BATCHES),
     on_volumes("100", "16 KB batches, 100 partitions", 100, BATCHES),
@@ -248,7 +274,7 @@ SCENARIOS = [
 ]
 GROUPS = {"volumes": "Cloud volumes", "table": "Throughput and latency", "production": "Production shape", "isolation": "Isolation",
           "storage": "Reads of local logs", "tiering": "Tiered storage", "rest": "Other workloads",
-          "lateness": "From send to handler during a failover"}
+          "steady": "Steady, keyed load", "lateness": "From send to handler during a failover"}
 # The table of the manual: scenario and metric.
 MANUAL = [("volume-1", "bandwidth"), ("volume-12", "bandwidth"), ("volume-12", "amplification"), ("volume-100", "bandwidth"),
           ("volume-1000", "bandwidth"), ("volume-large", "bandwidth"), ("volume-latency", "p50_ms"), ("volume-latency", "p99_ms"),

@@ -33,7 +33,7 @@ def stores(settings):
 
 
 def connect(broker, timeout=15):
-    connection = wire.Connection(broker.port, timeout)
+    connection = wire.Connection(broker.port, timeout, host=broker.host)
     if broker.cluster.ca:
         context = ssl.create_default_context(cafile=broker.cluster.ca)
         connection.socket = context.wrap_socket(connection.socket, server_hostname=broker.host)

@@ -27,32 +27,33 @@ def read(path):
         return b""
 
 
-def replayed(segment):
-    """The bytes of a log's newest segment, with what the next start will copy into it from the journal."""
-    directory = os.path.dirname(segment)
+def replayed(directory):
+    """The bytes of a log's segments by path, with what the next start will copy into them from the journal."""
     root, name = os.path.split(directory)
-    data = bytearray(read(segment))
+    found = {path: bytearray(read(path)) for path in segments(directory)}
+    rolled = found and os.path.exists(max(found)[:-len("log")] + "snapshot")
+    oldest = min(sorted(found)[-1 if rolled else -2:], default=None)  # that takes entries
     start, fence = read(root + "/kvorum.journal")[:16], read(directory + "/journal-fence")[:16]
     if fence[:8] == start[:8]:
         start = max(start, fence)
-    for journal in map(read, glob.glob(root + "/kvorum.journal.[0-9]*") if start else []):
+    for journal in map(read, glob.glob(root + "/kvorum.journal.[0-9]*") if start and found else []):
         for at in (match.start() for match in re.finditer(re.escape(start[:8]), journal)):
             _, _, base, position, size, crc, trailer, name_size = ENTRY.unpack_from(journal, at)
             end = at + ENTRY.size + name_size
             body = journal[end + 4:end + 4 + size]
+            path = os.path.join(directory, "%020d.log" % base)
             if (not trailer and journal[at:at + 16] >= start and journal[at + ENTRY.size:end] == name.encode()
-                    and segment.endswith("%020d.log" % base) and wire.crc32c(body) == crc):
+                    and path >= oldest and wire.crc32c(body) == crc):
+                data = found.setdefault(path, bytearray())
                 data.extend(bytes(max(0, position - len(data))))
                 data[position:position + size] = body
-    return data
+    return found
 
 
 def batches(directory, power_lost=False):
     """(base offset, last offset, leader epoch, crc, producer id, producer epoch, base sequence, count, file, position)"""
     result = []
-    paths = segments(directory)
-    for path in paths:
-        data = replayed(path) if power_lost and path == paths[-1] else read(path)
+    for path, data in sorted(replayed(directory).items()) if power_lost else ((path, read(path)) for path in segments(directory)):
         at = 0
         while at + HEADER.size <= len(data):
             base, size, epoch, magic, crc, _, delta, _, _, pid, pid_epoch, sequence, count = HEADER.unpack_from(data, at)

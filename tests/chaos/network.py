@@ -6,10 +6,11 @@ import atexit
 import re
 import subprocess
 
+from cable import Cable
 from claims import claim
 from load import expect
 
-DROPPED = re.compile(r"^\[(\d+):\d+\] -A .*-j DROP", re.M)
+DROPPED = re.compile(r"^\[(\d+):\d+\] -A .*-j (?:DROP|REJECT)", re.M)
 networks = []
 
 
@@ -21,7 +22,9 @@ def run(command, text=None, must=True):
 
 
 class Network:
-    def __init__(self, nodes):
+    def __init__(self, nodes, round_trip_ms=0):
+        """round_trip_ms applies between two nodes, and half of it to the client."""
+        self.round_trip_ms, self.cables = round_trip_ms, []
         self.nodes = range(1, nodes + 1)
         number = claim("subnets", range(100 << 8, 250 << 8))
         self.tag = "kv%04x" % number
@@ -49,12 +52,19 @@ class Network:
     def add(self, n):
         name, cable = self.name(n), "node%d" % n
         run(["ip", "netns", "add", name])
-        run(["ip", "-n", self.hub, "link", "add", cable, "type", "veth", "peer", "name", "eth0", "netns", name])
+        if self.round_trip_ms:
+            self.cables.append(Cable([name + "a", name + "b"], self.round_trip_ms / 4))
+            run(["ip", "link", "set", name + "a", "netns", self.hub, "name", cable])
+            run(["ip", "link", "set", name + "b", "netns", name, "name", "eth0"])
+        else:
+            run(["ip", "-n", self.hub, "link", "add", cable, "type", "veth", "peer", "name", "eth0", "netns", name])
         run(["ip", "-n", self.hub, "link", "set", cable, "master", "bridge", "up"])
         inside = ["ip", "-n", name]
         run(inside + ["addr", "add", self.address(n) + "/24", "dev", "eth0"])
         run(inside + ["link", "set", "eth0", "up"])
         run(inside + ["link", "set", "lo", "up"])
+        if self.round_trip_ms:
+            self.cables[-1].thread.start()
 
     def name(self, n):
         return "%sn%d" % (self.tag, n)
@@ -81,10 +91,31 @@ class Network:
     def drop_one_way(self, source, target):
         self.rules(target, ["-A INPUT -s %s -j DROP" % self.address(source)])
 
+    def reset(self, n, others):
+        """The node's firewall responds to these with TCP resets."""
+        self.rules(n, ["-A INPUT -p tcp -s %s -j REJECT --reject-with tcp-reset" % self.address(o) for o in others])
+
+    def drop_large(self, n, others, mtu=1400):
+        """As a tunnel with a wrong MTU does. Packets that the kernel has merged count as large too."""
+        for other in others:
+            for source, target in ((n, other), (other, n)):
+                self.rules(target, ["-A INPUT -s %s -m length --length %d: -j DROP" % (self.address(source), mtu + 1)])
+
     def lose(self, n, other, probability):
         """That share of the packets between the two, in both directions."""
         chance = "-m statistic --mode random --probability %.3f -j DROP" % probability
         self.rules(n, ["-A INPUT -s %s %s" % (self.address(other), chance), "-A OUTPUT -d %s %s" % (self.address(other), chance)])
+
+    def faults(self):
+        """Each kind by its name, as a function of a node and its peers. heal ends them."""
+        return {"host offline": lambda n, _: self.isolate(n),
+                "cut from its peers": self.isolate_from,
+                "resets": self.reset,
+                "wrong MTU": self.drop_large,
+                "broken link": lambda n, peers: self.isolate_from(n, peers[:1]),
+                "one-way cut": lambda n, peers: self.drop_one_way(peers[0], n),
+                "packet loss": lambda n, peers: [self.lose(n, peer, 0.05) for peer in peers],
+                "whole network": lambda *_: [self.isolate(n) for n in self.nodes]}
 
     def slow(self, n, kbit):
         """What the node sends, at most so fast; 0 takes the limit away."""
@@ -116,6 +147,8 @@ class Network:
         expect(not hurt or dropped > 0 or not must_drop, "the rules of nodes %s dropped no packet: nothing was cut", sorted(hurt))
 
     def remove(self):
+        while self.cables:
+            self.cables.pop().remove()
         for n in self.nodes:
             run(["ip", "netns", "del", self.name(n)], must=False)
         run(["ip", "link", "del", self.tag + "c"], must=False)

@@ -68,7 +68,7 @@ def isolated_with_clients(bench, times):
             expect(error == wire.NONE, "CreateTopics: %d %s", error, message)
             wait_until("%s is led" % topic, lambda c=c, t=topic: c.produce(t, 0, wire.batch([b"x"]))[0] == wire.NONE, 20)
             stage.network.isolate_from(victim.id, others)
-            until = time.monotonic() + 5
+            until = time.monotonic() + 12
             while time.monotonic() < until:
                 error, _ = c.produce(topic, 0, wire.batch([b"alone"]), timeout_ms=700)
                 answers[error] = answers.get(error, 0) + 1
@@ -117,8 +117,7 @@ def stays_stable(stage, seconds, what, terms):
 def one_way(bench, times):
     terms, told = 0, []
     for nodes, rounds in ((3, min(6, times)), (5, times - min(6, times))):
-        # A follower that hears nothing leaves the ISR after this time; half a minute is Kafka's.
-        stage = bench.stage(nodes=nodes, network_cuts=True, client=ATTACHED_CLIENT, settings={"replica.lag.time.max.ms": 3000})
+        stage = bench.stage(nodes=nodes, network_cuts=True, client=ATTACHED_CLIENT)
         pairs = list(itertools.permutations(range(1, nodes + 1), 2))
         random.shuffle(pairs)
         for source, target in itertools.islice(itertools.cycle(pairs), rounds):
@@ -193,15 +192,14 @@ def leader_without_controller(bench, times):
             expect(acked and error != wire.NONE, "a fenced leader acknowledged a write")
         stage.network.heal()
         stage.load.wait_full(90)
-    expect(max(moved) < 4000, "leaders moved only after %s ms", ["%.0f" % m for m in moved])
+    expect(max(moved) < SILENT_MS, "leaders moved only after %s ms", ["%.0f" % m for m in moved])
     bench.figures["moved_ms"] = moved
     return "leaders moved after %s ms, none acknowledged afterwards; %s" % (", ".join("%.0f" % m for m in moved), stage.verdict())
 
 
 @row(21, "a leader reaches the controller and not its followers", times=4, long=20)
 def leader_without_followers(bench, times):
-    # The old leader stays in the ISR for this time after another was elected; half a minute is Kafka's.
-    stage = bench.stage(nodes=5, network_cuts=True, client=ATTACHED_CLIENT, settings={"replica.lag.time.max.ms": 5000})
+    stage = bench.stage(nodes=5, network_cuts=True, client=ATTACHED_CLIENT)
     writable = []
     for number in range(times):
         topic = "lonely-%d" % number
@@ -219,7 +217,7 @@ def leader_without_followers(bench, times):
                     return c.produce(topic, 0, wire.batch([b"again"]), timeout_ms=1000)[0] == wire.NONE
             except (OSError, wire.Closed):
                 return False
-        wait_until("%s is writable although its leader is cut off from its followers" % topic, written, 45, 0.05)
+        wait_until("%s is writable although its leader is cut off from its followers" % topic, written, 15, 0.05)
         writable.append((time.monotonic() - began) * 1000)
         stage.network.heal()
         stage.load.wait_full(90)

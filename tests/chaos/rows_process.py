@@ -14,7 +14,7 @@ row = rows.row
 ROUND_S = 4.0  # librdkafka's pause before it connects again to a broker that it lost shortly before is not measured (quickstart.py)
 FOLLOWER_ONLY = [[1, 2, 3], [2, 1, 3]] * 3  # node 3 leads nothing
 ELECTION_S = 1.3
-KILLED_MS, SILENT_MS = 500, 2500  # limits of a fail-over's p99
+KILLED_MS, SILENT_MS = 500, 9000  # limits of a fail-over's p99
 
 
 def sizes(times):
@@ -458,11 +458,11 @@ def freeze_follower(bench, times):
     return "frozen %d times for 5 s; writing paused %.0f ms at most; %s" % (times, max(gaps), stage.verdict())
 
 
-# Heartbeats of controllers and of brokers, silence before a pre-vote, session and check-quorum, lag (as set below), group session.
-TIMEOUTS_S = (0.15, 0.3, 1.0, 1.5, 3.0, 6.0)
+# Heartbeats of controllers and of brokers, silence before a pre-vote, silence and check-quorum, lag (as set below), group and broker session.
+TIMEOUTS_S = (0.15, 0.3, 1.0, 1.5, 3.0, 6.0, 8.0)
 
 
-@row(15, "SIGSTOP of 0.5, 1 and 2 times each timeout, jittered", times=18, long=72)
+@row(15, "SIGSTOP of 0.5, 1 and 2 times each timeout, jittered", times=21, long=84)
 def freeze_jittered(bench, times):
     freezes = itertools.cycle(itertools.product((0.5, 1, 2), TIMEOUTS_S))
     told, terms = [], 0

@@ -22,7 +22,7 @@ INTERVAL_MS = 20
 # partition moves while requests are out, and librdkafka 2.0.2 may send the second of two batches to the new leader first.)
 QUICK_CLIENT = {"socket.timeout.ms": 500, "fetch.wait.max.ms": 100, "topic.metadata.refresh.interval.ms": 300, "reconnect.backoff.max.ms": 1000}
 # Where that fail-over is timed. The next look may be 1,000 ms after one that just missed a request, and if the partition moves
-# before it, librdkafka 2.0.2 begins its second anew. Leaders move 1,350 ms after they fell silent at the earliest.
+# before it, librdkafka 2.0.2 begins its second anew.
 TIMED_CLIENT = {**QUICK_CLIENT, "socket.timeout.ms": 300}
 # Where brokers lose each other and the client reaches all of them, every answer comes. It may come from a broker that is cut off
 # and knows no newer leader than itself; the client asks again, another one by chance, and this is how soon.
@@ -105,7 +105,7 @@ class ChaosBench(Bench):
 class Stage:
     def __init__(self, bench, nodes=3, network_cuts=False, disks=False, disk_mb=DISK_MB, shim=False, proxies=False,
                  partitions=6, settings=None, client=None, interval_ms=INTERVAL_MS, assignments=None, configs=None, wrap=None,
-                 file=None, start=True):
+                 file=None, start=True, round_trip_ms=0):
         self.bench = bench
         self.network = self.proxies = None
         self.shims, self.disks = {}, {}
@@ -113,7 +113,7 @@ class Stage:
         self.settings = settings or {}
         places = None
         if network_cuts:
-            self.network = network.Network(nodes)
+            self.network = network.Network(nodes + 3 * bench.layout.separate, round_trip_ms)
             bench.others.append(self.network)
             places = self.network.places()
         settings = {"num.partitions": partitions, **self.settings}

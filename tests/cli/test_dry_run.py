@@ -16,8 +16,9 @@ READS = {
     "topic describe", "topic sizes", "trash ls", "config get", "config explain", "schema ls", "schema get", "schema check",
     "schema verify", "group ls",
     "group describe", "txn ls", "txn describe", "txn find-hanging", "profile ls", "user ls", "acl ls", "acl check", "quota ls", "dir ls",
+    "client ls",
     "stray ls", "log dump", "mirror ls", "mirror status", "backup ls", "backup status", "backup verify", "backup folders",
-    "export", "version", "completion", "man", "help",
+    "doctor", "cert check", "export", "version", "completion", "man", "help",
 }
 RUNS_BROKERS = {"server", "demo"}
 DATA = {
@@ -27,6 +28,7 @@ DATA = {
     "group reset": "g --to-latest", "group rm": "g", "group rm-offsets": "g t", "txn abort": "open",
     "schema add": "new s.avsc", "schema rm": "s", "schema config": "--compatibility none --mode readonly",
     "user set": "bob", "user rm": "alice", "quota set": "user:bob fetch=1M", "quota rm": "user:alice",
+    "client disconnect": "client:faults",
     "acl allow": "User:bob read topic:t", "acl deny": "User:bob write topic:t", "acl rm": "User:alice",
     "apply": "a.yaml --accept-loss",
     "stray restore": "purged", "stray rm": "",
@@ -52,10 +54,11 @@ FILES = {
     "quorum recover": "-c node1.properties",
     "format": "--d fresh -S SCRAM-SHA-512=[name=a,password=b]",
 }
+SETUP = {"init": "a b c --dir new", "install": "made/hosts/a --to etc", "cert renew": "--new-ca --dir made", "cert issue": "app --dir made"}
 REJOIN = {"quorum rejoin": "-c node2.properties"}
 ELSEWHERE = {"backup new-folder"}  # tests/tiering/test_folder.py has the outdated folder that it needs
-CHANGES = DATA | NODES | DISKS | MIRRORS | BACKUPS | FILES | REJOIN
-VOLATILE = re.compile(r"(^|_)(age|behind|per|lag_ms|lag_records|size|copied|progress)(_|$)")
+CHANGES = DATA | NODES | DISKS | MIRRORS | BACKUPS | FILES | SETUP | REJOIN
+VOLATILE = re.compile(r"(^|_)(age|behind|per|lag_ms|stuck_ms|lag_records|size|copied|progress)(_|$)")
 
 
 def prepare(sh, *lines):
@@ -104,8 +107,10 @@ def test_dry_runs_on_data(new_shell, registry):
     data = Path(sh.cluster.broker(1).dir)
     shutil.copytree(data / "t-0", data / f"purged-0.{1:032x}-stray")
     Transactions(sh.cluster, "busy", "open").write("v")
+    connection = sh.cluster.broker(1).connect()
 
     def state():
+        connection.api_versions()
         return (show(sh, "topic describe t", "group describe g", "txn ls", "schema ls", "schema config", "user ls", "acl ls", "quota ls",
                      "stray ls"), sh.out("kvorum completion -- consume --timeout 60s ''"), "gone" in sh.out("kvorum trash ls"))
     walk(sh, DATA, state)
@@ -171,6 +176,12 @@ def test_dry_runs_on_backups(new_shell):
     sh.cluster.start()
     prepare(sh, "health --wait", "topic create t -p 1", "produce t", "backup create")
     walk(sh, BACKUPS, lambda: (show(sh, "backup ls", "backup folders", "topic ls"), files(vault)))
+
+
+def test_dry_runs_on_the_setup(new_shell):
+    sh = new_shell(1, start=False)
+    sh.out("kvorum init a b c --dir made")
+    walk(sh, SETUP, lambda: (files(sh.cluster.dir), sh.out("kvorum profile ls")))
 
 
 def test_dry_runs_on_files(new_shell):

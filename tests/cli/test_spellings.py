@@ -1,5 +1,6 @@
 """Partitions, times, keys, lists and completion work alike in all commands."""
 import json
+import re
 import time
 
 import pytest
@@ -70,7 +71,7 @@ def test_fixed_key(sh):
 def test_group_list(sh):
     sh.out("kvorum topic create one -p 1")
     Consumer(sh.cluster, "one", "new")
-    assert [line.split()[-2:] for line in sh.out("kvorum group ls").splitlines()] == [["MEMBERS", "LAG"], ["0", "4"], ["1", "-"]]
+    assert re.fullmatch(r".* MEMBERS +LAG +AGE\n.* 0 +4 +\d+ \w+\n.* 1 +- +-\n", sh.out("kvorum group ls"))
     assert [(g["group"], g["total_lag"], g["total_lag_known"]) for g in report(sh, "group ls b*")["groups"]] == [("billing", 4, True)]
     assert sh.run("kvorum group rm new --dry-run")[0] == 1
 

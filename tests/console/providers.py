@@ -133,14 +133,19 @@ class Google(Mock):
 
 
 class Okta(Mock):
-    title, home, keys = "Okta", "example.okta.com", "example.okta.com/oauth2/v1/keys"
+    """The org authorization server. An ID token that comes with an access token has the user's names, but no groups."""
+    title, home, keys = "Okta without a custom authorization server", "example.okta.com", "example.okta.com/oauth2/v1/keys"
+    principals = (f"User:{EMAIL}",)
+
+    def scopes(self):
+        return {"profile": super().scopes()["profile"]}
 
     def access_token(self, _):
         return self.token(aud=self.issuer, header={"kid": "unpublished"})
 
 
 class OktaCustom(Mock):
-    title, home, keys = "Okta with a custom authorization server", "example.okta.com/oauth2/default", "example.okta.com/oauth2/default/v1/keys"
+    title, home, keys = "Okta", "example.okta.com/oauth2/default", "example.okta.com/oauth2/default/v1/keys"
 
     def access_token(self, _):
         return self.token(sub=EMAIL, aud="api://default", groups=["shop"])

@@ -94,7 +94,7 @@ def gallery(cluster, page, out):
     shoot_form("delete-group", "Delete group", {})
     cluster.admin("user", "set", "shop", input="password\n")
     cluster.admin("quota", "set", "user:shop", "produce=10M", "request=25")
-    for section in "groups", "transactions", "quorum", "mirrors", "backups", "brokers", "security":
+    for section in "groups", "transactions", "quorum", "mirrors", "backups", "brokers", "security", "clients":
         shoot(section, f"/{section}")
     shoot_form("user", "Create user", {"Name": "billing"})
     shoot("acls", "/security?tab=acls")

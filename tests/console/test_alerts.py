@@ -43,7 +43,10 @@ CASES = [
     ("KvorumConsumerFallingBehind", {"kafka_consumergroup_lag_sum": ("20000-10", "20000+10")}),
     ("KvorumConsumerFallingBehind", {"kafka_consumergroup_lag_sum": ("20000+10", "20000+10"),
                                      "kvorum_consumergroup_waiting_records": ("19000+10", "5000")}),
+    ("KvorumConsumerStuck", {"kvorum_consumergroup_stuck_seconds": ("300+60x2 stale _", "300+60"), "kafka_consumergroup_members": ("1", "1")}),
+    ("KvorumConsumerStuck", {"kvorum_consumergroup_stuck_seconds": ("300+60", "300+60"), "kafka_consumergroup_members": ("0", "1 0")}),
     ("KvorumCertificateExpiring", {EXPIRY: (f"{22 * DAY}", f"{20 * DAY}")}),
+    ("KvorumCertificateRefused", {'kvorum_certificate_refused{node_id="1",listener="SSL",reason="expired"}': ("1 stale _", "1")}),
     ("KvorumCertificateExpiryImminent", {EXPIRY: (f"{DAY}x2 {90 * DAY}", f"{DAY}")}),
     ("KvorumCertificateExpiryImminent", {EXPIRY: (f"{90 * DAY}", "1")}),
     ("KvorumLoginsFailing", {"kvorum_failed_logins_total": ("0+1", "0+3")}),
@@ -81,6 +84,7 @@ CASES = [
     ("KvorumBackupOverdue", {"kvorum_backup_age_seconds": ("20000", "20000"), "kvorum_backup_interval_seconds": ("0", "3600")}),
     ("KvorumThreadSaturated", {'kvorum_thread_busiest_ratio{pool="state"}': ("0.5", "0.9")}),
     ("KvorumLagUnknown", {"kvorum_consumergroup_scrape_complete": ("1", "0")}),
+    ("KvorumLagUnknown", {"kvorum_consumergroup_unknown_ages": ("3x4 0", "3")}),
     ("KvorumNodeProblem", {"kvorum_node_problems": ("0", "1")}),
 ]
 MINUTES = {"KvorumScrubStalled": 450, "KvorumStrayLogs": 90, "KvorumNodeCordoned": 1500}  # the others have 30

@@ -75,7 +75,10 @@ def test_bad_configuration(key, value, message):
 ])
 @pytest.mark.smoke
 def test_json_equals_the_admin_command(cluster, query, params, command):
-    wait_for(lambda: cluster.api(query, **params) == json.loads(cluster.admin(*command, "-o", "json")), "equal output")
+    def parse(text):
+        """Ages grow between the two calls, so only their presence counts."""
+        return json.loads(text, object_hook=lambda members: members | {key: members[key] is None for key in ("lag_ms", "stuck_ms") if key in members})
+    wait_for(lambda: parse(cluster.get(f"/api/v1/{query}", **params).text) == parse(cluster.admin(*command, "-o", "json")), "equal output")
 
 
 @pytest.mark.parametrize(("path", "status"), [

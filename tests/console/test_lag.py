@@ -46,8 +46,8 @@ def commit(cluster, offsets):
                     partitions = wire.array([struct.pack(">iqh", p, offsets[group], 0) for p in range(6)])
                     connection.send(wire.OFFSET_COMMIT, 2, wire.string(group) + struct.pack(">ihq", -1, 0, -1)
                                     + wire.array([wire.string("clicks") + partitions]))
-                for connection, _ in turn:
-                    connection.receive()
+                errors = {bytes(connection.receive().data[-2:]) for connection, _ in turn}
+                assert errors == {b"\0\0"}
 
 
 def test_a_topic_shows_its_size_and_consumers(page, crowded):

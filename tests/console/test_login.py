@@ -17,7 +17,7 @@ PATHS = ["/metrics", "/health", *(f"/api/v1/{query}" for query in (
     "contents", "open-transactions", "search?topic=payroll&text=conf", "payload?topic=payroll&partition=0&offset=0",
     "outcomes?topic=payroll&records=0:0",
     "records?topic=payroll", "group?name=accounting", "transaction?name=transfer", "broker?id=1", "configs?kind=broker&name=1",
-    "configs?kind=topic&name=payroll", "configs?kind=group&name=accounting", "users", "acls", "quotas"))]
+    "configs?kind=topic&name=payroll", "configs?kind=group&name=accounting", "users", "acls", "quotas", "clients"))]
 
 
 def basic(user, password=PASSWORD):

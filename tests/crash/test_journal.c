@@ -203,9 +203,9 @@ START_TEST(checkpoint__pauses_unless_the_journal_fills_quickly)
         append_to_others(logs, VALUE);
         lw_run(&s.lw, INTERVAL_MS + 1);
         append_to_others(logs, busy ? LARGE_FILE / 2 / LOGS : VALUE);
-        lw_run(&s.lw, 100);
+        lw_run(&s.lw, 200);
         ck_assert_uint_eq(start_sequence(&s), busy ? LOGS : 0);
-        lw_run(&s.lw, 300);
+        lw_run(&s.lw, 800);
         ck_assert_uint_eq(start_sequence(&s), LOGS);
         for (int i = 0; i < LOGS; i++)
             (void)log_free(logs[i]);
@@ -473,7 +473,180 @@ START_TEST(replay__survives_a_power_loss_at_each_of_its_calls)
 }
 END_TEST
 
-CRASH_MAIN("crash_journal", append__survives_checkpoints_reuse_and_shutdown,
+/* ---- overlapped rolls ---- */
+
+#define NEXT_SEGMENT LW_DIR "/00000000000000000003.log"
+
+static const struct crash_limits roll_limits = {.images = 12, .states = 100};
+
+static size_t other_jobs; /* still in the lane of rolls */
+
+static int hold_run(struct kb_job *job, struct kb_fs *fs)
+{
+    return kb_fs_sync_dir(fs, "/");
+}
+
+static void hold_done(struct kb_job *job, int result)
+{
+    other_jobs--;
+}
+
+static void occupy_lane_of_rolls(struct store *s)
+{
+    static struct kb_job other_work[40];
+    other_jobs = sizeof(other_work) / sizeof(other_work[0]);
+    for (size_t i = 0; i < other_jobs; i++) {
+        other_work[i] = (struct kb_job){.run = hold_run, .done = hold_done};
+        kb_lane_job(sim_env_kb(s->lw.env), kb_lane_of(0, KB_LANE_FILES), &other_work[i]);
+    }
+}
+
+/* Fills the first segment with three records, two of them only in the journal. Other work then
+ * keeps the lane of rolls busy, so that appends overtake the next one. */
+static void fill_segment(struct store *s)
+{
+    begin(s, 2 * (size_t)SMALL_FILE);
+    log_journal_overlap_rolls(log_dir_journal(s->dir));
+    struct log_config config = *log_get_config(s->lw.log);
+    config.segment_bytes = 3 * file(s, SEGMENT).size;
+    log_set_config(s->lw.log, &config);
+    append(s, 1, 2, VALUE);
+    occupy_lane_of_rolls(s);
+}
+
+static void append_during_roll(struct store *s)
+{
+    store_append(s, 1, 1, VALUE);
+    while (log_durable_offset(s->lw.log) < log_end_offset(s->lw.log))
+        ck_assert(sim_world_step(s->lw.world));
+    ck_assert_uint_gt(file(s, NEXT_SEGMENT).size, 0);
+    ck_assert_uint_eq(file(s, LW_DIR "/00000000000000000003.snapshot").size, 0);
+}
+
+START_TEST(roll__holds_up_no_append)
+{
+    struct store s;
+    fill_segment(&s);
+    append_during_roll(&s);
+    store_checkpoint(&s);
+    append(&s, 1, 3, VALUE); /* the next roll */
+    lw_run(&s.lw, 2 * (uint64_t)INTERVAL_MS);
+    store_walk(&s, "journal: overlapped roll", &roll_limits);
+    store_release(&s);
+}
+END_TEST
+
+START_TEST(roll__is_overtaken_by_an_append_without_an_entry)
+{
+    struct store s;
+    fill_segment(&s);
+    log_journal_pause(log_dir_journal(s.dir));
+    append_during_roll(&s);
+    expect_whole_after_power_loss(&s, 4);
+}
+END_TEST
+
+START_TEST(roll__is_truncated_before_it_ends)
+{
+    struct store s;
+    fill_segment(&s);
+    append_during_roll(&s);
+    store_cut(&s, 2);
+    append(&s, 2, 2, VALUE - 1); /* with an unsaved epoch, this roll is not overlapped */
+    store_walk(&s, "journal: overlapped roll, truncate", &roll_limits);
+    store_release(&s);
+}
+END_TEST
+
+START_TEST(roll__keeps_the_journal_if_its_sync_fails)
+{
+    struct store s;
+    fill_segment(&s);
+    append_during_roll(&s);
+    while (log_failure(s.lw.log) == 0) {
+        sim_disk_settings(disk(&s))->sync_fail_next = 1;
+        ck_assert(sim_world_step(s.lw.world));
+    }
+    sim_disk_settings(disk(&s))->sync_fail_next = 0;
+    lw_run(&s.lw, 2 * (uint64_t)INTERVAL_MS);
+    expect_whole_after_power_loss(&s, 4);
+}
+END_TEST
+
+START_TEST(roll__is_finished_by_a_replay_that_loses_power_at_each_call)
+{
+    bool finished = false;
+    for (uint32_t call = 1; !finished; call++) {
+        struct store s;
+        fill_segment(&s);
+        append_during_roll(&s);
+        lose_power(&s);
+        ck_assert_int_eq(sim_disk_remove(disk(&s), NEXT_SEGMENT), 0);
+        sim_env_crash_after(s.lw.env, call, true);
+        finished = store_try_open(&s);
+        expect_whole_after_power_loss(&s, 4);
+    }
+}
+END_TEST
+
+/* The first attempt may leave its snapshot, which tells a replay that the roll has finished. */
+START_TEST(roll__is_repeated_after_a_full_disk_at_each_call)
+{
+    bool finished = false;
+    for (uint32_t call = 1; !finished; call++) {
+        struct store s;
+        fill_segment(&s);
+        lw_run(&s.lw, 1000);
+        sim_disk_settings(disk(&s))->no_space_at = call;
+        s.lw.done = false;
+        log_roll(s.lw.log, lw_on_done, &s.lw);
+        bool rolled = lw_wait_done(&s.lw) == 0;
+        finished = sim_disk_settings(disk(&s))->no_space_at != 0;
+        sim_disk_settings(disk(&s))->no_space_at = 0;
+        if (log_failure(s.lw.log) != 0) { /* the segment's sync has failed */
+            expect_whole_after_power_loss(&s, 3);
+            continue;
+        }
+        lw_run(&s.lw, 2 * (uint64_t)INTERVAL_MS);
+        occupy_lane_of_rolls(&s);
+        store_append(&s, 1, 1, VALUE);
+        while (log_durable_offset(s.lw.log) < 4)
+            ck_assert(sim_world_step(s.lw.world));
+        if (!rolled && other_jobs > 0) { /* the roll has not synced the new name yet */
+            lose_power(&s);
+            ck_assert_int_eq(sim_disk_remove(disk(&s), NEXT_SEGMENT), 0);
+            store_open(&s);
+        }
+        expect_whole_after_power_loss(&s, 4);
+    }
+}
+END_TEST
+
+/* An earlier release may have rewritten a closed segment without a fence. */
+START_TEST(replay__of_an_earlier_release_leaves_closed_segments_alone)
+{
+    struct store s;
+    uint8_t point[LOG_JOURNAL_POINT_BYTES];
+    fill_segment(&s);
+    append_during_roll(&s);
+    lose_power(&s);
+    size_t size = file(&s, SEGMENT).size;
+    ck_assert_uint_lt(size, 2 * s.lw.batches[0].size);
+    memcpy(point, file(&s, START_POINT).data, sizeof(point));
+    sim_disk_put(disk(&s), START_POINT, point, sizeof(point));
+    store_open(&s);
+    ck_assert_uint_eq(file(&s, SEGMENT).size, size);
+    store_release(&s);
+}
+END_TEST
+
+CRASH_MAIN("crash_journal", roll__holds_up_no_append,
+           roll__is_overtaken_by_an_append_without_an_entry, roll__is_truncated_before_it_ends,
+           roll__keeps_the_journal_if_its_sync_fails,
+           roll__is_repeated_after_a_full_disk_at_each_call,
+           roll__is_finished_by_a_replay_that_loses_power_at_each_call,
+           replay__of_an_earlier_release_leaves_closed_segments_alone,
+           append__survives_checkpoints_reuse_and_shutdown,
            truncate__voids_entries_also_across_a_roll, replay__does_not_follow_an_older_start_point,
            append__many_logs_share_one_sync, checkpoint__pauses_unless_the_journal_fills_quickly,
            checkpoint__is_repeated_if_a_file_has_filled_meanwhile,

@@ -342,6 +342,40 @@ START_TEST(compact__old_or_new_and_never_both)
 }
 END_TEST
 
+static int unlink_snapshot(void *fs, const char *name, enum kb_fs_type type)
+{
+    char *path = kb_asprintf(LW_DIR "/%s", name);
+    int r = strstr(name, ".snapshot") != NULL ? kb_fs_unlink(fs, path) : 0;
+    (void)kb_free(path);
+    return r;
+}
+
+/* Without its snapshot, as after a full disk, a roll looks unfinished to the journal's replay. */
+START_TEST(compact__is_not_undone_by_the_journal)
+{
+    struct store s;
+    store_init(&s, 6);
+    s.dir_options.journal_file_bytes = 4096;
+    s.dir_options.journal_interval_ms = 60000;
+    s.lw.options.config.segment_bytes = 500;
+    s.lw.options.config.cleanup_compact = true;
+    store_open(&s);
+    log_journal_overlap_rolls(log_dir_journal(s.dir));
+    create_log_with_offsets(&s);
+    while (log_segment_count(s.lw.log) < 2) {
+        append_keyed(&s, 0, -1);
+        lw_run(&s.lw, 1000);
+    }
+    ck_assert_int_eq(sim_disk_list(sim_host_disk(s.lw.host), LW_DIR, false, unlink_snapshot,
+                                   sim_env_fs(s.lw.env)),
+                     0);
+    compact(&s, 500);
+    store_walk(&s, "compaction beside the journal",
+               &(struct crash_limits){.images = 8, .states = 20});
+    store_release(&s);
+}
+END_TEST
+
 /* ---- transactions ---- */
 
 static const struct crash_limits txn_limits = {.images = 20, .states = 40, .stride = 3};
@@ -475,6 +509,7 @@ END_TEST
 CRASH_MAIN("crash_log", append__what_was_durable_stays, roll__segments_join_without_a_hole,
            truncate__what_was_cut_never_comes_back, reset__begins_anew_or_is_as_it_was,
            delete__the_start_never_falls, retention__is_no_loss_with_unsynced_log_offsets,
-           compact__old_or_new_and_never_both, aborted__follow_roll_truncation_and_deletion,
+           compact__old_or_new_and_never_both, compact__is_not_undone_by_the_journal,
+           aborted__follow_roll_truncation_and_deletion,
            aborted__go_after_their_records_and_before_their_markers,
            savepoint__gives_what_the_batches_would, close__clean_is_said_last)

@@ -4,6 +4,7 @@ OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, NOT_COO
 ILLEGAL_GENERATION, UNKNOWN_MEMBER_ID, INVALID_SESSION_TIMEOUT, INVALID_REQUEST, OUT_OF_ORDER_SEQUENCE_NUMBER = 22, 25, 26, 42, 45
 INVALID_CONFIG, INVALID_TRANSACTION_TIMEOUT, GROUP_ID_NOT_FOUND, UNSTABLE_OFFSET_COMMIT, UNKNOWN_TOPIC_ID = 40, 50, 69, 88, 100
 INVALID_REPLICA_ASSIGNMENT, INVALID_TXN_STATE, INCONSISTENT_TOPIC_ID, TRANSACTION_ABORTABLE = 39, 48, 103, 120
+OFFSET_METADATA_TOO_LARGE = 12
 ABORT = "\0\0\0\0"  # a marker's key
 DIVERGES = "diverges"
 RULES = {}
@@ -180,6 +181,25 @@ def max_timestamp(d):
 
 
 @rule
+def time_after_trim(d):
+    """Only compaction rolls segments."""
+    if d.entry["api"] != "ListOffsets" or d.field not in ("offset", "timestamp", "leader_epoch") or not was_compacted(d):
+        return False
+    is_time = isinstance(d.entry["request"]["topics"][0]["partitions"][0]["timestamp"], str)
+    return is_time and d.parents[0]["offset"] == -1 and 0 < log_start(d) <= d.parents[1]["offset"]
+
+
+def differs_only_in_deleted_topics(d):
+    """Kafka looks up their names, so its errors are those of the new topic, and it may list them apart."""
+    theirs, ours = ({(topic["topic_id"], p["partition_index"]): p for topic in entry["response"]["responses"] for p in topic["partitions"]}
+                    for entry in (d.entry, d.our_entry))
+    deleted = {key for key, p in ours.items() if p["error_code"] == UNKNOWN_TOPIC_ID}
+    retriable = (UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, INCONSISTENT_TOPIC_ID)
+    return bool(deleted) and theirs.keys() == ours.keys() and all(
+        p["error_code"] in retriable if key in deleted else p == ours[key] for key, p in theirs.items())
+
+
+@rule
 def session_order(d):
     def served(entry):
         return [struct["partition_index"] for struct in structs(entry["response"]) if struct.get("batches")]
@@ -187,19 +207,29 @@ def session_order(d):
         return False
     if is_error(d, "Fetch", (UNKNOWN_TOPIC_OR_PARTITION, INCONSISTENT_TOPIC_ID), [UNKNOWN_TOPIC_ID]):
         return bool(earlier(d, "DeleteTopics"))
+    if earlier(d, "DeleteTopics") and d.entry["version"] >= 13 and d.our_entry["response"] and differs_only_in_deleted_topics(d):
+        return True
     theirs, ours = served(d.entry), served(d.our_entry)
     return d.field in ("batches", "partitions") and len(theirs) == len(ours) == 1 and theirs != ours
 
 
 @rule
 def kept_producers(d):
-    return (d.field, d.kafka) == ("active_producers", ABSENT) and bool(earlier(d, "DeleteRecords"))
+    """Kafka may have met the producer again, in a marker or in a later batch of its open transaction."""
+    if d.entry["api"] != "DescribeProducers" or not earlier(d, "DeleteRecords"):
+        return False
+    if d.field == "current_txn_start_offset":
+        starts = [struct.get("low_watermark", 0) for entry in earlier(d, "DeleteRecords") for struct in structs(entry["response"])]
+        return 0 <= d.kvorum < max(starts) and d.kvorum < d.kafka
+    return (d.field, d.kafka) in (("active_producers", ABSENT), ("last_sequence", -1), ("coordinator_epoch", -1))
 
 
 @rule
 def eligible_replicas(d):
     partition = d.parents[1]
-    return (d.field == "eligible_leader_replicas" and set(d.kvorum) <= set(partition["replica_nodes"]) - set(partition["isr_nodes"]) and
+    is_cleared = d.field == "last_known_elr" and not d.kafka and d.kvorum == partition["eligible_leader_replicas"]
+    return ((d.field == "eligible_leader_replicas" or is_cleared) and
+            set(d.kvorum) <= set(partition["replica_nodes"]) - set(partition["isr_nodes"]) and
             bool(earlier(d, "AlterPartitionReassignments") or earlier(d, "IncrementalAlterConfigs")))
 
 
@@ -214,6 +244,16 @@ def ten_batches(d):
 
 def was_compacted(d):
     return any(e["step"].startswith("compact ") and e["subject"] == d.entry["subject"] for e in d.history)
+
+
+@rule
+def trimmed_records(d):
+    if d.field != "records" or d.kvorum != ABSENT or not was_compacted(d):
+        return False
+    asked = d.entry["request"]
+    partitions = {struct["partition"] for struct in structs(asked) if "partition" in struct}
+    return any(struct.get("partition_index") in partitions and d.kafka["offset"] < struct.get("low_watermark", 0)
+               for entry in earlier(d, "DeleteRecords") for struct in structs(entry["response"]))
 
 
 @rule
@@ -308,6 +348,10 @@ def first_fault(d):
     if is_error(d, "IncrementalAlterConfigs", (INVALID_CONFIG, INVALID_REQUEST), [UNKNOWN_TOPIC_OR_PARTITION]):
         changes = [e["api"] for e in d.history if e["subject"] == d.entry["subject"] and e["api"] in ("first epoch", "DeleteTopics")]
         return changes[-1:] != ["first epoch"]
+    if is_error(d, "TxnOffsetCommit", [OFFSET_METADATA_TOO_LARGE], [ILLEGAL_GENERATION]):
+        epochs = [e["response"]["member_epoch"] for e in d.history if e["api"] == "ConsumerGroupHeartbeat" and succeeded(e) and
+                  e["request"]["member_id"] == d.entry["request"].get("member_id")]
+        return bool(epochs) and d.entry["request"]["generation_id_or_member_epoch"] < epochs[-1]
     faults = (INVALID_SESSION_TIMEOUT, INVALID_TRANSACTION_TIMEOUT, UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID)
     return d.entry["role"] != "coordinator" and is_error(d, "JoinGroup InitProducerId OffsetCommit TxnOffsetCommit", faults, [NOT_COORDINATOR])
 
@@ -350,6 +394,7 @@ def refused_join(d):
     group = d.kvorum.get("group_id") if isinstance(d.kvorum, dict) else d.entry["subject"]
     joins = [(e["api"], succeeded(e)) for e in d.history if e["subject"] == group and e["api"] in ("JoinGroup", "ConsumerGroupHeartbeat")]
     is_gone = (d.entry["api"], d.kafka) == ("ListGroups", ABSENT) or (d.field, d.kafka) in (("error_code", GROUP_ID_NOT_FOUND), ("member_epoch", 2))
+    is_gone |= (d.field, d.kafka, d.kvorum) == ("group_state", "Empty", "Dead")  # a commit has created a classic group in its place
     return is_gone and ("ConsumerGroupHeartbeat", True) in joins and joins[-1] == ("JoinGroup", False) and DIVERGES
 
 

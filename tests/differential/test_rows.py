@@ -50,6 +50,13 @@ def test_the_last_stable_offset_is_in_the_log(client):
     assert response["topics"][0]["partitions"][0]["offset"] == 22
 
 
+def test_a_search_by_time_ignores_deleted_records(client):
+    assert client.produce("t", 0, wire.batch([b"v"], timestamp=2000), timeout_ms=60000)[0] == 0
+    assert delete_records(client, 20, 60000) == (0, 20)
+    response = client.request("ListOffsets", replica_id=-1, topics=[{"name": "t", "partitions": [{"timestamp": 1000}]}])
+    assert response["topics"][0]["partitions"][0]["offset"] == 20
+
+
 def test_metric_reporters_are_ignored():
     done = check_config({"metric.reporters": "com.example.Reporter"})
     assert done.returncode == 0

@@ -2,11 +2,14 @@
 
 import base64
 import json
+import shutil
 import ssl
 import time
 
 import pytest
+from brokers import free_ports
 from containers import COMPAT_IMAGE, IMAGE, ROOT, run
+from needs import need
 from setup_tools import (
     container,
     create_topic_in_console,
@@ -40,6 +43,37 @@ def test_one_command_starts_a_secured_cluster(tmp_path):
         log = compose.must("logs")
         assert password not in out + err + log
         assert "config_warning" not in log
+
+
+def test_the_secured_cluster_is_scraped_through_a_renewal(tmp_path):
+    """Debian's Prometheus stands in for the image, which cannot be pulled. Grafana is not started."""
+    need("need_packages_without_service prometheus")
+    (tmp_path / "image/prometheus").mkdir(parents=True)
+    shutil.copy("/usr/bin/prometheus", tmp_path / "image/program")
+    (tmp_path / "image/Dockerfile").write_text(f'FROM {IMAGE}\nCOPY program /usr/bin/prometheus\nCOPY --chown=10001 prometheus /prometheus\n'
+                                               'HEALTHCHECK NONE\nENTRYPOINT ["prometheus"]\n')
+    output("docker", "build", "--force-rm", "-t", "kvorum:test-prometheus", tmp_path / "image")
+    [port] = free_ports(1)
+    with project("deploy/docker-compose.secure.yml") as compose:
+        compose.env |= {"KVORUM_SECRETS": str(tmp_path / "secrets"), "COMPOSE_PROJECT_NAME": compose.project, "COMPOSE_PROFILES": "monitoring",
+                        "KVORUM_PROMETHEUS_IMAGE": "kvorum:test-prometheus", "KVORUM_PROMETHEUS_PORT": str(port)}
+
+        def script(*words):
+            status, out, err = run([SCRIPT, *words], timeout=300, env=compose.env | {"COMPOSE_PROFILES": ""})
+            assert status == 0, out + err
+            return out
+
+        def samples(query):
+            text = run(["curl", "-sf", "--noproxy", "*", f"127.0.0.1:{port}/api/v1/query", "--data-urlencode", f"query={query}"])[1]
+            return len(json.loads(text)["data"]["result"]) if text else 0
+
+        script("--profile", "monitoring", "up", "-d", "kvorum-1", "kvorum-2", "kvorum-3", "prometheus")
+        wait_until(lambda: samples("up == 1") == 3, lambda: compose.must("logs"))
+        assert "grafana" in script("--profile", "monitoring", "config", "--services")
+        script("renew", "--new-ca", "--days", "30")
+        wait_until(lambda: samples('kvorum_certificate_expiry_timestamp_seconds{listener="HTTP"} < time() + 31 * 86400') == 3,
+                   lambda: compose.must("logs"))
+        script("run", "--rm", "-T", "cli", "health", "--wait", "--timeout", "60s")
 
 
 CONVENTIONS = {

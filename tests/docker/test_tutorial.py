@@ -1,22 +1,24 @@
-"""The tutorial's commands, in one shell, against the output that the page shows."""
+"""The commands of the tutorial and of the README, in one shell, against the output that the page shows."""
 
 import json
 import re
 import shlex
 import subprocess
+from contextlib import contextmanager
 from pathlib import Path
 from urllib.request import urlopen
 
 import pytest
+from load import wait_until
 from programs import BUILD, ROOT
 from setup_tools import project
 
 END = "end of the command, status "
 
 
-def steps():
+def steps(path="deploy/docs/tutorial.md"):
     """Each command, with the lines below it."""
-    page = Path(ROOT, "deploy/docs/tutorial.md").read_text()
+    page = Path(ROOT, path).read_text()
     return re.findall(r"^    \$ (.*)\n((?:    [^$].*\n)*)", page, re.MULTILINE)
 
 
@@ -37,28 +39,55 @@ def leader_in(description):
     return int(rows[rows.index(header) + 1][header.index("LEADER")])
 
 
+@contextmanager
+def terminal(compose, directory):
+    """Gives a function that runs a page's command on this project, and returns its output."""
+    (directory / "deploy").symlink_to(Path(ROOT, "deploy"))
+    env = dict(compose.env, COMPOSE_PROJECT_NAME=compose.project, KVORUM_BOOTSTRAP=compose.bootstrap())
+    program = shlex.join(compose.command[: compose.command.index("-p")])
+    with subprocess.Popen(["bash", "-O", "expand_aliases"], cwd=directory, env=env, text=True,
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
+        # The suite has built the image.
+        yield lambda command: enter(shell, command.replace("docker compose", program).replace(" --build", ""))
+
+
+def has_line(out, shown):
+    return re.search(".*".join(map(re.escape, shown.strip().split("…"))), out)
+
+
+def shows_the_failover(status):
+    """The controller, the times and the sizes differ from run to run."""
+    return all(has_line(status, line) for line in (
+        "DEGRADED  2 of 3 nodes up", "partitions with a leader: 6/6 … (quorum 2/3, can lose 0 more)", "2 DOWN … kvorum-2:9092"))
+
+
+def test_the_readme(tmp_path):
+    *before, (status, shown) = steps("README.md")
+    assert shows_the_failover(shown)
+    with project("deploy/docker-compose.yml") as compose, terminal(compose, tmp_path) as run:
+        for command, _ in before:
+            run(command)
+        wait_until("the README's status", lambda: run(status), pause=1, accept=shows_the_failover)
+
+
 @pytest.mark.smoke
 def test_the_tutorial(tmp_path):
-    (tmp_path / "deploy").symlink_to(Path(ROOT, "deploy"))
-    with project("deploy/docker-compose.yml") as compose:
-        env = dict(compose.env, COMPOSE_PROJECT_NAME=compose.project, KVORUM_BOOTSTRAP=compose.bootstrap())
-        program = shlex.join(compose.command[: compose.command.index("-p")])
+    with project("deploy/docker-compose.yml") as compose, terminal(compose, tmp_path) as run:
         leader, compared = None, 0
-        with subprocess.Popen(["bash", "-O", "expand_aliases"], cwd=tmp_path, env=env, text=True,
-                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
-            for command, shown in steps():
-                # The suite has built the image.
-                typed = command.replace("docker compose", program).replace(" --build", "")
-                out = enter(shell, typed.replace("LEADER=1", f"LEADER={leader}"))
-                for line in shown.splitlines():
-                    assert re.search(".*".join(map(re.escape, line.strip().split("…"))), out), f"{command}\n{out}"
-                    compared += 1
-                if "topic describe" in command:
-                    leader = leader_in(out)
-                if "DEGRADED" in shown:
-                    assert re.search(rf"^ +{leader} DOWN", out, re.MULTILINE), out
-                    with urlopen(f"http://localhost:{compose.http_ports[leader % 3]}/api/v1/status", timeout=30) as response:
-                        assert json.load(response)["verdict"] == "degraded"
+        for command, shown in steps():
+            out = run(command.replace("LEADER=1", f"LEADER={leader}"))
+            for line in shown.splitlines():
+                assert has_line(out, line), f"{command}\n{out}"
+                compared += 1
+            if "topic describe" in command:
+                leader = leader_in(out)
+                report = json.loads(compose.cli("doctor", "-o", "json", "--timeout", "60s")[1])
+                assert {check["check"] for check in report["checks"] if check["result"] == "failed"} >= {
+                    "tls", "logins", "nodes", "acls", "console", "auto-create", "backups"}
+            if "DEGRADED" in shown:
+                assert re.search(rf"^ +{leader} DOWN", out, re.MULTILINE), out
+                with urlopen(f"http://localhost:{compose.http_ports[leader % 3]}/api/v1/status", timeout=30) as response:
+                    assert json.load(response)["verdict"] == "degraded"
         assert compared >= 9
         assert not compose.name(1)
 

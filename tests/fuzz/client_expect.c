@@ -4,6 +4,7 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
+#include "proto/cluster/clients.pb-c.h"
 #include "proto/cluster/private_api.h"
 #include "proto/kafka/api.h"
 #include "proto/kafka/error.h"
@@ -84,11 +85,16 @@ static bool is_private(int16_t api_key)
     return kc_private_api_find(api_key) != NULL;
 }
 
-static bool read_private(int16_t api_key, struct kw_reader *rd, struct kb_arena *arena)
+static bool read_private(struct cstage *s, int16_t api_key, struct kw_reader *rd,
+                         struct kb_arena *arena)
 {
     ProtobufCMessage *m = NULL;
-    return kc_unpack(kc_private_api_find(api_key)->request, arena,
-                     kb_view_of(rd->next, kw_reader_left(rd)), KC_FRAME_BYTES_MAX, &m) == 0;
+    if (kc_unpack(kc_private_api_find(api_key)->request, arena,
+                  kb_view_of(rd->next, kw_reader_left(rd)), KC_FRAME_BYTES_MAX, &m) != 0)
+        return false;
+    const Kvorum__ClientsRequest *q = (const Kvorum__ClientsRequest *)m;
+    s->disconnects |= api_key == KW_API_KVORUM_CLIENTS && q->disconnect != NULL && !q->dry_run;
+    return true;
 }
 
 static void judge_body(struct cstage *s, struct kw_reader *rd, struct cstage_waiting *ret)
@@ -97,7 +103,7 @@ static void judge_body(struct cstage *s, struct kw_reader *rd, struct cstage_wai
     struct kb_arena arena;
     kb_arena_init(&arena, ARENA_BYTES);
     if (is_private(ret->api_key) && ret->version == 0) {
-        ret->must_close = !read_private(ret->api_key, rd, &arena);
+        ret->must_close = !read_private(s, ret->api_key, rd, &arena);
     } else if (type == NULL || ret->version < type->version_min ||
                ret->version > type->version_max) {
         /* ApiVersions alone answers a version that it does not know. */
@@ -299,7 +305,7 @@ static bool ends_it(const struct cstage_waiting *w)
 void expect_close(const struct cstage_slot *slot)
 {
     size_t i = 0;
-    if (slot->mute)
+    if (slot->mute || slot->stage->disconnects)
         return;
     while (i < slot->waiting_count && slot->waiting[i].silent && !slot->waiting[i].may_close)
         i++;

@@ -49,6 +49,7 @@ struct cstage {
     struct words_handles handles;
     uint32_t group_wait_ms; /* the longest session or rebalance timeout that was asked for */
     int32_t correlation_id;
+    bool disconnects;  /* a client has asked the broker to close connections */
     bool transactions; /* one may be open, so a timeout may append a marker at any time */
 };
 

@@ -12,6 +12,7 @@ enum {
     ELEMENTS_MAX = 3,
     WORD_BYTES_MAX = 300,
     RECORDS_MAX = 6,
+    PROTOBUF_CHOICE = 0xbf,
     MORE_CHOICES_FROM = 0xc0,
     STREAMS_CHOICES_FROM = 0xde,
     TXN_CHOICES_FROM = 0xe0,
@@ -446,25 +447,34 @@ static const struct kw_message *request_of(int16_t key)
     return NULL;
 }
 
+static void write_kafka(struct words *w, const struct words_api *api, int32_t correlation_id,
+                        struct kw_writer *out)
+{
+    const struct kw_message *type = request_of(api->key);
+    KB_ASSERT(type != NULL);
+    int versions = type->version_max - type->version_min + 1;
+    w->version = (int16_t)(type->version_max - fuzz_take_byte(w->in) % versions);
+    void *m = kb_arena_alloc(&w->arena, type->size);
+    type->init(m);
+    api->fill(w, m);
+    const struct kw_request_header header = {api->key, w->version, correlation_id, KW_STR("f")};
+    kw_request_header_write(out, &header);
+    type->write(out, w->version, m);
+}
+
 bool words_request(struct kb_view *in, struct words_handles *h, int32_t correlation_id,
                    struct kb_buf *ret)
 {
     struct words w = {.in = in, .h = h};
     struct kb_chain chain = {0};
     struct kw_writer out;
-    const struct words_api *api = api_of(fuzz_take_byte(in));
-    const struct kw_message *type = request_of(api->key);
-    KB_ASSERT(type != NULL);
-    int versions = type->version_max - type->version_min + 1;
-    w.version = (int16_t)(type->version_max - fuzz_take_byte(in) % versions);
+    const uint8_t choice = fuzz_take_byte(in);
     kb_arena_init(&w.arena, ARENA_BYTES);
-    void *m = kb_arena_alloc(&w.arena, type->size);
-    type->init(m);
-    api->fill(&w, m);
-    const struct kw_request_header header = {api->key, w.version, correlation_id, KW_STR("f")};
     kw_writer_init(&out, &chain);
-    kw_request_header_write(&out, &header);
-    type->write(&out, w.version, m);
+    if (choice == PROTOBUF_CHOICE)
+        words_write_protobuf(&w, correlation_id, &out);
+    else
+        write_kafka(&w, api_of(choice), correlation_id, &out);
     int r = kw_writer_finish(&out);
     for (size_t i = 0; r == 0 && i < chain.count; i++)
         kb_buf_append(ret, chain.slices[i].block->data + chain.slices[i].position,

@@ -109,4 +109,9 @@ void words_streams_describe(struct words *w, void *message);
 void words_consumer_heartbeat(struct words *w, void *message);
 void words_consumer_describe(struct words *w, void *message);
 
+/* ---- client_words_protobuf.c ---- */
+
+/* A whole request of one of Kvorum's own APIs, with its header. */
+void words_write_protobuf(struct words *w, int32_t correlation_id, struct kw_writer *out);
+
 #endif

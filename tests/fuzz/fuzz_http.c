@@ -3,8 +3,8 @@
 #include "broker/http/listener/guard.h"
 #include "broker/http/query/change.h"
 #include "broker/http/query/exposition.h"
-#include "broker/http/query/fields.h"
-#include "broker/http/query/match.h"
+#include "broker/admin/search/fields.h"
+#include "broker/admin/search/match.h"
 #include "broker/http/query/page.h"
 #include "broker/http/registry/input.h"
 #include "proto/base/assert.h"
@@ -97,15 +97,15 @@ static void check_search(const char *text, struct kw_bytes bytes)
     char *sought = kb_strndup(text, strcspn(text, "\n"));
     for (size_t i = 0; i < sizeof(hows) / sizeof(hows[0]); i++) {
         const char *error = NULL;
-        struct http_match *any = http_match_new(sought, NULL, hows[i], &error);
-        struct http_match *header = http_match_new(sought, "header", hows[i], &error);
+        struct cli_match *any = cli_match_new(sought, NULL, hows[i], &error);
+        struct cli_match *header = cli_match_new(sought, "header", hows[i], &error);
         KB_ASSERT((any == NULL) == (error != NULL));
-        if (any != NULL && !http_match_record(any, &record))
+        if (any != NULL && !cli_match_record(any, &record))
             KB_ASSERT(i >= 2);
         if (header != NULL)
-            (void)http_match_record(header, &record);
-        (void)http_match_free(any);
-        (void)http_match_free(header);
+            (void)cli_match_record(header, &record);
+        (void)cli_match_free(any);
+        (void)cli_match_free(header);
     }
     (void)kb_free(sought);
 }
@@ -116,11 +116,11 @@ static void check_fields(const char *text)
     char *conditions = kb_strndup(text, strcspn(text, "\n"));
     json_t *value = json_loads(text + strlen(conditions), JSON_ALLOW_NUL, NULL);
     const char *error = NULL;
-    struct http_fields *f = http_fields_new(conditions, &error);
+    struct cli_fields *f = cli_fields_new(conditions, &error);
     KB_ASSERT((f == NULL) == (error != NULL));
-    if (f != NULL && http_fields_match(f, value))
+    if (f != NULL && cli_fields_match(f, value))
         KB_ASSERT(value != NULL);
-    (void)http_fields_free(f);
+    (void)cli_fields_free(f);
     json_decref(value);
     (void)kb_free(conditions);
 }

@@ -85,7 +85,7 @@ static void check_text(const char *word)
     cli_unescape(word, &b);
     KB_ASSERT(b.size <= strlen(word));
     b.size = 0;
-    cli_escape_controls(kw_str_of(word), &b);
+    kw_escape_controls(kw_str_of(word), &b);
     for (size_t i = 0; i < b.size; i++)
         KB_ASSERT(b.data[i] >= ' ');
     (void)tls_pattern_free(compat_pattern_compile(word));

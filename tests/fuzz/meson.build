@@ -46,7 +46,7 @@ fuzz_parts = {
   'client': files('client_expect.c', 'client_stage.c', 'client_words.c', 'client_words_admin.c', 'client_words_share_fetch.c',
     'client_words_share_groups.c', 'client_words_streams.c',
     'client_words_quotas.c', 'client_words_txn.c',
-    'client_words_consumer.c'),
+    'client_words_consumer.c', 'client_words_protobuf.c'),
   'mirror': files('../unit/node/scripted_source.c'),
   'mirror_sync': files('../unit/node/scripted_source.c'),
   'peer': files('peer_leader.c', 'peer_stage.c'),

@@ -14,6 +14,16 @@ CRASHES = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.S
 started = []  # the processes of all nodes, also of removed clusters
 
 
+def kill_together(nodes):
+    """Between two plain kills, the remaining majority may fence the first node and move its leaders. Stopped nodes commit nothing."""
+    for node in nodes:
+        node.process.send_signal(signal.SIGSTOP)
+    for node in nodes:
+        os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+    for node in nodes:
+        node.kill()
+
+
 class Broker:
     """A node of any role."""
 
@@ -24,9 +34,9 @@ class Broker:
         self.id = node_id
         self.port = port
         self.controller_port = controller_port
-        self.dir = os.path.join(cluster.dir, "node%d" % node_id)
-        self.log = os.path.join(cluster.dir, "node%d.log" % node_id)
-        self.config = os.path.join(cluster.dir, "node%d.properties" % node_id)
+        self.dir = os.path.join(cluster.dir, f"node{node_id}")
+        self.log = os.path.join(cluster.dir, f"node{node_id}.log")
+        self.config = os.path.join(cluster.dir, f"node{node_id}.properties")
         self.process = None
         self.binary = cluster.binary
 
@@ -40,12 +50,11 @@ class Broker:
         }
         settings.update(extra)
         with open(self.config, "w") as f:
-            for key, value in settings.items():
-                f.write("%s=%s\n" % (key, value))
+            f.writelines(f"{key}={value}\n" for key, value in settings.items())
 
     def start(self):
         status = self.process and self.process.poll()
-        assert -(status or 0) not in CRASHES, "node %d has crashed with %d" % (self.id, status)
+        assert -(status or 0) not in CRASHES, f"node {self.id} has crashed with {status}"
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(
                 self.enter + self.cluster.wrap(self) + [self.binary, "server", "--config", self.config],
@@ -54,7 +63,8 @@ class Broker:
 
     def connect(self, timeout=15, user="app"):
         """A schema_client.Client that is logged in as the layout requires."""
-        from schema_client import Client  # parses every schema, which most scripts do not need
+        # It parses every schema, which most scripts do not need.
+        from schema_client import Client
         return Client(self.port, host=self.host, timeout=timeout, **self.cluster.credentials.codec(user))
 
     def alive(self):
@@ -71,7 +81,7 @@ class Broker:
             return int(io.readline().removeprefix("rchar:"))
 
     def rss_bytes(self):
-        with open("/proc/%d/status" % self.process.pid) as f:
+        with open(f"/proc/{self.process.pid}/status") as f:
             for line in f:
                 if line.startswith("VmRSS:"):
                     return int(line.split()[1]) * 1024
@@ -81,7 +91,7 @@ class Broker:
 class Cluster:
     """Brokers 1 to `nodes`, in one of the layouts of layouts.py. In a combined layout they are also the controllers.
 
-    places gives for each broker its address and a command that enters the network where it lives."""
+    places gives for each broker, and then for each separate controller, its address and a command that enters the network where it lives."""
 
     def __init__(self, binary, nodes=3, settings=None, keep=False, wrap=None, places=None, layout=DEFAULT):
         self.binary = binary
@@ -90,11 +100,11 @@ class Cluster:
         self.wrap = wrap or (lambda broker: [])
         self.layout = layout
         self.credentials = Credentials(layout, self.dir)
+        places = iter(places or ())
 
-        def node(node_id, roles, place=None):
-            return Broker(self, node_id, place or (layout.host(node_id), []), *free_ports(2), roles)
-        self.brokers = [node(i + 1, "broker" if layout.separate else "broker,controller", places and places[i])
-                        for i in range(nodes)]
+        def node(node_id, roles):
+            return Broker(self, node_id, next(places, None) or (layout.host(node_id), []), *free_ports(2), roles)
+        self.brokers = [node(i + 1, "broker" if layout.separate else "broker,controller") for i in range(nodes)]
         self.separate_controllers = [node(i, "controller") for i in CONTROLLER_IDS if layout.separate]
         for b in self.nodes:
             b.write_config(settings or {})
@@ -108,14 +118,14 @@ class Cluster:
         return self.brokers + self.separate_controllers
 
     def voters(self):
-        return ",".join("%d@%s:%d" % (b.id, b.host, b.controller_port) for b in self.controllers)
+        return ",".join(f"{b.id}@{b.host}:{b.controller_port}" for b in self.controllers)
 
     def bootstrap(self):
-        return ",".join("%s:%d" % (b.host, b.port) for b in self.brokers)
+        return ",".join(f"{b.host}:{b.port}" for b in self.brokers)
 
     def admin_flags(self, brokers=None, user="admin"):
         """What the admin command needs to reach these brokers, or all."""
-        bootstrap = ",".join("%s:%d" % (b.host, b.port) for b in brokers) if brokers else self.bootstrap()
+        bootstrap = ",".join(f"{b.host}:{b.port}" for b in brokers) if brokers else self.bootstrap()
         return ["-b", bootstrap, *self.credentials.command_flags(user)]
 
     def broker(self, node_id):
@@ -154,6 +164,6 @@ class Cluster:
                 b.process.kill()
                 b.process.wait()
         if self.keep:
-            print("kept: %s" % self.dir)
+            print(f"kept: {self.dir}")
         else:
             shutil.rmtree(self.dir, ignore_errors=True)

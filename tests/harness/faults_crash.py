@@ -122,10 +122,10 @@ def freeze_leader(bench):
     load = bench.load(cluster)
     load.start()
     story = []
-    for seconds in (0.3, 1.2, 4.0):
+    for seconds in (1.2, 4.0, 10.0):
         moved, fate = freeze(cluster, load, seconds)
-        if seconds >= 4:
-            expect(moved is not None, "no new leaders while a leader was frozen for 4 s")
+        if seconds >= 10:
+            expect(moved is not None, "no new leaders while a leader was frozen for 10 s")
         said = "leaders moved after %.1f s" % moved if moved is not None else "leaders stayed"
         story.append("%.1f s: %s, its waiting write %s" % (seconds, said, fate))
     return "; ".join(story) + "; " + load.verdict()
@@ -134,7 +134,7 @@ def freeze_leader(bench):
 def read_back_moved(bench):
     """The judge itself: a leadership moves for good between its Metadata and its ListOffsets, as when it goes back to
     the preferred replica after a restart."""
-    cluster = bench.cluster(settings={"auto.leader.rebalance.enable": "false"})
+    cluster = bench.cluster(settings={"auto.leader.rebalance.enable": "false", "broker.session.timeout.ms": 1500})
     bench.start(cluster)
     victim, other, _ = cluster.brokers
     load = bench.load(cluster, bootstrap="%s:%d" % (other.host, other.port))  # so that it does not wait for the victim's Metadata

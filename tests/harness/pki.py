@@ -56,6 +56,14 @@ class Authority(Identity):
     def __init__(self, parent, subject="CN=Test CA", issuer=None, days=3650, key=None):
         super().__init__(parent, issuer, subject, [x509.BasicConstraints(ca=True, path_length=None)], days, key)
 
+    @classmethod
+    def load(cls, parent, key, cert):
+        """An authority that another program has created."""
+        ca = cls(parent, key=serialization.load_pem_private_key(key.read_bytes(), None))
+        ca.certificate = x509.load_pem_x509_certificate(cert.read_bytes())
+        ca.name, ca.chain, ca.cert = ca.certificate.subject, [ca.certificate], cert
+        return ca
+
     def issue(self, subject, names=(), days=365, usage=None, key=None, **options):
         extensions = [x509.SubjectAlternativeName([general_name(n) for n in names])] if names else []
         return Identity(self.dir, self, subject, extensions + ([x509.ExtendedKeyUsage([usage])] if usage else []), days, key, **options)

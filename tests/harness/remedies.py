@@ -4,7 +4,7 @@ import re
 from page import run_in_cluster
 
 # These only show something.
-READ_ONLY = {"acl check", "backup ls", "backup status", "backup verify", "config explain", "consume", "dir ls", "events",
+READ_ONLY = {"acl check", "backup ls", "backup status", "backup verify", "client ls", "config explain", "consume", "dir ls", "events",
              "group describe", "group ls", "health", "log dump", "mirror status", "node can-stop", "quorum status", "status", "stray ls", "top",
              "schema verify", "topic describe", "topic ls", "trash ls", "txn describe", "txn find-hanging", "txn ls"}
 
@@ -69,6 +69,7 @@ REMEDIES = {
     "quorum rejoin": {
         "obsolete metadata": "recovery/test_quorum.py::test_two_of_three_separate_controllers_are_lost"},
     "quota set": {
+        "a client floods the cluster": "cli/test_busy_clients.py::test_the_flooding_client_is_named_slowed_and_disconnected",
         "a quota of a mirror's source": "mirror/test_groups.py::test_the_check_names_what_it_leaves_behind"},
     "rebalance": {
         "group offsets with one replica": "recovery/test_remedies.py::test_offsets_with_one_replica_get_more"},

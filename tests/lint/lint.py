@@ -137,6 +137,34 @@ def policy():
             yield "%s: %s: ask coordinator/metadata/policy.h instead" % (path, m.group(0))
 
 
+def requests():
+    """One module computes with the response memory, and requests wait only through node_request_wait."""
+    handlers = re.compile(r"broker/(api/(?!initial_topics)|features/.*/api|node/request/(forward|login|postpone))")
+    for path in filter(room_of, files(".c", ".h")):
+        if not path.startswith("proto/base/flow.") and re.search(r"\bresponses_\b", code_of(path)):
+            yield "%s: ask proto/base/flow.h about the response memory" % path
+        if handlers.match(path) and re.search(r"\b(kb_timer|node_hold)(\b|_)", code_of(path)):
+            yield "%s: a handler waits with node_request_wait" % path
+
+
+def names():
+    """Commands are suggested, and the admin command prints text, through proto/kafka/names.h."""
+    literal = r'"(?:\\.|[^"\\])*"'
+    call = re.compile(rf"\b(\w+)\((?:[^;\"()]|\([^;\"()]*\))*({literal}(?:\s*(?:PRI\w+|{literal}))*)")
+    own_text = re.compile(r"broker/(cli/(table/|demo/|compat/|help|man|completion|command)|admin/util/)")
+    for path in files(".c"):
+        if not path.startswith(("broker/admin/", "broker/cli/", "broker/api/", "broker/node/", "broker/features/", "coordinator/")) or own_text.match(path):
+            continue
+        with open(path, encoding="utf-8") as f:
+            source = f.read()
+        for m in call.finditer(source):
+            text, number = re.sub(r'"\s*"', "", m.group(2)), source.count("\n", 0, m.start()) + 1
+            if m.group(1) != "KW_COMMAND" and re.search(r"kvorum [a-z](?:(?![.,;] |\\n)[^)`])*%(\.\*)?s", text):
+                yield "%s:%d: build the command with KW_COMMAND" % (path, number)
+            if m.group(1) in ("printf", "fprintf") and re.search(r"%[-\d.*]*s", text) and not re.search(r"\bkey,", m.group(0)):
+                yield "%s:%d: print text with cli_print" % (path, number)
+
+
 def world_headers():
     """Rooms behind env.h include nothing of the system but plain C."""
     for path in files(".c", ".cc", ".h", ".hh"):
@@ -249,7 +277,7 @@ def main():
     build = sys.argv[1] if len(sys.argv) > 1 else "build"
     rules = [("layers", layers()), ("banned", banned()), ("world", world_headers()), ("types", types()),
              ("variables", variables(build)), ("headers", headers(build)), ("sizes", sizes()), ("format", formatted()),
-             ("system", system_headers(build)), ("policy", policy()),
+             ("system", system_headers(build)), ("policy", policy()), ("names", names()), ("requests", requests()),
              ("unfinished", unfinished()), ("includes", sublayers.check_includes(files(".c", ".cc", ".h", ".hh"))),
              ("calls", sublayers.check_calls(build)), ("ruff", new_code.ruff()), ("mypy", new_code.mypy(build)),
              ("shellcheck", new_code.shellcheck()), ("links", references.check_links(files(""))),

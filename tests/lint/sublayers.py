@@ -9,8 +9,8 @@ ORDER = {
     "broker/node": ["base", "peer", "quorum", "controller", "task", "partition", "upkeep", "lifecycle", "request", "coord", "txn", "share", "."],
     "broker/features": ["import", "tier", "registry", "mirror", "backup", "restore", "delay", "."],
     "broker/server": ["base", "config", "disk", "net", "bucket", ".", "copy"],
-    "broker/admin": ["util", "client", "report", "registry"],
-    "broker/cli": ["plan", "scale", "cmd", "apply", "dump", "demo", "table", "compat", "."],
+    "broker/admin": ["util", "client", "report", "registry", "search"],
+    "broker/cli": ["plan", "scale", "cmd", "apply", "dump", "demo", "setup", "table", "compat", "."],
     "broker/http": ["registry", "query", "listener", "."],
     "replication/log": ["format", "journal", "dir", "compact", "."],
 }

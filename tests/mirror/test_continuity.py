@@ -117,7 +117,7 @@ def test_a_purged_topic_continues_at_the_start_of_the_source(mirror, source, tar
     delete_records(source, "orders", 20)
     mirror("resume")
     assert outcome(mirror, source) == "records_deleted"
-    assert "kvorum mirror resume old --skip-deleted --topics 'orders'" in mirror("status")
+    assert "kvorum mirror resume old --skip-deleted --topics orders" in mirror("status")
     mirror("resume", "--skip-deleted", code=2)
     mirror("resume", "--topics", "other", code=3)
     mirror("resume", "--skip-deleted", "--topics", "orders")

@@ -75,9 +75,9 @@ def fill(c):
         assert c.produce("t", p, records, timeout_ms=60000)[0] == wire.NONE
 
 
-def is_only_in_the_bucket(c):
-    topics = [{"name": "t", "partitions": [{"partition_index": p, "timestamp": -4} for p in range(PARTITIONS)]}]
-    return all(p["offset"] == BATCHES for p in c.request("ListOffsets", replica_id=-1, topics=topics)["topics"][0]["partitions"])
+def is_only_in_the_bucket(c, partitions=PARTITIONS, batches=BATCHES):
+    topics = [{"name": "t", "partitions": [{"partition_index": p, "timestamp": -4} for p in range(partitions)]}]
+    return all(p["offset"] == batches for p in c.request("ListOffsets", replica_id=-1, topics=topics)["topics"][0]["partitions"])
 
 
 @pytest.mark.smoke
@@ -128,4 +128,52 @@ def test_stalled_share_consumers_leave_room_for_the_next(new_cluster):
             consumer.ask()
             assert select.select([own.socket], [], [], 120)[0]
         consumer.finish()
+    assert "readers_closed" not in Path(broker.log).read_text()
+
+
+@pytest.mark.smoke
+@pytest.mark.layouts(["separate-mtls", "combined-plaintext"])
+def test_stalled_tiered_consumers_give_way_to_one_that_reads(new_cluster, tmp_path):
+    """Their batches exceed the response memory. The simulator checks how soon they give way (P54)."""
+    broker = new_cluster(1, {"kvorum.memory.max.bytes": LIMIT, "remote.log.storage.system.enable": "true", "kvorum.bucket.dir": tmp_path,
+                             "log.retention.check.interval.ms": 50, "remote.log.manager.task.interval.ms": 50}).broker(1)
+    with ExitStack() as stack:
+        c, *connections = (stack.enter_context(broker.connect(120)) for _ in range(97))
+        create(c, "t", PARTITIONS, TIERED)
+        records = wire.batch([VALUE] * BATCHES)
+        for p in range(PARTITIONS):
+            assert c.produce("t", p, records, timeout_ms=60000)[0] == wire.NONE
+        wait_until("the topic has left the disk", lambda: is_only_in_the_bucket(c), 120)
+        for stalled in [], connections:  # the first round fills the cache
+            for own in stalled:
+                Consumer(own).ask()
+            began = time.monotonic()
+            for own in stalled:
+                assert select.select([own.socket], [], [], 120)[0]
+            healthy = Consumer(c)
+            healthy.ask()
+            healthy.finish()
+            print(f"behind {len(stalled)} stalled consumers: {time.monotonic() - began:.1f} s")
+    assert "readers_closed" in Path(broker.log).read_text()
+    assert proc_kb(broker.process.pid, "VmHWM:") << 10 < LIMIT + BASE
+
+
+@pytest.mark.smoke
+def test_tiered_consumers_pay_only_for_what_they_have_not_read(new_cluster, tmp_path):
+    """Two whole batches would leave no room for a third consumer, until one of theirs is disconnected."""
+    broker = new_cluster(1, {"kvorum.memory.max.bytes": 64 * MB, "remote.log.storage.system.enable": "true", "kvorum.bucket.dir": tmp_path,
+                             "log.retention.check.interval.ms": 50, "remote.log.manager.task.interval.ms": 50}).broker(1)
+    with ExitStack() as stack:
+        c, *slow = (stack.enter_context(broker.connect(120)) for _ in range(3))
+        create(c, "t", 1, TIERED | {"max.message.bytes": str(5 * MB)})
+        assert c.produce("t", 0, wire.batch([bytes(4 * MB)]), timeout_ms=60000)[0] == wire.NONE
+        wait_until("the topic has left the disk", lambda: is_only_in_the_bucket(c, 1, 1), 120)
+        fetch = Request("Fetch", 12, max_wait_ms=60000, min_bytes=1, topics=[fetch_fields("t", [0])])
+        for own in slow:
+            Consumer(own).connection.send_request(fetch)
+            rest = int.from_bytes(own.receive_exactly(4), "big") - len(own.receive_exactly(5 * MB // 2))
+        c.send_request(fetch)
+        assert len(c.receive_response()["responses"][0]["partitions"][0]["records"]) > 4 * MB
+        for own in slow:
+            own.receive_exactly(rest)
     assert "readers_closed" not in Path(broker.log).read_text()

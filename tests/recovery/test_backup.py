@@ -152,3 +152,29 @@ def test_records_that_only_the_journal_holds_are_checked(new_cluster, tmp_path):
     journal = Path(copy.dir, "kvorum.journal.0")
     flip_bit(journal, journal.read_bytes().rindex(b"only in the journal"))
     assert f"position {batch.position} of orders-0/{batch.path.name}" in verify(cluster, copy.dir, code=1)[0]["what"]
+
+
+def test_a_roll_that_only_the_journal_holds_is_checked_and_finished(new_cluster):
+    cluster = new_cluster(1)
+    admin, node = Admin(cluster.binary, cluster.brokers), cluster.broker(1)
+    admin("topic", "create", "orders", "-p", "1", "--config", f"segment.bytes={1 << 20}")
+    admin("produce", "orders", lines=["first"])
+    wait_until("a journal", Path(node.dir, "kvorum.journal").exists)
+    admin("produce", "orders", lines=["x" * 900_000])
+    admin("produce", "orders", lines=["y" * 100_000])
+    admin("produce", "orders", lines=["z" * 100_000])
+    old, new = segments(node, "orders")
+    wait_until("the roll has ended", new.with_suffix(".snapshot").exists)
+    node.kill()
+    intact = old.read_bytes(), new.read_bytes()
+
+    new.with_suffix(".snapshot").unlink()  # what a power loss can leave
+    os.truncate(old, list(batches(old))[-1].position)
+    old.with_suffix(".index").write_bytes(b"torn")
+    os.truncate(new, 0)
+    verify(cluster, node.dir, code=0)
+    new.unlink()
+    verify(cluster, node.dir, code=0)
+    node.start()
+    wait_until("recovery finishes the roll", new.with_suffix(".snapshot").exists)
+    assert (old.read_bytes(), new.read_bytes()) == intact

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from admin_command import Admin
 from applications import Transactions
-from brokers import free_ports
+from brokers import free_ports, kill_together
 from load import wait_until
 from page import Procedure
 from remedies import advised, type_line
@@ -162,7 +162,7 @@ def test_a_log_that_is_corrupt_to_its_end_is_named(bench):
     Path(broker.dir, ".kafka_cleanshutdown").unlink()
     cluster.start()
     wait_for_text(admin, "health", "unavailable", f"orders-0 is corrupt from offset 1 on, in {batch.path}",
-                  "kvorum leader elect --unclean orders:0 --dry-run")
+                  "kvorum leader elect orders:0 --unclean --dry-run")
     assert metric(broker, "kvorum_corrupt_logs") == metric(broker, "kvorum_node_problems") == 1
 
 
@@ -175,8 +175,7 @@ def test_a_lost_majority_points_to_the_recovery(new_cluster):
     admin("topic", "rm", "early", "--yes")
     admin("topic", "create", "orders", "-p", "3")
     wait_until("node 1 has the topic", lambda: os.path.isdir(f"{cluster.broker(1).dir}/orders-2"))
-    for node in cluster.brokers[1:]:
-        node.kill()
+    kill_together(cluster.brokers[1:])
     for node in cluster.brokers[1:]:
         shutil.rmtree(node.dir)
     advice = "stop node 1 and run there: kvorum quorum recover --config FILE"
@@ -200,8 +199,7 @@ def test_what_status_promises_without_controllers_is_true(new_cluster):
     admin = Admin(cluster.binary, cluster.brokers)
     admin("topic", "create", "orders", "-p", "1")
     admin("produce", "orders", lines=["a"])
-    for node in cluster.controllers[1:]:
-        node.kill()
+    kill_together(cluster.controllers[1:])
     wait_for_text(admin, "status", "1 of 1 partitions can be read, and 1 can be written", "stop node 101 and run there")
     admin("produce", "orders", "--acks", "1", lines=["b"])
     wait_until("both records are read", lambda: admin.read("orders") == ["a", "b"])

@@ -153,7 +153,7 @@ def test_versions_and_suites_can_be_restricted(new_cluster, pki):
 def test_stores_reload_and_status_warns_of_expiry(new_cluster, pki):
     expiring, other_ca = pki.node(1, days=3), Authority(pki.dir, "CN=Other CA")
     trust = expiring.write("trust.pem", pki.cert.read_bytes())
-    cluster = new_cluster(settings={"ssl.keystore.location": expiring.pem, "ssl.truststore.location": trust,
+    cluster = new_cluster(settings={"ssl.keystore.location": expiring.pem, "listener.name.client.ssl.truststore.location": trust,
                                     "ssl.client.auth": "requested", "kvorum.ssl.reload.interval.ms": 50})
     assert "listener CLIENT on node 1 expires within 3 days" in str(cluster.status()["warnings"])
     cluster.wait_log("event=certificate_expiring")

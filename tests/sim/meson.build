@@ -39,7 +39,8 @@ sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_clus
     'tier/sim_tier_brokers.c', 'tier/sim_tier_standby.c',
     'disks/sim_slow_disk.c', 'disks/sim_faults_files.c',
     'disks/sim_cluster_disks.c', 'disks/sim_dirs_check.c', 'disks/sim_dirs_mover.c', 'disks/sim_dirs_probe.c', 'disks/sim_dirs_trial.c', 'disks/sim_faults_mount.c',
-    'disks/sim_removal_run.c', 'groups/sim_hint_run.c',
+    'disks/sim_removal_run.c', 'groups/sim_hint_run.c', 'network/sim_outage_load.c', 'network/sim_outage_run.c',
+    'memory/sim_readers_run.c',
     'delay/sim_delay_run.c', 'outlier/sim_aging.c', 'outlier/sim_defaults_run.c', 'outlier/sim_outlier_run.c',
     'schemas/sim_schemas_run.c', 'sim_workloads.c'),
   include_directories: root_inc, dependencies: [sim_clients_dep, node_dep, jansson_dep])
@@ -50,6 +51,8 @@ sim_exe = executable('sim', 'main.c', dependencies: [sim_cluster_dep, api_dep])
 test('reversals', sim_exe, args: ['--seeds', '30000000001..30000000020', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 test('delays', sim_exe, args: ['--seeds', '32000000001..32000000010', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 test('hints', sim_exe, args: ['--seeds', '36000000001..36000000010', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
+test('outages', sim_exe, args: ['--seeds', '37000000001..37000000012', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
+test('readers', sim_exe, args: ['--seeds', '38000000001..38000000012', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 test('outliers', sim_exe, args: ['--seeds', '33000000001..33000000012', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 test('defaults', sim_exe, args: ['--seeds', '35000000001..35000000012', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
 test('schemas', sim_exe, args: ['--seeds', '31000000001..31000000010', '--jobs', '1', '--until-failure'], suite: ['sim', 'kept_seeds'], timeout: 600)
@@ -59,7 +62,8 @@ foreach seed : ['6992', '521', '600', '1061', '1079', '2398', '477039', '3000125
   '6072', '6310', '7598', '618', '6170', '1345', '1802', '78006', '3773', '3897', '566', '1448', '2043', '3648', '5300', '8025', '8249', '1914',
   '6317', '7352', '7929', '9044', '7300485', '25937530', '25938070', '25938193', '56000520', '56000675', '56001833', '56002422', '56002807', '56003165', '57000289',
   '63001364', '63001735', '63003178', '63003904', '63004353', '63004376', '63004673', '63005819', '63006674', '63007668', '81231413', '69000764', '408', '979513',
-  '107090871', '107090884', '107091666', '107092047', '107092552', '107092582', '107092940', '107093058', '107095043', '107095802', '107099543', '108000366', '109000400']
+  '107090871', '107090884', '107091666', '107092047', '107092552', '107092582', '107092940', '107093058', '107095043', '107095802', '107099543', '108000366', '109000400',
+  '121001256', '121002054', '121003111', '122002820']
   test('seed_' + seed, sim_exe, args: ['--seeds', seed + '..' + seed], suite: ['sim', 'kept_seeds'])
 endforeach
 # Seeds in which freed memory reached a client: they kept every promise, but differed from run to run.

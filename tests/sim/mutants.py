@@ -25,14 +25,12 @@ from mutants_build import BUILD, ROOT, build, need_build, program
 SIM = mutants_list.SIM
 SEEDS = "1..2000"
 SEEDS_SOUND = "1..20"
-REMOVAL_SEEDS = 34000000000
-DELAY_SEEDS = 32000000000
-OUTLIER_SEEDS = 33000000000
-DEFAULTS_SEEDS = 35000000000
-HINT_SEEDS = 36000000000
+# Mutants with these prefixes have a kind of run of their own, in this billion of seeds.
+BILLIONS = {"delay": 32, "agree": 33, "removal": 34, "defaults": 35, "hint": 36, "outage": 37, "flow": 38}
+DELAY_SEEDS = BILLIONS["delay"] * 10**9
 # The first pattern that is found in "NAME INVARIANT…" gives the seeds to try first. None: all of them.
 WORKLOADS = {
-    r"^(delay|agree|defaults|removal|hint)-": None,
+    rf"^({'|'.join(BILLIONS)})-": None,
     r"^mirror-": "mirrors",
     rf" ({'|'.join(mutants_list.BUCKET_PROMISES)})\b": "tiers",
     rf" ({'|'.join(mutants_list.DISK_PROMISES)})\b": "disks",
@@ -86,15 +84,7 @@ def by_seeds(name, seeds):
 
 
 def run_seeds(name, seeds, only):
-    base = DELAY_SEEDS if name is not None and name.startswith("delay-") else 0
-    if name is not None and name.startswith("agree-"):
-        base = OUTLIER_SEEDS
-    if name is not None and name.startswith("defaults-"):
-        base = DEFAULTS_SEEDS
-    if name is not None and name.startswith("removal-"):
-        base = REMOVAL_SEEDS
-    if name is not None and name.startswith("hint-"):
-        base = HINT_SEEDS
+    base = BILLIONS.get((name or "").partition("-")[0], 0) * 10**9
     first, last = (base + int(n) for n in seeds.split(".."))
     r = run([program("tests/sim/sim"), "--seeds", f"{first}..{last}", "--jobs", "1", "--replay-every", "0", "--until-failure", *only], name)
     failed = re.search(r"^FAILED seed (\d+): (.*)$", r.stdout, re.M)

@@ -10,7 +10,7 @@ BUCKET_PROMISES = [f"P{n}" for n in range(45, 52)]
 # Those that only runs with several disks check.
 DISK_PROMISES = [f"P{n}" for n in range(39, 43)]
 # The invariants in the table of tests/evidence.md.
-PROMISES = ([f"R{n}" for n in range(1, 21)] + [f"P{n}" for n in range(1, 39)] + DISK_PROMISES + BUCKET_PROMISES + ["P52"]
+PROMISES = ([f"R{n}" for n in range(1, 21)] + [f"P{n}" for n in range(1, 39)] + DISK_PROMISES + BUCKET_PROMISES + ["P52", "P53", "P54"]
             + [f"G{n}" for n in range(1, 14)]
             + [f"T{n}" for n in range(1, 14)] + [f"S{n}" for n in range(1, 7)])
 ROOMS = ("proto", "replication", "coordinator", "broker")
@@ -33,6 +33,16 @@ mutant("full-follower-waits", "P31", "a full follower fetches nothing until it h
 mutant("trim-ignores-retention", "P16", "a trim removes all committed batches of the segment", "log_trim", "few seeds trim a checked topic")
 mutant("trim-not-synced", "P20", "the copy replaces the segment before it is synced", "log_trim", "few seeds lose power after a trim")
 mutant("trim-forgets-producers", "P11", "the trimmed segment has no producer snapshot", "log_trim", "few seeds truncate a trimmed segment")
+
+# ---- the memory of clients
+mutant("flow-buffers-all-records", "P54", "local records stay in memory however many clients do not read")
+mutant("flow-grants-without-room", "P54", "tiered records are read although the response memory is full")
+mutant("flow-wakes-nobody", "P54", "a fetch that waits for memory is not woken")
+mutant("flow-keeps-stalled-consumers", "P54", "stalled consumers keep their memory for 10 s while others wait")
+mutant("flow-ignores-progress", "P54", "a slow consumer counts as stalled",
+       "flow", "the slow consumers of a seed finish a response within seconds")
+mutant("flow-responses-keep-read-memory", "P54", "unsent responses stay charged to the memory for reads",
+       "flow", "no seed has enough client state to shrink that memory")
 
 # ---- agreement
 mutant("agree-expires-by-own-clock", "P16", "a node deletes by its own clock")
@@ -351,6 +361,11 @@ mutant("journal-roll-not-synced", "P20", "a roll leaves journaled appends unsync
 mutant("journal-outlives-truncation", "P20", "truncated records are replayed", "crash_journal", NARROW)
 mutant("journal-fence-before-sync", "P20", "a truncation voids entries before their segment is synced", "crash_journal", NARROW)
 mutant("journal-replay-not-synced", "P20", "the journal is removed before replayed segments are synced", "crash_journal", NARROW)
+mutant("journal-skips-rolled-segment", "P20", "a replay omits the old segment of an unfinished roll", "crash_journal", NARROW)
+mutant("journal-skips-lost-segment", "P20", "a replay does not create the new segment of an unfinished roll", "crash_journal", NARROW)
+mutant("journal-replayed-name-not-synced", "P20", "the journal is removed before a new segment's name is synced", "crash_journal", NARROW)
+mutant("append-to-unsynced-name", "P20", "an append without an entry is durable before its segment's name", "crash_journal", NARROW)
+mutant("journal-outlives-rewrite", "P20", "entries are replayed into a compacted segment", "crash_log", NARROW)
 mutant("journal-outlives-deletion", "P20", "a deleted log's entries are replayed into its successor", "crash_journal", NARROW)
 mutant("journal-after-unsynced", "P20", "an entry counts as a sync of earlier appends", "crash_journal", NARROW)
 mutant("journal-dropped-after-failure", "P20", "checkpoints go on after a failed sync", "crash_journal", NARROW)
@@ -671,6 +686,17 @@ mutant("schemas-stale-check-accepted", "", "a version is added although its subj
 mutant("hint-ignores-twins", "G13", "a healthy consumer gets the hint of one with its address and client id")
 mutant("hint-needs-no-confirmation", "G13", "a broker gives hints before every coordinator has named its healthy consumers")
 mutant("hint-needs-the-address", "G13", "a consumer behind a proxy for each broker gets no hint")
+
+# ---- outages and broken links
+mutant("outage-link-election-at-once", "P53", "followers that lose their leader for 3 s depose it")
+mutant("outage-silent-follower-stays", "P53", "a silent follower holds up writes for its whole session")
+mutant("outage-counts-for-sessions", "P53", "a new controller fences those that return from a general outage after it")
+mutant("outage-acks-1-despite-doubt", "P53", "a leader that nobody follows keeps acknowledging acks=1")
+mutant("outage-leader-gives-up-early", "P53", "a leader refuses requests while it cannot have been replaced")
+mutant("outage-fence-without-majority", "P53", "a controller that is cut off fences the others")
+mutant("outage-silent-link-is-evidence", "P53", "a link that a timer has closed counts as a death")
+mutant("outage-suspicion-never-expires", "P53", "a broker hides a leader that only it cannot reach")
+mutant("outage-handshake-proves-link", "P53", "a link that loses large packets counts as working")
 
 # ---- delayed topics and the retry backoff
 mutant("delay-checks-first-batch", "P52", "a read that begins at a due record runs to the high watermark")

@@ -111,6 +111,8 @@ static const char *const names[SIM_CHECK_MAX_] = {
     [SIM_CHECK_P41] = "P41",
     [SIM_CHECK_P42] = "P42",
     [SIM_CHECK_P52] = "P52",
+    [SIM_CHECK_P53] = "P53",
+    [SIM_CHECK_P54] = "P54",
 };
 
 const char *sim_check_name(enum sim_check_id id)

@@ -131,6 +131,8 @@ enum sim_check_id {
     SIM_CHECK_P50, /* a backup and its restore have every record at its offset */
     SIM_CHECK_P51, /* a restored group skips nothing */
     SIM_CHECK_P52, /* a delayed record is never early, and arrives once it is due */
+    SIM_CHECK_P53, /* short outages move no leader, and replicas route around broken links */
+    SIM_CHECK_P54, /* clients that read make progress beside those that do not */
 
     SIM_CHECK_G9,  /* transactional offsets are visible from their commit on, and not before */
     SIM_CHECK_T1,  /* a transaction commits whole or not at all, and only if its producer asks */

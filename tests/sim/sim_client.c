@@ -247,6 +247,18 @@ static struct link *link_get(struct sim_client *c, int32_t broker)
     return l;
 }
 
+void sim_client_pause(struct sim_client *c, bool paused)
+{
+    struct link *l = NULL;
+    LIST_FOREACH(l, &c->links, entry)
+    {
+        if (paused)
+            kb_conn_pause(l->conn);
+        else
+            kb_conn_resume(l->conn);
+    }
+}
+
 void sim_client_call(struct sim_client *c, int32_t broker, int16_t api_key, const void *request,
                      sim_answer_fn *fn, void *arg)
 {

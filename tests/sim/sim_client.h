@@ -58,6 +58,8 @@ void sim_client_call(struct sim_client *c, int32_t broker, int16_t api_key, cons
                      sim_answer_fn *fn, void *arg);
 /* How long requests sent from now on wait for their answer. */
 void sim_client_set_timeout(struct sim_client *c, uint64_t timeout_ms);
+/* Stop or resume reading from the connections that it has now. */
+void sim_client_pause(struct sim_client *c, bool paused);
 /* Answers for arg are not wanted any more. */
 void sim_client_forget(struct sim_client *c, void *arg);
 int16_t sim_client_version(const struct sim_client *c, int16_t api_key);

@@ -99,6 +99,8 @@ void sim_member_configure(const struct member *m, struct node_config *c)
         c->cleaner_dedupe_bytes = 100;
     c->retention_check_ms = 700;
     c->scrub_interval_ms = 5000;
+    if (!cluster->options.default_timeouts)
+        c->times.broker_session = SIM_SHORT_SESSION_MS;
     c->group_session_min_ms = 500;
     c->memory_max_bytes = 64 << 20;
     configure_roles(m, c);

@@ -47,7 +47,8 @@ struct sim_cluster_options {
     /* Brokers evict as if memory were short: producer ids after producers_kept_ms instead of
      * expiring them, and transactional ids long before txn_ids_kept_ms. */
     bool evicts;
-    bool small_buffers; /* even tiny logs get savepoints, and their compactions spill */
+    bool small_buffers;    /* even tiny logs get savepoints, and their compactions spill */
+    bool default_timeouts; /* otherwise sessions last SIM_SHORT_SESSION_MS */
     /* Changes a node's configuration at each of its starts; may be NULL. */
     void (*adjust)(void *arg, uint32_t node, struct node_config *config);
     void *adjust_arg;

@@ -47,6 +47,7 @@ static void inbox_clear(struct sim_conn *c)
 
 static void out_clear(struct sim_conn *c)
 {
+    kb_flow_dropped(&c->base.output);
     kb_chain_release(&c->out);
     c->out_index = 0;
     c->out_offset = 0;
@@ -201,6 +202,7 @@ static void out_advance(struct sim_conn *c, uint64_t n)
     struct kb_slice *s = &c->out.slices[c->out_index];
     c->out_bytes -= n;
     c->out_offset += n;
+    kb_flow_sent(&c->base.output, s, (size_t)n, c->out_offset == s->size);
     if (c->out_offset < s->size)
         return;
     s->block = kb_block_unref(s->block);
@@ -337,6 +339,7 @@ void sim_conn_send(struct kb_conn *conn, struct kb_chain *chain)
     }
     tell_sent(c, chain);
     c->out_bytes += chain->size;
+    kb_flow_queued(&c->base.output, chain);
     kb_chain_move(&c->out, chain);
     if (c->out_bytes > c->options.send_high_bytes)
         c->was_high = true;
@@ -367,6 +370,8 @@ void sim_conn_ack(struct sim_conn *c)
 static struct kb_block *frame_block(struct sim_conn *c, const uint8_t *data, uint32_t size)
 {
     struct kb_budget *budget = c->options.budget;
+    if (c->options.flow != NULL && kb_flow_applies(c->options.flow, KB_FLOW_STOP_REQUESTS))
+        return NULL;
     struct kb_block *b = kb_block_copy(data, size);
     if (budget == NULL)
         return b;
@@ -456,7 +461,7 @@ static void on_arrive(void *arg)
         sim_event_at(world_of(c), &c->arrive, c->accepted.at_us);
         return;
     }
-    if (!sim_net_up(c->remote, local_of(c))) {
+    if (!sim_net_carries(c->remote, local_of(c), s->size)) {
         world_of(c)->net.blocked++;
         c->blocked = true;
         if (c->peer != NULL)
@@ -513,6 +518,7 @@ struct sim_conn *sim_conn_new(struct sim_env *e, struct sim_host *remote,
     c->remote = remote;
     c->id = ++e->world->conn_ids;
     c->options = *options;
+    c->base.output.flow = options->flow;
     STAILQ_INIT(&c->inbox);
     sim_event_init(&c->arrive, e, SIM_EV_ARRIVE, on_arrive, c);
     sim_event_init(&c->reader, e, SIM_EV_ARRIVE, on_reader, c);
@@ -583,7 +589,7 @@ void sim_conn_make_link(struct kb_conn *conn, uint32_t frame_bytes_max, uint32_t
     c->options.frame_bytes_max = frame_bytes_max;
     c->options.send_high_bytes = send_high_bytes;
     c->options.budget = NULL;
-    c->options.answers = NULL;
+    c->base.output.flow = c->options.flow = NULL;
 }
 
 void sim_conn_make_client(struct kb_conn *conn, const struct kb_conn_options *options)
@@ -592,12 +598,14 @@ void sim_conn_make_client(struct kb_conn *conn, const struct kb_conn_options *op
     c->options.frame_bytes_max = options->frame_bytes_max;
     c->options.send_high_bytes = options->send_high_bytes;
     c->options.budget = options->budget;
-    c->options.answers = options->answers;
+    c->base.output.flow = c->options.flow = options->flow;
 }
 
 void sim_conn_close(struct kb_conn *conn, bool after_send)
 {
     struct sim_conn *c = conn_from(conn);
+    if (!after_send)
+        out_clear(c);
     if (sim_env_gone(c->env) || c->state == SIM_CONN_CLOSING)
         return;
     if (after_send && c->out_bytes > 0) {

@@ -64,8 +64,6 @@ struct sim_inode *sim_disk_find_in(struct sim_disk *d, const char *text, bool du
 /* The directory that holds the last part, or NULL; path "/" has none. */
 struct sim_inode *sim_disk_parent(struct sim_disk *d, const struct sim_path *p);
 
-/* Space a file is charged: its size, or what was allocated. */
-uint64_t sim_inode_charge(const struct sim_inode *i);
 /* A file changed whose charge was `before`. */
 void sim_disk_recharge(struct sim_disk *d, struct sim_inode *i, uint64_t before);
 /* A visible name comes (1) or goes (-1): space is charged while any name shows it. */

@@ -61,4 +61,7 @@ struct sim_env *sim_host_start(struct sim_host *h);
 /* Wall clock minus true time, ms; may be set at any moment. */
 void sim_host_set_clock_skew(struct sim_host *h, int64_t skew_ms);
 
+/* Most runs set broker.session.timeout.ms to this, so that faults of seconds replace leaders. */
+enum { SIM_SHORT_SESSION_MS = 1500 };
+
 #endif

@@ -27,11 +27,24 @@ void sim_faults_good_links(struct sim_faults *f)
     set_links(f, &good_links);
 }
 
-static void cut_one(struct sim_host *from, struct sim_host *to, bool both_ways)
+/* A quarter of the episodes respond with resets, and a quarter lose only large segments. */
+static void cut_way(const struct episode *e, struct sim_host *from, struct sim_host *to)
 {
-    sim_net_cut(from, to);
+    uint64_t manner = e->fault == SIM_FAULT_VANISH ? 0 : e->duration_us % 4;
+    if (manner == 2)
+        sim_net_reject(from, to);
+    else if (manner == 3)
+        sim_net_set_mtu(from, to, 300); /* the workloads' batches are small */
+    else
+        sim_net_cut(from, to);
+}
+
+static void cut_one(const struct episode *e, struct sim_host *from, struct sim_host *to,
+                    bool both_ways)
+{
+    cut_way(e, from, to);
     if (both_ways)
-        sim_net_cut(to, from);
+        cut_way(e, to, from);
 }
 
 static void heal_pair(struct sim_host *a, struct sim_host *b)
@@ -48,7 +61,7 @@ static void cut_from_all(struct episode *e, bool clients_too)
         struct sim_host *other = clients_too ? sim_world_host(w, i)
                                              : sim_episode_host(e, (uint32_t)i);
         if (other != sim_episode_host(e, e->node))
-            cut_one(sim_episode_host(e, e->node), other, !e->one_way);
+            cut_one(e, sim_episode_host(e, e->node), other, !e->one_way);
     }
 }
 
@@ -69,7 +82,7 @@ static void bridge(struct episode *e, bool cut)
             if (a == e->node || b == e->node || !apart)
                 continue;
             if (cut)
-                cut_one(sim_episode_host(e, a), sim_episode_host(e, b), true);
+                cut_one(e, sim_episode_host(e, a), sim_episode_host(e, b), true);
             else
                 heal_pair(sim_episode_host(e, a), sim_episode_host(e, b));
         }
@@ -126,7 +139,7 @@ bool sim_faults_net_begin(struct episode *e)
 {
     switch (e->fault) {
     case SIM_FAULT_CUT:
-        cut_one(sim_episode_host(e, e->node), sim_episode_host(e, e->other), !e->one_way);
+        cut_one(e, sim_episode_host(e, e->node), sim_episode_host(e, e->other), !e->one_way);
         return true;
     case SIM_FAULT_BRIDGE:
         draw_halves(e);

@@ -172,6 +172,7 @@ static int fs_stat(struct kb_fs *fs, const char *path, struct kb_fs_stat *ret)
         return 0;
     ret->type = sim_inode_is_dir(i) ? KB_FS_DIR : KB_FS_FILE;
     ret->size = sim_inode_size(i);
+    ret->allocated_bytes = sim_inode_charge(i);
     ret->modified_wall_ms = sim_inode_modified(i);
     return 0;
 }

@@ -465,9 +465,10 @@ static void probe_cut_off(struct sim_groups *g)
         node++;
     if (node == sim_cluster_nodes(g->options.cluster) || draw(g, 1, CUT_OFF_EVERY) != 1)
         return;
+    uint64_t session_ms = sim_probe_session_ms(sim_cluster_node(g->options.cluster, node));
     sim_world_note(g->world, "node %u is cut off", node + 1);
     cut_from_brokers(g, node, true);
-    sim_world_run_for(g->world, CUT_OFF_MS);
+    sim_world_run_for(g->world, CUT_OFF_MS + session_ms - SIM_SHORT_SESSION_MS);
     cut_from_brokers(g, node, false);
     /* Who kept asking it is expelled by its successor a session after that was elected (seed
      * 710674), which may be while others look whole. */

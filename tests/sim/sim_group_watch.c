@@ -8,7 +8,6 @@
 #include "tests/sim/sim_net.h"
 #include "tests/sim/sim_probe.h"
 
-#define SESSION_US UINT64_C(1500000) /* broker.session.timeout.ms */
 #define MARGIN_US 200000
 #define SILENT_US 200000 /* longer than between two frames of a link that is well */
 #define PAUSE_US 250000  /* of a process: others are given that time, too (rule 7.3) */
@@ -67,8 +66,8 @@ static uint64_t cut_off_since(struct sim_group_watch *w, uint32_t node, uint64_t
         at->leads_us = now_us;
         at->leader_epoch = view.leader_epoch;
     }
-    uint64_t since_us = max_of(max_of(heard, at->leads_us), at->running_us) + SESSION_US +
-                        MARGIN_US;
+    uint64_t since_us = max_of(max_of(heard, at->leads_us), at->running_us) +
+                        sim_probe_session_ms(n) * 1000 + MARGIN_US;
     return since_us <= now_us ? since_us : 0;
 }
 

@@ -21,11 +21,19 @@ enum sim_kind sim_kind_of(uint64_t seed)
         return SIM_KIND_DEFAULTS;
     case 36:
         return SIM_KIND_HINTS;
+    case 37:
+        return SIM_KIND_OUTAGE;
+    case 38:
+        return SIM_KIND_READERS;
     }
+    if (seed % (UINT64_C(2) * PERIOD) == 24)
+        return SIM_KIND_READERS;
     if (seed % (UINT64_C(2) * PERIOD) == 70)
         return SIM_KIND_REMOVAL;
     if (seed % (UINT64_C(2) * PERIOD) == 18)
         return SIM_KIND_DEFAULTS;
+    if (seed % (UINT64_C(2) * PERIOD) == 22 || seed % (UINT64_C(2) * PERIOD) == 73)
+        return SIM_KIND_OUTAGE;
     if (seed % 41 == 21) /* each remainder of PERIOD has a kept seed */
         return SIM_KIND_OUTLIER;
     switch (seed % PERIOD) {

@@ -52,6 +52,14 @@ bool sim_net_up(const struct sim_host *from, const struct sim_host *to)
     return !link_of(from, to)->cut;
 }
 
+bool sim_net_carries(const struct sim_host *from, const struct sim_host *to, uint32_t bytes)
+{
+    const struct sim_link *l = link_of(from, to);
+    if (l->mtu != 0 && bytes > l->mtu)
+        sim_net_disturbed(from, to, SIM_HEAL_US_MAX);
+    return !l->cut && (l->mtu == 0 || bytes <= l->mtu);
+}
+
 bool sim_net_chance(struct sim_world *w, uint32_t ppm)
 {
     return ppm != 0 && kb_prng_below(&w->net_prng, 1000000) < ppm;
@@ -133,6 +141,59 @@ void sim_net_cut(struct sim_host *from, struct sim_host *to)
     sim_net_disturbed(from, to, SIM_HEAL_US_MAX);
 }
 
+/* A socket that is gone sends nothing again. What is due within_us from now still arrives. */
+static void drop_unsent(struct sim_conn *peer, uint64_t within_us)
+{
+    struct sim_segment *s, *next;
+    for (s = STAILQ_FIRST(&peer->inbox); s != NULL; s = next) {
+        next = STAILQ_NEXT(s, link);
+        if (peer->blocked || s->due_us > peer->env->world->now_us + within_us) {
+            STAILQ_REMOVE(&peer->inbox, s, sim_segment, link);
+            free(s);
+        }
+    }
+    sim_event_cancel(peer->env->world, &peer->arrive);
+    sim_conn_schedule_arrival(peer, 0);
+}
+
+static void end_at(struct sim_host *gone_at, struct sim_host *other, enum kb_close_reason reason)
+{
+    struct sim_conn *c;
+    if (gone_at->env == NULL || gone_at->env->down)
+        return;
+    LIST_FOREACH(c, &gone_at->env->conns, link)
+    {
+        struct sim_conn *peer = c->peer;
+        if (c->remote != other || peer == NULL || c->state != SIM_CONN_OPEN)
+            continue;
+        gone_at->world->net.half_opened++;
+        sim_conn_part(c);
+        if (link_of(gone_at, other)->rejects && peer->state != SIM_CONN_CLOSING)
+            drop_unsent(peer, 0);
+        if (peer->unacked_bytes > 0)
+            sim_conn_expect_reset(peer);
+        sim_conn_end(c, reason);
+    }
+}
+
+void sim_net_reject(struct sim_host *from, struct sim_host *to)
+{
+    if (from == to)
+        return;
+    sim_net_cut(from, to);
+    sim_world_note(from->world, "reject %s -> %s", from->name, to->name);
+    link_of(from, to)->rejects = true;
+    end_at(from, to, KB_CLOSE_PEER);
+}
+
+void sim_net_set_mtu(struct sim_host *from, struct sim_host *to, uint32_t bytes)
+{
+    if (from == to)
+        return;
+    sim_world_note(from->world, "mtu %s -> %s", from->name, to->name);
+    link_of(from, to)->mtu = bytes;
+}
+
 /* The connection's way was opened, in one direction at least: what waited moves again. */
 static void conn_healed(struct sim_conn *c)
 {
@@ -164,10 +225,12 @@ static void pair_healed(struct sim_host *local, struct sim_host *remote)
 
 void sim_net_heal(struct sim_host *from, struct sim_host *to)
 {
-    if (!link_of(from, to)->cut)
+    struct sim_link *l = link_of(from, to);
+    if (!l->cut && l->mtu == 0)
         return;
     sim_world_note(from->world, "heal %s -> %s", from->name, to->name);
-    link_of(from, to)->cut = false;
+    l->cut = l->rejects = false;
+    l->mtu = 0;
     sim_net_disturbed(from, to, SIM_HEAL_US_MAX);
     pair_healed(from, to);
     pair_healed(to, from);
@@ -195,21 +258,8 @@ void sim_net_clog(struct sim_host *from, struct sim_host *to, uint64_t duration_
 
 void sim_net_half_open(struct sim_host *gone_at, struct sim_host *other)
 {
-    struct sim_conn *c;
-    if (gone_at->env == NULL || gone_at->env->down)
-        return;
     sim_world_note(gone_at->world, "half open %s - %s", gone_at->name, other->name);
-    LIST_FOREACH(c, &gone_at->env->conns, link)
-    {
-        struct sim_conn *peer = c->peer;
-        if (c->remote != other || peer == NULL || c->state != SIM_CONN_OPEN)
-            continue;
-        gone_at->world->net.half_opened++;
-        sim_conn_part(c);
-        if (peer->unacked_bytes > 0)
-            sim_conn_expect_reset(peer);
-        sim_conn_end(c, KB_CLOSE_ERROR);
-    }
+    end_at(gone_at, other, KB_CLOSE_ERROR);
 }
 
 void sim_net_reset(struct sim_host *a, struct sim_host *b)
@@ -331,14 +381,15 @@ static void on_syn(void *arg)
     struct sim_world *w = c->env->world;
     struct sim_host *local = c->env->host;
     struct sim_host *remote = c->remote;
-    if (!remote->up || !sim_net_up(local, remote) || !sim_net_up(remote, local)) {
+    bool rejected = link_of(local, remote)->rejects;
+    if (!rejected && (!remote->up || !sim_net_up(local, remote) || !sim_net_up(remote, local))) {
         sim_event_in(w, &c->wire, (uint64_t)SIM_SYN_RETRY_US << (c->tries < 5 ? c->tries : 5));
         c->tries++;
         return;
     }
     struct sim_listener *l = find_listener(remote, c->remote_port);
     uint64_t back_us = sim_net_delay_us(remote, local);
-    if (l == NULL) {
+    if (l == NULL || rejected) {
         sim_event_init(&c->wire, c->env, SIM_EV_CONNECT, on_refused, c);
         sim_event_in(w, &c->wire, back_us);
         return;
@@ -385,21 +436,6 @@ struct kb_conn *sim_connect(struct kb_env *env, const char *host, uint16_t port,
 
 /* ---- ends of processes and hosts ---- */
 
-/* What was sent by a host that lost its power and has not arrived is not sent again. */
-static void drop_unsent(struct sim_conn *peer)
-{
-    struct sim_segment *s, *next;
-    for (s = STAILQ_FIRST(&peer->inbox); s != NULL; s = next) {
-        next = STAILQ_NEXT(s, link);
-        if (peer->blocked || s->due_us > peer->env->world->now_us + 5000) {
-            STAILQ_REMOVE(&peer->inbox, s, sim_segment, link);
-            free(s);
-        }
-    }
-    sim_event_cancel(peer->env->world, &peer->arrive);
-    sim_conn_schedule_arrival(peer, 0);
-}
-
 void sim_net_env_down(struct sim_env *e, bool power)
 {
     struct sim_world *w = e->world;
@@ -417,7 +453,7 @@ void sim_net_env_down(struct sim_env *e, bool power)
         } else if (peer != NULL) {
             sim_conn_part(c);
             if (peer->state != SIM_CONN_CLOSING)
-                drop_unsent(peer);
+                drop_unsent(peer, 5000);
         }
         if (peer != NULL && peer->unacked_bytes > 0) /* as good as sent once more */
             peer->lost_send = power;
@@ -426,6 +462,7 @@ void sim_net_env_down(struct sim_env *e, bool power)
         sim_event_cancel(w, &c->wire);
         /* As in srv_net_halt: unsent blocks may belong to a pool or a budget of the node. */
         kb_chain_release(&c->out);
+        kb_flow_dropped(&c->base.output);
         c->out_index = 0;
         c->out_offset = c->out_bytes = 0;
     }

@@ -31,6 +31,11 @@ void sim_host_set_service_name(struct sim_host *h, const char *name);
 /* Cut and heal one direction; what was sent meanwhile arrives some time after healing. */
 void sim_net_cut(struct sim_host *from, struct sim_host *to);
 void sim_net_heal(struct sim_host *from, struct sim_host *to);
+/* A cut by a firewall that responds with resets: connections end at `from` only, and new ones are
+ * refused. */
+void sim_net_reject(struct sim_host *from, struct sim_host *to);
+/* Until it is healed, a larger segment and all behind it find no way. Handshakes still work. */
+void sim_net_set_mtu(struct sim_host *from, struct sim_host *to, uint32_t bytes);
 bool sim_net_is_cut(const struct sim_host *from, const struct sim_host *to);
 void sim_net_heal_all(struct sim_world *w);
 /* One direction takes nothing for a while; what was sent meanwhile comes all at its end. Nobody

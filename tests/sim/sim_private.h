@@ -68,6 +68,8 @@ void sim_trace(struct sim_world *w, enum sim_kind kind, const struct sim_env *en
 struct sim_link {
     struct sim_link_settings settings;
     bool cut;
+    bool rejects; /* while cut: the sender is told by a reset */
+    uint32_t mtu; /* a larger segment waits; 0 = no limit */
     uint64_t clogged_until_us;
     uint64_t heard_us;  /* last frame that reached the process at the end; 0 none */
     uint64_t steady_us; /* since then without a gap, a late segment or a connection that ended */
@@ -281,6 +283,8 @@ int sim_disk_open(struct sim_disk *d, const char *path, int flags, int64_t wall_
 struct sim_inode *sim_inode_ref(struct sim_inode *i);
 struct sim_inode *sim_inode_unref(struct sim_disk *d, struct sim_inode *i);
 bool sim_inode_is_dir(const struct sim_inode *i);
+/* Space a file is charged: its size, or what was allocated. */
+uint64_t sim_inode_charge(const struct sim_inode *i);
 uint64_t sim_inode_size(const struct sim_inode *i);
 int64_t sim_inode_modified(const struct sim_inode *i);
 int64_t sim_inode_read(struct sim_disk *d, struct sim_inode *i, void *ret, size_t size,

@@ -583,7 +583,7 @@ static bool fences_alternate(const struct node_events *e, int32_t id)
 
 size_t sim_probe_client_bytes(const struct node *n)
 {
-    size_t used = n->client_budget.used_bytes;
+    size_t used = n->flow.requests.used_bytes;
     size_t cached = n->cache != NULL ? log_cache_bytes(n->cache) : 0;
     return used > cached ? used - cached : 0;
 }
@@ -742,4 +742,9 @@ int sim_probe_directory(struct sim_disk *disk, uint8_t ret[SIM_DIRECTORY_BYTES])
         return 0;
     memcpy(ret, id.bytes, SIM_DIRECTORY_BYTES);
     return 1;
+}
+
+uint64_t sim_probe_session_ms(const struct node *n)
+{
+    return n->config.times.broker_session;
 }

@@ -137,4 +137,7 @@ int sim_probe_vote(struct sim_disk *disk, uint64_t *ret_term, int32_t *ret_voted
 int sim_probe_barred(struct sim_disk *disk, bool *ret);
 int sim_probe_directory(struct sim_disk *disk, uint8_t ret[SIM_DIRECTORY_BYTES]);
 
+/* The node's broker.session.timeout.ms. */
+uint64_t sim_probe_session_ms(const struct node *n);
+
 #endif

@@ -13,6 +13,9 @@
 #include "tests/sim/sim_auditor.h"
 #include "tests/sim/delay/sim_delay_run.h"
 #include "tests/sim/groups/sim_hint_run.h"
+#include "tests/sim/groups/sim_share_run.h"
+#include "tests/sim/memory/sim_readers_run.h"
+#include "tests/sim/network/sim_outage_run.h"
 #include "tests/sim/outlier/sim_defaults_run.h"
 #include "tests/sim/outlier/sim_outlier_run.h"
 #include "tests/sim/disks/sim_removal_run.h"
@@ -157,7 +160,10 @@ static bool isrs_full(struct run *run)
 static bool nodes_running(struct run *run)
 {
     for (uint32_t i = 0; i < sim_cluster_nodes(run->cluster); i++) {
-        if (!sim_cluster_is_member(run->cluster, i) || !sim_cluster_disks_work(run->cluster, i))
+        /* An only disk is never offline. A start may survive a failed read of its first survey. */
+        if (!sim_cluster_is_member(run->cluster, i) ||
+            (sim_cluster_has_several_disks(run->cluster) &&
+             !sim_cluster_disks_work(run->cluster, i)))
             return false;
     }
     return true;
@@ -222,6 +228,9 @@ static void make_world(struct run *run)
     co.producers_kept_ms = run->producers_kept_ms = draw_producers_kept_ms(run->options->seed);
     co.evicts = draw_evicts(run->options->seed);
     co.small_buffers = run->options->seed % 7 < 3;
+    /* A replaced coordinator may respond for a broker's session, which must be shorter than the
+     * 3 s for which the members of share groups trust a response. */
+    co.default_timeouts = run->options->seed % 13 < 4 && !sim_shares_wanted(run->options->seed);
     co.right_clocks = sim_life_right_clocks(run->life) || co.offsets_retention_ms != 0;
     run->nodes = co.nodes;
     run->voters = co.voters;
@@ -752,7 +761,8 @@ void sim_run(const struct sim_run_options *options, struct sim_result *ret)
         [SIM_KIND_MIXED] = sim_tier_run,        [SIM_KIND_TIER] = sim_tier_run,
         [SIM_KIND_MIRROR] = sim_mirror_run,     [SIM_KIND_OUTLIER] = sim_outlier_run,
         [SIM_KIND_DEFAULTS] = sim_defaults_run, [SIM_KIND_ONE_CLUSTER] = run_one_cluster,
-        [SIM_KIND_HINTS] = sim_hint_run};
+        [SIM_KIND_HINTS] = sim_hint_run,        [SIM_KIND_OUTAGE] = sim_outage_run,
+        [SIM_KIND_READERS] = sim_readers_run};
     uint64_t cpu_start = cpu_ms();
     memset(ret, 0, sizeof(*ret));
     ret->seed = options->seed;

@@ -47,6 +47,7 @@ static void configure(const struct sim_solo *s, struct node_config *c)
     c->boot_id = kb_strdup("boot");
     c->journal_file_bytes = 4 << 10; /* files are reused, and some appends are too large */
     c->journal_interval_ms = 2000;
+    c->times.broker_session = SIM_SHORT_SESSION_MS;
     c->reserve_bytes = 16 << 10;
     if (s->snapshot_bytes != 0)
         c->snapshot_bytes = s->snapshot_bytes;

@@ -173,7 +173,8 @@ class Group:
 class Web:
     """A producer and a consumer on kafkajs."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, long_outages):
+        self.long_outages = long_outages
         client = contract.Client("kafkajs", cluster.dir)
         client.setup()
         tls = {"TLS_CA": str(cluster.credentials.authority), "TLS_STORE": f"{cluster.credentials.certificate('app')}.store"}
@@ -185,11 +186,23 @@ class Web:
         for program in self.producer, self.consumer:
             expect(program.running() and program.heard()[-1].ms / 1000 > time.time() - 120, "%s stands still: %s", program.what, program.say_why())
 
+    def failed_in_long_outages(self):
+        """kafkajs gives up after about 9 s, and a silent leader is replaced only after 8 s. A send begins after the previous acknowledgement."""
+        failed = set()
+        for number in (int(line.split()[1]) for line in self.producer.errors):
+            began = max((a.ms for a in self.producer.heard() if a.i < number), default=0) / 1000
+            if any(start - 1 <= began <= end for start, end in self.long_outages):
+                failed.add(f"kafkajs-{number}")
+        return failed
+
     def finish(self):
         self.producer.ask_to_end()
-        self.producer.wait_end()
+        failed = self.failed_in_long_outages()
+        self.producer.wait_end(given_up_max=len(failed))
+        say(f"kafkajs gave up {len(failed)} sends in {len(self.long_outages)} outages that outlasted a session")
         written = {(a.partition, a.offset, f"kafkajs-{a.i}") for a in self.producer.heard()}
-        wait_until("kafkajs has the acknowledged records and no others", lambda: written ^ {r[:3] for r in self.consumer.heard()},
+        wait_until("kafkajs has the acknowledged records and no others",
+                   lambda: written ^ {r[:3] for r in self.consumer.heard() if r.value not in failed},
                    120, 2, accept=lambda found: not found)
 
     def remove(self):

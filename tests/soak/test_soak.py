@@ -1,5 +1,6 @@
-"""One cluster and its applications for hours, under kills and rolling restarts. README.md describes a run."""
+"""One cluster and its applications for hours, under kills, rolling restarts and network faults. README.md describes a run."""
 import collections
+import itertools
 import random
 import time
 from pathlib import Path
@@ -8,10 +9,13 @@ import pytest
 import residents
 from admin_command import Admin
 from load import expect
+from network import Network
 from residents import Loop, attempt, say
 from usage import SLACK, STORED, Usage, levels_off
 
 FAULT_EVERY_S = 60
+ROUND_TRIP_MS = 4
+OUTAGES_S = [0.3, 2, 5, 12]  # the last outlasts a session
 SHORT_LIVES = {
     "log.retention.ms": residents.RETENTION_S * 1000, "log.retention.check.interval.ms": 5000, "log.roll.ms": 30000,
     "log.segment.bytes": 1 << 20, "log.segment.delete.delay.ms": 5000, "log.cleaner.backoff.ms": 5000, "log.cleaner.delete.retention.ms": 60000,
@@ -26,14 +30,17 @@ SMALL = {"offsets.topic.num.partitions": 5, "transaction.state.log.num.partition
 
 class Operator:
     def __init__(self, bench):
-        self.cluster = bench.cluster(3, SHORT_LIVES | SMALL)
+        self.network = Network(6, ROUND_TRIP_MS)
+        bench.others.append(self.network)
+        self.faults = itertools.cycle(reversed(self.network.faults().items()))  # the whole network first
+        self.cluster = bench.cluster(3, SHORT_LIVES | SMALL, places=self.network.places())
         self.bucket = Path(self.cluster.dir, "bucket")
         self.bucket.mkdir()
         for broker in self.cluster.brokers:
             broker.write_config(SHORT_LIVES | SMALL | {"remote.log.storage.system.enable": "true", "kvorum.bucket.dir": self.bucket})
         bench.start(self.cluster)
         self.admin, self.done = Admin(bench.binary, self.cluster.brokers), collections.Counter()
-        self.victims = self.cluster.nodes
+        self.victims, self.long_outages = self.cluster.nodes, []
         for topic, configs in residents.TOPICS.items():
             self.admin("topic", "create", topic, "-p", str(residents.PARTITIONS), "-r", "3", *(w for c in configs for w in ("-c", c)))
 
@@ -65,6 +72,24 @@ class Operator:
             self.wait_healthy()
         self.done["rolling restarts"] += 1
 
+    def break_network(self):
+        """The spared broker gets these too, because links that close are where descriptors would leak. The spared controller must stay active."""
+        hosts = [host for host, node in enumerate(self.cluster.nodes, 1) if node in self.victims or node in self.cluster.brokers]
+        kind, fault = next(item for item in self.faults if item[0] != "whole network" or self.victims == self.cluster.nodes)
+        host, seconds = random.choice(hosts), random.choice(OUTAGES_S)
+        peers = [other for other in self.network.nodes if other != host]
+        random.shuffle(peers)
+        say(f"{kind} for {seconds} s at node {self.cluster.nodes[host - 1].id}")
+        began = time.time()
+        fault(host, peers)
+        time.sleep(seconds)
+        self.network.heal(must_drop=False)
+        if seconds == OUTAGES_S[-1]:
+            self.long_outages.append((began, time.time()))
+        self.done["network faults"] += 1
+        self.done["dropped packets"] = self.network.dropped
+        self.wait_healthy()
+
     def use_a_topic(self):
         self.done["deleted topics"] += 1
         topic = f"scratch-{self.done['deleted topics']}"
@@ -81,7 +106,7 @@ def test_soak(bench, pytestconfig, note):
     events, archive, rare = (residents.Log(cluster, topic) for topic in ("events", "archive", "rare"))
     ledger, table = residents.Ledger(cluster, "ledger"), residents.Table(cluster, "table")
     groups = [residents.Group(cluster, "classic", [events, ledger]), residents.Group(cluster, "consumer", [archive, rare])]
-    web, visitors = residents.Web(cluster), residents.Visitors(cluster)
+    web, visitors = residents.Web(cluster, operator.long_outages), residents.Visitors(cluster)
     usage = Usage(cluster, operator.bucket, pytestconfig.option.samples)
     pauses_s = {events.write: 1, archive.write: 3, ledger.write: 1.5, table.write: 2, rare.write: 1.5 * residents.PRODUCER_EXPIRY_S,
                 visitors.visit: 8, usage.sample: 20} | {group.read: 1 for group in groups}
@@ -93,7 +118,7 @@ def test_soak(bench, pytestconfig, note):
     def disturb_until(share):
         turn = 0
         while (began := usage.seconds()) < share * pytestconfig.option.minutes * 60 and len(problems) < 100:
-            for step in operator.kill if turn % 5 else operator.roll, operator.use_a_topic, *([] if turn % 3 else audits):
+            for step in operator.kill if turn % 5 else operator.roll, operator.break_network, operator.use_a_topic, *([] if turn % 3 else audits):
                 attempt(step, problems)
             say(f"{usage.seconds()} s: {len(problems)} problems; acknowledged: { {log.topic: len(log.written) for log in logs} }")
             time.sleep(max(0, began + FAULT_EVERY_S - usage.seconds()))
@@ -117,4 +142,5 @@ def test_soak(bench, pytestconfig, note):
         say(f"{name}: {trends}")
         problems += [f"{resource} of {name} grows: {trend}" for resource, trend in trends.items() if not levels_off(resource, trend)]
     expect(not problems, "%d problems:\n%s", len(problems), "\n".join(problems))
+    expect(operator.network.dropped > 0, "the network faults dropped no packet")
     note(f"nothing lost in {usage.seconds() // 60} minutes, and no resource grew by more than its allowance")

@@ -1,5 +1,6 @@
 """Upgrades from release 0.7.0, whose nodes delete by the defaults of a majority."""
 import time
+from pathlib import Path
 
 import growth
 import pytest
@@ -17,7 +18,7 @@ PROMPT = {"log.retention.check.interval.ms": 100}
 MONTH_MS = 30 * 86400 * 1000
 
 
-@pytest.mark.parametrize("layout", [pytest.param("combined-plaintext", marks=pytest.mark.smoke), "separate-mtls"])
+@pytest.mark.parametrize("layout", [pytest.param("combined-plaintext", marks=pytest.mark.smoke), "separate-sasl"])
 def test_stored_state(bench, old, note):
     stored_state.upgrade_and_roll_back(bench, old, note, test_fourth_release.State)
 
@@ -75,3 +76,33 @@ def test_nodes_that_join_before_finalizing_delete_nothing(bench, old):
         start(node, bench.binary)
     wait_healthy(bench, cluster)
     expect_kept()
+
+
+def test_clients_and_ages_name_the_old_node(bench, old):
+    cluster = bench.cluster(3, {"offsets.topic.num.partitions": 3, "broker.session.timeout.ms": 30000})
+    cluster.broker(3).binary = old
+    bench.start(cluster)
+    admin = Admin(bench.binary, cluster.brokers)
+    admin("topic", "create", "t", "-p", "3")
+    for partition in "012":
+        admin("produce", f"t:{partition}", lines=["v"])
+    for group in "abc":  # one for each coordinator
+        admin("group", "reset", group, "--topic", "t", "--to-earliest", "--yes")
+    leaders = [p["leader"] for p in admin.json("topic", "describe", "t")["topics"][0]["partitions"]]
+    assert 3 in leaders
+    for group in admin.json("group", "describe", *"abc", "--stuck-after", "1ms")["groups"]:
+        assert [p["lag_ms"] is None for p in group["partitions"]] == [leader == 3 for leader in leaders]
+        assert [p["stuck"] for p in group["partitions"]] == [None if 3 in (leader, group["coordinator_id"]) else True for leader in leaders]
+        assert (group["lag_ms"], group["total_lag"]) == (None, 3)
+    assert "because node 3 runs a release before 0.8.0" in admin.run("group", "ls").stderr
+
+    with cluster.broker(1).connect() as on_new, cluster.broker(3).connect() as on_old:
+        for client in on_new, on_old:
+            client.api_versions()
+        listed = admin.json("client", "ls", "client:faults", code=1)
+        assert listed["warnings"] == ["node 3 runs a release before 0.8.0, so its clients are missing"]
+        assert "node 3 runs a release before 0.8.0" in admin("top", "-n", "1", "--interval", "100ms")
+        assert "node 3 runs a release before 0.8.0, so its connections stay open" in admin("client", "disconnect", "client:faults", "--yes", code=1)
+        assert on_new.closed(30)
+        on_old.api_versions()
+    assert "request_rejected" not in Path(cluster.broker(3).log).read_text()

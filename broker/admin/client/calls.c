@@ -67,16 +67,27 @@ static void advance(struct cli_call *call, uint64_t deadline_ms)
     }
 }
 
+static uint64_t deadline_of(const struct cli_calls *set, const struct cli_call *call,
+                            uint64_t deadline_ms)
+{
+    if (set->call_timeout_ms == 0 || call->peer_->conn == NULL)
+        return deadline_ms;
+    const uint64_t own_ms = cli_conn_deadline_ms(call->peer_->conn, set->call_timeout_ms);
+    return own_ms < deadline_ms ? own_ms : deadline_ms;
+}
+
 void cli_calls_run(struct cli_calls *set, uint64_t deadline_ms, cli_done_fn *done, void *arg)
 {
     for (;;) {
         bool pending = false;
+        uint64_t next_ms = deadline_ms;
         for (size_t i = 0; i < set->count; i++) {
             struct cli_call *call = set->calls[i];
             if (call->result == -EINPROGRESS)
-                advance(call, deadline_ms);
+                advance(call, deadline_of(set, call, deadline_ms));
             if (call->result == -EINPROGRESS) {
                 pending = true;
+                next_ms = deadline_of(set, call, next_ms);
             } else if (!call->reported_ && done != NULL) {
                 call->reported_ = true;
                 done(arg, call);
@@ -84,7 +95,7 @@ void cli_calls_run(struct cli_calls *set, uint64_t deadline_ms, cli_done_fn *don
         }
         if (!pending)
             return;
-        (void)cli_loop_step(&set->loop_, deadline_ms);
+        (void)cli_loop_step(&set->loop_, next_ms);
     }
 }
 

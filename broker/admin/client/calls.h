@@ -26,6 +26,7 @@ struct cli_call {
 /* Zero-initialise to start. Owns its calls, and must not be moved once it has one. */
 struct cli_calls {
     struct cli_security *security; /* borrowed; set before the first call. NULL: plaintext */
+    uint64_t call_timeout_ms;      /* of each call, after the lookup of its host; 0 = no limit */
     struct cli_call **calls;
     size_t count;
     size_t capacity;

@@ -57,18 +57,29 @@ static struct wire_peer *first_peer(const struct cli_client *c,
     return p;
 }
 
+/* When the last of the connections that were started has had its time. */
+static uint64_t connecting_deadline_ms(const struct cli_client *c)
+{
+    const uint64_t timeout_ms = cli_security_node_timeout_ms(c->args->security);
+    const struct wire_peer *p = NULL;
+    uint64_t last_ms = 0;
+    TAILQ_FOREACH(p, &c->wire->peers, entries)
+    {
+        const uint64_t own_ms = is_connecting(p) ? cli_conn_deadline_ms(p->conn, timeout_ms) : 0;
+        last_ms = own_ms > last_ms ? own_ms : last_ms;
+    }
+    return last_ms < c->deadline_ms ? last_ms : c->deadline_ms;
+}
+
 /* Wait for the connections that were started, or with `race` for the first. The rest are dropped:
  * the loop does not run between calls, so their timeouts would expire unnoticed. */
 static void finish_connecting(struct cli_client *c, bool race)
 {
     struct wire_peer *p = NULL;
-    uint64_t deadline_ms = cli_now_ms() + cli_security_node_timeout_ms(c->args->security);
     bool in_time = true;
-    if (deadline_ms > c->deadline_ms)
-        deadline_ms = c->deadline_ms;
     while (in_time && first_peer(c, is_connecting) != NULL &&
            !(race && first_peer(c, is_ready) != NULL))
-        in_time = cli_loop_step(&c->loop_, deadline_ms);
+        in_time = cli_loop_step(&c->loop_, connecting_deadline_ms(c));
     while ((p = first_peer(c, is_connecting)) != NULL)
         wire_peer_close(p, in_time ? -ECANCELED : -ETIMEDOUT);
 }
@@ -228,7 +239,7 @@ static uint64_t patience_ms(const struct cli_client *c, const struct cli_request
 
 static bool has_timed_out(const struct wire_peer *p)
 {
-    return p->result == -ETIMEDOUT;
+    return p->result == -ETIMEDOUT || p->result == CLI_LOOKUP_TIMED_OUT;
 }
 
 /* A silent node may only be busy, so it gets the time that the user has asked for. */
@@ -270,6 +281,18 @@ int cli_client_ask(struct cli_client *c, struct kb_arena *arena, struct cli_requ
 void cli_client_renew(struct cli_client *c)
 {
     c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+    c->awaits_failover_ = false;
+}
+
+/* The default timeout ends before a silent leader is replaced. */
+static void await_failover(struct cli_client *c)
+{
+    if (c->awaits_failover_ || CLI_GIVEN(c->args, timeout_ms) ||
+        c->args->timeout_ms != CLI_TIMEOUT_MS || first_peer(c, has_timed_out) == NULL ||
+        first_peer(c, is_usable) == NULL)
+        return;
+    c->awaits_failover_ = true;
+    c->deadline_ms += CLI_FAILOVER_MS - CLI_TIMEOUT_MS;
 }
 
 int32_t cli_server_timeout_ms(const struct cli_client *c)
@@ -282,6 +305,7 @@ int32_t cli_server_timeout_ms(const struct cli_client *c)
 bool cli_client_pause(struct cli_client *c)
 {
     uint64_t now_ms = cli_now_ms();
+    await_failover(c);
     if (now_ms + CLI_RETRY_MS >= c->deadline_ms || cli_wire_is_locked_out(c->wire))
         return false;
     while (cli_loop_step(&c->loop_, now_ms + CLI_RETRY_MS))

@@ -28,6 +28,7 @@ struct cli_client {
     struct cli_loop loop_;
     struct wire_peer *any_; /* served the last CLI_ANY_NODE request */
     struct kb_arena metadata_arena_;
+    bool awaits_failover_; /* the deadline has been extended for that */
 };
 
 struct cli_request {

@@ -11,7 +11,7 @@
 
 #include "broker/admin/client/tunnel.h"
 
-enum { LOOKUP_POLL_MS = 5, READ_BYTES = 256 << 10, READS_MAX = 8 };
+enum { LOOKUP_POLL_MS = 5, SPARE_MS = 250, READ_BYTES = 256 << 10, READS_MAX = 8 };
 
 /* A lookup outlives its connection: getaddrinfo_a writes to it until it is done. */
 struct lookup {
@@ -37,7 +37,12 @@ struct cli_conn {
     bool begun;               /* addresses are known, and tried */
     struct cli_watch watch;
     struct cli_timer timer; /* the lookup is polled; then the limit of connecting */
-    uint64_t deadline_ms;
+    /* Linux repeats a lost SYN only after a second. So a second socket races with the first, and is
+     * replaced until either connects. */
+    struct cli_watch spare;
+    struct cli_timer spare_timer;
+    uint64_t begun_ms; /* until then, the time at which the lookup is given up */
+    uint64_t timeout_ms;
     bool open;
     struct cli_tunnel *tunnel; /* NULL without TLS; `in` is decrypted, `out` encrypted */
     bool closed;               /* on_close ran */
@@ -48,12 +53,24 @@ struct cli_conn {
     size_t out_sent;
 };
 
+static void close_watch(struct cli_conn *c, struct cli_watch *w)
+{
+    cli_watch_remove(c->loop, w);
+    if (w->fd >= 0)
+        (void)close(w->fd);
+    w->fd = -1;
+}
+
+static void drop_spare(struct cli_conn *c)
+{
+    close_watch(c, &c->spare);
+    cli_timer_cancel(&c->spare_timer);
+}
+
 static void close_fd(struct cli_conn *c)
 {
-    cli_watch_remove(c->loop, &c->watch);
-    if (c->watch.fd >= 0)
-        (void)close(c->watch.fd);
-    c->watch.fd = -1;
+    close_watch(c, &c->watch);
+    drop_spare(c);
 }
 
 static void fail(struct cli_conn *c, int result)
@@ -70,27 +87,46 @@ static void fail(struct cli_conn *c, int result)
 /* ---- connecting --------------------------------------------------------------------------------
  */
 
+/* Begins to connect to the address at hand. 0 or a negative errno. */
+static int start_socket(struct cli_conn *c, struct cli_watch *w)
+{
+    int on = 1;
+    cli_timer_arm(c->loop, &c->spare_timer, SPARE_MS);
+    w->fd = socket(c->address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (w->fd < 0)
+        return -errno;
+    (void)setsockopt(w->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
+    if (connect(w->fd, c->address->ai_addr, c->address->ai_addrlen) < 0 && errno != EINPROGRESS) {
+        const int result = -errno;
+        close_watch(c, w);
+        return result;
+    }
+    w->events = POLLOUT;
+    cli_watch_add(c->loop, w);
+    return 0;
+}
+
+static void on_spare_timer(void *arg)
+{
+    struct cli_conn *c = arg;
+    close_watch(c, &c->spare);
+    (void)start_socket(c, &c->spare);
+}
+
 /* Begin to connect to the address at hand or one behind it; failure is the last one's. */
 static void try_addresses(struct cli_conn *c, int result)
 {
     for (; c->address != NULL; c->address = c->address->ai_next) {
-        int on = 1;
-        int fd = socket(c->address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-        if (fd < 0) {
-            result = -errno;
-            continue;
-        }
-        (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-        if (connect(fd, c->address->ai_addr, c->address->ai_addrlen) == 0 || errno == EINPROGRESS) {
-            c->watch.fd = fd;
-            c->watch.events = POLLOUT;
-            cli_watch_add(c->loop, &c->watch);
+        result = start_socket(c, &c->watch);
+        if (result == 0)
             return;
-        }
-        result = -errno;
-        (void)close(fd);
     }
     fail(c, result);
+}
+
+uint64_t cli_conn_deadline_ms(const struct cli_conn *c, uint64_t timeout_ms)
+{
+    return c->begun_ms + timeout_ms;
 }
 
 /* When the address at hand has had its time: all that is left, if it is the last one or the TLS
@@ -98,7 +134,8 @@ static void try_addresses(struct cli_conn *c, int result)
 static void arm_limit(struct cli_conn *c)
 {
     uint64_t now_ms = cli_now_ms();
-    uint64_t left_ms = c->deadline_ms > now_ms ? c->deadline_ms - now_ms : 0;
+    uint64_t deadline_ms = cli_conn_deadline_ms(c, c->timeout_ms);
+    uint64_t left_ms = deadline_ms > now_ms ? deadline_ms - now_ms : 0;
     bool last = c->open || c->address == NULL || c->address->ai_next == NULL;
     cli_timer_arm(c->loop, &c->timer, last || left_ms < CLI_ADDRESS_MS ? left_ms : CLI_ADDRESS_MS);
 }
@@ -110,16 +147,17 @@ static void on_timer(void *arg)
         int r = c->numeric ? 0 : gai_error(&c->lookup->block);
         if (r != EAI_INPROGRESS) {
             c->begun = true;
+            c->begun_ms = cli_now_ms();
             c->address = r == 0 ? c->lookup->block.ar_result : NULL;
             arm_limit(c);
             try_addresses(c, -ENOENT);
-            return;
+        } else if (cli_now_ms() >= c->begun_ms) {
+            fail(c, CLI_LOOKUP_TIMED_OUT);
+        } else {
+            cli_timer_arm(c->loop, &c->timer, LOOKUP_POLL_MS);
         }
-    }
-    if (c->open || cli_now_ms() >= c->deadline_ms) {
+    } else if (c->open || cli_now_ms() >= cli_conn_deadline_ms(c, c->timeout_ms)) {
         fail(c, -ETIMEDOUT);
-    } else if (!c->begun) {
-        cli_timer_arm(c->loop, &c->timer, LOOKUP_POLL_MS);
     } else if (c->address->ai_next == NULL) {
         arm_limit(c); /* the one before failed by itself */
     } else {
@@ -166,6 +204,7 @@ static void on_connected(struct cli_conn *c)
         return;
     }
     cli_timer_cancel(&c->timer);
+    drop_spare(c);
     c->open = true;
     c->watch.events = POLLIN;
     if (c->tunnel == NULL) {
@@ -174,6 +213,18 @@ static void on_connected(struct cli_conn *c)
     }
     arm_limit(c);
     (void)decrypt(c, 0);
+}
+
+static void on_spare_ready(void *arg, short revents)
+{
+    struct cli_conn *c = arg;
+    const int fd = c->spare.fd;
+    (void)revents;
+    c->spare.fd = -1;
+    close_fd(c);
+    c->watch.fd = fd;
+    cli_watch_add(c->loop, &c->watch);
+    on_connected(c);
 }
 
 /* ---- bytes -------------------------------------------------------------------------------------
@@ -284,7 +335,10 @@ struct cli_conn *cli_conn_new(struct cli_loop *l, const char *host, uint16_t por
     c->lookup = k;
     c->watch = (struct cli_watch){.fd = -1, .fn = on_ready, .arg = c};
     c->timer = (struct cli_timer){.fn = on_timer, .arg = c};
-    c->deadline_ms = cli_now_ms() + connect_timeout_ms;
+    c->spare = (struct cli_watch){.fd = -1, .fn = on_spare_ready, .arg = c};
+    c->spare_timer = (struct cli_timer){.fn = on_spare_timer, .arg = c};
+    c->begun_ms = cli_now_ms() + CLI_LOOKUP_MS;
+    c->timeout_ms = connect_timeout_ms;
     k->host = kb_strdup(host);
     (void)snprintf(k->service, sizeof(k->service), "%u", port);
     k->block = (struct gaicb){.ar_name = k->host, .ar_service = k->service, .ar_request = &hints};
@@ -384,6 +438,10 @@ const char *cli_result_text(int result)
         return "not used";
     case ENOENT:
         return "unknown host";
+    case -CLI_LOOKUP_TIMED_OUT:
+        return "name lookup timed out";
+    case EADDRINUSE:
+        return "another node responds there";
     case ENOTCONN:
         return "no client address known";
     case ECONNRESET:

@@ -13,8 +13,10 @@
 enum {
     CLI_NODE_TIMEOUT_MS = 1000, /* a dead node must not slow the command */
     CLI_ADDRESS_MS = 300,       /* for an address of a host that has others */
+    CLI_LOOKUP_MS = 3000,       /* for a name, before any other timeout begins */
     CLI_ANSWER_BYTES_MAX = 128 << 20,
-    CLI_REFUSED = -EKEYREJECTED, /* a result: TLS or the login failed, and would fail again */
+    CLI_REFUSED = -EKEYREJECTED,   /* a result: TLS or the login failed, and would fail again */
+    CLI_LOOKUP_TIMED_OUT = -ETIME, /* a result */
 };
 
 struct cli_conn;
@@ -29,6 +31,9 @@ struct cli_conn_handler {
 struct cli_conn *cli_conn_new(struct cli_loop *l, const char *host, uint16_t port,
                               uint64_t connect_timeout_ms, const struct cli_conn_handler *handler,
                               void *arg);
+/* When a timeout ends that begins after the lookup of the name, by cli_now_ms. It moves closer when
+ * the lookup ends. */
+uint64_t cli_conn_deadline_ms(const struct cli_conn *c, uint64_t timeout_ms);
 /* Use TLS if security, which may be NULL, has it. Call it before the loop runs again. on_open then
  * follows the handshake. The certificate must be valid for name. */
 void cli_conn_secure(struct cli_conn *c, const struct cli_security *security, const char *name);

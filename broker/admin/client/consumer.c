@@ -205,7 +205,7 @@ static int32_t leader_of(struct cli_consumer *c, struct consumer_part *p, uint64
         cli_wire_poke_in(w, CONSUMER_SLOW_MS);
         return -1;
     }
-    if (p->failed || (p->at_end && c->options.stops_at_end))
+    if (p->failed || p->ended || (p->at_end && c->options.stops_at_end))
         return -1;
     if (p->retry_at_ms > now_ms) {
         cli_wire_poke_in(w, p->retry_at_ms - now_ms);

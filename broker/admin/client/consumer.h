@@ -45,7 +45,10 @@ struct cli_consumer_options {
     void *arg;
     /* Skip aborted records. A partition then ends at its last stable offset. */
     bool read_committed;
-    bool stops_at_end; /* a partition is read only until it first reaches its end */
+    bool stops_at_end;     /* a partition is read only until it first reaches its end */
+    int64_t records_max;   /* a partition ends after so many; 0 = no limit */
+    const int64_t *end_ms; /* a partition ends before its first record of this time or later;
+                              borrowed, may be NULL */
 };
 struct cli_consumer *cli_consumer_new(const struct cli_consumer_options *options);
 struct cli_consumer *cli_consumer_free(struct cli_consumer *c);

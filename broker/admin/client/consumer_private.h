@@ -26,10 +26,12 @@ struct consumer_part {
     int32_t index;
     struct cli_start start;
     int64_t position; /* -1: to be found out */
+    int64_t records;  /* passed to on_record */
     bool clamp;       /* the position is a guess: if it is too low, begin at the beginning */
     bool delivered;   /* something was read from here, by us or by our group */
     bool failed;      /* told; nothing more */
     bool at_end;
+    bool ended; /* by end_ms or records_max */
     bool in_flight;
     int32_t broker; /* in flight to it */
     uint64_t attempt;

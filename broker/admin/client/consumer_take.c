@@ -153,13 +153,17 @@ static int take_batch(struct cli_consumer *c, struct consumer_part *p, const str
     int r = kw_records_open(b, CONSUMER_OUTPUT_BYTES, &it);
     if (r < 0)
         return r;
-    while (!c->stopped && (r = kw_records_next(it, &record)) == 1) {
+    while (!c->stopped && !p->ended && (r = kw_records_next(it, &record)) == 1) {
         struct cli_consumed out = {p->topic, p->index, &record,
                                    (b->attributes & KW_BATCH_APPEND_TIME) != 0};
         if (record.offset < p->position)
             continue;
+        p->ended = c->options.end_ms != NULL && record.timestamp >= *c->options.end_ms;
+        if (p->ended)
+            break;
         p->position = record.offset + 1;
         p->delivered = true;
+        p->ended = ++p->records == c->options.records_max;
         c->stopped = !c->options.on_record(c->options.arg, &out);
     }
     (void)kw_records_close(it);
@@ -182,7 +186,7 @@ static void take_records(struct cli_consumer *c, struct consumer_part *p,
         r = cli_aborted_skips(&aborted, &b);
         if (r == 0 && next > p->position)
             r = take_batch(c, p, &b);
-        if (r < 0)
+        if (r < 0 || p->ended)
             break;
         if (!c->stopped && next > p->position)
             p->position = next; /* behind what compaction removed, too */
@@ -194,8 +198,8 @@ static void take_records(struct cli_consumer *c, struct consumer_part *p,
         return;
     }
     p->clamp = false;
-    p->at_end = p->position >=
-                (c->options.read_committed ? a->last_stable_offset : a->high_watermark);
+    p->at_end = p->ended || p->position >= (c->options.read_committed ? a->last_stable_offset
+                                                                      : a->high_watermark);
     if (p->at_end || p->position > before)
         end_stall(p);
     else if (!crowded)

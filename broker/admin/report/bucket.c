@@ -90,7 +90,7 @@ json_t *cli_bucket_json(const struct cli_cluster *c)
 static void describe_bucket(const struct totals *sum, struct kb_buf *ret)
 {
     kb_buf_append_str(ret, "bucket ");
-    cli_escape_controls(kw_str_of(sum->name), ret);
+    kw_escape_controls(kw_str_of(sum->name), ret);
     if (sum->failing > 0)
         kb_buf_printf(ret, ": FAILING on %zu of %zu brokers", sum->failing, sum->brokers);
     else if (sum->backups->damaged_objects > 0)
@@ -129,7 +129,7 @@ static void describe_backups(const struct totals *sum, struct kb_buf *ret)
 static void describe_restore(const Kvorum__StatusBackups__Restore *r, struct kb_buf *ret)
 {
     kb_buf_append_str(ret, "\nrestoring backup ");
-    cli_escape_controls(kw_str_of(r->backup), ret);
+    kw_escape_controls(kw_str_of(r->backup), ret);
     kb_buf_printf(ret, ": %s of %s · complete partitions: %u of %u", CLI_BYTES_TEXT(r->done_bytes),
                   CLI_BYTES_TEXT(r->total_bytes), r->complete_partitions, r->partitions);
 }
@@ -145,7 +145,8 @@ void cli_bucket_print(const struct cli_cluster *c, FILE *out)
     describe_backups(&sum, &text);
     if (sum.backups->restore != NULL)
         describe_restore(sum.backups->restore, &text);
-    (void)fprintf(out, "%.*s\n", (int)text.size, (const char *)text.data);
+    kb_buf_append_str(&text, "\n");
+    (void)fwrite(text.data, 1, text.size, out);
     kb_buf_release(&text);
 }
 
@@ -159,13 +160,17 @@ static void warn_of_broker(const struct cli_node *n, json_t *list)
                       "topics need it on every broker.",
                       n->id);
     } else if (b->lag_ms >= LATE_UPLOAD_MS && b->lag_topic != NULL) {
-        kb_buf_printf(&text,
-                      "uploads of node %d are %s late, and %s wait on its disk. See: kvorum topic "
-                      "describe %s",
+        kb_buf_printf(&text, "uploads of node %d are %s late, and %s wait on its disk. See: %s",
                       n->id, CLI_DURATION_TEXT((int64_t)b->lag_ms), CLI_BYTES_TEXT(b->lag_bytes),
-                      b->lag_topic);
+                      KW_COMMAND("kvorum topic describe %s", b->lag_topic));
     }
     cli_sentence_add(list, &text);
+}
+
+bool cli_backup_is_overdue(uint64_t age_ms, uint64_t interval_ms)
+{
+    return interval_ms > 0 && age_ms > BACKUP_GRACE_MS &&
+           (age_ms - BACKUP_GRACE_MS) / 2 > interval_ms;
 }
 
 static void warn_of_backups(const struct totals *sum, json_t *list)
@@ -176,8 +181,7 @@ static void warn_of_backups(const struct totals *sum, json_t *list)
         kb_buf_printf(&text, "backup %" PRIu64 " has not succeeded (%s). See: kvorum backup ls",
                       b->failed_sequence, b->failure);
     cli_sentence_add(list, &text);
-    if (sum->interval_ms > 0 && b->last_age_ms > BACKUP_GRACE_MS &&
-        (b->last_age_ms - BACKUP_GRACE_MS) / 2 > sum->interval_ms)
+    if (cli_backup_is_overdue(b->last_age_ms, sum->interval_ms))
         kb_buf_printf(&text,
                       "the last complete backup is %s old, although backups are scheduled. See: "
                       "kvorum backup status",

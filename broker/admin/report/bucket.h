@@ -11,6 +11,8 @@ bool cli_has_bucket(const struct cli_cluster *c);
 json_t *cli_bucket_json(const struct cli_cluster *c);
 /* A line each on the bucket, on backups and on a running restore, if there is a bucket. */
 void cli_bucket_print(const struct cli_cluster *c, FILE *out);
+/* Whether the last complete backup is too old for the schedule. */
+bool cli_backup_is_overdue(uint64_t age_ms, uint64_t interval_ms);
 /* Append a sentence for late uploads, a failed or overdue backup, a stuck restore, and brokers
  * without a bucket. */
 void cli_bucket_warn(const struct cli_cluster *c, json_t *list);

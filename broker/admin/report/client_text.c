@@ -51,15 +51,18 @@ int cli_refusal_fail(const char *refusal)
     return CLI_UNAUTHORIZED;
 }
 
+static bool mentions(const struct kb_buf *states, int result)
+{
+    const char *text = cli_result_text(result);
+    return states->size > 0 && memmem(states->data, states->size, text, strlen(text)) != NULL;
+}
+
 const char *cli_unreachable_hint(const struct kb_buf *states)
 {
-    const char *closed = cli_result_text(-ECONNRESET);
-    const char *garbled = cli_result_text(-EPROTO);
-    bool listening = states->size > 0 &&
-                     (memmem(states->data, states->size, closed, strlen(closed)) != NULL ||
-                      memmem(states->data, states->size, garbled, strlen(garbled)) != NULL);
-    return listening ? "Is the cluster up? Do the TLS options and credentials match the listener?"
-                     : "Is the cluster up?";
+    if (mentions(states, -ECONNRESET) || mentions(states, -EPROTO))
+        return "Is the cluster up? Do the TLS options and credentials match the listener?";
+    return mentions(states, CLI_LOOKUP_TIMED_OUT) ? "Check this machine's name server."
+                                                  : "Is the cluster up?";
 }
 
 int cli_unreachable_fail(const struct cli_wire *wire)
@@ -288,9 +291,9 @@ static int confirm(const struct cli_args *args, const char *question)
         return CLI_USAGE;
     }
     if (args->plan_profile != NULL)
-        (void)fprintf(stderr, "%s The profile is \"%s\". Type yes: ", question, args->plan_profile);
+        cli_print(stderr, "%s The profile is \"%s\". Type yes: ", question, args->plan_profile);
     else
-        (void)fprintf(stderr, "%s Type yes: ", question);
+        cli_print(stderr, "%s Type yes: ", question);
     if (fgets(line, sizeof(line), stdin) != NULL &&
         (strcmp(line, "yes\n") == 0 || strcmp(line, "y\n") == 0))
         return CLI_OK;

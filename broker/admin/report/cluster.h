@@ -23,7 +23,8 @@ struct cli_node {
     bool registered; /* in the best view */
     bool cordoned;   /* in the best view */
     bool controller_only;
-    bool indirect;       /* it has no client listener, and the others report that it runs */
+    bool stopping;       /* in the best view */
+    bool indirect;       /* it has not responded, but the others report that it runs */
     bool foreign;        /* the node with this id responded, but from another cluster */
     bool unreachable;    /* a voter that the controller does not reach */
     int32_t address_of;  /* it runs, but this other node advertises its address too; -1 = not so */
@@ -48,6 +49,13 @@ struct cli_response {
     size_t cluster; /* 0 to clusters - 1 */
     bool shown;     /* false: it is of another cluster, or another process has its node id */
 };
+/* One per address that was asked. */
+struct cli_attempt {
+    char *host;
+    uint16_t port;
+    int result;        /* 0 = some process responded */
+    char *tls_failure; /* or NULL */
+};
 /* Open in a partition, although no coordinator has it. */
 struct cli_hanging {
     int32_t leader_id;
@@ -67,8 +75,11 @@ struct cli_cluster {
     size_t leaderless; /* or led by a node that does not serve */
     size_t under_replicated;
     size_t under_min_isr;
-    size_t moving; /* their new replicas count for nothing until they are in sync */
-    bool changes;  /* metadata can change: a controller is in office and has its majority */
+    size_t refusing;     /* their leaders refuse writes, although enough replicas seem in sync */
+    size_t waiting;      /* their leaders have not been able to commit for seconds */
+    size_t out_of_reach; /* brokers that run, but that this command cannot reach */
+    size_t moving;       /* their new replicas count for nothing until they are in sync */
+    bool changes;        /* metadata can change: a controller is in office and has its majority */
     struct cli_hanging *hanging;
     size_t hanging_count;
     bool hanging_unknown; /* an old transaction could not be checked, and nothing else is wrong */
@@ -77,6 +88,9 @@ struct cli_cluster {
     struct cli_response *responses;
     size_t responses_count;
     size_t responses_capacity;
+    struct cli_attempt *attempts;
+    size_t attempts_count;
+    size_t attempts_capacity;
     size_t clusters;
     size_t shown_cluster;
     size_t conflicts; /* responses that are not shown */
@@ -88,6 +102,10 @@ struct cli_cluster {
     bool with_mirrors;                            /* set before gathering */
     const struct Kvorum__MirrorResponse *mirrors; /* see mirrors.h; NULL: there are none */
     bool mirrors_missing;                         /* there are, but no broker has described them */
+    bool with_other_listener; /* set before gathering: find one if brokers are out of reach */
+    /* The address of a listener through which all brokers respond, or NULL. Without -b, the
+     * gathering has used it. */
+    char *other_listener;
     /* Private. */
     size_t listed_;
     struct kb_arena arena_;
@@ -95,7 +113,8 @@ struct cli_cluster {
     bool local_;
     const char *topic; /* set before gathering: partitions of this topic alone */
 };
-/* Ask the bootstrap list and all brokers any of them knows, at most CLI_NODE_TIMEOUT_MS long.
+/* Ask the bootstrap list and all brokers that any of them knows, and judge the responses. Each gets
+ * cli_security_node_timeout_ms, and a second attempt unless the others report that it is down.
  * local: the first of the list alone. CLI_OK, CLI_USAGE or CLI_NO_NODE, told on stderr unless
  * quiet. */
 int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_cluster *ret);
@@ -106,6 +125,29 @@ int cli_cluster_probe(const struct cli_args *args, struct cli_cluster *ret);
 int cli_cluster_await(const struct cli_args *args, bool with_mirrors, uint64_t deadline_ms,
                       struct cli_cluster *ret);
 void cli_cluster_release(struct cli_cluster *c);
+/* If no address was given and some brokers are out of reach at the default one: the address of a
+ * listener through which all respond, as a new string. Otherwise NULL. It prints nothing. */
+char *cli_cluster_choose_listener(const struct cli_args *args);
+
+/* ---- verdict.c: what the responses mean. It does no I/O and reads no clock ---- */
+
+/* Derives the nodes, the counts and the verdict from c->responses and c->attempts. c->best stays
+ * NULL without a response. What the command could not reach does not affect the verdict. */
+void cli_cluster_judge(struct cli_cluster *c);
+/* Completes the verdict with the transactions that hang. `later` is a second gathering, which is
+ * needed only if c->hanging_count > 0. */
+void cli_cluster_judge_transactions(struct cli_cluster *c, const struct cli_cluster *later);
+/* Whether `kvorum health` passes: clients in this place must also reach every broker. */
+static inline bool cli_cluster_passes(const struct cli_cluster *c)
+{
+    return c->verdict == CLI_HEALTHY && c->out_of_reach == 0;
+}
+bool cli_ids_contain(const int32_t *ids, size_t count, int32_t id);
+/* The endpoint of broker b in the listener through which `asked` responded at this port, or else
+ * its first. NULL if it has none. */
+const Kvorum__StatusEndpoint *cli_broker_endpoint(const Kvorum__StatusBroker *b,
+                                                  const Kvorum__StatusResponse *asked,
+                                                  uint16_t port);
 /* NULL if there is none. */
 const struct cli_node *cli_cluster_node(const struct cli_cluster *c, int32_t id);
 static inline bool cli_node_is_up(const struct cli_node *n)
@@ -115,6 +157,17 @@ static inline bool cli_node_is_up(const struct cli_node *n)
 /* It responded and is in service. A node that has not joined, such as the empty replacement of a
  * lost one, serves none of the replicas that the metadata gives it. NULL is allowed. */
 bool cli_node_serves(const struct cli_node *n);
+/* It is in service, by its own word or by that of the others. NULL is allowed. */
+bool cli_node_is_in_service(const struct cli_node *n);
+/* A broker that runs, but that this command has tried in vain. */
+static inline bool cli_node_is_out_of_reach(const struct cli_node *n)
+{
+    return n->indirect && !n->controller_only && n->result != -ENOTCONN;
+}
+/* What this leader reports in s->refusing or s->waiting. NULL if that is stale, or if followers
+ * that are down explain it. */
+const Kvorum__StatusStall *cli_node_stall(const struct cli_cluster *c, const struct cli_node *n,
+                                          bool refusing);
 /* It responded, but told this user only its id and state. */
 static inline bool cli_node_denies(const struct cli_node *n)
 {
@@ -125,7 +178,7 @@ static inline bool cli_refusal_is_problem(const struct cli_cluster *c, const str
 {
     return n->refusal != NULL && !n->foreign && c->verdict != CLI_HEALTHY;
 }
-/* Why a node is not up: "refused", "timed out", … */
+/* Why a node has not responded: "refused", "timed out", … */
 const char *cli_node_down_reason(const struct cli_node *n);
 /* What a broker that responded advertises for the listener that was asked. NULL if unknown. */
 const Kvorum__StatusEndpoint *cli_node_advertised(const struct cli_node *n);
@@ -135,8 +188,6 @@ bool cli_node_votes(const struct cli_node *n);
 const char *cli_node_state(const struct cli_node *n);
 /* "controller", its Raft role, or "-" when it is down. */
 const char *cli_node_role(const struct cli_cluster *c, const struct cli_node *n);
-/* Verdict, controller and counts. */
-json_t *cli_cluster_json(const struct cli_cluster *c);
 /* What tells two pictures apart, without ages and counters. */
 void cli_cluster_key(const struct cli_cluster *c, FILE *key);
 /* A picture for cli_show: gather, print as args wants it, and write the key. */
@@ -158,10 +209,12 @@ json_t *cli_identity_json(const struct cli_cluster *c);
 
 /* ---- reach.c: which nodes cannot be reached, by whom and why ---- */
 
-/* Set unreachable, address_of and failure in c->nodes, whose roles must be known. */
+/* Set unreachable, address_of and failure in c->nodes, whose roles and presence must be known. */
 void cli_reach_mark(struct cli_cluster *c);
 /* Append a sentence for each node that these concern. */
 void cli_reach_problems(const struct cli_cluster *c, json_t *list);
+/* Append a sentence for each broker that only this command cannot reach, and for a way to them. */
+void cli_reach_warnings(const struct cli_cluster *c, json_t *list);
 /* For each broker that responded at another address than it advertises, connect to the advertised
  * one, and append a warning if that fails. Blocks for at most 0.1 s; silence is no failure. */
 void cli_reach_check_advertised(const struct cli_cluster *c, json_t *warnings);
@@ -193,7 +246,8 @@ bool cli_disk_is_almost_full(const Kvorum__StatusResponse *s);
 bool cli_node_refuses_server(const Kvorum__StatusResponse *s);
 /* Append a sentence for a full disk and for each such problem, limit or server. */
 void cli_node_problems(const Kvorum__StatusResponse *s, json_t *list);
-/* A new array of sentences that do not affect the verdict. */
+/* A new array of sentences that do not affect the verdict. Those of cli_reach_warnings are first.
+ */
 json_t *cli_cluster_warnings(const struct cli_cluster *c);
 
 /* ---- words.c: what is wrong, in sentences -----------------------------------------------------
@@ -206,6 +260,8 @@ void cli_words_no_quorum(const struct cli_cluster *c, struct kb_buf *ret);
  * partitions that refuse writes, hanging transactions. */
 json_t *cli_words_problems(const struct cli_cluster *c);
 
+/* Verdict, controller and counts. */
+json_t *cli_cluster_json(const struct cli_cluster *c);
 /* A new object with what `kvorum status -o json` prints. */
 json_t *cli_status_json(const struct cli_cluster *c);
 /* Why a node has no status, in a few words. */

@@ -118,11 +118,10 @@ static void tell_offline(const struct cli_node *n, const struct cli_directory *d
                                 "of it, and restart the node. ");
     else
         kb_buf_append_str(text, "Mount or repair the disk and restart the node. ");
-    kb_buf_printf(
-        text,
-        "If the disk is lost, give up its logs and any records that have no other copy: mount "
-        "a new one (kvorum dir replace), or use the other directories: kvorum dir remove %d %s",
-        n->id, name);
+    kb_buf_printf(text,
+                  "If the disk is lost, give up its logs and any records that have no other copy: "
+                  "mount a new one (kvorum dir replace), or use the other directories: %s",
+                  KW_COMMAND("kvorum dir remove %d %s", n->id, name));
 }
 
 static void tell_full(const struct cli_node *n, const char *name, struct kb_buf *text)
@@ -160,10 +159,10 @@ static void tell_warning(const struct cli_node *n, const struct cli_directory *d
                       CLI_BYTES_TEXT(v->free_bytes));
         cli_space_remedy(n->status, text);
     } else if (d->cordoned && !n->cordoned) {
-        kb_buf_printf(text,
-                      "log directory %s of node %d is cordoned and gets no new replicas. To "
-                      "uncordon it: kvorum dir uncordon %d %s",
-                      name, n->id, n->id, name);
+        kb_buf_printf(
+            text,
+            "log directory %s of node %d is cordoned and gets no new replicas. To uncordon it: %s",
+            name, n->id, KW_COMMAND("kvorum dir uncordon %d %s", n->id, name));
     }
 }
 

@@ -4,9 +4,12 @@
 #include <string.h>
 #include <time.h>
 
+#include "broker/admin/report/causes.h"
+
 enum {
     LOST_BEFORE_MS = 30000, /* a link lost earlier than that has nothing to do with it */
     MOVED_AFTER_MS = 2000,  /* leaders move in the batch that fences, or soon after it */
+    SILENT_MS = 2000,       /* a link that closes after such a silence has only timed out */
     LEAVERS_MAX = 256,
 };
 
@@ -36,6 +39,9 @@ static size_t find_begin(Kvorum__StatusEvent *const *events, size_t count, size_
     size_t back = find_before(events, count, fenced, "unfenced", f->node_id);
     size_t stop = find_before(events, count, fenced, "stopping", f->node_id);
     size_t lost = find_before(events, count, fenced, "link_lost", f->node_id);
+    if (lost < count &&
+        events[fenced]->age_ms + events[fenced]->silent_ms > events[lost]->age_ms + SILENT_MS)
+        lost = count;
     size_t begin = stop < count ? stop : lost;
     if (begin < count && (back == count || begin > back)) {
         f->stopped = begin == stop;
@@ -151,7 +157,7 @@ void cli_failover_print(const struct cli_args *args, const struct cli_cluster *c
     if (!cli_failover_of_cluster(c, &f))
         return;
     char *text = cli_failover_text(&f);
-    (void)fprintf(args->out, "last failover: %s\n", text);
+    cli_print(args->out, "last failover: %s\n", text);
     (void)kb_free(text);
 }
 
@@ -251,8 +257,8 @@ void cli_isr_leavers_print(const struct cli_cluster *c, FILE *out)
     for (size_t i = 0; i < count; i++) {
         char age[32];
         cli_age_text((int64_t)list[i].age_ms, age);
-        (void)fprintf(out, "node %d left %zu ISR%s %s: %s\n", list[i].node_id, list[i].partitions,
-                      list[i].partitions == 1 ? "" : "s", age, list[i].reason);
+        cli_print(out, "node %d left %zu ISR%s %s: %s\n", list[i].node_id, list[i].partitions,
+                  list[i].partitions == 1 ? "" : "s", age, cli_left_reason_text(list[i].reason));
     }
 }
 

@@ -17,8 +17,13 @@ struct cli_group_row {
     const struct kw_describe_groups_response_member *member; /* to whom it is assigned; or NULL */
     int32_t members; /* how many it is assigned to; a share group's rows name none of them */
     bool is_share;
-    bool failed;       /* the share state or its lag could not be read */
-    int64_t share_lag; /* from the coordinator; -1: not known */
+    bool failed;        /* the share state or its lag could not be read */
+    int64_t share_lag;  /* from the coordinator; -1: not known */
+    int64_t changed_ms; /* when a commit last moved the offset; 0: not known */
+    /* From cli_groups_ages; -1: not known. */
+    int64_t lag_ms;        /* the age of the oldest unread record; 0 if there is none */
+    int64_t unread_offset; /* of that record; also -1 if there is none */
+    int64_t stuck_ms;      /* 0 unless the partition is stuck */
 };
 enum cli_group_type { CLI_GROUP_CLASSIC, CLI_GROUP_CONSUMER, CLI_GROUP_SHARE, CLI_GROUP_STREAMS };
 struct cli_group {
@@ -101,5 +106,34 @@ struct cli_group *cli_groups_free(struct cli_group *groups, size_t count);
 /* Fills log_end of all rows from the leaders in c->metadata. False if a lag stays unknown. */
 bool cli_groups_ends(struct cli_client *c, struct kb_arena *arena, struct cli_group *groups,
                      size_t groups_count);
+
+/* ---- group_ages.c: the lag in time ---- */
+
+/* Kafka's default for max.poll.interval.ms: no healthy consumer takes longer for a batch. */
+enum { CLI_STUCK_AFTER_MS = 5 * 60 * 1000 };
+
+struct cli_ages {
+    size_t unknown;   /* rows with lag for which it is not known whether they are stuck */
+    int32_t old_node; /* one whose release cannot say; -1: none */
+    bool unsupported; /* the cluster is Apache Kafka */
+};
+/* Fills lag_ms, unread_offset and stuck_ms of all rows, whose log ends must be filled. It may
+ * extend the client's deadline by 1.5 s. Nothing is retried or printed. */
+struct cli_ages cli_groups_ages(struct cli_client *c, struct kb_arena *arena,
+                                struct cli_group *groups, size_t groups_count);
+/* For how long a record has waited and the offset has not moved, if that is after_ms or more.
+ * Otherwise 0, or -1 if it is not known. */
+int64_t cli_group_stuck_ms(const struct cli_group *g, const struct cli_group_row *row,
+                           int64_t wait_ms, int64_t now_ms, int64_t after_ms);
+
+struct cli_lag_time {
+    int64_t lag_ms;                      /* the largest; -1 if one is unknown, or there is none */
+    size_t stuck;                        /* partitions */
+    const struct cli_group_row *longest; /* of those; NULL: none */
+};
+/* Of the rows in [from_row, to_row). */
+struct cli_lag_time cli_group_lag_time(const struct cli_group *g, size_t from_row, size_t to_row);
+/* A new object with the partition, its record and its member; JSON's null for NULL. */
+json_t *cli_group_stuck_json(const struct cli_group_row *row);
 
 #endif

@@ -33,12 +33,13 @@ static void ask_offsets(struct kb_arena *arena, struct batch *b, struct cli_requ
     if (b->count == 1) {
         q->group_id = b->ids[0];
         q->topics_count = -1;
+        q->include_changed = true;
         return;
     }
     q->groups = kb_arena_calloc(arena, (size_t)b->count, sizeof(*q->groups));
     for (int32_t i = 0; q->groups != NULL && i < b->count; i++)
         q->groups[q->groups_count++] = (struct kw_offset_fetch_request_group){
-            .group_id = b->ids[i], .member_epoch = -1, .topics_count = -1};
+            .group_id = b->ids[i], .member_epoch = -1, .topics_count = -1, .include_changed = true};
 }
 
 static void ask_share_offsets(struct kb_arena *arena, struct batch *b)
@@ -86,8 +87,10 @@ static struct cli_group *find(struct batch *b, struct kw_str id)
     return NULL;
 }
 
-static void set_offset(struct cli_group_row *row, int error, int64_t offset, struct kw_str metadata)
+static void set_offset(struct cli_group_row *row, int error, int64_t offset, struct kw_str metadata,
+                       int64_t changed_ms)
 {
+    row->changed_ms = changed_ms;
     row->failed = error != KW_NONE;
     row->committed = row->failed ? -1 : offset;
     row->metadata = metadata;
@@ -99,7 +102,7 @@ static int take_offsets_of_one(struct cli_group *g, const struct kw_offset_fetch
         for (int32_t k = 0; k < from->topics[i].partitions_count; k++) {
             const struct kw_offset_fetch_response_partition *p = &from->topics[i].partitions[k];
             set_offset(cli_group_row(g, from->topics[i].name, p->partition_index), p->error_code,
-                       p->committed_offset, p->metadata);
+                       p->committed_offset, p->metadata, p->changed_ms);
         }
     }
     return from->error_code == KW_GROUP_ID_NOT_FOUND ? 0 : from->error_code;
@@ -112,7 +115,7 @@ static int take_offsets(struct cli_group *g, const struct kw_offset_fetch_respon
         for (int32_t k = 0; k < t->partitions_count; k++) {
             const struct kw_offset_fetch_response_group_topic_partition *p = &t->partitions[k];
             set_offset(cli_group_row(g, t->name, p->partition_index), p->error_code,
-                       p->committed_offset, p->metadata);
+                       p->committed_offset, p->metadata, p->changed_ms);
         }
     }
     return from->error_code == KW_GROUP_ID_NOT_FOUND ? 0 : from->error_code;

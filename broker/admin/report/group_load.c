@@ -22,8 +22,14 @@ struct cli_group_row *cli_group_row(struct cli_group *g, struct kw_str topic, in
             return row;
     }
     kb_array_reserve(g->rows, g->count, g->capacity);
-    g->rows[g->count] = (struct cli_group_row){
-        .topic = topic, .partition = partition, .committed = -1, .log_start = -1, .log_end = -1};
+    g->rows[g->count] = (struct cli_group_row){.topic = topic,
+                                               .partition = partition,
+                                               .committed = -1,
+                                               .log_start = -1,
+                                               .log_end = -1,
+                                               .lag_ms = -1,
+                                               .unread_offset = -1,
+                                               .stuck_ms = -1};
     return &g->rows[g->count++];
 }
 

@@ -89,13 +89,14 @@ static void describe(const Kvorum__StatusTransaction *t, json_t *list)
 {
     struct kb_buf text = {0};
     kb_buf_printf(&text,
-                  "a transaction of producer %" PRId64 " hangs in %s-%d: no coordinator will end "
-                  "it, and read_committed consumers stop at offset %" PRId64
-                  ". First save its records (kvorum consume %s --partition %d -O %" PRId64
-                  " -e -o jsonl > FILE). An abort discards them, even if it was committed: kvorum "
-                  "txn abort --topic %s:%d",
-                  t->producer_id, t->topic, t->partition, t->start_offset, t->topic, t->partition,
-                  t->start_offset, t->topic, t->partition);
+                  "a transaction of producer %" PRId64
+                  " hangs in %s-%d: no coordinator will end it, and read_committed consumers stop "
+                  "at offset %" PRId64 ". First save its records (%s > FILE). "
+                  "An abort discards them, even if it was committed: %s",
+                  t->producer_id, t->topic, t->partition, t->start_offset,
+                  KW_COMMAND("kvorum consume %s --partition %d -O %" PRId64 " -e -o jsonl",
+                             t->topic, t->partition, t->start_offset),
+                  KW_COMMAND("kvorum txn abort --topic %s:%d", t->topic, t->partition));
     cli_sentence_add(list, &text);
 }
 

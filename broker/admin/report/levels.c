@@ -100,8 +100,8 @@ void cli_versions_print(const struct cli_cluster *c, FILE *out)
         append_nodes(c, version, &text);
     }
     if (versions > 1) {
-        cli_escape_controls((struct kw_str){(const char *)text.data, (int32_t)text.size}, &safe);
-        (void)fprintf(out, "versions: %.*s\n", (int)safe.size, (const char *)safe.data);
+        kw_escape_controls((struct kw_str){(const char *)text.data, (int32_t)text.size}, &safe);
+        cli_print(out, "versions: %.*s\n", (int)safe.size, (const char *)safe.data);
     }
     kb_buf_release(&text);
     kb_buf_release(&safe);
@@ -125,7 +125,7 @@ void cli_features_print_pending(const struct cli_cluster *c, FILE *out)
     for (size_t i = 0; cli_feature_at(c, i, &f); i++) {
         if (f.finalized >= f.level_max)
             continue;
-        (void)fprintf(out, "upgrade: %s is %d. ", f.name, f.finalized);
+        cli_print(out, "upgrade: %s is %d. ", f.name, f.finalized);
         if (f.blocker >= 0)
             print_blockers(c, &f, out);
         else

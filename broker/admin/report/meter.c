@@ -50,10 +50,10 @@ void cli_meter_print(const struct cli_meter *m, uint64_t elapsed_us, int64_t rec
                      const char *label, FILE *out)
 {
     double rate = per_second(m, elapsed_us);
-    (void)fprintf(out, "%s %" PRIu64 " records, %.0f/s, %.2f MiB/s", label, m->records, rate,
-                  rate * (double)record_bytes / (1 << 20));
+    cli_print(out, "%s %" PRIu64 " records, %.0f/s, %.2f MiB/s", label, m->records, rate,
+              rate * (double)record_bytes / (1 << 20));
     for (size_t i = 0; m->records > 0 && i < PERCENTILES; i++)
-        (void)fprintf(out, "%s %s %.1f", i == 0 ? "; latency in ms:" : ",", percentiles[i].name,
-                      (double)percentile_us(m, percentiles[i].permille) / 1000);
+        cli_print(out, "%s %s %.1f", i == 0 ? "; latency in ms:" : ",", percentiles[i].name,
+                  (double)percentile_us(m, percentiles[i].permille) / 1000);
     (void)fputc('\n', out);
 }

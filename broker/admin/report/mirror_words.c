@@ -21,7 +21,7 @@ void cli_words_mirror(const Kvorum__MirrorStatus *m, struct kb_buf *ret)
     const struct cli_copy_progress p = cli_mirror_progress(m);
     size_t topics = cli_mirror_read_only_topics(m);
     kb_buf_append_str(ret, "mirror ");
-    cli_escape_controls(kw_str_of(m->name), ret);
+    kw_escape_controls(kw_str_of(m->name), ret);
     kb_buf_printf(ret, ": %s", cli_mirror_state(m));
     if (topics == 0)
         return;
@@ -37,12 +37,13 @@ void cli_words_mirror(const Kvorum__MirrorStatus *m, struct kb_buf *ret)
 }
 
 /* As an argument of --topics. A dot is the only special character that a topic's name can have. */
-static void append_pattern(const char *topic, struct kb_buf *ret)
+static char *pattern_of(const char *topic)
 {
-    kb_buf_append_str(ret, "'");
+    struct kb_buf pattern = {0};
     for (; *topic != '\0'; topic++)
-        kb_buf_printf(ret, *topic == '.' ? "\\%c" : "%c", *topic);
-    kb_buf_append_str(ret, "'");
+        kb_buf_printf(&pattern, *topic == '.' ? "[%c]" : "%c", *topic);
+    kb_buf_append(&pattern, "", 1);
+    return (char *)pattern.data;
 }
 
 enum { RESUME = 1, RECOPY = 2, DELETE = 4, SKIP = 8 };
@@ -72,30 +73,26 @@ void cli_words_remedy(const char *mirror, const char *topic, const char *reason,
     while (r->reason != NULL && strcmp(r->reason, reason) != 0)
         r++;
     kb_buf_append_str(ret, r->first);
-    if ((r->commands & RESUME) != 0) {
-        kb_buf_printf(ret, "To try again: kvorum mirror resume %s --topics ", mirror);
-        append_pattern(topic, ret);
-        kb_buf_append_str(ret, "\n");
-    }
-    kb_buf_printf(ret, "To keep the copy and make it writable: kvorum mirror failover %s --topics ",
-                  mirror);
-    append_pattern(topic, ret);
-    if ((r->commands & SKIP) != 0) {
-        kb_buf_printf(ret,
-                      "\nTo delete the copy's older records and continue at the source's start, "
-                      "now and in future: "
-                      "kvorum mirror resume %s --skip-deleted --topics ",
-                      mirror);
-        append_pattern(topic, ret);
-    }
+    char *pattern = pattern_of(topic);
+    if ((r->commands & RESUME) != 0)
+        kb_buf_printf(ret, "To try again: %s\n",
+                      KW_COMMAND("kvorum mirror resume %s --topics %s", mirror, pattern));
+    kb_buf_printf(ret, "To keep the copy and make it writable: %s",
+                  KW_COMMAND("kvorum mirror failover %s --topics %s", mirror, pattern));
+    if ((r->commands & SKIP) != 0)
+        kb_buf_printf(
+            ret,
+            "\nTo delete the copy's older records and continue at the source's start, "
+            "now and in future: %s",
+            KW_COMMAND("kvorum mirror resume %s --skip-deleted --topics %s", mirror, pattern));
+    (void)kb_free(pattern);
     if ((r->commands & RECOPY) != 0)
         kb_buf_printf(ret,
-                      "\nTo copy the topic again, and lose the records that only the copy has: "
-                      "kvorum mirror recopy %s %s",
-                      mirror, topic);
+                      "\nTo copy the topic again, and lose the records that only the copy has: %s",
+                      KW_COMMAND("kvorum mirror recopy %s %s", mirror, topic));
     if ((r->commands & DELETE) != 0)
-        kb_buf_printf(ret, "\nTo delete the copy, which may be the only one: kvorum topic rm %s",
-                      topic);
+        kb_buf_printf(ret, "\nTo delete the copy, which may be the only one: %s",
+                      KW_COMMAND("kvorum topic rm %s", topic));
 }
 
 static void describe_first_halt(const Kvorum__MirrorStatus *m, struct kb_buf *ret)
@@ -133,20 +130,21 @@ static void warn_of_groups(const Kvorum__MirrorStatus *m, json_t *list)
     enum { MINUTE_MS = 60000, HELD_MINUTES_MIN = 5 };
     struct kb_buf text = {0};
     if (s->skipped_groups_count > 0)
-        kb_buf_printf(&text, "mirror %s skips %u group%s. See: kvorum mirror status %s", name,
-                      s->skipped_groups_count, s->skipped_groups_count == 1 ? "" : "s", name);
+        kb_buf_printf(&text, "mirror %s skips %u group%s. See: %s", name, s->skipped_groups_count,
+                      s->skipped_groups_count == 1 ? "" : "s",
+                      KW_COMMAND("kvorum mirror status %s", name));
     cli_sentence_add(list, &text);
     if (are_offsets_frozen(m))
+        kb_buf_printf(&text,
+                      "the offsets of all groups of mirror %s are frozen until topic %s is copied, "
+                      "so applications would repeat work after a failover. See: %s",
+                      name, s->offsets_held->name, KW_COMMAND("kvorum mirror status %s", name));
+    else if (s->offsets_held_ms / MINUTE_MS >= HELD_MINUTES_MIN)
         kb_buf_printf(
             &text,
-            "the offsets of all groups of mirror %s are frozen until topic %s is copied, so "
-            "applications would repeat work after a failover. See: kvorum mirror status %s",
-            name, s->offsets_held->name, name);
-    else if (s->offsets_held_ms / MINUTE_MS >= HELD_MINUTES_MIN)
-        kb_buf_printf(&text,
-                      "the group offsets of mirror %s have waited %llu minutes for their records. "
-                      "See: kvorum mirror status %s",
-                      name, (unsigned long long)(s->offsets_held_ms / MINUTE_MS), name);
+            "the group offsets of mirror %s have waited %llu minutes for their records. See: %s",
+            name, (unsigned long long)(s->offsets_held_ms / MINUTE_MS),
+            KW_COMMAND("kvorum mirror status %s", name));
     cli_sentence_add(list, &text);
 }
 
@@ -161,25 +159,26 @@ static void warn_of_mirror(const Kvorum__MirrorStatus *m, json_t *list)
         kb_buf_printf(&text, "mirror %s has halted %zu partition%s", m->name, p.halted,
                       p.halted == 1 ? "" : "s");
         describe_first_halt(m, &text);
-        kb_buf_printf(&text, ". For the remedy, see: kvorum mirror status %s", m->name);
+        kb_buf_printf(&text, ". For the remedy, see: %s",
+                      KW_COMMAND("kvorum mirror status %s", m->name));
     }
     cli_sentence_add(list, &text);
     if (error != NULL)
-        kb_buf_printf(&text, "mirror %s is retrying (%s). See: kvorum mirror status %s", m->name,
-                      error, m->name);
+        kb_buf_printf(&text, "mirror %s is retrying (%s). See: %s", m->name, error,
+                      KW_COMMAND("kvorum mirror status %s", m->name));
     else if (m->reversal == CLI_REVERSAL_PREPARING)
         kb_buf_printf(&text,
                       "the reversal of mirror %s is unfinished, and its topics refuse writes. "
-                      "Repeat it on the other cluster: kvorum mirror reverse %s",
-                      m->name, m->name);
+                      "Repeat it on the other cluster: %s",
+                      m->name, KW_COMMAND("kvorum mirror reverse %s", m->name));
     else if (m->paused)
-        kb_buf_printf(&text, "mirror %s is paused. To continue: kvorum mirror resume %s", m->name,
-                      m->name);
+        kb_buf_printf(&text, "mirror %s is paused. To continue: %s", m->name,
+                      KW_COMMAND("kvorum mirror resume %s", m->name));
     cli_sentence_add(list, &text);
     if (m->sync != NULL && m->sync->skipped_topics_count > 0)
-        kb_buf_printf(&text, "mirror %s skips %u topic%s. See: kvorum mirror status %s", m->name,
+        kb_buf_printf(&text, "mirror %s skips %u topic%s. See: %s", m->name,
                       m->sync->skipped_topics_count, m->sync->skipped_topics_count == 1 ? "" : "s",
-                      m->name);
+                      KW_COMMAND("kvorum mirror status %s", m->name));
     cli_sentence_add(list, &text);
     if (m->sync != NULL)
         warn_of_groups(m, list);

@@ -18,7 +18,7 @@ enum {
 void cli_sentence_add(json_t *list, struct kb_buf *text)
 {
     struct kb_buf safe = {0};
-    cli_escape_controls((struct kw_str){(const char *)text->data, (int32_t)text->size}, &safe);
+    kw_escape_controls((struct kw_str){(const char *)text->data, (int32_t)text->size}, &safe);
     if (safe.size > 0)
         (void)json_array_append_new(
             list, cli_str_json((struct kw_str){(const char *)safe.data, (int32_t)safe.size}));
@@ -223,9 +223,10 @@ static void warn_of_transactions(const struct cli_cluster *c, const Kvorum__Stat
             kb_buf_printf(&text,
                           "a transaction of producer %" PRId64
                           " holds read_committed consumers of %s-%d at offset %" PRId64 ", %" PRIu64
-                          " s past transaction.max.timeout.ms. See: kvorum txn describe --topic %s",
+                          " s past transaction.max.timeout.ms. See: %s",
                           t->producer_id, t->topic, t->partition, t->start_offset,
-                          t->overdue_ms / 1000, t->topic);
+                          t->overdue_ms / 1000,
+                          KW_COMMAND("kvorum txn describe --topic %s", t->topic));
         else if (t->state != NULL && t->transactional_id.len > 0)
             kb_buf_printf(
                 &text,
@@ -405,6 +406,7 @@ static void warn_of_missing_listeners(const Kvorum__StatusResponse *s, json_t *l
 json_t *cli_cluster_warnings(const struct cli_cluster *c)
 {
     json_t *list = json_array();
+    cli_reach_warnings(c, list);
     warn_of_replication(c, list);
     for (size_t i = 0; i < c->best->n_cleanup_defaults; i++)
         warn_of_different_default(c, c->best->cleanup_defaults[i]->key, list);

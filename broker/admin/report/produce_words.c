@@ -209,10 +209,11 @@ static bool tell_size(const struct cli_args *args, const char *topic, const stru
     if (limit >= 0)
         (void)snprintf(value, sizeof(value), " of %" PRId64, limit);
     cli_error("write to %s-%d refused: %s takes %zu bytes, which is more than the topic's %s%s "
-              "(%s). To raise the limit: kvorum config set topic %s %s=%zu",
+              "(%s). To raise the limit: %s",
               topic, d->partition, records, d->size_bytes, key, value,
-              kw_error_name(refused ? d->error : KW_MESSAGE_TOO_LARGE), topic, key,
-              (d->size_bytes / MIB + 1) * MIB);
+              kw_error_name(refused ? d->error : KW_MESSAGE_TOO_LARGE),
+              KW_COMMAND("kvorum config set topic %s %s=%zu", topic, key,
+                         (d->size_bytes / MIB + 1) * MIB));
     return true;
 }
 

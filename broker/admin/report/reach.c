@@ -1,14 +1,11 @@
 /* A node may run and still be out of reach: for the controller, for its peers or for this command.
  */
 #include "broker/admin/report/cluster.h"
+#include "broker/admin/util/local.h"
 
 static bool lists_as_unreachable(const Kvorum__StatusResponse *s, int32_t id)
 {
-    for (size_t i = 0; i < s->n_unreachable_voters; i++) {
-        if (s->unreachable_voters[i] == id)
-            return true;
-    }
-    return false;
+    return cli_ids_contain(s->unreachable_voters, s->n_unreachable_voters, id);
 }
 
 /* Brokers repeat what the controller last told them, so all of them must agree. */
@@ -63,7 +60,7 @@ void cli_reach_mark(struct cli_cluster *c)
         struct cli_node *n = &c->nodes[i];
         n->unreachable = n->voter && is_unreachable(c, n->id);
         find_failure(c, n);
-        if (!cli_node_is_up(n) && n->registered && !n->fenced && n->host != NULL)
+        if (cli_node_is_out_of_reach(n) && !n->fenced)
             n->address_of = find_address_owner(c, n);
     }
 }
@@ -73,6 +70,33 @@ static bool failure_matters(const struct cli_cluster *c, const struct cli_node *
 {
     return n->voter && n->failure != NULL && n->refusal == NULL && !c->changes &&
            (cli_node_is_up(n) || strstr(n->failure, "connection refused") == NULL);
+}
+
+static bool lags_behind(const struct cli_cluster *c, int32_t follower, int32_t leader)
+{
+    for (size_t i = 0; i < c->best->n_partitions; i++) {
+        const Kvorum__StatusPartition *p = c->best->partitions[i];
+        if (p->leader == leader && cli_ids_contain(p->replicas, p->n_replicas, follower) &&
+            !cli_ids_contain(p->isr, p->n_isr, follower))
+            return true;
+    }
+    return false;
+}
+
+/* The cluster routes around such a link, so only the follower still knows why it is out of sync. */
+static void tell_stalled_links(const struct cli_cluster *c, const struct cli_node *n, json_t *list)
+{
+    for (size_t i = 0; n->status != NULL && i < n->status->n_peers; i++) {
+        const Kvorum__StatusPeer *p = n->status->peers[i];
+        struct kb_buf text = {0};
+        if (p->data_stalls && cli_node_is_in_service(cli_cluster_node(c, p->node_id)) &&
+            lags_behind(c, n->id, p->node_id))
+            kb_buf_printf(&text,
+                          "node %d cannot catch up: the link from node %d connects, but carries no "
+                          "data. Check the network between them, also its MTU.",
+                          n->id, p->node_id);
+        cli_sentence_add(list, &text);
+    }
 }
 
 void cli_reach_problems(const struct cli_cluster *c, json_t *list)
@@ -96,7 +120,40 @@ void cli_reach_problems(const struct cli_cluster *c, json_t *list)
                           "Give each broker its own address in advertised.listeners.",
                           n->address_of, n->id, n->host, n->port, n->id);
         cli_sentence_add(list, &text);
+        tell_stalled_links(c, n, list);
     }
+}
+
+static void warn_out_of_reach(const struct cli_cluster *c, const struct cli_node *n, json_t *list)
+{
+    struct kb_buf text = {0};
+    kb_buf_printf(&text, "node %d %s", n->id,
+                  n->id == c->controller_id ? "is the controller" : "runs");
+    if (n->leaders > 0)
+        kb_buf_printf(&text, " and leads %zu partition%s", n->leaders, CLI_PLURAL(n->leaders));
+    kb_buf_printf(&text,
+                  ", but is not reachable from here at %s:%u (%s). The other nodes hear from it. "
+                  "Problems that only it would report are unknown.",
+                  n->host, n->port, cli_node_down_reason(n));
+    cli_sentence_add(list, &text);
+}
+
+void cli_reach_warnings(const struct cli_cluster *c, json_t *list)
+{
+    struct kb_buf text = {0};
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        if (cli_node_is_out_of_reach(&c->nodes[i]) && c->nodes[i].address_of < 0)
+            warn_out_of_reach(c, &c->nodes[i], list);
+    }
+    if (c->other_listener != NULL && c->out_of_reach > 0)
+        kb_buf_printf(&text, "all brokers are reachable through another listener: %s",
+                      KW_COMMAND("kvorum status -b %s", c->other_listener));
+    else if (c->other_listener != NULL)
+        kb_buf_printf(&text,
+                      "some brokers are not reachable from here through the listener at %s, so "
+                      "this command uses the one at %s.",
+                      cli_default_bootstrap, c->other_listener);
+    cli_sentence_add(list, &text);
 }
 
 /* ---- advertised addresses ---- */

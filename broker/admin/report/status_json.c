@@ -10,8 +10,8 @@ const char *cli_node_absence_text(const struct cli_node *n)
         return "not in this cluster";
     if (n->address_of >= 0)
         return "another node has its address";
-    return n->refusal != NULL && n->tls_failure == NULL ? "handshake failed"
-                                                        : cli_node_down_reason(n);
+    return n->refusal != NULL && n->tls_failure == NULL && !n->indirect ? "handshake failed"
+                                                                        : cli_node_down_reason(n);
 }
 
 static json_t *threads_json(const Kvorum__StatusResponse *s)
@@ -62,7 +62,7 @@ static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
     (void)json_object_set_new(o, "controller_only", json_boolean(n->controller_only));
     (void)json_object_set_new(o, "directories", cli_directories_json(c, n));
     if (s == NULL) {
-        if (!n->indirect)
+        if (!n->indirect || cli_node_is_out_of_reach(n))
             (void)json_object_set_new(o, "error", json_string(cli_node_absence_text(n)));
         if (n->seen_age_ms >= 0)
             (void)json_object_set_new(o, "seen_age_ms", json_integer(n->seen_age_ms));
@@ -85,6 +85,19 @@ static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
     (void)json_object_update(o, more);
     json_decref(more);
     return o;
+}
+
+json_t *cli_cluster_json(const struct cli_cluster *c)
+{
+    return json_pack("{s:s?, s:s, s:i, s:I, s:I, s:I, s:I, s:b, s:{s:I, s:I, s:I, s:I, s:I, s:I}}",
+                     "cluster_id", c->best->cluster_id, "verdict", cli_verdict_name(c->verdict),
+                     "controller_id", c->controller_id, "nodes", (json_int_t)c->nodes_count,
+                     "nodes_up", (json_int_t)c->nodes_up, "voters", (json_int_t)c->voters,
+                     "voters_up", (json_int_t)c->voters_up, "metadata_changes", c->changes,
+                     "partitions", "total", (json_int_t)c->partitions, "leaderless",
+                     (json_int_t)c->leaderless, "under_replicated", (json_int_t)c->under_replicated,
+                     "under_min_isr", (json_int_t)c->under_min_isr, "moving", (json_int_t)c->moving,
+                     "refusing_writes", (json_int_t)c->refusing);
 }
 
 json_t *cli_status_json(const struct cli_cluster *c)

@@ -9,13 +9,13 @@ enum { NAMES_MAX = 5 };
 
 static bool serves(const struct cli_cluster *c, int32_t id)
 {
-    return cli_node_serves(cli_cluster_node(c, id));
+    return cli_node_is_in_service(cli_cluster_node(c, id));
 }
 
 static bool is_down(const struct cli_cluster *c, int32_t id)
 {
     const struct cli_node *n = cli_cluster_node(c, id);
-    return n == NULL || n->status == NULL;
+    return n == NULL || !cli_node_is_up(n);
 }
 
 /* Without a controller, a leader refuses writes unless it hears all who could have replaced it
@@ -67,7 +67,7 @@ static void down_since(const struct cli_cluster *c, const bool *marks, struct kb
 {
     int64_t age_ms = -1;
     for (size_t i = 0; i < c->nodes_count; i++) {
-        if (marks[i] && c->nodes[i].status == NULL && c->nodes[i].seen_age_ms > age_ms)
+        if (marks[i] && !cli_node_is_up(&c->nodes[i]) && c->nodes[i].seen_age_ms > age_ms)
             age_ms = c->nodes[i].seen_age_ms;
     }
     if (age_ms >= 0)
@@ -82,7 +82,7 @@ static bool accepts_writes(const struct cli_cluster *c, const Kvorum__StatusPart
 {
     for (size_t i = 0; i < p->n_isr; i++) {
         const struct cli_node *n = cli_cluster_node(c, p->isr[i]);
-        if (!cli_node_serves(n) || n->status->disk_full)
+        if (!cli_node_is_in_service(n) || (n->status != NULL && n->status->disk_full))
             return false;
     }
     return serves(c, p->leader) && !is_isolated(c, p) && (int32_t)p->n_isr >= p->min_isr;
@@ -146,15 +146,20 @@ static int32_t survivor_of(const struct cli_cluster *c)
     return best != NULL ? best->id : c->best->node_id;
 }
 
-/* A voter that runs under another identity or cannot be reached has not lost its disk. */
+/* A voter that runs under another identity, fails a handshake or is cut off has not lost its disk.
+ * Nor is a majority lost while it keeps a controller in office. */
 static void advise_recovery(const struct cli_cluster *c, struct kb_buf *ret)
 {
     size_t running = 0;
     for (size_t i = 0; i < c->nodes_count; i++) {
         const struct cli_node *n = &c->nodes[i];
-        running += cli_node_votes(n) || (n->voter && n->unreachable && cli_node_is_up(n));
+        const bool has_process = n->status == NULL &&
+                                 (n->refusal != NULL || n->tls_failure != NULL);
+        running += cli_node_votes(n) ||
+                   (n->voter && (has_process || (n->unreachable && cli_node_is_up(n))));
     }
-    if (c->conflicts == 0 && running <= c->voters / 2 && c->best->last_index > 0)
+    if (c->conflicts == 0 && c->controller_id < 0 && running <= c->voters / 2 &&
+        c->best->last_index > 0)
         kb_buf_printf(ret,
                       " Only if the other voters' disks are permanently lost, stop node %d and run "
                       "there: kvorum quorum recover --config FILE",
@@ -237,6 +242,7 @@ struct gathered {
     struct kb_buf topics; /* of --unclean */
     const char *topic;    /* last of topics */
     size_t topics_count;
+    bool dashed;   /* topics has "--" */
     bool isolated; /* the leader of one of them is */
     bool offsets;  /* one of them belongs to __consumer_offsets */
     bool *nodes;   /* to blame */
@@ -276,7 +282,9 @@ static void gather_partition(const struct cli_cluster *c, enum trouble t,
         (g->topic == NULL || strcmp(g->topic, p->topic) != 0)) {
         g->topic = p->topic;
         g->topics_count++;
-        kb_buf_printf(&g->topics, " %s", p->topic);
+        /* Of the characters in a topic's name, only a leading '-' needs care. */
+        kb_buf_printf(&g->topics, " %s%s", p->topic[0] == '-' && !g->dashed ? "-- " : "", p->topic);
+        g->dashed |= p->topic[0] == '-';
     }
     g->count += (size_t)p->folded + 1;
     g->isolated |= is_isolated(c, p);
@@ -345,10 +353,23 @@ static bool all_run_without_a_directory(const struct cli_cluster *c, const bool 
 {
     for (size_t i = 0; i < c->nodes_count; i++) {
         const struct cli_node *n = &c->nodes[i];
-        if (marks[i] && (!cli_node_serves(n) || !cli_directories_hide_replicas(c, n)))
+        if (marks[i] && (!cli_node_is_in_service(n) || !cli_directories_hide_replicas(c, n)))
             return false;
     }
     return true;
+}
+
+/* The controller replaces a dead leader at once, but waits for a silent one. */
+static const char *election_outlook(const struct cli_cluster *c, const bool *leaders)
+{
+    if (!c->changes)
+        return ". No controller can elect new leaders.";
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        int result = c->nodes[i].result;
+        if (leaders[i] && (result == -ETIMEDOUT || result == -EHOSTUNREACH))
+            return ". New leaders are elected if the silence lasts for broker.session.timeout.ms.";
+    }
+    return ". New leaders are being elected.";
 }
 
 static void tell(const struct cli_cluster *c, enum trouble t, const struct gathered *g,
@@ -392,8 +413,7 @@ static void tell(const struct cli_cluster *c, enum trouble t, const struct gathe
         kb_buf_append_str(ret, ". They were led by ");
         (void)list_nodes(c, g->nodes, "and", ret);
         down_since(c, g->nodes, ret);
-        kb_buf_append_str(ret, c->changes ? ". New leaders are being elected."
-                                          : ". No controller can elect new leaders.");
+        kb_buf_append_str(ret, election_outlook(c, g->nodes));
         break;
     default:
         kb_buf_append_str(
@@ -405,6 +425,33 @@ static void tell(const struct cli_cluster *c, enum trouble t, const struct gathe
             kb_buf_append_str(ret, " Groups that keep their offsets there " GROUPS_STOP);
         advise_start(c, g, ret);
     }
+}
+
+static void tell_stall(const struct cli_cluster *c, const struct cli_node *n, bool refusing,
+                       json_t *list)
+{
+    const Kvorum__StatusStall *stall = cli_node_stall(c, n, refusing);
+    struct kb_buf text = {0};
+    if (stall == NULL)
+        return;
+    bool *marks = kb_new_array(bool, c->nodes_count);
+    for (size_t i = 0; i < stall->n_followers; i++)
+        mark(c, marks, stall->followers[i]);
+    kb_buf_printf(&text, "writes with acks=all %s in %u of %zu partitions: ",
+                  refusing ? "fail" : "have been waiting for seconds", stall->partitions,
+                  c->partitions);
+    for (size_t i = 0; i < stall->n_names; i++)
+        kb_buf_printf(&text, "%s%s", i > 0 ? ", " : "", stall->names[i]);
+    if (stall->partitions > stall->n_names)
+        kb_buf_printf(&text, " and %zu more", stall->partitions - stall->n_names);
+    kb_buf_printf(&text, ". The link from their leader, node %d, to ", n->id);
+    (void)list_nodes(c, marks, "and", &text);
+    kb_buf_append_str(&text, refusing
+                                 ? " carries no data. Check the network between them, also its MTU."
+                                 : " carries no data or too little. Check the network between "
+                                   "them, also its MTU, and the followers' disks.");
+    cli_sentence_add(list, &text);
+    (void)kb_free(marks);
 }
 
 json_t *cli_words_problems(const struct cli_cluster *c)
@@ -445,6 +492,10 @@ json_t *cli_words_problems(const struct cli_cluster *c)
         (void)kb_free(g.nodes);
     }
     kb_buf_release(&text);
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        tell_stall(c, &c->nodes[i], true, list);
+        tell_stall(c, &c->nodes[i], false, list);
+    }
     cli_hanging_problems(c, list);
     return list;
 }

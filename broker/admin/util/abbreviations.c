@@ -17,9 +17,11 @@ static const struct {
     {{"c", "co"}, "config", COMMANDS("topic create", "topic alter")},
     {{"c", "co"}, "count", COMMANDS("consume")},
     {{"d"}, "dry-run", COMMANDS("mirror create")},
+    {{"d"}, "dry-run", COMMANDS("user rm")},
     {{"i"}, "isolation", COMMANDS("consume")},
     {{"d"}, "duration", COMMANDS("perf")},
     {{"k", "ke"}, "key-separator", COMMANDS("produce")}, /* cli_produce decides what --key means */
+    {{"m"}, "mechanism", COMMANDS("consume")},
     {{"p", "pa"}, "partition", COMMANDS("produce", "consume")},
     {{"par", "part"}, "partition", COMMANDS("produce")},
     {{"parti", "partit"}, "partition", COMMANDS("produce")},
@@ -33,7 +35,7 @@ static const struct {
               "topic rm", "config get", "config set", "config unset", "config explain", "group ls",
               "group describe", "group rm", "quorum status", "quorum replication", "leader elect",
               "produce", "consume")},
-    {{"to"}, "token-file", COMMANDS("mirror alter", "mirror resume", "produce")},
+    {{"to"}, "token-file", COMMANDS("mirror alter", "mirror resume", "produce", "consume")},
     {{"u"}, "unclean", COMMANDS("leader elect")},
     {{"un"}, "unlimited-retention", COMMANDS("backup restore")},
 };

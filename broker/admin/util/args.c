@@ -14,7 +14,7 @@
 #include "broker/admin/util/util.h"
 #include "proto/base/assert.h"
 
-enum { TIMEOUT_MS = 5000, LONGS_AT = 256, LOGIN_AT = 512 };
+enum { LONGS_AT = 256, LOGIN_AT = 512 };
 
 /* ---- values ---- */
 
@@ -261,7 +261,7 @@ void cli_args_init(struct cli_args *args)
                               .records = {.offset = -2, .acks = -1},
                               .perf = {.rate = 1000, .size_bytes = 1024},
                               .demo = {.rounds = 3, .max_failover_ms = 500},
-                              .timeout_ms = TIMEOUT_MS,
+                              .timeout_ms = CLI_TIMEOUT_MS,
                               .bootstrap = getenv("KVORUM_BOOTSTRAP")};
 }
 
@@ -301,13 +301,13 @@ int cli_args_parse(const struct cli_command *command, int argc, char *const *arg
         return usage(command);
     }
     if (a.bootstrap == NULL || *a.bootstrap == '\0')
-        a.bootstrap = "localhost:9092";
+        a.bootstrap = cli_default_bootstrap;
     a.color = isatty(STDOUT_FILENO) && !a.no_color && (no_color == NULL || *no_color == '\0') &&
               term != NULL && strcmp(term, "dumb") != 0;
     *ret = a;
     /* The default list may begin with another broker than the local one. */
     if (a.local && !CLI_GIVEN(&a, bootstrap) &&
-        cli_local_address(ret->local_address, sizeof(ret->local_address)))
+        cli_local_address(ret->local_address, sizeof(ret->local_address), !a.quiet))
         ret->bootstrap = ret->local_address;
     return CLI_OK;
 }

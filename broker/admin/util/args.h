@@ -13,6 +13,9 @@
  * and each family has a struct for its own. */
 
 enum {
+    CLI_TIMEOUT_MS = 5000, /* the default of --timeout */
+    CLI_FAILOVER_MS =
+        11000, /* by then, a cluster with default settings has replaced a silent leader */
     CLI_CONFIGS_MAX = 64,
     CLI_OPERANDS_MAX = 64,
     CLI_COMMON_OPTIONS = 7,
@@ -37,6 +40,7 @@ struct cli_reset_options {
     const char *to_group, *to_file;
     int64_t shift_by;
     bool to_earliest, to_latest;
+    bool needs_empty; /* even a plan fails while the group has members; no option sets it */
 };
 
 struct cli_access_options {
@@ -44,7 +48,8 @@ struct cli_access_options {
     const char *new_password; /* from the console; no option sets it. NULL: read stdin */
     const char *client_host;
     int64_t iterations;
-    bool save_password, none;
+    bool save_password, none, disconnect;
+    const char *by; /* of `client ls` */
 };
 
 struct cli_cluster_options {
@@ -62,6 +67,7 @@ struct cli_log_options {
 struct cli_records_options {
     int64_t offset; /* -2 beginning, -1 end */
     int64_t last;   /* instead of an offset: that many records before the end; 0 = not given */
+    int64_t partition_limit; /* records to read from each partition; 0 = no limit */
     const char *format;
     const char *key;
     const char *value;
@@ -71,6 +77,8 @@ struct cli_records_options {
     const char *headers[CLI_CONFIGS_MAX]; /* NAME=VALUE */
     size_t headers_count;
     const char *from_timestamp;
+    const char *to_timestamp;
+    const char *search, *search_in, *match;
     const char *group;
     const char *schema, *key_schema; /* SUBJECT[:VERSION[:MESSAGE]] */
     const char *partitions;          /* a list such as 0,2,5-7; NULL: not given */
@@ -116,6 +124,13 @@ struct cli_backup_options {
     const char *from, *to, *folder; /* of `copy` */
 };
 
+struct cli_setup_options {
+    const char *dir, *to, *image, *alt_names; /* NULL: not given */
+    const char *bucket, *region, *bucket_credentials;
+    int64_t days; /* 0 = not given */
+    bool add, secrets_only, start, new_ca, drop_old_ca, files_only;
+};
+
 struct cli_args {
     size_t given[CLI_OPTIONS_MAX]; /* CLI_AT of each member that an option has set */
     size_t given_count;
@@ -147,6 +162,7 @@ struct cli_args {
     bool check;
     int64_t count; /* -1 = no limit */
     int64_t interval_ms;
+    int64_t stuck_after_ms; /* 0 = the default */
     bool dry_run;
     bool cancel;
     int64_t throttle;                     /* bytes per second; 0 = no limit */
@@ -170,6 +186,7 @@ struct cli_args {
     struct cli_mirror_options mirror;
     struct cli_schema_options schema;
     struct cli_backup_options backup;
+    struct cli_setup_options setup;
 };
 #define CLI_AT(member) offsetof(struct cli_args, member)
 /* Whether an option has set this member, even if only to its default. */

@@ -3,7 +3,6 @@
 #include <libsmartcols/libsmartcols.h>
 #include <stdlib.h>
 
-#include "broker/admin/util/format.h"
 #include "broker/admin/util/util.h"
 #include "proto/base/assert.h"
 
@@ -62,39 +61,15 @@ void cli_cell_duration(const json_t *value, struct kb_buf *ret)
     kb_buf_append_str(ret, CLI_DURATION_TEXT(json_integer_value(value)));
 }
 
-/* Undoes cli_str_json, because the table would escape its escapes again. */
-static struct kw_str original_text(const json_t *value, struct kb_buf *scratch)
-{
-    const struct kw_str text = {json_string_value(value), (int32_t)json_string_length(value)};
-    if (text.data == NULL || strstr(text.data, "\\x") == NULL)
-        return text;
-    cli_unescape(text.data, scratch);
-    const struct kw_str bytes = {(const char *)scratch->data, (int32_t)scratch->size};
-    json_t *again = cli_str_json(bytes);
-    bool was_escaped = json_equal(again, value);
-    json_decref(again);
-    return was_escaped ? bytes : text;
-}
-
-void cli_cell_escaped(const json_t *value, struct kb_buf *ret)
-{
-    struct kb_buf scratch = {0};
-    cli_escape_controls(original_text(value, &scratch), ret);
-    kb_buf_release(&scratch);
-}
-
 static void plain_cell(const json_t *value, struct kb_buf *ret)
 {
-    struct kb_buf scratch = {0};
-    const struct kw_str text = json_is_string(value) ? original_text(value, &scratch)
-                                                     : KW_STR("yes");
+    const struct kw_str text = {json_string_value(value), (int32_t)json_string_length(value)};
     if (json_is_integer(value))
         kb_buf_printf(ret, "%" JSON_INTEGER_FORMAT, json_integer_value(value));
     else if (json_is_real(value))
         kb_buf_printf(ret, "%.0f", json_real_value(value));
-    else
-        kb_buf_printf(ret, "%.*s", CLI_STR(text));
-    kb_buf_release(&scratch);
+    else /* A NUL would end the cell. */
+        kw_escape_controls(json_is_string(value) ? text : KW_STR("yes"), ret);
 }
 
 static const json_t *value_of(const json_t *row, const char *key)
@@ -143,7 +118,7 @@ void cli_rows_print(const struct cli_args *args, json_t *rows, const struct cli_
         for (size_t k = 0; k < count; k++) {
             text.size = 0;
             append_cell(shown[k], row, &text);
-            (void)scols_line_set_data(line, k, (const char *)text.data);
+            cli_table_set_cell(line, k, (const char *)text.data);
         }
         cli_table_color(args, table, (enum cli_color)cli_json_number(row, COLOR_KEY));
     }

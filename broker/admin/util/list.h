@@ -11,9 +11,10 @@
 
 enum cli_color { CLI_PLAIN, CLI_GREEN, CLI_YELLOW, CLI_RED };
 
-/* Appends a value that is not null, or one element of an array. Times and durations are in ms. */
+/* Appends a value that is not null, or one element of an array. Times and durations are in ms.
+ * The table escapes the result. */
 typedef void cli_cell_fn(const json_t *value, struct kb_buf *ret);
-cli_cell_fn cli_cell_bytes, cli_cell_time, cli_cell_duration, cli_cell_escaped;
+cli_cell_fn cli_cell_bytes, cli_cell_time, cli_cell_duration;
 
 struct cli_column {
     const char *title;  /* a leading '>' aligns it to the right; NULL ends the columns */

@@ -4,6 +4,8 @@
 
 #include "broker/admin/util/util.h"
 
+const char cli_default_bootstrap[] = "localhost:9092";
+
 static const struct cli_local *broker;
 
 void cli_local_set(const struct cli_local *local)
@@ -11,9 +13,13 @@ void cli_local_set(const struct cli_local *local)
     broker = local;
 }
 
-bool cli_local_address(char *ret, size_t ret_size)
+bool cli_local_address(char *ret, size_t ret_size, bool tell)
 {
-    char *address = broker != NULL ? broker->address() : NULL;
+    char *note = NULL;
+    char *address = broker != NULL ? broker->address(&note) : NULL;
+    if (note != NULL && tell)
+        cli_error("%s", note);
+    (void)kb_free(note);
     bool found = address != NULL && (size_t)snprintf(ret, ret_size, "%s", address) < ret_size;
     (void)kb_free(address);
     return found;
@@ -60,4 +66,9 @@ json_t *cli_local_copy(json_t *request, void (*progress)(void *arg, const json_t
 bool cli_local_ignores(int8_t resource_type, const char *key)
 {
     return broker != NULL && broker->ignores(resource_type, key);
+}
+
+char *cli_local_settings_error(const char *path)
+{
+    return broker != NULL && broker->settings_error != NULL ? broker->settings_error(path) : NULL;
 }

@@ -22,11 +22,14 @@ void cli_progress_draw(struct cli_progress *p, const struct kb_buf *text)
 {
     size_t width = terminal_width();
     if (width > 0) {
-        (void)fprintf(stderr, "\r%.*s\033[K", (int)(text->size < width ? text->size : width - 1),
-                      (const char *)text->data);
+        struct kb_buf line = {0};
+        kw_escape_controls((struct kw_str){(const char *)text->data, (int32_t)text->size}, &line);
+        (void)fprintf(stderr, "\r%.*s\033[K", (int)(line.size < width ? line.size : width - 1),
+                      (const char *)line.data);
+        kb_buf_release(&line);
         p->is_open = true;
     } else if (cli_now_ms() - p->drawn_ms >= LINE_EVERY_MS) {
-        (void)fprintf(stderr, "%.*s\n", (int)text->size, (const char *)text->data);
+        cli_print(stderr, "%.*s\n", (int)text->size, (const char *)text->data);
         p->drawn_ms = cli_now_ms();
     }
 }

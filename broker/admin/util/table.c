@@ -17,30 +17,44 @@ struct libscols_table *cli_table_new(const struct cli_args *args, const char *co
         bool right = (*columns)[0] == '>';
         (void)scols_table_new_column(t, *columns + right, 0, right ? SCOLS_FL_RIGHT : 0);
     }
+    (void)scols_table_enable_noencoding(t, 1); /* the cells are escaped already */
     (void)scols_table_enable_maxout(t, 0);
     if (!isatty(STDOUT_FILENO))
         (void)scols_table_set_termwidth(t, 4096);
     return t;
 }
 
+/* Without a UTF-8 locale, libsmartcols loops for ever on other text than ASCII. */
+void cli_table_set_cell(struct libscols_line *line, size_t column, const char *cell)
+{
+    struct kb_buf escaped = {0};
+    struct kb_buf text = {0};
+    kw_escape_controls(kw_str_of(cell), &escaped);
+    for (size_t i = 0; i < escaped.size; i++) {
+        if (escaped.data[i] < 0x80 || MB_CUR_MAX > 1)
+            kb_buf_append(&text, &escaped.data[i], 1);
+        else
+            kb_buf_printf(&text, "\\x%02x", escaped.data[i]);
+    }
+    kb_buf_append(&text, "", 1);
+    (void)scols_line_set_data(line, column, (const char *)text.data);
+    kb_buf_release(&text);
+    kb_buf_release(&escaped);
+}
+
 void cli_table_row(struct libscols_table *t, const char *format, ...)
 {
     struct libscols_line *line = scols_table_new_line(t, NULL);
+    struct kb_buf text = {0};
     va_list list;
-    char *text = NULL;
-    size_t column = 0;
     va_start(list, format);
-    if (vasprintf(&text, format, list) < 0)
-        abort();
+    kw_escape_arguments(&text, format, list);
     va_end(list);
-    for (char *cell = text; cell != NULL; column++) {
-        char *end = strchr(cell, '\t');
-        if (end != NULL)
-            *end++ = '\0';
-        (void)scols_line_set_data(line, column, cell);
-        cell = end;
-    }
-    free(text);
+    kb_buf_append(&text, "", 1);
+    char *rest = (char *)text.data;
+    for (size_t column = 0; rest != NULL; column++)
+        cli_table_set_cell(line, column, strsep(&rest, "\t"));
+    kb_buf_release(&text);
 }
 
 void cli_table_color(const struct cli_args *args, struct libscols_table *t, enum cli_color color)

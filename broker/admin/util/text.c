@@ -13,20 +13,6 @@ int cli_partition_compare(struct kw_str topic_a, int32_t index_a, struct kw_str 
     return r != 0 ? r : (index_a > index_b) - (index_a < index_b);
 }
 
-void cli_escape_controls(struct kw_str text, struct kb_buf *ret)
-{
-    const uint8_t *bytes = (const uint8_t *)text.data;
-    for (int32_t i = 0; i < text.size; i++) {
-        /* Terminals also act on U+0080 to U+009F. */
-        if (bytes[i] == 0xc2 && i + 1 < text.size && (bytes[i + 1] & 0xe0) == 0x80)
-            kb_buf_printf(ret, "\\xc2\\x%02x", bytes[++i]);
-        else if (bytes[i] < 0x20 || bytes[i] == 0x7f)
-            kb_buf_printf(ret, "\\x%02x", bytes[i]);
-        else
-            kb_buf_append(ret, &bytes[i], 1);
-    }
-}
-
 __attribute__((format(printf, 3, 0))) static void print_line(FILE *out, const char *prefix,
                                                              const char *format, va_list list)
 {
@@ -35,7 +21,7 @@ __attribute__((format(printf, 3, 0))) static void print_line(FILE *out, const ch
     if (vasprintf(&text, format, list) < 0)
         abort();
     kb_buf_append_str(&line, prefix);
-    cli_escape_controls(kw_str_of(text), &line);
+    kw_escape_controls(kw_str_of(text), &line);
     kb_buf_append_str(&line, "\n");
     (void)fwrite(line.data, 1, line.size, out);
     kb_buf_release(&line);
@@ -102,4 +88,16 @@ void cli_help_row(FILE *out, bool markdown, const char *name, const char *doc)
         (void)fprintf(out, "  %s\n  %*s %s\n", name, NAME_WIDTH, "", doc);
     else
         (void)fprintf(out, "  %s%*s %s\n", name, NAME_WIDTH - width, "", doc);
+}
+
+void cli_print(FILE *out, const char *format, ...)
+{
+    struct kb_buf text = {0};
+    va_list list;
+    va_start(list, format);
+    kw_escape_arguments(&text, format, list);
+    va_end(list);
+    if (text.size > 0)
+        (void)fwrite(text.data, 1, text.size, out);
+    kb_buf_release(&text);
 }

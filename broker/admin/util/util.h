@@ -5,6 +5,7 @@
 #include <jansson.h>
 
 #include "broker/admin/util/list.h"
+#include "proto/kafka/names.h"
 #include "proto/base/arena.h"
 #include "proto/base/bytes.h"
 #include "proto/base/mem.h"
@@ -64,8 +65,6 @@ bool cli_split_field(struct kw_bytes *rest, struct kw_str separator, struct kw_b
 int cli_partition_compare(struct kw_str topic_a, int32_t index_a, struct kw_str topic_b,
                           int32_t index_b);
 
-/* Append the text, with control characters as \xHH. */
-void cli_escape_controls(struct kw_str text, struct kb_buf *ret);
 /* Print the text to args->out with control characters escaped, and a newline. */
 void cli_say(const struct cli_args *args, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
@@ -79,13 +78,16 @@ void cli_help_row(FILE *out, bool markdown, const char *name, const char *doc);
 /* ---- table.c: how answers look ----------------------------------------------------------------
  */
 
+struct libscols_line;
 struct libscols_table;
 /* For a table whose rows differ from those in JSON; otherwise see list.h.
  * Column names, ending with NULL; a name that begins with '>' is aligned to the right. */
 struct libscols_table *cli_table_new(const struct cli_args *args, const char *const *columns);
-/* printf text of each cell, separated by '\t'. */
+/* printf text of each cell. The tabs of the format separate the cells. */
 void cli_table_row(struct libscols_table *t, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Escapes the text. */
+void cli_table_set_cell(struct libscols_line *line, size_t column, const char *cell);
 void cli_table_print(struct libscols_table *t); /* and frees it */
 /* Null, or the text; bytes that are no UTF-8 as \xHH. */
 json_t *cli_str_json(struct kw_str s);
@@ -137,5 +139,7 @@ struct cli_view {
 int cli_watch_view(const struct cli_args *args, const struct cli_view *view);
 /* Sleep. False: SIGINT or SIGTERM has arrived. Both stay blocked from the first call on. */
 bool cli_pause(int64_t ms);
+/* fprintf with escaped arguments. cli_say, cli_error, cli_sentence_add and tables escape too. */
+void cli_print(FILE *out, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

@@ -1,6 +1,7 @@
 /* DescribeAcls, CreateAcls, DeleteAcls, and Kvorum's own request that explains a decision. */
 #include "broker/api/access/access.h"
 #include "broker/node/controller/controller.h"
+#include "broker/node/quorum/freshness.h"
 #include "coordinator/metadata/access/acl_admin.h"
 #include "proto/cluster/status.pb-c.h"
 #include "proto/kafka/roles.h"
@@ -27,7 +28,7 @@ void api_describe_acls(struct node_request *rq)
     struct kw_describe_acls_response resp;
     if (!has_authorizer(rq))
         api_describe_acls_fail(rq, KW_SECURITY_DISABLED, NO_AUTHORIZER);
-    else if (!node_acls_are_current(rq->node))
+    else if (!node_image_is(rq->node, NODE_IMAGE_JOINED))
         node_request_wait_for_acls(rq);
     else if (meta_describe_acls(rq->node->image, req, &rq->arena, &resp) < 0)
         node_request_reject_no_memory(rq);
@@ -154,7 +155,7 @@ void api_acl_check(struct node_request *rq)
         node_request_reject(rq, "malformed body");
         return;
     }
-    if (has_authorizer(rq) && !node_acls_are_current(rq->node)) {
+    if (has_authorizer(rq) && !node_image_is(rq->node, NODE_IMAGE_JOINED)) {
         node_request_wait_for_acls(rq);
         return;
     }

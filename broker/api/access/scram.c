@@ -2,6 +2,7 @@
 
 #include "broker/api/internal.h"
 #include "broker/node/controller/controller.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/node/request/authorize.h"
 #include "coordinator/metadata/access/scram.h"
 
@@ -16,7 +17,7 @@ void api_describe_scram(struct node_request *rq)
 {
     const struct kw_describe_user_scram_credentials_request *req = rq->message;
     struct kw_describe_user_scram_credentials_response resp;
-    if (!node_acls_are_current(rq->node)) /* users are in the same image */
+    if (!node_image_is(rq->node, NODE_IMAGE_JOINED)) /* users are in the same image */
         node_request_wait_for_acls(rq);
     else if (meta_describe_scram(rq->node->image, req, &rq->arena, &resp) < 0)
         node_request_reject_no_memory(rq);

@@ -2,7 +2,6 @@
  * records, and waits for the commit. The first round does not wait for the acknowledgements, so one
  * state write usually covers both. */
 #include "broker/api/share/share_fetch_private.h"
-#include "broker/node/base/response_room.h"
 #include "broker/node/request/quota.h"
 
 enum { RETRY_MS = 50 };
@@ -16,18 +15,14 @@ void share_fetch_release(struct share_fetch *f, bool delivered)
         node_share_op_end(&f->items[i].share, delivered);
         node_share_partition_unref(f->items[i].share.partition);
     }
-    kb_budget_give(&f->rq->node->answer_budget, f->charged_bytes);
+    kb_flow_give(&f->rq->node->flow, f->charged_bytes);
     f->charged_bytes = 0;
     node_waiting_end(&f->waiting);
-    f->timer = kb_timer_free(f->timer);
-    f->rq->op = NULL;
-    f->rq->cancel = NULL;
 }
 
 static void cancel(struct node_request *rq)
 {
     share_fetch_release(rq->op, false);
-    node_request_free(rq);
 }
 
 /* ---- the commit ---- */
@@ -39,14 +34,15 @@ static uint32_t commit_timeout_ms(const struct share_fetch *f)
     return f->round.records > 0 && f->lock_ms / 2 < timeout_ms ? f->lock_ms / 2 : timeout_ms;
 }
 
-static void respond_if_committed(struct share_fetch *f)
+static void respond_if_committed(struct node_request *rq)
 {
+    struct share_fetch *f = rq->op;
     uint64_t now_ms = node_now(f->rq->node);
     for (size_t i = 0; i < f->count; i++) {
         if (now_ms >= f->deadline_ms) {
             node_share_op_time_out(&f->items[i].share);
         } else if (node_share_op_is_pending(&f->items[i].share)) {
-            kb_timer_arm(f->timer, f->deadline_ms - now_ms);
+            node_request_wait(rq, 0, f->deadline_ms, respond_if_committed);
             return;
         }
     }
@@ -55,6 +51,7 @@ static void respond_if_committed(struct share_fetch *f)
 
 /* ---- rounds ---- */
 
+static void start_round(struct node_request *rq);
 static void continue_round(struct share_fetch *f);
 
 static struct share_fetch_item *current_item(const struct share_fetch *f)
@@ -78,7 +75,7 @@ static struct node_share_demand demand_of(const struct share_fetch *f)
 
 static size_t room_of(const struct share_fetch *f)
 {
-    return node_response_room(&f->rq->node->answer_budget, f->round.bytes == 0);
+    return kb_flow_grant(&f->rq->node->flow, f->round.bytes == 0);
 }
 
 static void on_read(struct node_read_op *read)
@@ -86,7 +83,9 @@ static void on_read(struct node_read_op *read)
     struct share_fetch *f = (struct share_fetch *)read;
     struct share_fetch_item *it = current_item(f);
     struct node_share_demand demand = demand_of(f);
-    if (read->error == KW_OFFSET_OUT_OF_RANGE || read->no_memory || read->downloading) {
+    if (read->no_memory) {
+        f->round.no_memory = true;
+    } else if (read->error == KW_OFFSET_OUT_OF_RANGE || read->downloading) {
         f->round.retry = true; /* the first: retention has overtaken the read */
     } else if (read->error != KW_NONE) {
         it->error = read->error;
@@ -96,13 +95,11 @@ static void on_read(struct node_read_op *read)
     } else if (f->measuring) {
         f->round.bytes += read->records.size;
     } else if (room_of(f) == 0) {
-        f->round.retry = true; /* others took it while the disk was read */
+        f->round.no_memory = true; /* others took it while the disk was read */
     } else {
         f->round.records += node_share_acquire(&it->share, &demand, read);
         f->round.bytes += it->share.records.size;
-        size_t memory_bytes = kb_chain_memory_bytes(&it->share.records);
-        f->charged_bytes += memory_bytes;
-        kb_budget_charge(&f->rq->node->answer_budget, memory_bytes);
+        f->charged_bytes += kb_flow_hold(&f->rq->node->flow, &it->share.records);
     }
     f->round.more |= read->more;
     node_read_release(read);
@@ -131,7 +128,7 @@ static bool start_read(struct share_fetch *f, struct share_fetch_item *it)
     it->quiet = false;
     size_t room = room_of(f);
     if (room == 0) {
-        f->round.retry = true;
+        f->round.no_memory = true;
         return false;
     }
     if (f->read.max_bytes > room)
@@ -157,14 +154,16 @@ static void end_round(struct share_fetch *f)
     if (!f->measuring && (over || found)) {
         f->state = SHARE_FETCH_COMMITTING;
         f->deadline_ms = now_ms + commit_timeout_ms(f);
-        respond_if_committed(f);
+        respond_if_committed(f->rq);
         return;
     }
     bool enough = f->measuring && (over || found);
     uint64_t wait_ms = enough || r->stale ? 0 : f->deadline_ms - now_ms;
     f->measuring = !enough && f->req.min_bytes > 1;
     f->state = SHARE_FETCH_WAITING;
-    kb_timer_arm(f->timer, (r->retry || r->more) && wait_ms > RETRY_MS ? RETRY_MS : wait_ms);
+    if ((r->retry || r->more) && wait_ms > RETRY_MS)
+        wait_ms = RETRY_MS;
+    node_request_wait(f->rq, r->no_memory ? NODE_WAKE_MEMORY : 0, now_ms + wait_ms, start_round);
 }
 
 static void continue_round(struct share_fetch *f)
@@ -180,8 +179,9 @@ static void continue_round(struct share_fetch *f)
         end_round(f);
 }
 
-static void start_round(struct share_fetch *f)
+static void start_round(struct node_request *rq)
 {
+    struct share_fetch *f = rq->op;
     struct node *n = f->rq->node;
     uint64_t index = meta_image_last_index(n->image);
     f->state = SHARE_FETCH_READING;
@@ -193,16 +193,6 @@ static void start_round(struct share_fetch *f)
 
 /* ---- events ---- */
 
-static void on_timer(void *arg)
-{
-    struct share_fetch *f = arg;
-    KB_ASSERT(f->state != SHARE_FETCH_READING);
-    if (f->state == SHARE_FETCH_WAITING)
-        start_round(f);
-    else
-        respond_if_committed(f);
-}
-
 static void on_share_event(struct node_share_op *op, bool may_acquire)
 {
     struct share_fetch_item *it = (struct share_fetch_item *)op;
@@ -210,11 +200,11 @@ static void on_share_event(struct node_share_op *op, bool may_acquire)
     it->quiet = false;
     if (!may_acquire) {
         if (f->state == SHARE_FETCH_COMMITTING)
-            kb_timer_arm(f->timer, 0);
+            node_request_wake(f->rq);
     } else if (it->in_session && !f->round.stale) {
         f->round.stale = true;
         if (f->state == SHARE_FETCH_WAITING)
-            kb_timer_arm(f->timer, 0);
+            node_request_wake(f->rq);
     }
 }
 
@@ -226,9 +216,7 @@ static void on_log_event(struct node_fetch_wait *w)
 
 void share_fetch_begin(struct share_fetch *f)
 {
-    f->timer = kb_timer_new(f->rq->node->env, on_timer, f);
-    f->rq->op = f;
-    f->rq->cancel = cancel;
+    node_request_attach(f->rq, f, cancel);
     for (size_t i = 0; i < f->count; i++) {
         struct share_fetch_item *it = &f->items[i];
         it->share.fn = on_share_event;
@@ -254,5 +242,5 @@ void share_fetch_run(struct share_fetch *f, int32_t wait_ms)
         f->req.max_records = wait_ms = 0;
     f->deadline_ms = f->rq->received_us / 1000 + (wait_ms > 0 ? (uint64_t)wait_ms : 0);
     f->measuring = wait_ms > 0 && f->req.min_bytes > 1;
-    start_round(f);
+    start_round(f->rq);
 }

@@ -39,7 +39,6 @@ struct share_fetch {
         SHARE_FETCH_WAITING,    /* for records */
         SHARE_FETCH_COMMITTING, /* it acquires no more */
     } state;
-    struct kb_timer *timer;
     struct node_waiting waiting;
     uint64_t metadata_index; /* at the last round */
     uint64_t deadline_ms;    /* of the wait, or of the commit */
@@ -54,6 +53,7 @@ struct share_fetch {
         bool more;  /* a read left records behind */
         bool stale; /* an item may have changed since it was read */
         bool retry; /* a read failed for a passing reason */
+        bool no_memory;
         bool read_pending;
         bool in_loop;
     } round;

@@ -5,7 +5,7 @@
 #include "broker/api/access/access.h"
 #include "broker/api/initial_topics.h"
 #include "broker/api/share/share_fetch_private.h"
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/node/share/share.h"
 #include "broker/node/share/state_topic.h"
 #include "coordinator/metadata/copy.h"
@@ -75,7 +75,7 @@ static enum kw_error check_request(struct share_fetch *f)
     const struct kw_share_fetch_request *req = &f->req;
     struct node *n = f->rq->node;
     bool opens = req->share_session_epoch == NODE_SHARE_EPOCH_OPEN;
-    if (!node_share_enabled(n) && node_image_may_be_outdated(n))
+    if (!node_share_enabled(n) && !node_image_is(n, NODE_IMAGE_FOLLOWING))
         return KW_SHARE_SESSION_NOT_FOUND;
     if (!node_share_enabled(n)) {
         f->error_text = "Share groups need share.version 1. Run: kvorum feature upgrade";

@@ -1,6 +1,7 @@
 /* The responses to ShareFetch and ShareAcknowledge. A full arena is noticed once, at the end. */
 #include "broker/api/share/share_fetch_private.h"
 #include "broker/node/peer/liveness.h"
+#include "broker/node/request/usage.h"
 
 static void name_leader(const struct share_fetch_item *it, struct kw_share_fetch_response *resp,
                         struct kw_share_fetch_response_current_leader *ret)
@@ -73,6 +74,7 @@ static void build(struct share_fetch *f, struct kb_chain *chains,
         }
         fill_partition(it, resp, next);
         kb_chain_move(&chains[i], &it->share.records);
+        node_usage_add_bytes(rq, NODE_USAGE_FETCH, &it->key.topic_id, chains[i].size);
         next++->records_chain = &chains[i];
         topic->partitions_count++;
     }

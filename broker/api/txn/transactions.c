@@ -45,13 +45,11 @@ static void respond(struct node_request *rq, enum kw_error error, struct txn_pro
 static void cancel(struct node_request *rq)
 {
     node_txn_cancel(rq->op);
-    node_request_free(rq);
 }
 
 static void run(struct node_request *rq, struct node_txn_op *op)
 {
-    rq->op = op;
-    rq->cancel = cancel;
+    node_request_attach(rq, op, cancel);
     node_txn_run(rq->node, op);
 }
 
@@ -126,35 +124,29 @@ void api_end_txn(struct node_request *rq)
 /* ---- AddOffsetsToTxn ---- */
 
 struct add_offsets {
-    struct api_wait wait; /* first */
     struct api_question question;
     struct kw_add_offsets_to_txn_request *req;
     struct txn_partition partition;
 };
 
 /* A producer sends this before it looks for the group's coordinator, which creates the topic. */
-static uint64_t offsets_topic_until(struct api_wait *w)
+static void add_offsets(struct node_request *rq)
 {
-    if (meta_image_topic(w->rq->node->image, NODE_OFFSETS_TOPIC) != NULL)
-        return 0;
-    return api_creation_until(&((struct add_offsets *)w)->question, NODE_OFFSETS_TOPIC);
-}
-
-static void add_offsets(struct api_wait *w)
-{
-    struct add_offsets *op = (struct add_offsets *)w;
-    const struct meta_partition *p = coord_partition_of(w->rq->node, &coord_groups,
-                                                        op->req->group_id);
+    struct add_offsets *op = rq->op;
+    if (meta_image_topic(rq->node->image, NODE_OFFSETS_TOPIC) == NULL &&
+        api_waits_until(rq, api_creation_until(&op->question, NODE_OFFSETS_TOPIC), add_offsets))
+        return;
+    const struct meta_partition *p = coord_partition_of(rq->node, &coord_groups, op->req->group_id);
     if (p == NULL) {
-        respond(w->rq, KW_COORDINATOR_NOT_AVAILABLE, TXN_NO_PRODUCER);
+        respond(rq, KW_COORDINATOR_NOT_AVAILABLE, TXN_NO_PRODUCER);
         return;
     }
     op->partition = (struct txn_partition){KW_STR(NODE_OFFSETS_TOPIC), p->index};
-    start(w->rq, (struct txn_command){.kind = TXN_ADD,
-                                      .id = op->req->transactional_id,
-                                      .producer = {op->req->producer_id, op->req->producer_epoch},
-                                      .partitions = &op->partition,
-                                      .partitions_count = 1});
+    start(rq, (struct txn_command){.kind = TXN_ADD,
+                                   .id = op->req->transactional_id,
+                                   .producer = {op->req->producer_id, op->req->producer_epoch},
+                                   .partitions = &op->partition,
+                                   .partitions_count = 1});
 }
 
 void api_add_offsets_to_txn(struct node_request *rq)
@@ -171,5 +163,6 @@ void api_add_offsets_to_txn(struct node_request *rq)
         return;
     }
     api_question_init(&op->question, rq->node);
-    api_wait_start(&op->wait, rq, offsets_topic_until, add_offsets);
+    rq->op = op;
+    add_offsets(rq);
 }

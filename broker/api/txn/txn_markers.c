@@ -46,7 +46,6 @@ static void cancel(struct node_request *rq)
         if (it->pending)
             coord_marker_cancel(&it->marker);
     }
-    node_request_free(rq);
 }
 
 static enum kw_error find_partition(struct node_request *rq, struct item *it)
@@ -152,7 +151,6 @@ void api_write_txn_markers(struct node_request *rq)
     }
     op->next = TAILQ_FIRST(&op->items);
     op->pending = 1;
-    rq->op = op;
-    rq->cancel = cancel;
+    node_request_attach(rq, op, cancel);
     run_slice(rq);
 }

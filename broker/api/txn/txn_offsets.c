@@ -169,7 +169,7 @@ static void commit(struct node_request *rq)
 static void on_verified(struct node_verify_op *verify, enum kw_error error)
 {
     struct node_request *rq = verify->user;
-    rq->cancel = NULL;
+    node_request_attach(rq, rq->op, NULL);
     if (rq->node->freeing)
         node_request_free(rq);
     else if (error != KW_NONE)
@@ -182,7 +182,6 @@ static void cancel(struct node_request *rq)
 {
     struct commit_op *op = rq->op;
     node_verify_cancel(&op->verify);
-    node_request_free(rq);
 }
 
 void api_txn_offset_commit(struct node_request *rq)
@@ -220,6 +219,6 @@ void api_txn_offset_commit(struct node_request *rq)
         .done = on_verified,
         .user = rq,
     };
-    rq->cancel = cancel;
+    node_request_attach(rq, op, cancel);
     node_verify(&op->verify);
 }

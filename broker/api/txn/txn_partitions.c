@@ -137,7 +137,6 @@ static void run_next(struct node_request *rq)
 static void cancel(struct node_request *rq)
 {
     node_txn_cancel(rq->op);
-    node_request_free(rq);
 }
 
 static void unify_versions(struct add_op *op)
@@ -176,8 +175,7 @@ void api_add_partitions_to_txn(struct node_request *rq)
     op->txn.done = on_done;
     op->resp.results_by_transaction = api_new_array(
         rq, struct kw_add_partitions_to_txn_response_transaction, op->req->transactions_count);
-    rq->op = op;
-    rq->cancel = cancel;
+    node_request_attach(rq, op, cancel);
     if (op->resp.results_by_transaction == NULL)
         node_request_reject_no_memory(rq);
     else if (op->req->transactions_count > 0)

@@ -146,11 +146,10 @@ static void compare_topic(struct apply_plan *p, struct apply_change c)
         add(p, APPLY_CONFLICT, c)->note = APPLY_TEXT(
             arena, "the topic has %d partitions, and cannot shrink to %d", has, partitions);
     if (factor > 0 && factor != c.present->topic.factor)
-        add(p, APPLY_CONFLICT, c)->note =
-            APPLY_TEXT(arena,
-                       "the topic has replication factor %d. Correct the file, or first run: "
-                       "kvorum topic alter %s --replication-factor %d",
-                       c.present->topic.factor, c.item->name, factor);
+        add(p, APPLY_CONFLICT, c)->note = APPLY_TEXT(
+            arena, "the topic has replication factor %d. Correct the file, or first run: %s",
+            c.present->topic.factor,
+            KW_COMMAND("kvorum topic alter %s --replication-factor %d", c.item->name, factor));
 }
 
 static void compare_user(struct apply_plan *p, struct apply_change c)

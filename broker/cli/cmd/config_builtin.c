@@ -35,14 +35,15 @@ static void print_text(FILE *out, const json_t *key)
         {"values  ", "values"},        {"broker  ", "broker_key"},    {"refused  if", "refused_if"},
         {"doc     ", "documentation"},
     };
-    (void)fprintf(out, "%s (%s key)\n", member(key, "name"), member(key, "kind"));
+    cli_print(out, "%s (%s key)\n", member(key, "name"), member(key, "kind"));
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         if (member(key, rows[i].member) != NULL)
-            (void)fprintf(out, "  %s %s\n", rows[i].label, member(key, rows[i].member));
+            cli_print(out, "  %s %s\n", rows[i].label, member(key, rows[i].member));
     }
     if (strcmp(member(key, "kind"), "topic") == 0 || strcmp(member(key, "kind"), "group") == 0)
-        (void)fprintf(out, "Current value: kvorum config explain %s %s NAME\n", member(key, "name"),
-                      member(key, "kind"));
+        cli_print(out, "Current value: %s\n",
+                  KW_COMMAND("kvorum config explain %s %s NAME", member(key, "name"),
+                             member(key, "kind")));
     else if (strcmp(member(key, "kind"), "broker") == 0)
         (void)fprintf(out, "No broker reported a current value. Ask one with -b HOST:PORT\n");
 }

@@ -250,9 +250,9 @@ static bool tell_unknown(struct cli_client *c, const char *what, const char *top
             (void)snprintf(key, sizeof(key), "%.*s", (int)strcspn(entries[i], "="), entries[i]);
             told = cli_config_find(all, key) == NULL;
             if (told)
-                cli_error("%s: topics have no config \"%s\" (INVALID_CONFIG).%s List: kvorum "
-                          "config get topic %s",
-                          what, key, similar(&arena, all, key), topic);
+                cli_error("%s: topics have no config \"%s\" (INVALID_CONFIG).%s List: %s", what,
+                          key, similar(&arena, all, key),
+                          KW_COMMAND("kvorum config get topic %s", topic));
         }
     }
     kb_arena_release(&arena);
@@ -473,9 +473,8 @@ static void print_change(const struct cli_args *args, const struct cli_config_ch
         char *key = kb_strndup(entry, strcspn(entry, "="));
         (void)json_array_append_new(list, json_string(key));
         if (!args->json)
-            (void)fprintf(args->out, "%s: %s%s %s\n", edit->target.name,
-                          args->dry_run ? "would " : "", verb,
-                          cli_config_is_secret(key) ? key : entry);
+            cli_print(args->out, "%s: %s%s %s\n", edit->target.name, args->dry_run ? "would " : "",
+                      verb, cli_config_is_secret(key) ? key : entry);
         (void)kb_free(key);
     }
     if (args->json)
@@ -599,18 +598,18 @@ static void print_explained(const struct cli_args *args, const struct cli_config
         return;
     }
     struct kw_str value = shown(w);
-    (void)fprintf(args->out, "%.*s = %.*s\n", CLI_STR(w->name), CLI_STR(value));
-    (void)fprintf(args->out, "  for      %s %s\n", kind_of(resource), resource->name);
-    (void)fprintf(args->out, "  source   %s (%s)\n", source_text(w->config_source),
-                  cli_config_source_name(w->config_source));
-    (void)fprintf(args->out, "  default  %s\n", fallback != NULL ? fallback : "-");
-    (void)fprintf(args->out, "  type     %s\n", cli_config_type_name(w->config_type));
+    cli_print(args->out, "%.*s = %.*s\n", CLI_STR(w->name), CLI_STR(value));
+    cli_print(args->out, "  for      %s %s\n", kind_of(resource), resource->name);
+    cli_print(args->out, "  source   %s (%s)\n", source_text(w->config_source),
+              cli_config_source_name(w->config_source));
+    cli_print(args->out, "  default  %s\n", fallback != NULL ? fallback : "-");
+    cli_print(args->out, "  type     %s\n", cli_config_type_name(w->config_type));
     if (w->documentation.size > 0)
-        (void)fprintf(args->out, "  doc      %.*s\n", CLI_STR(w->documentation));
+        cli_print(args->out, "  doc      %.*s\n", CLI_STR(w->documentation));
     for (int32_t i = 0; i < w->synonyms_count; i++) {
         const struct kw_describe_configs_response_synonym *s = &w->synonyms[i];
-        (void)fprintf(args->out, "  %s  %.*s=%.*s (%s)\n", i == 0 ? "order  " : "       ",
-                      CLI_STR(s->name), CLI_STR(s->value), cli_config_source_name(s->source));
+        cli_print(args->out, "  %s  %.*s=%.*s (%s)\n", i == 0 ? "order  " : "       ",
+                  CLI_STR(s->name), CLI_STR(s->value), cli_config_source_name(s->source));
     }
     json_decref(o);
 }

@@ -8,6 +8,7 @@
 #include "broker/cli/cmd/records.h"
 #include "broker/admin/report/causes.h"
 #include "broker/admin/report/produce_words.h"
+#include "broker/admin/search/filter.h"
 #include "broker/admin/util/format.h"
 
 enum { OUT_BYTES = 256 << 10, TOPIC_POLL_MS = 100 };
@@ -25,6 +26,9 @@ struct consume {
     struct cli_membership *group; /* NULL without -G */
     struct cli_format *format;
     struct cli_decoding *decoding; /* NULL without --decode */
+    struct cli_filter *filter;     /* NULL without --search */
+    struct cli_decoder *decoder;   /* of the filter */
+    int64_t end_ms;                /* of --to-timestamp */
     struct cli_start start;
     struct cli_group peeked; /* the offsets of -G in a dry run */
     struct kb_arena arena;   /* of those */
@@ -50,6 +54,8 @@ static bool on_record(void *arg, const struct cli_consumed *r)
 {
     struct consume *c = arg;
     const char *topic = cli_wire_topic_at(c->wire, r->topic)->name;
+    if (c->filter != NULL && !cli_filter_passes(c->filter, r->record))
+        return true;
     c->printed = true;
     if (c->style->print != NULL)
         c->style->print(c->style->arg, r);
@@ -69,9 +75,9 @@ static void on_error(void *arg, size_t topic, int32_t partition, int16_t error, 
     struct consume *c = arg;
     const char *name = cli_wire_topic_at(c->wire, topic)->name;
     if (error == KW_CORRUPT_MESSAGE)
-        cli_error("cannot read %s-%d: %s (%s). To repair or give up corrupt records, run: "
-                  "kvorum log repair %s:%d",
-                  name, partition, text, kw_error_name(error), name, partition);
+        cli_error("cannot read %s-%d: %s (%s). To repair or give up corrupt records, run: %s", name,
+                  partition, text, kw_error_name(error),
+                  KW_COMMAND("kvorum log repair %s:%d", name, partition));
     else
         cli_error("cannot read %s-%d: %s (%s)", name, partition, text, kw_error_name(error));
     c->corrupt |= error == KW_CORRUPT_MESSAGE;
@@ -234,14 +240,15 @@ static void end(struct consume *c)
         cli_membership_close(c->group);
 }
 
-/* With --exit, the wait for a leader ends at --timeout. */
+/* With --exit, the wait for a leader ends at --timeout, or else after a failover's time. */
 static void look_for_leaders(struct consume *c)
 {
     size_t topic = 0;
     int32_t partition = 0;
     uint64_t away_ms = cli_consumer_away_ms(c->consumer, &topic, &partition);
     bool late = away_ms >= (uint64_t)c->args->timeout_ms;
-    bool gives_up = late && c->args->records.stop_at_end;
+    bool may_fail_over = !CLI_GIVEN(c->args, timeout_ms) && away_ms < CLI_FAILOVER_MS;
+    bool gives_up = late && c->args->records.stop_at_end && !may_fail_over;
     if (!gives_up && !((late || away_ms >= PATIENCE_MS) && may_tell_of_wait(c)))
         return;
     cli_error("%s-%d has no leader that can be reached%s. See: kvorum status",
@@ -267,8 +274,8 @@ static void watch_group(struct consume *c, bool stable)
         !may_tell_of_wait(c))
         return;
     if (error == KW_NONE)
-        cli_error("waiting for group \"%s\" to rebalance. See: kvorum group describe %s",
-                  c->args->records.group, c->args->records.group);
+        cli_error("waiting for group \"%s\" to rebalance. See: %s", c->args->records.group,
+                  KW_COMMAND("kvorum group describe %s", c->args->records.group));
     else
         cli_error("waiting to join group \"%s\": %s (%s). See: kvorum status",
                   c->args->records.group, kw_error_message(error), kw_error_name(error));
@@ -359,11 +366,54 @@ static int take_start(struct consume *c)
     return CLI_OK;
 }
 
+static int take_end(struct consume *c)
+{
+    const char *text = c->args->records.to_timestamp;
+    if (text != NULL && !cli_read_time("--to-timestamp", text, &c->end_ms))
+        return CLI_USAGE;
+    if (text == NULL || c->start.kind != CLI_START_TIMESTAMP || c->start.value < c->end_ms)
+        return CLI_OK;
+    cli_error("--to-timestamp must be later than --from-timestamp");
+    return CLI_USAGE;
+}
+
+static int take_search(struct consume *c)
+{
+    const struct cli_records_options *o = &c->args->records;
+    if (o->search == NULL && (o->search_in != NULL || o->match != NULL)) {
+        cli_error("--search-in and --match need --search TEXT");
+        return CLI_USAGE;
+    }
+    if (o->search == NULL)
+        return CLI_OK;
+    if (o->group != NULL && !c->args->dry_run) {
+        cli_error("with --group, a search would commit the records that it leaves out. Add "
+                  "--dry-run to search from the group's offsets");
+        return CLI_USAGE;
+    }
+    c->decoder = cli_decoder_new(c->args, c->args->timeout_ms);
+    c->filter = cli_filter_new(o->search, o->search_in, o->match != NULL ? o->match : "ignore-case",
+                               c->decoder);
+    return c->filter != NULL ? CLI_OK : CLI_USAGE;
+}
+
+static void end_search(struct consume *c)
+{
+    json_t *undecoded = c->filter != NULL ? cli_filter_undecoded_json(c->filter) : NULL;
+    long long count = cli_json_number(undecoded, "count");
+    if (count > 0 && !c->args->quiet)
+        cli_error("warning: %lld record%s could not be decoded, and may match too: %s", count,
+                  CLI_PLURAL(count), cli_json_text(undecoded, "error"));
+    json_decref(undecoded);
+    c->filter = cli_filter_free(c->filter);
+    c->decoder = cli_decoder_free(c->decoder);
+}
+
 static int take_options(struct consume *c)
 {
     const struct cli_args *args = c->args;
     for (size_t i = 0; args->records.group != NULL && i < args->operands_count; i++) {
-        if (partitions_of(c, i) == NULL)
+        if (partitions_of(c, i) == NULL || args->dry_run)
             continue;
         cli_error("TOPIC:P or --partition cannot be used with --group, because the group assigns "
                   "the partitions");
@@ -374,7 +424,9 @@ static int take_options(struct consume *c)
         return CLI_USAGE;
     }
     c->format = cli_format_new(args->records.format != NULL ? args->records.format : "%v\\n");
-    return c->format == NULL ? CLI_USAGE : take_start(c);
+    int code = c->format == NULL ? CLI_USAGE : take_start(c);
+    code = code == CLI_OK ? take_end(c) : code;
+    return code == CLI_OK ? take_search(c) : code;
 }
 
 static void start(struct consume *c)
@@ -398,14 +450,17 @@ static void start(struct consume *c)
     }
     for (size_t i = 0; i < c->args->operands_count; i++)
         c->topics[i] = cli_wire_topic(c->wire, c->args->operands[i]);
-    const struct cli_consumer_options co = {.loop = &c->loop,
-                                            .wire = c->wire,
-                                            .on_record = on_record,
-                                            .on_error = on_error,
-                                            .on_gap = on_gap,
-                                            .on_stall = on_stall,
-                                            .read_committed = c->args->records.read_committed,
-                                            .arg = c};
+    const struct cli_consumer_options co = {
+        .loop = &c->loop,
+        .wire = c->wire,
+        .on_record = on_record,
+        .on_error = on_error,
+        .on_gap = on_gap,
+        .on_stall = on_stall,
+        .read_committed = c->args->records.read_committed,
+        .records_max = c->args->records.partition_limit,
+        .end_ms = c->args->records.to_timestamp != NULL ? &c->end_ms : NULL,
+        .arg = c};
     c->consumer = cli_consumer_new(&co);
     const struct cli_membership_options go = {.loop = &c->loop,
                                               .wire = c->wire,
@@ -463,6 +518,7 @@ int cli_consume_with(const struct cli_args *args, const struct cli_consume_style
         (void)cli_decoding_free(c.decoding);
         cli_loop_release(&c.loop);
     }
+    end_search(&c);
     (void)cli_format_free(c.format);
     cli_group_release(&c.peeked);
     kb_arena_release(&c.arena);
@@ -476,6 +532,8 @@ int cli_consume(const struct cli_args *args)
     const char *lists[CLI_OPERANDS_MAX] = {0};
     const struct cli_consume_style style = {.partitions = lists, .idle_ms = -1};
     bool valid = true;
+    plain.records.stop_at_end |= args->records.to_timestamp != NULL ||
+                                 args->records.partition_limit > 0;
     for (size_t i = 0; valid && i < args->operands_count; i++) {
         plain.operands[i] = names[i] = cli_split_topic(args, args->operands[i], &lists[i]);
         valid = names[i] != NULL;

@@ -285,7 +285,7 @@ static json_t *topic_json(const struct topic *t)
     struct kb_buf text = {0};
     bool known = t->described && t->unknown_partitions == 0;
     bool estimated = t->cleanup.retention_bytes >= 0 && !t->cleanup.compacts;
-    cli_escape_controls(t->metadata->name, &text);
+    kw_escape_controls(t->metadata->name, &text);
     kb_buf_append_str(&text, " loses ");
     if (t->deleted > 0)
         kb_buf_printf(&text, "%s %" PRIu64 " of %" PRIu64 " records%s",
@@ -375,8 +375,7 @@ json_t *cli_deletions_plan(struct cli_client *c, struct kb_arena *arena,
 void cli_deletions_print(const json_t *plan, FILE *out)
 {
     for (size_t i = 0; i < json_array_size(plan); i++)
-        (void)fprintf(out, "%s\n",
-                      json_string_value(json_object_get(json_array_get(plan, i), "text")));
+        cli_print(out, "%s\n", json_string_value(json_object_get(json_array_get(plan, i), "text")));
     if (json_array_size(plan) == 0)
         (void)fprintf(out, "This deletes no records now.\n");
 }

@@ -53,7 +53,7 @@ static void print_list(const struct cli_args *args, const struct cli_cluster *c,
                        const struct cli_node *only)
 {
     static const struct cli_column columns[] = {{">NODE", "node_id"},
-                                                {"PATH", "path", cli_cell_escaped, .absent = "?"},
+                                                {"PATH", "path", .absent = "?"},
                                                 {"STATE"},
                                                 {">REPLICAS", "replicas"},
                                                 {">LEADERS", "leaders"},

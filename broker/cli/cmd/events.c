@@ -31,7 +31,7 @@ static void describe(const Kvorum__StatusEvent *e, struct kb_buf *ret)
 static void print_header(const struct cli_args *args)
 {
     if (!args->json && !args->no_headers)
-        (void)fprintf(args->out, "%-24s  SEEN-BY  %-13s  DETAILS\n", "TIME", "EVENT");
+        cli_print(args->out, "%-24s  SEEN-BY  %-13s  DETAILS\n", "TIME", "EVENT");
 }
 
 static void print_row(const struct cli_args *args, int32_t seen_by, const Kvorum__StatusEvent *e)
@@ -39,9 +39,9 @@ static void print_row(const struct cli_args *args, int32_t seen_by, const Kvorum
     struct kb_buf raw = {0};
     struct kb_buf text = {0};
     describe(e, &raw);
-    cli_escape_controls((struct kw_str){(const char *)raw.data, (int32_t)raw.size}, &text);
-    (void)fprintf(args->out, "%s  %7d  %.*s\n", CLI_TIME_TEXT(e->wall_ms), seen_by, (int)text.size,
-                  (const char *)text.data);
+    kw_escape_controls((struct kw_str){(const char *)raw.data, (int32_t)raw.size}, &text);
+    cli_print(args->out, "%s  %7d  %.*s\n", CLI_TIME_TEXT(e->wall_ms), seen_by, (int)text.size,
+              (const char *)text.data);
     kb_buf_release(&raw);
     kb_buf_release(&text);
 }

@@ -123,8 +123,8 @@ static void print_finalized(const struct cli_args *args,
         cli_row_add(list, "{s:o, s:i}", "name", cli_str_json(u->feature),
                     args->dry_run ? "planned" : "finalized", u->max_version_level);
         if (!args->json)
-            (void)fprintf(args->out, "%s %.*s=%d\n", args->dry_run ? "would finalize" : "finalized",
-                          CLI_STR(u->feature), u->max_version_level);
+            cli_print(args->out, "%s %.*s=%d\n", args->dry_run ? "would finalize" : "finalized",
+                      CLI_STR(u->feature), u->max_version_level);
     }
     if (args->json)
         cli_json_print(args, json_pack("{s:O}", "features", list));

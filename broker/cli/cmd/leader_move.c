@@ -52,14 +52,13 @@ static int make_plan(struct cli_client *c, struct kb_arena *arena, struct move *
     const struct kw_metadata_response_partition *p = find(c, m);
     const char *topic = m->topic.data;
     if (!has(p->replica_nodes, p->replica_nodes_count, m->to)) {
-        cli_error("%s: node %d has no replica of %s-%d. See: kvorum topic describe %s", FAILURE,
-                  m->to, topic, m->partition, topic);
+        cli_error("%s: node %d has no replica of %s-%d. See: %s", FAILURE, m->to, topic,
+                  m->partition, KW_COMMAND("kvorum topic describe %s", topic));
         return CLI_NOT_FOUND;
     }
     if (!has(p->isr_nodes, p->isr_nodes_count, m->to)) {
-        cli_error("%s: node %d is not in the ISR of %s-%d. Wait until it is; see: kvorum topic "
-                  "describe %s",
-                  FAILURE, m->to, topic, m->partition, topic);
+        cli_error("%s: node %d is not in the ISR of %s-%d. Wait until it is; see: %s", FAILURE,
+                  m->to, topic, m->partition, KW_COMMAND("kvorum topic describe %s", topic));
         return CLI_FAILED;
     }
     /* A new order of the replicas would replace the target of a reassignment. */
@@ -67,9 +66,8 @@ static int make_plan(struct cli_client *c, struct kb_arena *arena, struct move *
     if (p->isr_nodes_count < p->replica_nodes_count &&
         (moving.response == NULL || moving.response->error_code != KW_NONE ||
          cli_moving_find(moving, m->topic, m->partition)->replicas_count > 0)) {
-        cli_error("%s: replicas of %s-%d may be moving. Wait until all are in sync; see: kvorum "
-                  "topic describe %s",
-                  FAILURE, topic, m->partition, topic);
+        cli_error("%s: replicas of %s-%d may be moving. Wait until all are in sync; see: %s",
+                  FAILURE, topic, m->partition, KW_COMMAND("kvorum topic describe %s", topic));
         return CLI_FAILED;
     }
     m->from = p->leader_id;
@@ -145,9 +143,9 @@ static int await_leader(struct cli_client *c, const struct move *m)
         if (p != NULL && p->leader_id == m->to)
             return CLI_OK;
     } while (cli_client_pause(c));
-    cli_error("node %d is the preferred leader of %s-%d now, but does not lead it yet. See: kvorum "
-              "topic describe %s",
-              m->to, m->topic.data, m->partition, m->topic.data);
+    cli_error("node %d is the preferred leader of %s-%d now, but does not lead it yet. See: %s",
+              m->to, m->topic.data, m->partition,
+              KW_COMMAND("kvorum topic describe %s", m->topic.data));
     return CLI_TIMEOUT;
 }
 

@@ -152,7 +152,7 @@ static void add_row(const struct cli_args *args, json_t *list, const struct cli_
         if (p->values[i] == NULL)
             continue;
         kb_buf_printf(&text, "%s%s=", text.size > 0 ? " " : "", cli_profile_key(i));
-        cli_escape_controls(kw_str_of(p->values[i]), &text);
+        kw_escape_controls(kw_str_of(p->values[i]), &text);
         (void)json_object_set_new(options, cli_profile_key(i), cli_text_json(p->values[i]));
     }
     kb_buf_printf(&text, "%s", has_password ? " (saved password)" : text.size == 0 ? "-" : "");

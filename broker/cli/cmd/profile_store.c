@@ -103,6 +103,14 @@ static bool is_name(const char *name)
     return size > 0 && size <= NAME_BYTES_MAX && name[size] == '\0';
 }
 
+bool cli_profile_can_have(const char *name)
+{
+    char *path = config_path(PROFILES);
+    bool can = path != NULL && is_name(name);
+    (void)kb_free(path);
+    return can;
+}
+
 /* A new string, or NULL after a message. */
 static char *profile_path(const char *name)
 {

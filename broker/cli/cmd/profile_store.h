@@ -26,6 +26,8 @@ bool cli_profile_is_path(size_t value);
 /* CLI_USAGE if the values are incomplete or contradict each other. `where` starts the message. */
 int cli_profile_check(const struct cli_profile *p, const char *where);
 
+/* Whether the name is valid, and there is a home directory for it. Prints nothing. */
+bool cli_profile_can_have(const char *name);
 /* CLI_NOT_FOUND if there is no such profile; CLI_USAGE for a bad name or file. */
 int cli_profile_read(const char *name, struct cli_profile *ret);
 /* Atomically, with mode 0600. A dry run of these two only checks. */

@@ -170,7 +170,7 @@ static json_t *view_json(const struct cli_node *n, uint64_t newest)
     (void)json_object_set_new(o, "up", json_boolean(cli_node_is_up(n)));
     (void)json_object_set_new(o, "voter", json_boolean(n->voter));
     if (s == NULL) {
-        if (!n->indirect)
+        if (!n->indirect || cli_node_is_out_of_reach(n))
             (void)json_object_set_new(o, "error", json_string(cli_node_down_reason(n)));
         return o;
     }
@@ -228,7 +228,7 @@ static void add_view(const struct cli_args *args, const struct cli_cluster *c, j
         cli_row_cell(args, row, "ROLE", "%s",
                      n->id == c->controller_id ? "leader" : cli_node_role(c, n));
     } else if (n->status == NULL) {
-        cli_row_cell(args, row, "ROLE", "%s", n->address_of >= 0 ? cli_node_state(n) : "DOWN");
+        cli_row_cell(args, row, "ROLE", "DOWN");
         cli_row_color(args, row, CLI_RED);
     } else if (n->status->leader_id < 0) {
         cli_row_cell(args, row, "LEADER", "none");
@@ -252,8 +252,8 @@ static void print_table(const struct cli_args *args, const struct cli_cluster *c
                                                 {NULL}};
     struct summary s = summarize(c);
     json_t *rows = json_array();
-    (void)fprintf(args->out, "cluster %s  ",
-                  c->best->cluster_id != NULL ? c->best->cluster_id : "(not formed yet)");
+    cli_print(args->out, "cluster %s  ",
+              c->best->cluster_id != NULL ? c->best->cluster_id : "(not formed yet)");
     if (s.leader_id >= 0 && s.follower_lag < 0)
         (void)fprintf(args->out, "leader: node %d (term %" PRIu64 ")\n", s.leader_id,
                       s.leader_epoch);
@@ -267,10 +267,15 @@ static void print_table(const struct cli_args *args, const struct cli_cluster *c
     for (size_t i = 0; i < c->nodes_count; i++)
         add_view(args, c, rows, &c->nodes[i]);
     cli_rows_print(args, rows, columns);
+    json_t *warnings = json_array();
+    cli_reach_warnings(c, warnings);
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        cli_say(args, "warning: %s", json_string_value(json_array_get(warnings, i)));
+    json_decref(warnings);
     if (!c->changes) {
         struct kb_buf text = {0};
         cli_words_no_quorum(c, &text);
-        (void)fprintf(args->out, "%.*s\n", (int)text.size, (const char *)text.data);
+        cli_print(args->out, "%.*s\n", (int)text.size, (const char *)text.data);
         kb_buf_release(&text);
     }
 }

@@ -19,15 +19,18 @@ void cli_status_print_stopped(const struct cli_cluster *c, const char *indent, F
     json_decref(problems);
     for (size_t i = 0; i < c->nodes_count && !advised; i++) {
         const struct cli_node *n = &c->nodes[i];
-        if (cli_node_is_up(n) || n->result != -ECONNREFUSED || n->host == NULL || n->foreign ||
-            n->address_of >= 0)
+        if (cli_node_is_up(n) || n->foreign || n->host == NULL)
             continue;
-        bool rejoin = c->best != NULL && cli_predates_recovery(c->best, n->id);
-        (void)fprintf(out, "%snothing listens at %s:%u. %s node %d\n", indent, n->host, n->port,
-                      rejoin ? "If it has its data, run `kvorum quorum rejoin --config FILE` "
-                               "there. Then start"
-                             : "Start",
-                      n->id);
+        if (n->result == -ECONNREFUSED)
+            cli_print(out, "%snothing listens at %s:%u.", indent, n->host, n->port);
+        else
+            cli_print(out, "%sthe other nodes do not hear from node %d.", indent, n->id);
+        cli_print(
+            out, " %s node %d%s\n",
+            cli_predates_recovery(c->best, n->id)
+                ? "If it has its data, run `kvorum quorum rejoin --config FILE` there. Then start"
+                : "Start",
+            n->id, n->result == -ECONNREFUSED ? "" : ", or check its machine and network");
     }
 }
 
@@ -60,6 +63,14 @@ static void print_node(const struct cli_args *args, const struct cli_cluster *c,
     char seen[32] = "now";
     const Kvorum__StatusResponse *s = n->status;
     const char *kind = n->controller_only ? " (controller only)" : n->cordoned ? " (cordoned)" : "";
+    if (cli_node_is_out_of_reach(n)) {
+        cli_table_row(
+            t, "%d\t%s\t%s\t-\t-\t-\t%zu\t%zu/%zu\t-\t-\t%s:%u\tby its peers (from here: %s)%s",
+            n->id, cli_node_state(n), cli_node_role(c, n), n->leaders, n->in_isr, n->assigned,
+            n->host, n->port, cli_node_absence_text(n), kind);
+        cli_table_color(args, t, CLI_YELLOW);
+        return;
+    }
     if (n->indirect || cli_node_denies(n)) {
         cli_table_row(t, "%d\t%s\t%s\t-\t-\t-\t-\t-\t-\t-\t%s:%u\t%s%s", n->id, cli_node_state(n),
                       cli_node_role(c, n), n->host != NULL ? n->host : "?", n->port,
@@ -95,13 +106,15 @@ static void print_counts(const struct cli_args *args, const struct cli_cluster *
     (void)fprintf(args->out, "under-replicated: %zu", c->under_replicated);
     for (size_t i = 0; i < c->nodes_count; i++) {
         const struct cli_node *n = &c->nodes[i];
-        if (n->in_isr == n->assigned && (cli_node_serves(n) || n->assigned == 0))
+        if (n->in_isr == n->assigned && (cli_node_is_in_service(n) || n->assigned == 0))
             continue;
-        (void)fprintf(args->out, "%s%d", before, n->id);
+        cli_print(args->out, "%s%d", before, n->id);
         before = ", ";
     }
-    (void)fprintf(args->out, "%s   below min ISR: %zu   leaderless: %zu\n",
-                  before[0] == ',' ? ")" : "", c->under_min_isr, c->leaderless);
+    cli_print(args->out, "%s   below min ISR: %zu   leaderless: %zu\n", before[0] == ',' ? ")" : "",
+              c->under_min_isr, c->leaderless);
+    if (c->refusing > 0)
+        (void)fprintf(args->out, "partitions that refuse writes: %zu\n", c->refusing);
     if (c->moving > 0)
         (void)fprintf(args->out, "partitions moving: %zu (see: kvorum topic describe)\n",
                       c->moving);
@@ -112,7 +125,7 @@ static void print_mirrors(const struct cli_args *args, const struct cli_cluster 
     for (size_t i = 0; c->mirrors != NULL && i < c->mirrors->n_mirrors; i++) {
         struct kb_buf text = {0};
         cli_words_mirror(c->mirrors->mirrors[i], &text);
-        (void)fprintf(args->out, "%.*s\n", (int)text.size, (const char *)text.data);
+        cli_print(args->out, "%.*s\n", (int)text.size, (const char *)text.data);
         kb_buf_release(&text);
     }
 }
@@ -125,8 +138,8 @@ static void print_table(const struct cli_args *args, const struct cli_cluster *c
     static const char *const words[] = {"● HEALTHY", "● DEGRADED", "● UNAVAILABLE"};
     static const enum cli_color colors[] = {CLI_GREEN, CLI_YELLOW, CLI_RED};
     struct libscols_table *t = cli_table_new(args, columns);
-    (void)fprintf(args->out, "cluster %s  ",
-                  c->best->cluster_id != NULL ? c->best->cluster_id : "(not formed yet)");
+    cli_print(args->out, "cluster %s  ",
+              c->best->cluster_id != NULL ? c->best->cluster_id : "(not formed yet)");
     cli_print_colored(args, colors[c->verdict], words[c->verdict]);
     (void)fprintf(args->out, "  %zu of %zu nodes up · ", c->nodes_up, c->nodes_count);
     if (c->controller_id >= 0)
@@ -148,12 +161,12 @@ static void print_table(const struct cli_args *args, const struct cli_cluster *c
     cli_status_print_stopped(c, "", args->out);
     json_t *problems = cli_words_problems(c);
     for (size_t i = 0; i < json_array_size(problems); i++)
-        (void)fprintf(args->out, "%s\n", json_string_value(json_array_get(problems, i)));
+        cli_print(args->out, "%s\n", json_string_value(json_array_get(problems, i)));
     json_decref(problems);
     json_t *warnings = cli_cluster_warnings(c);
     cli_reach_check_advertised(c, warnings);
     for (size_t i = 0; i < json_array_size(warnings); i++)
-        (void)fprintf(args->out, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
+        cli_print(args->out, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
     json_decref(warnings);
     cli_versions_print(c, args->out);
     if (c->changes)

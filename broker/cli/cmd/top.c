@@ -2,10 +2,11 @@
 #include <stdlib.h>
 
 #include "broker/cli/cmd/cmd.h"
-#include "broker/admin/report/cluster.h"
+#include "broker/admin/client/security.h"
+#include "broker/admin/report/clients.h"
 #include "proto/base/histogram.h"
 
-enum { TOPIC_ROWS_MAX = 10 };
+enum { TOPIC_ROWS_MAX = 10, CLIENT_ROWS_MAX = 5 };
 
 /* Two responses of one process, both with metrics. */
 struct span {
@@ -212,6 +213,26 @@ static void print_topics(const struct cli_args *args, const json_t *topics)
         (void)fprintf(args->out, "and %zu more; -o json lists all\n", count - TOPIC_ROWS_MAX);
 }
 
+static json_t *busiest_clients(const struct cli_args *args, const struct cli_cluster *c)
+{
+    const struct cli_client_query query = {.limit = CLIENT_ROWS_MAX};
+    struct cli_client_nodes nodes;
+    cli_client_nodes_of(args, c, &nodes);
+    json_t *report = cli_clients_report(&nodes, &query,
+                                        (int64_t)cli_security_node_timeout_ms(args->security));
+    cli_client_nodes_release(&nodes);
+    return report;
+}
+
+static void print_clients(const struct cli_args *args, const json_t *report)
+{
+    const json_t *warnings = json_object_get(report, "warnings");
+    (void)fputc('\n', args->out);
+    cli_clients_print(args, json_object_get(report, "clients"), args->out);
+    for (size_t i = 0; i < json_array_size(warnings); i++)
+        cli_say(args, "%s", json_string_value(json_array_get(warnings, i)));
+}
+
 static void print_report(const struct cli_args *args, const struct cli_cluster *before,
                          const struct cli_cluster *c)
 {
@@ -226,10 +247,13 @@ static void print_report(const struct cli_args *args, const struct cli_cluster *
         (void)json_array_append_new(nodes, node_json(c, &c->nodes[i], &s));
     }
     json_t *topics = rank_topics(by_name);
+    json_t *clients = busiest_clients(args, c);
     if (args->json) {
-        cli_json_print(args,
-                       json_pack("{s:I, s:o?, s:O, s:O}", "wall_ms", (json_int_t)cli_wall_ms(),
-                                 "cluster", cli_cluster_json(c), "nodes", nodes, "topics", topics));
+        cli_json_print(args, json_pack("{s:I, s:o?, s:O, s:O, s:O, s:O}", "wall_ms",
+                                       (json_int_t)cli_wall_ms(), "cluster", cli_cluster_json(c),
+                                       "nodes", nodes, "topics", topics, "clients",
+                                       json_object_get(clients, "clients"), "clients_complete",
+                                       json_object_get(clients, "complete")));
     } else {
         cli_print_colored(args, colors[c->verdict], cli_verdict_name(c->verdict));
         (void)fprintf(
@@ -238,9 +262,11 @@ static void print_report(const struct cli_args *args, const struct cli_cluster *
             c->nodes_up, c->nodes_count, c->partitions, c->leaderless, c->under_replicated);
         print_nodes(args, nodes);
         print_topics(args, topics);
+        print_clients(args, clients);
     }
     json_decref(nodes);
     json_decref(topics);
+    json_decref(clients);
     json_decref(by_name);
 }
 

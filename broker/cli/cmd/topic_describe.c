@@ -324,8 +324,8 @@ static void print_configs(const struct cli_args *args, const struct topic *t)
     for (int32_t i = 0; t->configs != NULL && i < t->configs->configs_count; i++) {
         const struct kw_describe_configs_response_config *w = &t->configs->configs[i];
         if (!cli_config_is_default(w))
-            (void)fprintf(args->out, "  %.*s = %.*s  (%s)\n", CLI_STR(w->name), CLI_STR(w->value),
-                          cli_config_source(w));
+            cli_print(args->out, "  %.*s = %.*s  (%s)\n", CLI_STR(w->name), CLI_STR(w->value),
+                      cli_config_source(w));
     }
 }
 
@@ -333,29 +333,29 @@ static void print_mirror(const struct cli_args *args, const json_t *mirror)
 {
     const char *name = json_string_value(json_object_get(mirror, "name"));
     if (name != NULL)
-        (void)fprintf(args->out,
-                      "  read-only copy of mirror %s (%s). See: kvorum mirror status %s\n", name,
-                      json_string_value(json_object_get(mirror, "state")), name);
+        cli_print(args->out, "  read-only copy of mirror %s (%s). See: %s\n", name,
+                  json_string_value(json_object_get(mirror, "state")),
+                  KW_COMMAND("kvorum mirror status %s", name));
 }
 
 static void print_heading(const struct cli_args *args, const struct topic *t)
 {
     char id[KB_UUID_TEXT_SIZE];
     kb_uuid_format(&t->meta->topic_id, id);
-    (void)fprintf(args->out, "topic %.*s  %d partition%s", CLI_STR(t->meta->name),
-                  t->meta->partitions_count, CLI_PLURAL(t->meta->partitions_count));
+    cli_print(args->out, "topic %.*s  %d partition%s", CLI_STR(t->meta->name),
+              t->meta->partitions_count, CLI_PLURAL(t->meta->partitions_count));
     if (t->meta->partitions_count > 0)
         (void)fprintf(args->out, "  replication factor %d",
                       cli_moving_factor(t->moving, t->meta->name, &t->meta->partitions[0]));
     if (t->count > 0 && t->partitions[0].min_isr > 0)
         (void)fprintf(args->out, "  min ISR %d", t->partitions[0].min_isr);
     if (t->size_bytes >= 0) {
-        (void)fprintf(args->out, "  size %s", CLI_BYTES_TEXT((uint64_t)t->size_bytes));
+        cli_print(args->out, "  size %s", CLI_BYTES_TEXT((uint64_t)t->size_bytes));
     }
     if (t->remote_bytes >= 0) {
-        (void)fprintf(args->out, "  remote %s", CLI_BYTES_TEXT((uint64_t)t->remote_bytes));
+        cli_print(args->out, "  remote %s", CLI_BYTES_TEXT((uint64_t)t->remote_bytes));
     }
-    (void)fprintf(args->out, "  id %s%s\n", id, t->meta->is_internal ? "  internal" : "");
+    cli_print(args->out, "  id %s%s\n", id, t->meta->is_internal ? "  internal" : "");
 }
 
 static void print_topic(const struct cli_args *args, struct cli_cluster *cluster,

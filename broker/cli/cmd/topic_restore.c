@@ -76,10 +76,10 @@ static void print_heading(const struct restore *r)
 {
     char size[16];
     cli_bytes_text(cli_trash_size(&r->trash, r->topic), size);
-    (void)fprintf(r->c->args->out,
-                  "\"%s\" was deleted at %s. It has %zu partition%s, and %s in the trash.\n",
-                  r->topic->name, CLI_TIME_TEXT(r->topic->deleted_ms), r->topic->n_partitions,
-                  r->topic->n_partitions == 1 ? "" : "s", size);
+    cli_print(r->c->args->out,
+              "\"%s\" was deleted at %s. It has %zu partition%s, and %s in the trash.\n",
+              r->topic->name, CLI_TIME_TEXT(r->topic->deleted_ms), r->topic->n_partitions,
+              r->topic->n_partitions == 1 ? "" : "s", size);
 }
 
 static void print_replicas(const struct restore *r)
@@ -241,8 +241,10 @@ static const char *id_text(struct kb_arena *arena, const Kvorum__TrashTopic *t)
 static const char *command_for(const struct restore *r, const Kvorum__TrashTopic *t)
 {
     const char *as = r->c->args->as;
-    return kb_arena_printf(r->arena, "kvorum topic restore %s%s%s", id_text(r->arena, t),
-                           as != NULL ? " --as " : "", as != NULL ? as : "");
+    const char *id = id_text(r->arena, t);
+    return kb_arena_printf(r->arena, "%s",
+                           as != NULL ? KW_COMMAND("kvorum topic restore %s --as %s", id, as)
+                                      : KW_COMMAND("kvorum topic restore %s", id));
 }
 
 /* The latest is often an empty topic that a client created after the deletion. */
@@ -256,9 +258,9 @@ static int refuse_ambiguous(const struct restore *r, const char *operand)
         if (!cli_trash_matches(t, operand))
             continue;
         cli_bytes_text(cli_trash_size(&r->trash, t), size);
-        (void)fprintf(stderr, "  %s   # deleted at %s, %zu partition%s, %s\n", command_for(r, t),
-                      CLI_TIME_TEXT(t->deleted_ms), t->n_partitions,
-                      t->n_partitions == 1 ? "" : "s", size);
+        cli_print(stderr, "  %s   # deleted at %s, %zu partition%s, %s\n", command_for(r, t),
+                  CLI_TIME_TEXT(t->deleted_ms), t->n_partitions, t->n_partitions == 1 ? "" : "s",
+                  size);
     }
     return CLI_FAILED;
 }
@@ -286,9 +288,10 @@ int cli_topic_restore(struct cli_client *c, struct kb_arena *arena)
         return refuse_ambiguous(&r, operand);
     if (live != NULL) {
         cli_error("cannot restore \"%s\": a topic \"%s\" exists, which a client may have created. "
-                  "Choose another name with `kvorum topic restore %s --as NAME`, or delete that "
-                  "topic and then run: %s",
-                  r.topic->name, r.name, id_text(arena, r.topic), command_for(&r, r.topic));
+                  "Choose another name with `%s`, or delete that topic and then run: %s",
+                  r.topic->name, r.name,
+                  KW_COMMAND("kvorum topic restore %s --as NAME", id_text(arena, r.topic)),
+                  command_for(&r, r.topic));
         return CLI_FAILED;
     }
     json_t *plan = show_plan(&r);

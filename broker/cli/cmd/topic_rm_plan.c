@@ -96,7 +96,7 @@ static void describe_groups(const json_t *names, struct kb_buf *text)
         kb_buf_printf(text, "; %s", count == 1 ? "group" : "groups");
     for (size_t i = 0; i < count && i < GROUPS_NAMED_MAX; i++) {
         kb_buf_append_str(text, i > 0 ? ", " : " ");
-        cli_escape_controls(kw_str_of(json_string_value(json_array_get(names, i))), text);
+        kw_escape_controls(kw_str_of(json_string_value(json_array_get(names, i))), text);
     }
     if (count > GROUPS_NAMED_MAX)
         kb_buf_printf(text, " and %zu more", count - GROUPS_NAMED_MAX);

@@ -303,10 +303,10 @@ static void print_effects(const struct cli_args *args, json_t *topics, const jso
     for (void *it = json_object_iter(topics); it != NULL; it = json_object_iter_next(topics, it)) {
         int64_t has = json_integer_value(json_object_iter_value(it));
         if (args->topic.partitions > has)
-            (void)fprintf(stderr,
-                          "%s grows from %" PRId64 " to %" PRId64
-                          " partitions, which changes the partition of most keys.\n",
-                          json_object_iter_key(it), has, args->topic.partitions);
+            cli_print(stderr,
+                      "%s grows from %" PRId64 " to %" PRId64
+                      " partitions, which changes the partition of most keys.\n",
+                      json_object_iter_key(it), has, args->topic.partitions);
     }
     if (json_array_size(deletions) > 0 || (args->dry_run && args->configs_count > 0))
         cli_deletions_print(deletions, stderr);
@@ -543,7 +543,7 @@ static int plan_and_ask(struct cli_client *c, struct kb_arena *arena)
     else if (args->json)
         cli_json_print(args, json_pack("{s:O}", "plan", plan));
     else
-        (void)fprintf(args->out, "%s\n", text);
+        cli_print(args->out, "%s\n", text);
     json_decref(plan);
     (void)kb_free(text);
     return r;

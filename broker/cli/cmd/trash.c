@@ -118,7 +118,7 @@ static int rm(struct cli_client *c, struct kb_arena *arena)
     if (r == CLI_OK && args->json)
         print_list(args, &s, erases ? "erased" : "planned");
     else if (r == CLI_OK && erases)
-        (void)fprintf(args->out, "erased %zu topic%s\n", s.count, s.count == 1 ? "" : "s");
+        cli_print(args->out, "erased %zu topic%s\n", s.count, s.count == 1 ? "" : "s");
     return r;
 }
 

@@ -5,12 +5,11 @@
 
 int cli_txn_ls(struct cli_client *c, struct kb_arena *arena)
 {
-    static const struct cli_column columns[] = {
-        {"TRANSACTIONAL-ID", "transactional_id", cli_cell_escaped},
-        {"STATE", "state"},
-        {">PRODUCER-ID", "producer_id"},
-        {">COORDINATOR", "coordinator_id"},
-        {NULL}};
+    static const struct cli_column columns[] = {{"TRANSACTIONAL-ID", "transactional_id"},
+                                                {"STATE", "state"},
+                                                {">PRODUCER-ID", "producer_id"},
+                                                {">COORDINATOR", "coordinator_id"},
+                                                {NULL}};
     struct cli_listed_txn *txns = NULL;
     size_t count = 0;
     int r = cli_txns_list(c, arena, -1, &txns, &count);
@@ -54,16 +53,15 @@ static void add_description(const struct cli_txn *txn, json_t *list)
 
 static int describe(struct cli_client *c, struct kb_arena *arena)
 {
-    static const struct cli_column columns[] = {
-        {"TRANSACTIONAL-ID", "transactional_id", cli_cell_escaped},
-        {"STATE", "state"},
-        {">PRODUCER-ID", "producer_id"},
-        {">EPOCH", "producer_epoch"},
-        {">COORDINATOR", "coordinator_id"},
-        {">TIMEOUT-MS", "timeout_ms"},
-        {"STARTED", "start_time_ms", cli_cell_time},
-        {"PARTITIONS", "partitions", partition_cell},
-        {NULL}};
+    static const struct cli_column columns[] = {{"TRANSACTIONAL-ID", "transactional_id"},
+                                                {"STATE", "state"},
+                                                {">PRODUCER-ID", "producer_id"},
+                                                {">EPOCH", "producer_epoch"},
+                                                {">COORDINATOR", "coordinator_id"},
+                                                {">TIMEOUT-MS", "timeout_ms"},
+                                                {"STARTED", "start_time_ms", cli_cell_time},
+                                                {"PARTITIONS", "partitions", partition_cell},
+                                                {NULL}};
     json_t *list = json_array();
     int first = CLI_OK;
     for (size_t i = 0; i < c->args->operands_count; i++) {
@@ -81,7 +79,7 @@ static int describe(struct cli_client *c, struct kb_arena *arena)
 static int abort_by_id(struct cli_client *c, struct kb_arena *arena)
 {
     static const struct cli_column columns[] = {
-        {"TRANSACTIONAL-ID", "transactional_id", cli_cell_escaped}, {"STATUS", "status"}, {NULL}};
+        {"TRANSACTIONAL-ID", "transactional_id"}, {"STATUS", "status"}, {NULL}};
     json_t *list = json_array();
     const char *done = c->args->dry_run ? "planned" : "fenced";
     int first = CLI_OK;

@@ -262,15 +262,14 @@ static void scan_selected(void *arg, struct kw_str topic, int32_t partition)
     }
 }
 
-static const struct cli_column columns[] = {
-    {"TOPIC", "topic"},
-    {">PARTITION", "partition"},
-    {">FIRST-OFFSET", "first_offset"},
-    {">PRODUCER-ID", "producer_id"},
-    {">EPOCH", "producer_epoch"},
-    {"TRANSACTIONAL-ID", "transactional_id", cli_cell_escaped},
-    {"STATUS", "status"},
-    {NULL}};
+static const struct cli_column columns[] = {{"TOPIC", "topic"},
+                                            {">PARTITION", "partition"},
+                                            {">FIRST-OFFSET", "first_offset"},
+                                            {">PRODUCER-ID", "producer_id"},
+                                            {">EPOCH", "producer_epoch"},
+                                            {"TRANSACTIONAL-ID", "transactional_id"},
+                                            {"STATUS", "status"},
+                                            {NULL}};
 
 static int scan(struct cli_client *c, struct kb_arena *arena, bool aborts)
 {

@@ -4,7 +4,7 @@
 static json_t *escaped(struct kw_str text)
 {
     struct kb_buf out = {0};
-    cli_escape_controls(text, &out);
+    kw_escape_controls(text, &out);
     json_t *j = cli_str_json(
         out.size > 0 ? (struct kw_str){(const char *)out.data, (int32_t)out.size} : KW_STR(""));
     kb_buf_release(&out);

@@ -129,6 +129,7 @@ static int reset(struct cli_args *args, const char *const *names)
         {"GROUP", 15}, {"TOPIC", 15}, {"PARTITION", 10}, {"NEW-OFFSET", 0}};
     json_t *cells = json_array();
     int r = CLI_OK;
+    args->reset.needs_empty = true;
     for (; *names != NULL; names++) {
         json_t *result = NULL;
         args->operands[0] = *names;

@@ -13,6 +13,7 @@ struct cli_data_dir {
     json_t *recovery_points; /* from directory names to offsets */
     json_t *log_starts;
     uint64_t journal_id;
+    bool spans_rolls;
     struct kb_buf journal[LOG_JOURNAL_FILES_MAX];
     struct log_journal_entry *entries; /* by name, then position; they borrow from journal */
     size_t entries_count, entries_capacity;
@@ -116,6 +117,7 @@ static void load_journal(struct cli_verify *v, struct cli_data_dir *d)
         report_corrupt(v, d, LOG_JOURNAL_FILE,
                        "the file is corrupt, so any log may lack its latest records");
     d->journal_id = start.id;
+    d->spans_rolls = bytes.size == LOG_JOURNAL_START_BYTES;
     kb_buf_release(&bytes);
 }
 
@@ -178,6 +180,26 @@ struct cli_dump_patch *cli_data_dir_patches(struct cli_verify *v, const struct c
     }
     *ret_count = count;
     return patches;
+}
+
+bool cli_data_dir_spans_rolls(const struct cli_data_dir *d)
+{
+    return d->spans_rolls;
+}
+
+int64_t cli_data_dir_journaled_segment(struct cli_verify *v, const struct cli_data_dir *d,
+                                       const char *name, const struct log_journal_reach *reach)
+{
+    struct kb_view key = kb_view_str(name);
+    for (size_t i = first_entry(d, key);
+         i < d->entries_count && compare_names(d->entries[i].name, key) == 0; i++) {
+        const struct log_journal_entry *e = &d->entries[i];
+        if (e->position == 0 && e->base_offset > reach->newest &&
+            log_journal_reaches(reach, e->base_offset) &&
+            e->point.sequence >= load_fence(v, d, name))
+            return e->base_offset;
+    }
+    return -1;
 }
 
 /* ---- the directory ---- */

@@ -35,14 +35,14 @@ static void print_value(FILE *out, const char *name, const json_t *v)
         return;
     }
     if (json_is_string(v) && plain(json_string_value(v))) {
-        (void)fputs(json_string_value(v), out);
+        cli_print(out, "%s", json_string_value(v));
         return;
     }
     char *text = json_dumps(v, JSON_COMPACT | JSON_ENCODE_ANY);
     if (text != NULL && strlen(text) > TEXT_BYTES_MAX)
-        (void)fprintf(out, "%.*s…", TEXT_BYTES_MAX, text);
+        cli_print(out, "%.*s…", TEXT_BYTES_MAX, text);
     else
-        (void)fputs(text != NULL ? text : "?", out);
+        cli_print(out, "%s", text != NULL ? text : "?");
     free(text);
 }
 
@@ -55,7 +55,7 @@ static void print_line(FILE *out, json_t *line)
     {
         if (strcmp(name, "type") == 0 || json_is_null(v))
             continue;
-        (void)fprintf(out, " %s=", name);
+        cli_print(out, " %s=", name);
         print_value(out, name, v);
     }
     (void)fputc('\n', out);

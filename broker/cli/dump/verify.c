@@ -77,12 +77,12 @@ static int64_t next_segment(const struct listing *l, int from)
     return base;
 }
 
-static int64_t last_segment(const struct listing *l)
+static struct log_journal_reach reach_of(const struct cli_verify *v, const struct listing *l)
 {
-    int64_t base = -1;
+    struct log_journal_reach reach = log_journal_reach_of(cli_data_dir_spans_rolls(v->data));
     for (int i = 0; i < l->count; i++)
-        (void)log_segment_name_parse(l->entries[i]->d_name, ".log", &base);
-    return base;
+        log_journal_reach_note(&reach, l->entries[i]->d_name);
+    return reach;
 }
 
 /* ---- one log ---- */
@@ -130,25 +130,34 @@ static void check_files(struct cli_verify *v, const struct listing *l, const cha
     /* While compaction swaps segments, their names do not bound each other. */
     bool swapping = lists(l, ".swap");
     bool clean = cli_data_dir_is_clean(v->data);
-    int64_t newest = last_segment(l);
+    const struct log_journal_reach reach = reach_of(v, l);
+    int64_t journaled = cli_data_dir_journaled_segment(v, v->data, log, &reach);
+    size_t count = 0;
+    if (journaled >= 0) /* it has no file, so only the checksums of its entries are checked */
+        (void)kb_free(cli_data_dir_patches(v, v->data, log, journaled, &count));
     for (int i = 0; i < l->count; i++) {
         const char *name = l->entries[i]->d_name;
         struct cli_dump_context c = *shared;
         struct cli_dump_patch *patches = NULL;
         int64_t base = -1;
         if (!log_segment_name_parse(name, ".log", &base)) {
-            /* After a crash, a start rebuilds the newest segment's indexes. */
+            /* After a crash, a start rebuilds the newest indexes, and those of an unfinished roll.
+             */
             bool stale = !clean &&
                          (log_segment_name_parse(name, ".index", &base) ||
                           log_segment_name_parse(name, ".timeindex", &base)) &&
-                         (base == newest || swapping);
+                         (base == reach.newest || swapping ||
+                          (base == reach.previous && reach.snapshot < reach.newest));
             if (cli_dump_knows(name) && !ends_with(name, ".log") && !stale)
                 check_file(v, l->path, name, NULL);
             continue;
         }
-        if (base == newest) {
-            c.open = !clean;
+        if (log_journal_reaches(&reach, base))
             c.patches = patches = cli_data_dir_patches(v, v->data, log, base, &c.patches_count);
+        if (base == reach.newest && journaled >= 0) {
+            c.end_offset = journaled;
+        } else if (base == reach.newest) {
+            c.open = !clean;
         } else if (swapping) {
             c.synced = 0;
         } else {

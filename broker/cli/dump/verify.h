@@ -2,6 +2,7 @@
 #define CLI_VERIFY_H
 
 #include "broker/cli/dump/dump.h"
+#include "replication/log/journal/reach.h"
 
 /* `kvorum log dump --verify` on directories. It only reads. */
 
@@ -39,10 +40,14 @@ int64_t cli_data_dir_recovery_point(const struct cli_data_dir *d, const char *na
 int64_t cli_data_dir_log_start(const struct cli_data_dir *d, const char *name);
 /* Report the logs that a clean shutdown has listed but that are not there. */
 void cli_data_dir_check_complete(struct cli_verify *v, const struct cli_data_dir *d);
-/* What a start would copy from the journal into the newest segment of a log, and a problem for what
+/* What a start would copy from the journal into this segment of a log, and a problem for what
  * it could not. The caller frees the array, whose data is borrowed from d. */
 struct cli_dump_patch *cli_data_dir_patches(struct cli_verify *v, const struct cli_data_dir *d,
                                             const char *name, int64_t base_offset,
                                             size_t *ret_count);
+bool cli_data_dir_spans_rolls(const struct cli_data_dir *d);
+/* The base offset of a segment of this log that exists only in the journal, or -1. */
+int64_t cli_data_dir_journaled_segment(struct cli_verify *v, const struct cli_data_dir *d,
+                                       const char *name, const struct log_journal_reach *reach);
 
 #endif

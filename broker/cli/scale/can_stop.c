@@ -96,6 +96,8 @@ static json_t *verdict(const struct scale *s, const struct cli_cluster *c)
     add_reason(reasons, &e.offline, "lose the last in-sync replica");
     add_reason(reasons, &e.read_only, "be below min.insync.replicas");
     add_reason(reasons, &e.corrupt, "depend on a replica that is not repaired yet");
+    if (json_array_size(reasons) > 0) /* a replica that could not be checked does not count */
+        cli_reach_warnings(c, reasons);
     return json_pack("{s:b, s:I, s:I, s:I, s:o}", "can_stop", json_array_size(reasons) == 0,
                      "voters_left", (json_int_t)left, "leaderless", (json_int_t)e.offline.count,
                      "under_min_isr", (json_int_t)e.read_only.count, "reasons", reasons);
@@ -108,9 +110,9 @@ static void print_verdict(const struct cli_args *args, json_t *result)
         cli_json_print(args, json_incref(result));
         return;
     }
-    (void)fprintf(args->out, "%s to stop\n", json_array_size(reasons) == 0 ? "safe" : "not safe");
+    cli_print(args->out, "%s to stop\n", json_array_size(reasons) == 0 ? "safe" : "not safe");
     for (size_t i = 0; i < json_array_size(reasons); i++)
-        (void)fprintf(args->out, "  %s\n", json_string_value(json_array_get(reasons, i)));
+        cli_print(args->out, "  %s\n", json_string_value(json_array_get(reasons, i)));
 }
 
 /* A summary leaves most partitions unnamed, so it will not do if one of them is corrupt. */

@@ -61,10 +61,9 @@ static void select_partitions(void *arg, struct kw_str topic, int32_t index)
         p->selected = true;
     }
     if (!found && t->result == CLI_OK)
-        t->result =
-            scale_fail(s, CLI_NOT_FOUND,
-                       "node %d has no such replica of %.*s. See: kvorum topic describe %.*s", id,
-                       CLI_STR(topic), CLI_STR(topic));
+        t->result = scale_fail(s, CLI_NOT_FOUND, "node %d has no such replica of %.*s. See: %s", id,
+                               CLI_STR(topic),
+                               KW_COMMAND("kvorum topic describe %.*s", CLI_STR(topic)));
 }
 
 static int check_room(struct scale *s, const struct scale_directory *to)

@@ -132,10 +132,10 @@ static int request_topic_factor(struct scale *s, size_t first, int32_t factor)
     int r = lowers ? scale_configured_min_isr(s, topic, &min_isr) : CLI_OK;
     if (r == CLI_OK && factor < min_isr)
         return scale_fail(s, CLI_FAILED,
-                          "topic %.*s has min.insync.replicas=%" PRId64
-                          ". Lower that first: kvorum "
-                          "config set topic %.*s min.insync.replicas=%d",
-                          CLI_STR(topic), min_isr, CLI_STR(topic), factor);
+                          "topic %.*s has min.insync.replicas=%" PRId64 ". Lower that first: %s",
+                          CLI_STR(topic), min_isr,
+                          KW_COMMAND("kvorum config set topic %.*s min.insync.replicas=%d",
+                                     CLI_STR(topic), factor));
     return r;
 }
 

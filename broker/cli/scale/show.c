@@ -192,10 +192,9 @@ static void print_summary(const struct cli_args *args, struct totals t)
     (void)fprintf(args->out, "Partitions to change: %zu", t.planned);
     if (t.fresh < t.planned)
         (void)fprintf(args->out, " (%zu already moving)", t.planned - t.fresh);
-    (void)fprintf(args->out, ". To copy: %s", CLI_BYTES_TEXT((uint64_t)t.bytes));
+    cli_print(args->out, ". To copy: %s", CLI_BYTES_TEXT((uint64_t)t.bytes));
     if (args->throttle > 0)
-        (void)fprintf(args->out, ", at most %s/s per broker",
-                      CLI_BYTES_TEXT((uint64_t)args->throttle));
+        cli_print(args->out, ", at most %s/s per broker", CLI_BYTES_TEXT((uint64_t)args->throttle));
     (void)fputs(".\n", args->out);
 }
 
@@ -213,8 +212,8 @@ static void print_plan(const struct scale *s, struct totals t, FILE *out)
     if (s->directory_moves.count > 0)
         print_directory_moves(&args, &s->directory_moves);
     for (size_t i = 0; i < json_array_size(s->steps); i++)
-        (void)fprintf(out, "%s\n",
-                      json_string_value(json_object_get(json_array_get(s->steps, i), "text")));
+        cli_print(out, "%s\n",
+                  json_string_value(json_object_get(json_array_get(s->steps, i), "text")));
 }
 
 bool scale_show_plan(struct scale *s)

@@ -64,11 +64,11 @@ static int refuse(struct scale *s, enum plan_result why, const struct scale_part
         return code;
     }
     if (why == PLAN_TOO_FEW_NODES)
-        return scale_fail(
-            s, CLI_FAILED,
-            "too few brokers: %.*s-%d needs %d, and %d can take replicas. Add, start "
-            "or uncordon a broker, or use fewer replicas: kvorum topic alter %.*s -r N",
-            CLI_STR(p->topic), p->index, p->factor, scale_open_brokers(s), CLI_STR(p->topic));
+        return scale_fail(s, CLI_FAILED,
+                          "too few brokers: %.*s-%d needs %d, and %d can take replicas. Add, start "
+                          "or uncordon a broker, or use fewer replicas: %s",
+                          CLI_STR(p->topic), p->index, p->factor, scale_open_brokers(s),
+                          KW_COMMAND("kvorum topic alter %.*s -r N", CLI_STR(p->topic)));
     if (why == PLAN_NO_ROOM)
         return scale_fail(s, CLI_FAILED,
                           "too little disk space: no broker has space for %.*s-%d (%s) in addition "

@@ -58,15 +58,15 @@ void scale_warn_of_trash(const struct scale *s)
             hidden++;
             continue;
         }
-        (void)fprintf(stderr,
-                      "warning: the trash is not moved, so the deleted topic \"%s\" loses copies "
-                      "of %d partition(s).",
-                      name, partitions);
+        cli_print(stderr,
+                  "warning: the trash is not moved, so the deleted topic \"%s\" loses copies "
+                  "of %d partition(s).",
+                  name, partitions);
         if (last > 0)
-            (void)fprintf(stderr,
-                          " For %d of them, no other running broker has all records. To keep them, "
-                          "first run: kvorum topic restore %s",
-                          last, id);
+            cli_print(stderr,
+                      " For %d of them, no other running broker has all records. To keep them, "
+                      "first run: %s",
+                      last, KW_COMMAND("kvorum topic restore %s", id));
         (void)fputc('\n', stderr);
     }
     if (hidden > 0)

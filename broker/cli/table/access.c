@@ -1,4 +1,5 @@
 #include "broker/cli/apply/apply.h"
+#include "broker/cli/cmd/access/client.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/profile.h"
 #include "broker/cli/table/table.h"
@@ -22,6 +23,12 @@ static CLI_OPTION(opt_check, 0, "check", NULL, CLI_SWITCH, check,
                   "only compare; exit with 10 if the cluster differs");
 static CLI_OPTION(opt_prune, 0, "prune", NULL, CLI_SWITCH, access.prune,
                   "also remove the unlisted ACLs on the files' topics and resources");
+static CLI_OPTION(opt_disconnect, 0, "disconnect", NULL, CLI_SWITCH, access.disconnect,
+                  "also close the user's open connections");
+static CLI_OPTION(opt_by, 0, "by", "LIST", CLI_TEXT, access.by,
+                  "what gets a row: user, client, ip, software or topic (default user,client)");
+static CLI_OPTION(opt_rows, 'n', "count", "N", CLI_NUMBER, count, "show only the N busiest", 1,
+                  INT32_MAX);
 
 static const struct cli_command commands[] = {
     {.noun = "profile",
@@ -90,12 +97,13 @@ static const struct cli_command commands[] = {
      .verb = "rm",
      .alias = "delete",
      .run = cli_user_rm,
-     .options = {&cli_opt_yes, &cli_opt_dry_run},
+     .options = {&cli_opt_yes, &opt_disconnect, &cli_opt_dry_run},
      .operands = {"USER", 1, 1},
      .summary = "delete a SCRAM user",
-     .description = "The user can no longer log in. Open connections last until "
-                    "connections.max.reauth.ms, and the user's ACLs and quotas stay.",
-     .examples = {"kvorum user rm alice"}},
+     .description =
+         "The user can no longer log in. Without --disconnect, open connections last until "
+         "connections.max.reauth.ms, and the user's ACLs and quotas stay.",
+     .examples = {"kvorum user rm alice --disconnect"}},
     {.noun = "acl",
      .verb = "ls",
      .alias = "list",
@@ -146,6 +154,27 @@ static const struct cli_command commands[] = {
      .description =
          "A broker evaluates the operation as it would for that client. Nothing is changed.",
      .examples = {"kvorum acl check User:billing read group:billing-eu --host 10.1.2.3"}},
+    {.noun = "client",
+     .verb = "ls",
+     .alias = "list",
+     .run = cli_client_ls,
+     .options = {&opt_by, &opt_rows},
+     .operands = {"[user:NAME] [client:ID] [ip:ADDRESS] [software:NAME] [topic:NAME]", 0, 5},
+     .summary = "list clients with their connections and rates, the busiest first",
+     .description = "The rates are averages over the last 5 to 10 seconds. The operands narrow the "
+                    "list. It exits with 1 if the clients of a node are missing.",
+     .examples = {"kvorum client ls", "kvorum client ls topic:orders",
+                  "kvorum client ls user:etl --by ip"}},
+    {.noun = "client",
+     .verb = "disconnect",
+     .run = cli_client_disconnect,
+     .options = {&cli_opt_yes, &cli_opt_dry_run},
+     .operands = {"[user:NAME] [client:ID] [ip:ADDRESS]", 1, 3},
+     .summary = "close the connections of a user, a client id or an address",
+     .description = "It closes those that match all operands, on every broker. A client connects "
+                    "again unless it can no longer log in.",
+     .examples = {"kvorum client disconnect user:alice",
+                  "kvorum client disconnect client:backfill ip:10.0.0.7"}},
     {.noun = "quota",
      .verb = "ls",
      .alias = "list",

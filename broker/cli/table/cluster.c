@@ -47,7 +47,7 @@ static const struct cli_command commands[] = {
     {.noun = "top",
      .run = cli_top,
      .options = {&opt_samples, &cli_opt_interval},
-     .summary = "show live throughput and latency per node, and the busiest topics",
+     .summary = "show live throughput and latency per node, and the busiest topics and clients",
      .description = "It shows request, record and byte rates, and the 99th percentile of Produce "
                     "and disk sync times.",
      .examples = {"kvorum top", "kvorum top -n 1 -o json"}},

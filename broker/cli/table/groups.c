@@ -17,25 +17,32 @@ static CLI_OPTION(opt_to_group, 0, "to-group", "GROUP", CLI_TEXT, reset.to_group
                   "copy the offsets of this group, which may have members");
 static CLI_OPTION(opt_to_file, 0, "to-file", "FILE", CLI_TEXT, reset.to_file,
                   "read TOPIC,PARTITION,OFFSET lines, or the JSON of group describe; - is stdin");
+static CLI_OPTION(
+    opt_stuck_after, 0, "stuck-after", "DURATION", CLI_MILLIS, stuck_after_ms,
+    "how long a record must wait at an unchanged offset to count as stuck (default 5m)");
 
 static const struct cli_command commands[] = {
     {.noun = "group",
      .verb = "ls",
      .alias = "list",
      .with_client = cli_group_ls,
+     .options = {&opt_stuck_after},
      .operands = {"[PATTERN…]", 0, CLI_OPERANDS_MAX},
      .summary = "list consumer, share and streams groups",
-     .description = "It shows each group's state, type, coordinator, members and total lag. A "
+     .description = "It shows each group's state, type, coordinator, members, total lag, the age "
+                    "of its oldest unread record, and its stuck partitions. A "
                     "pattern may have the wildcards *, ? and [a-z].",
      .examples = {"kvorum group ls", "kvorum group ls 'billing*'"}},
     {.noun = "group",
      .verb = "describe",
      .alias = "info",
      .run = cli_group_describe,
-     .options = {&cli_opt_watch},
+     .options = {&cli_opt_watch, &opt_stuck_after},
      .operands = {"GROUP…", 1, CLI_OPERANDS_MAX},
      .summary = "show members, offsets and lag of groups",
-     .description = "Lag is the distance from the committed offset to the end of the partition.",
+     .description = "Lag is the distance from the committed offset to the end of the partition. "
+                    "Age is that of the oldest unread record. For a stuck partition, it names the "
+                    "member and the command that prints the record.",
      .examples = {"kvorum group describe billing", "kvorum group describe billing --watch"}},
     {.noun = "group",
      .verb = "reset",
@@ -43,9 +50,10 @@ static const struct cli_command commands[] = {
      .options = {&cli_opt_yes, &opt_topic, &opt_to_earliest, &opt_to_latest, &opt_to_offset,
                  &opt_to_datetime, &opt_shift_by, &opt_to_group, &opt_to_file, &cli_opt_dry_run},
      .operands = {"GROUP", 1, 1},
-     .summary = "plan new offsets for a group without members; --yes commits them",
+     .summary = "plan new offsets for a group; --yes commits them",
      .description =
-         "Stop the group's consumers first. Without --topic, it covers every partition for which "
+         "Stop the group's consumers before you commit. Without --topic, it covers every partition "
+         "for which "
          "the group, or the source of a copy, has an offset. With --topic or a source, it creates "
          "a group that does not exist yet.",
      .examples = {"kvorum group reset billing --to-datetime 2026-01-31T12:00:00Z",

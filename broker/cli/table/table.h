@@ -22,5 +22,6 @@ extern const struct cli_section cli_section_groups;
 extern const struct cli_section cli_section_access;
 extern const struct cli_section cli_section_storage;
 extern const struct cli_section cli_section_copies;
+extern const struct cli_section cli_section_setup;
 
 #endif

@@ -33,6 +33,9 @@ static CLI_OPTION(opt_offset, 'O', "offset", "beginning|end|N|-N", CLI_OFFSET, r
                   "where to start; -N is N records before the end (default beginning)");
 static CLI_OPTION(opt_count, 'n', "count", "N", CLI_NUMBER, count, "exit after this many records",
                   1, INT64_MAX);
+static CLI_OPTION(opt_partition_limit, 0, "limit-per-partition", "N", CLI_NUMBER,
+                  records.partition_limit,
+                  "read at most this many records of each partition, then exit", 1, INT64_MAX);
 static CLI_OPTION(opt_exit, 'e', "exit", NULL, CLI_SWITCH, records.stop_at_end,
                   "exit at the end of the partitions");
 static CLI_OPTION(opt_format, 'f', "format", "TEXT", CLI_TEXT, records.format,
@@ -69,6 +72,15 @@ static CLI_OPTION(opt_header, 'H', "header", "NAME=VALUE", CLI_HEADERS, records.
                   "add this header to every record; may be repeated");
 static CLI_OPTION(opt_from_timestamp, 0, "from-timestamp", "WHEN", CLI_TEXT, records.from_timestamp,
                   "start at the first record at or after this time" CLI_TIME_FORMS);
+static CLI_OPTION(
+    opt_to_timestamp, 0, "to-timestamp", "WHEN", CLI_TEXT, records.to_timestamp,
+    "end each partition before its first record at or after this time; implies --exit");
+static CLI_OPTION(opt_search, 0, "search", "TEXT", CLI_TEXT, records.search,
+                  "print only the records that match this text");
+static CLI_OPTION(opt_search_in, 0, "search-in", "any|key|value|header", CLI_TEXT,
+                  records.search_in, "where --search looks (default any)");
+static CLI_OPTION(opt_match, 0, "match", "HOW", CLI_TEXT, records.match,
+                  "ignore-case (default), contains, equals, hex, or field for conditions on JSON");
 static CLI_OPTION(opt_group, 'G', "group", "GROUP", CLI_TEXT, records.group,
                   "join this consumer group and commit offsets");
 static CLI_OPTION(opt_isolation, 0, "isolation", "read_uncommitted|read_committed", CLI_ISOLATION,
@@ -263,14 +275,15 @@ static const struct cli_command commands[] = {
                       "check and count the records, but send none; the topic must exist"}}},
     {.noun = "consume",
      .run = cli_consume,
-     .options = {&cli_opt_quiet, &opt_partition, &opt_offset, &opt_count, &opt_exit, &opt_format,
-                 &opt_from_timestamp, &opt_group, &opt_isolation, &opt_include_waiting, &opt_decode,
-                 &cli_opt_dry_run},
+     .options = {&cli_opt_quiet, &opt_partition, &opt_offset, &opt_count, &opt_partition_limit,
+                 &opt_exit, &opt_format, &opt_from_timestamp, &opt_to_timestamp, &opt_search,
+                 &opt_search_in, &opt_match, &opt_group, &opt_isolation, &opt_include_waiting,
+                 &opt_decode, &cli_opt_dry_run},
      .operands = {"TOPIC[:P,…]…", 1, CLI_OPERANDS_MAX},
      .summary = "print records, alone or as a member of a group",
      .description = "It starts at the beginning, or at the group's offsets, and waits for new "
                     "records until Ctrl-C, --exit or --count.",
-     .examples = {"kvorum consume orders -e -f '%k %v\\n'",
+     .examples = {"kvorum consume orders -e -f '%k %v\\n' --search customer-17",
                   "kvorum consume orders:0,3 -O -10 -o jsonl", "kvorum consume orders -G billing"},
      .option_docs = {{&cli_opt_dry_run,
                       "with --group: start at its offsets, but do not join or commit"}}},

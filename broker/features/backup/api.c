@@ -9,6 +9,7 @@
 #include "broker/node/controller/controller.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/features/tier/folder.h"
+#include "broker/node/quorum/freshness.h"
 #include "coordinator/metadata/backup/backup_admin.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/backup/restore.h"
@@ -106,7 +107,6 @@ static void on_listed(void *arg, const struct node_backup_listing *listing)
 static void cancel_task(struct node_request *rq)
 {
     (void)node_task_free(rq->op);
-    node_request_free(rq);
 }
 
 static void on_needs(void *arg, Kvorum__BackupResponse *resp)
@@ -120,9 +120,9 @@ static void report_folders(struct node_request *rq, const Kvorum__BackupRequest 
     if (!api_private_admit(rq, KW_ACL_ALTER, "The request") ||
         (req->id != NULL && !read_id(rq, req, &id)))
         return;
-    rq->op = node_backup_needs(node_root_task(rq->node), req->id != NULL ? &id : NULL, on_needs,
-                               rq);
-    rq->cancel = cancel_task;
+    node_request_attach(
+        rq, node_backup_needs(node_root_task(rq->node), req->id != NULL ? &id : NULL, on_needs, rq),
+        cancel_task);
 }
 
 /* ---- describe and verify ---- */
@@ -140,7 +140,6 @@ static void cancel_inspection(struct node_request *rq)
     const struct inspection *op = rq->op;
     (void)node_task_free(op->load);
     (void)node_task_free(op->verify);
-    node_request_free(rq);
 }
 
 static bool may_describe(const struct node_request *rq, const char *topic)
@@ -228,8 +227,7 @@ static void inspect(struct node_request *rq, const Kvorum__BackupRequest *req,
         return;
     *op = (struct inspection){.rq = rq, .cursor = cursor};
     op->load = node_backup_load(node_root_task(rq->node), id, on_loaded, op);
-    rq->op = op;
-    rq->cancel = cancel_inspection;
+    node_request_attach(rq, op, cancel_inspection);
 }
 
 /* ---- removing a former backup ---- */
@@ -258,8 +256,9 @@ static bool remove_former(struct node_request *rq, const Kvorum__BackupRequest *
         return true;
     }
     node_audit(rq, "remove_backup", "backup=%s", req->id);
-    rq->op = node_backup_former_remove(node_root_task(rq->node), id, on_former_removed, rq);
-    rq->cancel = cancel_task;
+    node_request_attach(
+        rq, node_backup_former_remove(node_root_task(rq->node), id, on_former_removed, rq),
+        cancel_task);
     return true;
 }
 
@@ -269,7 +268,7 @@ static bool remove_former(struct node_request *rq, const Kvorum__BackupRequest *
 static bool is_available(struct node_request *rq)
 {
     const struct node *n = rq->node;
-    if (!n->caught_up)
+    if (!node_image_is(n, NODE_IMAGE_CAUGHT_UP))
         api_private_fail(rq, KW_BROKER_NOT_AVAILABLE, "The broker is still starting. Try again.");
     else if (kb_bucket_name(n->env) == NULL)
         api_private_fail(rq, KW_INVALID_CONFIG,
@@ -311,8 +310,8 @@ bool api_backup_locally(struct node_request *rq)
         report_status(rq);
         break;
     case KVORUM__BACKUP_REQUEST__ACTION_LIST:
-        rq->op = node_backup_list(node_root_task(rq->node), on_listed, rq);
-        rq->cancel = cancel_task;
+        node_request_attach(rq, node_backup_list(node_root_task(rq->node), on_listed, rq),
+                            cancel_task);
         break;
     case KVORUM__BACKUP_REQUEST__ACTION_FOLDERS:
         report_folders(rq, req);

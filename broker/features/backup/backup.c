@@ -1,6 +1,7 @@
 #include "broker/features/backup/backup.h"
 
 #include "broker/features/backup/private.h"
+#include "broker/node/quorum/freshness.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/tier/tier.h"
 
@@ -13,7 +14,7 @@ struct node_backups *node_backups_of(struct node *n)
 
 static bool is_ready(const struct node *n)
 {
-    return kb_bucket_name(n->env) != NULL && n->caught_up &&
+    return kb_bucket_name(n->env) != NULL && node_image_is(n, NODE_IMAGE_CAUGHT_UP) &&
            meta_kvorum_at_least(n->image, META_KVORUM_V8) &&
            (n->backups == NULL || !n->backups->stopped);
 }
@@ -89,8 +90,7 @@ void backup_put(struct node_task *t, const char *key, struct kb_buf *bytes, kb_b
 {
     struct kb_chain chain = {0};
     struct kb_block *block = kb_block_copy(bytes->data, bytes->size);
-    block->budget = &t->node->answer_budget;
-    kb_budget_charge(block->budget, block->capacity);
+    kb_block_charge(block, &t->node->background_budget);
     kb_chain_add_block(&chain, block, 0, bytes->size);
     (void)kb_block_unref(block);
     kb_buf_release(bytes);

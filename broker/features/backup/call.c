@@ -2,6 +2,7 @@
  * a group or the pins of a partition can outgrow its header. */
 #include "broker/features/backup/private.h"
 #include "broker/node/coord/runtime.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/tier/tier.h"
 
@@ -76,7 +77,7 @@ static void serve_groups(struct service *s, const Kvorum__BackupPeerRequest *q,
 
 static bool is_current(const struct node *n, const Kvorum__BackupPeerRequest *q, int32_t sender)
 {
-    if (!n->caught_up || node_quorum_applied(n) < q->applied_index ||
+    if (!node_image_is(n, NODE_IMAGE_CAUGHT_UP) || node_quorum_applied(n) < q->applied_index ||
         (n->backups != NULL && n->backups->stopped))
         return false;
     const struct meta_backup *b = meta_backup_find(n->image, q->sequence);

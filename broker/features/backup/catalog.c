@@ -444,7 +444,7 @@ static void on_file(void *arg, const struct kb_bucket_result *r)
     } else {
         contents->summary = l->summary;
         l->index->contents = contents;
-        l->index->budget_ = &l->task.node->answer_budget;
+        l->index->budget_ = &l->task.node->background_budget;
         kb_budget_charge(l->index->budget_, arena->used_bytes);
         load_succeed(l, l->index);
     }

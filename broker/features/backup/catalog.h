@@ -25,8 +25,8 @@ typedef void node_backup_list_fn(void *arg, const struct node_backup_listing *li
 struct node_backup_list *node_backup_list(struct node_task *parent, node_backup_list_fn *fn,
                                           void *arg);
 
-/* A loaded index. It is counted, read-only, and charged to the node's answer_budget. It contains
- * SCRAM keys. A partition's manifest is loaded with node_tier_load_manifest. */
+/* A loaded index. It is counted, read-only, and charged to the node's background_budget. It
+ * contains SCRAM keys. A partition's manifest is loaded with node_tier_load_manifest. */
 struct backup_index {
     const Kvorum__BackupIndex *contents; /* with its whole summary */
     /* Private. */

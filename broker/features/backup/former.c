@@ -30,7 +30,7 @@ struct node_backup_former {
 static void release(struct node_task *t)
 {
     struct node_backup_former *f = (struct node_backup_former *)t;
-    kb_budget_give(&f->task.node->answer_budget, f->charged_bytes);
+    kb_budget_give(&f->task.node->background_budget, f->charged_bytes);
     tier_pins_release(&f->pins);
     (void)kb_free(f->files);
 }
@@ -162,9 +162,9 @@ static void on_file(void *arg, const struct kb_bucket_result *r)
         f->loading.file = META_BACKUP_PINS;
         backup_get_file(&f->task, &f->loading, on_file, f);
     } else {
-        kb_budget_give(&f->task.node->answer_budget, f->charged_bytes);
+        kb_budget_give(&f->task.node->background_budget, f->charged_bytes);
         f->charged_bytes = f->pins.hashes.size;
-        kb_budget_charge(&f->task.node->answer_budget, f->charged_bytes);
+        kb_budget_charge(&f->task.node->background_budget, f->charged_bytes);
         load_next(f);
     }
 }

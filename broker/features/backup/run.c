@@ -222,9 +222,9 @@ static bool advance(struct backup_run *r)
 
 static void charge(struct backup_run *r)
 {
-    kb_budget_give(&r->task.node->answer_budget, r->charged_bytes);
+    kb_budget_give(&r->task.node->background_budget, r->charged_bytes);
     r->charged_bytes = r->index.size + r->pins.hashes.size;
-    kb_budget_charge(&r->task.node->answer_budget, r->charged_bytes);
+    kb_budget_charge(&r->task.node->background_budget, r->charged_bytes);
 }
 
 static void run_steps(struct node_task *t)
@@ -247,7 +247,7 @@ static void release(struct node_task *t)
     node_task_release(&r->requests);
     backup_run_free_leaders(r);
     (void)backup_index_unref(r->previous);
-    kb_budget_give(&t->node->answer_budget, r->charged_bytes);
+    kb_budget_give(&t->node->background_budget, r->charged_bytes);
     kb_buf_release(&r->index);
     tier_pins_release(&r->pins);
     (void)kb_free(r->failure);

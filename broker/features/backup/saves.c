@@ -39,7 +39,7 @@ void backup_saves_free(struct node *n)
         return;
     while (all->by_key != NULL)
         save_free(all, all->by_key);
-    kb_budget_give(&n->answer_budget, all->charged_bytes);
+    kb_budget_give(&n->background_budget, all->charged_bytes);
     node_task_release(&all->task);
     n->backups->saves = kb_free(all);
 }
@@ -88,9 +88,9 @@ static void give_turns(struct node_task *t)
         backup_upload_continue(s);
         running += s->state == BACKUP_SAVE_RUNNING;
     }
-    kb_budget_give(&n->answer_budget, all->charged_bytes);
+    kb_budget_give(&n->background_budget, all->charged_bytes);
     all->charged_bytes = HASH_COUNT(all->by_key) * sizeof(*s);
-    kb_budget_charge(&n->answer_budget, all->charged_bytes);
+    kb_budget_charge(&n->background_budget, all->charged_bytes);
 }
 
 void backup_saves_wake(struct node *n)

@@ -65,7 +65,7 @@ static void on_purged(struct node_task *t, const struct node_purge_result *r)
 static void drop_pins(struct node_task *t)
 {
     struct backup_sweep *s = (struct backup_sweep *)t;
-    kb_budget_give(&s->task.node->answer_budget, s->pins.hashes.size);
+    kb_budget_give(&s->task.node->background_budget, s->pins.hashes.size);
     tier_pins_release(&s->pins);
 }
 
@@ -133,7 +133,7 @@ static void begin_pass(struct backup_sweep *s, const struct tier_pins *pins)
             pin_files(s, &all[i]);
     }
     tier_pins_sort(&s->pins);
-    kb_budget_charge(&s->task.node->answer_budget, s->pins.hashes.size);
+    kb_budget_charge(&s->task.node->background_budget, s->pins.hashes.size);
     s->running = true;
     s->folder = CATALOG;
     s->deleted = 0;

@@ -23,8 +23,7 @@ static void await(struct node_request *rq, void *op, void (*cancel)(struct node_
                          "This broker runs too many such requests. Try again.");
         return;
     }
-    rq->op = op;
-    rq->cancel = cancel;
+    node_request_attach(rq, op, cancel);
 }
 
 static bool may_describe(void *arg, enum kw_acl_resource resource, struct kw_str name)
@@ -35,7 +34,6 @@ static bool may_describe(void *arg, enum kw_acl_resource resource, struct kw_str
 static void cancel_check(struct node_request *rq)
 {
     node_mirror_check_cancel(rq->op);
-    node_request_free(rq);
 }
 
 /* It makes the broker connect to an address of the client's choice, with a mirror's secrets. */
@@ -53,7 +51,6 @@ static void check(struct node_request *rq, const Kvorum__MirrorCheckRequest *q)
 static void cancel_verify(struct node_request *rq)
 {
     node_mirror_verify_cancel(rq->op);
-    node_request_free(rq);
 }
 
 /* The checksum of a short stretch can reveal its records, so Describe is not enough. */
@@ -73,7 +70,6 @@ static void verify(struct node_request *rq, const Kvorum__MirrorVerifyRequest *q
 static void cancel_inventory(struct node_request *rq)
 {
     node_mirror_inventory_cancel(rq->op);
-    node_request_free(rq);
 }
 
 static void on_inventory(void *arg, const struct mirror_inventory_result *r);

@@ -116,7 +116,7 @@ static void on_identity(struct mirror_connection *c, struct mirror_response *res
     struct node *n = c->source->node;
     if (!mirror_metadata_take(c, response->message))
         return;
-    kb_conn_set_limits(c->conn, response_bytes_max(n), &n->client_budget);
+    kb_conn_set_limits(c->conn, response_bytes_max(n), &n->flow.requests);
     c->source->session += !is_connected(c->source);
     c->state = MIRROR_READY;
 }
@@ -223,7 +223,7 @@ static struct mirror_response *response_new(struct mirror_connection *c, struct 
                                   .frame = kb_block_ref(frame),
                                   .refs_ = 1};
     kb_arena_init(&r->arena_, limit > ARENA_BYTES_MIN ? limit : ARENA_BYTES_MIN);
-    r->arena_.budget = &n->client_budget;
+    r->arena_.budget = &n->flow.requests;
     return r;
 }
 

@@ -36,7 +36,7 @@ int32_t mirror_pace_bytes(const struct mirror_link *l)
     {
         links += other->links_count;
     }
-    uint64_t bytes = f->node->client_budget.limit_bytes / BUDGET_PARTS / links;
+    uint64_t bytes = f->node->flow.requests.limit_bytes / BUDGET_PARTS / links;
     uint64_t throttled = f->share.bytes / THROTTLED_FETCHES_PER_SECOND / f->links_count;
     if (f->share.bytes > 0 && throttled < bytes)
         bytes = throttled;

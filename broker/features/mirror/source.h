@@ -54,7 +54,7 @@ struct mirror_response {
     uint64_t connection_id; /* with MIRROR_OK: never 0, and new after each reconnect */
     int16_t version;
     const void *message; /* the kw_…_response, which points into frame; NULL unless MIRROR_OK */
-    struct kb_block *frame; /* charged to the node's client_budget */
+    struct kb_block *frame; /* charged to the node's flow.requests */
     /* Private. */
     struct kb_arena arena_;
     uint32_t refs_;

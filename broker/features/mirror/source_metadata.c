@@ -104,7 +104,7 @@ static void forget_topic(struct mirror_source *s, struct mirror_topic_entry *e)
 {
     HASH_DEL(s->topics, e);
     s->topics_bytes -= e->size_bytes;
-    kb_budget_give(&s->node->client_budget, e->size_bytes);
+    kb_budget_give(&s->node->flow.requests, e->size_bytes);
     (void)kb_free(e->topic.partitions);
     (void)kb_free(e);
 }
@@ -145,7 +145,7 @@ static void take_topic(struct mirror_source *s, const struct kw_metadata_respons
     }
     e->size_bytes = sizeof(*e) + name_size + count * sizeof(e->topic.partitions[0]);
     s->topics_bytes += e->size_bytes;
-    kb_budget_charge(&s->node->client_budget, e->size_bytes);
+    kb_budget_charge(&s->node->flow.requests, e->size_bytes);
     HASH_ADD_KEYPTR(hh, s->topics, e->name, name_size, e);
 }
 
@@ -156,7 +156,7 @@ bool mirror_metadata_take(struct mirror_connection *c, const struct kw_metadata_
         return false;
     take_brokers(s, m);
     if (m->topics_count > 0 &&
-        s->topics_bytes > s->node->client_budget.limit_bytes / TOPICS_MEMORY_PARTS)
+        s->topics_bytes > s->node->flow.requests.limit_bytes / TOPICS_MEMORY_PARTS)
         mirror_metadata_forget_topics(s);
     for (int32_t i = 0; i < m->topics_count; i++) {
         if (mirror_name_is_plain(m->topics[i].name))

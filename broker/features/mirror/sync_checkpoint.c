@@ -35,7 +35,7 @@ static void drop_pending(struct sync_poller *poller)
         return;
     struct kb_arena arena = poller->pending->arena;
     poller->pending = NULL;
-    kb_budget_give(&poller->task.node->answer_budget, arena.used_bytes);
+    kb_budget_give(&poller->task.node->background_budget, arena.used_bytes);
     kb_arena_release(&arena);
 }
 
@@ -350,7 +350,7 @@ static void keep_fresh(struct sync_poll *p)
     }
     c->arena = p->task.arena;
     kb_arena_init(&p->task.arena, c->arena.limit_bytes);
-    kb_budget_charge(&p->task.node->answer_budget, c->arena.used_bytes);
+    kb_budget_charge(&p->task.node->background_budget, c->arena.used_bytes);
 }
 
 /* A newer checkpoint does not replace one that waits: a copy that always lags would reach none. */

@@ -372,7 +372,7 @@ static void on_fetched(struct node_task *t, void *arg, struct mirror_response *r
 static void read_both(struct mirror_verify *v, struct node_partition *p, int32_t source_leader)
 {
     struct node_task *t = &v->task;
-    size_t share = t->node->read_budget.limit_bytes / VERIFIES_MAX;
+    size_t share = t->node->flow.reads.limit_bytes / VERIFIES_MAX;
     int32_t size_bytes = share < STEP_BYTES ? (int32_t)share : STEP_BYTES;
     kw_fetch_request_init(&v->fetch);
     struct kw_fetch_request_topic *topic = NODE_PUSH(&t->arena, v->fetch.topics,

@@ -4,7 +4,7 @@
 #include "broker/api/initial_topics.h"
 #include "broker/api/private_api.h"
 #include "broker/node/base/image.h"
-#include "broker/node/quorum/staleness.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/features/registry/lookup.h"
 #include "broker/node/request/audit.h"
 #include "broker/node/request/authorize.h"
@@ -15,16 +15,11 @@
 enum { WAIT_MS = 1000, LOOK_AGAIN_MS = 50 };
 
 struct registry_op {
-    struct node_hold hold; /* first */
     struct node_request *rq;
     Kvorum__RegistryResponse response;
 };
 
-static void cancel(struct node_request *rq)
-{
-    node_hold_remove(rq->op);
-    node_request_free(rq);
-}
+static void serve(struct node_request *rq);
 
 /* Nothing has been written. Serves the request again, or fails it with this reason. */
 static void postpone(struct registry_op *op, const char *why)
@@ -35,10 +30,7 @@ static void postpone(struct registry_op *op, const char *why)
         api_private_fail(rq, KW_COORDINATOR_NOT_AVAILABLE, why);
         return;
     }
-    rq->op = op;
-    rq->cancel = cancel;
-    op->hold.deadline_ms = now_ms + LOOK_AGAIN_MS;
-    node_hold_add(rq->node, &op->hold);
+    node_request_wait(rq, NODE_WAKE_CLUSTER, now_ms + LOOK_AGAIN_MS, serve);
 }
 
 static void redirect(struct node_request *rq, int32_t leader_id)
@@ -202,22 +194,19 @@ static void serve_with_topic(struct registry_op *op, const struct meta_topic *t)
         serve_on_shard(op, t, s);
 }
 
-static void serve(struct node_hold *hold)
+static void serve(struct node_request *rq)
 {
-    struct registry_op *op = (struct registry_op *)hold;
-    struct node_request *rq = op->rq;
+    struct registry_op *op = rq->op;
     struct node *n = rq->node;
     const struct meta_topic *t = meta_image_topic(n->image, KC_REGISTRY_TOPIC);
     const struct meta_restore *restore = meta_restore_running(n->image);
     bool supported = meta_kvorum_at_least(n->image, META_KVORUM_V9);
-    rq->op = NULL;
-    rq->cancel = NULL;
     if (meta_topic_awaits_backup(t) ||
         (t == NULL && restore != NULL && restore->phase <= META_RESTORE_TOPICS))
         postpone(op, "The schema registry waits for a restore. See: kvorum status");
     else if (supported && t != NULL)
         serve_with_topic(op, t);
-    else if (n->fenced || !node_image_is_current(n, node_now(n)))
+    else if (n->fenced || !node_image_is(n, NODE_IMAGE_CURRENT))
         postpone(op, "This broker's metadata is not current.");
     else if (!supported)
         api_private_fail(rq, KW_UNSUPPORTED_VERSION,
@@ -249,6 +238,6 @@ void api_registry(struct node_request *rq)
         return;
     }
     op->rq = rq;
-    op->hold.fn = serve;
-    serve(&op->hold);
+    rq->op = op;
+    serve(rq);
 }

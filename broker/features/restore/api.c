@@ -56,7 +56,6 @@ static void on_done(void *arg, const Kvorum__RestoreResponse *response)
 static void cancel(struct node_request *rq)
 {
     node_restore_request_cancel(((struct restore_op *)rq->op)->running);
-    node_request_free(rq);
 }
 
 /* Alter on the cluster lets a client create ACLs, so no check of single topics could restrict it.
@@ -75,8 +74,7 @@ static void run(struct node_request *rq, struct restore_op *op)
                                      .sending = on_sending,
                                      .done = on_done,
                                      .arg = op});
-    rq->op = op;
-    rq->cancel = cancel;
+    node_request_attach(rq, op, cancel);
 }
 
 void api_restore(struct node_request *rq)

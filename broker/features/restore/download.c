@@ -275,7 +275,7 @@ static void advance(struct restore_download *d)
         int64_t start = d->source->start_offset;
         if (d->scan == NULL)
             d->scan = node_tier_scan_new(&d->task, &d->manifest, end > start ? end : start,
-                                         &n->client_budget);
+                                         &n->flow.requests);
         set_state(d, LOADING);
         node_tier_scan_next(d->scan, on_piece, d);
     }
@@ -284,7 +284,7 @@ static void advance(struct restore_download *d)
 static void begin(struct restore_download *d)
 {
     struct node_restores *all = d->all;
-    size_t fitting = all->task.node->client_budget.limit_bytes / ACTIVE_BYTES;
+    size_t fitting = all->task.node->flow.requests.limit_bytes / ACTIVE_BYTES;
     if (all->active >= ACTIVE_MAX || (all->active > 0 && all->active >= fitting) ||
         !node_retry_is_due(all->task.node, &d->attempts.retry) || restore_index(all) == NULL)
         return;

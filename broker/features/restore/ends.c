@@ -220,7 +220,7 @@ static bool passes_chunks(struct search *s)
     for (size_t k = tier_footer_find(&s->footer, s->offset); k < s->footer.chunk_count; k++) {
         const struct tier_chunk *c = &s->footer.chunks[k];
         if (is_unclear(s, c->max_timestamp)) {
-            node_tier_load_chunks(&s->task, &s->footer, k, 1, &s->task.node->read_budget, on_chunk,
+            node_tier_load_chunks(&s->task, &s->footer, k, 1, &s->task.node->flow.reads, on_chunk,
                                   s);
             return false;
         }

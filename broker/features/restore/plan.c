@@ -7,6 +7,7 @@
 #include "broker/features/restore/private.h"
 #include "broker/node/share/share.h"
 #include "coordinator/metadata/tier/tier.h"
+#include "proto/kafka/names.h"
 
 enum { TOPICS_LISTED = 10000, CHANGES_LISTED = 20 };
 
@@ -315,22 +316,21 @@ static void check_gaps(struct restore_planner *p, const struct survey *s)
     const char *id = p->index->summary->id;
     if (gaps.records && s->no_data.count == 0)
         restore_find(p, false, "no_data",
-                     kb_arena_printf(
-                         p->arena, "The backup lacks some records. See: kvorum backup ls %s", id));
+                     kb_arena_printf(p->arena, "The backup lacks some records. See: %s",
+                                     KW_COMMAND("kvorum backup ls %s", id)));
     if (p->index->summary->damaged > 0)
         restore_find(p, false, "bucket",
-                     kb_arena_printf(p->arena,
-                                     "The backup is damaged, so the restore may not finish. See: "
-                                     "kvorum backup verify %s",
-                                     id));
+                     kb_arena_printf(
+                         p->arena, "The backup is damaged, so the restore may not finish. See: %s",
+                         KW_COMMAND("kvorum backup verify %s", id)));
     if (gaps.groups)
-        restore_find(
-            p, false, "groups",
-            kb_arena_printf(p->arena, RESTORE_LACKS_GROUPS " See: kvorum backup ls %s", id));
+        restore_find(p, false, "groups",
+                     kb_arena_printf(p->arena, RESTORE_LACKS_GROUPS " See: %s",
+                                     KW_COMMAND("kvorum backup ls %s", id)));
     if (gaps.commits)
-        restore_find(
-            p, false, "transactions",
-            kb_arena_printf(p->arena, RESTORE_LACKS_COMMITS " See: kvorum backup ls %s", id));
+        restore_find(p, false, "transactions",
+                     kb_arena_printf(p->arena, RESTORE_LACKS_COMMITS " See: %s",
+                                     KW_COMMAND("kvorum backup ls %s", id)));
 }
 
 static void plan_settings(struct restore_planner *p)

@@ -3,6 +3,7 @@
 #include "broker/features/restore/private.h"
 #include "coordinator/metadata/features.h"
 #include "proto/cluster/levels.h"
+#include "proto/kafka/names.h"
 
 struct node_restore_request {
     struct node_task task; /* first */
@@ -190,10 +191,10 @@ static void on_chosen(void *arg, enum kw_error error, const char *why, struct ba
                 arena,
                 r->wanted.has_until_ms
                     ? "%zu backup(s) that suit --until better are incomplete or damaged. See: "
-                      "kvorum backup ls %s"
+                      "%s"
                     : "This is the newest complete backup. %zu later one(s) are incomplete or "
-                      "damaged, but may have newer records. See: kvorum backup ls %s",
-                r->flawed.count, r->flawed.newest->name));
+                      "damaged, but may have newer records. See: %s",
+                r->flawed.count, KW_COMMAND("kvorum backup ls %s", r->flawed.newest->name)));
     if (r->unreadable != NULL)
         restore_find(&r->planner, true, "bucket",
                      kb_arena_printf(arena, "%s To restore this one, give its id: %s",
@@ -249,8 +250,8 @@ static void load_next(struct node_task *t)
         finish(r, KW_POLICY_VIOLATION,
                kb_arena_printf(&t->arena,
                                "Every backup is incomplete or damaged. To restore what the newest "
-                               "one has, give its id. See: kvorum backup ls %s",
-                               r->flawed.newest->name));
+                               "one has, give its id. See: %s",
+                               KW_COMMAND("kvorum backup ls %s", r->flawed.newest->name)));
 }
 
 static void on_listed(void *arg, const struct node_backup_listing *listing)
@@ -298,9 +299,9 @@ static void find_backup(struct node_restore_request *r)
     } else if (meta_backup_id_parse(r->wanted.backup, meta_bucket_folder(n->image), &c->id) < 0) {
         finish(r, KW_INVALID_REQUEST, "This is not the id of a backup. See: kvorum backup ls");
     } else {
-        const char *why =
-            kb_arena_printf(&r->task.arena, "The backup has no topic %s. See: kvorum backup ls %s",
-                            r->wanted.topic != NULL ? r->wanted.topic : "", r->wanted.backup);
+        const char *why = kb_arena_printf(&r->task.arena, "The backup has no topic %s. See: %s",
+                                          r->wanted.topic != NULL ? r->wanted.topic : "",
+                                          KW_COMMAND("kvorum backup ls %s", r->wanted.backup));
         r->candidates = (struct restore_candidates){c, 1, KW_RESOURCE_NOT_FOUND, why};
         load_next(&r->task);
     }

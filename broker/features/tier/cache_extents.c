@@ -65,8 +65,7 @@ static void drop(struct cache_extent *e)
     x->bytes -= e->charged_bytes;
     if (x->shared == e) { /* from now on, only responses keep its block */
         x->shared = NULL;
-        e->block->budget = &x->cache->responses;
-        kb_budget_charge(e->block->budget, e->block->capacity);
+        kb_block_charge(e->block, &x->cache->responses);
     }
     (void)node_task_free(e->load);
     (void)kb_block_unref(e->block);
@@ -137,7 +136,7 @@ struct kb_block *cache_extent_share(struct cache_extent *e)
     KB_ASSERT(e->block != NULL);
     bool is_taken = x->shared != NULL && x->shared != e && x->shared->block->refs > 1;
     size_t worst_bytes = c->responses.used_bytes + e->block->capacity;
-    if (is_taken || worst_bytes > c->node->answer_budget.limit_bytes / 4)
+    if (is_taken || !kb_flow_may_buffer(&c->node->flow, worst_bytes))
         return NULL;
     x->shared = e;
     return e->block;

@@ -15,7 +15,7 @@ struct node_tier_cache {
     struct node *node;
     struct kb_timer *timer;
     uint64_t timer_ms;          /* when it fires, if it is armed */
-    struct kb_budget responses; /* counts the blocks that only responses keep */
+    struct kb_budget responses; /* the copies and evicted extents that only responses keep */
     struct cache_failures *failures;
     struct cache_index *index;
     struct cache_extents *extents;

@@ -1,6 +1,5 @@
 /* Serves reads from the extents, and decides what to download: first what reads have missed, topic
  * by topic in turn, and then what lies ahead of them. */
-#include "broker/node/base/response_room.h"
 #include "broker/node/partition/remote.h"
 #include "broker/features/tier/cache_private.h"
 #include "proto/base/mutant.h"
@@ -271,8 +270,8 @@ static void add_batches(struct node_tier_cache *c, struct node_read_op *op, stru
         return;
     }
     struct kb_block *copy = kb_block_copy(e->batches.data + position, size);
-    copy->budget = &c->responses;
-    kb_budget_charge(copy->budget, copy->capacity);
+    /* The response pays only for what it has not sent, so slow consumers leave room for others. */
+    kb_block_charge(copy, &c->responses);
     kb_chain_add_block(&op->records, copy, 0, size);
     (void)kb_block_unref(copy);
 }
@@ -305,7 +304,7 @@ int64_t cache_read(struct node_read_op *op, int64_t bound)
         op->error = KW_KAFKA_STORAGE_ERROR;
         return offset;
     }
-    size_t room = node_response_room(&c->node->answer_budget, op->min_one);
+    size_t room = kb_flow_grant(&c->node->flow, op->min_one);
     op->no_memory = room == 0;
     if (room == 0 || (op->max_bytes == 0 && !op->min_one))
         return offset;

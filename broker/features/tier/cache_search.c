@@ -184,7 +184,7 @@ static int descend(struct tier_search *s)
     } else if (s->at.kind != TIER_KIND_OBJECT) {
         cache_cursor_descend(&s->at, &l->manifest.entries[index]);
     } else {
-        s->load = node_tier_load_chunks(node_root_task(n), &l->footer, index, 1, &n->read_budget,
+        s->load = node_tier_load_chunks(node_root_task(n), &l->footer, index, 1, &n->flow.reads,
                                         on_chunk, s);
         return CACHE_PENDING;
     }

@@ -79,7 +79,7 @@ static void read_piece(struct node_check *c)
     if (c->scan == NULL)
         c->scan = node_tier_scan_new(&c->task,
                                      &(struct tier_manifest){.entries = &c->entry, .count = 1},
-                                     c->offset, &c->task.node->read_budget);
+                                     c->offset, &c->task.node->flow.reads);
     node_tier_scan_next(c->scan, on_piece, c);
 }
 

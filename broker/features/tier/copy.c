@@ -92,6 +92,8 @@ void node_tier_copies_free(struct node *n)
     for (c = LIST_FIRST(&n->tier_copies->all); c != NULL; c = next) {
         next = LIST_NEXT(c, entries);
         KB_ASSERT(c->fn == NULL);
+        if (c->busy) /* its job never ends */
+            kb_budget_give(&n->flow.reads, c->piece_bytes);
         copy_free(c);
     }
     n->tier_copies = kb_free(n->tier_copies);
@@ -158,7 +160,7 @@ static int check_piece(struct kb_job *job, struct kb_fs *fs)
 static void on_checked(struct kb_job *job, int result)
 {
     struct node_tier_copy *c = copy_of(job);
-    kb_budget_give(&c->node->read_budget, c->piece_bytes);
+    kb_budget_give(&c->node->flow.reads, c->piece_bytes);
     c->busy = false;
     if (c->fn == NULL) {
         copy_free(c);
@@ -187,7 +189,7 @@ static void start_job(struct node_tier_copy *c, uint64_t position, uint64_t size
     c->piece_bytes = size;
     c->busy = true;
     c->job = (struct kb_job){.run = check_piece, .done = on_checked};
-    kb_budget_charge(&c->node->read_budget, size);
+    kb_budget_charge(&c->node->flow.reads, size);
     kb_env_job(c->node->env, &c->job);
 }
 
@@ -366,7 +368,7 @@ static void read_next(struct node_tier_copy *c)
                                 .min_one = true,
                                 .as_files = true,
                                 .doubted = doubted,
-                                .budget = &c->node->read_budget,
+                                .budget = &c->node->flow.reads,
                                 .done = on_read,
                                 .user = c};
     int result = node_partition_read_log(p, &c->read);

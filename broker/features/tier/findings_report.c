@@ -5,6 +5,7 @@
 #include "broker/features/tier/heal_private.h"
 #include "coordinator/metadata/backup/backup.h"
 #include "coordinator/metadata/mirror/mirror.h"
+#include "proto/kafka/names.h"
 
 enum { RANGES_SHOWN = 5 };
 
@@ -75,16 +76,15 @@ static void advise_giving_up(const struct node *n, struct kb_buf *ret)
         if (topic == NULL || group_of(n->image, f) != GROUP_LOST)
             continue;
         if (meta_topic_is_copying(topic) && !meta_topic_is_from_backup(topic))
-            kb_buf_printf(
-                ret,
-                " If the mirror's source has all that you need, run `kvorum mirror "
-                "recopy %s %s`. This problem then stays until the old copy has left the trash.",
-                topic->mirrored->mirror_name, topic->name);
-        else
             kb_buf_printf(ret,
-                          " If there is no copy, `kvorum log repair %s:%d --accept-loss` gives up "
-                          "those offsets for good.",
-                          topic->name, f->partition);
+                          " If the mirror's source has all that you need, run `%s`. This problem "
+                          "then stays until the old copy has left the trash.",
+                          KW_COMMAND("kvorum mirror recopy %s %s", topic->mirrored->mirror_name,
+                                     topic->name));
+        else
+            kb_buf_printf(
+                ret, " If there is no copy, `%s` gives up those offsets for good.",
+                KW_COMMAND("kvorum log repair %s:%d --accept-loss", topic->name, f->partition));
         return;
     }
 }

@@ -32,9 +32,9 @@ struct node_tier_pins {
 
 static void charge(struct node *n)
 {
-    kb_budget_give(&n->answer_budget, n->tier_pins->charged_bytes);
+    kb_budget_give(&n->background_budget, n->tier_pins->charged_bytes);
     n->tier_pins->charged_bytes = n->tier_pins->all.hashes.size;
-    kb_budget_charge(&n->answer_budget, n->tier_pins->charged_bytes);
+    kb_budget_charge(&n->background_budget, n->tier_pins->charged_bytes);
 }
 
 static void note_failure(struct node *n, int result)

@@ -3,7 +3,7 @@
 
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/remote.h"
-#include "broker/node/quorum/staleness.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/features/tier/heal_private.h"
 #include "broker/features/tier/identity.h"
 #include "broker/features/tier/task_private.h"
@@ -248,7 +248,7 @@ static bool may_start(struct tier_task *t, const struct meta_partition *m)
     const struct meta_tier *record = meta_tier_state(m);
     const struct node_partition *p = tier_task_partition(t);
     if (!node_task_is_ready(&t->task) || !node_task_is_idle(&t->proposer) ||
-        n->state != NODE_RUNNING || !tier_has_bucket(n) || !node_image_is_current(n, node_now(n)))
+        n->state != NODE_RUNNING || !tier_has_bucket(n) || !node_image_is(n, NODE_IMAGE_CURRENT))
         return false;
     return meta_tier_is_stale(m) ||
            (n->config.tier.enabled && p != NULL &&

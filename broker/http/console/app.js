@@ -12,6 +12,7 @@ import { capital } from "./lib/format.js";
 import { badge, brand, icon, notice } from "./lib/widgets.js";
 import { backupsPage } from "./pages/backups.js";
 import { brokerPage, brokersPage } from "./pages/brokers.js";
+import { clientsPage } from "./pages/clients.js";
 import { withGroupConfigs } from "./pages/configs.js";
 import { groupPage, groupsPage } from "./pages/groups.js";
 import { endLogin, loginPage } from "./pages/login.js";
@@ -46,8 +47,9 @@ const SECTIONS = [
   { id: "brokers", page: brokersPage, detail: brokerPage },
   { id: "security", page: securityPage },
   { id: "schemas", page: schemasPage, detail: subjectPage },
+  { id: "clients", page: clientsPage },
 ];
-const SECTION_KEYS = [..."1234567890"];
+const SECTION_KEYS = [..."1234567890c"];
 
 let visit = new AbortController();
 /** Lasts while a user is signed in. @type {AbortController | undefined} */

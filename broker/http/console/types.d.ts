@@ -31,8 +31,8 @@ interface NodeBase {
   leaders: number; in_isr: number; assigned: number; controller_only: boolean; rack: string | null; directories: LogDir[];
 }
 interface DownNode extends NodeBase { up: false; responded: false; error: string; seen_age_ms?: number }
-/** A controller without a client listener: only its peers know that it runs. */
-interface IndirectNode extends NodeBase { up: true; responded: false; seen_age_ms?: number }
+/** Only its peers know that it runs. It is a controller without a client listener, or `error` says why it has not responded. */
+interface IndirectNode extends NodeBase { up: true; responded: false; error?: string; seen_age_ms?: number }
 interface UpNode extends NodeBase {
   up: true; responded: true; version: string; uptime_ms: number; disk_bytes: number;
   term: number; leader_id: number; last_index: number; commit_index: number; applied_index: number;
@@ -139,20 +139,33 @@ interface Subject { versions: SchemaVersion[]; compatibility: string; mode: stri
 
 interface GroupSummary {
   group: string; type: string; state: string; coordinator_id: number; members: number;
-  topics: { topic: string; lag: number | null; waiting?: number }[];
+  topics: { topic: string; lag: number | null; waiting?: number; lag_ms?: number | null; stuck_partitions: number }[];
+  longest_stuck?: StuckPartition | null;
 }
-interface Lag { groups: GroupSummary[]; complete: boolean }
+interface StuckPartition {
+  topic: string; partition: number; unread_offset: number | null; stuck_ms: number | null;
+  member_id: string | null; client_id: string | null; host: string | null;
+}
+interface Lag { groups: GroupSummary[]; complete: boolean; unknown_ages?: number }
 interface Member { member_id: string; instance_id: string | null; client_id: string; host: string }
 interface StreamsMember extends Member { process_id: string; endpoint: string | null; active_tasks: string[]; standby_tasks: string[] }
 interface GroupOffset {
   topic: string; partition: number; committed: number | null; log_end: number | null; lag: number | null;
   member_id: string | null; members: number; waiting?: number;
+  lag_ms?: number | null; unread_offset: number | null; stuck?: boolean | null; stuck_ms: number | null;
 }
 interface Group {
   type: string; last_rebalance: { reason: string; time_ms: number } | null;
   state: string; coordinator_id: number; protocol: string; total_lag: number; total_lag_known: boolean; total_waiting?: number;
+  lag_ms?: number | null; stuck_partitions: number; unknown_ages?: number;
   members: Member[]; partitions: GroupOffset[];
 }
+
+interface ClientRow {
+  users: string[]; client_ids: string[]; addresses: string[]; software: string[]; topics: string[];
+  connections: number; requests_per_s: number | null; produce_bytes_per_s: number; fetch_bytes_per_s: number; quota: string[] | null;
+}
+interface Clients { clients: ClientRow[]; total: number; warnings: string[] }
 
 interface TransactionSummary { transactional_id: string; state: string; producer_id: number; coordinator_id: number }
 interface OpenTransaction { transactional_id: string; age_ms: number; timeout_ms: number }

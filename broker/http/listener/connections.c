@@ -98,11 +98,15 @@ struct bufferevent *http_connection_new(struct event_base *base, void *listener)
     struct http_connection *c = kb_new(struct http_connection);
     c->listener = l;
     c->deadline_ms = cli_now_ms() + HTTP_EXCHANGE_MS;
-    if (l->tls != NULL)
-        c->stream = bufferevent_openssl_socket_new(
-            base, -1, SSL_new(l->tls), BUFFEREVENT_SSL_ACCEPTING, BEV_OPT_CLOSE_ON_FREE);
-    else
+    if (l->stores.context != NULL) {
+        SSL *session = SSL_new(l->stores.context);
+        KB_ASSERT(session != NULL);
+        SSL_set_read_ahead(session, 0); /* libevent does not see records that are read ahead */
+        c->stream = bufferevent_openssl_socket_new(base, -1, session, BUFFEREVENT_SSL_ACCEPTING,
+                                                   BEV_OPT_CLOSE_ON_FREE);
+    } else {
         c->stream = bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
+    }
     c->adopt = event_new(base, -1, 0, on_adopt, c);
     KB_ASSERT(c->stream != NULL); /* evhttp would fall back to plaintext */
     KB_ASSERT(c->adopt != NULL);

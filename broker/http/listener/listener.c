@@ -13,56 +13,33 @@
 #include "broker/node/request/visitor.h"
 #include "broker/server/base/thread.h"
 #include "broker/server/config/config_text.h"
-#include "broker/tls/trial.h"
+#include "proto/base/assert.h"
 
-/* NULL, or a new sentence on why browsers would refuse the next certificate. */
-static char *check_renewal(const struct http_listener *l, SSL_CTX *next)
+static void copy_stores(struct http_stores *to, SSL_CTX *context, const char *trust)
 {
-    const struct srv_http_setting *http = &l->config->http;
-    char *why = tls_trial_certificate(l->tls, next, NULL);
-    for (size_t i = 0; why == NULL && i < http->urls_count; i++)
-        why = tls_trial_certificate(l->tls, next, http->urls[i].host);
-    if (why == NULL && l->site == &http_registry_site)
-        why = tls_trial_certificate(l->tls, next, http->client->advertised_host);
-    return why;
+    if (context != to->context) {
+        (void)SSL_CTX_up_ref(context);
+        SSL_CTX_free(to->context);
+        to->context = context;
+    }
+    if (!kw_str_equal(kw_str_of(to->trust != NULL ? to->trust : ""),
+                      kw_str_of(trust != NULL ? trust : ""))) {
+        (void)kb_free(to->trust);
+        to->trust = trust != NULL ? kb_strdup(trust) : NULL;
+    }
 }
 
-/* Loads the certificate if its files have changed. Returns NULL, or an error to be freed. */
-static char *load_certificate(struct http_listener *l)
+static void release_stores(struct http_stores *stores)
 {
-    char *why = NULL;
-    if (!l->url->tls)
-        return NULL;
-    struct tls_settings settings = l->config->http.tls;
-    uint64_t fingerprint = tls_settings_fingerprint(&settings);
-    /* Refused files are tried again, because the result also depends on the time. */
-    if (l->tls != NULL && fingerprint == l->tls_fingerprint && l->tls_refusal == NULL)
-        return NULL;
-    l->tls_fingerprint = fingerprint;
-    SSL_CTX *context = tls_context_new(&settings, TLS_SERVER, &why);
-    if (context != NULL && l->tls != NULL)
-        why = check_renewal(l, context);
-    if (why != NULL) {
-        SSL_CTX_free(context);
-        return why;
-    }
-    /* libevent does not see records that OpenSSL has read ahead. */
-    (void)SSL_CTX_set_read_ahead(context, 0);
-    SSL_CTX_free(l->tls);
-    l->tls = context;
-    l->tls_expiry_ms = tls_context_expiry_ms(context);
-    return NULL;
+    SSL_CTX_free(stores->context);
+    (void)kb_free(stores->trust);
 }
 
 static void on_tick(evutil_socket_t fd, short what, void *arg)
 {
     struct http_listener *l = arg;
-    char *why = load_certificate(l);
-    if (why != NULL && (l->tls_refusal == NULL || strcmp(why, l->tls_refusal) != 0))
-        kb_log_warn("http", "event=http_certificate_kept why=\"%s\"", why);
     (void)pthread_mutex_lock(&l->lock);
-    (void)kb_free(l->tls_refusal);
-    l->tls_refusal = why;
+    copy_stores(&l->stores, l->next_stores.context, l->next_stores.trust);
     (void)pthread_mutex_unlock(&l->lock);
     http_jobs_expire(l, cli_now_ms());
     http_lookups_forget_logins(l->lookups, cli_now_ms());
@@ -181,9 +158,16 @@ static size_t connections_max(const struct http_site *site)
     return MIN(site->connections_max, MAX(files.rlim_cur / 16, HTTP_CONNECTIONS_MAX));
 }
 
+char *http_listener_failure(const struct http_site *site, const struct srv_config *config,
+                            const char *why)
+{
+    return kb_asprintf("cannot serve HTTP on %s: %s. Correct this, or change %s",
+                       srv_config_text(config, site->key), why, site->key);
+}
+
 struct http_listener *http_listener_open(const struct http_site *site, const struct srv_url *url,
                                          const struct srv_config *config, struct node *node,
-                                         char **ret_why)
+                                         SSL_CTX *context, const char *trust, char **ret_why)
 {
     struct http_listener *l = kb_new(struct http_listener);
     json_object_seed(0); /* before a second thread uses jansson */
@@ -201,13 +185,13 @@ struct http_listener *http_listener_open(const struct http_site *site, const str
     TAILQ_INIT(&l->jobs);
     (void)pthread_mutex_init(&l->lock, NULL);
     http_listener_publish(l, NODE_STARTING, 0, json_array());
-    char *tls_error = load_certificate(l);
-    const char *why = tls_error != NULL ? tls_error : start(l, node);
+    KB_ASSERT(url->tls == (context != NULL));
+    copy_stores(&l->stores, context, trust);
+    copy_stores(&l->next_stores, context, trust);
+    const char *why = start(l, node);
     if (why == NULL)
         return l;
-    *ret_why = kb_asprintf("cannot serve HTTP on %s: %s. Correct this, or change %s",
-                           srv_config_text(config, site->key), why, site->key);
-    (void)kb_free(tls_error);
+    *ret_why = http_listener_failure(site, config, why);
     return http_listener_close(l);
 }
 
@@ -233,8 +217,8 @@ struct http_listener *http_listener_close(struct http_listener *l)
     }
     if (l->stop_fd >= 0)
         (void)close(l->stop_fd);
-    SSL_CTX_free(l->tls);
-    (void)kb_free(l->tls_refusal);
+    release_stores(&l->stores);
+    release_stores(&l->next_stores);
     json_decref(l->snapshot.peers);
     json_decref(l->changes.ids);
     (void)pthread_mutex_destroy(&l->lock);
@@ -254,16 +238,10 @@ void http_listener_publish(struct http_listener *l, enum node_state state,
     (void)pthread_mutex_unlock(&l->lock);
 }
 
-bool http_listener_refusal(struct http_listener *l, char **ret_why)
+void http_listener_set_stores(struct http_listener *l, SSL_CTX *context, const char *trust)
 {
     if (pthread_mutex_trylock(&l->lock) != 0)
-        return false;
-    *ret_why = l->tls_refusal != NULL ? kb_strdup(l->tls_refusal) : NULL;
+        return;
+    copy_stores(&l->next_stores, context, trust);
     (void)pthread_mutex_unlock(&l->lock);
-    return true;
-}
-
-int64_t http_listener_expiry_ms(const struct http_listener *l)
-{
-    return l->tls_expiry_ms;
 }

@@ -14,20 +14,21 @@ extern const struct http_site http_console_site, http_registry_site;
 /* An HTTP listener and its thread. The broker's state thread calls these functions. */
 struct http_listener;
 
-/* url, config and node outlive the listener. On failure, returns NULL and a sentence to be freed.
- */
+/* url, config and node outlive the listener. context and trust are as for http_listener_set_stores.
+ * On failure, returns NULL and a sentence to be freed. */
 struct http_listener *http_listener_open(const struct http_site *site, const struct srv_url *url,
                                          const struct srv_config *config, struct node *node,
-                                         char **ret_why);
+                                         SSL_CTX *context, const char *trust, char **ret_why);
+/* That sentence, for this cause. */
+char *http_listener_failure(const struct http_site *site, const struct srv_config *config,
+                            const char *why);
 /* Ends the thread and its queries. Accepts NULL; returns NULL. */
 struct http_listener *http_listener_close(struct http_listener *l);
 /* Takes peers, an array of {"node_id", "url"}. /livez fails when these calls stop. */
 void http_listener_publish(struct http_listener *l, enum node_state state,
                            uint32_t replicas_catching_up, json_t *peers);
-/* Why changed stores are not in use, in a new string, or NULL. Never waits: returns false, without
- * a result, if the HTTP thread is in the way. */
-bool http_listener_refusal(struct http_listener *l, char **ret_why);
-/* When the certificate chain in use expires, in ms since 1970. 0 without TLS. */
-int64_t http_listener_expiry_ms(const struct http_listener *l);
+/* Borrows the results of srv_certificates_https and srv_certificates_query_trust, which apply
+ * within a second. Does nothing if the HTTP thread is in the way, so call it regularly. */
+void http_listener_set_stores(struct http_listener *l, SSL_CTX *context, const char *trust);
 
 #endif

@@ -37,6 +37,11 @@ struct http_snapshot {
     uint64_t at_ms;
 };
 
+struct http_stores {
+    SSL_CTX *context; /* a reference; NULL without TLS */
+    char *trust;      /* the CAs for queries, as PEM; NULL: those of the settings */
+};
+
 /* How kvorum.http.query.memory.max.bytes is divided. */
 struct http_query_limits {
     size_t processes;     /* for monitoring, and as many for browsing and for the registry */
@@ -73,9 +78,8 @@ struct http_listener {
     bool running;
     int stop_fd;
     pthread_mutex_t lock;
-    struct http_snapshot snapshot; /* under lock */
-    char *tls_refusal;             /* may be NULL; the HTTP thread changes it under lock */
-    _Atomic int64_t tls_expiry_ms;
+    struct http_snapshot snapshot;  /* under lock */
+    struct http_stores next_stores; /* under lock */
 
     /* The rest belongs to the HTTP thread. */
     struct event_base *base;
@@ -83,8 +87,7 @@ struct http_listener {
     struct evconnlistener *acceptor; /* owned by http */
     struct event *stop;
     struct event *tick;
-    SSL_CTX *tls; /* NULL without TLS */
-    uint64_t tls_fingerprint;
+    struct http_stores stores;
     TAILQ_HEAD(, http_connection) connections; /* least recently used first */
     TAILQ_HEAD(, http_spare) spares;           /* most recently used first */
     TAILQ_HEAD(, http_job) jobs;               /* oldest first */

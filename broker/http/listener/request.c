@@ -9,8 +9,9 @@ const char *http_header(struct evhttp_request *rq, const char *name)
     return evhttp_find_header(evhttp_request_get_input_headers(rq), name);
 }
 
-/* The query gets the listener's trust store but never its key, which would identify the broker. */
-static json_t *client_properties(const struct srv_config *c)
+/* The query gets the listener's trust store but never its key, which would identify the broker.
+ * It gets the CAs that are in use, because the file may hold others that the node has refused. */
+static json_t *client_properties(const struct srv_config *c, const char *trust)
 {
     const struct srv_listener_setting *l = c->http.client;
     const char *bound = srv_is_wildcard(l->host) ? "127.0.0.1" : l->host;
@@ -21,9 +22,9 @@ static json_t *client_properties(const struct srv_config *c)
     const char *const pairs[][2] = {
         {"bootstrap.servers", address},
         {"security.protocol", node_protocol_name(l->protocol)},
-        {"ssl.truststore.location", l->tls.truststore_location},
-        {"ssl.truststore.password", l->tls.truststore_password},
-        {"ssl.truststore.certificates", l->tls.truststore_certificates},
+        {"ssl.truststore.location", trust == NULL ? l->tls.truststore_location : NULL},
+        {"ssl.truststore.password", trust == NULL ? l->tls.truststore_password : NULL},
+        {"ssl.truststore.certificates", trust == NULL ? l->tls.truststore_certificates : trust},
         {"ssl.endpoint.identification.algorithm", c->http.host_check},
     };
     json_t *o = json_object();
@@ -77,9 +78,10 @@ json_t *http_query_new(const struct http_listener *l, struct evhttp_request *rq,
         l->site->refuse(rq, HTTP_STATUS_BAD_REQUEST, "the path must be in UTF-8");
     else
         query = json_pack("{s:O, s:O, s:o, s:O*, s:o, s:I, s:b}", "path", text, "params", params,
-                          "client", client_properties(l->config), "login", login, "visitor",
-                          visitor_of(l, rq), "memory_bytes", (json_int_t)l->limits.memory_bytes,
-                          "controller_only", l->config->controller_only);
+                          "client", client_properties(l->config, l->stores.trust), "login", login,
+                          "visitor", visitor_of(l, rq), "memory_bytes",
+                          (json_int_t)l->limits.memory_bytes, "controller_only",
+                          l->config->controller_only);
     if (query != NULL && l->site == &http_console_site)
         (void)json_object_set_new(query, "id_tokens", json_true());
     json_decref(text);

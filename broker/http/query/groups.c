@@ -30,6 +30,7 @@ void http_groups_load(struct cli_client *c, struct kb_arena *arena,
     all->count = count;
     prune(all, topic);
     all->incomplete |= !cli_groups_ends(c, arena, all->list, all->count);
+    all->ages = cli_groups_ages(c, arena, all->list, all->count);
 }
 
 void http_groups_release(struct http_groups *all)

@@ -3,12 +3,13 @@
 
 #include "broker/admin/report/group.h"
 
-/* Many groups with their offsets and log ends, loaded in batches. Nothing is retried: the console
- * and Prometheus ask again anyway. Zero-initialise to start. */
+/* Many groups with their offsets, log ends and ages, loaded in batches. Nothing is retried: the
+ * console and Prometheus ask again anyway. Zero-initialise to start. */
 struct http_groups {
     struct cli_group *list;
     size_t count;
     bool incomplete; /* a group or a log end is missing */
+    struct cli_ages ages;
 };
 
 /* Load the listed groups into `all`, in their order, without those that have failed or are gone.

@@ -41,15 +41,17 @@ static json_t *group_json(const struct cli_group *g)
         size_t first = row;
         int64_t lag = topic_lag(g, &row);
         json_int_t waiting = lag >= 0 ? waiting_in(g, first, row) : 0;
-        (void)json_array_append_new(topics, json_pack("{s:o, s:o, s:I}", "topic", name, "lag",
-                                                      lag >= 0 ? json_integer(lag) : json_null(),
-                                                      "waiting", waiting));
+        struct cli_lag_time t = cli_group_lag_time(g, first, row);
+        cli_row_add(topics, "{s:o, s:o, s:I, s:o, s:I}", "topic", name, "lag", cli_known_json(lag),
+                    "waiting", waiting, "lag_ms", cli_known_json(t.lag_ms), "stuck_partitions",
+                    (json_int_t)t.stuck);
     }
-    return json_pack("{s:o, s:o, s:i, s:i, s:o, s:s, s:o}", "group",
+    return json_pack("{s:o, s:o, s:i, s:i, s:o, s:s, s:o, s:o}", "group",
                      cli_str_json(kw_str_of(g->name)), "state", cli_str_json(g->about->group_state),
                      "coordinator_id", g->coordinator, "members", g->about->members_count, "topics",
                      topics, "type", cli_group_type_name(g), "last_rebalance",
-                     cli_group_rebalance_json(g));
+                     cli_group_rebalance_json(g), "longest_stuck",
+                     cli_group_stuck_json(cli_group_lag_time(g, 0, g->count).longest));
 }
 
 static int print_lag(struct cli_client *c, struct kb_arena *arena, const char *topic)
@@ -65,7 +67,9 @@ static int print_lag(struct cli_client *c, struct kb_arena *arena, const char *t
     http_groups_load(c, arena, listed, count, topic, &all);
     for (size_t i = 0; i < all.count; i++)
         (void)json_array_append_new(list, group_json(&all.list[i]));
-    cli_json_print(c->args, json_pack("{s:o, s:b}", "groups", list, "complete", !all.incomplete));
+    cli_json_print(c->args,
+                   json_pack("{s:o, s:b, s:I}", "groups", list, "complete", !all.incomplete,
+                             "unknown_ages", (json_int_t)all.ages.unknown));
     http_groups_release(&all);
     return CLI_OK;
 }
@@ -142,6 +146,41 @@ static void print_waiting_sums(FILE *out, const char *series, const struct cli_g
     }
 }
 
+static struct cli_lag_time topic_lag_time(const struct cli_group *g, size_t *row)
+{
+    size_t first = *row;
+    (void)topic_lag(g, row);
+    return cli_group_lag_time(g, first, *row);
+}
+
+static void print_lag_times(FILE *out, const char *series, const struct cli_group *g)
+{
+    for (size_t row = 0; row < g->count;) {
+        char *label = http_metric_label("topic", g->rows[row].topic);
+        int64_t lag_ms = topic_lag_time(g, &row).lag_ms;
+        if (lag_ms >= 0)
+            (void)fprintf(out, "%s,%s} %.3f\n", series, label, (double)lag_ms / 1000);
+        (void)kb_free(label);
+    }
+}
+
+/* One partition of each topic, so that a group that has stopped does not add a series for each. */
+static void print_stuck(FILE *out, const char *series, const struct cli_group *g)
+{
+    for (size_t row = 0; row < g->count;) {
+        const struct cli_group_row *r = topic_lag_time(g, &row).longest;
+        if (r == NULL)
+            continue;
+        char *topic = http_metric_label("topic", r->topic);
+        char *client = http_metric_label("client_id",
+                                         r->member != NULL ? r->member->client_id : KW_STR(""));
+        (void)fprintf(out, "%s,%s,partition=\"%d\",offset=\"%" PRId64 "\",%s} %.3f\n", series,
+                      topic, r->partition, r->unread_offset, client, (double)r->stuck_ms / 1000);
+        (void)kb_free(client);
+        (void)kb_free(topic);
+    }
+}
+
 static void print_lags(FILE *out, const char *series, const struct cli_group *g)
 {
     for (size_t i = 0; i < g->count; i++)
@@ -207,6 +246,14 @@ void http_group_metrics(const struct cli_args *args, int32_t node_id, bool parti
     print_family(out, &all, "kvorum_consumergroup_waiting_records",
                  "The part of the lag that a delivery delay holds back, unless it is 0.",
                  print_waiting_sums);
+    print_family(out, &all, "kvorum_consumergroup_lag_seconds",
+                 "The age of the oldest unread record in the topic.", print_lag_times);
+    print_family(out, &all, "kvorum_consumergroup_stuck_seconds",
+                 "For how long a record has waited without a move of the committed offset.",
+                 print_stuck);
+    http_metric_single(out, "kvorum_consumergroup_unknown_ages", "gauge",
+                       "Committed offsets with lag that may be stuck, but could not be checked.",
+                       (double)all.ages.unknown);
     print_family(out, &all, "kvorum_consumergroup_info", "The group's type and state.", print_info);
     print_family(out, &all, "kvorum_consumergroup_last_rebalance_timestamp_seconds",
                  "When and why the last rebalance began.", print_rebalance);

@@ -9,6 +9,7 @@
 #include "broker/admin/report/directories.h"
 #include "broker/http/query/exposition.h"
 #include "broker/http/query/private.h"
+#include "broker/tls/certificate.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define CONTROLLER "kafka_controller_kafkacontroller_"
@@ -411,6 +412,23 @@ static void print_certificates(FILE *out, const Kvorum__StatusMetrics *m)
     }
 }
 
+static void print_refused_stores(FILE *out, const Kvorum__StatusResponse *s)
+{
+    const char *name = "kvorum_certificate_refused";
+    size_t skip = strlen(TLS_REFUSAL_NOTICE);
+    http_metric_family(out, name, "gauge", "1 while a listener refuses its changed stores.");
+    for (size_t i = 0; i < s->n_notices; i++) {
+        const Kvorum__StatusNotice *notice = s->notices[i];
+        if (notice->key == NULL || strncmp(notice->key, TLS_REFUSAL_NOTICE, skip) != 0)
+            continue;
+        char *listener = http_metric_label("listener", kw_str_of(notice->key + skip));
+        char *reason = http_metric_label("reason", kw_str_of(notice->text));
+        (void)fprintf(out, "%s{node_id=\"%d\",%s,%s} 1\n", name, s->node_id, listener, reason);
+        (void)kb_free(listener);
+        (void)kb_free(reason);
+    }
+}
+
 /* Topic names need no escaping: the controller accepts only letters, digits and ".-_". */
 static void print_topics(FILE *out, const Kvorum__StatusResponse *s)
 {
@@ -503,6 +521,7 @@ static int print_all(const struct cli_args *args, const Kvorum__StatusResponse *
     print_histograms(args->out, s->metrics);
     print_errors(args->out, s->metrics);
     print_certificates(args->out, s->metrics);
+    print_refused_stores(args->out, s);
     print_topics(args->out, s);
     if (partitions)
         print_partitions(args->out, s);

@@ -13,6 +13,7 @@ http_query_fn http_query_status;
 http_query_fn http_query_overview;
 http_query_fn http_query_traffic;
 http_query_fn http_query_lag;
+http_query_fn http_query_clients;
 http_query_fn http_query_records;
 http_query_fn http_query_search;
 http_query_fn http_query_payload;

@@ -15,7 +15,7 @@
 #include "broker/http/query/private.h"
 #include "broker/http/registry/registry.h"
 
-enum { TIMEOUT_MS = 8000, NICENESS = 5, ERROR_BYTES = 2048 };
+enum { TIMEOUT_MS = CLI_FAILOVER_MS, NICENESS = 5, ERROR_BYTES = 2048 };
 
 static const struct query {
     const char *path;
@@ -55,6 +55,7 @@ static const struct query {
     {"/api/v1/users", {"user", "ls"}},
     {"/api/v1/acls", {"acl", "ls"}},
     {"/api/v1/quotas", {"quota", "ls"}},
+    {"/api/v1/clients", .run = http_query_clients, .of_nodes = true},
     {"/api/v1/plan", .run = http_query_plan},
 };
 
@@ -74,6 +75,11 @@ bool http_query_exists(const char *path)
 
 static int run_query(const struct query *q, struct cli_args *args, const json_t *params)
 {
+    const char *stuck_after = http_param(params, "stuck_after");
+    if (stuck_after != NULL && !cli_parse_millis(stuck_after, &args->stuck_after_ms)) {
+        cli_error("\"stuck_after\" must be a duration such as 30s, 5m or 1h");
+        return CLI_USAGE;
+    }
     if (q->run != NULL)
         return q->run(args, params);
     if (q->operand != NULL) {

@@ -134,9 +134,10 @@ bool http_reader_fetch_failed(struct http_reader *rd, const struct http_fetch *f
     if (f->result == KW_CORRUPT_MESSAGE) {
         http_reader_add_error(
             rd, f->partition, false,
-            json_sprintf("the batch at offset %" PRId64 " is corrupt (CORRUPT_MESSAGE). To repair "
-                         "or give up corrupt records, run: kvorum log repair %s:%d",
-                         f->offset, rd->topic, f->partition));
+            json_sprintf(
+                "the batch at offset %" PRId64
+                " is corrupt (CORRUPT_MESSAGE). To repair or give up corrupt records, run: %s",
+                f->offset, KW_COMMAND("kvorum log repair %s:%d", rd->topic, f->partition)));
         return false;
     }
     if (f->result != KW_KAFKA_STORAGE_ERROR)

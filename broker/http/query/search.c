@@ -5,7 +5,7 @@
  * The partitions take turns, one fetch each. */
 #include <sys/param.h>
 
-#include "broker/http/query/filter.h"
+#include "broker/admin/search/filter.h"
 #include "broker/http/query/private.h"
 #include "broker/http/query/reader.h"
 #include "proto/base/assert.h"
@@ -21,7 +21,7 @@ struct lane {
 
 struct search {
     struct http_reader reader;
-    struct http_filter *filter;
+    struct cli_filter *filter;
     int64_t bytes_max;
     uint64_t until_ms;
     struct lane lanes[HTTP_PARTITIONS_MAX];
@@ -48,7 +48,7 @@ static bool is_over(const struct search *s)
 
 static bool is_match(void *filter, const struct kw_record *record)
 {
-    return http_filter_passes(filter, record);
+    return cli_filter_passes(filter, record);
 }
 
 /* Search the batch for up to *share matches, and take what that covered off the range. */
@@ -223,14 +223,15 @@ static void print_slice(const struct search *s)
                              (json_int_t)s->searched_bytes, "remaining_offsets",
                              (json_int_t)remaining, "partitions", (json_int_t)s->reader.count,
                              "partitions_not_started", waiting, "errors", s->reader.errors,
-                             "undecoded", http_filter_undecoded_json(s->filter)));
+                             "undecoded", cli_filter_undecoded_json(s->filter)));
 }
 
 static int read_params(struct search *s, const json_t *params)
 {
     if (!http_param_number(params, "bytes", 1, INT64_MAX, &s->bytes_max))
         return CLI_USAGE;
-    s->filter = http_filter_new(params, s->reader.decoder);
+    s->filter = cli_filter_new(http_param(params, "text"), http_param(params, "in"),
+                               http_param(params, "match"), s->reader.decoder);
     return s->filter != NULL ? CLI_OK : CLI_USAGE;
 }
 
@@ -246,6 +247,6 @@ int http_query_search(const struct cli_args *args, const json_t *params)
         print_slice(&s);
     }
     json_decref(s.records);
-    (void)http_filter_free(s.filter);
+    (void)cli_filter_free(s.filter);
     return http_reader_close(&s.reader, r);
 }

@@ -197,7 +197,6 @@ void node_config_init(struct node_config *c)
                   .raft_silence_spread = 300,
                   .check_quorum = 1500,
                   .link_grace = 150,
-                  .takeover_scan = 300,
                   .disk_stall_raft = 1000,
                   .disk_stall_data = 3000,
                   .disk_stall_exit = 30000},

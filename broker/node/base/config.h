@@ -76,9 +76,8 @@ struct node_times {
     uint32_t raft_silence_spread;
     uint32_t check_quorum;
     uint32_t broker_heartbeat;
-    uint32_t broker_session;
+    uint32_t broker_session; /* timeouts.h derives the others from it */
     uint32_t link_grace;
-    uint32_t takeover_scan;
     uint32_t disk_stall_raft;
     uint32_t disk_stall_data;
     uint32_t disk_stall_exit;

@@ -8,6 +8,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 #include "replication/log/format/names.h"
+#include "proto/kafka/names.h"
 
 #define METADATA_LOG "__cluster_metadata-0"
 #define VERSION_LINE "version=1\n"
@@ -254,9 +255,8 @@ static char *metadata_conflict(const struct node_dir_survey *surveys, size_t cou
         return NULL;
     if (unmounted || (strcmp(former.path, s->path) == 0 && !was_brought))
         return kb_asprintf("the metadata directory %s does not hold this node's metadata log. "
-                           "Mount its disk. If you have replaced the disk, run: kvorum dir "
-                           "replace %s",
-                           s->path, s->path);
+                           "Mount its disk. If you have replaced the disk, run: %s",
+                           s->path, KW_COMMAND("kvorum dir replace %s", s->path));
     plan->former = former;
     if (s->has_metadata_log && (old == NULL || !old->has_metadata_log))
         return moved_log_conflict(surveys, count, node_id, former.path);
@@ -311,10 +311,10 @@ static struct node_dir_plan plan_log_dir(const struct node_dir_survey *surveys, 
     if (s->result != 0 && s->result != -KB_ENOENT)
         plan.offline = kb_strdup(s->why);
     else if (s->result == -KB_ENOENT && plan.known && !s->replaced)
-        plan.offline = kb_asprintf("%s is empty or missing. Mount its disk and restart the broker. "
-                                   "If you have replaced the disk and give up its replicas, first "
-                                   "run: kvorum dir replace %s",
-                                   s->path, s->path);
+        plan.offline =
+            kb_asprintf("%s is empty or missing. Mount its disk and restart the broker. If you "
+                        "have replaced the disk and give up its replicas, first run: %s",
+                        s->path, KW_COMMAND("kvorum dir replace %s", s->path));
     else if (s->result == 0 && is_absent && !s->replaced)
         plan.offline = kb_asprintf("%s holds another directory than at the last start. Mount the "
                                    "right disk, or list this one under another path",

@@ -27,6 +27,9 @@ enum { NODE_STATE_PERCENT = 27 };
  */
 enum { NODE_GROUPS_PERCENT = 18, NODE_TRANSACTIONS_PERCENT = 10, NODE_SHARE_STATE_PERCENT = 4 };
 
+/* Of all waiting fetches, and of each background task. Both count as state. */
+enum { NODE_WAITING_PERCENT = 10, NODE_TASK_PERCENT = 7 };
+
 /* What a client connection is charged against kvorum.connections.memory.max.bytes. */
 enum { NODE_CONNECTION_BYTES = 3584, NODE_TLS_CONNECTION_BYTES = 28 << 10 };
 

@@ -1,5 +1,6 @@
 /* The node's state and clocks. */
 #include "broker/node/base/state.h"
+#include "broker/node/base/timeouts.h"
 
 enum { STANDSTILL_MS = 250 };     /* rule 7.3 */
 enum { RECENT_PAUSE_MS = 60000 }; /* rule 7.9 */
@@ -41,7 +42,7 @@ uint64_t node_resumed_ms(struct node *n)
 {
     uint64_t now_ms = node_now(n);
     uint64_t passed_ms = now_ms - n->tick_ms;
-    bool is_long = passed_ms > STANDSTILL_MS && passed_ms > n->config.times.broker_session / 2;
+    bool is_long = passed_ms > STANDSTILL_MS && passed_ms > node_silence_ms(n) / 2;
     return is_long ? now_ms : n->resumed_ms;
 }
 

@@ -124,13 +124,13 @@ struct node {
                        what its clients know */
     /* When the last heartbeat was sent that the controller acknowledged as unfenced (rule 3.7). */
     uint64_t heartbeat_ms;
+    uint64_t looked_dead_ms; /* private to timeouts.c */
 
     /* Accounting, by any layer. */
-    struct kb_budget client_budget;  /* client frames */
-    struct kb_budget data_budget;    /* data-link frames */
-    struct kb_budget read_budget;    /* what clients' reads brought into memory */
-    struct kb_budget answer_budget;  /* requests in work, answers until they are sent */
-    struct kb_budget rewrite_budget; /* counts batches that validation jobs have rewritten */
+    struct kb_flow flow;                /* the memory of clients */
+    struct kb_budget data_budget;       /* data-link frames */
+    struct kb_budget background_budget; /* tasks and their indexes; the limit is for each task */
+    struct kb_budget rewrite_budget;    /* counts batches that validation jobs have rewritten */
     struct node_counters counters;
     struct kb_log_rate link_rate; /* of warnings about bad peer messages */
 
@@ -148,7 +148,6 @@ struct node {
     struct node_upkeep *upkeep;
     struct node_lifecycle *lifecycle;
     struct node_client_table *clients;
-    struct node_yields *yields;
     struct coord_runtime *coord;
     struct node_transactions *transactions;
     struct node_share_groups *share_groups;

@@ -1,6 +1,7 @@
 #include "broker/node/base/storage.h"
 
 #include "broker/node/base/hold.h"
+#include "broker/node/base/state.h"
 
 /* Belongs to the worker while it runs. */
 struct scan_job {

@@ -8,11 +8,13 @@
 #include "broker/node/controller/log_survey.h"
 #include "broker/node/controller/update.h"
 #include "broker/node/base/image.h"
+#include "broker/node/base/timeouts.h"
 #include "broker/node/quorum/peers.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/access/scram.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/loggers.h"
+#include "proto/base/mutant.h"
 
 enum {
     COMMAND_ARENA_BYTES = 16 << 20,
@@ -92,7 +94,9 @@ static int submit(struct node *n, struct meta_result *result, bool confirm, node
     }
     if (result->records.count == 0) {
         int r = 0;
-        s->index = node_quorum_applied(n);
+        /* The response may rest on records that are still on their way. */
+        uint64_t decided = meta_image_last_index(meta_controller_image(ctl->c));
+        s->index = decided > node_quorum_applied(n) ? decided : node_quorum_applied(n);
         if (confirm)
             r = node_quorum_confirm(n, on_committed, s);
         else
@@ -145,7 +149,7 @@ static enum meta_link link_of(const struct node_peer *p, uint64_t *ret_since_ms)
     }
     if (p->incarnation == 0)
         return p->refused ? META_LINK_DEAD : META_LINK_NONE;
-    return p->accepting ? META_LINK_ACCEPTING : META_LINK_CLOSED;
+    return p->accepting || p->fell_silent ? META_LINK_ACCEPTING : META_LINK_CLOSED;
 }
 
 static const char *static_setting(const void *n, const char *name)
@@ -167,7 +171,9 @@ void node_controller_elected(struct node *n)
     config.incarnation = n->incarnation;
     config.session_timeout_ms = n->config.times.broker_session;
     config.link_grace_ms = n->config.times.link_grace;
-    config.takeover_scan_ms = n->config.times.takeover_scan;
+    config.silence_ms = node_silence_ms(n);
+    config.dead_link_ms = node_dead_link_ms(n);
+    config.takeover_scan_ms = node_takeover_scan_ms(n);
     config.disk_stall_ms = n->config.times.disk_stall_data;
     config.slow_disk = n->config.slow_disk;
     config.num_partitions = n->config.num_partitions;
@@ -196,7 +202,7 @@ void node_controller_elected(struct node *n)
         e->heard_ms = p->heard_ms;
     }
     ctl->term = node_quorum_term(n);
-    ctl->elected_ms = node_now(n);
+    ctl->elected_ms = ctl->confirmed_ms = node_now(n);
     ctl->c = meta_controller_new(n->image, &config, kb_env_random_u64(n->env), node_now(n),
                                  evidence, count);
     (void)kb_free(evidence);
@@ -233,6 +239,41 @@ void node_controller_resigned(struct node *n)
 /* ---- time and links
  * ----------------------------------------------------------------------------------------- */
 
+static void run_ticks(struct node *n);
+
+static void on_confirmed(void *arg, int result)
+{
+    struct node *n = arg;
+    struct node_control *ctl = n->control;
+    if (ctl == NULL || ctl->confirming_ms == 0)
+        return;
+    uint64_t now_ms = node_now(n);
+    if (result == 0)
+        ctl->confirmed_ms = ctl->confirming_ms;
+    /* This node may have been cut off itself. Its other links then need time to return too. */
+    if (now_ms > ctl->confirming_ms + n->config.times.link_grace)
+        ctl->fence_after_ms = now_ms + node_takeover_scan_ms(n);
+    ctl->confirming_ms = 0;
+    if (result == 0)
+        run_ticks(n);
+}
+
+/* Rule 7.10. A record that cannot be committed now stays in the log, and may be committed when its
+ * reason is long gone. */
+static bool may_tick(struct node *n, uint64_t now_ms)
+{
+    struct node_control *ctl = n->control;
+    uint64_t death_ms = meta_controller_last_death(ctl->c, now_ms);
+    if (death_ms > ctl->confirmed_ms && ctl->confirming_ms == 0) {
+        ctl->confirming_ms = now_ms;
+        if (node_quorum_confirm(n, on_confirmed, n) < 0 && n->control == ctl)
+            ctl->confirming_ms = 0;
+    }
+    return n->control == ctl &&
+           (death_ms == 0 || (death_ms <= ctl->confirmed_ms && now_ms >= ctl->fence_after_ms) ||
+            KB_MUTANT("outage-fence-without-majority"));
+}
+
 static void run_ticks(struct node *n)
 {
     struct node_control *ctl = n->control;
@@ -243,6 +284,8 @@ static void run_ticks(struct node *n)
     for (int i = 0; i < 64 && n->control == ctl; i++) {
         struct meta_result result = {0};
         uint64_t now_ms = node_now(n);
+        if (!may_tick(n, now_ms))
+            break;
         meta_controller_tick(ctl->c, now_ms, &result);
         bool more = result.records.count > 0;
         if (!more) {
@@ -541,6 +584,8 @@ static void take_heartbeat(struct node *n, const struct node_message *msg)
         k->body.heartbeat.n_unreachable_voters =
             node_peers_unreachable_voters(n, k->unreachable_voters);
     command_submit(k, &result);
+    for (size_t i = 0; answer.error == KW_NONE && i < q->n_refusing; i++)
+        node_peer_refuses(n, q->refusing[i]);
     run_ticks(n);
 }
 

@@ -3,6 +3,7 @@
 #include "broker/node/controller/private.h"
 #include "broker/node/controller/voter_set.h"
 #include "broker/node/quorum/quorum.h"
+#include "broker/node/base/timeouts.h"
 #include "proto/base/mutant.h"
 
 #define REFUSE(change, error, ...)                                                                 \
@@ -16,7 +17,7 @@ static enum kw_error refuse(struct node_voter_change *change, enum kw_error erro
 
 static bool is_recent(struct node *n, uint64_t at_ms)
 {
-    return at_ms != 0 && node_now(n) < at_ms + n->config.times.broker_session;
+    return at_ms != 0 && node_now(n) < at_ms + node_silence_ms(n);
 }
 
 static bool is_caught_up(struct node *n, const struct meta_voter *v)

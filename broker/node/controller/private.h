@@ -12,7 +12,10 @@ struct node_control {
     struct kb_map newest_alters;      /* broker id -> struct newest_alter */
     struct node_log_surveys *surveys; /* NULL until it is needed */
     uint64_t elected_ms;
-    uint64_t confirm_ms; /* when to record the time again (rule 19.8) */
+    uint64_t confirmed_ms;   /* a majority has followed this controller after that time (7.10) */
+    uint64_t confirming_ms;  /* it is being asked since then; 0 = it is not */
+    uint64_t fence_after_ms; /* after a slow confirmation */
+    uint64_t confirm_ms;     /* when to record the time again (rule 19.8) */
     struct kb_log_rate voters_rate;
 };
 

@@ -221,7 +221,7 @@ void node_update_serve(struct node *n, const struct node_message *msg)
         s->error = decide(n, q, &u);
     kb_arena_release(&arena);
     KB_ASSERT(s->error == KW_NONE || result.records.count == 0);
-    int r = s->error != KW_NOT_CONTROLLER ? node_controller_submit(n, &result, respond, s)
+    int r = s->error != KW_NOT_CONTROLLER ? node_controller_command(n, &result, respond, s)
                                           : -KB_EPERM;
     if (r < 0)
         respond(s, r, 0);

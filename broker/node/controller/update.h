@@ -21,7 +21,8 @@ enum node_update_kind {
 struct node_update;
 /* error is a Kafka error code, and response the handler's packed message, borrowed. After
  * NOT_CONTROLLER the update may or may not take effect: look at the image, and send what is still
- * missing a little later. Otherwise this broker's image has reached the one that decided. */
+ * missing a little later. Otherwise this broker's image has reached the one that decided, whose
+ * controller had no successor then. */
 typedef void node_update_fn(void *arg, int32_t error, struct kb_view response);
 
 /* body is borrowed for the call. fn runs once, in a later event and within 10 s, and the handle is

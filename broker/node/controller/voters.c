@@ -11,6 +11,7 @@
 #include "broker/node/controller/private.h"
 #include "broker/node/controller/voter_set.h"
 #include "broker/node/quorum/quorum.h"
+#include "broker/node/base/timeouts.h"
 
 enum { RETIRED_AGAIN_MS = 3600000 }; /* it stays so until somebody acts */
 
@@ -67,7 +68,7 @@ static bool is_candidate(struct node *n, struct node_peer *p)
     struct raft_peer_status status;
     struct node_link *l = p != NULL ? node_peer_link(p, NODE_CONTROL) : NULL;
     if (l == NULL || p->host == NULL || !p->wants_vote || p->directory_since_ms == 0 ||
-        node_now(n) - p->directory_since_ms < n->config.times.broker_session)
+        node_now(n) - p->directory_since_ms < node_silence_ms(n))
         return false;
     if (is_retired(n, p->id, &p->directory)) {
         tell_retired(n, p);

@@ -35,8 +35,6 @@ static void send_replies(struct coord_shard *s, struct coord_replies *replies, e
         if (error != KW_NONE)
             s->type->fail_reply(r, error);
         if (rq != NULL) {
-            rq->op = NULL;
-            rq->cancel = NULL;
             if (s->node->freeing)
                 node_request_free(rq);
             else

@@ -3,7 +3,6 @@
 #include "broker/node/coord/private.h"
 #include "coordinator/common/partition.h"
 #include "broker/node/coord/gather.h"
-#include "broker/node/base/hold.h"
 
 enum { PARTS_AT_ONCE = 500 };
 
@@ -99,6 +98,7 @@ void coord_gather(struct node_request *rq, const struct coord_gather *what)
         return;
     }
     rq->op = s;
+    rq->outlives_client = true; /* a deletion must not stop between two slices */
     gather_next(rq, KW_NONE);
 }
 
@@ -113,34 +113,22 @@ enum {
 };
 
 struct load_wait {
-    struct node_hold hold;
-    struct node_request *rq;
+    uint64_t until_ms;
     const struct coord_type *type;
     struct kw_str key; /* in the request's frame */
 };
 
-static void cancel_wait(struct node_request *rq)
+/* Any change ends the wait, but the request is decoded again only when its shard has changed. */
+static void look_again(struct node_request *rq)
 {
-    struct load_wait *w = rq->op;
-    node_hold_remove(&w->hold);
-    node_request_free(rq);
-}
-
-/* Holds run whenever something moves: the request is decoded again only when this did. */
-static void look_again(struct node_hold *h)
-{
-    struct load_wait *w = (struct load_wait *)h;
-    struct node_request *rq = w->rq;
+    const struct load_wait *w = rq->op;
     enum kw_error error = KW_NONE;
     (void)coord_find(rq->node, w->type, w->key, &error);
-    if (error == KW_COORDINATOR_LOAD_IN_PROGRESS && node_now(rq->node) < h->deadline_ms &&
-        rq->node->state != NODE_STOPPING) {
-        node_hold_add(rq->node, h);
-        return;
-    }
-    rq->op = NULL;
-    rq->cancel = NULL;
-    node_request_dispatch(rq);
+    if (error == KW_COORDINATOR_LOAD_IN_PROGRESS && node_now(rq->node) < w->until_ms &&
+        rq->node->state != NODE_STOPPING)
+        node_request_wait(rq, NODE_WAKE_CLUSTER, w->until_ms, look_again);
+    else
+        node_request_dispatch(rq);
 }
 
 bool coord_wait_for_load(struct node_request *rq, const struct coord_type *type, struct kw_str key,
@@ -156,13 +144,8 @@ bool coord_wait_for_load(struct node_request *rq, const struct coord_type *type,
     struct load_wait *w = kb_arena_new(&rq->arena, struct load_wait);
     if (w == NULL)
         return false;
-    w->rq = rq;
-    w->type = type;
-    w->key = key;
-    w->hold.fn = look_again;
-    w->hold.deadline_ms = until_ms;
-    rq->op = w;
-    rq->cancel = cancel_wait;
-    node_hold_add(rq->node, &w->hold);
+    *w = (struct load_wait){until_ms, type, key};
+    node_request_attach(rq, w, NULL);
+    node_request_wait(rq, NODE_WAKE_CLUSTER, until_ms, look_again);
     return true;
 }

@@ -1,6 +1,6 @@
 /* The registered coordinator types, and which shard owns a key. */
 #include "broker/node/coord/private.h"
-#include "broker/node/quorum/staleness.h"
+#include "broker/node/quorum/freshness.h"
 #include "coordinator/common/partition.h"
 #include "proto/base/mutant.h"
 
@@ -159,7 +159,7 @@ struct coord_shard *coord_find_readable(struct node *n, const struct coord_type 
                                         struct kw_str key, enum kw_error *ret_error)
 {
     struct coord_shard *s = coord_find(n, type, key, ret_error);
-    if (s != NULL && TAILQ_EMPTY(&s->batches) && node_image_is_current(n, node_now(n)))
+    if (s != NULL && TAILQ_EMPTY(&s->batches) && node_image_is(n, NODE_IMAGE_CURRENT))
         return s;
     return coord_find_writable(n, type, key, ret_error);
 }

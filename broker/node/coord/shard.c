@@ -264,7 +264,6 @@ static void cancel_parked(struct node_request *rq)
         s->type->cancel(s->machine, coord_time(s), parked->token, &fx);
         coord_submit(s, &fx);
     }
-    node_request_free(rq);
 }
 
 uint64_t coord_park(struct coord_shard *s, struct node_request *rq)
@@ -273,8 +272,7 @@ uint64_t coord_park(struct coord_shard *s, struct node_request *rq)
     if (parked == NULL)
         return 0;
     *parked = (struct parked){.shard = s, .token = ++s->node->coord->last_token};
-    rq->op = parked;
-    rq->cancel = cancel_parked;
+    node_request_attach(rq, parked, cancel_parked);
     (void)kb_map_put(&s->parked, parked->token, rq);
     return parked->token;
 }

@@ -1,6 +1,7 @@
 /* This broker as the controller's client: registration, heartbeats, producer ids, stopping. What
  * its replicas want of the controller is in proposals.c. */
 #include "broker/node/base/controller_settings.h"
+#include "broker/node/base/timeouts.h"
 #include "broker/node/peer/hello.h"
 #include "broker/node/lifecycle/lifecycle.h"
 #include "broker/node/lifecycle/dir_health.h"
@@ -10,7 +11,7 @@
 #include "broker/node/peer/shared_port.h"
 #include "broker/node/quorum/peers.h"
 #include "broker/node/quorum/quorum.h"
-#include "broker/node/quorum/staleness.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/peer/rpc.h"
 #include "broker/node/task/retry.h"
@@ -33,8 +34,10 @@ struct node_lifecycle {
     struct node_calls registration, heartbeat;
     bool registered; /* this controller has our registration and reports */
     struct node_retry register_retry;
-    uint64_t office_term; /* of the newest controller that is seen to be in office */
-    uint64_t beat_ms;     /* next heartbeat */
+    uint64_t office_term;    /* of the newest controller that is seen to be in office */
+    uint64_t beat_ms;        /* next heartbeat */
+    uint64_t stuck_index;    /* applied here at the last heartbeat's response */
+    uint64_t stuck_since_ms; /* peers have been beyond it since then; 0 = they are not */
     uint64_t beat_sent_ms;
     bool want_stop;
     uint64_t stop_deadline_ms;
@@ -223,12 +226,12 @@ static void register_if_due(struct node *n)
 {
     /* Of two copies of a replica it reports the one that the image assigns. */
     if (!can_register(n) || !n->dirs_recorded ||
-        (node_partitions_have_copies(n) && !node_image_has_caught_up(n)))
+        (node_partitions_have_copies(n) && !node_image_is(n, NODE_IMAGE_NEWEST)))
         return;
     /* An older controller would take this node for a broker and assign replicas to it. */
     if (!n->config.controller_only || meta_kvorum_at_least(n->image, META_KVORUM_V3))
         send_registration(n);
-    else if (node_is_level_with_peers(n) && meta_image_brokers_count(n->image) > 0)
+    else if (node_image_is(n, NODE_IMAGE_LEVEL) && meta_image_brokers_count(n->image) > 0)
         kb_log_rate_warn(
             &n->lifecycle->rate, node_now(n), "lifecycle",
             "event=registration_waits why=\"process.roles=controller needs "
@@ -346,6 +349,19 @@ static void note_heard(struct node *n, uint64_t sent_ms)
         n->heartbeat_ms = heard_ms;
 }
 
+/* Peers have applied records that do not arrive here, as on a link that loses large packets. */
+static bool lacks_metadata(struct node *n)
+{
+    struct node_lifecycle *y = n->lifecycle;
+    uint64_t applied = node_quorum_applied(n);
+    if (applied >= node_peers_index(n) || applied != y->stuck_index)
+        y->stuck_since_ms = 0;
+    if (applied < node_peers_index(n) && y->stuck_since_ms == 0)
+        y->stuck_since_ms = node_now(n);
+    y->stuck_index = applied;
+    return y->stuck_since_ms != 0 && node_now(n) > y->stuck_since_ms + node_silence_ms(n);
+}
+
 static void on_beat_answer(void *arg, const Kvorum__PeerMessage *answer, struct kb_block *frame,
                            struct kb_view payload)
 {
@@ -364,10 +380,12 @@ static void on_beat_answer(void *arg, const Kvorum__PeerMessage *answer, struct 
         register_if_due(n);
         return;
     }
-    /* A node that cannot store metadata would not learn that it was replaced (3.7). */
-    if (!r->fenced && !node_quorum_is_full(n) &&
+    /* A node that cannot get or store metadata would not learn that it was replaced (3.7). */
+    if (!lacks_metadata(n) && !r->fenced && !node_quorum_is_full(n) &&
         node_metadata_stall_ms(n) < n->config.times.disk_stall_data)
         note_heard(n, y->beat_sent_ms);
+    else
+        node_note_looks_dead(n);
     y->unreachable_voters_count = 0;
     for (size_t i = 0; i < r->n_unreachable_voters && i < NODE_VOTERS_MAX; i++)
         y->unreachable_voters[y->unreachable_voters_count++] = r->unreachable_voters[i];
@@ -390,6 +408,7 @@ static void beat(struct node *n)
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__HeartbeatRequest q = KVORUM__HEARTBEAT_REQUEST__INIT;
     int32_t dead[NODE_BROKERS_MAX];
+    int32_t refusing[NODE_BROKERS_MAX];
     uint64_t now_ms = node_now(n);
     struct kb_arena arena;
     node_dir_health_update(n);
@@ -418,6 +437,9 @@ static void beat(struct node *n)
     node_dirs_describe_health(n, &arena, &q);
     q.dead_links = dead;
     q.n_dead_links = node_dead_links(n, dead, now_ms);
+    q.refusing = refusing;
+    if (meta_kvorum_at_least(n->image, META_KVORUM_V11))
+        q.n_refusing = node_refusing_peers(n, refusing);
     y->beat_sent_ms = now_ms;
     (void)node_call_send(n, (struct node_call){.node_id = node_quorum_leader_id(n),
                                                .request = &m,
@@ -442,16 +464,11 @@ void node_lifecycle_keep_groups(struct node *n)
     y->keep_groups_until_ms = node_now(n) + KEEP_GROUPS_MS;
 }
 
-bool node_lifecycle_hears_controller(struct node *n)
-{
-    return n->heartbeat_ms != 0 && node_now(n) < n->heartbeat_ms + n->config.times.broker_session;
-}
-
 size_t node_lifecycle_unreachable_voters(struct node *n, int32_t ret[NODE_VOTERS_MAX])
 {
     if (node_quorum_is_leader(n))
         return node_peers_unreachable_voters(n, ret);
-    if (!node_lifecycle_hears_controller(n))
+    if (!node_image_is(n, NODE_IMAGE_LEASED))
         return 0;
     memcpy(ret, n->lifecycle->unreachable_voters, sizeof(n->lifecycle->unreachable_voters));
     return n->lifecycle->unreachable_voters_count;

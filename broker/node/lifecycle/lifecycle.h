@@ -24,8 +24,6 @@ void node_lifecycle_disk_failed(struct node_dir *d, int error);
 /* A consumer has been told to wait for stable offsets. For some seconds, the controller will not
  * move this broker's group coordinators to their preferred leaders. */
 void node_lifecycle_keep_groups(struct node *n);
-/* The controller has accepted a heartbeat of this unfenced node within the session timeout. */
-bool node_lifecycle_hears_controller(struct node *n);
 /* The voters that the controller does not reach, as far as this node knows. Returns their number.
  */
 size_t node_lifecycle_unreachable_voters(struct node *n, int32_t ret[NODE_VOTERS_MAX]);

@@ -7,6 +7,7 @@
 #include "broker/node/peer/hello.h"
 #include "broker/node/peer/route.h"
 #include "broker/node/peer/shared_port.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/node/quorum/quorum.h"
 
 enum { CHECK_EVERY_MS = 100, BROKERS_NAMED = 3 };
@@ -64,7 +65,7 @@ static void check_replication_links(struct node *n)
     size_t count = 0;
     bool stalls = false;
     bool only_logins = true; /* whose failures name their own remedy */
-    bool applies = !n->config.controller_only && node_lifecycle_hears_controller(n);
+    bool applies = !n->config.controller_only && node_image_is(n, NODE_IMAGE_LEASED);
     for (size_t i = 0; applies && i < meta_image_brokers_count(n->image); i++) {
         const struct meta_broker *b = meta_image_broker_at(n->image, i);
         const struct node_peer *p = is_live_broker(b) ? node_peer_find(n, b->id) : NULL;
@@ -155,13 +156,13 @@ static void check_listed_voters(struct node *n)
         int32_t id = meta_image_broker_at(n->image, i)->id;
         if (is_meant_to_vote(n, id) && !meta_image_is_voter(n->image, id) &&
             !has_retired_directory(n, id))
-            kb_buf_printf(&ids, " %d", id);
+            kb_buf_printf(&ids, "%s %d", ids.size == 0 ? "kvorum quorum add" : "", id);
     }
     if (ids.size > 0)
         kb_buf_printf(&text,
                       "controller.quorum.%s names nodes that do not vote, because the list adds no "
                       "voter to an existing cluster. "
-                      "To give them a vote: kvorum quorum add%s",
+                      "To give them a vote: %s",
                       node_discovery_enabled(n) ? "bootstrap.servers" : "voters",
                       (const char *)ids.data);
     kb_buf_release(&ids);

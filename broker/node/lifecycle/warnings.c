@@ -5,6 +5,7 @@
 #include "broker/node/lifecycle/topology.h"
 #include "broker/node/peer/discovery.h"
 #include "coordinator/metadata/query.h"
+#include "proto/kafka/names.h"
 
 static void tell_voters(const struct node *n)
 {
@@ -107,14 +108,13 @@ void node_check_recorded_durability(struct node *n)
             (void)node_notice_set(
                 n, info->name, NODE_NOTICE_WARNING,
                 "topics are less durable than this node's settings say, because the cluster "
-                "recorded %s=%s when it formed. %sTo change the default: "
-                "kvorum config set broker all %s=%s",
+                "recorded %s=%s when it formed. %sTo change the default: %s",
                 info->broker_name, cluster,
                 keys[i] == META_MIN_INSYNC_REPLICAS
                     ? "A topic needs more replicas than the new minimum, or one failed broker "
                       "stops its writes. "
                     : "",
-                info->broker_name, here);
+                KW_COMMAND("kvorum config set broker all %s=%s", info->broker_name, here));
         else
             (void)node_notice_clear(n, info->name);
     }

@@ -3,7 +3,7 @@
 #include "broker/node/base/defaults.h"
 #include "broker/node/partition/gate.h"
 #include "broker/node/partition/private.h"
-#include "broker/node/quorum/staleness.h"
+#include "broker/node/quorum/freshness.h"
 #include "coordinator/metadata/policy.h"
 #include "coordinator/metadata/survey.h"
 #include "proto/base/mutant.h"
@@ -54,7 +54,7 @@ static int64_t bound_of(const struct node_partition *p, enum node_deleter kind)
  * topics would stop for that long. */
 int64_t node_partition_deletable_end(const struct node_partition *p, enum node_deleter kind)
 {
-    bool may_run = is_urgent(p, kind) || node_image_is_current(p->node, node_now(p->node));
+    bool may_run = is_urgent(p, kind) || node_image_is(p->node, NODE_IMAGE_CURRENT);
     return may_run ? bound_of(p, kind) : -1;
 }
 

@@ -7,12 +7,17 @@
 #include "broker/node/task/retry.h"
 #include "proto/base/mutant.h"
 #include "broker/node/partition/private.h"
+#include "broker/node/partition/replicate_private.h"
 #include "broker/node/partition/throttle.h"
 #include "broker/node/peer/rpc.h"
 #include "replication/log/format/head.h"
 
 enum {
     ANSWERED_MS = 2 * NODE_FETCH_WAIT_MS,
+    /* A leader streams only while it has a poll, so the next one must arrive before the wait or the
+     * window of this one ends. Otherwise records wait for a round trip. */
+    RENEW_MS = NODE_FETCH_WAIT_MS * 9 / 10,
+    RENEW_BYTES = NODE_STREAM_WINDOW_BYTES / 2,
     CALLS_MAX = 2,
     REQUEST_ITEMS_MAX = 2000,
     BATCH_HEAD_BYTES = 61,
@@ -58,6 +63,8 @@ struct fetcher {
     TAILQ_HEAD(, forgotten) forgotten;
     struct node_calls calls;
     uint64_t requests;           /* sent so far */
+    uint64_t requested_ms;       /* the last one was sent */
+    size_t streamed_bytes;       /* since then */
     uint64_t answered_ms;        /* the last answer came; 0 none */
     struct kb_timer *send_timer; /* soon, or at the next retry */
     uint64_t send_ms;            /* when it fires, if armed */
@@ -201,6 +208,15 @@ static void send_in(struct fetcher *f, uint64_t delay_ms)
     kb_timer_arm(f->send_timer, delay_ms);
 }
 
+static uint64_t renewal_ms(const struct fetcher *f)
+{
+    if (TAILQ_EMPTY(&f->entries) || f->calls.count >= CALLS_MAX)
+        return UINT64_MAX;
+    if (f->calls.count == 0 || f->streamed_bytes >= RENEW_BYTES)
+        return 0;
+    return node_stream_enabled(f->node) ? f->requested_ms + RENEW_MS : UINT64_MAX;
+}
+
 static void fetcher_send(struct fetcher *f)
 {
     struct node *n = f->node;
@@ -212,7 +228,7 @@ static void fetcher_send(struct fetcher *f)
     struct kb_arena arena;
     kb_arena_init(&arena, 8U << 20);
     size_t count = fill_request(f, &arena, now_ms, &retry_ms);
-    if (count > 0 || (f->calls.count == 0 && !TAILQ_EMPTY(&f->entries))) {
+    if (count > 0 || now_ms >= renewal_ms(f)) {
         Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
         Kvorum__FetchRequest q = KVORUM__FETCH_REQUEST__INIT;
         m.body_case = KVORUM__PEER_MESSAGE__BODY_FETCH_REQUEST;
@@ -226,12 +242,17 @@ static void fetcher_send(struct fetcher *f)
         q.has_broker_epoch = 1;
         q.broker_epoch = n->broker_epoch;
         f->requests++;
+        f->requested_ms = now_ms;
+        f->streamed_bytes = 0;
         (void)node_call_send(n, (struct node_call){.node_id = f->peer->id,
                                                    .request = &m,
                                                    .handle = &f->calls,
                                                    .done = on_answer,
                                                    .arg = f});
     }
+    uint64_t renew_ms = renewal_ms(f);
+    if (renew_ms > now_ms && renew_ms < retry_ms)
+        retry_ms = renew_ms;
     if (count == REQUEST_ITEMS_MAX) /* the others do not wait for the answer to these */
         send_in(f, 0);
     else if (retry_ms != UINT64_MAX)
@@ -587,8 +608,13 @@ static void on_answer(void *arg, const Kvorum__PeerMessage *answer, struct kb_bl
 
 void node_fetcher_streamed(struct node *n, const struct node_message *msg)
 {
-    if (msg->peer->fetcher != NULL)
-        take_response(msg->peer->fetcher, msg->m->fetch_response, msg->frame, msg->payload);
+    struct fetcher *f = msg->peer->fetcher;
+    if (f == NULL)
+        return;
+    take_response(f, msg->m->fetch_response, msg->frame, msg->payload);
+    f->streamed_bytes += msg->payload.size;
+    if (f->streamed_bytes >= RENEW_BYTES)
+        send_in(f, 0);
 }
 
 /* ---- who is followed where

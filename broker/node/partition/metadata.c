@@ -8,6 +8,7 @@
 #include "broker/node/partition/throttle.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/node/base/image.h"
 #include "coordinator/metadata/disks/directory.h"
 
@@ -175,13 +176,13 @@ bool node_image_partition(struct node *n, const struct kb_uuid *topic_id, int32_
 
 bool node_leader_doubtful(struct node *n, const struct meta_partition *m)
 {
-    if (m->leader < 0 || !node_image_may_be_outdated(n))
+    if (m->leader < 0 || node_image_is(n, NODE_IMAGE_IN_SESSION))
         return false;
     if (n->broker_epoch == 0)
         return true; /* the image is of a former life, of any age */
     struct node_partition *p = node_partition_find(n, &m->topic->id, m->index);
     if (p == NULL || p->state != NODE_PARTITION_OPEN)
-        return !node_is_level_with_peers(n); /* no replica here knows better */
+        return !node_image_is(n, NODE_IMAGE_LEVEL); /* no replica here knows better */
     if (m->leader == n->config.node_id)
         return rep_is_cut_off(p->rep, node_now(n));
     return !node_fetcher_is_answered(p, m->leader);

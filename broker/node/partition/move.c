@@ -5,7 +5,7 @@
 
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/throttle.h"
-#include "broker/node/quorum/staleness.h"
+#include "broker/node/quorum/freshness.h"
 #include "coordinator/metadata/disks/directory.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/mutant.h"
@@ -169,7 +169,7 @@ static bool can_switch(const struct node_move *v)
            rep_standing_report(p->rep, &epoch) == REP_REPORT_NONE &&
            !node_upkeep_hooks(p)->is_compacting(p) && !node_upkeep_hooks(p)->is_trimming(p) &&
            !p->dir->hung && !v->to->hung && log_copy_can_install(v->copy) &&
-           p->node->state == NODE_RUNNING && node_image_is_current(p->node, node_now(p->node));
+           p->node->state == NODE_RUNNING && node_image_is(p->node, NODE_IMAGE_CURRENT);
 }
 
 static void copy_more(struct node_move *v)

@@ -2,6 +2,7 @@
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/remote.h"
 #include "broker/node/peer/liveness.h"
+#include "broker/node/quorum/freshness.h"
 
 /* A healthy follower polls twice in this time. */
 enum { POLLED_MS = 2 * NODE_FETCH_WAIT_MS };
@@ -36,8 +37,7 @@ int32_t node_partition_nearest(struct node_partition *p, struct kw_str rack, int
 static bool may_be_behind(const struct node_partition *p, const struct meta_partition *m)
 {
     struct node *n = p->node;
-    bool hears_controller = node_now(n) <= n->heartbeat_ms + n->config.times.broker_session &&
-                            !node_just_lost_all_peers(n);
+    bool hears_controller = node_image_is(n, NODE_IMAGE_LEASED) && !node_just_lost_all_peers(n);
     return !meta_partition_in_isr(m, n->config.node_id) ||
            (!hears_controller && !node_fetcher_is_answered(p, m->leader));
 }

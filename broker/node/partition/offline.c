@@ -31,7 +31,7 @@ static void give_up_waits(struct node_dir *d, uint64_t age_ms)
 
 void node_partitions_relieve(struct node_dir *d)
 {
-    const struct kb_budget *requests = &d->node->client_budget;
+    const struct kb_budget *requests = &d->node->flow.requests;
     /* A long sync alone is no reason to fail producers. */
     bool short_of_memory = requests->used_bytes > requests->limit_bytes / 4 * 3;
     give_up_waits(d, NODE_READ_LATE_MS);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "broker/node/base/hold.h"
+#include "broker/node/base/timeouts.h"
 #include "broker/node/partition/gate.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/writer.h"
@@ -73,6 +74,12 @@ static uint64_t view_controller_heard(void *arg)
     return p->node->heartbeat_ms;
 }
 
+static bool view_looks_dead(void *arg)
+{
+    const struct node_partition *p = arg;
+    return node_looks_dead(p->node);
+}
+
 static uint64_t view_resumed(void *arg)
 {
     struct node_partition *p = arg;
@@ -93,6 +100,7 @@ struct node_partition *node_partition_new(struct node_dir *d, const char *topic,
         .node_id = n->config.node_id,
         .lag_max_ms = n->config.times.replica_lag_max,
         .session_timeout_ms = n->config.times.broker_session,
+        .silence_ms = node_silence_ms(n),
         .proposal_retry_ms = 200,
         .skips_tiered = n->config.tier.follower_skips_tiered,
     };
@@ -105,6 +113,7 @@ struct node_partition *node_partition_new(struct node_dir *d, const char *topic,
         .consumer_start = view_consumer_start,
         .consumer_end_offset_for_epoch = view_consumer_end_offset,
         .controller_heard_ms = view_controller_heard,
+        .looks_dead = view_looks_dead,
         .resumed_ms = view_resumed,
         .link_heard_ms = view_link_heard,
     };

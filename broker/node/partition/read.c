@@ -1,6 +1,4 @@
 /* Client reads of one partition: the replica's bounds, then the log's bytes or the bucket's. */
-#include "broker/node/base/response_room.h"
-#include "broker/node/base/shares.h"
 #include "broker/node/partition/gate.h"
 #include "broker/node/partition/local_retention.h"
 #include "broker/node/partition/log_start.h"
@@ -92,23 +90,22 @@ static bool is_overtaken(const struct node_read_op *op)
 
 static void read_local(struct node_read_op *op, int64_t offset, int64_t bound, bool as_files);
 
-/* A block that was read from a file is charged to the read budget until the client has received it.
- * Slow clients must leave room there for the reads that need a block, even after client state has
- * shrunk that budget. */
+static bool is_too_costly(const struct node_read_op *op)
+{
+    const struct kb_flow *flow = &op->partition->node->flow;
+    size_t bytes = kb_flow_cost(flow, &op->records);
+    return bytes > 0 && !kb_flow_may_buffer(flow, bytes);
+}
+
 static bool prefers_file(const struct node_read_op *op)
 {
-    const struct node *n = op->partition->node;
-    struct kb_budget smallest = n->read_budget;
-    smallest.limit_bytes = node_share_bytes(&n->config, NODE_SHARE_READS, SIZE_MAX);
-    return op->log_read.file != NULL &&
-           (!log_read_has_room(&smallest) ||
-            !node_response_may_buffer(&n->answer_budget, op->records.size));
+    return op->log_read.file != NULL && is_too_costly(op);
 }
 
 static void spare_memory(struct node_read_op *op)
 {
     uint64_t size = op->records.size;
-    if (kb_chain_memory_bytes(&op->records) == 0 || !prefers_file(op))
+    if (!prefers_file(op))
         return;
     kb_chain_release(&op->records);
     kb_chain_add_file(&op->records, op->log_read.file, op->log_read.file_position, size);
@@ -118,10 +115,7 @@ static void spare_memory(struct node_read_op *op)
  * disk. */
 static bool needs_files(const struct node_read_op *op, int result)
 {
-    size_t bytes = kb_chain_memory_bytes(&op->records);
-    return !op->parsed && !op->log_read.as_files &&
-           (result == -KB_ELIMIT ||
-            (bytes > 0 && !node_response_may_buffer(&op->partition->node->answer_budget, bytes)));
+    return !op->parsed && !op->log_read.as_files && (result == -KB_ELIMIT || is_too_costly(op));
 }
 
 static void log_result(struct node_read_op *op, int result)
@@ -162,8 +156,9 @@ static void log_result(struct node_read_op *op, int result)
         finish(op, KW_OFFSET_OUT_OF_RANGE);
         return;
     case -KB_ELIMIT:
-        node_limit_hit(p->node, NODE_LIMIT_READ_MEMORY, p->node->read_budget.limit_bytes, p->topic);
+        node_limit_hit(p->node, NODE_LIMIT_READ_MEMORY, p->node->flow.reads.limit_bytes, p->topic);
         op->no_memory = true;
+        kb_flow_await_read(&p->node->flow);
         finish(op, KW_NONE);
         return;
     default:
@@ -196,9 +191,9 @@ static void read_local(struct node_read_op *op, int64_t offset, int64_t bound, b
         .bound_offset = bound,
         .max_bytes = op->max_bytes,
         .min_one = op->min_one,
-        .budget = &p->node->read_budget,
+        .budget = &p->node->flow.reads,
         .parsed = op->parsed,
-        .as_files = as_files || !node_response_may_buffer(&p->node->answer_budget, 0),
+        .as_files = as_files || !kb_flow_may_buffer(&p->node->flow, 0),
         .done = on_log_read,
         .user = op,
     };

@@ -84,6 +84,10 @@ void node_follow_stored(struct follow *f);
 void node_follow_cancel_read(struct follow *f);
 void node_follow_free(struct follow *f);
 
+/* Per poll. It bounds what queues up for a stalled follower, and what one without space discards.
+ * Larger transfers gain nothing from saving a request. */
+enum { NODE_STREAM_WINDOW_BYTES = 512 << 10 };
+
 bool node_stream_enabled(const struct node *n);
 /* If all of the response just built may be streamed, move its partitions' positions past it and
  * return true. The caller must then send it without ending the poll. Otherwise nothing changes. */

@@ -2,10 +2,6 @@
 #include "broker/node/partition/replicate_private.h"
 #include "proto/base/mutant.h"
 
-/* Per poll. It bounds what queues up for a stalled follower, and what one without space discards.
- * Larger transfers gain nothing from saving a request. */
-enum { WINDOW_BYTES = 512 << 10 };
-
 bool node_stream_enabled(const struct node *n)
 {
     return (n->image != NULL && meta_kvorum_at_least(n->image, META_KVORUM_V4)) ||
@@ -24,7 +20,7 @@ static bool may_stream(const struct follow *f)
 bool node_stream_advance(struct session *s)
 {
     size_t count = 0;
-    if (s->served == NULL || s->streamed_bytes + s->payload.size > WINDOW_BYTES ||
+    if (s->served == NULL || s->streamed_bytes + s->payload.size > NODE_STREAM_WINDOW_BYTES ||
         !node_stream_enabled(s->link->node))
         return false;
     for (const struct follow *f = s->served; f != NULL && may_stream(f); f = f->next_served)

@@ -6,6 +6,7 @@
 #include "broker/node/peer/private.h"
 #include "broker/node/peer/shared_port.h"
 #include "broker/node/peer/transport.h"
+#include "broker/node/base/timeouts.h"
 #include "proto/base/mutant.h"
 
 void node_link_send_hello(struct node_link *l, const char *refusal)
@@ -47,7 +48,8 @@ static void peer_learn(struct node_peer *p, struct node_link *l, const Kvorum__P
     (void)snprintf(p->console_url, sizeof(p->console_url), "%s",
                    h->console_url != NULL ? h->console_url : "");
     p->blank = h->cluster_id == NULL;
-    if (former != 0 && former != h->incarnation && !p->dead && p->closed_ms != 0)
+    if (former != 0 && former != h->incarnation && !p->dead &&
+        (p->closed_ms != 0 || p->fell_silent))
         node_peer_judge_dead(p, "new_incarnation");
     if (former != h->incarnation) /* it was waiting for the former process */
         kb_timer_cancel(p->grace);
@@ -73,7 +75,7 @@ static const char *displacement_refusal(struct node_peer *p, const Kvorum__PeerH
 {
     struct node_link *control = p->accepted[NODE_CONTROL];
     bool control_lives = control != NULL && control->state == NODE_LINK_OPEN &&
-                         now_ms - control->heard_ms < p->node->config.times.broker_session;
+                         now_ms - control->heard_ms < node_silence_ms(p->node);
     if (control_lives && control->peer_incarnation != h->incarnation &&
         !KB_MUTANT("second-process-displaces-first"))
         return "another process with this node.id is connected. Give each node its own id";
@@ -180,7 +182,7 @@ static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
     if (l->purpose == NODE_CONTROL) {
         p->closed_ms = 0;
         p->refused = false;
-        p->accepting = false;
+        p->accepting = p->fell_silent = false;
         kb_timer_cancel(p->grace);
     }
     l->node->network->handler->opened(l->node, p, l);

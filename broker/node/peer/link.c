@@ -10,12 +10,14 @@
 #include "broker/node/peer/private.h"
 #include "broker/node/peer/shared_port.h"
 #include "broker/node/peer/transport.h"
+#include "broker/node/base/timeouts.h"
 
 enum {
     CONNECT_TIMEOUT_MS = 1000,
     PING_MS = 150,
-    HELLO_AGAIN_MS = 500,  /* a broker without a vote asks whether the cluster is founded by now */
-    SILENT_LINK_MS = 3000, /* a link that owes us an answer this long is half-open */
+    /* Short, because in a one-way outage TCP's retransmissions still bring pings now and then. */
+    GAP_MS = 5 * PING_MS,
+    HELLO_AGAIN_MS = 500, /* a broker without a vote asks whether the cluster is founded by now */
     REDIAL_FIRST_MS = 20,
     REDIAL_MAX_MS = 250,
     SEND_HIGH_BYTES = 4 << 20,
@@ -225,6 +227,26 @@ static bool is_from_node(struct node_link *l, struct kb_block *frame)
     return false;
 }
 
+static void note_heard(struct node_link *l)
+{
+    uint64_t now_ms = node_now(l->node);
+    /* Each direction has its own TCP backoff, so the peer may hear nothing until its timer fires.
+     */
+    uint64_t timer_ms = l->heard_ms + NODE_SILENT_LINK_MS;
+    if (l->purpose == NODE_CONTROL && now_ms > l->heard_ms + GAP_MS)
+        l->doubt_until_ms = (timer_ms > now_ms ? timer_ms : now_ms) + GAP_MS;
+    l->heard_ms = now_ms;
+}
+
+/* If such a link closes, a timer at either end is the likely cause. That says nothing about the
+ * peer's process (7.2). After an outage, the peer's last frames arrive just before its close. */
+static bool is_silent(const struct node_link *l)
+{
+    uint64_t now_ms = node_now(l->node);
+    return (now_ms > l->heard_ms + GAP_MS || now_ms < l->doubt_until_ms) &&
+           !KB_MUTANT("outage-silent-link-is-evidence");
+}
+
 static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
 {
     struct node_link *l = user;
@@ -243,7 +265,7 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
     if (r < 0) {
         close_for_bad_frame(l, r);
     } else {
-        l->heard_ms = node_now(l->node);
+        note_heard(l);
         struct node_peer *p = l->peer_id >= 0 ? node_peer_find(l->node, l->peer_id) : NULL;
         if (p != NULL && l->state == NODE_LINK_OPEN)
             p->seen_ms = l->heard_ms;
@@ -265,15 +287,25 @@ static void control_evidence(struct node_peer *p, enum kb_close_reason reason, b
     struct node *n = p->node;
     if (reason == KB_CLOSE_REFUSED) {
         p->refused = true;
-        if (p->incarnation != 0 && p->closed_ms != 0 && !node_hint_is_pending(p))
+        if (p->incarnation != 0 && (p->closed_ms != 0 || p->fell_silent) &&
+            !node_hint_is_pending(p))
             node_peer_judge_dead(p, "refused");
         return;
     }
-    if (was_open && reason == KB_CLOSE_PEER) {
+    if (was_open && reason == KB_CLOSE_PEER && !p->fell_silent) {
         p->closed_ms = node_now(n);
         p->accepting = false;
         kb_timer_arm(p->grace, n->config.times.link_grace);
     }
+}
+
+/* No control link is dialled to a broker without a vote. If it hangs before it dies, its own link
+ * proves nothing, so only a data link can show that the process is gone. */
+void node_peer_refuses(struct node *n, int32_t id)
+{
+    struct node_peer *p = node_peer_find(n, id);
+    if (p != NULL && !p->voter && p->fell_silent && node_peer_link(p, NODE_CONTROL) == NULL)
+        node_peer_judge_dead(p, "refused");
 }
 
 void node_peer_drop_voter(struct node_peer *p)
@@ -285,7 +317,7 @@ void node_peer_drop_voter(struct node_peer *p)
     if (p->closed_ms != 0 && p->accepted[NODE_CONTROL] != NULL)
         link_close(p->accepted[NODE_CONTROL]);
     p->closed_ms = 0;
-    p->accepting = false;
+    p->accepting = p->fell_silent = false;
     kb_timer_cancel(p->grace);
     if (p->dialled[NODE_CONTROL] != NULL)
         link_close(p->dialled[NODE_CONTROL]);
@@ -295,7 +327,8 @@ void node_peer_drop_address(struct node_peer *p)
 {
     p->host = kb_free(p->host);
     p->fallback_host = kb_free(p->fallback_host);
-    p->data_open_ms = 0;
+    p->data_ms = 0;
+    p->data_refused = false;
     node_route_drop_hint(p);
     node_route_forget(p, NODE_DATA);
     if (node_peer_link(p, NODE_CONTROL) == NULL) /* otherwise it is about to register */
@@ -337,6 +370,19 @@ static void schedule_redial(struct node_peer *p, const struct node_link *l, bool
     kb_timer_arm(p->redial[l->purpose], delay);
 }
 
+static void judge_close(struct node_peer *p, const struct node_link *l, enum kb_close_reason reason)
+{
+    if (l->purpose == NODE_DATA) {
+        if (l->dialled)
+            node_data_link_closed(p, l);
+    } else if (l->dialled || p->accepted[NODE_CONTROL] == l) {
+        p->fell_silent = is_silent(l);
+        /* The other end sees the same, and may be or become the controller. */
+        if (!p->fell_silent && p->voter && reason != KB_CLOSE_LOCAL)
+            node_note_looks_dead(p->node);
+    }
+}
+
 static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reason)
 {
     struct node_link *l = user;
@@ -347,6 +393,8 @@ static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reas
         report_foreign_protocol(n, conn);
     l->state = NODE_LINK_CLOSED;
     l->conn = NULL;
+    if (was_open && p != NULL)
+        judge_close(p, l, reason);
     if (l->dialled) {
         KB_ASSERT(p != NULL);
         KB_ASSERT(p->dialled[l->purpose] == l);
@@ -364,6 +412,11 @@ static void on_close(struct kb_conn *conn, void *user, enum kb_close_reason reas
             schedule_redial(p, l, was_open);
         if (l->purpose == NODE_CONTROL && p->voter && (was_open || !l->elsewhere))
             control_evidence(p, reason, was_open);
+        if (l->purpose == NODE_DATA)
+            p->data_refused = reason == KB_CLOSE_REFUSED && p->data_ms != 0 && !l->elsewhere &&
+                              !node_hint_is_pending(p);
+        if (l->purpose == NODE_DATA && p->data_refused)
+            node_peer_refuses(n, p->id);
     } else {
         LIST_REMOVE(l, accepted_links);
         if (p != NULL && p->accepted[l->purpose] == l)
@@ -384,6 +437,8 @@ static void on_open(struct kb_conn *conn, void *user)
     struct node_peer *p = node_peer_find(l->node, l->peer_id);
     l->state = NODE_LINK_HELLO;
     l->opened_ms = node_now(l->node);
+    if (l->purpose == NODE_DATA)
+        p->data_refused = false;
     if (l->purpose == NODE_CONTROL && !l->elsewhere) {
         p->accepting = true;
         l->node->network->handler->connected(l->node, p);
@@ -434,7 +489,8 @@ static void link_dial(struct node_peer *p, enum node_purpose purpose)
                                                               : NULL;
     if (shared != NULL && !node_shared_port_may_dial(n)) {
         node_route_forget(p, purpose);
-        p->data_open_ms = 0;
+        p->data_ms = 0;
+        p->data_refused = false;
         return;
     }
     struct node_link *l = link_new(n, purpose, true);
@@ -530,7 +586,8 @@ static void link_check(struct node_link *l, uint64_t now_ms)
     uint64_t since = l->heard_ms > l->owed_since_ms ? l->heard_ms : l->owed_since_ms;
     since = l->growing_ms > since ? l->growing_ms : since;
     bool owes = l->purpose == NODE_CONTROL || l->calls.count > 0;
-    if (owes && now_ms > since && now_ms - since > SILENT_LINK_MS)
+    l->timed_out = owes && now_ms > since && now_ms - since > NODE_SILENT_LINK_MS;
+    if (l->timed_out)
         link_close(l);
 }
 
@@ -558,6 +615,7 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
     node_peer_admission_tick(n, now_ms);
     while ((p = node_peer_next(n, &cursor)) != NULL) {
         skip_pause(&p->heard_ms, now_ms, gap_ms);
+        skip_pause(&p->data_ms, now_ms, gap_ms);
         if (pings) {
             node_peer_announce_leader(p);
             node_hint_refresh(p);
@@ -568,6 +626,8 @@ void node_links_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
                 continue;
             link_skip_pause(l, now_ms, gap_ms);
             link_check(l, now_ms);
+            if (purpose == NODE_DATA && l->state == NODE_LINK_OPEN)
+                node_data_link_watch(p, l, now_ms);
             if (pings && purpose == NODE_CONTROL && l->state == NODE_LINK_OPEN)
                 node_link_ping(l, 0);
         }

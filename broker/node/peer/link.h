@@ -45,15 +45,17 @@ struct node_link {
     struct node_peer_admission *admission; /* admission.c; may be NULL */
     uint64_t opened_ms;
     uint64_t hello_took_ms;
-    uint64_t heard_ms;      /* last frame */
-    uint64_t partial_bytes; /* of the next one, at the last look ... */
-    uint64_t growing_ms;    /* ... when it had become more */
-    bool header_checked;    /* of that frame */
-    uint64_t owed_since_ms; /* the oldest unanswered call, or the last answer */
-    struct kb_map calls;    /* the set of unanswered request ids */
-    void *fetch_session;    /* replicate.c: what this follower asked for */
-    uint64_t polled_ms;     /* replicate.c: this follower's last FetchRequest */
-    bool disk_stalled;      /* replicate.c: this follower says so: rule 9.4 */
+    uint64_t heard_ms;       /* last frame */
+    uint64_t doubt_until_ms; /* its last silence may still make the peer close it */
+    uint64_t partial_bytes;  /* of the next one, at the last look ... */
+    uint64_t growing_ms;     /* ... when it had become more */
+    bool header_checked;     /* of that frame */
+    bool timed_out;          /* closed by this node, because a response did not come */
+    uint64_t owed_since_ms;  /* the oldest unanswered call, or the last answer */
+    struct kb_map calls;     /* the set of unanswered request ids */
+    void *fetch_session;     /* replicate.c: what this follower asked for */
+    uint64_t polled_ms;      /* replicate.c: this follower's last FetchRequest */
+    bool disk_stalled;       /* replicate.c: this follower says so: rule 9.4 */
     LIST_ENTRY(node_link) accepted_links;
 };
 
@@ -98,6 +100,7 @@ struct node_peer {
     uint64_t closed_ms;   /* our control link closed at, 0 = open or never opened */
     bool refused;         /* the last dial was refused */
     bool accepting;       /* TCP was accepted since the link closed: the process exists */
+    bool fell_silent;     /* the last control link that closed had been silent: no evidence */
     bool dead;            /* judged dead by 7.2; cleared by a hello */
     bool blank;           /* its hello named no cluster */
     struct kb_uuid directory;
@@ -117,7 +120,9 @@ struct node_peer {
     uint64_t proof_link;    /* … and the serial of the link it went out on */
     uint64_t proof_heard;   /* the newest such ping that was answered */
     uint64_t leaderless_ms; /* of its last ping, if that named no controller; otherwise 0 */
-    uint64_t data_open_ms;  /* our data link was last seen open; 0 = never */
+    uint64_t data_ms;       /* our data link last worked; 0 = never */
+    bool data_stalls;       /* the last one fell silent soon after its handshake */
+    bool data_refused; /* the last dial was refused, at an address where that link had worked */
 };
 
 /* Create links, listen on the controller listener. 0 or negative with *ret_reason (heap). */
@@ -142,6 +147,9 @@ struct node_peer *node_peer_find(struct node *n, int32_t id);
 /* Keep a control link to this node. The address counts only if none is known yet. Ignores this
  * node's own id, a negative id and a NULL host. */
 void node_peer_add_voter(struct node *n, int32_t id, const char *host, uint16_t port);
+/* This broker has refused a data link, ours or another broker's. It is dead if our control link to
+ * it has closed too (rule 7.2). Ignores unknown ids. */
+void node_peer_refuses(struct node *n, int32_t id);
 /* Stop keeping a control link to this node. It may still open one to us. */
 void node_peer_drop_voter(struct node_peer *p);
 /* Stop dialling this node until its address is given again. */

@@ -1,12 +1,15 @@
 /* Evidence that another broker is alive or gone. */
 #include "broker/node/peer/liveness.h"
+
 #include "broker/node/peer/private.h"
 #include "broker/node/base/hold.h"
+#include "broker/node/base/timeouts.h"
+#include "proto/base/mutant.h"
 
 enum {
     REPLACED_MS = 1000,
-    SILENT_MS = 600,     /* four pings */
-    DEAD_LINK_MS = 1000, /* rule 4.8 */
+    DEAD_LINK_MIN_MS = 2 * NODE_FETCH_WAIT_MS, /* an idle leader responds only after the wait */
+    SILENT_MS = 600,                           /* four pings */
 };
 
 bool node_leader_held(struct node *n, int32_t leader, uint64_t *ret_until_ms)
@@ -21,7 +24,10 @@ bool node_leader_held(struct node *n, int32_t leader, uint64_t *ret_until_ms)
 bool node_leader_dead(struct node *n, int32_t leader)
 {
     struct node_peer *p = node_peer_find(n, leader);
-    return p != NULL && p->lost_ms != 0 && p->dead;
+    /* The controller has had time to fence it. If it has not, only our link to it is broken. */
+    return p != NULL && p->lost_ms != 0 && p->dead &&
+           (n->heartbeat_ms <= p->lost_ms + node_silence_ms(n) ||
+            KB_MUTANT("outage-suspicion-never-expires"));
 }
 
 bool node_leader_just_replaced(struct node *n, int32_t leader)
@@ -45,7 +51,7 @@ bool node_just_lost_all_peers(struct node *n)
 {
     uint64_t silent_ms = node_now(n) - n->network->ping_heard_ms;
     return n->network->ping_heard_ms != 0 && silent_ms > SILENT_MS &&
-           silent_ms < (uint64_t)NODE_FAILOVER_SESSIONS * n->config.times.broker_session;
+           silent_ms < node_failover_ms(n);
 }
 
 bool node_leader_unproven(struct node *n, int32_t leader, uint64_t since)
@@ -74,10 +80,10 @@ void node_leader_proven(struct node *n, struct node_peer *p, uint64_t sequence)
     node_holds_run(n);
 }
 
-bool node_is_level_with_peers(struct node *n)
+bool node_hears_peers(const struct node *n)
 {
-    return n->network->ping_heard_ms != 0 && node_now(n) <= n->network->ping_heard_ms + SILENT_MS &&
-           n->network->peers_index <= meta_image_last_index(n->image);
+    uint64_t heard_ms = n->network->ping_heard_ms;
+    return heard_ms != 0 && kb_env_now_ms(n->env) <= heard_ms + SILENT_MS;
 }
 
 static bool has_resigned(struct node *n, int32_t id)
@@ -124,19 +130,47 @@ void node_peer_suspect(struct node *n, int32_t id)
         p->lost_ms = node_now(n);
 }
 
+static uint64_t last_data_ms(const struct node_link *l)
+{
+    return l->heard_ms > l->growing_ms ? l->heard_ms : l->growing_ms;
+}
+
+/* A link that loses large packets completes its handshake, and may bring some small responses. */
+void node_data_link_watch(struct node_peer *p, const struct node_link *l, uint64_t now_ms)
+{
+    uint64_t data_ms = l->calls.count == 0 ? now_ms : last_data_ms(l);
+    if (data_ms > l->opened_ms + NODE_SILENT_LINK_MS || KB_MUTANT("outage-handshake-proves-link"))
+        p->data_stalls = false;
+    if (!p->data_stalls && data_ms > p->data_ms)
+        p->data_ms = data_ms;
+}
+
+void node_data_link_closed(struct node_peer *p, const struct node_link *l)
+{
+    p->data_stalls = l->timed_out && last_data_ms(l) <= l->opened_ms + NODE_SILENT_LINK_MS;
+}
+
 size_t node_dead_links(struct node *n, int32_t *ids, uint64_t now_ms)
+{
+    uint64_t limit_ms = node_dead_link_ms(n) > DEAD_LINK_MIN_MS ? node_dead_link_ms(n)
+                                                                : DEAD_LINK_MIN_MS;
+    size_t cursor = 0;
+    size_t count = 0;
+    const struct node_peer *p = NULL;
+    while ((p = node_peer_next(n, &cursor)) != NULL && count < NODE_BROKERS_MAX) {
+        if (p->data_ms != 0 && now_ms >= p->data_ms + limit_ms && !node_stood_still(n, 0))
+            ids[count++] = p->id;
+    }
+    return count;
+}
+
+size_t node_refusing_peers(struct node *n, int32_t *ids)
 {
     size_t cursor = 0;
     size_t count = 0;
-    struct node_peer *p = NULL;
+    const struct node_peer *p = NULL;
     while ((p = node_peer_next(n, &cursor)) != NULL && count < NODE_BROKERS_MAX) {
-        const struct node_link *l = p->dialled[NODE_DATA];
-        bool open = l != NULL && l->state == NODE_LINK_OPEN;
-        if (p->id == n->config.node_id)
-            continue;
-        if (open)
-            p->data_open_ms = now_ms;
-        else if (p->data_open_ms != 0 && now_ms - p->data_open_ms >= DEAD_LINK_MS)
+        if (p->data_refused && !p->voter && meta_image_broker_live(n->image, p->id))
             ids[count++] = p->id;
     }
     return count;

@@ -7,13 +7,12 @@
 #include "broker/node/base/state.h"
 
 enum { NODE_HOLD_MS = 400 }; /* longest delay of a response that waits for the controller */
-/* Session timeouts: one until the others have fenced a broker, and two for its clients. */
-enum { NODE_FAILOVER_SESSIONS = 3 };
 
 /* Our link to this leader closed and the controller may still replace it: do not name it before
  * *ret_until_ms. */
 bool node_leader_held(struct node *n, int32_t leader, uint64_t *ret_until_ms);
-/* Its link closed and its process is dead by rule 7.2: answer LEADER_NOT_AVAILABLE. */
+/* Its process is dead by rule 7.2, and the controller has not disagreed: respond with
+ * LEADER_NOT_AVAILABLE. */
 bool node_leader_dead(struct node *n, int32_t leader);
 /* It was fenced within the last second, after its link had closed. Not one that fell silent:
  * clients give up what they sent to such a broker only when Metadata no longer lists it. */
@@ -30,8 +29,8 @@ bool node_just_lost_all_peers(struct node *n);
 bool node_leader_unproven(struct node *n, int32_t leader, uint64_t since);
 /* The value to pass as `since` for a request that arrives now. */
 uint64_t node_proof_sequence(const struct node *n);
-/* Some peer is heard, and none has applied more metadata than this node. */
-bool node_is_level_with_peers(struct node *n);
+/* A ping of some peer has just arrived. */
+bool node_hears_peers(const struct node *n);
 /* A peer has just reported that it knows an active controller. */
 bool node_peers_have_controller(struct node *n);
 /* A link to this broker closed: its leaderships are in doubt until the controller decides. */
@@ -40,8 +39,12 @@ void node_peer_suspect(struct node *n, int32_t id);
 void node_peer_clear_suspicion(struct node_peer *p);
 /* The image changed: forget the suspicion of brokers that are now fenced. */
 void node_liveness_applied(struct node *n);
-/* Fill ids[NODE_BROKERS_MAX] with the peers whose data link stays closed. Returns their number. */
+/* Fill ids[NODE_BROKERS_MAX] with the peers whose data link carries nothing. Returns their number.
+ */
 size_t node_dead_links(struct node *n, int32_t *ids, uint64_t now_ms);
+/* The same for the live brokers without a vote that refuse their data link. A separate controller
+ * has no such links, so heartbeats tell it. */
+size_t node_refusing_peers(struct node *n, int32_t *ids);
 
 /* The highest metadata index that a peer has reported in a ping. */
 uint64_t node_peers_index(const struct node *n);

@@ -6,6 +6,10 @@
 #include "broker/node/peer/link.h"
 #include "broker/node/base/state.h"
 
+/* A link that owes a response for this long is replaced, because TCP's retransmissions have backed
+ * off too far to notice the end of an outage. */
+enum { NODE_SILENT_LINK_MS = 3000 };
+
 struct node_network {
     const struct node_peer_handler *handler;
     struct kb_map peers; /* id -> struct node_peer */
@@ -37,6 +41,9 @@ struct node_network {
 
 /* A ping of this peer names leader_id, or -1, as the active controller. */
 void node_peer_names_controller(struct node_peer *p, int32_t leader_id);
+/* Each tick, and when our data link to p closes: judge it by the data that it carries (4.8). */
+void node_data_link_watch(struct node_peer *p, const struct node_link *l, uint64_t now_ms);
+void node_data_link_closed(struct node_peer *p, const struct node_link *l);
 void node_leader_proven(struct node *n, struct node_peer *p, uint64_t sequence);
 /* sequence 0: only a sign of life of ours; else the answer to it is node_leader_proven's. */
 void node_link_ping(struct node_link *l, uint64_t sequence);

@@ -2,6 +2,8 @@
 
 #include "broker/node/peer/liveness.h"
 #include "broker/node/quorum/private.h"
+#include "broker/node/base/timeouts.h"
+#include "broker/node/quorum/freshness.h"
 
 void node_peers_update(struct node *n)
 {
@@ -22,19 +24,18 @@ void node_peers_update(struct node *n)
 }
 
 /* Otherwise any node that the configuration or a peer has named may be the way to the leader. */
-static bool knows_current_voters(const struct node *n, uint64_t now_ms)
+static bool knows_current_voters(const struct node *n)
 {
     const struct node_quorum *q = n->quorum;
-    return n->heartbeat_ms != 0 && now_ms < n->heartbeat_ms + n->config.times.broker_session &&
-           q->applied >= q->voters_index && q->applied >= node_peers_index(n) &&
-           meta_image_is_voter(n->image, q->leader.id);
+    return node_image_is(n, NODE_IMAGE_LEASED) && q->applied >= q->voters_index &&
+           q->applied >= node_peers_index(n) && meta_image_is_voter(n->image, q->leader.id);
 }
 
-void node_peers_prune(struct node *n, uint64_t now_ms)
+void node_peers_prune(struct node *n)
 {
     size_t cursor = 0;
     struct node_peer *p = NULL;
-    if (!knows_current_voters(n, now_ms) || !meta_kvorum_at_least(n->image, META_KVORUM_V3))
+    if (!knows_current_voters(n) || !meta_kvorum_at_least(n->image, META_KVORUM_V3))
         return;
     while ((p = node_peer_next(n, &cursor)) != NULL) {
         if (meta_image_is_voter(n->image, p->id))
@@ -54,7 +55,7 @@ size_t node_peers_unreachable_voters(struct node *n, int32_t ret[NODE_VOTERS_MAX
     for (size_t i = 0; i < voters_count && count < NODE_VOTERS_MAX; i++) {
         struct node_peer *p = node_peer_find(n, voters[i].id);
         bool reached = p != NULL && !p->dead && node_peer_link(p, NODE_CONTROL) != NULL &&
-                       node_now(n) < p->heard_ms + n->config.times.broker_session;
+                       node_now(n) < p->heard_ms + node_silence_ms(n);
         if (!reached && voters[i].id != n->config.node_id)
             ret[count++] = voters[i].id;
     }

@@ -8,7 +8,7 @@
 /* Link to the voters and brokers of the image. */
 void node_peers_update(struct node *n);
 /* Stop dialling nodes that have lost their vote or left, if the image is known to be current. */
-void node_peers_prune(struct node *n, uint64_t now_ms);
+void node_peers_prune(struct node *n);
 /* The other voters that this node cannot exchange Raft messages with. Returns their number. */
 size_t node_peers_unreachable_voters(struct node *n, int32_t ret[NODE_VOTERS_MAX]);
 

@@ -307,7 +307,7 @@ void node_quorum_link_closed(struct node *n, struct node_peer *p, struct node_li
         return;
     if (node_peer_link(p, NODE_CONTROL) != NULL && !closed->dialled)
         return; /* our own link still carries messages */
-    l->state = p->accepting ? RAFT_LINK_ACCEPTED : RAFT_LINK_CLOSED;
+    l->state = p->accepting || p->fell_silent ? RAFT_LINK_ACCEPTED : RAFT_LINK_CLOSED;
     quorum_link_input(q, l);
     if (node_peer_link(p, NODE_CONTROL) != NULL) {
         l->number = ++q->link_counter;
@@ -484,7 +484,7 @@ void node_quorum_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
     } else if (stall_ms == 0) {
         q->stall_told = false;
     }
-    node_peers_prune(n, now_ms);
+    node_peers_prune(n);
     quorum_history_tick(q, now_ms);
     quorum_space_tick(q, now_ms);
     quorum_waits_check(q);

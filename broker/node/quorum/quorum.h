@@ -65,11 +65,5 @@ void node_quorum_peer_accepting(struct node *n, struct node_peer *peer);
 bool node_quorum_is_leader(const struct node *n);
 int32_t node_quorum_leader_id(const struct node *n); /* -1 unknown */
 uint64_t node_quorum_applied(const struct node *n);
-/* Until when a question of asked_ms waits for committed records that the image is known to lack, as
- * after a start or a cut (400 ms at most); 0 = answer. */
-uint64_t node_image_held_until(struct node *n, uint64_t asked_ms);
-/* No controller is heard, or what it says has not reached our image: leads and configs may have
- * changed. */
-bool node_image_may_be_outdated(const struct node *n);
 
 #endif

@@ -2,11 +2,10 @@
 
 #include <stdio.h>
 
-#include "broker/node/base/hold.h"
 #include "broker/node/base/peer_security.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/audit.h"
-#include "broker/node/request/postpone.h"
 #include "proto/kafka/roles.h"
 
 enum { ACL_WAIT_MS = 5000 };
@@ -27,11 +26,6 @@ enum node_acl_mode node_acl_mode_of(const struct node *n, const char *principal,
         is_super_user(n->config.super_users, principal, roles))
         return NODE_ACL_UNRESTRICTED;
     return n->config.acl_mode;
-}
-
-bool node_acls_are_current(const struct node *n)
-{
-    return n->broker_epoch != 0 || node_quorum_is_leader(n);
 }
 
 enum kw_error node_denial_error(enum kw_acl_resource resource)
@@ -61,7 +55,7 @@ static struct meta_acl_client client_of(const struct node_request *rq)
 bool node_acls_allow_(const struct node_request *rq, enum kw_acl_operation operation,
                       enum kw_acl_resource resource, struct kw_str name, bool log_denial)
 {
-    if (!node_acls_are_current(rq->node))
+    if (!node_image_is(rq->node, NODE_IMAGE_JOINED))
         return false;
     struct meta_acl_client client = client_of(rq);
     struct meta_acl_decision d = meta_acl_decide(rq->node->image, &client, operation, resource,
@@ -77,7 +71,7 @@ bool node_allows_some(const struct node_request *rq, enum kw_acl_operation opera
 {
     struct meta_acl_client client = client_of(rq);
     return !node_request_is_restricted(rq) ||
-           (node_acls_are_current(rq->node) &&
+           (node_image_is(rq->node, NODE_IMAGE_JOINED) &&
             meta_acl_allows_some(rq->node->image, &client, operation, resource));
 }
 

@@ -16,9 +16,6 @@ enum node_acl_mode node_acl_mode_of(const struct node *n, const char *principal,
 /* Whether the controller might ignore a Deny entry for one of the request's roles, because the
  * upgrade is not finalized. Such a request must not be forwarded. Logs the denial. */
 bool node_controller_may_miss_denial(const struct node_request *rq);
-/* Whether the image has every ACL that was committed before this node started. Until then all
- * checks of restricted requests fail. */
-bool node_acls_are_current(const struct node *n);
 /* Take the request and dispatch it again when the image has changed; reject it after 5 s. */
 void node_request_wait_for_acls(struct node_request *rq);
 /* TOPIC_AUTHORIZATION_FAILED for a topic, and so on. */

@@ -2,14 +2,16 @@
 #include <stdio.h>
 
 #include "broker/node/base/image.h"
+#include "broker/node/base/timeouts.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/peer/shared_port.h"
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/node/request/address_limits.h"
 #include "broker/node/request/kerberos.h"
 #include "broker/node/request/quota.h"
 #include "broker/node/request/session_private.h"
+#include "broker/node/request/usage.h"
 
 enum {
     SEND_HIGH_BYTES = 1 << 20,
@@ -30,12 +32,12 @@ void node_request_note_no_leader(struct node_request *rq)
     struct node *n = rq->node;
     struct node_client *c = rq->client;
     uint64_t index = meta_image_last_index(n->image);
-    if (c == NULL || c->send_away || !node_image_may_be_outdated(n))
+    if (c == NULL || c->send_away || node_image_is(n, NODE_IMAGE_FOLLOWING))
         return;
     if (c->leaderless_ms == 0 || c->leaderless_index != index) {
         c->leaderless_ms = node_now(n);
         c->leaderless_index = index;
-    } else if (node_now(n) >= c->leaderless_ms + n->config.times.broker_session ||
+    } else if (node_now(n) >= c->leaderless_ms + node_silence_ms(n) ||
                node_just_lost_all_peers(n)) {
         c->send_away = true;
         kb_log_rate_warn(&n->clients->rate, node_now(n), "client",
@@ -88,6 +90,7 @@ void node_request_note_software(struct node_request *rq, struct kw_str name, str
 {
     if (rq->client == NULL)
         return;
+    node_usage_leave(rq->client);
     keep_text(&rq->client->software_name, name);
     keep_text(&rq->client->software_version, version);
     node_client_set_class(rq->client, rq, kw_client_of_software(rq->client->software_name));
@@ -96,6 +99,7 @@ void node_request_note_software(struct node_request *rq, struct kw_str name, str
 void node_client_set_user(struct node_client *c, const char *name, const char *roles)
 {
     char *principal = kb_asprintf("User:%s", name);
+    node_usage_leave(c);
     (void)kb_block_unref(c->principal);
     c->principal = node_principal_new(principal, roles);
     (void)kb_free(principal);
@@ -144,6 +148,7 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
         node_client_set_class(c, rq,
                               kw_client_of_request(rq->header.api_key, rq->header.api_version));
     const char *refusal = c->session != NULL ? node_session_admit(c, rq) : NULL;
+    node_usage_note_request(c, rq);
     if (refusal != NULL)
         node_pipeline_reject(c, rq, refusal);
     else
@@ -174,6 +179,7 @@ static void client_free(struct node_client *c)
     }
     node_session_close(c);
     node_quota_close(c);
+    node_usage_leave(c);
     TAILQ_REMOVE(&c->node->clients->clients, c, entries);
     c->node->clients->admins -= c->listener->config->controller;
     node_admission_remove(c);
@@ -210,7 +216,7 @@ static void report_bad_frame(const struct node_client *c, const struct kb_conn *
                      "event=bad_frame host=%s why=\"size out of bounds\" size=%d", c->host,
                      (int32_t)size);
     if (size <= n->config.request_bytes_max)
-        node_limit_hit(n, NODE_LIMIT_SINGLE_REQUEST_MEMORY, n->client_budget.limit_bytes, c->host);
+        node_limit_hit(n, NODE_LIMIT_SINGLE_REQUEST_MEMORY, n->flow.requests.limit_bytes, c->host);
     else if (size <= INT32_MAX)
         node_limit_hit(n, NODE_LIMIT_REQUEST_SIZE, n->config.request_bytes_max, c->host);
 }
@@ -284,8 +290,8 @@ static struct kb_conn_options conn_options(struct node *n,
     return (struct kb_conn_options){
         .frame_bytes_max = n->config.request_bytes_max,
         .send_high_bytes = SEND_HIGH_BYTES,
-        .budget = &n->client_budget,
-        .answers = &n->answer_budget,
+        .budget = &n->flow.requests,
+        .flow = &n->flow,
         .on_full = on_full,
         .listener = config->name,
     };
@@ -353,6 +359,7 @@ void node_clients_tick(struct node *n, uint64_t now_ms)
     node_address_limits_refresh(n->clients->address_limits);
     close_idle(n, now_ms);
     node_pressure_tick(n);
+    node_usage_tick(n->clients->usage, now_ms);
 }
 
 int node_clients_start(struct node *n, char **ret_reason)
@@ -363,7 +370,7 @@ int node_clients_start(struct node *n, char **ret_reason)
     n->clients = t;
     t->admission = node_admission_new();
     t->address_limits = node_address_limits_new(n);
-    t->forwards = node_forwards_new(n);
+    t->usage = node_usage_new(n);
     t->controller = (struct node_listener){.node = n, .config = n->controller_listener};
     t->listeners = kb_new_array(struct node_listener, n->config.listeners_count);
     for (size_t i = 0; i < n->config.listeners_count; i++) {
@@ -409,9 +416,10 @@ void node_clients_free(struct node *n)
     while ((c = TAILQ_FIRST(&t->clients)) != NULL)
         client_free(c);
     node_requests_cancel(n);
+    (void)node_usage_free(t->usage);
     (void)node_address_limits_free(t->address_limits);
     (void)node_admission_free(t->admission);
-    (void)node_forwards_free(t->forwards);
+    KB_ASSERT(t->forwards.count == 0);
     (void)node_kerberos_free(t->kerberos);
     node_quotas_free(n);
     for (size_t i = 0; i < t->listeners_count; i++)

@@ -5,6 +5,7 @@
 
 #include "broker/node/base/fairness.h"
 #include "broker/node/base/config.h"
+#include "broker/node/base/hold.h"
 #include "coordinator/metadata/image.h"
 #include "proto/base/arena.h"
 #include "proto/base/queue.h"
@@ -14,6 +15,8 @@
 
 struct node_client;
 struct node_partition;
+struct node_request;
+typedef void node_request_fn(struct node_request *rq);
 
 /* Principals have Kafka's form, "Type:name". */
 #define NODE_PRINCIPAL_ANONYMOUS "User:ANONYMOUS"
@@ -31,7 +34,7 @@ struct node_pipeline_slot {
     bool admits_next;
     bool may_duplicate;
     uint64_t weight_bytes;
-    size_t charged_bytes; /* to the node's answer_budget */
+    size_t charged_bytes; /* to the response memory */
     struct kb_chain response;
     TAILQ_ENTRY(node_request) entries;
 };
@@ -58,18 +61,19 @@ struct node_request {
     bool checked_locally; /* set by handle_locally, which a further dispatch then skips */
     uint64_t received_us;
     int32_t throttle_ms; /* set by quota.c; becomes the response's throttle_time_ms */
-    void *op;            /* the API's continuation */
-    void (*cancel)(struct node_request
-                       *rq); /* the connection closed: drop what waits, then node_request_free */
-    void *forward_;          /* where a forwarded request is answered */
-    uint64_t commit_index;   /* set by admin handlers: the answer rests on it (6.11) */
+    void *op;            /* the handler's state */
+    node_request_fn *cancel_;
+    bool outlives_client; /* set by the handler: it continues although the connection closes */
+    bool answered_;
+    void *forward_;        /* where a forwarded request is answered */
+    uint64_t commit_index; /* set by admin handlers: the answer rests on it (6.11) */
     /* The applied index when it first went to a controller, where it may have taken effect without
      * a response. 0 until then (6.12). */
     uint64_t first_attempt_index;
     const struct node_api *api_;
     int32_t timeout_ms_; /* of a request for the controller; 0 if its body has none */
-    void (*resume_)(struct node_request *rq); /* set while it has yielded */
-    TAILQ_ENTRY(node_request) yielded_;
+    struct node_hold hold_;
+    node_request_fn *resume_;
     LIST_ENTRY(node_request) entries_; /* in node.requests */
     struct node_pipeline_slot slot_;
 };
@@ -120,13 +124,36 @@ void node_request_reject(struct node_request *rq, const char *why);
 /* The same after the arena has refused an allocation. */
 void node_request_reject_no_memory(struct node_request *rq);
 void node_request_free(struct node_request *rq);
-/* Continue in a later round of the loop. Pointers into the image and to partitions do not survive
- * it. If the request is freed first, by its cancel function or with the node, resume does not run.
- */
-void node_request_yield(struct node_request *rq, void (*resume)(struct node_request *rq));
+
+/* ---- waiting ----
+ * If its connection closes, a request that waits or has a cancel function is freed. Any other one
+ * belongs to the callback that it expects. A response or a new dispatch ends the wait, and detaches
+ * the state. Pointers into the image and to partitions do not survive a wait. */
+
+/* Call resume once, in a later event: for one of the reasons (enum node_wake), after
+ * node_request_wake, or at deadline_ms (monotonic). The request must not be waiting already. */
+void node_request_wait(struct node_request *rq, unsigned reasons, uint64_t deadline_ms,
+                       node_request_fn *resume);
+/* For the handler's own events, such as new records. Accepts a request that does not wait. */
+static inline void node_request_wake(struct node_request *rq)
+{
+    node_hold_wake(&rq->hold_);
+}
 enum { NODE_SLICE_ITEMS = 2000 }; /* partitions or groups that a request handles before it yields */
-void node_yields_forget(struct node_request *rq);
-void node_yields_free(struct node *n);
+static inline void node_request_yield(struct node_request *rq, node_request_fn *resume)
+{
+    node_request_wait(rq, NODE_WAKE_TURN, NODE_NO_DEADLINE, resume);
+}
+/* Wait for NODE_WAKE_CLUSTER, and then dispatch the request again from its start. */
+void node_request_postpone(struct node_request *rq, uint64_t deadline_ms);
+/* Set rq->op. cancel stops what the handler has started and releases what lies outside the arena,
+ * but does not free the request. It may be NULL. */
+static inline void node_request_attach(struct node_request *rq, void *op, node_request_fn *cancel)
+{
+    rq->op = op;
+    rq->cancel_ = cancel;
+}
+
 /* The answer to this Metadata or FindCoordinator lacks a leader. If this broker is out of touch,
  * and the connection has asked for nothing else for a session, it is closed behind the answer:
  * clients keep to a broker that answers, though the others know better. Just after the loss of all
@@ -169,6 +196,8 @@ int node_clients_start(struct node *n, char **ret_reason);
 void node_clients_tick(struct node *n, uint64_t now_ms);
 void node_clients_stop(struct node *n);
 void node_clients_free(struct node *n);
+/* While the node is freed: also cancel the requests that have no connection. */
+void node_requests_cancel(struct node *n);
 /* For node_peer_handler.client: serve an admin client on the controller listener. */
 bool node_clients_take_admin(struct node *n, struct kb_conn *conn, const char *host,
                              struct kb_block *frame);

@@ -5,16 +5,15 @@
 #include "broker/node/request/authorize.h"
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
-#include "broker/node/task/retry.h"
 #include "coordinator/common/holdings.h"
 #include "proto/base/mutant.h"
 
 enum {
     FORWARD_TIMEOUT_MS = 10000, /* of requests that carry none */
     FORWARD_CHECK_MS = 1500,    /* longer than the metadata log needs to get the reserve's space */
+    FORWARD_RETRY_MS = 50,
     FORWARDS_MAX = 1000,
 };
-static const struct node_retry_policy retry_policy = {.pause_ms = 50};
 
 /* A request that belongs to the active controller, on its way there and back (rule 6.11). */
 struct forward {
@@ -23,18 +22,9 @@ struct forward {
     struct kb_block *answer; /* waits until its index is applied here */
     struct kb_view payload;
     struct node_calls call;
-    struct kb_timer *deadline;
-    struct node_retry retry;
+    uint64_t check_ms; /* when it may next give up; 0 at its start */
+    uint64_t retry_ms; /* NODE_NO_DEADLINE during an attempt */
     uint32_t application;
-    TAILQ_ENTRY(forward) entries;
-};
-
-struct node_forwards {
-    struct node *node;
-    TAILQ_HEAD(, forward) list;
-    size_t count;
-    struct coord_holdings applications;
-    struct kb_timer *timer; /* of the next retry */
 };
 
 uint64_t node_request_time_left_ms(struct node_request *rq)
@@ -54,8 +44,6 @@ void node_request_note_attempt(struct node_request *rq)
 
 void node_request_time_out(struct node_request *rq)
 {
-    rq->op = NULL;
-    rq->cancel = NULL;
     if (rq->api_->fail == NULL || rq->node->freeing)
         node_request_reject(rq, "no controller responded in time. See: kvorum status");
     else if (node_quorum_leader_id(rq->node) >= 0)
@@ -72,13 +60,11 @@ void node_request_time_out(struct node_request *rq)
 
 static void forward_free(struct forward *f)
 {
-    struct node_forwards *t = f->node->clients->forwards;
-    TAILQ_REMOVE(&t->list, f, entries);
+    struct node_forwards *t = &f->node->clients->forwards;
     t->count--;
     coord_holdings_remove(&t->applications, f->application, 1);
     node_calls_cancel(&f->call);
     node_quorum_forget(f->node, f);
-    (void)kb_timer_free(f->deadline);
     (void)kb_block_unref(f->answer);
     (void)kb_free(f);
 }
@@ -88,15 +74,13 @@ static struct node_request *forward_end(struct forward *f)
 {
     struct node_request *rq = f->rq;
     forward_free(f);
-    rq->op = NULL;
-    rq->cancel = NULL;
+    node_request_detach(rq);
     return rq;
 }
 
 static void forward_cancel(struct node_request *rq)
 {
     forward_free(rq->op);
-    node_request_free(rq);
 }
 
 /* The controller's answer is a whole response frame: only the correlation id is ours already. */
@@ -109,19 +93,10 @@ static void forward_deliver(void *arg, int result)
         node_quota_relay(rq, f->payload);
         kb_chain_add_block(&frame, f->answer, (size_t)(f->payload.data - f->answer->data),
                            f->payload.size);
-        forward_free(f);
-        rq->op = NULL;
-        node_request_send(rq, &frame);
+        node_request_send(forward_end(f), &frame);
         return;
     }
-    forward_free(f);
-    node_request_time_out(rq);
-}
-
-static void arm_deadline(struct forward *f)
-{
-    uint64_t left_ms = node_request_time_left_ms(f->rq);
-    kb_timer_arm(f->deadline, left_ms < FORWARD_CHECK_MS ? left_ms : FORWARD_CHECK_MS);
+    node_request_time_out(forward_end(f));
 }
 
 /* A node without space for metadata could never apply the result (6.11), but another one can. */
@@ -131,33 +106,10 @@ static bool should_go_elsewhere(struct node *n)
     return node_quorum_is_full(n) && leader >= 0 && leader != n->config.node_id;
 }
 
-static void on_forward_deadline(void *arg)
-{
-    struct forward *f = arg;
-    struct node_request *rq = f->rq;
-    bool late = node_request_time_left_ms(rq) == 0;
-    if (!late && !should_go_elsewhere(f->node)) {
-        arm_deadline(f);
-        return;
-    }
-    forward_free(f);
-    if (!late) {
-        rq->op = NULL;
-        rq->cancel = NULL;
-        node_request_reject(rq, "the disk is too full to apply metadata; use another broker");
-    } else {
-        node_request_time_out(rq);
-    }
-}
-
-static void forward_try(struct forward *f);
-
 static void forward_try_later(struct forward *f)
 {
-    struct kb_timer *timer = f->node->clients->forwards->timer;
-    uint64_t pause_ms = node_retry_pause(f->node, &f->retry, &retry_policy);
-    if (!kb_timer_armed(timer)) /* others wait for it: newcomers do not put them off */
-        kb_timer_arm(timer, pause_ms);
+    f->retry_ms = node_now(f->node) + FORWARD_RETRY_MS;
+    node_request_wake(f->rq); /* to wait for that time instead */
 }
 
 static void on_forward_answer(void *arg, const Kvorum__PeerMessage *answer, struct kb_block *frame,
@@ -224,26 +176,35 @@ static void forward_try(struct forward *f)
         node_request_note_attempt(f->rq);
 }
 
-static void on_forward_timer(void *arg)
+static void resume(struct node_request *rq)
 {
-    struct node_forwards *t = arg;
-    struct forward *f = NULL;
-    struct forward *next = NULL;
-    TAILQ_FOREACH_SAFE(f, &t->list, entries, next)
-    {
-        if (node_calls_pending(&f->call) || f->answer != NULL)
-            continue;
-        if (node_retry_is_due(t->node, &f->retry))
-            forward_try(f);
-        else if (!kb_timer_armed(t->timer))
-            kb_timer_arm(t->timer, node_retry_wait_ms(t->node, &f->retry));
+    struct forward *f = rq->op;
+    uint64_t now_ms = node_now(rq->node);
+    uint64_t left_ms = node_request_time_left_ms(rq);
+    if (now_ms >= f->check_ms) {
+        if (f->check_ms != 0 && left_ms == 0) {
+            node_request_time_out(forward_end(f));
+            return;
+        }
+        if (f->check_ms != 0 && should_go_elsewhere(rq->node)) {
+            node_request_reject(forward_end(f),
+                                "the disk is too full to apply metadata; use another broker");
+            return;
+        }
+        f->check_ms = now_ms + (left_ms < FORWARD_CHECK_MS ? left_ms : FORWARD_CHECK_MS);
     }
+    bool tries = now_ms >= f->retry_ms;
+    if (tries)
+        f->retry_ms = NODE_NO_DEADLINE;
+    node_request_wait(rq, 0, f->retry_ms < f->check_ms ? f->retry_ms : f->check_ms, resume);
+    if (tries)
+        forward_try(f);
 }
 
 void node_forward_start(struct node_request *rq)
 {
     struct node *n = rq->node;
-    struct node_forwards *t = n->clients->forwards;
+    struct node_forwards *t = &n->clients->forwards;
     struct node_sender sender = node_request_sender(rq, kw_str_null());
     uint32_t application = node_sender_application(&sender);
     bool hoards = coord_holdings_hoards(&t->applications, application, t->count, FORWARDS_MAX);
@@ -255,36 +216,12 @@ void node_forward_start(struct node_request *rq)
     struct forward *f = kb_new(struct forward);
     f->node = n;
     f->rq = rq;
-    f->deadline = kb_timer_new(n->env, on_forward_deadline, f);
-    arm_deadline(f);
-    rq->op = f;
-    rq->cancel = forward_cancel;
-    TAILQ_INSERT_TAIL(&t->list, f, entries);
+    node_request_attach(rq, f, forward_cancel);
     t->count++;
     f->application = application;
     coord_holdings_add(&t->applications, application, 1);
-    if (node_quorum_is_leader(n) && node_controller_get(n) != NULL) {
-        /* Our own controller has just refused it: in transfer, or too much is uncommitted. */
+    /* Our own controller has just refused it: in transfer, or too much is uncommitted. */
+    if (node_quorum_is_leader(n) && node_controller_get(n) != NULL)
         forward_try_later(f);
-    } else {
-        forward_try(f);
-    }
-}
-
-struct node_forwards *node_forwards_new(struct node *n)
-{
-    struct node_forwards *t = kb_new(struct node_forwards);
-    t->node = n;
-    TAILQ_INIT(&t->list);
-    t->timer = kb_timer_new(n->env, on_forward_timer, t);
-    return t;
-}
-
-struct node_forwards *node_forwards_free(struct node_forwards *t)
-{
-    if (t == NULL)
-        return NULL;
-    KB_ASSERT(t->count == 0);
-    (void)kb_timer_free(t->timer);
-    return kb_free(t);
+    resume(rq);
 }

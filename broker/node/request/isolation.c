@@ -4,14 +4,10 @@
 
 #include "broker/node/partition/partition.h"
 #include "broker/node/peer/liveness.h"
-#include "broker/node/quorum/quorum.h"
 #include "broker/node/request/private.h"
+#include "broker/node/base/timeouts.h"
+#include "broker/node/quorum/freshness.h"
 #include "proto/base/crc32c.h"
-
-static uint64_t failover_ms(const struct node *n)
-{
-    return (uint64_t)NODE_FAILOVER_SESSIONS * n->config.times.broker_session;
-}
 
 /* Not the connection: clients ask for metadata on another one, or reconnect after an error. */
 static uint32_t client_hash(const struct node_request *rq)
@@ -24,11 +20,11 @@ static uint32_t client_hash(const struct node_request *rq)
 void node_isolated_note_refusal(struct node_request *rq)
 {
     struct node *n = rq->node;
-    if (rq->client == NULL || !node_image_may_be_outdated(n))
+    if (rq->client == NULL || node_image_is(n, NODE_IMAGE_FOLLOWING))
         return;
     uint32_t hash = client_hash(rq);
     n->clients->refusals[hash % NODE_REFUSALS] =
-        (struct node_refusal){.client = hash, .until_ms = node_now(n) + failover_ms(n)};
+        (struct node_refusal){.client = hash, .until_ms = node_now(n) + node_failover_ms(n)};
 }
 
 static bool was_refused(const struct node_request *rq)
@@ -42,7 +38,7 @@ bool node_isolated_leader_serves(struct node_request *rq, const struct meta_part
 {
     struct node *n = rq->node;
     if (m == NULL || m->leader != n->config.node_id || rq->client == NULL ||
-        rq->client->send_away || node_now(n) < n->heartbeat_ms + failover_ms(n))
+        rq->client->send_away || node_now(n) < n->heartbeat_ms + node_failover_ms(n))
         return false;
     struct node_partition *p = node_partition_find(n, &m->topic->id, m->index);
     return p != NULL && node_partition_check_leader(p, -1) == KW_NONE &&
@@ -56,7 +52,7 @@ bool node_isolated_fetch_may_wait(struct node_request *rq)
     uint64_t now_ms = node_now(rq->node);
     if (c->at_end_ms == 0)
         c->at_end_ms = now_ms;
-    return now_ms < c->at_end_ms + rq->node->config.times.broker_session;
+    return now_ms < c->at_end_ms + node_silence_ms(rq->node);
 }
 
 void node_isolated_fetch_progressed(struct node_request *rq)

@@ -5,10 +5,9 @@
  * connection. */
 #include "broker/node/request/login.h"
 
-#include "broker/node/base/hold.h"
 #include "broker/node/base/scram_users.h"
 #include "broker/node/peer/liveness.h"
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/node/request/kerberos.h"
 #include "broker/node/request/session_private.h"
 #include "broker/node/request/visitor.h"
@@ -128,7 +127,6 @@ void node_sasl_handshake(struct node_request *rq)
 
 /* In the request's arena. A closing connection cancels it, so rq->client is never NULL. */
 struct step {
-    struct node_hold hold; /* first */
     struct node_request *rq;
     struct kb_view message;
     struct node_kerberos_step kerberos;
@@ -137,19 +135,6 @@ struct step {
     const char *refusal; /* NULL: close without a response */
     bool challenges;     /* the refusal waits for the client's next message */
 };
-
-static void wait_until(struct step *st, uint64_t deadline_ms, void (*fn)(struct node_hold *h))
-{
-    st->hold.deadline_ms = deadline_ms;
-    st->hold.fn = fn;
-    node_hold_add(st->rq->node, &st->hold);
-}
-
-static void cancel_step(struct node_request *rq)
-{
-    node_hold_remove(rq->op);
-    node_request_free(rq);
-}
 
 static void write_authenticate(struct kw_writer *w, int16_t version, const void *body)
 {
@@ -182,14 +167,9 @@ static void respond(struct node_request *rq, bool bare, struct kb_view reply, ui
     node_request_send(rq, &frame);
 }
 
-static void send_refusal(struct node_hold *h)
+static void send_refusal(struct node_request *rq)
 {
-    struct step *st = (struct step *)h;
-    struct node_request *rq = st->rq;
-    if (node_now(rq->node) < h->deadline_ms) {
-        wait_until(st, h->deadline_ms, send_refusal);
-        return;
-    }
+    const struct step *st = rq->op;
     const struct node_login *l = rq->client->session->login;
     if (st->challenges) {
         respond(rq, l->bare, kb_view_str(KS_INVALID_TOKEN), 0);
@@ -208,15 +188,14 @@ static void refuse(struct step *st, const char *why, bool final)
     node_session_log_failure(st->rq->client, why);
     st->refusal = final ? why : NULL;
     st->challenges = final && st->rq->client->session->login->exchange.invalid_token;
-    st->hold.deadline_ms = node_now(n) + n->config.sasl->failure_delay_ms;
-    send_refusal(&st->hold);
+    node_request_wait(st->rq, 0, node_now(n) + n->config.sasl->failure_delay_ms, send_refusal);
 }
 
 /* Whatever the client has answered. The challenge was logged and delayed already. */
 static void refuse_after_challenge(struct step *st, const char *why)
 {
     st->refusal = kb_arena_printf(&st->rq->arena, "%s: " KS_INVALID_TOKEN, why);
-    send_refusal(&st->hold);
+    send_refusal(st->rq);
 }
 
 static void accept_user(struct step *st, struct kb_view reply, int64_t wall_ms)
@@ -242,37 +221,37 @@ static void accept_user(struct step *st, struct kb_view reply, int64_t wall_ms)
         respond(rq, bare, reply, lifetime_ms);
 }
 
-static void run_step(struct node_hold *h);
+static void run_step(struct node_request *rq);
 
 /* The provider may have rotated its keys, so only a set that is newer than the token decides. */
-static void await_keys(struct node_hold *h)
+static void await_keys(struct node_request *rq)
 {
-    struct step *st = (struct step *)h;
+    struct step *st = rq->op;
     struct node_sasl_listener *settings = st->rq->client->session->settings;
     uint64_t now_ms = node_now(st->rq->node);
     bool checked = settings->keys_checked_ms > st->began_ms;
     st->asked_for_keys = true;
     if (checked && !settings->keys_unavailable) {
-        run_step(h);
+        run_step(rq);
     } else if (checked || now_ms >= st->began_ms + KEYS_WAIT_MS) {
         refuse(st, "The signing keys cannot be loaded", false);
     } else {
         if (settings->keys_wanted_ms < st->began_ms)
             settings->keys_wanted_ms = st->began_ms;
-        wait_until(st, now_ms + 1, await_keys);
+        node_request_wait(rq, NODE_WAKE_TICK, 0, await_keys);
     }
 }
 
-static void run_step(struct node_hold *h)
+static void run_step(struct node_request *rq)
 {
-    struct step *st = (struct step *)h;
+    struct step *st = rq->op;
     struct node *n = st->rq->node;
     const struct node_session *s = st->rq->client->session;
     struct node_login *l = s->login;
     bool scram = ks_is_scram(l->exchange.mechanism);
     if (scram && !l->early && !node_credentials_are_current(n) &&
         node_now(n) < st->began_ms + NODE_HOLD_MS) {
-        wait_until(st, st->began_ms + NODE_HOLD_MS, run_step);
+        node_request_wait(rq, NODE_WAKE_CLUSTER, st->began_ms + NODE_HOLD_MS, run_step);
         return;
     }
     struct kb_buf reply = {0};
@@ -283,16 +262,16 @@ static void run_step(struct node_hold *h)
     else if (step == KS_ACCEPTED)
         accept_user(st, ks_view(&reply), wall_ms);
     else if (step == KS_UNKNOWN_KEY && s->settings->keys_url != NULL && !st->asked_for_keys)
-        await_keys(h);
+        await_keys(rq);
     else if (l->unknown_console)
         refuse(st, "This broker does not know the node whose console presents the ID token", false);
     else if (l->early)
         refuse(st, "This broker has not loaded the cluster's users yet", false);
-    else if (node_listener_lacks_users(n, s->settings) && !node_image_may_be_outdated(n))
+    else if (node_listener_lacks_users(n, s->settings) && node_image_is(n, NODE_IMAGE_FOLLOWING))
         refuse(st, "Invalid username or password: no SCRAM user exists. " NODE_FIRST_USER_REMEDY,
                true);
     else
-        refuse(st, l->exchange.why, !scram || !node_image_may_be_outdated(n));
+        refuse(st, l->exchange.why, !scram || node_image_is(n, NODE_IMAGE_FOLLOWING));
     kb_buf_release(&reply);
 }
 
@@ -301,7 +280,7 @@ static void finish_kerberos_step(struct node_kerberos_step *step, enum ks_step r
 {
     struct step *st = (struct step *)((char *)step - offsetof(struct step, kerberos));
     struct node_login *l = st->rq->client->session->login;
-    st->rq->cancel = cancel_step;
+    node_request_attach(st->rq, st, NULL);
     l->kerberos = step->login;
     memcpy(l->exchange.user, l->kerberos->user, sizeof(l->exchange.user));
     if (result == KS_CONTINUE)
@@ -316,7 +295,6 @@ static void cancel_kerberos_step(struct node_request *rq)
 {
     struct step *st = rq->op;
     node_kerberos_cancel(rq->node, &st->kerberos);
-    node_request_free(rq);
 }
 
 static void start_kerberos_step(struct step *st)
@@ -324,7 +302,7 @@ static void start_kerberos_step(struct step *st)
     struct node_login *l = st->rq->client->session->login;
     st->kerberos = (struct node_kerberos_step){l->kerberos, st->message, finish_kerberos_step};
     l->kerberos = NULL;
-    st->rq->cancel = cancel_kerberos_step;
+    node_request_attach(st->rq, st, cancel_kerberos_step);
     node_kerberos_submit(st->rq->node, &st->kerberos);
 }
 
@@ -351,12 +329,11 @@ void node_sasl_authenticate(struct node_request *rq)
     } else {
         *st = (struct step){.rq = rq, .message = message, .began_ms = node_now(rq->node)};
         rq->op = st;
-        rq->cancel = cancel_step;
         if (l->exchange.invalid_token)
             refuse_after_challenge(st, l->exchange.why);
         else if (l->exchange.mechanism == KS_GSSAPI)
             start_kerberos_step(st);
         else
-            run_step(&st->hold);
+            run_step(rq);
     }
 }

@@ -13,7 +13,7 @@ enum { OVERHEAD_BYTES = 2048 };
 
 static void charge(struct node_request *rq, size_t size)
 {
-    kb_budget_charge(&rq->node->answer_budget, size + OVERHEAD_BYTES);
+    kb_flow_charge(&rq->node->flow, size + OVERHEAD_BYTES);
     rq->node->clients->pipelines_bytes += size + OVERHEAD_BYTES;
     rq->slot_.charged_bytes += size + OVERHEAD_BYTES;
 }
@@ -33,13 +33,6 @@ static void note_duration(struct node_client *c, const struct node_request *rq)
     enum { AVERAGED_REQUESTS = 16 };
     uint64_t took_us = kb_env_now_us(c->node->env) - rq->received_us;
     c->produce_us = (c->produce_us * (AVERAGED_REQUESTS - 1) + took_us) / AVERAGED_REQUESTS;
-}
-
-/* Slow readers can keep about half of it in use, which must not slow the producers down. */
-static bool has_response_memory(const struct node *n)
-{
-    size_t quarter = n->answer_budget.limit_bytes / 4;
-    return n->clients->pipelines_bytes <= quarter && n->answer_budget.used_bytes <= 3 * quarter;
 }
 
 /* The bytes in flight bound the rate, so they grow with the cores that can reach a higher one.
@@ -68,9 +61,9 @@ static bool has_request_memory(const struct node *n, const struct node_request *
 {
     enum { SHARE_PARTS = 64, SHARE_BYTES_MAX = NODE_PIPELINE_BYTES_MAX / 4 };
     if (n->clients->appended_bytes < appended_bytes_max(n) &&
-        !kb_budget_above(&n->client_budget, 2))
+        !kb_budget_above(&n->flow.requests, 2))
         return true;
-    uint64_t share = n->client_budget.limit_bytes / SHARE_PARTS;
+    uint64_t share = n->flow.requests.limit_bytes / SHARE_PARTS;
     if (share > SHARE_BYTES_MAX)
         share = SHARE_BYTES_MAX;
     return small_bytes_of(last) > 0 && n->clients->small_bytes < share &&
@@ -87,7 +80,7 @@ static bool has_room(const struct node_client *c)
     bool reads_ahead = c->read_ahead_until_ms != 0 && last->slot_.state != NODE_SLOT_REJECTED;
     return (last->slot_.admits_next || reads_ahead) &&
            c->requests_count < NODE_PIPELINE_REQUESTS_MAX && has_request_memory(c->node, last) &&
-           has_response_memory(c->node);
+           kb_flow_may_pipeline(&c->node->flow, c->node->clients->pipelines_bytes);
 }
 
 void node_pipeline_resume(struct node_client *c)
@@ -177,7 +170,7 @@ void node_pipeline_remove(struct node_request *rq)
     c->node->clients->appended_bytes -= rq->slot_.weight_bytes;
     c->node->clients->small_bytes -= small_bytes_of(rq);
     c->node->clients->pipelines_bytes -= rq->slot_.charged_bytes;
-    kb_budget_give(&rq->node->answer_budget, rq->slot_.charged_bytes);
+    kb_flow_give(&rq->node->flow, rq->slot_.charged_bytes);
     kb_chain_release(&rq->slot_.response);
     rq->client = NULL;
 }
@@ -205,6 +198,9 @@ static void advance(struct node_client *c)
 void node_pipeline_finish(struct node_request *rq, struct kb_chain *response, bool close)
 {
     struct node_client *c = rq->client;
+    KB_ASSERT(!rq->answered_);
+    rq->answered_ = true;
+    node_request_detach(rq);
     if (c == NULL || c->closing || rq->node->freeing) {
         node_request_free(rq);
         return;
@@ -235,7 +231,7 @@ void node_pipeline_cancel(struct node_client *c)
         node_pipeline_remove(rq);
         if (rq->slot_.state != NODE_SLOT_RUNNING)
             node_request_free(rq);
-        else if (rq->cancel != NULL) /* otherwise its handler finishes and frees it */
-            rq->cancel(rq);
+        else
+            (void)node_request_cancel(rq);
     }
 }

@@ -1,43 +1,10 @@
 #include "broker/node/request/postpone.h"
 
-#include "broker/node/base/hold.h"
+#include "broker/node/base/timeouts.h"
 #include "broker/node/request/private.h"
 
 /* TCP delivers the end of an abandoned connection within a round trip of its last request. */
 enum { CONFIRM_SENDER_MS = 250 };
-
-struct postponed {
-    struct node_hold hold; /* first */
-    struct node_request *rq;
-};
-
-static void cancel(struct node_request *rq)
-{
-    node_hold_remove(rq->op);
-    node_request_free(rq);
-}
-
-static void on_hold(struct node_hold *h)
-{
-    struct node_request *rq = ((struct postponed *)h)->rq;
-    rq->op = NULL;
-    rq->cancel = NULL;
-    node_request_dispatch(rq);
-}
-
-void node_request_postpone(struct node_request *rq, uint64_t deadline_ms)
-{
-    struct postponed *p = kb_arena_new(&rq->arena, struct postponed);
-    KB_ASSERT(rq->client != NULL);
-    if (p == NULL) {
-        node_request_reject_no_memory(rq);
-        return;
-    }
-    *p = (struct postponed){.hold = {.fn = on_hold, .deadline_ms = deadline_ms}, .rq = rq};
-    rq->op = p;
-    rq->cancel = cancel;
-    node_hold_add(rq->node, &p->hold);
-}
 
 void node_request_confirm_sender(struct node_request *rq)
 {
@@ -78,7 +45,7 @@ static bool waits_after_pause(struct node_request *rq)
     struct node *n = rq->node;
     uint64_t resumed_ms = node_resumed_ms(n);
     if (n->heartbeat_ms >= resumed_ms || n->heartbeat_ms == 0 || n->state == NODE_STOPPING ||
-        node_now(n) > resumed_ms + n->config.times.broker_session)
+        node_now(n) > resumed_ms + node_silence_ms(n))
         return false;
     if (rq->header.api_key == KW_API_PRODUCE) {
         if (!node_request_decode(rq))

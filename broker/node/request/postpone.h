@@ -1,13 +1,9 @@
 #ifndef NODE_REQUEST_POSTPONE_H
 #define NODE_REQUEST_POSTPONE_H
 
-/* Requests that wait and are then dispatched again from their start. */
+/* Postpones requests while their sender or this broker may be outdated. */
 
 #include "broker/node/request/client.h"
-
-/* Takes over rq. It is dispatched again at deadline_ms, or earlier when the metadata changes or a
- * peer responds. It is dropped if its connection closes first. */
-void node_request_postpone(struct node_request *rq, uint64_t deadline_ms);
 
 /* Takes over a request that may be a late one, which its client has given up (rule 10.10). It is
  * dropped if its connection ends within a moment. Otherwise it is dispatched again, and

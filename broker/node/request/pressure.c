@@ -3,13 +3,9 @@
 #include "broker/node/request/private.h"
 
 enum {
-    WAITING_PARTS = 10, /* of the memory bound */
-    NARROW_PARTS = 16,  /* beyond half of the share, a fetch may take this part of what is free */
     PAUSE_MS_MAX = 500 - NODE_TICK_MS,
-    ARENA_FREE_BYTES = 1024,      /* an arena's first chunk is charged to no budget */
-    UNREAD_BYTES = 16 << 10,      /* more than the responses of a full Produce pipeline */
-    UNREAD_PARTS = 8,             /* of the response memory, from which that matters */
-    OUTPUT_BYTES_MAX = 256 << 10, /* more unsent output is usually file ranges */
+    ARENA_FREE_BYTES = 1024, /* an arena's first chunk is charged to no budget */
+    UNREAD_BYTES = 16 << 10, /* more than the responses of a full Produce pipeline */
 };
 
 static uint64_t least(uint64_t a, uint64_t b)
@@ -19,30 +15,18 @@ static uint64_t least(uint64_t a, uint64_t b)
 
 /* ---- waiting fetches ---- */
 
-static size_t waiting_limit(const struct node *n)
-{
-    return (size_t)(n->config.memory_max_bytes / WAITING_PARTS);
-}
-
-size_t node_waiting_bytes(const struct node *n)
-{
-    return n->clients != NULL ? n->clients->pressure.waiting_bytes : 0;
-}
-
 bool node_waiting_admit(struct node_waiting *w, struct node_request *rq, size_t extra_bytes,
                         uint64_t deadline_ms)
 {
     struct node *n = rq->node;
     struct node_pressure *all = &n->clients->pressure;
-    size_t request_bytes = rq->frame->budget == &n->client_budget ? rq->frame->size : 0;
+    size_t request_bytes = rq->frame->budget == &n->flow.requests ? rq->frame->size : 0;
     size_t response_bytes = rq->arena.used_bytes - least(rq->arena.used_bytes, ARENA_FREE_BYTES) +
                             extra_bytes;
     if (w->rq != NULL && w->response_bytes == response_bytes)
         return true;
     node_waiting_end(w);
-    size_t bytes = request_bytes + response_bytes;
-    if (all->waiting_bytes + bytes > waiting_limit(n) / 2 &&
-        all->waiting_bytes + bytes * NARROW_PARTS > waiting_limit(n)) {
+    if (!kb_flow_begin_waiting(&n->flow, request_bytes, response_bytes)) {
         all->refused = true;
         if (rq->client != NULL)
             rq->client->pressure.paused_until_ms = least(deadline_ms, node_now(n) + PAUSE_MS_MAX);
@@ -50,9 +34,6 @@ bool node_waiting_admit(struct node_waiting *w, struct node_request *rq, size_t 
     }
     *w = (struct node_waiting){
         .rq = rq, .request_bytes = request_bytes, .response_bytes = response_bytes};
-    kb_budget_give(&n->client_budget, request_bytes);
-    kb_budget_give(&n->answer_budget, response_bytes);
-    all->waiting_bytes += bytes;
     LIST_INSERT_HEAD(&all->waiting, w, entries);
     return true;
 }
@@ -61,10 +42,7 @@ void node_waiting_end(struct node_waiting *w)
 {
     if (w->rq == NULL)
         return;
-    struct node *n = w->rq->node;
-    kb_budget_charge(&n->client_budget, w->request_bytes);
-    kb_budget_charge(&n->answer_budget, w->response_bytes);
-    n->clients->pressure.waiting_bytes -= w->request_bytes + w->response_bytes;
+    kb_flow_end_waiting(&w->rq->node->flow, w->request_bytes, w->response_bytes);
     LIST_REMOVE(w, entries);
     w->rq = NULL;
 }
@@ -92,7 +70,8 @@ static void report_waiting(struct node *n)
         const struct node_sender sender = node_request_sender(w->rq, kw_str_null());
         node_tally_add(&tally, &sender, w->request_bytes + w->response_bytes);
     }
-    node_limit_hit_by(n, NODE_LIMIT_WAITING_FETCH_MEMORY, waiting_limit(n), node_tally_top(&tally));
+    node_limit_hit_by(n, NODE_LIMIT_WAITING_FETCH_MEMORY, n->flow.waiting.limit_bytes,
+                      node_tally_top(&tally));
 }
 
 static uint64_t held_bytes(const struct node_client *c, bool of_requests)
@@ -101,8 +80,7 @@ static uint64_t held_bytes(const struct node_client *c, bool of_requests)
     uint32_t announced = 0;
     if (of_requests)
         (void)kb_conn_partial_frame(c->conn, &announced);
-    uint64_t bytes = of_requests ? announced
-                                 : least(kb_conn_queued_bytes(c->conn), OUTPUT_BYTES_MAX);
+    uint64_t bytes = of_requests ? announced : c->conn->output.bytes;
     TAILQ_FOREACH(rq, &c->requests, slot_.entries)
     {
         /* A fetch that lasts has moved to its own share. */
@@ -128,7 +106,7 @@ void node_pressure_report(struct node *n, enum node_limit limit, uint64_t value)
         node_tally_add(&tally, &sender, bytes);
         total += bytes;
     }
-    /* Mirrors and backups use these budgets too, and no client is to blame for them. */
+    /* Mirrors and restores use the request memory too, and no client is to blame for them. */
     node_limit_hit_by(n, limit, value, total >= value / 4 ? node_tally_top(&tally) : NULL);
 }
 
@@ -144,9 +122,9 @@ void node_pressure_note_request(struct node_client *c, const struct node_request
     c->pressure.unread = kb_conn_queued_bytes(c->conn) > UNREAD_BYTES;
     /* A consumer may send other requests behind its fetch, but waits before it fetches again. */
     if (rq->header.api_key == KW_API_FETCH || rq->header.api_key == KW_API_SHARE_FETCH)
-        c->conn->bulk = !c->pressure.unread;
+        c->conn->output.consumes = !c->pressure.unread;
     else if (!c->pressure.unread)
-        c->conn->bulk = false;
+        c->conn->output.consumes = false;
 }
 
 /* A connection may queue 1 MiB, so a few dozen that ask without reading would fill the response
@@ -158,7 +136,7 @@ bool node_pressure_holds(struct node_client *c)
     if (p->paused_until_ms != 0 && node_now(n) >= p->paused_until_ms)
         p->paused_until_ms = 0;
     p->held = p->paused_until_ms != 0 ||
-              (p->unread && kb_budget_above(&n->answer_budget, UNREAD_PARTS) &&
+              (p->unread && kb_flow_applies(&n->flow, KB_FLOW_PAUSE_UNREAD) &&
                kb_conn_queued_bytes(c->conn) > UNREAD_BYTES);
     n->clients->pressure.any_held |= p->held;
     return p->held;

@@ -16,8 +16,9 @@ struct node_waiting {
     LIST_ENTRY(node_waiting) entries;
 };
 /* Call before each wait. It moves the request's memory to the share of waiting fetches, along with
- * extra_bytes that the caller has charged to answer_budget. False: there is no room, so respond
- * now. The connection then pauses, but not beyond deadline_ms, so that its client does not spin. */
+ * extra_bytes that the caller has charged to the response memory. False: there is no room, so
+ * respond now. The connection then pauses, but not beyond deadline_ms, so that its client does not
+ * spin. */
 bool node_waiting_admit(struct node_waiting *w, struct node_request *rq, size_t extra_bytes,
                         uint64_t deadline_ms);
 /* Before any of that memory is freed. Accepts one that was not admitted. */
@@ -30,7 +31,6 @@ uint64_t node_request_left_out_ms(const struct node_request *rq);
 
 /* ---- for the node ---- */
 
-size_t node_waiting_bytes(const struct node *n);
 /* node_limit_hit_by for NODE_LIMIT_REQUEST_MEMORY or NODE_LIMIT_RESPONSE_MEMORY. */
 void node_pressure_report(struct node *n, enum node_limit limit, uint64_t value);
 
@@ -46,7 +46,6 @@ struct node_client_pressure {
 
 struct node_pressure {
     LIST_HEAD(, node_waiting) waiting;
-    size_t waiting_bytes;
     bool refused; /* a wait, since the last tick */
     bool any_held;
 };

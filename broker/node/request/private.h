@@ -5,6 +5,7 @@
 #include "broker/node/request/client.h"
 #include "proto/kafka/workarounds.h"
 #include "broker/node/request/pressure.h"
+#include "coordinator/common/holdings.h"
 #include "proto/base/loggers.h"
 
 enum { NODE_SPARE_CONNECTIONS = 64 };
@@ -35,6 +36,7 @@ struct node_client {
     char *software_name; /* these two may be NULL */
     char *software_version;
     enum kw_client_class class;
+    struct node_account *account; /* usage.c; NULL until a request after the login */
     char *visitor_host;           /* replaces host in requests (visitor.h); usually NULL */
     struct kb_block *principal;   /* from node_principal_new; NULL: anonymous */
     uint64_t active_ms;           /* last frame, answer, or look at what is still to be sent */
@@ -61,6 +63,12 @@ struct node_refusal {
     uint64_t until_ms;
 };
 
+/* forward.c: the requests that wait for the controller. */
+struct node_forwards {
+    size_t count;
+    struct coord_holdings applications;
+};
+
 struct node_client_table {
     struct node *node;
     struct node_listener *listeners;
@@ -70,13 +78,14 @@ struct node_client_table {
     TAILQ_HEAD(, node_client) clients; /* longest idle first */
     struct node_admission *admission;
     struct node_address_limits *address_limits;
+    struct node_usage *usage;
     uint64_t accepted;           /* ever */
     uint64_t unsettled_until_ms; /* workarounds.c */
     uint64_t appended_bytes;     /* weights of the Produce requests in all pipelines */
-    size_t pipelines_bytes;      /* what they have charged to answer_budget */
+    size_t pipelines_bytes;      /* what they have charged to the response memory */
     uint64_t small_bytes;        /* of the small appended requests, with their overhead */
     struct node_pressure pressure;
-    struct node_forwards *forwards;
+    struct node_forwards forwards;
     struct node_refusal refusals[NODE_REFUSALS];
     struct node_quotas *quotas; /* NULL until a quota applies */
     struct kb_buf errors;       /* an array of struct node_error_count */
@@ -124,10 +133,12 @@ struct kb_block *node_principal_new(const char *principal, const char *roles);
 void node_request_set_principal(struct node_request *rq, struct kb_block *principal);
 /* Respond with a whole frame. Takes the frame and the request. */
 void node_request_send(struct node_request *rq, struct kb_chain *frame);
-/* While the node is freed: cancel the requests that wait without a connection, because it closed
- * before their wait began or they were forwarded. One without a cancel function is ended by what it
- * waits for. */
-void node_requests_cancel(struct node *n);
+
+/* wait.c */
+/* End the wait, and forget the handler's state without calling its cancel function. */
+void node_request_detach(struct node_request *rq);
+/* Nobody wants the response any more. False: the request was not freed, and ends by itself. */
+bool node_request_cancel(struct node_request *rq);
 
 /* pipeline.c */
 /* Take a request that has just arrived, and dispatch it now or when its turn comes. */
@@ -145,8 +156,6 @@ void node_pipeline_resume(struct node_client *c);
 void node_pipeline_cancel(struct node_client *c);
 
 /* forward.c */
-struct node_forwards *node_forwards_new(struct node *n);
-struct node_forwards *node_forwards_free(struct node_forwards *t);
 /* Take a request and send it to the active controller, retrying until its timeout. */
 void node_forward_start(struct node_request *rq);
 

@@ -2,12 +2,14 @@
 #include <stdio.h>
 
 #include "broker/node/controller/controller.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/authorize.h"
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
 #include "broker/node/request/stats.h"
 #include "broker/node/request/postpone.h"
+#include "broker/node/request/usage.h"
 #include "proto/base/quote.h"
 #include "proto/cluster/private_api.h"
 #include "proto/kafka/messages_table.h"
@@ -33,7 +35,7 @@ static void answer_forwarder(struct node_request *rq, struct kb_chain *frame, bo
 void node_request_free(struct node_request *rq)
 {
     LIST_REMOVE(rq, entries_);
-    node_yields_forget(rq);
+    node_hold_remove(&rq->hold_);
     if (rq->arena.failed && !rq->node->freeing)
         node_limit_hit(rq->node, NODE_LIMIT_SINGLE_REQUEST_MEMORY, rq->arena.limit_bytes,
                        rq->client_host);
@@ -43,22 +45,6 @@ void node_request_free(struct node_request *rq)
     (void)kb_block_unref(rq->principal_);
     kb_arena_release(&rq->arena);
     (void)kb_free(rq);
-}
-
-void node_requests_cancel(struct node *n)
-{
-    KB_ASSERT(n->freeing);
-    struct node_request *rq = LIST_FIRST(&n->requests);
-    while (rq != NULL) {
-        void (*cancel)(struct node_request *) = rq->cancel;
-        if (cancel == NULL) {
-            rq = LIST_NEXT(rq, entries_);
-            continue;
-        }
-        rq->cancel = NULL;
-        cancel(rq);
-        rq = LIST_FIRST(&n->requests); /* it may have ended others too */
-    }
 }
 
 /* A forwarded request counts at the broker that the client sent it to. */
@@ -73,6 +59,7 @@ static void record_time(const struct node_request *rq)
 void node_request_send(struct node_request *rq, struct kb_chain *frame)
 {
     record_time(rq);
+    node_usage_note_response(rq);
     answer_forwarder(rq, frame, false);
     node_pipeline_finish(rq, frame, false);
     kb_chain_release(frame);
@@ -177,6 +164,7 @@ bool node_request_decode(struct node_request *rq)
 
 static void clear_arena(struct node_request *rq)
 {
+    node_request_detach(rq);
     kb_arena_reset(&rq->arena);
     rq->message = NULL;
 }
@@ -202,8 +190,6 @@ const struct node_api *node_api_find(const struct node *n, int16_t key)
 
 void node_request_retry_later(struct node_request *rq)
 {
-    rq->op = NULL;
-    rq->cancel = NULL;
     clear_arena(rq); /* only the frame travels */
     if (rq->forward_ == NULL)
         node_forward_start(rq);
@@ -304,7 +290,7 @@ struct node_request *node_request_new(struct node *n, struct kb_block *frame, st
     uint64_t arena_bytes = n->config.memory_max_bytes / 8;
     kb_arena_init(&rq->arena,
                   arena_bytes < REQUEST_ARENA_BYTES ? (size_t)arena_bytes : REQUEST_ARENA_BYTES);
-    rq->arena.budget = &n->answer_budget;
+    kb_flow_charge_arena(&n->flow, &rq->arena);
     kw_reader_init(&rd, bytes.data, bytes.size);
     if (kw_request_header_read(&rd, &rq->header) < 0)
         rq->header.api_key = -1;
@@ -353,7 +339,8 @@ void node_clients_forwarded(struct node *n, struct kb_block *frame, struct kb_vi
                        ? (enum node_acl_mode)origin->acl_mode
                        : NODE_ACL_DENY_BY_DEFAULT;
     node_request_set_principal(rq, node_principal_new(principal, origin->roles));
-    bool is_lookup = rq->header.api_key == KW_API_KVORUM_REGISTRY && node_acls_are_current(n);
+    bool is_lookup = rq->header.api_key == KW_API_KVORUM_REGISTRY &&
+                     node_image_is(n, NODE_IMAGE_JOINED);
     if (api == NULL || !(api->forward || is_lookup))
         node_request_reject(rq, "the controller does not handle this request");
     else

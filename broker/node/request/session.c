@@ -149,7 +149,7 @@ struct node_login *node_session_begin_login(struct node_client *c, enum ks_mecha
                              : NODE_LOGIN_FRAME_BYTES;
     /* A re-authentication has no deadline, because Java consumers only advance it in poll(). */
     if (node_session_has_user(s))
-        kb_conn_set_limits(c->conn, bytes_max, &c->node->client_budget);
+        kb_conn_set_limits(c->conn, bytes_max, &c->node->flow.requests);
     else
         limit_frames(c, bytes_max);
     return s->login;
@@ -169,7 +169,7 @@ void node_session_end_login(struct node_client *c, uint64_t lifetime_ms)
     s->login = login_free(s->login);
     s->deadline = kb_timer_free(s->deadline);
     address_leave(c);
-    kb_conn_set_limits(c->conn, c->node->config.request_bytes_max, &c->node->client_budget);
+    kb_conn_set_limits(c->conn, c->node->config.request_bytes_max, &c->node->flow.requests);
 }
 
 bool node_credentials_are_current(const struct node *n)

@@ -50,14 +50,14 @@ bool node_task_is_ready(const struct node_task *t)
 static void run_step(struct node_task *t, node_step_fn *step)
 {
     assert_running(t);
-    struct kb_budget *budget = &t->node->answer_budget;
+    struct kb_budget *budget = &t->node->background_budget;
     bool timed_out = t->joins_ && !LIST_EMPTY(&t->waits_);
     t->next_ = NULL;
     t->joins_ = false;
     kb_budget_give(budget, t->charged_bytes_);
     t->charged_bytes_ = t->arena.used_bytes + t->scratch.used_bytes;
     kb_budget_charge(budget, t->charged_bytes_);
-    if (t->exceeded != NULL && (timed_out || t->charged_bytes_ > budget->limit_bytes / 2)) {
+    if (t->exceeded != NULL && (timed_out || t->charged_bytes_ > budget->limit_bytes)) {
         node_task_cancel(t);
         t->exceeded(t, timed_out ? NODE_TASK_TIMED_OUT : NODE_TASK_TOO_LARGE);
     } else {
@@ -225,7 +225,7 @@ void node_task_release(struct node_task *t)
     node_retry_reset(t->node, &t->retry);
     kb_arena_release(&t->arena);
     kb_arena_release(&t->scratch);
-    kb_budget_give(&t->node->answer_budget, t->charged_bytes_);
+    kb_budget_give(&t->node->background_budget, t->charged_bytes_);
     (void)kb_free(t->error);
     *t = (struct node_task){0};
 }

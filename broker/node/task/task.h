@@ -25,7 +25,7 @@ struct node_wait {
 
 enum node_task_limit {
     NODE_TASK_TIMED_OUT, /* node_task_then has seen no progress for NODE_TASK_TIMEOUT_MS */
-    NODE_TASK_TOO_LARGE, /* the arenas take more than half of the node's answer_budget */
+    NODE_TASK_TOO_LARGE, /* the arenas exceed the limit of the node's background_budget */
 };
 
 struct node_task {

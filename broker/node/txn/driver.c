@@ -1,7 +1,7 @@
 /* Connects coordinator/transactions to the coordinator runtime, and keeps commands waiting. */
 #include "broker/node/base/shares.h"
 #include "broker/node/base/defaults.h"
-#include "broker/node/quorum/quorum.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/node/txn/private.h"
 #include "proto/base/loggers.h"
 #include "proto/base/quote.h"
@@ -29,7 +29,7 @@ void node_txn_free(struct node *n)
 bool node_txn_is_disabled(struct node *n)
 {
     if (node_required_levels(n).level[META_FEATURE_KVORUM] >= META_KVORUM_V2 ||
-        node_image_may_be_outdated(n))
+        !node_image_is(n, NODE_IMAGE_FOLLOWING))
         return false;
     kb_log_rate_warn(&n->transactions->disabled_rate, node_now(n), "transactions",
                      "event=transactions_disabled why=\"%s\"", NODE_TXN_DISABLED_TEXT);

@@ -9,6 +9,7 @@
 #include "coordinator/metadata/copy.h"
 #include "proto/base/mutant.h"
 #include "replication/log/format/scan.h"
+#include "proto/kafka/names.h"
 
 enum {
     PATIENCE_MS = 30000,    /* for a replica that does not respond (2.16) */
@@ -54,31 +55,29 @@ static char *remedy(const struct node_repair *r)
     const struct meta_partition *m = node_partition_metadata(r->partition);
     if (r->obstacle == NODE_REPAIR_NO_COPY && m != NULL && meta_topic_is_copying(m->topic) &&
         !meta_topic_is_from_backup(m->topic))
-        return kb_asprintf("No other replica has these records, so the leader asks the mirror's "
-                           "source%s%s. If this lasts and the source has all that you need, run: "
-                           "kvorum mirror recopy %s %s",
-                           r->refetch_error != NULL ? ", without success: " : "",
-                           r->refetch_error != NULL ? r->refetch_error : "",
-                           m->topic->mirrored->mirror_name, topic);
+        return kb_asprintf(
+            "No other replica has these records, so the leader asks the mirror's source%s%s. If "
+            "this lasts and the source has all that you need, run: %s",
+            r->refetch_error != NULL ? ", without success: " : "",
+            r->refetch_error != NULL ? r->refetch_error : "",
+            KW_COMMAND("kvorum mirror recopy %s %s", m->topic->mirrored->mirror_name, topic));
     switch (r->obstacle) {
     case NODE_REPAIR_NONE:
         break;
     case NODE_REPAIR_NO_COPY:
-        return kb_asprintf("No other replica has these records, so consumers stop there. If a "
-                           "backup or a stray log has them, restore it under another name first. "
-                           "To give them up, run: kvorum log repair %s:%d --accept-loss",
-                           topic, index);
+        return kb_asprintf(
+            "No other replica has these records, so consumers stop there. If a backup or a stray "
+            "log has them, restore it under another name first. To give them up, run: %s",
+            KW_COMMAND("kvorum log repair %s:%d --accept-loss", topic, index));
     case NODE_REPAIR_UNREACHABLE:
         return kb_asprintf("A replica that may have these records does not respond. Start its "
-                           "broker, and the repair continues. To see all replicas, run: kvorum log "
-                           "repair %s:%d --dry-run",
-                           topic, index);
+                           "broker, and the repair continues. To see all replicas, run: %s",
+                           KW_COMMAND("kvorum log repair %s:%d --dry-run", topic, index));
     case NODE_REPAIR_INCOMPATIBLE:
         return kb_asprintf("The other copies were compacted differently, so the broker waits for "
                            "an intact in-sync replica to copy the whole log from. If there is "
-                           "none, accept that deleted keys may return, and run: kvorum log repair "
-                           "%s:%d --from NODE",
-                           topic, index);
+                           "none, accept that deleted keys may return, and run: %s",
+                           KW_COMMAND("kvorum log repair %s:%d --from NODE", topic, index));
     case NODE_REPAIR_NOT_WRITTEN:
         return kb_strdup("Another replica has these records, but the segment cannot be rewritten. "
                          "Free as much disk space as that file takes.");

@@ -5,6 +5,7 @@
 #include "broker/node/upkeep/upkeep.h"
 #include "coordinator/metadata/query.h"
 #include "coordinator/metadata/trash.h"
+#include "proto/kafka/names.h"
 
 static const char NOTICE[] = "restored_replicas";
 
@@ -64,10 +65,10 @@ void node_check_restored_replicas(struct node *n)
     (void)node_notice_set(
         n, NOTICE, NODE_NOTICE_WARNING,
         "%zu topic(s) may have lost replicas in a restore from the trash: %s has a partition with "
-        "only %zu.%s To add replicas: kvorum topic alter %s -r %zu",
+        "only %zu.%s To add replicas: %s",
         count, first->name, f.lowest,
         factors_of(first, 0).advised == f.lowest
             ? " If that is intended, set the topic's min.insync.replicas to at most that."
             : "",
-        first->name, f.advised);
+        KW_COMMAND("kvorum topic alter %s -r %zu", first->name, f.advised));
 }

@@ -3,7 +3,7 @@
 #include "broker/node/partition/local_retention.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/remote.h"
-#include "broker/node/quorum/staleness.h"
+#include "broker/node/quorum/freshness.h"
 #include "broker/node/upkeep/private.h"
 #include "proto/base/mutant.h"
 #include "replication/log/clean.h"
@@ -140,7 +140,8 @@ void node_retention_configure(struct node_partition *p, const struct log_config 
     const struct log_config *old = log_get_config(log_of(p));
     bool shorter = !old->cleanup_delete || is_lower(config->retention_ms, old->retention_ms) ||
                    is_lower(config->retention_bytes, old->retention_bytes);
-    if (!shorter || !config->cleanup_delete || !node_partition_node(p)->caught_up)
+    if (!shorter || !config->cleanup_delete ||
+        !node_image_is(node_partition_node(p), NODE_IMAGE_CAUGHT_UP))
         return;
     node_partition_upkeep(p)->retention_has_more = true;
     node_trim_order(p);
@@ -200,7 +201,7 @@ static bool has_full_dir(const struct node *n)
 /* Before the registration logs have the defaults, and the image may be of any age. */
 bool node_retention_may_run(struct node *n)
 {
-    return n->broker_epoch != 0 && (node_image_is_current(n, node_now(n)) || has_full_dir(n));
+    return n->broker_epoch != 0 && (node_image_is(n, NODE_IMAGE_CURRENT) || has_full_dir(n));
 }
 
 void node_retention_begin_round(struct node *n)

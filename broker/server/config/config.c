@@ -68,6 +68,7 @@ void srv_config_release(struct srv_config *c)
     (void)kb_free(c->v1_values);
     (void)kb_free(c->values);
     (void)kb_free(c->file);
+    (void)kb_free(c->files_read);
     strings_free(c->log_dirs, c->log_dirs_count);
     for (size_t i = 0; c->environment != NULL && c->environment[i] != NULL; i++)
         (void)kb_free(c->environment[i]);

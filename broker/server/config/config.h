@@ -60,10 +60,10 @@ struct srv_listener_setting {
     uint16_t advertised_port; /* 0 = the port that was bound */
     enum node_protocol protocol;
     bool exposed; /* a controller listener that admits anyone, although clients are secured */
-    /* With TLS. The context and the fingerprint describe the stores at the start. */
+    /* With TLS. The context and the digests describe the stores at the start. */
     struct tls_settings tls;
     SSL_CTX *tls_context;
-    uint64_t tls_fingerprint;
+    struct tls_digests tls_digests;
     bool tls_for_links;                /* other nodes connect to it, here or in Kafka */
     char *tls_warnings;                /* sentences; NULL = none */
     struct tls_rules *principal_rules; /* NULL unless certificates identify clients */
@@ -102,7 +102,8 @@ struct srv_http_setting {
 
 struct srv_config {
     /* What the flags asked for besides keys. */
-    char *file; /* --config; NULL = none */
+    char *file;       /* --config; NULL = none */
+    char *files_read; /* "A and B", for people; NULL = none */
     bool check_only;
     bool help;
 
@@ -159,6 +160,9 @@ void srv_config_release(struct srv_config *c);
  * rest may be reordered. host must outlive c. */
 void srv_config_load(struct srv_config *c, const struct srv_host *host, int argc, char *const *argv,
                      char *const *environment);
+/* After srv_config_load, for a command that inspects or repairs the broker of this machine: if
+ * nothing is configured, load the files that the packaged service starts with. True if it has. */
+bool srv_config_load_packaged(struct srv_config *c);
 /* Each adds to errors and warnings what it does not understand; nothing else fails. */
 void srv_config_load_args(struct srv_config *c, int argc, char *const *argv);
 void srv_config_load_env(struct srv_config *c, char *const *environment);

@@ -229,6 +229,8 @@ struct srv_bucket_setting *srv_bucket_setting_of(const char *place, char *const 
     c.host = &machine;
     if (place == NULL) {
         srv_config_load(&c, &machine, 1, (char *[]){name, NULL}, environment);
+        if (srv_config_load_packaged(&c) && c.files_read != NULL)
+            (void)fprintf(stderr, "kvorum: read %s\n", c.files_read);
     } else { /* the KAFKA_ variables describe the broker's bucket, and not this one */
         c.environment = srv_config_copy_environment(environment);
         load_place(&c, place);

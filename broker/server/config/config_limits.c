@@ -100,10 +100,10 @@ static void finish_session(struct srv_config *c)
 {
     int64_t heartbeat = srv_config_int(c, HEARTBEAT);
     int64_t session = srv_config_int(c, SESSION);
-    if (heartbeat * 2 <= session)
-        return;
-    if (!srv_config_is_set(c, SESSION)) /* the ratio of Kafka's defaults */
+    if (!srv_config_is_set(c, SESSION) && heartbeat * 9 / 2 > session) /* Kafka's ratio */
         srv_config_derive_int(c, SESSION, MIN(heartbeat * 9 / 2, INT32_MAX));
+    else if (heartbeat * 2 <= session)
+        return;
     else if (!srv_config_is_set(c, HEARTBEAT))
         srv_config_derive_int(c, HEARTBEAT, session / 5);
     else

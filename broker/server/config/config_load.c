@@ -75,6 +75,13 @@ void srv_config_load_text(struct srv_config *c, const char *name, const char *te
     load_text(c, name, text, size, false);
 }
 
+void srv_config_note_file(struct srv_config *c, const char *path)
+{
+    char *earlier = c->files_read;
+    c->files_read = earlier != NULL ? kb_asprintf("%s and %s", earlier, path) : kb_strdup(path);
+    (void)kb_free(earlier);
+}
+
 static void load_file(struct srv_config *c, const char *path, bool mounted)
 {
     struct kb_buf text = {0};
@@ -85,6 +92,8 @@ static void load_file(struct srv_config *c, const char *path, bool mounted)
         srv_config_error(c, "cannot read the configuration %s: %s", path, strerror(error));
     else
         load_text(c, path, (const char *)text.data, text.size, mounted);
+    if (error == 0)
+        srv_config_note_file(c, path);
     kb_buf_release(&text);
 }
 

@@ -248,7 +248,9 @@ const char *srv_config_mechanisms(const struct srv_config *c, const char *listen
         return list;
     if (srv_config_has(c, "client.users"))
         return "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512";
-    return srv_config_has(c, INITIAL_USER) ? "SCRAM-SHA-256,SCRAM-SHA-512" : "GSSAPI";
+    return srv_config_has(c, INITIAL_USER) || srv_config_has(c, "kvorum.initial.users.file")
+               ? "SCRAM-SHA-256,SCRAM-SHA-512"
+               : "GSSAPI";
 }
 
 /* Returns whether it has SCRAM. */

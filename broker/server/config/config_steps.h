@@ -30,6 +30,9 @@ void srv_config_hide_joined_secret(struct srv_config *c, const char *value);
 char *srv_config_redact(const struct srv_config *c, const char *format, const char *message);
 void srv_config_release_hidden(struct srv_config *c);
 
+/* Adds the path to c->files_read. */
+void srv_config_note_file(struct srv_config *c, const char *path);
+
 /* The value of a variable, borrowed from environment, or NULL. */
 const char *srv_config_variable(char *const *environment, const char *name);
 /* For srv_config.environment. */

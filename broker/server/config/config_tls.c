@@ -103,7 +103,7 @@ static void load_listener(struct srv_config *c, struct srv_listener_setting *l)
                 "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory",
                 "ssl.keystore.location");
     l->tls_for_links = is_for_links(c, l);
-    l->tls_fingerprint = tls_settings_fingerprint(&l->tls);
+    l->tls_digests = tls_settings_digests(&l->tls);
     l->tls_context = srv_listener_load_tls(l, c->node_id, &l->tls_warnings, &why);
     if (l->tls_warnings != NULL) /* certificates.c shows them in status until the files change */
         srv_config_warn(c, "listener %s: %s", l->name, l->tls_warnings);

@@ -139,21 +139,20 @@ void srv_credential_format(const struct ks_credential *c, struct kb_buf *to)
 
 /* ---- the file ---- */
 
-static void add_lines(struct srv_config *c, const char *path, char *text)
+static void add_lines(struct srv_config *c, const char *path, char *text, const char *remedy)
 {
     struct node_sasl *s = c->sasl;
     size_t count = 0;
     for (unsigned number = 1; text != NULL; number++) {
         const char *line = strsep(&text, "\n");
         struct ks_credential credential;
-        if (line[strspn(line, " \t\r")] == '\0')
+        if (line[strspn(line, " \t\r")] == '\0' || line[strspn(line, " \t")] == '#')
             continue;
         const char *why = ++count <= SRV_INITIAL_CREDENTIALS_MAX
                               ? srv_credential_parse(line, &credential)
                               : "there are more than 10000 credentials";
         if (why != NULL) {
-            srv_config_error(c, "%s:%u: %s. Run kvorum format again, or remove the file", path,
-                             number, why);
+            srv_config_error(c, "%s:%u: %s. %s", path, number, why, remedy);
             return;
         }
         kb_array_reserve(s->initial, s->initial_count, s->initial_capacity);
@@ -161,7 +160,7 @@ static void add_lines(struct srv_config *c, const char *path, char *text)
     }
 }
 
-void srv_config_load_initial_users(struct srv_config *c)
+static void load_formatted(struct srv_config *c)
 {
     struct kb_buf text = {0};
     if (!srv_host_has_file(c->host, c->log_dir, SRV_INITIAL_USERS_FILE))
@@ -173,10 +172,35 @@ void srv_config_load_initial_users(struct srv_config *c)
         srv_config_error(
             c, "%s:1: the checksum is wrong. Run kvorum format again, or remove the file", path);
     else if (error == 0)
-        add_lines(c, path, (char *)text.data);
+        add_lines(c, path, (char *)text.data, "Run kvorum format again, or remove the file");
     else
         srv_config_error(c, "cannot read %s: %s. Run kvorum format as the broker's user", path,
                          strerror(error));
     kb_buf_release(&text);
     (void)kb_free(path);
+}
+
+static void load_named(struct srv_config *c)
+{
+    static const char key[] = "kvorum.initial.users.file";
+    struct kb_buf text = {0};
+    if (!srv_config_has(c, key))
+        return;
+    const char *path = srv_config_text(c, key);
+    int error = srv_host_read(c->host, path, FILE_BYTES_MAX, &text);
+    size_t mark = text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+    size_t before = c->sasl->initial_count + c->errors_count;
+    if (error != 0)
+        srv_config_error(c, "%s: cannot read %s: %s", key, path, strerror(error));
+    else if (text.size > 0)
+        add_lines(c, path, (char *)text.data + mark, "Correct the line");
+    if (c->sasl->initial_count + c->errors_count == before)
+        srv_config_error(c, "%s: %s has no user", key, path);
+    kb_buf_release(&text);
+}
+
+void srv_config_load_initial_users(struct srv_config *c)
+{
+    load_formatted(c);
+    load_named(c);
 }

@@ -85,7 +85,7 @@ static char *client_address(const struct srv_config *c)
     return NULL;
 }
 
-char *srv_local_address(const char *root, char *const *environment)
+char *srv_local_address(const char *root, char *const *environment, char **ret_note)
 {
     /* A fixed name, so that a health check does not wait for DNS. */
     struct srv_host host = {.root = root, .name = "localhost"};
@@ -95,6 +95,12 @@ char *srv_local_address(const char *root, char *const *environment)
     srv_config_init(&c);
     if (!srv_config_in_container(environment) || !load_running_server(&c, &host, environment))
         srv_config_load(&c, &host, 1, argv, environment);
+    const size_t errors = c.errors_count;
+    *ret_note = NULL;
+    if (srv_config_load_packaged(&c) && c.files_read != NULL)
+        *ret_note = kb_asprintf("read %s", c.files_read);
+    else if (c.errors_count > errors)
+        *ret_note = kb_strdup(c.errors[errors]);
     srv_config_apply_escapes(&c); /* no listener has a backslash of its own */
     srv_config_expand(&c);
     /* Only this step, and despite errors: flags that are not visible here may correct them. */
@@ -102,4 +108,24 @@ char *srv_local_address(const char *root, char *const *environment)
     char *address = client_address(&c);
     srv_config_release(&c);
     return address;
+}
+
+char *srv_local_settings_error(const char *path)
+{
+    const struct srv_host host = {.root = "", .name = "localhost"};
+    struct srv_config c;
+    srv_config_init(&c);
+    c.host = &host;
+    srv_config_load_file(&c, path);
+    srv_config_apply_escapes(&c);
+    for (size_t i = 0; i < meta_settings_count(); i++) {
+        /* Only the node can ask its config providers. */
+        if (c.values[i].text != NULL && strstr(c.values[i].text, "${") != NULL)
+            c.values[i].text = kb_free(c.values[i].text);
+    }
+    srv_config_finish_threads(&c);
+    srv_config_check_values(&c);
+    char *error = c.errors_count > 0 ? kb_strdup(c.errors[0]) : NULL;
+    srv_config_release(&c);
+    return error;
 }

@@ -204,6 +204,7 @@ static int fs_stat(struct kb_fs *fs, const char *path, struct kb_fs_stat *ret)
     *ret = (struct kb_fs_stat){
         .type = S_ISDIR(st.st_mode) ? KB_FS_DIR : KB_FS_FILE,
         .size = (uint64_t)st.st_size,
+        .allocated_bytes = (uint64_t)st.st_blocks * S_BLKSIZE,
         .modified_wall_ms = (int64_t)st.st_mtim.tv_sec * 1000 +
                             (int64_t)st.st_mtim.tv_nsec / 1000000,
     };

@@ -45,6 +45,7 @@ struct srv_conn *srv_conn_new(struct srv_net *net, const struct kb_conn_options 
     if (!srv_conn_is_carrier(c) && transport->ref != NULL)
         transport->ref(transport);
     c->options = *options;
+    c->base.output.flow = options->flow;
     c->reading_off = true;
     TAILQ_INSERT_TAIL(&net->conns, c, all);
     net->n_conns++;
@@ -197,7 +198,7 @@ static void conn_free(struct srv_conn *c)
     struct srv_net *net = c->net;
     KB_ASSERT(c->state == SRV_CONN_CLOSED);
     KB_ASSERT(!c->blocked);
-    KB_ASSERT(c->charged_bytes == 0);
+    KB_ASSERT(c->base.output.bytes == 0);
     if (c->ready)
         TAILQ_REMOVE(&net->ready[priority_of(c)], c, ready_link);
     TAILQ_REMOVE(&net->conns, c, all);
@@ -321,7 +322,7 @@ void srv_conn_send(struct kb_conn *kc, struct kb_chain *chain)
         return;
     }
     c->queued_bytes += chain->size;
-    srv_conn_charge_chain(c, chain);
+    kb_flow_queued(&c->base.output, chain);
     kb_chain_move(&c->out, chain);
     if (c->queued_bytes > c->options.send_high_bytes)
         c->congested = true;
@@ -373,11 +374,11 @@ void srv_conn_make_link(struct kb_conn *kc, uint32_t frame_bytes_max, uint32_t s
 {
     struct srv_conn *c = conn_of(kc);
     KB_ASSERT(c->incoming);
-    KB_ASSERT(c->charged_bytes == 0);
+    KB_ASSERT(c->base.output.bytes == 0);
     c->options.frame_bytes_max = frame_bytes_max;
     c->options.send_high_bytes = send_high_bytes;
     c->options.budget = NULL;
-    c->options.answers = NULL;
+    c->base.output.flow = c->options.flow = NULL;
 }
 
 void srv_conn_make_client(struct kb_conn *kc, const struct kb_conn_options *options)
@@ -388,7 +389,7 @@ void srv_conn_make_client(struct kb_conn *kc, const struct kb_conn_options *opti
     c->options.frame_bytes_max = options->frame_bytes_max;
     c->options.send_high_bytes = options->send_high_bytes;
     c->options.budget = options->budget;
-    c->options.answers = options->answers;
+    c->base.output.flow = c->options.flow = options->flow;
 }
 
 void srv_conn_close(struct kb_conn *kc, bool after_send)

@@ -12,6 +12,7 @@
 
 #define READS_PER_EVENT 4 /* then other connections get their turn */
 /* While connections wait for memory: */
+#define STALL_CHECK_MS 200
 #define STALL_LIMIT_US (10 * 1000000ull)      /* a frame that does not grow for so long is closed */
 #define STALL_SMALL_LIMIT_US (2 * 1000000ull) /* also if small frames wait, */
 #define FRAME_LIMIT_US (30 * 1000000ull)      /* and one that is not whole after this */
@@ -98,7 +99,8 @@ static void block(struct srv_conn *c)
     KB_ASSERT(c->frame == NULL);
     c->blocked = true;
     TAILQ_INSERT_TAIL(queue_of(c), c, blocked_link);
-    srv_conns_watch_memory(c->net);
+    if (!kb_timer_armed(c->net->stall_timer))
+        kb_timer_arm(c->net->stall_timer, STALL_CHECK_MS);
 }
 
 /* It is never going to fit. */
@@ -110,7 +112,7 @@ static bool never_fits(const struct srv_conn *c)
 /* A link between brokers must not end for that: what a leader has taken, followers can have. */
 static bool passes_uncounted(const struct srv_conn *c)
 {
-    return c->options.budget == NULL || (c->options.answers == NULL && never_fits(c));
+    return c->options.budget == NULL || (c->options.flow == NULL && never_fits(c));
 }
 
 static struct kb_block *take_block(struct srv_conn *c, struct kb_budget *budget)
@@ -127,7 +129,7 @@ static struct kb_block *frame_buffer(struct srv_conn *c)
         return take_block(c, NULL);
     size_t limit = frames_limit(c);
     size_t cost = kb_pool_cost(c->frame_size);
-    if (srv_conn_answers_spent(c))
+    if (c->options.flow != NULL && kb_flow_applies(c->options.flow, KB_FLOW_STOP_REQUESTS))
         return NULL;
     if (budget->used_bytes > limit || cost > limit - budget->used_bytes) {
         kb_budget_await(budget, cost + (budget->limit_bytes - limit));
@@ -453,8 +455,13 @@ bool srv_conns_unblock(struct srv_net *net)
     return moved;
 }
 
-void srv_conns_evict_stalled(struct srv_net *net, uint64_t now_us)
+void srv_conns_evict_stalled(void *arg)
 {
+    struct srv_net *net = arg;
+    if (!srv_conns_blocked(net))
+        return;
+    kb_timer_arm(net->stall_timer, STALL_CHECK_MS);
+    uint64_t now_us = srv_now_us();
     struct srv_conn *c = NULL;
     struct srv_conn *next = NULL;
     uint64_t stall_us = ordinary_frames_wait(net) ? STALL_SMALL_LIMIT_US : STALL_LIMIT_US;

@@ -40,12 +40,10 @@ struct srv_cold {
 
 enum step { STEP_ON, STEP_WAIT, STEP_CLOSED };
 
-#define SLICE_BYTES ((uint64_t)128) /* charged for each slice beside its bytes */
-
-void srv_conn_charge_chain(struct srv_conn *c, const struct kb_chain *chain)
+static bool sends_small(const struct srv_conn *c)
 {
-    if (c->options.answers != NULL)
-        srv_conn_charge(c, SLICE_BYTES * chain->count + kb_chain_memory_bytes(chain));
+    return srv_conn_is_carrier(c) ? srv_carrier_answers_short(c)
+                                  : kb_flow_sends_small(&c->base.output);
 }
 
 /* A carrier owns only the buffers into which it has read file ranges. */
@@ -60,7 +58,7 @@ static void slice_done(const struct srv_conn *c, struct kb_slice *s)
 
 void srv_conn_forget_output(struct srv_conn *c)
 {
-    srv_conn_discharge(c, c->charged_bytes);
+    kb_flow_dropped(&c->base.output);
     for (size_t i = c->out_head; i < c->out.count; i++)
         slice_done(c, &c->out.slices[i]);
     kb_chain_release(&c->out);
@@ -76,14 +74,12 @@ void srv_conn_forget_output(struct srv_conn *c)
 void srv_conn_consume(struct srv_conn *c, uint64_t size)
 {
     KB_ASSERT(size <= c->queued_bytes);
-    if (c->charged_bytes > 0)
-        c->drained_us = srv_now_us();
     c->net->stats.bytes_sent += size;
     c->queued_bytes -= size;
     while (size > 0) {
         struct kb_slice *s = &c->out.slices[c->out_head];
         uint64_t part = size < s->size ? size : s->size;
-        srv_conn_discharge(c, (s->block != NULL ? part : 0) + (part == s->size ? SLICE_BYTES : 0));
+        kb_flow_sent(&c->base.output, s, (size_t)part, part == s->size);
         if (size < s->size) {
             s->position += size;
             s->size -= size;
@@ -149,7 +145,7 @@ static void set_window(struct srv_conn *c, struct kb_block *block, size_t size)
     block->size = (uint32_t)size;
     c->window = kb_block_ref(block);
     c->window_sent = 0;
-    srv_conn_charge(c, window_charge(c));
+    kb_flow_add_buffer(&c->base.output, window_charge(c));
 }
 
 /* ---- cold ranges ---- */
@@ -192,7 +188,7 @@ static void finish_cold(void *owner, void *ptr, int64_t result)
             block->size = (uint32_t)r->size;
             s->block = kb_block_ref(block);
             s->position = 0;
-            srv_conn_charge(c, s->size);
+            kb_flow_add_buffer(&c->base.output, s->size);
         } else {
             c->warm_file = r->file;
             c->warm_from = r->position;
@@ -264,8 +260,7 @@ static enum step fetch_cold(struct srv_conn *c, const struct kb_slice *s, uint64
  * memory is short. */
 static bool is_sent_as_file(const struct srv_conn *c, const struct kb_slice *s)
 {
-    return is_unread(s) && s->size > 1 &&
-           (s->size >= SENDFILE_BYTES_MIN || srv_conn_answers_short(c));
+    return is_unread(s) && s->size > 1 && (s->size >= SENDFILE_BYTES_MIN || sends_small(c));
 }
 
 /* Bytes of the unread small ranges from index on, as many as fit one gathering. */
@@ -290,7 +285,7 @@ static enum step load_range(struct srv_conn *c, size_t index, struct kb_block **
     struct kb_slice *s = &c->out.slices[index];
     struct kb_block *b = *answer;
     if (b == NULL || b->capacity - b->size < s->size) {
-        size_t wanted = srv_conn_answers_short(c) ? 0 : run_bytes(c, index, GATHER_BYTES);
+        size_t wanted = sends_small(c) ? 0 : run_bytes(c, index, GATHER_BYTES);
         (void)kb_block_unref(b);
         *answer = b = kb_pool_take(c->net->pool, wanted > s->size ? wanted : (size_t)s->size, NULL);
         if (b == NULL) {
@@ -309,7 +304,7 @@ static enum step load_range(struct srv_conn *c, size_t index, struct kb_block **
     s->position = b->size;
     b->size += (uint32_t)s->size;
     s->block = kb_block_ref(b);
-    srv_conn_charge(c, s->size);
+    kb_flow_add_buffer(&c->base.output, s->size);
     return STEP_ON;
 }
 
@@ -435,7 +430,7 @@ static enum step send_file(struct srv_conn *c)
 
 static enum step fill_window(struct srv_conn *c, const struct kb_slice *s)
 {
-    size_t limit = srv_conn_answers_short(c) ? WINDOW_SHORT_BYTES : WINDOW_BYTES;
+    size_t limit = sends_small(c) ? WINDOW_SHORT_BYTES : WINDOW_BYTES;
     size_t size = s->size < limit ? (size_t)s->size : limit;
     struct kb_block *block = kb_pool_take(c->net->pool, size, NULL);
     if (block == NULL) {
@@ -465,7 +460,7 @@ static enum step send_window(struct srv_conn *c)
     if (n > 0)
         c->window_sent += (size_t)n;
     if (c->window_sent == c->window->size) {
-        srv_conn_discharge(c, window_charge(c));
+        kb_flow_remove_buffer(&c->base.output, window_charge(c));
         c->window = kb_block_unref(c->window);
     }
     return sent(c, n, iov.iov_len);
@@ -516,7 +511,7 @@ size_t srv_conn_buffer_bytes(const struct srv_conn *c)
 
 size_t srv_conn_buffer_bytes_expected(const struct srv_conn *c)
 {
-    return srv_conn_answers_short(c) ? 0 : GATHER_BYTES;
+    return sends_small(c) ? 0 : GATHER_BYTES;
 }
 
 /* The kernel would take megabytes for a client that asks without reading, so the loop would build
@@ -526,12 +521,12 @@ size_t srv_conn_buffer_bytes_expected(const struct srv_conn *c)
 static void limit_kernel_output(struct srv_conn *c)
 {
     enum { BYTES_MIN = 32 << 10, SHORT_BYTES = 128 << 10, BYTES_MAX = 1 << 30 };
-    if (c->options.answers == NULL && !c->carries_client)
+    if (c->options.flow == NULL && !c->carries_client)
         return;
     int bytes = c->unsent_bytes_max > 0 ? c->unsent_bytes_max : BYTES_MIN;
     while (!c->writing_on && bytes < BYTES_MAX && (uint64_t)bytes < 2 * c->queued_bytes)
         bytes *= 2;
-    if (bytes > SHORT_BYTES && srv_conn_answers_short(c))
+    if (bytes > SHORT_BYTES && sends_small(c))
         bytes = SHORT_BYTES;
     if (bytes != c->unsent_bytes_max)
         (void)setsockopt(c->stream.fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
@@ -541,7 +536,7 @@ static void limit_kernel_output(struct srv_conn *c)
 void srv_conn_flush(struct srv_conn *c)
 {
     uint64_t before = c->queued_bytes;
-    size_t bytes_max = srv_conn_answers_short(c) ? FLUSH_SHORT_BYTES : FLUSH_BYTES_MAX;
+    size_t bytes_max = sends_small(c) ? FLUSH_SHORT_BYTES : FLUSH_BYTES_MAX;
     enum step r = STEP_ON;
     if (c->waiting_disk)
         return;

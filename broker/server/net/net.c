@@ -16,7 +16,6 @@ struct srv_net *srv_net_new(const struct srv_net_options *options, struct kb_env
     TAILQ_INIT(&net->conns);
     for (int i = 0; i < SRV_FRAME_CLASSES; i++)
         TAILQ_INIT(&net->blocked[i]);
-    TAILQ_INIT(&net->owing);
     for (int i = 0; i < SRV_PRIORITIES; i++)
         TAILQ_INIT(&net->ready[i]);
     TAILQ_INIT(&net->closing);
@@ -25,7 +24,7 @@ struct srv_net *srv_net_new(const struct srv_net_options *options, struct kb_env
     net->resolver = srv_resolver_new(&loop->mailbox);
     net->pool = kb_pool_new(options->pool_keep_bytes);
     net->scratch = kb_alloc(SRV_SCRATCH_BYTES);
-    net->stall_timer = srv_timer_new(&loop->timers, owner, srv_conns_shed, net);
+    net->stall_timer = srv_timer_new(&loop->timers, owner, srv_conns_evict_stalled, net);
     return net;
 }
 
@@ -53,7 +52,6 @@ struct srv_net *srv_net_free(struct srv_net *net)
     for (int i = 0; i < 2; i++)
         (void)srv_handshakes_free(net->handshakes[i]);
     KB_ASSERT(net->rest_bytes == 0);
-    KB_ASSERT(TAILQ_EMPTY(&net->owing));
     (void)srv_resolver_free(net->resolver);
     (void)kb_timer_free(net->stall_timer);
     (void)kb_pool_free(net->pool);

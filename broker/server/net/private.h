@@ -33,9 +33,8 @@ struct srv_net {
     bool of_carriers;                /* it belongs to a network thread */
     struct srv_conn_list conns;
     struct srv_conn_list blocked[SRV_FRAME_CLASSES]; /* in the order of their refusals */
-    struct srv_conn_list owing;                 /* have output charged to a budget of answers */
-    struct srv_conn_list ready[SRV_PRIORITIES]; /* have input to look at, or output to send */
-    struct srv_conn_list closing;               /* on_close is due */
+    struct srv_conn_list ready[SRV_PRIORITIES];      /* have input to look at, or output to send */
+    struct srv_conn_list closing;                    /* on_close is due */
     struct srv_listener_list listeners;
     struct srv_handshakes *handshakes[2]; /* of clients, of nodes; NULL until needed */
     uint64_t failed_handshakes;           /* of accepted connections */
@@ -64,7 +63,6 @@ struct srv_conn {
     TAILQ_ENTRY(srv_conn) blocked_link;
     TAILQ_ENTRY(srv_conn) ready_link;
     TAILQ_ENTRY(srv_conn) closing_link;
-    TAILQ_ENTRY(srv_conn) owing_link;
     enum srv_conn_state state;
     enum kb_close_reason reason;
     const struct srv_transport *transport;
@@ -103,12 +101,6 @@ struct srv_conn {
     struct kb_chain out;
     size_t out_head;
     uint64_t queued_bytes;
-    uint64_t charged_bytes; /* to options.answers; in net->owing while not 0 */
-    uint64_t owing_us;      /* since when */
-    uint64_t drained_us;    /* when the other side last took something */
-    /* Memory was short during this output. That lasts until it is sent, or all connections would
-     * take large buffers again at the same moment. */
-    bool was_short;
     bool congested;
     bool writing_on;                 /* the write event is in the loop */
     bool write_wants_read;           /* the last write returned SRV_IO_WANT_READ */
@@ -180,8 +172,9 @@ void srv_conn_reading(struct srv_conn *c, bool on);
 bool srv_conns_blocked(const struct srv_net *net);
 /* Look again at connections whose budget was exhausted. True when one moved. */
 bool srv_conns_unblock(struct srv_net *net);
-/* While connections wait for memory: close those that hold part of a frame and do not go on. */
-void srv_conns_evict_stalled(struct srv_net *net, uint64_t now_us);
+/* The net's stall_timer, which runs while connections wait for memory. It closes those that hold
+ * part of a frame and do not go on. */
+void srv_conns_evict_stalled(void *arg);
 void srv_conn_forget_input(struct srv_conn *c);
 bool srv_conn_deliverable(const struct srv_conn *c);
 /* Checks the size of the next frame and sets c->frame. False if it must wait, or has closed. */
@@ -204,19 +197,6 @@ size_t srv_conn_buffer_bytes(const struct srv_conn *c);
 size_t srv_conn_buffer_bytes_expected(const struct srv_conn *c);
 /* After the reader threads have ended. */
 void srv_cold_reads_free(struct srv_net *net);
-/* What is queued now is charged. */
-void srv_conn_charge_chain(struct srv_conn *c, const struct kb_chain *chain);
-
-/* shed.c: who is let go when memory is short. */
-void srv_conn_charge(struct srv_conn *c, uint64_t size);
-void srv_conn_discharge(struct srv_conn *c, uint64_t size);
-/* Memory for answers runs short: answers are made of file ranges, not of their bytes. */
-bool srv_conn_answers_short(const struct srv_conn *c);
-/* It is spent: no frames are taken. */
-bool srv_conn_answers_spent(const struct srv_conn *c);
-/* The stall timer's: runs while anybody is blocked or owing. */
-void srv_conns_shed(void *arg);
-void srv_conns_watch_memory(struct srv_net *net);
 
 /* connect.c: dialling and listening. */
 void srv_conn_dial_next(struct srv_conn *c, enum kb_close_reason last_reason);

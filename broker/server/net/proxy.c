@@ -33,7 +33,7 @@ bool srv_proxy_try_start(struct srv_conn *c)
 {
     if (c->net->threads == NULL || (c->options.control && !c->base.bulk) || !srv_conn_is_at_rest(c))
         return false;
-    bool is_link = c->options.answers == NULL;
+    bool is_link = c->options.flow == NULL;
     struct srv_net_thread *thread = srv_net_threads_choose(c->net->threads, is_link);
     if (thread == NULL)
         return false;
@@ -130,8 +130,8 @@ static void deliver_frames(struct srv_conn *c)
 
 static void charge_buffers(struct srv_conn *c, size_t size)
 {
-    srv_conn_charge(c, size);
-    srv_conn_discharge(c, c->relay->proxy.buffer_bytes);
+    kb_flow_add_buffer(&c->base.output, size);
+    kb_flow_remove_buffer(&c->base.output, c->relay->proxy.buffer_bytes);
     c->relay->proxy.buffer_bytes = size;
 }
 
@@ -163,7 +163,7 @@ static struct kb_chain lend_output(struct srv_conn *c)
 static void forward_output(struct srv_conn *c)
 {
     struct srv_relay *r = c->relay;
-    bool answers_short = srv_conn_answers_short(c);
+    bool answers_short = kb_flow_sends_small(&c->base.output);
     struct kb_chain lent = lend_output(c);
     if (lent.count == 0 && c->ending == r->proxy.ending &&
         (c->queued_bytes == 0 || answers_short == r->proxy.answers_short))

@@ -50,9 +50,10 @@ static const struct meta_key settings[] = {
             "Time between a broker's heartbeats to the controller. If unset and too long for "
             "broker.session.timeout.ms, it is a fifth of that."),
      .kafka_default = "2000"},
-    {NUMBER("broker.session.timeout.ms", INT, "1500", 300, INT32_MAX,
-            "The controller fences a broker after this time without a heartbeat. It must cover two "
-            "heartbeat intervals; if unset and too short, it is 4.5 intervals."),
+    {NUMBER("broker.session.timeout.ms", INT, "8000", 300, INT32_MAX,
+            "The controller replaces a silent broker's leaders after this time. A silent follower "
+            "leaves its ISRs after 3/16 of it, but no less than 1.5 s. It must cover two heartbeat "
+            "intervals; if unset, it is at least 4.5 intervals."),
      .kafka_default = "9000"},
     {NUMBER("metadata.log.max.record.bytes.between.snapshots", LONG, "20971520", 1, INT64_MAX,
             "Bytes of new metadata records that trigger a snapshot.")},
@@ -95,7 +96,8 @@ static const struct meta_key settings[] = {
             "Client connections are closed after this idle time. -1 keeps them open.")},
     {KEY("sasl.enabled.mechanisms", LIST, NULL,
          "The mechanisms of SASL listeners: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, "
-         "GSSAPI. The default is GSSAPI or, with kvorum.initial.user, both SCRAM mechanisms.")},
+         "GSSAPI. The default is GSSAPI or, with kvorum.initial.user or kvorum.initial.users.file, "
+         "both SCRAM mechanisms.")},
     {KEY("sasl.jaas.config", PASSWORD, NULL,
          "A JAAS entry with the users of PLAIN or the keytab of GSSAPI, usually set with the "
          "prefix listener.name.NAME.MECHANISM.")},
@@ -106,6 +108,9 @@ static const struct meta_key settings[] = {
          "A SCRAM user to create if the cluster has never had one. Set it on every node.")},
     {KEY("kvorum.initial.password.file", STRING, NULL,
          "A file whose only line is the first password of kvorum.initial.user.")},
+    {KEY("kvorum.initial.users.file", STRING, NULL,
+         "A file with SCRAM users to create if the cluster has never had one. Each line has the "
+         "syntax of kvorum format --add-scram. kvorum init writes one without passwords.")},
     {KEY("client.users", LIST, NULL,
          "The Bitnami image's users (KAFKA_CLIENT_USERS). They become the first SCRAM users, and "
          "the users of PLAIN unless JAAS names any.")},

@@ -5,6 +5,7 @@
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
 #include "proto/base/assert.h"
 #include "proto/cluster/unpack.h"
+#include "proto/kafka/names.h"
 
 /* ---- records ---- */
 
@@ -89,10 +90,10 @@ static struct meta_verdict create(struct meta_mirror_command *k, char *name,
     if (m.reverses_ms != 0 && !meta_kvorum_at_least(k->c->image, KC_LEVEL_REVERSAL))
         return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION, META_REVERSAL_NEEDS_LEVEL);
     if (k->mirror != NULL && k->mirror->phase != META_MIRROR_OPEN)
-        return meta_refuse(k->arena, KW_DUPLICATE_RESOURCE,
-                           "Mirror %s exists, and was promoted or failed over. Choose another "
-                           "name, or run: kvorum mirror rm %s",
-                           name, name);
+        return meta_refuse(
+            k->arena, KW_DUPLICATE_RESOURCE,
+            "Mirror %s exists, and was promoted or failed over. Choose another name, or run: %s",
+            name, KW_COMMAND("kvorum mirror rm %s", name));
     /* A mirror from before kvorum.version 9 has wide ACLs without having asked for them. */
     if (k->mirror != NULL &&
         (!same_settings(k->mirror, &m) || (k->mirror->narrow_acls && s->wide_acls)))
@@ -112,10 +113,10 @@ static struct meta_verdict check_not_ended(const struct meta_mirror_command *k)
 {
     if (k->mirror->phase != META_MIRROR_ENDED)
         return meta_fine();
-    return meta_refuse(k->arena, KW_POLICY_VIOLATION,
-                       "Mirror %s was promoted or failed over, and copies nothing any more. To "
-                       "remove it, run: kvorum mirror rm %s",
-                       k->mirror->name, k->mirror->name);
+    return meta_refuse(
+        k->arena, KW_POLICY_VIOLATION,
+        "Mirror %s was promoted or failed over, and copies nothing any more. To remove it, run: %s",
+        k->mirror->name, KW_COMMAND("kvorum mirror rm %s", k->mirror->name));
 }
 
 static struct meta_verdict alter(struct meta_mirror_command *k,
@@ -190,11 +191,11 @@ static struct meta_verdict select_named(const struct meta_mirror_command *k,
         const char *name = req->topics[i];
         const struct meta_topic *t = meta_image_topic(k->c->image, name);
         if (!meta_mirror_owns(k->mirror, t))
-            v = meta_refuse(
-                k->arena, KW_UNKNOWN_TOPIC_OR_PARTITION,
-                "Mirror %s has no topic %s. See: kvorum mirror status %s", k->mirror->name,
-                meta_topic_name_check(name, strlen(name), NULL) == 0 ? name : "of this name",
-                k->mirror->name);
+            v = meta_refuse(k->arena, KW_UNKNOWN_TOPIC_OR_PARTITION,
+                            "Mirror %s has no topic %s. See: %s", k->mirror->name,
+                            meta_topic_name_check(name, strlen(name), NULL) == 0 ? name
+                                                                                 : "of this name",
+                            KW_COMMAND("kvorum mirror status %s", k->mirror->name));
         else if (meta_names_add(&seen, kw_str_of(name)))
             select_topic(s, t);
     }
@@ -236,17 +237,17 @@ static struct meta_verdict check_can_catch_up(const struct meta_mirror_command *
 {
     const char *name = k->mirror->name;
     if (k->mirror->paused)
-        return meta_refuse(
-            k->arena, KW_POLICY_VIOLATION,
-            "Mirror %s is paused, so it cannot catch up. Run: kvorum mirror resume %s", name, name);
+        return meta_refuse(k->arena, KW_POLICY_VIOLATION,
+                           "Mirror %s is paused, so it cannot catch up. Run: %s", name,
+                           KW_COMMAND("kvorum mirror resume %s", name));
     for (size_t i = 0; !forced && i < s->count; i++) {
         const struct meta_partition *p = meta_mirror_halted_partition(s->topics[i]);
         if (p != NULL)
-            return meta_refuse(k->arena, KW_POLICY_VIOLATION,
-                               "A partition is halted (%s), so it cannot catch up. Resume the "
-                               "mirror, recopy the topic, or accept the loss with failover. See: "
-                               "kvorum mirror status %s",
-                               meta_mirror_halt(p)->reason, name);
+            return meta_refuse(
+                k->arena, KW_POLICY_VIOLATION,
+                "A partition is halted (%s), so it cannot catch up. Resume the mirror, recopy the "
+                "topic, or accept the loss with failover. See: %s",
+                meta_mirror_halt(p)->reason, KW_COMMAND("kvorum mirror status %s", name));
     }
     return meta_fine();
 }
@@ -390,8 +391,8 @@ static struct meta_verdict remove_mirror(struct meta_mirror_command *k)
     if (sealing > 0)
         return meta_refuse(k->arena, KW_POLICY_VIOLATION,
                            "%zu topic(s) of mirror %s are not writable yet, because a partition "
-                           "lacks a leader or in-sync replicas. See: kvorum mirror status %s",
-                           sealing, name, name);
+                           "lacks a leader or in-sync replicas. See: %s",
+                           sealing, name, KW_COMMAND("kvorum mirror status %s", name));
     Kc__MirrorRecord r = meta_mirror_record(k->mirror);
     r.has_removed = r.removed = 1;
     meta_records_add(&k->result->records, META_RECORD(MIRROR, .mirror = &r));
@@ -440,10 +441,10 @@ static struct meta_verdict run(struct meta_mirror_command *k, const Kvorum__Mirr
     if (k->mirror->reversal == META_REVERSAL_PREPARING &&
         (req->action_case == KVORUM__MIRROR_REQUEST__ACTION_PROMOTE ||
          req->action_case == KVORUM__MIRROR_REQUEST__ACTION_RESUME))
-        return meta_refuse(k->arena, KW_POLICY_VIOLATION,
-                           "The reversal of mirror %s is unfinished. Repeat it on the other "
-                           "cluster: kvorum mirror reverse %s",
-                           req->name, req->name);
+        return meta_refuse(
+            k->arena, KW_POLICY_VIOLATION,
+            "The reversal of mirror %s is unfinished. Repeat it on the other cluster: %s",
+            req->name, KW_COMMAND("kvorum mirror reverse %s", req->name));
     switch (req->action_case) {
     case KVORUM__MIRROR_REQUEST__ACTION_FENCE:
     case KVORUM__MIRROR_REQUEST__ACTION_REWIND:

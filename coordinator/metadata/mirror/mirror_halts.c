@@ -4,6 +4,7 @@
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
 #include "proto/base/mutant.h"
+#include "proto/kafka/names.h"
 
 static struct meta_log_config config_of(const struct meta_mirror_command *k,
                                         const struct meta_topic *t)
@@ -40,11 +41,11 @@ struct meta_verdict meta_mirror_end_halts(struct meta_mirror_command *k,
         const struct meta_topic *t = topics[i];
         const char *lasting = lasting_halt(k, t);
         if (lasting != NULL)
-            return meta_refuse(k->arena, KW_POLICY_VIOLATION,
-                               "Topic %s has halted with %s, and its copy may keep keys that the "
-                               "source does not have. Only recopy or failover ends this halt. See: "
-                               "kvorum mirror status %s",
-                               t->name, lasting, k->mirror->name);
+            return meta_refuse(
+                k->arena, KW_POLICY_VIOLATION,
+                "Topic %s has halted with %s, and its copy may keep keys that the source does not "
+                "have. Only recopy or failover ends this halt. See: %s",
+                t->name, lasting, KW_COMMAND("kvorum mirror status %s", k->mirror->name));
         Kc__MirrorTopicRecord r = meta_mirror_topic_record(&t->id);
         r.has_resumed = r.resumed = meta_mirror_halted_partition(t) != NULL;
         r.has_skips_deleted = skip_deleted != t->mirrored->skips_deleted;

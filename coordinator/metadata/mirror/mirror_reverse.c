@@ -7,6 +7,7 @@
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
 #include "proto/cluster/reversal.h"
+#include "proto/kafka/names.h"
 
 static struct meta_verdict fence(struct meta_mirror_command *k, const Kvorum__MirrorTopicNames *req)
 {
@@ -272,6 +273,6 @@ struct meta_verdict meta_mirror_reverse(struct meta_mirror_command *k,
         m->phase == META_MIRROR_ENDED && m->created_ms == req->retire)
         return set_reversal(k, META_REVERSAL_RETIRED);
     return meta_refuse(k->arena, KW_POLICY_VIOLATION,
-                       "Another command has changed mirror %s. See: kvorum mirror status %s",
-                       m->name, m->name);
+                       "Another command has changed mirror %s. See: %s", m->name,
+                       KW_COMMAND("kvorum mirror status %s", m->name));
 }

@@ -7,6 +7,7 @@
 #include "coordinator/metadata/mirror/tiering.h"
 #include "proto/base/assert.h"
 #include "proto/cluster/unpack.h"
+#include "proto/kafka/names.h"
 
 /* Upper bounds of a record's size without its texts and replicas, and of one replica in it. */
 enum { RECORD_BYTES = 128, REPLICA_BYTES = 32 };
@@ -86,9 +87,8 @@ static struct meta_verdict keep_uncompacted(const struct meta_mirror_command *k,
     meta_configs_set(next, "retention.ms", "-1");
     meta_configs_set(next, "retention.bytes", "-1");
     return meta_refuse(k->arena, KW_INVALID_CONFIG,
-                       "The source compacts the topic now, and its copy is tiered. Run: "
-                       "kvorum mirror recopy %s %s",
-                       k->mirror->name, t->name);
+                       "The source compacts the topic now, and its copy is tiered. Run: %s",
+                       KW_COMMAND("kvorum mirror recopy %s %s", k->mirror->name, t->name));
 }
 
 static struct meta_verdict update_configs(struct meta_mirror_command *k, const struct meta_topic *t,

@@ -18,6 +18,7 @@ struct measurement {
     uint64_t reserve_bytes; /* capped */
     uint64_t margin_bytes;
     bool reserve_present;
+    uint64_t reserve_held_bytes;
 };
 
 static char *reserve_path(const struct log_volume_limits *limits, const char *suffix)
@@ -43,7 +44,8 @@ static int measure(struct kb_fs *fs, const struct log_volume_limits *limits,
                                 .free_bytes = volume.free_bytes,
                                 .reserve_bytes = reserve_bytes,
                                 .margin_bytes = reserve_bytes / MARGINS_PER_RESERVE,
-                                .reserve_present = st.type == KB_FS_FILE};
+                                .reserve_present = st.type == KB_FS_FILE,
+                                .reserve_held_bytes = st.allocated_bytes};
     return r;
 }
 
@@ -154,7 +156,10 @@ int log_volume_refill(struct kb_fs *fs, const struct log_volume_limits *limits)
         r = kb_fs_allocate(fs, fd, 0, m.reserve_bytes);
     (void)kb_fs_close(fs, fd);
     (void)kb_free(path);
-    /* XFS refuses on a nearly full volume even if the file has all its blocks. */
+    /* If a hollow file counted as the reserve, records would take the space that it lacks. But XFS
+     * refuses on a nearly full volume even if the file has all its blocks. */
+    if (r == -KB_ENOSPC && m.reserve_held_bytes < m.reserve_bytes)
+        r = log_volume_release(fs, limits);
     return r == -KB_ENOSPC || r == -KB_EUNSUPPORTED ? 0 : r;
 }
 

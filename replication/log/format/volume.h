@@ -42,8 +42,9 @@ int log_volume_borrow(struct kb_fs *fs, const struct log_volume_limits *limits, 
 /* Remove the reserve file. 0 also if it was missing. */
 int log_volume_release(struct kb_fs *fs, const struct log_volume_limits *limits);
 
-/* At a start, or when the volume has grown: give an existing reserve file its space, if there is
- * any. A copied file holds none, and a power loss may undo the reservation. Never -KB_ENOSPC. */
+/* At a start, or when the volume has grown: give an existing reserve file its space, or else
+ * remove it. A copied file holds none, and a power loss may undo the reservation. Never -KB_ENOSPC.
+ */
 int log_volume_refill(struct kb_fs *fs, const struct log_volume_limits *limits);
 
 struct log_volume_check {

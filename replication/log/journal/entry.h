@@ -11,6 +11,9 @@ enum {
     LOG_JOURNAL_FILES_MAX = 32,
     LOG_JOURNAL_FILE_BYTES = 8 << 20, /* the default and the maximum */
     LOG_JOURNAL_POINT_BYTES = 40,
+    /* A start point with this one more byte says that entries span rolls (reach.h). Releases before
+     * 0.8.0 omit it, because they rewrite closed segments without a fence. */
+    LOG_JOURNAL_START_BYTES = LOG_JOURNAL_POINT_BYTES + 1,
     LOG_JOURNAL_NAME_MAX = 255,
 };
 

@@ -16,16 +16,17 @@ char *log_journal_file_path(const char *root, size_t index)
 
 /* Overwriting written blocks changes no metadata, so a sync needs no file system commit. Blocks
  * that are only allocated would need one. */
-static int write_zeros(struct kb_fs *fs, const char *path, size_t size_bytes)
+static int write_zeros(struct kb_fs *fs, const char *path, size_t size_bytes, bool gently)
 {
     struct kb_fd *fd = NULL;
     size_t step = size_bytes < ZERO_BYTES ? size_bytes : ZERO_BYTES;
     uint8_t *zeros = kb_alloc(step);
     int r = kb_fs_open(fs, path, KB_FS_WRITE | KB_FS_CREATE | KB_FS_TRUNCATE, &fd);
-    for (size_t at = 0; at < size_bytes && r == 0; at += step)
+    for (size_t at = 0; at < size_bytes && r == 0; at += step) {
         r = kb_fs_pwrite(fs, fd, zeros, step, at);
-    if (r == 0)
-        r = kb_fs_sync(fs, fd);
+        if (r == 0 && (gently || at + step >= size_bytes))
+            r = kb_fs_sync(fs, fd);
+    }
     if (r == 0)
         kb_fs_drop_cache(fs, fd);
     (void)kb_fs_close(fs, fd);
@@ -33,7 +34,8 @@ static int write_zeros(struct kb_fs *fs, const char *path, size_t size_bytes)
     return r;
 }
 
-int log_journal_file_create(struct kb_fs *fs, const char *root, size_t index, size_t size_bytes)
+int log_journal_file_create(struct kb_fs *fs, const char *root, size_t index, size_t size_bytes,
+                            bool gently)
 {
     uint64_t free_bytes = 0;
     int r = kb_fs_free_bytes(fs, root, &free_bytes);
@@ -42,7 +44,7 @@ int log_journal_file_create(struct kb_fs *fs, const char *root, size_t index, si
     if (free_bytes / FREE_FACTOR < (index + 1) * size_bytes)
         return -KB_ENOSPC;
     char *path = log_journal_file_path(root, index);
-    r = write_zeros(fs, path, size_bytes);
+    r = write_zeros(fs, path, size_bytes, gently);
     if (r == -KB_ENOSPC && kb_fs_unlink(fs, path) == -KB_EIO)
         r = -KB_EIO;
     (void)kb_free(path);
@@ -75,14 +77,36 @@ int log_journal_remove(struct kb_fs *fs, const char *root)
     return removed ? kb_fs_sync_dir(fs, root) : 0;
 }
 
+static int save_point(struct kb_fs *fs, const char *dir, const char *name,
+                      struct log_journal_point point, size_t size)
+{
+    uint8_t bytes[LOG_JOURNAL_START_BYTES] = {0};
+    char *path = kb_asprintf("%s/%s", dir, name);
+    log_journal_point_format(point, bytes);
+    int r = kb_fs_replace(fs, path, bytes, size);
+    (void)kb_free(path);
+    return r;
+}
+
 int log_journal_point_save(struct kb_fs *fs, const char *dir, const char *name,
                            struct log_journal_point point)
 {
-    uint8_t bytes[LOG_JOURNAL_POINT_BYTES];
-    char *path = kb_asprintf("%s/%s", dir, name);
-    log_journal_point_format(point, bytes);
-    int r = kb_fs_replace(fs, path, bytes, sizeof(bytes));
+    return save_point(fs, dir, name, point, LOG_JOURNAL_POINT_BYTES);
+}
+
+int log_journal_start_save(struct kb_fs *fs, const char *root, struct log_journal_point point)
+{
+    return save_point(fs, root, LOG_JOURNAL_FILE, point, LOG_JOURNAL_START_BYTES);
+}
+
+int log_journal_start_spans_rolls(struct kb_fs *fs, const char *root, bool *ret)
+{
+    struct kb_fs_stat st;
+    char *path = kb_asprintf("%s/" LOG_JOURNAL_FILE, root);
+    int r = kb_fs_stat(fs, path, &st);
     (void)kb_free(path);
+    if (r == 0)
+        *ret = st.size == LOG_JOURNAL_START_BYTES;
     return r;
 }
 

@@ -9,8 +9,10 @@
 
 /* The path of a file of entries; the caller frees it. */
 char *log_journal_file_path(const char *root, size_t index);
-/* Creates it durably, filled with zeros. -KB_ENOSPC also if the volume has little free space. */
-int log_journal_file_create(struct kb_fs *fs, const char *root, size_t index, size_t size_bytes);
+/* Creates it durably, filled with zeros. -KB_ENOSPC also if the volume has little free space.
+ * gently: it syncs in small pieces, so that no append waits behind the whole file. */
+int log_journal_file_create(struct kb_fs *fs, const char *root, size_t index, size_t size_bytes,
+                            bool gently);
 /* Removes the whole journal. Its entries must not be needed any more. */
 int log_journal_remove(struct kb_fs *fs, const char *root);
 
@@ -30,5 +32,8 @@ int log_journal_start_copy_save(struct kb_fs *fs, const char *root, struct log_j
 /* If the named copy is intact and of the same journal, raises *point to it and returns true. */
 bool log_journal_point_raise(struct kb_fs *fs, const char *dir, const char *name,
                              struct log_journal_point *point);
+/* The start point, with the mark that LOG_JOURNAL_START_BYTES describes. */
+int log_journal_start_save(struct kb_fs *fs, const char *root, struct log_journal_point point);
+int log_journal_start_spans_rolls(struct kb_fs *fs, const char *root, bool *ret);
 
 #endif

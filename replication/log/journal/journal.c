@@ -15,7 +15,11 @@ enum {
     ENTRY_BYTES_MAX = 128 << 10, /* above it, a second copy costs more than a sync */
     LOGS_PER_FILE = 16, /* each log costs a checkpoint one sync, so more logs wait longer */
     SYNCS_PER_JOB = 16, /* rolls and truncations get their turn in between */
-    SPREAD_MS = 300,    /* a checkpoint pauses for at most this time in all */
+    /* If the logs fill slowly, the disk has time for more and smaller syncs. */
+    SLOW_LOGS_PER_FILE = 64,
+    SLOW_MS = 2000,
+    PAUSE_MS_MAX = 100,    /* between two syncs of a checkpoint */
+    SLOW_QUARTER_MS = 200, /* if a file fills this slowly, the next is not needed at once */
     NO_SPACE_MS = 2000,
     /* A segment sync writes about 10 KB besides its data. 32 KiB with files of the full size. */
     BACKLOGS_PER_FILE = 256,
@@ -50,8 +54,11 @@ struct checkpoint {
     bool last;
     char **segments; /* still to be synced */
     size_t count;
-    size_t step_syncs;    /* the most that the running job does */
-    uint64_t pause_ms;    /* between two syncs */
+    size_t step_syncs; /* the most that the running job does */
+    size_t total;
+    uint64_t began_ms;  /* or when an empty journal got its first entry */
+    uint64_t spread_ms; /* the time over which the syncs are due */
+    uint64_t covered_bytes;
     uint64_t added_bytes; /* to the journal, since it began */
     struct kb_timer *pause;
 };
@@ -62,7 +69,7 @@ struct log_journal {
     uint64_t id;                     /* 0 until enabled */
     uint64_t start, committed, next; /* sequence numbers, in this order */
     bool frozen, closing;
-    bool copies_fences;
+    bool copies_fences, overlaps_rolls;
     struct member *members;
     struct file files[LOG_JOURNAL_FILES_MAX];
     size_t file_count;
@@ -70,6 +77,8 @@ struct log_journal {
     struct log_saturation saturation;
     struct log_append_totals totals;
     struct task grow;
+    uint64_t file_began_ms; /* of the current file */
+    bool grows_gently;
     struct checkpoint checkpoint;
     struct kb_timer *interval;
     struct kb_timer *no_growth, *paused; /* in force while armed */
@@ -104,6 +113,11 @@ static int sync_segment(struct kb_fs *fs, const char *path, int *error)
 
 /* ---- checkpoints ---- */
 
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
 static void forget_members(struct log_journal *j, uint64_t below)
 {
     struct member *m = NULL;
@@ -137,7 +151,7 @@ static void checkpoint_step(struct log_journal *j, enum kb_lane_kind kind,
 static int save_start(const struct log_journal *j, struct kb_fs *fs, uint64_t sequence)
 {
     const struct log_journal_point point = {j->id, sequence};
-    int r = log_journal_point_save(fs, j->options.root, LOG_JOURNAL_FILE, point);
+    int r = log_journal_start_save(fs, j->options.root, point);
     return r < 0 ? r : log_journal_start_copy_save(fs, j->options.root, point);
 }
 
@@ -156,7 +170,10 @@ static bool is_filled(const struct log_journal *j)
         filled += (i != j->current || j->position == j->options.file_bytes) &&
                   j->files[i].end > j->start && j->files[i].end <= j->committed;
     size_t limit = kb_timer_armed(j->no_growth) ? j->file_count : LOG_JOURNAL_FILES_MAX;
-    return filled > HASH_COUNT(j->members) / LOGS_PER_FILE || 2 * filled >= limit;
+    size_t logs = HASH_COUNT(j->members);
+    return filled > logs / LOGS_PER_FILE || 2 * filled >= limit ||
+           (filled > logs / SLOW_LOGS_PER_FILE &&
+            kb_env_now_ms(j->env) >= j->checkpoint.began_ms + SLOW_MS);
 }
 
 static void advance_done(struct kb_job *job, int result)
@@ -202,13 +219,13 @@ static int sync_run(struct kb_job *job, struct kb_fs *fs)
     return j->sync_error;
 }
 
-/* Acknowledgements wait behind a burst of segment syncs, so a checkpoint pauses between them unless
- * the journal fills quickly. */
+/* Acknowledgements wait behind a burst of segment syncs. So a checkpoint writes the bytes only a
+ * little faster than they came, unless the journal fills more quickly now. */
 static bool is_spread(const struct log_journal *j)
 {
     const struct checkpoint *c = &j->checkpoint;
-    return !j->closing && c->pause_ms > 0 && c->added_bytes < j->options.file_bytes / 2 &&
-           j->position < j->options.file_bytes;
+    return !j->closing && c->spread_ms > 0 && j->position < j->options.file_bytes &&
+           (c->added_bytes < c->covered_bytes || c->added_bytes < j->options.file_bytes / 2);
 }
 
 static void sync_done(struct kb_job *job, int result);
@@ -216,7 +233,17 @@ static void sync_done(struct kb_job *job, int result);
 static void sync_next(void *arg)
 {
     struct log_journal *j = arg;
-    j->checkpoint.step_syncs = is_spread(j) ? 1 : SYNCS_PER_JOB;
+    struct checkpoint *c = &j->checkpoint;
+    c->step_syncs = SYNCS_PER_JOB;
+    if (is_spread(j)) {
+        size_t done = c->total - c->count;
+        size_t due = (kb_env_now_ms(j->env) - c->began_ms) * c->total / c->spread_ms + 1;
+        if (due <= done) {
+            kb_timer_arm(c->pause, c->spread_ms / c->total / 2 + 1);
+            return;
+        }
+        c->step_syncs = smaller(due - done, SYNCS_PER_JOB);
+    }
     checkpoint_step(j, KB_LANE_FILES, sync_run, sync_done);
 }
 
@@ -224,10 +251,7 @@ static void sync_done(struct kb_job *job, int result)
 {
     struct log_journal *j = journal_of(job);
     if (result == 0 && j->checkpoint.count > 0) {
-        if (is_spread(j))
-            kb_timer_arm(j->checkpoint.pause, j->checkpoint.pause_ms);
-        else
-            sync_next(j);
+        sync_next(j);
         return;
     }
     checkpoint_release(&j->checkpoint);
@@ -247,7 +271,12 @@ static void checkpoint_start(struct log_journal *j)
     for (const struct member *m = j->members; m != NULL; m = m->hh.next)
         c->segments[c->count++] = log_segment_path(m->dir, m->base_offset, ".log");
     kb_timer_cancel(j->interval);
-    c->pause_ms = SPREAD_MS / (c->count > SYNCS_PER_JOB ? c->count : SYNCS_PER_JOB);
+    uint64_t now_ms = kb_env_now_ms(j->env);
+    uint64_t longest_ms = smaller(c->count * PAUSE_MS_MAX, j->options.interval_ms / 3);
+    c->spread_ms = smaller((now_ms - c->began_ms) * 3 / 4, longest_ms);
+    c->began_ms = now_ms;
+    c->total = c->count;
+    c->covered_bytes = c->added_bytes;
     c->added_bytes = 0;
     sync_next(j);
 }
@@ -274,7 +303,8 @@ static void checkpoint_if_filled(struct log_journal *j)
 static int grow_run(struct kb_job *job, struct kb_fs *fs)
 {
     const struct log_journal *j = journal_of(job);
-    int r = log_journal_file_create(fs, j->options.root, j->file_count, j->options.file_bytes);
+    int r = log_journal_file_create(fs, j->options.root, j->file_count, j->options.file_bytes,
+                                    j->grows_gently);
     if (r == 0 && j->file_count == 0)
         r = save_start(j, fs, 0);
     return r;
@@ -298,6 +328,8 @@ static void grow(struct log_journal *j)
     if (j->grow.running || j->file_count == LOG_JOURNAL_FILES_MAX || kb_timer_armed(j->no_growth))
         return;
     j->grow.running = true;
+    j->grows_gently = j->position < j->options.file_bytes / 2 &&
+                      kb_env_now_ms(j->env) >= j->file_began_ms + SLOW_QUARTER_MS;
     j->grow.job = (struct kb_job){.run = grow_run, .done = grow_done};
     kb_disk_job(j->env, j->options.disk, &j->grow.job);
 }
@@ -320,6 +352,7 @@ static bool make_room(struct log_journal *j, size_t size)
         return false;
     }
     j->current = spare;
+    j->file_began_ms = kb_env_now_ms(j->env);
     j->position = 0;
     return true;
 }
@@ -329,8 +362,10 @@ static bool make_room(struct log_journal *j, size_t size)
 static void note_member(struct log_journal *j, const char *dir, int64_t base_offset)
 {
     struct member *m = NULL;
-    if (j->members == NULL)
+    if (j->members == NULL) {
         kb_timer_arm(j->interval, j->options.interval_ms);
+        j->checkpoint.began_ms = kb_env_now_ms(j->env);
+    }
     HASH_FIND_STR(j->members, dir, m);
     if (m == NULL) {
         m = kb_new(struct member);
@@ -439,6 +474,18 @@ struct log_journal_debt log_journal_debt(struct log_journal *j, const char *dir)
                                      .sync_error = &j->sync_error};
 }
 
+struct log_journal_debt log_journal_debt_below(const struct log_journal *j, uint64_t sequence)
+{
+    if (j == NULL || sequence <= j->start || KB_MUTANT("journal-outlives-rewrite"))
+        return (struct log_journal_debt){0};
+    return (struct log_journal_debt){.fence = {j->id, sequence}, .with_copy = j->copies_fences};
+}
+
+int log_journal_segment_sync(struct kb_fs *fs, struct log_journal *j, const char *path)
+{
+    return sync_segment(fs, path, &j->sync_error);
+}
+
 int log_journal_debt_sync(struct kb_fs *fs, const struct log_journal_debt *debt)
 {
     return debt->segment == NULL ? 0 : sync_segment(fs, debt->segment, debt->sync_error);
@@ -446,7 +493,7 @@ int log_journal_debt_sync(struct kb_fs *fs, const struct log_journal_debt *debt)
 
 int log_journal_debt_fence(struct kb_fs *fs, const struct log_journal_debt *debt, const char *dir)
 {
-    if (debt->segment == NULL)
+    if (debt->fence.id == 0)
         return 0;
     int r = log_journal_point_save(fs, dir, LOG_FILE_JOURNAL_FENCE, debt->fence);
     if (r == 0 && debt->with_copy)
@@ -479,6 +526,17 @@ void log_journal_copy_fences(struct log_journal *j)
 {
     if (j != NULL)
         j->copies_fences = true;
+}
+
+void log_journal_overlap_rolls(struct log_journal *j)
+{
+    if (j != NULL)
+        j->overlaps_rolls = true;
+}
+
+bool log_journal_overlaps_rolls(const struct log_journal *j)
+{
+    return j != NULL && j->overlaps_rolls && !j->frozen;
 }
 
 void log_journal_enable(struct log_journal *j)

@@ -28,6 +28,10 @@ struct log_journal *log_journal_new(struct kb_env *env, const struct log_journal
 void log_journal_enable(struct log_journal *j);
 /* From kvorum.version 9: earlier releases would not remove the copies. j may be NULL. */
 void log_journal_copy_fences(struct log_journal *j);
+/* From kvorum.version 11, appends go on while a roll syncs: earlier releases would not replay all
+ * of their entries. j may be NULL. */
+void log_journal_overlap_rolls(struct log_journal *j);
+bool log_journal_overlaps_rolls(const struct log_journal *j);
 /* Call when all logs are closed. Checkpoints and removes the journal, or leaves it for the next
  * start after a failure. True: done. False: on_closed follows. May be called again. */
 bool log_journal_close(struct log_journal *j);
@@ -76,7 +80,11 @@ struct log_journal_debt {
 };
 /* The log must have no write in progress. j may be NULL. */
 struct log_journal_debt log_journal_debt(struct log_journal *j, const char *dir);
-/* Syncs the segment. Only in a job on KB_LANE_FILES. */
+/* Only the fence, for entries whose segments are synced. `sequence` is that of an earlier debt, and
+ * no fence of the log may be higher. j may be NULL. */
+struct log_journal_debt log_journal_debt_below(const struct log_journal *j, uint64_t sequence);
+/* These sync a segment, so that no checkpoint passes a failure. Only in a job on KB_LANE_FILES. */
+int log_journal_segment_sync(struct kb_fs *fs, struct log_journal *j, const char *path);
 int log_journal_debt_sync(struct kb_fs *fs, const struct log_journal_debt *debt);
 /* Voids the entries, before the positions that they name get other contents. In any job. */
 int log_journal_debt_fence(struct kb_fs *fs, const struct log_journal_debt *debt, const char *dir);

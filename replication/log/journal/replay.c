@@ -10,35 +10,39 @@
 #include "replication/log/format/names.h"
 #include "replication/log/format/scan.h"
 #include "replication/log/journal/files.h"
+#include "replication/log/journal/reach.h"
 
 /* The head of a file of the full size has room for the largest entry. */
 enum { HEADS_PER_FILE = 64, HEAD_BYTES_MIN = 512 };
 
 struct target {
     char *dir;
-    char *segment; /* the newest; NULL until an entry names this log */
-    int64_t base_offset;
-    uint64_t fence; /* earlier entries are void */
-    bool written, incomplete;
+    bool inspected; /* an entry has named this log */
+    struct log_journal_reach reach;
+    uint64_t fence;   /* earlier entries are void */
+    int64_t *written; /* the base offsets of those segments */
+    size_t written_count, written_capacity;
+    bool has_new_name; /* a roll may not have synced the directory */
+    bool incomplete;
     UT_hash_handle hh;
 };
 
 struct replay {
     struct kb_fs *fs;
     struct log_journal_point start;
+    bool spans_rolls;
     struct target *by_name;
     struct target *open; /* whose segment fd is */
+    int64_t open_base;
     struct kb_fd *fd;
     uint64_t found; /* entries */
     uint64_t end;   /* after the highest sequence number */
 };
 
-static int note_segment(void *arg, const char *name, enum kb_fs_type type)
+static int note_file(void *reach, const char *name, enum kb_fs_type type)
 {
-    struct target *t = arg;
-    int64_t base = 0;
-    if (type == KB_FS_FILE && log_segment_name_parse(name, ".log", &base))
-        t->base_offset = base; /* names come in order */
+    if (type == KB_FS_FILE)
+        log_journal_reach_note(reach, name);
     return 0;
 }
 
@@ -52,14 +56,29 @@ static int inspect(struct replay *p, struct target *t)
         fence = (struct log_journal_point){.id = p->start.id};
     bool has_copy = log_journal_point_raise(p->fs, t->dir, LOG_FILE_JOURNAL_FENCE_COPY, &fence);
     t->incomplete = r == -KB_ECORRUPT && !has_copy;
-    t->fence = fence.sequence;
-    t->base_offset = -1;
-    r = kb_fs_list(p->fs, t->dir, note_segment, t);
-    if (t->incomplete || t->base_offset < 0) {
-        t->fence = UINT64_MAX;
-        t->base_offset = 0;
+    t->fence = t->incomplete ? UINT64_MAX : fence.sequence;
+    t->inspected = true;
+    t->reach = log_journal_reach_of(p->spans_rolls);
+    return kb_fs_list(p->fs, t->dir, note_file, &t->reach);
+}
+
+static int open_segment(struct replay *p, struct target *t, int64_t base_offset)
+{
+    size_t i = 0;
+    while (i < t->written_count && t->written[i] != base_offset)
+        i++;
+    if (i == t->written_count) {
+        kb_array_reserve(t->written, t->written_count, t->written_capacity);
+        t->written[t->written_count++] = base_offset;
     }
-    t->segment = log_segment_path(t->dir, t->base_offset, ".log");
+    p->fd = kb_fs_close(p->fs, p->fd);
+    p->open = t;
+    p->open_base = base_offset;
+    char *path = log_segment_path(t->dir, base_offset, ".log");
+    bool missing = base_offset > t->reach.newest;
+    int r = kb_fs_open(p->fs, path, missing ? KB_FS_WRITE | KB_FS_CREATE : KB_FS_WRITE, &p->fd);
+    (void)kb_free(path);
+    t->has_new_name |= base_offset > 0 && base_offset > t->reach.snapshot;
     return r;
 }
 
@@ -69,20 +88,15 @@ static int apply(struct replay *p, const struct log_journal_entry *e)
     HASH_FIND(hh, p->by_name, e->name.data, e->name.size, t);
     if (t == NULL)
         return 0;
-    int r = t->segment == NULL ? inspect(p, t) : 0;
-    /* Older segments were synced when they rolled, and may have been compacted since. */
-    if (r < 0 || e->point.sequence < t->fence || e->base_offset != t->base_offset)
+    int r = t->inspected ? 0 : inspect(p, t);
+    if (r < 0 || e->point.sequence < t->fence || !log_journal_reaches(&t->reach, e->base_offset))
         return r;
     if (!e->intact) {
         t->incomplete = KB_MUTANT("journal-corruption-hidden") ? false : true;
         return 0;
     }
-    if (p->open != t) {
-        p->fd = kb_fs_close(p->fs, p->fd);
-        p->open = t;
-        r = kb_fs_open(p->fs, t->segment, KB_FS_WRITE, &p->fd);
-    }
-    t->written = true;
+    if (p->open != t || p->open_base != e->base_offset)
+        r = open_segment(p, t, e->base_offset);
     /* Also if the segment shows these bytes: after a failed sync they are only in memory. */
     return r < 0 ? r : kb_fs_pwrite(p->fs, p->fd, e->data.data, e->data.size, e->position);
 }
@@ -187,8 +201,13 @@ static int replay_files(struct replay *p, const char *root)
 static int finish(struct kb_fs *fs, const struct target *t, bool gap)
 {
     int r = 0;
-    if (t->written && !KB_MUTANT("journal-replay-not-synced"))
-        r = log_journal_sync_path(fs, t->segment);
+    for (size_t i = 0; i < t->written_count && r == 0; i++) {
+        char *segment = log_segment_path(t->dir, t->written[i], ".log");
+        r = KB_MUTANT("journal-replay-not-synced") ? 0 : log_journal_sync_path(fs, segment);
+        (void)kb_free(segment);
+    }
+    if (r == 0 && t->has_new_name && !KB_MUTANT("journal-replayed-name-not-synced"))
+        r = kb_fs_sync_dir(fs, t->dir);
     if (r < 0 || !(t->incomplete || gap))
         return r;
     char *path = kb_asprintf("%s/" LOG_FILE_CUT_TAIL, t->dir);
@@ -205,7 +224,9 @@ static int replay_all(struct replay *p, const char *root, struct target *targets
     bool gap = r < 0;
     (void)log_journal_point_raise(p->fs, root, LOG_JOURNAL_START_COPY, &p->start);
     p->end = p->start.sequence;
-    r = gap ? 0 : replay_files(p, root);
+    r = log_journal_start_spans_rolls(p->fs, root, &p->spans_rolls);
+    if (r == 0 && !gap)
+        r = replay_files(p, root);
     p->fd = kb_fs_close(p->fs, p->fd);
     /* A missing entry could have been any log's. */
     gap = gap || (has_gap(p) && !KB_MUTANT("journal-gap-hidden"));
@@ -233,7 +254,7 @@ int log_journal_replay(struct kb_fs *fs, const char *root, char *const *names, s
     HASH_CLEAR(hh, p.by_name);
     for (size_t i = 0; i < count; i++) {
         (void)kb_free(targets[i].dir);
-        (void)kb_free(targets[i].segment);
+        (void)kb_free(targets[i].written);
     }
     (void)kb_free(targets);
     return r < 0 ? r : log_journal_remove(fs, root);

@@ -34,9 +34,9 @@ var (
 	keys       = flag.Int("keys", 0, "distinct keys; 0 sends none")
 	codec      = flag.String("codec", "none", "none, lz4 or zstd")
 	ca         = flag.String("ca", "", "use TLS and trust this PEM file")
-	mode       = flag.String("mode", "produce", "produce, consume, transact, end-to-end, fanout, settle or queue")
+	mode       = flag.String("mode", "produce", "produce, consume, transact, end-to-end, steady, fanout, settle or queue")
 	groups     = flag.Int("groups", 1, "consumer groups, for fanout")
-	groupID    = flag.String("group", "", "a new group, for settle and queue")
+	groupID    = flag.String("group", "", "a new group, for steady, settle and queue")
 )
 
 func connect(options ...kgo.Opt) *kgo.Client {
@@ -72,6 +72,8 @@ func main() {
 		produce(false)
 	case "end-to-end":
 		produce(true)
+	case "steady":
+		steady()
 	case "fanout":
 		fanout()
 	case "consume":

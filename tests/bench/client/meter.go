@@ -18,6 +18,7 @@ type meter struct {
 	records, errors int
 	total           int // records since the start
 	latencies       []time.Duration
+	handled         []time.Duration // until a consumer's handler, where latencies end at the acknowledgement
 }
 
 func (m *meter) count(records int) {
@@ -33,6 +34,21 @@ func (m *meter) observe(latency time.Duration) {
 	m.latencies = append(m.latencies, latency)
 }
 
+func (m *meter) observeHandled(latency time.Duration) {
+	m.Lock()
+	defer m.Unlock()
+	m.handled = append(m.handled, latency)
+}
+
+func addPercentiles(out map[string]any, prefix string, latencies []time.Duration) {
+	if n := len(latencies); n > 0 {
+		slices.Sort(latencies)
+		for name, i := range map[string]int{"p50_ms": n / 2, "p99_ms": n * 99 / 100, "p999_ms": n * 999 / 1000, "max_ms": n - 1} {
+			out[prefix+name] = latencies[i].Seconds() * 1000
+		}
+	}
+}
+
 func (m *meter) fail(err error) {
 	m.Lock()
 	defer m.Unlock()
@@ -46,14 +62,10 @@ func (m *meter) report() {
 	defer m.Unlock()
 	now := time.Since(origin)
 	out := map[string]any{"seconds": (now - m.since).Seconds(), "records": m.records, "errors": m.errors}
-	if n := len(m.latencies); n > 0 {
-		slices.Sort(m.latencies)
-		for name, i := range map[string]int{"p50_ms": n / 2, "p99_ms": n * 99 / 100, "max_ms": n - 1} {
-			out[name] = m.latencies[i].Seconds() * 1000
-		}
-	}
+	addPercentiles(out, "", m.latencies)
+	addPercentiles(out, "handler_", m.handled)
 	if err := json.NewEncoder(os.Stdout).Encode(out); err != nil {
 		log.Fatal(err)
 	}
-	m.since, m.records, m.errors, m.latencies = now, 0, 0, m.latencies[:0]
+	m.since, m.records, m.errors, m.latencies, m.handled = now, 0, 0, m.latencies[:0], m.handled[:0]
 }

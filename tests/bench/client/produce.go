@@ -1,14 +1,12 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
 	"log"
 	"math/rand"
-	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -147,12 +145,7 @@ func produce(endToEnd bool) {
 	}
 	l.report()
 	time.AfterFunc(time.Duration(*seconds*float64(time.Second)), func() { l.stop.Store(true) })
-	go func() {
-		for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
-			l.report()
-		}
-		l.stop.Store(true)
-	}()
+	go l.reportOnRequest()
 	for i, client := range producers {
 		group.Go(func() { l.run(client, i*count%*partitions, count) })
 	}

@@ -6,6 +6,7 @@
 #include "broker/node/upkeep/repair.h"
 #include "proto/base/mem.h"
 #include "replication/log/impl.h"
+#include "replication/log/ranges.h"
 #include "replication/replica/internal.h"
 
 static bool is_open(const struct node_partition *p)
@@ -59,6 +60,10 @@ static void take_producers(const struct log *log, struct kb_arena *arena,
 bool sim_txn_probe_partition(const struct node_partition *p, struct kb_arena *arena,
                              struct kw_fetch_response_partition *rs)
 {
+    /* No consumer can pass its missing oldest segments, until a repair or a higher start. */
+    struct log_range front;
+    if (log_front_in_doubt(node_partition_log(p), &front))
+        return false;
     if (node_partition_inspect(p).log->cutting || node_partition_awaits_producers(p) ||
         rs->high_watermark != node_partition_inspect(p).rep->hw)
         return false;

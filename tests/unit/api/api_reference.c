@@ -145,6 +145,8 @@ static const struct {
     {KW_API_KVORUM_RESTORE, "restore"},
     {KW_API_KVORUM_REMOVE_LOG_DIR, "dir remove"},
     {KW_API_KVORUM_REGISTRY, "schema registry"},
+    {KW_API_KVORUM_CLIENTS, "clients"},
+    {KW_API_KVORUM_UNREAD, "unread records"},
 };
 
 static const char introduction[] =

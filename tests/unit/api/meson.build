@@ -12,7 +12,7 @@ test('api_reference', executable('api_reference', 'api_reference.c', dependencie
   args: meson.project_source_root() / 'deploy/docs/api.md', suite: 'unit')
 
 api_direct_lib = static_library('api_direct', 'direct.c', dependencies: [scenario_dep])
-foreach name : ['connections', 'store_configs', 'telemetry']
+foreach name : ['connections', 'store_configs', 'telemetry', 'usage']
   test('api_' + name, executable('test_api_' + name, 'test_' + name + '.c',
     link_with: api_direct_lib, dependencies: [scenario_dep]),
     suite: 'unit', protocol: 'exitcode', timeout: 120)

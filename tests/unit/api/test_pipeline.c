@@ -141,7 +141,7 @@ START_TEST(pipeline__is_off_while_memory_is_short)
         struct scenario s;
         start(&s);
         struct node *n = call_node(&s, 1);
-        struct kb_budget *budget = i == 0 ? &n->client_budget : &n->answer_budget;
+        struct kb_budget *budget = i == 0 ? &n->flow.requests : &n->flow.responses_;
         size_t bytes = budget->limit_bytes * (i == 0 ? 2 : 3) / 4 + 1;
         kb_budget_charge(budget, bytes);
         ck_assert_int_eq(depth(&s, 5, NULL), 1);
@@ -275,7 +275,7 @@ START_TEST(pipeline__checks_are_freed_with_their_connection)
         scenario_run_for(&s, ms);
         s.second = sim_client_free(s.second);
         scenario_run_for(&s, 2 * (uint64_t)STALL_MS);
-        ck_assert_uint_eq(call_node(&s, 1)->answer_budget.used_bytes, 0);
+        ck_assert_uint_eq(call_node(&s, 1)->flow.responses_.used_bytes, 0);
         scenario_end(&s);
     }
 }
@@ -304,7 +304,7 @@ START_TEST(pipeline__is_freed_with_its_connection_or_node)
         struct call calls[] = {produce, produce, list};
         calls[1].timeout_ms = 10;
         start(&s);
-        const struct kb_budget *budget = &call_node(&s, 1)->answer_budget;
+        const struct kb_budget *budget = &call_node(&s, 1)->flow.responses_;
         send_all(&s, calls, 3);
         ck_assert_uint_gt(budget->used_bytes, 0);
         if (disconnect) {

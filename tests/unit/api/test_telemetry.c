@@ -174,9 +174,9 @@ START_TEST(queue__is_bounded_and_charged)
         ck_assert_int_eq(push(new_client(kb_view_of(payload, sizeof(payload)))), KW_NONE);
     ck_assert(direct_logged("telemetry_queue"));
     ck_assert_str_ne(node->limits[NODE_LIMIT_TELEMETRY_QUEUE].client, "");
-    size_t used = node->client_budget.used_bytes;
+    size_t used = node->flow.requests.used_bytes;
     ck_assert_uint_eq(drain(), 3);
-    ck_assert_uint_gt(used - node->client_budget.used_bytes, 3 * sizeof(payload));
+    ck_assert_uint_gt(used - node->flow.requests.used_bytes, 3 * sizeof(payload));
     ck_assert_int_eq(push(new_client(PAYLOAD)), KW_NONE); /* is still queued at the end */
     direct_end();
 }

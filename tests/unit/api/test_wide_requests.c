@@ -18,7 +18,7 @@ struct probe {
 /* The request's arena is charged from the decoding to the response. */
 static bool in_progress(const struct probe *p)
 {
-    return p->node->answer_budget.used_bytes > (size_t)ITEMS * 64;
+    return p->node->flow.responses_.used_bytes > (size_t)ITEMS * 64;
 }
 
 static void on_round(void *arg)

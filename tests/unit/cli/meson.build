@@ -1,5 +1,5 @@
 # Unit tests of this room: one executable per module.
-foreach name : ['abbreviations', 'apply', 'args', 'cluster', 'data', 'failover', 'group_fetch', 'help', 'plan', 'plan_directories', 'repair_plan', 'text', 'words', 'net']
+foreach name : ['abbreviations', 'apply', 'args', 'cluster', 'data', 'failover', 'group_fetch', 'help', 'names', 'plan', 'plan_directories', 'repair_plan', 'text', 'verdict', 'words', 'net']
   test('cli_' + name, executable('test_cli_' + name, 'test_' + name + '.c',
     dependencies: [cli_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 endforeach

@@ -138,8 +138,9 @@ START_TEST(address_parse__forms)
 }
 END_TEST
 
-static char *port_seven(void)
+static char *port_seven(char **ret_note)
 {
+    *ret_note = NULL;
     return kb_strdup("127.0.0.1:7");
 }
 

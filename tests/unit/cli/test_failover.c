@@ -119,6 +119,19 @@ START_TEST(find__frozen_node_is_silent)
 }
 END_TEST
 
+START_TEST(find__link_times_out_during_the_silence)
+{
+    struct story s;
+    struct cli_failover f;
+    begin(&s);
+    (void)tell(&s, "link_lost", 2, 53000);
+    tell(&s, "fenced", 2, 58000)->silent_ms = 8000;
+    ck_assert(cli_failover_find(s.list, s.count, &f));
+    ck_assert(f.silent);
+    ck_assert_int_eq(f.detected_ms, 8000);
+}
+END_TEST
+
 START_TEST(find__controlled_stop)
 {
     struct story s;
@@ -164,5 +177,5 @@ START_TEST(text__one_line)
 END_TEST
 
 UNIT_MAIN("cli_failover", find__nothing_happened, find__killed_controller,
-          find__its_return_is_no_failover, find__frozen_node_is_silent, find__controlled_stop,
-          text__one_line)
+          find__its_return_is_no_failover, find__frozen_node_is_silent,
+          find__link_times_out_during_the_silence, find__controlled_stop, text__one_line)

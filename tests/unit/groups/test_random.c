@@ -180,13 +180,7 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("groups_random");
-    TCase *tcase = tcase_create("groups_random");
-    tcase_set_timeout(tcase, 60);
-    tcase_add_loop_test(tcase, group__random_members_keep_the_rules, 0, SEEDS);
-    suite_add_tcase(suite, tcase);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+    tcase_add_loop_test(unit_case(suite, group__random_members_keep_the_rules, 60),
+                        group__random_members_keep_the_rules, 0, SEEDS);
+    return unit_run(suite);
 }

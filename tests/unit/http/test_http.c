@@ -2,7 +2,7 @@
 #include "broker/admin/report/timeline.h"
 #include "broker/http/listener/guard.h"
 #include "broker/http/query/exposition.h"
-#include "broker/http/query/match.h"
+#include "broker/admin/search/match.h"
 #include "broker/http/query/page.h"
 #include "proto/base/histogram.h"
 #include "tests/unit/unit.h"
@@ -105,12 +105,43 @@ END_TEST
 static bool finds(const char *text, const char *where, const char *how, const struct kw_record *r)
 {
     const char *error = NULL;
-    struct http_match *m = http_match_new(text, where, how, &error);
+    struct cli_match *m = cli_match_new(text, where, how, &error);
     ck_assert_pstr_eq(error, NULL);
-    bool found = http_match_record(m, r);
-    (void)http_match_free(m);
+    bool found = cli_match_record(m, r);
+    (void)cli_match_free(m);
     return found;
 }
+
+START_TEST(match__json_escapes)
+{
+    static const struct {
+        const char *value, *text, *how;
+        bool found;
+    } cases[] = {
+        {"\"Zo\\u00eb\"", "Zoë", "contains", true},
+        {"\"Zo\\u00CB\"", "zoë", "ignore-case", true},
+        {"Zo\\u00eb", "Zoë", "equals", true},
+        {"Zo\\u00eb", "Zo\\u00eb", "contains", true},
+        {"Zo\\u00eb", "c3 ab", "hex", false},
+        {"Zo\\\\u00eb", "Zoë", "contains", false},
+        {"a\\/b \\\"c\\\" \\u20ac", "a/b \"c\" €", "equals", true},
+        {"\\ud83d\\ude00", "😀", "contains", true},
+        {"\\ud83d\\u0041\\x\\u00", "\\ud83dA\\x\\u00", "equals", true},
+        {"\\u0041\\", "A\\", "equals", true},
+    };
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        const struct kw_record r = {.value = kw_bytes_of(cases[i].value, strlen(cases[i].value))};
+        ck_assert_msg(finds(cases[i].text, NULL, cases[i].how, &r) == cases[i].found, "%zu", i);
+    }
+    /* Across the border of a chunk. */
+    for (int blanks = 16370; blanks < 16390; blanks++) {
+        char *value = kb_asprintf("%*sZO\\u00cb \\u00cb", blanks, "");
+        const struct kw_record r = {.value = kw_bytes_of(value, strlen(value))};
+        ck_assert(finds("zoë ë", NULL, "ignore-case", &r));
+        (void)kb_free(value);
+    }
+}
+END_TEST
 
 START_TEST(match__each_field_and_mode)
 {
@@ -121,8 +152,8 @@ START_TEST(match__each_field_and_mode)
                                 .headers = kw_bytes_of(headers, sizeof(headers) - 1),
                                 .header_count = 2};
     const char *error = NULL;
-    ck_assert_ptr_null(http_match_new(NULL, NULL, NULL, &error));
-    ck_assert_ptr_nonnull(strstr(error, "\"text\""));
+    ck_assert_ptr_null(cli_match_new(NULL, NULL, NULL, &error));
+    ck_assert_ptr_nonnull(strstr(error, "the text to search for"));
     ck_assert(finds("-42", "key", "equals", &r));
     ck_assert(!finds("4294967254", "key", NULL, &r));
     ck_assert(finds("FF d6", "key", "hex", &r));
@@ -225,6 +256,6 @@ END_TEST
 UNIT_MAIN("http", host__only_addresses_and_own_names, origin__scheme_host_and_port_must_match,
           parse__credentials_and_parameters, narrow__only_shrinks_ranges,
           select__keeps_the_order_and_drops_repeats, match__each_field_and_mode,
-          match__ignores_the_case_of_ascii_letters_only, match__finds_text_across_chunks,
-          label__stays_one_valid_value, histogram__bounds_are_inclusive,
-          timeline__merges_the_nodes_events)
+          match__json_escapes, match__ignores_the_case_of_ascii_letters_only,
+          match__finds_text_across_chunks, label__stays_one_valid_value,
+          histogram__bounds_are_inclusive, timeline__merges_the_nodes_events)

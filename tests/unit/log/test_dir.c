@@ -633,6 +633,21 @@ START_TEST(reserve__of_a_copied_directory_gets_its_space_again)
 }
 END_TEST
 
+START_TEST(reserve__that_cannot_get_its_space_counts_as_released)
+{
+    struct life l;
+    life_init(&l, 12);
+    struct sim_disk *disk = sim_host_disk(l.host);
+    l.options.reserve_bytes = 100000;
+    sim_disk_settings(disk)->foreign_bytes = 1000000;
+    sim_disk_settings(disk)->capacity_bytes = 90000;
+    sim_disk_put(disk, "/data/kvorum/" LOG_FILE_RESERVE, "", 0);
+    ck_assert(life_open(&l));
+    ck_assert(log_dir_volume(l.dir)->full);
+    life_release(&l);
+}
+END_TEST
+
 START_TEST(failure__is_final_and_leaves_no_marker)
 {
     struct life l;
@@ -839,6 +854,7 @@ UNIT_MAIN("dir", open__repairs_each_turned_bit_of_the_identity,
           set_aside__keeps_and_delete__removes, reserve__gives_space_back_and_takes_it_again,
           reserve__takes_a_quarter_of_a_small_volume,
           reserve__of_a_copied_directory_gets_its_space_again,
+          reserve__that_cannot_get_its_space_counts_as_released,
           failure__is_final_and_leaves_no_marker, close__waits_for_what_is_under_way,
           open__says_who_is_in_the_way, life__survives_a_crash_at_each_file_call,
           delete__interrupted_on_a_full_disk_leaves_no_partial_log)

@@ -3,6 +3,7 @@
 
 #include "coordinator/metadata/extension.h"
 #include "tests/unit/metadata/toy.h"
+#include "tests/unit/unit.h"
 
 static struct meta_extension extension;
 const struct meta_extension *const meta_extensions[] = {&extension, NULL};
@@ -47,14 +48,8 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("extension");
-    TCase *cases = tcase_create("extension");
-    tcase_set_timeout(cases, 60);
-    tcase_add_test(cases, a_record_needs_its_feature);
-    tcase_add_test_raise_signal(cases, a_hook_must_not_change_the_core, SIGABRT);
-    suite_add_tcase(suite, cases);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed != 0;
+    tcase_add_test(unit_case(suite, a_record_needs_its_feature, 60), a_record_needs_its_feature);
+    tcase_add_test_raise_signal(unit_case(suite, a_hook_must_not_change_the_core, 60),
+                                a_hook_must_not_change_the_core, SIGABRT);
+    return unit_run(suite);
 }

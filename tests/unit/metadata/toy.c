@@ -1,5 +1,7 @@
 #include "tests/unit/metadata/toy.h"
 
+#include "coordinator/metadata/controller_private.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -136,6 +138,7 @@ struct toy *toy_new(int voters)
         list[i].port = (uint16_t)(9093 + i);
     }
     meta_controller_config_default(&t->config);
+    t->config.session_timeout_ms = t->config.dead_link_ms = t->config.silence_ms;
     t->config.node_id = 1;
     t->config.incarnation = t->brokers[1].incarnation = ++t->incarnations;
     t->committed = meta_image_new();
@@ -181,8 +184,11 @@ void toy_run(struct toy *t, uint64_t ms)
     for (uint64_t end = t->now_ms + ms; t->now_ms < end;) {
         t->now_ms += end - t->now_ms < 100 ? end - t->now_ms : 100;
         for (int id = 1; id <= TOY_BROKERS_MAX; id++) {
-            if (t->brokers[id].up)
-                meta_controller_heard(t->c, t->now_ms, id, t->brokers[id].incarnation);
+            if (!t->brokers[id].up)
+                continue;
+            /* A real heartbeat would replace what the test has reported. */
+            meta_session_get(t->c, id)->beat_ms = t->now_ms;
+            meta_controller_heard(t->c, t->now_ms, id, t->brokers[id].incarnation);
         }
         toy_tick(t);
     }

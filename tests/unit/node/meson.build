@@ -7,7 +7,7 @@ scenario_dep = declare_dependency(link_with: scenario_lib,
 foreach name : ['task', 'metadata_hold', 'move', 'stop', 'groups', 'coordinators', 'runtime', 'damage', 'voters', 'full_disk', 'slow_disk', 'forward', 'start', 'replicas',
                 'clients', 'topics', 'answers', 'data_answers', 'sequences', 'links', 'ends', 'scrub', 'compacted', 'many', 'cleaner', 'quorum',
                 'configs', 'large', 'stream', 'unreadable', 'volumes', 'weak', 'bounds', 'logins', 'repair', 'unclean', 'trash',
-                'local_start', 'rpc']
+                'local_start', 'rpc', 'freshness']
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c',
     dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach

@@ -3,6 +3,7 @@
 #include "proto/kafka/codec.h"
 #include "tests/unit/node/scenario.h"
 #include "broker/node/base/hold.h"
+#include "broker/node/base/state.h"
 #include "broker/node/request/client.h"
 
 struct peer {
@@ -311,7 +312,7 @@ START_TEST(parked_fetch__keeps_no_records)
     scenario_ask(&s, 1, KW_API_FETCH, &rq, on_fetched, &fetched);
     scenario_run_for(&s, 4000);
     ck_assert_uint_eq(fetched, 0);
-    ck_assert_uint_eq(sim_cluster_node(s.cluster, 0)->read_budget.used_bytes, 0);
+    ck_assert_uint_eq(sim_cluster_node(s.cluster, 0)->flow.reads.used_bytes, 0);
     scenario_run_for(&s, 2000);
     ck_assert_uint_gt(fetched, 0);
     scenario_end(&s);
@@ -333,8 +334,9 @@ START_TEST(fetch__is_tried_again_when_there_is_memory)
     scenario_run_for(&s, 1000);
     sim_cluster_start(s.cluster, 0);
     scenario_until(&s, scenario_whole, 20000, "the broker is back");
-    struct kb_budget *budget = &sim_cluster_node(s.cluster, 0)->read_budget;
-    budget->used_bytes += budget->limit_bytes;
+    struct kb_budget *budget = &sim_cluster_node(s.cluster, 0)->flow.reads;
+    const size_t held_bytes = budget->limit_bytes;
+    kb_budget_charge(budget, held_bytes);
     kw_fetch_request_init(&rq);
     kw_fetch_request_topic_init(&topic);
     kw_fetch_request_partition_init(&partition);
@@ -351,16 +353,16 @@ START_TEST(fetch__is_tried_again_when_there_is_memory)
     scenario_ask(&s, 1, KW_API_FETCH, &rq, on_fetched, &fetched);
     scenario_run_for(&s, 500);
     ck_assert_uint_eq(fetched, 0);
-    budget->used_bytes -= budget->limit_bytes;
+    kb_budget_give(budget, held_bytes);
     scenario_run_for(&s, 500);
     ck_assert_uint_gt(fetched, 0);
     /* Now it is in the page cache, and needs no memory. */
     fetched = 0;
-    budget->used_bytes += budget->limit_bytes;
+    kb_budget_charge(budget, held_bytes);
     scenario_ask(&s, 1, KW_API_FETCH, &rq, on_fetched, &fetched);
     scenario_run_for(&s, 5000);
     ck_assert_uint_gt(fetched, 0);
-    budget->used_bytes -= budget->limit_bytes;
+    kb_budget_give(budget, held_bytes);
     scenario_end(&s);
 }
 END_TEST

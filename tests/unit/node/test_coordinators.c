@@ -5,6 +5,7 @@
 #include "tests/unit/node/scenario.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/base/hold.h"
+#include "broker/node/base/state.h"
 #include "broker/node/partition/inspect.h"
 
 static void read_coordinator(void *arg, const void *response)
@@ -440,7 +441,9 @@ START_TEST(catching_up__broker_answers_nobody_in_the_middle)
     uint32_t away = scenario_bystander(&s);
     struct node *n = sim_cluster_node(s.cluster, away);
     struct waiting w = {
-        .hold = {.fn = look, .deadline_ms = UINT64_MAX}, .cluster = s.cluster, .node = away};
+        .hold = {.fn = look, .reasons = NODE_WAKE_METADATA, .deadline_ms = UINT64_MAX},
+        .cluster = s.cluster,
+        .node = away};
     scenario_isolate(&s, away, true);
     scenario_run_for(&s, 100);
     for (int i = 1; i <= 5; i++) {

@@ -2,6 +2,8 @@
  * a bounded time, and is answered. One that was cut off refuses nothing by what it last knew. */
 #include <stdio.h>
 
+#include "broker/node/controller/update.h"
+#include "proto/cluster/metadata.pb-c.h"
 #include "tests/unit/node/scenario.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/quorum/quorum.h"
@@ -168,6 +170,37 @@ START_TEST(forward__a_controller_that_is_cut_off_refuses_nothing)
     ask_to_grow(&s, next + 1, &error);
     scenario_run_for(&s, 100);
     ck_assert_int_eq(error, KW_INVALID_PARTITIONS); /* who is followed may refuse */
+    scenario_end(&s);
+}
+END_TEST
+
+static void take_update(void *arg, int32_t error, struct kb_view response)
+{
+    *(int *)arg = error;
+}
+
+static int send_empty_update(struct scenario *s, int32_t node)
+{
+    const Kc__Record record = KC__RECORD__INIT;
+    int error = -1000;
+    (void)node_update_send(sim_cluster_node(s->cluster, (uint32_t)node), NODE_UPDATE_TIER,
+                           &record.base, take_update, &error);
+    while (error == -1000)
+        ck_assert(sim_world_step(s->world));
+    return error;
+}
+
+/* A feature takes a refusal for proof that its image is the newest. */
+START_TEST(update__a_controller_that_is_cut_off_refuses_nothing)
+{
+    struct scenario s;
+    scenario_start(&s, 5);
+    int32_t old = sim_cluster_controller(s.cluster);
+    ck_assert_int_eq(send_empty_update(&s, old), KW_INVALID_REQUEST);
+    links_of(&s, (uint32_t)old, true);
+    ck_assert_int_eq(send_empty_update(&s, old), KW_NOT_CONTROLLER);
+    links_of(&s, (uint32_t)old, false);
+    scenario_until(&s, scenario_all_running, 20000, "the former controller is back");
     scenario_end(&s);
 }
 END_TEST
@@ -343,5 +376,6 @@ UNIT_MAIN("node_forward", forward__a_new_controller_gives_no_partition_to_the_ab
           forward__a_controller_in_transfer_does_not_ask_itself_for_ever,
           forward__newcomers_do_not_put_off_who_waits,
           forward__a_controller_that_is_cut_off_refuses_nothing,
+          update__a_controller_that_is_cut_off_refuses_nothing,
           forward__large_requests_close_no_link, forward__rejected_requests_are_not_repeated,
           forward__a_request_tried_many_times_is_answered)

@@ -6,6 +6,7 @@
 #include "coordinator/common/partition.h"
 #include "broker/node/coord/group.h"
 #include "broker/node/base/hold.h"
+#include "broker/node/base/state.h"
 
 static void read_coordinator(void *arg, const void *response)
 {

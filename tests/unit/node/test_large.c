@@ -23,10 +23,10 @@ START_TEST(replicas__take_a_frame_that_needs_what_the_cache_keeps)
     scenario_set_config(&s, "orders", "max.message.bytes", "10000000");
     const struct node *follower = sim_cluster_node(s.cluster, scenario_bystander(&s));
     struct node *leader = sim_cluster_node(s.cluster, (uint32_t)scenario_leader(&s) - 1);
-    leader->client_budget.limit_bytes = follower->data_budget.limit_bytes;
+    leader->flow.requests.limit_bytes = follower->data_budget.limit_bytes;
     for (int i = 0; i < 4; i++)
         produce_bytes(&s, 1000000);
-    ck_assert_uint_gt(leader->client_budget.used_bytes, 4000000);
+    ck_assert_uint_gt(leader->flow.requests.used_bytes, 4000000);
     ck_assert_uint_eq(follower->data_budget.used_bytes, 0);
     produce_bytes(&s, follower->data_budget.limit_bytes - 3500000);
     ck_assert(scenario_isr_full(&s));

@@ -89,7 +89,7 @@ static void letter_init(struct letter *t, struct node *as, int kind, uint64_t ep
     }
 }
 
-static void deliver(struct scenario *s, struct node_link *l, const Kvorum__PeerMessage *m)
+static void dispatch(struct scenario *s, struct node_link *l, const Kvorum__PeerMessage *m)
 {
     struct node_message msg = {
         .link = l,
@@ -99,6 +99,11 @@ static void deliver(struct scenario *s, struct node_link *l, const Kvorum__PeerM
         .reply = {.peer_id = l->peer_id, .link_serial = l->serial, .request_id = 1},
     };
     node_message_dispatch(controller(s), &msg);
+}
+
+static void deliver(struct scenario *s, struct node_link *l, const Kvorum__PeerMessage *m)
+{
+    dispatch(s, l, m);
     scenario_run_for(s, 300);
 }
 
@@ -208,11 +213,25 @@ START_TEST(proposal__that_was_overtaken_is_void)
     t.alter.n_items = 1;
     t.alter.term = node_quorum_term(controller(&s));
     t.alter.has_number = 1;
+    /* The follower withdraws its report of the broken link, which would keep it out (4.14). */
+    struct letter beat;
+    struct node *follower = sim_cluster_node(s.cluster, (uint32_t)next - 1);
+    letter_init(&beat, follower, KVORUM__PEER_MESSAGE__BODY_HEARTBEAT_REQUEST,
+                follower->broker_epoch);
+    beat.beat.want_stop = 0;
+    int32_t partition_epoch = p->partition_epoch;
+    t.alter.n_items = 0; /* stands for the proposal that was refused */
+    t.alter.number = 1000;
     deliver(&s, open_link_from(&s, leader), &t.m);
-    ck_assert_uint_eq(orders_of(&s)->isr_count, 2);
+    t.alter.n_items = 1;
+    t.alter.number--;
+    dispatch(&s, open_link_from(&s, next), &beat.m);
+    deliver(&s, open_link_from(&s, leader), &t.m);
+    ck_assert_int_eq(orders_of(&s)->partition_epoch, partition_epoch);
     t.alter.number = UINT64_MAX; /* nothing else was wrong with it */
+    dispatch(&s, open_link_from(&s, next), &beat.m);
     deliver(&s, open_link_from(&s, leader), &t.m);
-    ck_assert_uint_eq(orders_of(&s)->isr_count, 3);
+    ck_assert_int_gt(orders_of(&s)->partition_epoch, partition_epoch);
     scenario_end(&s);
 }
 END_TEST
@@ -500,8 +519,12 @@ START_TEST(poll__judged_late_takes_back_nothing)
     struct scenario_record record = {
         .value = "v", .producer_id = -1, .producer_epoch = -1, .sequence = -1, .acks = -1};
     scenario_run_for(&s, 1000);
+    /* All of this happens before the follower renews its poll, which would be a third one. */
+    for (uint64_t polled_ms = data_link_of(quiet, id)->polled_ms;
+         data_link_of(quiet, id)->polled_ms == polled_ms;)
+        scenario_run_for(&s, 1);
     disk->cold_ppm = 1000000;
-    disk->read_us_min = disk->read_us_max = 1000000;
+    disk->read_us_min = disk->read_us_max = 200000;
     scenario_send(&s, node_id(node_partition_node(orders)), &record, NULL, NULL);
     while (node_partition_log_end(orders) == 0)
         ck_assert(sim_world_step(s.world));

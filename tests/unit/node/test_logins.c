@@ -4,6 +4,7 @@
 #include "broker/node/peer/private.h"
 #include "tests/sim/sim_logins.h"
 #include "tests/unit/node/scenario.h"
+#include "tests/unit/unit.h"
 
 enum { LIMIT_MS = 30000, THIRD = 2 };
 
@@ -152,16 +153,12 @@ END_TEST
 int main(void)
 {
     Suite *suite = suite_create("logins");
-    TCase *tc = tcase_create("logins");
-    tcase_set_timeout(tc, 100);
-    tcase_add_loop_test(tc, login__admits_only_the_users_of_nodes, 0,
+    tcase_add_loop_test(unit_case(suite, login__admits_only_the_users_of_nodes, 100),
+                        login__admits_only_the_users_of_nodes, 0,
                         sizeof(strangers) / sizeof(strangers[0]));
-    tcase_add_test(tc, login__replication_has_its_own_password);
-    tcase_add_test(tc, login__a_failure_is_no_evidence_of_death);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
+    tcase_add_test(unit_case(suite, login__replication_has_its_own_password, 100),
+                   login__replication_has_its_own_password);
+    tcase_add_test(unit_case(suite, login__a_failure_is_no_evidence_of_death, 100),
+                   login__a_failure_is_no_evidence_of_death);
+    return unit_run(suite);
 }

@@ -7,6 +7,7 @@
 #include "tests/unit/node/scenario.h"
 #include "broker/node/partition/inspect.h"
 #include "broker/node/base/hold.h"
+#include "broker/node/base/state.h"
 #include "broker/node/private.h"
 
 enum { PARTITIONS = 2200, BROKERS = 2 };
@@ -315,6 +316,7 @@ START_TEST(holds__those_that_are_due_cost_no_look_at_the_others)
     struct node *n = sim_cluster_node(s.cluster, 0);
     for (size_t i = 0; i < HOLDS; i++) {
         holds[i].hold.fn = count_hold;
+        holds[i].hold.reasons = NODE_WAKE_CLUSTER;
         holds[i].hold.deadline_ms = node_now(n) + (i % 2 == 0 ? 0 : 1000);
         node_hold_add(n, &holds[i].hold);
     }

@@ -26,7 +26,7 @@ static void end(void)
     last = mirror_response_unref(last);
     source = mirror_source_free(source);
     scripted_run_for(&s, 100);
-    ck_assert_uint_eq(s.solo.node->client_budget.used_bytes, 0);
+    ck_assert_uint_eq(s.solo.node->flow.requests.used_bytes, 0);
     scripted_end(&s);
 }
 

@@ -4,6 +4,7 @@
 
 #include "broker/node/base/notices.h"
 #include "broker/node/base/state.h"
+#include "tests/unit/unit.h"
 
 START_TEST(set__reports_only_changes)
 {
@@ -35,16 +36,4 @@ START_TEST(set__keeps_room_for_problems)
 }
 END_TEST
 
-int main(void)
-{
-    Suite *suite = suite_create("notices");
-    TCase *tc = tcase_create("notices");
-    tcase_add_test(tc, set__reports_only_changes);
-    tcase_add_test(tc, set__keeps_room_for_problems);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_NORMAL);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? 0 : 1;
-}
+UNIT_MAIN("notices", set__reports_only_changes, set__keeps_room_for_problems)

@@ -6,6 +6,7 @@
 #include "coordinator/metadata/recover.h"
 #include "tests/sim/sim_net.h"
 #include "tests/unit/node/fleet.h"
+#include "tests/unit/unit.h"
 
 #define LOG_DIR SIM_SOLO_DIR "/" META_LOG_TOPIC "-0"
 #define SEGMENT LOG_DIR "/00000000000000000001.log"
@@ -558,18 +559,15 @@ int main(void)
         empty_nodes__find_a_recovered_observer_at_the_first_level,
     };
     Suite *suite = suite_create("quorum_recovery");
-    TCase *tc = tcase_create("quorum_recovery");
-    tcase_set_timeout(tc, 60);
     for (size_t i = 0; i < sizeof(tests) / sizeof(tests[0]); i++)
-        tcase_add_test(tc, tests[i]);
+        tcase_add_test(unit_case(suite, tests[i], 60), tests[i]);
     /* _i: the crash is a power loss. */
-    tcase_add_loop_test(tc, recover__can_be_repeated_after_a_crash_at_each_call, 0, 2);
-    tcase_add_loop_test(tc, rejoin__can_be_repeated_after_a_crash_at_each_call, 0, 2);
-    tcase_add_loop_test(tc, undo__restores_the_old_cluster_after_a_crash_at_each_call, 0, 2);
-    suite_add_tcase(suite, tc);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+    tcase_add_loop_test(unit_case(suite, recover__can_be_repeated_after_a_crash_at_each_call, 60),
+                        recover__can_be_repeated_after_a_crash_at_each_call, 0, 2);
+    tcase_add_loop_test(unit_case(suite, rejoin__can_be_repeated_after_a_crash_at_each_call, 60),
+                        rejoin__can_be_repeated_after_a_crash_at_each_call, 0, 2);
+    tcase_add_loop_test(
+        unit_case(suite, undo__restores_the_old_cluster_after_a_crash_at_each_call, 60),
+        undo__restores_the_old_cluster_after_a_crash_at_each_call, 0, 2);
+    return unit_run(suite);
 }

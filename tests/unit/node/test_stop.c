@@ -107,6 +107,44 @@ static void ignore_answer(void *arg, const void *response)
 {
 }
 
+static void count_brokers(void *count, const void *response)
+{
+    *(int32_t *)count = ((const struct kw_metadata_response *)response)->brokers_count;
+}
+
+static int32_t brokers_listed(struct scenario *s, int32_t broker, const char *software)
+{
+    struct kw_api_versions_request versions;
+    kw_api_versions_request_init(&versions);
+    versions.client_software_name = kw_str_of(software);
+    versions.client_software_version = KW_STR("1");
+    struct kw_metadata_request_topic topic = {.name = KW_STR("orders")};
+    const struct kw_metadata_request metadata = {.topics = &topic, .topics_count = 1};
+    int32_t count = 0;
+    ck_assert(scenario_call(s, broker, KW_API_API_VERSIONS, &versions, ignore_answer, NULL));
+    ck_assert(scenario_call(s, broker, KW_API_METADATA, &metadata, count_brokers, &count));
+    return count;
+}
+
+START_TEST(stop__hides_the_broker_from_franz_go)
+{
+    struct scenario s;
+    bool stopped = false;
+    scenario_start(&s, 1);
+    int32_t other = sim_cluster_controller(s.cluster) + 1;
+    struct node *n = sim_cluster_node(s.cluster, (uint32_t)other % NODES);
+    const struct node *witness = sim_cluster_node(s.cluster, (uint32_t)other - 1);
+    ck_assert_int_eq(brokers_listed(&s, other, "kgo"), NODES);
+    node_stop(n, STOP_TIMEOUT_MS, on_stopped, &stopped);
+    while (!meta_image_broker(witness->image, n->config.node_id)->stopping)
+        ck_assert(sim_world_step(s.world));
+    scenario_isolate(&s, (uint32_t)other % NODES, true); /* so that it is not fenced yet */
+    ck_assert_int_eq(brokers_listed(&s, other, "kgo"), NODES - 1);
+    ck_assert_int_eq(brokers_listed(&s, other, "librdkafka"), NODES);
+    scenario_end(&s);
+}
+END_TEST
+
 static bool is_creating(void *arg)
 {
     const struct node *n = arg;
@@ -157,4 +195,5 @@ START_TEST(stop__while_logs_are_made_loses_none)
 END_TEST
 
 UNIT_MAIN("node_stop", stop__between_two_controllers_moves_leaders_first,
-          stop__of_all_at_once_does_not_wait_for_a_quorum, stop__while_logs_are_made_loses_none)
+          stop__hides_the_broker_from_franz_go, stop__of_all_at_once_does_not_wait_for_a_quorum,
+          stop__while_logs_are_made_loses_none)

@@ -29,6 +29,10 @@ static void produce(int count, size_t size)
     (void)kb_free(value);
 }
 
+static void ignore_answer(void *arg, const void *response)
+{
+}
+
 static void begin(uint64_t seed)
 {
     scenario_start(&s, seed);
@@ -43,7 +47,7 @@ START_TEST(small_appends__need_no_fetch_each)
     uint64_t before = fetches();
     uint64_t begin_ms = node_now(leader);
     produce(50, 1);
-    uint64_t renewals = (node_now(leader) - begin_ms) / NODE_FETCH_WAIT_MS + 1;
+    uint64_t renewals = (node_now(leader) - begin_ms) / (NODE_FETCH_WAIT_MS * 9 / 10) + 1;
     ck_assert_uint_lt(renewals, 25);
     ck_assert_uint_le(fetches() - before, renewals);
     scenario_run_for(&s, 50);
@@ -75,5 +79,29 @@ START_TEST(steady_stream__still_renews_the_fetch)
 }
 END_TEST
 
-UNIT_MAIN("node_stream", small_appends__need_no_fetch_each, window__ends_the_fetch,
-          steady_stream__still_renews_the_fetch)
+START_TEST(renewal__costs_no_round_trip)
+{
+    enum { ONE_WAY_MS = 60 };
+    begin(4);
+    sim_net_set_all(s.world, &(struct sim_link_settings){.delay_us_min = ONE_WAY_MS * 1000,
+                                                         .delay_us_max = ONE_WAY_MS * 1000});
+    scenario_run_for(&s, 2000);
+    for (int i = 0; i < 40; i++) {
+        uint64_t sent_ms = node_now(leader);
+        scenario_send(&s, leader->config.node_id,
+                      &(struct scenario_record){.value = "v", .producer_id = -1, .acks = 1},
+                      ignore_answer, NULL);
+        int64_t end = node_partition_log_end(replica_at(leader));
+        while (node_partition_log_end(replica_at(follower)) == end) {
+            if (node_partition_log_end(replica_at(leader)) == end)
+                sent_ms = node_now(leader);
+            scenario_run_for(&s, 1);
+        }
+        ck_assert_uint_lt(node_now(leader) - sent_ms, ONE_WAY_MS + 10);
+    }
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_stream", renewal__costs_no_round_trip, small_appends__need_no_fetch_each,
+          window__ends_the_fetch, steady_stream__still_renews_the_fetch)

@@ -256,7 +256,7 @@ static void on_exceeded(struct node_task *t, enum node_task_limit limit)
 START_TEST(exceeded__replaces_the_step_after_no_progress_or_with_too_much_memory)
 {
     struct node *n = begin();
-    size_t used_bytes = n->answer_budget.used_bytes;
+    size_t used_bytes = n->background_budget.used_bytes;
     struct node_task *first = child_of(&task);
     (void)child_of(&task);
     task.exceeded = on_exceeded;
@@ -267,13 +267,13 @@ START_TEST(exceeded__replaces_the_step_after_no_progress_or_with_too_much_memory
     ck_assert_int_eq(seen.limits[NODE_TASK_TIMED_OUT], 0);
     run_for(200);
     ck_assert_int_eq(seen.limits[NODE_TASK_TIMED_OUT], 1);
-    (void)kb_arena_calloc(&task.scratch, n->answer_budget.limit_bytes / 2 + 1, 1);
+    (void)kb_arena_calloc(&task.scratch, n->background_budget.limit_bytes + 1, 1);
     node_task_then(&task, count_step);
     run_for(10);
     ck_assert_int_eq(seen.limits[NODE_TASK_TOO_LARGE], 1);
     ck_assert_int_eq(seen.steps, 0);
     node_task_release(&task);
-    ck_assert_uint_eq(n->answer_budget.used_bytes, used_bytes);
+    ck_assert_uint_eq(n->background_budget.used_bytes, used_bytes);
     end();
 }
 END_TEST

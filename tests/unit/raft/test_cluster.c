@@ -242,13 +242,7 @@ int main(int argc, char **argv)
         return 0;
     }
     Suite *suite = suite_create("raft_cluster");
-    TCase *tcase = tcase_create("raft_cluster");
-    tcase_set_timeout(tcase, 120);
-    tcase_add_test(tcase, cluster__keeps_its_invariants_in_any_weather);
-    suite_add_tcase(suite, tcase);
-    SRunner *runner = srunner_create(suite);
-    srunner_run_all(runner, CK_ENV);
-    int failed = srunner_ntests_failed(runner);
-    srunner_free(runner);
-    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+    tcase_add_test(unit_case(suite, cluster__keeps_its_invariants_in_any_weather, 120),
+                   cluster__keeps_its_invariants_in_any_weather);
+    return unit_run(suite);
 }

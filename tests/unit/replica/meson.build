@@ -1,6 +1,6 @@
 # Unit tests of this room: one executable per subject, over one toy log and node.
 replica_toy = static_library('replica_toy', 'toy.c', dependencies: [rep_dep, check_dep])
-foreach name : ['bugs', 'follower', 'isr', 'leader', 'read', 'roles', 'tiered']
+foreach name : ['acks', 'bugs', 'follower', 'isr', 'leader', 'read', 'roles', 'tiered']
   test('replica_' + name, executable('test_replica_' + name, 'test_' + name + '.c', link_with: replica_toy,
     dependencies: [rep_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 endforeach

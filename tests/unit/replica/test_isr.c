@@ -257,6 +257,21 @@ START_TEST(addition__counts_until_replayed_or_refused)
 }
 END_TEST
 
+/* A sole member has no other deadline, and below the minimum no append that would wake it. */
+START_TEST(addition__stays_due_after_an_event_just_before_the_tick)
+{
+    const struct rep_fetch stale = {.follower = 2, .leader_epoch = -1};
+    lead(1);
+    at(2, 10, 10, 1001);
+    answered(REP_PROPOSAL_REFUSED, 1003);
+    rep_follower_durable(t.rep, &stale, 1504, &t.fx);
+    ck_assert_uint_le(t.fx.deadline_ms, 1504);
+    tick(1505);
+    ck_assert_uint_eq(proposed(), 3);
+    ck_assert_uint_gt(t.fx.deadline_ms, 1505);
+}
+END_TEST
+
 START_TEST(addition__refused_is_asked_for_again_later)
 { /* 3.3 */
     lead(3);
@@ -374,7 +389,7 @@ START_TEST(stalled__does_not_hold_the_high_watermark)
     at(3, 12, 10, 1003); /* written, not synced */
     ck_assert_int_eq(rep_hw(t.rep), 10);
     toy_image_isr(&m, 3, 0);
-    toy_node_image(&t, &m.image, 4000);
+    toy_node_image(&t, &m.image, 2000);
     ck_assert_int_eq(rep_hw(t.rep), 10); /* it might be about to join */
     m.replicas[2].stalled = true;
     toy_node_image(&t, &m.image, 4001);
@@ -412,5 +427,5 @@ UNIT_MAIN("replica isr", minimum__wakes_appends_that_the_high_watermark_has_pass
           join__needs_the_epoch_start_while_the_hw_trails, join__only_eligible_ones,
           join__must_have_spoken_at_this_partition_epoch, join__needs_the_log_start,
           addition__counts_until_replayed_or_refused, addition__refused_is_asked_for_again_later,
-          proposal__one_in_flight, proposal__ends_with_the_epoch,
-          inspection__says_why_a_member_left)
+          addition__stays_due_after_an_event_just_before_the_tick, proposal__one_in_flight,
+          proposal__ends_with_the_epoch, inspection__says_why_a_member_left)

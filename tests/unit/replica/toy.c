@@ -89,6 +89,11 @@ static uint64_t view_controller_heard(void *arg)
     return ((struct toy_node *)arg)->controller_heard_ms;
 }
 
+static bool view_looks_dead(void *arg)
+{
+    return ((struct toy_node *)arg)->looks_dead;
+}
+
 static uint64_t view_link_heard(void *arg, int32_t follower, uint64_t link)
 {
     (void)follower;
@@ -101,9 +106,13 @@ static uint64_t view_link_heard(void *arg, int32_t follower, uint64_t link)
 void toy_node_open(struct toy_node *t, int32_t id, enum rep_log_state state, int64_t hw,
                    uint64_t now_ms)
 {
-    struct rep_view view = {
-        t,    view_end_offset, view_epoch_before, view_first_base, view_controller_heard,
-        NULL, view_link_heard};
+    struct rep_view view = {.arg = t,
+                            .end_offset_for_epoch = view_end_offset,
+                            .epoch_before = view_epoch_before,
+                            .first_base = view_first_base,
+                            .controller_heard_ms = view_controller_heard,
+                            .looks_dead = view_looks_dead,
+                            .link_heard_ms = view_link_heard};
     struct rep_log_facts facts = {
         .state = state,
         .generation = t->log.generation,
@@ -117,7 +126,9 @@ void toy_node_open(struct toy_node *t, int32_t id, enum rep_log_state state, int
 
     t->config.node_id = id;
     t->config.lag_max_ms = t->config.lag_max_ms != 0 ? t->config.lag_max_ms : 30000;
-    t->config.session_timeout_ms = 1500;
+    t->config.silence_ms = 1500;
+    if (t->config.session_timeout_ms == 0)
+        t->config.session_timeout_ms = t->config.silence_ms;
     t->config.proposal_retry_ms = 500;
     t->truncated_to = t->reset_to = -1;
     t->rep = rep_new(&t->config, &view);

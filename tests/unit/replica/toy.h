@@ -41,6 +41,7 @@ struct toy_node {
     struct toy_log log;
     uint64_t controller_heard_ms;
     uint64_t link_heard_ms;
+    bool looks_dead;
 
     struct rep_effects fx; /* of the last call */
     uint32_t seen;         /* flags since toy_node_forget */

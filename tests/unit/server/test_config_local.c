@@ -20,7 +20,9 @@ static void check_address(const char *env, const char *files, const char *expect
     ck_assert_ptr_nonnull(mkdtemp(root));
     setup_each(files, root, proc_file);
     (void)setup_split(copy, environment);
-    char *address = srv_local_address(root, environment);
+    char *note = NULL;
+    char *address = srv_local_address(root, environment, &note);
+    (void)kb_free(note);
     setup_remove(root);
     ck_assert_pstr_eq(address, expected);
     (void)kb_free(address);
@@ -54,6 +56,18 @@ START_TEST(address__comes_from_any_source)
 }
 END_TEST
 
+#define PACKAGED "etc/kvorum/server.properties=listeners=A://:6"
+
+START_TEST(address__is_that_of_the_package_if_nothing_else_is_configured)
+{
+    check_address("", PACKAGED, "127.0.0.1:6");
+    check_address("", PACKAGED "|etc/default/kvorum=KAFKA_LISTENERS=\"A://:7\"", "127.0.0.1:7");
+    check_address("KAFKA_LISTENERS=A://:4", PACKAGED, "127.0.0.1:4");
+    check_address("KAFKA_NODE_ID=4", PACKAGED, NULL);
+    check_address(CONTAINER, PACKAGED, NULL);
+}
+END_TEST
+
 START_TEST(address__in_a_container_follows_the_running_server)
 {
     check_address(CONTAINER,
@@ -72,4 +86,5 @@ START_TEST(address__in_a_container_follows_the_running_server)
 END_TEST
 
 UNIT_MAIN("config_local", address__is_the_first_client_listener_with_a_fixed_port,
+          address__is_that_of_the_package_if_nothing_else_is_configured,
           address__comes_from_any_source, address__in_a_container_follows_the_running_server)

@@ -58,11 +58,9 @@ START_TEST(budget__requests_sent_early_leave_room_for_frames)
     struct world w;
     struct service s;
     struct kb_budget budget = {.limit_bytes = (size_t)240 * 1024};
-    struct kb_budget answers = {.limit_bytes = 1 << 20};
-    struct kb_conn_options o = {.frame_bytes_max = 1 << 20,
-                                .send_high_bytes = 1 << 20,
-                                .budget = &budget,
-                                .answers = &answers};
+    struct kb_flow flow = {.responses_.limit_bytes = 1 << 20};
+    struct kb_conn_options o = {
+        .frame_bytes_max = 1 << 20, .send_high_bytes = 1 << 20, .budget = &budget, .flow = &flow};
     static uint8_t out[1004 + 60004];
     struct kb_conn *conns[3];
     int fds[3];
@@ -97,11 +95,9 @@ START_TEST(budget__frame_above_the_whole_budget_is_refused)
     struct world w;
     struct service s;
     struct kb_budget budget = {.limit_bytes = 4096};
-    struct kb_budget answers = {.limit_bytes = 4096};
-    struct kb_conn_options o = {.frame_bytes_max = 1 << 20,
-                                .send_high_bytes = 1 << 20,
-                                .budget = &budget,
-                                .answers = &answers};
+    struct kb_flow flow = {.responses_.limit_bytes = 4096};
+    struct kb_conn_options o = {
+        .frame_bytes_max = 1 << 20, .send_high_bytes = 1 << 20, .budget = &budget, .flow = &flow};
     uint8_t out[8];
     world_open(&w, NULL);
     service_open(&s, &w, &o);
@@ -145,11 +141,9 @@ START_TEST(budget__large_frames_that_never_come_hold_up_no_small_one)
     struct world w;
     struct service s;
     struct kb_budget budget = {.limit_bytes = (size_t)1280 * 1024};
-    struct kb_budget answers = {.limit_bytes = 1 << 20};
-    struct kb_conn_options o = {.frame_bytes_max = 1 << 20,
-                                .send_high_bytes = 1 << 20,
-                                .budget = &budget,
-                                .answers = &answers};
+    struct kb_flow flow = {.responses_.limit_bytes = 1 << 20};
+    struct kb_conn_options o = {
+        .frame_bytes_max = 1 << 20, .send_high_bytes = 1 << 20, .budget = &budget, .flow = &flow};
     uint8_t buffer[64];
     uint8_t in[64];
     int fds[4];
@@ -178,6 +172,14 @@ START_TEST(budget__large_frames_that_never_come_hold_up_no_small_one)
 }
 END_TEST
 
+static struct kb_timer *tick;
+
+static void tick_as_a_node(void *flow)
+{
+    kb_flow_tick(flow, 50, false, kb_conn_evict);
+    kb_timer_arm(tick, 50);
+}
+
 /* Eight ask for 64 KB again and again and read nothing, until the answers are above their limit.
  * They are closed, and one that reads is answered. */
 START_TEST(answers__who_does_not_read_is_closed_when_memory_is_short)
@@ -185,11 +187,9 @@ START_TEST(answers__who_does_not_read_is_closed_when_memory_is_short)
     struct world w;
     struct service s;
     struct kb_budget budget = {.limit_bytes = 8 << 20};
-    struct kb_budget answers = {.limit_bytes = 1 << 20};
-    struct kb_conn_options o = {.frame_bytes_max = 1 << 20,
-                                .send_high_bytes = 1 << 20,
-                                .budget = &budget,
-                                .answers = &answers};
+    struct kb_flow flow = {.responses_.limit_bytes = 1 << 20};
+    struct kb_conn_options o = {
+        .frame_bytes_max = 1 << 20, .send_high_bytes = 1 << 20, .budget = &budget, .flow = &flow};
     static uint8_t out[64 * 1024 + 4];
     static uint8_t in[64 * 1024 + 4];
     int fds[9];
@@ -201,6 +201,8 @@ START_TEST(answers__who_does_not_read_is_closed_when_memory_is_short)
     }
     kb_put_be32(out, sizeof(out) - 4);
     size_t at[8] = {0};
+    tick = kb_timer_new(w.env, tick_as_a_node, &flow);
+    kb_timer_arm(tick, 0);
     for (int turn = 0; s.n_closed == 0; turn++) {
         ck_assert_int_lt(turn, 30000);
         int i = turn % 8;
@@ -208,8 +210,8 @@ START_TEST(answers__who_does_not_read_is_closed_when_memory_is_short)
         at[i] = n > 0 ? (at[i] + (size_t)n) % sizeof(out) : at[i];
         srv_env_round(w.srv, n > 0 ? 0 : 1);
     }
-    ck_assert_uint_gt(answers.peak_bytes, answers.limit_bytes);
-    ck_assert_uint_lt(answers.peak_bytes, answers.limit_bytes + 16 * sizeof(out));
+    ck_assert_uint_gt(flow.responses_.peak_bytes, flow.responses_.limit_bytes);
+    ck_assert_uint_lt(flow.responses_.peak_bytes, flow.responses_.limit_bytes + 16 * sizeof(out));
     client_write(&s, fds[8], out, sizeof(out));
     ck_assert_uint_eq(client_read(&s, fds[8], in, sizeof(in)), sizeof(in));
     ck_assert_mem_eq(in, out, sizeof(in));
@@ -218,7 +220,8 @@ START_TEST(answers__who_does_not_read_is_closed_when_memory_is_short)
     for (int i = 0; i < 9; i++)
         (void)close(fds[i]);
     until_closed(&s, 9);
-    ck_assert_uint_eq(answers.used_bytes, 0);
+    tick = kb_timer_free(tick);
+    ck_assert_uint_eq(flow.responses_.used_bytes, 0);
     service_close(&s);
     world_close(&w);
 }
@@ -309,11 +312,9 @@ START_TEST(budget__frames_that_trickle_make_room_for_others)
     struct world w;
     struct service s;
     struct kb_budget budget = {.limit_bytes = (size_t)3 * 32 * 1024};
-    struct kb_budget answers = {.limit_bytes = 1 << 20};
-    struct kb_conn_options o = {.frame_bytes_max = 1 << 20,
-                                .send_high_bytes = 1 << 20,
-                                .budget = &budget,
-                                .answers = &answers};
+    struct kb_flow flow = {.responses_.limit_bytes = 1 << 20};
+    struct kb_conn_options o = {
+        .frame_bytes_max = 1 << 20, .send_high_bytes = 1 << 20, .budget = &budget, .flow = &flow};
     uint8_t buffer[64];
     int fds[4];
     world_open(&w, NULL);
@@ -345,10 +346,9 @@ START_TEST(budget__frames_that_trickle_make_room_for_others)
 }
 END_TEST
 
-static void pass_time(struct service *s, time_t seconds)
+static void pass_time(struct service *s, struct kb_flow *flow, time_t seconds)
 {
-    skipped_s += seconds;
-    srv_conns_shed(((struct srv_conn *)s->last)->net); /* its timer knows only the real time */
+    kb_flow_tick(flow, (uint64_t)seconds * 1000, false, kb_conn_evict);
     (void)usleep(20000);
     for (int i = 0; i < 5; i++)
         srv_env_round(s->w->srv, 0);
@@ -360,9 +360,8 @@ static time_t seconds_until_closed(size_t percent)
     enum { BYTES = 100 << 20 }; /* the socket takes only a few percent */
     struct world w;
     struct service s;
-    struct kb_budget answers = {.limit_bytes = BYTES / percent * 100};
-    struct kb_conn_options o = {
-        .frame_bytes_max = 1024, .send_high_bytes = 1 << 20, .answers = &answers};
+    struct kb_flow flow = {.responses_.limit_bytes = BYTES / percent * 100};
+    struct kb_conn_options o = {.frame_bytes_max = 1024, .send_high_bytes = 1 << 20, .flow = &flow};
     struct kb_chain response = {0};
     struct kb_block *block = kb_block_new(BYTES);
     world_open(&w, NULL);
@@ -371,24 +370,23 @@ static time_t seconds_until_closed(size_t percent)
     WORLD_UNTIL(&w, s.n_accepted == 1);
     block->size = BYTES;
     kb_chain_add_block(&response, block, 0, BYTES);
-    s.last->bulk = true;
+    s.last->output.consumes = true;
     (void)kb_conn_send(s.last, &response);
     time_t seconds = 0;
-    for (; seconds < 1000 && answers.used_bytes > 0; seconds += 2)
-        pass_time(&s, 2);
+    for (; seconds < 1000 && flow.responses_.used_bytes > 0; seconds += 2)
+        pass_time(&s, &flow, 2);
     for (int i = 0; i < 1000 && s.n_closed == 0; i++)
-        pass_time(&s, 0);
+        pass_time(&s, &flow, 0);
     ck_assert_uint_eq(s.n_closed, 1);
-    ck_assert_uint_eq(answers.used_bytes, 0);
+    ck_assert_uint_eq(flow.responses_.used_bytes, 0);
     (void)kb_block_unref(block);
     (void)close(fd);
     service_close(&s);
     world_close(&w);
-    skipped_s = 0; /* Check reads this clock too */
     return seconds;
 }
 
-/* Real time passes too, so the bounds are loose. */
+/* The socket takes some bytes at first, so the bounds are loose. */
 START_TEST(answers__a_consumer_may_pause_longer_while_nobody_waits)
 {
     time_t with_room = seconds_until_closed(70);

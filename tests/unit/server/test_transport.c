@@ -128,7 +128,7 @@ struct end {
 
 static struct world world;
 static struct end client, server;
-static struct kb_budget answers;
+static struct kb_flow flow;
 static struct kb_file *file;
 
 static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
@@ -181,8 +181,8 @@ static void start(bool cold)
     (void)unsetenv("KVORUM_TEST_THREADS"); /* this transport's two ends share their state */
     memset(&tls, 0, sizeof(tls));
     client = server = (struct end){0};
-    answers = (struct kb_budget){.limit_bytes = 1 << 20};
-    accepted.answers = &answers;
+    kb_flow_init(&flow, 1 << 20);
+    accepted.flow = &flow;
     tls.context = SSL_CTX_new(TLS_method());
     SSL_CTX_set_mode(tls.context, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_RELEASE_BUFFERS);
     SSL_CTX_set_psk_client_callback(tls.context, client_key);
@@ -208,7 +208,7 @@ static void finish(void)
     world_close(&world);
     SSL_CTX_free(tls.context);
     ck_assert_int_eq(tls.streams, 0);
-    ck_assert_uint_eq(answers.used_bytes, 0);
+    ck_assert_uint_eq(flow.responses_.used_bytes, 0);
 }
 
 /* ---- input ---- */
@@ -285,13 +285,13 @@ START_TEST(file__goes_through_a_charged_window)
         size_t others = memory_short ? 600000 : 0;
         size_t window = memory_short ? 0 : 131072; /* the small one is part of the connection */
         start(i % 2 == 1);
-        kb_budget_charge(&answers, others);
+        kb_flow_charge(&flow, others);
         send_file_until_held();
-        kb_budget_give(&answers, others);
-        ck_assert_uint_ge(answers.used_bytes, window);
-        ck_assert_uint_lt(answers.used_bytes, window + 1024);
+        kb_flow_give(&flow, others);
+        ck_assert_uint_ge(flow.responses_.used_bytes, window);
+        ck_assert_uint_lt(flow.responses_.used_bytes, window + 1024);
         expect(&client, FILE_BYTES);
-        ck_assert_uint_eq(answers.used_bytes, 0);
+        ck_assert_uint_eq(flow.responses_.used_bytes, 0);
         finish();
     }
 }

@@ -1,5 +1,4 @@
 /* kvorum acl ls, allow, deny and rm. They use Kafka's APIs, so they also work with Apache Kafka. */
-#include <libsmartcols/libsmartcols.h>
 #include <stdlib.h>
 
 #include "broker/cli/cmd/access/acl_open.h"
@@ -15,9 +14,6 @@ static void print_table(const struct cli_args *args, struct kb_arena *arena,
     static const char *const columns[] = {"PERMISSION", "PRINCIPAL", "OPERATION",
                                           "RESOURCE",   "HOST",      NULL};
     struct libscols_table *t = cli_table_new(args, columns);
-    /* The cells are escaped already. But without a UTF-8 locale, libsmartcols loops for ever on
-     * other text than ASCII unless it may encode it. */
-    (void)scols_table_enable_noencoding(t, MB_CUR_MAX > 1);
     for (size_t i = 0; i < list->count; i++) {
         const struct kw_acl *a = &list->items[i];
         cli_table_row(t, "%s\t%s\t%s\t%s\t%s", kw_acl_permission_name(a->permission),
@@ -196,7 +192,7 @@ int cli_acl_rm(struct cli_client *c, struct kb_arena *arena)
     if (r == CLI_OK && c->args->json)
         print(c->args, arena, &list);
     else if (r == CLI_OK)
-        (void)fprintf(c->args->out, "removed %zu ACL%s\n", list.count, list.count == 1 ? "" : "s");
+        cli_print(c->args->out, "removed %zu ACL%s\n", list.count, list.count == 1 ? "" : "s");
     (void)kb_free(list.items);
     return r;
 }

@@ -53,17 +53,17 @@ static void print_decision(const struct cli_args *args, struct kb_arena *arena, 
     }
     cli_print_colored(args, resp->allowed ? CLI_GREEN : CLI_RED,
                       resp->allowed ? "allowed" : "denied");
-    (void)fprintf(args->out, " from %s", cli_acl_escape(arena, kw_str_of(resp->host)));
+    cli_print(args->out, " from %s", cli_acl_escape(arena, kw_str_of(resp->host)));
     if (rule.name.data == NULL)
-        (void)fprintf(args->out, ": %s\n", explanation(resp));
+        cli_print(args->out, ": %s\n", explanation(resp));
     else
-        (void)fprintf(args->out, " by the ACL: %s %s %s %s from %s\n",
-                      kw_acl_permission_name(rule.permission),
-                      cli_acl_escape(arena, rule.principal), kw_acl_operation_name(rule.operation),
-                      cli_acl_resource_text(arena, &rule), cli_acl_escape(arena, rule.host));
+        cli_print(args->out, " by the ACL: %s %s %s %s from %s\n",
+                  kw_acl_permission_name(rule.permission), cli_acl_escape(arena, rule.principal),
+                  kw_acl_operation_name(rule.operation), cli_acl_resource_text(arena, &rule),
+                  cli_acl_escape(arena, rule.host));
     const char *roles = resp->roles;
     for (struct kb_view role; kw_roles_next(&roles, &role);)
-        (void)fprintf(args->out, "  with %s\n", cli_acl_escape(arena, text_of(role)));
+        cli_print(args->out, "  with %s\n", cli_acl_escape(arena, text_of(role)));
 }
 
 static int read_roles(const struct cli_args *args, struct kb_arena *arena, char **ret)

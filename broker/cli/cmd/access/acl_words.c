@@ -148,10 +148,7 @@ int cli_acl_words_parse(const struct cli_args *args, bool complete, struct cli_a
 const char *cli_acl_escape(struct kb_arena *arena, struct kw_str text)
 {
     struct kb_buf escaped = {0};
-    json_t *utf8 = cli_str_json(text);
-    cli_escape_controls((struct kw_str){json_string_value(utf8), (int32_t)json_string_length(utf8)},
-                        &escaped);
-    json_decref(utf8);
+    kw_escape_controls(text, &escaped);
     kb_buf_append(&escaped, "", 1);
     const char *copy = kb_arena_memdup(arena, escaped.data, escaped.size);
     kb_buf_release(&escaped);

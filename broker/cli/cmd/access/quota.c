@@ -217,9 +217,9 @@ int cli_quota_ls(struct cli_client *c, struct kb_arena *arena)
         (void)json_array_append_new(rows, entry_json(&got->entries[i]));
     }
     const struct cli_column columns[] = {
-        {"USER", "user", cli_cell_escaped},
-        {"CLIENT", "client_id", cli_cell_escaped},
-        {"IP", "ip", cli_cell_escaped, .hidden = !addresses},
+        {"USER", "user"},
+        {"CLIENT", "client_id"},
+        {"IP", "ip", .hidden = !addresses},
         {">PRODUCE/S", "producer_byte_rate", cli_cell_bytes},
         {">FETCH/S", "consumer_byte_rate", cli_cell_bytes},
         {">REQUEST%", "request_percentage", limit_cell},
@@ -243,17 +243,17 @@ static void print_change(const struct cli_args *args, const struct operands *o, 
             (void)json_object_set_new(report, parts[p].member, cli_text_json(o->names[p]));
         if (o->names[p] != NULL) {
             kb_buf_printf(&entity, " %s", parts[p].prefix);
-            cli_escape_controls(kw_str_of(o->names[p]), &entity);
+            kw_escape_controls(kw_str_of(o->names[p]), &entity);
         }
     }
     for (int32_t i = 0; i < o->ops_count; i++) {
         (void)json_array_append_new(names, cli_str_json(o->ops[i].key));
         if (args->json)
             continue;
-        (void)fprintf(args->out, "%s %.*s", status, CLI_STR(o->ops[i].key));
+        cli_print(args->out, "%s %.*s", status, CLI_STR(o->ops[i].key));
         if (!o->ops[i].remove)
             (void)fprintf(args->out, "=%.15g", o->ops[i].value);
-        (void)fprintf(args->out, " for%.*s\n", (int)entity.size, (const char *)entity.data);
+        cli_print(args->out, " for%.*s\n", (int)entity.size, (const char *)entity.data);
     }
     if (args->json)
         cli_json_print(args, json_incref(report));

@@ -4,6 +4,8 @@
 #include <openssl/rand.h>
 #include <unistd.h>
 
+#include "broker/admin/report/levels.h"
+#include "broker/cli/cmd/access/client.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/admin/util/files.h"
 #include "proto/base/assert.h"
@@ -44,7 +46,7 @@ static int describe(struct cli_client *c, struct kb_arena *arena,
 
 static int list_users(struct cli_client *c, struct kb_arena *arena)
 {
-    static const struct cli_column columns[] = {{"USER", "name", cli_cell_escaped},
+    static const struct cli_column columns[] = {{"USER", "name"},
                                                 {"MECHANISM", "credential.mechanism"},
                                                 {">ITERATIONS", "credential.iterations"},
                                                 {NULL}};
@@ -125,7 +127,7 @@ static int alter(struct cli_client *c, struct kb_arena *arena,
     if (c->args->json)
         cli_json_print(c->args, json_pack("{s:o, s:b}", "name", cli_text_json(user), outcome, 1));
     else
-        (void)fprintf(c->args->out, "%s user %s\n", outcome, user);
+        cli_print(c->args->out, "%s user %s\n", outcome, user);
     return CLI_OK;
 }
 
@@ -194,6 +196,26 @@ static int set_user(struct cli_client *c, struct kb_arena *arena)
     return alter(c, arena, &rq, "saved");
 }
 
+/* The user stays deleted if its connections cannot be closed. */
+static int delete_and_disconnect(struct cli_client *c, struct kb_arena *arena,
+                                 const struct kw_alter_user_scram_credentials_request *rq)
+{
+    const char *user = c->args->operands[0];
+    uint64_t closed = 0;
+    int r = cli_user_alter(c, arena, rq);
+    if (r != CLI_OK)
+        return r;
+    r = cli_user_disconnect(c->args, user, &closed);
+    if (c->args->json)
+        cli_json_print(c->args, json_pack("{s:o, s:b, s:I, s:b}", "name", cli_text_json(user),
+                                          "deleted", 1, "closed_connections", (json_int_t)closed,
+                                          "disconnected", r == CLI_OK));
+    else
+        cli_say(c->args, "deleted user %s, and closed %" PRIu64 " connection%s", user, closed,
+                CLI_PLURAL(closed));
+    return r;
+}
+
 static int remove_user(struct cli_client *c, struct kb_arena *arena)
 {
     struct kw_alter_user_scram_credentials_request_deletion deletions[CLI_SCRAM_MECHANISMS];
@@ -201,17 +223,30 @@ static int remove_user(struct cli_client *c, struct kb_arena *arena)
     const struct kw_describe_user_scram_credentials_response *got = NULL;
     const char *user = c->args->operands[0];
     int r = describe(c, arena, &got);
+    bool disconnects = c->args->access.disconnect;
+    bool is_kvorum = r == CLI_OK && cli_broker_level(c, arena) > 0;
+    if (r == CLI_OK && disconnects && !is_kvorum) {
+        cli_error("--disconnect needs a Kvorum cluster; nothing was changed");
+        return CLI_FAILED;
+    }
     if (r == CLI_OK && c->args->dry_run)
-        return cli_would(c->args, NULL, "delete user %s", user);
+        return cli_would(c->args, NULL, "delete user %s%s", user,
+                         disconnects ? ", and close its connections" : "");
     if (r == CLI_OK)
-        r = cli_confirm(c->args, "User %s will no longer be able to log in.", user);
+        r = cli_confirm(c->args, "User %s will no longer be able to log in%s.", user,
+                        disconnects ? ", and its connections will close" : "");
     if (r != CLI_OK)
         return r;
     int32_t count = got->results_count > 0 ? got->results[0].credential_infos_count : 0;
     for (int32_t i = 0; i < count && i < CLI_SCRAM_MECHANISMS; i++)
         deletions[rq.deletions_count++] = (struct kw_alter_user_scram_credentials_request_deletion){
             .name = kw_str_of(user), .mechanism = got->results[0].credential_infos[i].mechanism};
-    return alter(c, arena, &rq, "deleted");
+    if (disconnects)
+        return delete_and_disconnect(c, arena, &rq);
+    r = alter(c, arena, &rq, "deleted");
+    if (r == CLI_OK && is_kvorum)
+        cli_user_warn_if_connected(c->args, user);
+    return r;
 }
 
 static int with_valid_names(const struct cli_args *args, cli_client_fn *run)

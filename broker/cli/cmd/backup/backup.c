@@ -231,7 +231,7 @@ static int look_at_removal(struct cli_backup_run *run, struct kb_buf *ret_line)
                    all->backups[i]->state != CLI_BACKUP_FAILED;
     kb_buf_append_str(ret_line, "deleting objects");
     kb_buf_append_str(ret_line, all->collect_error != NULL ? "; retrying: " : "");
-    cli_escape_controls(kw_str_of(all->collect_error), ret_line);
+    kw_escape_controls(kw_str_of(all->collect_error), ret_line);
     return is_left ? CLI_WAITING : CLI_OK;
 }
 

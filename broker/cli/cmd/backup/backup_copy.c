@@ -39,8 +39,8 @@ static int conclude(const struct cli_args *args, json_t *report)
     if (args->json)
         cli_json_print(args, json_incref(report));
     if (strcmp(status, "incomplete") == 0) {
-        cli_error("the backup is incomplete, and so is its copy. See: kvorum backup ls %s",
-                  text_of(report, "backup"));
+        cli_error("the backup is incomplete, and so is its copy. See: %s",
+                  KW_COMMAND("kvorum backup ls %s", text_of(report, "backup")));
         return CLI_FAILED;
     }
     if (strcmp(status, "copied") != 0) {

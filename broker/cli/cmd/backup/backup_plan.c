@@ -37,17 +37,17 @@ static void print_totals(const struct cli_args *args, const Kvorum__RestorePlan 
                  {plan->users, "user"},   {plan->acls, "ACL"},
                  {plan->quotas, "quota"}, {plan->configs, "dynamic config"}};
     char left[16] = "unknown";
-    (void)fprintf(args->out, "restore: %u topic%s with %u partition%s", plan->topics_count,
-                  CLI_PLURAL(plan->topics_count), plan->partitions, CLI_PLURAL(plan->partitions));
+    cli_print(args->out, "restore: %u topic%s with %u partition%s", plan->topics_count,
+              CLI_PLURAL(plan->topics_count), plan->partitions, CLI_PLURAL(plan->partitions));
     for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++) {
         if (parts[i].count > 0)
-            (void)fprintf(args->out, ", %u %s%s", parts[i].count, parts[i].noun,
-                          CLI_PLURAL(parts[i].count));
+            cli_print(args->out, ", %u %s%s", parts[i].count, parts[i].noun,
+                      CLI_PLURAL(parts[i].count));
     }
     if (plan->has_free_bytes)
         cli_bytes_text(plan->free_bytes, left);
-    (void)fprintf(args->out, "\ndisk space for all replicas: %s (free: %s)\n",
-                  CLI_BYTES_TEXT(plan->needed_bytes), left);
+    cli_print(args->out, "\ndisk space for all replicas: %s (free: %s)\n",
+              CLI_BYTES_TEXT(plan->needed_bytes), left);
 }
 
 void cli_restore_print_plan(const struct cli_args *args, const Kvorum__RestorePlan *plan,

@@ -108,9 +108,9 @@ static bool fulfils_plan(struct cli_backup_run *run)
         const struct kw_metadata_response_topic *t = cli_client_topic(c, kw_str_of(name));
         if (t == NULL || t->partitions_count == 0 || t->partitions[0].replica_nodes_count >= factor)
             continue;
-        cli_error("topic %s has %d of the plan's %d replicas. To add the others: kvorum topic "
-                  "alter %s -r %d",
-                  name, t->partitions[0].replica_nodes_count, factor, name, factor);
+        cli_error("topic %s has %d of the plan's %d replicas. To add the others: %s", name,
+                  t->partitions[0].replica_nodes_count, factor,
+                  KW_COMMAND("kvorum topic alter %s -r %d", name, factor));
         fulfils = false;
     }
     return fulfils;

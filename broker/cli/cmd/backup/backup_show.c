@@ -108,9 +108,8 @@ static void print_backups(const struct cli_args *args, const Kvorum__BackupRespo
             cli_error("warning: backup %s has failed: %s", cli_backup_str(all->backups[i]->id),
                       all->backups[i]->error);
         if (all->backups[i]->damaged > 0)
-            cli_error(
-                "warning: a backup needs missing or corrupt objects. See: kvorum backup verify %s",
-                cli_backup_str(all->backups[i]->id));
+            cli_error("warning: a backup needs missing or corrupt objects. See: %s",
+                      KW_COMMAND("kvorum backup verify %s", cli_backup_str(all->backups[i]->id)));
     }
 }
 
@@ -208,7 +207,7 @@ void cli_backup_progress(const Kvorum__BackupProgress *p, struct kb_buf *ret)
         kb_buf_printf(ret, ", at least %s to go", CLI_BYTES_TEXT(p->pending_bytes));
     if (p->obstacle != NULL) {
         kb_buf_append_str(ret, "; retrying: ");
-        cli_escape_controls(kw_str_of(p->obstacle), ret);
+        kw_escape_controls(kw_str_of(p->obstacle), ret);
     }
 }
 
@@ -217,14 +216,14 @@ void cli_backup_progress(const Kvorum__BackupProgress *p, struct kb_buf *ret)
 void cli_restore_progress(const Kvorum__RestoreStatus *s, struct kb_buf *ret)
 {
     kb_buf_append_str(ret, "restoring ");
-    cli_escape_controls(kw_str_of(s->phase), ret);
+    kw_escape_controls(kw_str_of(s->phase), ret);
     kb_buf_append_str(ret, ": ");
     cli_progress_bar(percent_of(s->done_bytes, s->total_bytes), ret);
     kb_buf_printf(ret, " of %s, %u of %u partitions complete", CLI_BYTES_TEXT(s->total_bytes),
                   s->complete_partitions, s->partitions);
     if (s->n_problems > 0) {
         kb_buf_append_str(ret, "; retrying: ");
-        cli_escape_controls(kw_str_of(s->problems[0]->text), ret);
+        kw_escape_controls(kw_str_of(s->problems[0]->text), ret);
     }
 }
 
@@ -284,7 +283,7 @@ static json_t *progress_json(const Kvorum__BackupProgress *p)
 
 static void print_line(const struct cli_args *args, struct kb_buf *line)
 {
-    (void)fprintf(args->out, "%.*s\n", (int)line->size, (const char *)line->data);
+    cli_print(args->out, "%.*s\n", (int)line->size, (const char *)line->data);
     kb_buf_release(line);
 }
 

@@ -84,7 +84,7 @@ static int step(struct cli_backup_run *run, struct kb_buf *ret_line)
         return r;
     if (got->error == KW_KAFKA_STORAGE_ERROR && cli_now_ms() - v->stepped_ms < PATIENCE_MS) {
         kb_buf_append_str(ret_line, "verifying; retrying: ");
-        cli_escape_controls(kw_str_of(got->message), ret_line);
+        kw_escape_controls(kw_str_of(got->message), ret_line);
         return cli_pause(RETRY_MS) ? CLI_WAITING : CLI_INTERRUPTED;
     }
     if (got->error != KW_NONE)
@@ -128,8 +128,8 @@ static int report(struct cli_backup_run *run)
                 CLI_PLURAL(v->objects));
     (void)fflush(args->out);
     if (missing > 0)
-        cli_error("the backup lacks %u partition%s. See: kvorum backup ls %s", missing,
-                  CLI_PLURAL(missing), v->id);
+        cli_error("the backup lacks %u partition%s. See: %s", missing, CLI_PLURAL(missing),
+                  KW_COMMAND("kvorum backup ls %s", v->id));
     return problems > 0 || missing > 0 ? CLI_FAILED : CLI_OK;
 }
 

@@ -32,8 +32,8 @@ static int choose_rows(struct removal *r, struct cli_group *loaded)
     cli_group_release(&named);
     if (code != CLI_OK || r->group.count > 0)
         return code;
-    cli_error("group \"%s\" has no offsets for these partitions. See: kvorum group describe %s",
-              loaded->name, loaded->name);
+    cli_error("group \"%s\" has no offsets for these partitions. See: %s", loaded->name,
+              KW_COMMAND("kvorum group describe %s", loaded->name));
     return CLI_NOT_FOUND;
 }
 

@@ -168,6 +168,7 @@ struct plan {
     struct cli_group group; /* the chosen rows */
     int64_t *targets;       /* -1: cannot be told */
     int16_t *errors;        /* of carrying it out */
+    bool in_use;            /* the group has members */
 };
 
 static void find_times(struct cli_client *c, struct kb_arena *arena, const struct reset *reset,
@@ -239,8 +240,8 @@ static void print_plan(const struct cli_args *args, const struct plan *p, bool a
                     cli_known_json(row->committed), "to", cli_known_json(p->targets[i]));
     }
     cli_report_print(args, "partitions", columns,
-                     json_pack("{s:o, s:b, s:o}", "group", cli_text_json(p->group.name), "applied",
-                               applied, "partitions", list));
+                     json_pack("{s:o, s:b, s:b, s:o}", "group", cli_text_json(p->group.name),
+                               "applied", applied, "in_use", p->in_use, "partitions", list));
 }
 
 /* ---- carrying it out --------------------------------------------------------------------------
@@ -324,22 +325,27 @@ static int carry_out(struct cli_client *c, struct kb_arena *arena, struct plan *
     return cli_kafka_check(what, (int16_t)result, kw_str_null());
 }
 
-/* A group with members owns its offsets: CLI_FAILED and why. */
-static int refuse_active(const struct cli_group *g)
+static bool is_in_use(const struct cli_group *g)
+{
+    return g->about != NULL &&
+           (g->about->members_count > 0 || !kw_str_is(g->about->group_state, "Empty"));
+}
+
+/* A group with members owns its offsets. */
+static void tell_in_use(const struct cli_group *g, bool only_plan)
 {
     const struct kw_describe_groups_response_group *a = g->about;
     struct kb_buf who = {0};
-    if (a == NULL || (a->members_count == 0 && kw_str_is(a->group_state, "Empty")))
-        return CLI_OK;
     for (int32_t i = 0; i < a->members_count && i < 5; i++)
         kb_buf_printf(&who, "%s%.*s at %.*s", i > 0 ? ", " : ": ", CLI_STR(a->members[i].client_id),
                       CLI_STR(cli_member_address(&a->members[i])));
-    cli_error("group \"%s\" is in use (NON_EMPTY_GROUP): state %.*s, %d member%s%.*s%s. They would "
-              "overwrite the new offsets; stop them, then reset",
-              g->name, CLI_STR(a->group_state), a->members_count, a->members_count == 1 ? "" : "s",
-              (int)who.size, (const char *)who.data, a->members_count > 5 ? ", …" : "");
+    cli_error(
+        "%sgroup \"%s\" is in use (NON_EMPTY_GROUP): state %.*s, %d member%s%.*s%s. They would "
+        "overwrite the new offsets; stop them, then reset",
+        only_plan ? "warning: " : "", g->name, CLI_STR(a->group_state), a->members_count,
+        a->members_count == 1 ? "" : "s", (int)who.size, (const char *)who.data,
+        a->members_count > 5 ? ", …" : "");
     kb_buf_release(&who);
-    return CLI_FAILED;
 }
 
 static int reset_group(struct cli_client *c, struct kb_arena *arena)
@@ -355,8 +361,11 @@ static int reset_group(struct cli_client *c, struct kb_arena *arena)
         r = cli_group_load(c, arena, args->operands[0], &g);
     if (r == CLI_OK && g.about == NULL && args->topics_count == 0 && reset.source.name == NULL)
         r = cli_group_missing(c, arena, args->operands[0]);
-    if (r == CLI_OK)
-        r = refuse_active(&g);
+    p.in_use = r == CLI_OK && is_in_use(&g);
+    if (p.in_use && args->reset.needs_empty) {
+        tell_in_use(&g, false);
+        r = CLI_FAILED;
+    }
     if (r == CLI_OK)
         r = cli_refresh_for(c, "cannot reset", NULL, 0);
     if (r == CLI_OK)
@@ -366,7 +375,9 @@ static int reset_group(struct cli_client *c, struct kb_arena *arena)
         r = make_plan(c, arena, &reset, &p);
         if (r != CLI_OK || !args->yes)
             print_plan(args, &p, false);
-        if (r == CLI_OK && !args->yes && !args->quiet && !args->dry_run)
+        if (r == CLI_OK && p.in_use)
+            tell_in_use(&g, true);
+        else if (r == CLI_OK && !args->yes && !args->quiet && !args->dry_run)
             (void)fprintf(stderr, "this is only the plan; add --yes to commit the offsets\n");
         else if (r == CLI_OK && args->yes)
             r = carry_out(c, arena, &p);
@@ -388,6 +399,7 @@ static int reset_group(struct cli_client *c, struct kb_arena *arena)
 int cli_group_reset(const struct cli_args *args)
 {
     struct cli_args own = *args;
+    own.reset.needs_empty |= args->yes; /* its dry run fails as it would */
     own.yes &= !args->dry_run;
     return cli_with_client(&own, reset_group);
 }

@@ -3,6 +3,7 @@
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/group/changes.h"
+#include "broker/cli/cmd/group/stuck.h"
 
 /* ---- describe ---------------------------------------------------------------------------------
  */
@@ -66,40 +67,47 @@ static void print_group(const struct cli_client *c, const struct cli_group *g, j
 {
     const bool shares = g->type == CLI_GROUP_SHARE;
     const int64_t waiting = total_waiting(g);
-    const struct cli_column columns[] = {{"TOPIC", "topic"},
-                                         {">PARTITION", "partition"},
-                                         {shares ? ">START" : ">COMMITTED", "committed"},
-                                         {">LOG-END", "log_end"},
-                                         {">LAG", "lag"},
-                                         {">WAITING", "waiting", .hidden = waiting == 0},
-                                         {">MEMBERS", "members", .hidden = !shares},
-                                         {"MEMBER", "member_id", .hidden = shares},
-                                         {"CLIENT-ID", .hidden = shares},
-                                         {"HOST", .hidden = shares},
-                                         {NULL}};
+    const struct cli_column columns[] = {
+        {"TOPIC", "topic"},
+        {">PARTITION", "partition"},
+        {shares ? ">START" : ">COMMITTED", "committed"},
+        {">LOG-END", "log_end"},
+        {">LAG", "lag"},
+        {">WAITING", "waiting", .hidden = waiting == 0},
+        {">MEMBERS", "members", .hidden = !shares},
+        {"MEMBER", "member_id", .hidden = shares},
+        {"CLIENT-ID", .hidden = shares},
+        {"HOST", .hidden = shares},
+        {">AGE", "lag_ms", cli_cell_duration, .hidden = !cli_group_has_age(g)},
+        {NULL}};
     const struct cli_args *args = c->args;
     const struct kw_describe_groups_response_group *a = g->about;
-    (void)fprintf(args->out, "group %s  ", g->name);
-    (void)fprintf(args->out, "state %.*s  coordinator %s\n", CLI_STR(a->group_state),
-                  cli_client_name(c, g->coordinator));
+    cli_print(args->out, "group %s  ", g->name);
+    cli_print(args->out, "state %.*s  coordinator %s\n", CLI_STR(a->group_state),
+              cli_client_name(c, g->coordinator));
     const struct kw_str protocol = a->protocol_type.size > 0 ? a->protocol_type : KW_STR("-");
     char lag[24] = "-";
     if (is_total_lag_known(g))
         (void)snprintf(lag, sizeof(lag), "%" PRId64, total_lag(g));
-    (void)fprintf(args->out, "protocol %.*s%s%.*s  members %d  total lag %s", CLI_STR(protocol),
-                  a->protocol_data.size > 0 ? "/" : "", CLI_STR(a->protocol_data), a->members_count,
-                  lag);
+    cli_print(args->out, "protocol %.*s%s%.*s  members %d  total lag %s", CLI_STR(protocol),
+              a->protocol_data.size > 0 ? "/" : "", CLI_STR(a->protocol_data), a->members_count,
+              lag);
     if (waiting > 0 && is_total_lag_known(g))
         (void)fprintf(args->out, " (%" PRId64 " waiting)", waiting);
-    (void)fprintf(args->out, "\ntype %s", cli_group_type_name(g));
+    cli_print(args->out, "\ntype %s", cli_group_type_name(g));
     if (g->rebalance_reason.size > 0) {
-        (void)fprintf(args->out, "  last rebalance %s: %.*s", CLI_TIME_TEXT(g->rebalance_wall_ms),
-                      CLI_STR(g->rebalance_reason));
+        cli_print(args->out, "  last rebalance %s: %.*s", CLI_TIME_TEXT(g->rebalance_wall_ms),
+                  CLI_STR(g->rebalance_reason));
     }
     (void)fputc('\n', args->out);
     json_t *rows = json_object_get(report, "partitions");
     for (size_t i = 0; i < g->count; i++) {
         const struct kw_describe_groups_response_member *m = g->rows[i].member;
+        if (g->rows[i].stuck_ms > 0) {
+            cli_row_color(args, json_array_get(rows, i), CLI_RED);
+            cli_row_cell(args, json_array_get(rows, i), "AGE", "%s STUCK",
+                         CLI_DURATION_TEXT(g->rows[i].lag_ms));
+        }
         if (m == NULL)
             continue;
         cli_row_cell(args, json_array_get(rows, i), "CLIENT-ID", "%.*s", CLI_STR(m->client_id));
@@ -107,6 +115,7 @@ static void print_group(const struct cli_client *c, const struct cli_group *g, j
     }
     cli_rows_print(args, json_incref(rows), columns);
     print_members(args, g, json_object_get(report, "members"));
+    cli_stuck_print_partitions(args->out, g);
 }
 
 static json_t *joined_json(struct kw_str text, char separator, int32_t number)
@@ -163,13 +172,15 @@ static json_t *group_json(const struct cli_group *g)
     for (size_t i = 0; i < g->count; i++) {
         const struct cli_group_row *row = &g->rows[i];
         const struct kw_describe_groups_response_member *m = row->member;
-        cli_row_add(rows, "{s:o, s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:i, s:I}", "topic",
-                    cli_str_json(row->topic), "partition", row->partition, "committed",
-                    cli_known_json(row->committed), "log_start", cli_known_json(row->log_start),
-                    "log_end", cli_known_json(row->log_end), "lag",
-                    cli_known_json(cli_group_lag(row)), "metadata", cli_str_json(row->metadata),
-                    "member_id", m != NULL ? cli_str_json(m->member_id) : json_null(), "members",
-                    row->members, "waiting", (json_int_t)cli_group_waiting(row));
+        json_t *o =
+            cli_row_add(rows, "{s:o, s:i, s:o, s:o, s:o, s:o, s:o, s:o, s:i, s:I}", "topic",
+                        cli_str_json(row->topic), "partition", row->partition, "committed",
+                        cli_known_json(row->committed), "log_start", cli_known_json(row->log_start),
+                        "log_end", cli_known_json(row->log_end), "lag",
+                        cli_known_json(cli_group_lag(row)), "metadata", cli_str_json(row->metadata),
+                        "member_id", m != NULL ? cli_str_json(m->member_id) : json_null(),
+                        "members", row->members, "waiting", (json_int_t)cli_group_waiting(row));
+        cli_stuck_describe_row(row, o);
     }
     return json_pack("{s:o, s:o, s:i, s:o, s:o, s:I, s:b, s:o, s:o, s:s, s:o, s:I}", "group",
                      cli_text_json(g->name), "state", cli_str_json(g->about->group_state),
@@ -188,9 +199,10 @@ static void key_of(const struct cli_group *g, FILE *key)
                   g->about->members_count);
     for (size_t i = 0; i < g->count; i++) {
         const struct cli_group_row *row = &g->rows[i];
-        (void)fprintf(key, "%.*s %d %" PRId64 " %" PRId64 " %" PRId64 " %.*s\n",
+        (void)fprintf(key, "%.*s %d %" PRId64 " %" PRId64 " %" PRId64 " %d %.*s\n",
                       CLI_STR(row->topic), row->partition, row->committed, row->log_end,
-                      row->waiting, row->member != NULL ? row->member->member_id.size : 0,
+                      row->waiting, row->stuck_ms > 0,
+                      row->member != NULL ? row->member->member_id.size : 0,
                       row->member != NULL ? row->member->member_id.data : "");
     }
 }
@@ -209,9 +221,14 @@ static int describe_one(struct cli_client *c, struct kb_arena *arena, const char
     if (g.count > 0)
         (void)cli_client_refresh(c, NULL, -1); /* leaders, for the ends of the logs */
     cli_group_ends(c, arena, &g, false);
+    struct cli_ages ages = cli_groups_ages(c, arena, &g, 1);
     json_t *report = cli_row_add(list, "o", group_json(&g));
-    if (!c->args->json)
+    cli_stuck_describe_group(&g, report);
+    (void)json_object_set_new(report, "unknown_ages", json_integer((json_int_t)ages.unknown));
+    if (!c->args->json) {
         print_group(c, &g, report);
+        cli_stuck_print_unknown(c->args->out, ages);
+    }
     key_of(&g, key);
     cli_group_release(&g);
     return CLI_OK;
@@ -262,6 +279,9 @@ static json_t *listed_json(const struct cli_args *args, const struct cli_listed_
                   (json_int_t)total_waiting(g));
     if (known)
         cli_row_cell(args, row, "LAG", "%" PRId64, total_lag(g));
+    cli_stuck_describe_group(g, row);
+    if (cli_json_number(row, "stuck_partitions") > 0)
+        cli_row_color(args, row, CLI_RED);
     return row;
 }
 
@@ -269,7 +289,7 @@ int cli_group_ls(struct cli_client *c, struct kb_arena *arena)
 {
     struct cli_listed_group *list = NULL;
     size_t all = 0, count = 0;
-    bool waits = false;
+    bool waits = false, aged = false, stuck = false;
     int r = cli_groups_list(c, arena, &list, &all);
     if (r != CLI_OK && all == 0)
         return r;
@@ -280,10 +300,13 @@ int cli_group_ls(struct cli_client *c, struct kb_arena *arena)
     struct cli_group *groups = cli_groups_load(c, arena, list, count, false);
     if (count > 0 && cli_client_refresh(c, NULL, -1) == 0)
         (void)cli_groups_ends(c, arena, groups, count);
+    struct cli_ages ages = cli_groups_ages(c, arena, groups, count);
     json_t *rows = json_array();
     for (size_t i = 0; i < count; i++) {
         (void)json_array_append_new(rows, listed_json(c->args, &list[i], &groups[i]));
         waits |= total_waiting(&groups[i]) > 0;
+        aged |= cli_group_has_age(&groups[i]);
+        stuck |= cli_json_number(json_array_get(rows, i), "stuck_partitions") > 0;
     }
     const struct cli_column columns[] = {{"GROUP", "group"},
                                          {"STATE", "state", .absent = ""},
@@ -293,8 +316,17 @@ int cli_group_ls(struct cli_client *c, struct kb_arena *arena)
                                          {">MEMBERS", "member_count"},
                                          {">LAG"},
                                          {">WAITING", "total_waiting", .hidden = !waits},
+                                         {">AGE", "lag_ms", cli_cell_duration, .hidden = !aged},
+                                         {">STUCK", "stuck_partitions", .hidden = !stuck},
                                          {NULL}};
-    cli_list_print(c->args, "groups", columns, rows);
+    cli_report_print(
+        c->args, "groups", columns,
+        json_pack("{s:o, s:I}", "groups", rows, "unknown_ages", (json_int_t)ages.unknown));
+    if (!c->args->json && !c->args->no_headers) {
+        (void)fflush(c->args->out);
+        cli_stuck_print_groups(stderr, groups, count);
+        cli_stuck_print_unknown(stderr, ages);
+    }
     (void)cli_groups_free(groups, count);
     return r;
 }
@@ -351,9 +383,9 @@ static int rm_one(struct cli_client *c, struct kb_arena *arena, const char *name
     if (result == KW_GROUP_ID_NOT_FOUND)
         return cli_group_missing(c, arena, name);
     if (result == KW_NON_EMPTY_GROUP) {
-        cli_error("%s: it has members (NON_EMPTY_GROUP). Stop its consumers first. List them with: "
-                  "kvorum group describe %s",
-                  what, name);
+        cli_error(
+            "%s: it has members (NON_EMPTY_GROUP). Stop its consumers first. List them with: %s",
+            what, KW_COMMAND("kvorum group describe %s", name));
         return CLI_FAILED;
     }
     if (result != 0)

@@ -40,8 +40,8 @@ int cli_mirror_pause(const struct cli_args *args)
 static int send_resume(struct cli_mirror_run *run, Kvorum__MirrorRequest *request)
 {
     if (run->topics != NULL && request->n_resumed_topics == 0) {
-        cli_error("%s: no topic of the mirror matches --topics. See: kvorum mirror status %s",
-                  run->what, run->name);
+        cli_error("%s: no topic of the mirror matches --topics. See: %s", run->what,
+                  KW_COMMAND("kvorum mirror status %s", run->name));
         return CLI_NOT_FOUND;
     }
     request->action_case = KVORUM__MIRROR_REQUEST__ACTION_RESUME;
@@ -73,9 +73,9 @@ static int resume(struct cli_mirror_run *run)
                   halted, halted == 1 ? " stays" : "s stay");
     if (run->args->dry_run)
         return cli_mirror_report(run, "planned", "would be resumed.");
-    return cli_mirror_report(
-        run, "resumed",
-        kb_arena_printf(&run->arena, "is resumed. See: kvorum mirror status %s", run->name));
+    return cli_mirror_report(run, "resumed",
+                             kb_arena_printf(&run->arena, "is resumed. See: %s",
+                                             KW_COMMAND("kvorum mirror status %s", run->name)));
 }
 
 int cli_mirror_resume(const struct cli_args *args)
@@ -91,8 +91,8 @@ static int plan_removal(struct cli_mirror_run *run)
     for (size_t i = 0; i < run->mirror->n_topics; i++) {
         if (run->mirror->topics[i]->state == CLI_COPY_WRITABLE)
             continue;
-        cli_error("%s: topic %s is not writable yet. See: kvorum mirror status %s", run->what,
-                  run->mirror->topics[i]->name, run->name);
+        cli_error("%s: topic %s is not writable yet. See: %s", run->what,
+                  run->mirror->topics[i]->name, KW_COMMAND("kvorum mirror status %s", run->name));
         return CLI_FAILED;
     }
     return cli_mirror_report(run, "planned", "would be removed. Its topics, groups and ACLs stay.");
@@ -145,8 +145,8 @@ static void warn_of_source(const struct cli_mirror_run *run, const Kvorum__Mirro
     }
     if (is_doubtful)
         cli_error("warning: the source does not serve this topic now, so this may be its only "
-                  "copy. See: kvorum mirror status %s",
-                  run->name);
+                  "copy. See: %s",
+                  KW_COMMAND("kvorum mirror status %s", run->name));
 }
 
 static int recopy(struct cli_mirror_run *run)
@@ -158,17 +158,16 @@ static int recopy(struct cli_mirror_run *run)
     Kvorum__MirrorRequest__Recopy change = KVORUM__MIRROR_REQUEST__RECOPY__INIT;
     if (t == NULL && !is_listed(m->deleted_topics, m->n_deleted_topics, topic) &&
         !is_listed(m->recopied_topics, m->n_recopied_topics, topic)) {
-        cli_error("%s: mirror %s has no topic \"%s\". See: kvorum mirror status %s", run->what,
-                  m->name, topic, m->name);
+        cli_error("%s: mirror %s has no topic \"%s\". See: %s", run->what, m->name, topic,
+                  KW_COMMAND("kvorum mirror status %s", m->name));
         return CLI_NOT_FOUND;
     }
     if (t != NULL && t->state >= CLI_COPY_SEALING) {
         cli_error("%s: topic %s is no longer mirrored, and may have records of its own", run->what,
                   topic);
         if (m->phase != CLI_MIRROR_ENDED)
-            cli_error(
-                "to give those up, delete it here and repeat this command: kvorum topic rm %s",
-                topic);
+            cli_error("to give those up, delete it here and repeat this command: %s",
+                      KW_COMMAND("kvorum topic rm %s", topic));
         return CLI_FAILED;
     }
     if (!run->args->json)
@@ -190,9 +189,8 @@ static int recopy(struct cli_mirror_run *run)
     if (r != CLI_OK)
         return r;
     return cli_mirror_report(run, "recopying",
-                             kb_arena_printf(&run->arena,
-                                             "copies %s again. See: kvorum mirror status %s", topic,
-                                             m->name));
+                             kb_arena_printf(&run->arena, "copies %s again. See: %s", topic,
+                                             KW_COMMAND("kvorum mirror status %s", m->name)));
 }
 
 int cli_mirror_recopy(const struct cli_args *args)

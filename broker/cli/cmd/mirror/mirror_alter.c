@@ -125,8 +125,8 @@ static int alter(struct cli_mirror_run *run)
         return r;
     const char *sentence = "has no throttle";
     if (change.settings != NULL)
-        sentence = kb_arena_printf(&run->arena, "is altered. See: kvorum mirror status %s",
-                                   run->name);
+        sentence = kb_arena_printf(&run->arena, "is altered. See: %s",
+                                   KW_COMMAND("kvorum mirror status %s", run->name));
     else if (change.throttle_bytes != 0)
         sentence = kb_arena_printf(&run->arena, "copies at most %s/s",
                                    CLI_BYTES_TEXT(change.throttle_bytes));

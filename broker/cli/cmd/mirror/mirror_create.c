@@ -75,7 +75,7 @@ static void print_json(const struct cli_mirror_run *run, const Kvorum__MirrorChe
 static size_t print_topics(struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *found)
 {
     static const struct cli_column columns[] = {
-        {"TOPIC", "name", cli_cell_escaped},
+        {"TOPIC", "name"},
         {">PARTITIONS", "partitions"},
         {">REPLICAS", "replication_factor"},
         {">RECORDS", "records", .absent = "?"},
@@ -187,8 +187,8 @@ static int create_again(struct cli_mirror_run *run, Kvorum__MirrorSettings *sett
     if (r == CLI_OK && run->args->json)
         cli_json_print(run->args, json_pack("{s:s, s:s}", "mirror", run->name, "status", "exists"));
     else if (r == CLI_OK)
-        cli_say(run->args, "mirror %s already exists. See: kvorum mirror status %s", run->name,
-                run->name);
+        cli_say(run->args, "mirror %s already exists. See: %s", run->name,
+                KW_COMMAND("kvorum mirror status %s", run->name));
     return r;
 }
 
@@ -215,8 +215,8 @@ static int create(struct cli_mirror_run *run)
     if (args->json)
         print_json(run, found, r != CLI_OK ? "refused" : args->dry_run ? "planned" : "created");
     else if (r == CLI_OK && !args->dry_run)
-        cli_say(args, "mirror %s is created. See: kvorum mirror status %s --watch", run->name,
-                run->name);
+        cli_say(args, "mirror %s is created. See: %s", run->name,
+                KW_COMMAND("kvorum mirror status %s --watch", run->name));
     return r;
 }
 

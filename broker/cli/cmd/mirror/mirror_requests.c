@@ -110,7 +110,7 @@ int cli_mirror_change(struct cli_mirror_run *run, Kvorum__MirrorRequest *request
 const char *cli_mirror_text(struct cli_mirror_run *run, struct kw_str text)
 {
     struct kb_buf safe = {0};
-    cli_escape_controls(text, &safe);
+    kw_escape_controls(text, &safe);
     const char *copy = safe.size > 0
                            ? kb_arena_strndup(&run->arena, (const char *)safe.data, safe.size)
                            : NULL;

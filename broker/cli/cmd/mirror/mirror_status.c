@@ -291,8 +291,8 @@ static void print_left_out(struct cli_mirror_run *run)
     if (m->phase == CLI_MIRROR_ENDED)
         return;
     for (size_t i = 0; i < m->n_deleted_topics && i < NAMED_MAX; i++)
-        cli_say(args, "deleted here: %s. To copy it again: kvorum mirror recopy %s %s",
-                m->deleted_topics[i], m->name, m->deleted_topics[i]);
+        cli_say(args, "deleted here: %s. To copy it again: %s", m->deleted_topics[i],
+                KW_COMMAND("kvorum mirror recopy %s %s", m->name, m->deleted_topics[i]));
     print_rest(args, "deleted here", m->n_deleted_topics, m->n_deleted_topics);
     for (size_t i = 0; i < m->n_recopied_topics; i++)
         cli_say(args, "to be copied again: %s", m->recopied_topics[i]);
@@ -315,10 +315,10 @@ static void print_settings(struct cli_mirror_run *run)
                 s->follows_deletions ? "follow" : "halt");
     if (sync_of(run->mirror)->address_error != NULL)
         cli_say(run->args,
-                "warning: the source responds, but at none of these addresses. To replace them: "
-                "kvorum mirror alter %s --source %s",
-                run->mirror->name,
-                run->mirror->source_brokers != NULL ? run->mirror->source_brokers : "HOST:PORT");
+                "warning: the source responds, but at none of these addresses. To replace them: %s",
+                KW_COMMAND("kvorum mirror alter %s --source %s", run->mirror->name,
+                           run->mirror->source_brokers != NULL ? run->mirror->source_brokers
+                                                               : "HOST:PORT"));
 }
 
 static void print_poll(struct cli_mirror_run *run)
@@ -356,9 +356,10 @@ static void print_mirror(struct cli_mirror_run *run)
     print_left_out(run);
     print_reasons(args, "promotion waits", s->waiting, s->n_waiting, s->waiting_count);
     if (m->paused && m->phase != CLI_MIRROR_ENDED)
-        cli_say(args, "To continue: kvorum mirror resume %s", m->name);
+        cli_say(args, "To continue: %s", KW_COMMAND("kvorum mirror resume %s", m->name));
     if (m->phase == CLI_MIRROR_ENDED && cli_mirror_read_only_topics(m) == 0)
-        cli_say(args, "Nothing is copied any more. To remove it: kvorum mirror rm %s", m->name);
+        cli_say(args, "Nothing is copied any more. To remove it: %s",
+                KW_COMMAND("kvorum mirror rm %s", m->name));
 }
 
 /* ---- the commands ---- */

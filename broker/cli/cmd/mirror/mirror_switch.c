@@ -142,8 +142,8 @@ static void print_plan(struct cli_mirror_run *run, const struct tally *n)
         if (run->mirror->paused)
             cli_say(args,
                     "warning: the topics have their configs from before the pause, and that "
-                    "retention applies at once. To compare them: kvorum mirror verify %s",
-                    run->name);
+                    "retention applies at once. To compare them: %s",
+                    KW_COMMAND("kvorum mirror verify %s", run->name));
     } else {
         cli_mirror_print_halts(run);
         cli_say(args, "The topics become writable when all records and group offsets are "
@@ -151,10 +151,9 @@ static void print_plan(struct cli_mirror_run *run, const struct tally *n)
                       "consumers first: later writes there are not copied.");
     }
     if (s != NULL && s->skipped_topics_count + s->skipped_groups_count > 0)
-        cli_say(args,
-                "warning: the mirror skips topics (%u) and groups (%u). See: kvorum mirror "
-                "status %s",
-                s->skipped_topics_count, s->skipped_groups_count, run->name);
+        cli_say(args, "warning: the mirror skips topics (%u) and groups (%u). See: %s",
+                s->skipped_topics_count, s->skipped_groups_count,
+                KW_COMMAND("kvorum mirror status %s", run->name));
     kb_buf_release(&lag);
     (void)fflush(args->out);
     offer_failover(run);
@@ -162,8 +161,8 @@ static void print_plan(struct cli_mirror_run *run, const struct tally *n)
 
 static int refuse_halted(const struct cli_mirror_run *run, size_t halted)
 {
-    cli_error("%s: %zu partition%s halted. For the remedy, see: kvorum mirror status %s", run->what,
-              halted, halted == 1 ? " has" : "s have", run->name);
+    cli_error("%s: %zu partition%s halted. For the remedy, see: %s", run->what, halted,
+              halted == 1 ? " has" : "s have", KW_COMMAND("kvorum mirror status %s", run->name));
     return CLI_FAILED;
 }
 
@@ -193,8 +192,8 @@ static int refuse_to_wait(struct cli_mirror_run *run)
                   s->waiting[i]->name != NULL ? ": " : "",
                   cli_mirror_text(run, kw_str_of(s->waiting[i]->reason)));
     cli_error("%s: a topic or group is skipped, and the promotion waits for it. " OR_FORCE
-              ". To cancel the promotion: kvorum mirror resume %s",
-              run->what, run->name);
+              ". To cancel the promotion: %s",
+              run->what, KW_COMMAND("kvorum mirror resume %s", run->name));
     return CLI_FAILED;
 }
 
@@ -249,11 +248,11 @@ static void describe_wait(const struct cli_mirror_run *run, const struct tally *
             ret, "%zu partition%s being sealed, which needs a leader and enough in-sync replicas",
             n->unsealed, n->unsealed == 1 ? " is" : "s are");
     } else if (error != NULL) {
-        cli_escape_controls(kw_str_of(error), ret);
+        kw_escape_controls(kw_str_of(error), ret);
     } else if (s != NULL && s->n_waiting > 0) {
-        cli_escape_controls(kw_str_of(s->waiting[0]->name), ret);
+        kw_escape_controls(kw_str_of(s->waiting[0]->name), ret);
         kb_buf_append_str(ret, s->waiting[0]->name != NULL ? ": " : "");
-        cli_escape_controls(kw_str_of(s->waiting[0]->reason), ret);
+        kw_escape_controls(kw_str_of(s->waiting[0]->reason), ret);
         if (s->waiting_count > 1)
             kb_buf_printf(ret, " (and %u more)", s->waiting_count - 1);
     } else {
@@ -334,11 +333,10 @@ static int await_writable(struct cli_mirror_run *run)
     w.deadline_ms = cli_now_ms() + (uint64_t)cli_mirror_timeout_ms(run, INT64_MAX);
     w.farewell = "the failover continues. To wait for it, repeat this command";
     if (!change->is_failover)
-        w.farewell =
-            kb_arena_printf(&run->arena,
-                            "the promotion continues. To wait for it, repeat this command. "
-                            "To cancel it: kvorum mirror resume %s",
-                            run->name);
+        w.farewell = kb_arena_printf(
+            &run->arena,
+            "the promotion continues. To wait for it, repeat this command. To cancel it: %s",
+            KW_COMMAND("kvorum mirror resume %s", run->name));
     return cli_progress_await(&change->line, w);
 }
 
@@ -379,8 +377,8 @@ static int switch_over(struct cli_mirror_run *run)
         return CLI_UNAUTHORIZED;
     }
     if (run->topics != NULL && n.total.partitions == 0) {
-        cli_error("%s: no topic of the mirror matches --topics. See: kvorum mirror status %s",
-                  run->what, run->name);
+        cli_error("%s: no topic of the mirror matches --topics. See: %s", run->what,
+                  KW_COMMAND("kvorum mirror status %s", run->name));
         return CLI_NOT_FOUND;
     }
     /* A repeated command only waits, so it asks nothing. */
@@ -400,8 +398,8 @@ static int switch_over(struct cli_mirror_run *run)
     if (needs_all && n.open.halted > 0)
         return refuse_halted(run, n.open.halted);
     if (needs_all && is_new && skips_something(run)) {
-        cli_error("%s: a topic or group is skipped. " OR_FORCE ". See: kvorum mirror status %s",
-                  run->what, run->name);
+        cli_error("%s: a topic or group is skipped. " OR_FORCE ". See: %s", run->what,
+                  KW_COMMAND("kvorum mirror status %s", run->name));
         return CLI_FAILED;
     }
     if (args->dry_run && args->json)

@@ -502,7 +502,8 @@ static void print_text(const struct verification *v, enum outcome outcome)
                 has_lag ? " as it was when this command began" : "",
                 json_array_size(v->left_out) > 0 ? ", apart from what was not compared" : "");
     else if (can_recopy)
-        cli_say(args, "To copy a topic again: kvorum mirror recopy %s TOPIC", v->run->name);
+        cli_say(args, "To copy a topic again: %s",
+                KW_COMMAND("kvorum mirror recopy %s TOPIC", v->run->name));
 }
 
 static int report(const struct verification *v)
@@ -550,8 +551,9 @@ static int compare_all(struct verification *v)
     select_partitions(v);
     if (v->count == 0 && (json_array_size(v->skipped) == 0 ||
                           strcmp(cli_mirror_state(run->mirror), "failed_over") == 0)) {
-        cli_error("%s: no topic%s is mirrored or promoted. See: kvorum mirror status %s", run->what,
-                  run->topics != NULL ? " that matches --topics" : "", run->name);
+        cli_error("%s: no topic%s is mirrored or promoted. See: %s", run->what,
+                  run->topics != NULL ? " that matches --topics" : "",
+                  KW_COMMAND("kvorum mirror status %s", run->name));
         return CLI_NOT_FOUND;
     }
     if (v->inventory.outcome != PENDING)

@@ -161,9 +161,8 @@ static int switch_sides(struct cli_reversal *r, json_t *rows)
     if (code == CLI_OK)
         code = act(r->there, KVORUM__MIRROR_REQUEST__ACTION_START);
     if (code != CLI_OK)
-        cli_error("the reversal is unfinished, and the old primary refuses writes. Repeat: kvorum "
-                  "mirror reverse %s",
-                  r->here->name);
+        cli_error("the reversal is unfinished, and the old primary refuses writes. Repeat: %s",
+                  KW_COMMAND("kvorum mirror reverse %s", r->here->name));
     return code;
 }
 
@@ -207,9 +206,8 @@ static int look_at_copy(void *arg, struct kb_buf *ret_why)
     const struct cli_copy_progress p = cli_mirror_progress(m);
     if (p.halted > 0 || m->paused || m->phase == CLI_MIRROR_ENDED) {
         cli_progress_end(&r->line);
-        cli_error("the mirror is reversed, but its state is %s. On the old primary, see: kvorum "
-                  "mirror status %s",
-                  cli_mirror_state(m), m->name);
+        cli_error("the mirror is reversed, but its state is %s. On the old primary, see: %s",
+                  cli_mirror_state(m), KW_COMMAND("kvorum mirror status %s", m->name));
         return CLI_FAILED;
     }
     if (cli_mirror_error(m) == NULL)
@@ -233,8 +231,8 @@ static int finish(struct cli_reversal *r, json_t *rows)
         return code;
     report(r, rows, "reversed");
     if (!args->json)
-        cli_say(args, "Mirror %s is reversed. On %s, see: kvorum mirror status %s", r->here->name,
-                r->there->args->bootstrap, r->here->name);
+        cli_say(args, "Mirror %s is reversed. On %s, see: %s", r->here->name,
+                r->there->args->bootstrap, KW_COMMAND("kvorum mirror status %s", r->here->name));
     bool may_have_lost = count_action(rows, "truncate") + count_action(rows, "replace") > 0;
     for (size_t i = 0; i < r->here->mirror->n_topics; i++) /* in an earlier run */
         may_have_lost |= r->here->mirror->topics[i]->failed_over;

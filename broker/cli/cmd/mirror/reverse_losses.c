@@ -70,9 +70,9 @@ int cli_reversal_check_losses(struct cli_reversal *r)
         if (t->plan.before_start == 0)
             continue;
         cli_error("%s: topic %s must be replaced, but only the old primary has its %" PRId64
-                  " records from before the mirror's start. Rename it there first: `kvorum topic "
-                  "rm %s`, then `kvorum topic restore %s --as %s-history`",
-                  r->here->what, name, t->plan.before_start, name, name, name);
+                  " records from before the mirror's start. Rename it there first: `%s`, then `%s`",
+                  r->here->what, name, t->plan.before_start, KW_COMMAND("kvorum topic rm %s", name),
+                  KW_COMMAND("kvorum topic restore %s --as %s-history", name, name));
         code = CLI_FAILED;
     }
     if (name != NULL && !r->here->args->force && check_trash(r, name) != CLI_OK)

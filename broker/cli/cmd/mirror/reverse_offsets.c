@@ -92,9 +92,9 @@ static int compare(struct cli_reversal *r, const json_t *copied, struct kb_buf *
             return CLI_WAITING;
         cli_progress_end(&r->line);
         cli_error("the mirror is reversed, but it does not copy group %s. Its user needs Describe "
-                  "on the group here. For other causes, see on the old primary: kvorum mirror "
-                  "status %s",
-                  cli_mirror_text(r->here, kw_str_of(name)), r->here->name);
+                  "on the group here. For other causes, see on the old primary: %s",
+                  cli_mirror_text(r->here, kw_str_of(name)),
+                  KW_COMMAND("kvorum mirror status %s", r->here->name));
         return CLI_FAILED;
     }
     return CLI_OK;

@@ -279,7 +279,7 @@ json_t *cli_reversal_rows(const struct cli_reversal *r)
 
 void cli_reversal_print(const struct cli_reversal *r, json_t *rows)
 {
-    static const struct cli_column columns[] = {{"TOPIC", "name", cli_cell_escaped},
+    static const struct cli_column columns[] = {{"TOPIC", "name"},
                                                 {"ACTION", "action"},
                                                 {">KEPT", "kept_records"},
                                                 {">TO TRASH", "trashed_records"},

@@ -486,8 +486,7 @@ static int repair(struct command *c)
         return r;
     if (cli_repair_is_intact(&c->r)) {
         if (!args->json)
-            (void)fprintf(args->out, "%s-%d has no corrupt records now.\n", c->r.topic,
-                          c->r.partition);
+            cli_print(args->out, "%s-%d has no corrupt records now.\n", c->r.topic, c->r.partition);
         return CLI_OK;
     }
     if (args->dry_run && cli_repair_all_responded(&c->r))

@@ -39,16 +39,16 @@ static void print_recovery(FILE *out, const json_t *plan)
 {
     const json_t *m = json_object_get(plan, "metadata");
     const json_t *voters = json_object_get(m, "voters");
-    (void)fprintf(out, "Node %lld becomes the only voter of cluster %s, in place of",
-                  cli_json_number(plan, "node_id"), cli_json_text(plan, "cluster_id"));
+    cli_print(out, "Node %lld becomes the only voter of cluster %s, in place of",
+              cli_json_number(plan, "node_id"), cli_json_text(plan, "cluster_id"));
     for (size_t i = 0; i < json_array_size(voters); i++)
-        (void)fprintf(out, "%s %lld", i > 0 ? "," : "",
-                      (long long)json_integer_value(json_array_get(voters, i)));
+        cli_print(out, "%s %lld", i > 0 ? "," : "",
+                  (long long)json_integer_value(json_array_get(voters, i)));
     (void)fprintf(out, ".\nTopics: %lld, partitions: %lld. The metadata ends at offset %lld",
                   cli_json_number(m, "topics"), cli_json_number(m, "partitions"),
                   cli_json_number(m, "offset"));
     if (cli_json_number(m, "timestamp") > 0)
-        (void)fprintf(out, " (%s)", CLI_TIME_TEXT(cli_json_number(m, "timestamp")));
+        cli_print(out, " (%s)", CLI_TIME_TEXT(cli_json_number(m, "timestamp")));
     if (json_is_true(json_object_get(m, "truncated")))
         (void)fputs(".\nThe rest of its metadata log is unreadable, so prefer another survivor",
                     out);
@@ -96,7 +96,7 @@ static void print_result(const struct session *s, const json_t *report)
         (void)fputs("Done. Start the node.\n", out);
         return;
     }
-    (void)fprintf(out, "\nDone. The old metadata log is in %s\n", cli_json_text(report, "old_log"));
+    cli_print(out, "\nDone. The old metadata log is in %s\n", cli_json_text(report, "old_log"));
     if (is(s->action, "rejoin"))
         (void)fputs("Start the node.\n", out);
     else
@@ -128,7 +128,7 @@ static int run(const struct cli_args *args, const char *action)
         cli_error("quorum %s: %s", action, cli_json_text(report, "reason"));
         s.code = is(outcome, "invalid") ? CLI_USAGE : CLI_FAILED;
     } else if (!args->json && is(outcome, "unchanged")) {
-        (void)fprintf(args->out, "Nothing to do: %s.\n", cli_json_text(report, "reason"));
+        cli_print(args->out, "Nothing to do: %s.\n", cli_json_text(report, "reason"));
     } else if (!args->json && is(outcome, "done")) {
         print_result(&s, report);
     }

@@ -63,7 +63,7 @@ static void print_transactions(FILE *out, const struct cli_repair_loss *loss)
                 out, " may have ended there. Decide with: --txn %" PRId64 "=commit|abort|open\n",
                 t->producer_id);
         else
-            (void)fprintf(out, " gets a new %s marker.\n", cli_repair_outcome_name(t->outcome));
+            cli_print(out, " gets a new %s marker.\n", cli_repair_outcome_name(t->outcome));
     }
 }
 
@@ -71,10 +71,10 @@ static void print_tiered_plan(const struct cli_repair *r)
 {
     const struct cli_spans *lost = &r->tiered_lost;
     for (size_t i = 0; i < lost->count; i++)
-        (void)fprintf(r->args->out,
-                      "\nThe bucket has no intact object for offsets %" PRId64 " to %" PRId64
-                      " of %s-%d.",
-                      lost->items[i].from, lost->items[i].to - 1, r->topic, r->partition);
+        cli_print(r->args->out,
+                  "\nThe bucket has no intact object for offsets %" PRId64 " to %" PRId64
+                  " of %s-%d.",
+                  lost->items[i].from, lost->items[i].to - 1, r->topic, r->partition);
     if (lost->count > 0)
         (void)fprintf(
             r->args->out,
@@ -95,8 +95,8 @@ void cli_repair_print_plan(const struct cli_repair *r)
         return;
     (void)fprintf(out, "\n");
     for (size_t i = 0; i < r->lost.count; i++)
-        (void)fprintf(out, "No replica has offsets %" PRId64 " to %" PRId64 " of %s-%d.\n",
-                      r->lost.items[i].from, r->lost.items[i].to - 1, r->topic, r->partition);
+        cli_print(out, "No replica has offsets %" PRId64 " to %" PRId64 " of %s-%d.\n",
+                  r->lost.items[i].from, r->lost.items[i].to - 1, r->topic, r->partition);
     for (size_t i = 0; i < r->planned.count; i++)
         print_transactions(out, &r->planned.items[i]);
     (void)fprintf(out,
@@ -113,12 +113,12 @@ void cli_repair_print_accepted(const struct cli_repair *r)
     for (size_t i = 0; !r->args->json && i < r->accepted.count; i++) {
         const struct cli_repair_loss *loss = &r->accepted.items[i];
         struct kb_buf stray = {0};
-        cli_escape_controls(kw_str_of(loss->response->stray_log), &stray);
-        (void)fprintf(r->args->out,
-                      "%s offsets %" PRId64 " to %" PRId64
-                      ". Node %d keeps the corrupt segment in %.*s\n",
-                      loss->response->restored ? "Restored" : "Gave up", loss->span.from,
-                      loss->span.to - 1, loss->node_id, (int)stray.size, (const char *)stray.data);
+        kw_escape_controls(kw_str_of(loss->response->stray_log), &stray);
+        cli_print(r->args->out,
+                  "%s offsets %" PRId64 " to %" PRId64
+                  ". Node %d keeps the corrupt segment in %.*s\n",
+                  loss->response->restored ? "Restored" : "Gave up", loss->span.from,
+                  loss->span.to - 1, loss->node_id, (int)stray.size, (const char *)stray.data);
         kb_buf_release(&stray);
     }
 }

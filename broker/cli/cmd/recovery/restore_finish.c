@@ -100,16 +100,14 @@ static int bring_online(struct cli_client *c, struct kb_arena *arena, const char
     if (r != CLI_OK || p.blocked + p.electing == 0)
         return r;
     if (p.blocked == 0) {
-        cli_error(
-            "\"%s\" is being restored, but its brokers are still reading %zu of its partitions. "
-            "The restore finishes by itself. Check with: kvorum topic describe %s",
-            name, p.electing, name);
+        cli_error("\"%s\" is being restored, but its brokers are still reading %zu of its "
+                  "partitions. The restore finishes by itself. Check with: %s",
+                  name, p.electing, KW_COMMAND("kvorum topic describe %s", name));
         return CLI_TIMEOUT;
     }
-    cli_error(
-        "\"%s\" is not restored yet: a broker that is down, such as node %d, keeps %zu of its "
-        "partitions offline. Start it, or accept data loss: kvorum leader elect --unclean %s",
-        name, p.absent, p.blocked, name);
+    cli_error("\"%s\" is not restored yet: a broker that is down, such as node %d, keeps %zu of "
+              "its partitions offline. Start it, or accept data loss: %s",
+              name, p.absent, p.blocked, KW_COMMAND("kvorum leader elect %s --unclean", name));
     return CLI_FAILED;
 }
 
@@ -160,10 +158,11 @@ static bool is_intact(const Kvorum__TrashPartition *p, const char *name, size_t 
                   "and kvorum stray ls",
                   name, index, p->end_offset, planned);
     if (p->corrupt != NULL)
-        cli_error("%s-%zu is restored, but corrupt at offsets %" PRId64 " to %" PRId64
-                  ". Unless another replica has them, the partition is unavailable until you run: "
-                  "kvorum log repair %s:%zu --accept-loss",
-                  name, index, p->corrupt->from_offset, p->corrupt->to_offset - 1, name, index);
+        cli_error(
+            "%s-%zu is restored, but corrupt at offsets %" PRId64 " to %" PRId64
+            ". Unless another replica has them, the partition is unavailable until you run: %s",
+            name, index, p->corrupt->from_offset, p->corrupt->to_offset - 1,
+            KW_COMMAND("kvorum log repair %s:%zu --accept-loss", name, index));
     return p->end_offset >= planned && p->corrupt == NULL;
 }
 
@@ -190,9 +189,9 @@ static const char *check_partition(const struct cli_trash *trash, const char *na
     }
     if ((int64_t)p->n_replicas >= replicas)
         return NULL;
-    cli_error("%s-%zu has %zu of its %" PRId64
-              " replicas. To add the others: kvorum topic alter %s -r %" PRId64,
-              name, index, p->n_replicas, replicas, name, replicas);
+    cli_error("%s-%zu has %zu of its %" PRId64 " replicas. To add the others: %s", name, index,
+              p->n_replicas, replicas,
+              KW_COMMAND("kvorum topic alter %s -r %" PRId64, name, replicas));
     return "incomplete";
 }
 
@@ -235,7 +234,7 @@ int cli_restore_finish(struct cli_client *c, struct kb_arena *arena, const char 
         return r;
     }
     if (r == CLI_OK && !args->dry_run)
-        (void)fprintf(args->out, "restored %s\"%s\"\n", lossy ? "what was left of " : "", name);
+        cli_print(args->out, "restored %s\"%s\"\n", lossy ? "what was left of " : "", name);
     json_decref(plan);
     return r;
 }
@@ -243,9 +242,9 @@ int cli_restore_finish(struct cli_client *c, struct kb_arena *arena, const char 
 int cli_restore_repeat(struct cli_client *c, struct kb_arena *arena, const char *name)
 {
     if (!c->args->json)
-        (void)fprintf(c->args->out,
-                      "The restore of \"%s\" was requested earlier. This run checks its logs, but "
-                      "cannot compare them with that plan.\n",
-                      name);
+        cli_print(c->args->out,
+                  "The restore of \"%s\" was requested earlier. This run checks its logs, but "
+                  "cannot compare them with that plan.\n",
+                  name);
     return cli_restore_finish(c, arena, name, NULL, NULL, 0);
 }

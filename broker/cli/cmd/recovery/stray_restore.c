@@ -144,14 +144,12 @@ static void print_corrupt(const struct restore *r, const Kvorum__TrashStray *s)
     FILE *out = r->c->args->out;
     (void)fprintf(out, "Partition %d is corrupt at offsets", s->partition);
     for (size_t i = 0; i < s->n_corrupt; i++)
-        (void)fprintf(out, "%s %" PRId64 " to %" PRId64, i > 0 ? "," : "",
-                      s->corrupt[i]->from_offset, s->corrupt[i]->to_offset - 1);
+        cli_print(out, "%s %" PRId64 " to %" PRId64, i > 0 ? "," : "", s->corrupt[i]->from_offset,
+                  s->corrupt[i]->to_offset - 1);
     if (s->corrupt_count > s->n_corrupt)
         (void)fprintf(out, ", and elsewhere (%" PRIu64 " more)", s->corrupt_count - s->n_corrupt);
-    (void)fprintf(out,
-                  ". It will be unavailable until you give them up with: kvorum log repair %s:%d "
-                  "--accept-loss\n",
-                  r->name, s->partition);
+    cli_print(out, ". It will be unavailable until you give them up with: %s\n",
+              KW_COMMAND("kvorum log repair %s:%d --accept-loss", r->name, s->partition));
 }
 
 /* Prints it unless the output is JSON. */
@@ -176,11 +174,10 @@ static json_t *show_plan(const struct restore *r)
             print_corrupt(r, r->strays[i]);
     }
     if (!args->json && r->passed_over > 0)
-        (void)fprintf(args->out,
-                      "%zu more stray log%s of these partitions stay%s. A partition takes the one "
-                      "with the latest records.\n",
-                      r->passed_over, r->passed_over == 1 ? "" : "s",
-                      r->passed_over == 1 ? "s" : "");
+        cli_print(args->out,
+                  "%zu more stray log%s of these partitions stay%s. A partition takes the one "
+                  "with the latest records.\n",
+                  r->passed_over, r->passed_over == 1 ? "" : "s", r->passed_over == 1 ? "s" : "");
     (void)fflush(args->out);
     return json_pack("{s:o, s:I}", "partitions", rows, "passed_over", (json_int_t)r->passed_over);
 }

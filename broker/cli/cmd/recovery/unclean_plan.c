@@ -183,7 +183,7 @@ static void print_groups(const struct cli_args *args, const struct unclean_plan 
     static const char *const columns[] = {"GROUP",      "TOPIC",    ">PARTITION",
                                           ">COMMITTED", ">NEW-END", NULL};
     if (!plan->groups_complete)
-        (void)fprintf(
+        cli_print(
             args->out,
             "The offsets of some groups could not be checked, because %s. After the election, "
             "look for offsets beyond the log end with `kvorum group describe GROUP`, and move them "
@@ -200,7 +200,7 @@ static void print_groups(const struct cli_args *args, const struct unclean_plan 
     for (size_t i = 0; i < plan->groups_count; i++) {
         const struct unclean_group *g = &plan->groups[i];
         struct kb_buf name = {0};
-        cli_escape_controls(g->name, &name);
+        kw_escape_controls(g->name, &name);
         cli_table_row(t, "%.*s\t%s\t%d\t%" PRId64 "\t%" PRId64, (int)name.size,
                       name.size > 0 ? (const char *)name.data : "", g->row->item.topic,
                       g->row->item.partition, g->offset, unclean_winner(g->row)->log_end);

@@ -22,10 +22,10 @@ static void print_versions(const struct cli_args *args, const Kvorum__RegistryRe
                            const char *status)
 {
     const struct cli_column columns[] = {
-        {"SUBJECT", "subject", cli_cell_escaped},
+        {"SUBJECT", "subject"},
         {">VERSION", "version"},
         {">ID", "id"},
-        {"TYPE", "type", cli_cell_escaped},
+        {"TYPE", "type"},
         {"DELETED", "deleted", .hidden = !args->schema.deleted && !args->schema.permanent},
         {NULL}};
     json_t *rows = json_array();
@@ -64,10 +64,12 @@ static void print_text(struct cli_registry *r, const Kvorum__RegistryResponse *f
     bool terminal = isatty(STDOUT_FILENO);
     for (char *rest = text; rest != NULL && *rest != '\0';) {
         const char *line = strsep(&rest, "\n");
-        if (terminal)
+        if (terminal) {
             cli_say(args, "%s", line);
-        else
-            (void)fprintf(args->out, "%s\n", line);
+        } else {
+            (void)fputs(line, args->out);
+            (void)fputc('\n', args->out);
+        }
     }
     (void)kb_free(text);
     (void)sch_free(parsed);
@@ -206,7 +208,7 @@ static void add_setting(json_t *rows, const char *name, const char *value, bool 
 int cli_schema_config(struct cli_client *c, struct kb_arena *arena)
 {
     const struct cli_column columns[] = {{"NAME", "name"},
-                                         {"VALUE", "value", cli_cell_escaped},
+                                         {"VALUE", "value"},
                                          {"SOURCE", "source"},
                                          {"PLANNED", "planned", .hidden = !c->args->dry_run},
                                          {NULL}};

@@ -78,10 +78,10 @@ static int verify_settings(struct cli_registry *r, struct report *report)
 
 int cli_schema_verify(struct cli_client *c, struct kb_arena *arena)
 {
-    const struct cli_column columns[] = {{"SUBJECT", "subject", cli_cell_escaped},
+    const struct cli_column columns[] = {{"SUBJECT", "subject"},
                                          {">VERSION", "version"},
                                          {">ID", "id"},
-                                         {"PROBLEM", "problem", cli_cell_escaped},
+                                         {"PROBLEM", "problem"},
                                          {NULL}};
     struct cli_registry r = {c, arena};
     const Kvorum__RegistryResponse *subjects = cli_registry_find(

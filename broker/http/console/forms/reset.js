@@ -46,7 +46,7 @@ export function resetForm(group) {
   const offsets = table("New offsets", COLUMNS, { searchable: false, pageSize: 6 });
   /** @type {string[]} */
   let topics = [];
-  /** @type {{of: string, result: Resource<{partitions: PlannedOffset[]}>} | undefined} */
+  /** @type {{of: string, result: Resource<{partitions: PlannedOffset[], in_use: boolean}>} | undefined} */
   let preview;
   get("group", { name: group }).then((/** @type {{groups: Group[]}} */ { groups: [found] }) => {
     topics = [...new Set(found.partitions.map((p) => p.topic))];
@@ -73,7 +73,7 @@ export function resetForm(group) {
     const [label, attributes] = TARGETS[state.target].argument ?? [];
     const result = current();
     return [
-      h("p.muted", {}, "Stop the group's consumers first, and preview the new offsets."),
+      h("p.muted", {}, "Preview the new offsets. Stop the group's consumers before you reset them."),
       h("div.row", {},
         field("Topic", input(state, "topic", { placeholder: "All with offsets", list: "group-topics", autofocus: true })),
         field("Partitions", input(state, "partitions", { placeholder: "All, or as in 0,2,5-7", disabled: !state.topic.trim() }))),
@@ -82,7 +82,11 @@ export function resetForm(group) {
         field("Reset to", select(state, "target", Object.entries(TARGETS).map(([option, target]) => [option, target.label]))),
         label && field(label, input(state, state.target, { ...attributes, "data-key": state.target }))),
       h("div", {}, h("button.button", { type: "button", disabled: !argument(), onclick }, "Preview")),
-      result && h("div.plan", {}, loaded(result, ({ partitions }) => [effect(partitions), offsets(partitions)])),
+      result && h("div.plan", {}, loaded(result, ({ partitions, in_use: inUse }) => [
+        inUse && notice("warn", "The group has members, which would overwrite the new offsets. Stop them, and preview again."),
+        effect(partitions),
+        offsets(partitions),
+      ])),
     ];
   }
 
@@ -93,7 +97,7 @@ export function resetForm(group) {
     fields,
     change,
     command: () => commandLine(change(), ["--yes"]),
-    ready: () => current()?.data !== undefined,
+    ready: () => current()?.data?.in_use === false,
     done(/** @type {{partitions: PlannedOffset[]}} */ { partitions }) {
       refresh();
       announce(`Reset the offsets of ${plural(partitions.length, "partition")}.`);

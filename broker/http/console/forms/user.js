@@ -3,7 +3,7 @@ import { session } from "../lib/api.js";
 import { finish } from "../lib/change.js";
 import { h } from "../lib/dom.js";
 import { notice } from "../lib/widgets.js";
-import { field, input, SECRET } from "./fields.js";
+import { checkboxes, field, input, SECRET } from "./fields.js";
 
 const DEFAULT_ITERATIONS = 4096;
 
@@ -43,14 +43,20 @@ export function userForm(taken, user) {
 }
 
 /** @param {string} name @returns {import("../lib/change.js").Form} */
-export const deleteUserForm = (name) => ({
-  title: `Delete ${name}`,
-  verb: "Delete",
-  danger: true,
-  fields: () => [
-    h("p", {}, "The user can no longer log in. Open connections last until ", h("code", {}, "connections.max.reauth.ms"), ", and the user's ACLs and quotas stay."),
-    ownLoginNotice(name),
-  ],
-  change: () => ({ command: "user rm", operands: [name] }),
-  done: () => finish(`Deleted the user ${name}.`),
-});
+export function deleteUserForm(name) {
+  /** @type {Set<string>} */
+  const chosen = new Set();
+  return {
+    title: `Delete ${name}`,
+    verb: "Delete",
+    danger: true,
+    fields: () => [
+      h("p", {}, "The user can no longer log in. The user's ACLs and quotas stay."),
+      checkboxes("Open connections", chosen, [["disconnect", "Close them"]]),
+      !chosen.size && h("p.muted", {}, "Otherwise they last until ", h("code", {}, "connections.max.reauth.ms"), "."),
+      ownLoginNotice(name),
+    ],
+    change: () => ({ command: "user rm", operands: [name], options: { disconnect: chosen.size > 0 || undefined } }),
+    done: () => finish(`Deleted the user ${name}.`),
+  };
+}

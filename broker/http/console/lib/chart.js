@@ -9,9 +9,10 @@ export const WINDOW_MS = 300000;
 const MIN_WINDOW_MS = 30000;
 const GAP_MS = 15000; // lines break where samples are missing for longer
 
-/** A round number that is at least the value. @param {number} value */
-function ceiling(value) {
-  const unit = 10 ** Math.floor(Math.log10(value));
+/** A round number that is at least the value. @param {number} value @param {number} base of its units */
+function ceiling(value, base) {
+  const scale = base ** Math.floor(Math.log(value) / Math.log(base));
+  const unit = scale * 10 ** Math.floor(Math.log10(value / scale));
   return unit * ([1, 2, 3, 4, 6, 8].find((step) => step * unit >= value) ?? 10);
 }
 
@@ -29,7 +30,7 @@ function unbrokenRuns(samples, key) {
 }
 
 /** @param {string} title @param {Record<string, string>} series labels by key @param {(value: number) => string} format */
-export function chart(title, series, format) {
+export function chart(title, series, format, base = 1000) {
   const keys = Object.keys(series);
   /** From 0 to 1. @type {number | undefined} */
   let pointer;
@@ -44,7 +45,7 @@ export function chart(title, series, format) {
   return (/** @type {Sample[]} */ samples, /** @type {{from: number, to: number}[]} */ outages = []) => {
     const end = samples.at(-1)?.at ?? Date.now();
     const span = Math.max(MIN_WINDOW_MS, end - (samples[0]?.at ?? end));
-    const top = ceiling(Math.max(2, ...samples.flatMap((s) => keys.map((key) => s.values[key] * 1.1 || 0))));
+    const top = ceiling(Math.max(2, ...samples.flatMap((s) => keys.map((key) => s.values[key] * 1.1 || 0))), base);
     /** @param {number} at */
     const x = (at) => Math.max(0, Math.min(100, 100 - (end - at) / span * 100));
     const shown = samples.find((s) => x(s.at) >= (pointer ?? 1) * 100);

@@ -15,12 +15,18 @@ export const short = (value) => SHORT.format(value);
 /** @param {number} count @param {string} noun */
 export const plural = (count, noun) => `${number(count)} ${noun}${count === 1 ? "" : "s"}`;
 
-/** @param {number | undefined} value */
-export function bytes(value) {
-  if (value === undefined) return "–";
-  const power = Math.min(4, Math.floor(Math.log10(Math.max(1, rounded(value))) / 3));
-  return `${rounded(value / 1000 ** power)} ${["B", "kB", "MB", "GB", "TB"][power]}`;
+/** @param {number} value @param {number} base @param {string[]} units */
+function inUnits(value, base, units) {
+  let power = 0;
+  while (power < units.length - 1 && rounded(value / base ** power) >= 1000) power++;
+  return `${rounded(value / base ** power)} ${units[power]}`;
 }
+
+/** In powers of 1,024, as the admin command counts. @param {number | undefined} value */
+export const bytes = (value) => (value === undefined ? "–" : inUnits(value, 1024, ["B", "KiB", "MiB", "GiB", "TiB"]));
+
+/** For the limits of a search, which are given in MB. @param {number} value */
+export const decimalBytes = (value) => inUnits(value, 1000, ["B", "kB", "MB", "GB", "TB"]);
 
 /** @param {number | undefined} value */
 export const byteRate = (value) => (value === undefined ? "–" : `${bytes(value)}/s`);

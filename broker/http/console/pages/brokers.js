@@ -137,6 +137,7 @@ function threadLoad(node) {
 /** @param {ClusterNode} node */
 const summary = (node) => [
   !node.up && notice("bad", `This node cannot be reached (${node.error}).`),
+  node.up && "error" in node && notice("warn", `This node runs, but the node that serves this page cannot reach it (${node.error}).`),
   h("div.card.tiles.many", {}, facts({
     State: stateBadges(node),
     Roles: rolesText(node),

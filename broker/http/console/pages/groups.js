@@ -2,13 +2,42 @@
 import { get, poll } from "../lib/api.js";
 import { chart, WINDOW_MS } from "../lib/chart.js";
 import { h } from "../lib/dom.js";
-import { dateTime, number, short, sum } from "../lib/format.js";
+import { dateTime, duration, number, plural, short, sum } from "../lib/format.js";
 import { table } from "../lib/table.js";
-import { badge, empty, facts, link, loaded, noneVisible, notice } from "../lib/widgets.js";
+import { badge, empty, facts, href, link, loaded, noneVisible, notice } from "../lib/widgets.js";
 import { nodeName } from "./quorum.js";
 
 /** @param {string} state */
 const stateBadge = (state) => badge(state === "Stable" ? "good" : state === "Empty" ? "plain" : "warn", state);
+
+const STUCK_NOTICES_MAX = 5;
+
+/** @param {string} state @param {number} stuck partitions */
+const groupBadge = (state, stuck) => (stuck > 0
+  ? [badge("bad", "Stuck"), h("small.muted", { title: `${plural(stuck, "partition")} stuck` }, ` ${state}`)] : stateBadge(state));
+
+/** @param {number | null | undefined} ms */
+const ageText = (ms) => (typeof ms === "number" ? duration(ms) : "–");
+
+/** @param {GroupSummary} group */
+const ageOf = ({ topics }) => (topics.length === 0 || topics.some((t) => typeof t.lag_ms !== "number") ? null : Math.max(...topics.map((t) => t.lag_ms ?? 0)));
+
+/** @param {{topic: string, partition: number, unread_offset: number | null}} place @param {Child} text */
+const recordLink = ({ topic, partition, unread_offset: offset }, text) =>
+  h("a.name", { href: href("topics", { name: topic, partition: String(partition), record: String(offset) }) }, text);
+
+/** @param {StuckPartition} s @param {Child} prefix */
+const stuckText = (s, prefix = null) => h("p", {}, prefix,
+  `${s.topic}-${s.partition} has been stuck at offset ${s.unread_offset} for ${ageText(s.stuck_ms)}. `,
+  s.member_id === null ? "No member has it. " : ["Its member is ", h("bdi", {}, s.client_id || s.member_id), ` at ${s.host}. `],
+  recordLink(s, "Show the record"));
+
+/** The page's address may set another limit than the default. @param {URLSearchParams} params @returns {Record<string, string>} */
+const stuckParams = (params) => (params.has("stuck_after") ? { stuck_after: params.get("stuck_after") ?? "" } : {});
+
+/** @param {number | undefined} count */
+const unknownAges = (count) => Boolean(count) && notice("warn", `The age of ${plural(count ?? 0, "unread record")} or of its commit is not known, `
+  + "so a stuck partition may not be marked. A node may be busy, or run a release before 0.8.0.");
 
 /** @param {GroupSummary} group */
 const lagOf = ({ topics }) => (topics.length === 0 || topics.some((t) => t.lag === null) ? null : sum(topics.map((t) => t.lag ?? 0)));
@@ -24,10 +53,11 @@ const lagText = (lag, waiting = 0) => [number(lag), lag !== null && waiting > 0
 const GROUP_COLUMNS = [
   { title: "Group", value: (g) => g.group, cell: (g) => link("groups", g.group) },
   { title: "Type", value: (g) => g.type },
-  { title: "State", value: (g) => g.state, cell: (g) => stateBadge(g.state) },
+  { title: "State", value: (g) => (g.longest_stuck ? `Stuck ${g.state}` : g.state), cell: (g) => groupBadge(g.state, sum(g.topics.map((t) => t.stuck_partitions))) },
   { title: "Topics", value: (g) => g.topics.map((t) => t.topic).join(", ") || null },
   { title: "Coordinator", value: (g) => nodeName(g.coordinator_id) },
   { title: "Members", numeric: true, value: (g) => g.members },
+  { title: "Oldest unread", numeric: true, value: ageOf, cell: (g) => ageText(ageOf(g)) },
   { title: "Lag", numeric: true, value: lagOf, cell: (g) => lagText(lagOf(g), waitingOf(g)) },
 ];
 
@@ -38,6 +68,12 @@ const offsetColumns = (share) => [
   share ? { title: "Members", numeric: true, value: (o) => o.members } : { title: "Member", value: (o) => o.member_id },
   { title: share ? "Start" : "Committed", numeric: true, value: (o) => o.committed },
   { title: "Log end", numeric: true, value: (o) => o.log_end },
+  {
+    title: "Oldest unread",
+    numeric: true,
+    value: (o) => o.lag_ms,
+    cell: (o) => [o.stuck && [badge("bad", "Stuck"), " "], typeof o.unread_offset === "number" ? recordLink(o, ageText(o.lag_ms)) : ageText(o.lag_ms)],
+  },
   { title: "Lag", numeric: true, value: (o) => o.lag, cell: (o) => lagText(o.lag, o.waiting) },
 ];
 
@@ -67,11 +103,15 @@ function groupList(lag, title, columns, topic, showTotals) {
       ? noneVisible("groups", ["Start one with ", h("code", {}, `kvorum consume ${topic} --group NAME`)])
       : empty("The groups are unknown", "Their coordinators did not respond.")),
   });
-  return () => loaded(lag, ({ groups, complete }) => {
+  return () => loaded(lag, ({ groups, complete, unknown_ages: unknown }) => {
     /** @param {number} value */
     const total = (value) => number(complete ? value : null);
     const lags = groups.flatMap((g) => g.topics.map((t) => t.lag));
+    // A group without members has usually been stopped on purpose.
+    const stuck = groups.filter((g) => g.members > 0).flatMap(({ group, longest_stuck: s }) => (s ? [{ group, s }] : []));
     return [
+      stuck.length > 0 && notice("bad", stuck.slice(0, STUCK_NOTICES_MAX).map(({ group, s }) => stuckText(s, [link("groups", group), ": "]))),
+      complete && unknownAges(unknown),
       !complete && notice("warn", "Some groups or offsets could not be read, so this list is incomplete."),
       showTotals({
         Groups: total(groups.length),
@@ -86,8 +126,8 @@ function groupList(lag, title, columns, topic, showTotals) {
 }
 
 /** @type {Page} */
-export const groupsPage = (signal) =>
-  groupList(poll(signal, () => get("lag")), "All groups", GROUP_COLUMNS, "TOPIC", (totals) => h("div.card.tiles", {}, facts(totals)));
+export const groupsPage = (signal, params) =>
+  groupList(poll(signal, () => get("lag", stuckParams(params))), "All groups", GROUP_COLUMNS, "TOPIC", (totals) => h("div.card.tiles", {}, facts(totals)));
 
 /** The groups that read one topic, and their lag in it. @type {Page} */
 export function consumersTab(signal, params) {
@@ -99,13 +139,18 @@ export function consumersTab(signal, params) {
 /** @param {Group} group */
 const totalLag = (group) => (group.total_lag_known ? group.total_lag : null);
 
+/** The longest first. @param {Group} group @returns {StuckPartition[]} */
+const stuckPartitions = ({ partitions, members }) => partitions.filter((p) => p.stuck)
+  .map((p) => ({ client_id: null, host: null, ...members.find((m) => m.member_id === p.member_id), ...p }))
+  .sort((a, b) => (b.stuck_ms ?? 0) - (a.stuck_ms ?? 0));
+
 /** @type {Page} */
 export function groupPage(signal, params) {
   /** @type {import("../lib/chart.js").Sample[]} */
   let samples = [];
   const group = poll(signal, async () => {
     /** @type {{groups: Group[]}} */
-    const { groups: [found] } = await get("group", { name: params.get("name") ?? "" });
+    const { groups: [found] } = await get("group", { name: params.get("name") ?? "", ...stuckParams(params) });
     const at = Date.now();
     samples = [...samples.filter((s) => at - s.at <= WINDOW_MS), { at, values: { lag: totalLag(found) ?? NaN } }];
     return found;
@@ -116,10 +161,13 @@ export function groupPage(signal, params) {
   const members = table("Members", MEMBER_COLUMNS, { none: () => empty("No consumer is connected") });
   const tasks = table("Tasks", TASK_COLUMNS, { none: () => empty("No instance is running") });
   return () => loaded(group, (g) => [
+    g.stuck_partitions > 0 && notice("bad", stuckPartitions(g).slice(0, STUCK_NOTICES_MAX).map((s) => stuckText(s))),
+    unknownAges(g.unknown_ages),
     h("div.card.tiles", {}, facts({
       Type: g.type,
-      State: stateBadge(g.state),
+      State: groupBadge(g.state, g.stuck_partitions),
       "Total lag": lagText(totalLag(g), g.total_waiting),
+      "Oldest unread": ageText(g.lag_ms),
       Members: number(g.members.length),
       Assignor: g.protocol || "–",
       Coordinator: nodeName(g.coordinator_id),

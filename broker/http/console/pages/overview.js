@@ -36,11 +36,14 @@ const health = (o) => h(`section.card.health.${VERDICT_TONES[o.verdict]}`, { "ar
     Leaderless: partitionCount(o, o.partitions.leaderless),
   }));
 
+/** @param {IndirectNode} node */
+const reachText = (node) => (node.error === undefined ? "controller only" : `not reachable from this node (${node.error})`);
+
 /** @param {ClusterNode} node */
 function nodeCard(node) {
   const catchingUp = node.state === "running" && node.in_isr < node.assigned;
-  const tone = !node.up ? "bad" : node.state !== "running" || catchingUp ? "warn" : "good";
-  const detail = node.responded ? `version ${node.version}` : node.up ? "controller only" : node.error;
+  const tone = !node.up ? "bad" : node.state !== "running" || catchingUp || "error" in node ? "warn" : "good";
+  const detail = node.responded ? `version ${node.version}` : node.up ? reachText(node) : node.error;
   return h(`section.card.node.${tone}`, { "aria-label": `Node ${node.node_id}` },
     h("header", {},
       h("h2", {}, h("a.name", { href: href("brokers", { name: String(node.node_id) }) }, `Node ${node.node_id}`)),
@@ -63,7 +66,7 @@ export function overviewPage() {
   const views = viewsTable();
   const events = eventTable("Events");
   const charts = [
-    chart("Throughput", { bytesIn: "Produced", bytesOut: "Consumed" }, byteRate),
+    chart("Throughput", { bytesIn: "Produced", bytesOut: "Consumed" }, byteRate, 1024),
     chart("Records and requests", { records: "Records", requests: "Requests" }, (value) => `${short(value)}/s`),
     chart("Produce latency", { p50: "Median", p99: "p99", sync: "Disk sync p99" }, millis),
   ];

@@ -2,7 +2,7 @@
 // search runs only while this page asks for the next slice.
 import { get, HttpError } from "../lib/api.js";
 import { h, redraw } from "../lib/dom.js";
-import { bytes, capital, number, plural } from "../lib/format.js";
+import { capital, decimalBytes, number, plural } from "../lib/format.js";
 import { card, empty, loaded, notice } from "../lib/widgets.js";
 import { errorNotice } from "./record.js";
 
@@ -88,7 +88,7 @@ export class Search {
       failures = slice instanceof Error || (slice.searched_offsets === 0 && this.obstacles.length > 0) ? failures + 1 : 0;
       if (this.finished) this.stop(this.skipped.length > 0 ? "Finished, with records left out" : "Finished");
       else if (this.matches >= bound.matches) this.stop(`Paused after ${MATCHES_PER_RUN} matches`);
-      else if (this.bytes >= bound.bytes) this.stop(`Paused after ${bytes(this.bytesPerRun)}`);
+      else if (this.bytes >= bound.bytes) this.stop(`Paused after ${decimalBytes(this.bytesPerRun)}`);
       else if (failures === RETRIES_MAX || this.isRefused()) this.stop("Paused by an error");
       redraw();
       if (failures > 0) await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
@@ -104,7 +104,7 @@ export class Search {
     return h("section.card.search-status", { "aria-label": "Search progress" },
       h("div", {},
         h("strong", { role: "status" }, this.run ? "Searching…" : this.pause),
-        h("span.muted", {}, `${percent} % · ${plural(this.offsets, "offset")} · ${bytes(this.bytes)}`)),
+        h("span.muted", {}, `${percent} % · ${plural(this.offsets, "offset")} · ${decimalBytes(this.bytes)}`)),
       h("progress", { max: 100, value: percent, "aria-label": "Searched" }),
       !this.finished && h("button.button", { onclick: () => (this.run ? this.stop("Stopped") : this.resume()) }, this.run ? "Stop" : "Continue"));
   }

@@ -15,7 +15,9 @@ export function failoversOf({ failovers, node_list: nodes, events }) {
     if (failovers.find((f) => f.node_id === node_id)?.returned_ms === null) return [];
     const own = events.filter((event) => event.node_id === node_id);
     const since = own.slice(own.findLastIndex((event) => event.kind === "peer_back") + 1);
-    const lost = since.find((event) => event.kind === "link_lost");
+    // A link that closes after a silence has only timed out.
+    const silent_ms = node.seen_age_ms - 2000;
+    const lost = since.find((event) => event.kind === "link_lost" && event.age_ms >= silent_ms);
     const dead = since.find((event) => event.kind === "peer_dead");
     const age_ms = lost?.age_ms ?? node.seen_age_ms;
     return [{

@@ -1,0 +1,309 @@
+/* The lag in time: asks the leaders for the oldest unread record at each committed offset. */
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "broker/admin/report/group.h"
+#include "proto/cluster/levels.h"
+#include "proto/cluster/unread.pb-c.h"
+
+enum {
+    TIME_MS_MIN = 1500,   /* even if a dead leader has used up the caller's time */
+    REQUEST_ITEMS = 50000 /* far below the size limit of a request */
+};
+
+/* One committed offset in one partition, which the rows of several groups may share. */
+struct lookup {
+    struct item *items;
+    size_t count;
+    int32_t leader;
+    int64_t changed_ms; /* the earliest of its rows */
+};
+
+struct item {
+    const struct cli_group *group;
+    struct cli_group_row *row;
+};
+
+static int64_t stuck_after_ms(const struct cli_args *args)
+{
+    return args->stuck_after_ms > 0 ? args->stuck_after_ms : CLI_STUCK_AFTER_MS;
+}
+
+static bool has_due_lag(const struct cli_group_row *row)
+{
+    return cli_group_lag(row) > cli_group_waiting(row);
+}
+
+/* ---- choosing the lookups ---- */
+
+/* An idle partition is looked up too, so that its leader knows when the next record arrives,
+ * whatever timestamp that has. */
+static bool needs_lookup(const struct cli_group_row *row, int64_t idle_before_ms)
+{
+    return row->committed >= 0 && row->log_end >= row->committed &&
+           (has_due_lag(row) || (row->changed_ms > 0 && row->changed_ms < idle_before_ms));
+}
+
+static int by_offset(const void *a, const void *b)
+{
+    const struct cli_group_row *x = ((const struct item *)a)->row;
+    const struct cli_group_row *y = ((const struct item *)b)->row;
+    int r = cli_partition_compare(x->topic, x->partition, y->topic, y->partition);
+    return r != 0 ? r : (x->committed > y->committed) - (x->committed < y->committed);
+}
+
+static struct item *list_items(const struct cli_args *args, struct cli_group *groups,
+                               size_t groups_count, size_t *ret_count)
+{
+    int64_t idle_before_ms = cli_wall_ms() - stuck_after_ms(args) / 2;
+    size_t total = 0;
+    for (size_t i = 0; i < groups_count; i++)
+        total += groups[i].count;
+    struct item *items = kb_new_array(struct item, total);
+    *ret_count = 0;
+    for (size_t i = 0; i < groups_count; i++) {
+        for (size_t k = 0; k < groups[i].count; k++) {
+            struct cli_group_row *row = &groups[i].rows[k];
+            if (cli_group_lag(row) >= 0 && !has_due_lag(row))
+                row->lag_ms = row->stuck_ms = 0;
+            if (needs_lookup(row, idle_before_ms))
+                items[(*ret_count)++] = (struct item){&groups[i], row};
+        }
+    }
+    qsort(items, *ret_count, sizeof(*items), by_offset);
+    return items;
+}
+
+/* Within a leader, the offsets that may be stuck come first. */
+static int by_leader_and_urgency(const void *a, const void *b)
+{
+    const struct lookup *x = a;
+    const struct lookup *y = b;
+    int r = (x->leader > y->leader) - (x->leader < y->leader);
+    if (r == 0)
+        r = has_due_lag(y->items->row) - has_due_lag(x->items->row);
+    return r != 0 ? r : (x->changed_ms > y->changed_ms) - (x->changed_ms < y->changed_ms);
+}
+
+static struct lookup *list_lookups(const struct cli_client *c, struct item *items, size_t count,
+                                   size_t *ret_count)
+{
+    struct lookup *lookups = kb_new_array(struct lookup, count);
+    const struct kw_metadata_response_topic *topic = NULL;
+    struct lookup *l = NULL;
+    *ret_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct cli_group_row *row = items[i].row;
+        if (topic == NULL || !kw_str_equal(topic->name, row->topic))
+            topic = cli_client_topic(c, row->topic);
+        const struct kw_metadata_response_partition *p = cli_client_partition(topic,
+                                                                              row->partition);
+        if (p == NULL || p->leader_id < 0)
+            continue;
+        if (l == NULL || by_offset(l->items, &items[i]) != 0) {
+            l = &lookups[(*ret_count)++];
+            *l = (struct lookup){
+                .items = &items[i], .leader = p->leader_id, .changed_ms = INT64_MAX};
+        }
+        l->count++;
+        l->changed_ms = MIN(l->changed_ms, row->changed_ms > 0 ? row->changed_ms : INT64_MAX);
+    }
+    qsort(lookups, *ret_count, sizeof(*lookups), by_leader_and_urgency);
+    return lookups;
+}
+
+/* ---- requests ---- */
+
+/* Consecutive lookups for one leader. */
+struct batch {
+    struct lookup *lookups;
+    size_t count;
+};
+
+static struct batch *list_batches(struct lookup *lookups, size_t count, size_t *ret_count)
+{
+    struct batch *batches = kb_new_array(struct batch, count);
+    size_t used = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (i == 0 || lookups[i].leader != lookups[i - 1].leader ||
+            batches[used - 1].count == REQUEST_ITEMS)
+            batches[used++].lookups = &lookups[i];
+        batches[used - 1].count++;
+    }
+    *ret_count = used;
+    return batches;
+}
+
+/* The highest kvorum.version that the broker supports; 0 for Apache Kafka. */
+static int32_t supported_level(const struct kw_api_versions_response *got)
+{
+    for (int32_t i = 0; i < got->supported_features_count; i++) {
+        if (kw_str_is(got->supported_features[i].name, "kvorum.version"))
+            return got->supported_features[i].max_version;
+    }
+    return 0;
+}
+
+/* Keeps the batches whose leader knows the request; any other would close the connection. */
+static size_t keep_supported(struct cli_client *c, struct kb_arena *arena, struct batch *batches,
+                             size_t count, struct cli_ages *ret)
+{
+    struct cli_request *calls = kb_new_array(struct cli_request, count);
+    struct kw_api_versions_request request;
+    size_t kept = 0;
+    kw_api_versions_request_init(&request);
+    request.client_software_name = KW_STR("kvorum");
+    request.client_software_version = KW_STR("1");
+    for (size_t i = 0; i < count; i++)
+        calls[i] = (struct cli_request){.node_id = batches[i].lookups->leader,
+                                        .api_key = KW_API_API_VERSIONS,
+                                        .version_cap = 3,
+                                        .request = &request};
+    (void)cli_client_call(c, arena, calls, count);
+    for (size_t i = 0; i < count; i++) {
+        int32_t level = calls[i].result == 0 ? supported_level(calls[i].response) : 0;
+        if (level >= KC_LEVEL_UNREAD_RECORDS)
+            batches[kept++] = batches[i];
+        else if (level > 0)
+            ret->old_node = calls[i].node_id;
+        else if (calls[i].result == 0)
+            ret->unsupported = true;
+    }
+    (void)kb_free(calls);
+    return kept;
+}
+
+/* In the arena; NULL if that is full. */
+static ProtobufCMessage *make_request(struct kb_arena *arena, const struct batch *b)
+{
+    Kvorum__UnreadRequest *q = kb_arena_new(arena, Kvorum__UnreadRequest);
+    if (q == NULL)
+        return NULL;
+    kvorum__unread_request__init(q);
+    q->topics = kb_arena_calloc(arena, b->count, sizeof(void *));
+    q->topic_indexes = kb_arena_new_array(arena, uint32_t, b->count);
+    q->partitions = kb_arena_new_array(arena, int32_t, b->count);
+    q->offsets = kb_arena_new_array(arena, int64_t, b->count);
+    q->n_topic_indexes = q->n_partitions = q->n_offsets = b->count;
+    json_t *indexes = json_object();
+    for (size_t i = 0; !arena->failed && i < b->count; i++) {
+        const struct cli_group_row *row = b->lookups[i].items->row;
+        const json_t *known = json_object_getn(indexes, row->topic.data, (size_t)row->topic.size);
+        q->topic_indexes[i] = (uint32_t)(known != NULL ? (size_t)json_integer_value(known)
+                                                       : q->n_topics);
+        q->partitions[i] = row->partition;
+        q->offsets[i] = row->committed;
+        if (known != NULL)
+            continue;
+        (void)json_object_setn_new_nocheck(indexes, row->topic.data, (size_t)row->topic.size,
+                                           json_integer(q->topic_indexes[i]));
+        q->topics[q->n_topics++] = kb_arena_strndup(arena, row->topic.data,
+                                                    (size_t)row->topic.size);
+    }
+    json_decref(indexes);
+    return arena->failed ? NULL : &q->base;
+}
+
+/* ---- results ---- */
+
+int64_t cli_group_stuck_ms(const struct cli_group *g, const struct cli_group_row *row,
+                           int64_t wait_ms, int64_t now_ms, int64_t after_ms)
+{
+    /* A stable group has given every partition that it still reads to a member. */
+    bool is_left = row->members == 0 && g->about != NULL &&
+                   kw_str_is(g->about->group_state, "Stable");
+    if (wait_ms < after_ms || is_left || row->is_share)
+        return 0;
+    if (row->changed_ms <= 0)
+        return -1;
+    int64_t stuck_ms = now_ms > row->changed_ms ? MIN(wait_ms, now_ms - row->changed_ms) : 0;
+    return stuck_ms >= after_ms ? stuck_ms : 0;
+}
+
+static void take_response(const struct cli_args *args, const struct batch *b,
+                          const Kvorum__UnreadResponse *got)
+{
+    if (got->n_offsets != b->count || got->n_ages_ms != b->count || got->n_waits_ms != b->count)
+        return;
+    for (size_t i = 0; i < b->count; i++) {
+        for (size_t k = 0; got->ages_ms[i] >= 0 && k < b->lookups[i].count; k++) {
+            const struct item *item = &b->lookups[i].items[k];
+            if (!has_due_lag(item->row))
+                continue;
+            item->row->lag_ms = got->ages_ms[i];
+            item->row->unread_offset = got->offsets[i];
+            item->row->stuck_ms = cli_group_stuck_ms(item->group, item->row, got->waits_ms[i],
+                                                     got->wall_ms, stuck_after_ms(args));
+        }
+    }
+}
+
+static void ask(struct cli_client *c, struct kb_arena *arena, const struct batch *batches,
+                size_t count)
+{
+    struct cli_request *calls = kb_new_array(struct cli_request, count);
+    for (size_t i = 0; i < count; i++)
+        calls[i] = (struct cli_request){.node_id = batches[i].lookups->leader,
+                                        .message = make_request(arena, &batches[i])};
+    if (!arena->failed)
+        (void)cli_client_call(c, arena, calls, count);
+    for (size_t i = 0; i < count; i++) {
+        if (calls[i].response != NULL)
+            take_response(c->args, &batches[i], calls[i].response);
+    }
+    (void)kb_free(calls);
+}
+
+struct cli_ages cli_groups_ages(struct cli_client *c, struct kb_arena *arena,
+                                struct cli_group *groups, size_t groups_count)
+{
+    struct cli_ages ages = {.old_node = -1};
+    size_t items_count = 0, lookups_count = 0, count = 0;
+    struct item *items = list_items(c->args, groups, groups_count, &items_count);
+    struct lookup *lookups = list_lookups(c, items, items_count, &lookups_count);
+    struct batch *batches = list_batches(lookups, lookups_count, &count);
+    c->deadline_ms = MAX(c->deadline_ms, cli_now_ms() + TIME_MS_MIN);
+    ask(c, arena, batches, keep_supported(c, arena, batches, count, &ages));
+    for (size_t i = 0; i < items_count; i++) {
+        const struct cli_group_row *row = items[i].row;
+        bool lacks_commit_time = row->lag_ms >= 0 && row->stuck_ms < 0;
+        ages.unknown += row->lag_ms < 0 || lacks_commit_time;
+        if (lacks_commit_time)
+            ages.old_node = items[i].group->coordinator;
+    }
+    (void)kb_free(batches);
+    (void)kb_free(lookups);
+    (void)kb_free(items);
+    return ages;
+}
+
+/* ---- summaries ---- */
+
+struct cli_lag_time cli_group_lag_time(const struct cli_group *g, size_t from_row, size_t to_row)
+{
+    struct cli_lag_time t = {.lag_ms = -1};
+    bool known = true;
+    for (size_t i = from_row; i < to_row; i++) {
+        const struct cli_group_row *row = &g->rows[i];
+        known &= !row->failed && (row->committed < 0 || row->lag_ms >= 0);
+        t.lag_ms = MAX(t.lag_ms, row->lag_ms);
+        t.stuck += row->stuck_ms > 0;
+        if (row->stuck_ms > (t.longest != NULL ? t.longest->stuck_ms : 0))
+            t.longest = row;
+    }
+    t.lag_ms = known ? t.lag_ms : -1;
+    return t;
+}
+
+json_t *cli_group_stuck_json(const struct cli_group_row *row)
+{
+    if (row == NULL)
+        return json_null();
+    const struct kw_describe_groups_response_member *m = row->member;
+    return json_pack("{s:o, s:i, s:I, s:I, s:o, s:o, s:o}", "topic", cli_str_json(row->topic),
+                     "partition", row->partition, "unread_offset", (json_int_t)row->unread_offset,
+                     "stuck_ms", (json_int_t)row->stuck_ms, "member_id",
+                     m != NULL ? cli_str_json(m->member_id) : json_null(), "client_id",
+                     m != NULL ? cli_str_json(m->client_id) : json_null(), "host",
+                     m != NULL ? cli_str_json(cli_member_address(m)) : json_null());
+}

@@ -1,0 +1,169 @@
+#include "broker/cli/setup/ca.h"
+
+#include <openssl/x509v3.h>
+
+#include "broker/tls/certificate.h"
+#include "broker/tls/chain.h"
+#include "proto/base/assert.h"
+
+void setup_certificates_add(STACK_OF(X509) * *list, X509 *certificate)
+{
+    if (*list == NULL)
+        *list = sk_X509_new_null();
+    int added = X509_add_cert(*list, certificate, X509_ADD_FLAG_UP_REF | X509_ADD_FLAG_NO_DUP);
+    KB_ASSERT(added == 1);
+}
+
+void setup_ca_create(struct setup_ca *ca)
+{
+    ca->signer = tls_authority_new(SETUP_CA_DAYS);
+    setup_certificates_add(&ca->trusted, ca->signer.certificate);
+}
+
+/* Adds the file's certificates to the list. */
+static bool read_store(const char *dir, const char *name, struct tls_store *store,
+                       STACK_OF(X509) * *list)
+{
+    struct kb_buf file = {0};
+    char *path = kb_asprintf("%s/%s", dir, name);
+    const char *why = tls_read_file(path, &file);
+    if (why == NULL)
+        why = tls_store_add(store, kb_view_of(file.data, file.size));
+    if (why == NULL && store->wants_key && store->keys_count == 0)
+        why = "it holds no private key";
+    if (why == NULL && !store->wants_key && sk_X509_num(store->unmarked) <= 0)
+        why = "it holds no certificate in PEM";
+    if (why != NULL)
+        cli_error("cannot load %s: %s", path, why);
+    for (int i = 0; i < sk_X509_num(store->unmarked); i++)
+        setup_certificates_add(list, sk_X509_value(store->unmarked, i));
+    tls_wipe(&file);
+    (void)kb_free(path);
+    return why == NULL;
+}
+
+bool setup_ca_load_trust(struct setup_ca *ca, const char *dir)
+{
+    struct tls_store store = {0};
+    bool ok = read_store(dir, "ca.pem", &store, &ca->trusted);
+    tls_store_release(&store);
+    return ok;
+}
+
+static bool find_signer(struct setup_ca *ca, EVP_PKEY *key, const char *dir)
+{
+    for (int i = 0; i < sk_X509_num(ca->trusted); i++) {
+        X509 *entry = sk_X509_value(ca->trusted, i);
+        if (X509_check_private_key(entry, key) != 1 || X509_check_ca(entry) == 0)
+            continue;
+        (void)X509_up_ref(entry);
+        (void)EVP_PKEY_up_ref(key);
+        ca->signer = (struct tls_identity){key, entry};
+        if (!tls_has_signed(entry, entry)) /* an intermediate CA of the operator's own */
+            setup_certificates_add(&ca->chain, entry);
+        return true;
+    }
+    cli_error("%s/ca.pem has no CA certificate for the key in %s/ca.key", dir, dir);
+    return false;
+}
+
+bool setup_ca_load(struct setup_ca *ca, const char *dir)
+{
+    struct tls_store store = {.wants_key = true};
+    bool ok = setup_ca_load_trust(ca, dir) && read_store(dir, "ca.key", &store, &ca->chain) &&
+              find_signer(ca, store.keys[0].key, dir);
+    tls_store_release(&store);
+    return ok;
+}
+
+bool setup_ca_can_issue(const struct setup_ca *ca, const char *dir)
+{
+    if (tls_is_current(ca->signer.certificate))
+        return true;
+    cli_error("the CA is not valid now. Check this machine's clock, or replace the CA: %s",
+              KW_COMMAND("kvorum cert renew --new-ca --dir %s", dir));
+    return false;
+}
+
+void setup_ca_release(struct setup_ca *ca)
+{
+    tls_identity_release(&ca->signer);
+    sk_X509_pop_free(ca->trusted, X509_free);
+    sk_X509_pop_free(ca->chain, X509_free);
+    *ca = (struct setup_ca){0};
+}
+
+bool setup_ca_is_previous(const struct setup_ca *ca, X509 *entry)
+{
+    if (ca->signer.key == NULL || X509_cmp(entry, ca->signer.certificate) == 0)
+        return false;
+    char *subject = tls_certificate_subject(entry);
+    bool previous = strncmp(subject, "CN=" TLS_CA_NAME, strlen("CN=" TLS_CA_NAME)) == 0;
+    (void)kb_free(subject);
+    for (int i = 0; !previous && i < sk_X509_num(ca->chain); i++) {
+        X509 *cross = sk_X509_value(ca->chain, i);
+        previous = X509_cmp(cross, ca->signer.certificate) != 0 && tls_has_signed(entry, cross);
+    }
+    return previous;
+}
+
+bool setup_ca_has_previous(const struct setup_ca *ca)
+{
+    for (int i = 0; i < sk_X509_num(ca->trusted); i++) {
+        if (setup_ca_is_previous(ca, sk_X509_value(ca->trusted, i)))
+            return true;
+    }
+    return false;
+}
+
+static void format_all(const STACK_OF(X509) * list, struct kb_buf *to)
+{
+    for (int i = 0; i < sk_X509_num(list); i++)
+        tls_certificate_append_pem(sk_X509_value(list, i), to);
+}
+
+void setup_ca_format_key(const struct setup_ca *ca, struct kb_buf *to)
+{
+    tls_key_append_pem(ca->signer.key, to);
+    format_all(ca->chain, to);
+}
+
+void setup_ca_format_trust(const struct setup_ca *ca, struct kb_buf *to)
+{
+    format_all(ca->trusted, to);
+}
+
+void setup_ca_format_property(const struct setup_ca *ca, struct kb_buf *to)
+{
+    kb_buf_append_str(to, SETUP_TRUST_KEY "=");
+    size_t start = to->size;
+    format_all(ca->trusted, to);
+    for (size_t i = start; i < to->size; i++)
+        to->data[i] = to->data[i] == '\n' ? ' ' : to->data[i];
+    to->size--;
+}
+
+void setup_ca_issue(const struct setup_ca *ca, const struct tls_request *request, struct kb_buf *to)
+{
+    struct tls_identity issued = tls_authority_issue(&ca->signer, request);
+    tls_key_append_pem(issued.key, to);
+    tls_certificate_append_pem(issued.certificate, to);
+    format_all(ca->chain, to);
+    tls_identity_release(&issued);
+}
+
+void setup_ca_issue_node(const struct setup_ca *ca, const struct setup_cluster *s, size_t index,
+                         int days, unsigned flags, struct setup_output *o)
+{
+    size_t count = 1 + json_array_size(s->alt_names);
+    const char **hosts = kb_new_array(const char *, count);
+    char *name = kb_asprintf("kvorum-%zu", index + 1);
+    hosts[0] = setup_host(s, index);
+    for (size_t i = 1; i < count; i++)
+        hosts[i] = json_string_value(json_array_get(s->alt_names, i - 1));
+    setup_ca_issue(ca, &(struct tls_request){name, (int32_t)index + 1, hosts, count, days},
+                   setup_output_add(o, flags | SETUP_SECRET, "hosts/%s/node.pem",
+                                    setup_folder_of(s, index).text));
+    (void)kb_free(name);
+    (void)kb_free((void *)hosts);
+}

@@ -1,0 +1,52 @@
+#ifndef CLI_SETUP_CLUSTER_H
+#define CLI_SETUP_CLUSTER_H
+
+/* What `kvorum init` was told. It keeps that in cluster.properties, for the later commands.
+ * Functions that return a bool print why it is false. */
+
+#include "broker/admin/util/util.h"
+
+#define SETUP_CLUSTER_FILE "cluster.properties"
+enum { SETUP_CLIENT_PORT = 9092, SETUP_CONTROLLER_PORT = 9093, SETUP_HTTP_PORT = 8080 };
+
+/* Owns everything. Zero-initialise, and release also after a failure. */
+struct setup_cluster {
+    char *dir;
+    json_t *hosts;     /* strings; node 1 comes first */
+    json_t *alt_names; /* strings, which every node's certificate has too */
+    int64_t voters;    /* the first hosts */
+    bool secrets_only;
+    char *image;
+    char *bucket, *region; /* may be NULL */
+};
+/* Sets the directory from --dir, and empty lists. */
+void setup_cluster_init(struct setup_cluster *s, const struct cli_args *args);
+/* Reads the file into an initialized struct. */
+bool setup_cluster_load(struct setup_cluster *s);
+void setup_cluster_format(const struct setup_cluster *s, struct kb_buf *to);
+void setup_cluster_release(struct setup_cluster *s);
+
+/* Appends the names and addresses of a list with commas, in their normal form. A repeated one is an
+ * error if unique is set, and otherwise skipped. */
+bool setup_names_add(json_t *names, const char *list, bool unique);
+
+static inline size_t setup_hosts_count(const struct setup_cluster *s)
+{
+    return json_array_size(s->hosts);
+}
+static inline const char *setup_host(const struct setup_cluster *s, size_t index)
+{
+    return json_string_value(json_array_get(s->hosts, index));
+}
+/* The name of a host's folder in hosts/. */
+struct setup_folder {
+    char text[256];
+};
+struct setup_folder setup_folder_of(const struct setup_cluster *s, size_t index);
+/* A new path of a file in that folder. */
+char *setup_host_path(const struct setup_cluster *s, size_t index, const char *name);
+/* The operator deletes the folder of a host that has left the cluster. */
+bool setup_has_folder(const struct setup_cluster *s, size_t index);
+bool setup_has_any_folder(const struct setup_cluster *s);
+
+#endif

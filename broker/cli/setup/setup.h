@@ -1,0 +1,15 @@
+#ifndef CLI_SETUP_H
+#define CLI_SETUP_H
+
+/* The commands that set up a secured cluster. Each prints its errors and returns the exit code. */
+
+#include "broker/admin/client/client.h"
+
+int cli_init(const struct cli_args *args);
+int cli_install(const struct cli_args *args);
+int cli_cert_check(const struct cli_args *args);
+int cli_cert_renew(const struct cli_args *args);
+int cli_cert_issue(const struct cli_args *args);
+int cli_doctor(struct cli_client *c, struct kb_arena *arena);
+
+#endif
