@@ -32,20 +32,25 @@ static void doom_release(struct log_work *work)
     free(d);
 }
 
-static int doom_run(struct kb_job *job, struct kb_fs *fs)
+static int unlink_renamed(struct kb_fs *fs, const char *dir, int64_t base_offset, bool with_log)
 {
-    struct doom_job *d = (struct doom_job *)LOG_JOB_OF(job);
     int r = 0;
-    if (d->token != 0)
-        return log_compact_discard(fs, d->dir, d->base_offset, d->token);
-    for (size_t i = 0; i < CLEAN_SUFFIX_COUNT && (r == 0 || r == -KB_ENOENT); i++) {
-        char *plain = log_segment_path(d->dir, d->base_offset, clean_suffixes[i]);
+    for (size_t i = with_log ? 0 : 1; i < CLEAN_SUFFIX_COUNT && (r == 0 || r == -KB_ENOENT); i++) {
+        char *plain = log_segment_path(dir, base_offset, clean_suffixes[i]);
         char *path = kb_asprintf("%s.deleted", plain);
         r = kb_fs_unlink(fs, path);
         free(path);
         free(plain);
     }
     return r;
+}
+
+static int doom_run(struct kb_job *job, struct kb_fs *fs)
+{
+    struct doom_job *d = (struct doom_job *)LOG_JOB_OF(job);
+    if (d->token != 0)
+        return log_compact_discard(fs, d->dir, d->base_offset, d->token);
+    return unlink_renamed(fs, d->dir, d->base_offset, true);
 }
 
 static void doom_finish(struct log *log, struct log_job *j, int result)
@@ -121,8 +126,9 @@ static void clean_release(struct log_work *work)
     free(c);
 }
 
-/* A roll saves no snapshot while producer state is incomplete, and now nothing below new_base can
- * be replayed. This one lacks the aborted transactions of the old segments, so it follows them. */
+/* A roll saves no snapshot while producer state is incomplete or the disk is full, and now nothing
+ * below new_base can be replayed. This one lacks the aborted transactions of the old segments, so
+ * it follows them. */
 static int save_missing_snapshot(struct kb_fs *fs, const struct clean_job *c)
 {
     struct kb_fs_stat st = {0};
@@ -131,9 +137,16 @@ static int save_missing_snapshot(struct kb_fs *fs, const struct clean_job *c)
     char *path = log_segment_path(c->dir, c->new_base, ".snapshot");
     int r = kb_fs_stat(fs, path, &st);
     free(path);
-    if (r == 0 && st.type != KB_FS_FILE)
-        r = log_snapshot_save(fs, c->dir, c->new_base,
-                              kb_view_of(c->producers.data, c->producers.size));
+    if (r < 0 || st.type == KB_FS_FILE)
+        return r;
+    struct kb_view bytes = kb_view_of(c->producers.data, c->producers.size);
+    r = log_snapshot_save(fs, c->dir, c->new_base, bytes);
+    if (r != -KB_ENOSPC)
+        return r;
+    /* Renaming has freed nothing. Readers still hold the segments, but not their other files. */
+    for (size_t i = 0; i < c->count; i++)
+        (void)unlink_renamed(fs, c->dir, c->bases[i], false);
+    r = log_snapshot_save(fs, c->dir, c->new_base, bytes);
     return r == -KB_ENOSPC ? 0 : r;
 }
 
