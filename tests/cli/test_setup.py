@@ -157,6 +157,36 @@ def test_the_remedy_for_the_folder_of_another_host_works(run, tmp_path):
     assert "as node 1" in run("install prod/hosts/a --to etc")
 
 
+@pytest.mark.parametrize("fault", ["expired", "no CA"])
+def test_install_knows_the_host_when_its_certificates_do_not_work(run, tmp_path, fault):
+    run("init a b c --dir prod")
+    run("init s t u --dir stage")
+    run("install prod/hosts/a --to etc")
+    if fault == "expired":
+        ca = Authority.load(tmp_path, tmp_path / "prod/ca.key", tmp_path / "prod/ca.pem")
+        (tmp_path / "etc/node.pem").write_bytes(ca.issue("CN=a", ["a", "kvorum:node:1"], days=-1).pem.read_bytes())
+    else:
+        (tmp_path / "etc/ca.pem").unlink()
+    before = contents(tmp_path / "etc")
+    for folder in "prod/hosts/b", "stage/hosts/s":
+        assert "another node" in run(f"install {folder} --to etc", 1)
+    assert contents(tmp_path / "etc") == before
+    run("install prod/hosts/a --to etc")
+
+
+def test_install_keeps_earlier_copies_and_an_equal_link(run, tmp_path):
+    run("init a --dir prod")
+    etc, settings = tmp_path / "etc", tmp_path / "prod/hosts/a/server.properties"
+    etc.mkdir()
+    (etc / "server.properties").symlink_to(settings)
+    for text in "first", "second":
+        (etc / "node.pem").write_text(text)
+        printed = run("install prod/hosts/a --to etc")
+    assert "now node.pem.old.2." in printed
+    assert [(etc / name).read_text() for name in ("node.pem.old", "node.pem.old.2")] == ["first", "second"]
+    assert (etc / "server.properties").readlink() == settings
+
+
 @pytest.mark.parametrize(("bucket", "warns"), [("/home/me/backups", True), ("/tmp", True), ("/homework", False)])
 def test_init_warns_of_a_bucket_that_the_service_cannot_use(run, bucket, warns):
     assert ("only with Compose" in run(f"init a --dir prod --bucket {bucket}")) == warns

@@ -50,12 +50,37 @@ static int on_setting(void *arg, const char *key, const char *value, unsigned li
     return 0;
 }
 
-static bool read_identity(const char *dir, struct identity *id)
+static bool read_identity(const char *dir, const char *name, struct identity *id)
 {
-    char *path = kb_asprintf("%s/" SETTINGS, dir);
+    char *path = kb_asprintf("%s/%s", dir, name);
     bool ok = cli_read_properties(path, on_setting, id);
     (void)kb_free(path);
     return ok;
+}
+
+static bool stores_work(SSL_CTX *context)
+{
+    char *fault = setup_stores_check(context, NULL, -1);
+    bool work = fault == NULL;
+    (void)kb_free(fault);
+    return work;
+}
+
+/* For certificates that cannot test their successors, as when they have expired. */
+static char *compare_with_last_folder(const struct installation *x)
+{
+    const char *dir = x->output.dir;
+    char *baseline = kb_asprintf(BASELINE, SETTINGS);
+    struct identity last = {.node_id = -1};
+    char *fault = NULL;
+    if (setup_exists(dir, "node.pem") && setup_exists(dir, baseline) &&
+        read_identity(dir, baseline, &last) && last.node_id >= 0 && last.host != NULL &&
+        (last.node_id != x->id.node_id || x->id.host == NULL || strcmp(last.host, x->id.host) != 0))
+        fault = kb_asprintf("this host has another node, which is node %" PRId64 " for the host %s",
+                            last.node_id, last.host);
+    (void)kb_free(last.host);
+    (void)kb_free(baseline);
+    return fault;
 }
 
 /* NULL, or why the installed node would refuse the next stores. It would take them at a restart. */
@@ -69,10 +94,10 @@ static char *check_against_installed(struct installation *x, SSL_CTX *next)
         fault = setup_stores_check(current, id->host, (int32_t)id->node_id);
     x->resets_stores = fault != NULL;
     fault = kb_free(fault);
-    if (current == NULL)
-        return NULL;
-    if (id->node_id >= 0 && tls_certificate_binding(SSL_CTX_get0_certificate(current),
-                                                    (int32_t)id->node_id) == TLS_OTHER_NODE)
+    if (current == NULL || !stores_work(current))
+        fault = compare_with_last_folder(x);
+    else if (id->node_id >= 0 && tls_certificate_binding(SSL_CTX_get0_certificate(current),
+                                                         (int32_t)id->node_id) == TLS_OTHER_NODE)
         fault = kb_asprintf("it is the folder of node %" PRId64 ", but this host has another node",
                             id->node_id);
     else
@@ -99,7 +124,7 @@ static char *check_values(const struct installation *x)
 static bool check_folder(struct installation *x)
 {
     char *why = NULL;
-    bool ok = read_identity(x->folder, &x->id);
+    bool ok = read_identity(x->folder, SETTINGS, &x->id);
     if (ok && x->id.node_id < 0 && !x->args->force) {
         cli_error("%s/" SETTINGS " sets no node.id. If a variable does, add --force", x->folder);
         ok = false;
@@ -176,6 +201,28 @@ static void add_note(struct installation *x, char *line)
     (void)kb_free(line);
 }
 
+/* An earlier copy may be the only one of its content. */
+static void add_copy(struct installation *x, const char *name, const struct version *v)
+{
+    char *copy = kb_asprintf("%s.old", name);
+    for (unsigned i = 2; setup_exists(x->output.dir, copy); i++) {
+        (void)kb_free(copy);
+        copy = kb_asprintf("%s.old.%u", name, i);
+    }
+    add_version(x, name, copy + strlen(name), v);
+    add_note(x, kb_asprintf("The previous %s is now %s.", name, copy));
+    (void)kb_free(copy);
+}
+
+static bool is_link(const char *dir, const char *name)
+{
+    struct stat st = {0};
+    char *path = kb_asprintf("%s/%s", dir, name);
+    bool link = lstat(path, &st) == 0 && S_ISLNK(st.st_mode);
+    (void)kb_free(path);
+    return link;
+}
+
 /* Edits on the host survive a renewal, and are never replaced without a copy. */
 static bool add_file(struct installation *x, const char *name)
 {
@@ -191,13 +238,12 @@ static bool add_file(struct installation *x, const char *name)
     bool edited = current.exists && !same(&current, &baseline) && !same(&current, &next);
     bool keeps = edited && !resets && same(&baseline, &next);
     ok = ok && (!edited || keeps || resets || may_replace_edited(x, name, baseline.exists));
-    if (keeps) {
+    if (keeps)
         add_note(x, kb_asprintf("%s/%s stays, because it was edited on this host.", dir, name));
-    } else if (edited) {
-        add_version(x, name, ".old", &current);
-        add_note(x, kb_asprintf("The previous %s is now %s.old.", name, name));
-    }
-    if (!keeps) /* even if it is equal, because its owner or mode may be wrong */
+    else if (edited)
+        add_copy(x, name, &current);
+    /* An equal file is written too, because its owner or mode may be wrong. */
+    if (!keeps && !(same(&current, &next) && is_link(dir, name)))
         add_version(x, name, "", &next);
     if (!keeps && !same(&current, &next) && strcmp(name, SETTINGS) == 0 && baseline.exists)
         add_note(x, kb_strdup("The settings have changed, and apply at the node's next start."));

@@ -55,7 +55,7 @@ static const struct cli_command commands[] = {
                     "read the copies. Files that you have edited on the host stay.",
      .examples = {"kvorum install kafka1 --start"},
      .option_docs = {{&cli_opt_force,
-                      "install certificates that fail the checks, and replace edited settings"}}},
+                      "skip the checks, and replace files that were edited on both sides"}}},
     {.noun = "cert",
      .verb = "check",
      .run = cli_cert_check,
