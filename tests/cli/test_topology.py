@@ -97,7 +97,10 @@ def write_to_all_replicas(s, brokers, topic):
 
 
 def listening_ports(node):
-    own = {os.readlink(fd) for fd in Path(f"/proc/{node.process.pid}/fd").iterdir()}
+    own = set()
+    for fd in Path(f"/proc/{node.process.pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):  # closed since the listing, so it was no listener
+            own.add(os.readlink(fd))
     rows = [line.split() for name in ("tcp", "tcp6") for line in Path("/proc/net", name).read_text().splitlines()[1:]]
     return {int(row[1].split(":")[1], 16) for row in rows if row[3] == "0A" and f"socket:[{row[9]}]" in own}
 
