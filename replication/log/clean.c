@@ -1,6 +1,7 @@
 /* Old segments go: retention, a raised start offset, files renamed .deleted. */
 #include "replication/log/clean.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 #include "proto/base/log.h"
@@ -147,7 +148,11 @@ static int save_missing_snapshot(struct kb_fs *fs, const struct clean_job *c)
     for (size_t i = 0; i < c->count; i++)
         (void)unlink_renamed(fs, c->dir, c->bases[i], false);
     r = log_snapshot_save(fs, c->dir, c->new_base, bytes);
-    return r == -KB_ENOSPC ? 0 : r;
+    if (r != -KB_ENOSPC)
+        return r;
+    /* Failing here would stop the deletion that frees the disk. */
+    kb_log_warn("log", "event=producers_unsaved dir=%s offset=%" PRId64, c->dir, c->new_base);
+    return 0;
 }
 
 /* Oldest first, each durable before the next: a crash never leaves a hole. */

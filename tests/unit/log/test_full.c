@@ -176,23 +176,28 @@ START_TEST(reset__full_at_any_call_keeps_the_producers)
 END_TEST
 
 /* The last roll found no space for its snapshot, so only the closed segments know the producers. */
+static int64_t roll_without_snapshot(struct lw *l)
+{
+    int64_t mark = start(l);
+    l->done = false;
+    log_roll(l->log, lw_on_done, l);
+    ck_assert_int_eq(lw_wait_done(l), 0);
+    char *snapshot = kb_asprintf(LW_DIR "/%020lld.snapshot", (long long)mark);
+    ck_assert_int_eq(sim_disk_remove(sim_host_disk(l->host), snapshot), 0);
+    free(snapshot);
+    return mark;
+}
+
 START_TEST(retention__on_a_full_disk_keeps_the_producers)
 {
     struct lw l;
-    int64_t mark = start(&l);
-    struct sim_disk *d = sim_host_disk(l.host);
-    l.done = false;
-    log_roll(l.log, lw_on_done, &l);
-    ck_assert_int_eq(lw_wait_done(&l), 0);
-    char *snapshot = kb_asprintf(LW_DIR "/%020lld.snapshot", (long long)mark);
-    ck_assert_int_eq(sim_disk_remove(d, snapshot), 0);
-    disk(&l)->capacity_bytes = sim_disk_used_bytes(d);
+    int64_t mark = roll_without_snapshot(&l);
+    disk(&l)->capacity_bytes = sim_disk_used_bytes(sim_host_disk(l.host));
     log_set_start_offset(l.log, mark);
     lw_run(&l, 200);
     end_and_open(&l, KILL, mark);
     ck_assert_uint_eq(log_segment_count(l.log), 1);
     ck_assert_uint_eq(log_producers_count(log_producers(l.log)), 2);
-    free(snapshot);
     lw_release(&l);
 }
 END_TEST
@@ -347,6 +352,25 @@ static void must_tell(struct kb_buf *lines, const char *what)
                   "no warning says %s", what);
 }
 
+/* Another program takes the space that the old indexes leave. */
+START_TEST(retention__warns_if_the_producers_find_no_space)
+{
+    struct lw l;
+    struct kb_buf lines = {0};
+    int64_t mark = roll_without_snapshot(&l);
+    kb_log_set_sink(keep_warning, &lines, KB_LOG_WARN);
+    disk(&l)->capacity_bytes = 1;
+    log_set_start_offset(l.log, mark);
+    lw_run(&l, 200);
+    kb_log_set_sink(NULL, NULL, KB_LOG_WARN);
+    must_tell(&lines, "event=producers_unsaved dir=" LW_DIR " ");
+    ck_assert_uint_eq(l.failures, 0);
+    ck_assert_uint_eq(log_segment_count(l.log), 1);
+    kb_buf_release(&lines);
+    lw_release(&l);
+}
+END_TEST
+
 /* Nothing but a person frees their space. */
 START_TEST(set_aside__is_told_with_its_size_and_at_each_start)
 {
@@ -384,6 +408,7 @@ UNIT_MAIN("log_full", roll__a_sync_without_space_is_the_last,
           truncate__a_sync_without_space_is_the_last,
           truncate__full_at_any_call_waits_or_leaves_part_of_it,
           reset__full_at_any_call_keeps_the_producers, retention__full_at_any_call_leaves_no_hole,
-          retention__on_a_full_disk_keeps_the_producers, delete__without_space_removes_all_the_same,
-          create__a_sync_without_space_is_the_last,
+          retention__on_a_full_disk_keeps_the_producers,
+          retention__warns_if_the_producers_find_no_space,
+          delete__without_space_removes_all_the_same, create__a_sync_without_space_is_the_last,
           set_aside__is_told_with_its_size_and_at_each_start)
