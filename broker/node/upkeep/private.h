@@ -45,6 +45,7 @@ struct node_upkeep {
     struct node_scrub *scrub;
     struct node_repairs *repairs;
     uint64_t early_trim_ms[KB_DISKS_MAX]; /* by disk: when node_trim_early looks again */
+    bool trim_wanted[KB_DISKS_MAX];       /* by disk: one of its logs may have trim.wanted */
 };
 void node_retention_start(struct node_upkeep *u);
 void node_compaction_start(struct node_upkeep *u);

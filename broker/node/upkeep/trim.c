@@ -150,7 +150,10 @@ void node_trim_after_retention(struct node_partition *p)
 {
     struct upkeep_trim *t = &node_partition_upkeep(p)->trim;
     t->expires = true;
-    t->wanted |= is_almost_full(node_partition_dir(p));
+    if (is_almost_full(node_partition_dir(p))) {
+        t->wanted = true;
+        node_partition_node(p)->upkeep->trim_wanted[node_partition_dir(p)->disk] = true;
+    }
 }
 
 static void note_deletion(struct node_partition *p)
@@ -188,20 +191,25 @@ void node_trim_early(struct node_dir *d)
         return;
     n->upkeep->early_trim_ms[d->disk] = node_now(n) + EARLY_PAUSE_MS;
     bool almost_full = is_almost_full(d);
-    bool running = false;
+    /* With many idle partitions, this pass would take a quarter of the broker's CPU time. */
+    if (!almost_full && !n->upkeep->trim_wanted[d->disk])
+        return;
+    bool running = false, wanted = false;
     for (struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
         struct upkeep_trim *t = &node_partition_upkeep(p)->trim;
         if (node_partition_dir(p) != d)
             continue;
+        if (!t->running && may_trim(p)) {
+            if (almost_full)
+                note_deletion(p);
+            if (t->wanted && !consider_early(p, &best))
+                t->wanted = t->ordered = false;
+        }
         running |= t->running;
-        if (t->running || !(almost_full || t->wanted) || !may_trim(p))
-            continue;
-        if (almost_full)
-            note_deletion(p);
-        if (t->wanted && !consider_early(p, &best))
-            t->wanted = t->ordered = false;
+        wanted |= t->wanted;
     }
+    n->upkeep->trim_wanted[d->disk] = wanted;
     if (!running && best.bytes > 0)
         start(&best.trim);
 }
