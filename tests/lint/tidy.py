@@ -8,6 +8,8 @@ import landing
 import new_code
 
 ANALYZED_CHANGED, ANALYZED_OTHERS = 10, 3
+FILES_PER_RUN = 25  # starting clang-tidy and reading the compilation database take half as long as checking a file
+ONLY_FOR_CPP = ["-bugprone-dangling-handle", "-bugprone-sizeof-container"]  # they look for library classes, which is slow also in C
 
 
 def analyzed_files(paths):
@@ -20,19 +22,26 @@ def analyzed_files(paths):
             [path for path in in_turn if path not in landing.changed_files()][:ANALYZED_OTHERS])
 
 
-def check_file(build, path, analyze):
+def check_files(build, paths, analyze):
+    left_out = [] if analyze else ["-clang-analyzer-*"]
+    if all(path.endswith(".c") for path in paths):
+        left_out += ONLY_FOR_CPP
     r = subprocess.run(["clang-tidy", "-p", build, "--quiet", "--extra-arg=-Wno-unknown-warning-option",
-                        *([] if analyze else ["--checks=-clang-analyzer-*"]), path], capture_output=True, text=True, check=False)
+                        "--checks=" + ",".join(left_out), *paths], capture_output=True, text=True, check=False)
     found = [line.replace(os.getcwd() + "/", "") for line in r.stdout.split("\n") if re.search(r": (error|warning): ", line)]
-    # One that cannot run has not found the file good.
-    return found or ([] if r.returncode == 0 else [f"{path}: {(r.stderr or r.stdout).strip()[-200:]}"])
+    # One that cannot run has not found the files good.
+    return found or ([] if r.returncode == 0 else [f"{' '.join(paths)}: {(r.stderr or r.stdout).strip()[-200:]}"])
 
 
 def check(build):
     new = new_code.new_files(".c", ".cc")
     analyzed = analyzed_files(new)
-    chosen = analyzed if landing.PART == "turn" else new
-    print(f"tidy: {len(chosen)} of {len(new)} files, {len(analyzed)} with the analyzer", flush=True)
+    others = [] if landing.PART == "turn" else [path for path in new if path not in analyzed]
+    print(f"tidy: {len(analyzed) + len(others)} of {len(new)} files, {len(analyzed)} with the analyzer", flush=True)
+    # The analyzer keeps state from one file to the next, and then reports false errors, so it gets one file at a time.
+    runs = [([path], True) for path in analyzed] + [([path], False) for path in others if not path.endswith(".c")]
+    in_c = [path for path in others if path.endswith(".c")]
+    runs += [(in_c[i:i + FILES_PER_RUN], False) for i in range(0, len(in_c), FILES_PER_RUN)]
     with ThreadPoolExecutor(os.cpu_count()) as pool:
-        for found in pool.map(lambda path: check_file(build, path, path in analyzed), chosen):
+        for found in pool.map(lambda run: check_files(build, *run), runs):
             yield from found
