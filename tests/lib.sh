@@ -4,6 +4,9 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 BUILD=${BUILD:-$root/build}
 # The harness, and the parser of the protocol's schemas that its codec uses.
 export PYTHONPATH=$root/tests/harness:$root/proto/kafka
+# Many images forbid Python to cache its bytecode. Each worker of each suite would then compile pytest and the harness again.
+export PYTHONPYCACHEPREFIX=$root/build-bytecode
+unset PYTHONDONTWRITEBYTECODE
 
 # locked PATH COMMAND…: run the command while no other suite has the lock on that file or directory, which must exist.
 locked() {
@@ -115,7 +118,7 @@ configure_and_build() {
     } >"$dir.log" 2>&1 || { tail -40 "$dir.log" >&2; return 1; }
 }
 
-# need_venv DIRECTORY REQUIREMENTS: a virtual environment with these packages. It is made again when they change.
+# need_venv DIRECTORY REQUIREMENTS: a virtual environment of Debian's Python with these packages. It is made again when they change.
 need_venv() {
     local dir=$1 requirements=$2
     cmp -s "$requirements" "$dir/requirements.txt" && return 0
@@ -124,7 +127,7 @@ need_venv() {
     (
         flock 9
         cmp -s "$requirements" "$dir/requirements.txt" && exit
-        python3 -m venv --clear "$dir" &&
+        /usr/bin/python3 -m venv --clear "$dir" &&
             "$dir/bin/python" -m pip install --quiet --no-compile --disable-pip-version-check -r "$requirements" &&
             cp "$requirements" "$dir/requirements.txt"
     ) 9<"$dir" >&2
@@ -179,9 +182,9 @@ END
 meson_suite() {
     local dir=$1 suite=$2 out passed failed skipped status=0
     shift 2
-    # The time limits only catch hangs, also on a busy machine.
-    out=$(CK_TIMEOUT_MULTIPLIER=10 meson test -C "$dir" --suite "$suite" --logbase "$suite" --no-rebuild --print-errorlogs -t 10 "$@" 2>&1) ||
-        status=$?
+    # The time limits only catch hangs, also on a busy machine. Some tests sleep, so one more runs than there are processors.
+    out=$(CK_TIMEOUT_MULTIPLIER=10 meson test -C "$dir" --suite "$suite" --logbase "$suite" --no-rebuild --print-errorlogs -t 10 \
+        --num-processes $(($(nproc) + 1)) "$@" 2>&1) || status=$?
     passed=$(sed -n 's/^Ok: *\([0-9]*\).*/\1/p' <<<"$out")
     failed=$(awk '/^(Fail|Timeout|Unexpected Pass): /{n += $NF} END {print n + 0}' <<<"$out")
     skipped=$(sed -n 's/^Skipped: *\([0-9]*\).*/\1/p' <<<"$out")
