@@ -3,7 +3,7 @@ project('kvorum', 'c', 'cpp',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: ['c_std=gnu11', 'warning_level=3', 'buildtype=debugoptimized',
-                    'b_ndebug=false', 'cpp_std=gnu++17', 'cpp_eh=none'])
+                    'b_ndebug=false', 'b_pch=false', 'cpp_std=gnu++17', 'cpp_eh=none'])
 
 if host_machine.endian() != 'little' or host_machine.system() != 'linux'
   error('kvorum runs on little-endian Linux')

@@ -113,7 +113,7 @@ configure_and_build() {
     read -r -a options <<<"$2"
     shift 2
     {
-        { [ -f "$dir/build.ninja" ] || CC_LD=mold CXX_LD=mold meson setup "$dir" "$root" -Dwerror=true "${options[@]}"; } &&
+        { [ -f "$dir/build.ninja" ] || CC_LD=mold CXX_LD=mold meson setup "$dir" "$root" -Dwerror=true -Db_pch=true "${options[@]}"; } &&
             ninja -C "$dir" -j $(($(nproc) + 1)) "$@"
     } >"$dir.log" 2>&1 || { tail -40 "$dir.log" >&2; return 1; }
 }

@@ -81,5 +81,5 @@ admin_lib = static_library('admin', files(
     'util/units.c',
     'util/watch.c',
   ),
-  include_directories: root_inc, dependencies: admin_deps, implicit_include_directories: false)
+  include_directories: root_inc, dependencies: admin_deps, implicit_include_directories: false, c_pch: 'client/client.h')
 admin_dep = declare_dependency(link_with: admin_lib, include_directories: root_inc, dependencies: admin_deps)

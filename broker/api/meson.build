@@ -67,6 +67,6 @@ api_lib = static_library('api', files(
     'util.c',
   ),
   include_directories: root_inc, dependencies: [node_core_dep],
-  implicit_include_directories: false)
+  implicit_include_directories: false, c_pch: '../node/base/state.h')
 api_core_dep = declare_dependency(link_with: api_lib, include_directories: root_inc,
   dependencies: [node_core_dep])

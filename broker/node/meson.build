@@ -183,6 +183,6 @@ node_lib = static_library('node', files(
     'wiring.c',
   ),
   include_directories: root_inc, dependencies: [kcl_dep, rep_dep, raft_dep, meta_core_dep, group_dep, txn_dep, share_dep],
-  implicit_include_directories: false)
+  implicit_include_directories: false, c_pch: 'base/state.h')
 node_core_dep = declare_dependency(link_with: node_lib, include_directories: root_inc,
   dependencies: [kcl_dep, rep_dep, raft_dep, meta_core_dep, group_dep, txn_dep, share_dep])

@@ -59,6 +59,6 @@ group_lib = static_library('group', files(
     'type.c',
   ),
   include_directories: root_inc, dependencies: [coord_common_dep],
-  implicit_include_directories: false)
+  implicit_include_directories: false, c_pch: '../groups/group.h')
 group_dep = declare_dependency(link_with: group_lib, include_directories: root_inc,
   dependencies: [coord_common_dep])

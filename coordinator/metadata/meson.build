@@ -9,7 +9,7 @@ meta_core_lib = static_library('meta_core',
     'config/store_configs.c', 'disks/directory.c', 'disks/directory_admin.c', 'disks/directory_spread.c',
     'disks/directory_state.c', 'disks/register_directories.c', 'disks/slow_disk.c'),
   # With this folder on the include path, features.h would hide the C library's <features.h>.
-  implicit_include_directories: false,
+  implicit_include_directories: false, c_pch: '../metadata/controller.h',
   include_directories: root_inc, dependencies: [kw_dep, kc_dep, ks_dep])
 meta_core_dep = declare_dependency(link_with: meta_core_lib, include_directories: root_inc,
   dependencies: [kw_dep, kc_dep, ks_dep])
@@ -22,5 +22,5 @@ meta_lib = static_library('meta',
     'mirror/mirror_alter.c', 'mirror/mirror_apply.c', 'mirror/mirror_halts.c', 'mirror/mirror_records.c',
     'mirror/mirror_reverse.c', 'mirror/mirror_topics.c', 'mirror/mirror_update.c', 'mirror/tiering.c', 'registry/schema_ids.c',
     'tier/tier.c', 'tier/tier_admin.c', 'tier/tier_configs.c'),
-  implicit_include_directories: false, dependencies: meta_core_dep)
+  implicit_include_directories: false, dependencies: meta_core_dep, c_pch: '../metadata/controller.h')
 meta_dep = declare_dependency(link_with: meta_lib, dependencies: meta_core_dep)

@@ -5,7 +5,6 @@
 
 Without a RULE, all rules run but the slow ones of tests/suites/tidy."""
 import functools
-import json
 import os
 import re
 import subprocess
@@ -19,6 +18,7 @@ import reach
 import references
 import sublayers
 import tidy
+from compile_commands import compile_commands
 
 ROOMS = ["proto/base", "proto/kafka", "proto/cluster", "proto/sasl", "proto/client", "replication/log", "replication/replica",
          "replication/tier",
@@ -224,9 +224,8 @@ def headers(build):
 
 def system_headers(build):
     """No folder on the include path has a file that hides a header of the system."""
-    with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as f:
-        folders = {os.path.relpath(os.path.join(c["directory"], word[2:]))
-                   for c in json.load(f) for word in c["command"].split() if word.startswith("-I")}
+    folders = {os.path.relpath(os.path.join(c["directory"], word[2:]))
+               for c in compile_commands(build) for word in c["command"].split() if word.startswith("-I")}
     for path in files(".h"):
         folder, name = os.path.split(path)
         if (folder or ".") in folders and os.path.exists("/usr/include/" + name):

@@ -1,8 +1,9 @@
 """Sub-folders of a module call and include in one direction, and private headers stay in their folder."""
-import json
 import os
 import re
 import subprocess
+
+from compile_commands import compile_commands
 
 # Lowest layer first. "." stands for the files directly in the module's folder.
 ORDER = {
@@ -111,9 +112,7 @@ def check_includes(paths):
 
 def check_calls(build):
     """Reads the object files, so that a prototype in the wrong header hides nothing."""
-    with open(os.path.join(build, "compile_commands.json"), encoding="utf-8") as f:
-        commands = json.load(f)
-    sources = {c["output"]: os.path.relpath(os.path.join(c["directory"], c["file"])) for c in commands}
+    sources = {c["output"]: os.path.relpath(os.path.join(c["directory"], c["file"])) for c in compile_commands(build)}
     objects = [output for output, source in sources.items() if layer_of(source) is not None and not output.startswith("tests/")]
     defined, used = {}, []
     for line in subprocess.check_output(["nm", "-gPA", *objects], cwd=build, text=True).splitlines():

@@ -1,11 +1,15 @@
 """clang-tidy on the new C and C++ files. On a landing, its slow path analyzer runs only on a few of them."""
+import json
 import os
+import pathlib
 import re
 import subprocess
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 import landing
 import new_code
+from compile_commands import compile_commands
 
 ANALYZED_CHANGED, ANALYZED_OTHERS = 10, 3
 FILES_PER_RUN = 25  # starting clang-tidy and reading the compilation database take half as long as checking a file
@@ -22,11 +26,11 @@ def analyzed_files(paths):
             [path for path in in_turn if path not in landing.changed_files()][:ANALYZED_OTHERS])
 
 
-def check_files(build, paths, analyze):
+def check_files(database, paths, analyze):
     left_out = [] if analyze else ["-clang-analyzer-*"]
     if all(path.endswith(".c") for path in paths):
         left_out += ONLY_FOR_CPP
-    r = subprocess.run(["clang-tidy", "-p", build, "--quiet", "--extra-arg=-Wno-unknown-warning-option",
+    r = subprocess.run(["clang-tidy", "-p", database, "--quiet", "--extra-arg=-Wno-unknown-warning-option",
                         "--checks=" + ",".join(left_out), *paths], capture_output=True, text=True, check=False)
     found = [line.replace(os.getcwd() + "/", "") for line in r.stdout.split("\n") if re.search(r": (error|warning): ", line)]
     # One that cannot run has not found the files good.
@@ -42,6 +46,7 @@ def check(build):
     runs = [([path], True) for path in analyzed] + [([path], False) for path in others if not path.endswith(".c")]
     in_c = [path for path in others if path.endswith(".c")]
     runs += [(in_c[i:i + FILES_PER_RUN], False) for i in range(0, len(in_c), FILES_PER_RUN)]
-    with ThreadPoolExecutor(os.cpu_count()) as pool:
-        for found in pool.map(lambda run: check_files(build, *run), runs):
+    with tempfile.TemporaryDirectory() as database, ThreadPoolExecutor(os.cpu_count()) as pool:
+        pathlib.Path(database, "compile_commands.json").write_text(json.dumps(compile_commands(build)), encoding="utf-8")
+        for found in pool.map(lambda run: check_files(database, *run), runs):
             yield from found

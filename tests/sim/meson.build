@@ -43,7 +43,7 @@ sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_clus
     'memory/sim_readers_run.c',
     'delay/sim_delay_run.c', 'outlier/sim_aging.c', 'outlier/sim_defaults_run.c', 'outlier/sim_outlier_run.c',
     'schemas/sim_schemas_run.c', 'sim_workloads.c'),
-  include_directories: root_inc, dependencies: [sim_clients_dep, node_dep, jansson_dep])
+  include_directories: root_inc, dependencies: [sim_clients_dep, node_dep, jansson_dep], c_pch: '../sim/sim_cluster.h')
 sim_cluster_dep = declare_dependency(link_with: sim_cluster_lib, include_directories: root_inc,
   dependencies: [sim_clients_dep, node_dep, jansson_dep])
 

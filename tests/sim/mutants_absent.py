@@ -3,7 +3,6 @@
 with every KB_MUTANT struck out by hand.
 
 usage: mutants_absent.py BUILD [FILE...]   (the sources to compile both ways; the shapes are checked in all)"""
-import json
 import os
 import pathlib
 import re
@@ -14,6 +13,7 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
 import mutants_list
+from compile_commands import compile_commands
 
 M = r'KB_MUTANT\("[^"]*"\)'
 # The shapes a mutant may have, and what is left without it. One expression at the line it breaks, never more.
@@ -80,7 +80,7 @@ def main():
     names = mutants_list.in_sources(source)
     found = [t for f in ("broker/kvorum", "tests/sim/sim") for t in traces(build / f, names)]
     commands = {}
-    for c in json.loads((build / "compile_commands.json").read_text(encoding="utf-8")):
+    for c in compile_commands(build):
         path = pathlib.Path(c["directory"], c["file"]).resolve()
         if path.suffix == ".c" and path.exists() and "KB_MUTANT(" in path.read_text(encoding="utf-8"):
             commands.setdefault(path, c)

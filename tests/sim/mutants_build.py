@@ -1,5 +1,4 @@
 """Programs with mutants, from an ordinary build: only the files with the wanted mutants are compiled again."""
-import json
 import os
 import pathlib
 import shlex
@@ -7,6 +6,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import mutants_list
+from compile_commands import compile_commands
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BUILD = pathlib.Path(os.environ.get("BUILD", ROOT / "build")).resolve()
@@ -51,7 +51,7 @@ def library_of(command):
 
 def build(names, targets):
     OUT.mkdir(exist_ok=True)
-    commands = {(BUILD / c["file"]).resolve(): c for c in json.loads((BUILD / "compile_commands.json").read_text())}
+    commands = {(BUILD / c["file"]).resolve(): c for c in compile_commands(BUILD)}
     texts = {path: path.read_text() for room in mutants_list.ROOMS for path in (ROOT / room).rglob("*.c")}
     mutated = [path for path, text in texts.items() if any(f'KB_MUTANT("{name}")' in text for name in names)]
     chooser = ROOT / "tests/sim/mutant.c"
