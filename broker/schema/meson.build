@@ -22,6 +22,7 @@ sch_lib = static_library('sch',
     'json/compare.c', 'json/keywords.c', 'json/parse.c', 'json/validate.c'),
   protobuf_sources,
   cpp_args: ['-Wno-pedantic'], # bytes.h has compound literals
+  cpp_pch: has_protobuf ? 'protobuf/protobuf.hh' : [],
   include_directories: root_inc, dependencies: [sch_deps, protobuf_dep],
   implicit_include_directories: false)
 sch_dep = declare_dependency(link_with: sch_lib, include_directories: root_inc,
