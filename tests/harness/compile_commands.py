@@ -5,9 +5,9 @@ import re
 
 
 def compile_commands(build):
-    """The entries of a gcc build's compilation database, as they would be without precompiled headers.
+    """The entries of the build's compilation database, as they would be without precompiled headers.
 
     Those are only valid for the compiler and the macros that made them. They could also hide a missing #include."""
     entries = json.loads(pathlib.Path(build, "compile_commands.json").read_text(encoding="utf-8"))
-    return [entry | {"command": re.sub(r" -fpch-preprocess -include \S+", "", entry["command"])}
+    return [entry | {"command": re.sub(r" (-fpch-preprocess -include|-include-pch) \S+", "", entry["command"])}
             for entry in entries if entry["output"].endswith(".o")]
