@@ -140,6 +140,34 @@ START_TEST(trim__is_repeated_when_the_high_watermark_moves)
 }
 END_TEST
 
+/* The operator was shown a plan for the almost full disk, and space returns before its turn. */
+START_TEST(trim__that_was_wanted_runs_after_the_warning_ends)
+{
+    struct scenario s;
+    setup(&s, 1);
+    uint32_t leader = leader_index(&s);
+    struct node *n = sim_cluster_node(s.cluster, leader);
+    struct node_partition *p = node_partition_find_named(n, KW_STR("orders"), 0);
+    struct sim_disk *d = sim_host_disk(sim_cluster_host(s.cluster, leader));
+    scenario_set_config(&s, "orders", "segment.bytes", "1048576");
+    for (int i = 0; i < 60; i++)
+        ck_assert_int_eq(scenario_produce(&s, value), KW_NONE);
+    sim_disk_settings(d)->capacity_bytes = sim_disk_used_bytes(d) * 100 / 87;
+    scenario_run_for(&s, 15000);
+    n->upkeep->early_trim_ms[0] = node_now(n) + 20000; /* as after a long trim of another log */
+    scenario_set_config(&s, "orders", "retention.bytes", "4000");
+    scenario_run_for(&s, 1000);
+    ck_assert(!n->dirs[0].full && node_partition_upkeep(p)->trim.wanted);
+    relieve(&s, leader);
+    scenario_run_for(&s, 15000);
+    ck_assert_int_eq(log_start_offset(node_partition_log(p)), 0);
+    scenario_run_for(&s, 10000);
+    ck_assert_int_eq(log_start_offset(node_partition_log(p)), 58);
+    ck_assert(!n->upkeep->trim_wanted[0]); /* so idle logs are no longer visited */
+    scenario_end(&s);
+}
+END_TEST
+
 static uint32_t old_leader;
 
 static bool led_by_another(struct scenario *s)
@@ -608,6 +636,7 @@ UNIT_MAIN("node_full_disk", follower__full_holds_no_write_back,
           leader__without_space_for_metadata_makes_way, damage__waits_for_space_to_be_set_aside,
           stray__keeps_its_place_until_there_is_space,
           trim__is_repeated_when_the_high_watermark_moves,
+          trim__that_was_wanted_runs_after_the_warning_ends,
           retention__frees_an_uncommitted_tail_larger_than_the_reserve,
           high_watermark__waits_for_an_eligible_replica_that_is_down,
           restart__without_space_for_the_journal_keeps_it)
