@@ -82,6 +82,7 @@ jansson_dep = dependency('jansson', version: '>=2.14')
 smartcols_dep = dependency('smartcols')
 yaml_dep = dependency('yaml-0.1')
 
+# The builds for tests set b_pch. Meson demands a folder in each c_pch path, so some begin with "..".
 subdir('proto')
 subdir('replication')
 subdir('coordinator')
