@@ -35,7 +35,8 @@ enum meta_kvorum_version {
     META_KVORUM_V9 = 9,
     META_KVORUM_V10 = 10,
     META_KVORUM_V11 = 11,
-    META_KVORUM_LATEST = META_KVORUM_V11,
+    META_KVORUM_V12 = 12,
+    META_KVORUM_LATEST = META_KVORUM_V12,
 };
 
 struct meta_feature_info {

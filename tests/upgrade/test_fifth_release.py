@@ -18,17 +18,16 @@ PROMPT = {"log.retention.check.interval.ms": 100}
 MONTH_MS = 30 * 86400 * 1000
 
 
-@pytest.mark.parametrize("layout", [pytest.param("combined-plaintext", marks=pytest.mark.smoke), "separate-sasl"])
+@pytest.mark.parametrize("layout", ["combined-plaintext", "separate-sasl"])
 def test_stored_state(bench, old, note):
     stored_state.upgrade_and_roll_back(bench, old, note, test_fourth_release.State)
 
 
-@pytest.mark.parametrize("layout", [pytest.param("combined-plaintext", marks=pytest.mark.smoke), "separate-mtls"])
+@pytest.mark.parametrize("layout", ["combined-plaintext", "separate-mtls"])
 def test_default_retention_goes_on(bench, old):
     test_retention.test_retention_goes_on(bench, old)
 
 
-@pytest.mark.smoke
 def test_nodes_that_join_before_finalizing_delete_nothing(bench, old):
     def ask(topic, api, version, **fields):
         return retry(api, lambda: Application.ask(None, Application(cluster, topic).leader(), api, version, **fields))
