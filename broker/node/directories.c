@@ -262,6 +262,7 @@ static void relocate(struct node_directories *all, const struct node_roster_entr
     kb_env_random(n->env, random, sizeof(random));
     kb_uuid_from_random(&identity->directory_id, random);
     identity->node_id = n->config.node_id;
+    identity->version = LOG_DIR_V1;
     if (n->config.cluster_id != NULL)
         (void)snprintf(identity->cluster_id, sizeof(identity->cluster_id), "%s",
                        n->config.cluster_id);
@@ -468,12 +469,12 @@ const char *node_directories_tick(struct node *n, uint64_t now_ms)
     for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
         if (d->state != NODE_DIR_ONLINE)
             continue;
-        if (meta_kvorum_at_least(n->image, META_KVORUM_V2))
-            log_dir_enable_journal(d->store);
+        if (meta_kvorum_at_least(n->image, META_KVORUM_V12))
+            log_dir_raise_version(d->store, LOG_DIR_V3);
+        else if (meta_kvorum_at_least(n->image, META_KVORUM_V2))
+            log_dir_raise_version(d->store, LOG_DIR_V2);
         if (meta_kvorum_at_least(n->image, META_KVORUM_V9))
             log_dir_enable_copies(d->store);
-        if (meta_kvorum_at_least(n->image, META_KVORUM_V11))
-            log_journal_overlap_rolls(log_dir_journal(d->store));
         (void)log_dir_due(d->store, now_ms);
         log_dir_space_tick(d->store, now_ms);
         if (has_level && n->cluster_id != NULL)

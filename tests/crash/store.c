@@ -111,7 +111,7 @@ void store_open(struct store *s)
 {
     ck_assert(store_try_open(s));
     s->lw.options.journal = log_dir_journal(s->dir);
-    log_dir_enable_journal(s->dir);
+    log_dir_raise_version(s->dir, LOG_DIR_V2);
 }
 
 void store_create_log(struct store *s)

@@ -4,6 +4,7 @@ from pathlib import Path
 
 import growth
 import pytest
+import refused_start
 import stored_state
 import test_fourth_release
 import test_retention
@@ -105,3 +106,7 @@ def test_clients_and_ages_name_the_old_node(bench, old):
         assert on_new.closed(30)
         on_old.api_versions()
     assert "request_rejected" not in Path(cluster.broker(3).log).read_text()
+
+
+def test_a_refused_start_changes_nothing(bench, old):
+    refused_start.start_on_finalized_directories(bench, old)

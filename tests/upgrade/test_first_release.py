@@ -6,6 +6,7 @@ from unittest.mock import patch
 
 import contents
 import mirror
+import refused_start
 import transactions
 from admin_command import Admin
 from load import expect, wait_until
@@ -210,3 +211,7 @@ def test_retention(bench, old, note):
         Path(broker.dir, "kvorum.settings").touch()
         expect_days(14, bench.binary)
         note("the marker file applies it")
+
+
+def test_a_refused_start_changes_nothing(bench, old):
+    refused_start.start_on_finalized_directories(bench, old)

@@ -3,6 +3,7 @@ import json
 from pathlib import Path
 
 import pytest
+import refused_start
 import stored_state
 from admin_command import Admin
 from claims import free_ports
@@ -135,3 +136,7 @@ def test_its_mirror_and_admin_command_see_waiting_records(bench, new_cluster, ol
     mirror("verify")
     mirror("promote", "--yes")
     assert Admin(old, standby.brokers).read("retry", "--include-waiting") == values
+
+
+def test_a_refused_start_changes_nothing(bench, old):
+    refused_start.start_on_finalized_directories(bench, old)

@@ -7,6 +7,7 @@ import contents
 import log_dirs
 import mirror
 import pytest
+import refused_start
 from admin_command import Admin
 from applications import Consumer, ShareConsumer, Transactions
 from brokers import free_ports
@@ -254,3 +255,7 @@ def test_unreplicated(bench, old, note):
     stop(applications.Application(cluster, "records").leader())
     expect(admin.read("records") == contents.RECORDS, "the records differ")
     note("brokers without a controller listener keep their records, and replicate after the upgrade")
+
+
+def test_a_refused_start_changes_nothing(bench, old):
+    refused_start.start_on_finalized_directories(bench, old)

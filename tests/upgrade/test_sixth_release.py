@@ -1,5 +1,6 @@
 """Upgrades from release 0.8.0."""
 import pytest
+import refused_start
 import stored_state
 import test_fourth_release
 import test_retention
@@ -15,3 +16,8 @@ def test_stored_state(bench, old, note):
 @pytest.mark.parametrize("layout", [pytest.param("combined-plaintext", marks=pytest.mark.smoke), "separate-mtls"])
 def test_default_retention_goes_on(bench, old):
     test_retention.test_retention_goes_on(bench, old)
+
+
+@pytest.mark.smoke
+def test_a_refused_start_changes_nothing(bench, old):
+    refused_start.start_on_finalized_directories(bench, old)

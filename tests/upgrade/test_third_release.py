@@ -4,6 +4,7 @@ import time
 from pathlib import Path
 
 import pytest
+import refused_start
 from admin_command import Admin
 from load import expect, wait_until
 from rolling import finalize, start, stop, wait_healthy
@@ -82,3 +83,7 @@ def test_rollback_after_a_kill_meets_no_savepoint_and_removes_spill_files(bench,
     restart(bench.binary)
     finalize(admin)
     wait_until("a savepoint", (folder / "savepoint").exists, 90)
+
+
+def test_a_refused_start_changes_nothing(bench, old):
+    refused_start.start_on_finalized_directories(bench, old)

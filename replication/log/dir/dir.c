@@ -244,16 +244,25 @@ static void journal_closed(void *arg)
     close_step(arg);
 }
 
+static void allow_formats(struct log_dir *dir)
+{
+    if (dir->journal != NULL && dir->durable_version >= LOG_DIR_V2)
+        log_journal_enable(dir->journal);
+    if (dir->durable_version >= LOG_DIR_V3)
+        log_journal_overlap_rolls(dir->journal);
+}
+
 static void meta_raised(void *arg, int result)
 {
     struct log_dir *dir = arg;
+    dir->raise_retry_ms = result == 0 ? 0 : kb_env_now_ms(dir->env) + dir->interval_ms;
     if (result == 0)
-        log_journal_enable(dir->journal);
-    else
-        dir->journal_retry_ms = kb_env_now_ms(dir->env) + dir->interval_ms;
+        dir->durable_version = dir->meta.version;
+    allow_formats(dir);
 }
 
-/* Both files, because the first release repairs or ignores either one alone. */
+/* Both files, because the first release repairs or ignores either one alone, and the offline
+ * commands of later ones take a kvorum.state that they cannot parse for a lost one. */
 static void state_raised(void *arg, int result)
 {
     if (result == 0)
@@ -262,18 +271,17 @@ static void state_raised(void *arg, int result)
         meta_raised(arg, result);
 }
 
-void log_dir_enable_journal(struct log_dir *dir)
+void log_dir_raise_version(struct log_dir *dir, enum log_dir_version version)
 {
-    if (dir->journal == NULL || dir->opening != NULL || dir->closing ||
-        kb_env_now_ms(dir->env) < dir->journal_retry_ms)
+    if (dir->opening != NULL || dir->closing)
         return;
-    bool raised = dir->journal_retry_ms == 0 && dir->meta.journaled && dir->state.meta.journaled;
-    dir->journal_retry_ms = UINT64_MAX;
-    dir->meta.journaled = true;
-    if (raised)
-        log_journal_enable(dir->journal);
-    else
-        write_state(dir, state_raised, dir);
+    allow_formats(dir);
+    if (dir->durable_version >= version || kb_env_now_ms(dir->env) < dir->raise_retry_ms)
+        return;
+    dir->raise_retry_ms = UINT64_MAX;
+    if (dir->meta.version < version)
+        dir->meta.version = version;
+    write_state(dir, state_raised, dir);
 }
 
 struct log_journal *log_dir_journal(struct log_dir *dir)
@@ -347,6 +355,9 @@ static void take_found(struct log_dir *dir, const struct dir_start *s, struct lo
 {
     dir->meta = s->meta;
     dir->state = s->state;
+    /* A lost kvorum.state has version 0, so the next raise writes it again. */
+    dir->durable_version = s->meta.version < s->state.meta.version ? s->meta.version
+                                                                   : s->state.meta.version;
     dir->ignores_case = s->ignores_case;
     dir_space_adopt(dir, &s->space);
     dir_trash_start(dir, s);

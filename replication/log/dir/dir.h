@@ -168,10 +168,18 @@ void log_dir_remove_file(struct log_dir *dir, const char *name);
 
 /* For log_options; owned by the directory. NULL if it is configured without one. */
 struct log_journal *log_dir_journal(struct log_dir *dir);
-/* Raises the directory's version, so that the first release refuses it for good, and then lets the
- * journal take entries. Call it periodically once no rollback is possible: it retries after a full
- * disk and otherwise does nothing the second time. */
-void log_dir_enable_journal(struct log_dir *dir);
+
+/* The version of meta.properties and kvorum.state. A release refuses a version that it does not
+ * know before it writes anything, whereas it learns the feature level only after its recovery. */
+enum log_dir_version {
+    LOG_DIR_V1 = 1,
+    LOG_DIR_V2, /* there may be a journal; the first release refuses it */
+    LOG_DIR_V3, /* the journal may span a roll; releases before 0.9.0 refuse it */
+    LOG_DIR_VERSION_LATEST = LOG_DIR_V3,
+};
+/* Raises the version for good, and allows each format once its version is durable. Call it
+ * periodically once no rollback is possible: it retries after a full disk. */
+void log_dir_raise_version(struct log_dir *dir, enum log_dir_version version);
 
 /* ---- space ---- */
 

@@ -116,7 +116,7 @@ static bool meta_is_ours(struct dir_start *s, struct kb_fs *fs)
                 dir_meta_parse(kb_view_of(text.data, text.size), &meta) == 0;
     if (same) {
         dir_meta_format(&meta, &ours);
-        if (meta.journaled && text.size < ours.size) /* the line is optional */
+        if (meta.version > LOG_DIR_V1 && text.size < ours.size) /* the line is optional */
             ours.size -= strlen(DIR_META_KAFKA_VERSION);
         same = kb_view_equal(kb_view_of(text.data, text.size), kb_view_of(ours.data, ours.size));
     }
@@ -170,7 +170,7 @@ static bool is_bit_flip(const struct dir_start *s, struct kb_fs *fs, const char 
     /* Its checksum is the copy in kvorum.state, whose version rises together with its own. */
     if (strcmp(f->name, DIR_FILE_META) == 0)
         return s->state.meta.node_id >= 0 &&
-               dir_format_is_one_bit_off(f, version, s->state.meta.journaled ? 2 : 1);
+               dir_format_is_one_bit_off(f, version, (int)s->state.meta.version);
     struct kb_buf bytes = {0};
     bool flipped = kb_fs_read_all(fs, path, DIR_TEXT_BYTES_MAX, &bytes) == 0 &&
                    !dir_format_is_newer(f, kb_view_of(bytes.data, bytes.size));

@@ -156,7 +156,8 @@ static int format(struct dir_start *s, struct kb_fs *fs)
 {
     struct kb_buf text = {0};
     s->fresh = true;
-    s->meta = (struct dir_meta){.directory_id = s->new_directory_id, .node_id = s->node_id};
+    s->meta = (struct dir_meta){
+        .directory_id = s->new_directory_id, .node_id = s->node_id, .version = LOG_DIR_V1};
     s->state = (struct dir_state){.broker_epoch = -1, .meta = s->meta};
     dir_state_format(&s->state, &text);
     int r = replace_text(s, fs, DIR_FILE_STATE, &text);
@@ -179,19 +180,22 @@ static int repair_meta(struct dir_start *s, struct kb_fs *fs)
     return r < 0 ? dir_start_fail(s, r, "meta.properties cannot be repaired") : 0;
 }
 
-/* A cluster id that only one of them has was being written. */
+/* The copy is written first, so a cluster id or a version that only it has was being written. */
 static bool meta_contradicts(const struct dir_meta *m, const struct dir_meta *copy)
 {
     if (KB_MUTANT("meta-copy-ignored"))
         return false;
     return m->node_id != copy->node_id || !kb_uuid_equal(&m->directory_id, &copy->directory_id) ||
+           m->version > copy->version ||
            (copy->cluster_id[0] != '\0' && strcmp(m->cluster_id, copy->cluster_id) != 0);
 }
 
 /* No damage: a crash came between the two writes of log_dir_set_cluster_id. */
 static bool lacks_only_cluster_id(const struct dir_meta *m, const struct dir_meta *copy)
 {
-    return m->cluster_id[0] == '\0' && !meta_contradicts(copy, m);
+    struct dir_meta completed = *m;
+    memcpy(completed.cluster_id, copy->cluster_id, sizeof(completed.cluster_id));
+    return m->cluster_id[0] == '\0' && !meta_contradicts(&completed, copy);
 }
 
 static int check_meta(struct dir_start *s)
@@ -234,7 +238,7 @@ static int load_meta(struct dir_start *s, struct kb_fs *fs)
                               "there are logs but no meta.properties: restore that file, or move "
                               "the directory aside to copy the replicas from other brokers");
     if (r == -KB_EUNSUPPORTED)
-        return dir_start_fail(s, r, "meta.properties has a version other than 1 or 2");
+        return dir_start_fail(s, r, "meta.properties has a version other than 1 to 3");
     if (r == -KB_ECORRUPT)
         return dir_start_fail(s, r, "meta.properties is corrupt");
     return r < 0 ? dir_start_fail(s, r, "meta.properties cannot be read") : check_meta(s);

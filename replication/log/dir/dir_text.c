@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/assert.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -56,12 +57,12 @@ int dir_meta_parse(struct kb_view text, struct dir_meta *ret)
         if (!good)
             return -KB_ECORRUPT;
     }
-    if (version >= 0 && version != 1 && version != 2)
+    if (version == 0 || version > LOG_DIR_VERSION_LATEST)
         return -KB_EUNSUPPORTED;
     if (version < 0 || number < 0 || kb_uuid_is_zero(&m.directory_id))
         return -KB_ECORRUPT;
     m.node_id = (int32_t)number;
-    m.journaled = version == 2;
+    m.version = (enum log_dir_version)version;
     *ret = m;
     return 0;
 }
@@ -69,13 +70,14 @@ int dir_meta_parse(struct kb_view text, struct dir_meta *ret)
 void dir_meta_format(const struct dir_meta *m, struct kb_buf *ret)
 {
     char id[KB_UUID_TEXT_SIZE];
+    KB_ASSERT(m->version >= LOG_DIR_V1);
     kb_uuid_format(&m->directory_id, id);
     kb_buf_append_str(ret, "#\n");
     if (m->cluster_id[0] != '\0')
         kb_buf_printf(ret, "cluster.id=%s\n", m->cluster_id);
     kb_buf_printf(ret, "directory.id=%s\nnode.id=%d\nversion=%d\n", id, m->node_id,
-                  m->journaled ? 2 : 1);
-    if (m->journaled)
+                  (int)m->version);
+    if (m->version > LOG_DIR_V1)
         kb_buf_append_str(ret, DIR_META_KAFKA_VERSION);
 }
 
@@ -95,7 +97,7 @@ int dir_state_parse(struct kb_view text, struct dir_state *ret)
     while (log_text_line(&rest, &line)) {
         bool good = !summed; /* the checksum is the last line */
         if (log_text_value(line, "version=", &v))
-            good = good && log_text_int(v, 1, 2, &version);
+            good = good && log_text_int(v, LOG_DIR_V1, LOG_DIR_VERSION_LATEST, &version);
         else if (log_text_value(line, "broker.epoch=", &v))
             good = good && log_text_int(v, -1, INT64_MAX, &s.broker_epoch);
         else if (log_text_value(line, "boot.id=", &v))
@@ -121,7 +123,7 @@ int dir_state_parse(struct kb_view text, struct dir_state *ret)
     }
     if (!summed || version < 0 || index < 0)
         return -KB_ECORRUPT;
-    s.meta.journaled = version == 2;
+    s.meta.version = (enum log_dir_version)version;
     s.creations_index = (uint64_t)index;
     if (!kb_uuid_is_zero(&s.meta.directory_id))
         s.meta.node_id = (int32_t)node;
@@ -132,8 +134,9 @@ int dir_state_parse(struct kb_view text, struct dir_state *ret)
 void dir_state_format(const struct dir_state *s, struct kb_buf *ret)
 {
     size_t start = ret->size;
+    KB_ASSERT(s->meta.version >= LOG_DIR_V1);
     kb_buf_printf(ret, "version=%d\nbroker.epoch=%lld\nboot.id=%s\ncreations.index=%llu\n",
-                  s->meta.journaled ? 2 : 1, (long long)s->broker_epoch, s->boot_id,
+                  (int)s->meta.version, (long long)s->broker_epoch, s->boot_id,
                   (unsigned long long)s->creations_index);
     if (s->meta.node_id >= 0) {
         char id[KB_UUID_TEXT_SIZE];

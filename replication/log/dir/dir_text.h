@@ -23,7 +23,7 @@ struct dir_meta {
     struct kb_uuid directory_id;
     int32_t node_id;
     char cluster_id[64]; /* "": blank */
-    bool journaled; /* version 2: there may be a journal, which the first release would ignore */
+    enum log_dir_version version;
 };
 /* Also -KB_EUNSUPPORTED: another version. */
 int dir_meta_parse(struct kb_view text, struct dir_meta *ret);

@@ -71,8 +71,8 @@ const struct dir_format *dir_format_find(const char *name)
     static const struct dir_format checkpoint = {"offset checkpoint", "", 0, verify_checkpoint};
     static const struct dir_format producers = {"producer snapshot", NULL, 1, verify_producers};
     static const struct dir_format named[] = {
-        {DIR_FILE_META, "version=", 2, NULL},
-        {DIR_FILE_STATE, "version=", 2, verify_state},
+        {DIR_FILE_META, "version=", LOG_DIR_VERSION_LATEST, NULL},
+        {DIR_FILE_STATE, "version=", LOG_DIR_VERSION_LATEST, verify_state},
         {DIR_FILE_MARKER, "{\"version\":", 0, NULL},
         {LOG_FILE_METADATA, "version: ", 0, verify_metadata},
         {LOG_FILE_OFFSETS, "version=", 1, verify_offsets},

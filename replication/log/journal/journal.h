@@ -28,8 +28,8 @@ struct log_journal *log_journal_new(struct kb_env *env, const struct log_journal
 void log_journal_enable(struct log_journal *j);
 /* From kvorum.version 9: earlier releases would not remove the copies. j may be NULL. */
 void log_journal_copy_fences(struct log_journal *j);
-/* From kvorum.version 11, appends go on while a roll syncs: earlier releases would not replay all
- * of their entries. j may be NULL. */
+/* Lets appends go on while a roll syncs. Releases before 0.8.0 would not replay all of their
+ * entries, so the directory's version must keep them out. j may be NULL. */
 void log_journal_overlap_rolls(struct log_journal *j);
 bool log_journal_overlaps_rolls(const struct log_journal *j);
 /* Call when all logs are closed. Checkpoints and removes the journal, or leaves it for the next
