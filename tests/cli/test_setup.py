@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding
 from pki import Authority
 from programs import kvorum
 
@@ -280,6 +281,40 @@ def test_a_host_can_install_each_step_of_a_change_of_the_ca(run, tmp_path, start
     if start != "lost key":
         (tmp_path / "first.pem").write_text(first)
         run("cert check prod/hosts/b/node.pem first.pem b")
+
+
+def init_with(run, prod: Path, signer: Authority, *more: Authority) -> str:
+    prod.mkdir()
+    (prod / "ca.key").write_bytes(signer.key.read_bytes())
+    (prod / "ca.pem").write_bytes(b"".join(ca.certificate.public_bytes(Encoding.PEM) for ca in (signer, *more)))
+    return run(f"init a --dir {prod.name}")
+
+
+def test_a_ca_that_some_clients_refuse_gets_a_warning(run, tmp_path):
+    root, stranger = Authority(tmp_path, "CN=Root"), Authority(tmp_path, "CN=For clients")
+    issuer = Authority(tmp_path, "CN=Issuer", root)
+    narrow = Authority(tmp_path, "CN=Narrow", root, extensions=[x509.NameConstraints([x509.DNSName("a")], None)])
+    cases = {"whole": ((issuer, root), None), "rootless": ((issuer, stranger), "lacks the root"), "narrow": ((narrow, root), "name constraints")}
+    for name, (cas, warning) in cases.items():
+        for output in init_with(run, tmp_path / name, *cas), run(f"cert check --files-only --dir {name}"):
+            assert re.findall("lacks the root|name constraints", output) == ([warning] if warning else [])
+    assert "Safari" in run("cert renew --days 826 --dir whole") and "Safari" not in run("cert renew --days 825 --dir whole")
+
+
+def test_kafkas_tools_get_each_ca_on_a_line_of_its_own(run, tmp_path):
+    init_with(run, tmp_path / "prod", Authority(tmp_path), Authority(tmp_path, "CN=For clients"))
+    assert r"-----END CERTIFICATE-----\n-----BEGIN CERTIFICATE-----" in (tmp_path / "prod/admin.properties").read_text()
+
+
+@pytest.mark.parametrize("path_length", [None, 1])
+def test_the_root_of_an_intermediate_ca_leaves_with_it(run, tmp_path, path_length):
+    """Otherwise a leaked key of that CA would stay valid. With a path length of 1, it cannot sign the new CA."""
+    root, for_clients = Authority(tmp_path, "CN=Root", path_length=path_length), Authority(tmp_path, "CN=For clients")
+    init_with(run, tmp_path / "prod", Authority(tmp_path, "CN=Issuer", root), root, for_clients)
+    assert ("cannot sign the new one" in run("cert renew --new-ca --dir prod")) == (path_length == 1)
+    if path_length is None:
+        run("cert renew --drop-old-ca --force --dir prod")
+        assert [ca.subject.rfc4514_string()[:12] for ca in certificates(tmp_path / "prod/ca.pem")] == ["CN=For clien", "CN=Kvorum CA"]
 
 
 def results(sh, code: int = 10) -> dict[str, set[str]]:

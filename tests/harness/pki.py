@@ -53,8 +53,8 @@ class Identity:
 class Authority(Identity):
     """Its cert file is the trust store."""
 
-    def __init__(self, parent, subject="CN=Test CA", issuer=None, days=3650, key=None):
-        super().__init__(parent, issuer, subject, [x509.BasicConstraints(ca=True, path_length=None)], days, key)
+    def __init__(self, parent, subject="CN=Test CA", issuer=None, days=3650, key=None, path_length=None, extensions=()):
+        super().__init__(parent, issuer, subject, [x509.BasicConstraints(ca=True, path_length=path_length), *extensions], days, key)
 
     @classmethod
     def load(cls, parent, key, cert):

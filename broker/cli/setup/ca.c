@@ -2,6 +2,7 @@
 
 #include <openssl/x509v3.h>
 
+#include "broker/cli/setup/findings.h"
 #include "broker/tls/certificate.h"
 #include "broker/tls/chain.h"
 #include "proto/base/assert.h"
@@ -93,18 +94,91 @@ void setup_ca_release(struct setup_ca *ca)
     *ca = (struct setup_ca){0};
 }
 
+static bool has(const STACK_OF(X509) * list, const X509 *certificate)
+{
+    for (int i = 0; i < sk_X509_num(list); i++) {
+        if (X509_cmp(sk_X509_value(list, i), certificate) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The certificate, its issuer, and so on, as far as ca.pem has them. Free with sk_X509_free. */
+static STACK_OF(X509) * path_of(const struct setup_ca *ca, X509 *certificate)
+{
+    STACK_OF(X509) *path = sk_X509_new_null();
+    while (certificate != NULL) {
+        int count = sk_X509_push(path, certificate);
+        KB_ASSERT(count > 0);
+        X509 *issued = certificate;
+        certificate = NULL;
+        for (int i = 0; certificate == NULL && i < sk_X509_num(ca->trusted); i++) {
+            X509 *entry = sk_X509_value(ca->trusted, i);
+            if (!has(path, entry) && tls_has_signed(entry, issued))
+                certificate = entry;
+        }
+    }
+    return path;
+}
+
+/* The root of an earlier intermediate CA counts too: through it, that CA's key would stay valid. */
 bool setup_ca_is_previous(const struct setup_ca *ca, X509 *entry)
 {
-    if (ca->signer.key == NULL || X509_cmp(entry, ca->signer.certificate) == 0)
+    if (ca->signer.key == NULL)
         return false;
+    STACK_OF(X509) *present = path_of(ca, ca->signer.certificate);
     char *subject = tls_certificate_subject(entry);
     bool previous = strncmp(subject, "CN=" TLS_CA_NAME, strlen("CN=" TLS_CA_NAME)) == 0;
-    (void)kb_free(subject);
     for (int i = 0; !previous && i < sk_X509_num(ca->chain); i++) {
-        X509 *cross = sk_X509_value(ca->chain, i);
-        previous = X509_cmp(cross, ca->signer.certificate) != 0 && tls_has_signed(entry, cross);
+        STACK_OF(X509) *path = path_of(ca, sk_X509_value(ca->chain, i));
+        previous = has(path, entry);
+        sk_X509_free(path);
     }
+    previous = previous && !has(present, entry);
+    sk_X509_free(present);
+    (void)kb_free(subject);
     return previous;
+}
+
+bool setup_ca_can_cross_sign(const struct setup_ca *ca)
+{
+    STACK_OF(X509) *path = path_of(ca, ca->signer.certificate);
+    bool can = true;
+    for (int i = 0; can && i < sk_X509_num(path); i++) {
+        long below_max = X509_get_pathlen(sk_X509_value(path, i));
+        can = below_max < 0 || below_max > i;
+    }
+    sk_X509_free(path);
+    return can;
+}
+
+/* Nodes, Java and Go accept any trusted certificate as the end of a chain. OpenSSL does not. */
+void setup_ca_check_for_clients(const struct setup_ca *ca, const char *dir, json_t *findings)
+{
+    bool signs = ca->signer.key != NULL;
+    STACK_OF(X509) *path = signs ? path_of(ca, ca->signer.certificate) : sk_X509_dup(ca->trusted);
+    bool has_root = false;
+    bool is_constrained = false;
+    for (int i = 0; i < sk_X509_num(path); i++) {
+        X509 *entry = sk_X509_value(path, i);
+        has_root = has_root || tls_has_signed(entry, entry);
+        is_constrained = is_constrained ||
+                         X509_get_ext_by_NID(entry, NID_name_constraints, -1) >= 0;
+    }
+    sk_X509_free(path);
+    char *remedy = signs ? kb_asprintf("Append the CAs up to the root to %s/ca.pem, and run: %s",
+                                       dir, KW_COMMAND("kvorum cert renew --dir %s", dir))
+                         : kb_strdup("Append the CAs up to the root to every ca.pem.");
+    if (!has_root)
+        setup_finding_add(
+            findings, "root CA", SETUP_WARNING, remedy,
+            "ca.pem lacks the root of your CA, so kafkajs and librdkafka cannot connect");
+    (void)kb_free(remedy);
+    if (signs && is_constrained)
+        setup_finding_add(findings, "constraints", SETUP_WARNING,
+                          "For Go clients, let your CA issue the certificates without that URI.",
+                          "your CA has name constraints, so Go clients refuse the URI " TLS_NODE_URI
+                          "ID in the nodes' certificates");
 }
 
 bool setup_ca_has_previous(const struct setup_ca *ca)
@@ -136,11 +210,15 @@ void setup_ca_format_trust(const struct setup_ca *ca, struct kb_buf *to)
 void setup_ca_format_property(const struct setup_ca *ca, struct kb_buf *to)
 {
     kb_buf_append_str(to, SETUP_TRUST_KEY "=");
-    size_t start = to->size;
-    format_all(ca->trusted, to);
-    for (size_t i = start; i < to->size; i++)
-        to->data[i] = to->data[i] == '\n' ? ' ' : to->data[i];
-    to->size--;
+    for (int i = 0; i < sk_X509_num(ca->trusted); i++) {
+        /* Of several certificates on one line, Kafka's parser finds only the last. */
+        kb_buf_append_str(to, i > 0 ? "\\n" : "");
+        size_t start = to->size;
+        tls_certificate_append_pem(sk_X509_value(ca->trusted, i), to);
+        for (size_t k = start; k < to->size; k++)
+            to->data[k] = to->data[k] == '\n' ? ' ' : to->data[k];
+        to->size--;
+    }
 }
 
 void setup_ca_issue(const struct setup_ca *ca, const struct tls_request *request, struct kb_buf *to)

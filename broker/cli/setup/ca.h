@@ -35,6 +35,11 @@ void setup_certificates_add(STACK_OF(X509) * *list, X509 *certificate);
  * one that the operator has added for clients. */
 bool setup_ca_is_previous(const struct setup_ca *ca, X509 *entry);
 bool setup_ca_has_previous(const struct setup_ca *ca);
+/* Whether the path lengths of the signer and its issuers allow another CA below it. */
+bool setup_ca_can_cross_sign(const struct setup_ca *ca);
+/* Adds a warning for each reason why some clients would refuse the nodes. The signer is optional.
+ */
+void setup_ca_check_for_clients(const struct setup_ca *ca, const char *dir, json_t *findings);
 
 void setup_ca_format_key(const struct setup_ca *ca, struct kb_buf *to);
 void setup_ca_format_trust(const struct setup_ca *ca, struct kb_buf *to);

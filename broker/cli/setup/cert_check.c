@@ -106,9 +106,10 @@ static void check_ca(const struct setup_cluster *s, json_t *findings)
 {
     struct setup_ca ca = {0};
     char *remedy = NULL;
-    if (!setup_exists(s->dir, "ca.key")) /* it is kept elsewhere, or another CA issues */
-        return;
-    if (!setup_ca_load(&ca, s->dir)) {
+    if (!setup_exists(s->dir, "ca.key")) { /* it is kept elsewhere, or another CA issues */
+        if (setup_exists(s->dir, "ca.pem"))
+            (void)setup_ca_load_trust(&ca, s->dir);
+    } else if (!setup_ca_load(&ca, s->dir)) {
         setup_finding_add(findings, "CA", SETUP_FAILED, "Restore both files from your copy.",
                           "ca.key and ca.pem cannot be used");
     } else if (setup_ca_has_previous(&ca)) {
@@ -123,6 +124,8 @@ static void check_ca(const struct setup_cluster *s, json_t *findings)
                           days_until(expiry_ms) < CA_WARNING_DAYS ? SETUP_WARNING : SETUP_OK,
                           remedy, "valid until %.10s", CLI_TIME_TEXT(expiry_ms));
     }
+    if (ca.trusted != NULL)
+        setup_ca_check_for_clients(&ca, s->dir, findings);
     (void)kb_free(remedy);
     setup_ca_release(&ca);
 }

@@ -9,7 +9,7 @@
 #include "broker/tls/chain.h"
 #include "broker/tls/context.h"
 
-enum { COMMON_NAME_BYTES_MAX = 64 };
+enum { COMMON_NAME_BYTES_MAX = 64, APPLE_DAYS_MAX = 825 };
 
 struct renewal {
     const struct cli_args *args;
@@ -199,11 +199,11 @@ static bool change_ca(struct renewal *r)
     if (has_key)
         setup_ca_format_key(
             &r->ca, setup_output_add(&r->output, SETUP_SECRET | SETUP_REPLACE, "ca.key.old"));
+    bool expired = has_key && !tls_is_current(old.certificate);
+    bool bridges = has_key && !expired && setup_ca_can_cross_sign(&r->ca);
     sk_X509_pop_free(r->ca.chain, X509_free);
     r->ca.chain = NULL;
     setup_ca_create(&r->ca);
-    bool expired = has_key && !tls_is_current(old.certificate);
-    bool bridges = has_key && !expired && X509_get_pathlen(old.certificate) != 0;
     if (bridges) {
         X509 *cross = tls_authority_cross_sign(&old, r->ca.signer.certificate);
         setup_certificates_add(&r->ca.chain, cross);
@@ -232,10 +232,13 @@ static bool drop_old_ca(struct renewal *r)
         (!r->args->force && !all_serve_new_ca(r)))
         return false;
     r->issues = true;
-    for (int i = sk_X509_num(r->ca.trusted) - 1; i >= 0; i--) {
-        if (setup_ca_is_previous(&r->ca, sk_X509_value(r->ca.trusted, i)))
-            X509_free(sk_X509_delete(r->ca.trusted, i));
+    STACK_OF(X509) *kept = NULL;
+    for (int i = 0; i < sk_X509_num(r->ca.trusted); i++) {
+        if (!setup_ca_is_previous(&r->ca, sk_X509_value(r->ca.trusted, i)))
+            setup_certificates_add(&kept, sk_X509_value(r->ca.trusted, i));
     }
+    sk_X509_pop_free(r->ca.trusted, X509_free);
+    r->ca.trusted = kept;
     return true;
 }
 
@@ -302,6 +305,9 @@ int cli_cert_renew(const struct cli_args *args)
         code = prepare(&r) && add_files(&r) ? setup_output_write(&r.output, args) : CLI_FAILED;
     if (code == CLI_OK)
         report(&r);
+    if (code == CLI_OK && r.issues && days_of(args) > APPLE_DAYS_MAX)
+        cli_error("warning: Safari cannot open the console with a certificate of over %d days",
+                  APPLE_DAYS_MAX);
     setup_output_release(&r.output);
     setup_ca_release(&r.ca);
     setup_cluster_release(&r.cluster);

@@ -275,7 +275,11 @@ static bool add_shared_files(struct init *x)
         return true;
     add_template(x, 0, "client/", "java.properties");
     add_template(x, 0, "client/", "librdkafka.properties");
-    add_template(x, 0, "client/", "kafkajs.js");
+    /* The same text: only the first name loads in a project of ES modules. */
+    add_template(x, 0, "client/", "kafkajs.cjs");
+    setup_template_render("kafkajs.cjs", x->values,
+                          setup_output_add(&x->output, 0, "client/kafkajs.js"));
+    add_template(x, 0, "client/", "kafkajs.d.cts");
     setup_ca_format_trust(&x->ca, setup_output_add(&x->output, 0, "client/ca.pem"));
     return true;
 }
@@ -377,6 +381,16 @@ static void print_next_steps(const struct init *x)
     (void)kb_free(login);
 }
 
+static void warn_of_ca(const struct init *x)
+{
+    json_t *findings = json_array();
+    setup_ca_check_for_clients(&x->ca, x->cluster.dir, findings);
+    for (size_t i = 0; i < json_array_size(findings); i++)
+        cli_error("warning: %s. %s", cli_json_text(json_array_get(findings, i), "finding"),
+                  cli_json_text(json_array_get(findings, i), "remedy"));
+    json_decref(findings);
+}
+
 static int write_all(struct init *x)
 {
     const struct setup_cluster *s = &x->cluster;
@@ -404,6 +418,7 @@ static int write_all(struct init *x)
     if (setup_output_report(&x->output, x->args, "write", "wrote", text) && !s->secrets_only)
         print_next_steps(x);
     (void)kb_free(text);
+    warn_of_ca(x);
     if (s->bucket != NULL && !setup_bucket_is_directory(s) && x->keys.size == 0)
         cli_error("warning: without --bucket-credentials, each host must get the bucket's "
                   "credentials in another way, such as an instance's role");
