@@ -291,9 +291,8 @@ static void describe_subscription(const struct description *d)
 static void describe_topic(const struct description *d)
 {
     const struct meta_query q = {.image = d->rq->node->image, .arena = &d->rq->arena};
-    const struct meta_topic *t = meta_find_topic(q.image, d->resource->resource_name);
     struct meta_static_configs statics =
-        node_longest_defaults(d->rq->node, t, node_static_configs_in_effect(d->rq->node), q.arena);
+        node_applied_defaults(d->rq->node, node_static_configs_in_effect(d->rq->node), q.arena);
     (void)meta_query_describe_topic_configs(&q, &statics, d->resource, d->req->include_synonyms,
                                             d->req->include_documentation, d->result);
 }

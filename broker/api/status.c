@@ -8,6 +8,7 @@
 #include "broker/api/status_metrics.h"
 #include "broker/api/status_stalls.h"
 #include "broker/api/txn/txn_status.h"
+#include "broker/node/base/defaults.h"
 #include "broker/node/base/image.h"
 #include "broker/node/base/notices.h"
 #include "broker/node/base/timeouts.h"
@@ -613,6 +614,9 @@ static void fill_self(struct status_build *b)
     SET(r, wall_ms, kb_env_wall_ms(n->env));
     SET(r, clock_error_ms, node_clock_error_ms(n));
     SET(r, awaits_agreement, node_awaits_agreement(n));
+    if (node_defaults_awaited_id(n) >= 0)
+        SET(r, awaited_node_id, node_defaults_awaited_id(n));
+    SET(r, held_defaults, node_defaults_held_count(n));
     r->has_expiry_delay_ms = node_clock_held_ms(n, &r->expiry_delay_ms);
     SET(r, replicas_catching_up, node_replicas_catching_up(n));
     SET(r, disk_slow, node_disk_is_slow(n));

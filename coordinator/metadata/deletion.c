@@ -45,6 +45,11 @@ const struct meta_deletion_defaults *meta_file_defaults(const struct meta_image 
     return file != NULL ? &file->defaults : NULL;
 }
 
+bool meta_own_file_suffices(const struct meta_image *image)
+{
+    return image->deletion != NULL && image->deletion->own_file_only;
+}
+
 int64_t meta_confirmed_ms(const struct meta_image *image)
 {
     return image->confirmed_ms;
@@ -73,10 +78,12 @@ static int apply_defaults(struct meta_image *image, const Kc__DeletionDefaultsRe
         return -KB_ECORRUPT;
     struct meta_deletion *d = kb_calloc(1, size_for(r->n_files));
     bool valid = read_values(r->cluster, r->n_cluster, &d->cluster);
+    d->own_file_only = r->own_file_only;
     for (size_t i = 0; valid && i < r->n_files; i++) {
         const Kc__DeletionDefaultsRecord__File *from = r->files[i];
         struct meta_deletion_file *to = &d->files[d->files_count++];
         to->node_id = from->node_id;
+        to->edited = from->edited;
         valid = meta_image_broker(image, to->node_id) != NULL &&
                 (i == 0 || to[-1].node_id < to->node_id) &&
                 kc_uuid_get(from->has_directory_id, &from->directory_id, &to->directory) == 0 &&
@@ -123,6 +130,7 @@ static void emit_defaults(struct meta_deletion *d, meta_emit_fn *emit, void *arg
                                                            d->files_count);
     r.cluster = d->cluster.values;
     r.n_cluster = META_DELETION_KEYS;
+    r.has_own_file_only = r.own_file_only = d->own_file_only;
     r.files = kb_new_array(Kc__DeletionDefaultsRecord__File *, d->files_count);
     for (size_t i = 0; i < d->files_count; i++) {
         kc__deletion_defaults_record__file__init(&files[i]);
@@ -131,6 +139,8 @@ static void emit_defaults(struct meta_deletion *d, meta_emit_fn *emit, void *arg
         files[i].directory_id = kc_uuid_field(&d->files[i].directory);
         files[i].values = d->files[i].defaults.values;
         files[i].n_values = META_DELETION_KEYS;
+        files[i].edited = d->files[i].edited;
+        files[i].has_edited = files[i].edited != 0;
         r.files[r.n_files++] = &files[i];
     }
     emit(arg, META_RECORD(DELETION_DEFAULTS, .deletion_defaults = &r));
@@ -153,7 +163,7 @@ struct file_range {
     int64_t lowest, highest; /* META_KEEP_ALL and 0 without a file */
     size_t count;
     bool complete; /* no node's file is unknown */
-    bool edited;   /* a node has come back with another value */
+    bool edited;   /* an edit has put one of them there */
 };
 
 static struct file_range range_of(const struct meta_image *image, struct meta_deletion *next,
@@ -163,7 +173,6 @@ static struct file_range range_of(const struct meta_image *image, struct meta_de
     for (size_t i = 0; i < image->brokers_count; i++) {
         const struct meta_broker *b = image->brokers[i];
         const struct meta_deletion_file *file = find_file(next, b->id);
-        const struct meta_deletion_file *old = find_file(image->deletion, b->id);
         if (!meta_deletion_key_concerns(image, b, key))
             continue;
         range.complete &= file != NULL;
@@ -173,13 +182,12 @@ static struct file_range range_of(const struct meta_image *image, struct meta_de
         range.lowest = value < range.lowest ? value : range.lowest;
         range.highest = value > range.highest ? value : range.highest;
         range.count++;
-        range.edited |= old != NULL && old->defaults.values[key] != value &&
-                        meta_broker_directory(b, &old->directory) != NULL;
+        range.edited |= (file->edited >> key & 1) != 0;
     }
     return range;
 }
 
-/* Rule 19.6. Only an edit that makes the files equal lowers the cluster's value. */
+/* Rule 19.6. The cluster's value falls only if the files are equal, and one was edited. */
 static int64_t decide(const struct meta_image *image, int64_t recorded, struct file_range files)
 {
     if (files.count == 0 || !files.complete)
@@ -195,6 +203,19 @@ static int64_t decide(const struct meta_image *image, int64_t recorded, struct f
     return least > recorded ? least : recorded;
 }
 
+/* A node with a new directory may be another machine, so its other value is no edit. */
+static uint32_t edits_of(const struct meta_broker *b, const struct meta_deletion_file *old,
+                         const struct meta_deletion_defaults *heard)
+{
+    uint32_t changed = 0;
+    if (old == NULL)
+        return 0;
+    for (size_t key = 0; key < META_DELETION_KEYS; key++)
+        changed |= (uint32_t)(old->defaults.values[key] != heard->values[key]) << key;
+    return meta_broker_directory(b, &old->directory) != NULL ? old->edited | changed
+                                                             : old->edited & ~changed;
+}
+
 static struct meta_deletion *gather_files(const struct meta_image *image, meta_file_fn *file_of,
                                           void *arg)
 {
@@ -204,8 +225,8 @@ static struct meta_deletion *gather_files(const struct meta_image *image, meta_f
         const struct meta_deletion_defaults *heard = file_of(arg, b);
         const struct meta_deletion_file *old = find_file(image->deletion, b->id);
         if (heard != NULL)
-            next->files[next->files_count++] =
-                (struct meta_deletion_file){b->id, b->directories[0].id, *heard};
+            next->files[next->files_count++] = (struct meta_deletion_file){
+                b->id, b->directories[0].id, *heard, edits_of(b, old, heard)};
         else if (old != NULL)
             next->files[next->files_count++] = *old;
     }
@@ -215,11 +236,13 @@ static struct meta_deletion *gather_files(const struct meta_image *image, meta_f
 static bool is_same(const struct meta_deletion *a, const struct meta_deletion *b)
 {
     bool same = a != NULL && a->files_count == b->files_count &&
+                a->own_file_only == b->own_file_only &&
                 memcmp(&a->cluster, &b->cluster, sizeof(a->cluster)) == 0;
     for (size_t i = 0; same && i < a->files_count; i++) {
         const struct meta_deletion_file *x = &a->files[i];
         const struct meta_deletion_file *y = &b->files[i];
-        same = x->node_id == y->node_id && kb_uuid_equal(&x->directory, &y->directory) &&
+        same = x->node_id == y->node_id && x->edited == y->edited &&
+               kb_uuid_equal(&x->directory, &y->directory) &&
                memcmp(&x->defaults, &y->defaults, sizeof(x->defaults)) == 0;
     }
     return same;
@@ -238,6 +261,8 @@ void meta_controller_record_defaults(struct meta_controller *c, meta_file_fn *fi
     if (!meta_kvorum_at_least(image, META_KVORUM_V11))
         return;
     struct meta_deletion *next = gather_files(image, file_of, arg);
+    next->own_file_only = meta_kvorum_at_least(image, META_KVORUM_V12);
+    bool converts = next->own_file_only && !meta_own_file_suffices(image);
     bool ready = true;
     bool shortened = false;
     for (enum meta_deletion_key key = 0; key < META_DELETION_KEYS; key++) {
@@ -245,8 +270,17 @@ void meta_controller_record_defaults(struct meta_controller *c, meta_file_fn *fi
         int64_t recorded = old != NULL ? old->cluster.values[key] : 0;
         /* The first record must keep what any file keeps, also that of a node that is down. */
         ready &= old != NULL || (files.complete && files.count > 0);
-        next->cluster.values[key] = decide(image, recorded, files);
-        shortened |= next->cluster.values[key] < recorded;
+        int64_t value = decide(image, recorded, files);
+        /* From this record on, the cluster's value must protect what the other files did. */
+        if (converts && value < files.highest && !KB_MUTANT("defaults-upgrade-drops-files"))
+            value = files.highest;
+        next->cluster.values[key] = value;
+        shortened |= value < recorded;
+        for (struct meta_deletion_file *f = next->files; f < next->files + next->files_count; f++) {
+            if (!next->own_file_only || f->defaults.values[key] >= value ||
+                KB_MUTANT("defaults-forget-edit"))
+                f->edited &= ~(1U << key);
+        }
     }
     if (ready && !is_same(old, next)) {
         emit_defaults(next, add_record, &result->records);

@@ -7,12 +7,14 @@
 /* One allocation, which the image owns. */
 struct meta_deletion {
     struct meta_deletion_defaults cluster;
+    bool own_file_only;
     size_t files_count;
     struct meta_deletion_file {
         int32_t node_id;
         struct kb_uuid directory; /* one of the node's, to tell an edit from a replaced node */
         struct meta_deletion_defaults defaults;
-    } files[]; /* of registered nodes, by id */
+        uint32_t edited; /* bits of the keys that an edit has put below the cluster's value */
+    } files[];           /* of registered nodes, by id */
 };
 
 /* 0, or -KB_ECORRUPT and nothing has changed. */

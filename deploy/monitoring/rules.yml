@@ -92,11 +92,11 @@ groups:
         annotations:
           summary: "The clock of {{ $labels.instance }} differs from the majority's by {{ $value | humanizeDuration }}. Correct it."
       - alert: KvorumRetentionWaits
-        expr: kvorum_expiry_delay_seconds > 3600 or kvorum_awaits_agreement == 1
+        expr: kvorum_expiry_delay_seconds > 3600 or kvorum_awaits_agreement == 1 or kvorum_held_defaults > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} keeps expired data, because it cannot confirm the time or its defaults. kvorum status names the remedy."
+          summary: "{{ $labels.instance }} keeps expired data, because it cannot confirm the time, or because the cluster's defaults override its file. kvorum status names the remedy."
       - alert: KvorumSlowDisk
         expr: histogram_quantile(0.99, rate(kvorum_sync_duration_seconds_bucket[5m])) > 0.5
         for: 5m

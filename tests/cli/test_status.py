@@ -222,8 +222,7 @@ def test_different_retention():
     with running(3, lambda b: settings[b.id]) as brokers:
         wait_status(brokers[:1], "log.retention.ms differs between brokers (node 1: -1, node 2: -1, node 3: 604800000)",
                     "log.cleanup.policy differs between brokers (node 1: compact, node 2: delete, node 3: delete)")
-        # The brokers warn too while a node with another file is still fenced.
-        wait_until("each setting has one warning", lambda: len(status(brokers)["warnings"]) == 2)
+        wait_until("each setting has one warning, and one for each node that it holds back", lambda: len(status(brokers)["warnings"]) == 2 + 1 + 3)
 
 
 def test_request_limits():

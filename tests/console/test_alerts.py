@@ -37,6 +37,7 @@ CASES = [
     ("KvorumClockWrong", {"kvorum_clock_error_seconds": ("0", "-7200")}),
     ("KvorumRetentionWaits", {"kvorum_expiry_delay_seconds": ("0", "28800")}),
     ("KvorumRetentionWaits", {"kvorum_awaits_agreement": ("0", "1")}),
+    ("KvorumRetentionWaits", {"kvorum_held_defaults": ("0", "2")}),
     ("KvorumDiskLeftBehind", {"kvorum_disk_slow": ("0", "1")}),
     ("KvorumSlowDisk", {f'kvorum_sync_duration_seconds_bucket{{le="{le}"}}': ("0+100", slow)
                         for le, slow in (("0.256", "0+90"), ("1.024", "0+100"), ("+Inf", "0+100"))}),

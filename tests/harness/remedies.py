@@ -20,6 +20,7 @@ REMEDIES = {
         "a full disk": "recovery/test_remedies.py::test_a_full_disk_gets_space_or_loses_only_the_named_topic",
         "three full disks": "recovery/test_full_disk.py::test_shorter_retention_frees_three_full_nodes",
         "weak recorded defaults": "recovery/test_remedies.py::test_weak_defaults_that_outlive_the_files_are_raised",
+        "a held deletion": "recovery/test_agreement.py::test_a_held_deletion_is_visible_and_one_command_ends_it",
         "a record is too large": "recovery/test_remedies.py::test_a_record_that_is_too_large_gets_room"},
     "dir remove": {
         "an offline directory": "cli/test_directories.py::losing"},

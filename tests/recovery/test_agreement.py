@@ -1,6 +1,9 @@
 """No node's clock or file deletes what the others would keep, and expired data still goes."""
+import shutil
 import signal
 import time
+import urllib.request
+from pathlib import Path
 
 import disk
 import growth
@@ -8,7 +11,10 @@ import pytest
 import wire
 from admin_command import Admin
 from applications import GROUP, TRANSACTION, Application, Transactions, retry
+from claims import free_ports
 from load import wait_until
+from remedies import advised, type_line
+from segments import segments
 
 HOUR, DAY = 3600, 86400
 PROMPT = {"log.retention.check.interval.ms": 100, "log.cleaner.backoff.ms": 100, "offsets.retention.check.interval.ms": 100,
@@ -156,7 +162,7 @@ def test_a_shorter_default_applies_once_all_brokers_have_it(bench):
     stage.restart_last()
     stage.see_expiry("old")
     assert stage.start_of("kept") == 0
-    stage.wait_status("the file of node 1 keeps more")
+    stage.wait_status("node 3: it keeps more than its file says")
     stage.edit(first, {})
     wait_until("the new default applies", lambda: stage.start_of("kept") > 0)
     stage.wait_status("log.retention.ms", shown=False)
@@ -181,7 +187,7 @@ def test_new_nodes_delete_nothing_until_the_operator_says_so(bench):
     stage.admin("quorum", "remove", "1", "--yes")
     first.kill(signal.SIGTERM)
     stage.admin("node", "remove", "1", "--yes")
-    stage.wait_status("the cluster keeps log.retention.ms=-1 from an earlier file")
+    stage.wait_status("log.retention.ms is -1 instead of 604800000")
     stage.last = stage.cluster.broker(growth.partitions(stage.cluster, "kept")[0]["leader"])
     stage.create("later", {"retention.ms": "1"}, [stage.last.id])
     stage.see_expiry("later")
@@ -190,20 +196,78 @@ def test_new_nodes_delete_nothing_until_the_operator_says_so(bench):
     stage.edit(second, {"log.retention.hours": -1})
     for node in second, third:
         stage.edit(node, {})
-    wait_until("the warning's remedy applies the files' value", lambda: stage.start_of("kept") > 0)
+    wait_until("an edit applies the files' value", lambda: stage.start_of("kept") > 0)
 
 
-def test_a_longer_file_holds_back_only_its_own_replicas(bench):
-    stage = Stage(bench, 1)
-    stage.create("alone")
-    stage.add_node({"log.retention.hours": -1})
-    stage.wait_status("log.retention.ms differs")
-    stage.create("shared", replicas=[1, 2])
-    wait_until("the leader knows its follower's file", lambda: stage.admin("config", "get", "topic", "shared", "retention.ms"),
-               accept=lambda text: "-1" in text)
-    stage.write("shared", age=30 * DAY)
-    stage.see_expiry("alone", age=30 * DAY)
-    assert stage.start_of("shared") == 0
+@pytest.mark.parametrize("mistake", ["joins", "is-edited"])
+def test_a_file_without_a_limit_fills_no_other_disk(bench, mistake):
+    stage = Stage(bench, settings={"log.retention.bytes": 1 << 20, "log.segment.bytes": 1 << 20, "log.segment.delete.delay.ms": 0})
+    stage.admin("topic", "create", "events", "-p", "4", "-r", "3")
+    if mistake == "joins":
+        wrong = stage.add_node({"log.segment.bytes": 1 << 20})
+        stage.admin("rebalance", "--yes")
+    else:
+        wrong = stage.last
+        stage.edit(wrong, {"log.segment.bytes": 1 << 20})
+    stage.last = wrong
+    stage.create("led", replicas=[wrong.id, 1, 2])
+    stage.write("led")
+    for topic, count in ("events", "2000"), ("led", "500"):
+        stage.admin("perf", topic, "-n", count, "--rate", "0", "--size", "10000", "-q")
+    others = [broker for broker in stage.cluster.brokers if broker is not wrong]
+    wait_until("the other brokers keep their limit", lambda: [
+        log for broker in others for log in Path(broker.dir).glob("[el]*-[0-3]") if len(list(log.glob("*.log"))) > 3], accept=lambda logs: not logs)
+    assert int(segments(wrong, "led")[0].stem) == 0
+    stage.wait_status("log.retention.bytes differs")
+
+
+@pytest.mark.parametrize("last", ["gets-a-new-disk", "is-removed"])
+def test_a_shorter_default_applies_without_an_edit_of_the_last_file(bench, last):
+    month, day = {"log.retention.hours": 720}, {"log.retention.hours": 24}
+    stage = Stage(bench, 3 if last == "gets-a-new-disk" else 1, month)
+    while len(stage.cluster.brokers) < 3:
+        stage.add_node(month)
+    first, second, third = stage.cluster.brokers
+    stage.last = first
+    stage.create("events", replicas=[1, 2])
+    stage.write("events", age=10 * DAY)
+    third.kill()
+    for node in first, second:
+        stage.edit(node, day)
+    stage.wait_status("node 2: it keeps more than its file says")
+    assert stage.start_of("events") == 0
+    if last == "gets-a-new-disk":
+        shutil.rmtree(third.dir)
+        third.write_config(bench.settings(PROMPT | day))
+        third.start()
+    else:
+        stage.admin("node", "remove", "3", "--yes")
+    wait_until("the new default applies", lambda: stage.start_of("events") > 0)
+    stage.wait_status("keeps more", shown=False)
+
+
+def test_a_held_deletion_is_visible_and_one_command_ends_it(bench):
+    def held():
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=30) as response:
+            return next(int(line.split()[1]) for line in response.read().decode().splitlines() if line.startswith("kvorum_held_defaults "))
+
+    longer = {"log.retention.ms": -1, "log.cleanup.policy": "compact", "offsets.retention.minutes": 100000, "kvorum.backup.keep": 0,
+              "transactional.id.expiration.ms": 2000000000}
+    stage = Stage(bench, 1, longer)
+    stage.create("first")
+    (port,) = free_ports(1)
+    stage.last = stage.add_node({"kvorum.http.listener": f"127.0.0.1:{port}"})
+    stage.create("events", replicas=[2])
+    stage.write("events", age=30 * DAY)
+    wait_until("the metric counts the settings", lambda: held() == len(longer))
+    assert stage.start_of("events") == 0
+    for key in longer:
+        type_line(stage.cluster, advised(stage.admin("status", code=None), f"config set broker all {key}"))
+    wait_until("the metric falls", lambda: held() == 0)
+    wait_until("the record expires", lambda: stage.start_of("events") > 0)
+    log = Path(stage.last.log).read_text()
+    assert [(log.count(f"event=deletion_held key={key} "), log.count(f"event=deletion_released key={key}")) for key in longer] == [(1, 1)] * len(longer)
+    assert "deletion_held" not in Path(stage.cluster.broker(1).log).read_text()
 
 
 @pytest.mark.parametrize("layout, voters", [("combined-plaintext", 1), ("separate-mtls", 3)])

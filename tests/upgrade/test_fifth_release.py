@@ -11,6 +11,7 @@ import test_retention
 import wire
 from admin_command import Admin
 from applications import Application, retry
+from brokers import kill_together
 from load import wait_until
 from rolling import feature, finalize, start, stop, wait_healthy
 
@@ -29,25 +30,49 @@ def test_default_retention_goes_on(bench, old):
     test_retention.test_retention_goes_on(bench, old)
 
 
+def ask(cluster, topic, api, version, **fields):
+    return retry(api, lambda: Application.ask(None, Application(cluster, topic).leader(), api, version, **fields))
+
+
+def write_old_record(cluster, topic):
+    batch = wire.batch([b"v"], timestamp=int(time.time() * 1000) - MONTH_MS)
+    return wire.produce_result(ask(cluster, topic, "Produce", 9, acks=-1, timeout_ms=10000, topic_data=[
+        {"name": topic, "partition_data": [{"index": 0, "records": batch}]}]))[1]
+
+
+def start_of(cluster, topic):
+    return ask(cluster, topic, "ListOffsets", 1, replica_id=-1, topics=[
+        {"name": topic, "partitions": [{"partition_index": 0, "timestamp": -2}]}])["topics"][0]["partitions"][0]["offset"]
+
+
+def expect_kept(cluster):
+    offset = write_old_record(cluster, "timed")
+    wait_until("a topic's own retention applies", lambda: start_of(cluster, "timed") > offset)
+    time.sleep(1)  # for a retention check of its own leader
+    assert start_of(cluster, "kept") == 0
+
+
+def test_finalizing_names_the_node_that_retention_waits_for(bench, old):
+    cluster = bench.cluster(3, PROMPT)
+    for broker in cluster.brokers:
+        broker.binary = old
+    bench.start(cluster)
+    for broker in cluster.brokers:
+        stop(broker)
+        start(broker, bench.binary)
+        wait_healthy(bench, cluster)
+    admin = Admin(bench.binary, cluster.brokers)
+    wait_until("every node is known to be upgraded", lambda: feature(admin)["waiting_for_node"] is None)
+    kill_together(cluster.brokers)
+    for broker in cluster.brokers[:2]:
+        broker.start()
+    wait_until("status names the node", lambda: admin.run("status", code=None).stdout, accept=lambda text: "waits for the settings of node 3" in text)
+    assert "waits for the settings of node 3" in admin.run("feature", "upgrade", "--yes").stderr
+    cluster.broker(3).start()
+    wait_until("the warning ends", lambda: "waits" not in admin.run("feature", "upgrade", "--yes").stderr)
+
+
 def test_nodes_that_join_before_finalizing_delete_nothing(bench, old):
-    def ask(topic, api, version, **fields):
-        return retry(api, lambda: Application.ask(None, Application(cluster, topic).leader(), api, version, **fields))
-
-    def write_old_record(topic):
-        batch = wire.batch([b"v"], timestamp=int(time.time() * 1000) - MONTH_MS)
-        return wire.produce_result(ask(topic, "Produce", 9, acks=-1, timeout_ms=10000, topic_data=[
-            {"name": topic, "partition_data": [{"index": 0, "records": batch}]}]))[1]
-
-    def start_of(topic):
-        return ask(topic, "ListOffsets", 1, replica_id=-1, topics=[
-            {"name": topic, "partitions": [{"partition_index": 0, "timestamp": -2}]}])["topics"][0]["partitions"][0]["offset"]
-
-    def expect_kept():
-        offset = write_old_record("timed")
-        wait_until("a topic's own retention applies", lambda: start_of("timed") > offset)
-        time.sleep(1)  # for a retention check of its own leader
-        assert start_of("kept") == 0
-
     cluster = bench.cluster(1, PROMPT | {"log.retention.hours": -1})
     first, voters = cluster.broker(1), cluster.voters()
     first.binary = old
@@ -55,7 +80,7 @@ def test_nodes_that_join_before_finalizing_delete_nothing(bench, old):
     admin = Admin(bench.binary, [first])
     admin("topic", "create", "kept", "-p", "1")
     admin("topic", "create", "timed", "-p", "1", "-c", "retention.ms=1000")
-    write_old_record("kept")
+    write_old_record(cluster, "kept")
     stop(first)
     start(first, bench.binary)
     joining = [growth.new_node(cluster, PROMPT | {"controller.quorum.voters": voters}) for _ in range(2)]
@@ -66,16 +91,16 @@ def test_nodes_that_join_before_finalizing_delete_nothing(bench, old):
             start(node, binary)
             wait_until(f"node {node.id} is ready", lambda node=node: bench.healthy(cluster, node))
         wait_until("status names the difference", lambda: admin.run("status", code=None).stdout, accept=lambda text: "log.retention.ms" in text)
-        expect_kept()
+        expect_kept(cluster)
     assert feature(admin)["finalized"] == 10
     admin("node", "drain", "1", "--yes")
-    expect_kept()
+    expect_kept(cluster)
     finalize(admin)
     for node in joining:
         stop(node)
         start(node, bench.binary)
     wait_healthy(bench, cluster)
-    expect_kept()
+    expect_kept(cluster)
 
 
 def test_clients_and_ages_name_the_old_node(bench, old):

@@ -314,8 +314,8 @@ static void warn_of_different_default(const struct cli_cluster *c, const char *k
     if (differs)
         kb_buf_printf(
             &text,
-            "%s differs between brokers (%s): the value that keeps most applies, unless a dynamic "
-            "config overrides it. Set the same value on all. A shorter one then deletes records.",
+            "%s differs between brokers (%s): a longer value does not protect records that another "
+            "broker leads. Set the same value on all. A shorter one then deletes records.",
             key, (const char *)values.data);
     cli_sentence_add(list, &text);
     kb_buf_release(&values);

@@ -6,6 +6,7 @@
 #include "broker/features/backup/former.h"
 #include "broker/features/backup/needs.h"
 #include "broker/features/backup/verify.h"
+#include "broker/node/base/image.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/features/tier/folder.h"
@@ -70,7 +71,7 @@ static void reply_with_state(struct node_request *rq, Kvorum__BackupResponse *re
     resp->has_folder = resp->has_folder_mismatch = true;
     resp->folder = meta_bucket_folder(n->image);
     resp->folder_mismatch = node_folder_mismatch(n) != NULL;
-    resp->keep = n->config.backup.keep;
+    resp->keep = (uint32_t)node_dynamic_config(n, "kvorum.backup.keep", n->config.backup.keep);
     reply(rq, resp);
 }
 

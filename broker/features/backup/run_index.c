@@ -70,8 +70,8 @@ static void add_topic_defaults(struct backup_run *r)
     static const enum meta_topic_key keys[] = {META_DELETE_RETENTION_MS, META_MIN_COMPACTION_LAG_MS,
                                                META_TIMESTAMP_TYPE, META_MAX_MESSAGE_BYTES,
                                                META_MIN_INSYNC_REPLICAS};
-    const struct meta_static_configs statics = node_longest_defaults(
-        r->task.node, NULL, node_static_configs(r->task.node), &r->task.arena);
+    const struct meta_static_configs statics =
+        node_applied_defaults(r->task.node, node_static_configs(r->task.node), &r->task.arena);
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
         Kvorum__BackupIndex part = KVORUM__BACKUP_INDEX__INIT;
         Kc__ConfigEntry entry = KC__CONFIG_ENTRY__INIT;

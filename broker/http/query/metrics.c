@@ -61,6 +61,9 @@ static void print_node(FILE *out, const Kvorum__StatusResponse *s)
               "By how much clocks that jumped or differ delay expiry.", s->expiry_delay_ms / 1000);
     gauge(out, "kvorum_awaits_agreement",
           "1 if too few nodes have confirmed its clock and defaults.", s->awaits_agreement);
+    gauge(out, "kvorum_held_defaults",
+          "Settings by which this node keeps more than its properties file says.",
+          s->held_defaults);
     gauge(out, RAFT "current_leader", "The metadata quorum's leader, or -1.", s->leader_id);
     gauge(out, RAFT "current_epoch", "The Raft term.", (int64_t)s->term);
     gauge(out, RAFT "high_watermark", "End of the committed metadata log.",

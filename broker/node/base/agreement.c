@@ -189,14 +189,18 @@ static void report_awaited(struct node *n)
         (void)node_notice_clear(n, "agreement");
     } else if (a->awaited_since_ms == 0) {
         a->awaited_since_ms = n->tick_ms;
-    } else if (n->tick_ms - a->awaited_since_ms >= AWAITED_NOTICE_MS) {
+    } else if (n->tick_ms - a->awaited_since_ms < AWAITED_NOTICE_MS) {
+        return;
+    } else if (node_due_ms(n, 0) == NODE_TIME_UNKNOWN) {
         (void)node_notice_set(n, "agreement", NODE_NOTICE_WARNING,
-                              "%s, because too few nodes have confirmed its clock and defaults "
-                              "since it started. Start the other nodes, or remove those that are "
-                              "gone for good.",
-                              node_due_ms(n, 0) == NODE_TIME_UNKNOWN
-                                  ? "retention and compaction wait"
-                                  : "the default retention waits");
+                              "retention and compaction wait, because too few nodes have confirmed "
+                              "its clock and defaults since it started. Start the other nodes, or "
+                              "remove those that are gone for good.");
+    } else if (node_notice_set(n, "agreement", NODE_NOTICE_WARNING,
+                               "the default retention waits for the settings of node %d. Start "
+                               "that node, or remove it if it is gone for good.",
+                               node_defaults_awaited_id(n))) {
+        kb_log_warn("node", "event=deletion_held peer=%d", node_defaults_awaited_id(n));
     }
 }
 

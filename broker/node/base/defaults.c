@@ -6,10 +6,12 @@
 #include "broker/node/base/image.h"
 #include "broker/node/base/notices.h"
 #include "coordinator/metadata/config/dynamic_config.h"
-#include "proto/base/crc32c.h"
+#include "proto/base/log.h"
 #include "proto/base/mutant.h"
+#include "proto/base/quote.h"
+#include "proto/kafka/names.h"
 
-enum { TOPIC_KEYS = 6, TEXT_SIZE = 24 };
+enum { TOPIC_KEYS = 6, TEXT_SIZE = 24, MINUTE_MS = 60000 };
 
 static const struct {
     const char *name;              /* in the properties file */
@@ -33,24 +35,20 @@ static const struct {
     [META_DELETION_TRASH_MS] = {"kvorum.trash.retention.ms", META_TOPIC_KEY_COUNT_},
 };
 
-/* The longest values of some files. */
-struct longest {
-    struct meta_deletion_defaults defaults;
-    bool incomplete; /* one of the files is unknown */
-};
-
 struct node_defaults {
     bool has_own;
     struct meta_deletion_defaults own;
-    struct longest of_all; /* of all nodes that have a say */
-    bool vary;
-    uint32_t digest; /* of everything that the results depend on */
+    struct meta_deletion_defaults applied;
+    bool incomplete;    /* a file that counts is unknown */
+    int32_t awaited_id; /* that of another broker, or -1 */
+    uint32_t held_count;
 };
 
 void node_defaults_init(struct node *n)
 {
     n->defaults = kb_new(struct node_defaults);
-    n->defaults->of_all.incomplete = true;
+    n->defaults->incomplete = true;
+    n->defaults->awaited_id = -1;
 }
 
 /* ---- files ---- */
@@ -118,121 +116,86 @@ static const struct meta_deletion_defaults *file_of(const struct node *n, int32_
     return o != NULL && o->has_defaults ? &o->defaults : NULL;
 }
 
-static void raise_to(int64_t *value, int64_t least)
+/* The keys on which the node's file has a say. */
+static void raise_to_file(const struct node *n, const struct meta_broker *b,
+                          const struct meta_deletion_defaults *file,
+                          struct meta_deletion_defaults *d)
 {
-    *value = *value > least ? *value : least;
-}
-
-/* The cluster's values and this broker's file. */
-static struct longest begin_longest(const struct node *n)
-{
-    const struct meta_deletion_defaults *cluster = cluster_defaults(n);
-    struct longest l = {.incomplete = !n->defaults->has_own};
-    if (cluster != NULL && !KB_MUTANT("defaults-ignore-record"))
-        l.defaults = *cluster;
-    for (size_t key = 0; key < META_DELETION_TRASH_MS && !n->config.controller_only; key++)
-        raise_to(&l.defaults.values[key], n->defaults->own.values[key]);
-    return l;
-}
-
-static void add_node(const struct node *n, int32_t id, struct longest *l)
-{
-    const struct meta_broker *b = meta_image_broker(n->image, id);
-    const struct meta_deletion_defaults *file = file_of(n, id);
-    if (b == NULL)
-        return;
-    /* The cluster's values stand in for a node that has only just joined. */
-    if (file == NULL && cluster_defaults(n) == NULL && !b->controller_only &&
-        !node_abstains(n, b) && !KB_MUTANT("defaults-skip-unknown-file"))
-        l->incomplete = true;
-    for (enum meta_deletion_key key = 0; file != NULL && key < META_DELETION_KEYS; key++) {
-        if (meta_deletion_key_concerns(n->image, b, key))
-            raise_to(&l->defaults.values[key], file->values[key]);
+    for (enum meta_deletion_key key = 0; key < META_DELETION_KEYS; key++) {
+        if (meta_deletion_key_concerns(n->image, b, key) && d->values[key] < file->values[key])
+            d->values[key] = file->values[key];
     }
 }
 
-/* A follower deletes what its leader has deleted, so the leader must respect its file too. */
-static void add_replicas(const struct node *n, const struct meta_partition *p, struct longest *l)
+/* Rule 19.7. Returns a broker whose file is unknown, or -1. */
+static int32_t raise_to_all_files(const struct node *n, struct meta_deletion_defaults *d)
 {
-    for (size_t i = 0; p != NULL && i < p->replicas_count; i++) {
-        if (!KB_MUTANT("defaults-ignore-followers"))
-            add_node(n, p->replicas[i], l);
+    int32_t unknown = -1;
+    for (size_t i = 0; i < meta_image_brokers_count(n->image); i++) {
+        const struct meta_broker *b = meta_image_broker_at(n->image, i);
+        const struct meta_deletion_defaults *file = file_of(n, b->id);
+        if (file != NULL)
+            raise_to_file(n, b, file, d);
+        /* The cluster's values stand in for a node that has only just joined. */
+        else if (cluster_defaults(n) == NULL && !b->controller_only && !node_abstains(n, b) &&
+                 !KB_MUTANT("defaults-skip-unknown-file"))
+            unknown = b->id;
     }
-}
-
-static struct longest longest_of_partition(const struct node *n, const struct meta_partition *p)
-{
-    if ((!n->defaults->vary && !KB_MUTANT("defaults-forget-former-replica")) ||
-        KB_MUTANT("defaults-count-other-nodes"))
-        return n->defaults->of_all;
-    struct longest l = begin_longest(n);
-    add_replicas(n, p, &l);
-    return l;
-}
-
-static struct longest longest_of_topic(const struct node *n, const struct meta_topic *t)
-{
-    if (t == NULL || !n->defaults->vary)
-        return n->defaults->of_all;
-    struct longest l = begin_longest(n);
-    for (size_t i = 0; i < t->partitions_count; i++)
-        add_replicas(n, t->partitions[i], &l);
-    return l;
+    return unknown;
 }
 
 bool node_defaults_update(struct node *n)
 {
     struct node_defaults *d = n->defaults;
+    struct meta_deletion_defaults next = {0};
+    int32_t awaited_id = -1;
     if (n->image == NULL || meta_image_cluster_id(n->image) == NULL)
         return false;
     read_own(n, d->own.values);
     d->has_own = true;
-    const struct longest base = begin_longest(n);
-    uint32_t digest = kb_crc32c(0, &base.defaults, sizeof(base.defaults));
-    d->of_all = base;
-    for (size_t i = 0; i < meta_image_brokers_count(n->image); i++) {
-        int32_t id = meta_image_broker_at(n->image, i)->id;
-        struct longest one = base;
-        add_node(n, id, &one);
-        add_node(n, id, &d->of_all);
-        if (!one.incomplete && memcmp(&one.defaults, &base.defaults, sizeof(base.defaults)) == 0)
-            continue;
-        digest = kb_crc32c(digest, &id, sizeof(id));
-        digest = kb_crc32c(digest, &one.incomplete, sizeof(one.incomplete));
-        digest = kb_crc32c(digest, &one.defaults, sizeof(one.defaults));
+    if (cluster_defaults(n) != NULL && !KB_MUTANT("defaults-ignore-record"))
+        next = *cluster_defaults(n);
+    for (size_t key = 0; key < META_DELETION_TRASH_MS && !n->config.controller_only; key++) {
+        if (next.values[key] < d->own.values[key] && !KB_MUTANT("defaults-ignore-own-file"))
+            next.values[key] = d->own.values[key];
     }
-    /* Without the cluster's values, only its file protects the records that a broker has had. */
-    d->vary = cluster_defaults(n) != NULL &&
-              memcmp(&d->of_all.defaults, &base.defaults,
-                     META_DELETION_TRASH_MS * sizeof(base.defaults.values[0])) != 0;
-    digest = kb_crc32c(digest, &d->vary, sizeof(d->vary));
-    bool changed = digest != d->digest;
-    d->digest = digest;
+    if ((!meta_own_file_suffices(n->image) && !KB_MUTANT("defaults-ignore-files-early")) ||
+        KB_MUTANT("defaults-count-other-nodes"))
+        awaited_id = raise_to_all_files(n, &next);
+    bool changed = d->incomplete != (awaited_id >= 0) ||
+                   memcmp(&next, &d->applied, sizeof(next)) != 0;
+    d->applied = next;
+    d->incomplete = awaited_id >= 0;
+    d->awaited_id = awaited_id;
     return changed;
 }
 
 bool node_defaults_are_known(const struct node *n)
 {
-    return n->config.controller_only || !n->defaults->of_all.incomplete;
+    return n->config.controller_only || !n->defaults->incomplete;
 }
 
-bool node_defaults_vary(const struct node *n)
+int32_t node_defaults_awaited_id(const struct node *n)
 {
-    return n->defaults->vary;
+    return n->defaults->awaited_id;
 }
 
 /* ---- single values ---- */
 
 int64_t node_default(const struct node *n, enum meta_deletion_key key)
 {
-    const struct longest *all = &n->defaults->of_all;
     KB_ASSERT(keys[key].expires);
-    return all->incomplete ? META_KEEP_ALL : all->defaults.values[key];
+    int64_t dynamic = (int64_t)node_dynamic_config(n, keys[key].name, META_KEEP_ALL);
+    if (dynamic == META_KEEP_ALL)
+        return n->defaults->incomplete ? META_KEEP_ALL : n->defaults->applied.values[key];
+    if (key == META_DELETION_OFFSETS_MS)
+        return dynamic * MINUTE_MS;
+    return dynamic > 0 ? dynamic : META_KEEP_ALL; /* as in kvorum.backup.keep */
 }
 
 uint64_t node_trash_default_ms(const struct node *n, uint64_t file_ms)
 {
-    uint64_t ms = (uint64_t)n->defaults->of_all.defaults.values[META_DELETION_TRASH_MS];
+    uint64_t ms = (uint64_t)n->defaults->applied.values[META_DELETION_TRASH_MS];
     /* A controller of an earlier release may give less than the voters' longest time. */
     if (n->control == NULL && cluster_defaults(n) == NULL)
         return file_ms;
@@ -268,7 +231,7 @@ static void print_value(const struct meta_deletion_defaults *d, enum meta_deleti
     else if (value == META_KEEP_ALL && key == META_DELETION_BACKUPS)
         value = 0;
     else if (key == META_DELETION_OFFSETS_MS)
-        value /= 60000;
+        value /= MINUTE_MS;
     (void)snprintf(text, TEXT_SIZE, "%lld", (long long)value);
 }
 
@@ -316,28 +279,25 @@ static void fill_log_config(const struct node *n, const struct meta_topic *t,
 }
 
 void node_replica_log_config(const struct node *n, const struct meta_topic *t,
-                             const struct meta_partition *p, struct meta_log_config *ret)
+                             struct meta_log_config *ret)
 {
-    struct longest l = longest_of_partition(n, p);
-    for (size_t key = 0; l.incomplete && key < META_DELETION_KEYS; key++) {
+    struct meta_deletion_defaults d = n->defaults->applied;
+    for (size_t key = 0; n->defaults->incomplete && key < META_DELETION_KEYS; key++) {
         if (keys[key].expires)
-            l.defaults.values[key] = META_KEEP_ALL;
+            d.values[key] = META_KEEP_ALL;
     }
-    fill_log_config(n, t, &l.defaults, ret);
+    fill_log_config(n, t, &d, ret);
 }
 
 bool node_compaction_is_doubtful(const struct node *n)
 {
-    return n->defaults->own.values[META_DELETION_POLICY_COMPACT] == 0 &&
-           n->defaults->of_all.incomplete;
+    return n->defaults->own.values[META_DELETION_POLICY_COMPACT] == 0 && n->defaults->incomplete;
 }
 
 void node_topic_log_config(struct node *n, const struct kb_uuid *topic_id,
                            struct meta_log_config *ret)
 {
-    const struct meta_topic *t = meta_image_topic_by_id(n->image, topic_id);
-    const struct longest l = longest_of_topic(n, t);
-    fill_log_config(n, t, &l.defaults, ret);
+    fill_log_config(n, meta_image_topic_by_id(n->image, topic_id), &n->defaults->applied, ret);
 }
 
 static struct meta_static_configs override_in_arena(const struct node *n,
@@ -353,12 +313,10 @@ static struct meta_static_configs override_in_arena(const struct node *n,
     return o != NULL ? override(n, d, own, o) : own;
 }
 
-struct meta_static_configs node_longest_defaults(const struct node *n, const struct meta_topic *t,
-                                                 struct meta_static_configs own,
-                                                 struct kb_arena *arena)
+struct meta_static_configs
+node_applied_defaults(const struct node *n, struct meta_static_configs own, struct kb_arena *arena)
 {
-    const struct longest l = longest_of_topic(n, t);
-    return override_in_arena(n, &l.defaults, own, arena);
+    return override_in_arena(n, &n->defaults->applied, own, arena);
 }
 
 struct meta_static_configs node_shortest_defaults(const struct node *n, struct kb_arena *arena)
@@ -378,83 +336,45 @@ struct meta_static_configs node_shortest_defaults(const struct node *n, struct k
 
 /* ---- for the operator ---- */
 
-/* A node whose file keeps more than this node's, preferably one that runs. NULL: there is none. */
-static const struct meta_broker *find_longer(const struct node *n, enum meta_deletion_key key)
-{
-    const struct meta_broker *found = NULL;
-    for (size_t i = 0; i < meta_image_brokers_count(n->image); i++) {
-        const struct meta_broker *b = meta_image_broker_at(n->image, i);
-        const struct meta_deletion_defaults *file = file_of(n, b->id);
-        if (file != NULL && meta_deletion_key_concerns(n->image, b, key) &&
-            file->values[key] > n->defaults->own.values[key] && (found == NULL || found->fenced))
-            found = b;
-    }
-    return found;
-}
-
-static const struct meta_broker *find_different(const struct node *n, enum meta_deletion_key key)
-{
-    for (size_t i = 0; i < meta_image_brokers_count(n->image); i++) {
-        const struct meta_broker *b = meta_image_broker_at(n->image, i);
-        const struct meta_deletion_defaults *file = file_of(n, b->id);
-        if (file != NULL && meta_deletion_key_concerns(n->image, b, key) &&
-            file->values[key] != n->defaults->own.values[key])
-            return b;
-    }
-    return NULL;
-}
-
-/* Returns whether it has set the notice. */
+/* Returns whether this node keeps more than its file says. */
 static bool report_key(struct node *n, const struct meta_broker *self, enum meta_deletion_key key)
 {
-    const struct meta_deletion_defaults *cluster = cluster_defaults(n);
-    const struct meta_broker *longer = find_longer(n, key);
+    const struct node_defaults *d = n->defaults;
     const char *name = keys[key].name;
-    char text[TEXT_SIZE];
+    char own[TEXT_SIZE];
+    char applied[TEXT_SIZE];
     if (self == NULL || !meta_deletion_key_concerns(n->image, self, key) ||
-        meta_configs_get(meta_image_resource_configs(n->image, META_RESOURCE_BROKER, ""), name) !=
-            NULL)
+        !differs(&d->applied, &d->own, key) || d->applied.values[key] < d->own.values[key] ||
+        meta_broker_config(n->image, self->id, name) != NULL ||
+        KB_MUTANT("defaults-hold-silently")) {
+        if (node_notice_clear(n, name))
+            kb_log_info("node", "event=deletion_released key=%s", name);
         return false;
-    if (longer != NULL) {
-        /* The admin command compares these among the running brokers itself. */
-        if (key <= META_DELETION_POLICY_COMPACT && !longer->fenced)
-            return false;
-        (void)node_notice_set(n, name, NODE_NOTICE_WARNING,
-                              "its %s does not apply to all data, because the file of node %d "
-                              "keeps more. Set the same value on all nodes.",
-                              name, longer->id);
-        return true;
     }
-    if (cluster == NULL || cluster->values[key] <= n->defaults->own.values[key])
-        return false;
-    const struct meta_broker *other = find_different(n, key);
-    if (other != NULL) {
-        (void)node_notice_set(n, name, NODE_NOTICE_WARNING,
-                              "its %s applies only when all nodes have it, and node %d has "
-                              "another value.",
-                              name, other->id);
-        return true;
-    }
-    print_value(cluster, key, text);
-    (void)node_notice_set(n, name, NODE_NOTICE_WARNING,
-                          "its %s does not apply, because the cluster keeps %s=%s from an earlier "
-                          "file. To keep that, put it into all files. To apply the files' value, "
-                          "%srestart one node with the earlier value, and again with the new one.",
-                          name, name, text,
-                          keys[key].topic_key != META_TOPIC_KEY_COUNT_
-                              ? "set it as a dynamic config for all brokers, or "
-                              : "");
+    print_value(&d->own, key, own);
+    print_value(&d->applied, key, applied);
+    if (node_notice_set(n, name, NODE_NOTICE_WARNING,
+                        "it keeps more than its file says: %s is %s instead of %s, because of "
+                        "another or an earlier file. If this file is wrong, correct it. To apply "
+                        "its value on all brokers now, run: %s",
+                        name, applied[0] != '\0' ? applied : "empty", own,
+                        KW_COMMAND("kvorum config set broker all %s=%s", name, own)))
+        kb_log_warn("node", "event=deletion_held key=%s file_value=%s applied_value=%s", name,
+                    KB_QUOTE(own), KB_QUOTE(applied));
     return true;
 }
 
 void node_defaults_report(struct node *n)
 {
     const struct meta_broker *self = meta_image_broker(n->image, n->config.node_id);
-    bool reported = false;
+    n->defaults->held_count = 0;
     for (enum meta_deletion_key key = 0; key < META_DELETION_KEYS; key++) {
-        /* Both words of the policy share a notice. */
-        reported = (key == META_DELETION_POLICY_COMPACT && reported) || report_key(n, self, key);
-        if (!reported && key != META_DELETION_POLICY_DELETE)
-            (void)node_notice_clear(n, keys[key].name);
+        if (key != META_DELETION_POLICY_COMPACT) /* both words of the policy share a notice */
+            n->defaults->held_count += report_key(n, self, key);
     }
+}
+
+uint32_t node_defaults_held_count(const struct node *n)
+{
+    return n->defaults->held_count;
 }

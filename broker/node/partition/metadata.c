@@ -37,8 +37,7 @@ static void to_log_config(const struct node *n, const struct meta_log_config *c,
     /* A minute of a busy topic can fill the disk, and an interrupted reader finds the bucket. */
     if (c->tiered && c->file_delete_delay_ms > TIERED_DELETE_DELAY_MS)
         ret->file_delete_delay_ms = TIERED_DELETE_DELAY_MS;
-    ret->producer_expiration_ms = (int64_t)node_dynamic_config(
-        n, "producer.id.expiration.ms", (uint64_t)node_default(n, META_DELETION_PRODUCER_ID_MS));
+    ret->producer_expiration_ms = node_default(n, META_DELETION_PRODUCER_ID_MS);
 }
 
 void node_default_log_config(struct node *n, struct log_config *ret)
@@ -56,7 +55,7 @@ const struct meta_log_config *node_partition_config(struct node_partition *p)
 {
     if (p->config_seen != p->node->replicas->configs_changed) {
         const struct meta_topic *t = meta_image_topic_by_id(p->node->image, &p->topic_id);
-        node_replica_log_config(p->node, t, meta_topic_partition(t, p->index), &p->config);
+        node_replica_log_config(p->node, t, &p->config);
         p->config_seen = p->node->replicas->configs_changed;
     }
     return &p->config;
@@ -199,13 +198,6 @@ void node_partitions_invalidate(struct node *n, const struct meta_delta *delta)
     if (delta->all || delta->default_configs ||
         (delta->brokers_count > 0 && delta->topics_count > 0))
         n->replicas->configs_changed++;
-    /* A partition may have gained or lost the replica whose file keeps most. */
-    for (size_t i = 0; node_defaults_vary(n) && i < delta->partitions_count; i++) {
-        struct node_partition *p = node_partition_find(n, &delta->partitions[i].topic_id,
-                                                       delta->partitions[i].index);
-        if (p != NULL && !KB_MUTANT("defaults-miss-new-replica"))
-            p->config_seen = 0;
-    }
 }
 
 void node_partitions_applied(struct node *n, const struct meta_delta *delta)

@@ -145,6 +145,9 @@ static void read_setting(const struct meta_controller *c, const char *name, int6
 /* Brokers of older releases would ignore these keys. */
 static int16_t level_of_broker_key(const char *name)
 {
+    if (strcmp(name, "offsets.retention.minutes") == 0 || strcmp(name, "kvorum.backup.keep") == 0 ||
+        strcmp(name, "transactional.id.expiration.ms") == 0)
+        return META_KVORUM_V12;
     bool newer = strcmp(name, META_PER_IP) == 0 || strcmp(name, META_PER_IP_OVERRIDES) == 0 ||
                  meta_store_key_find(name, NULL) >= 0;
     return newer ? META_KVORUM_V8 : META_KVORUM_V3;

@@ -1,12 +1,14 @@
 /* An operator adds, removes, edits and stops nodes whose files have different retention times, and
- * moves a partition between them. The new nodes may be a majority. A quarter of the clusters stay
- * at kvorum.version 10.
+ * moves a partition between them. The new nodes may be a majority. Half of the clusters begin at
+ * kvorum.version 10 or 11, and may be upgraded.
  *
- * P16: no replica loses a record that the file of any replica keeps, or that the cluster kept when
- * its files were last made equal. At level 10, the files of all brokers count instead. Other
- * records expire, also while nodes are down. */
+ * P16: no record is deleted that the cluster's default keeps, or the files of all its replicas.
+ * Below level 12, and by the upgrade, none is deleted that any broker's file keeps. Each replica
+ * deletes what the cluster's default and its own file allow, also while nodes are down. Exactly
+ * those nodes warn that keep more than their file says. */
 #include "tests/sim/outlier/sim_defaults_run.h"
 
+#include "broker/node/base/notices.h"
 #include "broker/node/base/state.h"
 #include "broker/node/partition/query.h"
 #include "tests/sim/disks/sim_cluster_disks.h"
@@ -27,13 +29,14 @@ enum {
 /* The sets of nodes are masks. */
 struct run {
     struct sim_aging a;
-    bool finalized;
+    int16_t level, level_max; /* of kvorum.version */
     int64_t file_ms[NODES];
     int64_t promised_ms[NODES]; /* the shorter of its old and new file, while it is edited */
-    int64_t cluster_ms;         /* 0 unless finalized */
+    int64_t cluster_ms;         /* 0 at level 10 */
     uint32_t voters, members, down;
     uint32_t settled;  /* the members whose files all have heard */
-    uint32_t replicas; /* during a move, those that stay */
+    uint32_t edited;   /* to less than cluster_ms */
+    uint32_t replicas; /* during a move, the old and the new ones */
     uint32_t target;
     int64_t awaited_start;
 };
@@ -48,8 +51,8 @@ static void adjust(void *arg, uint32_t node, struct node_config *c)
     const struct run *r = arg;
     long long ms = r->file_ms[node] != FOREVER ? r->file_ms[node] : -1;
     sim_aging_add_default(c, "retention.ms", kb_asprintf("%lld", ms));
-    if (!r->finalized)
-        c->kvorum_version_max = META_KVORUM_V10;
+    if (r->level_max < META_KVORUM_V12)
+        c->kvorum_version_max = r->level_max;
 }
 
 static int64_t draw_file(struct run *r)
@@ -69,12 +72,24 @@ static uint32_t draw_node(struct run *r, uint32_t set)
 
 /* ---- the model ---- */
 
-static int64_t kept_ms(const struct run *r)
+static int64_t kept_on_ms(const struct run *r, uint32_t node)
 {
+    uint32_t files = r->level == META_KVORUM_V12 ? 1U << node : r->settled;
     int64_t ms = r->cluster_ms;
     for (uint32_t i = 0; i < NODES; i++) {
-        if (has(r->finalized ? r->replicas : r->settled, i) && r->promised_ms[i] > ms)
+        if (has(files, i) && r->promised_ms[i] > ms)
             ms = r->promised_ms[i];
+    }
+    return ms;
+}
+
+/* Any replica may lead, and the others then follow its deletions. */
+static int64_t kept_ms(const struct run *r)
+{
+    int64_t ms = FOREVER;
+    for (uint32_t i = 0; i < NODES; i++) {
+        if (has(r->replicas, i) && kept_on_ms(r, i) < ms)
+            ms = kept_on_ms(r, i);
     }
     return ms;
 }
@@ -89,6 +104,14 @@ static int64_t shortest_file_ms(const struct run *r, bool *ret_equal)
             ms = r->file_ms[i];
     }
     return ms;
+}
+
+static void follow_edits(struct run *r)
+{
+    bool equal = false;
+    int64_t ms = shortest_file_ms(r, &equal);
+    if (equal && (r->edited & r->members) != 0 && ms < r->cluster_ms)
+        r->cluster_ms = ms;
 }
 
 static void on_deleted(struct sim_aging *a, uint32_t node, int64_t offset, int64_t age_ms)
@@ -152,10 +175,37 @@ static bool has_expired(struct sim_aging *a)
     bool expired = true;
     for (uint32_t i = 0; i < NODES; i++) {
         const struct node_partition *p = sim_aging_replica(a, i);
-        expired &= !has(r->replicas & ~r->down, i) ||
+        expired &= !has(r->replicas & ~r->down, i) || kept_on_ms(r, i) == FOREVER ||
                    (p != NULL && node_partition_local_start(p) >= r->awaited_start);
     }
     return expired;
+}
+
+static bool have_right_notices(struct sim_aging *a)
+{
+    const struct run *r = (struct run *)a;
+    bool right = true;
+    for (uint32_t i = 0; i < NODES; i++) {
+        const struct node *n = has(r->members, i) ? sim_cluster_node(a->cluster, i) : NULL;
+        const struct node_notice *notice = n != NULL ? n->notices : NULL;
+        while (notice != NULL && strcmp(notice->key, "log.retention.ms") != 0)
+            notice = notice->next;
+        right &= (notice != NULL) == (has(r->members, i) && kept_on_ms(r, i) > r->file_ms[i]);
+    }
+    return right;
+}
+
+static bool is_upgraded(struct sim_aging *a)
+{
+    const struct meta_image *image = sim_trash_newest_image(a->cluster);
+    struct kw_update_features_request_update update;
+    kw_update_features_request_update_init(&update);
+    update.feature = KW_STR("kvorum.version");
+    update.max_version_level = META_KVORUM_V12;
+    sim_aging_call(a, KW_API_UPDATE_FEATURES,
+                   &(struct kw_update_features_request){
+                       .timeout_ms = 1000, .feature_updates = &update, .feature_updates_count = 1});
+    return image != NULL && meta_kvorum_at_least(image, META_KVORUM_V12);
 }
 
 static bool settle(struct run *r)
@@ -168,8 +218,12 @@ static bool settle(struct run *r)
     memcpy(r->promised_ms, r->file_ms, sizeof(r->file_ms));
     r->replicas = r->target;
     r->settled = r->members;
-    if (r->finalized && shortest_file_ms(r, &equal) > r->cluster_ms)
+    if (r->level >= META_KVORUM_V11 && shortest_file_ms(r, &equal) > r->cluster_ms)
         r->cluster_ms = shortest_file_ms(r, &equal);
+    for (uint32_t i = 0; i < NODES; i++) {
+        if (r->level < META_KVORUM_V12 || !has(r->members, i) || r->file_ms[i] >= r->cluster_ms)
+            r->edited &= ~(1U << i);
+    }
     return true;
 }
 
@@ -194,7 +248,7 @@ static bool move_to(struct run *r, uint32_t target)
 {
     sim_world_note(r->a.world, "move to nodes %#x", target);
     r->target = target;
-    r->replicas &= target;
+    r->replicas |= target;
     return settle(r);
 }
 
@@ -221,6 +275,21 @@ static bool add(struct run *r)
     return settle(r);
 }
 
+static bool retire(struct run *r, uint32_t leaving)
+{
+    if (!move_to(r, (r->target & ~leaving) != 0 ? r->target & ~leaving : 1))
+        return false;
+    sim_world_note(r->a.world, "remove nodes %#x", leaving);
+    r->members &= ~leaving;
+    r->settled &= ~leaving;
+    follow_edits(r);
+    for (uint32_t i = 0; i < NODES; i++) {
+        if (has(leaving, i))
+            set_running(r, i, false);
+    }
+    return settle(r);
+}
+
 /* The brokers with the longest file go, so that those that remain may agree on a shorter one. */
 static bool remove_longest(struct run *r)
 {
@@ -232,35 +301,50 @@ static bool remove_longest(struct run *r)
         leaving = (r->file_ms[i] == longest_ms ? leaving : 0) | 1U << i;
         longest_ms = r->file_ms[i];
     }
-    if (!move_to(r, (r->target & ~leaving) != 0 ? r->target & ~leaving : 1))
-        return false;
-    sim_world_note(r->a.world, "remove nodes %#x", leaving);
-    r->members &= ~leaving;
-    r->settled &= ~leaving;
-    for (uint32_t i = 0; i < NODES; i++) {
-        if (has(leaving, i))
-            set_running(r, i, false);
-    }
-    return settle(r);
+    return retire(r, leaving);
 }
 
 static bool edit(struct run *r, uint32_t nodes)
 {
     int64_t ms = draw_file(r);
     for (uint32_t i = 0; i < NODES; i++) {
-        bool equal = false;
         if (!has(nodes, i) || r->file_ms[i] == ms)
             continue;
         sim_world_note(r->a.world, "edit node%u to %lld ms", i + 1, (long long)ms);
         r->file_ms[i] = ms;
         r->promised_ms[i] = ms < r->promised_ms[i] ? ms : r->promised_ms[i];
-        if (shortest_file_ms(r, &equal) < r->cluster_ms && equal)
-            r->cluster_ms = ms;
+        r->edited |= 1U << i;
+        follow_edits(r);
         sim_cluster_kill(r->a.cluster, i, false);
         if (!settle(r))
             return false;
     }
     return true;
+}
+
+/* A dead or replaced node does not get the new file. */
+static bool edit_and_retire(struct run *r)
+{
+    uint32_t brokers = r->members & ~r->voters;
+    uint32_t leaving = brokers != 0 ? 1U << draw_node(r, brokers) : 0;
+    return edit(r, r->members & ~leaving) && retire(r, leaving);
+}
+
+static bool upgrade(struct run *r)
+{
+    if (r->level == META_KVORUM_V12)
+        return move(r);
+    sim_world_note(r->a.world, "upgrade from level %d", r->level);
+    r->level_max = META_KVORUM_V12;
+    for (uint32_t i = 0; i < NODES; i++) {
+        if (has(r->members, i))
+            sim_cluster_restart(r->a.cluster, i, SIM_RESTART_STOP);
+    }
+    if (!settle(r))
+        return false;
+    r->cluster_ms = kept_ms(r);
+    r->level = META_KVORUM_V12;
+    return sim_aging_await(&r->a, is_upgraded, "the upgrade is finalized") && settle(r);
 }
 
 /* Any nodes stop, short of the quorum and the leader. The others restart before the records that
@@ -283,7 +367,7 @@ static bool stop_others(struct run *r)
         if (has(spared, i))
             sim_cluster_restart(r->a.cluster, i, SIM_RESTART_STOP);
     }
-    bool waits = !r->finalized && r->down != 0; /* for the other brokers' files */
+    bool waits = r->level == META_KVORUM_V10 && r->down != 0; /* for the other brokers' files */
     if (waits)
         sim_aging_run_for(&r->a, LONG_MS);
     bool passed = waits || see_retention(r);
@@ -297,7 +381,7 @@ static bool stop_others(struct run *r)
 
 static bool take_step(struct run *r)
 {
-    switch (sim_aging_below(&r->a, 8)) {
+    switch (sim_aging_below(&r->a, 10)) {
     case 0:
         return add(r);
     case 1:
@@ -310,6 +394,10 @@ static bool take_step(struct run *r)
         return edit(r, r->members);
     case 5:
         return stop_others(r);
+    case 6:
+        return edit_and_retire(r);
+    case 7:
+        return upgrade(r);
     default:
         return move(r);
     }
@@ -327,7 +415,8 @@ static void run_steps(struct run *r)
         }
         passed = passed && take_step(r);
         r->awaited_start = r->a.acked_end;
-        passed = passed && see_retention(r);
+        passed = passed && see_retention(r) &&
+                 sim_aging_await(&r->a, have_right_notices, "the nodes that keep more say so");
     }
 }
 
@@ -336,7 +425,9 @@ void sim_defaults_run(const struct sim_run_options *options, struct sim_result *
     struct run *r = kb_new(struct run);
     sim_aging_init(&r->a, options);
     r->a.on_deleted = on_deleted;
-    r->finalized = sim_aging_below(&r->a, 4) != 0;
+    static const int16_t levels[] = {META_KVORUM_V10, META_KVORUM_V11, META_KVORUM_V12,
+                                     META_KVORUM_V12};
+    r->level = r->level_max = levels[sim_aging_below(&r->a, 4)];
     uint32_t voters = sim_aging_below(&r->a, 2) == 0 ? 1 : 3;
     r->voters = r->members = r->target = r->replicas = (1U << voters) - 1;
     int64_t ms = draw_file(r);

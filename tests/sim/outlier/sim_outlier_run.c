@@ -20,7 +20,7 @@ enum { NODES = 3, FAULTS_MS = 12000, HOUR_MS = 3600000, SKEW_HOURS_MAX = 100, JU
 static const struct mistake {
     int clock_sign;
     const char *key, *value;
-    bool keeps_all; /* nothing expires until the file is corrected */
+    bool keeps_all; /* nothing expires on the outlier until its file is corrected */
 } mistakes[] = {
     {.clock_sign = 1},
     {.clock_sign = -1},
@@ -102,8 +102,9 @@ static bool has_expired(struct sim_aging *a)
     const struct run *r = (struct run *)a;
     bool expired = true;
     for (uint32_t i = 0; i < NODES; i++)
-        expired &= sim_aging_replica(a, i) != NULL &&
-                   node_partition_local_start(sim_aging_replica(a, i)) >= r->awaited_start;
+        expired &= (i == r->outlier && r->mistake != NULL && r->mistake->keeps_all) ||
+                   (sim_aging_replica(a, i) != NULL &&
+                    node_partition_local_start(sim_aging_replica(a, i)) >= r->awaited_start);
     return expired;
 }
 
@@ -159,8 +160,7 @@ static bool ages_normally(struct run *r)
         return false;
     r->awaited_start = r->a.acked_end + 10;
     return sim_aging_await(&r->a, has_written, "records are written") &&
-           ((r->mistake != NULL && r->mistake->keeps_all) ||
-            sim_aging_await(&r->a, has_expired, "expired records go"));
+           sim_aging_await(&r->a, has_expired, "expired records go");
 }
 
 static void make_mistake(struct run *r)

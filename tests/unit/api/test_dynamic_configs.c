@@ -1,4 +1,5 @@
 /* Configs of brokers, loggers and groups are changed on a running cluster. */
+#include "broker/node/base/defaults.h"
 #include "coordinator/metadata/config/dynamic_config.h"
 #include "tests/unit/api/calls.h"
 
@@ -123,6 +124,21 @@ START_TEST(max_connections__applies_to_new_connections)
         ck_assert_int_eq(sim_client_partition(client, 0)->leader, limited ? -1 : 1);
         (void)sim_client_free(client);
     }
+    scenario_end(&s);
+}
+END_TEST
+
+START_TEST(expiry__follows_dynamic_configs)
+{
+    struct scenario s;
+    scenario_start(&s, 1);
+    SET(&s, BROKER, "", "offsets.retention.minutes", "2");
+    SET(&s, BROKER, "", "transactional.id.expiration.ms", "5000");
+    SET(&s, BROKER, "", "kvorum.backup.keep", "0");
+    const struct node *n = sim_cluster_node(s.cluster, 0);
+    ck_assert_int_eq(node_default(n, META_DELETION_OFFSETS_MS), 120000);
+    ck_assert_int_eq(node_default(n, META_DELETION_TRANSACTIONAL_ID_MS), 5000);
+    ck_assert_int_eq(node_default(n, META_DELETION_BACKUPS), META_KEEP_ALL);
     scenario_end(&s);
 }
 END_TEST
@@ -268,6 +284,7 @@ START_TEST(logger__changes_without_a_quorum)
 END_TEST
 
 UNIT_MAIN("dynamic_configs", broker__its_own_value_precedes_the_clusters,
-          max_connections__applies_to_new_connections, alter__refuses_bad_input_and_changes_nothing,
+          expiry__follows_dynamic_configs, max_connections__applies_to_new_connections,
+          alter__refuses_bad_input_and_changes_nothing,
           group__is_bounded_by_broker_settings_and_listed, offset_reset__parses_durations,
           cordon__keeps_new_replicas_off_a_broker, logger__changes_without_a_quorum)

@@ -51,16 +51,21 @@ static int64_t retention(const struct toy *t)
     return recorded(t, META_DELETION_RETENTION_MS);
 }
 
-static struct toy *cluster_with(int voters, int64_t value)
+static struct toy *cluster_at(int16_t level, int voters, int64_t value)
 {
     struct toy *t = toy_up(voters);
-    toy_finalize(t, META_KVORUM_V11);
+    toy_finalize(t, level);
     for (int32_t id = 1; id <= voters; id++)
         set_file(id, value);
     ck_assert_uint_eq(record(t), 1);
     ck_assert_uint_eq(record(t), 0);
     (void)toy_topic(t, "t", "1", NULL);
     return t;
+}
+
+static struct toy *cluster_with(int voters, int64_t value)
+{
+    return cluster_at(META_KVORUM_V12, voters, value);
 }
 
 START_TEST(first_record__needs_the_level_and_all_files_and_keeps_most)
@@ -123,12 +128,49 @@ START_TEST(empty_cluster__follows_its_longest_file)
 
 START_TEST(node__that_is_replaced_is_no_edit)
 {
-    struct toy *t = cluster_with(3, WEEK);
-    start(t, 1, HOUR, false);
-    start(t, 2, HOUR, false);
+    struct toy *t = cluster_at(META_KVORUM_V11, 3, WEEK);
+    start(t, 1, HOUR, false); /* level 11 does not remember it */
+    toy_finalize(t, META_KVORUM_V12);
+    start(t, 2, 2 * HOUR, false);
+    start(t, 2, HOUR, true);
     start(t, 3, HOUR, true);
     start(t, 3, HOUR, false);
     ck_assert_int_eq(retention(t), WEEK);
+    (void)toy_free(t);
+}
+
+START_TEST(edit__applies_when_the_last_node_gets_the_value_with_a_new_disk)
+{
+    struct toy *t = cluster_with(3, WEEK);
+    start(t, 2, HOUR, false);
+    start(t, 2, HOUR, true);
+    start(t, 3, HOUR, true);
+    ck_assert_int_eq(retention(t), WEEK);
+    start(t, 1, HOUR, false);
+    ck_assert_int_eq(retention(t), HOUR);
+
+    start(t, 1, 0, false);
+    start(t, 2, 0, false);
+    ck_assert_int_eq(retention(t), HOUR);
+    start(t, 3, 0, true);
+    ck_assert_int_eq(retention(t), 0);
+    (void)toy_free(t);
+}
+
+START_TEST(level_12__keeps_what_any_file_kept)
+{
+    struct toy *t = cluster_at(META_KVORUM_V11, 3, HOUR);
+    start(t, 4, WEEK, false);
+    ck_assert_int_eq(retention(t), HOUR);
+    set_file(4, UNHEARD);
+    toy_finalize(t, META_KVORUM_V12);
+    ck_assert(!meta_own_file_suffices(t->committed));
+    ck_assert_uint_eq(record(t), 1);
+    ck_assert(meta_own_file_suffices(t->committed));
+    ck_assert_int_eq(retention(t), WEEK);
+    start(t, 4, HOUR, false);
+    start(t, 4, FOREVER, false);
+    ck_assert_int_eq(retention(t), HOUR);
     (void)toy_free(t);
 }
 
@@ -192,5 +234,7 @@ START_TEST(replay__rejects_corrupt_records)
 UNIT_MAIN("metadata_deletion", first_record__needs_the_level_and_all_files_and_keeps_most,
           edits__apply_with_the_last_file, nodes__that_join_change_nothing,
           empty_cluster__follows_its_longest_file, node__that_is_replaced_is_no_edit,
-          file__of_an_unheard_node_stays, trash__depends_only_on_the_voters,
-          time__is_recorded_only_where_a_broker_can_be_alone, replay__rejects_corrupt_records)
+          edit__applies_when_the_last_node_gets_the_value_with_a_new_disk,
+          level_12__keeps_what_any_file_kept, file__of_an_unheard_node_stays,
+          trash__depends_only_on_the_voters, time__is_recorded_only_where_a_broker_can_be_alone,
+          replay__rejects_corrupt_records)
