@@ -5,6 +5,8 @@ foreach name : ['producers', 'compact_plan', 'saturation']
 endforeach
 test('log_dir', executable('test_log_dir', 'test_dir.c', 'dir_life.c',
   dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
+test('log_dir_version', executable('test_log_dir_version', 'test_dir_version.c', 'dir_life.c',
+  dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 test('log_trash', executable('test_log_trash', 'test_trash.c', 'dir_life.c',
   dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 log_world = static_library('log_world', 'log_world.c', dependencies: [log_dep, sim_dep, check_dep])

@@ -58,55 +58,6 @@ START_TEST(open__formats_once_and_keeps_the_identity)
 }
 END_TEST
 
-static void expect_version(struct life *l, const char *line)
-{
-    static const char *const files[] = {ROOT "/meta.properties", ROOT "/kvorum.state"};
-    for (size_t f = 0; f < 2; f++) {
-        struct kb_view v;
-        ck_assert_int_eq(sim_disk_view(sim_host_disk(l->host), files[f], true, &v), 0);
-        ck_assert_msg(memmem(v.data, v.size, line, strlen(line)) != NULL, "%s", files[f]);
-    }
-}
-
-static void raise_version(struct life *l, enum log_dir_version version)
-{
-    log_dir_raise_version(l->dir, version);
-    for (int write = 0; write < 2; write++) { /* each of these queues behind one of its two */
-        struct answer a = {0};
-        log_dir_set_creations(l->dir, 1, on_done, &a);
-        ck_assert(wait_for(l, &a));
-    }
-}
-
-/* A flipped bit must not prevent a rollback, and a lost file must not allow one. */
-START_TEST(version__rises_only_on_request_and_never_falls)
-{
-    struct life l;
-    struct kb_view v;
-    life_init(&l, 3);
-    struct sim_disk *disk = sim_host_disk(l.host);
-    ck_assert(life_open(&l));
-    raise_version(&l, LOG_DIR_V2);
-    life_end(&l, true);
-    ck_assert_int_eq(sim_disk_view(disk, ROOT "/meta.properties", true, &v), 0);
-    const uint8_t *digit = (const uint8_t *)memmem(v.data, v.size, "version=2", 9) + 8;
-    ck_assert_int_eq(sim_disk_flip_bit(disk, ROOT "/meta.properties", (size_t)(digit - v.data), 0),
-                     0);
-    ck_assert(life_open(&l));
-    raise_version(&l, LOG_DIR_V2);
-    expect_version(&l, "version=2\n");
-
-    raise_version(&l, LOG_DIR_V3);
-    life_end(&l, true);
-    expect_version(&l, "version=3\n");
-    sim_disk_put(disk, ROOT "/kvorum.state", "", 0);
-    ck_assert(life_open(&l));
-    raise_version(&l, LOG_DIR_V2); /* while the metadata is replayed */
-    expect_version(&l, "version=3\n");
-    life_release(&l);
-}
-END_TEST
-
 START_TEST(close__marks_clean_once)
 {
     struct life l;
@@ -892,11 +843,11 @@ START_TEST(delete__interrupted_on_a_full_disk_leaves_no_partial_log)
 END_TEST
 
 UNIT_MAIN("dir", open__repairs_each_turned_bit_of_the_identity,
-          open__formats_once_and_keeps_the_identity, version__rises_only_on_request_and_never_falls,
-          close__marks_clean_once, open__boot_id_counts_from_the_broker_epoch_on,
-          open__refuses_what_is_not_its_own, open__reads_kafkas_meta_properties,
-          open__damaged_state_is_read_carefully, due__checkpoints_what_changed_each_second,
-          flush__many_share_a_write, marks_gone__of_its_own_place, forget__is_told_nothing_any_more,
+          open__formats_once_and_keeps_the_identity, close__marks_clean_once,
+          open__boot_id_counts_from_the_broker_epoch_on, open__refuses_what_is_not_its_own,
+          open__reads_kafkas_meta_properties, open__damaged_state_is_read_carefully,
+          due__checkpoints_what_changed_each_second, flush__many_share_a_write,
+          marks_gone__of_its_own_place, forget__is_told_nothing_any_more,
           open__garbled_checkpoints_count_as_none, open__lists_logs_and_sweeps_the_deleted,
           open__after_an_earlier_version_believes_no_gaps,
           open__makes_durable_what_a_killed_life_has_made, open__makes_its_own_name_durable,
