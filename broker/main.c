@@ -114,15 +114,20 @@ static char *local_address(char **ret_note)
     return srv_local_address("", environ, ret_note);
 }
 
+static char *other_default(void)
+{
+    return srv_local_other_default("", environ);
+}
+
 static bool ignores(int8_t resource_type, const char *name)
 {
     const struct meta_key *key = meta_key_find((enum meta_resource)resource_type, name);
     return key != NULL && !meta_key_has_effect(key);
 }
 
-static const struct cli_local local = {local_address, srv_key_catalog,         srv_config_env_key,
-                                       srv_probe_ask, srv_recovery_run,        srv_backup_copy,
-                                       ignores,       srv_local_settings_error};
+static const struct cli_local local = {local_address, srv_key_catalog,          srv_config_env_key,
+                                       srv_probe_ask, srv_recovery_run,         srv_backup_copy,
+                                       ignores,       srv_local_settings_error, other_default};
 
 int main(int argc, char **argv)
 {
@@ -134,7 +139,7 @@ int main(int argc, char **argv)
     if (argc > 0 && compat_find(argv[0]) != NULL)
         return compat_main(argc, argv);
     if (bare ? !isatty(STDOUT_FILENO) : is_help_flag(argv[1]))
-        return run_help(argc - 1, argv + 1);
+        return argc > 2 ? run_help(argc - 1, argv + 1) : cli_print_overview(stdout);
     if (!bare && strcmp(argv[1], "--version") == 0)
         return run_version(argc, argv);
     if (bare || argv[1][0] == '-') {

@@ -59,6 +59,7 @@ admin_lib = static_library('admin', files(
     'report/trash.c',
     'report/txn_load.c',
     'report/verdict.c',
+    'report/weakness.c',
     'report/words.c',
     'search/fields.c',
     'search/filter.c',

@@ -78,6 +78,15 @@ static void *pointers(struct status_build *b, size_t count)
 /* ---- brokers and peers ------------------------------------------------------------------------
  */
 
+/* A broker's registration does not say so, but its handshake does. */
+static bool has_controller_role(struct node *n, const struct meta_broker *broker)
+{
+    if (broker->id == n->config.node_id)
+        return !n->config.observer;
+    const struct node_peer *p = node_peer_find(n, broker->id);
+    return broker->controller_only || (p != NULL && p->wants_vote);
+}
+
 static Kvorum__StatusBroker *make_broker(struct status_build *b, const struct meta_broker *from)
 {
     Kvorum__StatusBroker *w = array(b, 1, sizeof(*w));
@@ -88,6 +97,7 @@ static Kvorum__StatusBroker *make_broker(struct status_build *b, const struct me
     SET(w, fenced, from->fenced);
     SET(w, stopping, from->stopping);
     SET(w, controller_only, from->controller_only);
+    SET(w, controller_role, has_controller_role(b->n, from));
     SET(w, cordoned, meta_broker_cordoned(b->n->image, from->id));
     SET(w, epoch, from->epoch);
     w->rack = from->rack;

@@ -10,6 +10,7 @@
 #include "broker/api/private_api.h"
 #include "broker/node/partition/offsets.h"
 #include "broker/node/partition/partition.h"
+#include "coordinator/metadata/config/dynamic_config.h"
 #include "proto/base/map.h"
 #include "proto/base/siphash.h"
 #include "proto/cluster/unread.pb-c.h"
@@ -49,7 +50,8 @@ struct unread_op {
     uint64_t key;     /* of the current item's finding */
     int64_t delay_ms; /* of its topic */
     uint64_t read_bytes;
-    bool continues; /* the current item has had a read */
+    bool continues;    /* the current item has had a read */
+    bool is_overtaken; /* the log starts beyond its offset, and beyond a marker there */
     bool reading, in_loop;
 };
 
@@ -124,6 +126,8 @@ static void set_result(struct unread_op *op, const struct finding *f)
             age_ms = (int64_t)(now_ms - f->found_ms);
         int64_t present_ms = f->absent_ms != 0 ? (int64_t)(now_ms - f->absent_ms) : INT64_MAX;
         wait_ms = age_ms < present_ms ? age_ms : present_ms;
+        if (op->is_overtaken) /* with a short retention, no record ever gets old */
+            wait_ms = INT64_MAX;
     }
     op->response.offsets[op->next] = f->found ? f->offset : -1;
     op->response.ages_ms[op->next] = age_ms;
@@ -238,6 +242,7 @@ static void step(struct unread_op *op)
         return;
     }
     int64_t offset = node_max_offset(op->request->offsets[op->next], node_partition_log_start(p));
+    op->is_overtaken = offset > 0 && offset - 1 > op->request->offsets[op->next];
     op->key = key_of(n, p, offset);
     op->delay_ms = node_partition_settings(p)->delivery_delay_ms;
     const struct finding *f = finding_of(n, op->key, offset);
@@ -312,6 +317,19 @@ static int64_t *new_unknowns(struct node_request *rq, size_t count)
     return values;
 }
 
+static int64_t *new_thresholds(struct node_request *rq, const Kvorum__UnreadRequest *q)
+{
+    int64_t *values = api_new_array(rq, int64_t, q->n_groups);
+    for (size_t i = 0; values != NULL && i < q->n_groups; i++) {
+        const struct kw_str id = {(const char *)q->groups[i].data, (int32_t)q->groups[i].len};
+        const int64_t ms = meta_group_config_long(rq->node->image, id.data, (size_t)id.size,
+                                                  "kvorum.stuck.after.ms", INT64_MIN);
+        if (ms != INT64_MIN && node_authorize(rq, KW_ACL_DESCRIBE, KW_ACL_GROUP, id))
+            values[i] = ms != 0 ? ms : 1;
+    }
+    return values;
+}
+
 void api_unread(struct node_request *rq)
 {
     const Kvorum__UnreadRequest *q = rq->message;
@@ -324,10 +342,12 @@ void api_unread(struct node_request *rq)
     response.offsets = new_unknowns(rq, q->n_offsets);
     response.ages_ms = new_unknowns(rq, q->n_offsets);
     response.waits_ms = new_unknowns(rq, q->n_offsets);
+    response.n_stuck_after_ms = q->n_groups;
+    response.stuck_after_ms = new_thresholds(rq, q);
     API_SET(&response, wall_ms, kb_env_wall_ms(rq->node->env));
     struct unread_op *op = kb_arena_new(&rq->arena, struct unread_op);
     if (op == NULL || response.offsets == NULL || response.ages_ms == NULL ||
-        response.waits_ms == NULL) {
+        response.waits_ms == NULL || response.stuck_after_ms == NULL) {
         node_request_reject_no_memory(rq);
         return;
     }

@@ -13,5 +13,7 @@ int cli_main(int argc, char *const *argv);
 int cli_help(int argc, char *const *argv);
 /* One line per command under the titles of the sections, for `kvorum help`. */
 void cli_print_commands(FILE *out);
+/* One screen: the first commands that a newcomer needs, and the names of the others. Returns 0. */
+int cli_print_overview(FILE *out);
 
 #endif

@@ -138,6 +138,8 @@ static int run_with_profile(const struct cli_command *c, struct cli_args *args,
 static int run_without_profile(const struct cli_command *c, const struct cli_args *args)
 {
     struct cli_args chosen = *args;
+    if (args->bootstrap == cli_default_bootstrap)
+        cli_local_choose_default();
     const bool chooses_itself = c->run == cli_status || c->run == cli_health ||
                                 c->run == cli_quorum_status;
     const bool chooses =

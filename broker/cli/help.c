@@ -106,6 +106,40 @@ void cli_print_commands(FILE *out)
     }
 }
 
+static void print_nouns(const struct cli_section *section, FILE *out)
+{
+    (void)fprintf(out, "%s:", section->title);
+    for (size_t i = 0; i < section->count; i++) {
+        size_t first = 0;
+        while (strcmp(section->commands[first].noun, section->commands[i].noun) != 0)
+            first++;
+        if (first == i)
+            (void)fprintf(out, " %s", section->commands[i].noun);
+    }
+    (void)fputc('\n', out);
+}
+
+int cli_print_overview(FILE *out)
+{
+    (void)fputs("usage: kvorum COMMAND …\n\n"
+                "  demo                 try a local cluster, and see it survive failures\n"
+                "  server               run a broker\n"
+                "  init HOST…           write the files for a secured cluster\n"
+                "  status               show the nodes, and what is wrong\n"
+                "  doctor               check a cluster against the production checklist\n"
+                "  topic create|ls|rm   manage topics\n"
+                "  produce, consume     write and read records\n"
+                "  group ls             show consumer groups and their lag\n\n"
+                "All commands. A noun alone, such as \"kvorum topic\", lists its verbs.\n\n",
+                out);
+    for (const struct cli_section *const *s = cli_sections; *s != NULL; s++)
+        print_nouns(*s, out);
+    (void)fputs("\nFor every command with its summary: kvorum help\n"
+                "For a command's options and examples: kvorum help COMMAND\n",
+                out);
+    return CLI_OK;
+}
+
 #define TABLE_HEADING "\n| Option | Meaning |\n|---|---|\n"
 
 static void print_entry(const struct cli_command *command, FILE *out)

@@ -242,6 +242,11 @@ static void explain(const struct process *p, int result, const char *reason)
                       "kvorum server: %s. This process is user %d, group %d: give them the right "
                       "to write there (chown), or change log.dirs=.\n",
                       reason, (int)geteuid(), (int)getegid());
+    else if (p->config->container && strstr(reason, "so that no data is mixed") != NULL)
+        (void)fprintf(stderr,
+                      "kvorum server: %s Compose gives a new container the anonymous volume of the "
+                      "old one. To delete its data: docker compose up -V\n",
+                      reason);
     else
         (void)fprintf(stderr, "kvorum server: %s\n", reason);
 }

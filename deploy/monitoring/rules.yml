@@ -16,13 +16,18 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Prometheus has no target of {{ or $labels.env `any cluster` }}. Check the pods and the service discovery."
-      # Targets are counted, because a node may return under another address.
+      # Targets are counted, because a node may return under another address. The first part lasts while a registered broker has
+      # no target. The second covers dedicated controllers, which need none, for a day. A node that was removed is not missed.
       - alert: KvorumNodeVanished
-        expr: max_over_time(count by (env) (up{job="kafka-broker"})[1d:5m]) - count by (env) (up{job="kafka-broker"}) > 0
+        expr: >-
+          max by (env) (kvorum_registered_brokers) - count by (env) (up{job="kafka-broker"}) > 0
+          or (max_over_time(count by (env) (up{job="kafka-broker"})[1d:5m]) - count by (env) (up{job="kafka-broker"}) > 0
+          unless count by (env) (up{job="kafka-broker"})
+          >= max by (env) (kafka_controller_kafkacontroller_activebrokercount + kafka_controller_kafkacontroller_fencedbrokercount > 0))
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.env }} has lost {{ $value }} targets. Unless you have removed nodes, run kvorum status."
+          summary: "{{ $labels.env }} lacks {{ $value }} targets. Run kvorum status, and give Prometheus every node."
       - alert: KvorumNodeDown
         expr: up{job="kafka-broker"} == 0
         for: 30s
@@ -41,6 +46,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No node has seen a controller for 5 minutes. Start the missing voters. If their disks are lost, run kvorum quorum recover."
+      - alert: KvorumClusterWeak
+        expr: max by (env) (kvorum_missing_voters + kvorum_offsets_unreplicated) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "One failure would stop the quorum or consumer groups of {{ $labels.env }}, although it has enough nodes. kvorum status names the remedy."
       - alert: KvorumOfflinePartitions
         expr: sum by (env) (kafka_controller_kafkacontroller_offlinepartitionscount) > 0
         for: 15s
@@ -238,23 +249,29 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The last complete backup is {{ $value | humanizeDuration }} old, although backups are scheduled. Run kvorum backup status."
+      # A group with its own threshold may fall behind for that long.
       - alert: KvorumConsumerFallingBehind
         expr: >-
           (kafka_consumergroup_lag_sum - kvorum_consumergroup_waiting_records or kafka_consumergroup_lag_sum) > 10000
           and deriv((kafka_consumergroup_lag_sum - kvorum_consumergroup_waiting_records or kafka_consumergroup_lag_sum)[10m:1m]) > 0
+          unless on (env, consumergroup, topic) kvorum_consumergroup_lag_seconds
+          < on (env, consumergroup) group_left max by (env, consumergroup) (kvorum_consumergroup_stuck_after_seconds)
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "The lag of group {{ $labels.consumergroup }} on {{ $labels.topic }} keeps growing."
-      # A group that has had no member for an hour was probably stopped on purpose.
+      # The partition and the offset are no labels, or the alert would end whenever retention deletes the record. The range
+      # bridges a move of the coordinator.
       - alert: KvorumConsumerStuck
-        expr: >-
-          max by (env, consumergroup, topic, partition, offset) (kvorum_consumergroup_stuck_seconds)
-          and on (env, consumergroup) max_over_time(kafka_consumergroup_members[1h]) > 0
+        expr: max by (env, consumergroup, topic) (max_over_time(kvorum_consumergroup_stuck_seconds[1m]))
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Group {{ $labels.consumergroup }} has been stuck at offset {{ $labels.offset }} of {{ $labels.topic }}-{{ $labels.partition }} for {{ $value | humanizeDuration }}. Run kvorum group ls."
+          summary: >-
+            Group {{ $labels.consumergroup }} has been stuck
+            {{ with printf "kvorum_consumergroup_stuck_seconds{env=%q,consumergroup=%q,topic=%q}" $labels.env $labels.consumergroup $labels.topic | query -}}
+            at offset {{ first . | label "offset" }} of {{ $labels.topic }}-{{ first . | label "partition" }}
+            {{- else }}in {{ $labels.topic }}{{ end }} for {{ $value | humanizeDuration }}. Run kvorum group ls.
       - alert: KvorumThreadSaturated
         expr: avg_over_time(kvorum_thread_busiest_ratio{pool=~"state|network|io|append"}[5m]) > 0.8
         for: 15m

@@ -1,9 +1,11 @@
 """Each test has a cluster of its own."""
+import shlex
 import socket
 
 import pytest
 from bench import Bench
 from claims import free_ports
+from programs import kvorum
 from shell import Shell
 
 
@@ -43,3 +45,13 @@ def nobody():
 def registry():
     """The settings that give one broker a schema registry."""
     return {"kvorum.registry.listener": f"127.0.0.1:{free_ports(1)[0]}"}
+
+
+@pytest.fixture
+def run(tmp_path):
+    """run(line, code=0) returns the output of kvorum in a new directory, which is also the home."""
+    def type_line(line: str, code: int = 0) -> str:
+        result = kvorum(*shlex.split(line), cwd=tmp_path, env={"HOME": str(tmp_path)}, umask=0)
+        assert result.returncode == code, line + "\n" + result.stdout + result.stderr
+        return result.stdout + result.stderr
+    return type_line

@@ -171,3 +171,29 @@ def test_a_reset_is_previewed_while_the_group_runs(new_shell):
         sh.expect(f"kvorum group reset billing --to-latest --yes {flags}", code=1, err="NON_EMPTY_GROUP")
     assert sh.run("kafka-consumer-groups -b @ --reset-offsets --group billing --all-topics --to-latest --dry-run")[0] == 1
     assert member.committed() == 0
+
+
+def test_a_group_sets_its_own_threshold(bench):
+    cluster = bench.cluster(1, {"offsets.topic.num.partitions": 1})
+    bench.start(cluster)
+    admin = Admin(bench.binary, cluster.brokers)
+    admin("topic", "create", "orders", "fresh", "-p", "1")
+    produce(cluster, "orders", [int(time.time() * 1000) - HOUR_MS] * 3)
+    own = {"service": None, "eager": "1ms", "nightly": "26h", "archive": "-1", "console-consumer-4711": None, "console-consumer-ours": None}
+    for group, threshold in own.items():
+        admin("group", "reset", group, "--topic", "orders", "--to-offset", "1", "--yes")
+        if threshold:
+            admin("config", "set", "group", group, f"kvorum.stuck.after.ms={threshold}")
+
+    def stuck(*flags):
+        return {group["group"] for group in admin.json("group", "ls", *flags)["groups"] if group["stuck_partitions"]}
+    wait_until("its own threshold", stuck, accept={"eager"}.__eq__)
+    assert stuck("--stuck-after", "1ms") == {"service", "eager", "console-consumer-ours"}
+
+    # No record gets old, because they are deleted first.
+    produce(cluster, "fresh", [int(time.time() * 1000)] * 3)
+    admin("group", "reset", "overtaken", "--topic", "fresh", "--to-offset", "0", "--yes")
+    time.sleep(2)
+    produce(cluster, "fresh", [int(time.time() * 1000) + HOUR_MS])
+    admin("topic", "trim", "fresh:0", "--before-offset", "3", "--yes")
+    assert partitions(admin, "overtaken", "2s")[0]["stuck"]

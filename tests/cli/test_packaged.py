@@ -3,7 +3,7 @@ import os
 import subprocess
 from pathlib import Path
 
-from programs import UNSHARE
+from programs import ROOT, UNSHARE
 
 
 def test_commands_read_the_packaged_configuration(new_shell, tmp_path):
@@ -38,3 +38,31 @@ def test_commands_read_the_packaged_configuration(new_shell, tmp_path):
 
     packaged.unlink()
     assert "read no configuration file" in kvorum("server", "--check-config")
+
+
+def test_a_container_finds_its_own_broker_and_settings(bench, tmp_path):
+    """In a network of its own, where nothing listens on 9092."""
+    (tmp_path / "etc/kvorum").mkdir(parents=True)
+    (tmp_path / "etc/hosts").write_text("127.0.0.1 localhost\n")
+    (tmp_path / "etc/kvorum/server.properties").write_text(
+        f"node.id=2\nlisteners=EXTERNAL://:9094,INTERNAL://:29092\nadvertised.listeners=EXTERNAL://localhost:9094,INTERNAL://localhost:29092\n"
+        f"inter.broker.listener.name=INTERNAL\nlog.dirs={tmp_path}/data\n")
+    script = """mount --bind etc /etc; ip link set lo up; kvorum=$1
+        "$kvorum" server 2>log &
+        "$kvorum" health --wait --timeout 60s; "$kvorum" topic create t --timeout 60s; "$kvorum" status --timeout 60s
+        kill $!; wait $!
+        "$kvorum" quorum recover --dry-run || :
+        "$kvorum" server --cluster-id 4L6g3nShT-eMCtK--X86sw || :"""
+    done = subprocess.run([*UNSHARE, "--mount", "--net", "--pid", "--mount-proc", "--kill-child", "sh", "-ec", script, "-", bench.binary], cwd=tmp_path,
+                          env={"PATH": os.environ["PATH"] + ":/usr/sbin", "KVORUM_CONTAINER": "1"}, capture_output=True, text=True, timeout=200, check=False)
+    text = done.stdout + done.stderr
+    assert done.returncode == 0 and "HEALTHY" in text and "node.id is 1" not in text, text
+    assert "belongs to cluster" in text and "docker compose up -V" in text, text
+
+
+def test_the_package_accepts_an_existing_user(tmp_path):
+    (tmp_path / "etc/kvorum").mkdir(parents=True)
+    for name, line in ("passwd", "kvorum:x:10001:10001::/:/bin/false"), ("group", "kvorum:x:10001:"):
+        (tmp_path / "etc" / name).write_text(f"{line}\n")
+    script = f"mount --bind etc /etc; sh {ROOT}/deploy/debian/postinst configure 0.8.0"
+    subprocess.run([*UNSHARE, "--mount", "sh", "-ec", script], cwd=tmp_path, env={"PATH": "/usr/sbin:/usr/bin"}, timeout=60, check=True)

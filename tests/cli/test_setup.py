@@ -2,7 +2,6 @@
 import json
 import os
 import re
-import shlex
 from pathlib import Path
 
 import pytest
@@ -10,19 +9,8 @@ import yaml
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
 from pki import Authority
-from programs import kvorum
 
 KEYS = "[default]\naws_access_key_id = test-id\naws_secret_access_key = test/secret+\n"
-
-
-@pytest.fixture
-def run(tmp_path):
-    """run(line, code=0) returns the output of kvorum in a new directory, which is also the home."""
-    def type_line(line: str, code: int = 0) -> str:
-        result = kvorum(*shlex.split(line), cwd=tmp_path, env={"HOME": str(tmp_path)}, umask=0)
-        assert result.returncode == code, line + "\n" + result.stdout + result.stderr
-        return result.stdout + result.stderr
-    return type_line
 
 
 def contents(directory: Path) -> dict[str, str]:
@@ -51,7 +39,7 @@ def test_each_host_gets_what_it_needs_and_no_more(run, tmp_path):
         assert "bucket.name=backups\nrsm.config.key.prefix=shop/\n" in settings
         assert "aws.secret.access.key=test/secret+\n" in files[f"hosts/{folder}/bucket.properties"]
     assert {name for name in files if name.startswith("hosts/h/")} == {
-        f"hosts/h/{name}" for name in ("node.pem", "ca.pem", "bucket.properties", "server.properties", "docker-compose.yml")}
+        f"hosts/h/{name}" for name in ("node.pem", "ca.pem", "first-users", "bucket.properties", "server.properties", "docker-compose.yml")}
     for name, text in files.items():
         assert not re.search(r"@[A-Z_]+@", text), name
         assert not name.endswith((".yml", ".yaml")) or yaml.safe_load(text), name

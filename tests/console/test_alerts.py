@@ -26,6 +26,9 @@ CASES = [
     ("KvorumClusterDown", {"up": ("1", "0"), UP_2: ("1", "0")}),
     ("KvorumClusterVanished", {"up": ("1", "1x10 stale _")}),
     ("KvorumNodeVanished", {UP_2: ("1x10 stale _", "1x10 stale _"), UP_3: ("_x12 1", "_")}),
+    ("KvorumNodeVanished", {"kvorum_registered_brokers": ("1", "2")}),
+    ("KvorumNodeVanished", {UP_2: ("1x10 stale _", "1x10 stale _"), "kafka_controller_kafkacontroller_activebrokercount": ("2x10 1", "2x10 1"),
+                            "kafka_controller_kafkacontroller_fencedbrokercount": ("0", "0x10 1")}),
     ("KvorumNodeDown", {UP_2: ("1", "0")}),
     ("KvorumNoController", {"kafka_controller_kafkacontroller_activecontrollercount": ("1", "0"),
                             'kafka_controller_kafkacontroller_activecontrollercount{instance="2"}': ("0", "0")}),
@@ -44,8 +47,11 @@ CASES = [
     ("KvorumConsumerFallingBehind", {"kafka_consumergroup_lag_sum": ("20000-10", "20000+10")}),
     ("KvorumConsumerFallingBehind", {"kafka_consumergroup_lag_sum": ("20000+10", "20000+10"),
                                      "kvorum_consumergroup_waiting_records": ("19000+10", "5000")}),
-    ("KvorumConsumerStuck", {"kvorum_consumergroup_stuck_seconds": ("300+60x2 stale _", "300+60"), "kafka_consumergroup_members": ("1", "1")}),
-    ("KvorumConsumerStuck", {"kvorum_consumergroup_stuck_seconds": ("300+60", "300+60"), "kafka_consumergroup_members": ("0", "1 0")}),
+    ("KvorumConsumerFallingBehind", {"kafka_consumergroup_lag_sum": ("20000+10", "20000+10"), "kvorum_consumergroup_lag_seconds": ("0+60", "0+60"),
+                                     "kvorum_consumergroup_stuck_after_seconds": ("7200", "60")}),
+    ("KvorumConsumerStuck", {"kvorum_consumergroup_stuck_seconds": ("300+60x2 stale _", "300+60"), "kafka_consumergroup_members": ("1", "0")}),
+    ("KvorumClusterWeak", {"kvorum_missing_voters": ("2x10 0", "1"), "kvorum_offsets_unreplicated": ("0", "0")}),
+    ("KvorumClusterWeak", {"kvorum_missing_voters": ("0", "0"), "kvorum_offsets_unreplicated": ("1x10 0", "1")}),
     ("KvorumCertificateExpiring", {EXPIRY: (f"{22 * DAY}", f"{20 * DAY}")}),
     ("KvorumCertificateRefused", {'kvorum_certificate_refused{node_id="1",listener="SSL",reason="expired"}': ("1 stale _", "1")}),
     ("KvorumCertificateExpiryImminent", {EXPIRY: (f"{DAY}x2 {90 * DAY}", f"{DAY}")}),
@@ -134,6 +140,21 @@ def test_an_alert_fires_for_the_broken_cluster_and_never_for_the_healthy_one(eva
 def test_a_total_outage_raises_one_critical_alert(evaluate, values, minutes):
     evaluate({in_cluster("only", metric): values for metric in ("up", UP_2, UP_3)}, minutes,
              {'count(ALERTS{alertstate="firing",severity="critical"})': ["{}"]})
+
+
+def test_the_alert_of_a_dead_consumer_lasts_and_names_its_record(tmp_path):
+    """It has no members. After two hours, retention deletes the record at which it stands."""
+    need("need_packages_without_service prometheus")
+    labels = {"env": "prod", "consumergroup": 'the "shop"', "topic": "orders"}
+    stuck = "kvorum_consumergroup_stuck_seconds{" + ",".join(f"{key}={json.dumps(value)}" for key, value in labels.items()) + ',partition="3",offset="%d"}'
+    (tmp_path / "tests.yml").write_text(json.dumps({"rule_files": [str(MONITORING / "rules.yml")], "evaluation_interval": "2m", "tests": [{
+        "interval": "1m", "input_series": [{"series": stuck % 7, "values": "300+60x119 stale"}, {"series": stuck % 90, "values": "_x120 7500+60x9"}],
+        "alert_rule_test": [{"alertname": "KvorumConsumerStuck", "eval_time": f"{minutes}m", "exp_alerts": [{
+            "exp_labels": labels | {"severity": "warning"},
+            "exp_annotations": {"summary": f'Group the "shop" has been stuck at offset {offset} of orders-3 for {time}. Run kvorum group ls.'}}]}
+            for minutes, offset, time in ((90, 7, "1h 35m 0s"), (122, 90, "2h 7m 0s"))]}]}))
+    result = subprocess.run(["promtool", "test", "rules", tmp_path / "tests.yml"], capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stdout + result.stderr
 
 
 def test_the_manual_marks_the_critical_alerts():

@@ -99,6 +99,8 @@ def test_the_rules_use_existing_metrics(cluster, query):
     cluster.admin("topic", "create", "retry", "-p", 1, "--config", "kvorum.delivery.delay.ms=3600000")
     cluster.produce("retry", [{"value": "later", "partition": 0}])
     cluster.commit("retrying", "retry", 0)
+    cluster.commit("nightly", "orders", 0)
+    cluster.admin("config", "set", "group", "nightly", "kvorum.stuck.after.ms=-1")
     for name in set(NAME.findall((MONITORING / "rules.yml").read_text())) - {EXPIRY, "kvorum_certificate_refused"}:  # these need TLS
         if name == "kvorum_consumergroup_stuck_seconds":  # Prometheus would see it only after five minutes
             wait_for(lambda n=name: any(f"\n{n}{{" in cluster.get("/metrics", node=b.id, stuck_after="1ms").text for b in cluster.brokers), name)

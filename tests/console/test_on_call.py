@@ -54,6 +54,18 @@ def test_the_page_leads_to_the_blocking_record(stuck, page):
     expect(dialog.get_by_role("button", name="Reset", exact=True)).to_be_disabled()
 
 
+def test_many_topics_leave_age_and_lag_in_view(stuck, page):
+    topics = [f"warehouse-inventory-adjustments-{i}" for i in range(9)]
+    stuck.admin("topic", "create", *topics, "-p", 1)
+    for topic in topics:
+        stuck.commit("wide", topic, 0)
+    page.set_viewport_size({"width": 1360, "height": 800})
+    page.goto(f"{stuck.url()}/#/groups")
+    expect(page.get_by_role("row", name="wide")).to_contain_text(topics[-1])
+    for title in "Oldest unread", "Lag":
+        expect(page.get_by_role("columnheader", name=title)).to_be_in_viewport(ratio=1)
+
+
 def test_the_page_slows_and_disconnects_the_busiest_client(stuck, page):
     stuck.admin("topic", "create", "flood", "-p", 1)
     batch = wire.batch([b"x" * 200_000])

@@ -61,7 +61,8 @@ REMEDIES = {
     "node drain": {
         "a cordoned broker": "recovery/test_status.py::test_a_disk_that_fills_up_and_a_cordon_are_warnings"},
     "quorum add": {
-        "a controller without a vote": "recovery/test_remedies.py::test_a_controller_gets_its_vote"},
+        "a controller without a vote": "recovery/test_remedies.py::test_a_controller_gets_its_vote",
+        "too few voters": "recovery/test_remedies.py::test_a_weak_quorum_gets_its_voters"},
     "quorum recover": {
         "the only voter has lost metadata": "damage/story.py::recover_quorum",
         "the only voter is an old copy": "recovery/test_quorum.py::test_the_only_controller_is_restored_from_an_old_copy",

@@ -116,6 +116,12 @@ def test_values_become_settings():
     assert not [name for name in controller if name.startswith(("AWS_ACCESS_", "AWS_SECRET_", "KAFKA_RSM_"))]
 
 
+def test_new_groups_wait_unless_the_values_say_otherwise():
+    for values, expected in ({}, "3000"), ({"config": {"group.initial.rebalance.delay.ms": 0}}, "0"):
+        [container] = pod(render(values))["spec"]["containers"]
+        assert [item["value"] for item in container["env"] if item["name"] == "KAFKA_GROUP_INITIAL_REBALANCE_DELAY_MS"] == [expected]
+
+
 def test_the_replica_count_changes_neither_the_voters_nor_the_pods():
     for values in ({}, EVERYTHING):
         assert pod(render(values | {"replicas": 4})) == pod(render(values | {"replicas": 12}))

@@ -54,6 +54,17 @@ def test_a_controller_gets_its_vote(new_cluster):
     assert admin.read("orders") == VALUES
 
 
+def test_a_weak_quorum_gets_its_voters(new_cluster):
+    cluster = new_cluster(3)
+    admin = with_orders(cluster)
+    admin("quorum", "remove", "2", "--yes")
+    wait_status(admin, "2 voters and survives no failure")
+    follow(cluster, admin, "quorum add")
+    cluster.broker(1).kill()
+    admin("topic", "create", "afterwards", "-r", "2")
+    assert admin.read("orders") == VALUES
+
+
 def test_a_cordon_of_a_directory_ends(bench):
     cluster = bench.cluster(1)
     [broker] = cluster.brokers

@@ -38,6 +38,7 @@ struct cli_group {
     struct kw_str rebalance_reason; /* empty: this coordinator has seen no rebalance */
     int64_t rebalance_wall_ms;
     int32_t coordinator;
+    int64_t stuck_after_ms; /* its own, from cli_groups_ages. 0: it has none; -1: never */
     const struct kw_describe_groups_response_group *about; /* NULL: there is no such group */
     struct cli_group_row *rows;                            /* by topic and partition */
     size_t count;

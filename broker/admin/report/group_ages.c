@@ -4,6 +4,7 @@
 
 #include "broker/admin/report/group.h"
 #include "proto/cluster/levels.h"
+#include "proto/cluster/unpack.h"
 #include "proto/cluster/unread.pb-c.h"
 
 enum {
@@ -174,12 +175,15 @@ static size_t keep_supported(struct cli_client *c, struct kb_arena *arena, struc
 }
 
 /* In the arena; NULL if that is full. */
-static ProtobufCMessage *make_request(struct kb_arena *arena, const struct batch *b)
+static ProtobufCMessage *make_request(struct kb_arena *arena, const struct batch *b,
+                                      ProtobufCBinaryData *groups, size_t groups_count)
 {
     Kvorum__UnreadRequest *q = kb_arena_new(arena, Kvorum__UnreadRequest);
     if (q == NULL)
         return NULL;
     kvorum__unread_request__init(q);
+    q->groups = groups;
+    q->n_groups = groups_count;
     q->topics = kb_arena_calloc(arena, b->count, sizeof(void *));
     q->topic_indexes = kb_arena_new_array(arena, uint32_t, b->count);
     q->partitions = kb_arena_new_array(arena, int32_t, b->count);
@@ -212,7 +216,7 @@ int64_t cli_group_stuck_ms(const struct cli_group *g, const struct cli_group_row
     /* A stable group has given every partition that it still reads to a member. */
     bool is_left = row->members == 0 && g->about != NULL &&
                    kw_str_is(g->about->group_state, "Stable");
-    if (wait_ms < after_ms || is_left || row->is_share)
+    if (after_ms < 0 || wait_ms < after_ms || is_left || row->is_share)
         return 0;
     if (row->changed_ms <= 0)
         return -1;
@@ -232,25 +236,59 @@ static void take_response(const struct cli_args *args, const struct batch *b,
                 continue;
             item->row->lag_ms = got->ages_ms[i];
             item->row->unread_offset = got->offsets[i];
+            int64_t after_ms = item->group->stuck_after_ms != 0 ? item->group->stuck_after_ms
+                                                                : stuck_after_ms(args);
             item->row->stuck_ms = cli_group_stuck_ms(item->group, item->row, got->waits_ms[i],
-                                                     got->wall_ms, stuck_after_ms(args));
+                                                     got->wall_ms, after_ms);
         }
     }
 }
 
+/* Kafka's console consumer invents such a name when it is given none, and never uses it again. */
+static bool is_one_off(struct kw_str id)
+{
+    static const char prefix[] = "console-consumer-";
+    int32_t at = (int32_t)strlen(prefix);
+    if (id.size <= at || memcmp(id.data, prefix, (size_t)at) != 0)
+        return false;
+    while (at < id.size && id.data[at] >= '0' && id.data[at] <= '9')
+        at++;
+    return at == id.size;
+}
+
+static void take_thresholds(struct cli_group *groups, size_t count,
+                            const Kvorum__UnreadResponse *got)
+{
+    for (size_t i = 0; i < count; i++) {
+        groups[i].stuck_after_ms = got->n_stuck_after_ms == count ? got->stuck_after_ms[i] : 0;
+        if (groups[i].stuck_after_ms == 0 && is_one_off(groups[i].id))
+            groups[i].stuck_after_ms = -1;
+    }
+}
+
+/* Every broker knows the groups' thresholds, so each request asks for them. A leader that does not
+ * respond then leaves only its own partitions unknown. */
 static void ask(struct cli_client *c, struct kb_arena *arena, const struct batch *batches,
-                size_t count)
+                size_t count, struct cli_group *groups, size_t groups_count)
 {
     struct cli_request *calls = kb_new_array(struct cli_request, count);
+    ProtobufCBinaryData *ids = kb_new_array(ProtobufCBinaryData, groups_count);
+    for (size_t i = 0; i < groups_count; i++)
+        ids[i] = (ProtobufCBinaryData){(size_t)groups[i].id.size,
+                                       (uint8_t *)kc_str(groups[i].id.data)};
     for (size_t i = 0; i < count; i++)
-        calls[i] = (struct cli_request){.node_id = batches[i].lookups->leader,
-                                        .message = make_request(arena, &batches[i])};
+        calls[i] =
+            (struct cli_request){.node_id = batches[i].lookups->leader,
+                                 .message = make_request(arena, &batches[i], ids, groups_count)};
     if (!arena->failed)
         (void)cli_client_call(c, arena, calls, count);
     for (size_t i = 0; i < count; i++) {
-        if (calls[i].response != NULL)
-            take_response(c->args, &batches[i], calls[i].response);
+        if (calls[i].response == NULL)
+            continue;
+        take_thresholds(groups, groups_count, calls[i].response);
+        take_response(c->args, &batches[i], calls[i].response);
     }
+    (void)kb_free(ids);
     (void)kb_free(calls);
 }
 
@@ -263,7 +301,7 @@ struct cli_ages cli_groups_ages(struct cli_client *c, struct kb_arena *arena,
     struct lookup *lookups = list_lookups(c, items, items_count, &lookups_count);
     struct batch *batches = list_batches(lookups, lookups_count, &count);
     c->deadline_ms = MAX(c->deadline_ms, cli_now_ms() + TIME_MS_MIN);
-    ask(c, arena, batches, keep_supported(c, arena, batches, count, &ages));
+    ask(c, arena, batches, keep_supported(c, arena, batches, count, &ages), groups, groups_count);
     for (size_t i = 0; i < items_count; i++) {
         const struct cli_group_row *row = items[i].row;
         bool lacks_commit_time = row->lag_ms >= 0 && row->stuck_ms < 0;

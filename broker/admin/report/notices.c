@@ -6,6 +6,7 @@
 #include "broker/admin/report/directories.h"
 #include "broker/admin/report/mirrors.h"
 #include "broker/admin/report/space.h"
+#include "broker/admin/report/weakness.h"
 #include "broker/tls/certificate.h"
 #include "proto/cluster/space.h"
 
@@ -64,10 +65,14 @@ static void report_limits(const Kvorum__StatusResponse *s, bool problems, json_t
     }
 }
 
-static void report_notices(const Kvorum__StatusResponse *s, bool problems, json_t *list)
+/* Leaves out the notice with the key `except`. */
+static void report_notices(const Kvorum__StatusResponse *s, bool problems, const char *except,
+                           json_t *list)
 {
     for (size_t i = 0; i < s->n_notices; i++) {
         struct kb_buf text = {0};
+        if (except != NULL && kw_str_is(kw_str_of(s->notices[i]->key), except))
+            continue;
         if (s->notices[i]->text != NULL && (s->notices[i]->problem != 0) == problems)
             kb_buf_printf(&text, "node %d: %s", s->node_id, s->notices[i]->text);
         cli_sentence_add(list, &text);
@@ -124,7 +129,7 @@ void cli_node_problems(const Kvorum__StatusResponse *s, json_t *list)
     }
     cli_sentence_add(list, &text);
     report_limits(s, true, list);
-    report_notices(s, true, list);
+    report_notices(s, true, NULL, list);
     report_servers(s, list);
 }
 
@@ -285,6 +290,24 @@ static void warn_of_replication(const struct cli_cluster *c, json_t *list)
     cli_sentence_add(list, &text);
 }
 
+/* As on the first node of a cluster that has grown. Equal values are the operator's choice. */
+static void warn_of_single_replica_default(const struct cli_cluster *c, json_t *list)
+{
+    bool others_have_more = false;
+    for (size_t i = 0; i < c->nodes_count; i++)
+        others_have_more |= c->nodes[i].status != NULL &&
+                            c->nodes[i].status->default_replication_factor > 1;
+    for (size_t i = 0; others_have_more && i < c->nodes_count; i++) {
+        struct kb_buf text = {0};
+        if (c->nodes[i].status != NULL && c->nodes[i].status->default_replication_factor == 1)
+            kb_buf_printf(&text,
+                          "node %d runs with default.replication.factor=1, unlike other nodes, so "
+                          "new topics may get one replica. Correct its settings, and restart it.",
+                          c->nodes[i].id);
+        cli_sentence_add(list, &text);
+    }
+}
+
 /* NULL if the node is down or does not report the key. */
 static const char *cleanup_default(const Kvorum__StatusResponse *s, const char *key)
 {
@@ -407,7 +430,9 @@ json_t *cli_cluster_warnings(const struct cli_cluster *c)
 {
     json_t *list = json_array();
     cli_reach_warnings(c, list);
+    const bool is_weak = cli_warn_of_weak_quorum(c->best, list);
     warn_of_replication(c, list);
+    warn_of_single_replica_default(c, list);
     for (size_t i = 0; i < c->best->n_cleanup_defaults; i++)
         warn_of_different_default(c, c->best->cleanup_defaults[i]->key, list);
     for (size_t i = 0; i < c->nodes_count; i++) {
@@ -417,7 +442,7 @@ json_t *cli_cluster_warnings(const struct cli_cluster *c)
         if (c->nodes[i].status == NULL)
             continue;
         report_limits(c->nodes[i].status, false, list);
-        report_notices(c->nodes[i].status, false, list);
+        report_notices(c->nodes[i].status, false, is_weak ? "listed_without_vote" : NULL, list);
         warn_of_space(c->nodes[i].status, list);
         warn_of_strays(c->nodes[i].status, list);
         warn_of_transactions(c, c->nodes[i].status, list);

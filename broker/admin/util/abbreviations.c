@@ -28,6 +28,7 @@ static const struct {
     {{"partiti", "partitio"}, "partition", COMMANDS("produce")},
     {{"p", "pa"}, "partitions", COMMANDS("topic create", "topic alter")},
     {{"pr"}, "profile", COMMANDS("apply")},
+    {{"r", "re"}, "region", COMMANDS("init")},
     {{"s"}, "source", COMMANDS("mirror create")},
     {{"t"},
      "timeout",

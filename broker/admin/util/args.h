@@ -125,7 +125,7 @@ struct cli_backup_options {
 };
 
 struct cli_setup_options {
-    const char *dir, *to, *image, *alt_names; /* NULL: not given */
+    const char *dir, *to, *image, *alt_names, *remove; /* NULL: not given */
     const char *bucket, *region, *bucket_credentials;
     int64_t days; /* 0 = not given */
     bool add, secrets_only, start, new_ca, drop_old_ca, files_only;

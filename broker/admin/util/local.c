@@ -4,13 +4,24 @@
 
 #include "broker/admin/util/util.h"
 
-const char cli_default_bootstrap[] = "localhost:9092";
+enum { ADDRESS_BYTES = 288 };
+
+char cli_default_bootstrap[ADDRESS_BYTES] = "localhost:9092";
 
 static const struct cli_local *broker;
 
 void cli_local_set(const struct cli_local *local)
 {
     broker = local;
+}
+
+void cli_local_choose_default(void)
+{
+    char *address = broker != NULL && broker->other_default != NULL ? broker->other_default()
+                                                                    : NULL;
+    if (address != NULL && strlen(address) < ADDRESS_BYTES)
+        (void)snprintf(cli_default_bootstrap, ADDRESS_BYTES, "%s", address);
+    (void)kb_free(address);
 }
 
 bool cli_local_address(char *ret, size_t ret_size, bool tell)

@@ -26,12 +26,15 @@ struct cli_local {
     cli_copy_fn *copy;
     bool (*ignores)(int8_t resource_type, const char *key);
     char *(*settings_error)(const char *path); /* as described for srv_local_settings_error */
+    char *(*other_default)(void);              /* as described for srv_local_other_default */
 };
 /* local must outlive all commands. Without it there is no address and no key. */
 void cli_local_set(const struct cli_local *local);
 
 /* args->bootstrap points to this if no flag, variable or profile has given an address. */
-extern const char cli_default_bootstrap[];
+extern char cli_default_bootstrap[];
+/* Changes it from localhost:9092 to the broker on this machine, if that does not listen there. */
+void cli_local_choose_default(void);
 
 /* False if there is no address or it does not fit. With `tell`, it says on stderr which packaged
  * configuration it has read or could not read. */

@@ -65,6 +65,7 @@ static const struct measure *measure_of(const char *key)
                                               {"*.receive.size", cli_size_unit, 1},
                                               {"*.delay.ms", wait_unit, 1},
                                               {"*.timeout.ms", wait_unit, 1},
+                                              {"*.after.ms", wait_unit, 1},
                                               {"*.backoff*.ms", wait_unit, 1},
                                               {"*.ms", cli_time_unit, 1},
                                               {"*.seconds", cli_time_unit, 1000},

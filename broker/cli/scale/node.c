@@ -133,16 +133,25 @@ static int unregister_nodes(struct scale *s)
 static int remove_nodes(struct scale *s)
 {
     int r = prepare(s);
-    if (r == CLI_OK)
+    if (r == CLI_OK) {
+        scale_plan_successors(s);
         r = scale_plan_voter_removal(s);
+    }
     for (int32_t i = 0; i < s->nodes.count; i++)
         scale_step(s, SCALE_UNREGISTER, s->nodes.at[i]);
     if (r == CLI_OK)
         r = scale_confirm(s);
     if (r != CLI_OK || !s->started)
         return r;
-    r = move_replicas(s);
+    /* The moves may take hours, during which a lost voter would leave the quorum without a spare.
+     * A vote without a successor goes last, so that --cancel leaves the quorum as it was. */
+    const bool hands_over = s->new_voters.count > 0;
+    r = scale_add_voters(s);
+    if (r == CLI_OK && hands_over)
+        r = scale_remove_voters(s);
     if (r == CLI_OK)
+        r = move_replicas(s);
+    if (r == CLI_OK && !hands_over)
         r = scale_remove_voters(s);
     return r == CLI_OK ? unregister_nodes(s) : r;
 }

@@ -92,6 +92,8 @@ struct scale {
     struct scale_state state;
     struct cli_cluster cluster;
     struct plan_list nodes;
+    struct plan_list new_voters; /* that the plan adds */
+    char *next_step;             /* owned; the last line after a success, or NULL */
     struct scale_directory_moves directory_moves;
     json_t *steps;          /* of the plan, other than moves */
     json_t *deleted_topics; /* that lose copies; NULL unless nodes are drained */
@@ -108,6 +110,8 @@ int scale_fail(struct scale *s, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Set s->nodes from the operands, and s->cluster, which must know each of them. */
 int scale_load_nodes(struct scale *s);
+/* Set s->cluster unless it is set. It prints nothing, and s->cluster.best may stay NULL. */
+void scale_probe(struct scale *s);
 /* The finalized kvorum.version is known to be lower. */
 bool scale_is_below_level(struct scale *s, int32_t level);
 /* Show the plan and ask. Afterwards s->started says whether to carry it out. */
@@ -199,6 +203,11 @@ int scale_configured_min_isr(struct scale *s, struct kw_str topic, int64_t *ret)
 
 /* Check that those of s->nodes that vote can leave the quorum, and add the steps to the plan. */
 int scale_plan_voter_removal(struct scale *s);
+/* Set s->new_voters to the waiting nodes that take the votes of s->nodes, and add the steps. */
+void scale_plan_successors(struct scale *s);
+/* Likewise for those that a quorum needs to survive a failure. */
+void scale_plan_missing_voters(struct scale *s);
+int scale_add_voters(struct scale *s);
 int scale_remove_voters(struct scale *s);
 
 /* ---- trash.c ---- */

@@ -1,7 +1,7 @@
 /* kvorum rebalance, and topic alter -r. */
 #include "broker/cli/scale/private.h"
 
-enum { INTERNAL_FACTOR = 3 };
+enum { INTERNAL_FACTOR = 3, TOPICS_NAMED_MAX = 20 };
 
 /* Loads the state and selects the topics that the operands name, or all. */
 static int select_topics(struct scale *s)
@@ -16,11 +16,11 @@ static int select_topics(struct scale *s)
     return r;
 }
 
-static int plan_and_move(struct scale *s)
+static int confirm_and_move(struct scale *s)
 {
-    int r = scale_plan(s);
-    if (r == CLI_OK)
-        r = scale_confirm(s);
+    int r = scale_confirm(s);
+    if (r == CLI_OK && s->started)
+        r = scale_add_voters(s);
     return r == CLI_OK && s->started ? scale_move(s) : r;
 }
 
@@ -49,14 +49,31 @@ static int request_balance(struct scale *s)
     return CLI_OK;
 }
 
-static void note_single_replicas(struct scale *s)
+/* --all would lower the factor of a topic that has more than three replicas. */
+static void advise_more_replicas(struct scale *s)
 {
+    struct kb_buf names = {0};
     size_t count = 0;
-    for (size_t i = 0; i < s->state.partitions_count; i = scale_topic_end(&s->state, i))
-        count += s->state.partitions[i].balance && s->state.partitions[i].factor == 1;
+    bool has_more = false, has_dash = false;
+    for (size_t i = 0; i < s->state.partitions_count; i = scale_topic_end(&s->state, i)) {
+        const struct scale_partition *p = &s->state.partitions[i];
+        has_more |= p->factor > INTERNAL_FACTOR;
+        if (!p->balance || p->factor > 1 || count++ >= TOPICS_NAMED_MAX)
+            continue;
+        has_dash |= p->topic.data[0] == '-';
+        kb_buf_append_str(&names, " ");
+        kw_quote_word(p->topic, &names);
+    }
+    const bool all = count > TOPICS_NAMED_MAX && !has_more && s->args->operands_count == 0;
     if (count > 0 && scale_open_brokers(s) >= INTERNAL_FACTOR)
-        scale_note(s, "Topics with only one replica: %zu. For more: kvorum topic alter TOPIC… -r 3",
-                   count);
+        s->next_step = kb_asprintf("Topics with only one replica: %zu. To give %s three: %s%s%.*s",
+                                   count, all || count <= TOPICS_NAMED_MAX ? "them" : "the first",
+                                   "kvorum topic alter -r 3",
+                                   all        ? " --all"
+                                   : has_dash ? " --"
+                                              : "",
+                                   all ? 0 : (int)names.size, (const char *)names.data);
+    kb_buf_release(&names);
 }
 
 static bool moves_between_brokers(const struct scale *s)
@@ -96,18 +113,17 @@ static int rebalance(struct scale *s)
     int r = select_topics(s);
     if (r == CLI_OK && !s->args->cancel)
         r = request_balance(s);
+    if (r == CLI_OK)
+        r = scale_plan(s);
     if (r != CLI_OK)
         return r;
-    note_single_replicas(s);
+    advise_more_replicas(s);
+    if (s->args->operands_count == 0 && !s->args->cancel)
+        scale_plan_missing_voters(s);
     if (!has_several_directories(s))
-        return plan_and_move(s);
-    r = scale_plan(s);
-    if (r != CLI_OK)
-        return r;
+        return confirm_and_move(s);
     scale_plan_directories(s);
-    r = scale_confirm(s);
-    if (r == CLI_OK && s->started)
-        r = scale_move(s);
+    r = confirm_and_move(s);
     return r == CLI_OK && s->started ? even_out_directories(s) : r;
 }
 
@@ -161,7 +177,9 @@ static int set_factor(struct scale *s)
     int r = select_topics(s);
     if (r == CLI_OK && !s->args->cancel)
         r = request_factor(s);
-    return r == CLI_OK ? plan_and_move(s) : r;
+    if (r == CLI_OK)
+        r = scale_plan(s);
+    return r == CLI_OK ? confirm_and_move(s) : r;
 }
 
 int cli_topic_set_factor(const struct cli_args *args)

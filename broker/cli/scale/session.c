@@ -19,6 +19,9 @@ int scale_run(const struct cli_args *args, const char *what, int (*run)(struct s
         r = run(&s);
     if (s.report != NULL)
         scale_show_result(&s, r);
+    if (r == CLI_OK && s.next_step != NULL)
+        scale_note(&s, "%s", s.next_step);
+    (void)kb_free(s.next_step);
     json_decref(s.report);
     json_decref(s.steps);
     json_decref(s.deleted_topics);
@@ -74,12 +77,18 @@ int scale_load_nodes(struct scale *s)
     return r;
 }
 
+void scale_probe(struct scale *s)
+{
+    if (s->cluster.best != NULL)
+        return;
+    cli_cluster_release(&s->cluster);
+    s->cluster = (struct cli_cluster){.summary = true};
+    (void)cli_cluster_probe(s->args, &s->cluster);
+}
+
 bool scale_is_below_level(struct scale *s, int32_t level)
 {
-    if (s->cluster.best == NULL) {
-        s->cluster.summary = true;
-        (void)cli_cluster_probe(s->args, &s->cluster);
-    }
+    scale_probe(s);
     int32_t finalized = cli_finalized_level(s->cluster.best);
     return finalized > 0 && finalized < level;
 }

@@ -2,6 +2,7 @@
 
 #include <arpa/inet.h>
 #include <ctype.h>
+#include <stdlib.h>
 
 #include "broker/admin/util/files.h"
 #include "broker/cli/setup/output.h"
@@ -122,6 +123,19 @@ void setup_cluster_init(struct setup_cluster *s, const struct cli_args *args)
         size--;
     *s = (struct setup_cluster){
         .dir = kb_strndup(dir, size), .hosts = json_array(), .alt_names = json_array()};
+}
+
+char *setup_cluster_name(const struct setup_cluster *s)
+{
+    const char *last = strrchr(s->dir, '/') != NULL ? strrchr(s->dir, '/') + 1 : s->dir;
+    char *real = last[strspn(last, ".")] == '\0' ? realpath(s->dir, NULL) : NULL;
+    char *name = kb_strdup(real != NULL ? strrchr(real, '/') + 1 : last);
+    for (char *at = name; *at != '\0'; at++) {
+        if ((unsigned char)*at < ' ' || strchr("\"\\{}", *at) != NULL)
+            *at = '_';
+    }
+    free(real);
+    return name;
 }
 
 static void set_text(char **text, const char *value)

@@ -14,7 +14,7 @@ struct setup_cluster {
     char *dir;
     json_t *hosts;     /* strings; node 1 comes first */
     json_t *alt_names; /* strings, which every node's certificate has too */
-    int64_t voters;    /* the first hosts */
+    int64_t voters;    /* how many the cluster began with */
     bool secrets_only;
     char *image;
     char *bucket, *region; /* may be NULL */
@@ -25,6 +25,10 @@ void setup_cluster_init(struct setup_cluster *s, const struct cli_args *args);
 bool setup_cluster_load(struct setup_cluster *s);
 void setup_cluster_format(const struct setup_cluster *s, struct kb_buf *to);
 void setup_cluster_release(struct setup_cluster *s);
+
+/* A new string: the directory's name, also if --dir is ".", with '_' for each character that would
+ * need quoting. */
+char *setup_cluster_name(const struct setup_cluster *s);
 
 /* Appends the names and addresses of a list with commas, in their normal form. A repeated one is an
  * error if unique is set, and otherwise skipped. */
@@ -45,7 +49,7 @@ struct setup_folder {
 struct setup_folder setup_folder_of(const struct setup_cluster *s, size_t index);
 /* A new path of a file in that folder. */
 char *setup_host_path(const struct setup_cluster *s, size_t index, const char *name);
-/* The operator deletes the folder of a host that has left the cluster. */
+/* A host that has left the cluster has none. */
 bool setup_has_folder(const struct setup_cluster *s, size_t index);
 bool setup_has_any_folder(const struct setup_cluster *s);
 

@@ -2,12 +2,15 @@
 #include <stdlib.h>
 
 #include "broker/admin/report/client_text.h"
+#include "broker/admin/report/weakness.h"
 #include "broker/cli/cmd/configs.h"
 #include "broker/cli/setup/doctor_private.h"
+#include "broker/cli/setup/folders.h"
+#include "broker/cli/setup/settings.h"
 #include "broker/cli/setup/setup.h"
 #include "proto/kafka/acl.h"
 
-enum { NAMED_MAX = 5, VOTERS_MIN = 3, CLOCK_TOLERANCE_MS = 2000 };
+enum { NAMED_MAX = 5, CLOCK_TOLERANCE_MS = 2000 };
 
 /* ---- tools of the checks ---- */
 
@@ -106,14 +109,62 @@ static void check_health(struct doctor *d)
 
 static void check_voters(struct doctor *d)
 {
+    const Kvorum__StatusResponse *s = d->cluster.best;
+    const Kvorum__StatusBroker *waiting = cli_next_voter(s, s->voters, s->n_voters, NULL, 0);
     size_t voters = d->cluster.voters;
-    enum setup_result result = voters < VOTERS_MIN ? SETUP_FAILED
-                               : voters % 2 == 0   ? SETUP_WARNING
-                                                   : SETUP_OK;
-    setup_finding_add(d->findings, "voters", result,
-                      "Run three or five. Start another node, and run: kvorum quorum add ID",
+    enum setup_result result = voters < CLI_VOTERS_MIN ? SETUP_FAILED
+                               : voters % 2 == 0       ? SETUP_WARNING
+                                                       : SETUP_OK;
+    char *remedy = cli_missing_voters(s) > 1 ? kb_strdup("Run: kvorum rebalance")
+                   : waiting != NULL && voters % 2 == 0
+                       ? kb_asprintf("Run: kvorum quorum add %d", waiting->node_id)
+                       : kb_strdup("Run three or five. Start another node, and run: kvorum quorum "
+                                   "add ID");
+    setup_finding_add(d->findings, "voters", result, remedy,
                       "the quorum has %zu voter%s, and survives the loss of %zu", voters,
                       CLI_PLURAL(voters), voters > 0 ? (voters - 1) / 2 : 0);
+    (void)kb_free(remedy);
+}
+
+static bool lists_former_node(const struct doctor *d, const struct doctor_node *n)
+{
+    struct kw_str value = doctor_config(n->configs, SETUP_VOTERS_KEY);
+    char *list = kb_strndup(value.size > 0 ? value.data : "", (size_t)value.size);
+    char *rest = list;
+    bool found = false;
+    for (const char *entry = NULL; !found && (entry = strsep(&rest, ",")) != NULL;)
+        found = strchr(entry, '@') != NULL &&
+                cli_cluster_node(&d->cluster, (int32_t)strtol(entry, NULL, 10)) == NULL;
+    (void)kb_free(list);
+    return found;
+}
+
+/* A node shows the list that it started with, so the folders are the better source. */
+static void check_lists(struct doctor *d)
+{
+    json_t *differences = setup_folders_compare(d->client->args, &d->cluster);
+    struct doctor_list outdated = {0};
+    for (size_t i = 0; i < json_array_size(differences); i++) {
+        const json_t *pair = json_array_get(differences, i);
+        setup_finding_add(d->findings, "lists", SETUP_WARNING,
+                          json_string_value(json_array_get(pair, 1)), "%s",
+                          json_string_value(json_array_get(pair, 0)));
+    }
+    if (differences != NULL && json_array_size(differences) == 0)
+        setup_finding_add(d->findings, "lists", SETUP_OK, NULL,
+                          "every node has a folder, and they list only present voters");
+    for (size_t i = 0; differences == NULL && i < d->nodes_count; i++) {
+        if (lists_former_node(d, &d->nodes[i]))
+            doctor_list_add(&outdated, "%d", d->nodes[i].node->id);
+    }
+    if (outdated.count > 0)
+        setup_finding_add(d->findings, "lists", SETUP_WARNING,
+                          "List the present voters, or the settings cannot form a cluster for a "
+                          "restore. A node shows a new list after its next start.",
+                          SETUP_VOTERS_KEY " names a node that has left, on node%s %s",
+                          CLI_PLURAL(outdated.count), doctor_list_text(&outdated));
+    kb_buf_release(&outdated.text);
+    json_decref(differences);
 }
 
 static const Kvorum__StatusBroker *registration_of(const struct doctor *d, int32_t id)
@@ -289,6 +340,7 @@ int cli_doctor(struct cli_client *c, struct kb_arena *arena)
         list_nodes(&d);
         check_health(&d);
         check_voters(&d);
+        check_lists(&d);
         check_addresses(&d);
         check_zones(&d);
         check_clocks(&d, gathering_ms);

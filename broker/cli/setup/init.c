@@ -1,8 +1,8 @@
-/* kvorum init: writes the folders of a secured cluster. It contacts no host. */
+/* kvorum init: writes the folders of a secured cluster, and changes its set of hosts. It contacts
+ * no host. */
 #include <limits.h>
 #include <openssl/rand.h>
 #include <stdlib.h>
-#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -10,26 +10,30 @@
 #include "broker/cli/cmd/profile_store.h"
 #include "broker/cli/setup/bucket.h"
 #include "broker/cli/setup/ca.h"
+#include "broker/cli/setup/members.h"
+#include "broker/cli/setup/settings.h"
 #include "broker/cli/setup/setup.h"
 #include "broker/cli/setup/template.h"
-#include "proto/base/address.h"
 #include "proto/base/assert.h"
 #include "proto/base/base64.h"
 #include "proto/sasl/scram.h"
 
 #define IMAGE_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:@"
 
-enum { VOTERS_MAX = 5, REPLICAS = 3, PASSWORD_BYTES = 24 };
+enum { PASSWORD_BYTES = 24 };
 
 struct init {
     const struct cli_args *args;
     struct setup_cluster cluster;
     struct setup_ca ca;
     struct setup_output output;
-    size_t first;        /* the index of the first new host */
+    struct setup_members members;
+    bool exists;         /* the command changes a cluster */
+    json_t *changed;     /* the names of other hosts' folders that change */
+    json_t *uncopied;    /* an object with the keys that new hosts cannot take from the others */
     json_t *values;      /* for the templates */
     struct kb_buf keys;  /* of the bucket; empty without any */
-    struct kb_buf users; /* the first users' SCRAM verifiers; empty for added hosts */
+    struct kb_buf users; /* the first users' SCRAM verifiers; empty if they are lost */
     struct cli_profile profile;
 };
 
@@ -64,16 +68,9 @@ static bool is_loopback(const char *host)
 static bool read_hosts(struct init *x)
 {
     struct setup_cluster *s = &x->cluster;
-    x->first = setup_hosts_count(s);
-    for (size_t i = 0; i < x->args->operands_count; i++) {
-        if (!setup_names_add(s->hosts, x->args->operands[i], true))
-            return false;
-    }
-    size_t count = setup_hosts_count(s);
-    if (count == x->first) {
-        cli_error("give the name or address of each host");
+    if (!setup_members_plan(&x->members, s, x->args))
         return false;
-    }
+    size_t count = setup_hosts_count(s);
     for (size_t i = 0; count > 1 && !s->secrets_only && i < count; i++) {
         if (is_loopback(setup_host(s, i))) {
             cli_error("the other hosts cannot reach %s. For a cluster on one machine, use "
@@ -101,7 +98,6 @@ static bool describe_new_cluster(struct init *x)
     if (!read_hosts(x) ||
         (o->alt_names != NULL && !setup_names_add(s->alt_names, o->alt_names, false)))
         return false;
-    s->voters = (int64_t)MIN(setup_hosts_count(s), VOTERS_MAX);
     if (setup_exists(s->dir, SETUP_CLUSTER_FILE))
         cli_error("%s already has a cluster. Choose another --dir, or give new hosts with --add",
                   s->dir);
@@ -121,49 +117,47 @@ static bool describe_new_cluster(struct init *x)
     return false;
 }
 
-/* A new host gets the access key of the newest host that has one. */
-static bool describe_added_hosts(struct init *x)
+/* A new host gets the access key of the newest host that has one, and its first users. */
+static bool describe_change(struct init *x)
 {
     const struct cli_setup_options *o = &x->args->setup;
     struct setup_cluster *s = &x->cluster;
     if (o->bucket != NULL || o->region != NULL || o->bucket_credentials != NULL ||
         o->image != NULL || o->alt_names != NULL || o->secrets_only) {
-        cli_error("--add takes the cluster's options from %s/" SETUP_CLUSTER_FILE, s->dir);
+        cli_error("--add and --remove take the cluster's options from %s/" SETUP_CLUSTER_FILE,
+                  s->dir);
+        return false;
+    }
+    if (!o->add && x->args->operands_count > 0) {
+        cli_error("give --add for new hosts, and separate those of --remove by commas");
         return false;
     }
     bool ok = setup_cluster_load(s) && read_hosts(x);
-    for (size_t i = x->first; ok && x->keys.size == 0 && i > 0; i--) {
-        char *path = setup_host_path(s, i - 1, SETUP_BUCKET_KEYS);
-        ok = access(path, F_OK) < 0 || setup_bucket_read_keys(path, &x->keys);
-        (void)kb_free(path);
+    for (size_t i = setup_hosts_count(s); ok && i > 0; i--) {
+        char *keys = setup_host_path(s, i - 1, SETUP_BUCKET_KEYS);
+        char *users = setup_host_path(s, i - 1, "first-users");
+        ok = x->keys.size > 0 || access(keys, F_OK) < 0 || setup_bucket_read_keys(keys, &x->keys);
+        if (x->users.size == 0)
+            (void)tls_read_file(users, &x->users);
+        (void)kb_free(users);
+        (void)kb_free(keys);
     }
     return ok;
 }
 
 /* ---- what all files share ---- */
 
-static void append_address(const char *host, uint16_t port, struct kb_buf *to)
-{
-    char *address = kb_address_format(host, port);
-    kb_buf_append_str(to, address);
-    (void)kb_free(address);
-}
-
 static bool set_cluster_values(struct init *x)
 {
     const struct setup_cluster *s = &x->cluster;
-    struct kb_buf voters = {0};
-    struct kb_buf bootstrap = {0};
     struct kb_buf bucket = {0};
-    for (size_t i = 0; i < (size_t)s->voters; i++) {
-        kb_buf_printf(&voters, "%s%zu@", i > 0 ? "," : "", i + 1);
-        append_address(setup_host(s, i), SETUP_CONTROLLER_PORT, &voters);
-        kb_buf_append_str(&bootstrap, i > 0 ? "," : "");
-        append_address(setup_host(s, i), SETUP_CLIENT_PORT, &bootstrap);
-    }
-    set_value(x, "VOTERS", &voters);
-    set_value(x, "BOOTSTRAP", &bootstrap);
-    set_text(x, "REPLICAS", kb_asprintf("%d", s->voters < REPLICAS ? 1 : REPLICAS));
+    set_text(x, "VOTERS", kb_strdup(x->members.voters));
+    set_text(x, "BOOTSTRAP", kb_strdup(x->members.bootstrap));
+    /* Without the key, topics get three replicas as soon as the cluster has grown. */
+    set_text(x, "REPLICAS",
+             kb_strdup(x->members.after < SETUP_REPLICAS ? "" : SETUP_REPLICAS_KEY "=3\n"));
+    set_text(x, "NAME", setup_cluster_name(s));
+    set_text(x, "LABELS", setup_members_labels(&x->members));
     set_text(x, "IMAGE", kb_strdup(s->image));
     set_text(x, "BUCKET_MOUNT",
              setup_bucket_is_directory(s) ? kb_asprintf("      - %s:%s\n", s->bucket, s->bucket)
@@ -221,10 +215,17 @@ static void append_verifier(enum ks_mechanism mechanism, const char *password, s
     kb_buf_printf(to, "]\n");
 }
 
+static void set_first_users(struct init *x, const char *password)
+{
+    setup_template_render("first-users", x->values, &x->users);
+    append_verifier(KS_SCRAM_SHA_512, password, &x->users);
+    append_verifier(KS_SCRAM_SHA_256, password, &x->users);
+}
+
 static bool add_ca(struct init *x)
 {
     const char *dir = x->cluster.dir;
-    if (x->first > 0 || setup_exists(dir, "ca.key") || setup_exists(dir, "ca.pem"))
+    if (x->exists || setup_exists(dir, "ca.key") || setup_exists(dir, "ca.pem"))
         return setup_ca_load(&x->ca, dir) && setup_ca_can_issue(&x->ca, dir);
     setup_ca_create(&x->ca);
     setup_ca_format_key(&x->ca, setup_output_add(&x->output, SETUP_SECRET, "ca.key"));
@@ -244,9 +245,7 @@ static bool add_admin(struct init *x)
     }
     if (password == NULL)
         return false;
-    setup_template_render("first-users", x->values, &x->users);
-    append_verifier(KS_SCRAM_SHA_512, password, &x->users);
-    append_verifier(KS_SCRAM_SHA_256, password, &x->users);
+    set_first_users(x, password);
     set_text(x, "PASSWORD", password);
     setup_ca_format_property(&x->ca, &trust);
     set_value(x, "TRUST", &trust);
@@ -292,29 +291,70 @@ static void add_copy(struct init *x, const char *folder, const char *name,
                       text->size);
 }
 
+static void set_host_values(struct init *x, size_t index)
+{
+    const char *host = setup_host(&x->cluster, index);
+    set_text(x, "ID", kb_asprintf("%zu", index + 1));
+    set_text(x, "HOST", strchr(host, ':') != NULL ? kb_asprintf("[%s]", host) : kb_strdup(host));
+    set_text(x, "FIRST_USERS",
+             kb_strdup(x->users.size > 0 ? SETUP_USERS_KEY "=/etc/kvorum/first-users\n" : ""));
+}
+
+/* A forgotten retention or listener would make a new node act differently from the others. */
+static void add_settings(struct init *x, size_t index, const char *folder)
+{
+    const struct setup_members *m = &x->members;
+    struct kb_buf unedited = {0};
+    size_t model = 0;
+    while (model + 1 < m->count && m->at[model].text == NULL)
+        model++;
+    set_host_values(x, model);
+    setup_template_render(SETUP_SETTINGS, x->values, &unedited);
+    kb_buf_append(&unedited, "", 1);
+    set_host_values(x, index);
+    char *path = setup_host_path(&x->cluster, model, SETUP_SETTINGS);
+    struct stat st = {0};
+    bool is_private = stat(path, &st) == 0 && (st.st_mode & S_IROTH) == 0;
+    struct kb_buf *file = setup_output_add(&x->output, is_private ? SETUP_SECRET : 0,
+                                           "%s" SETUP_SETTINGS, folder);
+    setup_template_render(SETUP_SETTINGS, x->values, file);
+    setup_members_inherit(m, (const char *)unedited.data, x->users.size > 0, file, x->uncopied);
+    file = setup_output_add(&x->output, 0, "%sdocker-compose.yml", folder);
+    setup_template_render("docker-compose.yml", x->values, file);
+    setup_members_inherit_file(m, "docker-compose.yml", file);
+    (void)kb_free(path);
+    kb_buf_release(&unedited);
+}
+
 static void add_host(struct init *x, size_t index)
 {
     const struct setup_cluster *s = &x->cluster;
-    const char *host = setup_host(s, index);
     const struct setup_folder name = setup_folder_of(s, index);
     char *folder = kb_asprintf("hosts/%s/", name.text);
-    struct kb_buf users = {0};
-    set_text(x, "ID", kb_asprintf("%zu", index + 1));
-    set_text(x, "HOST", strchr(host, ':') != NULL ? kb_asprintf("[%s]", host) : kb_strdup(host));
-    if (x->users.size > 0)
-        kb_buf_printf(&users, "kvorum.initial.users.file=/etc/kvorum/first-users\n");
-    set_value(x, "FIRST_USERS", &users);
+    set_host_values(x, index);
     setup_ca_issue_node(&x->ca, s, index, SETUP_CERTIFICATE_DAYS, 0, &x->output);
     setup_ca_format_trust(&x->ca, setup_output_add(&x->output, 0, "%sca.pem", folder));
     add_copy(x, folder, "first-users", &x->users);
     add_copy(x, folder, SETUP_BUCKET_KEYS, &x->keys);
     setup_template_render("target.yml", x->values,
-                          setup_output_add(&x->output, 0, "monitoring/targets/%s.yml", name.text));
-    if (!s->secrets_only) {
-        add_template(x, 0, folder, "server.properties");
-        add_template(x, 0, folder, "docker-compose.yml");
-    }
+                          setup_output_add(&x->output, x->exists ? SETUP_REPLACE : 0,
+                                           "monitoring/targets/%s.yml", name.text));
+    if (!s->secrets_only)
+        add_settings(x, index, folder);
     (void)kb_free(folder);
+}
+
+/* Hosts that 0.8.0 added have no first users, and all others may have left. */
+static bool update_files(struct init *x)
+{
+    if (x->users.size == 0 && setup_exists(x->cluster.dir, "admin.password")) {
+        char *password = password_in(x, "admin.password");
+        if (password == NULL)
+            return false;
+        set_first_users(x, password);
+        (void)kb_free(password);
+    }
+    return setup_members_update(&x->members, &x->users, &x->output, x->changed);
 }
 
 /* ---- the profile ---- */
@@ -327,13 +367,36 @@ static char *absolute_path(const char *dir, const char *name)
                : kb_asprintf("%s/%s/%s", here, dir, name);
 }
 
+static bool is_same_file(const char *a, const char *b)
+{
+    struct stat x, y;
+    return a != NULL && stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev &&
+           x.st_ino == y.st_ino;
+}
+
+/* A profile of that name with another CA belongs to another cluster. */
+static void plan_profile_update(struct init *x, const char *name)
+{
+    struct cli_profile *p = &x->profile;
+    char **list = &p->values[CLI_PROFILE_BOOTSTRAP];
+    char *ca = absolute_path(x->cluster.dir, "ca.pem");
+    if (cli_profile_read(name, p) != CLI_OK || !is_same_file(p->values[CLI_LOGIN_CA], ca))
+        cli_profile_release(p);
+    char *next = *list != NULL ? setup_members_relist(&x->members, *list) : NULL;
+    if (next != NULL) {
+        (void)kb_free(*list);
+        *list = next;
+    }
+    (void)kb_free(ca);
+}
+
 /* It has the directory's name. In a container, it would be lost at once. */
 static bool plan_profile(struct init *x)
 {
     const char *dir = x->cluster.dir;
-    const char *name = strrchr(dir, '/') != NULL ? strrchr(dir, '/') + 1 : dir;
+    const char *name = cli_json_text(x->values, "NAME");
     struct cli_profile *p = &x->profile;
-    if (x->first > 0 || x->cluster.secrets_only || getenv("KVORUM_CONTAINER") != NULL ||
+    if (x->cluster.secrets_only || getenv("KVORUM_CONTAINER") != NULL ||
         !cli_profile_can_have(name))
         return true;
     json_t *names = cli_profile_names();
@@ -341,6 +404,10 @@ static bool plan_profile(struct init *x)
     for (size_t i = 0; i < json_array_size(names); i++)
         taken = taken || strcmp(json_string_value(json_array_get(names, i)), name) == 0;
     json_decref(names);
+    if (x->exists && taken)
+        plan_profile_update(x, name);
+    if (x->exists)
+        return true;
     if (taken) {
         cli_error("the profile \"%s\" already exists. Choose another --dir, or remove it: %s", name,
                   KW_COMMAND("kvorum profile rm %s", name));
@@ -356,6 +423,51 @@ static bool plan_profile(struct init *x)
 
 /* ---- the command ---- */
 
+static void print_names(FILE *out, const char *sentence, const json_t *names)
+{
+    for (size_t i = 0; i < json_array_size(names); i++)
+        cli_print(out, "%s%s", i == 0 ? sentence : ", ",
+                  json_string_value(json_array_get(names, i)));
+    if (json_array_size(names) > 0)
+        (void)fputs(".\n", out);
+}
+
+static void print_change(const struct init *x, const char *login)
+{
+    const struct setup_members *m = &x->members;
+    FILE *out = x->args->out;
+    json_t *keys = json_array();
+    json_t *restarts = json_array();
+    struct kb_buf ids = {0};
+    for (void *it = json_object_iter(x->uncopied); it != NULL;
+         it = json_object_iter_next(x->uncopied, it))
+        (void)json_array_append_new(keys, cli_text_json(json_object_iter_key(it)));
+    for (size_t i = 0; i < m->count; i++) {
+        if (m->at[i].leaves)
+            kb_buf_printf(&ids, " %zu", i + 1);
+        if (m->before < SETUP_REPLICAS && m->after >= SETUP_REPLICAS &&
+            strcmp(cli_json_text(m->at[i].settings, SETUP_REPLICAS_KEY), "1") == 0)
+            (void)json_array_append(restarts, json_array_get(x->cluster.hosts, i));
+    }
+    print_names(
+        out, "Before that, set in each new " SETUP_SETTINGS " what differs between hosts: ", keys);
+    print_names(out, "Copy and install the changed folders again, without a restart: ", x->changed);
+    print_names(out, "When all is done, restart these nodes, so that topics get three replicas: ",
+                restarts);
+    cli_print(out, "Give Prometheus %s/monitoring/targets, and the clients the addresses %s.\n",
+              x->cluster.dir, m->bootstrap);
+    if (m->removed > 0) {
+        cli_say(x->args, "Then run here, unless you have done so:");
+        cli_say(x->args, "  %s%s %s", "kvorum node remove", (const char *)ids.data, login);
+    } else if (m->added > 0) {
+        cli_say(x->args, "When the new nodes have started, run here:");
+        cli_say(x->args, "  %s %s", "kvorum rebalance", login);
+    }
+    kb_buf_release(&ids);
+    json_decref(restarts);
+    json_decref(keys);
+}
+
 static void print_next_steps(const struct init *x)
 {
     const struct cli_args *args = x->args;
@@ -363,14 +475,16 @@ static void print_next_steps(const struct init *x)
     char *login = kb_strdup(x->profile.name != NULL
                                 ? KW_COMMAND("--profile %s", x->profile.name)
                                 : KW_COMMAND("--command-config %s/admin.properties", dir));
-    cli_print(args->out,
-              "\nCopy each new folder of %s/hosts to its host, and run one of these in it:\n"
-              "  docker compose up -d\n  sudo kvorum install . --start\nThen run here:\n",
-              dir);
-    cli_say(args, "  %s %s", "kvorum health --wait --timeout 5m", login);
-    if (x->first > 0) {
-        cli_say(args, "  %s %s", "kvorum rebalance", login);
+    if (x->members.added > 0)
+        cli_print(args->out,
+                  "\nCopy each new folder of %s/hosts to its host, and run one of these in it:\n"
+                  "  docker compose up -d\n  sudo kvorum install . --start\n",
+                  dir);
+    if (x->exists) {
+        print_change(x, login);
     } else {
+        cli_say(args, "Then run here:");
+        cli_say(args, "  %s %s", "kvorum health --wait --timeout 5m", login);
         cli_say(args, "  %s %s",
                 KW_COMMAND("kvorum apply %s%s/access.yaml", dir[0] == '-' ? "./" : "", dir), login);
         cli_say(args, "  %s %s", "kvorum doctor", login);
@@ -391,52 +505,94 @@ static void warn_of_ca(const struct init *x)
     json_decref(findings);
 }
 
+static void warn(const struct init *x)
+{
+    const struct setup_cluster *s = &x->cluster;
+    bool has_ipv6 = false;
+    for (size_t i = 0; i < x->members.count; i++)
+        has_ipv6 |= x->members.at[i].is_new && strchr(setup_host(s, i), ':') != NULL;
+    if (x->members.added > 0)
+        warn_of_ca(x);
+    if (has_ipv6)
+        cli_error("warning: kafkajs and older librdkafka cannot use IPv6 addresses with TLS. For "
+                  "such clients, give the hosts names instead");
+    if (x->members.added > 0 && s->bucket != NULL && !setup_bucket_is_directory(s) &&
+        x->keys.size == 0)
+        cli_error("warning: without --bucket-credentials, each host must get the bucket's "
+                  "credentials in another way, such as an instance's role");
+}
+
+static void report(const struct init *x)
+{
+    const struct setup_members *m = &x->members;
+    size_t count = m->added + json_array_size(x->changed);
+    char *text = kb_asprintf("the files for %zu host%s in %s%s%s", count, CLI_PLURAL(count),
+                             x->cluster.dir, x->profile.name != NULL ? ", and the profile " : "",
+                             x->profile.name != NULL ? x->profile.name : "");
+    warn(x);
+    bool advises = setup_output_report(&x->output, x->args, "write", "wrote", text);
+    for (size_t i = 0; !x->args->json && i < m->count; i++) {
+        if (m->at[i].leaves)
+            cli_say(x->args, "%s %s, and %s its folder in %s/removed",
+                    advises ? "removed" : "would remove", setup_host(&x->cluster, i),
+                    advises ? "kept" : "keep", x->cluster.dir);
+    }
+    if (advises && !x->cluster.secrets_only)
+        print_next_steps(x);
+    (void)kb_free(text);
+}
+
 static int write_all(struct init *x)
 {
     const struct setup_cluster *s = &x->cluster;
-    if (!add_ca(x) || (x->first == 0 && !(add_admin(x) && add_shared_files(x))) || !plan_profile(x))
+    const bool dry_run = x->args->dry_run;
+    if ((x->members.added > 0 && !add_ca(x)) ||
+        !(x->exists ? update_files(x) : add_admin(x) && add_shared_files(x)) || !plan_profile(x))
         return CLI_FAILED;
-    for (size_t i = x->first; i < setup_hosts_count(s); i++)
-        add_host(x, i);
+    for (size_t i = 0; i < x->members.count; i++) {
+        if (x->members.at[i].is_new)
+            add_host(x, i);
+    }
+    if (!setup_exists(s->dir, ".gitignore"))
+        setup_template_render("gitignore", x->values,
+                              setup_output_add(&x->output, 0, ".gitignore"));
     /* Last, so that an interrupted command leaves no cluster behind. */
     setup_cluster_format(
-        s, setup_output_add(&x->output, x->first > 0 ? SETUP_REPLACE : 0, SETUP_CLUSTER_FILE));
+        s, setup_output_add(&x->output, x->exists ? SETUP_REPLACE : 0, SETUP_CLUSTER_FILE));
     bool is_new = !setup_exists(s->dir, ".");
     int r = setup_output_write(&x->output, x->args);
     if (r != CLI_OK)
         return r;
-    if (is_new && !x->args->dry_run) /* the operator will add the applications' passwords */
+    if (!dry_run && !setup_members_retire(&x->members))
+        return CLI_FAILED;
+    if (is_new && !dry_run) /* the operator will add the applications' passwords */
         (void)chmod(s->dir, 0700);
     /* admin.properties does the same job, so a home that cannot be written is no failure. */
-    if (x->profile.name != NULL &&
-        cli_profile_write(&x->profile, false, x->args->dry_run) != CLI_OK)
+    if (x->profile.name != NULL && cli_profile_write(&x->profile, x->exists, dry_run) != CLI_OK)
         cli_profile_release(&x->profile);
-    size_t count = setup_hosts_count(s) - x->first;
-    char *text = kb_asprintf("the files for %zu host%s in %s%s%s", count, CLI_PLURAL(count), s->dir,
-                             x->profile.name != NULL ? ", and the profile " : "",
-                             x->profile.name != NULL ? x->profile.name : "");
-    if (setup_output_report(&x->output, x->args, "write", "wrote", text) && !s->secrets_only)
-        print_next_steps(x);
-    (void)kb_free(text);
-    warn_of_ca(x);
-    if (s->bucket != NULL && !setup_bucket_is_directory(s) && x->keys.size == 0)
-        cli_error("warning: without --bucket-credentials, each host must get the bucket's "
-                  "credentials in another way, such as an instance's role");
+    report(x);
     return CLI_OK;
 }
 
 int cli_init(const struct cli_args *args)
 {
-    struct init x = {.args = args, .values = json_object()};
+    struct init x = {.args = args,
+                     .exists = args->setup.add || args->setup.remove != NULL,
+                     .changed = json_array(),
+                     .uncopied = json_object(),
+                     .values = json_object()};
     setup_cluster_init(&x.cluster, args);
     x.output.dir = x.cluster.dir;
-    bool valid = (args->setup.add ? describe_added_hosts(&x) : describe_new_cluster(&x)) &&
+    bool valid = (x.exists ? describe_change(&x) : describe_new_cluster(&x)) &&
                  set_cluster_values(&x);
     int r = valid ? write_all(&x) : CLI_USAGE;
     cli_profile_release(&x.profile);
     tls_wipe(&x.keys);
     tls_wipe(&x.users);
     json_decref(x.values);
+    json_decref(x.changed);
+    json_decref(x.uncopied);
+    setup_members_release(&x.members);
     setup_output_release(&x.output);
     setup_ca_release(&x.ca);
     setup_cluster_release(&x.cluster);

@@ -10,13 +10,14 @@
 #include "broker/admin/util/files.h"
 #include "broker/admin/util/local.h"
 #include "broker/cli/setup/output.h"
+#include "broker/cli/setup/settings.h"
 #include "broker/cli/setup/setup.h"
 #include "broker/cli/setup/stores.h"
 #include "broker/tls/certificate.h"
 #include "broker/tls/store.h"
 #include "broker/tls/trial.h"
 
-#define SETTINGS "server.properties"
+#define SETTINGS SETUP_SETTINGS
 /* The folder's file at the last installation. It shows which side has been edited since. */
 #define BASELINE ".%s.installed"
 #define PACKAGE_DIR "/etc/kvorum"
@@ -223,6 +224,31 @@ static bool is_link(const char *dir, const char *name)
     return link;
 }
 
+static char *text_of(const struct version *v)
+{
+    return kb_strndup(v->content.size > 0 ? (const char *)v->content.data : "", v->content.size);
+}
+
+/* A change of hosts must reach settings that were edited on this host, and keep those edits. */
+static bool add_merged(struct installation *x, const struct version *baseline,
+                       const struct version *current, const struct version *next)
+{
+    char *texts[] = {text_of(baseline), text_of(current), text_of(next)};
+    char *merged = setup_settings_merge(texts[0], texts[1], texts[2]);
+    const bool merges = merged != NULL;
+    if (merges) {
+        kb_buf_append_str(setup_output_add(&x->output, SETUP_REPLACE | SETUP_SECRET, SETTINGS),
+                          merged);
+        add_note(x, kb_asprintf("%s/" SETTINGS " has the folder's list of hosts, and keeps the "
+                                "edits of this host.",
+                                x->output.dir));
+    }
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+        (void)kb_free(texts[i]);
+    (void)kb_free(merged);
+    return merges;
+}
+
 /* Edits on the host survive a renewal, and are never replaced without a copy. */
 static bool add_file(struct installation *x, const char *name)
 {
@@ -237,10 +263,12 @@ static bool add_file(struct installation *x, const char *name)
                   (strcmp(name, "node.pem") == 0 || strcmp(name, "ca.pem") == 0);
     bool edited = current.exists && !same(&current, &baseline) && !same(&current, &next);
     bool keeps = edited && !resets && same(&baseline, &next);
-    ok = ok && (!edited || keeps || resets || may_replace_edited(x, name, baseline.exists));
     if (keeps)
         add_note(x, kb_asprintf("%s/%s stays, because it was edited on this host.", dir, name));
-    else if (edited)
+    else if (edited && baseline.exists && !x->args->force && strcmp(name, SETTINGS) == 0)
+        keeps = add_merged(x, &baseline, &current, &next);
+    ok = ok && (!edited || keeps || resets || may_replace_edited(x, name, baseline.exists));
+    if (edited && !keeps)
         add_copy(x, name, &current);
     /* An equal file is written too, because its owner or mode may be wrong. */
     if (!keeps && !(same(&current, &next) && is_link(dir, name)))

@@ -1,6 +1,7 @@
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/demo/demo.h"
 #include "broker/cli/scale/scale.h"
+#include "broker/cli/setup/setup.h"
 #include "broker/cli/table/table.h"
 
 static CLI_OPTION(opt_to_node, 0, "to", "ID", CLI_NUMBER, node_id, "the new leader", 0, INT32_MAX);
@@ -59,14 +60,16 @@ static const struct cli_command commands[] = {
                     "they come from the node with the newest metadata.",
      .examples = {"kvorum events --follow"}},
     {.noun = "rebalance",
-     .run = cli_rebalance,
+     .run = cli_rebalance_hosts,
      .options = {&cli_opt_quiet, &cli_opt_yes, &cli_opt_dry_run, &cli_opt_throttle,
                  &cli_opt_cancel},
      .operands = {"[TOPIC…]", 0, CLI_OPERANDS_MAX},
      .summary = "spread replicas and leaders evenly over brokers and racks",
      .description =
          "It shows a plan that copies little, asks, and waits for the moves. They continue after "
-         "Ctrl-C; run the command again to follow them. With topic names, only those topics move.",
+         "Ctrl-C; run the command again to follow them. With topic names, only those topics move. "
+         "Otherwise a quorum of fewer than three voters also gets three, if enough nodes with the "
+         "controller role run.",
      .examples = {"kvorum rebalance --dry-run", "kvorum rebalance orders --throttle 50M"}},
     {.noun = "node",
      .verb = "drain",
@@ -83,12 +86,13 @@ static const struct cli_command commands[] = {
     {.noun = "node",
      .verb = "remove",
      .alias = "rm",
-     .run = cli_node_remove,
+     .run = cli_node_remove_hosts,
      .options = {&cli_opt_quiet, &cli_opt_yes, &cli_opt_dry_run, &cli_opt_throttle,
                  &cli_opt_cancel},
      .operands = {"ID…", 1, CLI_OPERANDS_MAX},
      .summary = "drain nodes, remove them from the quorum, and unregister them once stopped",
-     .description = "After the moves, it asks you to stop the nodes and waits until you have. Name "
+     .description = "Running nodes with the controller role and no vote take over their votes. "
+                    "After the moves, it asks you to stop the nodes and waits until you have. Name "
                     "all nodes at once, so that no data moves from one of them to another.",
      .examples = {"kvorum node remove 4 5"}},
     {.noun = "node",

@@ -5,6 +5,8 @@ static CLI_OPTION(opt_dir, 0, "dir", "DIR", CLI_TEXT, setup.dir,
                   "the cluster's directory (default kvorum-cluster)");
 static CLI_OPTION(opt_add, 0, "add", NULL, CLI_SWITCH, setup.add,
                   "add these hosts to the cluster in --dir");
+static CLI_OPTION(opt_remove, 0, "remove", "LIST", CLI_TEXT, setup.remove,
+                  "take these hosts out of the files in --dir");
 static CLI_OPTION(opt_bucket, 0, "bucket", "URL", CLI_TEXT, setup.bucket,
                   "back up daily to s3://NAME, https://SERVER/NAME or a shared directory");
 static CLI_OPTION(opt_region, 0, "region", "NAME", CLI_TEXT, setup.region, "the bucket's region");
@@ -35,16 +37,17 @@ static const struct cli_command commands[] = {
      .run = cli_init,
      .offline = true,
      .options = {&opt_dir, &opt_bucket, &opt_region, &opt_bucket_credentials, &opt_image,
-                 &opt_alt_names, &opt_secrets_only, &opt_add, &cli_opt_dry_run},
-     .operands = {"HOST…", 1, CLI_OPERANDS_MAX},
+                 &opt_alt_names, &opt_secrets_only, &opt_add, &opt_remove, &cli_opt_dry_run},
+     .operands = {"[HOST…]", 0, CLI_OPERANDS_MAX},
      .summary = "write the files for a cluster with TLS, logins, ACLs and monitoring",
      .description =
          "Give an odd number of names or addresses. The first five become voters. Each host gets a "
          "folder for Docker Compose or kvorum install, and you get a profile with the directory's "
-         "name. No host is contacted, and no file is overwritten. If the directory has ca.key and "
-         "ca.pem, or admin.password, they are used.",
+         "name. No host is contacted. If the directory has ca.key and "
+         "ca.pem, or admin.password, they are used. --add and --remove update the lists of hosts "
+         "in all files and in the profile, and keep your edits.",
      .examples = {"kvorum init kafka1 kafka2 kafka3 --dir prod --bucket /mnt/shared/kvorum",
-                  "kvorum init --add kafka4 --dir prod"}},
+                  "kvorum init --add kafka4 --remove kafka2 --dir prod"}},
     {.noun = "install",
      .run = cli_install,
      .offline = true,

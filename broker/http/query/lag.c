@@ -181,6 +181,14 @@ static void print_stuck(FILE *out, const char *series, const struct cli_group *g
     }
 }
 
+static void print_threshold(FILE *out, const char *series, const struct cli_group *g)
+{
+    if (g->stuck_after_ms < 0)
+        (void)fprintf(out, "%s} +Inf\n", series);
+    else if (g->stuck_after_ms > 0)
+        (void)fprintf(out, "%s} %.3f\n", series, (double)g->stuck_after_ms / 1000);
+}
+
 static void print_lags(FILE *out, const char *series, const struct cli_group *g)
 {
     for (size_t i = 0; i < g->count; i++)
@@ -251,6 +259,8 @@ void http_group_metrics(const struct cli_args *args, int32_t node_id, bool parti
     print_family(out, &all, "kvorum_consumergroup_stuck_seconds",
                  "For how long a record has waited without a move of the committed offset.",
                  print_stuck);
+    print_family(out, &all, "kvorum_consumergroup_stuck_after_seconds",
+                 "The group's own threshold, if it has one and has lag.", print_threshold);
     http_metric_single(out, "kvorum_consumergroup_unknown_ages", "gauge",
                        "Committed offsets with lag that may be stuck, but could not be checked.",
                        (double)all.ages.unknown);

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "broker/admin/report/directories.h"
+#include "broker/admin/report/weakness.h"
 #include "broker/http/query/exposition.h"
 #include "broker/http/query/private.h"
 #include "broker/tls/certificate.h"
@@ -331,6 +332,20 @@ static void print_controller(FILE *out, const Kvorum__StatusResponse *s)
         gauge(out, "kafka_brokers", "Unfenced brokers.", unfenced);
 }
 
+/* Every node reports its own view, because Prometheus may not scrape a dedicated controller. */
+static void print_weaknesses(FILE *out, const Kvorum__StatusResponse *s)
+{
+    size_t brokers = cli_brokers_count(s);
+    gauge(out, "kvorum_registered_brokers", "Registered nodes, except dedicated controllers.",
+          (int64_t)brokers);
+    gauge(out, "kvorum_missing_voters",
+          "Running nodes that need a vote for the quorum to survive a failure.",
+          (int64_t)cli_missing_voters(s));
+    gauge(out, "kvorum_offsets_unreplicated",
+          "1 if __consumer_offsets has one replica, although there are several brokers.",
+          s->offsets_replicas == 1 && brokers > 1);
+}
+
 static void print_replicas(FILE *out, const Kvorum__StatusResponse *s)
 {
     int64_t under_replicated = 0;
@@ -520,6 +535,7 @@ static int print_all(const struct cli_args *args, const Kvorum__StatusResponse *
     print_conditions(args->out, s);
     print_transactions(args, s);
     print_controller(args->out, s);
+    print_weaknesses(args->out, s);
     print_replicas(args->out, s);
     print_histograms(args->out, s->metrics);
     print_errors(args->out, s->metrics);

@@ -148,11 +148,20 @@ static bool is_meant_to_vote(const struct node *n, int32_t id)
     return id == n->config.node_id && !n->config.observer && node_discovery_lists_self(n);
 }
 
+/* A list that is no longer than the quorum only names other voters, as during a replacement. */
+static bool lists_more_voters(const struct node *n)
+{
+    const struct meta_voter *voters = NULL;
+    return node_discovery_enabled(n) ||
+           n->config.voters_count > meta_image_voters(n->image, &voters);
+}
+
 static void check_listed_voters(struct node *n)
 {
     struct kb_buf ids = {0};
     struct kb_buf text = {0};
-    for (size_t i = 0; n->state == NODE_RUNNING && i < meta_image_brokers_count(n->image); i++) {
+    const bool applies = n->state == NODE_RUNNING && lists_more_voters(n);
+    for (size_t i = 0; applies && i < meta_image_brokers_count(n->image); i++) {
         int32_t id = meta_image_broker_at(n->image, i)->id;
         if (is_meant_to_vote(n, id) && !meta_image_is_voter(n->image, id) &&
             !has_retired_directory(n, id))

@@ -159,6 +159,22 @@ static const char *implicit_host(struct srv_config *c, const struct srv_voter_se
     return "";
 }
 
+static bool is_free_for_controller(struct srv_config *c, const char *host, uint16_t port)
+{
+    for (size_t i = 0; port != 0 && i < c->listeners_count; i++) {
+        const struct srv_listener_setting *l = &c->listeners[i];
+        if (l->port != port ||
+            !(srv_is_wildcard(l->host) || srv_is_wildcard(host) || strcasecmp(l->host, host) == 0))
+            continue;
+        srv_config_error(c,
+                         "%s gives this node the port %u for other nodes, but listener %s has it. "
+                         "Choose a port that no listener has, and change the list on all nodes",
+                         srv_config_quorum_key(c), port, l->name);
+        return false;
+    }
+    return true;
+}
+
 /* A voter binds the port that the other voters dial. A broker without the controller role binds
  * none: as in Kafka, other brokers reach it through its inter-broker listener. */
 static struct srv_listener_setting *add_implicit(struct srv_config *c, const char *name)
@@ -181,12 +197,14 @@ static struct srv_listener_setting *add_implicit(struct srv_config *c, const cha
     }
     if (self == NULL && !c->observer && c->voters_count == 1)
         self = &c->voters[0];
-    struct srv_listener_setting made = {
-        .name = kb_strdup(name),
-        .host = kb_strdup(c->observer ? "localhost" : implicit_host(c, self)),
-        .port = self != NULL ? self->port : 0,
-        .implicit = true,
-        .unbound = c->observer};
+    const char *host = c->observer ? "localhost" : implicit_host(c, self);
+    if (self != NULL && !c->observer && !is_free_for_controller(c, host, self->port))
+        return NULL;
+    struct srv_listener_setting made = {.name = kb_strdup(name),
+                                        .host = kb_strdup(host),
+                                        .port = self != NULL ? self->port : 0,
+                                        .implicit = true,
+                                        .unbound = c->observer};
     return add_listener(c, &made) ? &c->listeners[c->listeners_count - 1] : NULL;
 }
 

@@ -154,6 +154,9 @@ static void load_mounted_file(struct srv_config *c, const char *bitnami_director
                              "choose one with --config",
                              used, paths[i]);
     }
+    /* Where `kvorum install` puts it. It is no rival of the others, which earlier releases read. */
+    if (used == NULL && is_provided(c, "/etc/kvorum/server.properties"))
+        used = "/etc/kvorum/server.properties";
     if (c->file == NULL && used != NULL)
         load_file(c, used, true);
     (void)kb_free(bitnami);

@@ -8,6 +8,8 @@
 
 #define WORDS_BYTES_MAX ((size_t)8 << 20)
 
+enum { DEFAULT_PORT = 9092 };
+
 /* The NUL-separated strings of /proc/PID/cmdline or /proc/PID/environ. */
 struct words {
     struct kb_buf bytes;
@@ -85,7 +87,19 @@ static char *client_address(const struct srv_config *c)
     return NULL;
 }
 
-char *srv_local_address(const char *root, char *const *environment, char **ret_note)
+static char *address_unless_default(const struct srv_config *c)
+{
+    for (size_t i = 0; i < c->listeners_count; i++) {
+        const struct srv_listener_setting *l = &c->listeners[i];
+        if (!l->controller && l->port == DEFAULT_PORT &&
+            (srv_is_wildcard(l->host) || srv_is_loopback(l->host)))
+            return NULL;
+    }
+    return client_address(c);
+}
+
+static char *find_address(const char *root, char *const *environment,
+                          char *(*choose)(const struct srv_config *), char **ret_note)
 {
     /* A fixed name, so that a health check does not wait for DNS. */
     struct srv_host host = {.root = root, .name = "localhost"};
@@ -105,8 +119,21 @@ char *srv_local_address(const char *root, char *const *environment, char **ret_n
     srv_config_expand(&c);
     /* Only this step, and despite errors: flags that are not visible here may correct them. */
     srv_config_finish_listeners(&c);
-    char *address = client_address(&c);
+    char *address = choose(&c);
     srv_config_release(&c);
+    return address;
+}
+
+char *srv_local_address(const char *root, char *const *environment, char **ret_note)
+{
+    return find_address(root, environment, client_address, ret_note);
+}
+
+char *srv_local_other_default(const char *root, char *const *environment)
+{
+    char *note = NULL;
+    char *address = find_address(root, environment, address_unless_default, &note);
+    (void)kb_free(note);
     return address;
 }
 

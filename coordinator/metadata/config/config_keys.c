@@ -98,6 +98,12 @@ static const struct meta_key group_keys[] = {
               "minutes."},
      .max = 900000,
      .internal = true},
+    {.info = {"kvorum.stuck.after.ms", META_TYPE_LONG, "300000", NULL,
+              "The group counts as stuck, and raises alerts, when a record has waited this long at "
+              "an unchanged offset. -1 means never."},
+     .min = -1,
+     .max = INT64_MAX,
+     .internal = true},
     BOUNDED("share", "assignment.interval.ms", "1000", 0, 15000, NO_EFFECT),
     {.info = {"share.assignor.offload.enable", META_TYPE_BOOLEAN, "true",
               "group.share.assignor.offload.enable", NO_EFFECT},

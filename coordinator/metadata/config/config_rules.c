@@ -218,6 +218,9 @@ struct meta_verdict meta_config_check_one(const struct meta_config_target *t, co
     if (strcmp(name, "kvorum.share.retry.backoff.ms") == 0 &&
         !meta_kvorum_at_least(t->c->image, META_KVORUM_V9))
         return need_level(t, META_KVORUM_V9);
+    if (strcmp(name, "kvorum.stuck.after.ms") == 0 &&
+        !meta_kvorum_at_least(t->c->image, META_KVORUM_V12))
+        return need_level(t, META_KVORUM_V12);
     if (t->type == META_RESOURCE_BROKER)
         return check_for_broker(t, k, name, value);
     struct meta_key bounded = *k;

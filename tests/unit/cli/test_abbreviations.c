@@ -148,6 +148,7 @@ static const struct {
     {"user ls", PROFILED},
     {"user set", PROFILED "iterations"},
     {"user rm", PROFILED "yes"},
+    {"init", "add alt-names bucket bucket-credentials dir dry-run image region secrets-only"},
     {"acl ls", PROFILED "host"},
     {"acl allow", PROFILED "host"},
     {"acl deny", PROFILED "host"},

@@ -174,6 +174,10 @@ START_TEST(quorum__bootstrap_servers_are_voters_without_ids)
     check_env("KAFKA_CFG_NODE_ID=0|KAFKA_INITIAL_CONTROLLERS=0@a:1:fCOJBxFzQI6BOzGUcJJ4Cg,1@b:1,2@["
               "::1]:1:FiJab6USRQepdWtHoTYOWQ",
               "node 0;|voter 0@a:1; voter 1@b:1; voter 2@::1:1;");
+    check_env("KAFKA_BROKER_ID=2|KAFKA_LISTENERS=PLAINTEXT://"
+              "0.0.0.0:9093|KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://b:9093|"
+              "KAFKA_CONTROLLER_QUORUM_VOTERS=1@a:9093,2@b:9093,3@c:9093",
+              "error|controller.quorum.voters gives this node the port 9093");
     check_env("KAFKA_CONTROLLER_QUORUM_VOTER=1@a:1,2@b:1,3@c:1", "error|not safe to ignore");
 }
 END_TEST

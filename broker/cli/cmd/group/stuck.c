@@ -129,6 +129,9 @@ void cli_stuck_print_groups(FILE *out, const struct cli_group *groups, size_t co
         print_longest(out, &groups[i], false, &stuck);
     if (stuck > SHOWN_MAX)
         cli_print(out, "and %zu more\n", stuck - SHOWN_MAX);
+    if (stuck > 0)
+        cli_print(out, "If a group commits or runs only now and then, give it more time: kvorum "
+                       "config set group GROUP kvorum.stuck.after.ms=2h\n");
 }
 
 /* Apache Kafka never knows, which is no news. */

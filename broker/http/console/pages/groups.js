@@ -54,11 +54,11 @@ const GROUP_COLUMNS = [
   { title: "Group", value: (g) => g.group, cell: (g) => link("groups", g.group) },
   { title: "Type", value: (g) => g.type },
   { title: "State", value: (g) => (g.longest_stuck ? `Stuck ${g.state}` : g.state), cell: (g) => groupBadge(g.state, sum(g.topics.map((t) => t.stuck_partitions))) },
-  { title: "Topics", value: (g) => g.topics.map((t) => t.topic).join(", ") || null },
   { title: "Coordinator", value: (g) => nodeName(g.coordinator_id) },
   { title: "Members", numeric: true, value: (g) => g.members },
   { title: "Oldest unread", numeric: true, value: ageOf, cell: (g) => ageText(ageOf(g)) },
   { title: "Lag", numeric: true, value: lagOf, cell: (g) => lagText(lagOf(g), waitingOf(g)) },
+  { title: "Topics", value: (g) => g.topics.map((t) => t.topic).join(", ") || null },
 ];
 
 /** @type {(share: boolean) => Column<GroupOffset>[]} */
@@ -107,8 +107,8 @@ function groupList(lag, title, columns, topic, showTotals) {
     /** @param {number} value */
     const total = (value) => number(complete ? value : null);
     const lags = groups.flatMap((g) => g.topics.map((t) => t.lag));
-    // A group without members has usually been stopped on purpose.
-    const stuck = groups.filter((g) => g.members > 0).flatMap(({ group, longest_stuck: s }) => (s ? [{ group, s }] : []));
+    // A group without members may have been stopped on purpose, so those come last.
+    const stuck = [...groups].sort((a, b) => b.members - a.members).flatMap(({ group, longest_stuck: s }) => (s ? [{ group, s }] : []));
     return [
       stuck.length > 0 && notice("bad", stuck.slice(0, STUCK_NOTICES_MAX).map(({ group, s }) => stuckText(s, [link("groups", group), ": "]))),
       complete && unknownAges(unknown),

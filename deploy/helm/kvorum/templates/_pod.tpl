@@ -193,6 +193,8 @@ remote.log.storage.system.enable: "true"
 kvorum.http.advertised.urls: {{ include "kvorum.consoleUrls" . }}
 {{- /* A new pod gets its leaderships back when clients can know its address. */}}
 leader.imbalance.check.interval.seconds: "{{ max 2 .Values.updates.startDelaySeconds }}"
+{{- /* A new group waits for more members, so that it is not rebalanced for each. */}}
+group.initial.rebalance.delay.ms: "3000"
 {{- if ge (int .Values.voters) 3 }}
 {{- /* Otherwise a topic that is created before the third broker has registered gets fewer. */}}
 default.replication.factor: "3"

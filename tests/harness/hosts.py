@@ -18,10 +18,17 @@ SUBNET = "10.88.0"
 BUCKET = "/mnt/shared/kvorum"
 NODE_USER, OPERATOR = 10001, 1000
 NAMESPACES = ["--net", "--mount", "--uts", "--pid"]
-# It starts the unit's command as the unit's user, unless that is running.
+# It runs the unit's command as the unit's user.
 SYSTEMCTL = """#!/bin/sh -e
-[ "$*" = "enable --now kvorum" ]
-[ -z "$(pgrep -r D,R,S -f '^kvorum server')" ] || exit 0
+node() { pgrep -r D,R,S -f '^kvorum server'; }
+case "$*" in
+"enable --now kvorum") [ -z "$(node)" ] || exit 0 ;;
+"restart kvorum" | "disable --now kvorum")
+    kill $(node)
+    while [ -n "$(node)" ]; do sleep 0.2; done
+    [ "$1" = restart ] || exit 0 ;;
+*) exit 1 ;;
+esac
 user=$(sed -n 's/^User=//p' /run/bin/kvorum.service)
 install -d -m 750 -o "$user" -g "$user" /var/lib/kvorum
 cd /
@@ -132,9 +139,10 @@ class DockerHost(Host):
 
 
 @contextlib.contextmanager
-def site(directory: Path, kind: type[Host], count: int) -> Iterator[tuple[Machine, list[Host]]]:
-    """The operator's machine, and the hosts kafka1, kafka2 and so on. They share the directory BUCKET."""
-    names = "127.0.0.1 localhost\n" + "".join(f"{SUBNET}.{n} kafka{n}\n" for n in range(1, count + 1))
+def site(directory: Path, kind: type[Host], count: int | list[int]) -> Iterator[tuple[Machine, list[Host]]]:
+    """The operator's machine, and the hosts kafka1, kafka2 and so on, or those with the given numbers. They share the directory BUCKET."""
+    numbers = list(range(1, count + 1)) if isinstance(count, int) else count
+    names = "127.0.0.1 localhost\n" + "".join(f"{SUBNET}.{n} kafka{n}\n" for n in range(1, max(numbers) + 1))
     (directory / "bucket").mkdir()
     os.chown(directory / "bucket", NODE_USER, NODE_USER)
     programs = directory / "bin"
@@ -149,8 +157,8 @@ def site(directory: Path, kind: type[Host], count: int) -> Iterator[tuple[Machin
     with contextlib.ExitStack() as stack:
         operator = stack.enter_context(contextlib.closing(Machine(directory / "operator", names)))
         operator.sh(f"ip link add bridge type bridge; ip addr add {SUBNET}.254/24 dev bridge; ip link set bridge up")
-        hosts = [stack.enter_context(contextlib.closing(kind(directory / f"kafka{n}", names))) for n in range(1, count + 1)]
-        for number, host in enumerate(hosts, 1):
+        hosts = [stack.enter_context(contextlib.closing(kind(directory / f"kafka{n}", names))) for n in numbers]
+        for number, host in zip(numbers, hosts, strict=True):
             host.prepare(operator, number)
         try:
             yield operator, hosts

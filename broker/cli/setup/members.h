@@ -1,0 +1,59 @@
+#ifndef CLI_SETUP_MEMBERS_H
+#define CLI_SETUP_MEMBERS_H
+
+/* The hosts before and after a run of kvorum init, and the lists of them that its files hold. A
+ * host is a member while it has a folder. Functions that return a bool print why it is false. */
+
+#include "broker/cli/setup/cluster.h"
+#include "broker/cli/setup/output.h"
+
+enum { SETUP_REPLICAS = 3, SETUP_VOTERS_MAX = 5 };
+
+struct setup_member {
+    bool is_new;      /* it gets a folder */
+    bool stays;       /* it has one, and keeps it */
+    bool leaves;      /* --remove names it, whether or not it still has one */
+    char *text;       /* the server.properties of a host that stays; may be NULL */
+    json_t *settings; /* parsed from that text */
+};
+
+/* Owns everything but the cluster. Zero-initialise, and release also after a failure. */
+struct setup_members {
+    const struct setup_cluster *cluster;
+    struct setup_member *at; /* parallel to its hosts */
+    size_t count;
+    size_t before, after; /* how many have a folder */
+    size_t added, removed;
+    char *voters, *bootstrap; /* the lists afterwards */
+};
+
+/* Appends the operands to the cluster's hosts, applies --remove, and reads the folders. */
+bool setup_members_plan(struct setup_members *m, struct setup_cluster *s,
+                        const struct cli_args *args);
+void setup_members_release(struct setup_members *m);
+/* Whether a value of controller.quorum.voters has this node. */
+bool setup_voters_name(const char *voters, int32_t node_id);
+
+/* ---- members_files.c ---- */
+
+/* Adds the files of hosts that stay, and of clients, in which something changes. `users` is the
+ * content of first-users, or empty. Appends the names of the changed folders to the array. */
+bool setup_members_update(const struct setup_members *m, const struct kb_buf *users,
+                          struct setup_output *o, json_t *folders);
+/* Replaces a new host's settings by those that all others share. `unedited` are those of the first
+ * host that stays, as generated. Sets the keys that it cannot copy in the object. */
+void setup_members_inherit(const struct setup_members *m, const char *unedited, bool has_users,
+                           struct kb_buf *settings, json_t *uncopied);
+/* Likewise for a file that is the same in all folders, apart from its first line. */
+void setup_members_inherit_file(const struct setup_members *m, const char *name,
+                                struct kb_buf *text);
+/* A new string with the labels for Prometheus: those of the other hosts, or else the directory's
+ * name as env. */
+char *setup_members_labels(const struct setup_members *m);
+/* Moves the folders of hosts that leave to removed/, and deletes their targets. */
+bool setup_members_retire(const struct setup_members *m);
+/* A new string: the text with the current bootstrap list in place of a list of known hosts. NULL if
+ * the line has no such list, or several. */
+char *setup_members_relist(const struct setup_members *m, const char *line);
+
+#endif

@@ -1,0 +1,306 @@
+/* Carries a change of hosts into the files that exist, and the operator's edits into new ones. */
+#include <ctype.h>
+#include <dirent.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "broker/admin/util/files.h"
+#include "broker/cli/setup/members.h"
+#include "broker/cli/setup/settings.h"
+#include "proto/base/address.h"
+
+#define USERS_PATH "/etc/kvorum/first-users"
+
+/* NULL if it does not exist or, with a message, cannot be read. */
+static char *read_if_present(const char *dir, const char *name)
+{
+    char *path = kb_asprintf("%s/%s", dir, name);
+    char *text = setup_exists(dir, name) ? cli_read_text(path) : NULL;
+    (void)kb_free(path);
+    return text;
+}
+
+/* The operator may have put a password into the file, and made it private. */
+static void replace_file(struct setup_output *o, const char *name, const char *text)
+{
+    struct stat st = {0};
+    char *path = kb_asprintf("%s/%s", o->dir, name);
+    bool is_public = stat(path, &st) == 0 && (st.st_mode & S_IROTH) != 0;
+    kb_buf_append_str(
+        setup_output_add(o, SETUP_REPLACE | (is_public ? 0 : SETUP_SECRET), "%s", name), text);
+    (void)kb_free(path);
+}
+
+/* ---- the settings of nodes ---- */
+
+static void update_keys(const struct setup_members *m, char **text)
+{
+    json_t *old = setup_settings_parse(*text);
+    const char *replicas = cli_json_text(old, SETUP_REPLICAS_KEY);
+    if (json_object_get(old, SETUP_VOTERS_KEY) != NULL &&
+        strcmp(cli_json_text(old, SETUP_VOTERS_KEY), m->voters) != 0)
+        setup_settings_set(text, SETUP_VOTERS_KEY, m->voters);
+    if (m->before < SETUP_REPLICAS && m->after >= SETUP_REPLICAS &&
+        (*replicas == '\0' || strcmp(replicas, "1") == 0))
+        setup_settings_set(text, SETUP_REPLICAS_KEY, "3");
+    if (m->before >= SETUP_REPLICAS && m->after < SETUP_REPLICAS && strcmp(replicas, "3") == 0)
+        setup_settings_set(text, SETUP_REPLICAS_KEY, NULL);
+    json_decref(old);
+}
+
+/* Any listed voter may form the cluster for a restore, so each needs the first users. */
+static void update_host(const struct setup_members *m, size_t index, const struct kb_buf *users,
+                        struct setup_output *o, json_t *folders)
+{
+    const struct setup_member *h = &m->at[index];
+    const struct setup_folder folder = setup_folder_of(m->cluster, index);
+    char *name = kb_asprintf("hosts/%s/" SETUP_SETTINGS, folder.text);
+    char *users_name = kb_asprintf("hosts/%s/first-users", folder.text);
+    char *text = kb_strdup(h->text);
+    update_keys(m, &text);
+    if (users->size > 0 && setup_voters_name(m->voters, (int32_t)index + 1) &&
+        json_object_get(h->settings, SETUP_USERS_KEY) == NULL) {
+        if (!setup_exists(o->dir, users_name))
+            kb_buf_append(setup_output_add(o, SETUP_SECRET | SETUP_REPLACE, "%s", users_name),
+                          users->data, users->size);
+        setup_settings_set(&text, SETUP_USERS_KEY, USERS_PATH);
+    }
+    if (strcmp(text, h->text) != 0) {
+        replace_file(o, name, text);
+        (void)json_array_append_new(folders, json_string(folder.text));
+    }
+    (void)kb_free(text);
+    (void)kb_free(users_name);
+    (void)kb_free(name);
+}
+
+static bool is_shared(const struct setup_members *m, const char *key, const json_t *value)
+{
+    static const char *const own[] = {"node.id", "broker.rack", "listeners",
+                                      "advertised.listeners"};
+    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
+        if (strcmp(key, own[i]) == 0)
+            return false;
+    }
+    for (size_t i = 0; i < m->count; i++) {
+        if (m->at[i].text != NULL && !json_equal(json_object_get(m->at[i].settings, key), value))
+            return false;
+    }
+    return true;
+}
+
+/* The first line of a generated file names its node. */
+static void take_rest(struct kb_buf *text, const char *model)
+{
+    const uint8_t *end = memchr(text->data, '\n', text->size);
+    const bool names_node = strncmp(model, "# Node ", strlen("# Node ")) == 0;
+    text->size = names_node ? (size_t)(end - text->data) : 0;
+    kb_buf_append_str(text, names_node ? model + strcspn(model, "\r\n") : model);
+}
+
+void setup_members_inherit(const struct setup_members *m, const char *unedited, bool has_users,
+                           struct kb_buf *settings, json_t *uncopied)
+{
+    const struct setup_member *model = m->at;
+    while (model < m->at + m->count && model->text == NULL)
+        model++;
+    if (model == m->at + m->count)
+        return;
+    char *text = kb_strndup((const char *)settings->data, settings->size);
+    json_t *own = setup_settings_parse(text);
+    json_t *generated = setup_settings_parse(unedited);
+    json_t *keys = json_object();
+    (void)kb_free(text);
+    text = kb_strdup(model->text);
+    update_keys(m, &text);
+    for (size_t i = 0; i < m->count; i++)
+        (void)json_object_update(keys, m->at[i].settings);
+    (void)json_object_del(keys, SETUP_VOTERS_KEY);
+    (void)json_object_del(keys, SETUP_USERS_KEY);
+    for (void *it = json_object_iter(keys); it != NULL; it = json_object_iter_next(keys, it)) {
+        const char *key = json_object_iter_key(it);
+        const json_t *value = json_object_get(model->settings, key);
+        if (is_shared(m, key, value))
+            continue;
+        setup_settings_set(&text, key, json_string_value(json_object_get(own, key)));
+        if (!json_equal(value, json_object_get(generated, key)))
+            (void)json_object_set_new_nocheck(uncopied, key, json_true());
+    }
+    setup_settings_set(&text, SETUP_USERS_KEY, has_users ? USERS_PATH : NULL);
+    take_rest(settings, text);
+    json_decref(keys);
+    json_decref(generated);
+    json_decref(own);
+    (void)kb_free(text);
+}
+
+void setup_members_inherit_file(const struct setup_members *m, const char *name,
+                                struct kb_buf *text)
+{
+    char *model = NULL;
+    bool is_same = true;
+    for (size_t i = 0; is_same && i < m->count; i++) {
+        if (!m->at[i].stays)
+            continue;
+        char *folder = setup_host_path(m->cluster, i, "");
+        char *other = read_if_present(folder, name);
+        is_same = other != NULL && (model == NULL || strcmp(model + strcspn(model, "\n"),
+                                                            other + strcspn(other, "\n")) == 0);
+        (void)kb_free(model);
+        (void)kb_free(folder);
+        model = other;
+    }
+    if (is_same && model != NULL)
+        take_rest(text, model);
+    (void)kb_free(model);
+}
+
+/* ---- the settings of clients ---- */
+
+/* Of the address of a present or former host at the start of the text, or 0. */
+static size_t address_size(const struct setup_cluster *s, const char *text)
+{
+    size_t found = 0;
+    for (size_t i = 0; found == 0 && i < setup_hosts_count(s); i++) {
+        char *address = kb_address_format(setup_host(s, i), SETUP_CLIENT_PORT);
+        size_t size = strlen(address);
+        found = strncmp(text, address, size) == 0 && !isdigit((unsigned char)text[size]) ? size : 0;
+        (void)kb_free(address);
+    }
+    return found;
+}
+
+char *setup_members_relist(const struct setup_members *m, const char *line)
+{
+    const char *start = NULL;
+    const char *end = NULL;
+    for (const char *at = line; *at != '\0'; at++) {
+        size_t size = at == line || strchr("=,\"' \t", at[-1]) != NULL
+                          ? address_size(m->cluster, at)
+                          : 0;
+        if (size == 0)
+            continue;
+        if (end != NULL && end + strspn(end, ", ") != at)
+            return NULL;
+        start = start != NULL ? start : at;
+        end = at + size;
+        at = end - 1;
+    }
+    return start != NULL ? kb_asprintf("%.*s%s%s", (int)(start - line), line, m->bootstrap, end)
+                         : NULL;
+}
+
+/* Only lines that take a list with commas. An array of addresses is the operator's. */
+static bool update_client_file(const struct setup_members *m, const char *name,
+                               struct setup_output *o)
+{
+    struct kb_buf to = {0};
+    char *text = read_if_present(o->dir, name);
+    if (text == NULL)
+        return !setup_exists(o->dir, name);
+    for (const char *at = text; *at != '\0';) {
+        size_t size = strcspn(at, "\n");
+        char *line = kb_strndup(at, size + (at[size] != '\0'));
+        bool has_list = strstr(line, "bootstrap.servers") != NULL ||
+                        strstr(line, ".split(") != NULL;
+        char *next = has_list ? setup_members_relist(m, line) : NULL;
+        kb_buf_printf(&to, "%s", next != NULL ? next : line);
+        at += strlen(line);
+        (void)kb_free(next);
+        (void)kb_free(line);
+    }
+    if (to.size > 0 && strcmp((const char *)to.data, text) != 0)
+        replace_file(o, name, (const char *)to.data);
+    kb_buf_release(&to);
+    (void)kb_free(text);
+    return true;
+}
+
+static int is_client_settings(const struct dirent *entry)
+{
+    const char *ending = strrchr(entry->d_name, '.');
+    return ending != NULL && entry->d_name[0] != '.' &&
+           (strcmp(ending, ".properties") == 0 || strcmp(ending, ".js") == 0 ||
+            strcmp(ending, ".cjs") == 0);
+}
+
+bool setup_members_update(const struct setup_members *m, const struct kb_buf *users,
+                          struct setup_output *o, json_t *folders)
+{
+    if (m->cluster->secrets_only)
+        return true;
+    for (size_t i = 0; i < m->count; i++) {
+        if (m->at[i].text != NULL)
+            update_host(m, i, users, o, folders);
+    }
+    struct dirent **entries = NULL;
+    char *path = kb_asprintf("%s/client", o->dir);
+    int count = scandir(path, &entries, is_client_settings, alphasort);
+    bool ok = update_client_file(m, "admin.properties", o);
+    for (int i = 0; i < count; i++) {
+        char *name = kb_asprintf("client/%s", entries[i]->d_name);
+        ok = ok && update_client_file(m, name, o);
+        (void)kb_free(name);
+        free(entries[i]);
+    }
+    free((void *)entries);
+    (void)kb_free(path);
+    return ok;
+}
+
+/* ---- Prometheus, and hosts that leave ---- */
+
+char *setup_members_labels(const struct setup_members *m)
+{
+    static const char key[] = "labels: ";
+    char *labels = NULL;
+    for (size_t i = 0; labels == NULL && i < m->count; i++) {
+        char *name = kb_asprintf("monitoring/targets/%s.yml", setup_folder_of(m->cluster, i).text);
+        char *text = m->at[i].stays ? read_if_present(m->cluster->dir, name) : NULL;
+        const char *at = text != NULL ? strstr(text, "labels: {") : NULL;
+        const char *end = at != NULL ? strchr(at, '}') : NULL;
+        if (end != NULL)
+            labels = kb_strndup(at + strlen(key), (size_t)(end + 1 - at) - strlen(key));
+        (void)kb_free(text);
+        (void)kb_free(name);
+    }
+    if (labels != NULL)
+        return labels;
+    char *name = setup_cluster_name(m->cluster);
+    labels = kb_asprintf("{env: \"%s\"}", name);
+    (void)kb_free(name);
+    return labels;
+}
+
+/* The folder is kept, because its node may still run, and it may hold the operator's edits. */
+static bool retire(const struct setup_cluster *s, size_t index)
+{
+    const struct setup_folder folder = setup_folder_of(s, index);
+    char *target = kb_asprintf("%s/monitoring/targets/%s.yml", s->dir, folder.text);
+    char *from = kb_asprintf("%s/hosts/%s", s->dir, folder.text);
+    char *to = kb_asprintf("%s/removed", s->dir);
+    (void)mkdir(to, 0700);
+    for (unsigned i = 1; i == 1 || access(to, F_OK) == 0; i++) {
+        (void)kb_free(to);
+        to = i == 1 ? kb_asprintf("%s/removed/%s", s->dir, folder.text)
+                    : kb_asprintf("%s/removed/%s_%u", s->dir, folder.text, i);
+    }
+    bool ok = (unlink(target) == 0 || errno == ENOENT) &&
+              (!setup_has_folder(s, index) || rename(from, to) == 0);
+    if (!ok)
+        cli_error("cannot remove %s or %s: %s", from, target, strerror(errno));
+    (void)kb_free(to);
+    (void)kb_free(from);
+    (void)kb_free(target);
+    return ok;
+}
+
+bool setup_members_retire(const struct setup_members *m)
+{
+    bool ok = true;
+    for (size_t i = 0; ok && i < m->count; i++)
+        ok = !m->at[i].leaves || retire(m->cluster, i);
+    return ok;
+}

@@ -1,0 +1,22 @@
+#ifndef CLI_SETUP_SETTINGS_H
+#define CLI_SETUP_SETTINGS_H
+
+/* Changes single keys in the text of a properties file. Comments, order and line endings stay. */
+
+#include <jansson.h>
+
+#define SETUP_SETTINGS "server.properties"
+/* The keys that kvorum init keeps current in a host's folder. */
+#define SETUP_VOTERS_KEY "controller.quorum.voters"
+#define SETUP_REPLICAS_KEY "default.replication.factor"
+#define SETUP_USERS_KEY "kvorum.initial.users.file"
+
+/* A new object with the last value of each key. It ends at a malformed line. */
+json_t *setup_settings_parse(const char *text);
+/* Replaces *text, which it owns. The value is written as it is, and NULL removes the key. */
+void setup_settings_set(char **text, const char *key, const char *value);
+/* `edited` and `next` are both changed versions of `base`. If `next` has changed only the keys
+ * above, and `edited` does not contradict it, returns a new text with both changes. Else NULL. */
+char *setup_settings_merge(const char *base, const char *edited, const char *next);
+
+#endif

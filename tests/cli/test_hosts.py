@@ -1,0 +1,218 @@
+"""kvorum init --add and --remove, and the votes that follow a change of nodes. tests/life runs such clusters."""
+import json
+import re
+import shutil
+import signal
+import subprocess
+
+import pytest
+import yaml
+from growth import Command, admin, is_healthy, new_node
+from load import wait_until
+from remedies import advised
+from test_setup import contents
+
+COMBINED = {"process.roles": "broker,controller"}
+
+
+def values(prod, key):
+    """By host, and None for one that lacks the key."""
+    texts = {path.parent.name: path.read_text() for path in prod.glob("hosts/*/server.properties")}
+    return {host: (re.findall(rf"^{key}=(.*)", text, re.MULTILINE) or [None])[-1] for host, text in texts.items()}
+
+
+def voters(prod):
+    [listed] = set(values(prod, "controller.quorum.voters").values())
+    return listed.replace(":9093", "")
+
+
+def append(prod, hosts, text):
+    for host in hosts:
+        with (prod / f"hosts/{host}/server.properties").open("a") as settings:
+            settings.write(text)
+
+
+def test_the_lists_follow_the_hosts(run, tmp_path):
+    prod = tmp_path / "prod"
+    run("init a --dir prod")
+    for change, listed, hosts, replicas, last in [
+            ("--add b", "1@a", "ab", None, "rebalance"), ("--add c", "1@a,2@b,3@c", "abc", "3", "rebalance"),
+            ("--add d", "1@a,2@b,3@c", "abcd", "3", "rebalance"), ("--add e --remove b", "1@a,3@c,4@d", "acde", "3", "node remove 2"),
+            ("--remove a,c", "4@d", "de", None, "node remove 1 3"), ("--add a", "4@d,5@e,1@a", "ade", "3", "rebalance")]:
+        assert run(f"init {change} --dir prod").splitlines()[-1] == f"  kvorum {last} --profile prod"
+        assert voters(prod) == listed and values(prod, "default.replication.factor") == dict.fromkeys(hosts, replicas)
+        addresses = ",".join(f"{host}:9092" for host in hosts)
+        for name in "prod/admin.properties", "prod/client/java.properties", "prod/client/kafkajs.js", ".config/kvorum/profiles/prod.properties":
+            assert re.search(f'[="]{addresses}["\n]', (tmp_path / name).read_text()), name
+        assert {path.stem for path in prod.glob("monitoring/targets/*")} == {path.parent.name for path in prod.glob("hosts/*/first-users")} == set(hosts)
+        run("cert check --dir prod --files-only")
+    assert values(prod, "node.id") == {"a": "1", "d": "4", "e": "5"}
+    assert {path.name for path in prod.glob("removed/*")} == set("abc")
+    assert (prod / "admin.properties").stat().st_mode & 0o077 == 0
+
+
+def test_edits_stay_and_reach_a_new_host(run, tmp_path):
+    prod = tmp_path / "prod"
+    run("init a b c --dir prod")
+    append(prod, "abc", "# ours\nlog.retention.hours = 24\nsuper.users=User:admin;\\\n  User:ops\n")
+    for host in "abc":
+        append(prod, host, f"broker.rack=zone-{host}\nnum.io.threads={ord(host)}")
+        compose = prod / f"hosts/{host}/docker-compose.yml"
+        compose.write_text(compose.read_text().replace("kvorum:latest", "kvorum:next"))
+    windows = prod / "hosts/c/server.properties"
+    windows.write_bytes(windows.read_bytes().replace(b"voters=1@a:9093,", b"voters : 1@a:9093,\\\n   ").replace(b"\n", b"\r\n"))
+    windows.chmod(0o600)
+    mine = {"java.properties": "bootstrap.servers=balancer:9092\n", "kafkajs.js": 'brokers: ["a:9092", "b:9092"]\n'}
+    for name, text in mine.items():
+        (prod / "client" / name).write_text(text)
+    before = (prod / "hosts/a/server.properties").read_text()
+
+    printed = run("init --add d --remove b --dir prod")
+    assert "what differs between hosts: broker.rack, num.io.threads.\n" in printed and "without a restart: a, c.\n" in printed
+    assert (prod / "hosts/a/server.properties").read_text() == before.replace("2@b:9093,3@c", "3@c:9093,4@d")
+    assert b"\r\ncontroller.quorum.voters=1@a:9093,3@c:9093,4@d:9093\r\nlog.dirs" in windows.read_bytes() and windows.stat().st_mode & 0o077 == 0
+    new = (prod / "hosts/d/server.properties").read_text()
+    assert new.startswith("# Node 4, on d.") and "# ours\nlog.retention.hours = 24\nsuper.users=User:admin;\\\n  User:ops\n" in new
+    assert [values(prod, key)["d"] for key in ("node.id", "broker.rack", "num.io.threads")] == ["4", None, None] and "CLIENT://d:9092" in new
+    assert "kvorum:next" in (prod / "hosts/d/docker-compose.yml").read_text()
+    assert {name: (prod / "client" / name).read_text() for name in mine} == mine
+
+
+def test_a_new_list_reaches_a_file_that_was_edited_on_the_host(run, tmp_path):
+    installed = tmp_path / "etc/server.properties"
+    run("init a b c --dir prod")
+    run("install prod/hosts/a --to etc")
+    installed.write_text(installed.read_text() + "broker.rack=here\n")
+    run("init --add d --remove b --dir prod")
+    for _ in range(2):
+        run("install prod/hosts/a --to etc")
+        assert installed.read_text() == (tmp_path / "prod/hosts/a/server.properties").read_text() + "broker.rack=here\n"
+    installed.write_text(installed.read_text().replace("3@c", "3@private"))
+    run("init --add e --remove d --dir prod")
+    assert "both been edited" in run("install prod/hosts/a --to etc", 1)
+
+
+def test_the_files_of_the_previous_release_are_repaired(run, tmp_path):
+    """It listed the first hosts for ever, gave added ones no first users, and called every cluster kvorum."""
+    prod = tmp_path / "prod"
+    run("init a b c --dir prod")
+    run("init --add d --dir prod")
+    shutil.rmtree(prod / "hosts/b")
+    (prod / "hosts/d/first-users").unlink()
+    for path in prod / "hosts/d/server.properties", *prod.glob("monitoring/targets/*"):
+        path.write_text(re.sub("kvorum.initial.users.*\n", "", path.read_text()).replace('"prod"', "kvorum"))
+    run("init --remove b --dir prod")
+    assert voters(prod) == "1@a,3@c,4@d" and all(values(prod, "kvorum.initial.users.file").values())
+    assert (prod / "hosts/d/first-users").read_text() == (prod / "hosts/a/first-users").read_text()
+    run("init --add e --dir prod")
+    assert [yaml.safe_load(path.read_text())[0]["labels"] for path in prod.glob("monitoring/targets/*")] == [{"env": "kvorum"}] * 4
+
+
+@pytest.mark.parametrize(("words", "reason"), [
+    ("--remove x", "not a host in"), ("--remove a,b,c", "no present host would stay"), ("--add d e f --remove a,b,c", "no present host would stay"),
+    ("--add b --remove b", "under the same name"), ("--remove a b", "by commas"), ("--remove ,", "give --remove"), ("--add d d", "twice"),
+    ("--add d --remove b --dry-run", None)])
+def test_a_refused_change_writes_nothing(run, tmp_path, words, reason):
+    run("init a b c --dir prod")
+    before = contents(tmp_path)
+    assert (reason or "would remove b") in run(f"init {words} --dir prod", 2 if reason else 0)
+    assert contents(tmp_path) == before
+
+
+def test_the_profile_of_another_cluster_stays(run, tmp_path):
+    run("init a b c --dir one/prod")
+    run("profile rm prod")
+    run("init a b c --dir two/prod")
+    before = contents(tmp_path / ".config")
+    assert "--command-config one/prod/admin.properties" in run("init --add d --dir one/prod")
+    assert contents(tmp_path / ".config") == before
+
+
+def test_each_cluster_has_its_own_label_and_job(run, tmp_path):
+    for name in "prod", "2027", "it's: on":
+        run(f'init a --dir "{name}"')
+        [job] = yaml.safe_load((tmp_path / name / "monitoring/prometheus.yml").read_text())["scrape_configs"]
+        assert job["job_name"] == f"kvorum-{name}" and job["relabel_configs"] == [{"target_label": "job", "replacement": "kafka-broker"}]
+        assert yaml.safe_load((tmp_path / name / "monitoring/targets/a.yml").read_text())[0]["labels"] == {"env": name}
+    assert values(tmp_path / "prod", "group.initial.rebalance.delay.ms") == {"a": "3000"}
+
+
+def test_git_gets_no_secret(run, tmp_path):
+    prod = tmp_path / "prod"
+    (tmp_path / "keys").write_text("aws_access_key_id = id\naws_secret_access_key = secret\n")
+    for line in ("init a b c --bucket s3://b --region r --bucket-credentials keys", "init --add d --remove b", "cert issue app", "cert renew --new-ca"):
+        run(f"{line} --dir prod")
+    (prod / "shop.password").write_text("x")
+    added = subprocess.check_output("git init -q && git add . && git ls-files", shell=True, cwd=prod, text=True, env={"HOME": str(tmp_path)}).split()
+    assert {"access.yaml", "cluster.properties", "hosts/a/server.properties", "client/ca.pem"} <= set(added) and "shop.password" not in added
+    assert [name for name in added if (prod / name).stat().st_mode & 0o077 == 0] == []
+
+
+@pytest.mark.parametrize(("hosts", "warns"), [("2001:db8::1", True), ("10.0.0.1", False)])
+def test_init_advises_names_for_ipv6(run, hosts, warns):
+    assert ("give the hosts names" in run(f"init {hosts} --dir prod")) == warns
+
+
+def test_the_overview_fits_on_a_screen_and_names_every_noun(run):
+    overview = run("--help")
+    assert len(overview.splitlines()) <= 24 and max(map(len, overview.splitlines())) <= 80
+    assert overview.index("init") < overview.index("doctor") < overview.index("backup")
+    nouns = set(re.findall(r"^  (\w+)", run("help").split("\n\n", 2)[2], re.MULTILINE))
+    assert len(nouns) > 25 and nouns <= set(overview.split())
+
+
+def join(cluster, **settings):
+    node = new_node(cluster, COMBINED | {"controller.quorum.voters": ",".join(cluster.voters().split(",")[:3])} | settings)
+    node.start()
+    return node
+
+
+def quorum(cluster):
+    return [node["node_id"] for node in admin(cluster, "status", None)["node_list"] if node["voter"]]
+
+
+def weakness(cluster):
+    return [warning for warning in admin(cluster, "status", None)["warnings"] if "vote" in warning]
+
+
+def test_votes_follow_the_nodes(new_shell):
+    sh = new_shell(1, {"broker.rack": "a"})
+    cluster = sh.cluster
+    sh.out("kvorum topic create t -p 2")
+    second = join(cluster, **{"broker.rack": "b"})
+    wait_until("two nodes", lambda: is_healthy(cluster, 2))
+    assert weakness(cluster) == []
+    join(cluster, **{"broker.rack": "c"})
+    wait_until("three nodes", lambda: is_healthy(cluster, 3))
+    [warning] = weakness(cluster)
+    assert advised(warning, "quorum add") == "kvorum quorum add 2 3"
+    assert admin(cluster, "rebalance t --dry-run")["steps"] == []
+    advice = sh.run("kvorum rebalance --yes --timeout 60s")[2].splitlines()[-1]
+    sh.out(advised(advice, "topic alter") + " --yes --timeout 60s")
+    assert quorum(cluster) == [1, 2, 3]
+
+    # A plain broker cannot vote, and the lost voter's zone keeps its vote.
+    for settings in {"process.roles": "broker", "broker.rack": "b"}, {"broker.rack": "a"}, {"broker.rack": "b"}:
+        join(cluster, **settings)
+    wait_until("six nodes", lambda: is_healthy(cluster, 6))
+    assert weakness(cluster) == [] and admin(cluster, "rebalance --dry-run")["steps"] == []
+    second.kill()
+    wait_until("the loss", lambda: admin(cluster, "status", None)["node_list"][1]["fenced"])
+    assert weakness(cluster) == []
+    assert [(step["action"], step["node_id"]) for step in admin(cluster, "node remove 2 --yes")["steps"]] == [
+        ("cordon", 2), ("add_voter", 6), ("remove_voter", 2), ("unregister", 2)]
+    wait_until("five nodes", lambda: is_healthy(cluster, 5))
+    assert quorum(cluster) == [1, 3, 6] and weakness(cluster) == []
+    [lists] = [check for check in json.loads(sh.run("kvorum doctor -o json --timeout 60s")[1])["checks"] if check["check"] == "lists"]
+    assert lists["result"] == "warning" and "names a node that has left, on nodes 3, 4, 5, 6" in str(lists)
+
+    # One successor for two voters would leave an even number.
+    assert "add_voter" not in str(admin(cluster, "node remove 1 3 --dry-run")["steps"])
+    with Command(cluster, "node remove 1") as command:
+        command.until("stop_node")
+        assert weakness(cluster) == []
+        cluster.broker(1).kill(signal.SIGTERM)
+        command.finish()
+    wait_until("four nodes", lambda: is_healthy(cluster, 4))
+    assert quorum(cluster) == [3, 5, 6]
+    assert "Two voters survive no failure" in sh.run("kvorum node remove 3 --dry-run --timeout 60s")[2].splitlines()[-1]

@@ -1,0 +1,204 @@
+"""The manual's procedures, as an operator carries them out. Each takes the estate and the seed's random numbers."""
+import random
+import re
+import shutil
+from pathlib import Path
+
+from estate import (
+    MANUAL,
+    RESTART,
+    RETENTIONS_H,
+    SETUP,
+    Estate,
+    line,
+    set_retention,
+    wait,
+)
+from hosts import Host
+from page import read_page
+from programs import KVORUM, ROOT
+
+ADVICE = re.compile(r"kvorum (rebalance|node remove \d|topic alter -r|init --remove|quorum \w+ \d).*$")
+
+
+def node_id(host: Host) -> int:
+    return int(host.name.removeprefix("kafka"))
+
+
+def follow(e: Estate, command: str, new: tuple[Host, ...] = ()) -> list[str]:
+    """Types the command, and then what the last line of each output advises. Returns the commands."""
+    typed: list[str] = []
+    restarts: list[str] = []
+    while True:
+        result = e.type(command)
+        typed.append(command)
+        if " init " in command:
+            assert result.returncode == 0, result.stdout
+            named = re.findall(r"kafka\d+", " ".join(re.findall("without a restart: (.*)", result.stdout)))
+            restarts += re.findall(r"kafka\d+", " ".join(re.findall("restart these nodes(.*)", result.stdout)))
+            for host in e.hosts:
+                if host in new or host.name in named:
+                    e.install(host)
+            for host in new:
+                wait(f"status to list {host.name}", lambda host=host: any(
+                    node["node_id"] == node_id(host) and node["state"] == "running" for node in e.ask("status")["node_list"]))
+            new = ()
+        advice = ADVICE.search(result.stdout.splitlines()[-1])
+        if not advice or ("unless you have done so" in result.stdout and any(advice[0].startswith(earlier) for earlier in typed)):
+            assert result.returncode == 0, result.stdout
+            break
+        command = advice[0]
+        assert len(typed) < 5, f"the advice does not end: {typed}"
+    for host in e.hosts:
+        if host.name in restarts:
+            e.restart(host)
+    return typed
+
+
+def take_hosts(e: Estate, count: int) -> tuple[Host, ...]:
+    new = tuple(e.spare.pop(0) for _ in range(count))
+    e.hosts += new
+    return new
+
+
+def by_the_manual(e: Estate, heading: str, names: dict[str, str], new: tuple[Host, ...] = ()) -> None:
+    """The advice leads through exactly the manual's commands, and through one more for the topics of a cluster that grows."""
+    first, second = [re.sub("|".join(names), lambda found: names[found[0]], command) for command in MANUAL[heading] if "health" not in command]
+    typed = follow(e, first, new)
+    assert typed[1] == second and len(typed) <= 2 + (len(new) == 2), typed
+
+
+def redeploy_if_needed(e: Estate) -> None:
+    for application in e.applications:
+        if len(application.addresses() & {host.name for host in e.hosts}) < 2:
+            application.stop()
+            application.deploy()
+
+
+def lose(host: Host, rng: random.Random) -> None:
+    """Its connections close. Otherwise kafkajs waits for minutes with its default settings, as clients.md says."""
+    host.kill()
+    if rng.random() < 0.5:
+        host.sh("while ss -Htn | grep -q ESTAB; do sleep 0.1; done; ip link set eth0 down")
+
+
+def empty(host: Host) -> None:
+    host.sh("while pgrep -r D,R,S -f '^kvorum server'; do sleep 0.1; done; rm -rf /var/lib/kvorum /etc/kvorum kvorum; ip link set eth0 up")
+    host.provide()
+
+
+def grow(e: Estate, rng: random.Random) -> None:
+    new = take_hosts(e, 2)
+    by_the_manual(e, "Adding a host", {"kafka4": " ".join(host.name for host in new)}, new)
+    redeploy_if_needed(e)
+
+
+def add(e: Estate, rng: random.Random) -> None:
+    new = take_hosts(e, 1)
+    by_the_manual(e, "Adding a host", {"kafka4": new[0].name}, new)
+
+
+def replace_under_its_name(e: Estate, rng: random.Random) -> None:
+    host = rng.choice(e.hosts)
+    lose(host, rng)
+    empty(host)
+    e.install(host)
+    e.must(line("Replacing a host", "health").replace("10m", "2m"))
+
+
+def replace_by_the_manual(e: Estate, rng: random.Random) -> None:
+    old = rng.choice(e.hosts)
+    lose(old, rng)
+    e.hosts.remove(old)
+    new = take_hosts(e, 1)
+    by_the_manual(e, "Replacing a host", {"kafka4": new[0].name, "kafka2": old.name, "remove 2": f"remove {node_id(old)}"}, new)
+    redeploy_if_needed(e)
+
+
+def replace_by_advice(e: Estate, rng: random.Random) -> None:
+    """By an operator who knows only how to add a host."""
+    old = rng.choice(e.hosts)
+    lose(old, rng)
+    e.hosts.remove(old)
+    new = take_hosts(e, 1)
+    follow(e, line("Adding a host", "init").replace("kafka4", new[0].name), new)
+    redeploy_if_needed(e)
+
+
+def retire(e: Estate, rng: random.Random) -> None:
+    old = rng.choice(e.hosts)
+    by_the_manual(e, "Retiring a host", {"kafka2": old.name, "remove 2": f"remove {node_id(old)}"})
+    e.hosts.remove(old)
+    redeploy_if_needed(e)
+
+
+def restart(e: Estate, rng: random.Random) -> None:
+    for host in rng.sample(e.hosts, len(e.hosts)):
+        e.restart(host)
+
+
+def change_retention(e: Estate, rng: random.Random, step: int) -> None:
+    """In the folders, or on the hosts. Then a host that comes later lacks it."""
+    hours = RETENTIONS_H[RETENTIONS_H.index(e.retention_h) + step]
+    edited = [(host.installed() / "server.properties").read_bytes() != (e.prod / f"hosts/{host.name}/server.properties").read_bytes() for host in e.hosts]
+    on_hosts = any(edited) or rng.random() < 0.4
+    for host in e.hosts:
+        set_retention((host.installed() if on_hosts else e.prod / "hosts" / host.name) / "server.properties", hours)
+    e.install()
+    restart(e, rng)
+    e.retention_h = hours
+
+
+def shorten(e: Estate, rng: random.Random) -> None:
+    change_retention(e, rng, -1)
+
+
+def lengthen(e: Estate, rng: random.Random) -> None:
+    change_retention(e, rng, 1)
+
+
+def renew(e: Estate, rng: random.Random) -> None:
+    e.must(line("Renewing certificates", "renew"))
+    e.install()
+    wait("the hosts to serve their folders", lambda: e.operator.run(line("Renewing certificates", "check")).returncode == 0)
+
+
+def put_binary(e: Estate, path: str | Path) -> None:
+    """On all machines at once, as a package does: running nodes keep the old one."""
+    programs = e.operator.home.parent / "bin"
+    shutil.copy(path, programs / "next")
+    (programs / "next").replace(programs / "kvorum")
+
+
+def upgrade(e: Estate, rng: random.Random) -> None:
+    put_binary(e, KVORUM)
+    restart(e, rng)
+    shutil.copy(ROOT / "deploy/monitoring/rules.yml", e.prod / "monitoring")
+    e.operator.sh("kill -HUP $(cat prometheus.pid)")
+
+
+def finalize(e: Estate, rng: random.Random) -> None:
+    e.must(line(RESTART, "feature"))
+
+
+def restore(e: Estate, rng: random.Random) -> None:
+    """All disks are lost, just after a backup."""
+    for application in e.applications:
+        application.stop()
+    [newest] = re.findall(r"backup (\S+) of ", e.must("kvorum backup create"))
+    for host in e.hosts:
+        host.kill()
+        set_retention(e.prod / f"hosts/{host.name}/server.properties", e.retention_h)  # a restore gets only what is in the folders
+        empty(host)
+    e.install()
+    wait("all nodes", lambda: f"{len(e.hosts)} of {len(e.hosts)} nodes up" in e.operator.run("kvorum status --profile prod").stdout)
+    e.must(line(SETUP, "health"))
+    command = read_page(ROOT / "deploy/docs/backup.md")["Restoring a cluster"][-1]
+    result = e.type(command)
+    if "Name the one to restore by its id" in result.stdout:  # after an earlier restore
+        assert newest in result.stdout
+        result = e.type(command.replace("--latest", newest))
+    assert result.returncode == 0, result.stdout
+    for application in e.applications:
+        application.deploy()
+    e.must("kvorum backup create")
