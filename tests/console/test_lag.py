@@ -108,7 +108,7 @@ def test_waiting_records_show_beside_the_lag(page):
             c.commit("billing", topic, 0)
         page.goto(f"{c.url()}/#/groups")
         expect(page.locator(".tiles")).to_contain_text("Total lag5 (3 waiting)")
-        expect(page.locator("td:last-child")).to_have_text("5 (3 waiting)")
+        expect(page.locator("td:nth-last-child(2)")).to_have_text("5 (3 waiting)")
         page.get_by_role("link", name="billing").click()
         expect(page.get_by_role("region", name="Offsets").locator("td:last-child")).to_have_text(["2", "3 (3 waiting)"])
         expect(page.locator(".tiles")).to_contain_text("Total lag5 (3 waiting)")

@@ -84,7 +84,7 @@ def test_markup_in_a_record_stays_text(page, cluster):
 
 def test_markup_in_a_group_name_stays_text(page, cluster):
     page.goto(f"{cluster.url()}/#/groups")
-    expect(page.locator("tbody td").last).to_have_text("90")
+    expect(page.locator("tbody td:nth-last-child(2)").last).to_have_text("90")
     page.get_by_role("link", name=MARKUP).click()
     expect(page.locator("h1 bdi")).to_have_text(GROUP)
     expect(page.locator("tbody td:last-child")).to_have_text(["30"] * 3)
