@@ -95,7 +95,7 @@ class Estate:
         """On the operator's machine. It confirms the plan, and stops a node when it is asked to."""
         words = shlex.split(command)
         if words[0] == "kvorum" and words[1] not in ("init", "cert", "profile"):
-            command += " --profile prod" * ("--profile" not in words) + " --timeout 60s" * ("--timeout" not in words)
+            command += " --profile prod" * {"--profile", "--command-config"}.isdisjoint(words) + " --timeout 60s" * ("--timeout" not in words)
             command += " --yes" * bool({"rebalance", "remove", "alter", "apply", "upgrade", "restore"} & set(words[1:3]))
         print("$", command)
         text = ""
