@@ -234,7 +234,7 @@ def test_a_shorter_default_applies_without_an_edit_of_the_last_file(bench, last)
     third.kill()
     for node in first, second:
         stage.edit(node, day)
-    stage.wait_status("node 2: it keeps more than its file says")
+    stage.wait_status("log.retention.ms")
     assert stage.start_of("events") == 0
     if last == "gets-a-new-disk":
         shutil.rmtree(third.dir)
