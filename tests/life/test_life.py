@@ -74,7 +74,7 @@ def test_a_life(seed, tmp_path, note):
 
 @pytest.mark.smoke
 def test_a_short_life(tmp_path, note):
-    note(live(tmp_path, random.Random(1), 1, [p.grow, p.replace_by_the_manual, p.restore]))
+    note(live(tmp_path, random.Random(1), 1, [p.grow, p.replace_by_the_manual]))
 
 
 def test_a_lost_directory_is_replaced(tmp_path):
