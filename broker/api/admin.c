@@ -86,6 +86,11 @@ void api_admin_submit(struct node_request *rq, int handled, struct meta_result *
         node_request_reject_no_memory(rq);
         return;
     }
+    if (result->deferred_moves > 0) { /* rule 4.16 */
+        meta_result_release(result);
+        node_request_postpone(rq, node_now(rq->node) + NODE_TICK_MS);
+        return;
+    }
     if (refuse_outdated_repeat(rq, result))
         return;
     if (result->records.count > 0) /* otherwise this attempt can have no effect */

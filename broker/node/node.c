@@ -9,6 +9,7 @@
 #include "broker/node/base/storage.h"
 #include "broker/node/directories.h"
 #include "broker/node/lifecycle/dir_health.h"
+#include "broker/node/partition/handover.h"
 #include "broker/node/partition/producers.h"
 #include "broker/node/peer/discovery.h"
 #include "broker/node/private.h"
@@ -136,6 +137,7 @@ struct node *node_free(struct node *n)
     coord_runtime_free(n);
     node_share_free(n);
     node_fetcher_free(n);
+    node_handover_free(n);
     node_partitions_free(n);
     node_upkeep_free(n);
     node_lifecycle_free(n);

@@ -16,6 +16,7 @@
 #include "broker/node/lifecycle/lifecycle.h"
 #include "broker/node/lifecycle/topology.h"
 #include "broker/node/controller/controller.h"
+#include "broker/node/partition/handover.h"
 #include "broker/node/partition/log_info.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/peer/rpc.h"
@@ -103,6 +104,8 @@ static const struct node_message_type message_types[] = {
                               .level = META_KVORUM_V8},
     [BODY(FORWARD_REQUEST)] = {CALL(on_forward, FORWARD_RESPONSE)},
     [BODY(LOG_INFO_REQUEST)] = {CALL(node_log_info_serve, LOG_INFO_RESPONSE)},
+    [BODY(HANDOVER_REQUEST)] = {CALL(node_handover_serve, HANDOVER_RESPONSE),
+                                .level = META_KVORUM_V12},
 
     /* Only replication may use all requests of a data link. */
     NODE_DATA_CALL(FETCH_REQUEST, node_replicate_fetch, FETCH_RESPONSE, 1, 0),

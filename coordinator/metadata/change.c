@@ -226,6 +226,17 @@ static uint64_t leader_broker_epoch(const struct meta_change *ch, const struct m
     return b->epoch;
 }
 
+bool meta_change_defer(const struct meta_change *ch, struct meta_plan *plan)
+{
+    const struct meta_controller_config *config = &plan->c->config;
+    const struct meta_partition *p = ch->old;
+    if (ch->leader == p->leader || !meta_plan_live(plan, p, p->leader) ||
+        config->may_move == NULL || config->may_move(config->may_move_arg, p))
+        return false;
+    plan->result->deferred_moves++;
+    return true;
+}
+
 bool meta_change_emit(struct meta_change *ch, struct meta_plan *plan)
 {
     const struct meta_partition *p = ch->old;

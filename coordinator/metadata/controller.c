@@ -99,6 +99,7 @@ void meta_result_clear(struct meta_result *r)
     r->limit = META_LIMIT_NONE;
     r->mutations.used = 0;
     r->unclean_elections = 0;
+    r->deferred_moves = 0;
 }
 
 void meta_result_release(struct meta_result *r)

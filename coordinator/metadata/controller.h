@@ -57,6 +57,10 @@ struct meta_controller_config {
     /* Returns this node's static value of a broker key, or NULL. May itself be NULL. */
     const char *(*setting)(const void *arg, const char *name);
     const void *setting_arg;
+    /* Whether a planned move may take p from its live leader now (rule 4.16). If not, the node has
+     * begun the handover. May be NULL: it always may. */
+    bool (*may_move)(void *arg, const struct meta_partition *p);
+    void *may_move_arg;
 };
 /* The defaults above. */
 void meta_controller_config_default(struct meta_controller_config *config);
@@ -66,7 +70,7 @@ enum meta_link {
     META_LINK_NONE,      /* never linked in this life */
     META_LINK_UP,        /* hello exchanged, incarnation known */
     META_LINK_CLOSED,    /* closed, nothing answers yet */
-    META_LINK_ACCEPTING, /* closed, but TCP was accepted since: the process exists */
+    META_LINK_ACCEPTING, /* closed, but TCP was accepted since: by the process or a proxy */
     META_LINK_DEAD,      /* refused */
 };
 /* Evidence a node gathered before it was elected (rule 7.4). */
@@ -108,6 +112,9 @@ struct meta_result {
     enum meta_limit limit;       /* part of the request was refused at this limit */
     struct meta_mutations mutations;
     size_t unclean_elections; /* among the records */
+    /* Planned moves that are left out until config.may_move agrees. A tick repeats them by itself.
+     * The result and response of a command are void then, and it must run again. */
+    size_t deferred_moves;
 };
 void meta_result_clear(struct meta_result *r);
 void meta_result_release(struct meta_result *r);

@@ -42,6 +42,7 @@ struct meta_session {
     bool silent;          /* rule 4.14, as of the last tick */
     uint64_t deposed_ms;  /* when it last lost its leaderships although it ran (4.15); 0 = never */
     uint64_t pause_ms;    /* it is no preferred leader for this long after that */
+    uint64_t crashed_ms;  /* when it last registered after an unclean shutdown; 0 = it did not */
     uint64_t grace_ms;    /* rule 7.2, doubled by 7.5 */
     uint64_t grace_changed_ms;
     uint64_t fenced_ms;              /* by this controller; 0 = not, or it has returned since */
@@ -199,6 +200,9 @@ void meta_change_remove_dead(struct meta_change *ch, const struct meta_plan *pla
 /* The member leaves ISR and ELR (rules 2.8, 4.4). */
 void meta_change_disqualify(struct meta_change *ch, const struct meta_plan *plan,
                             int32_t broker_id);
+/* Rule 4.16: true if this change would take a live leader's partition before its handover has
+ * ended. The result then counts it as deferred, and the caller must not emit it. */
+bool meta_change_defer(const struct meta_change *ch, struct meta_plan *plan);
 /* Write the record if anything changed: epochs by rules 1.1 and 4.7. */
 bool meta_change_emit(struct meta_change *ch, struct meta_plan *plan);
 
@@ -224,6 +228,8 @@ bool meta_elect_for_links(struct meta_change *ch, struct meta_plan *plan);
 void meta_visit_links(struct meta_plan *plan, const struct meta_partition *p, void *arg);
 /* Rule 4.15: the broker was fenced although it ran, and is back. */
 void meta_links_returned(struct meta_session *s, uint64_t now_ms);
+/* Rule 4.15: a new incarnation has registered. */
+void meta_links_restarted(struct meta_session *s, uint64_t now_ms, bool crashed);
 
 /* ---- reassign.c ---- */
 

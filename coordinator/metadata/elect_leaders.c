@@ -43,7 +43,8 @@ static struct meta_verdict elect_preferred(struct election *e, const struct meta
                                "The preferred leader was not available. Broker %d is not in sync.",
                                preferred);
     }
-    (void)meta_change_emit(&ch, &e->plan);
+    if (!meta_change_defer(&ch, &e->plan))
+        (void)meta_change_emit(&ch, &e->plan);
     return meta_fine();
 }
 

@@ -168,11 +168,17 @@ static void balance_again(struct meta_controller *c, uint64_t at_ms)
         c->balance_ms = at_ms;
 }
 
+/* Also those that wait for a handover. */
+static size_t changes_count(const struct meta_result *result)
+{
+    return result->records.count + result->deferred_moves;
+}
+
 static void visit_preferred(struct meta_plan *plan, const struct meta_partition *p, void *arg)
 {
     int32_t preferred = p->replicas[0];
     if (p->leader < 0 || p->leader == preferred || !meta_partition_in_isr(p, preferred) ||
-        !meta_plan_fit(plan, p, preferred) || plan->result->records.count >= META_BALANCE_BATCH)
+        !meta_plan_fit(plan, p, preferred) || changes_count(plan->result) >= META_BALANCE_BATCH)
         return;
     /* librdkafka stops consuming if the coordinator moves while it waits for stable offsets. */
     const struct meta_session *leader = meta_session_find(plan->c, p->leader);
@@ -198,7 +204,8 @@ static void visit_preferred(struct meta_plan *plan, const struct meta_partition 
     struct meta_change ch;
     meta_change_begin(&ch, p);
     ch.leader = preferred;
-    (void)meta_change_emit(&ch, plan);
+    if (!meta_change_defer(&ch, plan))
+        (void)meta_change_emit(&ch, plan);
 }
 
 static void balance(struct meta_controller *c, uint64_t now_ms, struct meta_result *result)
@@ -215,7 +222,7 @@ static void balance(struct meta_controller *c, uint64_t now_ms, struct meta_resu
     c->balance_ms = META_NEVER;
     struct meta_plan plan = meta_plan_make(c, now_ms, result);
     bool whole = meta_walk(&plan, -1, visit_preferred, NULL);
-    if (!whole || result->records.count > 0)
+    if (!whole || changes_count(result) > 0)
         c->balance_ms = now_ms; /* until a walk finds nothing */
 }
 
@@ -278,7 +285,7 @@ void meta_controller_tick(struct meta_controller *c, uint64_t now_ms, struct met
         return;
     if (c->recheck_moves)
         c->recheck_moves = !meta_walk(&plan, -1, meta_visit_moving, NULL) ||
-                           result->records.count > 0;
+                           changes_count(result) > 0;
     if (result->records.count > 0)
         return;
     balance(c, now_ms, result);

@@ -31,10 +31,38 @@ static bool is_fault_of_only_follower(const struct rep *r)
            r->view.controller_heard_ms(r->view.arg) > r->alone_since_ms + ALONE_MAX_MS;
 }
 
+static bool hands_over(const struct rep *r)
+{
+    return r->view.hands_over != NULL && r->view.hands_over(r->view.arg);
+}
+
+/* This broker may have led the previous epoch too, and acknowledged all that it had then. */
+static bool may_lack_acknowledged(const struct rep *r, const struct rep_peer *p)
+{
+    return rep_max(p->checked, r->hw) < rep_max(r->acknowledged, r->epoch_start);
+}
+
+bool rep_holds_handover_up(const struct rep *r, const struct rep_peer *p)
+{
+    return hands_over(r) && may_lack_acknowledged(r, p);
+}
+
+bool rep_is_handed_over(const struct rep *r)
+{
+    for (size_t i = 0; i < r->n_peers && !KB_MUTANT("outage-handover-does-not-wait"); i++) {
+        const struct rep_peer *p = &r->peers[i];
+        if (!rep_peer_is_self(r, p) && (p->meta.in_isr || p->joining) &&
+            may_lack_acknowledged(r, p))
+            return false;
+    }
+    return r->state == REP_LEADER;
+}
+
 void rep_acks_review(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
 {
     int64_t end = rep_counted(r, r->ends);
     int64_t everywhere = end; /* whoever is elected has the log up to here */
+    int64_t in_sync = end;    /* and whoever takes over by plan, up to here */
     int64_t furthest = -1;    /* of the other ISR members */
     bool has_follower = false;
 
@@ -45,6 +73,8 @@ void rep_acks_review(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
         if (rep_peer_is_self(r, p) || !(p->meta.in_isr || p->meta.in_elr || p->joining))
             continue;
         everywhere = rep_min(everywhere, p->checked);
+        if (!p->meta.in_elr || p->joining)
+            in_sync = rep_min(in_sync, p->checked);
         if (p->meta.in_isr) {
             has_follower = true;
             furthest = rep_max(furthest, p->checked);
@@ -60,6 +90,8 @@ void rep_acks_review(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
     bool may_act_alone = (is_followed && rep_controller_confirms(r, now_ms)) ||
                          KB_MUTANT("outage-acks-1-despite-doubt");
     int64_t to = may_act_alone ? end : rep_max(everywhere, r->hw);
+    if (may_act_alone && hands_over(r) && !KB_MUTANT("outage-handover-acknowledges-alone"))
+        to = rep_max(in_sync, r->hw);
     if (to > r->acknowledged) {
         r->acknowledged = to;
         fx->flags |= REP_FX_DURABLE;

@@ -145,6 +145,8 @@ void rep_leader_tick(struct rep *r, uint64_t now_ms, struct rep_effects *fx);
 bool rep_controller_confirms(const struct rep *r, uint64_t now_ms);
 /* Raise the offset below which acks=1 succeeds (3.9). */
 void rep_acks_review(struct rep *r, uint64_t now_ms, struct rep_effects *fx);
+/* During a handover, whether this follower may lack an acknowledged record (4.16). */
+bool rep_holds_handover_up(const struct rep *r, const struct rep_peer *p);
 uint64_t rep_acks_deadline(const struct rep *r, uint64_t now_ms);
 
 /* ---- isr.c ---- */

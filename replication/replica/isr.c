@@ -112,6 +112,8 @@ static bool may_join(const struct rep *r, const struct rep_peer *p)
         return false;
     if (p->ends.log_start < r->ends.log_start) /* it would bring deleted records back (P16) */
         return false;
+    if (rep_holds_handover_up(r, p)) /* it could become the successor */
+        return false;
     /* Below the minimum, the HW stays where a follower that cannot copy has stopped. */
     if (counted < p->rejoin_offset)
         return false;

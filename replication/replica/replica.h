@@ -64,6 +64,11 @@ struct rep_view {
      * link on which this partition's epoch was checked counts as in-epoch (3.6, 3.7). May be NULL:
      * only rep_follower_* calls count. */
     uint64_t (*link_heard_ms)(void *arg, int32_t follower, uint64_t link);
+    /* When the follower last said that a large response is arriving on that link (3.9); 0 = never.
+     * May be NULL. */
+    uint64_t (*link_receiving_ms)(void *arg, int32_t follower, uint64_t link);
+    /* Whether another replica is about to take over by plan (4.16). May be NULL: no. */
+    bool (*hands_over)(void *arg);
     /* Whether compaction may have removed a record in favour of one at or above offset. May be
      * NULL: never. */
     bool (*compacted_beyond)(void *arg, int64_t offset);
@@ -271,6 +276,10 @@ enum rep_append_done { REP_APPEND_DONE, REP_APPEND_WAIT, REP_APPEND_EPOCH_ENDED 
  * duplicates (3.5). Ask on REP_FX_HW (acks -1) and REP_FX_DURABLE (acks 1). */
 enum rep_append_done rep_append_done(const struct rep *r, int32_t leader_epoch, int64_t last_offset,
                                      int acks);
+
+/* Whether this replica leads, and its maximal ISR has every record that was acknowledged (4.16).
+ * That stays true in this epoch for as long as view.hands_over does. */
+bool rep_is_handed_over(const struct rep *r);
 
 /* ---- leader: followers -----------------------------------------------------------------------
  */

@@ -698,6 +698,9 @@ mutant("outage-leader-gives-up-early", "P53", "a leader refuses requests while i
 mutant("outage-fence-without-majority", "P53", "a controller that is cut off fences the others")
 mutant("outage-silent-link-is-evidence", "P53", "a link that a timer has closed counts as a death")
 mutant("outage-suspicion-never-expires", "P53", "a broker hides a leader that only it cannot reach")
+mutant("outage-handover-acknowledges-alone", "P53", "a leader that hands over keeps acknowledging acks=1 alone")
+mutant("outage-handover-does-not-wait", "P53", "a handover ends before the successor has the acknowledged records")
+mutant("outage-handover-not-requested", "P53", "the controller moves a leader without a handover")
 mutant("outage-handshake-proves-link", "P53", "a link that loses large packets counts as working")
 
 # ---- delayed topics and the retry backoff

@@ -190,6 +190,8 @@ void node_controller_elected(struct node *n)
                                                                    : UINT32_MAX;
     config.setting = static_setting;
     config.setting_arg = n;
+    config.may_move = node_handovers_may_move;
+    config.may_move_arg = ctl->handovers = node_handovers_new(n);
     config.statics = (struct meta_static_configs){.entries = n->static_configs,
                                                   .count = n->static_configs_count};
     while ((p = node_peer_next(n, &cursor)) != NULL) {
@@ -225,6 +227,7 @@ void node_controller_free(struct node *n)
     struct node_control *ctl = n->control;
     n->control = NULL; /* the requests that wait for a survey go to the next controller */
     (void)node_log_surveys_free(ctl->surveys);
+    (void)node_handovers_free(ctl->handovers);
     (void)meta_controller_free(ctl->c);
     (void)kb_free(ctl);
 }
@@ -238,8 +241,6 @@ void node_controller_resigned(struct node *n)
 
 /* ---- time and links
  * ----------------------------------------------------------------------------------------- */
-
-static void run_ticks(struct node *n);
 
 static void on_confirmed(void *arg, int result)
 {
@@ -255,7 +256,7 @@ static void on_confirmed(void *arg, int result)
         ctl->fence_after_ms = now_ms + node_takeover_scan_ms(n);
     ctl->confirming_ms = 0;
     if (result == 0)
-        run_ticks(n);
+        node_controller_run_ticks(n);
 }
 
 /* Rule 7.10. A record that cannot be committed now stays in the log, and may be committed when its
@@ -274,7 +275,7 @@ static bool may_tick(struct node *n, uint64_t now_ms)
             KB_MUTANT("outage-fence-without-majority"));
 }
 
-static void run_ticks(struct node *n)
+void node_controller_run_ticks(struct node *n)
 {
     struct node_control *ctl = n->control;
     /* After a pause, the node's tick must first extend the sessions (7.3). */
@@ -345,7 +346,7 @@ void node_controller_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
     if (gap_ms > 0)
         meta_controller_stood_still(n->control->c, now_ms, gap_ms);
     if (meta_controller_deadline(n->control->c) <= now_ms)
-        run_ticks(n);
+        node_controller_run_ticks(n);
     create_initial_users(n);
     expire_trash(n);
     record_for_deletion(n, now_ms);
@@ -358,7 +359,7 @@ void node_controller_link(struct node *n, struct node_peer *p)
         return;
     enum meta_link link = link_of(p, &since_ms);
     meta_controller_link(n->control->c, node_now(n), p->id, link, p->incarnation);
-    run_ticks(n);
+    node_controller_run_ticks(n);
 }
 
 void node_controller_heard(struct node *n, struct node_peer *p)
@@ -539,7 +540,7 @@ static void take_register(struct node *n, const struct node_message *msg)
     k->body.registered.broker_epoch = answer.broker_epoch;
     node_controller_settings_fill(n, &k->arena, &k->body.registered);
     command_submit(k, &result);
-    run_ticks(n);
+    node_controller_run_ticks(n);
 }
 
 static void take_heartbeat(struct node *n, const struct node_message *msg)
@@ -586,7 +587,7 @@ static void take_heartbeat(struct node *n, const struct node_message *msg)
     command_submit(k, &result);
     for (size_t i = 0; answer.error == KW_NONE && i < q->n_refusing; i++)
         node_peer_refuses(n, q->refusing[i]);
-    run_ticks(n);
+    node_controller_run_ticks(n);
 }
 
 struct newest_alter {

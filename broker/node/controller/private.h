@@ -11,6 +11,8 @@ struct node_control {
     bool ticking;
     struct kb_map newest_alters;      /* broker id -> struct newest_alter */
     struct node_log_surveys *surveys; /* NULL until it is needed */
+    struct node_handovers *handovers;
+    struct node_stalls *stalls;
     uint64_t elected_ms;
     uint64_t confirmed_ms;   /* a majority has followed this controller after that time (7.10) */
     uint64_t confirming_ms;  /* it is being asked since then; 0 = it is not */
@@ -18,6 +20,15 @@ struct node_control {
     uint64_t confirm_ms;     /* when to record the time again (rule 19.8) */
     struct kb_log_rate voters_rate;
 };
+
+/* Lets the controller do what has become due. */
+void node_controller_run_ticks(struct node *n);
+
+/* handovers.c: the planned moves that wait for their leaders (rule 4.16). */
+struct node_handovers *node_handovers_new(struct node *n);
+struct node_handovers *node_handovers_free(struct node_handovers *all);
+/* The controller's may_move, with the handovers as its argument. */
+bool node_handovers_may_move(void *arg, const struct meta_partition *p);
 
 /* A voter change is in the log but not yet in the committed image. */
 bool node_voters_changing(const struct node *n);

@@ -1,5 +1,7 @@
 /* This broker as the controller's client: registration, heartbeats, producer ids, stopping. What
  * its replicas want of the controller is in proposals.c. */
+#include <sys/param.h>
+
 #include "broker/node/base/controller_settings.h"
 #include "broker/node/base/timeouts.h"
 #include "broker/node/peer/hello.h"
@@ -12,6 +14,7 @@
 #include "broker/node/quorum/peers.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/quorum/freshness.h"
+#include "broker/node/partition/handover.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/peer/rpc.h"
 #include "broker/node/task/retry.h"
@@ -40,6 +43,7 @@ struct node_lifecycle {
     uint64_t stuck_since_ms; /* peers have been beyond it since then; 0 = they are not */
     uint64_t beat_sent_ms;
     bool want_stop;
+    uint64_t handover_until_ms; /* a stop waits for the followers until then (4.16) */
     uint64_t stop_deadline_ms;
     uint64_t may_stop_ms; /* the controller has moved what it could; 0 = not yet */
     uint64_t leaving_ms;  /* it has been asked to fence this broker; 0 = not yet */
@@ -426,7 +430,8 @@ static void beat(struct node *n)
     q.has_applied_index = 1;
     q.applied_index = node_quorum_applied(n);
     q.has_want_unfence = 1;
-    q.want_unfence = node_dir_epochs_durable(n) && !y->want_stop && y->exit_ms == 0;
+    q.want_unfence = node_dir_epochs_durable(n) && !y->want_stop && y->exit_ms == 0 &&
+                     n->state != NODE_STOPPING;
     q.has_want_stop = 1;
     q.want_stop = y->want_stop;
     if (meta_kvorum_at_least(n->image, META_KVORUM_V5)) {
@@ -592,6 +597,18 @@ static bool majority_linked(struct node *n)
     return linked > count / 2;
 }
 
+/* Rule 4.16. Since the stop began, the leaders here have acknowledged nothing alone. */
+static void stop_when_handed_over(struct node *n, uint64_t now_ms)
+{
+    struct node_lifecycle *y = n->lifecycle;
+    if (y->want_stop ||
+        (now_ms + NODE_TICK_MS < y->handover_until_ms && !node_handover_is_complete(n)))
+        return;
+    y->want_stop = true;
+    node_calls_cancel(&y->heartbeat);
+    beat(n);
+}
+
 /* Stopping: until leaders were moved, the time is over, or there is nobody left to move them. */
 static void stop_check(struct node *n, uint64_t now_ms)
 {
@@ -600,6 +617,7 @@ static void stop_check(struct node *n, uint64_t now_ms)
         stop_when_moved(n, now_ms);
         return;
     }
+    stop_when_handed_over(n, now_ms);
     if (majority_linked(n))
         y->alone_ms = 0;
     else if (y->alone_ms == 0)
@@ -643,14 +661,14 @@ void node_lifecycle_stop(struct node *n, uint64_t timeout_ms, void (*done)(struc
     struct node_lifecycle *y = n->lifecycle;
     y->stopped = done;
     y->stop_deadline_ms = node_now(n) + timeout_ms;
-    y->want_stop = true;
+    y->handover_until_ms = node_now(n) + MIN(timeout_ms / 2, NODE_HANDOVER_MS);
     /* Between two controllers it is worth waiting for the next, if there can be one. */
     if (n->broker_epoch == 0 || (!y->registered && (!leads_any(n) || !majority_linked(n)))) {
+        y->want_stop = true;
         stop_finish(n);
         return;
     }
-    node_calls_cancel(&y->heartbeat);
-    beat(n);
+    stop_when_handed_over(n, node_now(n));
 }
 
 void node_lifecycle_free(struct node *n)

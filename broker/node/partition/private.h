@@ -68,6 +68,8 @@ struct node_partition {
     enum rep_report report;                   /* standing report to the controller */
     uint64_t report_ms;                       /* not before */
     bool hand_over;                           /* ask for another leader once */
+    int32_t handover_epoch;                   /* the controller wants to end this epoch (4.16) */
+    uint64_t handover_until_ms;               /* by then it has, or has given up; 0 = never asked */
     TAILQ_HEAD(, node_append_op) retry_waits; /* for validation or space, in order */
     struct kb_map verifications;              /* producer id -> struct node_verification */
     int64_t unstable_offset; /* of the oldest open transaction, up to a second ago */
@@ -154,6 +156,7 @@ struct node_replicas {
     bool closed;              /* that has been called */
     uint64_t configs_changed; /* how often the settings of all topics may have */
     struct node_proposals *proposals;
+    struct node_handover_waits *handover_waits;
     struct node_validator *validator;
     struct node_producers *producers;
     struct node_moves *moves;
@@ -287,6 +290,10 @@ void node_fetcher_decline(struct node_partition *p);
 void node_fetcher_forget(struct node_partition *p);
 void node_fetcher_durable(struct node_partition *p); /* the log's durable end or generation moved */
 void node_proposals_free(struct node *n);
+/* handover.c: the replica's view.hands_over. */
+bool node_partition_hands_over(void *partition);
+/* The replica's view.link_receiving_ms. */
+uint64_t node_replicate_receiving_ms(void *partition, int32_t node_id, uint64_t link);
 /* Its replica's proposal (rep_proposal) goes out with this round's others. */
 void node_propose(struct node_partition *p);
 void node_report(struct node_partition *p, enum rep_report report);

@@ -49,6 +49,7 @@ struct node_link {
     uint64_t doubt_until_ms; /* its last silence may still make the peer close it */
     uint64_t partial_bytes;  /* of the next one, at the last look ... */
     uint64_t growing_ms;     /* ... when it had become more */
+    uint64_t receiving_ms;   /* the peer last said that a large frame is arriving; 0 = never */
     bool header_checked;     /* of that frame */
     bool timed_out;          /* closed by this node, because a response did not come */
     uint64_t owed_since_ms;  /* the oldest unanswered call, or the last answer */
@@ -78,6 +79,12 @@ struct node_route {
     char failure[384];         /* "host:port: reason" */
 };
 
+/* Whether one kind of link to a peer is reported as silent. Private to watch.c. */
+struct node_silence {
+    uint64_t excused_ms; /* when nothing was last expected from it */
+    uint64_t since_ms;   /* of the silence that is reported; 0 = none is */
+};
+
 /* Another broker, known from the configuration or from the image. */
 struct node_peer {
     struct node *node;
@@ -93,13 +100,14 @@ struct node_peer {
     uint32_t redial_ms[NODE_PURPOSE_COUNT_];
     struct node_route routes[NODE_PURPOSE_COUNT_];
     struct node_address_hint hint;
+    struct node_silence silences[NODE_PURPOSE_COUNT_];
     /* Failure detection of our own control link (rules 7.2, 7.3). */
     uint64_t incarnation; /* as last seen in a hello, 0 = never */
     uint64_t heard_ms;    /* last control frame, either direction of dialling */
     uint64_t seen_ms;     /* last frame on any link; only for the status */
     uint64_t closed_ms;   /* our control link closed at, 0 = open or never opened */
     bool refused;         /* the last dial was refused */
-    bool accepting;       /* TCP was accepted since the link closed: the process exists */
+    bool accepting;       /* TCP was accepted since the link closed, perhaps by a proxy */
     bool fell_silent;     /* the last control link that closed had been silent: no evidence */
     bool dead;            /* judged dead by 7.2; cleared by a hello */
     bool blank;           /* its hello named no cluster */

@@ -42,7 +42,9 @@ struct sim_outage_load {
     struct kb_env *env;
     struct client writers[2 * SIM_OUTAGE_PARTITIONS];
     struct client readers[SIM_OUTAGE_PARTITIONS], askers[SIM_OUTAGE_PARTITIONS];
+    struct client admin;
     uint32_t value_bytes;
+    bool hurries;
     uint64_t serial, acked_total;
     int64_t written_ms; /* the last response to a writer */
     struct acked *acked;
@@ -260,7 +262,7 @@ void sim_outage_load_tick(struct sim_outage_load *l)
         int64_t *pause_ms = &l->counts.pause_ms[c->partition];
         if (c->acks == -1 && now_ms(l) - c->succeeded_ms > *pause_ms)
             *pause_ms = now_ms(l) - c->succeeded_ms;
-        int32_t leader = turn_of(c, WRITE_EVERY_MS);
+        int32_t leader = turn_of(c, l->hurries && c->acks == 1 ? 0 : WRITE_EVERY_MS);
         if (leader > 0)
             produce(c, leader);
     }
@@ -279,6 +281,35 @@ void sim_outage_load_write(struct sim_outage_load *l, uint32_t bytes)
     for (size_t i = 0; i < sizeof(l->writers) / sizeof(l->writers[0]) && l->value_bytes == 0; i++)
         l->writers[i].succeeded_ms = now_ms(l);
     l->value_bytes = bytes;
+}
+
+void sim_outage_load_hurry(struct sim_outage_load *l, bool hurries)
+{
+    l->hurries = hurries;
+}
+
+void sim_outage_load_reassign(struct sim_outage_load *l, int32_t index, int32_t *replicas,
+                              int32_t count)
+{
+    struct kw_alter_partition_reassignments_request_partition partition = {.partition_index = index,
+                                                                           .replicas_count = count};
+    partition.replicas = replicas;
+    struct kw_alter_partition_reassignments_request_topic topic = {
+        .name = KW_STR(TOPIC), .partitions = &partition, .partitions_count = 1};
+    struct kw_alter_partition_reassignments_request rq = {.timeout_ms = CALL_MS,
+                                                          .allow_replication_factor_change = true,
+                                                          .topics = &topic,
+                                                          .topics_count = 1};
+    call(&l->admin, SIM_ANY_BROKER, KW_API_ALTER_PARTITION_REASSIGNMENTS, &rq, on_any);
+}
+
+void sim_outage_load_elect_preferred(struct sim_outage_load *l, int32_t index)
+{
+    struct kw_elect_leaders_request_topic_partition topic = {
+        .topic = KW_STR(TOPIC), .partitions = &index, .partitions_count = 1};
+    struct kw_elect_leaders_request rq = {
+        .timeout_ms = CALL_MS, .topic_partitions = &topic, .topic_partitions_count = 1};
+    call(&l->admin, SIM_ANY_BROKER, KW_API_ELECT_LEADERS, &rq, on_any);
 }
 
 bool sim_outage_load_is_read(const struct sim_outage_load *l)
@@ -339,6 +370,7 @@ struct sim_outage_load *sim_outage_load_new(struct sim_world *w, struct sim_clus
         open_client(l, &l->readers[i], i, 0);
         open_client(l, &l->askers[i], i, 0);
     }
+    open_client(l, &l->admin, 0, 0);
     return l;
 }
 
@@ -350,6 +382,7 @@ void sim_outage_load_free(struct sim_outage_load *l)
         (void)sim_client_free(l->readers[i].client);
         (void)sim_client_free(l->askers[i].client);
     }
+    (void)sim_client_free(l->admin.client);
     (void)kb_free(l->acked);
     (void)kb_free(l);
 }

@@ -2,7 +2,8 @@
  *
  * P53: an outage of up to 5 s, or one that nobody escapes, moves no leader and loses nothing. The
  * short one also refuses no request. If other replicas can serve a partition, they do so in time. A
- * replaced leader has acknowledged alone only for a moment. */
+ * replaced leader has acknowledged alone only for a moment, and one that moves by plan loses no
+ * acknowledged record (4.16). */
 #include "tests/sim/network/sim_outage_run.h"
 
 #include "proto/base/mem.h"
@@ -32,7 +33,8 @@ struct run {
     uint32_t nodes;
     uint32_t victim, other; /* two brokers, as node indexes */
     int32_t epochs[SIM_OUTAGE_PARTITIONS];
-    uint32_t fenced; /* the nodes that have been, as a mask */
+    uint32_t fenced;   /* the nodes that have been, as a mask */
+    int32_t preferred; /* by the last reassignment */
     int64_t began_ms;
     const char *fault;
 };
@@ -107,7 +109,6 @@ static void begin(struct run *r, const char *fault, uint32_t value_bytes)
     sim_world_note(r->world, "%s: node%u, node%u", fault, r->victim + 1, r->other + 1);
 }
 
-/* The writers stop first, because a leader's return may lose acks=1 records, as in Kafka. */
 static struct sim_outage_counts end(struct run *r)
 {
     sim_outage_load_write(r->load, 0);
@@ -324,6 +325,80 @@ static void flapping_host(struct run *r)
     (void)await(r, victim_leads, "it leads again");
 }
 
+/* ---- planned moves ---- */
+
+static int32_t victims_partition(const struct run *r)
+{
+    return (int32_t)(r->nodes - 1 - r->victim);
+}
+
+static bool victim_is_down(struct run *r)
+{
+    return sim_cluster_node(r->cluster, r->victim) == NULL;
+}
+
+static bool other_leads(struct run *r)
+{
+    return sim_outage_partition(r->load, victims_partition(r))->leader == (int32_t)r->other + 1;
+}
+
+static bool is_reassigned(struct run *r)
+{
+    const struct meta_partition *p = sim_outage_partition(r->load, victims_partition(r));
+    return !meta_partition_moving(p) && p->replicas[0] == r->preferred;
+}
+
+static void reassign(struct run *r, int32_t *replicas, int32_t count)
+{
+    r->preferred = replicas[0];
+    sim_outage_load_reassign(r->load, victims_partition(r), replicas, count);
+    (void)await(r, is_reassigned, "the reassignment is complete");
+}
+
+/* Half the time the successor is behind when the move is decided, by less than a move waits. */
+static void delay_successor(struct run *r)
+{
+    if (draw(r, 0, 1) == 0)
+        return;
+    sim_net_clog(host(r, r->victim), host(r, r->other), (uint64_t)draw(r, 300, 500) * 1000);
+    run_for(r, 100);
+}
+
+static void planned_move(struct run *r)
+{
+    static const char *const names[] = {"restart", "election", "reassignment"};
+    uint32_t kind = draw(r, 0, 2);
+    begin(r, names[kind], SMALL_BYTES);
+    sim_outage_load_hurry(r->load, true);
+    int32_t victim = (int32_t)r->victim + 1;
+    int32_t other = (int32_t)r->other + 1;
+    int32_t third = 3 * (int32_t)r->nodes - 3 - victim - other;
+    int32_t spare = r->nodes > 3 ? 1 : 0; /* a broker without a replica, if there is one */
+    if (kind == 0) {
+        delay_successor(r);
+        (void)sim_cluster_stop(r->cluster, r->victim);
+        (void)await(r, victim_is_down, "it has stopped");
+        sim_cluster_start(r->cluster, r->victim);
+    } else if (kind == 1) {
+        reassign(r, (int32_t[]){other, victim, third}, 3);
+        delay_successor(r);
+        sim_outage_load_elect_preferred(r->load, victims_partition(r));
+    } else {
+        delay_successor(r);
+        reassign(r, (int32_t[]){other, third, spare}, spare != 0 && draw(r, 0, 1) == 0 ? 3 : 2);
+    }
+    if (kind != 0) {
+        (void)await(r, other_leads, "the leader has moved");
+        reassign(r, (int32_t[]){victim, other, third}, 3);
+    }
+    (void)await(r, victim_leads, "the leader has returned");
+    run_for(r, 200);
+    sim_outage_load_hurry(r->load, false);
+    struct sim_outage_counts counts = end(r);
+    sim_check(&r->checks, SIM_CHECK_P53, counts.lost == 0, "%s: %llu records are lost", r->fault,
+              (unsigned long long)counts.lost);
+}
+
 static void run_faults(struct run *r)
 {
     static void (*const faults[])(struct run *) = {general_outage, lost_host,        wrong_mtu,
@@ -335,6 +410,8 @@ static void run_faults(struct run *r)
     run_for(r, 3000);
     for (int i = 0; i < 2; i++)
         short_outage(r);
+    for (int i = 0; i < 2; i++)
+        planned_move(r);
     faults[draw(r, 0, sizeof(faults) / sizeof(faults[0]) - 1)](r);
 }
 

@@ -4,7 +4,7 @@ scenario_lib = static_library('scenario', 'scenario.c', 'fleet.c', 'scripted_sou
   dependencies: [sim_cluster_dep, api_dep, check_dep])
 scenario_dep = declare_dependency(link_with: scenario_lib,
   dependencies: [sim_cluster_dep, api_dep, check_dep])
-foreach name : ['task', 'metadata_hold', 'move', 'stop', 'groups', 'coordinators', 'runtime', 'damage', 'voters', 'full_disk', 'slow_disk', 'forward', 'start', 'replicas',
+foreach name : ['task', 'metadata_hold', 'move', 'stop', 'handover', 'groups', 'coordinators', 'runtime', 'damage', 'voters', 'full_disk', 'slow_disk', 'forward', 'start', 'replicas',
                 'clients', 'topics', 'answers', 'data_answers', 'sequences', 'links', 'ends', 'scrub', 'compacted', 'many', 'cleaner', 'quorum',
                 'configs', 'large', 'stream', 'unreadable', 'volumes', 'weak', 'bounds', 'logins', 'repair', 'unclean', 'trash',
                 'local_start', 'rpc', 'freshness']

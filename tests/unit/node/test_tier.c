@@ -115,8 +115,13 @@ static void reassign(int32_t *replicas, int32_t count)
     struct meta_result result = {0};
     struct kb_arena arena;
     kb_arena_init(&arena, 1 << 20);
-    (void)meta_controller_reassign(node_controller_get(tiered_controller()),
-                                   node_now(tiered_controller()), &req, &arena, &result, &resp);
+    do { /* as the API does, until the leader has handed over */
+        if (result.deferred_moves > 0)
+            fleet_run_for(10);
+        meta_result_clear(&result);
+        (void)meta_controller_reassign(node_controller_get(tiered_controller()),
+                                       node_now(tiered_controller()), &req, &arena, &result, &resp);
+    } while (result.deferred_moves > 0);
     kb_arena_release(&arena);
     tiered_submit(&result);
     tiered_until(!meta_partition_moving(

@@ -1,0 +1,135 @@
+#include "broker/node/partition/handover.h"
+
+#include "broker/node/base/timeouts.h"
+#include "broker/node/partition/private.h"
+
+enum {
+    CHECK_MS = 5,
+    /* The controller decides within two handover times. The rest is for its commit. */
+    LASTS_MS = 5 * NODE_HANDOVER_MS,
+};
+
+struct item {
+    struct kb_uuid topic_id;
+    int32_t index;
+    int32_t leader_epoch;
+};
+
+/* One request of the controller. */
+struct handover_wait {
+    struct node_reply reply;
+    uint64_t began_ms;
+    struct item *items;
+    size_t count; /* those that are complete have been dropped from the end */
+    LIST_ENTRY(handover_wait) entries;
+};
+
+struct node_handover_waits {
+    LIST_HEAD(, handover_wait) list;
+    struct kb_timer *timer;
+};
+
+bool node_partition_hands_over(void *partition)
+{
+    const struct node_partition *p = partition;
+    return p->node->state == NODE_STOPPING ||
+           (p->handover_until_ms != 0 && rep_leader_epoch(p->rep) <= p->handover_epoch &&
+            node_now(p->node) < p->handover_until_ms);
+}
+
+bool node_handover_is_complete(const struct node *n)
+{
+    KB_ASSERT(n->state == NODE_STOPPING);
+    for (const struct node_partition *p = node_partition_first(n); p != NULL;
+         p = node_partition_next(p)) {
+        if (p->state == NODE_PARTITION_OPEN && rep_is_leader(p->rep) && !rep_is_handed_over(p->rep))
+            return false;
+    }
+    return true;
+}
+
+/* True if it is complete. The controller's image may be ahead, so that the epoch or even the
+ * replica appears here only later. */
+static bool hand_over(struct node *n, const struct item *item, uint64_t began_ms)
+{
+    struct node_partition *p = node_partition_find(n, &item->topic_id, item->index);
+    if (p == NULL)
+        return false;
+    if (rep_leader_epoch(p->rep) > item->leader_epoch)
+        return true;
+    if (p->handover_epoch < item->leader_epoch)
+        p->handover_epoch = item->leader_epoch;
+    if (p->handover_until_ms < began_ms + LASTS_MS)
+        p->handover_until_ms = began_ms + LASTS_MS;
+    return rep_leader_epoch(p->rep) == item->leader_epoch && rep_is_handed_over(p->rep);
+}
+
+static void wait_free(struct handover_wait *w)
+{
+    LIST_REMOVE(w, entries);
+    (void)kb_free(w->items);
+    (void)kb_free(w);
+}
+
+static void respond_if_complete(struct node *n, struct handover_wait *w)
+{
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+    Kvorum__HandoverResponse response = KVORUM__HANDOVER_RESPONSE__INIT;
+    while (w->count > 0 && hand_over(n, &w->items[w->count - 1], w->began_ms))
+        w->count--;
+    if (w->count > 0 && node_now(n) < w->began_ms + NODE_HANDOVER_MS) {
+        kb_timer_arm(n->replicas->handover_waits->timer, CHECK_MS);
+        return;
+    }
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_HANDOVER_RESPONSE;
+    m.handover_response = &response;
+    node_reply_send(n, &w->reply, &m, NULL);
+    wait_free(w);
+}
+
+static void on_timer(void *arg)
+{
+    struct node *n = arg;
+    struct handover_wait *next = NULL;
+    for (struct handover_wait *w = LIST_FIRST(&n->replicas->handover_waits->list); w != NULL;
+         w = next) {
+        next = LIST_NEXT(w, entries);
+        respond_if_complete(n, w);
+    }
+}
+
+void node_handover_serve(struct node *n, const struct node_message *msg)
+{
+    const Kvorum__HandoverRequest *request = msg->m->handover_request;
+    struct handover_wait *w = kb_new(struct handover_wait);
+    w->reply = msg->reply;
+    w->began_ms = node_now(n);
+    w->items = kb_new_array(struct item, request->n_items);
+    for (size_t i = 0; i < request->n_items; i++) {
+        const Kvorum__HandoverRequest__Item *q = request->items[i];
+        struct item item = {.index = q->partition, .leader_epoch = q->leader_epoch};
+        if (kc_uuid_get(q->has_topic_id, &q->topic_id, &item.topic_id) == 0 &&
+            !hand_over(n, &item, w->began_ms))
+            w->items[w->count++] = item;
+    }
+    if (n->replicas->handover_waits == NULL) {
+        n->replicas->handover_waits = kb_new(struct node_handover_waits);
+        n->replicas->handover_waits->timer = kb_timer_new(n->env, on_timer, n);
+    }
+    LIST_INSERT_HEAD(&n->replicas->handover_waits->list, w, entries);
+    respond_if_complete(n, w);
+}
+
+void node_handover_free(struct node *n)
+{
+    struct node_handover_waits *all = n->replicas->handover_waits;
+    struct handover_wait *next = NULL;
+    if (all == NULL)
+        return;
+    for (struct handover_wait *w = LIST_FIRST(&all->list); w != NULL; w = next) {
+        next = LIST_NEXT(w, entries);
+        wait_free(w);
+    }
+    (void)kb_timer_free(all->timer);
+    n->replicas->handover_waits = kb_free(all);
+}
