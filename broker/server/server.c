@@ -9,6 +9,7 @@
 #include <sys/param.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include "broker/server/env.h"
@@ -87,9 +88,33 @@ static void stop_signals(sigset_t *ret)
         (void)sigaddset(ret, SIGHUP);
 }
 
+static void on_stop_timeout(int number)
+{
+    static const char text[] = "kvorum server: the shutdown has taken longer than "
+                               "kvorum.stop.timeout.ms. The next start recovers the logs.\n";
+    ssize_t written = write(STDERR_FILENO, text, sizeof(text) - 1);
+    (void)written;
+    _exit(1);
+}
+
+/* Only background jobs are left, and nothing depends on them. */
+static void on_stop_timeout_when_stopped(int number)
+{
+    _exit(0);
+}
+
+/* By a signal, because the loop ends before the last threads do. 0: no limit. */
+static void limit_stop(uint64_t timeout_ms)
+{
+    const struct itimerval timer = {.it_value = {.tv_sec = (time_t)(timeout_ms / 1000),
+                                                 .tv_usec = (long)(timeout_ms % 1000) * 1000}};
+    (void)setitimer(ITIMER_REAL, &timer, NULL);
+}
+
 static void on_stopped(void *arg)
 {
     struct process *p = arg;
+    (void)signal(SIGALRM, on_stop_timeout_when_stopped);
     kb_log_info("server", "event=stopped");
     srv_env_stop(p->env);
 }
@@ -97,12 +122,15 @@ static void on_stopped(void *arg)
 static void stop(struct process *p, const char *why)
 {
     uint64_t timeout_ms = (uint64_t)srv_config_int(p->config, "kvorum.stop.timeout.ms");
-    if (!srv_config_bool(p->config, "controlled.shutdown.enable"))
-        timeout_ms = 0;
+    /* The other half is for closing the logs. */
+    uint64_t handover_ms = srv_config_bool(p->config, "controlled.shutdown.enable") ? timeout_ms / 2
+                                                                                    : 0;
     p->stopping = true;
+    (void)signal(SIGALRM, on_stop_timeout);
+    limit_stop(timeout_ms);
     kb_log_info("server", "event=stopping why=%s timeout_ms=%llu", why,
                 (unsigned long long)timeout_ms);
-    p->service->stop(p->running, timeout_ms, on_stopped, p);
+    p->service->stop(p->running, handover_ms, on_stopped, p);
 }
 
 static void on_signal(evutil_socket_t fd, short what, void *arg)
@@ -352,6 +380,8 @@ int srv_run(const struct srv_config *config, const struct srv_service *service, 
             service->close(p.running);
         p.env = srv_env_free(p.env);
     }
+    if (p.stopping)
+        limit_stop(0);
     srv_log_close();
     if (r < 0) {
         (void)fprintf(stderr, "kvorum server: cannot start: %s\n", kb_err_text(r));

@@ -144,6 +144,7 @@ struct log {
     bool saving_tail; /* a job reads the segment files (tail.c) */
     bool index_valid; /* false while a cut rebuilds the index */
     bool checking_age;
+    bool files_changed; /* by a job in one of its lanes, since it was opened */
     bool name_unsynced; /* of the active segment, during an overlapped roll */
 
     int64_t start, end, written, durable;
@@ -179,6 +180,7 @@ struct log {
 
     LIST_HEAD(, log_work) works;
     struct kb_timer *close_timer; /* closed but for works that readers still hold */
+    struct log_closer *closer;    /* NULL: it is closed by itself */
     int close_result;
     size_t writes_pending; /* with the jobs of log_job_with_writes */
     STAILQ_HEAD(log_step_list, log_step) steps;
@@ -228,6 +230,11 @@ static inline bool log_is_strong(const struct log *log)
 {
     return log->config.flush_messages <= 1;
 }
+static inline struct kb_lane log_files_lane(const struct log *log)
+{
+    return kb_lane_of(log->lane.disk,
+                      log->lane.kind == KB_LANE_DATA ? KB_LANE_FILES : log->lane.kind);
+}
 /* Only the roll and cut steps and failures keep appends out. */
 static inline bool log_is_open(const struct log *log)
 {
@@ -265,6 +272,11 @@ void log_job_background(struct log *log, struct log_job *j,
                         int (*run)(struct kb_job *job, struct kb_fs *fs),
                         void (*finish)(struct log *, struct log_job *, int),
                         void (*release)(struct log_work *));
+/* For a job that the caller submits itself, or whose job.done it calls. */
+void log_job_prepare(struct log *log, struct log_job *j,
+                     int (*run)(struct kb_job *job, struct kb_fs *fs),
+                     void (*finish)(struct log *, struct log_job *, int),
+                     void (*release)(struct log_work *));
 #define LOG_JOB_OF(job_ptr) ((struct log_job *)((char *)(job_ptr)-offsetof(struct log_job, job)))
 
 struct log_step *log_step_new(void (*start)(struct log *, struct log_step *), bool quiet,

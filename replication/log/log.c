@@ -155,10 +155,10 @@ static void job_done(struct kb_job *job, int result)
     j->work.release(&j->work);
 }
 
-static void job_prepare(struct log *log, struct log_job *j,
-                        int (*run)(struct kb_job *job, struct kb_fs *fs),
-                        void (*finish)(struct log *, struct log_job *, int),
-                        void (*release)(struct log_work *))
+void log_job_prepare(struct log *log, struct log_job *j,
+                     int (*run)(struct kb_job *job, struct kb_fs *fs),
+                     void (*finish)(struct log *, struct log_job *, int),
+                     void (*release)(struct log_work *))
 {
     j->job.run = run;
     j->job.done = job_done;
@@ -172,9 +172,9 @@ void log_job_lane(struct log *log, struct log_job *j,
                   void (*finish)(struct log *, struct log_job *, int),
                   void (*release)(struct log_work *))
 {
-    job_prepare(log, j, run, finish, release);
-    enum kb_lane_kind kind = log->lane.kind == KB_LANE_DATA ? KB_LANE_FILES : log->lane.kind;
-    kb_lane_job(log->env, kb_lane_of(log->lane.disk, kind), &j->job);
+    log_job_prepare(log, j, run, finish, release);
+    log->files_changed = true;
+    kb_lane_job(log->env, log_files_lane(log), &j->job);
 }
 
 void log_job_with_writes(struct log *log, struct log_job *j,
@@ -182,8 +182,8 @@ void log_job_with_writes(struct log *log, struct log_job *j,
                          void (*finish)(struct log *, struct log_job *, int),
                          void (*release)(struct log_work *))
 {
-    job_prepare(log, j, run, finish, release);
-    j->with_writes = true;
+    log_job_prepare(log, j, run, finish, release);
+    j->with_writes = log->files_changed = true;
     log->writes_pending++;
     kb_lane_job(log->env, log->lane, &j->job);
 }
@@ -193,7 +193,7 @@ void log_job_background(struct log *log, struct log_job *j,
                         void (*finish)(struct log *, struct log_job *, int),
                         void (*release)(struct log_work *))
 {
-    job_prepare(log, j, run, finish, release);
+    log_job_prepare(log, j, run, finish, release);
     kb_disk_job(log->env, log->lane.disk, &j->job);
 }
 
@@ -351,7 +351,7 @@ static void open_finish(struct log *log, struct log_job *j, int result)
 static void open_submit(struct log *log, struct open_job *o, const struct log_options *options)
 {
     struct log_creator *creator = options->creator;
-    job_prepare(log, &o->j, open_run, open_finish, open_release);
+    log_job_prepare(log, &o->j, open_run, open_finish, open_release);
     o->limits = log_space_limits(log);
     if (!o->create || creator == NULL || o->debt.segment != NULL || o->producers_below.size != 0 ||
         kb_uuid_is_zero(&o->topic_id)) {

@@ -3,6 +3,7 @@ log_lib = static_library('log', files(
   'append.c',
     'cache.c',
     'clean.c',
+    'close.c',
     'compact/compact.c',
     'compact/compact_clean.c',
     'compact/compact_keys.c',

@@ -1,27 +1,13 @@
-/* Ending the active segment: roll to a new one, and the clean stop. */
+/* Ending the active segment: roll to a new one. */
 #include <stdlib.h>
 
 #include "proto/base/log.h"
 #include "proto/base/mutant.h"
 #include "replication/log/impl.h"
 #include "replication/log/ranges.h"
+#include "replication/log/seal.h"
 
-/* What both leave on disk about the segment that ends. */
-struct seal {
-    char *dir;
-    int64_t base_offset;
-    uint64_t size_bytes;
-    int64_t end_offset;
-    bool sync;
-    struct log_journal_debt debt;
-    struct kb_buf offsets, times;
-    struct log_epochs epochs;
-    struct kb_buf aborted;
-    bool has_snapshot;
-    struct kb_buf snapshot; /* producers at end_offset */
-};
-
-static void seal_take(struct log *log, struct seal *s, bool sync)
+void log_seal_take(struct log *log, struct log_seal *s, bool sync)
 {
     const struct log_segment *a = log_active(log);
     s->dir = kb_strdup(log->dir);
@@ -39,7 +25,7 @@ static void seal_take(struct log *log, struct seal *s, bool sync)
     }
 }
 
-static void seal_release(struct seal *s)
+void log_seal_release(struct log_seal *s)
 {
     free(s->dir);
     free(s->debt.segment);
@@ -50,7 +36,7 @@ static void seal_release(struct seal *s)
     kb_buf_release(&s->snapshot);
 }
 
-static int seal_segment(struct kb_fs *fs, const struct seal *s)
+static int seal_segment(struct kb_fs *fs, const struct log_seal *s)
 {
     char *path = log_segment_path(s->dir, s->base_offset, ".log");
     struct kb_fd *fd = NULL;
@@ -71,7 +57,7 @@ static int seal_segment(struct kb_fs *fs, const struct seal *s)
     return r;
 }
 
-static int seal_state(struct kb_fs *fs, const struct seal *s)
+static int seal_state(struct kb_fs *fs, const struct log_seal *s)
 {
     int r = log_epochs_save(fs, s->dir, &s->epochs);
     if (r == 0) /* before the snapshot that refers to it */
@@ -82,7 +68,7 @@ static int seal_state(struct kb_fs *fs, const struct seal *s)
     return r;
 }
 
-static int seal_write(struct kb_fs *fs, const struct seal *s)
+static int seal_write(struct kb_fs *fs, const struct log_seal *s)
 {
     int r = seal_segment(fs, s);
     if (r == 0)
@@ -94,7 +80,7 @@ static int seal_write(struct kb_fs *fs, const struct seal *s)
 
 struct roll_job {
     struct log_job j;
-    struct seal seal;
+    struct log_seal seal;
     uint64_t allocate_bytes;
     struct log_volume_limits limits;
     uint32_t generation;
@@ -104,13 +90,13 @@ struct roll_job {
 static void roll_release(struct log_work *work)
 {
     struct roll_job *r = (struct roll_job *)work;
-    seal_release(&r->seal);
+    log_seal_release(&r->seal);
     free(r);
 }
 
 static int create_next(struct kb_fs *fs, struct roll_job *j, bool sync)
 {
-    const struct seal *s = &j->seal;
+    const struct log_seal *s = &j->seal;
     /* Retention must be able to roll on a full disk. */
     if (log_space_admit(fs, &j->limits, 0, &j->allocate_bytes) < 0)
         j->allocate_bytes = 0;
@@ -200,7 +186,7 @@ static bool may_overlap(const struct log *log)
            !log_is_full(log) && !log_volume_is_full(log);
 }
 
-static int write_index(struct kb_fs *fs, const struct seal *s, const char *suffix,
+static int write_index(struct kb_fs *fs, const struct log_seal *s, const char *suffix,
                        const struct kb_buf *bytes)
 {
     struct kb_fd *fd = NULL;
@@ -223,7 +209,7 @@ static int switch_run(struct kb_job *job, struct kb_fs *fs)
     return r == 0 ? create_next(fs, j, false) : r;
 }
 
-static int sync_index(struct kb_fs *fs, const struct seal *s, const char *suffix)
+static int sync_index(struct kb_fs *fs, const struct log_seal *s, const char *suffix)
 {
     struct kb_fs_path index = {log_segment_path(s->dir, s->base_offset, suffix), KB_FS_FILE};
     int r = kb_fs_sync_all(fs, &index, 1);
@@ -236,7 +222,7 @@ static int sync_index(struct kb_fs *fs, const struct seal *s, const char *suffix
 static int settle_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct roll_job *j = (struct roll_job *)LOG_JOB_OF(job);
-    const struct seal *s = &j->seal;
+    const struct log_seal *s = &j->seal;
     char *next = log_segment_path(s->dir, s->end_offset, ".log");
     int r = KB_MUTANT("journal-roll-not-synced") ? 0 : log_journal_debt_sync(fs, &s->debt);
     if (r == 0)
@@ -274,7 +260,7 @@ static void switch_finish(struct log *log, struct log_job *j, int result)
     struct roll_job *next = kb_new(struct roll_job);
     *next = *r;
     next->j = (struct log_job){.job.awaited = true}; /* by the next roll */
-    r->seal = (struct seal){.debt.fence = r->seal.debt.fence};
+    r->seal = (struct log_seal){.debt.fence = r->seal.debt.fence};
     /* Before the first append: the journal then forgets the old segment, so this job must precede
      * those of its next checkpoint. */
     log_job_lane(log, &next->j, settle_run, settle_finish, roll_release);
@@ -330,7 +316,7 @@ static void roll_begin(struct log *log, struct log_step *step)
         return;
     }
     struct roll_job *r = kb_new(struct roll_job);
-    seal_take(log, &r->seal, !log_is_strong(log) || log->durable < log->end);
+    log_seal_take(log, &r->seal, !log_is_strong(log) || log->durable < log->end);
     r->seal.debt = log_journal_debt(log->journal, log->dir);
     r->generation = log->generation;
     r->limits = log_space_limits(log);
@@ -372,101 +358,4 @@ void log_roll(struct log *log, log_done_fn *fn, void *user)
         log_step_queue(log, log_step_new(roll_again, false, fn, user));
     else
         log_roll_start(log, fn, user);
-}
-
-/* ---- close ---- */
-
-struct close_job {
-    struct log_job j;
-    struct seal seal;
-    int failure; /* of the log before: nothing is written */
-};
-
-static void close_release(struct log_work *work)
-{
-    struct close_job *c = (struct close_job *)work;
-    seal_release(&c->seal);
-    free(c);
-}
-
-/* Snapshots that neither start a segment nor end the log served former clean stops. */
-static int close_tidy(struct kb_fs *fs, const struct seal *s)
-{
-    struct log_bases snapshots = {0};
-    struct log_bases segments = {0};
-    int r = log_bases_list(fs, s->dir, ".snapshot", &snapshots);
-    if (r == 0)
-        r = log_bases_list(fs, s->dir, ".log", &segments);
-    size_t k = 0;
-    for (size_t i = 0; r == 0 && i < snapshots.count; i++) {
-        int64_t offset = snapshots.bases[i];
-        while (k < segments.count && segments.bases[k] < offset)
-            k++;
-        if (offset == s->end_offset || (k < segments.count && segments.bases[k] == offset))
-            continue;
-        char *path = log_segment_path(s->dir, offset, ".snapshot");
-        r = kb_fs_unlink(fs, path);
-        free(path);
-    }
-    log_bases_release(&snapshots);
-    log_bases_release(&segments);
-    return r;
-}
-
-static int close_run(struct kb_job *job, struct kb_fs *fs)
-{
-    struct close_job *c = (struct close_job *)LOG_JOB_OF(job);
-    /* Also for a corrupt log: once it is renamed as stray, no replay finds it. */
-    int r = log_journal_debt_sync(fs, &c->seal.debt);
-    if (r < 0 || c->seal.dir == NULL)
-        return r < 0 ? r : c->failure;
-    r = seal_write(fs, &c->seal);
-    if (r == 0)
-        r = close_tidy(fs, &c->seal);
-    if (r == 0)
-        r = kb_fs_sync_dir(fs, c->seal.dir);
-    return r;
-}
-
-static void close_end(void *arg)
-{
-    struct log *log = arg;
-    if (LIST_EMPTY(&log->works))
-        log_step_done(log, log->close_result);
-}
-
-/* Who closes frees the log: first the reads that other threads have in hand must be back. None
- * begins any more. */
-static void close_finish(struct log *log, struct log_job *j, int result)
-{
-    log->phase = LOG_CLOSED;
-    log->close_result = result;
-    log->doom_timer = kb_timer_free(log->doom_timer);
-    log->space_timer = kb_timer_free(log->space_timer);
-    log->close_timer = kb_timer_new(log->env, close_end, log);
-    close_end(log);
-}
-
-static void close_begin(struct log *log, struct log_step *step)
-{
-    struct close_job *c = kb_new(struct close_job);
-    c->failure = log->failure != 0 ? log->failure : log->damaged ? -KB_ECORRUPT : 0;
-    if (log->failure == 0 && !log->deleting)
-        c->seal.debt = log_journal_debt(log->journal, log->dir);
-    if (c->failure == 0 && !log->deleting)
-        seal_take(log, &c->seal, true);
-    log_job_lane(log, &c->j, close_run, close_finish, close_release);
-}
-
-void log_close(struct log *log, log_done_fn *fn, void *user)
-{
-    KB_ASSERT(log_is_open(log));
-    log->phase = LOG_CLOSING;
-    log_step_queue(log, log_step_new(close_begin, true, fn, user));
-}
-
-void log_close_to_delete(struct log *log, log_done_fn *fn, void *user)
-{
-    log->deleting = true;
-    log_close(log, fn, user);
 }

@@ -19,7 +19,7 @@ SETTINGS = {"offsets.topic.num.partitions": 1, "transaction.state.log.num.partit
             "kvorum.bootstrap.delay.ms": 0, "log.retention.ms": -1, "log.cleaner.backoff.ms": 100, "log.roll.ms": SEGMENT_MS,
             "log.retention.check.interval.ms": 200, "log.segment.delete.delay.ms": 0, "remote.log.storage.system.enable": "true",
             "remote.log.manager.task.interval.ms": 100, "auto.create.topics.enable": "false", "producer.id.expiration.ms": 2**31 - 1,
-            "kvorum.slow.disk.wait.ms": 0, "broker.session.timeout.ms": 4000, "kvorum.stop.timeout.ms": 3000}
+            "kvorum.slow.disk.wait.ms": 0, "broker.session.timeout.ms": 4000, "kvorum.stop.timeout.ms": 8000}
 
 
 @dataclass

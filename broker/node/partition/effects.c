@@ -261,7 +261,7 @@ void node_partitions_close(struct node *n, void (*done)(struct node *))
         if (p->log == NULL || !open || log_failure(p->log) != 0)
             continue;
         p->dir->replicas->partitions_closing++;
-        log_close(p->log, on_closed, p);
+        log_close_with(p->log, &p->dir->replicas->closer, on_closed, p);
     }
     node_partitions_check_closed(n);
 }

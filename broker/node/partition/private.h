@@ -7,6 +7,7 @@
 #include "broker/node/base/state.h"
 #include "broker/node/partition/remote.h"
 #include "broker/node/partition/tick.h"
+#include "replication/log/close.h"
 #include "replication/log/create.h"
 #include "replication/log/queue.h"
 
@@ -121,6 +122,7 @@ struct node_dir_replicas {
     uint64_t creations_recorded; /* … and what was: the logs assigned up to this index are made */
     uint64_t creations_ms;       /* not before, while more logs are being made */
     struct log_creator creator;
+    struct log_closer closer;
     struct log_epoch_saves epoch_saves;
     struct log_queue queue;
     struct node_trash trash;

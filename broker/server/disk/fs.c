@@ -17,6 +17,7 @@
 #include "broker/server/disk/file_private.h"
 #include "broker/server/disk/disk.h"
 #include "broker/server/disk/sync.h"
+#include "broker/server/disk/sync_paths_private.h"
 #include "broker/server/disk/volume_private.h"
 #include "broker/server/base/timer.h"
 #include "proto/base/err.h"
@@ -459,7 +460,7 @@ static const struct kb_fs_ops ops = {
     .mkdir = fs_mkdir,
     .rmdir = fs_rmdir,
     .sync_dir = fs_sync_dir,
-    .sync_all = srv_volume_sync,
+    .sync_all = srv_sync_paths,
     .list = fs_list,
     .free_bytes = fs_free_bytes,
     .volume = fs_volume,

@@ -542,7 +542,9 @@ static const struct meta_key settings[] = {
          "Create a new cluster once a majority of the voters has met, without waiting for all. Use "
          "it for the first start only.")},
     {NUMBER("kvorum.stop.timeout.ms", LONG, "30000", 0, 3600000,
-            "The longest time that a controlled shutdown may take.")},
+            "The longest time that a shutdown may take, of which moving the leaders gets half. The "
+            "process then exits with 1, and its next start recovers the logs. 0 moves no leaders, "
+            "and sets no limit.")},
     {NUMBER("kvorum.reserve.bytes", LONG, "67108864", 0, 4294967295,
             "Disk space that records never use, so that a full broker can still start and free "
             "space. At most a quarter of the volume.")},

@@ -206,10 +206,28 @@ static void barrier_done(struct kb_job *job, int result)
         checkpoint_step(j, KB_LANE_FILES, advance_run, advance_done);
 }
 
+/* During a shutdown, no append waits behind these syncs. */
+static void sync_together(struct log_journal *j, struct kb_fs *fs)
+{
+    struct checkpoint *c = &j->checkpoint;
+    struct kb_fs_path *paths = kb_new_array(struct kb_fs_path, c->count);
+    for (size_t i = 0; i < c->count; i++)
+        paths[i] = (struct kb_fs_path){c->segments[i], KB_FS_FILE};
+    int r = kb_fs_sync_all(fs, paths, c->count);
+    (void)kb_free(paths);
+    if (r == -KB_ENOENT) /* a log has been deleted, so the others are synced one by one */
+        return;
+    j->sync_error = r == -KB_ENOSPC ? -KB_EIO : r;
+    while (c->count > 0)
+        (void)kb_free(c->segments[--c->count]);
+}
+
 static int sync_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct log_journal *j = journal_of(job);
     struct checkpoint *c = &j->checkpoint;
+    if (c->last && c->count == c->total && c->count > c->step_syncs && j->sync_error == 0)
+        sync_together(j, fs);
     for (size_t i = 0; i < c->step_syncs && c->count > 0; i++) {
         char *path = c->segments[--c->count];
         if (!KB_MUTANT("journal-checkpoint-not-synced"))

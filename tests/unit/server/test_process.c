@@ -82,7 +82,7 @@ static void service_stop(void *service, uint64_t timeout_ms, srv_stopped_fn *sto
     struct service *s = service;
     s->stopped = stopped;
     s->arg = arg;
-    kb_timer_arm(s->timer, strcmp(s->mode, "slow") == 0 ? timeout_ms : 1);
+    kb_timer_arm(s->timer, strcmp(s->mode, "slow") == 0 ? 3600000 : 1);
 }
 
 static void service_close(void *service)
@@ -191,6 +191,17 @@ START_TEST(process__second_signal_ends_it_at_once)
     ck_assert_int_eq(kill(c.pid, SIGINT), 0);
     ck_assert_int_eq(child_status(&c), 128 + SIGINT);
     ck_assert_ptr_nonnull(strstr(c.text, "event=killed"));
+}
+END_TEST
+
+START_TEST(process__ends_at_its_stop_timeout)
+{
+    struct child c;
+    child_start(&c, "slow", "kvorum.stop.timeout.ms=200");
+    ck_assert(child_says(&c, "event=started"));
+    ck_assert_int_eq(kill(c.pid, SIGTERM), 0);
+    ck_assert_int_eq(child_status(&c), 1);
+    ck_assert_ptr_nonnull(strstr(c.text, "longer than kvorum.stop.timeout.ms"));
 }
 END_TEST
 
@@ -396,7 +407,7 @@ END_TEST
 
 UNIT_MAIN("process", process__starts_warns_and_stops_on_a_signal,
           process__survives_its_terminal_with_nohup, process__second_signal_ends_it_at_once,
-          process__second_signal_ends_it_also_behind_the_loop,
+          process__ends_at_its_stop_timeout, process__second_signal_ends_it_also_behind_the_loop,
           process__failures_have_a_status_and_a_sentence, process__names_who_holds_its_port,
           port_holder__names_who_listens, log__lines_have_the_documented_form,
           log__stuck_reader_does_not_hold_up_the_writer,

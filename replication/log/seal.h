@@ -1,0 +1,26 @@
+#ifndef LOG_SEAL_H
+#define LOG_SEAL_H
+
+#include "replication/log/impl.h"
+
+/* What a roll or a close leaves on disk about the segment that ends. It owns all its members, so a
+ * job may use it. */
+struct log_seal {
+    char *dir;
+    int64_t base_offset;
+    uint64_t size_bytes;
+    int64_t end_offset;
+    bool sync;
+    struct log_journal_debt debt;
+    struct kb_buf offsets, times;
+    struct log_epochs epochs;
+    struct kb_buf aborted;
+    bool has_snapshot;
+    struct kb_buf snapshot; /* producers at end_offset */
+};
+
+/* Fills a zeroed seal, except for its debt. No append may be under way. */
+void log_seal_take(struct log *log, struct log_seal *s, bool sync);
+void log_seal_release(struct log_seal *s);
+
+#endif
