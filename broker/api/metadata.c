@@ -358,7 +358,8 @@ static void answer(struct node_request *rq)
                                                                      KW_ACL_CLUSTER_NAME);
     resp.cluster_id = kw_str_of(n->cluster_id);
     resp.controller_id = api_controller_id(rq);
-    if (op->req->topics_count > 0 && node_request_needs(rq, KW_WORKAROUND_OMIT_LEAVING_BROKER))
+    if (op->req->topics_count > 0 &&
+        (needs_live_brokers(op) || node_request_needs(rq, KW_WORKAROUND_OMIT_LEAVING_BROKER)))
         omit_leaving_brokers(n, &resp);
     node_request_respond(rq, &resp);
 }

@@ -112,9 +112,10 @@ static const struct kw_workaround_row rows[KW_WORKAROUND_COUNT] = {
             .version_below = 7,
             .affected = "kafkajs 2.2",
             .symptom = "It keeps the list of brokers for five minutes, and asks a dead one for "
-                       "its coordinator.",
-            .remedy = "Metadata waits up to 400 ms while a broker is in doubt, and omits one that "
-                      "has just died.",
+                       "its coordinator. For a broker without partitions it starts a fetcher that "
+                       "sleeps for 5 s at a time, and the others wait for it at the next change.",
+            .remedy = "Metadata waits up to 400 ms while a broker is in doubt. It omits one that "
+                      "has just died, and a stopping one that leads none of the named topics.",
             .test = "tests/cluster/test_waits.py:test_only_a_stranded_kafkajs_consumer_gets_a_hint",
         },
     [KW_WORKAROUND_RETRY_OFFSET_FETCH] =

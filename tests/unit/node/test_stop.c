@@ -134,6 +134,7 @@ START_TEST(stop__hides_the_broker_from_franz_go)
     int32_t other = sim_cluster_controller(s.cluster) + 1;
     struct node *n = sim_cluster_node(s.cluster, (uint32_t)other % NODES);
     const struct node *witness = sim_cluster_node(s.cluster, (uint32_t)other - 1);
+    sim_client_set_version(s.client, KW_API_METADATA, 12);
     ck_assert_int_eq(brokers_listed(&s, other, "kgo"), NODES);
     node_stop(n, STOP_TIMEOUT_MS, on_stopped, &stopped);
     while (!meta_image_broker(witness->image, n->config.node_id)->stopping)
@@ -141,6 +142,8 @@ START_TEST(stop__hides_the_broker_from_franz_go)
     scenario_isolate(&s, (uint32_t)other % NODES, true); /* so that it is not fenced yet */
     ck_assert_int_eq(brokers_listed(&s, other, "kgo"), NODES - 1);
     ck_assert_int_eq(brokers_listed(&s, other, "librdkafka"), NODES);
+    sim_client_set_version(s.client, KW_API_METADATA, 6); /* as kafkajs */
+    ck_assert_int_eq(brokers_listed(&s, other, "other"), NODES - 1);
     scenario_end(&s);
 }
 END_TEST
