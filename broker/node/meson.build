@@ -26,6 +26,7 @@ node_lib = static_library('node', files(
     'controller/membership.c',
     'controller/handovers.c',
     'controller/log_survey.c',
+    'controller/stalls.c',
     'controller/update.c',
     'controller/voter_set.c',
     'controller/voters.c',

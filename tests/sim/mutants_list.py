@@ -701,6 +701,7 @@ mutant("outage-suspicion-never-expires", "P53", "a broker hides a leader that on
 mutant("outage-handover-acknowledges-alone", "P53", "a leader that hands over keeps acknowledging acks=1 alone")
 mutant("outage-handover-does-not-wait", "P53", "a handover ends before the successor has the acknowledged records")
 mutant("outage-handover-not-requested", "P53", "the controller moves a leader without a handover")
+mutant("outage-shared-stall-counts", "P53", "a stall of all disks moves leaders after it has ended")
 mutant("outage-handshake-proves-link", "P53", "a link that loses large packets counts as working")
 
 # ---- delayed topics and the retry backoff

@@ -203,6 +203,7 @@ void node_controller_elected(struct node *n)
         e->incarnation = p->incarnation;
         e->heard_ms = p->heard_ms;
     }
+    ctl->stalls = node_stalls_new(n);
     ctl->term = node_quorum_term(n);
     ctl->elected_ms = ctl->confirmed_ms = node_now(n);
     ctl->c = meta_controller_new(n->image, &config, kb_env_random_u64(n->env), node_now(n),
@@ -228,6 +229,7 @@ void node_controller_free(struct node *n)
     n->control = NULL; /* the requests that wait for a survey go to the next controller */
     (void)node_log_surveys_free(ctl->surveys);
     (void)node_handovers_free(ctl->handovers);
+    (void)node_stalls_free(ctl->stalls);
     (void)meta_controller_free(ctl->c);
     (void)kb_free(ctl);
 }
@@ -549,6 +551,7 @@ static void take_heartbeat(struct node *n, const struct node_message *msg)
     struct command *k = command_new(n, msg);
     struct meta_result result = {0};
     struct meta_heartbeat_response answer = {0};
+    struct meta_directory_health *directories = health_of(&k->arena, q);
     struct meta_heartbeat_request req = {
         .broker_id = q->node_id,
         .incarnation = q->incarnation,
@@ -563,7 +566,7 @@ static void take_heartbeat(struct node *n, const struct node_message *msg)
         .disk_full = q->disk_full,
         .dead_links = q->dead_links,
         .dead_links_count = q->n_dead_links,
-        .directories = health_of(&k->arena, q),
+        .directories = directories,
     };
     if (req.directories != NULL && q->n_directories <= META_LIST_MAX)
         req.directories_count = q->n_directories;
@@ -572,6 +575,7 @@ static void take_heartbeat(struct node *n, const struct node_message *msg)
     kvorum__heartbeat_response__init(&k->body.heartbeat);
     k->body.heartbeat.has_error = 1;
     k->error = &k->body.heartbeat.error;
+    node_stalls_filter(n->control->stalls, &req, directories);
     meta_controller_heartbeat(n->control->c, node_now(n), &req, &result, &answer);
     k->body.heartbeat.error = answer.error;
     k->body.heartbeat.has_fenced = 1;

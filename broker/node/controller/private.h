@@ -30,6 +30,14 @@ struct node_handovers *node_handovers_free(struct node_handovers *all);
 /* The controller's may_move, with the handovers as its argument. */
 bool node_handovers_may_move(void *arg, const struct meta_partition *p);
 
+/* stalls.c: tells a stalled disk from a stall that the cluster's disks share (rule 9.4). */
+struct node_stalls *node_stalls_new(struct node *n);
+struct node_stalls *node_stalls_free(struct node_stalls *all);
+/* Clears the stalls of this heartbeat on which the controller must not act yet. directories is
+ * req->directories. */
+void node_stalls_filter(struct node_stalls *all, struct meta_heartbeat_request *req,
+                        struct meta_directory_health *directories);
+
 /* A voter change is in the log but not yet in the committed image. */
 bool node_voters_changing(const struct node *n);
 /* True, with *ret filled, if this directory is connected, follows the log and is able to vote. */

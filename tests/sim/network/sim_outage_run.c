@@ -203,6 +203,20 @@ static void short_outage(struct run *r)
               r->fault, (unsigned long long)counts.refused);
 }
 
+/* As on one host. With five nodes, two brokers are idle and notice nothing. */
+static void shared_stall(struct run *r)
+{
+    uint32_t stall_ms = draw(r, 3200, 6000);
+    begin(r, "shared stall", SMALL_BYTES);
+    for (uint32_t i = 0; i < r->nodes; i++)
+        sim_disk_stall(sim_host_disk(host(r, i)), stall_ms);
+    run_for(r, stall_ms + 2000);
+    struct sim_outage_counts counts = end(r);
+    expect_same_leaders(r, counts);
+    sim_check(&r->checks, SIM_CHECK_P53, counts.refused == 0, "%s: %llu requests were refused",
+              r->fault, (unsigned long long)counts.refused);
+}
+
 /* TCP's backoff brings the links back one by one. */
 static void general_outage(struct run *r)
 {
@@ -410,6 +424,7 @@ static void run_faults(struct run *r)
     run_for(r, 3000);
     for (int i = 0; i < 2; i++)
         short_outage(r);
+    shared_stall(r);
     for (int i = 0; i < 2; i++)
         planned_move(r);
     faults[draw(r, 0, sizeof(faults) / sizeof(faults[0]) - 1)](r);
