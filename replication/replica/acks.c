@@ -7,7 +7,8 @@ enum {
     /* A firewall's reset can reach the peers and not the leader. Then the only sign is that no
      * follower copies. A false alarm merely makes acks=1 wait for the first of them. */
     ALONE_MAX_MS = 50,
-    RECHECK_MS = 20, /* heartbeats are not events of a replica */
+    RECEIVING_MS = 250, /* a follower repeats that at each of its ticks, but packets get lost */
+    RECHECK_MS = 20,    /* heartbeats are not events of a replica */
 };
 
 bool rep_controller_confirms(const struct rep *r, uint64_t now_ms)
@@ -29,6 +30,20 @@ static bool is_fault_of_only_follower(const struct rep *r)
         live += !rep_peer_is_self(r, &r->peers[i]) && !r->peers[i].meta.fenced;
     return live <= 1 && r->view.controller_heard_ms != NULL &&
            r->view.controller_heard_ms(r->view.arg) > r->alone_since_ms + ALONE_MAX_MS;
+}
+
+/* Its turn comes after another partition's large response. Such a follower reports no dead link. */
+static bool has_receiving_follower(const struct rep *r, uint64_t now_ms)
+{
+    for (size_t i = 0; i < r->n_peers && r->view.link_receiving_ms != NULL; i++) {
+        const struct rep_peer *p = &r->peers[i];
+        uint64_t at_ms = p->meta.in_isr && !rep_peer_is_self(r, p)
+                             ? r->view.link_receiving_ms(r->view.arg, p->meta.node_id, p->link)
+                             : 0;
+        if (at_ms != 0 && rep_elapsed_ms(now_ms, at_ms) <= RECEIVING_MS)
+            return true;
+    }
+    return false;
 }
 
 static bool hands_over(const struct rep *r)
@@ -86,7 +101,7 @@ void rep_acks_review(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
         r->alone_since_ms = now_ms;
     bool is_followed = r->alone_since_ms == 0 ||
                        rep_elapsed_ms(now_ms, r->alone_since_ms) <= ALONE_MAX_MS ||
-                       is_fault_of_only_follower(r);
+                       has_receiving_follower(r, now_ms) || is_fault_of_only_follower(r);
     bool may_act_alone = (is_followed && rep_controller_confirms(r, now_ms)) ||
                          KB_MUTANT("outage-acks-1-despite-doubt");
     int64_t to = may_act_alone ? end : rep_max(everywhere, r->hw);

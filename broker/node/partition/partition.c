@@ -116,6 +116,7 @@ struct node_partition *node_partition_new(struct node_dir *d, const char *topic,
         .looks_dead = view_looks_dead,
         .resumed_ms = view_resumed,
         .link_heard_ms = view_link_heard,
+        .link_receiving_ms = node_replicate_receiving_ms,
         .hands_over = node_partition_hands_over,
     };
     p->node = n;

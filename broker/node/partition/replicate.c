@@ -145,7 +145,9 @@ uint64_t node_replicate_polled_ms(const struct node_partition *p, int32_t node_i
     return last_ms;
 }
 
-uint64_t node_replicate_heard_ms(const struct node_partition *p, int32_t node_id, uint64_t link)
+/* The link with that number, if the follower's present incarnation follows this epoch on it. */
+static const struct node_link *followed_on(const struct node_partition *p, int32_t node_id,
+                                           uint64_t link)
 {
     const struct meta_broker *b = meta_image_broker(p->node->image, node_id);
     const struct follow *f = NULL;
@@ -155,9 +157,21 @@ uint64_t node_replicate_heard_ms(const struct node_partition *p, int32_t node_id
         if (f->fetch.follower == node_id && l->number == link && l->state == NODE_LINK_OPEN &&
             f->fetch.leader_epoch == rep_leader_epoch(p->rep) && b != NULL &&
             f->fetch.broker_epoch == (int64_t)b->epoch)
-            return l->polled_ms;
+            return l;
     }
-    return 0;
+    return NULL;
+}
+
+uint64_t node_replicate_heard_ms(const struct node_partition *p, int32_t node_id, uint64_t link)
+{
+    const struct node_link *l = followed_on(p, node_id, link);
+    return l != NULL ? l->polled_ms : 0;
+}
+
+uint64_t node_replicate_receiving_ms(void *partition, int32_t node_id, uint64_t link)
+{
+    const struct node_link *l = followed_on(partition, node_id, link);
+    return l != NULL ? l->receiving_ms : 0;
 }
 
 static void take_disk_state(struct node *n, struct node_link *l, bool stalled)

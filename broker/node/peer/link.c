@@ -549,6 +549,10 @@ static int watch_partial_frame(struct node_link *l, uint64_t now_ms)
     struct kb_view begun = kb_conn_partial_frame(l->conn, &size);
     if (begun.size > l->partial_bytes)
         l->growing_ms = now_ms;
+    /* Not at the first sight: a link that loses large packets may bring the start of a frame. */
+    if (l->purpose == NODE_DATA && l->dialled && l->partial_bytes != 0 &&
+        begun.size != l->partial_bytes)
+        node_link_report_receiving(l);
     l->partial_bytes = begun.size;
     if (l->header_checked)
         return 0;

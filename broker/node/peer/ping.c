@@ -58,9 +58,24 @@ void node_link_ping(struct node_link *l, uint64_t sequence)
     send_ping(l, sequence, NULL);
 }
 
+void node_link_report_receiving(struct node_link *l)
+{
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+    Kvorum__Ping body = KVORUM__PING__INIT;
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_PING;
+    m.ping = &body;
+    body.has_receiving = body.receiving = true;
+    if (meta_kvorum_at_least(l->node->image, META_KVORUM_V12))
+        node_link_send(l, &m, NULL);
+}
+
 void node_links_take_ping(struct node *n, const struct node_message *msg)
 {
     const Kvorum__Ping *ping = msg->m->ping;
+    if (ping->receiving) { /* it says nothing else */
+        msg->link->receiving_ms = node_now(n);
+        return;
+    }
     n->network->ping_heard_ms = node_now(n);
     node_peer_names_controller(msg->peer, ping->has_leader_id ? ping->leader_id : -1);
     if (ping->commit_index > n->network->peers_index)

@@ -47,6 +47,8 @@ void node_data_link_closed(struct node_peer *p, const struct node_link *l);
 void node_leader_proven(struct node *n, struct node_peer *p, uint64_t sequence);
 /* sequence 0: only a sign of life of ours; else the answer to it is node_leader_proven's. */
 void node_link_ping(struct node_link *l, uint64_t sequence);
+/* Tell the leader that its large response is still arriving (rule 3.9). */
+void node_link_report_receiving(struct node_link *l);
 /* If this node leads, tell a broker that has not connected to it: it may not know of this voter. */
 void node_peer_announce_leader(struct node_peer *p);
 
