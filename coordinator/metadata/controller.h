@@ -72,6 +72,7 @@ enum meta_link {
     META_LINK_CLOSED,    /* closed, nothing answers yet */
     META_LINK_ACCEPTING, /* closed, but TCP was accepted since: by the process or a proxy */
     META_LINK_DEAD,      /* refused */
+    META_LINK_SILENT,    /* closed after a silence, which is no evidence */
 };
 /* Evidence a node gathered before it was elected (rule 7.4). */
 struct meta_evidence {

@@ -73,6 +73,13 @@ static uint64_t session_end(const struct meta_controller *c, const struct meta_s
     return end_ms > earliest_ms || KB_MUTANT("outage-counts-for-sessions") ? end_ms : earliest_ms;
 }
 
+/* Rule 7.2. A new controller may have lost that link by its own fault (7.4). */
+static uint64_t hello_due_at(const struct meta_controller *c, const struct meta_session *s)
+{
+    uint64_t due_ms = s->link_since_ms + c->config.silence_ms;
+    return due_ms > c->scan_until_ms ? due_ms : c->scan_until_ms;
+}
+
 uint64_t meta_session_dead_at(const struct meta_controller *c, const struct meta_broker *b)
 {
     const struct meta_session *s = meta_session_find(c, b->id);
@@ -95,8 +102,10 @@ uint64_t meta_session_dead_at(const struct meta_controller *c, const struct meta
         silent = c->scan_until_ms;
     switch (s->link) {
     case META_LINK_UP:
-    case META_LINK_ACCEPTING:
+    case META_LINK_SILENT:
         return silent;
+    case META_LINK_ACCEPTING: /* a proxy accepts connections for a dead process too */
+        return earlier(silent, hello_due_at(c, s));
     case META_LINK_CLOSED:
         return earlier(silent, s->link_since_ms + s->grace_ms);
     case META_LINK_DEAD:
@@ -220,7 +229,8 @@ void meta_controller_stood_still(struct meta_controller *c, uint64_t now_ms, uin
         if (s->heard_ms != 0)
             s->heard_ms = earlier(s->heard_ms + gap_ms, now_ms);
         s->beat_ms = earlier(s->beat_ms + gap_ms, now_ms);
-        if (s->link == META_LINK_CLOSED || s->link == META_LINK_UP)
+        if (s->link == META_LINK_CLOSED || s->link == META_LINK_ACCEPTING ||
+            s->link == META_LINK_UP)
             s->link_since_ms = earlier(s->link_since_ms + gap_ms, now_ms);
     }
 }

@@ -60,7 +60,7 @@ static const char *death_reason(const struct meta_controller *c, const struct me
         return "refused_or_absent";
     if (s->incarnation != b->incarnation)
         return "new_incarnation";
-    return s->link == META_LINK_CLOSED ? "link_closed" : "silent";
+    return s->link == META_LINK_CLOSED || s->link == META_LINK_ACCEPTING ? "link_closed" : "silent";
 }
 
 static void fence(struct meta_controller *c, uint64_t now_ms, struct meta_result *result)

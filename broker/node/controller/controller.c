@@ -149,7 +149,9 @@ static enum meta_link link_of(const struct node_peer *p, uint64_t *ret_since_ms)
     }
     if (p->incarnation == 0)
         return p->refused ? META_LINK_DEAD : META_LINK_NONE;
-    return p->accepting || p->fell_silent ? META_LINK_ACCEPTING : META_LINK_CLOSED;
+    if (p->fell_silent)
+        return META_LINK_SILENT;
+    return p->accepting ? META_LINK_ACCEPTING : META_LINK_CLOSED;
 }
 
 static const char *static_setting(const void *n, const char *name)
