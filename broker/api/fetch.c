@@ -5,7 +5,6 @@
 #include "broker/api/fetch_session.h"
 #include "broker/api/leader_wait.h"
 #include "broker/api/waiting_records.h"
-#include "broker/node/peer/liveness.h"
 #include "broker/node/request/isolation.h"
 #include "broker/node/partition/offsets.h"
 #include "broker/node/request/pressure.h"
@@ -435,8 +434,7 @@ static void name_leader(struct fetch_item *it)
     const struct meta_topic *t = api_topic(it->op->rq, fetch_partition_topic(it->session),
                                            &it->session->key.topic_id);
     const struct meta_partition *m = meta_topic_partition(t, it->session->key.index);
-    if (it->op->rq->header.api_version < 16 || m == NULL ||
-        (m->leader >= 0 && node_leader_dead(n, m->leader)))
+    if (it->op->rq->header.api_version < 16 || m == NULL || !api_may_hint_leader(n, m))
         return;
     it->moved = true;
     it->leader_id = m->leader;

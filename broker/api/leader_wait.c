@@ -81,3 +81,11 @@ uint32_t api_time_left_ms(const struct node_request *rq, int32_t timeout_ms)
     int64_t left_ms = timeout_ms - (int64_t)(node_now(rq->node) - rq->received_us / 1000);
     return left_ms > 0 ? (uint32_t)left_ms : 1;
 }
+
+bool api_may_hint_leader(struct node *n, const struct meta_partition *m)
+{
+    if (m->leader != n->config.node_id)
+        return m->leader < 0 || !node_leader_dead(n, m->leader);
+    const struct node_partition *p = node_partition_find(n, &m->topic->id, m->index);
+    return p == NULL || !node_partition_is_cut_off(p);
+}

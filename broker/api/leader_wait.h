@@ -43,6 +43,10 @@ void api_leader_wait_add(struct api_leader_wait *w, struct api_partition_ref par
 void api_leader_wait_run(struct api_leader_wait *w, int32_t timeout_ms, void (*serve)(void *arg),
                          void *arg);
 
+/* Whether an error response may name m's leader. A client that is told a leader does not refresh
+ * its metadata, so that must be neither a dead broker nor this one while it is isolated. */
+bool api_may_hint_leader(struct node *n, const struct meta_partition *m);
+
 /* What remains of a timeout that began when the request arrived; at least 1. */
 uint32_t api_time_left_ms(const struct node_request *rq, int32_t timeout_ms);
 

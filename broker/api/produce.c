@@ -5,7 +5,6 @@
 #include "coordinator/metadata/policy.h"
 #include "proto/base/map.h"
 #include "proto/kafka/batch_shape.h"
-#include "broker/node/peer/liveness.h"
 #include "broker/node/request/isolation.h"
 #include "broker/node/request/usage.h"
 #include "broker/node/partition/partition.h"
@@ -121,7 +120,7 @@ static void add_leader(struct produce_item *it)
     struct kw_str name = rq->header.api_version >= 13 ? kw_str_null() : it->topic->name;
     const struct meta_partition *m = meta_topic_partition(api_topic(rq, name, &it->topic->topic_id),
                                                           it->request->index);
-    if (m == NULL || (m->leader >= 0 && node_leader_dead(rq->node, m->leader)))
+    if (m == NULL || !api_may_hint_leader(rq->node, m))
         return;
     it->answer->current_leader.leader_id = m->leader;
     it->answer->current_leader.leader_epoch = m->leader_epoch;

@@ -260,6 +260,7 @@ static void on_tick(void *arg)
     kb_flow_tick(&n->flow, gap_ms == 0 ? elapsed_ms : NODE_TICK_MS, node_holds_await_memory(n),
                  kb_conn_evict);
     node_links_tick(n, now_ms, gap_ms);
+    node_watch_tick(n, now_ms);
     if (node_agreement_update(n, false))
         node_partitions_defaults_changed(n);
     node_opinions_tick(n);

@@ -1,5 +1,6 @@
 /* Where events come from: links, the Raft role, and the committed image as it moves. */
 #include "broker/node/watch.h"
+#include "broker/node/base/timeouts.h"
 #include "broker/node/partition/partition.h"
 
 /* A broker as the image said before the batch at hand. */
@@ -80,6 +81,45 @@ void node_watch_link(struct node *n, struct node_peer *p)
 void node_watch_peer_dead(struct node *n, struct node_peer *p, const char *why)
 {
     tell(n, NODE_EVENT_PEER_DEAD, p->id, why);
+}
+
+/* heard_ms: the last sign that the link works, or 0. A line that has begun ends even if the peer
+ * was fenced meanwhile. */
+static void watch_silence(struct node_peer *p, enum node_purpose purpose, uint64_t heard_ms,
+                          bool expected, uint64_t now_ms)
+{
+    struct node_silence *s = &p->silences[purpose];
+    const char *link = purpose == NODE_CONTROL ? "control" : "data";
+    uint64_t limit_ms = purpose == NODE_CONTROL ? node_silence_ms(p->node)
+                                                : node_dead_link_ms(p->node);
+    if (!expected || heard_ms == 0)
+        s->excused_ms = now_ms;
+    if (s->since_ms != 0 && now_ms < heard_ms + limit_ms) {
+        kb_log_info("link", "event=peer_heard_again peer=%d link=%s silent_ms=%llu", p->id, link,
+                    (unsigned long long)(heard_ms - s->since_ms));
+        s->since_ms = 0;
+    } else if (s->since_ms == 0 && now_ms >= heard_ms + limit_ms &&
+               now_ms >= s->excused_ms + limit_ms) {
+        kb_log_warn("link", "event=peer_silent peer=%d link=%s silent_ms=%llu", p->id, link,
+                    (unsigned long long)(now_ms - heard_ms));
+        s->since_ms = heard_ms;
+    }
+}
+
+/* A peer that has stopped or died is logged as that. One whose control link is silent needs no
+ * second line for its data link. */
+void node_watch_tick(struct node *n, uint64_t now_ms)
+{
+    struct node_peer *p = NULL;
+    for (size_t cursor = 0; (p = node_peer_next(n, &cursor)) != NULL;) {
+        bool runs = !p->dead && !node_links_stopped(n);
+        bool has_control = p->fell_silent || node_peer_link(p, NODE_CONTROL) != NULL;
+        watch_silence(p, NODE_CONTROL, p->heard_ms, runs && has_control, now_ms);
+        watch_silence(p, NODE_DATA, p->data_ms,
+                      runs && p->silences[NODE_CONTROL].since_ms == 0 &&
+                          meta_image_broker_live(n->image, p->id),
+                      now_ms);
+    }
 }
 
 void node_watch_controller(struct node *n, int32_t id, uint64_t term)

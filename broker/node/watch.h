@@ -12,6 +12,8 @@ void node_watch_init(struct node *n);
 void node_watch_free(struct node *n);
 void node_watch_link(struct node *n, struct node_peer *p); /* a control link opened or closed */
 void node_watch_peer_dead(struct node *n, struct node_peer *p, const char *why); /* static */
+/* Logs when a peer's link falls silent, and when that ends. */
+void node_watch_tick(struct node *n, uint64_t now_ms);
 void node_watch_controller(struct node *n, int32_t id, uint64_t term);
 void node_watch_applied(struct node *n, const struct meta_delta *delta);
 const struct node_events *node_watch_events(const struct node *n);

@@ -107,6 +107,16 @@ void meta_links_returned(struct meta_session *s, uint64_t now_ms)
     pause_leaderships(s, now_ms, 0);
 }
 
+/* One crash is no loop, so it does not count as a loss. */
+void meta_links_restarted(struct meta_session *s, uint64_t now_ms, bool crashed)
+{
+    if (!crashed)
+        s->deposed_ms = s->pause_ms = 0;
+    else if (s->crashed_ms != 0 && now_ms < s->crashed_ms + RELAPSE_MS)
+        pause_leaderships(s, now_ms, 0);
+    s->crashed_ms = crashed ? now_ms : 0;
+}
+
 /* Once per 30 s and partition. */
 static bool link_election_allowed(struct meta_controller *c, const struct meta_partition *p,
                                   uint64_t now_ms)

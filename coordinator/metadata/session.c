@@ -203,7 +203,7 @@ void meta_controller_link(struct meta_controller *c, uint64_t now_ms, int32_t br
         if (s->incarnation != incarnation) {
             s->stalled = s->stall_known = false;
             s->dead_links_count = 0;
-            s->fenced_ms = s->deposed_ms = s->pause_ms = 0;
+            s->fenced_ms = 0;
             s->beat_ms = now_ms;
         }
         s->incarnation = incarnation;

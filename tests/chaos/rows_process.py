@@ -50,6 +50,8 @@ def leader_rounds(bench, times, limit_ms, play, **options):
                 print("        late: round %d on %d brokers, node %d, controller %d, from %s.%03dZ: %s ms" % (
                     number, nodes, victim, state["controller"], time.strftime("%T", time.gmtime(began)), began % 1 * 1000, taken), flush=True)
             samples += taken
+            if number > 2:
+                stage.elect_preferred()
             state = stage.ready(ends)
         told.append("%d brokers: %s" % (nodes, stage.verdict(1000)))
         if max(samples) >= limit_ms:

@@ -221,6 +221,12 @@ class Stage:
             state = self.load.wait_full(timeout)
         return state
 
+    def elect_preferred(self):
+        """A broker that has crashed three times in a row would get its leaderships back only after a pause."""
+        self.load.wait_full(90)
+        with self.cluster.brokers[0].connect(user="admin") as client:
+            client.request("ElectLeaders", 1, topic_partitions=None)
+
     def said(self, broker, *words):
         """How many lines of a broker's log, of all its lives, hold all these words."""
         with open(broker.log, errors="replace") as f:

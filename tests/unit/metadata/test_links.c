@@ -156,9 +156,48 @@ START_TEST(leader__that_flaps_returns_later_each_time)
 }
 END_TEST
 
+/* Behind a proxy, the port of a dead broker still accepts connections. */
+START_TEST(leader__without_a_hello_is_fenced_early_unless_its_link_was_silent)
+{
+    start();
+    behaviour[2] = behaviour[3] = SILENT;
+    meta_controller_link(t->c, t->now_ms, 2, META_LINK_ACCEPTING, 0);
+    meta_controller_link(t->c, t->now_ms, 3, META_LINK_SILENT, 0);
+    run_for(1400);
+    ck_assert(meta_image_broker_live(t->committed, 2));
+    run_for(100);
+    ck_assert(!meta_image_broker_live(t->committed, 2));
+    run_for(6400);
+    ck_assert(meta_image_broker_live(t->committed, 3));
+    (void)toy_free(t);
+}
+END_TEST
+
+START_TEST(leader__in_a_crash_loop_returns_later_until_it_stops_cleanly)
+{
+    static const uint64_t pauses_ms[] = {2000, 2000, 30000, 60000, 2000};
+    enum { ROUNDS = sizeof(pauses_ms) / sizeof(pauses_ms[0]) };
+    start();
+    for (size_t i = 0; i < ROUNDS; i++) {
+        toy_kill(t, 2);
+        toy_tick(t);
+        ck_assert_int_eq(toy_start(t, 2, &(struct toy_start){.unclean = i + 1 < ROUNDS}), KW_NONE);
+        toy_unfence(t, 2);
+        ck_assert_int_eq(join_all(0), KW_NONE);
+        run_for(pauses_ms[i] - 500);
+        ck_assert_msg(toy_partition(t, "a", 0)->leader == 3, "too early in round %zu", i);
+        run_for(1000);
+        ck_assert_int_eq(toy_partition(t, "a", 0)->leader, 2);
+    }
+    (void)toy_free(t);
+}
+END_TEST
+
 UNIT_MAIN("links", follower__leaves_early_and_leader_late, follower__stays_if_the_minimum_needs_it,
           follower__leaves_if_only_its_pings_arrive,
           follower__stays_out_while_it_reports_its_leader,
           reports__of_a_leaders_own_outage_change_nothing,
           leader__is_replaced_after_its_session_and_returns_late,
-          leader__that_flaps_returns_later_each_time)
+          leader__that_flaps_returns_later_each_time,
+          leader__without_a_hello_is_fenced_early_unless_its_link_was_silent,
+          leader__in_a_crash_loop_returns_later_until_it_stops_cleanly)

@@ -151,6 +151,32 @@ START_TEST(cut_off__coordinator_answers_nothing)
 }
 END_TEST
 
+static void read_hint(void *arg, const void *response)
+{
+    const struct kw_produce_response *rs = response;
+    ck_assert_int_eq(rs->responses->partition_responses->error_code, KW_NOT_LEADER_OR_FOLLOWER);
+    *(int32_t *)arg = rs->responses->partition_responses->current_leader.leader_id;
+}
+
+/* librdkafka would take that for fresh metadata, and not look for the successor. */
+START_TEST(cut_off__leader_does_not_name_itself)
+{
+    struct scenario s;
+    int32_t hint = 0;
+    scenario_start(&s, 21);
+    int32_t id = scenario_leader(&s);
+    sim_client_set_version(s.second, KW_API_PRODUCE, 10);
+    sim_client_refresh(s.second);
+    scenario_run_for(&s, 100);
+    cut_from_others(&s, id, true);
+    scenario_send(&s, id, &(struct scenario_record){.value = "v", .producer_id = -1, .acks = -1},
+                  read_hint, &hint);
+    scenario_run_for(&s, 4000);
+    ck_assert_int_eq(hint, -1);
+    scenario_end(&s);
+}
+END_TEST
+
 static int32_t controller(const struct scenario *s)
 {
     for (uint32_t i = 0; i < 3; i++) {
@@ -537,6 +563,7 @@ END_TEST
 UNIT_MAIN("node_coordinators", load__that_meets_damage_makes_way,
           returned__coordinator_takes_no_overtaken_commit,
           catching_up__broker_answers_nobody_in_the_middle, cut_off__controller_counts_one_session,
-          cut_off__coordinator_answers_nothing, replaced__coordinator_answers_nothing,
-          successor__answers_only_what_is_committed, damaged__log_is_loaded_by_another,
-          damaged__resident_log_is_loaded_by_another, unreadable__log_is_loaded_by_another)
+          cut_off__leader_does_not_name_itself, cut_off__coordinator_answers_nothing,
+          replaced__coordinator_answers_nothing, successor__answers_only_what_is_committed,
+          damaged__log_is_loaded_by_another, damaged__resident_log_is_loaded_by_another,
+          unreadable__log_is_loaded_by_another)
