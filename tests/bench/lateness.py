@@ -21,10 +21,10 @@ LIMIT_S = 180
 
 
 class Group:
-    def __init__(self, cluster, library, topic):
+    def __init__(self, cluster, library, topic, members=MEMBERS):
         self.handled, self.errors = {}, []
         self.name = operations.new_group(cluster, f"{topic}-{library.name}", {topic: PARTITIONS})
-        for member in map(str, range(MEMBERS)):
+        for member in map(str, range(members)):
             library.listeners[member] = self
             library.ask(member, "consumer", "default", self.name, topic)
 

@@ -45,7 +45,7 @@ def parse():
         help="another Kvorum build, or just e1ff2496 for the release; --contestants then defaults to kvorum")
     add("--binary", help="the contestant kvorum (default: built from this tree)")
     add("--rounds", type=int, help="default: 3")
-    add("--kills", type=int, help="Kvorum's rounds in the scenario coordinator (default: 10)")
+    add("--kills", type=int, help="Kvorum's rounds in the scenario coordinator, and those of the group restarts (default: 10)")
     add("--seconds", type=float, help="the longest time of a run (default: 2)")
     add("--megabytes", type=int, help="the most data of a run (default: 500)")
     add("--sustained-seconds", type=float, help="the time of a steady run or one on cloud volumes (default: 30)")

@@ -4,13 +4,14 @@ import functools
 from network import Network, run
 
 ROUND_TRIP_MS = 60
-SETTINGS = {"# one region for each broker": ""}  # selects this network, and is a comment to the brokers
+KEY = "# ms between the brokers"  # selects this network, and is a comment to the brokers
+SETTINGS = {KEY: ROUND_TRIP_MS}
 
 
 @functools.cache
-def places() -> list[tuple[str, list[str]]]:
+def places(round_trip_ms: int) -> list[tuple[str, list[str]]]:
     """All contestants share the network. It is removed when the benchmark exits."""
-    network = Network(3, ROUND_TRIP_MS)
+    network = Network(3, round_trip_ms)
     for node in network.nodes:
         shortcut, inside = f"{network.tag}s{node}", ["ip", "-n", network.name(node)]
         run(["ip", "link", "add", shortcut, "up", "type", "veth", "peer", "name", "client", "netns", network.name(node)])

@@ -15,6 +15,7 @@ import orders
 import production
 import quotas
 import regions
+import restarts
 import scaling
 import schemas
 import scrape
@@ -102,6 +103,10 @@ def steady_scenarios(on_cloud: bool) -> list[Scenario]:
 def late(name: str, title: str, run: Callable, **options: object) -> Scenario:
     rows = [*(Row(library, f"s, {library}", True) for library in lateness.LIBRARIES), Row("crashes", "consumer crashes", True)]
     return Scenario(name, "lateness", title, run, rows, warm=lambda *_: None, **options)
+
+
+def planned(name: str, title: str, run: Callable, rows: list[Row], **options: object) -> Scenario:
+    return Scenario(name, "restarts", title, run, rows, warm=lambda *_: None, **options)
 
 
 def tiered(name: str, title: str, run: Callable, *rows: Row) -> Scenario:
@@ -260,6 +265,16 @@ SCENARIOS = [
     *steady_scenarios(on_cloud=False),
     Scenario("regions", "steady", "60 ms between the brokers", steady.distant, [Row("round_trips", "p99 in round trips", True), *STEADY_ROWS],
              settings=regions.SETTINGS, warm=lambda *_: None),
+    planned("move-delay", "The longest write in a planned move, 60 ms between the brokers", restarts.move_delay,
+            [Row(f"{event}_{acks}", f"round trips at a {event}, acks={acks}", True) for event in ("stop", "return") for acks in ("1", "all")],
+            settings=regions.SETTINGS),
+    planned("restart-loss", "Rolling restarts with acks=1, 10 ms between the brokers", restarts.lost_records,
+            [*(Row(library, f"lost, {library}", True) for library in restarts.ACKS_1), Row("acknowledged", "acknowledged")],
+            settings={regions.KEY: 10}),
+    planned("kafkajs-stops", "A kafkajs consumer in clean restarts", restarts.kafkajs_stops,
+            [Row("max_s", "s for the latest record", True), Row("late", "restarts with a record over 1 s late", True), Row("stops", "restarts")]),
+    planned("restart-3000", "A rolling restart with 3,000 replicas on each cloud volume", restarts.many_replicas,
+            [Row("stop_s", "s for the slowest stop", True), Row("seconds", "s in all", True)], settings=cloud.SETTINGS),
     *steady_scenarios(on_cloud=True),
     on_volumes("1", "16 KB batches, 1 partition", 1, BATCHES),
     on_volumes("12", "16 KB batches, 12 partitions", 12, BATCHES),
@@ -274,7 +289,8 @@ SCENARIOS = [
 ]
 GROUPS = {"volumes": "Cloud volumes", "table": "Throughput and latency", "production": "Production shape", "isolation": "Isolation",
           "storage": "Reads of local logs", "tiering": "Tiered storage", "rest": "Other workloads",
-          "steady": "Steady, keyed load", "lateness": "From send to handler during a failover"}
+          "steady": "Steady, keyed load", "lateness": "From send to handler during a failover",
+          "restarts": "Planned restarts"}
 # The table of the manual: scenario and metric.
 MANUAL = [("volume-1", "bandwidth"), ("volume-12", "bandwidth"), ("volume-12", "amplification"), ("volume-100", "bandwidth"),
           ("volume-1000", "bandwidth"), ("volume-large", "bandwidth"), ("volume-latency", "p50_ms"), ("volume-latency", "p99_ms"),
