@@ -2,8 +2,6 @@
  * effect only when it is no longer true. So a stall counts only once other disks are known to work
  * (rule 9.4). The other brokers' heartbeats show that, unless those brokers are idle. A metadata
  * write shows it too, unless the voters have other disks. It takes both. */
-#include <sys/param.h>
-
 #include "broker/node/controller/private.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/disks/directory.h"
@@ -30,9 +28,10 @@ static void on_probed(void *arg, int result, uint64_t index)
         return;
     struct node_stalls *all = n->control->stalls;
     uint64_t now_ms = node_now(n);
+    uint64_t took_ms = now_ms - all->probing_ms;
     all->probed_ms = all->probing_ms;
     /* A slow write may have waited for the same disk, which has only just recovered. */
-    all->proven_ms = now_ms + MIN(now_ms - all->probing_ms, TOGETHER_MS);
+    all->proven_ms = now_ms + (took_ms < TOGETHER_MS ? took_ms : TOGETHER_MS);
     all->probing_ms = 0;
 }
 

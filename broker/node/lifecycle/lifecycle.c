@@ -1,7 +1,5 @@
 /* This broker as the controller's client: registration, heartbeats, producer ids, stopping. What
  * its replicas want of the controller is in proposals.c. */
-#include <sys/param.h>
-
 #include "broker/node/base/controller_settings.h"
 #include "broker/node/base/timeouts.h"
 #include "broker/node/peer/hello.h"
@@ -661,7 +659,8 @@ void node_lifecycle_stop(struct node *n, uint64_t timeout_ms, void (*done)(struc
     struct node_lifecycle *y = n->lifecycle;
     y->stopped = done;
     y->stop_deadline_ms = node_now(n) + timeout_ms;
-    y->handover_until_ms = node_now(n) + MIN(timeout_ms / 2, NODE_HANDOVER_MS);
+    uint64_t handover_ms = timeout_ms / 2 < NODE_HANDOVER_MS ? timeout_ms / 2 : NODE_HANDOVER_MS;
+    y->handover_until_ms = node_now(n) + handover_ms;
     /* Between two controllers it is worth waiting for the next, if there can be one. */
     if (n->broker_epoch == 0 || (!y->registered && (!leads_any(n) || !majority_linked(n)))) {
         y->want_stop = true;
