@@ -101,7 +101,7 @@ def test_a_burst_on_slow_links_does_not_delay_acks_1_of_other_topics(bench, note
         burst.join()
     waits_ms.sort()
     note(f"acks=1 took {waits_ms[20]:.0f} ms in the median, and at most {waits_ms[-1]:.0f} ms")
-    assert waits_ms[-1] < 2500  # the followers need over 5 s for their largest response
+    assert waits_ms[-1] < 2000  # the followers need longer for a large response
 
 
 def test_a_killed_controller_behind_a_proxy_is_replaced_before_its_session_ends(bench, note):
