@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import wire
+from cryptography.hazmat.primitives.asymmetric import rsa
 from pki import CLIENT_ONLY, LOOPBACK, SERVER_ONLY, Authority
 from secured import wait_for
 
@@ -133,12 +134,16 @@ def test_bootstrap_servers_are_discovered_over_tls(new_cluster, pki):
     cluster.wait_running()
 
 
-def stall(stack, pki, port, sources):
-    """Connections that send nothing, part of a ClientHello, all of it, or part of the largest one allowed."""
+def client_hello(pki):
     outgoing = ssl.MemoryBIO()
     with contextlib.suppress(ssl.SSLWantReadError):
         pki.context().wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname="localhost").do_handshake()
-    hello = outgoing.read()
+    return outgoing.read()
+
+
+def stall(stack, pki, port, sources):
+    """Connections that send nothing, part of a ClientHello, all of it, or part of the largest one allowed."""
+    hello = client_hello(pki)
     starts = [b"", hello[:50], hello, b"\x16\x03\x01\x40\x00\x01\x02\x00\x00" + bytes(16380)]
     for i, source in enumerate(sources):
         connection = stack.enter_context(socket.create_connection(("127.0.0.1", port), 60, (source, 0)))
@@ -189,3 +194,27 @@ def test_one_address_cannot_lock_out_others(new_cluster, pki):
         cluster.wait_log("too many unfinished handshakes")
         wait_for(lambda: all(pool.map(request, range(40))), "more clients at once than there are slots")
         assert cluster.stop(60)
+
+
+def test_a_long_queue_of_handshakes_expires_nobody_and_skips_those_who_left(new_cluster, pki):
+    """A large key makes each handshake slow. Those who leave come first, so they are the last to be admitted."""
+    store = pki.node(1, key=rsa.generate_private_key(65537, 4096)).pem
+    cluster = new_cluster(settings={"ssl.keystore.location": store, "kvorum.ssl.handshake.timeout.ms": 300, "num.network.threads": 1})
+    broker, hello = cluster.broker(1), client_hello(pki)
+
+    def is_answered(connection):
+        with contextlib.suppress(ConnectionResetError):
+            return connection.recv(1) != b""
+        return False
+    with contextlib.ExitStack() as stack:
+        broker.process.send_signal(signal.SIGSTOP)
+        stack.callback(broker.process.send_signal, signal.SIGCONT)
+        connections = [stack.enter_context(socket.create_connection((broker.host, broker.port), 120, (f"127.0.0.{2 + i % 4}", 0))) for i in range(400)]
+        leaving, staying = connections[:100], connections[100:]
+        for connection in connections:
+            connection.sendall(hello)
+        for connection in leaving:
+            connection.shutdown(socket.SHUT_WR)
+        broker.process.send_signal(signal.SIGCONT)
+        assert all(map(is_answered, staying))
+        assert sum(map(is_answered, leaving)) < len(leaving) / 2

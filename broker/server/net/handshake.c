@@ -1,15 +1,22 @@
 /* Handshakes. The loop waits for the socket, and a worker thread computes each step. Clients and
  * nodes have separate pools, so clients cannot delay a link between nodes.
  *
- *   SILENT --first bytes--> QUEUED --free slot--> COMPUTING <--> WAITING
+ *   SILENT --first bytes--> QUEUED --free slot--> OPENING --> WAITING <--> COMPUTING
  *
- * Only a handshake with a slot holds the transport's memory. Outgoing ones need no free slot. */
+ * A worker has the handshake in OPENING, the first and most costly step, and in COMPUTING.
+ * Only a handshake with a slot holds the transport's memory. Outgoing ones need no free slot.
+ *
+ * Clients give up after a timeout, kafkajs after 1 s. If the oldest went first, an overloaded
+ * broker would work only for those that are about to leave. So the newest is admitted first, and
+ * only while the workers have little to do, which lets an admitted handshake finish quickly. */
 #include <event2/event.h>
+#include <poll.h>
 #include <unistd.h>
 #include <uthash.h>
 
 #include "broker/server/base/thread.h"
 #include "broker/server/net/private.h"
+#include "proto/base/assert.h"
 #include "proto/base/log.h"
 #include "proto/base/queue.h"
 #include "proto/base/quote.h"
@@ -17,11 +24,12 @@
 enum {
     SWEEP_MS = 250,
     CONTENDED_LIMIT_MS = 2000, /* for holding a slot that another handshake waits for */
+    STEPS_PER_THREAD = 4,      /* enough to keep a worker busy while the loop does other work */
     PEERS_PER_ADDRESS_MAX = 128,
     THREADS_MAX = 16,
 };
 
-enum phase { SILENT, QUEUED, COMPUTING, WAITING, PHASES };
+enum phase { SILENT, QUEUED, OPENING, COMPUTING, WAITING, PHASES };
 
 struct address {
     char *host;
@@ -32,16 +40,16 @@ struct address {
 
 struct srv_handshake {
     struct srv_handshakes *pool;
-    struct srv_conn *conn; /* NULL if it closed while COMPUTING; stream.fd is ours then */
+    struct srv_conn *conn; /* NULL if it closed while a worker had it; stream.fd is ours then */
     const struct srv_transport *transport;
-    struct srv_stream stream;      /* the worker's while COMPUTING */
+    struct srv_stream stream;      /* the worker's during a step */
     struct srv_listener *listener; /* NULL for an outgoing connection */
     struct address *address;
     uint16_t port;
     enum phase phase;
     struct event *event;
-    uint64_t began_ms;
-    uint64_t admitted_ms;
+    uint64_t phase_ms;         /* when it entered its phase */
+    uint64_t spent_ms[PHASES]; /* in each phase, before that */
     TAILQ_ENTRY(srv_handshake) phase_link;
     TAILQ_ENTRY(srv_handshake) work_link;
 };
@@ -73,7 +81,7 @@ static uint64_t now_ms(void)
 
 static size_t slots_used(const size_t counts[PHASES])
 {
-    return counts[COMPUTING] + counts[WAITING];
+    return counts[OPENING] + counts[COMPUTING] + counts[WAITING];
 }
 
 static void leave_phase(struct srv_handshake *h)
@@ -81,11 +89,13 @@ static void leave_phase(struct srv_handshake *h)
     TAILQ_REMOVE(&h->pool->phases[h->phase], h, phase_link);
     h->pool->counts[h->phase]--;
     h->address->counts[h->phase]--;
+    h->spent_ms[h->phase] += now_ms() - h->phase_ms;
 }
 
 static void enter_phase(struct srv_handshake *h, enum phase phase)
 {
     h->phase = phase;
+    h->phase_ms = now_ms();
     TAILQ_INSERT_TAIL(&h->pool->phases[phase], h, phase_link);
     h->pool->counts[phase]++;
     h->address->counts[phase]++;
@@ -124,7 +134,7 @@ static void handshake_free(struct srv_handshake *h)
 void srv_handshake_abandon(struct srv_conn *c)
 {
     struct srv_handshake *h = c->handshake;
-    if (h->phase != COMPUTING) {
+    if (h->phase != OPENING && h->phase != COMPUTING) {
         handshake_free(h);
         return;
     }
@@ -153,35 +163,51 @@ uint64_t srv_net_failed_handshakes(const struct srv_net *net)
 static void compute(struct srv_handshake *h)
 {
     struct srv_handshakes *pool = h->pool;
-    set_phase(h, COMPUTING);
+    set_phase(h, h->phase == WAITING ? COMPUTING : OPENING);
     (void)pthread_mutex_lock(&pool->lock);
     TAILQ_INSERT_TAIL(&pool->work, h, work_link);
     (void)pthread_cond_signal(&pool->wake);
     (void)pthread_mutex_unlock(&pool->lock);
 }
 
+static bool socket_has(const struct srv_handshake *h, short events)
+{
+    return poll(&(struct pollfd){h->stream.fd, events}, 1, 0) > 0;
+}
+
+/* A client cannot finish without a response to its first bytes. It may after the later ones. One
+ * that has just arrived is not checked, so that a wrong protocol is still logged or accepted. */
+static bool drop_if_abandoned(struct srv_handshake *h, uint64_t now)
+{
+    KB_ASSERT(h->phase == QUEUED);
+    if (now < h->phase_ms + SWEEP_MS || !socket_has(h, POLLRDHUP))
+        return false;
+    srv_conn_fail(h->conn, KB_CLOSE_PEER);
+    return true;
+}
+
 static void admit(struct srv_handshake *h)
 {
-    h->admitted_ms = now_ms();
     if (h->transport->open(h->transport, &h->stream, h->conn->host) < 0)
         srv_conn_fail(h->conn, KB_CLOSE_ERROR);
     else
         compute(h);
 }
 
-/* One address gets at most half of the slots. */
+/* One address gets at most half of the slots, and half of the workers' queue. */
 static void admit_queued(void *arg)
 {
     struct srv_handshakes *pool = arg;
     size_t slots = pool->net->options.handshakes.slots;
-    struct srv_handshake *h = NULL;
-    struct srv_handshake *next = NULL;
-    TAILQ_FOREACH_SAFE(h, &pool->phases[QUEUED], phase_link, next)
-    {
-        if (slots_used(pool->counts) >= slots)
-            break;
-        if (2 * slots_used(h->address->counts) < slots)
+    size_t steps = STEPS_PER_THREAD * pool->threads_count;
+    uint64_t now = now_ms();
+    struct srv_handshake *h = TAILQ_LAST(&pool->phases[QUEUED], handshake_list);
+    while (h != NULL && slots_used(pool->counts) < slots && pool->counts[OPENING] < steps) {
+        struct srv_handshake *older = TAILQ_PREV(h, handshake_list, phase_link);
+        const size_t *own = h->address->counts;
+        if (2 * slots_used(own) < slots && 2 * own[OPENING] < steps && !drop_if_abandoned(h, now))
             admit(h);
+        h = older;
     }
 }
 
@@ -236,6 +262,8 @@ static void on_computed(void *owner, void *ptr, int64_t result)
 {
     struct srv_handshake *h = ptr;
     set_phase(h, WAITING);
+    if (h->pool->counts[QUEUED] > 0)
+        kb_timer_arm(h->pool->admit_timer, 0);
     if (h->conn == NULL)
         handshake_free(h);
     else if (result >= 0)
@@ -270,22 +298,38 @@ static void *work(void *arg)
 
 /* ---- deadlines ---- */
 
+/* Only the time in which the other side had to act counts, not that in the broker's queues. */
+static void check_deadline(struct srv_handshake *h, uint64_t now)
+{
+    struct srv_handshakes *pool = h->pool;
+    const struct srv_handshake_limits *limits = &pool->net->options.handshakes;
+    const size_t *own = h->address->counts;
+    uint64_t waited_ms = h->spent_ms[WAITING] + now - h->phase_ms;
+    bool contended = (pool->counts[QUEUED] > 0 && slots_used(pool->counts) >= limits->slots) ||
+                     (own[QUEUED] > 0 && 2 * slots_used(own) >= limits->slots);
+    const char *why = NULL;
+    if (h->spent_ms[SILENT] + waited_ms >= limits->timeout_ms)
+        why = "it took longer than kvorum.ssl.handshake.timeout.ms";
+    else if (h->phase == WAITING && contended && waited_ms >= CONTENDED_LIMIT_MS)
+        why = "it stalled while other handshakes were waiting";
+    /* The loop may not have seen the socket's event yet. */
+    if (why != NULL && !socket_has(h, event_get_events(h->event) & EV_READ ? POLLIN : POLLOUT))
+        fail(h, &pool->limit_rate, why);
+}
+
 static void sweep(void *arg)
 {
     struct srv_handshakes *pool = arg;
-    const struct srv_handshake_limits *limits = &pool->net->options.handshakes;
-    bool full = pool->counts[QUEUED] > 0 && slots_used(pool->counts) >= limits->slots;
     uint64_t now = now_ms();
     for (enum phase phase = SILENT; phase < PHASES; phase++) {
         struct srv_handshake *h = NULL;
         struct srv_handshake *next = NULL;
         TAILQ_FOREACH_SAFE(h, &pool->phases[phase], phase_link, next)
         {
-            bool contended = phase == WAITING && (full || h->address->counts[QUEUED] > 0);
-            if (h->conn != NULL && now - h->began_ms >= limits->timeout_ms)
-                fail(h, &pool->limit_rate, "it took longer than kvorum.ssl.handshake.timeout.ms");
-            else if (contended && now - h->admitted_ms >= CONTENDED_LIMIT_MS)
-                fail(h, &pool->limit_rate, "it stalled while other handshakes were waiting");
+            if (phase == QUEUED)
+                (void)drop_if_abandoned(h, now);
+            else if (phase == SILENT || phase == WAITING)
+                check_deadline(h, now);
         }
     }
     if (pool->addresses != NULL)
@@ -355,8 +399,7 @@ void srv_handshake_start(struct srv_conn *c, struct srv_listener *listener, cons
                                 .stream = c->stream,
                                 .listener = listener,
                                 .address = address_of(pool, host),
-                                .port = port,
-                                .began_ms = now_ms()};
+                                .port = port};
     if (h->transport->ref != NULL)
         h->transport->ref(h->transport);
     h->address->total++;
@@ -400,9 +443,11 @@ struct srv_handshakes *srv_handshakes_free(struct srv_handshakes *pool)
     (void)pthread_mutex_unlock(&pool->lock);
     for (size_t i = 0; i < pool->threads_count; i++)
         (void)pthread_join(pool->threads[i], NULL);
-    TAILQ_FOREACH_SAFE(h, &pool->phases[COMPUTING], phase_link, next)
-    {
-        handshake_free(h);
+    for (enum phase phase = OPENING; phase <= COMPUTING; phase++) {
+        TAILQ_FOREACH_SAFE(h, &pool->phases[phase], phase_link, next)
+        {
+            handshake_free(h);
+        }
     }
     (void)kb_timer_free(pool->sweep_timer);
     (void)kb_timer_free(pool->admit_timer);

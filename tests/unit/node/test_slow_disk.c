@@ -191,8 +191,37 @@ START_TEST(slow_disks__evict_nobody_when_all_are_equal)
 }
 END_TEST
 
+static void ignore_response(void *arg, const void *response)
+{
+}
+
+/* As under a CPU limit, which lets a process run for a moment in each 100 ms. */
+START_TEST(slow_disk__is_not_blamed_for_a_shortage_of_cpu)
+{
+    struct scenario s;
+    struct scenario_record record = {
+        .value = "v", .producer_id = -1, .producer_epoch = -1, .sequence = -1, .acks = -1};
+    start(&s, 7);
+    ck_assert_int_gt(produce_small(&s, 2000), 0);
+    int32_t leader = orders(&s, 0)->leader;
+    uint32_t starved = (uint32_t)leader % 3;
+    disk(&s, starved)->sync_delay_us = 3000;
+    for (int i = 0; i < 100; i++) {
+        sim_env_freeze(sim_cluster_env(s.cluster, starved));
+        if (i % 3 == 0)
+            scenario_send(&s, leader, &record, ignore_response, NULL);
+        scenario_run_for(&s, 98);
+        sim_env_thaw(sim_cluster_env(s.cluster, starved));
+        scenario_run_for(&s, 2);
+        ck_assert(!is_slow(&s, starved));
+    }
+    scenario_end(&s);
+}
+END_TEST
+
 UNIT_MAIN("node_slow_disk", slow_disk__is_left_behind_and_returns_later_after_each_relapse,
           slow_disk__stays_as_the_second_copy_but_does_not_lead,
           slow_disk__joins_again_when_another_broker_fails,
           saturated_disk__is_not_slow_while_it_stores_much,
+          slow_disk__is_not_blamed_for_a_shortage_of_cpu,
           slow_disks__evict_nobody_when_all_are_equal)
