@@ -145,6 +145,7 @@ node_lib = static_library('node', files(
     'request/postpone.c',
     'request/pressure.c',
     'request/quota.c',
+    'request/readiness.c',
     'request/request.c',
     'request/session.c',
     'request/stats.c',

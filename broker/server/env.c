@@ -223,6 +223,7 @@ static const struct kb_env_ops ops = {
     .conn_make_link = srv_conn_make_link,
     .conn_make_client = srv_conn_make_client,
     .conn_close = srv_conn_close,
+    .conn_reset = srv_conn_reset,
     .lookup = env_lookup,
     .lookup_cancel = srv_net_lookup_cancel,
     .tls_new = srv_tls_client_new,

@@ -200,6 +200,11 @@ void kb_conn_evict(struct kb_flow_account *output)
     kb_conn_close((struct kb_conn *)((char *)output - offsetof(struct kb_conn, output)));
 }
 
+void kb_conn_reset(struct kb_conn *conn)
+{
+    conn->env->ops->conn_reset(conn);
+}
+
 void kb_conn_close_after_send(struct kb_conn *conn)
 {
     conn->env->ops->conn_close(conn, true);

@@ -158,6 +158,8 @@ void kb_conn_close(struct kb_conn *conn);
 void kb_conn_evict(struct kb_flow_account *output);
 /* Send what is queued, then close. */
 void kb_conn_close_after_send(struct kb_conn *conn);
+/* As kb_conn_close, but the other side sees a reset instead of the end of the stream. */
+void kb_conn_reset(struct kb_conn *conn);
 
 /* Look up the addresses of a host. fn gets them as numeric hosts, valid during the call; none if
  * the name does not resolve. The handle is valid until fn is called or the lookup is cancelled. */
@@ -476,6 +478,7 @@ struct kb_env_ops {
     void (*conn_make_link)(struct kb_conn *, uint32_t frame_bytes_max, uint32_t send_high_bytes);
     void (*conn_make_client)(struct kb_conn *, const struct kb_conn_options *);
     void (*conn_close)(struct kb_conn *, bool after_send);
+    void (*conn_reset)(struct kb_conn *);
     struct kb_lookup *(*lookup)(struct kb_env *, const char *host, kb_lookup_fn *fn, void *arg);
     void (*lookup_cancel)(struct kb_lookup *);
     /* These seven are NULL in an environment without TLS. */

@@ -5,7 +5,7 @@
 #include "proto/base/assert.h"
 #include "proto/kafka/api.h"
 
-enum { KAFKAJS_FETCH_VERSION = 11 };
+enum { KAFKAJS_FETCH_VERSION = 11, KAFKAJS_API_VERSIONS_VERSION = 2 };
 
 const char *kw_client_class_name(enum kw_client_class client)
 {
@@ -25,6 +25,11 @@ enum kw_client_class kw_client_of_request(int16_t api_key, int16_t api_version)
         return KW_CLIENT_UNKNOWN;
     return api_key == KW_API_FETCH && api_version == KAFKAJS_FETCH_VERSION ? KW_CLIENT_KAFKAJS
                                                                            : KW_CLIENT_OTHER;
+}
+
+enum kw_client_class kw_client_of_api_versions(int16_t api_version)
+{
+    return api_version == KAFKAJS_API_VERSIONS_VERSION ? KW_CLIENT_KAFKAJS : KW_CLIENT_OTHER;
 }
 
 enum kw_client_class kw_client_of_software(const char *name)
@@ -96,6 +101,17 @@ static const struct kw_workaround_row rows[KW_WORKAROUND_COUNT] = {
             .remedy = "For 5 s after a broker or a leader has changed, its Fetch waits at most "
                       "100 ms.",
             .test = "tests/unit/api/test_follower_fetch.c:fetch__of_kafkajs_returns_at_a_failover",
+        },
+    [KW_WORKAROUND_RESET_BEFORE_JOINING] =
+        {
+            .client = KW_CLIENT_KAFKAJS,
+            .affected = "kafkajs 2.2",
+            .symptom = "It stays with the first bootstrap broker that responds, even if that "
+                       "broker cannot reach the cluster.",
+            .remedy = "A broker that has not joined the cluster resets the connection at "
+                      "ApiVersions, and kafkajs tries the next address.",
+            .test = "tests/applications/test_startup.py:"
+                    "test_the_first_bootstrap_broker_has_not_joined",
         },
     [KW_WORKAROUND_JOIN_WITHOUT_REBALANCE] =
         {

@@ -19,6 +19,9 @@ const char *kw_client_class_name(enum kw_client_class client);
 
 /* The class of a connection that is still unknown, after this request. */
 enum kw_client_class kw_client_of_request(int16_t api_key, int16_t api_version);
+/* The class that an ApiVersions request of this version suggests. It holds for that request only.
+ */
+enum kw_client_class kw_client_of_api_versions(int16_t api_version);
 /* The class of a connection that has named its software in ApiVersions. */
 enum kw_client_class kw_client_of_software(const char *name);
 /* The class of a classic consumer group's members, by the name of its protocol. */
@@ -30,6 +33,7 @@ enum kw_workaround {
     KW_WORKAROUND_CLOSE_FOR_NOT_LEADER,
     KW_WORKAROUND_FAILOVER_HINT,
     KW_WORKAROUND_SHORT_FETCH_WAIT,
+    KW_WORKAROUND_RESET_BEFORE_JOINING,
     KW_WORKAROUND_JOIN_WITHOUT_REBALANCE,
     KW_WORKAROUND_LIVE_BROKERS_ONLY,
     KW_WORKAROUND_RETRY_OFFSET_FETCH,

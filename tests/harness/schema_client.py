@@ -1,4 +1,5 @@
 """A connection that logs in, and helpers to look into responses."""
+import scram
 import wire
 from schema_codec import APIS, versions
 
@@ -6,12 +7,20 @@ __all__ = ["APIS", "Client", "errors", "leaves", "versions"]
 
 
 class Client(wire.Connection):
-    def __init__(self, port, user=None, password=None, host="127.0.0.1", timeout=90, tls=None):
-        """With a user, logs in by SASL PLAIN."""
+    def __init__(self, port, user=None, password=None, host="127.0.0.1", timeout=90, tls=None, mechanism="PLAIN"):
+        """With a user, logs in by SASL PLAIN or SCRAM."""
         super().__init__(port, timeout, host, tls)
         if user:
-            assert self.request("SaslHandshake", mechanism="PLAIN")["error_code"] == 0
-            assert self.request("SaslAuthenticate", auth_bytes=f"\0{user}\0{password}")["error_code"] == 0
+            assert self.request("SaslHandshake", mechanism=mechanism)["error_code"] == 0
+            if mechanism == "PLAIN":
+                self.authenticate(f"\0{user}\0{password}")
+            else:
+                scram.log_in(self.authenticate, mechanism, user, password)
+
+    def authenticate(self, text):
+        response = self.request("SaslAuthenticate", auth_bytes=text)
+        assert response["error_code"] == 0, response
+        return bytes(response["auth_bytes"]).decode()
 
 
 def leaves(value, name=""):

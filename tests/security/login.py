@@ -1,9 +1,7 @@
 """SASL settings for test clusters, and logins written out by hand."""
-import base64
-import hashlib
-import hmac
 import struct
 
+import scram
 import wire
 
 HANDSHAKE, AUTHENTICATE = 17, 36
@@ -59,17 +57,12 @@ class Login:
         return reply.decode()
 
     def scram(self, user, password):
-        digest = "sha" + self.mechanism[-3:]
-        first = f"n={user.replace('=', '=3D').replace(',', '=2C')},r=nonce"
-        challenge = self.step("n,," + first)
-        self.challenge = dict(field.split("=", 1) for field in challenge.split(","))
-        salted = hashlib.pbkdf2_hmac(digest, password.encode(), base64.b64decode(self.challenge["s"]), int(self.challenge["i"]))
-        key = hmac.digest(salted, b"Client Key", digest)
-        final = f"c=biws,r={self.challenge['r']}"
-        transcript = f"{first},{challenge},{final}".encode()
-        proof = bytes(a ^ b for a, b in zip(key, hmac.digest(hashlib.new(digest, key).digest(), transcript, digest)))
-        signature = hmac.digest(hmac.digest(salted, b"Server Key", digest), transcript, digest)
-        assert self.step(f"{final},p={base64.b64encode(proof).decode()}") == "v=" + base64.b64encode(signature).decode()
+        def step(text):
+            reply = self.step(text)
+            if reply.startswith("r="):
+                self.challenge = dict(field.split("=", 1) for field in reply.split(","))
+            return reply
+        scram.log_in(step, self.mechanism, user, password)
 
     def run(self, user="alice", secret=PASSWORD):
         if self.mechanism == "PLAIN":

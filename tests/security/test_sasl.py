@@ -170,6 +170,11 @@ def test_login_deadline(start):
     cluster.wait_log("kvorum.sasl.login.timeout.ms")
 
 
+def test_the_login_deadline_does_not_count_the_brokers_own_delay(start):
+    cluster = start({"kvorum.sasl.login.timeout.ms": 3000, "connection.failed.authentication.delay.ms": 3500})
+    assert outcome(cluster, "PLAIN", secret="wrong") == INVALID
+
+
 def test_cap_per_address_and_session_expiry(start):
     cluster = start({"kvorum.sasl.max.logins.per.address": 2, "listener.name.client.plain.connections.max.reauth.ms": 100})
     with cluster.connect() as first, cluster.connect() as second:

@@ -89,6 +89,8 @@ def test_unsafe_redirects_are_refused_and_show_in_health(start, provider, pki, t
     code, text = wait_for(lambda: reason in (result := health(cluster))[1] and result, reason)
     assert code != 0 and "listener CLIENT has no signing keys" in text
     assert plain.fetches == 0
+    with cluster.connect() as connection, pytest.raises(wire.Closed):
+        Login(connection, "OAUTHBEARER")  # kafkajs would take a failure at any later point as final
 
 
 @pytest.mark.parametrize("scheme", ["http", "https"])

@@ -615,3 +615,13 @@ void sim_conn_close(struct kb_conn *conn, bool after_send)
     sim_conn_tell_peer(c, SIM_SEG_FIN);
     sim_conn_end(c, KB_CLOSE_LOCAL);
 }
+
+void sim_conn_reset(struct kb_conn *conn)
+{
+    struct sim_conn *c = conn_from(conn);
+    out_clear(c);
+    if (sim_env_gone(c->env) || c->state == SIM_CONN_CLOSING)
+        return;
+    sim_conn_tell_peer(c, SIM_SEG_RST);
+    sim_conn_end(c, KB_CLOSE_LOCAL);
+}

@@ -128,6 +128,7 @@ static const struct kb_env_ops env_ops = {
     .conn_make_link = sim_conn_make_link,
     .conn_make_client = sim_conn_make_client,
     .conn_close = sim_conn_close,
+    .conn_reset = sim_conn_reset,
     .lookup = sim_lookup,
     .lookup_cancel = sim_lookup_cancel,
     .file_release = sim_file_release,

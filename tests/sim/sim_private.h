@@ -265,6 +265,7 @@ void sim_conn_make_link(struct kb_conn *conn, uint32_t frame_bytes_max, uint32_t
 void sim_conn_make_client(struct kb_conn *conn, const struct kb_conn_options *options);
 void sim_conn_set_limits(struct kb_conn *conn, uint32_t frame_bytes_max, struct kb_budget *budget);
 void sim_conn_close(struct kb_conn *conn, bool after_send);
+void sim_conn_reset(struct kb_conn *conn);
 /* The process ends: tell the other ends (kill) or not (power). */
 void sim_net_env_down(struct sim_env *e, bool power);
 void sim_net_env_free(struct sim_env *e);

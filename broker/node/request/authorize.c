@@ -6,6 +6,7 @@
 #include "broker/node/quorum/freshness.h"
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/request/audit.h"
+#include "broker/node/request/private.h"
 #include "proto/kafka/roles.h"
 
 enum { ACL_WAIT_MS = 5000 };
@@ -103,13 +104,16 @@ bool node_controller_may_miss_denial(const struct node_request *rq)
 /* ---- admission ---- */
 
 /* An old image could allow what has been revoked, and clients treat a wrong denial as fatal. So the
- * request waits, and in the end its connection is closed, which makes the client retry. */
+ * request waits, and in the end its connection is reset, which makes the client retry. franz-go
+ * would not retry after an orderly close without any response. */
 void node_request_wait_for_acls(struct node_request *rq)
 {
     struct node *n = rq->node;
     uint64_t deadline_ms = rq->received_us / 1000 + ACL_WAIT_MS;
     if (rq->client == NULL || n->freeing || n->state == NODE_STOPPING ||
         node_now(n) >= deadline_ms) {
+        if (rq->client != NULL)
+            rq->client->resets = true;
         node_request_reject(rq, "this broker has not loaded the cluster's ACLs yet");
         return;
     }

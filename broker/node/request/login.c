@@ -1,8 +1,8 @@
 /* The SASL exchange of a connection (KIP-43, KIP-152), and re-authentication (KIP-368).
  *
- * Clients give up on an authentication error, but retry after a disconnect. So a refusal that may
- * be due to stale credentials, missing signing keys or an unreadable keytab only closes the
- * connection. */
+ * Clients give up on an authentication error, but most retry after a disconnect. So a refusal that
+ * may be due to stale credentials, missing signing keys or an unreadable keytab only closes the
+ * connection. What is known before the exchange, readiness.c handles earlier. */
 #include "broker/node/request/login.h"
 
 #include "broker/node/base/scram_users.h"
@@ -12,8 +12,6 @@
 #include "broker/node/request/session_private.h"
 #include "broker/node/request/visitor.h"
 #include "coordinator/metadata/access/scram.h"
-
-enum { KEYS_WAIT_MS = 5000 };
 
 static void close_after_response(struct node_request *rq)
 {
@@ -233,7 +231,7 @@ static void await_keys(struct node_request *rq)
     st->asked_for_keys = true;
     if (checked && !settings->keys_unavailable) {
         run_step(rq);
-    } else if (checked || now_ms >= st->began_ms + KEYS_WAIT_MS) {
+    } else if (checked || now_ms >= st->began_ms + NODE_KEYS_WAIT_MS) {
         refuse(st, "The signing keys cannot be loaded", false);
     } else {
         if (settings->keys_wanted_ms < st->began_ms)

@@ -6,6 +6,7 @@
  * yielded. */
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
+#include "broker/node/request/session_private.h"
 #include "proto/base/mutant.h"
 
 /* What no budget counts otherwise: a request with its first arena chunk, or a response buffer. */
@@ -187,7 +188,9 @@ static void advance(struct node_client *c)
         node_request_free(rq);
     }
     c->closing |= c->send_away;
-    if (c->closing)
+    if (c->closing && c->resets)
+        kb_conn_reset(c->conn);
+    else if (c->closing)
         kb_conn_close_after_send(c->conn);
     else if (rq != NULL && rq->slot_.state == NODE_SLOT_QUEUED)
         node_request_yield(rq, start_queued); /* the caller may be amid a partition's effects */
@@ -207,6 +210,8 @@ void node_pipeline_finish(struct node_request *rq, struct kb_chain *response, bo
     }
     bool first = rq == TAILQ_FIRST(&c->requests) || KB_MUTANT("responses-out-of-order");
     node_client_touch(c);
+    if (c->session != NULL)
+        node_session_await_client(c);
     if (rq->slot_.may_duplicate)
         note_duration(c, rq);
     if (close) {

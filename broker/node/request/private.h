@@ -27,7 +27,8 @@ struct node_client {
     size_t requests_count;
     uint64_t produce_us; /* moving average of the time that its pipelined requests take */
     bool closing;
-    bool may_be_broker;         /* on a shared port, until its first frame */
+    bool resets;        /* it closes with a reset, which clients take for a broker that is down */
+    bool may_be_broker; /* on a shared port, until its first frame */
     struct node_client **spare; /* its place in node_client_table.spares; NULL if it was admitted */
     bool muted;                 /* by a quota: no further request is read */
     struct node_mute *mute;     /* NULL until it is throttled */

@@ -7,6 +7,7 @@
 #include "broker/node/request/authorize.h"
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
+#include "broker/node/request/readiness.h"
 #include "broker/node/request/stats.h"
 #include "broker/node/request/postpone.h"
 #include "broker/node/request/usage.h"
@@ -270,7 +271,8 @@ void node_request_dispatch(struct node_request *rq)
             rq, "the request is too large for the controller. Send several smaller requests");
         return;
     }
-    if (!node_request_must_wait(rq) && node_request_admit(rq, api))
+    if (!node_request_awaits_readiness(rq) && !node_request_must_wait(rq) &&
+        node_request_admit(rq, api))
         node_quota_run(rq, api->forward ? serve_command : serve);
 }
 

@@ -87,6 +87,26 @@ static void on_deadline(void *arg)
     kb_conn_close(c->conn);
 }
 
+void node_session_await_client(struct node_client *c)
+{
+    struct node_session *s = c->session;
+    if (s->deadline == NULL || kb_timer_armed(s->deadline))
+        return;
+    const uint64_t timeout_ms = c->node->config.sasl->login_timeout_ms;
+    s->awaited_ms = node_now(c->node);
+    kb_timer_arm(s->deadline, s->used_ms < timeout_ms ? timeout_ms - s->used_ms : 0);
+}
+
+/* The time that a step waits in the broker is not the client's. */
+static void pause_deadline(struct node_client *c)
+{
+    struct node_session *s = c->session;
+    if (s->deadline == NULL || !kb_timer_armed(s->deadline))
+        return;
+    s->used_ms += node_now(c->node) - s->awaited_ms;
+    kb_timer_cancel(s->deadline);
+}
+
 /* Their own budget keeps unauthenticated connections from delaying the requests of users. */
 static void limit_frames(struct node_client *c, uint32_t bytes_max)
 {
@@ -110,7 +130,7 @@ bool node_session_open(struct node_client *c)
     c->session->settings = settings;
     c->session->address = address;
     c->session->deadline = kb_timer_new(c->node->env, on_deadline, c);
-    kb_timer_arm(c->session->deadline, sasl->login_timeout_ms);
+    node_session_await_client(c);
     limit_frames(c, NODE_LOGIN_FRAME_BYTES);
     return true;
 }
@@ -181,6 +201,7 @@ bool node_credentials_are_current(const struct node *n)
 const char *node_session_admit(struct node_client *c, struct node_request *rq)
 {
     struct node_session *s = c->session;
+    pause_deadline(c);
     if (s->login != NULL && s->login->bare) {
         rq->header = (struct kw_request_header){.api_key = KW_API_SASL_AUTHENTICATE};
         rq->body = kb_view_of(rq->frame->data, rq->frame->size);

@@ -7,6 +7,7 @@
 #include "broker/node/request/private.h"
 
 enum { NODE_LOGIN_FRAME_BYTES = 8 << 10 }; /* of any request before login, except a token */
+enum { NODE_KEYS_WAIT_MS = 5000 };         /* of a login, for the signing keys of tokens */
 
 struct node_login {
     struct ks_exchange exchange;
@@ -19,8 +20,10 @@ struct node_login {
 
 struct node_session {
     struct node_sasl_listener *settings;
-    struct node_login *login; /* from the handshake to the end of the exchange */
-    struct kb_timer *deadline;
+    struct node_login *login;     /* from the handshake to the end of the exchange */
+    struct kb_timer *deadline;    /* of the first login; it runs only while the client must act */
+    uint64_t awaited_ms;          /* since when it runs */
+    uint64_t used_ms;             /* of the login's timeout, before that */
     struct node_address *address; /* counts this connection; NULL after its first login */
     unsigned early_requests;
     enum ks_mechanism mechanism; /* of the last login */
@@ -38,6 +41,8 @@ bool node_session_open(struct node_client *c);
 void node_session_close(struct node_client *c);
 /* Check a request that has just arrived. NULL, or the reason to close the connection. */
 const char *node_session_admit(struct node_client *c, struct node_request *rq);
+/* A request has ended, so the timeout of an unfinished login runs again. */
+void node_session_await_client(struct node_client *c);
 
 /* Create session->login, and later replace it by a session of this length (0 = unlimited). */
 struct node_login *node_session_begin_login(struct node_client *c, enum ks_mechanism mechanism);

@@ -26,6 +26,13 @@ bool node_request_needs(const struct node_request *rq, enum kw_workaround which)
     return kw_client_needs(class, rq->header.api_version, which);
 }
 
+bool node_request_is_from_own_client(const struct node_request *rq)
+{
+    const struct kw_str prefix = KW_STR("kvorum");
+    const struct kw_str id = rq->header.client_id;
+    return id.size >= prefix.size && kw_str_equal((struct kw_str){id.data, prefix.size}, prefix);
+}
+
 void node_request_close(struct node_request *rq)
 {
     node_pipeline_finish(rq, NULL, true);

@@ -147,6 +147,7 @@ static void obey(struct srv_conn *c, struct srv_orders *o)
     /* Without threads, the output of earlier rounds would already be in the socket. */
     if (c->state == SRV_CONN_OPEN && !KB_MUTANT("close-overtakes-output"))
         srv_conn_flush(c);
+    c->resets = o->resets;
     srv_conn_fail(c, KB_CLOSE_LOCAL);
 }
 

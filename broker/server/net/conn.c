@@ -168,6 +168,9 @@ void srv_conn_drop_socket(struct srv_conn *c)
     }
     c->writing_on = false;
     c->reading_off = true;
+    if (c->stream.fd >= 0 && c->resets)
+        (void)setsockopt(c->stream.fd, SOL_SOCKET, SO_LINGER, &(struct linger){.l_onoff = 1},
+                         sizeof(struct linger));
     if (c->stream.fd >= 0)
         (void)close(c->stream.fd);
     c->stream.fd = -1;
@@ -413,6 +416,12 @@ void srv_conn_close(struct kb_conn *kc, bool after_send)
     c->ending = true;
     srv_conn_forget_input(c);
     srv_conn_set_timeout(c, END_LIMIT_MS);
+}
+
+void srv_conn_reset(struct kb_conn *kc)
+{
+    conn_of(kc)->resets = true;
+    srv_conn_close(kc, false);
 }
 
 /* Closing at once with unread input would send a reset, which can overtake the last answer. */

@@ -69,6 +69,7 @@ void srv_conn_set_limits(struct kb_conn *kc, uint32_t frame_bytes_max, struct kb
 void srv_conn_make_link(struct kb_conn *kc, uint32_t frame_bytes_max, uint32_t send_high_bytes);
 void srv_conn_make_client(struct kb_conn *kc, const struct kb_conn_options *options);
 void srv_conn_close(struct kb_conn *kc, bool after_send);
+void srv_conn_reset(struct kb_conn *kc);
 struct kb_lookup *srv_net_lookup(struct srv_net *net, const char *host, kb_lookup_fn *fn,
                                  void *arg);
 void srv_net_lookup_cancel(struct kb_lookup *kl);

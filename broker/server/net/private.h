@@ -108,6 +108,7 @@ struct srv_conn {
     const struct kb_file *warm_file; /* what it fetched last without keeping it: only compared */
     uint64_t warm_from, warm_to;
     bool ending; /* close_after_send was called */
+    bool resets; /* the socket ends with a reset */
     struct srv_cold *cold;
     /* Without sendfile: the next bytes of the file range at out_head. Charged until all are sent.
      */

@@ -224,7 +224,9 @@ void srv_proxy_close(struct srv_conn *c)
         retire(c);
         return;
     }
-    begin_orders(r)->close = true;
+    struct srv_orders *o = begin_orders(r);
+    o->close = true;
+    o->resets = c->resets;
     end_orders(r);
 }
 
