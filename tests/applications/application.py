@@ -2,6 +2,7 @@
 import contextlib
 import itertools
 import random
+import re
 import threading
 import time
 
@@ -11,6 +12,7 @@ from libraries import UNCOMMITTED_MODES
 
 PARTITIONS = 3
 ANY = -1  # the client chooses the partition
+DENIAL = re.compile("authenticat|authoriz", re.IGNORECASE)
 
 
 class CallError(Exception):
@@ -70,11 +72,16 @@ class Application:
         self.account.handled.setdefault(value, time.monotonic())
 
     def on_error(self, text):
-        self.account.problems.setdefault("crash", text)
+        self.add_problem("crash", text)
+
+    def add_problem(self, kind, text):
+        self.account.problems.setdefault(kind, text)
+        if self.library.logs_in and DENIAL.search(text):
+            self.account.problems.setdefault("denied", text)
 
     def check(self, verb, error):
         if error:
-            self.account.problems.setdefault("error", f"{verb}: {error}")
+            self.add_problem("error", f"{verb}: {error}")
             raise CallError
 
     def call(self, client, verb, *words):

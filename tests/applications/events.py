@@ -5,6 +5,7 @@ import time
 
 import operations
 from application import ANY, PARTITIONS, Application
+from brokers import kill_together
 
 # Days become seconds. The steps of `idle` pass these times one after another.
 EXPIRIES = {"producer.id.expiration.ms": 8000, "producer.id.expiration.check.interval.ms": 1000,
@@ -115,6 +116,28 @@ def pause(fleet):
             for node in fleet.cluster.nodes:
                 node.process.send_signal(number)
             time.sleep(seconds)
+
+
+def lose_power(fleet, name, pauses):
+    """All nodes are killed at once. Each starts after its pause, in seconds."""
+    with fleet.traffic(name):
+        kill_together(fleet.cluster.nodes)
+        for node, pause_s in zip(fleet.cluster.nodes, pauses, strict=True):
+            time.sleep(pause_s)
+            node.start()
+        operations.wait_for_preferred_leaders(fleet.cluster)
+
+
+def power_loss(fleet):
+    fleet.start()
+    lose_power(fleet, "brokers 3 s apart", (1, 3, 3))
+
+
+def power_losses(fleet):
+    power_loss(fleet)
+    lose_power(fleet, "brokers together", (1, 0, 0))
+    lose_power(fleet, "brokers 15 s apart", (1, 15, 15))
+    lose_power(fleet, "one of three", (1, 45, 0))
 
 
 def outages(fleet):

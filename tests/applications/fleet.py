@@ -6,6 +6,7 @@ import time
 import operations
 from application import Application
 from applications import TRANSACTION
+from generated import GeneratedCluster
 from libraries import MODES, UNCOMMITTED_MODES, Library, advised_settings
 from load import poll
 from operations import VICTIM
@@ -20,10 +21,12 @@ class Fleet:
         self.outcomes = {}  # by step and application
         self.applications = []
         credentials = cluster.credentials
-        tls = credentials.authority and {"ca": str(credentials.authority), "store": f"{credentials.certificate('app')}.store"}
+        generated = cluster.client_folder() if isinstance(cluster, GeneratedCluster) else None
+        tls = None if generated else credentials.authority and {"ca": str(credentials.authority), "store": f"{credentials.certificate('app')}.store"}
         for name, all_modes in MODES.items():
             if modes := [mode for mode in all_modes + UNCOMMITTED_MODES if f"{name}.{mode}" in names]:
-                library = Library(name, bootstrap or cluster.bootstrap(), f"{cluster.dir}/{name}.log", tls, advised and advised_settings(name))
+                library = Library(name, bootstrap or cluster.bootstrap(), f"{cluster.dir}/{name}.log", tls, advised and advised_settings(name),
+                                  generated=generated)
                 bench.others.append(library)
                 self.applications += [Application(cluster, library, mode) for mode in modes]
 

@@ -2,6 +2,7 @@
 import contextlib
 import itertools
 import json
+import os
 import re
 import subprocess
 import threading
@@ -34,13 +35,16 @@ def advised_settings(library):
 
 
 class Library:
-    def __init__(self, name, bootstrap, log, tls=None, settings=None, enter=()):
-        """`enter` is a command that enters the network of the process."""
+    def __init__(self, name, bootstrap, log, tls=None, settings=None, enter=(), generated=None):
+        """`enter` is a command that enters the network of the process. `generated` is a GeneratedCluster's client_folder."""
+        folder, variables = generated or (None, {})
+        self.logs_in = bool(generated)
         self.name, self.log = name, open(log, "a", buffering=1)  # noqa: SIM115 - until remove()
         self.listeners = {}  # by a client's name: an object with on_record and on_error
         self.pending, self.numbers, self.lock, self.exited = {}, itertools.count(), threading.Lock(), False
-        options = json.dumps({"brokers": bootstrap.split(","), "tls": tls, "settings": settings or {}})
-        self.process = subprocess.Popen([*enter, *command(name), options], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+        options = json.dumps({"brokers": bootstrap.split(","), "tls": tls, "settings": settings or {}, "generated": bool(generated)})
+        self.process = subprocess.Popen([*enter, *command(name), options], cwd=folder, env=os.environ | variables,
+                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         stderr=subprocess.PIPE, text=True, errors="replace", bufsize=1)
         self.readers = [threading.Thread(target=target, daemon=True) for target in (self.read_events, self.read_log)]
         for reader in self.readers:

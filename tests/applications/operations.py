@@ -82,8 +82,8 @@ def stable_members(cluster, group):
     return {member["member_id"] for member in found["members"] if found["group_state"] == "Stable"}
 
 
-def wait_for_preferred_leaders(cluster):
-    """Waits until every broker sees all replicas in sync, and elects the preferred ones: Kafka would take five minutes."""
+def wait_for_preferred_leaders(cluster, ask=NODES):
+    """Waits until every broker of `ask` sees all replicas in sync, and elects the preferred ones: Kafka would take five minutes."""
     def is_settled(node):
         with contextlib.suppress(OSError, wire.Closed), cluster.broker(node).connect(user="admin") as client:
             found = client.request("Metadata", 12, topics=None)
@@ -93,4 +93,4 @@ def wait_for_preferred_leaders(cluster):
                     return True
                 client.request("ElectLeaders", 1, topic_partitions=None)
         return False
-    wait_until("the preferred leaders", lambda: all(map(is_settled, NODES)), 400, 0.5)
+    wait_until("the preferred leaders", lambda: all(map(is_settled, ask)), 400, 0.5)

@@ -15,6 +15,7 @@ from application import Application
 from brokers import Cluster
 from claims import free_ports
 from fleet import Fleet
+from generated import GeneratedCluster
 from layouts import thread_settings
 from libraries import MODES, UNCOMMITTED_MODES, command
 from needs import need
@@ -29,6 +30,7 @@ SETTINGS = {"num.partitions": 3, "default.replication.factor": 3, "min.insync.re
 ATTEMPTS = int(os.environ.get("ATTEMPTS", "3"))
 WITH_ACKS_1 = ("sarama.default", "aiokafka.default")
 ON_KAFKAJS = ("kafkajs", "nestjs")
+APACHE_KAFKA = ROOT / "tests/ecosystem/apache-kafka"
 
 
 @pytest.fixture(autouse=True)
@@ -67,11 +69,33 @@ def new_network(bench):
     return network
 
 
+def kafka_environment():
+    return ["env", f"APACHE_JARS={need('tests/bench/setup kafka')}"]
+
+
 def new_kafka(bench, settings, places=None):
     """Always on combined nodes without TLS. More work for JVMs on a small machine would cause timeouts, which would excuse Kvorum's."""
-    environment = ["env", f"APACHE_JARS={need('tests/bench/setup kafka')}"]
-    cluster = Cluster(str(ROOT / "tests/ecosystem/apache-kafka"), 3, settings, bench.keep, lambda _: environment, places)
+    cluster = Cluster(str(APACHE_KAFKA), 3, settings, bench.keep, lambda _: kafka_environment(), places)
     bench.clusters.append(cluster)
+    return cluster
+
+
+def new_generated(bench, settings, on_kafka=False):
+    """Kafka gets the same files, and what it needs beyond them: the stores' type, and a login for each node."""
+    more = {"ssl.keystore.type": "PEM", "ssl.truststore.type": "PEM", "listener.name.controller.ssl.client.auth": "required",
+            "inter.broker.listener.name": "CLIENT", "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512",
+            "super.users": "User:admin;" + ";".join(f"User:CN=kvorum-{n}" for n in operations.NODES)} if on_kafka else {}
+    cluster = GeneratedCluster(str(APACHE_KAFKA) if on_kafka else bench.binary, new_network(bench).places(), settings | more, bench.keep,
+                               command=bench.binary)
+    bench.clusters.append(cluster)
+    if on_kafka:
+        password = cluster.credentials.password("admin")
+        cluster.wrap = lambda _: [*kafka_environment(), f"APACHE_FIRST_USER=SCRAM-SHA-512=[name=admin,password={password}]"]
+        entry = f'org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="{password}";'
+        for node in cluster.nodes:
+            with open(node.config, "a") as config:
+                config.writelines(f"listener.name.client.scram-sha-{bits}.sasl.jaas.config={entry}\n" for bits in (256, 512))
+    cluster.form()
     return cluster
 
 
@@ -208,6 +232,23 @@ def test_no_worse_than_kafka(bench, note, pytestconfig, scenario, settings):
             check_classes(cluster)
         return outcomes
     judge(bench, note, attempt, expected, everyone)
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("scenario", [pytest.param(events.power_loss, id="power_loss", marks=pytest.mark.smoke),
+                                      pytest.param(events.power_losses, id="power_losses", marks=pytest.mark.long)])
+def test_on_the_generated_cluster(bench, note, pytestconfig, scenario):
+    """The short scenario is the first step of the long one, for applications in their default mode."""
+    name = scenario.__name__
+    if pytestconfig.option.record:
+        cluster = new_generated(bench, SETTINGS, on_kafka=True)
+        recording.add("power_losses", play(Fleet(bench, cluster, EVERYONE), scenario, f"{name}-kafka"))
+        return
+    expected = recording.expectations("power_losses")
+
+    def attempt(names, number):
+        return play(Fleet(bench, new_generated(bench, SETTINGS), names, expected), scenario, f"{name}-{number}")
+    judge(bench, note, attempt, expected, {app for app in EVERYONE if scenario is events.power_losses or app.endswith(".default")})
 
 
 @pytest.mark.long  # its short timeouts need a machine that is not overloaded

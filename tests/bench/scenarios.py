@@ -14,6 +14,7 @@ import moves
 import orders
 import production
 import quotas
+import reconnect
 import regions
 import restarts
 import scaling
@@ -141,6 +142,12 @@ def catch_up_reads(kilobytes: int) -> Scenario:
                     partial(scaling.catch_up_reads, kilobytes=kilobytes), rows, ("kvorum",), production.THREADS | ONE_NODE)
 
 
+def reconnects(percent: int) -> Scenario:
+    rows = [Row("seconds", "s until all write", True), Row("missing", "clients that never do", True), Row("disk_slow", "false reports of a slow disk", True)]
+    return Scenario(f"reconnect-{percent}", "isolation", f"600 clients reconnect to a broker with {percent} % of a core",
+                    partial(reconnect.run_with, percent=percent), rows, ("kvorum",), None)
+
+
 def rest(name, title, run, *rows):
     return Scenario(name, "rest", title, run, rows or [rate(), cpu()])
 
@@ -200,6 +207,8 @@ SCENARIOS = [
              [rate(), cpu()], settings=tls.SETTINGS),
     Scenario("tls-failover", "rest", "TLS, leader killed", disturbances.failover,
              [Row("max_ms", STALL.unit, True)], settings=tls.SETTINGS),
+    reconnects(50),
+    reconnects(16),
     Scenario("delay", "rest", "A delayed topic, 1,000 records/s", delays.run,
              [Row(f"{name}_ms", f"{name} lateness, ms", True) for name in ("p99", "p50", "max")], ("kvorum",)),
     Scenario("registry", "rest", "A schema registry with 20,000 schemas", schemas.run,

@@ -11,8 +11,8 @@ JUDGE = str(BUILD / "tests/cluster/judge")
 UNSHARE = ["/usr/bin/unshare", *["--map-root-user"] * (os.geteuid() != 0)]
 
 
-def kvorum(*words, **options):
-    return subprocess.run([KVORUM, *map(str, words)], capture_output=True, text=True, timeout=120, check=False, **options)
+def kvorum(*words, binary=None, **options):
+    return subprocess.run([binary or KVORUM, *map(str, words)], capture_output=True, text=True, timeout=120, check=False, **options)
 
 
 def check_config(settings):

@@ -298,19 +298,35 @@ static void *work(void *arg)
 
 /* ---- deadlines ---- */
 
+/* Whether a queued handshake lacks a slot, of all or of this address. The workers' queue is short,
+ * so other clients cause that, and not a shortage of CPU. */
+static bool is_contended(const struct srv_handshake *h)
+{
+    const struct srv_handshakes *pool = h->pool;
+    const size_t slots = pool->net->options.handshakes.slots;
+    const size_t *own = h->address->counts;
+    return (pool->counts[QUEUED] > 0 && slots_used(pool->counts) >= slots) ||
+           (own[QUEUED] > 0 && 2 * slots_used(own) >= slots);
+}
+
+/* Thousands that stall would otherwise keep all slots taken for minutes, one after the other. */
+static void check_queued(struct srv_handshake *h, uint64_t now)
+{
+    if (!drop_if_abandoned(h, now) && is_contended(h) &&
+        now >= h->phase_ms + h->pool->net->options.handshakes.timeout_ms)
+        fail(h, &h->pool->limit_rate, "it got no slot within kvorum.ssl.handshake.timeout.ms");
+}
+
 /* Only the time in which the other side had to act counts, not that in the broker's queues. */
 static void check_deadline(struct srv_handshake *h, uint64_t now)
 {
     struct srv_handshakes *pool = h->pool;
     const struct srv_handshake_limits *limits = &pool->net->options.handshakes;
-    const size_t *own = h->address->counts;
     uint64_t waited_ms = h->spent_ms[WAITING] + now - h->phase_ms;
-    bool contended = (pool->counts[QUEUED] > 0 && slots_used(pool->counts) >= limits->slots) ||
-                     (own[QUEUED] > 0 && 2 * slots_used(own) >= limits->slots);
     const char *why = NULL;
     if (h->spent_ms[SILENT] + waited_ms >= limits->timeout_ms)
         why = "it took longer than kvorum.ssl.handshake.timeout.ms";
-    else if (h->phase == WAITING && contended && waited_ms >= CONTENDED_LIMIT_MS)
+    else if (h->phase == WAITING && is_contended(h) && waited_ms >= CONTENDED_LIMIT_MS)
         why = "it stalled while other handshakes were waiting";
     /* The loop may not have seen the socket's event yet. */
     if (why != NULL && !socket_has(h, event_get_events(h->event) & EV_READ ? POLLIN : POLLOUT))
@@ -327,7 +343,7 @@ static void sweep(void *arg)
         TAILQ_FOREACH_SAFE(h, &pool->phases[phase], phase_link, next)
         {
             if (phase == QUEUED)
-                (void)drop_if_abandoned(h, now);
+                check_queued(h, now);
             else if (phase == SILENT || phase == WAITING)
                 check_deadline(h, now);
         }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 type franzLibrary struct{}
@@ -16,6 +17,9 @@ type franzClient struct{ *kgo.Client }
 func newFranz(name string, opts []kgo.Opt) (franzClient, error) {
 	logger := kgo.BasicLogger(os.Stderr, kgo.LogLevelWarn, func() string { return name })
 	opts = append(opts, kgo.SeedBrokers(options.Brokers...), kgo.DialTLSConfig(tlsConfig()), kgo.WithLogger(logger))
+	if options.Generated {
+		opts = append(opts, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
+	}
 	for key, text := range options.Settings {
 		value := must(time.ParseDuration(text))
 		opts = append(opts, map[string]kgo.Opt{

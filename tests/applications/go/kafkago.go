@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/segmentio/kafka-go"
+	"github.com/segmentio/kafka-go/sasl"
+	"github.com/segmentio/kafka-go/sasl/scram"
 )
 
 type kafkaGoLibrary struct{}
@@ -20,13 +22,20 @@ func givenOrRandomPartition(m kafka.Message, partitions ...int) int {
 	return partitions[rand.Intn(len(partitions))]
 }
 
+func kafkaGoLogin() sasl.Mechanism {
+	if !options.Generated {
+		return nil
+	}
+	return must(scram.Mechanism(scram.SHA512, user, password))
+}
+
 // By default it would not wait for any acknowledgement.
 func (kafkaGoLibrary) producer(_, _ string) (producer, error) {
 	return kafkaGoProducer{&kafka.Writer{
 		Addr:         kafka.TCP(options.Brokers...),
 		Balancer:     kafka.BalancerFunc(givenOrRandomPartition),
 		RequiredAcks: kafka.RequireAll,
-		Transport:    &kafka.Transport{TLS: tlsConfig()},
+		Transport:    &kafka.Transport{TLS: tlsConfig(), SASL: kafkaGoLogin()},
 		ErrorLogger:  log.Default(),
 	}}, nil
 }
@@ -55,7 +64,7 @@ type kafkaGoConsumer struct {
 
 func (kafkaGoLibrary) consumer(name, mode, group string, topics []string) (consumer, error) {
 	dialer := *kafka.DefaultDialer
-	dialer.TLS = tlsConfig()
+	dialer.TLS, dialer.SASLMechanism = tlsConfig(), kafkaGoLogin()
 	config := kafka.ReaderConfig{Brokers: options.Brokers, GroupID: group, GroupTopics: topics, Dialer: &dialer, ErrorLogger: log.Default()}
 	c := &kafkaGoConsumer{name: name, config: config, manual: mode == "manual"}
 	c.start()

@@ -36,10 +36,13 @@ type library interface {
 }
 
 var options struct {
-	Brokers  []string
-	TLS      *struct{ CA, Store string }
-	Settings map[string]string
+	Brokers   []string
+	TLS       *struct{ CA, Store string }
+	Settings  map[string]string
+	Generated bool
 }
+
+var user, password = os.Getenv("KAFKA_USER"), os.Getenv("KAFKA_PASSWORD")
 
 var clients sync.Map
 
@@ -55,10 +58,14 @@ func say(words ...any) {
 }
 
 func tlsConfig() *tls.Config {
+	roots := x509.NewCertPool()
+	if options.Generated {
+		roots.AppendCertsFromPEM(must(os.ReadFile("ca.pem")))
+		return &tls.Config{RootCAs: roots}
+	}
 	if options.TLS == nil {
 		return nil
 	}
-	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(must(os.ReadFile(options.TLS.CA)))
 	return &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{must(tls.LoadX509KeyPair(options.TLS.Store, options.TLS.Store))}}
 }

@@ -12,15 +12,28 @@ import (
 	"time"
 
 	"github.com/IBM/sarama"
+	"github.com/xdg-go/scram"
 )
 
 type saramaLibrary struct{}
 
 func init() { sarama.Logger = log.New(os.Stderr, "", 0) }
 
+// sarama leaves SCRAM to the application.
+type saramaLogin struct{ *scram.ClientConversation }
+
+func (l *saramaLogin) Begin(user, password, identity string) error {
+	l.ClientConversation = must(scram.SHA512.NewClient(user, password, identity)).NewConversation()
+	return nil
+}
+
 func saramaConfig() *sarama.Config {
 	config := sarama.NewConfig()
-	config.Net.TLS.Enable, config.Net.TLS.Config = options.TLS != nil, tlsConfig()
+	config.Net.TLS.Enable, config.Net.TLS.Config = tlsConfig() != nil, tlsConfig()
+	if sasl := &config.Net.SASL; options.Generated {
+		sasl.Enable, sasl.Mechanism, sasl.User, sasl.Password = true, sarama.SASLTypeSCRAMSHA512, user, password
+		sasl.SCRAMClientGeneratorFunc = func() sarama.SCRAMClient { return &saramaLogin{} }
+	}
 	for path, text := range options.Settings {
 		field := reflect.ValueOf(config).Elem()
 		for name := range strings.SplitSeq(path, ".") {

@@ -1,12 +1,14 @@
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.BufferedReader;
+import java.io.FileReader;
 import java.io.InputStreamReader;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Properties;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -100,6 +102,11 @@ public class Application {
         if (!tls.isNull())
             CONFIG.putAll(Map.of("security.protocol", "SSL", "ssl.truststore.type", "PEM", "ssl.keystore.type", "PEM",
                     "ssl.truststore.location", tls.get("ca").asText(), "ssl.keystore.location", tls.get("store").asText()));
+        if (options.get("generated").asBoolean()) {
+            var properties = new Properties();
+            properties.load(new FileReader("java.properties"));
+            properties.forEach((key, value) -> CONFIG.put((String) key, value));
+        }
         var threads = Executors.newCachedThreadPool();
         new BufferedReader(new InputStreamReader(System.in)).lines().map(line -> List.of(line.split(" "))).forEach(
                 words -> threads.execute(() -> execute(words.get(0), words.get(1), words.get(2), words.subList(3, words.size()))));

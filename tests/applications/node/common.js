@@ -2,7 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 
-export const { brokers, tls, settings } = JSON.parse(process.argv[2]);
+export const { brokers, tls, settings, generated } = JSON.parse(process.argv[2]);
+const generatedOptions = generated && (await import(`${process.cwd()}/kafkajs.cjs`)).default;
 
 export const say = (...words) => console.log(words.join(' ').replaceAll('\n', ' '));
 
@@ -40,7 +41,7 @@ export function nested(section) {
 
 export function kafkajsOptions() {
     const ssl = tls && { ca: readFileSync(tls.ca), cert: readFileSync(tls.store), key: readFileSync(tls.store) };
-    return { brokers, ssl, ...nested('client') };
+    return { brokers, ssl, ...generatedOptions, ...nested('client') };
 }
 
 export function reportCrashes(name, consumer) {

@@ -1,9 +1,11 @@
+import { readFileSync } from 'node:fs';
 import confluent from '@confluentinc/kafka-javascript';
-import { brokers, serve, settings, startConsumer, startProducer, tls } from './common.js';
+import { brokers, generated, serve, settings, startConsumer, startProducer, tls } from './common.js';
 
 const kafka = new confluent.KafkaJS.Kafka({
     'bootstrap.servers': brokers.join(),
     ...tls && { 'security.protocol': 'ssl', 'ssl.ca.location': tls.ca, 'ssl.certificate.location': tls.store, 'ssl.key.location': tls.store },
+    ...generated && Object.fromEntries(readFileSync('librdkafka.properties', 'utf8').match(/^\w.*/gm).map(line => line.split('='))),
     ...settings,
 });
 

@@ -6,6 +6,7 @@ import sys
 
 OPTIONS = json.loads(sys.argv[1])
 BOOTSTRAP, TLS, SETTINGS = ",".join(OPTIONS["brokers"]), OPTIONS["tls"], OPTIONS["settings"]
+GENERATED = OPTIONS["generated"]
 
 
 def say(*words):

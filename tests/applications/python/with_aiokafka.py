@@ -1,15 +1,19 @@
 """aiokafka."""
 import asyncio
 import inspect
+import os
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.errors import KafkaError
 from aiokafka.helpers import create_ssl_context
-from common import BOOTSTRAP, SETTINGS, TLS, parse_record, say, serve
+from common import BOOTSTRAP, GENERATED, SETTINGS, TLS, parse_record, say, serve
 
 CONFIG = {"bootstrap_servers": BOOTSTRAP} | {key: int(value) for key, value in SETTINGS.items()}
 if TLS:
     CONFIG |= {"security_protocol": "SSL", "ssl_context": create_ssl_context(cafile=TLS["ca"], certfile=TLS["store"])}
+if GENERATED:
+    CONFIG |= {"security_protocol": "SASL_SSL", "ssl_context": create_ssl_context(cafile="ca.pem"), "sasl_mechanism": "SCRAM-SHA-512",
+               "sasl_plain_username": os.environ["KAFKA_USER"], "sasl_plain_password": os.environ["KAFKA_PASSWORD"]}
 
 
 class Producer:

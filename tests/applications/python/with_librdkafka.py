@@ -2,14 +2,17 @@
 import asyncio
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor
+from pathlib import Path
 
 import confluent_kafka
-from common import BOOTSTRAP, SETTINGS, TLS, parse_record, say, serve
+from common import BOOTSTRAP, GENERATED, SETTINGS, TLS, parse_record, say, serve
 
 CONFIG = {"bootstrap.servers": BOOTSTRAP, **SETTINGS}
 if TLS:
     CONFIG |= {"security.protocol": "ssl", "ssl.ca.location": TLS["ca"], "ssl.certificate.location": TLS["store"],
                "ssl.key.location": TLS["store"]}
+if GENERATED:
+    CONFIG |= dict(line.split("=", 1) for line in Path("librdkafka.properties").read_text().splitlines() if line[0] != "#")
 
 
 class Producer:
