@@ -22,6 +22,16 @@ bool consumer_current_accepts(const struct consumer_current *current, int32_t ep
                                            owned->count);
 }
 
+bool consumer_current_is_news(const struct consumer_current *current, bool changed,
+                              const struct consumer_set *owned, bool *acknowledged)
+{
+    if (owned != NULL)
+        *acknowledged = consumer_set_equal(owned, &current->assigned);
+    else if (changed)
+        *acknowledged = false;
+    return changed || !*acknowledged;
+}
+
 bool consumer_current_has_since(const struct consumer_current *current,
                                 const struct consumer_partition *p, int32_t epoch)
 {

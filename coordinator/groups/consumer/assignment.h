@@ -31,6 +31,11 @@ void consumer_current_release(struct consumer_current *current);
 /* Whether a heartbeat may have this epoch. owned is NULL if it does not say what it owns. */
 bool consumer_current_accepts(const struct consumer_current *current, int32_t epoch,
                               const struct consumer_set *owned);
+/* Whether a heartbeat's response must have the assignment. A response can be lost, and the client
+ * then repeats its request, so the assignment is sent until the member reports that it owns it.
+ * Updates *acknowledged, which starts as false. owned is NULL if the request does not say. */
+bool consumer_current_is_news(const struct consumer_current *current, bool changed,
+                              const struct consumer_set *owned, bool *acknowledged);
 /* Whether p has been assigned or being revoked ever since this epoch. */
 bool consumer_current_has_since(const struct consumer_current *current,
                                 const struct consumer_partition *p, int32_t epoch);

@@ -159,15 +159,14 @@ static bool has_subscription(const struct kw_consumer_group_heartbeat_request *r
     return req->subscribed_topic_names_count >= 0 || req->subscribed_topic_regex.data != NULL;
 }
 
-static void respond(struct heartbeat *h, const struct consumer_member *m, bool changed)
+static void respond(struct heartbeat *h, struct consumer_member *m, bool changed)
 {
     const struct kw_consumer_group_heartbeat_request *req = h->req;
     /* Clients send every field after an error, when they may have missed an assignment. */
     bool full = req->rebalance_timeout_ms >= 0 && has_subscription(req);
     h->resp->member_epoch = m->current.epoch;
     h->resp->heartbeat_interval_ms = interval_ms(h, m);
-    if (changed || full ||
-        (h->owned != NULL && !consumer_set_equal(h->owned, &m->current.assigned)))
+    if (consumer_current_is_news(&m->current, changed, h->owned, &m->acknowledged) || full)
         add_assignment(h, &m->current.assigned);
 }
 

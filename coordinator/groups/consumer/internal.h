@@ -70,6 +70,7 @@ struct consumer_member {
     uint64_t session_deadline_ms;
     uint64_t rebalance_deadline_ms; /* to revoke, or to join or sync if classic; UINT64_MAX: none */
     uint64_t starting_until_ms;     /* it has not acknowledged its new partitions yet */
+    bool acknowledged;              /* for consumer_current_is_news */
     struct group_committer committer;
     uint32_t roles_hash; /* of its last heartbeat */
 };

@@ -48,6 +48,7 @@ struct streams_member {
     uint64_t session_deadline_ms;
     uint64_t rebalance_deadline_ms; /* to revoke; UINT64_MAX: none */
     uint64_t starting_until_ms;     /* for consumer_route_step */
+    bool acknowledged;              /* for consumer_current_is_news */
     struct streams_offsets offsets, end_offsets;
     struct group_committer committer;
 };
@@ -180,7 +181,7 @@ bool streams_reconcile(const struct streams_command *cmd, struct streams_member 
 /* ---- response.c, endpoints.c ---- */
 
 /* Fill in the result for a member that stays. changed: its assigned tasks have just changed. */
-void streams_respond(struct streams_heartbeat *h, const struct streams_member *m, bool changed);
+void streams_respond(struct streams_heartbeat *h, struct streams_member *m, bool changed);
 /* Add the partitions behind each endpoint, unless the member has their present state. */
 void streams_add_endpoints(struct streams_heartbeat *h);
 

@@ -135,7 +135,7 @@ static void add_missing_topics(struct streams_heartbeat *h)
     }
 }
 
-void streams_respond(struct streams_heartbeat *h, const struct streams_member *m, bool changed)
+void streams_respond(struct streams_heartbeat *h, struct streams_member *m, bool changed)
 {
     const struct streams_options *o = &h->shard->options.streams;
     struct kw_streams_group_heartbeat_response *resp = &h->result->response;
@@ -147,9 +147,8 @@ void streams_respond(struct streams_heartbeat *h, const struct streams_member *m
     resp->acceptable_recovery_lag = lag != NULL ? strtoll(lag, NULL, 10)
                                                 : (int64_t)o->acceptable_recovery_lag;
     add_statuses(h, m);
-    /* After an error a client reports its tasks again, and may have missed an assignment. */
-    if (changed || h->req->member_epoch == CONSUMER_EPOCH_JOIN ||
-        (h->owned != NULL && !consumer_set_equal(h->owned, &m->current.assigned)))
+    if (consumer_current_is_news(&m->current, changed, h->owned, &m->acknowledged) ||
+        h->req->member_epoch == CONSUMER_EPOCH_JOIN)
         add_tasks(h, &m->current.assigned);
     streams_add_endpoints(h);
     if (h->cmd.sg->topology->status == STREAMS_MISSING_INTERNAL_TOPICS)

@@ -65,6 +65,34 @@ START_TEST(stable_group__writes_nothing_and_slows_down)
 }
 END_TEST
 
+/* A new member gets its partitions in two steps of one epoch, so its epoch shows no loss. */
+START_TEST(assignment__is_repeated_until_it_is_acknowledged)
+{
+    struct world *w = world_new();
+    struct member a = {.id = "a"};
+    struct member b = {.id = "b"};
+    members_settle(w, &a, 1);
+    ck_assert_int_eq(member_beat(w, &b), KW_NONE);
+    for (int repeats = 0; repeats < 3; repeats++) { /* a revocation */
+        ck_assert_int_eq(short_beat(w, &a), KW_NONE);
+        ck_assert_ptr_nonnull(w->last.assignment);
+    }
+    a.owned = a.assigned;
+    ck_assert_int_eq(member_beat(w, &a), KW_NONE);
+    for (int repeats = 0; repeats < 3; repeats++) {
+        b.assigned = 0;
+        ck_assert_int_eq(short_beat(w, &b), KW_NONE);
+        ck_assert_uint_eq(a.assigned ^ b.assigned, 0xf);
+        toy_take_over(&w->toy);
+    }
+    b.owned = b.assigned;
+    ck_assert_int_eq(member_beat(w, &b), KW_NONE);
+    ck_assert_int_eq(short_beat(w, &b), KW_NONE);
+    ck_assert_ptr_null(w->last.assignment);
+    world_free(w);
+}
+END_TEST
+
 START_TEST(previous_epoch__is_accepted_after_a_lost_response)
 {
     struct world *w = world_new();
@@ -421,6 +449,7 @@ END_TEST
 
 UNIT_MAIN("groups_consumer", partition__moves_only_after_its_owner_lets_go,
           stable_group__writes_nothing_and_slows_down,
+          assignment__is_repeated_until_it_is_acknowledged,
           previous_epoch__is_accepted_after_a_lost_response, bad_requests__change_nothing,
           limits__refuse_growth_and_spare_the_members, timeouts__remove_slow_and_silent_members,
           assignment_interval__batches_joins, read_only_log__keeps_sessions_alive,

@@ -65,6 +65,9 @@ START_TEST(task__moves_only_after_its_owner_lets_go)
     ck_assert_int_eq(thread_beat(a, &t[0]), KW_NONE);
     ck_assert_int_eq(short_beat(a, &t[1]), KW_NONE);
     ck_assert_uint_eq(t[1].assigned, 0xc000c);
+    t[1].assigned = 0; /* that response was lost */
+    ck_assert_int_eq(short_beat(a, &t[1]), KW_NONE);
+    ck_assert_uint_eq(t[1].assigned, 0xc000c);
     ck_assert_str_eq(world_state(a->w), "streams Stable");
     app_free(a);
 }
