@@ -164,10 +164,11 @@ static void begin_generation(struct group *g, struct coord_now now, struct coord
     group_record_metadata(g, &source, fx);
     for (struct group_member *m = g->members; m != NULL; m = m->hh.next) {
         uint64_t token = group_member_unpark(m, GROUP_REPLY_JOIN);
-        m->joining = false;
-        if (token == 0)
+        if (!m->joining)
             continue; /* a static member that is away */
-        (void)group_answer_join(m, token, source.generation, protocol, m == g->leader, fx);
+        m->joining = false;
+        if (token != 0) /* otherwise its connection has closed */
+            (void)group_answer_join(m, token, source.generation, protocol, m == g->leader, fx);
         m->is_new = false;
         m->pending_sync = true;
         group_member_session_restart(m, now);

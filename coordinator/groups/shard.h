@@ -165,7 +165,7 @@ void group_shard_sync(struct group_shard *s, struct coord_now now,
                       const struct group_caller *caller, const struct kw_sync_group_request *req,
                       struct coord_effects *fx);
 /* Nobody waits for this token any more (its connection closed). The member stays, with its session
- * counting from now. No reply will come. */
+ * counting from now. As in Kafka, its join still counts. No reply will come. */
 void group_shard_forget(struct group_shard *s, struct coord_now now, uint64_t token,
                         struct coord_effects *fx);
 enum kw_error group_shard_heartbeat(struct group_shard *s, struct coord_now now,

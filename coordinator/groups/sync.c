@@ -272,12 +272,6 @@ void group_shard_forget(struct group_shard *s, struct coord_now now, uint64_t to
     if (p == NULL)
         return;
     struct group_member *m = p->member;
-    if (p->kind == GROUP_REPLY_JOIN) {
-        /* It has not joined this rebalance after all; it may come back. */
-        m->joining = false;
-        m->group->joining_count--;
-        m->is_new = false;
-    }
     (void)group_member_unpark(m, p->kind);
     group_member_session_restart(m, now);
 }

@@ -21,6 +21,10 @@ func newFranz(name string, opts []kgo.Opt) (franzClient, error) {
 		opts = append(opts, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
 	}
 	for key, text := range options.Settings {
+		if key == "group.protocol" {
+			opts = append(opts, kgo.ServerSideBalancer())
+			continue
+		}
 		value := must(time.ParseDuration(text))
 		opts = append(opts, map[string]kgo.Opt{
 			"DialTimeout":            kgo.DialTimeout(value),
