@@ -151,8 +151,9 @@ static void fill_partition(struct fetch_item *it, struct kw_fetch_response_parti
     w->error_code = (int16_t)it->read.error;
     if (it->read.error == KW_KAFKA_STORAGE_ERROR && version <= 5)
         w->error_code = KW_NOT_LEADER_OR_FOLLOWER;
-    /* Unlike on Kafka, OFFSET_OUT_OF_RANGE shows the range. The console relies on that. */
-    bool failed = it->read.error != KW_NONE && it->read.error != KW_OFFSET_OUT_OF_RANGE;
+    /* Released admin commands and consoles need the range to continue at the log's start. */
+    bool failed = it->read.error != KW_NONE && (it->read.error != KW_OFFSET_OUT_OF_RANGE ||
+                                                !node_request_is_from_own_client(op->rq));
     w->high_watermark = failed ? -1 : it->read.high_watermark;
     w->last_stable_offset = failed ? -1 : it->read.last_stable_offset;
     w->log_start_offset = failed ? -1 : it->read.log_start_offset;

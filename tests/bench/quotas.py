@@ -3,11 +3,14 @@ import light
 import machine
 from topics import Topic
 
+BURST_S = 11
+
 
 def run(who, sizes):
-    """Each direction takes about 10 s, so the burst of one second adds about 10 %."""
+    """A client gets the allowance of 11 s at once. The rest of each direction takes about 10 s."""
     quota = 5_000_000
-    volume = int(5 * sizes.seconds * quota)
+    limited = int(5 * sizes.seconds * quota)
+    volume = limited + BURST_S * quota
     with Topic(who, 1) as topic:
         def change(*words):
             machine.output(who.system.binary, "quota", *words, "-b", topic.cluster.bootstrap())
@@ -17,4 +20,4 @@ def run(who, sizes):
             fetched = light.measure(who.system, topic, mode="consume", records=topic.acknowledged)
         finally:
             change("rm", "user:*")
-    yield {name: 100 * abs(report["rate"] * 1000 / quota - 1) for name, report in (("produce", produced), ("fetch", fetched))}
+    yield {name: 100 * abs(report["rate"] * 1000 * limited / volume / quota - 1) for name, report in (("produce", produced), ("fetch", fetched))}

@@ -95,7 +95,7 @@ static bool find_rate(const struct node_request *rq, enum meta_quota_kind kind,
     *ret = (struct node_rate){
         .key = hash[0],
         .per_second = per_second,
-        .burst = per_second * (kind == META_QUOTA_MUTATION ? WINDOW_SECONDS : 1),
+        .burst = per_second * WINDOW_SECONDS,
         .debt_max = kind == META_QUOTA_REQUEST ? per_second * WINDOW_SECONDS : HUGE_VAL,
     };
     return true;

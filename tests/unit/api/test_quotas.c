@@ -6,7 +6,7 @@
 #include "broker/node/request/quota.h"
 #include "tests/unit/api/calls.h"
 
-enum { BATCH_BYTES = 10000, RATE = 100000, SECONDS = 20 };
+enum { BATCH_BYTES = 10000, RATE = 100000, SECONDS = 20, BURST_SECONDS = 11 };
 
 /* ---- defining quotas ---- */
 
@@ -253,13 +253,27 @@ START_TEST(bytes__hold_for_each_client_id_and_are_shared_by_a_user)
                   k == 0 ? "a" : "b");
         scenario_run_for(&s, SECONDS * 1000UL);
         for (int k = 0; k < 2; k++) {
-            expect_near(loads[k].bytes, RATE * SECONDS / (shared ? 2 : 1));
+            expect_near(loads[k].bytes, RATE * (SECONDS + BURST_SECONDS) / (shared ? 2 : 1));
             ck_assert(loads[k].throttle_ms > 0 && loads[k].throttle_ms < 1000);
             stop(&loads[k]);
         }
         ck_assert_uint_gt(node_quota_throttles(call_node(&s, 1), kind)->count, SECONDS);
         scenario_end(&s);
     }
+}
+END_TEST
+
+START_TEST(bytes__allow_a_burst_of_kafkas_window)
+{
+    struct scenario s;
+    struct load l;
+    start_filled(&s);
+    set(&s, NULL, "a", META_QUOTA_PRODUCE, RATE);
+    start(&s, &l, KW_API_PRODUCE, "a");
+    scenario_run_for(&s, 1000);
+    expect_near(l.bytes, RATE * (1 + BURST_SECONDS));
+    stop(&l);
+    scenario_end(&s);
 }
 END_TEST
 
@@ -297,7 +311,7 @@ START_TEST(request_time__limits_requests_and_delays_by_a_second_at_most)
     start(&s, &normal, KW_API_FETCH, "normal");
     start(&s, &tiny, KW_API_FETCH, "tiny");
     scenario_run_for(&s, SECONDS * 1000UL);
-    expect_near(normal.responses, 20 * SECONDS);
+    expect_near(normal.responses, 20 * (SECONDS + BURST_SECONDS));
     expect_near(tiny.responses, SECONDS);
     ck_assert_int_eq(tiny.throttle_ms, 1000);
     stop(&normal);
@@ -392,6 +406,7 @@ END_TEST
 UNIT_MAIN("quotas", resolve__follows_kafkas_precedence_after_a_snapshot, describe__filters,
           alter__refuses_bad_input_and_changes_nothing,
           bytes__hold_for_each_client_id_and_are_shared_by_a_user,
+          bytes__allow_a_burst_of_kafkas_window,
           fetch__a_new_connection_waits_until_the_quota_is_lifted,
           request_time__limits_requests_and_delays_by_a_second_at_most,
           mutations__are_refused_or_delayed_through_any_broker,
