@@ -6,6 +6,7 @@ INVALID_CONFIG, INVALID_TRANSACTION_TIMEOUT, GROUP_ID_NOT_FOUND, UNSTABLE_OFFSET
 INVALID_REPLICA_ASSIGNMENT, INVALID_TXN_STATE, INCONSISTENT_TOPIC_ID, TRANSACTION_ABORTABLE = 39, 48, 103, 120
 OFFSET_METADATA_TOO_LARGE = 12
 ABORT = "\0\0\0\0"  # a marker's key
+SHORTEST_HEARTBEAT_MS = 100
 DIVERGES = "diverges"
 RULES = {}
 
@@ -138,12 +139,6 @@ def aborted_list(d):
 
 
 @rule
-def range_in_error(d):
-    return (d.entry["api"] == "Fetch" and d.field in ("high_watermark", "last_stable_offset", "log_start_offset") and
-            d.parents[0]["error_code"] == OFFSET_OUT_OF_RANGE and d.kafka == -1)
-
-
-@rule
 def base_timestamp(d):
     batch = d.parents[0]
     return d.field == "base_timestamp" and len(batch["records"]) <= batch["last_offset"] - batch["base_offset"]
@@ -265,10 +260,22 @@ def segment_ends(d):
     return bool(shorter) and extra["base_offset"] > shorter[-1]["last_offset"] and bool(extra["records"])
 
 
+def fetched_batches(d, partition):
+    """All that Kafka has served of this partition since its topic was created."""
+    for entry in reversed([e for e in d.history if e["subject"] == d.entry["subject"]]):
+        if entry["api"] == "first epoch":
+            return
+        if entry["api"] == "whole log" and entry["request"]["partition"] == partition:
+            yield from entry["response"]["batches"]
+
+
 @rule
 def kept_epochs(d):
-    return was_compacted(d) and (((d.entry["api"], d.field) == ("ListOffsets", "leader_epoch") and d.kafka < d.kvorum) or
-                                 ((d.entry["api"], d.field) == ("OffsetForLeaderEpoch", "end_offset") and 0 <= d.kvorum < d.kafka))
+    if (d.entry["api"], d.field) == ("OffsetForLeaderEpoch", "end_offset") and was_compacted(d):
+        (asked,) = d.entry["request"]["topics"][0]["partitions"]
+        return 0 <= d.kvorum < d.kafka and all(batch["last_offset"] < d.kvorum for batch in fetched_batches(d, asked["partition"])
+                                               if batch["leader_epoch"] <= asked["leader_epoch"])
+    return was_compacted(d) and (d.entry["api"], d.field) == ("ListOffsets", "leader_epoch") and d.kafka < d.kvorum
 
 
 @rule
@@ -309,6 +316,17 @@ def follows_abort(d):
     return False
 
 
+def repeats_aborted_batch(d):
+    """Whether this batch was stored before, and its producer has aborted a transaction since then."""
+    aborted = False
+    for entry in reversed(d.history):
+        request = entry["request"]
+        aborted |= (entry["api"], entry["subject"]) == ("EndTxn", "txn1") and not request["committed"] and succeeded(entry)
+        if aborted and entry["api"] == "Produce" and succeeded(entry) and request["topic_data"] == d.entry["request"]["topic_data"]:
+            return True
+    return False
+
+
 @rule
 def abort_resets_sequences(d):
     if d.field == "delete_horizon":  # no empty batch keeps the sequence, so the marker after it can go sooner
@@ -318,8 +336,8 @@ def abort_resets_sequences(d):
     if d.entry["api"] != "Produce" or d.entry["request"].get("transactional_id") != "txn1":
         return False
     aborted = has_aborted(d, batch_of(d.entry)["producer_id"])
-    is_repeat = any(e["request"]["topic_data"] == d.entry["request"]["topic_data"] for e in earlier(d, "Produce"))
-    if aborted and is_repeat and is_error(d, "Produce", [0], [OUT_OF_ORDER_SEQUENCE_NUMBER]):
+    is_repeat = repeats_aborted_batch(d)
+    if is_repeat and is_error(d, "Produce", [0], [OUT_OF_ORDER_SEQUENCE_NUMBER]):
         return True
     is_repeat &= d.field in ("base_offset", "log_append_time_ms")
     return aborted and ((is_error(d, "Produce", [OUT_OF_ORDER_SEQUENCE_NUMBER], [0]) and follows_abort(d)) or is_repeat) and DIVERGES
@@ -336,8 +354,23 @@ def next_sequence(d):
 
 @rule
 def superseded_offset(d):
-    return is_error(d, "OffsetFetch", [UNSTABLE_OFFSET_COMMIT], [0]) and 2 <= sum(
-        e["api"] in ("OffsetCommit", "TxnOffsetCommit") and e["subject"] == d.entry["subject"] and succeeded(e) for e in d.history)
+    """Each open transaction's offset for this partition must precede one that has taken effect."""
+    if not is_error(d, "OffsetFetch", [UNSTABLE_OFFSET_COMMIT], [0]):
+        return False
+    [topic] = [struct for struct in structs(d.entry["response"]) if any(p is d.parents[0] for p in struct.get("partitions", []))]
+    pending, newest = {}, -1  # positions in the history: of each producer's offset, and of the one in effect
+    for position, entry in enumerate(filter(succeeded, d.history)):
+        producer = entry["request"].get("transactional_id")
+        if entry["api"] in ("OffsetCommit", "TxnOffsetCommit") and entry["subject"] == d.entry["subject"]:
+            (written,) = entry["request"]["topics"]
+            if (any(topic.get(key) == written[key] for key in ("name", "topic_id")) and
+                    written["partitions"][0]["partition_index"] == d.parents[0]["partition_index"]):
+                pending[producer] = position
+                newest = pending.pop(None, newest)
+        elif entry["api"] in ("EndTxn", "InitProducerId") and producer in pending:
+            ended = pending.pop(producer)
+            newest = max(newest, ended) if entry["request"].get("committed") else newest
+    return bool(pending) and max(pending.values()) < newest
 
 
 # Groups
@@ -381,7 +414,7 @@ def stored_generation(d):
 
 @rule
 def short_heartbeats(d):
-    return d.field == "heartbeat_interval_ms" and 0 < d.kvorum < d.kafka
+    return d.field == "heartbeat_interval_ms" and SHORTEST_HEARTBEAT_MS <= d.kvorum < d.kafka
 
 
 @rule

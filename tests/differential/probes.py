@@ -1,5 +1,4 @@
 """Requests that change nothing. Each goes to every live broker, in a random version or in all."""
-import batches
 import steps_groups
 from player import (
     SCRIPTED_MS,
@@ -9,8 +8,7 @@ from player import (
     rarely,
     some_versions,
 )
-from schema_client import errors
-from steps_topics import CONFIGS
+from steps_topics import CONFIGS, read_whole_log
 from targets import TOPIC
 
 
@@ -63,20 +61,7 @@ def consume(play, dice):
     """Reads a partition from its start to its end, as a consumer does."""
     topic, index = pick_partition(play, dice)
     version, isolation = any_version(dice, "Fetch", 10), dice.randrange(2)
-    if topic.leader(index) < 0:
-        return
-    play.settle(topic)
-    offset, found = play.offset(topic, index, -2), []
-    while True:
-        fields = {"isolation_level": isolation, "topics": [{"topic": topic.name, "topic_id": topic.id, "partitions": [
-            {"partition": index, "fetch_offset": offset, "partition_max_bytes": 1 << 20}]}]}
-        response = play.request(topic.leader(index), "Fetch", version, **fields)
-        more, _ = batches.parse(response["responses"][0]["partitions"][0]["records"] or b"")
-        if not more or more[-1]["last_offset"] < offset:
-            break
-        found, offset = found + more, more[-1]["last_offset"] + 1
-    play.note("whole log", version, topic, "leader", {"partition": index, "isolation_level": isolation},
-              {"batches": found, "errors": sorted(errors(response))})
+    read_whole_log(play, topic, index, version, isolation)
 
 
 def fetch_in_session(play, dice):

@@ -171,9 +171,13 @@ def commit_in_transaction(play, dice):
     producer.is_open = True
     if producer.slot == "txn1" and rarely(dice, True, False):
         play.ask_coordinator(producer, "AddOffsetsToTxn", any_version(dice, "AddOffsetsToTxn"), group_id=group.name, **producer.identity())
-    play.ask_coordinator(group, "TxnOffsetCommit", producer.version(dice, "TxnOffsetCommit"),
-                         broker=pick_broker(play, dice, play.coordinator(group)),
-                         **producer.identity(rarely(dice, None, max(0, producer.epoch - 1))), **steps_groups.commit_fields(play, dice, group))
+    version, broker = producer.version(dice, "TxnOffsetCommit"), pick_broker(play, dice, play.coordinator(group))
+    fields = producer.identity(rarely(dice, None, max(0, producer.epoch - 1))) | steps_groups.commit_fields(play, dice, group)
+    play.ask_coordinator(group, "TxnOffsetCommit", version, broker=broker, **fields)
+    # Exactly-once processing rests on UNSTABLE_OFFSET_COMMIT, which the random probes seldom meet.
+    (topic,) = fields["topics"]
+    play.ask_coordinator(group, "OffsetFetch", 7, group_id=group.name, require_stable=True,
+                         topics=[{"name": topic["name"], "partition_indexes": [topic["partitions"][0]["partition_index"]]}])
 
 
 def end(play, dice, producer, committed, epoch=None, broker=None):

@@ -167,6 +167,23 @@ def append(play, topic, key):
     return offsets
 
 
+def read_whole_log(play, topic, index, version=12, isolation=0):
+    if topic.leader(index) < 0:
+        return
+    play.settle(topic)
+    offset, found = play.offset(topic, index, -2), []
+    while True:
+        fields = {"isolation_level": isolation, "topics": [{"topic": topic.name, "topic_id": topic.id, "partitions": [
+            {"partition": index, "fetch_offset": offset, "partition_max_bytes": 1 << 20}]}]}
+        response = play.request(topic.leader(index), "Fetch", version, **fields)
+        more, _ = batches.parse(response["responses"][0]["partitions"][0]["records"] or b"")
+        if not more or more[-1]["last_offset"] < offset:
+            break
+        found, offset = found + more, more[-1]["last_offset"] + 1
+    play.note("whole log", version, topic, "leader", {"partition": index, "isolation_level": isolation},
+              {"batches": found, "errors": sorted(errors(response))})
+
+
 def compact(play, dice):
     """Lets every replica clean its whole log exactly once. It has done so when a superseded record at the end is gone."""
     topic = pick_topic(play, dice)
@@ -178,6 +195,8 @@ def compact(play, dice):
     play.settle(topic)
     configure(play, topic, {"segment.ms": "1"})
     append(play, topic, b"roll")
+    for index in range(len(topic.partitions)):  # from this, accepted.py knows where the leader epochs end
+        read_whole_log(play, topic, index)
     play.settle(topic)
     configure(play, topic, {"segment.ms": str(YEAR_MS), "min.compaction.lag.ms": "0"})
 

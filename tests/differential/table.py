@@ -3,6 +3,7 @@ import re
 import sys
 import tomllib
 from dataclasses import dataclass
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 import accepted
@@ -11,6 +12,7 @@ ROOT = Path(__file__).resolve().parents[2]
 SOURCE = "tests/differential/differences.toml"
 PAGES = {"operators": "deploy/docs/kafka-differences.md", "applications": "deploy/docs/client-differences.md",
          "protocol": "broker/api/BEHAVIOUR.md"}
+REFERENCE = "deploy/docs/configuration.md"
 MARK = f"<!-- Generated from {SOURCE} -->"
 COLUMNS = {"Not supported": "Feature", "Defaults": "Keys"}
 
@@ -48,6 +50,14 @@ def has_test(row):
     return (ROOT / path).is_file() and (not name or re.search(rf"(START_TEST\(|def ){name}\b", (ROOT / path).read_text()))
 
 
+def defaults_without_a_row(known):
+    """The reference gives Kafka's default beside each one that differs."""
+    patterns = [key for row in known if row.heading == "Defaults" for key in re.findall("`(.+?)`", row.text)]
+    keys = set(re.findall(r"(?m)^\| `([^`]+)` \|[^|]*\|[^|]*\(Kafka: ", (ROOT / REFERENCE).read_text()))
+    assert keys, f"{REFERENCE} has changed its format"
+    return sorted(key for key in keys if not any(fnmatchcase(key, pattern) for pattern in patterns))
+
+
 def check():
     """The findings of the lint rule."""
     known, texts = rows(), {page: render(page) for page in PAGES}
@@ -62,6 +72,7 @@ def check():
             yield f"{SOURCE}: {row.name} needs a reason and a test that exists"
         if f"| {row.text} |" not in texts[row.page]:
             yield f'{SOURCE}: {row.name} is on no page, because "{row.heading}" in {PAGES[row.page]} lacks the line {MARK}'
+    yield from (f'{SOURCE}: the default of {key} differs from Kafka\'s, but "Defaults" has no row for it' for key in defaults_without_a_row(known))
     yield from (f"tests/differential/accepted.py accepts {name}, which has no row in {SOURCE}" for name in accepted.RULES if name not in names)
 
 

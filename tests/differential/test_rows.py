@@ -72,7 +72,9 @@ def test_missing_features_are_not_advertised(client):
 
 def test_defaults_differ(client):
     kafka = {"broker.session.timeout.ms": 9000, "controller.quorum.fetch.timeout.ms": 2000, "leader.imbalance.check.interval.seconds": 300,
-             "group.initial.rebalance.delay.ms": 3000, "group.consumer.assignment.interval.ms": 1000}
+             "group.initial.rebalance.delay.ms": 3000, "group.consumer.assignment.interval.ms": 1000, "broker.heartbeat.interval.ms": 2000,
+             "producer.id.expiration.check.interval.ms": 600000, "share.coordinator.state.topic.segment.bytes": 104857600,
+             "sasl.server.max.receive.size": 524288}
     (result,) = client.request("DescribeConfigs", resources=[{"resource_type": BROKER, "resource_name": "1", "configuration_keys": None}])["results"]
     ours = {config["name"]: config["value"] for config in result["configs"]}
     assert all(int(ours[key]) < value for key, value in kafka.items())
@@ -83,6 +85,12 @@ def test_a_partition_is_named_twice_in_an_election(client):
     response = client.request("ElectLeaders", topic_partitions=[{"topic": "t", "partitions": [0, 0]}])
     first, second = response["replica_election_results"][0]["partition_result"]
     assert first == second
+
+
+def test_a_fetch_with_a_missing_partition_does_not_wait(client):
+    response = client.request("Fetch", 12, max_wait_ms=3600000, min_bytes=1 << 30, topics=[
+        {"topic": "t", "partitions": [{"partition": index, "partition_max_bytes": 1 << 20} for index in (0, 99)]}])
+    assert [p["error_code"] for p in response["responses"][0]["partitions"]] == [0, wire.UNKNOWN_TOPIC_OR_PARTITION]
 
 
 def test_a_fetch_as_a_replica_closes_the_connection(client):

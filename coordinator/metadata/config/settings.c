@@ -6,6 +6,7 @@
 #include "coordinator/metadata/address.h"
 #include "proto/base/assert.h"
 
+#define ONCE_ALL_HAVE_IT "A shorter value applies only when all brokers have it."
 #define KEY(name, type, default_value, doc)                                                        \
     .info = {(name), META_TYPE_##type, (default_value), NULL, (doc)}
 #define NUMBER(name, type, default_value, low, high, doc)                                          \
@@ -209,13 +210,14 @@ static const struct meta_key settings[] = {
     {TOPIC_DEFAULT("log.roll.jitter.ms")},
     {NUMBER("log.roll.jitter.hours", INT, "0", 0, INT32_MAX,
             "log.roll.jitter.ms in hours, used if that key is not set.")},
-    {TOPIC_DEFAULT("log.retention.ms"), .info.doc = "-1 means no limit; 0 is refused."},
+    {TOPIC_DEFAULT("log.retention.ms"),
+     .info.doc = "-1 means no limit; 0 is refused. " ONCE_ALL_HAVE_IT},
     {NUMBER("log.retention.minutes", INT, NULL, INT32_MIN, INT32_MAX,
-            "log.retention.ms in minutes, used if that key is not set.")},
-    {NUMBER(
-        "log.retention.hours", INT, "168", INT32_MIN, INT32_MAX,
-        "log.retention.ms in hours, used if neither that key nor log.retention.minutes is set.")},
-    {TOPIC_DEFAULT("log.retention.bytes")},
+            "log.retention.ms in minutes, used if that key is not set. " ONCE_ALL_HAVE_IT)},
+    {NUMBER("log.retention.hours", INT, "168", INT32_MIN, INT32_MAX,
+            "log.retention.ms in hours, used if neither that key nor log.retention.minutes is "
+            "set. " ONCE_ALL_HAVE_IT)},
+    {TOPIC_DEFAULT("log.retention.bytes"), .info.doc = ONCE_ALL_HAVE_IT},
     {NUMBER("log.retention.check.interval.ms", LONG, "300000", 1, INT64_MAX,
             "Time between checks for segments to delete.")},
     {TOPIC_DEFAULT("log.cleanup.policy")},
@@ -260,7 +262,8 @@ static const struct meta_key settings[] = {
      .kafka_default = "1"},
     {TOPIC_DEFAULT("unclean.leader.election.enable")},
     {NUMBER("replica.lag.time.max.ms", LONG, "30000", 1, INT64_MAX,
-            "A follower leaves the ISR when it has not caught up for this long.")},
+            "A follower leaves the ISR when it has not caught up for this long. A silent one "
+            "leaves sooner: see broker.session.timeout.ms.")},
     {KEY("auto.leader.rebalance.enable", BOOLEAN, "true",
          "Move leadership back to preferred replicas automatically.")},
     {NUMBER("leader.imbalance.check.interval.seconds", LONG, "2", 0, INT64_MAX,
