@@ -9,7 +9,10 @@
 #include "proto/base/quote.h"
 #include "replication/log/dir/dir.h"
 
-enum { TRANSFER_PAUSE_MS = 10000 }; /* the next leader may have a slow disk too */
+enum {
+    TRANSFER_PAUSE_MS = 10000, /* the next leader may have a slow disk too */
+    CPU_WAITS = 4,             /* an append needs two threads in turn, as does the one before it */
+};
 
 struct notice_key {
     char text[32];
@@ -36,10 +39,9 @@ struct meta_disk_sample node_disk_speed_sample(struct node_dir *dir, struct node
     /* Without waiting appends, the lane's work is not synced and says nothing about the disk. */
     if (now.waiting > 0 && stall_ms * 1000 > sample.wait_us)
         sample.wait_us = stall_ms * 1000;
-    /* Under a CPU limit, the process runs only once in 100 ms, so it misses every other tick. */
-    if (3 * d->ticks * NODE_TICK_MS < 2 * d->ticks_ms)
+    if (sample.wait_us <= CPU_WAITS * d->late_ms * 1000)
         sample.wait_us = 0;
-    d->ticks = d->ticks_ms = 0;
+    d->late_ms = 0;
     if (sample.wait_us != 0)
         d->wait_us = sample.wait_us;
     return sample;
@@ -97,8 +99,8 @@ static void show(struct node_dir *dir, const struct node_disk_speed *d)
 void node_disk_speed_tick(struct node_dir *dir, struct node_disk_speed *d, uint64_t now_ms)
 {
     struct node *n = dir->node;
-    d->ticks++;
-    d->ticks_ms += d->tick_ms != 0 ? now_ms - d->tick_ms : 0;
+    if (d->tick_ms != 0 && now_ms > d->tick_ms + NODE_TICK_MS + d->late_ms)
+        d->late_ms = now_ms - d->tick_ms - NODE_TICK_MS;
     d->tick_ms = now_ms;
     if (d->slow != is_slow(dir)) {
         d->slow = !d->slow;

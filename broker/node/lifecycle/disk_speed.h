@@ -15,13 +15,12 @@ struct node_disk_speed {
     uint64_t wait_us;     /* of the latest sample with appends */
     uint64_t transfer_ms; /* the Raft leadership is not handed over again before */
     uint64_t tick_ms;     /* of the latest tick */
-    uint64_t ticks;       /* since the latest sample, and the time that they took */
-    uint64_t ticks_ms;
-    bool slow; /* as last shown */
+    uint64_t late_ms;     /* the most that a tick was late since the latest sample */
+    bool slow;            /* as last shown */
 };
 
 /* The appends since the previous call. stall_ms is that of the data lane. It has no wait
- * if the process was short of CPU meanwhile, because that delays appends on any disk. */
+ * if a shortage of CPU can explain the wait, because that delays appends on any disk. */
 struct meta_disk_sample node_disk_speed_sample(struct node_dir *dir, struct node_disk_speed *d,
                                                uint64_t stall_ms);
 void node_disk_speed_tick(struct node_dir *dir, struct node_disk_speed *d, uint64_t now_ms);
