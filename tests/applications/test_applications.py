@@ -12,25 +12,15 @@ import operations
 import pytest
 import recording
 from application import Application
-from brokers import Cluster
-from claims import free_ports
+from clusters import SETTINGS, add_proxies, new_generated, new_kafka, new_network
 from fleet import Fleet
-from generated import GeneratedCluster
-from layouts import thread_settings
 from libraries import MODES, UNCOMMITTED_MODES, command
-from needs import need
-from network import Network
-from programs import BUILD, ROOT
-from proxy import Proxy
+from programs import BUILD
+from verdict import judge
 
 LIBRARIES = os.environ.get("LIBRARIES", "").split() or MODES
 EVERYONE = {f"{library}.{mode}" for library in LIBRARIES for mode in MODES[library]}
-SETTINGS = {"num.partitions": 3, "default.replication.factor": 3, "min.insync.replicas": 2, "controller.listener.names": "CONTROLLER",
-            "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3, **thread_settings(2)}
-ATTEMPTS = int(os.environ.get("ATTEMPTS", "3"))
-WITH_ACKS_1 = ("sarama.default", "aiokafka.default")
 ON_KAFKAJS = ("kafkajs", "nestjs")
-APACHE_KAFKA = ROOT / "tests/ecosystem/apache-kafka"
 
 
 @pytest.fixture(autouse=True)
@@ -49,56 +39,6 @@ def applications_of(scenario):
     return EVERYONE
 
 
-def add_proxies(cluster, settings):
-    """Clients get a listener that advertises a proxy. Each proxy connects from its own address. Returns their bootstrap servers."""
-    addresses = []
-    for broker in cluster.brokers:
-        [port] = free_ports(1)
-        proxy = Proxy(broker.host, (broker.host, port), source=f"127.0.2.{broker.id}")
-        addresses.append(f"{broker.host}:{proxy.port}")
-        broker.write_config(settings | {
-            "listeners": f"{cluster.credentials.node_settings(broker)['listeners']},PROXIED://{broker.host}:{port}",
-            "advertised.listeners": f"PLAINTEXT://{broker.host}:{broker.port},PROXIED://{addresses[-1]}",
-            "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,PROXIED:PLAINTEXT"})
-    return ",".join(addresses)
-
-
-def new_network(bench):
-    need("need_packages iproute2 iptables util-linux")
-    bench.others.append(network := Network(3))
-    return network
-
-
-def kafka_environment():
-    return ["env", f"APACHE_JARS={need('tests/bench/setup kafka')}"]
-
-
-def new_kafka(bench, settings, places=None):
-    """Always on combined nodes without TLS. More work for JVMs on a small machine would cause timeouts, which would excuse Kvorum's."""
-    cluster = Cluster(str(APACHE_KAFKA), 3, settings, bench.keep, lambda _: kafka_environment(), places)
-    bench.clusters.append(cluster)
-    return cluster
-
-
-def new_generated(bench, settings, on_kafka=False):
-    """Kafka gets the same files, and what it needs beyond them: the stores' type, and a login for each node."""
-    more = {"ssl.keystore.type": "PEM", "ssl.truststore.type": "PEM", "listener.name.controller.ssl.client.auth": "required",
-            "inter.broker.listener.name": "CLIENT", "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512",
-            "super.users": "User:admin;" + ";".join(f"User:CN=kvorum-{n}" for n in operations.NODES)} if on_kafka else {}
-    cluster = GeneratedCluster(str(APACHE_KAFKA) if on_kafka else bench.binary, new_network(bench).places(), settings | more, bench.keep,
-                               command=bench.binary)
-    bench.clusters.append(cluster)
-    if on_kafka:
-        password = cluster.credentials.password("admin")
-        cluster.wrap = lambda _: [*kafka_environment(), f"APACHE_FIRST_USER=SCRAM-SHA-512=[name=admin,password={password}]"]
-        entry = f'org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="{password}";'
-        for node in cluster.nodes:
-            with open(node.config, "a") as config:
-                config.writelines(f"listener.name.client.scram-sha-{bits}.sasl.jaas.config={entry}\n" for bits in (256, 512))
-    cluster.form()
-    return cluster
-
-
 def play(fleet, scenario, logs):
     try:
         scenario(fleet)
@@ -109,35 +49,6 @@ def play(fleet, scenario, logs):
         for log in Path(fleet.cluster.dir).glob("*.log"):
             shutil.copy(log, place)
     return fleet.outcomes
-
-
-def breaks_a_promise(outcomes, step, name, kind):
-    """No bad luck explains these, unless the application was told of an error or did not ask for safety.
-
-    A group without commits skips records whenever it joins again, which a client also does after a timeout of its own."""
-    if kind == "lost" and name.endswith(UNCOMMITTED_MODES):
-        return False
-    was_told = any("error" in found.get(name, ()) for found in outcomes.values())
-    return step != "re-created topic" and kind in ("lost", "duplicate", "aborted") and not was_told and name not in WITH_ACKS_1
-
-
-def judge(bench, note, attempt, expected, names):
-    """Clients have races of their own, which a few runs on Kafka may have missed. So other differences must appear in every attempt."""
-    lasting = None
-    for number in range(1, ATTEMPTS + 1):
-        outcomes = attempt(names, number)
-        bench.figures.setdefault("outcomes", outcomes)
-        worse = recording.differences(outcomes, expected)
-        report = "".join(f"\n  {step}: {name}: {kind}: {text}" for (step, name, kind), text in worse.items())
-        note(f"attempt {number}: {len(outcomes['start'])} applications, {sum(map(len, outcomes.values()))} outcomes, {len(worse)} worse{report}")
-        assert not any(breaks_a_promise(outcomes, *key) for key in worse), report
-        lasting = {(step, name) for step, name, _ in worse if lasting is None or (step, name) in lasting}
-        if not lasting:
-            return
-        names = {name for _, name in lasting}
-        note(f"\nrepeated after a client's error: {', '.join(f'{name} ({step})' for step, name in sorted(lasting))}")
-        bench.retire()
-    pytest.fail(f"worse in all {ATTEMPTS} attempts:{report}")
 
 
 def expect_quick_failover(outcomes):

@@ -1,76 +1,28 @@
-"""Members of groups start together while their coordinator stalls, or die while they join."""
+"""Consumers survive their own deployments."""
 import os
 import random
-import signal
 import struct
-import threading
 import time
-from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
 
 import operations
 import pytest
+import recording
 import wire
-from layouts import thread_settings
+from clusters import SETTINGS, add_proxies, new_kafka
+from deployment import KINDS, MEMBERS, PARTITIONS, Deployment, Reads, add_member, prepare, stall_coordinator
 from libraries import Library
 from load import poll, wait_until
 from schema_codec import Request
+from verdict import judge
 
-SETTINGS = {"offsets.topic.num.partitions": 3, **thread_settings(2)}
-PARTITIONS, MEMBERS, STALL_S = 6, 3, 2.5
 GROUPS, ROUNDS = 10, int(os.environ.get("ROUNDS", "1"))
 
 
-class Reads:
-    """The newest value that each group has read of each partition. A member is named GROUP/NUMBER."""
-
-    def __init__(self):
-        self.newest, self.seen, self.repeats, self.errors = defaultdict(dict), set(), 0, []
-
-    def on_record(self, member, _topic, partition, offset, value):
-        group = member.partition("/")[0]
-        self.repeats += (group, partition, offset) in self.seen
-        self.seen.add((group, partition, offset))
-        self.newest[group][partition] = int(value)
-
-    def on_error(self, text):
-        self.errors.append(text)
-
-    def partitions(self, group, since):
-        return {partition for partition, value in self.newest[group].copy().items() if value >= since}
-
-
-class Writer(threading.Thread):
-    """Writes a rising number to every partition."""
-
-    def __init__(self, bench, cluster):
-        super().__init__(daemon=True)
-        self.value, self.ended = 0, threading.Event()
-        self.library = Library("franz-go", cluster.bootstrap(), f"{cluster.dir}/writer.log")
-        bench.others += [self, self.library]
-        assert self.library.ask("p", "producer", "default").result() is None
-        self.start()
-
-    def run(self):
-        while not self.ended.wait(0.5):
-            self.value += 1
-            self.library.ask("p", "send", *(f"orders:{partition}:{self.value}" for partition in range(PARTITIONS))).result()
-
-    def remove(self):
-        self.ended.set()
-
-
-def start(bench, settings=None):
-    bench.start(cluster := bench.cluster(3, SETTINGS | (settings or {})))
-    operations.create_topics(cluster, {"orders": PARTITIONS})
-    operations.coordinator(cluster, "creates-the-topic")
-    operations.wait_for_preferred_leaders(cluster)
-    return cluster, Writer(bench, cluster)
-
-
-def add_member(program, reads, group, number):
-    program.listeners[f"{group}/{number}"] = reads
-    assert program.ask(f"{group}/{number}", "consumer", "default", group, "orders").result() is None
+def start(bench):
+    bench.start(cluster := bench.cluster(3, SETTINGS))
+    (writer := prepare(bench, cluster)).start()
+    return cluster, writer
 
 
 def is_balanced(cluster, group):
@@ -82,12 +34,12 @@ def is_balanced(cluster, group):
 def test_members_start_while_their_coordinator_stalls(bench, note, library):
     """librdkafka gives up on a heartbeat after one interval. A lost assignment would leave its group stuck for five minutes or more."""
     cluster, writer = start(bench)
-    coordinator, reads, times = cluster.broker(operations.VICTIM), Reads(), []
+    reads, times = Reads(), []
 
     def deploy(group):
         for number in range(MEMBERS):
             time.sleep(random.uniform(0, 1))
-            add_member(program, reads, group, number)
+            assert add_member(program, reads, f"{group}/{number}", "consumer kip-848").result() is None
 
     def recover(group):
         wait_until(f"{group} is balanced", lambda: is_balanced(cluster, group), 120, 0.3)
@@ -97,20 +49,18 @@ def test_members_start_while_their_coordinator_stalls(bench, note, library):
 
     for turn in range(ROUNDS):
         groups = [operations.new_group(cluster, f"g{turn}-{number}", {"orders": PARTITIONS}) for number in range(GROUPS)]
-        program = Library(library, cluster.bootstrap(), f"{cluster.dir}/{library}.log", settings={"group.protocol": "consumer"})
+        program = Library(library, cluster.bootstrap(), f"{cluster.dir}/{library}.log")
         bench.others.append(program)
-        add_member(program, Reads(), f"loads-the-program-{turn}", 0)
+        assert add_member(program, Reads(), f"loads-the-program-{turn}/0", "consumer kip-848").result() is None
         with ThreadPoolExecutor(GROUPS) as threads:
             deployments = threads.map(deploy, groups)
             time.sleep(random.uniform(1.3, 1.9))
-            coordinator.process.send_signal(signal.SIGSTOP)
-            time.sleep(STALL_S)
-            coordinator.process.send_signal(signal.SIGCONT)
+            stall_coordinator(cluster)
             resumed = time.monotonic()
             list(deployments)
             times += threads.map(recover, groups)
         program.process.kill()
-    note(f"{len(times)} groups read all partitions at most {max(times):.1f} s after the stall; {reads.repeats} of {len(reads.seen)} records repeated")
+    note(f"{len(times)} groups read all partitions at most {max(times):.1f} s after the stall; {sum(reads.repeats.values())} records repeated")
 
 
 def test_a_member_that_dies_in_its_join_stops_only_its_own_partitions(bench):
@@ -120,7 +70,7 @@ def test_a_member_that_dies_in_its_join_stops_only_its_own_partitions(bench):
     program = Library("librdkafka", cluster.bootstrap(), f"{cluster.dir}/librdkafka.log")
     bench.others.append(program)
     for number in range(2):
-        add_member(program, reads, group, number)
+        assert add_member(program, reads, f"{group}/{number}", "consumer default").result() is None
     wait_until("two members", lambda: len(operations.stable_members(cluster, group)) == 2)
     subscription = struct.pack(">h", 0) + wire.array([wire.string("orders")]) + struct.pack(">i", -1)
     join = {"group_id": group, "session_timeout_ms": 600000, "rebalance_timeout_ms": 600000, "protocol_type": "consumer",
@@ -132,3 +82,22 @@ def test_a_member_that_dies_in_its_join_stops_only_its_own_partitions(bench):
     wait_until("a generation with the dead member", lambda: len(operations.stable_members(cluster, group)) == MEMBERS)
     since = writer.value + 1
     wait_until("the others read their partitions", lambda: len(reads.partitions(group, since)) == PARTITIONS - 2)
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("layout", ["combined-plaintext"])
+def test_deployment(bench, note, pytestconfig):
+    settings = SETTINGS | {"share.coordinator.state.topic.num.partitions": 3}
+    if pytestconfig.option.record:
+        cluster = new_kafka(bench, settings)
+        bootstrap = add_proxies(cluster, settings)
+        cluster.start()
+        recording.add("deployment", Deployment(bench, cluster, bootstrap, KINDS).play())
+        return
+
+    def attempt(names, _):
+        cluster = bench.cluster(3, settings)
+        bootstrap = add_proxies(cluster, bench.settings(settings))
+        bench.start(cluster)
+        return Deployment(bench, cluster, bootstrap, names).play()
+    judge(bench, note, attempt, recording.load("deployment")["steps"], set(KINDS))

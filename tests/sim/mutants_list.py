@@ -383,6 +383,7 @@ mutant("consumer-owners-lost-at-load", "G4", "a new coordinator treats all parti
 mutant("consumer-upgrade-forgets-owners", "G4", "a converted group forgets the classic members' partitions")
 mutant("consumer-stale-epoch-commits", "G5", "any member epoch may commit")
 mutant("consumer-never-expires", "G7", "a dead member keeps its partitions")
+mutant("consumer-assignment-sent-once", "G10", "a member that gave up on a heartbeat never learns its assignment")
 mutant("consumer-misses-new-partitions", "G10", "new partitions cause no rebalance")
 
 # ---- streams groups (KIP-1071)

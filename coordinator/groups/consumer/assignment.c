@@ -27,7 +27,7 @@ bool consumer_current_is_news(const struct consumer_current *current, bool chang
 {
     if (owned != NULL)
         *acknowledged = consumer_set_equal(owned, &current->assigned);
-    else if (changed)
+    else if (changed && !KB_MUTANT("consumer-assignment-sent-once"))
         *acknowledged = false;
     return changed || !*acknowledged;
 }

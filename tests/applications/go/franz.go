@@ -21,10 +21,6 @@ func newFranz(name string, opts []kgo.Opt) (franzClient, error) {
 		opts = append(opts, kgo.SASL(scram.Auth{User: user, Pass: password}.AsSha512Mechanism()))
 	}
 	for key, text := range options.Settings {
-		if key == "group.protocol" {
-			opts = append(opts, kgo.ServerSideBalancer())
-			continue
-		}
 		value := must(time.ParseDuration(text))
 		opts = append(opts, map[string]kgo.Opt{
 			"DialTimeout":            kgo.DialTimeout(value),
@@ -78,6 +74,9 @@ func (franzLibrary) consumer(name, mode, group string, topics []string) (consume
 	if mode == "manual" {
 		opts = append(opts, kgo.DisableAutoCommit())
 	}
+	if mode == "kip-848" {
+		opts = append(opts, kgo.ServerSideBalancer())
+	}
 	client, err := newFranz(name, opts)
 	if err == nil {
 		go client.poll(name)
@@ -88,6 +87,9 @@ func (franzLibrary) consumer(name, mode, group string, topics []string) (consume
 func (c franzClient) poll(name string) {
 	for {
 		fetches := c.PollFetches(context.Background())
+		if fetches.IsClientClosed() {
+			return
+		}
 		fetches.EachError(func(_ string, _ int32, err error) { say("error", name, err) })
 		fetches.EachRecord(func(r *kgo.Record) { say("record", name, r.Topic, r.Partition, r.Offset, string(r.Value)) })
 	}

@@ -92,6 +92,8 @@ func execute(lib library, name, verb string, words []string) (err error) {
 		err = client.(producer).end(verb == "commit")
 	case "seek":
 		client.(consumer).seek(words[0], int32(must(strconv.Atoi(words[1]))), int64(must(strconv.Atoi(words[2]))))
+	case "close":
+		client.(franzClient).Close()
 	default:
 		err = fmt.Errorf("unknown command %s", verb)
 	}

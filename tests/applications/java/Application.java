@@ -13,20 +13,31 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.function.Function;
+import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
+import org.apache.kafka.streams.KafkaStreams;
+import org.apache.kafka.streams.StreamsBuilder;
+import org.apache.kafka.streams.StreamsConfig;
+import org.apache.kafka.streams.kstream.Consumed;
+import org.apache.kafka.streams.processor.api.ContextualProcessor;
+import org.apache.kafka.streams.processor.api.Record;
 
 /** Apache Kafka's client behind the line protocol of ../README.md. */
 public class Application {
     /** A consumer with the only thread that may use it. */
-    record Member(String name, KafkaConsumer<String, String> consumer, ExecutorService thread) {
+    record Member(String name, AutoCloseable consumer, Function<Duration, ConsumerRecords<String, String>> next, ExecutorService thread)
+            implements AutoCloseable {
         void poll() {
             try {
-                for (var r : consumer.poll(Duration.ofSeconds(1)))
+                for (var r : next.apply(Duration.ofSeconds(1)))
                     say("record " + name + " " + r.topic() + " " + r.partition() + " " + r.offset() + " " + r.value());
             } catch (RuntimeException error) {
                 say("error " + name + " " + error);
@@ -35,13 +46,21 @@ public class Application {
         }
 
         void seek(String topic, int partition, long offset) throws Exception {
-            thread.submit(() -> consumer.seek(new TopicPartition(topic, partition), offset)).get();
+            thread.submit(() -> ((KafkaConsumer<?, ?>) consumer).seek(new TopicPartition(topic, partition), offset)).get();
+        }
+
+        @Override
+        public void close() throws Exception {
+            thread.submit(() -> {
+                consumer.close();
+                return thread.shutdownNow();
+            }).get();
         }
     }
 
     static final Map<String, Object> CONFIG = new HashMap<>();
     static final Map<String, KafkaProducer<String, String>> PRODUCERS = new ConcurrentHashMap<>();
-    static final Map<String, Member> MEMBERS = new ConcurrentHashMap<>();
+    static final Map<String, AutoCloseable> MEMBERS = new ConcurrentHashMap<>();
 
     static void say(String line) {
         System.out.println(line.replace('\n', ' '));
@@ -59,11 +78,36 @@ public class Application {
         config.put("group.id", group);
         if (mode.equals("transactional")) config.put("isolation.level", "read_committed");
         if (mode.equals("manual")) config.put("enable.auto.commit", false);
-        var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
-        consumer.subscribe(topics);
-        var member = new Member(name, consumer, Executors.newSingleThreadExecutor());
+        if (mode.equals("kip-848")) config.put("group.protocol", "consumer");
+        Member member;
+        if (mode.equals("share")) {
+            var consumer = new KafkaShareConsumer<>(config, new StringDeserializer(), new StringDeserializer());
+            consumer.subscribe(topics);
+            member = new Member(name, consumer, consumer::poll, Executors.newSingleThreadExecutor());
+        } else {
+            var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
+            consumer.subscribe(topics);
+            member = new Member(name, consumer, consumer::poll, Executors.newSingleThreadExecutor());
+        }
         MEMBERS.put(name, member);
         member.thread.execute(member::poll);
+    }
+
+    static void startStreams(String name, String mode, String group, List<String> topics) throws Exception {
+        var config = new HashMap<>(CONFIG);
+        config.put("application.id", group);
+        if (mode.equals("kip-1071")) config.put("group.protocol", "streams");
+        var builder = new StreamsBuilder();
+        builder.stream(topics, Consumed.with(Serdes.String(), Serdes.String())).process(() -> new ContextualProcessor<String, String, Void, Void>() {
+            @Override
+            public void process(Record<String, String> r) {
+                var from = context().recordMetadata().orElseThrow();
+                say("record " + name + " " + from.topic() + " " + from.partition() + " " + from.offset() + " " + r.value());
+            }
+        });
+        var streams = new KafkaStreams(builder.build(), new StreamsConfig(config));
+        MEMBERS.put(name, streams);
+        streams.start();
     }
 
     static void send(KafkaProducer<String, String> producer, List<String> records) throws Exception {
@@ -81,11 +125,13 @@ public class Application {
             switch (verb) {
                 case "producer" -> startProducer(name, words.get(0).equals("transactional"));
                 case "consumer" -> startConsumer(name, words.get(0), words.get(1), words.subList(2, words.size()));
+                case "streams" -> startStreams(name, words.get(0), words.get(1), words.subList(2, words.size()));
+                case "close" -> MEMBERS.get(name).close();
                 case "send" -> send(PRODUCERS.get(name), words);
                 case "begin" -> PRODUCERS.get(name).beginTransaction();
                 case "commit" -> PRODUCERS.get(name).commitTransaction();
                 case "abort" -> PRODUCERS.get(name).abortTransaction();
-                case "seek" -> MEMBERS.get(name).seek(words.get(0), Integer.parseInt(words.get(1)), Long.parseLong(words.get(2)));
+                case "seek" -> ((Member) MEMBERS.get(name)).seek(words.get(0), Integer.parseInt(words.get(1)), Long.parseLong(words.get(2)));
                 default -> throw new IllegalArgumentException(verb);
             }
             say("done " + id);

@@ -71,5 +71,5 @@ export async function startConsumer(name, consumer, topics, runOptions = {}) {
     await consumer.connect();
     await consumer.subscribe({ topics });
     await consumer.run({ ...runOptions, eachMessage: async payload => reportRecord(name, payload) });
-    return seekCommand(consumer);
+    return { ...seekCommand(consumer), close: () => consumer.disconnect() };
 }

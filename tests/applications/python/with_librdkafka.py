@@ -49,7 +49,8 @@ class Producer:
 
 class Consumer:
     async def start(self, name, mode, group, *topics):
-        self.client = confluent_kafka.Consumer(CONFIG | {"group.id": group, "enable.auto.commit": mode != "manual"})
+        more = {"manual": {"enable.auto.commit": False}, "kip-848": {"group.protocol": "consumer"}}
+        self.client = confluent_kafka.Consumer(CONFIG | {"group.id": group} | more.get(mode, {}))
         self.client.subscribe(list(topics))
         self.thread = ThreadPoolExecutor(1)  # a call from another thread would wait for the poll
         self.thread.submit(self.poll, name)
@@ -61,6 +62,10 @@ class Consumer:
         elif message is not None:
             say("record", name, message.topic(), message.partition(), message.offset(), message.value().decode())
         self.thread.submit(self.poll, name)
+
+    async def close(self):
+        await asyncio.to_thread(self.thread.shutdown, cancel_futures=True)
+        await asyncio.to_thread(self.client.close)
 
     async def seek(self, topic, partition, offset):
         await asyncio.wrap_future(self.thread.submit(self.client.seek, confluent_kafka.TopicPartition(topic, int(partition), int(offset))))

@@ -2,7 +2,7 @@
 
 #include "proto/base/assert.h"
 
-enum { COMMIT_MS = 120, RETRY_MS = 100, REVOKE_MS_MAX = 900, STALE_EVERY = 20 };
+enum { COMMIT_MS = 120, RETRY_MS = 100, REVOKE_MS_MAX = 900, STALE_EVERY = 20, LATE_EVERY = 4 };
 
 static uint64_t now_ms(const struct sim_mixed_member *m)
 {
@@ -137,6 +137,12 @@ static void on_heartbeat(void *arg, const void *response)
         m->instance_id = NULL;
         error = KW_UNKNOWN_MEMBER_ID;
     }
+    if (r != NULL && r->assignment != NULL && draw(m, LATE_EVERY) == 0) {
+        /* As librdkafka after one interval: it has given up, and sends the same request again. */
+        m->busy = false;
+        m->send_owned |= m->sent_owned;
+        return;
+    }
     m->send_all = !sim_mixed_succeeded(m, error);
     if (r == NULL || m->send_all || m->gone)
         return;
@@ -176,6 +182,7 @@ static void heartbeat(struct sim_mixed_member *m)
         rq.topic_partitions = &owned;
         rq.topic_partitions_count = m->owned != 0;
     }
+    m->sent_owned = m->send_owned;
     m->send_owned = false;
     sim_mixed_call(m, KW_API_CONSUMER_GROUP_HEARTBEAT, &rq, on_heartbeat);
 }
