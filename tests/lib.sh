@@ -115,7 +115,11 @@ configure_and_build() {
     {
         { [ -f "$dir/build.ninja" ] || CC_LD=mold CXX_LD=mold meson setup "$dir" "$root" -Dwerror=true -Db_pch=true "${options[@]}"; } &&
             ninja -C "$dir" -j $(($(nproc) + 1)) "$@"
-    } >"$dir.log" 2>&1 || { tail -40 "$dir.log" >&2; return 1; }
+    } >"$dir.log" 2>&1 && return
+    tail -40 "$dir.log" >&2
+    # The compilers that were still running may have printed more than 40 lines after the error.
+    echo "failed: the build in $dir: $(grep -a -m 1 -E 'error:|ERROR:|undefined (symbol|reference)' "$dir.log" || tail -1 "$dir.log")" >&2
+    return 1
 }
 
 # need_venv DIRECTORY REQUIREMENTS: a virtual environment of Debian's Python with these packages. It is made again when they change.
@@ -182,6 +186,7 @@ END
 meson_suite() {
     local dir=$1 suite=$2 out passed failed skipped status=0
     shift 2
+    rm -f "$dir/meson-logs/$suite.json"
     # The time limits only catch hangs, also on a busy machine. Some tests sleep, so one more runs than there are processors.
     out=$(CK_TIMEOUT_MULTIPLIER=10 meson test -C "$dir" --suite "$suite" --logbase "$suite" --no-rebuild --print-errorlogs -t 10 \
         --num-processes $(($(nproc) + 1)) "$@" 2>&1) || status=$?
@@ -190,6 +195,7 @@ meson_suite() {
     skipped=$(sed -n 's/^Skipped: *\([0-9]*\).*/\1/p' <<<"$out")
     if [ "$status" -ne 0 ]; then
         grep -E 'FAIL|TIMEOUT|ERROR|:[FE]:|runtime error|^ +#[0-5] ' <<<"$out" >&2 || tail -20 <<<"$out" >&2
+        python3 "$root/tests/harness/failures.py" meson "$dir" "$suite" >&2 || true
         [ "${failed:-0}" -gt 0 ] || failed=1
     fi
     echo "${passed:-0} passed, ${failed:-0} failed, ${skipped:-0} skipped"

@@ -65,4 +65,6 @@ def test_only_timeouts_are_repeated(tmp_path, workers):
         return set(re.findall(rf"(?m)^{prefix}: .*::test_(\w+)", done.stdout))
     assert named("repeated after a timeout") == {"late", "late_start", "late_alone", "never"}, done.stdout + done.stderr
     assert named("to repeat") == {"never", "wrong", "lost", "bad_end", "crash"}
+    errors = dict(re.findall(r"(?m)^failed: \S+::test_(\w+): (.*)", done.stdout))
+    assert set(errors) == named("to repeat") and errors["wrong"] == "assert False" and "all records" in errors["lost"]
     assert done.returncode == 1 and done.stdout.endswith("process tests: 9 of 9\n4 passed, 5 failed, 0 skipped\n")

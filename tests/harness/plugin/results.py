@@ -6,6 +6,7 @@ import shlex
 from pathlib import Path
 
 import pytest
+from failures import ERROR_MAX
 
 from plugin.repeats import TIMED_OUT
 from plugin.selection import COUNTS, id_of
@@ -66,6 +67,7 @@ class Results:
             print(f"repeated after a timeout: {test}")
         for test, result in zip(self.reports, rows, strict=True):
             if result["outcome"] == "failed":
+                print(f"failed: {test}: {error_of(self.reports[test])}")
                 print("to repeat:", command_for(test, option.seed))
         print("process tests: {} of {}".format(*self.config.stash.get(COUNTS, (0, 0))))
         print(f"{passed} passed, {failed} failed, {counts['skipped']} skipped")
@@ -74,6 +76,15 @@ class Results:
 def command_for(test, seed):
     variables = [f"{name}={os.environ[name]}" for name in ("PART", "LAYOUT", "LAYOUT_TURN") if os.environ.get(name)]
     return shlex.join([*variables, f"tests/{test.partition('/')[0]}/run", f"tests/{test}", "--seed", str(seed)])
+
+
+def error_of(reports):
+    """The first error of a test, in one line."""
+    for report in reports:
+        if report.failed or report.outcome == TIMED_OUT:
+            crash = getattr(report.longrepr, "reprcrash", None)
+            return " ".join((crash.message if crash else report.longreprtext.strip().rpartition("\n")[2]).split())[:ERROR_MAX]
+    return "it did not run to its end"
 
 
 def notes_of(report):
