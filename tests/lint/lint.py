@@ -281,7 +281,7 @@ def main():
              ("calls", sublayers.check_calls(build)), ("ruff", new_code.ruff()), ("mypy", new_code.mypy(build)),
              ("shellcheck", new_code.shellcheck()), ("links", references.check_links(files(""))),
              ("citations", references.check_citations(files(""))), ("reach", reach.check(build, files(""))),
-             ("differences", differences.check())]
+             ("differences", differences.check()), ("map", reach.check_map())]
     if len(sys.argv) > 2:
         known = dict(rules, tidy=tidy.check(build), go=new_code.go(), eslint=new_code.eslint(), java=new_code.java())
         rules = [(name, known.get(name, ["no such rule"])) for name in sys.argv[2:]]

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import landing
 
+MAP = "broker/CONTRIBUTING.md"
 EXEMPT = {"tests/bench/run", "tests/sim/mutants.py",  # not tests
           "tests/unit/base/test_sanitizers.c"}  # only in the build of the suite coverage
 
@@ -39,3 +40,18 @@ def check(build, files):
         if not {f"tests/suites/{group.suite}", f"tests/{group.suite}/run"} & scripts:
             yield f"tests/costly.txt: there is no suite {group.suite}"
         yield from (f"tests/costly.txt: {folder} does not exist" for folder in group.folders if not Path(folder).exists())
+
+
+def check_map():
+    """The contributors' table names exactly the suites of tests/run, and folders that exist."""
+    script = Path("tests/run").read_text()
+    quick, extended = (set(re.findall(rf"(?m)^{name}=\(([^)]*)\)", script)[0].split()) for name in ("quick", "extended"))
+    suites = quick | extended | set(re.findall(r"(?m)^ +\[([\w-]+)\]=", script))
+    section = Path(MAP).read_text().partition("## Which suites to run")[2].partition("\n#")[0]
+    introduction = section.partition("\n|")[0]
+    # A cell may first say when its suites apply: "For `init`, `life`".
+    cells = [re.sub(r"^ For .*, ", "", row.split("|")[2]) for row in section.splitlines() if row.startswith("|")]
+    named = set(re.findall(r"`([\w-]+)`", introduction + "".join(cells)))
+    yield from (f"{MAP} does not say when to run the suite {suite}" for suite in sorted(suites - named))
+    yield from (f"{MAP} names {suite}, which is no suite of tests/run" for suite in sorted(named - suites))
+    yield from (f"{MAP}: {path} does not exist" for path in re.findall(r"`(\w+/[\w/.]+)`", section) if not Path(path).exists())
