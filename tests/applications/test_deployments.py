@@ -92,6 +92,7 @@ def test_deployment(bench, note, pytestconfig):
         cluster = new_kafka(bench, settings)
         bootstrap = add_proxies(cluster, settings)
         cluster.start()
+        operations.wait_for_preferred_leaders(cluster)
         recording.add("deployment", Deployment(bench, cluster, bootstrap, KINDS).play())
         return
 
