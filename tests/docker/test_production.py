@@ -105,6 +105,11 @@ class Cluster:
         text = self.operator.run(f"curl -sf localhost:9090/api/v1/query --data-urlencode 'query={expression}'").stdout
         return json.loads(text)["data"]["result"] if text else []
 
+    def wait_scraped(self) -> None:
+        wanted = {f"{host.name}:8080": "1" for host in self.hosts}
+        wait_until(lambda: f"Prometheus to scrape {list(wanted)}; its log ends with {(self.operator.home / 'prometheus.log').read_text()[-500:]}",
+                   lambda: {row["metric"]["instance"]: row["value"][1] for row in self.query("up")}, 180, 0.5, accept=wanted.__eq__)
+
     def kill_and_restart(self, host: Host) -> None:
         host.kill()
         for client in self.clients:
@@ -231,11 +236,12 @@ def test_the_way_to_production(kind, tmp_path):
     with site(tmp_path, kind, 4) as (operator, hosts):
         cluster = Cluster(operator, hosts[:3])
         set_up(cluster)
-        operator.sh(f"setsid -f {line('Monitoring', 'prometheus')} >prometheus.log 2>&1")
+        # Debian's Prometheus would use /var/lib/prometheus, and find the four nodes of an earlier run there.
+        operator.sh(f"setsid -f {line('Monitoring', 'prometheus')} --storage.tsdb.path=metrics >prometheus.log 2>&1")
         add_applications(cluster)
         refuses_strangers(cluster)
         restores_a_backup(cluster)
-        wait("Prometheus to scrape all nodes", lambda: len(cluster.query("up == 1")) == 3)
+        cluster.wait_scraped()
         wait("the groups' lag", lambda: cluster.query('kafka_consumergroup_lag{consumergroup="java-shop"}'))
 
         complaints = [client.complaints() for client in cluster.clients]
@@ -257,7 +263,7 @@ def test_the_way_to_production(kind, tmp_path):
         cluster.type(SETUP, "health")
         cluster.type("Adding a host", "rebalance")
         cluster.works()
-        wait("Prometheus to scrape the new node", lambda: len(cluster.query("up == 1")) == 4)
+        cluster.wait_scraped()
         assert "\n0 failed" in cluster.type(SETUP, "doctor")
 
 
