@@ -84,7 +84,7 @@ class Operator:
         fault(host, peers)
         time.sleep(seconds)
         self.network.heal(must_drop=False)
-        if seconds == OUTAGES_S[-1]:
+        if seconds == OUTAGES_S[-1] and kind != "packet loss":  # it makes no broker unreachable
             self.long_outages.append((began, time.time()))
         self.done["network faults"] += 1
         self.done["dropped packets"] = self.network.dropped
