@@ -26,6 +26,8 @@ SHORT_LIVES = {
     "remote.log.manager.task.interval.ms": 5000, "kvorum.bucket.scrub.interval.ms": 300000}
 # Each internal partition gets enough writes to roll, and the reserve does not hide growth.
 SMALL = {"offsets.topic.num.partitions": 5, "transaction.state.log.num.partitions": 5, "kvorum.reserve.bytes": 1 << 20}
+# A broker caches its newest batches in 7 % of this. With the default, the cache would hold all that retention keeps, and grow whenever retention waits.
+FULL_CACHE = {"kvorum.memory.max.bytes": 64 << 20}
 
 
 class Operator:
@@ -37,7 +39,7 @@ class Operator:
         self.bucket = Path(self.cluster.dir, "bucket")
         self.bucket.mkdir()
         for broker in self.cluster.brokers:
-            broker.write_config(SHORT_LIVES | SMALL | {"remote.log.storage.system.enable": "true", "kvorum.bucket.dir": self.bucket})
+            broker.write_config(SHORT_LIVES | SMALL | FULL_CACHE | {"remote.log.storage.system.enable": "true", "kvorum.bucket.dir": self.bucket})
         bench.start(self.cluster)
         self.admin, self.done = Admin(bench.binary, self.cluster.brokers), collections.Counter()
         self.victims, self.long_outages = self.cluster.nodes, []
