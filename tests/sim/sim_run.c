@@ -13,7 +13,6 @@
 #include "tests/sim/sim_auditor.h"
 #include "tests/sim/delay/sim_delay_run.h"
 #include "tests/sim/groups/sim_hint_run.h"
-#include "tests/sim/groups/sim_share_run.h"
 #include "tests/sim/memory/sim_readers_run.h"
 #include "tests/sim/network/sim_outage_run.h"
 #include "tests/sim/outlier/sim_defaults_run.h"
@@ -228,9 +227,7 @@ static void make_world(struct run *run)
     co.producers_kept_ms = run->producers_kept_ms = draw_producers_kept_ms(run->options->seed);
     co.evicts = draw_evicts(run->options->seed);
     co.small_buffers = run->options->seed % 7 < 3;
-    /* A replaced coordinator may respond for a broker's session, which must be shorter than the
-     * 3 s for which the members of share groups trust a response. */
-    co.default_timeouts = run->options->seed % 13 < 4 && !sim_shares_wanted(run->options->seed);
+    co.default_timeouts = run->options->seed % 13 < 4;
     co.right_clocks = sim_life_right_clocks(run->life) || co.offsets_retention_ms != 0;
     run->nodes = co.nodes;
     run->voters = co.voters;

@@ -47,6 +47,10 @@ bool sim_shares_wanted(uint64_t seed)
 void sim_shares_configure(struct node_config *config)
 {
     config->share_session_ms = SIM_SHARE_SESSION_MS;
+    /* A replaced coordinator may still respond for a broker's session, while its successor's
+     * session for that member already runs. Members rely only on the rest. */
+    if (config->times.broker_session > SIM_SHORT_SESSION_MS)
+        config->share_session_ms += config->times.broker_session;
     config->share_heartbeat_ms = SIM_SHARE_HEARTBEAT_MS;
     config->share_lock_ms = SIM_SHARE_LOCK_MS;
     config->share_delivery_limit = SIM_SHARE_DELIVERY_LIMIT;
