@@ -14,9 +14,9 @@ import recording
 from application import Application
 from clusters import SETTINGS, add_proxies, new_generated, new_kafka, new_network
 from fleet import Fleet
+from judging import judge
 from libraries import MODES, UNCOMMITTED_MODES, command
 from programs import BUILD
-from verdict import judge
 
 LIBRARIES = os.environ.get("LIBRARIES", "").split() or MODES
 EVERYONE = {f"{library}.{mode}" for library in LIBRARIES for mode in MODES[library]}

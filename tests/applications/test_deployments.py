@@ -10,11 +10,20 @@ import pytest
 import recording
 import wire
 from clusters import SETTINGS, add_proxies, new_kafka
-from deployment import KINDS, MEMBERS, PARTITIONS, Deployment, Reads, add_member, prepare, stall_coordinator
+from judging import judge
 from libraries import Library
 from load import poll, wait_until
+from rollout import (
+    KINDS,
+    MEMBERS,
+    PARTITIONS,
+    Deployment,
+    Reads,
+    add_member,
+    prepare,
+    stall_coordinator,
+)
 from schema_codec import Request
-from verdict import judge
 
 GROUPS, ROUNDS = 10, int(os.environ.get("ROUNDS", "1"))
 
@@ -100,5 +109,9 @@ def test_deployment(bench, note, pytestconfig):
         cluster = bench.cluster(3, settings)
         bootstrap = add_proxies(cluster, bench.settings(settings))
         bench.start(cluster)
-        return Deployment(bench, cluster, bootstrap, names).play()
-    judge(bench, note, attempt, recording.load("deployment")["steps"], set(KINDS))
+        outcomes = Deployment(bench, cluster, bootstrap, names).play()
+        for step, found in outcomes.items():
+            note(f"{step}, seconds (Kafka's): " + ", ".join(f"{name} {found[name]['seconds']} ({expected[step][name]['seconds']})" for name in found))
+        return outcomes
+    expected = recording.load("deployment")["steps"]
+    judge(bench, note, attempt, expected, set(KINDS))

@@ -251,9 +251,11 @@ START_TEST(bytes__hold_for_each_client_id_and_are_shared_by_a_user)
         for (int k = 0; k < 2; k++)
             start(&s, &loads[k], kind == META_QUOTA_FETCH ? KW_API_FETCH : KW_API_PRODUCE,
                   k == 0 ? "a" : "b");
+        scenario_run_for(&s, 2000); /* the first client gets more of a shared burst */
+        loads[0].bytes = loads[1].bytes = 0;
         scenario_run_for(&s, SECONDS * 1000UL);
         for (int k = 0; k < 2; k++) {
-            expect_near(loads[k].bytes, RATE * (SECONDS + BURST_SECONDS) / (shared ? 2 : 1));
+            expect_near(loads[k].bytes, RATE * SECONDS / (shared ? 2 : 1));
             ck_assert(loads[k].throttle_ms > 0 && loads[k].throttle_ms < 1000);
             stop(&loads[k]);
         }

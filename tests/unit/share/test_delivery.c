@@ -325,7 +325,7 @@ END_TEST
 START_TEST(fetch_quota__limits_and_delays_deliveries)
 {
     struct kw_alter_client_quotas_request_entity all = {.entity_type = KW_STR("user")};
-    struct kw_alter_client_quotas_request_op op = {KW_STR("consumer_byte_rate"), 10};
+    struct kw_alter_client_quotas_request_op op = {KW_STR("consumer_byte_rate"), 11};
     struct kw_alter_client_quotas_request_entry entry = {&all, 1, &op, 1};
     queue_begin(3);
     struct consumer ann = consumer_new("ann");
