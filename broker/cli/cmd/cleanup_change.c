@@ -32,15 +32,40 @@ void cli_cleanup_keys(struct kw_str ret[CLI_CLEANUP_KEYS])
 }
 
 /* What follows the key in its entry: "=VALUE" or "". NULL if the change leaves the key alone. */
-static const char *edit_of(const struct cli_config_change *change, enum key key)
+static const char *edit_named(const struct cli_config_change *change, const char *name)
 {
-    const char *name = change->target.type == CLI_CONFIG_TOPIC    ? keys[key].name
-                       : change->target.type == CLI_CONFIG_BROKER ? keys[key].broker_name
-                                                                  : NULL;
     for (size_t i = 0; name != NULL && i < change->count; i++) {
         const char *entry = change->entries[i];
         if (strcspn(entry, "=") == strlen(name) && strncmp(entry, name, strlen(name)) == 0)
             return entry + strlen(name);
+    }
+    return NULL;
+}
+
+static const char *edit_of(const struct cli_config_change *change, enum key key)
+{
+    return edit_named(change, change->target.type == CLI_CONFIG_TOPIC    ? keys[key].name
+                              : change->target.type == CLI_CONFIG_BROKER ? keys[key].broker_name
+                                                                         : NULL);
+}
+
+const char *cli_config_change_other_loss(const struct cli_config_change *change, size_t index)
+{
+    static const struct {
+        const char *name, *harmless, *loss;
+    } others[] = {
+        {"kvorum.backup.keep", "=0", "Scheduled backups beyond the new number are deleted."},
+        {"offsets.retention.minutes", "=2147483647",
+         "Groups that have had no members for the new time lose their committed offsets."},
+        {"transactional.id.expiration.ms", "=2147483647",
+         "Transactional ids that have been idle for the new time expire, and their producers get "
+         "errors."},
+    };
+    for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
+        const char *edit = edit_named(change, others[i].name);
+        if (change->target.type == CLI_CONFIG_BROKER && edit != NULL &&
+            strcmp(edit, others[i].harmless) != 0 && index-- == 0)
+            return others[i].loss;
     }
     return NULL;
 }

@@ -491,7 +491,8 @@ static int plan_and_ask(struct cli_client *c, struct kb_arena *arena,
                         const struct cli_config_change *edit, const char *verb)
 {
     const struct cli_args *args = c->args;
-    if (!args->dry_run && !cli_config_change_may_delete(edit))
+    if (!args->dry_run && !cli_config_change_may_delete(edit) &&
+        cli_config_change_other_loss(edit, 0) == NULL)
         return CLI_OK;
     int r = cli_configs_validate(c, arena, &edit->target, edit->entries, edit->count);
     if (r != CLI_OK)

@@ -352,19 +352,26 @@ static bool add_topics(struct survey *s, json_t *names, json_t *plan)
     return best != NULL && best->has_partitions_total && best->partitions_total <= partitions;
 }
 
+static void add_uncounted(json_t *plan, const char *text)
+{
+    cli_row_add(plan, "{s:n, s:n, s:n, s:n, s:s}", "topic", "deleted_records", "freed_bytes",
+                "freed_later_bytes", "text", text);
+}
+
 json_t *cli_deletions_plan(struct cli_client *c, struct kb_arena *arena,
                            const struct cli_config_change *change, json_t *topics)
 {
     struct survey s = {.client = c, .arena = arena, .change = change, .broker_id = -1};
     json_t *plan = json_array();
+    const char *loss = NULL;
+    for (size_t i = 0; (loss = cli_config_change_other_loss(change, i)) != NULL; i++)
+        add_uncounted(plan, loss);
     if (!cli_config_change_may_delete(change))
         return plan;
     if (change->target.type == CLI_CONFIG_BROKER)
         (void)cli_parse_number(change->target.name, 0, INT32_MAX, &s.broker_id);
     if (cli_client_refresh(c, NULL, -1) < 0 || !add_topics(&s, topics, plan))
-        cli_row_add(plan, "{s:n, s:n, s:n, s:n, s:s}", "topic", "deleted_records", "freed_bytes",
-                    "freed_later_bytes", "text",
-                    "Topics that you cannot list may lose an unknown number of records.");
+        add_uncounted(plan, "Topics that you cannot list may lose an unknown number of records.");
     cli_cluster_release(&s.cluster);
     (void)kb_free(s.led);
     (void)kb_free(s.topics);

@@ -142,8 +142,7 @@ static void read_setting(const struct meta_controller *c, const char *name, int6
         (void)meta_parse_long(text, value);
 }
 
-/* Brokers of older releases would ignore these keys. */
-static int16_t level_of_broker_key(const char *name)
+int16_t meta_broker_key_level(const char *name)
 {
     if (strcmp(name, "offsets.retention.minutes") == 0 || strcmp(name, "kvorum.backup.keep") == 0 ||
         strcmp(name, "transactional.id.expiration.ms") == 0)
@@ -173,7 +172,7 @@ static struct meta_verdict check_for_broker(const struct meta_config_target *t,
     if (v.error == KW_INVALID_CONFIG) /* Kafka's code for a bad broker config */
         v.error = KW_INVALID_REQUEST;
     if (v.error == KW_NONE && topic_key < 0)
-        return need_level(t, level_of_broker_key(name));
+        return need_level(t, meta_broker_key_level(name));
     /* The only default whose range in Kafka differs from that of the topic config. */
     if (topic_key != META_RETENTION_MS || *value == NULL || !meta_parse_long(*value, &ms))
         return v;
