@@ -60,6 +60,12 @@ def test_a_container_finds_its_own_broker_and_settings(bench, tmp_path):
     assert "belongs to cluster" in text and "docker compose up -V" in text, text
 
 
+def test_an_applications_variables_redirect_no_command(bench):
+    done = subprocess.run([*UNSHARE, "--net", "sh", "-ec", 'ip link set lo up; "$1" topic ls', "-", bench.binary],
+                          env={"PATH": os.environ["PATH"] + ":/usr/sbin", "KAFKA_PORT": "29092"}, capture_output=True, text=True, timeout=60, check=False)
+    assert "localhost:9092" in done.stderr and "29092" not in done.stderr, done
+
+
 def test_the_package_accepts_an_existing_user(tmp_path):
     (tmp_path / "etc/kvorum").mkdir(parents=True)
     for name, line in ("passwd", "kvorum:x:10001:10001::/:/bin/false"), ("group", "kvorum:x:10001:"):
