@@ -60,6 +60,7 @@ def test_only_the_admin_command_logs_in_without_a_quorum(bench, new_hosts):
     context = ssl.create_default_context(cafile=cluster.prod / "ca.pem")
     for api, fields in ("ApiVersions", {}), ("SaslHandshake", {"mechanism": "SCRAM-SHA-512"}):
         with Client(node.port, host=node.host, tls=context) as client:
+            client.client_id = "kvorum-shop"  # only the exact ids of Kvorum's own clients are exempt
             client.send_request(Request(api, 1, **fields))
             with socket.socket(fileno=os.dup(client.socket.fileno())) as raw, pytest.raises(ConnectionResetError):
                 raw.settimeout(60)

@@ -28,9 +28,15 @@ bool node_request_needs(const struct node_request *rq, enum kw_workaround which)
 
 bool node_request_is_from_own_client(const struct node_request *rq)
 {
-    const struct kw_str prefix = KW_STR("kvorum");
+    static const char *const own[] = {"kvorum", "kvorum-cli", "kvorum-console", "kvorum-perf",
+                                      "kvorum-registry"};
+    const struct kw_str mirror = KW_STR("kvorum-mirror-");
     const struct kw_str id = rq->header.client_id;
-    return id.size >= prefix.size && kw_str_equal((struct kw_str){id.data, prefix.size}, prefix);
+    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
+        if (kw_str_is(id, own[i]))
+            return true;
+    }
+    return id.size >= mirror.size && kw_str_equal((struct kw_str){id.data, mirror.size}, mirror);
 }
 
 void node_request_close(struct node_request *rq)
