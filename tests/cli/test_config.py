@@ -143,7 +143,7 @@ def test_quotas():
                                               "request_percentage": 90.5, "controller_mutation_rate": None}], listed)
         table = kvorum("quota", "ls", "-b", broker.address).stdout
         check("quota ls escapes names", "1.5 M" in table and "\x1b" not in table, table)
-        r = subprocess.run([KVORUM, "produce", "t", "-b", broker.address], input="x" * 120000, text=True, capture_output=True,
+        r = subprocess.run([KVORUM, "produce", "t", "-b", broker.address], input=("x" * 120000 + "\n") * 10, text=True, capture_output=True,
                            timeout=60, check=False)
         check("a producer is served and throttled", r.returncode == 0 and broker.logs("event=throttled"), r)
         dump = kvorum("log", "dump", "--deep", *Path("quotas/__cluster_metadata-0").glob("*.log")).stdout
