@@ -38,7 +38,7 @@ def test_the_lists_follow_the_hosts(run, tmp_path):
     for change, listed, hosts, replicas, last in [
             ("--add b", "1@a", "ab", None, "rebalance"), ("--add c", "1@a,2@b,3@c", "abc", "3", "rebalance"),
             ("--add d", "1@a,2@b,3@c", "abcd", "3", "rebalance"), ("--add e --remove b", "1@a,3@c,4@d", "acde", "3", "node remove 2"),
-            ("--remove a,c", "4@d", "de", None, "node remove 1 3"), ("--add a", "4@d,5@e,1@a", "ade", "3", "rebalance")]:
+            ("--add b --remove a,c", "4@d,5@e,2@b", "bde", "3", "node remove 1 3")]:
         assert run(f"init {change} --dir prod").splitlines()[-1] == f"  kvorum {last} --profile prod"
         assert voters(prod) == listed and values(prod, "default.replication.factor") == dict.fromkeys(hosts, replicas)
         addresses = ",".join(f"{host}:9092" for host in hosts)
@@ -46,7 +46,7 @@ def test_the_lists_follow_the_hosts(run, tmp_path):
             assert re.search(f'[="]{addresses}["\n]', (tmp_path / name).read_text()), name
         assert {path.stem for path in prod.glob("monitoring/targets/*")} == {path.parent.name for path in prod.glob("hosts/*/first-users")} == set(hosts)
         run("cert check --dir prod --files-only")
-    assert values(prod, "node.id") == {"a": "1", "d": "4", "e": "5"}
+    assert values(prod, "node.id") == {"b": "2", "d": "4", "e": "5"}
     assert {path.name for path in prod.glob("removed/*")} == set("abc")
     assert (prod / "admin.properties").stat().st_mode & 0o077 == 0
 
@@ -55,6 +55,7 @@ def test_edits_stay_and_reach_a_new_host(run, tmp_path):
     prod = tmp_path / "prod"
     run("init a b c --dir prod")
     append(prod, "abc", "# ours\nlog.retention.hours = 24\nsuper.users=User:admin;\\\n  User:ops\n")
+    append(prod, "bc", "auto.create.topics.enable=true\n")
     for host in "abc":
         append(prod, host, f"broker.rack=zone-{host}\nnum.io.threads={ord(host)}")
         compose = prod / f"hosts/{host}/docker-compose.yml"
@@ -68,7 +69,8 @@ def test_edits_stay_and_reach_a_new_host(run, tmp_path):
     before = (prod / "hosts/a/server.properties").read_text()
 
     printed = run("init --add d --remove b --dir prod")
-    assert "what differs between hosts: broker.rack, num.io.threads.\n" in printed and "without a restart: a, c.\n" in printed
+    assert set(re.search(r"what differs between hosts: (.*)\.", printed)[1].split(", ")) == {"broker.rack", "num.io.threads", "auto.create.topics.enable"}
+    assert "without a restart: a, c.\n" in printed
     assert (prod / "hosts/a/server.properties").read_text() == before.replace("2@b:9093,3@c", "3@c:9093,4@d")
     assert b"\r\ncontroller.quorum.voters=1@a:9093,3@c:9093,4@d:9093\r\nlog.dirs" in windows.read_bytes() and windows.stat().st_mode & 0o077 == 0
     new = (prod / "hosts/d/server.properties").read_text()
@@ -111,7 +113,7 @@ def test_the_files_of_the_previous_release_are_repaired(run, tmp_path):
 @pytest.mark.parametrize(("words", "reason"), [
     ("--remove x", "not a host in"), ("--remove a,b,c", "no present host would stay"), ("--add d e f --remove a,b,c", "no present host would stay"),
     ("--add b --remove b", "under the same name"), ("--remove a b", "by commas"), ("--remove ,", "give --remove"), ("--add d d", "twice"),
-    ("--add d --remove b --dry-run", None)])
+    ("--remove b", "fewer than three hosts"), ("--add d --remove b --dry-run", None)])
 def test_a_refused_change_writes_nothing(run, tmp_path, words, reason):
     run("init a b c --dir prod")
     before = contents(tmp_path)
@@ -146,6 +148,11 @@ def test_git_gets_no_secret(run, tmp_path):
     added = subprocess.check_output("git init -q && git add . && git ls-files", shell=True, cwd=prod, text=True, env={"HOME": str(tmp_path)}).split()
     assert {"access.yaml", "cluster.properties", "hosts/a/server.properties", "client/ca.pem"} <= set(added) and "shop.password" not in added
     assert [name for name in added if (prod / name).stat().st_mode & 0o077 == 0] == []
+
+
+def test_an_existing_gitignore_gets_a_warning(run, tmp_path):
+    (tmp_path / ".gitignore").write_text("*.o\n")
+    assert "Do not commit the keys" in run("init a --dir .") and (tmp_path / ".gitignore").read_text() == "*.o\n"
 
 
 @pytest.mark.parametrize(("hosts", "warns"), [("2001:db8::1", True), ("10.0.0.1", False)])

@@ -115,3 +115,7 @@ def test_a_lost_directory_is_replaced(tmp_path):
         assert "\n0 failed, 0 warnings" in e.must("kvorum doctor")
         for application in e.applications:
             application.continues()
+
+        described = e.prod / "cluster.properties"  # as in a copy from before the last host was added
+        described.write_text(described.read_text().replace(",kafka3", "").replace("voters=3", "voters=1"))
+        assert "node 3 is in the cluster, but not in" in operator.run("kvorum doctor --profile prod").stdout

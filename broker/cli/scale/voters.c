@@ -173,8 +173,9 @@ static void advise_odd_number(struct scale *s, size_t voters)
             spare = n->id;
     }
     s->next_step = voters < CLI_VOTERS_MIN
-                       ? kb_strdup("Two voters survive no failure. Start a third node with the "
-                                   "controller role, and run: kvorum quorum add ID")
+                       ? kb_strdup(
+                             "Two voters survive no failure. Give a vote to a third node with "
+                             "the controller role: kvorum quorum add ID")
                        : kb_asprintf("%zu voters survive no more failures than %zu. Give another "
                                      "node a vote, or run: kvorum quorum remove %d",
                                      voters, voters - 1, spare);

@@ -152,7 +152,7 @@ static void check_lists(struct doctor *d)
     }
     if (differences != NULL && json_array_size(differences) == 0)
         setup_finding_add(d->findings, "lists", SETUP_OK, NULL,
-                          "every node has a folder, and they list only present voters");
+                          "every node has a folder, and they list only present hosts");
     for (size_t i = 0; differences == NULL && i < d->nodes_count; i++) {
         if (lists_former_node(d, &d->nodes[i]))
             doctor_list_add(&outdated, "%d", d->nodes[i].node->id);

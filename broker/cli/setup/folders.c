@@ -83,6 +83,15 @@ static void compare(const struct setup_cluster *s, const struct cli_cluster *c, 
         if (has_folder && gone == NULL)
             gone = listed_in_vain(s, i);
     }
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const int32_t id = c->nodes[i].id;
+        if (id > 0 && (size_t)id > setup_hosts_count(s) && is_member(c, (size_t)id - 1))
+            add_difference(list,
+                           json_sprintf("node %d is in the cluster, but not in %s/%s", id, s->dir,
+                                        SETUP_CLUSTER_FILE),
+                           json_string("If this directory is an old copy, use the current one. "
+                                       "Otherwise a new host may get that node id"));
+    }
     if (gone != NULL)
         add_difference(
             list,

@@ -556,6 +556,10 @@ static int write_all(struct init *x)
     if (!setup_exists(s->dir, ".gitignore"))
         setup_template_render("gitignore", x->values,
                               setup_output_add(&x->output, 0, ".gitignore"));
+    else if (!x->exists)
+        cli_error("warning: %s/.gitignore stays as it is. Do not commit the keys and passwords: "
+                  "ca.key, *password, admin.properties, and the folders in hosts",
+                  s->dir);
     /* Last, so that an interrupted command leaves no cluster behind. */
     setup_cluster_format(
         s, setup_output_add(&x->output, x->exists ? SETUP_REPLACE : 0, SETUP_CLUSTER_FILE));

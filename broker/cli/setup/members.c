@@ -203,6 +203,12 @@ bool setup_members_plan(struct setup_members *m, struct setup_cluster *s,
                                 : "no host has a folder. Restore them from your copy");
         return false;
     }
+    /* A node whose list names only itself forms a new cluster when it starts with an empty disk. */
+    if (m->before >= SETUP_REPLICAS && m->after < SETUP_REPLICAS) {
+        cli_error("fewer than three hosts would remain, and those survive no failure. To replace a "
+                  "host, name the new one in the same command: --add NEW --remove OLD");
+        return false;
+    }
     if (!exists)
         s->voters = (int64_t)MIN(m->added, SETUP_VOTERS_MAX);
     m->voters = list_voters(m);

@@ -45,8 +45,6 @@ static void update_keys(const struct setup_members *m, char **text)
     if (m->before < SETUP_REPLICAS && m->after >= SETUP_REPLICAS &&
         (*replicas == '\0' || strcmp(replicas, "1") == 0))
         setup_settings_set(text, SETUP_REPLICAS_KEY, "3");
-    if (m->before >= SETUP_REPLICAS && m->after < SETUP_REPLICAS && strcmp(replicas, "3") == 0)
-        setup_settings_set(text, SETUP_REPLICAS_KEY, NULL);
     json_decref(old);
 }
 
@@ -76,14 +74,16 @@ static void update_host(const struct setup_members *m, size_t index, const struc
     (void)kb_free(name);
 }
 
+static bool names_the_host(const char *key)
+{
+    return strcmp(key, "node.id") == 0 || strcmp(key, "listeners") == 0 ||
+           strcmp(key, "advertised.listeners") == 0;
+}
+
 static bool is_shared(const struct setup_members *m, const char *key, const json_t *value)
 {
-    static const char *const own[] = {"node.id", "broker.rack", "listeners",
-                                      "advertised.listeners"};
-    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
-        if (strcmp(key, own[i]) == 0)
-            return false;
-    }
+    if (names_the_host(key) || strcmp(key, "broker.rack") == 0)
+        return false;
     for (size_t i = 0; i < m->count; i++) {
         if (m->at[i].text != NULL && !json_equal(json_object_get(m->at[i].settings, key), value))
             return false;
@@ -125,7 +125,7 @@ void setup_members_inherit(const struct setup_members *m, const char *unedited, 
         if (is_shared(m, key, value))
             continue;
         setup_settings_set(&text, key, json_string_value(json_object_get(own, key)));
-        if (!json_equal(value, json_object_get(generated, key)))
+        if (!names_the_host(key) || !json_equal(value, json_object_get(generated, key)))
             (void)json_object_set_new_nocheck(uncopied, key, json_true());
     }
     setup_settings_set(&text, SETUP_USERS_KEY, has_users ? USERS_PATH : NULL);
