@@ -67,9 +67,12 @@ static bool attempt(struct call *k)
         fail(k, -EPROTONOSUPPORT, "This cluster has no built-in schema registry.");
         return false;
     }
+    /* The deadline may cut the last attempt short. An earlier reason says more than that. */
+    const bool has_reason = k->last.error == KW_COORDINATOR_NOT_AVAILABLE ||
+                            (k->last.error == KW_NOT_COORDINATOR && k->last.leader_id < 0);
     if (!repeatable)
         fail(k, r.result, "The broker did not respond. The deletion may have taken effect.");
-    else if (k->last.error != KW_COORDINATOR_NOT_AVAILABLE) /* that says more than a timeout */
+    else if (!has_reason)
         fail(k, r.result, "The broker did not respond.");
     return repeatable && cli_retriable(r.result);
 }
