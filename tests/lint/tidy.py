@@ -1,4 +1,4 @@
-"""clang-tidy on the new C and C++ files. On a landing, its slow path analyzer runs only on a few of them."""
+"""clang-tidy on the new C and C++ files. A landing checks all changed files and others in turn, and analyzes the paths of a few."""
 import json
 import os
 import pathlib
@@ -12,6 +12,7 @@ import new_code
 from compile_commands import compile_commands
 
 ANALYZED_CHANGED, ANALYZED_OTHERS = 10, 3
+UNCHANGED_IN_TURN = 200  # a finding in one of those can only come from a header
 FILES_PER_RUN = 25  # starting clang-tidy and reading the compilation database take half as long as checking a file
 ONLY_FOR_CPP = ["-bugprone-dangling-handle", "-bugprone-sizeof-container"]  # they look for library classes, which is slow also in C
 
@@ -24,6 +25,15 @@ def analyzed_files(paths):
     in_turn = sorted(paths, key=landing.rank)
     return ([path for path in in_turn if path in landing.changed_files()][:ANALYZED_CHANGED] +
             [path for path in in_turn if path not in landing.changed_files()][:ANALYZED_OTHERS])
+
+
+def plainly_checked(paths):
+    if landing.PART == "turn":
+        return []
+    if landing.PART != "landing":
+        return paths
+    unchanged = sorted((path for path in paths if path not in landing.changed_files()), key=landing.rank)
+    return [path for path in paths if path in landing.changed_files()] + unchanged[:UNCHANGED_IN_TURN]
 
 
 def check_files(database, paths, analyze):
@@ -40,7 +50,7 @@ def check_files(database, paths, analyze):
 def check(build):
     new = new_code.new_files(".c", ".cc")
     analyzed = analyzed_files(new)
-    others = [] if landing.PART == "turn" else [path for path in new if path not in analyzed]
+    others = plainly_checked([path for path in new if path not in analyzed])
     print(f"tidy: {len(analyzed) + len(others)} of {len(new)} files, {len(analyzed)} with the analyzer", flush=True)
     # The analyzer keeps state from one file to the next, and then reports false errors, so it gets one file at a time.
     runs = [([path], True) for path in analyzed] + [([path], False) for path in others if not path.endswith(".c")]
