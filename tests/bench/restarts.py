@@ -183,6 +183,7 @@ def many_replicas(who: Any, sizes: Any) -> Iterator[Sample]:
                     stopping = time.monotonic()
                     broker.kill(signal.SIGTERM)
                     stops_s.append(time.monotonic() - stopping)
+                    print(f"broker {broker.id} stopped in {stops_s[-1]:.1f} s", flush=True)
                     who.system.start(broker)
                     quiet.wait("full ISRs", lambda: is_back(busy) and is_back(quiet))
                 sample = {"stop_s": max(stops_s), "seconds": time.monotonic() - began}
