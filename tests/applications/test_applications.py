@@ -125,6 +125,9 @@ def test_no_worse_than_kafka(bench, note, pytestconfig, scenario, settings):
         # Its commit times out within 5 s if the coordinator is away. On Kafka it has nothing to commit, because all partitions wait.
         for step in ("cut from the others", "host offline"):
             expected[step]["kafka-go.default"] |= {"crash": "", "repeat": ""}
+    if scenario is events.kill:
+        # It handles records until it notices the loss, and cannot commit them. On Kafka it gets none, because all partitions wait.
+        expected["coordinator killed"]["kafka-go.default"]["repeat"] = ""
     if scenario in (events.kill, events.proxies):
         expect_quick_failover(expected["coordinator killed"])
 
