@@ -262,7 +262,7 @@ def test_a_held_deletion_is_visible_and_one_command_ends_it(bench):
     wait_until("the metric counts the settings", lambda: held() == len(longer))
     assert stage.start_of("events") == 0
     for key, loss in {"kvorum.backup.keep": "backups", "offsets.retention.minutes": "offsets", "transactional.id.expiration.ms": "ids"}.items():
-        assert loss in str(stage.admin(f"config set broker all {key}=1 --dry-run"))
+        assert loss in str(stage.admin("config", "set", "broker", "all", f"{key}=1", "--dry-run"))
     for key in longer:
         type_line(stage.cluster, advised(stage.admin("status", code=None), f"config set broker all {key}"))
     wait_until("the metric falls", lambda: held() == 0)
