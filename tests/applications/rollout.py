@@ -130,13 +130,18 @@ class Deployment:
         for program in instance.values():
             program.process.kill()
 
+    def catch_up(self):
+        """Waits until the groups have handled what this step has written so far, and returns those records."""
+        assert self.writer.is_alive()
+        wanted = {(partition, value) for partition in range(PARTITIONS) for value in range(self.judged + 1, self.writer.value + 1)}
+        poll(lambda: all(wanted <= self.reads.times[group].copy().keys() for group in self.groups.values()), PATIENCE_S, 0.5)
+        return wanted
+
     def step(self, title):
         """Ends a step once the groups have handled what was written until their rebalances were over."""
         time.sleep(REBALANCE_S)
-        assert self.writer.is_alive()
-        wanted = {(partition, value) for partition in range(PARTITIONS) for value in range(self.judged + 1, self.writer.value + 1)}
+        wanted = self.catch_up()
         self.judged = max(value for _, value in wanted)
-        poll(lambda: all(wanted <= self.reads.times[group].copy().keys() for group in self.groups.values()), PATIENCE_S, 0.5)
         self.outcomes[title] = {name: self.outcome(group, wanted) for name, group in self.groups.items()}
         print(time.strftime("%T"), title, self.outcomes[title])
 
@@ -166,6 +171,8 @@ class Deployment:
             self.join(running[number])
             time.sleep(5)
             self.close(old)
+            time.sleep(2)
+            self.catch_up()  # classic Streams does not leave its group, and chance would decide how its sessions add up
         self.step("replaced one by one")
 
         proxy, instance = self.cluster.broker(VICTIM).proxy, self.load()
@@ -178,7 +185,6 @@ class Deployment:
         self.step("late responses")
 
         doomed = self.load()
-        self.close(instance)
         self.join(doomed)
         time.sleep(2.5)
         self.kill(doomed, (member for _, member in doomed))
