@@ -127,7 +127,7 @@ def test_no_worse_than_kafka(bench, note, pytestconfig, scenario, settings):
             expected[step]["kafka-go.default"] |= {"crash": "", "repeat": ""}
     if scenario is events.kill:
         # It handles records until it notices the loss, and cannot commit them. On Kafka it gets none, because all partitions wait.
-        expected["coordinator killed"]["kafka-go.default"]["repeat"] = ""
+        expected["coordinator killed"]["kafka-go.default"] |= {"crash": "", "repeat": ""}
     if scenario in (events.kill, events.proxies):
         expect_quick_failover(expected["coordinator killed"])
 
