@@ -1,7 +1,5 @@
 #include "broker/server/disk/lane_private.h"
 
-#include <errno.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <sys/uio.h>
@@ -9,6 +7,7 @@
 
 #include "broker/server/disk/fs_private.h"
 #include "broker/server/disk/pace_private.h"
+#include "broker/server/disk/write_private.h"
 #include "broker/server/base/thread.h"
 #include "broker/server/base/timer.h"
 #include "proto/base/assert.h"
@@ -170,34 +169,6 @@ static void restore_order(struct srv_lane_item *items, size_t count)
     }
 }
 
-/* All of iov at position; *ret_done bytes were written when it fails. */
-static int write_all(int fd, struct iovec *iov, size_t count, uint64_t position, uint64_t *ret_done)
-{
-    *ret_done = 0;
-    while (count > 0) {
-        int window = count < IOV_MAX ? (int)count : IOV_MAX;
-        ssize_t n = pwritev(fd, iov, window, (off_t)(position + *ret_done));
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return kb_err_from_errno(errno);
-        if (n == 0)
-            return -KB_EIO;
-        *ret_done += (uint64_t)n;
-        size_t left = (size_t)n;
-        while (count > 0 && left >= iov->iov_len) {
-            left -= iov->iov_len;
-            iov++;
-            count--;
-        }
-        if (left > 0) {
-            iov->iov_base = (uint8_t *)iov->iov_base + left;
-            iov->iov_len -= left;
-        }
-    }
-    return 0;
-}
-
 static size_t add_iov(struct srv_lane_vector *v, size_t n_iov, const struct kb_chain *c)
 {
     for (size_t i = 0; i < c->count; i++) {
@@ -224,7 +195,7 @@ static void write_file(struct srv_lane_vector *v, struct srv_lane_item *items, s
             end += items[j].size;
         }
         uint64_t done = 0;
-        int r = write_all(fd, v->iov, n_iov, start, &done);
+        int r = srv_write_all(fd, v->iov, n_iov, start, items[j - 1].sync, &done);
         for (; i < j && items[i].position + items[i].size <= start + done; i++)
             items[i].result = 0;
         if (r < 0) {
