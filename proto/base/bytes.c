@@ -219,6 +219,10 @@ struct kb_block *kb_pool_take(struct kb_pool *p, size_t capacity, struct kb_budg
 
 static struct kb_slice *chain_push(struct kb_chain *c)
 {
+    if (c->borrows && c->count == c->capacity) {
+        c->slices = kb_memdup(c->slices, c->count * sizeof(*c->slices));
+        c->borrows = false;
+    }
     kb_array_reserve(c->slices, c->count, c->capacity);
     c->slices[c->count] = (struct kb_slice){0};
     return &c->slices[c->count++];
@@ -270,20 +274,26 @@ void kb_chain_add_copy(struct kb_chain *c, const void *data, size_t size)
     (void)kb_block_unref(b);
 }
 
+/* Leaves the references alone. */
+static void chain_forget(struct kb_chain *c)
+{
+    if (!c->borrows)
+        free(c->slices);
+    *c = (struct kb_chain){0};
+}
+
 void kb_chain_move(struct kb_chain *to, struct kb_chain *from)
 {
-    if (to->count == 0) {
-        free(to->slices);
+    if (to->count == 0 && !from->borrows) {
+        chain_forget(to);
         *to = *from;
-    } else {
-        for (size_t i = 0; i < from->count; i++) {
-            struct kb_slice *s = chain_push(to);
-            *s = from->slices[i];
-        }
-        to->size += from->size;
-        free(from->slices);
+        *from = (struct kb_chain){0};
+        return;
     }
-    *from = (struct kb_chain){0};
+    for (size_t i = 0; i < from->count; i++)
+        *chain_push(to) = from->slices[i];
+    to->size += from->size;
+    chain_forget(from);
 }
 
 void kb_chain_add_chain(struct kb_chain *to, const struct kb_chain *from)
@@ -313,6 +323,5 @@ void kb_chain_release(struct kb_chain *c)
         (void)kb_block_unref(c->slices[i].block);
         (void)kb_file_unref(c->slices[i].file);
     }
-    free(c->slices);
-    *c = (struct kb_chain){0};
+    chain_forget(c);
 }

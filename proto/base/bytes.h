@@ -87,7 +87,13 @@ struct kb_chain {
     size_t count;
     size_t capacity;
     uint64_t size; /* sum over the slices */
+    bool borrows;  /* slices is not its own */
 };
+/* An empty chain that keeps its first slices in the caller's array, which saves an allocation. The
+ * array must outlive the chain; kb_chain_move copies the slices out of it. */
+#define KB_CHAIN_IN(array)                                                                         \
+    ((struct kb_chain){                                                                            \
+        .slices = (array), .capacity = sizeof(array) / sizeof(*(array)), .borrows = true})
 /* Append bytes of a block (takes a new reference of its own). */
 void kb_chain_add_block(struct kb_chain *c, struct kb_block *b, size_t position, size_t size);
 /* Append a file range (takes a new reference of its own). */

@@ -11,6 +11,7 @@ struct log_write {
     struct log_work work;
     struct kb_write w;
     struct kb_write entry; /* its copy in the journal, if entry.sync */
+    struct kb_slice slices[1], entry_slices[LOG_JOURNAL_ENTRY_SLICES];
     struct log_queue_charge charge;
     uint32_t generation;
     int64_t end_offset;       /* behind this write */
@@ -297,6 +298,8 @@ static void append_write(struct log *log, struct kb_block *block, size_t positio
     lw->work.release = write_release;
     lw->w.file = kb_file_ref(s->file);
     lw->w.position = s->size_bytes - size;
+    lw->w.chain = KB_CHAIN_IN(lw->slices);
+    lw->entry.chain = KB_CHAIN_IN(lw->entry_slices);
     kb_chain_add_block(&lw->w.chain, block, position, size);
     lw->charge = log_queue_charge(log, block);
     lw->weak_marker = marker && !log_is_strong(log);

@@ -156,9 +156,9 @@ uint64_t rep_peer_heard_ms(const struct rep *r, const struct rep_peer *p)
 }
 
 /* Silence counts only while this process runs. */
-static uint64_t silent_from_ms(const struct rep *r, uint64_t heard_ms)
+static uint64_t silent_from_ms(const struct rep *r, uint64_t heard_ms, uint64_t now_ms)
 {
-    uint64_t resumed_ms = r->view.resumed_ms != NULL ? r->view.resumed_ms(r->view.arg) : 0;
+    uint64_t resumed_ms = r->view.resumed_ms != NULL ? r->view.resumed_ms(r->view.arg, now_ms) : 0;
     return resumed_ms > heard_ms ? resumed_ms : heard_ms;
 }
 
@@ -176,32 +176,32 @@ static uint64_t patience_ms(const struct rep *r)
 static bool silent_since(const struct rep *r, uint64_t now_ms, uint64_t *ret_at)
 {
     uint64_t oldest = REP_NEVER;
-    uint64_t heard;
 
     *ret_at = REP_NEVER;
     if (r->view.controller_heard_ms == NULL)
         return false;
+    uint64_t patience = patience_ms(r);
+    uint64_t heard = r->view.controller_heard_ms(r->view.arg);
+    heard = silent_from_ms(r, r->epoch_start_ms > heard ? r->epoch_start_ms : heard, now_ms);
+    /* Every event gets here. Usually the members cannot change the result, so skip their links. */
+    bool is_recent = rep_elapsed_ms(now_ms, heard) + r->config.silence_ms < patience;
     for (size_t i = 0; i < r->n_peers; i++) {
         const struct rep_peer *p = &r->peers[i];
         if (rep_peer_is_self(r, p) || (!in_maximal_isr(p) && !p->meta.in_elr))
             continue;
-        heard = rep_peer_heard_ms(r, p);
-        if (heard < oldest)
-            oldest = heard;
+        uint64_t member = is_recent ? heard : rep_peer_heard_ms(r, p);
+        if (member < oldest)
+            oldest = member;
     }
     if (oldest == REP_NEVER)
         return false;
-    heard = r->view.controller_heard_ms(r->view.arg);
     if (oldest > heard)
         heard = oldest;
-    if (r->epoch_start_ms > heard)
-        heard = r->epoch_start_ms;
-    heard = silent_from_ms(r, heard);
     uint64_t silent_ms = rep_elapsed_ms(now_ms, heard);
-    *ret_at = heard + patience_ms(r) + 1;
-    if (silent_ms + r->config.silence_ms < patience_ms(r)) /* a reset may shorten it */
+    *ret_at = heard + patience + 1;
+    if (silent_ms + r->config.silence_ms < patience) /* a reset may shorten it */
         *ret_at = now_ms + r->config.silence_ms + 1;
-    return silent_ms > patience_ms(r);
+    return silent_ms > patience;
 }
 
 bool rep_cut_off_now(const struct rep *r, uint64_t now_ms)
@@ -248,13 +248,15 @@ uint64_t rep_leader_deadline(const struct rep *r, uint64_t now_ms)
 
 static size_t heard_members(const struct rep *r, uint64_t now_ms)
 {
+    uint64_t patience = patience_ms(r);
     size_t n = 0;
 
     for (size_t i = 0; i < r->n_peers; i++) {
         const struct rep_peer *p = &r->peers[i];
         if (p->meta.in_isr &&
-            (rep_peer_is_self(r, p) ||
-             rep_elapsed_ms(now_ms, silent_from_ms(r, rep_peer_heard_ms(r, p))) <= patience_ms(r)))
+            (rep_peer_is_self(r, p) || rep_elapsed_ms(now_ms, p->heard_ms) <= patience ||
+             rep_elapsed_ms(now_ms, silent_from_ms(r, rep_peer_heard_ms(r, p), now_ms)) <=
+                 patience))
             n++;
     }
     return n;

@@ -1,5 +1,6 @@
 #include "tests/sim/sim_group_check.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -431,7 +432,7 @@ static void check_owner(struct sim_group_check *c, struct owners *owners,
     kb_array_reserve(owners->owner, owners->count, owners->capacity);
     struct owner *o = &owners->owner[owners->count++];
     *o = (struct owner){.group = a->group, .partition = partition, .generation = a->generation};
-    (void)strncpy(o->key, key, sizeof(o->key) - 1);
+    (void)snprintf(o->key, sizeof(o->key), "%s", key);
 }
 
 void sim_group_check_synced(struct sim_group_check *c, const struct sim_group_asker *a,

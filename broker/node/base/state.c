@@ -38,10 +38,9 @@ uint64_t node_paused_ms(struct node *n)
     return n->paused_ms + (passed_ms > STANDSTILL_MS ? passed_ms - STANDSTILL_MS : 0);
 }
 
-uint64_t node_resumed_ms(struct node *n)
+uint64_t node_resumed_ms(struct node *n, uint64_t now_ms)
 {
-    uint64_t now_ms = node_now(n);
-    uint64_t passed_ms = now_ms - n->tick_ms;
+    uint64_t passed_ms = now_ms > n->tick_ms ? now_ms - n->tick_ms : 0;
     bool is_long = passed_ms > STANDSTILL_MS && passed_ms > node_silence_ms(n) / 2;
     return is_long ? now_ms : n->resumed_ms;
 }
@@ -57,7 +56,7 @@ uint64_t node_clock_tick(struct node *n, uint64_t now_ms)
         kb_log_warn("node", "event=standstill node=%d ms=%llu", n->config.node_id,
                     (unsigned long long)passed_ms);
     n->paused_ms = node_paused_ms(n);
-    n->resumed_ms = node_resumed_ms(n);
+    n->resumed_ms = node_resumed_ms(n, now_ms);
     if (passed_ms > n->last_pause_ms || now_ms >= n->last_pause_until_ms) {
         n->last_pause_ms = passed_ms;
         n->last_pause_until_ms = now_ms + RECENT_PAUSE_MS;

@@ -183,7 +183,7 @@ bool node_stood_still(struct node *n, uint64_t within_ms);
 /* For how long the loop has been paused in all. node_now minus this never falls. */
 uint64_t node_paused_ms(struct node *n);
 /* When the last pause ended that was long enough to make the peers seem silent; 0: never. */
-uint64_t node_resumed_ms(struct node *n);
+uint64_t node_resumed_ms(struct node *n, uint64_t now_ms);
 /* The open metadata directory. */
 static inline struct log_dir *node_metadata_store(const struct node *n)
 {

@@ -80,10 +80,10 @@ static bool view_looks_dead(void *arg)
     return node_looks_dead(p->node);
 }
 
-static uint64_t view_resumed(void *arg)
+static uint64_t view_resumed(void *arg, uint64_t now_ms)
 {
     struct node_partition *p = arg;
-    return node_resumed_ms(p->node);
+    return node_resumed_ms(p->node, now_ms);
 }
 
 static uint64_t view_link_heard(void *arg, int32_t follower, uint64_t link)

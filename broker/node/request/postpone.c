@@ -43,9 +43,10 @@ static bool waits_for_sender(struct node_request *rq)
 static bool waits_after_pause(struct node_request *rq)
 {
     struct node *n = rq->node;
-    uint64_t resumed_ms = node_resumed_ms(n);
+    uint64_t now_ms = node_now(n);
+    uint64_t resumed_ms = node_resumed_ms(n, now_ms);
     if (n->heartbeat_ms >= resumed_ms || n->heartbeat_ms == 0 || n->state == NODE_STOPPING ||
-        node_now(n) > resumed_ms + node_silence_ms(n))
+        now_ms > resumed_ms + node_silence_ms(n))
         return false;
     if (rq->header.api_key == KW_API_PRODUCE) {
         if (!node_request_decode(rq))

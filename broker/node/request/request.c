@@ -68,7 +68,8 @@ void node_request_send(struct node_request *rq, struct kb_chain *frame)
 
 void node_request_reply(struct node_request *rq, node_body_write_fn *encode, const void *body)
 {
-    struct kb_chain frame = {0};
+    struct kb_slice slices[1];
+    struct kb_chain frame = KB_CHAIN_IN(slices);
     struct kw_writer w;
     node_quota_respond(rq, encode, body);
     kw_writer_init(&w, &frame);

@@ -57,8 +57,10 @@ struct log_append_totals {
 };
 struct log_append_totals log_journal_totals(const struct log_journal *j);
 
+enum { LOG_JOURNAL_ENTRY_SLICES = 3 }; /* header, data and trailer */
 /* Prepares an entry for `write`, which has one slice and appends to the log's active segment. All
  * earlier writes to that segment must have been journaled or have asked for a sync.
+ * *ret is zeroed, except that its empty chain may borrow that many slices.
  * True: *ret lacks only its callback and holds a reference to its file. Queue `write` and then *ret
  * on KB_LANE_DATA, and call log_journal_committed when *ret ends.
  * False: the write is large or the journal has no room, and the caller syncs the segment. */

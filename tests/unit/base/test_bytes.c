@@ -48,5 +48,29 @@ START_TEST(chain__copies_pack_and_blocks_are_shared)
 }
 END_TEST
 
-UNIT_MAIN("bytes", block__budget_is_given_back_with_the_last_reference,
+START_TEST(chain__leaves_a_borrowed_array_when_it_grows_or_moves)
+{
+    struct kb_block *b = kb_block_copy("0123456789", 10);
+    for (size_t count = 1; count <= 5; count++) {
+        struct kb_slice slices[2];
+        struct kb_chain c = KB_CHAIN_IN(slices);
+        struct kb_chain other = {0};
+        for (size_t i = 0; i < count; i++)
+            kb_chain_add_block(&c, b, i, 1);
+        ck_assert((c.slices == slices) == (count <= 2));
+        kb_chain_move(&other, &c);
+        memset(slices, 0, sizeof(slices));
+        ck_assert_uint_eq(other.size, count);
+        for (size_t i = 0; i < count; i++)
+            ck_assert_uint_eq(other.slices[i].position, i);
+        kb_chain_release(&c);
+        kb_chain_release(&other);
+        ck_assert_uint_eq(b->refs, 1);
+    }
+    (void)kb_block_unref(b);
+}
+END_TEST
+
+UNIT_MAIN("bytes", chain__leaves_a_borrowed_array_when_it_grows_or_moves,
+          block__budget_is_given_back_with_the_last_reference,
           chain__copies_pack_and_blocks_are_shared)
