@@ -429,6 +429,11 @@ int kb_fs_sync(struct kb_fs *fs, struct kb_fd *fd)
     return fs->ops->sync(fs, fd);
 }
 
+int kb_fs_write_back(struct kb_fs *fs, struct kb_fd *fd)
+{
+    return fs->ops->write_back(fs, fd);
+}
+
 void kb_fs_drop_cache(struct kb_fs *fs, struct kb_fd *fd)
 {
     fs->ops->drop_cache(fs, fd);

@@ -352,6 +352,9 @@ int kb_fs_truncate(struct kb_fs *fs, struct kb_fd *fd, uint64_t size);
 int kb_fs_allocate(struct kb_fs *fs, struct kb_fd *fd, uint64_t position, uint64_t size);
 /* Data and size of a file opened with KB_FS_WRITE. */
 int kb_fs_sync(struct kb_fs *fs, struct kb_fd *fd);
+/* Write the file's dirty pages and wait for them, so that a later sync is short. It makes nothing
+ * durable. An error counts as a failed sync, because the next sync does not report it again. */
+int kb_fs_write_back(struct kb_fs *fs, struct kb_fd *fd);
 /* Forget cached pages, so that later reads come from the disk (rule 8.1). Best effort. */
 void kb_fs_drop_cache(struct kb_fs *fs, struct kb_fd *fd);
 int64_t kb_fs_size(struct kb_fs *fs, struct kb_fd *fd);
@@ -427,6 +430,7 @@ struct kb_fs_ops {
     int (*truncate)(struct kb_fs *, struct kb_fd *, uint64_t size);
     int (*allocate)(struct kb_fs *, struct kb_fd *, uint64_t position, uint64_t size);
     int (*sync)(struct kb_fs *, struct kb_fd *);
+    int (*write_back)(struct kb_fs *, struct kb_fd *);
     void (*drop_cache)(struct kb_fs *, struct kb_fd *);
     int64_t (*size)(struct kb_fs *, struct kb_fd *);
     int (*stat)(struct kb_fs *, const char *path, struct kb_fs_stat *ret);

@@ -32,9 +32,18 @@ static void append(struct store *s, int32_t epoch, int count, size_t value_size)
     store_settle(s);
 }
 
+static int *dir_failure; /* where a test expects one; otherwise a failure ends the test */
+
+static void on_dir_failed(void *arg, int result, const char *what)
+{
+    ck_assert_msg(dir_failure != NULL, "%s: %s", what, kb_err_name(result));
+    *dir_failure = result;
+}
+
 static void prepare(struct store *s, size_t file_bytes)
 {
     store_init(s, 1);
+    s->dir_options.on_failed = on_dir_failed;
     s->dir_options.journal_file_bytes = file_bytes;
     s->dir_options.journal_interval_ms = INTERVAL_MS;
     store_open(s);
@@ -193,24 +202,61 @@ static uint64_t start_sequence(struct store *s)
     return kb_get_be64(file(s, START_POINT).data + 8);
 }
 
-START_TEST(checkpoint__pauses_unless_the_journal_fills_quickly)
+/* Returns when the first checkpoint has just begun. The last append was that long before. */
+static void begin_checkpoint(struct store *s, struct log *logs[LOGS], uint64_t idle_ms)
 {
-    for (int busy = 0; busy < 2; busy++) {
+    begin(s, LARGE_FILE);
+    create_others(s, logs);
+    append_to_others(logs, VALUE);
+    lw_run(&s->lw, INTERVAL_MS - idle_ms);
+    append_to_others(logs, VALUE);
+    lw_run(&s->lw, idle_ms + 1);
+}
+
+static void free_others(struct log *logs[LOGS])
+{
+    for (int i = 0; i < LOGS; i++)
+        (void)log_free(logs[i]);
+}
+
+START_TEST(checkpoint__pauses_unless_the_journal_is_idle_or_fills_quickly)
+{
+    enum { CALM, BUSY, IDLE };
+    for (int load = CALM; load <= IDLE; load++) {
         struct store s;
         struct log *logs[LOGS];
-        begin(&s, LARGE_FILE);
-        create_others(&s, logs);
-        append_to_others(logs, VALUE);
-        lw_run(&s.lw, INTERVAL_MS + 1);
-        append_to_others(logs, busy ? LARGE_FILE / 2 / LOGS : VALUE);
+        begin_checkpoint(&s, logs, load == IDLE ? 2500 : 500);
+        if (load == BUSY)
+            append_to_others(logs, LARGE_FILE / 2 / LOGS);
         lw_run(&s.lw, 200);
-        ck_assert_uint_eq(start_sequence(&s), busy ? LOGS : 0);
+        ck_assert((start_sequence(&s) == 0) == (load == CALM));
         lw_run(&s.lw, 800);
-        ck_assert_uint_eq(start_sequence(&s), LOGS);
-        for (int i = 0; i < LOGS; i++)
-            (void)log_free(logs[i]);
+        ck_assert_uint_ge(start_sequence(&s), 2 * (uint64_t)LOGS);
+        free_others(logs);
         store_release(&s);
     }
+}
+END_TEST
+
+/* The sync that would follow succeeds, although the kernel has dropped the pages. */
+START_TEST(checkpoint__keeps_the_journal_if_a_write_back_fails)
+{
+    struct store s;
+    struct log *logs[LOGS];
+    int failure = 0;
+    begin_checkpoint(&s, logs, 500);
+    lw_run(&s.lw, 50);
+    dir_failure = &failure;
+    uint64_t syncs = sim_disk_sync_count(disk(&s));
+    sim_disk_settings(disk(&s))->sync_fail_next = 1;
+    lw_run(&s.lw, 200);
+    ck_assert_int_eq(failure, -KB_EIO);
+    ck_assert_uint_eq(sim_disk_sync_count(disk(&s)), syncs);
+    lw_run(&s.lw, 2 * (uint64_t)INTERVAL_MS);
+    ck_assert_uint_eq(start_sequence(&s), 0);
+    dir_failure = NULL;
+    free_others(logs);
+    store_release(&s);
 }
 END_TEST
 
@@ -218,15 +264,11 @@ START_TEST(checkpoint__is_repeated_if_a_file_has_filled_meanwhile)
 {
     struct store s;
     struct log *logs[LOGS];
-    begin(&s, LARGE_FILE);
-    create_others(&s, logs);
-    append_to_others(logs, VALUE);
-    lw_run(&s.lw, INTERVAL_MS + 1);
+    begin_checkpoint(&s, logs, 500);
     append_to_others(logs, LARGE_FILE / LOGS);
     lw_run(&s.lw, 1000);
-    ck_assert_uint_gt(start_sequence(&s), LOGS);
-    for (int i = 0; i < LOGS; i++)
-        (void)log_free(logs[i]);
+    ck_assert_uint_gt(start_sequence(&s), 2 * (uint64_t)LOGS);
+    free_others(logs);
     store_release(&s);
 }
 END_TEST
@@ -648,7 +690,9 @@ CRASH_MAIN("crash_journal", roll__holds_up_no_append,
            replay__of_an_earlier_release_leaves_closed_segments_alone,
            append__survives_checkpoints_reuse_and_shutdown,
            truncate__voids_entries_also_across_a_roll, replay__does_not_follow_an_older_start_point,
-           append__many_logs_share_one_sync, checkpoint__pauses_unless_the_journal_fills_quickly,
+           append__many_logs_share_one_sync,
+           checkpoint__pauses_unless_the_journal_is_idle_or_fills_quickly,
+           checkpoint__keeps_the_journal_if_a_write_back_fails,
            checkpoint__is_repeated_if_a_file_has_filled_meanwhile,
            append__large_batch_is_written_once, append__is_written_once_while_the_disk_is_saturated,
            append__covers_earlier_unsynced_appends, append__small_volume_gets_no_journal,

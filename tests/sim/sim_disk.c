@@ -650,13 +650,19 @@ int sim_inode_allocate(struct sim_disk *d, struct sim_inode *i, uint64_t end)
     return 0;
 }
 
+int sim_inode_write_back(struct sim_disk *d, struct sim_inode *i)
+{
+    if (!sync_fails(d))
+        return 0;
+    sim_inode_sync_failed(i, &d->prng);
+    return -KB_EIO;
+}
+
 int sim_inode_sync(struct sim_disk *d, struct sim_inode *i)
 {
     d->syncs++;
-    if (sync_fails(d)) {
-        sim_inode_sync_failed(i, &d->prng);
+    if (sim_inode_write_back(d, i) < 0)
         return -KB_EIO;
-    }
     sim_inode_make_durable(i);
     if (i->journaled.size > 0 && i->lost.from >= i->lost.to) {
         i->journaled.size = 0;

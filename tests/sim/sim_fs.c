@@ -148,6 +148,12 @@ static int fs_sync(struct kb_fs *fs, struct kb_fd *fd)
     return r < 0 ? r : sim_inode_sync(d, fd->inode);
 }
 
+static int fs_write_back(struct kb_fs *fs, struct kb_fd *fd)
+{
+    int r = enter(fs, 5);
+    return r < 0 ? r : sim_inode_write_back(fd->disk, fd->inode);
+}
+
 static void fs_drop_cache(struct kb_fs *fs, struct kb_fd *fd)
 {
     if (enter(fs, 5) == 0)
@@ -279,6 +285,7 @@ static const struct kb_fs_ops fs_ops = {
     .truncate = fs_truncate,
     .allocate = fs_allocate,
     .sync = fs_sync,
+    .write_back = fs_write_back,
     .drop_cache = fs_drop_cache,
     .size = fs_size,
     .stat = fs_stat,

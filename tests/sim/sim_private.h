@@ -297,6 +297,8 @@ int sim_inode_write(struct sim_disk *d, struct sim_inode *i, const void *data, s
 int sim_inode_truncate(struct sim_disk *d, struct sim_inode *i, uint64_t size, int64_t wall_ms);
 int sim_inode_allocate(struct sim_disk *d, struct sim_inode *i, uint64_t end);
 int sim_inode_sync(struct sim_disk *d, struct sim_inode *i);
+/* Fails like a sync, but makes nothing durable. */
+int sim_inode_write_back(struct sim_disk *d, struct sim_inode *i);
 void sim_inode_drop_cache(struct sim_disk *d, struct sim_inode *i);
 int sim_disk_rename(struct sim_disk *d, const char *from, const char *to);
 int sim_disk_link(struct sim_disk *d, const char *from, const char *to);

@@ -179,6 +179,12 @@ static int fs_sync(struct kb_fs *fs, struct kb_fd *fd)
     return srv_sync_fd(fd->fd);
 }
 
+static int fs_write_back(struct kb_fs *fs, struct kb_fd *fd)
+{
+    srv_sync_start(fd->fd);
+    return srv_sync_wait(fd->fd);
+}
+
 static void fs_drop_cache(struct kb_fs *fs, struct kb_fd *fd)
 {
     (void)fs;
@@ -451,6 +457,7 @@ static const struct kb_fs_ops ops = {
     .truncate = fs_truncate,
     .allocate = fs_allocate,
     .sync = fs_sync,
+    .write_back = fs_write_back,
     .drop_cache = fs_drop_cache,
     .size = fs_size,
     .stat = fs_stat,

@@ -22,7 +22,7 @@ int srv_sync_fd(int fd)
     return fdatasync(fd) < 0 ? kb_err_from_errno(errno) : still_writable(fd);
 }
 
-static int wait_for_data(int fd)
+int srv_sync_wait(int fd)
 {
     if (sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE) == 0)
         return 0;
@@ -45,7 +45,7 @@ void srv_sync_files(struct srv_sync_file *files, size_t count)
     /* A file whose data is still on its way would miss that commit and need another. Waiting
      * takes the file's write error, so a failure here is a failed sync. */
     for (size_t i = 0; i < count; i++)
-        files[i].result = count > 1 ? wait_for_data(files[i].fd) : 0;
+        files[i].result = count > 1 ? srv_sync_wait(files[i].fd) : 0;
     for (size_t i = 0; i < count; i++) {
         if (files[i].result == 0)
             files[i].result = srv_sync_fd(files[i].fd);

@@ -24,9 +24,11 @@ static int write_zeros(struct kb_fs *fs, const char *path, size_t size_bytes, bo
     int r = kb_fs_open(fs, path, KB_FS_WRITE | KB_FS_CREATE | KB_FS_TRUNCATE, &fd);
     for (size_t at = 0; at < size_bytes && r == 0; at += step) {
         r = kb_fs_pwrite(fs, fd, zeros, step, at);
-        if (r == 0 && (gently || at + step >= size_bytes))
-            r = kb_fs_sync(fs, fd);
+        if (r == 0 && gently)
+            r = kb_fs_write_back(fs, fd);
     }
+    if (r == 0)
+        r = kb_fs_sync(fs, fd);
     if (r == 0)
         kb_fs_drop_cache(fs, fd);
     (void)kb_fs_close(fs, fd);
@@ -149,14 +151,40 @@ bool log_journal_point_raise(struct kb_fs *fs, const char *dir, const char *name
     return true;
 }
 
-int log_journal_sync_path(struct kb_fs *fs, const char *path)
+static int with_segment(struct kb_fs *fs, const char *path,
+                        int (*action)(struct kb_fs *, struct kb_fd *))
 {
     struct kb_fd *fd = NULL;
     int r = kb_fs_open(fs, path, KB_FS_WRITE, &fd);
     if (r == -KB_ENOENT)
         return 0;
     if (r == 0)
-        r = kb_fs_sync(fs, fd);
+        r = action(fs, fd);
     (void)kb_fs_close(fs, fd);
     return r == -KB_ENOSPC ? -KB_EIO : r;
+}
+
+int log_journal_sync_path(struct kb_fs *fs, const char *path)
+{
+    return with_segment(fs, path, kb_fs_sync);
+}
+
+int log_journal_write_back_path(struct kb_fs *fs, const char *path)
+{
+    return with_segment(fs, path, kb_fs_write_back);
+}
+
+int log_journal_sync_paths(struct kb_fs *fs, char *const *paths, size_t count)
+{
+    struct kb_fs_path *all = kb_new_array(struct kb_fs_path, count);
+    for (size_t i = 0; i < count; i++)
+        all[i] = (struct kb_fs_path){paths[i], KB_FS_FILE};
+    int r = kb_fs_sync_all(fs, all, count);
+    (void)kb_free(all);
+    if (r != -KB_ENOENT)
+        return r == -KB_ENOSPC ? -KB_EIO : r;
+    r = 0;
+    for (size_t i = 0; i < count && r == 0; i++) /* a log has been deleted */
+        r = log_journal_sync_path(fs, paths[i]);
+    return r;
 }

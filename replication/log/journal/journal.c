@@ -14,7 +14,8 @@
 enum {
     ENTRY_BYTES_MAX = 128 << 10, /* above it, a second copy costs more than a sync */
     LOGS_PER_FILE = 16, /* each log costs a checkpoint one sync, so more logs wait longer */
-    SYNCS_PER_JOB = 16, /* rolls and truncations get their turn in between */
+    GROUP_MIN = 8,  /* a checkpoint syncs this many segments together, or more if they are due */
+    GROUP_MAX = 32, /* rolls and truncations get their turn in between */
     /* If the logs fill slowly, the disk has time for more and smaller syncs. */
     SLOW_LOGS_PER_FILE = 64,
     SLOW_MS = 2000,
@@ -52,9 +53,11 @@ struct checkpoint {
     struct task task;
     uint64_t sequence; /* the next start point */
     bool last;
+    bool whole;      /* the running job syncs all segments, because no append would wait for it */
     char **segments; /* still to be synced */
     size_t count;
-    size_t step_syncs; /* the most that the running job does */
+    size_t written; /* of those, counted from the end: written back */
+    size_t due;     /* the same, after the running job */
     size_t total;
     uint64_t began_ms;  /* or when an empty journal got its first entry */
     uint64_t spread_ms; /* the time over which the syncs are due */
@@ -206,34 +209,22 @@ static void barrier_done(struct kb_job *job, int result)
         checkpoint_step(j, KB_LANE_FILES, advance_run, advance_done);
 }
 
-/* During a shutdown, no append waits behind these syncs. */
-static void sync_together(struct log_journal *j, struct kb_fs *fs)
-{
-    struct checkpoint *c = &j->checkpoint;
-    struct kb_fs_path *paths = kb_new_array(struct kb_fs_path, c->count);
-    for (size_t i = 0; i < c->count; i++)
-        paths[i] = (struct kb_fs_path){c->segments[i], KB_FS_FILE};
-    int r = kb_fs_sync_all(fs, paths, c->count);
-    (void)kb_free(paths);
-    if (r == -KB_ENOENT) /* a log has been deleted, so the others are synced one by one */
-        return;
-    j->sync_error = r == -KB_ENOSPC ? -KB_EIO : r;
-    while (c->count > 0)
-        (void)kb_free(c->segments[--c->count]);
-}
-
+/* A sync occupies the disk for several round trips, and a write-back for one. So the segments are
+ * written back as they fall due, and then synced in groups. */
 static int sync_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct log_journal *j = journal_of(job);
     struct checkpoint *c = &j->checkpoint;
-    if (c->last && c->count == c->total && c->count > c->step_syncs && j->sync_error == 0)
-        sync_together(j, fs);
-    for (size_t i = 0; i < c->step_syncs && c->count > 0; i++) {
-        char *path = c->segments[--c->count];
-        if (!KB_MUTANT("journal-checkpoint-not-synced"))
-            (void)sync_segment(fs, path, &j->sync_error);
-        (void)kb_free(path);
+    if (!c->whole && c->due < smaller(c->count, GROUP_MIN)) {
+        while (c->written < c->due && j->sync_error == 0)
+            j->sync_error = log_journal_write_back_path(fs, c->segments[c->count - ++c->written]);
+        return j->sync_error;
     }
+    size_t group = c->whole ? c->count : smaller(c->due, GROUP_MAX);
+    if (j->sync_error == 0 && group > 0 && !KB_MUTANT("journal-checkpoint-not-synced"))
+        j->sync_error = log_journal_sync_paths(fs, c->segments + c->count - group, group);
+    for (c->written = 0; group > 0; group--)
+        (void)kb_free(c->segments[--c->count]);
     return j->sync_error;
 }
 
@@ -242,7 +233,7 @@ static int sync_run(struct kb_job *job, struct kb_fs *fs)
 static bool is_spread(const struct log_journal *j)
 {
     const struct checkpoint *c = &j->checkpoint;
-    return !j->closing && c->spread_ms > 0 && j->position < j->options.file_bytes &&
+    return c->spread_ms > 0 && j->position < j->options.file_bytes &&
            (c->added_bytes < c->covered_bytes || c->added_bytes < j->options.file_bytes / 2);
 }
 
@@ -252,15 +243,16 @@ static void sync_next(void *arg)
 {
     struct log_journal *j = arg;
     struct checkpoint *c = &j->checkpoint;
-    c->step_syncs = SYNCS_PER_JOB;
-    if (is_spread(j)) {
-        size_t done = c->total - c->count;
+    c->whole = j->closing || log_saturation_is_idle(&j->saturation, kb_env_now_us(j->env));
+    c->due = c->count;
+    if (!c->whole && is_spread(j)) {
+        size_t synced = c->total - c->count;
         size_t due = (kb_env_now_ms(j->env) - c->began_ms) * c->total / c->spread_ms + 1;
-        if (due <= done) {
+        if (due <= synced + c->written) {
             kb_timer_arm(c->pause, c->spread_ms / c->total / 2 + 1);
             return;
         }
-        c->step_syncs = smaller(due - done, SYNCS_PER_JOB);
+        c->due = smaller(due - synced, c->count);
     }
     checkpoint_step(j, KB_LANE_FILES, sync_run, sync_done);
 }
@@ -294,6 +286,7 @@ static void checkpoint_start(struct log_journal *j)
     c->spread_ms = smaller((now_ms - c->began_ms) * 3 / 4, longest_ms);
     c->began_ms = now_ms;
     c->total = c->count;
+    c->written = 0;
     c->covered_bytes = c->added_bytes;
     c->added_bytes = 0;
     sync_next(j);
@@ -429,7 +422,7 @@ struct log_append_totals log_journal_totals(const struct log_journal *j)
 bool log_journal_add(struct log_journal *j, const char *dir, int64_t base_offset,
                      const struct kb_write *write, struct kb_write *ret)
 {
-    KB_ASSERT(write->chain.count == 1);
+    KB_ASSERT(write->chain.count == 1 && ret->chain.count == 0);
     const struct kb_slice *s = &write->chain.slices[0];
     struct log_journal_entry e = {
         .point = {j->id, j->next},
@@ -446,10 +439,9 @@ bool log_journal_add(struct log_journal *j, const char *dir, int64_t base_offset
     struct kb_block *frame = kb_block_new(2 * header);
     log_journal_entry_format(&e, frame->data);
     frame->size = (uint32_t)(2 * header);
-    *ret = (struct kb_write){.file = kb_file_ref(j->files[j->current].file),
-                             .position = j->position,
-                             .sync = true,
-                             .direct = true};
+    ret->file = kb_file_ref(j->files[j->current].file);
+    ret->position = j->position;
+    ret->sync = ret->direct = true;
     kb_chain_add_block(&ret->chain, frame, 0, header);
     kb_chain_add_block(&ret->chain, s->block, s->position, s->size);
     kb_chain_add_block(&ret->chain, frame, header, header);

@@ -31,6 +31,11 @@ bool log_saturation_holds(const struct log_saturation *s, uint64_t now_us)
     return now_us < s->until_us;
 }
 
+bool log_saturation_is_idle(const struct log_saturation *s, uint64_t now_us)
+{
+    return now_us > s->last_us + IDLE_US;
+}
+
 void log_saturation_checkpointed(struct log_saturation *s)
 {
     s->slow.counts_from_us = 0;

@@ -633,8 +633,71 @@ START_TEST(lane__threads_share_a_large_round_and_keep_its_order)
 }
 END_TEST
 
-UNIT_MAIN("env_lanes", lane__threads_share_a_large_round_and_keep_its_order,
-          lane__syncs_each_dirty_file, lane__direct_writes_of_any_size_share_a_sync,
+/* The slices and the lane's steps end at different positions. */
+START_TEST(lane__large_synced_writes_arrive_whole)
+{
+    enum { WRITES = 3, SIZE = 700001 };
+    struct world w;
+    struct story s = {0};
+    struct write *writes[WRITES];
+    char *text = kb_alloc(SIZE + 1);
+    char *stored = kb_alloc(WRITES * (size_t)SIZE + 1);
+    world_open(&w, NULL);
+    char *path = world_file(&w, "f", 0);
+    struct kb_file *f = kb_file_new(w.env, 0, path);
+    for (size_t i = 0; i < SIZE; i++)
+        text[i] = (char)(1 + i % 251);
+    for (int i = 0; i < WRITES; i++)
+        writes[i] = put(&w, &s, f, i, (uint64_t)i * SIZE, text, true);
+    ck_assert_int_eq(srv_env_quiesce(w.srv, 10000), 0);
+    check_story(&s, "w0 w1 w2 d0 d1 d2");
+    int fd = open(path, O_RDONLY);
+    ck_assert_int_eq(read(fd, stored, WRITES * (size_t)SIZE + 1), WRITES * (size_t)SIZE);
+    (void)close(fd);
+    for (size_t i = 0; i < WRITES; i++) {
+        ck_assert(memcmp(stored + i * SIZE, text, SIZE) == 0);
+        (void)kb_free(writes[i]);
+    }
+    (void)kb_file_unref(f);
+    (void)kb_free(path);
+    (void)kb_free(stored);
+    (void)kb_free(text);
+    world_close(&w);
+}
+END_TEST
+
+static int sync_three(struct kb_job *kj, struct kb_fs *fs)
+{
+    char *path = ((struct job *)kj)->path;
+    char missing[] = "/proc/self/missing";
+    struct kb_fs_path paths[] = {{path, KB_FS_FILE}, {path, KB_FS_FILE}, {missing, KB_FS_FILE}};
+    if (kb_fs_sync_all(fs, paths, 3) != -KB_ENOENT)
+        return -KB_EINVAL;
+    file_syncs = 0;
+    int r = kb_fs_sync_all(fs, paths, 2);
+    return r < 0 ? r : file_syncs;
+}
+
+START_TEST(fs__syncs_each_of_a_few_files_or_names_the_error)
+{
+    struct world w;
+    struct story s = {0};
+    world_open(&w, NULL);
+    struct job j = {
+        .job = {.run = sync_three, .done = job_done}, .story = &s, .path = world_file(&w, "f", 1)};
+    kb_env_job(w.env, &j.job);
+    ck_assert_int_eq(srv_env_quiesce(w.srv, 10000), 0);
+    ck_assert_int_eq(j.result, 2);
+    (void)kb_free(j.path);
+    kb_buf_release(&s.text);
+    world_close(&w);
+}
+END_TEST
+
+UNIT_MAIN("env_lanes", lane__large_synced_writes_arrive_whole,
+          fs__syncs_each_of_a_few_files_or_names_the_error,
+          lane__threads_share_a_large_round_and_keep_its_order, lane__syncs_each_dirty_file,
+          lane__direct_writes_of_any_size_share_a_sync,
           lane__reports_written_then_durable_in_order_around_jobs,
           lane__an_awaited_job_that_hangs_is_a_stall,
           lane__thousand_writes_to_many_files_with_few_descriptors,
