@@ -15,6 +15,7 @@ import cloud
 import contestants
 import machine
 import report
+import throughput
 from scenarios import GROUPS, SCENARIOS
 
 
@@ -48,7 +49,7 @@ def parse():
     add("--kills", type=int, help="Kvorum's rounds in the scenario coordinator, and those of the group restarts (default: 10)")
     add("--seconds", type=float, help="the longest time of a run (default: 2)")
     add("--megabytes", type=int, help="the most data of a run (default: 500)")
-    add("--sustained-seconds", type=float, help="the time of a steady run or one on cloud volumes (default: 30)")
+    add("--sustained-seconds", type=float, help="the time of a long or steady run, or one on cloud volumes (default: 30)")
     add("--sustained-rounds", type=int, help="rounds of those (default: 2)")
     add("--steady-load", type=float, metavar="FACTOR", help="scales the rates of the group steady (default: 1)")
     add("--warm-seconds", type=float, help="the longest time to warm Kafka (default: 400)")
@@ -83,7 +84,7 @@ def parse():
 
 def play(scenario, players, args, context):
     """Runs all rounds of a scenario. A contestant that fails is left out and gets a new cluster for the next one."""
-    samples, failures = {who.name: [] for who in players}, {}
+    samples, failures, rehearsal = {who.name: [] for who in players}, {}, {}
     runs = {who.name: scenario.run(who, args.sizes) for who in players}
 
     def start(who):
@@ -91,6 +92,8 @@ def play(scenario, players, args, context):
         if started and who.kind.startswith("kafka") and scenario.name not in ("failover", "tls-failover", "restart"):
             with cloud.unlimited() if who.system.on_volumes() else contextlib.nullcontext():
                 context["warm_up"] = scenario.warm(who, args.sizes)
+        if who.kind == "kafka" and scenario.group in ("table", "long") and scenario.rows[0].metric == "rate":
+            rehearsal.update(throughput.rehearse(who, args.sizes, scenario.run))
 
     def step(who):
         if sample := next(runs[who.name], None):
@@ -112,7 +115,7 @@ def play(scenario, players, args, context):
                     for log in Path(who.system.cluster.dir).glob("*.log"):
                         shutil.copy(log, args.out / f"{scenario.name}-{who.name}-{log.name}")
                     who.system.down()
-    return {"samples": samples, "failures": failures, "context": dict(context)}
+    return {"samples": samples, "failures": failures, "rehearsal": rehearsal, "context": dict(context)}
 
 
 def measure(args):

@@ -6,6 +6,7 @@ import plots
 from scenarios import GROUPS, MANUAL, RSS, SCENARIOS
 
 BEGIN, END = "<!-- begin benchmark results -->", "<!-- end benchmark results -->"
+SECTIONS = {"long": "One shared disk, long rounds", "volumes": "A cloud volume for each broker"}
 
 
 def number(value):
@@ -47,7 +48,7 @@ def conditions(context):
     sizes = context["sizes"]
     text = (f"Commit {context['commit']}, {context['date']}, {context['machine']}. Rounds: {sizes['rounds']}, each at "
             f"most {sizes['seconds']:g} s or {sizes['bytes'] // 10**6} MB.")
-    text += f" Steady or on cloud volumes: {sizes['sustained_rounds']} of {sizes['sustained_seconds']:g} s."
+    text += f" Long, steady or on cloud volumes: {sizes['sustained_rounds']} of {sizes['sustained_seconds']:g} s."
     if sizes.get("steady_load", 1) != 1:
         text += f" Steady rates are scaled by {sizes['steady_load']:g}."
     if warm := context.get("warm_up"):
@@ -75,6 +76,8 @@ def tables(results):
             memory.append((heading, RSS, peaks))
     if memory:
         parts.append(table("Peak RSS of the largest broker", memory))
+    parts += [f"Kafka's rate was **not yet steady** on the workload of `{name}`.\n" for name, result in results.items()
+              if result.get("rehearsal") and not result["rehearsal"]["steady"]]
     parts += [f"**Failed:** {name}, {who}: {why}\n" for name, result in results.items()
               for who, why in result["failures"].items()]
     return "\n".join(parts)
@@ -117,9 +120,9 @@ def summary(results):
             continue
         scenario, figures = scenarios[name], values(results[name], metric)
         row = next(row for row in [*scenario.rows, RSS] if row.metric == metric)
-        if (scenario.group == "volumes") != last:
-            last = scenario.group == "volumes"
-            lines.append(["**A cloud volume for each broker**" if last else "**One shared disk**", "", "", "", ""])
+        if (section := SECTIONS.get(scenario.group, "One shared disk, short rounds")) != last:
+            last = section
+            lines.append([f"**{section}**", "", "", "", ""])
         lines.append([scenario.title if name != previous else "", row.unit + " (lower is better)" * row.lower_is_better,
                       *(number(median(figures[who])) if who in figures else "" for who in ("kvorum", "kafka", "limit"))])
         previous = name

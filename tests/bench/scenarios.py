@@ -59,6 +59,11 @@ def table(name, title, run, *rows):
     return Scenario(name, "table", title, run, rows, ("kvorum", "kafka", "kafka-flush", "limit"))
 
 
+def long(name: str, title: str, partitions: int, shape: dict[str, int]) -> Scenario:
+    return Scenario(f"long-{name}", "long", title, partial(throughput.long_produce, partitions=partitions, shape=shape),
+                    [rate(), cpu()], ("kvorum", "kafka", "limit"))
+
+
 def commits(clients, title):
     rows = [Row("rate", "commits/s"), p50(), Row("cpu_us", "CPU µs/commit", True)]
     return Scenario(f"transactions-{clients}", "rest", title, partial(transactions.commit, clients=clients), rows,
@@ -183,6 +188,8 @@ SCENARIOS = [
     commits(50, "50 producers, transactions of one 200 B record"),
     commits(1, "1 producer, transactions of one 200 B record"),
     table("partitions-1000", "16 KB batches, 1,000 partitions", produce(1000, BATCHES), rate(), cpu()),
+    long("12", "16 KB batches, 12 partitions", 12, BATCHES),
+    long("large", "1 MB batches, 1 partition", 1, LARGE),
     rest("end-to-end", "End-to-end latency at 10 MB/s", produce(12, PACED, mode="end-to-end"), p50(), p99()),
     rest("lz4", "lz4, 12 partitions", produce(12, BATCHES, codec="lz4")),
     rest("zstd", "zstd, 12 partitions", produce(12, BATCHES, codec="zstd")),
@@ -296,13 +303,14 @@ SCENARIOS = [
     Scenario("volume-slow", "volumes", "One volume drops to 1 MB/s", sustained.slow_volume,
              [Row("share", "share of the calm rate after 5 s"), rate(), STALL], ("kvorum",), cloud.SETTINGS),
 ]
-GROUPS = {"volumes": "Cloud volumes", "table": "Throughput and latency", "production": "Production shape", "isolation": "Isolation",
-          "storage": "Reads of local logs", "tiering": "Tiered storage", "rest": "Other workloads",
+GROUPS = {"volumes": "Cloud volumes", "table": "Throughput and latency", "long": "Long rounds", "production": "Production shape",
+          "isolation": "Isolation", "storage": "Reads of local logs", "tiering": "Tiered storage", "rest": "Other workloads",
           "steady": "Steady, keyed load", "lateness": "From send to handler during a failover",
           "restarts": "Planned restarts"}
 # The table of the manual: scenario and metric.
-MANUAL = [("volume-1", "bandwidth"), ("volume-12", "bandwidth"), ("volume-12", "amplification"), ("volume-100", "bandwidth"),
+MANUAL = [("long-12", "rate"), ("long-12", "cpu_us"), ("long-large", "rate"), ("long-large", "cpu_us"), ("long-large", "rss_mb"),
+          ("volume-1", "bandwidth"), ("volume-12", "bandwidth"), ("volume-12", "amplification"), ("volume-100", "bandwidth"),
           ("volume-1000", "bandwidth"), ("volume-large", "bandwidth"), ("volume-latency", "p50_ms"), ("volume-latency", "p99_ms"),
           ("volume-slow", "share"), ("clients-1", "rate"), ("clients-100", "rate"), ("clients-100", "cpu_us"), ("partitions-1", "rate"),
-          ("partitions-12", "rate"), ("partitions-1000", "rate"), ("large", "rate"), ("large", "rss_mb"), ("latency", "p50_ms"),
+          ("partitions-12", "rate"), ("partitions-1000", "rate"), ("large", "rate"), ("latency", "p50_ms"),
           ("latency", "p99_ms"), ("read", "rate"), ("transactions-50", "rate"), ("failover", "max_ms"), ("create", "seconds")]

@@ -3,11 +3,14 @@ import json
 import re
 import tempfile
 import time
+from dataclasses import replace
 
 import light
 import machine
 from load import Failure
 from topics import PATIENCE, Topic
+
+LONG_BYTES_PER_S = 200_000_000  # a faster machine ends a long round early, so that three replicas fit on its disk
 
 
 def limit_run(volume, **flags):
@@ -94,6 +97,24 @@ def java(who, sizes):
             read_rate, read_cpu = java_tool(who, topic, "ConsumerPerformance", topic.acknowledged,
                                             rf"^\d{{4}}-.*, {topic.acknowledged}, .*, ([\d.]+)$")
         yield {"rate": rate, "cpu_us": cpu, "read_rate": read_rate, "read_cpu_us": read_cpu}
+
+
+def long_produce(who, sizes, partitions, shape):
+    """Rounds in which the page cache no longer hides the disk."""
+    return produce(who, replace(sizes, rounds=sizes.sustained_rounds, seconds=sizes.sustained_seconds,
+                                bytes=int(sizes.sustained_seconds * LONG_BYTES_PER_S)), partitions, shape)
+
+
+def rehearse(who, sizes, run):
+    """Repeats a scenario in short rounds until three in a row gain under 5 %. After `warm`, Kafka still gains in that way."""
+    short = replace(sizes, rounds=1, sustained_rounds=1, sustained_seconds=min(sizes.sustained_seconds, 2 * sizes.seconds))
+    start, rates, flat = time.monotonic(), [], 0
+    while flat < 3 and time.monotonic() - start < sizes.warm_seconds / 2:
+        [sample] = run(who, short)
+        flat = 0 if sample["rate"] > 1.05 * max(rates, default=0) else flat + 1
+        rates.append(sample["rate"])
+    print(f"warming Kafka on this workload: {', '.join(f'{rate:,.0f}' for rate in rates)} a second", flush=True)
+    return {"steady": flat >= 3, "rates": rates}
 
 
 def warm(who, sizes):
