@@ -17,7 +17,6 @@ add_project_arguments(cc.get_supported_arguments([
   '-Wpointer-arith', '-Wwrite-strings', '-Wformat=2', '-Wno-format-nonliteral', '-Wundef',
   '-Wimplicit-fallthrough', '-Wno-unused-parameter', '-Wno-missing-field-initializers',
   '-Wno-pedantic', '-fno-strict-aliasing', '-fno-omit-frame-pointer',
-  '-fno-semantic-interposition', # or no public function of a library is inlined
   '-DHASH_FUNCTION=HASH_FNV', # uthash's default does not build without warnings under clang
 ]), language: 'c')
 if get_option('b_sanitize') != 'none'

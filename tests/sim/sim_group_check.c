@@ -1,6 +1,5 @@
 #include "tests/sim/sim_group_check.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -432,7 +431,7 @@ static void check_owner(struct sim_group_check *c, struct owners *owners,
     kb_array_reserve(owners->owner, owners->count, owners->capacity);
     struct owner *o = &owners->owner[owners->count++];
     *o = (struct owner){.group = a->group, .partition = partition, .generation = a->generation};
-    (void)snprintf(o->key, sizeof(o->key), "%s", key);
+    (void)strncpy(o->key, key, sizeof(o->key) - 1);
 }
 
 void sim_group_check_synced(struct sim_group_check *c, const struct sim_group_asker *a,
