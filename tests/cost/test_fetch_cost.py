@@ -63,9 +63,9 @@ def wake_up_without_session(topic, count, take):
 
 def test_fetch_instructions(bench, note):
     def wrap(broker):
-        # A fetch runs in its handler, its timer and its slices. Ticks and Produce requests would hide a difference.
+        # A fetch runs in its handler and whenever its wait ends. Ticks and Produce requests would hide a difference.
         return ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no", f"--callgrind-out-file={broker.dir}.out",
-                f"--vgdb-prefix={broker.dir}.vgdb", *(f"--toggle-collect={name}" for name in ("api_fetch", "on_timer", "on_turn"))]
+                f"--vgdb-prefix={broker.dir}.vgdb", *(f"--toggle-collect={name}" for name in ("api_fetch", "on_hold"))]
 
     def tell(*words):
         subprocess.run(["vgdb", f"--vgdb-prefix={cluster.broker(1).dir}.vgdb", *words], check=True, capture_output=True, timeout=120)
