@@ -10,10 +10,7 @@
 #include "broker/server/disk/volume_private.h"
 #include "proto/base/err.h"
 
-enum {
-    FEW_PATHS_MAX = 32, /* they are open at the same time */
-    PATHS_MIN = 128,    /* no append waits for that many */
-};
+enum { PATHS_MIN = 128 }; /* no append waits for that many */
 
 struct syncs {
     const struct kb_fs_path *paths;
@@ -38,27 +35,8 @@ static void sync_path(void *arg, size_t index, unsigned thread)
         s->error = is_dir && r == -KB_ENOSPC ? -KB_EIO : r;
 }
 
-static int sync_few_files(const struct kb_fs_path *paths, size_t count)
-{
-    struct srv_sync_file files[FEW_PATHS_MAX];
-    size_t opened = 0;
-    while (opened < count && paths[opened].type == KB_FS_FILE &&
-           (files[opened].fd = open(paths[opened].path, O_RDWR | O_CLOEXEC)) >= 0)
-        opened++;
-    int r = opened < count ? -KB_EUNSUPPORTED : 0;
-    if (r == 0)
-        srv_sync_files(files, count);
-    for (size_t i = 0; i < opened; i++) {
-        r = r < 0 ? r : files[i].result;
-        (void)close(files[i].fd);
-    }
-    return r;
-}
-
 int srv_sync_paths(const struct kb_fs_path *paths, size_t count)
 {
-    if (count > 1 && count <= FEW_PATHS_MAX)
-        return sync_few_files(paths, count);
     int r = srv_volume_sync(paths, count);
     if (r != -KB_EUNSUPPORTED || count < PATHS_MIN)
         return r;

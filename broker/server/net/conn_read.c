@@ -7,7 +7,7 @@
 #include "proto/base/log.h"
 #include "proto/base/queue.h"
 
-/* Bytes to frames. One read takes {rest of the frame in work, scratch}: many small frames per
+/* Bytes to frames. One readv takes {rest of the frame in work, scratch}: many small frames per
  * call, a large frame straight into its buffer. */
 
 #define READS_PER_EVENT 4 /* then other connections get their turn */
@@ -269,7 +269,7 @@ static void keep_rest(struct srv_conn *c, const uint8_t *data, size_t size)
     c->rest_position = 0;
 }
 
-/* What one read may take beyond the frame in work: the next ones too, or only the size of the
+/* What one readv may take beyond the frame in work: the next ones too, or only the size of the
  * next.
  */
 static size_t bytes_ahead(const struct srv_conn *c, size_t into_frame)
@@ -297,7 +297,7 @@ static void no_input(struct srv_conn *c, ssize_t result, enum kb_close_reason on
     }
 }
 
-/* One read and what it brought. True when the socket may hold more. */
+/* One readv and what it brought. True when the socket may hold more. */
 static bool read_once(struct srv_conn *c)
 {
     struct srv_net *net = c->net;

@@ -16,9 +16,7 @@ static ssize_t result_of(ssize_t n, enum srv_io_result would_block)
 
 static ssize_t plain_read(struct srv_stream *s, const struct iovec *iov, int count)
 {
-    /* readv would also pass through the kernel's checks for files. */
-    struct msghdr msg = {.msg_iov = (struct iovec *)iov, .msg_iovlen = (size_t)count};
-    ssize_t n = count == 1 ? recv(s->fd, iov->iov_base, iov->iov_len, 0) : recvmsg(s->fd, &msg, 0);
+    ssize_t n = readv(s->fd, iov, count);
     return n == 0 ? SRV_IO_CLOSED : result_of(n, SRV_IO_WANT_READ);
 }
 

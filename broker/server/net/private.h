@@ -25,7 +25,7 @@ struct srv_net {
     struct srv_resolver *resolver;
     LIST_HEAD(, srv_cold) cold_reads; /* with reader threads; they may outlive their connections */
     struct kb_pool *pool;
-    uint8_t *scratch;                /* SRV_SCRATCH_BYTES: what one read may take beyond a frame */
+    uint8_t *scratch;                /* SRV_SCRATCH_BYTES: what one readv may take beyond a frame */
     size_t rest_bytes;               /* of that, kept by connections */
     size_t rest_bytes_max;           /* above it no more is read than the frame in work */
     struct kb_buf spare;             /* see srv_stream */

@@ -173,18 +173,3 @@ int log_journal_write_back_path(struct kb_fs *fs, const char *path)
 {
     return with_segment(fs, path, kb_fs_write_back);
 }
-
-int log_journal_sync_paths(struct kb_fs *fs, char *const *paths, size_t count)
-{
-    struct kb_fs_path *all = kb_new_array(struct kb_fs_path, count);
-    for (size_t i = 0; i < count; i++)
-        all[i] = (struct kb_fs_path){paths[i], KB_FS_FILE};
-    int r = kb_fs_sync_all(fs, all, count);
-    (void)kb_free(all);
-    if (r != -KB_ENOENT)
-        return r == -KB_ENOSPC ? -KB_EIO : r;
-    r = 0;
-    for (size_t i = 0; i < count && r == 0; i++) /* a log has been deleted */
-        r = log_journal_sync_path(fs, paths[i]);
-    return r;
-}

@@ -24,8 +24,6 @@ int log_journal_point_load(struct kb_fs *fs, const char *dir, const char *name,
 
 /* Syncs a segment unless it is gone. Never -KB_ENOSPC: a failed sync is final (rule 9.3). */
 int log_journal_sync_path(struct kb_fs *fs, const char *path);
-/* The same for several segments, which then share a commit of the file system. */
-int log_journal_sync_paths(struct kb_fs *fs, char *const *paths, size_t count);
 /* The same with kb_fs_write_back. */
 int log_journal_write_back_path(struct kb_fs *fs, const char *path);
 

@@ -53,7 +53,6 @@ struct checkpoint {
     struct task task;
     uint64_t sequence; /* the next start point */
     bool last;
-    bool whole;      /* the running job syncs all segments, because no append would wait for it */
     char **segments; /* still to be synced */
     size_t count;
     size_t written; /* of those, counted from the end: written back */
@@ -209,31 +208,52 @@ static void barrier_done(struct kb_job *job, int result)
         checkpoint_step(j, KB_LANE_FILES, advance_run, advance_done);
 }
 
-/* A sync occupies the disk for several round trips, and a write-back for one. So the segments are
- * written back as they fall due, and then synced in groups. */
+/* During a shutdown, no append waits behind these syncs. */
+static void sync_together(struct log_journal *j, struct kb_fs *fs)
+{
+    struct checkpoint *c = &j->checkpoint;
+    struct kb_fs_path *paths = kb_new_array(struct kb_fs_path, c->count);
+    for (size_t i = 0; i < c->count; i++)
+        paths[i] = (struct kb_fs_path){c->segments[i], KB_FS_FILE};
+    int r = kb_fs_sync_all(fs, paths, c->count);
+    (void)kb_free(paths);
+    if (r == -KB_ENOENT) /* a log has been deleted, so the others are synced one by one */
+        return;
+    j->sync_error = r == -KB_ENOSPC ? -KB_EIO : r;
+    while (c->count > 0)
+        (void)kb_free(c->segments[--c->count]);
+}
+
+/* A sync commits the file system, which occupies the disk for several round trips. So segments are
+ * only written back as they fall due. Once a group is due, it is written back again and synced, and
+ * the first commit covers all of it. */
 static int sync_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct log_journal *j = journal_of(job);
     struct checkpoint *c = &j->checkpoint;
-    if (!c->whole && c->due < smaller(c->count, GROUP_MIN)) {
-        while (c->written < c->due && j->sync_error == 0)
-            j->sync_error = log_journal_write_back_path(fs, c->segments[c->count - ++c->written]);
-        return j->sync_error;
+    if (c->last && c->count == c->total && c->count > GROUP_MAX && j->sync_error == 0)
+        sync_together(j, fs);
+    size_t due = smaller(smaller(c->due, c->count), GROUP_MAX);
+    bool syncs = due >= smaller(c->count, GROUP_MIN);
+    for (size_t i = syncs ? 0 : c->written; i < due && j->sync_error == 0; i++)
+        j->sync_error = log_journal_write_back_path(fs, c->segments[c->count - 1 - i]);
+    c->written = syncs ? 0 : due;
+    for (size_t i = 0; i < due && syncs; i++) {
+        char *path = c->segments[--c->count];
+        if (!KB_MUTANT("journal-checkpoint-not-synced"))
+            (void)sync_segment(fs, path, &j->sync_error);
+        (void)kb_free(path);
     }
-    size_t group = c->whole ? c->count : smaller(c->due, GROUP_MAX);
-    if (j->sync_error == 0 && group > 0 && !KB_MUTANT("journal-checkpoint-not-synced"))
-        j->sync_error = log_journal_sync_paths(fs, c->segments + c->count - group, group);
-    for (c->written = 0; group > 0; group--)
-        (void)kb_free(c->segments[--c->count]);
     return j->sync_error;
 }
 
 /* Acknowledgements wait behind a burst of segment syncs. So a checkpoint writes the bytes only a
- * little faster than they came, unless the journal fills more quickly now. */
+ * little faster than they came, unless the journal is idle or fills more quickly now. */
 static bool is_spread(const struct log_journal *j)
 {
     const struct checkpoint *c = &j->checkpoint;
-    return c->spread_ms > 0 && j->position < j->options.file_bytes &&
+    return !j->closing && !log_saturation_is_idle(&j->saturation, kb_env_now_us(j->env)) &&
+           c->spread_ms > 0 && j->position < j->options.file_bytes &&
            (c->added_bytes < c->covered_bytes || c->added_bytes < j->options.file_bytes / 2);
 }
 
@@ -243,16 +263,15 @@ static void sync_next(void *arg)
 {
     struct log_journal *j = arg;
     struct checkpoint *c = &j->checkpoint;
-    c->whole = j->closing || log_saturation_is_idle(&j->saturation, kb_env_now_us(j->env));
     c->due = c->count;
-    if (!c->whole && is_spread(j)) {
+    if (is_spread(j)) {
         size_t synced = c->total - c->count;
         size_t due = (kb_env_now_ms(j->env) - c->began_ms) * c->total / c->spread_ms + 1;
         if (due <= synced + c->written) {
             kb_timer_arm(c->pause, c->spread_ms / c->total / 2 + 1);
             return;
         }
-        c->due = smaller(due - synced, c->count);
+        c->due = due - synced;
     }
     checkpoint_step(j, KB_LANE_FILES, sync_run, sync_done);
 }

@@ -666,36 +666,7 @@ START_TEST(lane__large_synced_writes_arrive_whole)
 }
 END_TEST
 
-static int sync_three(struct kb_job *kj, struct kb_fs *fs)
-{
-    char *path = ((struct job *)kj)->path;
-    char missing[] = "/proc/self/missing";
-    struct kb_fs_path paths[] = {{path, KB_FS_FILE}, {path, KB_FS_FILE}, {missing, KB_FS_FILE}};
-    if (kb_fs_sync_all(fs, paths, 3) != -KB_ENOENT)
-        return -KB_EINVAL;
-    file_syncs = 0;
-    int r = kb_fs_sync_all(fs, paths, 2);
-    return r < 0 ? r : file_syncs;
-}
-
-START_TEST(fs__syncs_each_of_a_few_files_or_names_the_error)
-{
-    struct world w;
-    struct story s = {0};
-    world_open(&w, NULL);
-    struct job j = {
-        .job = {.run = sync_three, .done = job_done}, .story = &s, .path = world_file(&w, "f", 1)};
-    kb_env_job(w.env, &j.job);
-    ck_assert_int_eq(srv_env_quiesce(w.srv, 10000), 0);
-    ck_assert_int_eq(j.result, 2);
-    (void)kb_free(j.path);
-    kb_buf_release(&s.text);
-    world_close(&w);
-}
-END_TEST
-
 UNIT_MAIN("env_lanes", lane__large_synced_writes_arrive_whole,
-          fs__syncs_each_of_a_few_files_or_names_the_error,
           lane__threads_share_a_large_round_and_keep_its_order, lane__syncs_each_dirty_file,
           lane__direct_writes_of_any_size_share_a_sync,
           lane__reports_written_then_durable_in_order_around_jobs,
