@@ -10,7 +10,7 @@ import machine
 from load import Failure
 from topics import PATIENCE, Topic
 
-LONG_BYTES_PER_S = 200_000_000  # a faster machine ends a long round early, so that three replicas fit on its disk
+LONG_BYTES_PER_S = 400_000_000  # a faster machine ends a long round early, so that three replicas fit on its disk
 
 
 def limit_run(volume, **flags):
