@@ -59,11 +59,6 @@ def table(name, title, run, *rows):
     return Scenario(name, "table", title, run, rows, ("kvorum", "kafka", "kafka-flush", "limit"))
 
 
-def long(name: str, title: str, partitions: int, shape: dict[str, int]) -> Scenario:
-    return Scenario(f"long-{name}", "long", title, partial(throughput.long_produce, partitions=partitions, shape=shape),
-                    [rate(), cpu()], ("kvorum", "kafka", "limit"))
-
-
 def commits(clients, title):
     rows = [Row("rate", "commits/s"), p50(), Row("cpu_us", "CPU µs/commit", True)]
     return Scenario(f"transactions-{clients}", "rest", title, partial(transactions.commit, clients=clients), rows,
@@ -165,7 +160,7 @@ STALL = Row("max_ms", "longest wait, ms", True)
 RSS = Row("rss_mb", "peak RSS, MB", True)
 STEADY_ROWS = [p99(), p50(), Row("handler_p99_ms", "p99 ms to the handler", True)]
 VOLUME_ROWS = [Row("bandwidth", "share of the bandwidth"), Row("amplification", "bytes written per byte", True),
-               Row("writes_per_mb", "writes per MB", True), Row("state_cpu_s", "state thread's CPU s/GB", True)]
+               Row("writes_per_mb", "writes per MB", True), Row("state_cpu_s", "state thread's CPU s/GB", True), cpu()]
 PRODUCTION_ROWS = [Row("cpu_s", "CPU s/GB", True), Row("mb_s", "compressed MB/s"), Row("ratio", "compression ratio"),
                    Row("state_share", "state thread's share of the CPU", True), Row("state_cpu_s", "state thread's CPU s/GB", True),
                    Row("state_aes", "the same, times AES-128-GCM", True), Row("other_share", "busiest other thread's share", True),
@@ -188,8 +183,8 @@ SCENARIOS = [
     commits(50, "50 producers, transactions of one 200 B record"),
     commits(1, "1 producer, transactions of one 200 B record"),
     table("partitions-1000", "16 KB batches, 1,000 partitions", produce(1000, BATCHES), rate(), cpu()),
-    long("12", "16 KB batches, 12 partitions", 12, BATCHES),
-    long("large", "1 MB batches, 1 partition", 1, LARGE),
+    Scenario("long-clients", "long", "100 clients, one 200 B record in flight each",
+             partial(throughput.long_produce, partitions=12, shape=SINGLE | {"clients": 100}), [rate(), cpu()], ("kvorum", "kafka", "limit")),
     rest("end-to-end", "End-to-end latency at 10 MB/s", produce(12, PACED, mode="end-to-end"), p50(), p99()),
     rest("lz4", "lz4, 12 partitions", produce(12, BATCHES, codec="lz4")),
     rest("zstd", "zstd, 12 partitions", produce(12, BATCHES, codec="zstd")),
@@ -308,9 +303,9 @@ GROUPS = {"volumes": "Cloud volumes", "table": "Throughput and latency", "long":
           "steady": "Steady, keyed load", "lateness": "From send to handler during a failover",
           "restarts": "Planned restarts"}
 # The table of the manual: scenario and metric.
-MANUAL = [("long-12", "rate"), ("long-12", "cpu_us"), ("long-large", "rate"), ("long-large", "cpu_us"), ("long-large", "rss_mb"),
-          ("volume-1", "bandwidth"), ("volume-12", "bandwidth"), ("volume-12", "amplification"), ("volume-100", "bandwidth"),
-          ("volume-1000", "bandwidth"), ("volume-large", "bandwidth"), ("volume-latency", "p50_ms"), ("volume-latency", "p99_ms"),
-          ("volume-slow", "share"), ("clients-1", "rate"), ("clients-100", "rate"), ("clients-100", "cpu_us"), ("partitions-1", "rate"),
-          ("partitions-12", "rate"), ("partitions-1000", "rate"), ("large", "rate"), ("latency", "p50_ms"),
+MANUAL = [("volume-1", "bandwidth"), ("volume-12", "bandwidth"), ("volume-12", "amplification"), ("volume-12", "cpu_us"),
+          ("volume-100", "bandwidth"), ("volume-1000", "bandwidth"), ("volume-large", "bandwidth"), ("volume-large", "cpu_us"),
+          ("volume-latency", "p50_ms"), ("volume-latency", "p99_ms"), ("volume-slow", "share"),
+          ("long-clients", "rate"), ("long-clients", "cpu_us"), ("clients-1", "rate"), ("partitions-1", "rate"),
+          ("partitions-12", "rate"), ("partitions-1000", "rate"), ("large", "rate"), ("large", "rss_mb"), ("latency", "p50_ms"),
           ("latency", "p99_ms"), ("read", "rate"), ("transactions-50", "rate"), ("failover", "max_ms"), ("create", "seconds")]

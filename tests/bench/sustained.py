@@ -76,10 +76,11 @@ def produce_once(who, sizes, partitions, shape, used=None):
         light.fill(topic, 0)
         cloud.settle(used)
         with light.Client(topic, seconds=sizes.sustained_seconds, records=records, **shape) as client:
-            meter, state_cpu = Meter(used), who.system.state_thread_seconds()
+            meter, cpu, state_cpu = Meter(used), who.system.cpu_seconds(), who.system.state_thread_seconds()
             report = client.report()
             stored = report["records"] * shape["size"]
             report |= meter.finish(stored)
+            report["cpu_us"] = (who.system.cpu_seconds() - cpu) * 1e6 / report["records"]
             if who.kind == "kvorum":
                 report["state_cpu_s"] = (who.system.state_thread_seconds() - state_cpu) * 1e9 / stored
     return report

@@ -10,8 +10,6 @@ import machine
 from load import Failure
 from topics import PATIENCE, Topic
 
-LONG_BYTES_PER_S = 400_000_000  # a faster machine ends a long round early, so that three replicas fit on its disk
-
 
 def limit_run(volume, **flags):
     machine.settle(volume)
@@ -100,9 +98,10 @@ def java(who, sizes):
 
 
 def long_produce(who, sizes, partitions, shape):
-    """Rounds in which the page cache no longer hides the disk."""
+    """Long rounds of single records. Batches would fill tens of gigabytes, so their long rounds use the cloud volumes."""
+    longer = sizes.sustained_seconds / sizes.seconds
     return produce(who, replace(sizes, rounds=sizes.sustained_rounds, seconds=sizes.sustained_seconds,
-                                bytes=int(sizes.sustained_seconds * LONG_BYTES_PER_S)), partitions, shape)
+                                bytes=int(sizes.bytes * longer)), partitions, shape)
 
 
 def rehearse(who, sizes, run):
