@@ -231,6 +231,10 @@ def main():
     try:
         result = play(args, cluster)
         result["stopped_cleanly"] = cluster.stop()
+        for b in cluster.brokers:
+            if b.process.returncode != 0:  # its log is about to be removed
+                with open(b.log, errors="replace") as log:
+                    print("node %d ended with status %d. Its log ends:\n%s" % (b.id, b.process.returncode, "".join(log.readlines()[-20:])))
     finally:
         cluster.stop()
         cluster.remove()
