@@ -65,7 +65,7 @@ def expect_quick_failover(outcomes):
 
 
 def logged(cluster, pattern):
-    return {found for node in cluster.brokers for found in re.findall(pattern, Path(node.log).read_text())}
+    return {found for node in cluster.brokers for found in re.findall(pattern, node.read_log())}
 
 
 def add_expired_sessions(cluster, outcomes):

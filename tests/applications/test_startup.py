@@ -43,7 +43,7 @@ def test_the_first_bootstrap_broker_has_not_joined(bench, new_hosts, kind):
     bench.others.append(kafkajs)
     assert kafkajs.ask("p", "producer", "default").result(120) is None
     assert kafkajs.ask("p", "send", "orders:0:1", "orders:1:2").result(120) is None
-    assert "event=sent_away" in Path(first.log).read_text()
+    assert "event=sent_away" in first.read_log()
 
 
 def test_only_the_admin_command_logs_in_without_a_quorum(bench, new_hosts):
@@ -66,4 +66,4 @@ def test_only_the_admin_command_logs_in_without_a_quorum(bench, new_hosts):
                 raw.settimeout(60)
                 while raw.recv(4096):  # session tickets
                     pass
-    assert Path(node.log).read_text().count("event=login_failed") == 1
+    assert node.read_log().count("event=login_failed") == 1

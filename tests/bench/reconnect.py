@@ -78,7 +78,7 @@ def measure(binary: str, percent: float) -> dict[str, float]:
         operations.wait_for_preferred_leaders(cluster, ask=[1])
         counts = producers.watch()
         print("clients that have written, every 5 s:", counts[::5], flush=True)
-        return {"seconds": len(counts) - 1, "missing": CLIENTS - counts[-1], "disk_slow": Path(broker.log).read_text().count("event=disk_slow")}
+        return {"seconds": len(counts) - 1, "missing": CLIENTS - counts[-1], "disk_slow": broker.read_log().count("event=disk_slow")}
 
 
 def run_with(who: Contestant, sizes: Any, percent: float) -> Iterator[dict[str, float]]:

@@ -82,8 +82,7 @@ def provoke(stage, broker):
 
 def clock_of(broker):
     """By how many hours the broker's own log is off now."""
-    with open(broker.log, errors="replace") as f:
-        last = f.readlines()[-1]
+    last = broker.read_log(errors="replace").splitlines()[-1]
     said = time.strptime(last[:19], "%Y-%m-%dT%H:%M:%S")
     return round((calendar.timegm(said) - time.time()) / 3600)
 

@@ -229,8 +229,7 @@ class Stage:
 
     def said(self, broker, *words):
         """How many lines of a broker's log, of all its lives, hold all these words."""
-        with open(broker.log, errors="replace") as f:
-            return sum(all(w in line for w in words) for line in f)
+        return sum(all(w in line for w in words) for line in broker.read_log(errors="replace").split("\n")[:-1])
 
     def all_alive(self):
         for b in self.cluster.nodes:

@@ -69,7 +69,7 @@ class Site:
 
 
 def log(node):
-    return Path(node.log).read_text()
+    return node.read_log()
 
 
 @pytest.mark.parametrize("layout, old_address", [("separate-mtls", "silent"), ("separate-plaintext", "refuses")])

@@ -4,7 +4,6 @@ import re
 import signal
 import threading
 import time
-from pathlib import Path
 
 import disk
 import network
@@ -75,7 +74,7 @@ def test_a_stall_of_the_common_disk_moves_no_leader(bench):
             time.sleep(2)
         after = client.metadata(TOPIC)
     assert (len(writer.lost()), after["epochs"], after["partitions"]) == (0, before["epochs"], before["partitions"])
-    assert not any("event=broker_disk_stalls" in Path(node.log).read_text() for node in cluster.nodes)
+    assert not any("event=broker_disk_stalls" in node.read_log() for node in cluster.nodes)
 
 
 def test_a_burst_on_slow_links_does_not_delay_acks_1_of_other_topics(bench, note):
@@ -122,10 +121,10 @@ def test_the_log_says_who_was_silent_and_for_how_long(bench):
     zones = Zones(bench)
     victim, _ = zones.plain_brokers()
     controller = next(node for node in zones.cluster.nodes if node.id == zones.stage.status()["controller_id"])
-    start = len(Path(controller.log).read_text())
+    start = len(controller.read_log())
 
     def lines(event):
-        return re.findall(rf"event={event} peer={victim} link=control silent_ms=(\d+)", Path(controller.log).read_text()[start:])
+        return re.findall(rf"event={event} peer={victim} link=control silent_ms=(\d+)", controller.read_log()[start:])
     zones.network.isolate(victim)
     time.sleep(4)
     zones.network.heal()

@@ -2,7 +2,6 @@
 import contextlib
 import json
 import threading
-from pathlib import Path
 
 import pytest
 import wire
@@ -74,7 +73,7 @@ def test_the_flooding_client_is_named_slowed_and_disconnected(bench):
         type_line(cluster, admin.run("client", "ls").stderr.split("To slow the busiest: ")[1].strip())
         [quota] = admin.json("quota", "ls")["quotas"]
         assert (quota["user"], quota["client_id"]) == ("app", FLOODER)
-        wait_until("the flood is throttled", lambda: any("event=throttled" in Path(b.log).read_text() for b in cluster.brokers))
+        wait_until("the flood is throttled", lambda: any("event=throttled" in b.read_log() for b in cluster.brokers))
 
     doomed, spared = [connect(b, "doomed") for b in cluster.brokers], connect(cluster.broker(1), "spared")
     for words in ("ls",), ("disconnect", "client:doomed", "--yes"):
@@ -88,7 +87,7 @@ def test_the_flooding_client_is_named_slowed_and_disconnected(bench):
     assert admin("client", "disconnect", "user:app", "client:doomed", "--yes") == "closed 3 connections\n"
     assert all(client.closed(30) for client in doomed)
     spared.api_versions()
-    assert 'event=disconnect_clients principal="User:admin"' in Path(cluster.broker(2).log).read_text()
+    assert 'event=disconnect_clients principal="User:admin"' in cluster.broker(2).read_log()
     [gone] = rows(admin, "client:spared")
     assert gone["connections"] == 1
 

@@ -124,8 +124,7 @@ def losing(sh, node):
     code, out, err = sh.run("kvorum health")
     sh.check("health names an empty path", code != 0 and f"{node.second} of node 2 is offline" in out + err, (code, out, err))
     sh.equal("with one remedy", (out + err).count("kvorum dir replace"), 1)
-    with open(node.broker.log) as log:
-        assert f"run: kvorum dir replace {node.quoted}" in log.read()
+    assert f"run: kvorum dir replace {node.quoted}" in node.broker.read_log()
     expected = {f'kvorum_log_dir_offline{{dir="{node.second}"}} 1', f'kvorum_log_dir_offline{{dir="{node.first}"}} 0',
                 "kafka_log_logmanager_offlinelogdirectorycount 1"}
     sh.equal("so do the metrics", expected - set(node.metrics()), set())

@@ -55,7 +55,7 @@ def wait_status(brokers, *parts):
 
 
 def wait_log(broker, *parts):
-    return wait_for(Path(broker.log).read_text, *parts)
+    return wait_for(broker.read_log, *parts)
 
 
 def wait_healthy(brokers):

@@ -227,7 +227,7 @@ def test_one_name_for_all_controllers(site):
     s.wait_nodes(f"ctl:{port}", 3)
     s.wait_status(f"ctl:{port}", "quorum 1/1", "kvorum quorum add")
     # One address of the name leads to another cluster.
-    stranger = next(node for node in s.nodes if "event=founding" not in Path(node.log).read_text())
+    stranger = next(node for node in s.nodes if "event=founding" not in node.read_log())
     stranger.kill()
     s.configure(stranger, {**settings[stranger], "node.id": 9, "log.dirs": stranger.dir + "-new"})
     stranger.start()

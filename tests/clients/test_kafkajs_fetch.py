@@ -2,7 +2,6 @@
 import contextlib
 import random
 import socket
-from pathlib import Path
 
 import pytest
 import wire
@@ -36,7 +35,7 @@ def end_in_a_new_segment(cluster):
 
 def compact(cluster):
     admin_of(cluster)("config", "set", "topic", "t", *COMPACT, "--yes")
-    wait_until("the compaction", lambda: "event=compacted tp=t-0" in Path(cluster.broker(1).log).read_text())
+    wait_until("the compaction", lambda: "event=compacted tp=t-0" in cluster.broker(1).read_log())
 
 
 def write_overlapping_transactions(cluster, value_bytes):

@@ -55,8 +55,7 @@ def test_default_unclean(bench):
     leader.kill()
     stale.start()
     wait_until("the stale replica leads", lambda: describe(first)["partitions"][0]["leader"] == stale.id)
-    with open(first.log) as log:
-        expect("a warning at the start", "event=unclean_election_enabled" in log.read(), True)
+    expect("a warning at the start", "event=unclean_election_enabled" in first.read_log(), True)
 
 
 @pytest.mark.layouts(ALL)

@@ -2,7 +2,6 @@
 import re
 import subprocess
 import time
-from pathlib import Path
 
 import pytest
 import wire
@@ -49,5 +48,5 @@ def test_a_refused_timestamp_is_logged_with_its_difference(new_cluster, hours, k
     with cluster.broker(1).connect() as client:
         assert client.produce("orders", 0, wire.batch([b"x"], timestamp=int(time.time() + hours * 3600) * 1000))[0] == INVALID_TIMESTAMP
     pattern = rf"event=timestamp_refused tp=orders-0 ahead_of_broker_ms=(\S+) key=message.timestamp.{key}.max.ms"
-    found = wait_until("the warning", lambda: re.search(pattern, Path(cluster.broker(1).log).read_text()))
+    found = wait_until("the warning", lambda: re.search(pattern, cluster.broker(1).read_log()))
     assert round(int(found[1]) / 3600000) == hours

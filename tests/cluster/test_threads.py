@@ -54,7 +54,7 @@ def test_new_connections_avoid_a_blocked_thread(new_cluster):
         wait_until("the tracer", lambda: "TracerPid:\t0" not in (thread / "status").read_text())
         assert not responds(broker)
         wait_until("a response beside the blocked thread", lambda: responds(broker))
-        wait_until("the warning", lambda: "event=network_thread_blocked" in Path(broker.log).read_text())
+        wait_until("the warning", lambda: "event=network_thread_blocked" in broker.read_log())
     finally:
         tracer.kill()
         tracer.wait()

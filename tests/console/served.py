@@ -4,7 +4,6 @@ import http.client
 import json
 import shutil
 from dataclasses import dataclass
-from pathlib import Path
 from urllib.parse import urlencode
 
 from brokers import Cluster, free_ports
@@ -70,7 +69,7 @@ class ServedCluster(Cluster):
         return f"http{'s' if self.tls else ''}://127.0.0.1:{self.broker(node).http_port}"
 
     def log(self, node=1):
-        return Path(self.broker(node).log).read_text(errors="replace")
+        return self.broker(node).read_log(errors="replace")
 
     def admin(self, *words, **options):
         result = kvorum(*words, "-b", self.bootstrap(), "--timeout", PATIENCE, *self.security_flags, **options)

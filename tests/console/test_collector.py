@@ -3,7 +3,6 @@ import http.server
 import queue
 import threading
 import time
-from pathlib import Path
 
 import pytest
 from load import wait_until
@@ -47,7 +46,7 @@ class Collector(http.server.HTTPServer):
         return when
 
     def logs(self, text):
-        wait_until(text, lambda: text in Path(self.broker.log).read_text(), 30)
+        wait_until(text, lambda: text in self.broker.read_log(), 30)
 
 
 @pytest.fixture
@@ -70,7 +69,7 @@ def test_a_push_is_retried(collector):
         collector.push(text, (status, retry_after, b""))
         first = collector.receives(text)
         assert collector.receives(text) - first > retry_after - 0.01
-    assert "telemetry_dropped" not in Path(collector.broker.log).read_text()
+    assert "telemetry_dropped" not in collector.broker.read_log()
 
 
 def test_rejections_are_logged_and_not_retried(collector):

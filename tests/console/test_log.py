@@ -1,6 +1,5 @@
 """The audit log at any level, the types of its JSON fields, and the key that a limit's line advises."""
 import json
-from pathlib import Path
 
 import pytest
 import wire
@@ -20,13 +19,13 @@ def without_duplicates(pairs):
 
 def lines(cluster):
     return [json.loads(line, object_pairs_hook=without_duplicates) for node in cluster.nodes
-            for line in Path(node.log).read_text().split("\n")[:-1] if line.startswith("{")]
+            for line in node.read_log().split("\n")[:-1] if line.startswith("{")]
 
 
 def logged(cluster, event, **fields):
     """Waits for the first such line, and returns all."""
     def matching():
-        found = (json.loads(line) for node in cluster.nodes for line in Path(node.log).read_text().split("\n")[:-1]
+        found = (json.loads(line) for node in cluster.nodes for line in node.read_log().split("\n")[:-1]
                  if f'"event":"{event}"' in line)
         return [line for line in found if fields.items() <= line.items()]
     return wait_until(f"a line {event} with {fields}", matching, 30, pause=0.1)

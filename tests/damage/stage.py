@@ -102,7 +102,7 @@ class Stage:
             Path(node.log).write_bytes(b"")
 
     def log(self):
-        return Path(self.node.log).read_text(errors="replace")
+        return self.node.read_log(errors="replace")
 
     def ask(self, api, version=None, /, node=None, **fields):
         """Any error is a RetryError."""

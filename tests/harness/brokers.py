@@ -1,16 +1,19 @@
 """Brokers as local processes for scripts: start, kill, restart, stop; everything on loopback and free ports."""
+import contextlib
 import os
 import shutil
 import signal
 import subprocess
 import tempfile
 import time
+from pathlib import Path
 
 from claims import free_ports
 from layouts import DEFAULT, Credentials
 
 CONTROLLER_IDS = (101, 102, 103)  # of separate controllers
 CRASHES = (signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGSEGV)
+LOG_WAIT_S = 60
 started = []  # the processes of all nodes, also of removed clusters
 
 
@@ -22,6 +25,15 @@ def kill_together(nodes):
         os.waitid(os.P_PID, node.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
     for node in nodes:
         node.kill()
+
+
+def writes_log(pid: int) -> bool:
+    """Whether the process's log thread is runnable or waits for the disk. It sleeps once it has written every line."""
+    for stat in Path(f"/proc/{pid}/task").glob("*/stat"):
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
+            if stat.read_text().split()[1:3] in (["(kv-log)", "R"], ["(kv-log)", "D"]):
+                return True
+    return False
 
 
 class Broker:
@@ -74,6 +86,14 @@ class Broker:
         if self.alive():
             self.process.send_signal(sig)
         self.process.wait()
+
+    def read_log(self, errors: str = "strict") -> str:
+        """The log of all its runs. A thread of its own writes the lines, so a response can arrive before its line: this waits for that thread."""
+        deadline = time.monotonic() + LOG_WAIT_S
+        while self.alive() and writes_log(self.process.pid):
+            assert time.monotonic() < deadline, f"node {self.id} has not finished writing its log in {LOG_WAIT_S} s"
+            time.sleep(0.001)
+        return Path(self.log).read_text(errors=errors)
 
     def read_bytes(self):
         """What the process has read from files, also from the page cache, and with read() from sockets."""

@@ -160,8 +160,7 @@ def leaders_by_log(broker):
     """Per partition whom this process last followed or was, from its own log; and whether it said that it stopped."""
     led = {}
     stopped = deadline = False
-    with open(broker.log, errors="replace") as f:
-        text = f.read()
+    text = broker.read_log(errors="replace")
     for line in text[text.rfind("event=started"):].splitlines():
         role = re.search(r"event=role tp=(load-\d+) state=\w+ leader=(-?\d+)", line)
         if role and not stopped:

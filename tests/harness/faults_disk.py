@@ -51,8 +51,7 @@ def check_reads(cluster, node, topic, acked):
 
 
 def count_starts(broker):
-    with open(broker.log, errors="replace") as f:
-        return f.read().count("event=started")
+    return broker.read_log(errors="replace").count("event=started")
 
 
 def fill_metadata(connection, numbers):

@@ -145,8 +145,7 @@ def half_requests(port, count):
 
 
 def rejections_logged(broker):
-    with open(broker.log, errors="replace") as f:
-        return len(re.findall(r"WARN client .*event=(?:bad_frame|bad_request|rejected|request_rejected)\S*", f.read()))
+    return len(re.findall(r"WARN client .*event=(?:bad_frame|bad_request|rejected|request_rejected)\S*", broker.read_log(errors="replace")))
 
 
 def malformed(bench):

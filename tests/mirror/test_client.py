@@ -153,7 +153,7 @@ def test_scram_sessions_are_renewed_and_a_new_password_is_picked_up(new_cluster,
     mirror.write_secrets(secrets("second-s3cret"))
     fill(source, total, 10)
     mirror.wait_copied({"orders": total + 10})
-    assert "s3cret" not in str(status) + Path(target.brokers[0].log).read_text()
+    assert "s3cret" not in str(status) + target.brokers[0].read_log()
 
 
 def test_many_partitions_are_copied_across_a_restart_of_the_source(source, target, mirror):

@@ -1,7 +1,6 @@
 """What the commands show, and what they refuse."""
 import json
 import subprocess
-from pathlib import Path
 
 from applications import Transactions
 from brokers import free_ports
@@ -156,7 +155,7 @@ def test_wrong_secrets_and_missing_rights(new_cluster):
     fill(source, "orders", [5])
     mirror.write_secrets(good | wrong_password)
     mirror.wait_copied({"orders": 6})
-    texts.append(Path(target.brokers[0].log).read_text())
+    texts.append(target.brokers[0].read_log())
     assert not any(secret in text for secret in ("change-me", "not-this-one") for text in texts)
 
     def stranger(*words):

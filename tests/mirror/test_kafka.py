@@ -1,6 +1,5 @@
 """Migrations from Apache Kafka, judged by librdkafka and by the batches' bytes."""
 import contextlib
-from pathlib import Path
 
 import apache
 import compare
@@ -194,7 +193,7 @@ def test_a_secured_kafka_with_only_the_rights_of_the_manual(bench, new_cluster, 
     wait_copied(mirror, source)
     switch(mirror, source, traffic, has_share_groups=True)
     mirror.admin("acl", "check", "User:shop", "write", "topic:orders")
-    assert not any("change-me" in Path(broker.log).read_text() for broker in target.brokers)
+    assert not any("change-me" in broker.read_log() for broker in target.brokers)
 
 
 @pytest.mark.long

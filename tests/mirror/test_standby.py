@@ -224,7 +224,7 @@ def test_the_command_and_a_broker_crash_after_each_step(source, target, bench):
                            (target, "mirror_promoted"), (source, "mirror_topic_reversed"), (source, "mirror_reversed")):
         with subprocess.Popen([target.binary, "mirror", "reverse", "standby", "--yes", "--force", *target.admin_flags()]) as command:
             deadline = time.monotonic() + 90
-            while f"event={event} " not in Path(cluster.brokers[0].log).read_text() and command.poll() is None and time.monotonic() < deadline:
+            while f"event={event} " not in cluster.brokers[0].read_log() and command.poll() is None and time.monotonic() < deadline:
                 time.sleep(0.001)
             command.kill()
         cluster.brokers[0].kill()

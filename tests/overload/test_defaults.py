@@ -1,7 +1,6 @@
 """On a machine with 8 GB, a broker with default settings takes the clients of a large site without reaching a limit."""
 import struct
 from contextlib import ExitStack
-from pathlib import Path
 
 import crowd
 import pytest
@@ -25,7 +24,7 @@ def broker(bench, note, tmp_path):
     node = cluster.broker(1)
     yield node
     note(f"peak {proc_kb(node.process.pid, 'VmHWM:') >> 10} MB")
-    assert not [line for line in Path(node.log).read_text().splitlines() if "limit_reached" in line]
+    assert not [line for line in node.read_log().splitlines() if "limit_reached" in line]
 
 
 @pytest.fixture

@@ -179,4 +179,4 @@ def test_unread_responses(bench, new_cluster, note):
         return sum(map(bool, queues)) >= count and len(set(totals[-4:])) == 1
     wait_until("the broker stops responding to them", settled, 120, 0.5)
     note(f"{totals[-1] // count} unsent bytes in each socket")
-    assert "limit=response_memory" not in Path(cluster.broker(1).log).read_text()
+    assert "limit=response_memory" not in cluster.broker(1).read_log()

@@ -4,7 +4,6 @@ import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from pathlib import Path
 
 import pytest
 import wire
@@ -108,7 +107,7 @@ def test_paused_consumers(new_cluster, tmp_path, long, kind):
         assert list(wire.values(c.fetch("other", 0, 0)[2])) == [(0, b"x")]
         with ThreadPoolExecutor(count) as pool:
             list(pool.map(Consumer.finish, consumers))
-    assert "readers_closed" not in Path(broker.log).read_text()
+    assert "readers_closed" not in broker.read_log()
     assert proc_kb(broker.process.pid, "VmHWM:") << 10 < LIMIT + BASE
 
 
@@ -128,7 +127,7 @@ def test_stalled_share_consumers_leave_room_for_the_next(new_cluster):
             consumer.ask()
             assert select.select([own.socket], [], [], 120)[0]
         consumer.finish()
-    assert "readers_closed" not in Path(broker.log).read_text()
+    assert "readers_closed" not in broker.read_log()
 
 
 @pytest.mark.smoke
@@ -154,7 +153,7 @@ def test_stalled_tiered_consumers_give_way_to_one_that_reads(new_cluster, tmp_pa
             healthy.ask()
             healthy.finish()
             print(f"behind {len(stalled)} stalled consumers: {time.monotonic() - began:.1f} s")
-    assert "readers_closed" in Path(broker.log).read_text()
+    assert "readers_closed" in broker.read_log()
     assert proc_kb(broker.process.pid, "VmHWM:") << 10 < LIMIT + BASE
 
 
@@ -176,4 +175,4 @@ def test_tiered_consumers_pay_only_for_what_they_have_not_read(new_cluster, tmp_
         assert len(c.receive_response()["responses"][0]["partitions"][0]["records"]) > 4 * MB
         for own in slow:
             own.receive_exactly(rest)
-    assert "readers_closed" not in Path(broker.log).read_text()
+    assert "readers_closed" not in broker.read_log()

@@ -77,6 +77,6 @@ def test_small_requests_pass_a_backlog_of_batches(new_cluster):
         create(c, "slow", 1, {"compression.type": "zstd", "compression.zstd.level": "19"})
         for producer in [stack.enter_context(cluster.broker(1).connect(300)) for _ in range(300)]:
             producer.send_produce("slow", 0, records, timeout_ms=300000)
-        wait_until("the limit", lambda: "request_memory" in Path(cluster.broker(1).log).read_text())
+        wait_until("the limit", lambda: "request_memory" in cluster.broker(1).read_log())
         error, end = c.end_offset("slow", 0)
         assert error == wire.NONE and end < 150

@@ -267,9 +267,9 @@ def test_a_held_deletion_is_visible_and_one_command_ends_it(bench):
         type_line(stage.cluster, advised(stage.admin("status", code=None), f"config set broker all {key}"))
     wait_until("the metric falls", lambda: held() == 0)
     wait_until("the record expires", lambda: stage.start_of("events") > 0)
-    log = Path(stage.last.log).read_text()
+    log = stage.last.read_log()
     assert [(log.count(f"event=deletion_held key={key} "), log.count(f"event=deletion_released key={key}")) for key in longer] == [(1, 1)] * len(longer)
-    assert "deletion_held" not in Path(stage.cluster.broker(1).log).read_text()
+    assert "deletion_held" not in stage.cluster.broker(1).read_log()
 
 
 @pytest.mark.parametrize("layout, voters", [("combined-plaintext", 1), ("separate-mtls", 3)])

@@ -80,7 +80,7 @@ class Disks:
         self.start(*paths, metadata=metadata)
         assert self.node.process.wait(30) == 2
         assert files() == before
-        return Path(self.node.log).read_text().splitlines()[-1]
+        return self.node.read_log().splitlines()[-1]
 
     def futures(self):
         return [p for result in describe(self.node).values() for topic in result["topics"] for p in topic["partitions"] if p["is_future_key"]]
@@ -182,7 +182,7 @@ def test_the_metadata_log_moves_and_the_first_disk_is_emptied(bench, nodes):
     d.start(d.b, metadata=d.c)
     d.check()
     assert (d.c / "kvorum.settings").exists()
-    assert not any("voter_lost_its_directory" in Path(node.log).read_text() for node in d.cluster.nodes)
+    assert not any("voter_lost_its_directory" in node.read_log() for node in d.cluster.nodes)
 
 
 def test_the_quorum_is_recovered_from_a_metadata_log_that_was_moved(bench):
@@ -236,7 +236,7 @@ def test_a_metadata_log_that_lost_its_tail_on_the_way_is_not_believed(bench, rem
     segment.write_bytes(earlier)
     move(METADATA, d.a, d.b)
     d.start(d.a, d.b, metadata=d.b)
-    wait_until("it notices the loss", lambda: "metadata_unusable" in Path(d.node.log).read_text())
+    wait_until("it notices the loss", lambda: "metadata_unusable" in d.node.read_log())
     d.stop()
     if remedy == "put back":
         (d.b / METADATA / segment.name).write_bytes(whole)
@@ -255,7 +255,7 @@ def test_a_metadata_log_that_was_deleted_is_fetched_into_the_new_directory(bench
     shutil.rmtree(d.a / METADATA)
     d.start(d.a, d.b, metadata=d.b)
     d.check()
-    wait_until("it votes again", lambda: any("voter_admitted node=1" in Path(node.log).read_text() for node in d.cluster.nodes))
+    wait_until("it votes again", lambda: any("voter_admitted node=1" in node.read_log() for node in d.cluster.nodes))
     d.cluster.broker(2).kill()
     d.admin("topic", "create", "after", "-r", "1")
 

@@ -132,7 +132,7 @@ def test_the_advice_for_an_almost_full_disk_frees_what_its_plan_says(bench):
     kept = site.admin("consume", "orders", "--from-timestamp", str(cut_ms + 5), "-e", "-f", r"%p %o %v\n").splitlines()
     expect_freed("config", "set", "topic", "orders", "retention.bytes=2000000")
     expect_freed("topic", "trim", "orders", "--before-time", str(cut_ms + 5))
-    assert not any("event=disk_full" in Path(node.log).read_text() for node in site.cluster.brokers) and site.have_reserves()
+    assert not any("event=disk_full" in node.read_log() for node in site.cluster.brokers) and site.have_reserves()
     site.crash_and_join()
     assert sorted(site.admin("consume", "orders", "-e", "-f", r"%p %o %v\n").splitlines()) == sorted(kept)
 
@@ -224,7 +224,7 @@ def test_admin_command_moves_on_from_a_node_without_space_for_metadata(bench, re
     if restart:
         stuck.kill()
         stuck.start()
-        wait_until("its start has freed what it can", lambda: Path(stuck.log).read_text().count("event=started") == 2)
+        wait_until("its start has freed what it can", lambda: stuck.read_log().count("event=started") == 2)
 
     def is_stuck():
         """A new term needs a new block. The node may have freed one in the meantime."""
@@ -233,7 +233,7 @@ def test_admin_command_moves_on_from_a_node_without_space_for_metadata(bench, re
         for node in others:
             node.kill()
             node.start()
-        return poll(lambda: "event=no_space" in Path(stuck.log).read_text(), 5)
+        return poll(lambda: "event=no_space" in stuck.read_log(), 5)
 
     wait_until("the node cannot store a new term", is_stuck)
     admin("config", "set", "topic", "orders", "retention.ms=1000")

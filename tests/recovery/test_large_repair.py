@@ -28,7 +28,7 @@ def test_a_repair_writes_the_segment_once_while_another_replica_leads(bench, new
         """Meanwhile, a consumer reads the lost offsets from the other replica."""
         with intact.connect(timeout=60) as client:
             assert client.fetch("orders", 0, lost_offset)[0] == wire.NONE
-        return "event=repaired" in Path(damaged.log).read_text() and bench.healthy(cluster)
+        return "event=repaired" in damaged.read_log() and bench.healthy(cluster)
 
     cluster = new_cluster(3, {"broker.session.timeout.ms": 30000})
     admin = admin_of(cluster)
@@ -51,6 +51,6 @@ def test_a_repair_writes_the_segment_once_while_another_replica_leads(bench, new
     written = int(re.search(r"^write_bytes: (\d+)", Path(f"/proc/{damaged.process.pid}/io").read_text(), re.MULTILINE)[1])
     note(f"repairing {size // MIB} MiB wrote {written // MIB} MiB")
     assert written < (2.5 if kept else 1.5) * size
-    assert Path(damaged.log).read_text().count("event=repaired") == 1
+    assert damaged.read_log().count("event=repaired") == 1
     assert digest(segment) == original
     wait_until("the spool is removed", lambda: not list(segment.parent.glob("*.log.tmp")))

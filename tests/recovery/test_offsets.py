@@ -34,7 +34,7 @@ def falsify(node, name, offset):
 
 
 def warned_of(node, path):
-    return f"event=file_ignored file={path} " in Path(node.log).read_text()
+    return f"event=file_ignored file={path} " in node.read_log()
 
 
 def make_leader(admin, node):
@@ -98,7 +98,7 @@ def test_a_wrong_cleaner_offset_brings_no_key_back(bench, new_cluster):
     node = cluster.broker(1)
     admin = create(cluster, 1, *COMPACTED)
     admin("produce", "orders", "--key", "victim", "--value", "value")
-    compact_until(admin, "the first compaction", lambda: "event=compacted tp=orders-0" in Path(node.log).read_text())
+    compact_until(admin, "the first compaction", lambda: "event=compacted tp=orders-0" in node.read_log())
     assert cluster.stop()
     log_dirs.configure(node, [node.dir], SMALL | {"log.cleaner.enable": "false"})
     bench.start(cluster)
@@ -214,7 +214,7 @@ def test_segments_that_are_removed_with_their_record_are_repaired(bench, new_clu
         make_leader(admin, each)
         # A replica that has lost both copies of its start offset shows trimmed records until it has followed a leader.
         assert admin.read("orders")[start - RECORDS:] == [value(offset) for offset in range(start, RECORDS)]
-    assert "event=segments_missing" in Path(node.log).read_text()
+    assert "event=segments_missing" in node.read_log()
 
 
 def test_an_interrupted_move_between_disks_loses_nothing(bench):
@@ -265,7 +265,7 @@ def test_a_replica_that_lacks_records_is_no_full_copy(bench):
     corrupt(node, "orders", 1000)
     Path(node.dir, "orders-0", "suspect").write_text("0\n")  # the start reads the whole log
     node.start()
-    wait_until("the repair fails", lambda: "reason=not_written" in Path(node.log).read_text())
+    wait_until("the repair fails", lambda: "reason=not_written" in node.read_log())
     wait_until("can-stop names the partition", lambda: admin.run("node", "can-stop", "2", code=None).stdout, pause=0.2,
                accept=lambda text: "not repaired yet: orders-0" in text)
     admin("node", "can-stop", "1", "--wait")

@@ -95,7 +95,7 @@ def recover(steps: Procedure, node) -> str:
 
 def rejoin(steps: Procedure, node) -> None:
     assert node.process.wait(60) == 2
-    assert "kvorum quorum rejoin --config" in Path(node.log).read_text()[-2000:]
+    assert "kvorum quorum rejoin --config" in node.read_log()[-2000:]
     steps.names = {"node2": f"node{node.id}"}
     steps.run("quorum rejoin")
     steps.run("server --config node2")
@@ -118,14 +118,14 @@ def test_two_of_three_disks_are_lost_under_load(bench, new_cluster) -> None:
     load.start()
     lose(two, three)
     wait_until("the quorum is gone", lambda: admin.json("status", code=None).get("controller_id", 0) < 0)
-    log_size = len(Path(two.log).read_text())
+    log_size = len(two.read_log())
     two.start()  # an empty replacement that meets the old cluster first
     remove = [cluster.binary, "node", "remove", "3", "--yes", "--timeout", "1s", *cluster.admin_flags()]
     wait_until("node remove names the remedy", lambda: subprocess.run(remove, capture_output=True, text=True, check=False).stderr,
                accept=lambda text: "kvorum quorum recover" in text and "delete" not in text)
-    wait_until("the replacement has met node 1", lambda: "through=1" in Path(two.log).read_text()[log_size:])
+    wait_until("the replacement has met node 1", lambda: "through=1" in two.read_log()[log_size:])
     assert cluster.stop_nodes([one], 60)
-    assert "event=stop_deadline" not in Path(one.log).read_text()
+    assert "event=stop_deadline" not in one.read_log()
 
     steps = Procedure(cluster, HEADING)
     assert "Node 1 becomes the only voter" in recover(steps, one)
@@ -238,7 +238,7 @@ def test_the_only_controller_is_restored_from_an_old_copy(bench) -> None:
     for _ in range(2):
         controller.start()
         assert controller.process.wait(60) == 2
-    assert "has metadata that this only controller lacks" in Path(controller.log).read_text()
+    assert "has metadata that this only controller lacks" in controller.read_log()
     refused(controller, "recover", "recover on a broker")
 
     cluster.stop_nodes(cluster.brokers, 30)

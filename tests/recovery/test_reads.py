@@ -9,7 +9,7 @@ from segments import batches, corrupt, segments
 
 
 def has_logged(node, text):
-    return text in Path(node.log).read_text(errors="replace")
+    return text in node.read_log(errors="replace")
 
 
 def test_compaction_of_many_keys_reads_the_log_a_few_times(new_cluster, note):

@@ -29,7 +29,7 @@ def fill(cluster, replicas):
 
 def repairs(node):
     """(first offset, end offset, bytes) of each repair that the node has logged."""
-    return [tuple(map(int, found)) for found in REPAIRED.findall(Path(node.log).read_text(errors="replace"))]
+    return [tuple(map(int, found)) for found in REPAIRED.findall(node.read_log(errors="replace"))]
 
 
 def stray_logs(cluster):

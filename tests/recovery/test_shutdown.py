@@ -1,7 +1,6 @@
 """A node stops cleanly while requests wait whose clients have gone."""
 import signal
 import time
-from pathlib import Path
 
 from admin_command import Admin
 from load import wait_until
@@ -13,7 +12,7 @@ def test_a_controller_without_a_majority_stops_cleanly(new_cluster) -> None:
     others = [node for node in cluster.nodes if node is not controller]
 
     def resignations() -> int:
-        return Path(controller.log).read_text().count("event=resigned")
+        return controller.read_log().count("event=resigned")
 
     before = resignations()
     with controller.connect() as connection:

@@ -256,7 +256,7 @@ def test_the_trash_gives_way_before_a_write_fails(bench):
         os.posix_fallocate(ballast.fileno(), 0, free_bytes() - (5 << 20))
     wait_directories(cluster, "oldest-*", 0)
     admin("produce", "orders", lines=megabyte * 5)
-    assert "trash_erased topic=oldest" in Path(cluster.broker(1).log).read_text()
+    assert "trash_erased topic=oldest" in cluster.broker(1).read_log()
     assert [t["complete_partitions"] for t in admin.json("trash", "ls")["topics"]] == [0, 1]
     assert "no copy is left" in admin("topic", "restore", "oldest", "--dry-run")
     admin("topic", "restore", "newest", "--yes")

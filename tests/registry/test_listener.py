@@ -6,7 +6,6 @@ import socket
 import subprocess
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
 from claims import free_ports
@@ -36,7 +35,7 @@ def test_malformed_and_large_requests_are_refused_at_once(registry):
 @pytest.mark.parametrize("framing", [b"Content-Length: 4000000\r\n\r\n", b"Transfer-Encoding: chunked\r\n\r\n"], ids=["sized", "chunked"])
 def test_stalled_uploads_are_closed_beyond_their_memory(registry, framing):
     def dropped():
-        return Path(registry.cluster.broker(1).log).read_text().count("event=http_connection_dropped")
+        return registry.cluster.broker(1).read_log().count("event=http_connection_dropped")
 
     def is_open(connection):
         try:
@@ -88,7 +87,7 @@ def test_an_id_needs_no_process_and_has_the_acls_of_its_address(new_registry):
     wrong = {"Authorization": "Basic " + base64.b64encode(b"admin:wrong").decode()}
     with ThreadPoolExecutor(4) as pool:
         assert set(pool.map(lambda _: r.error("GET", path, headers=wrong), range(4))) == {401}
-    assert 'event=http_denied user="stranger" host=127.0.0.4' in Path(r.cluster.broker(1).log).read_text()
+    assert 'event=http_denied user="stranger" host=127.0.0.4' in r.cluster.broker(1).read_log()
 
 
 def test_a_broker_stops_while_lookups_wait(new_registry):
@@ -142,7 +141,7 @@ def test_each_request_has_the_rights_of_its_login(new_registry):
     wrong = {"Authorization": "Basic " + base64.b64encode(b"app:wrong").decode()}
     assert r.error("GET", "/subjects", user=None) == r.error("GET", "/schemas/types", headers=wrong) == 401
     assert r.ok("GET", "/readyz", user=None)["ok"]
-    assert 'event=http_login_failed user="app"' in Path(r.cluster.broker(1).log).read_text()
+    assert 'event=http_login_failed user="app"' in r.cluster.broker(1).read_log()
     assert r.ok("GET", "/subjects", user="stranger") == []
     assert r.error("GET", f"/schemas/ids/{schema_id}", user="stranger") == 40301
     r.admin("acl", "allow", "User:stranger", "read", "topic:orders")

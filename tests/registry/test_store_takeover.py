@@ -2,7 +2,6 @@
 import itertools
 import json
 from base64 import b64decode
-from pathlib import Path
 
 import pytest
 from data import records
@@ -36,7 +35,7 @@ def inherit(new_registry, written, *configs, settings=None):
 
 
 def log_of(registry):
-    return Path(registry.cluster.broker(1).log).read_text()
+    return registry.cluster.broker(1).read_log()
 
 
 @pytest.mark.parametrize("writer", WRITERS)

@@ -199,7 +199,7 @@ class Table:
 
 
 def can_log_in(broker):
-    assert broker.alive(), Path(broker.log).read_text()
+    assert broker.alive(), broker.read_log()
     try:
         with Client(broker.port, "admin", PASSWORD):
             return True

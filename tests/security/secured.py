@@ -1,6 +1,5 @@
 """Secured clusters on loopback."""
 import json
-from pathlib import Path
 
 import wire
 from brokers import Cluster, free_ports
@@ -51,7 +50,7 @@ class SecuredCluster(Cluster):
         assert not crashed
 
     def log(self, node=1):
-        return Path(self.broker(node).log).read_text(errors="replace")
+        return self.broker(node).read_log(errors="replace")
 
     def wait_log(self, text, node=1):
         wait_for(lambda: text in self.log(node), f"{text} in the log of node {node}")

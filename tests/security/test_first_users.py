@@ -68,7 +68,7 @@ def test_users_formatted_on_separate_controllers_log_in_on_a_broker() -> None:
         wait_for(lambda: logs_in(port, SHA_256, "plain", "one"), "the first user")
         assert [name for mechanism, name, password, _ in users if not logs_in(port, mechanism, name, password)] == []
         assert not logs_in(port, SHA_512, "plain", "one")
-        assert "no_scram_user" not in pathlib.Path(cluster.broker(1).log).read_text()
+        assert "no_scram_user" not in cluster.broker(1).read_log()
     finally:
         cluster.stop()
         cluster.remove()
@@ -80,7 +80,7 @@ def test_a_listener_without_users_is_reported_until_one_exists(new_cluster) -> N
     open_listener = ("-b", f"{broker.host}:{broker.open_port}")
     warning = "nobody can log in on listener CLIENT, because no SCRAM-SHA-512 user exists"
     wait_for(lambda: warning in " ".join(kvorum("status", *open_listener).stdout.split()), "the warning in status")
-    wait_for(lambda: "event=no_scram_user" in pathlib.Path(broker.log).read_text(), "the warning in the log")
+    wait_for(lambda: "event=no_scram_user" in broker.read_log(), "the warning in the log")
     assert kvorum("health", *open_listener).returncode == 0
     assert "kvorum format --add-scram" in outcome(cluster, SHA_512)  # for an operator who has no other listener
     assert kvorum("user", "set", "alice", *open_listener, input="secret\n").returncode == 0

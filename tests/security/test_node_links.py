@@ -49,7 +49,7 @@ class Nodes(Cluster):
             self.run(b.id)
 
     def log(self, node_id: int) -> str:
-        return Path(self.broker(node_id).log).read_text(errors="replace")
+        return self.broker(node_id).read_log(errors="replace")
 
     def wait_log(self, node_id: int, text: str) -> None:
         wait_for(lambda: text in self.log(node_id), f"{text} in the log of node {node_id}", 40)

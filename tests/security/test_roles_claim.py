@@ -1,5 +1,4 @@
 """Brokers whose roles claim is right, unset and misspelled."""
-from pathlib import Path
 
 from admin_command import Admin
 from bench import Bench
@@ -36,7 +35,7 @@ def test_brokers_that_would_miss_a_denial_are_reported():
                 c.metadata("payments", False)
                 site.log_in(c)
         wait_for(lambda: warnings() == {(2, "ignores"), (3, "has found no role")}, "both warnings")
-        wait_for(lambda: 'roles="Role:shop;Role:contractor"\n' in Path(cluster.broker(1).log).read_text(), "the roles in access_denied")
+        wait_for(lambda: 'roles="Role:shop;Role:contractor"\n' in cluster.broker(1).read_log(), "the roles in access_denied")
         admin("acl", "rm", "Role:contractor", "--yes")
         wait_for(lambda: warnings() == set(), "the end of the warnings")
         assert not bench.crashed()

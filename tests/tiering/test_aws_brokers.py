@@ -3,7 +3,6 @@ import itertools
 import os
 import re
 import time
-from pathlib import Path
 
 import pytest
 import s3
@@ -46,7 +45,7 @@ def test_uploads_go_on_through_three_expiries(cloud, new_cluster, tmp_path, note
     assert len(cloud.grants) <= 3 * (1 + (time.time() - began) / 2), "a broker's threads do not share their credentials"
     # Only a request that the machine has stalled meets an expiry.
     assert set(cloud.rejected) <= {"ExpiredToken"} and len(cloud.rejected) < len(cloud.grants) / 2
-    logs = "".join(Path(node.log).read_text() for node in cluster.nodes)
+    logs = "".join(node.read_log() for node in cluster.nodes)
     assert "bucket_failing" not in logs and "token-" not in logs and SECRET not in logs
     note(f"{len(cloud.requests)} requests, {len(cloud.grants)} credentials, {len(cloud.rejected)} rejections")
 
@@ -84,7 +83,7 @@ def test_a_failed_renewal_is_reported_while_the_bucket_works(cloud, new_cluster,
     wait_until("the warning", warns, pause=0.5)
     away.rename(keys)
     wait_until("its end", lambda: not warns(), pause=0.5)
-    assert Path(cluster.broker(1).log).read_text().count("event=bucket_renewal_failed") == 1
+    assert cluster.broker(1).read_log().count("event=bucket_renewal_failed") == 1
 
 
 def test_a_role_from_a_real_server(cloud, tmp_path):

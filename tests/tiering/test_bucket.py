@@ -69,7 +69,7 @@ def test_status_names_wrong_credentials(s3_server: s3.Server) -> None:
         shown = wait_for_status(cluster, "rejects the credentials")
         shown += Admin(KVORUM, cluster.brokers)("config", "get", "broker", "1")
         assert cluster.stop()
-        shown += Path(cluster.brokers[0].log).read_text()
+        shown += cluster.brokers[0].read_log()
     assert NAME in shown and "event=bucket_failing" in shown
     assert "a-wrong-secret" not in shown and s3.ACCESS_KEY not in shown
 

@@ -165,7 +165,7 @@ def test_a_snapshot_of_a_running_node_leaves_it_the_folder(shop, new_cluster, bu
     history = set(bucket.rglob("*.object"))
     start(clone)
     admin_of(clone)("topic", "rm", "events", "--purge", "--yes")
-    wait_until("the clone gives up or deletes", lambda: "folder_mismatch" in Path(clone.brokers[0].log).read_text() or not all(
+    wait_until("the clone gives up or deletes", lambda: "folder_mismatch" in clone.brokers[0].read_log() or not all(
         path.exists() for path in history))
     assert set(bucket.rglob("*.object")) == history
     wait_status(clone, OLDER_CLUSTER)

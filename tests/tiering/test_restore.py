@@ -1,7 +1,6 @@
 """Backups, and what a restore gives back."""
 import re
 import subprocess
-from pathlib import Path
 
 import pytest
 from admin_command import Admin
@@ -160,7 +159,7 @@ def test_one_topic_comes_back(shop, bucket):
     assert list(bucket.glob("*/backup/*/*/*"))
     admin("backup", "rm", "2", "--yes")
     assert [*bucket.glob("*/backup/*/*/*"), *bucket.glob("*/catalog/*")] == []
-    audited = re.findall(r"event=(\w+_backup) principal=\S+ host=\S+ (.*)", Path(shop.broker(1).log).read_text())
+    audited = re.findall(r"event=(\w+_backup) principal=\S+ host=\S+ (.*)", shop.broker(1).read_log())
     assert [event for event, _ in audited] == [*["create_backup"] * 2, "remove_backup", *["restore_backup"] * 3, "remove_backup"]
     assert audited[2][1] == "backup=1" and audited[3][1].endswith('-2" topic=orders as=orders-old')
 

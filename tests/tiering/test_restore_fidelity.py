@@ -81,7 +81,7 @@ def test_a_follower_behind_the_local_start_leaves_no_stray_log(new_cluster, buck
     admin.run("health", "--wait", timeout="60s")
     admin("topic", "restore", "events", "--yes")
     wait_until("all replicas are in sync", lambda: len(partitions(cluster, "events")[0]["isr"]) == 3)
-    assert "event=reset tp=events-0" in Path(cluster.broker(3).log).read_text()
+    assert "event=reset tp=events-0" in cluster.broker(3).read_log()
     assert [path for b in cluster.brokers for path in Path(b.dir).glob("*-stray")] == []
     assert values(cluster, "events") == [f"value-{i}" for i in range(100)]
 

@@ -281,7 +281,7 @@ def test_deleted_segment_files_leave_a_gap_and_the_history(new_cluster, bucket, 
     assert values(cluster, "events") == expected
     wait_remote(cluster, "events")
     assert values(cluster, "events") == expected
-    assert ("event=segments_missing" if noticed else "event=records_missing") in Path(cluster.brokers[0].log).read_text()
+    assert ("event=segments_missing" if noticed else "event=records_missing") in cluster.brokers[0].read_log()
 
 
 def test_consumers_get_corrupt_local_records_from_the_bucket(new_cluster, bucket):

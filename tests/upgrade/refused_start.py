@@ -38,10 +38,10 @@ def start_on_finalized_directories(bench, old):
     have_journals()
     kill_together(cluster.brokers)
     for broker, paths in roots.items():
-        before, logged = fingerprint(paths), len(Path(broker.log).read_text())
+        before, logged = fingerprint(paths), len(broker.read_log())
         start(broker, old)
         assert broker.process.wait(60) != 0
-        after, said = fingerprint(paths), Path(broker.log).read_text()[logged:]
+        after, said = fingerprint(paths), broker.read_log()[logged:]
         changed = [str(path) for path in before | after if before.get(path) != after.get(path)]
         assert not changed, changed
         assert "version" in said or broker is last, said  # the first two releases refuse a second directory as such

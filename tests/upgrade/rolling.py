@@ -1,5 +1,4 @@
 """Rolling restarts onto another build."""
-from pathlib import Path
 
 from load import expect, wait_until
 
@@ -23,7 +22,7 @@ def wait_healthy(bench, cluster):
 def wait_running(node, log_size):
     """A separate controller has no client listener, so health may not have noticed its restart yet."""
     if "broker" not in node.roles:
-        wait_until(f"node {node.id} runs", lambda: "to=running" in Path(node.log).read_text()[log_size:])
+        wait_until(f"node {node.id} runs", lambda: "to=running" in node.read_log()[log_size:])
 
 
 def roll(bench, load, brokers, binary, crash=None):
@@ -32,7 +31,7 @@ def roll(bench, load, brokers, binary, crash=None):
             broker.kill()
         else:
             stop(broker)
-        log_size = len(Path(broker.log).read_text())
+        log_size = len(broker.read_log())
         start(broker, binary)
         wait_running(broker, log_size)
         wait_healthy(bench, broker.cluster)

@@ -1,6 +1,5 @@
 """Upgrades from release 0.7.0, whose nodes delete by the defaults of a majority."""
 import time
-from pathlib import Path
 
 import growth
 import pytest
@@ -130,7 +129,7 @@ def test_clients_and_ages_name_the_old_node(bench, old):
         assert "node 3 runs a release before 0.8.0, so its connections stay open" in admin("client", "disconnect", "client:faults", "--yes", code=1)
         assert on_new.closed(30)
         on_old.api_versions()
-    assert "request_rejected" not in Path(cluster.broker(3).log).read_text()
+    assert "request_rejected" not in cluster.broker(3).read_log()
 
 
 def test_a_refused_start_changes_nothing(bench, old):

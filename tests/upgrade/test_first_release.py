@@ -16,7 +16,7 @@ RELEASE = "FIRST"
 
 
 def wait_logged(broker, text):
-    wait_until(f"node {broker.id} logs '{text}'", lambda: text in Path(broker.log).read_text())
+    wait_until(f"node {broker.id} logs '{text}'", lambda: text in broker.read_log())
 
 
 def wait_status(admin, text):

@@ -104,9 +104,9 @@ class State:
 def upgrade_after_kill(bench, load, broker):
     """This build recovers from the journal that the release left."""
     wait_until(f"node {broker.id} has a journal", Path(broker.dir, "kvorum.journal").exists)
-    before = len(Path(broker.log).read_bytes())
+    before = len(broker.read_log())
     roll(bench, load, [broker], bench.binary, crash=broker)
-    expect(b"event=journal_replayed" in Path(broker.log).read_bytes()[before:], "node %d did not replay its journal", broker.id)
+    expect("event=journal_replayed" in broker.read_log()[before:], "node %d did not replay its journal", broker.id)
 
 
 def repair_and_restore(bench, cluster, admin):
@@ -211,10 +211,10 @@ def test_second_directory(bench, old, note):
         log_dirs.configure(broker, paths, contents.SETTINGS)
         broker.start()
 
-    log_size = len(Path(broker.log).read_text())
+    log_size = len(broker.read_log())
     restart_with(first, second)
     status = broker.process.wait(60)
-    said = Path(broker.log).read_text()[log_size:]
+    said = broker.read_log()[log_size:]
     expect(status != 0 and "need kvorum.version 8" in said and "kvorum feature upgrade" in said,
            "with two directories node %d exits with %d and says: %s", broker.id, status, said[-500:])
     broker.binary = old

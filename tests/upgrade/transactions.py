@@ -26,7 +26,7 @@ def expect_refused(broker):
         error, message = find_coordinator(broker)
         return error == TRANSACTIONAL_ID_AUTHORIZATION_FAILED and "kvorum feature upgrade" in message
     wait_until("transactions are refused", refused, pause=0.1)
-    wait_until("the log says why", lambda: "event=transactions_disabled" in Path(broker.log).read_text())
+    wait_until("the log says why", lambda: "event=transactions_disabled" in broker.read_log())
     expect(not list(Path(broker.dir).glob("__transaction_state-*")), "the transaction log was created")
 
 
