@@ -169,6 +169,8 @@ void raft_set_role(struct raft_core *c, enum raft_role role, struct raft_node le
     }
     c->role = role;
     c->leader = leader;
+    if (!raft_node_none(leader))
+        c->candidate_asked = false;
 }
 
 void raft_hard_changed(struct raft_core *c)
@@ -209,7 +211,9 @@ static void write_finished(struct raft_core *c, uint64_t *since_ms, bool more)
         return;
     uint64_t took_ms = c->now_ms - *since_ms;
     *since_ms = more ? c->now_ms : 0;
-    if (c->disk_stalled && took_ms <= c->times.disk_sound_ms)
+    /* If nobody was elected during the probe, a slow leader is better than none (5.8). */
+    bool needed = c->disk_probe && raft_node_none(c->leader) && took_ms < c->times.disk_stall_ms;
+    if (needed || took_ms <= c->times.disk_sound_ms)
         c->disk_stalled = false;
 }
 

@@ -34,6 +34,7 @@ struct raft_peer {
     struct raft_held held;
     enum raft_vote vote; /* in the present (pre-)election */
     uint64_t granted_ms; /* when it last said yes */
+    uint64_t voted_term; /* the last term in which it has voted for this node */
 
     /* Leader only; void in other roles. */
     uint64_t next_index;
@@ -117,8 +118,8 @@ struct raft_core { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     uint64_t floor_term;
     bool yielded;            /* gave way once since the leader was lost */
     bool transferred;        /* candidate by TIMEOUT_NOW */
-    uint64_t candidate_hard; /* own vote counts when this hard state is durable */
-    bool candidate_asked;
+    uint64_t candidate_hard; /* the hard state with its last vote, for itself or another */
+    bool candidate_asked;    /* it has asked for votes, and has seen no leader since */
 
     /* Follower. */
     uint64_t verified_index; /* agrees with the present leader's log */

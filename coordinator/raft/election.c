@@ -144,6 +144,22 @@ static void become_candidate(struct raft_core *c, bool transferred)
     c->election_at_ms = RAFT_NEVER; /* starts when the vote is durable */
 }
 
+static bool vote_is_durable(const struct raft_core *c)
+{
+    return c->hard_durable >= c->candidate_hard;
+}
+
+/* The candidate gets time to win. That time begins when the vote can leave, however slow the disk
+ * is (5.3). */
+static void await_winner(struct raft_core *c)
+{
+    if (vote_is_durable(c))
+        raft_election_in(c, c->times.hold_ms + c->times.split_min_ms,
+                         c->times.hold_ms + c->times.split_max_ms);
+    else
+        c->election_at_ms = RAFT_NEVER;
+}
+
 /* Own vote is durable: it counts, and the others may be asked (5.1). */
 void raft_election_hard_durable(struct raft_core *c)
 {
@@ -152,7 +168,9 @@ void raft_election_hard_durable(struct raft_core *c)
         if (c->role != RAFT_LEADER && c->election_at_ms != RAFT_NEVER)
             c->election_at_ms = c->now_ms;
     }
-    if (c->role != RAFT_CANDIDATE || c->candidate_asked || c->hard_durable < c->candidate_hard)
+    if (c->role == RAFT_FOLLOWER && c->election_at_ms == RAFT_NEVER)
+        await_winner(c);
+    if (c->role != RAFT_CANDIDATE || c->candidate_asked || !vote_is_durable(c))
         return;
     c->candidate_asked = true;
     if (!KB_MUTANT("raft-candidate-waits-for-ever"))
@@ -176,8 +194,8 @@ static void become_pre_candidate(struct raft_core *c)
     ask_all(c);
 }
 
-/* A stalled disk stands again once a sync took less than disk_sound_ms. With no leader nothing else
- * is written, so the hard state is written once more as a probe (5.8). */
+/* A stalled disk stands again after a quick sync (write_finished). With no leader nothing else is
+ * written, so the hard state is written once more as a probe (5.8). */
 static void probe_disk(struct raft_core *c)
 {
     if (c->hard_durable == c->hard_sequence && c->hard_write_since_ms == 0) {
@@ -241,6 +259,22 @@ void raft_election_linked(struct raft_core *c, struct raft_peer *p)
         ask(c, p);
 }
 
+/* A vote holds for its whole term, and a slow disk can delay it beyond the round (5.3). This node
+ * has seen no leader since it asked, so it still has the log and the voter set that it stood with.
+ */
+static void resume_candidacy(struct raft_core *c)
+{
+    if (c->role == RAFT_CANDIDATE || !c->candidate_asked || !raft_node_equal(c->hard.vote, c->self))
+        return;
+    KB_ASSERT(c->voter && raft_node_none(c->leader));
+    raft_set_role(c, RAFT_CANDIDATE, raft_nobody());
+    for (size_t i = 0; i < c->n_peers; i++) {
+        struct raft_peer *p = c->peers[i];
+        p->vote = p->voted_term == c->hard.term ? RAFT_VOTE_GRANTED : RAFT_VOTE_NONE;
+    }
+    c->election_at_ms = c->now_ms + round_ms(c);
+}
+
 void raft_on_vote_reply(struct raft_core *c, struct raft_peer *p, const struct raft_message *m)
 {
     bool pre = m->kind == RAFT_MSG_PRE_VOTE_REPLY;
@@ -248,6 +282,10 @@ void raft_on_vote_reply(struct raft_core *c, struct raft_peer *p, const struct r
         raft_adopt_term(c, m->term);
         raft_election_in(c, c->times.refused_ms, c->times.refused_ms);
         return;
+    }
+    if (!pre && m->granted && m->term == c->hard.term) {
+        p->voted_term = m->term;
+        resume_candidacy(c);
     }
     if (c->role != (pre ? RAFT_PRE_CANDIDATE : RAFT_CANDIDATE) || !p->voter)
         return;
@@ -326,7 +364,8 @@ static void give_way(struct raft_core *c, const struct raft_peer *p, const struc
 static void decide_pre_vote(struct raft_core *c, const struct raft_peer *p,
                             const struct raft_held *q)
 {
-    bool granted = electable(c, p, q);
+    /* A grant would leave together with the vote, and depose the leader that this vote elects. */
+    bool granted = electable(c, p, q) && vote_is_durable(c);
     answer(c, p, q, granted);
     if (granted)
         give_way(c, p, q);
@@ -345,10 +384,10 @@ static void decide_vote(struct raft_core *c, const struct raft_peer *p, const st
         if (raft_node_none(c->hard.vote)) {
             c->hard.vote = p->node;
             raft_hard_changed(c);
+            c->candidate_hard = c->hard_sequence;
         }
         if (c->role == RAFT_FOLLOWER)
-            raft_election_in(c, c->times.hold_ms + c->times.split_min_ms,
-                             c->times.hold_ms + c->times.split_max_ms);
+            await_winner(c);
     }
     answer(c, p, q, granted);
 }

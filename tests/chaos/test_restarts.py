@@ -77,6 +77,30 @@ def test_a_stall_of_the_common_disk_moves_no_leader(bench):
     assert not any("event=broker_disk_stalls" in node.read_log() for node in cluster.nodes)
 
 
+@pytest.mark.layouts(LAYOUTS)
+def test_disks_that_stay_slow_after_a_stall_elect_a_controller(bench, note):
+    """As on shared storage that is overloaded: one long sync on each controller, and then 150 ms for every sync."""
+    shims = {}
+    cluster = bench.cluster(wrap=lambda node: shims[node.id].wrap() if node.id in shims else [])
+    shims |= {node.id: disk.Shim(bench.shim_library, os.path.join(cluster.dir, f"rules{node.id}")) for node in cluster.controllers}
+    bench.start(cluster)
+
+    def create(topic):
+        with cluster.broker(1).connect(timeout=60) as client:
+            return client.create_topic(topic, assignments=ASSIGNMENTS)[0] in (wire.NONE, wire.TOPIC_ALREADY_EXISTS)
+    assert create(TOPIC)
+    writer = Writer(cluster)
+    for shim in shims.values():
+        shim.arm(disk.SYNC, disk.STALL, "metadata", stall_ms=2500)
+        shim.arm(disk.SYNC, disk.STALL, times=disk.ALWAYS, stall_ms=150, slot=1)
+    began = time.monotonic()
+    create("stalls")
+    wait_until("every controller has stalled", lambda: all("event=disk_stall" in node.read_log() for node in cluster.controllers))
+    wait_until("a controller creates a topic", lambda: create("later"))
+    note(f"a topic was created {time.monotonic() - began:.1f} s after the stall began")
+    assert not writer.lost()
+
+
 def test_a_burst_on_slow_links_does_not_delay_acks_1_of_other_topics(bench, note):
     """The followers' links are limited, and the client's is not."""
     stage = bench.stage(network_cuts=True, start=False)

@@ -233,8 +233,8 @@ def main():
         result["stopped_cleanly"] = cluster.stop()
         for b in cluster.brokers:
             if b.process.returncode != 0:  # its log is about to be removed
-                with open(b.log, errors="replace") as log:
-                    print("node %d ended with status %d. Its log ends:\n%s" % (b.id, b.process.returncode, "".join(log.readlines()[-20:])))
+                last = b.read_log(errors="replace").splitlines()[-20:]
+                print("node %d ended with status %d. Its log ends:" % (b.id, b.process.returncode), *last, sep="\n")
     finally:
         cluster.stop()
         cluster.remove()

@@ -3,6 +3,7 @@
 
 #include "broker/node/lifecycle/disk_speed.h"
 #include "broker/node/quorum/private.h"
+#include "broker/node/quorum/quorum.h"
 #include "tests/unit/node/scenario.h"
 
 enum { SLOW_US = 40000, RECOVERY_MS = 8000, BUSY_BYTES = 200000 };
@@ -191,6 +192,35 @@ START_TEST(slow_disks__evict_nobody_when_all_are_equal)
 }
 END_TEST
 
+static bool has_controller(struct scenario *s)
+{
+    for (uint32_t i = 0; i < s->nodes; i++) {
+        const struct node *n = sim_cluster_node(s->cluster, i);
+        if (n != NULL && node_quorum_is_leader(n))
+            return true;
+    }
+    return false;
+}
+
+/* A vote takes two syncs, so it arrives after the candidate's round has ended (5.3). */
+START_TEST(slow_disks__elect_a_controller)
+{
+    for (uint32_t seed = 1; seed <= 12; seed++) {
+        struct scenario s;
+        scenario_start(&s, seed);
+        uint32_t controller = (uint32_t)sim_cluster_controller(s.cluster);
+        /* With an odd seed, one of the two survivors keeps its quick disk. */
+        for (uint32_t i = 1 + seed % 2; i < s.nodes; i++)
+            disk(&s, (controller + i) % s.nodes)->sync_delay_us = 100000 + seed * 25000;
+        sim_cluster_kill(s.cluster, controller, false);
+        scenario_run_for(&s, 10);
+        ck_assert(!has_controller(&s));
+        scenario_until(&s, has_controller, 8000, "a controller is elected");
+        scenario_end(&s);
+    }
+}
+END_TEST
+
 static void ignore_response(void *arg, const void *response)
 {
 }
@@ -224,4 +254,4 @@ UNIT_MAIN("node_slow_disk", slow_disk__is_left_behind_and_returns_later_after_ea
           slow_disk__joins_again_when_another_broker_fails,
           saturated_disk__is_not_slow_while_it_stores_much,
           slow_disk__is_not_blamed_for_a_shortage_of_cpu,
-          slow_disks__evict_nobody_when_all_are_equal)
+          slow_disks__evict_nobody_when_all_are_equal, slow_disks__elect_a_controller)
