@@ -119,6 +119,7 @@ struct raft_core { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     bool yielded;            /* gave way once since the leader was lost */
     bool transferred;        /* candidate by TIMEOUT_NOW */
     uint64_t candidate_hard; /* the hard state with its last vote, for itself or another */
+    uint64_t candidate_ms;   /* when it last became a candidate */
     bool candidate_asked;    /* it has asked for votes, and has seen no leader since */
 
     /* Follower. */

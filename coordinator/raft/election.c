@@ -141,6 +141,7 @@ static void become_candidate(struct raft_core *c, bool transferred)
     clear_votes(c);
     c->candidate_hard = c->hard_sequence;
     c->candidate_asked = false;
+    c->candidate_ms = c->now_ms;
     c->election_at_ms = RAFT_NEVER; /* starts when the vote is durable */
 }
 
@@ -160,6 +161,17 @@ static void await_winner(struct raft_core *c)
         c->election_at_ms = RAFT_NEVER;
 }
 
+/* The voters' disks may be as slow as this one. If its round ended first, a rival's pre-vote would
+ * take the candidate out of a term that it is about to win (5.3). */
+static uint64_t vote_round_ms(const struct raft_core *c)
+{
+    uint64_t slow_ms = 2 * (c->now_ms - c->candidate_ms);
+    uint64_t longest_ms = c->times.disk_stall_ms - c->times.refused_ms;
+    if (slow_ms > longest_ms)
+        slow_ms = longest_ms;
+    return slow_ms > round_ms(c) ? slow_ms : round_ms(c);
+}
+
 /* Own vote is durable: it counts, and the others may be asked (5.1). */
 void raft_election_hard_durable(struct raft_core *c)
 {
@@ -174,7 +186,7 @@ void raft_election_hard_durable(struct raft_core *c)
         return;
     c->candidate_asked = true;
     if (!KB_MUTANT("raft-candidate-waits-for-ever"))
-        c->election_at_ms = c->now_ms + round_ms(c);
+        c->election_at_ms = c->now_ms + vote_round_ms(c);
     if (elected(c))
         raft_become_leader(c);
     else

@@ -193,8 +193,9 @@ void cli_words_no_quorum(const struct cli_cluster *c, struct kb_buf *ret)
     } else if (c->voters_up >= needed) {
         kb_buf_printf(ret,
                       "metadata changes are stopped: no controller is elected, though %zu of %zu "
-                      "are up and %zu are needed. An election takes less than 2 s; if this "
-                      "persists, check that the nodes reach each other: kvorum quorum status",
+                      "are up and %zu are needed. An election usually takes less than 2 s. If "
+                      "this persists, look for disk_stalled in their logs, and check that they "
+                      "reach each other: kvorum quorum status",
                       c->voters_up, c->voters, needed);
     } else {
         kb_buf_printf(ret, "metadata changes are stopped: only %zu of %zu controllers %s up",
