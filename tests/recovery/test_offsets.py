@@ -191,6 +191,7 @@ def test_an_only_replica_reports_its_missing_oldest_segments(bench, new_cluster)
     cluster.start()
     wait_until("health names the offsets", lambda: f"offsets 0 to {left - 1} " in " ".join(admin.run("health", code=None).stdout.split()),
                pause=0.3)
+    wait_until("the node is unfenced", lambda: admin.json("log", "repair", "orders:0", "--dry-run", code=None).get("complete"), pause=0.1)
     admin("log", "repair", "orders:0", "--accept-loss", "--yes")
     assert admin.read("orders") == [value(offset) for offset in range(left, RECORDS)]
     wait_until("the cluster is healthy", lambda: bench.healthy(cluster))

@@ -275,6 +275,7 @@ def test_deleted_segment_files_leave_a_gap_and_the_history(new_cluster, bucket, 
     cluster.start()
     if noticed:
         wait_until("health reports the loss", lambda: "--accept-loss" in admin.run("health", code=None).stdout, pause=0.2)
+        wait_until("the node is unfenced", lambda: admin.json("log", "repair", "events:0", "--dry-run", code=None).get("complete"), pause=0.1)
         admin("log", "repair", "events:0", "--accept-loss", "--yes")
     admin("health", "--wait")
     expected = [f"value-{i}" for i in (*range(10), *range(int(second.stem), 30))]
