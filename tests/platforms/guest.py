@@ -1,4 +1,5 @@
 """Runs at each boot of tests/platforms/machine: three nodes with the package's unit, with TLS, each on an XFS volume."""
+import errno
 import json
 import os
 import subprocess
@@ -96,6 +97,17 @@ class Writer(threading.Thread):
         print(f"{sum(self.acknowledged)} records are acknowledged after {event}")
 
 
+def fill(path):
+    """In one process: the node may release its reserve meanwhile, and a command for each 4 KiB of that would take half an hour."""
+    with open(path, "wb") as file:
+        for size in 256 << 20, 16 << 20, 1 << 20, 64 << 10, 4 << 10:
+            try:
+                while True:
+                    os.posix_fallocate(file.fileno(), os.path.getsize(path), size)
+            except OSError as error:
+                assert error.errno == errno.ENOSPC, error
+
+
 def first_boot():
     install()
     admin("health --wait")
@@ -121,7 +133,7 @@ def first_boot():
     writer.continues("a rolling restart")
 
     pid = unit(2, "MainPID")
-    shell("touch /srv/2/filler; for size in 256M 16M 1M 64K 4K; do while fallocate -o $(stat -c %s /srv/2/filler) -l $size /srv/2/filler; do :; done; done")
+    fill("/srv/2/filler")
     wait_until("the node reports its full disk", lambda: "disk_full" in shell("journalctl -u kvorum2 -o cat"))
     writer.continues("a volume has filled")
     os.unlink("/srv/2/filler")
