@@ -28,6 +28,9 @@ SHORT_LIVES = {
 SMALL = {"offsets.topic.num.partitions": 5, "transaction.state.log.num.partitions": 5, "kvorum.reserve.bytes": 1 << 20}
 # A broker caches its newest batches in 7 % of this. With the default, the cache would hold all that retention keeps, and grow whenever retention waits.
 FULL_CACHE = {"kvorum.memory.max.bytes": 64 << 20}
+# glibc then fills each allocation, so it counts as resident at once. Otherwise the pages of an old buffer look like growth when they
+# are first used, and a leak of unused pages does not show.
+TOUCH_AT_ONCE = ["env", "MALLOC_PERTURB_=165"]
 
 
 class Operator:
@@ -35,7 +38,7 @@ class Operator:
         self.network = Network(6, ROUND_TRIP_MS)
         bench.others.append(self.network)
         self.faults = itertools.cycle(reversed(self.network.faults().items()))  # the whole network first
-        self.cluster = bench.cluster(3, SHORT_LIVES | SMALL, places=self.network.places())
+        self.cluster = bench.cluster(3, SHORT_LIVES | SMALL, wrap=lambda _: TOUCH_AT_ONCE, places=self.network.places())
         self.bucket = Path(self.cluster.dir, "bucket")
         self.bucket.mkdir()
         for broker in self.cluster.brokers:
