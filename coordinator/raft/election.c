@@ -420,10 +420,11 @@ void raft_on_vote_request(struct raft_core *c, struct raft_peer *p, const struct
                           .last = m->last,
                           .until_ms = c->now_ms + c->times.hold_ms};
     p->held.active = false;
-    bool asked_by_leader = m->kind == RAFT_MSG_VOTE && m->transfer;
+    bool asked_by_leader = (m->kind == RAFT_MSG_VOTE && m->transfer) ||
+                           KB_MUTANT("raft-vote-beside-leader");
     bool vain = q.term < c->hard.term || !raft_may_vote(c) ||
                 compare_ends(q.last, durable_end(c)) < 0;
-    if (asked_by_leader || raft_lost_leader(c) || KB_MUTANT("raft-vote-beside-leader")) {
+    if (asked_by_leader || raft_lost_leader(c)) {
         decide(c, p, &q);
     } else if (c->role == RAFT_LEADER || vain) {
         answer(c, p, &q, false);

@@ -94,7 +94,7 @@ def main():
     if not found:
         with ThreadPoolExecutor(os.cpu_count()) as pool:
             found += filter(None, pool.map(lambda f: differs(commands[pathlib.Path(f).resolve()], source), sys.argv[2:]))
-    print("\n".join(found) or f"{len(names)} mutants in {len(commands)} files: nothing of them is in the build")
+    print("\n".join(f"failed: mutants_absent: {fault}" for fault in found) or f"{len(names)} mutants in {len(commands)} files: nothing of them is in the build")
     return 1 if found else 0
 
 
