@@ -93,6 +93,7 @@ def test_a_lost_directory_is_replaced(tmp_path):
                 shutil.copy(host.home / "kvorum" / name, e.prod / "hosts" / host.name)
         operator.sh(f"{keep_old_ca}; {new_ca}")
         e.install()
+        wait("the nodes to load the new CA", lambda: all("event=certificate_reloaded" in host.log() for host in e.hosts))
         for application in e.applications:
             application.stop()
             application.deploy()
