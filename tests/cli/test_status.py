@@ -12,7 +12,7 @@ from types import SimpleNamespace
 
 import pytest
 import wire
-from admin_command import Admin
+from admin_command import Admin, without_space_warning
 from bench import show_logs
 from brokers import Cluster
 from claims import free_ports
@@ -38,9 +38,7 @@ def admin(brokers, *args, code=0):
 
 
 def status(brokers):
-    """Without warnings about the test machine's own disk."""
-    result = json.loads(admin(brokers, "status", "-o", "json"))
-    return result | {"warnings": [text for text in result["warnings"] if "% full" not in text]}
+    return without_space_warning(json.loads(admin(brokers, "status", "-o", "json")))
 
 
 def wait_for(probe, *parts):

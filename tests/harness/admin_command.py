@@ -5,6 +5,11 @@ import subprocess
 from load import expect, wait_until
 
 
+def without_space_warning(status):
+    """For the JSON of `status` from nodes that share the test machine's disk, which may be almost full. Empty input stays empty."""
+    return status and status | {"warnings": [text for text in status["warnings"] if "% full" not in text]}
+
+
 class Admin:
     """The admin command of one build, for some brokers of a cluster."""
 

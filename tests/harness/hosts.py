@@ -77,14 +77,19 @@ class Host(Machine):
         operator.sh(f"ip link set {self.name} master bridge up")
         self.sh(f"""
             ip addr add {SUBNET}.{number}/24 dev eth0; ip link set eth0 up
-            mkdir etc lib; cp hosts /etc/ld.so.cache etc; cp -a /etc/alternatives etc; touch etc/resolv.conf
+            mkdir etc; cp hosts /etc/ld.so.cache etc; cp -a /etc/alternatives etc; touch etc/resolv.conf
             printf '%s\\n' root:x:0:0::/:/bin/sh kvorum:x:{NODE_USER}:{NODE_USER}::/:/bin/false >etc/passwd
             printf '%s\\n' root:x:0: kvorum:x:{NODE_USER}: >etc/group
             for place in /mnt /run; do mount -t tmpfs none $place; done
             mkdir -p {BUCKET} /run/bin; mount --bind ../bucket {BUCKET}
-            mount --bind ../bin /run/bin; mount --bind etc /etc; mount --bind lib /var/lib""")
+            mount --bind ../bin /run/bin; mount --bind etc /etc""")
         self.env["PATH"] = f"/run/bin:{self.env['PATH']}"
+        self.mount_data()
         self.provide()
+
+    def mount_data(self) -> None:
+        """A volume of its own, in a sparse file. Otherwise, the node would report how full the test machine's disk is."""
+        self.sh("truncate -s 4G lib.img; mkfs.ext4 -q -E nodiscard,assume_storage_prezeroed=1 lib.img; mount -o loop lib.img /var/lib")
 
     def provide(self) -> None:
         self.sh(f"install -d -m 750 -g kvorum /etc/kvorum; cp {ROOT}/deploy/debian/server.properties /etc/kvorum")
@@ -112,6 +117,10 @@ class DockerHost(Host):
     """It has its own dockerd, with the image."""
 
     start = "docker compose"
+
+    def mount_data(self) -> None:
+        """A directory, so that the test can read the installed files."""
+        self.sh("mkdir lib; mount --bind lib /var/lib")
 
     def provide(self) -> None:
         driver = subprocess.check_output(["docker", "info", "-f", "{{.Driver}}"], text=True).strip()

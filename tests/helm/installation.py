@@ -9,6 +9,7 @@ import threading
 from socket import SHUT_RDWR
 
 import yaml
+from admin_command import without_space_warning
 from chart import ROOT, Release
 from control_plane import Namespace
 from load import Load, newest_librdkafka, wait_until
@@ -143,7 +144,7 @@ class Installation:
         return self.kubectl("exec", "-i", pod, "-c", "kvorum", "--", "kvorum", *words, "--timeout=120s", **options)
 
     def status(self, pod="kvorum-0"):
-        return json.loads(self.kvorum("status", "-o", "json", pod=pod))
+        return without_space_warning(json.loads(self.kvorum("status", "-o", "json", pod=pod)))
 
     def voters(self):
         return [node["node_id"] for node in self.status()["node_list"] if node["voter"]]

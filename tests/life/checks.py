@@ -78,8 +78,11 @@ def findings(e: Estate) -> dict[str, str]:
 
 def reports(e: Estate, rng: random.Random) -> None:
     """Nothing is wrong, except that a single host is no production cluster."""
-    wait_until("status to be healthy without a warning", lambda: e.ask("status"), PATIENCE_S, 0.5,
-               lambda status: status["verdict"] == "healthy" and not status["warnings"] and len(status["node_list"]) == len(e.hosts))
+    def summary() -> tuple[str, int, list[str]]:
+        status = e.ask("status")
+        return status["verdict"], len(status["node_list"]), status["problems"] + status["warnings"]
+
+    wait_until("status to be healthy without a warning", summary, PATIENCE_S, 0.5, ("healthy", len(e.hosts), []).__eq__)
     found = findings(e)
     assert set(found) == ({"voters", "replicas", "topics"} if len(e.hosts) == 1 else set()), found
     wait_alerts(e, e.hosts, set())

@@ -2,6 +2,7 @@
 import json
 
 import wire
+from admin_command import without_space_warning
 from brokers import Cluster, free_ports
 from load import wait_until
 from programs import KVORUM, kvorum
@@ -64,8 +65,7 @@ class SecuredCluster(Cluster):
 
     def status(self, node=1):
         """`kvorum status` through the plaintext listener, without warnings about the test machine's own disk."""
-        result = json.loads(kvorum("status", "-o", "json", "-b", f"127.0.0.1:{self.broker(node).open_port}").stdout or "{}")
-        return result and result | {"warnings": [text for text in result["warnings"] if "% full" not in text]}
+        return without_space_warning(json.loads(kvorum("status", "-o", "json", "-b", f"127.0.0.1:{self.broker(node).open_port}").stdout or "{}"))
 
     def connect(self, node=1, identity=None, context=None, port=None):
         """A wire.Connection to CLIENT, after the TLS handshake if there is one."""
