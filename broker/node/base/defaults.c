@@ -344,10 +344,10 @@ static bool report_key(struct node *n, const struct meta_broker *self, enum meta
     const char *name = keys[key].name;
     char own[TEXT_SIZE];
     char applied[TEXT_SIZE];
-    if (self == NULL || !meta_deletion_key_concerns(n->image, self, key) ||
-        !differs(&d->applied, &d->own, key) || d->applied.values[key] < d->own.values[key] ||
-        meta_broker_config(n->image, self->id, name) != NULL ||
-        KB_MUTANT("defaults-hold-silently")) {
+    if (self == NULL || KB_MUTANT("defaults-hold-silently") ||
+        !meta_deletion_key_concerns(n->image, self, key) || !differs(&d->applied, &d->own, key) ||
+        d->applied.values[key] < d->own.values[key] ||
+        meta_broker_config(n->image, self->id, name) != NULL) {
         if (node_notice_clear(n, name))
             kb_log_info("node", "event=deletion_released key=%s", name);
         return false;
