@@ -1,4 +1,5 @@
 """An operator rearranges a broker's disks as deploy/docs/directories.md says, and makes the likely mistakes."""
+import os
 import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
@@ -276,6 +277,22 @@ def test_a_cordoned_disk_is_emptied_under_load_without_spare_replicas(bench):
     d.start(d.a)
     d.check()
     load.verdict()
+
+
+def test_status_names_the_cordon_of_a_disk_that_is_almost_full(bench):
+    d = Disks(bench)
+    d.stop()
+    volume = bench.volume("small", 128)
+    usage = shutil.disk_usage(volume.path)
+    with open(volume.ballast, "wb") as ballast:
+        os.posix_fallocate(ballast.fileno(), 0, usage.free - usage.total * 12 // 100)
+    small = Path(volume.path, "data")
+    small.mkdir()
+    d.start(d.a, d.b, small)
+    d.check()
+    d.admin("dir", "cordon", "1", str(small))
+    wait_until("status warns of the space and of the cordon", lambda: str(d.admin.json("status")["warnings"]), pause=0.2,
+               accept=lambda text: f"{small} of node 1 is 88 % full" in text and f"{small} of node 1 is cordoned" in text)
 
 
 def test_rebalance_fails_if_a_cordoned_disk_keeps_replicas(bench):

@@ -158,12 +158,20 @@ static void tell_warning(const struct cli_node *n, const struct cli_directory *d
                       n->id, 100 - (double)v->free_bytes * 100 / (double)v->total_bytes,
                       CLI_BYTES_TEXT(v->free_bytes));
         cli_space_remedy(n->status, text);
-    } else if (d->cordoned && !n->cordoned) {
+    }
+}
+
+/* A separate sentence, because an operator often cordons the directory that is almost full. */
+static void warn_of_cordon(const struct cli_node *n, const struct cli_directory *d,
+                           const char *name, json_t *list)
+{
+    struct kb_buf text = {0};
+    if (d->cordoned && !n->cordoned && !cli_directory_is(d, "offline"))
         kb_buf_printf(
-            text,
+            &text,
             "log directory %s of node %d is cordoned and gets no new replicas. To uncordon it: %s",
             name, n->id, KW_COMMAND("kvorum dir uncordon %d %s", n->id, name));
-    }
+    cli_sentence_add(list, &text);
 }
 
 void cli_directories_report(const struct cli_cluster *c, const struct cli_node *n, bool problems,
@@ -175,9 +183,12 @@ void cli_directories_report(const struct cli_cluster *c, const struct cli_node *
     for (size_t i = 0; i < count; i++) {
         const char *name = all[i].path != NULL ? all[i].path : all[i].id;
         struct kb_buf text = {0};
-        if (name != NULL && (!has_one || cli_directory_is(&all[i], "offline")))
-            (problems ? tell_problem : tell_warning)(n, &all[i], name, &text);
+        if (name == NULL || (has_one && !cli_directory_is(&all[i], "offline")))
+            continue;
+        (problems ? tell_problem : tell_warning)(n, &all[i], name, &text);
         cli_sentence_add(list, &text);
+        if (!problems)
+            warn_of_cordon(n, &all[i], name, list);
     }
     (void)kb_free(all);
 }
