@@ -1,10 +1,9 @@
 """Objects, manifests and catalog files are lost or corrupt in the bucket."""
-import re
 import struct
 import subprocess
 
 import pytest
-from admin_command import Admin
+from admin_command import Admin, without_space_warning
 from data import delete_records, fill, values
 from load import wait_until
 from mirrors import admin_of
@@ -222,7 +221,10 @@ def test_the_advice_for_a_lost_object_keeps_the_rest(new_cluster, bucket, remedy
     intact, end = victim.read_bytes(), first_offset(following)
     lose(victim)
     said = wait_until("the scrub finds it", lambda: status(admin), accept=lambda text: "Put an intact copy" in text)
-    assert f"events-0, offsets 0 to {end - 1}" in said and victim.name in said and not re.search("delet", said)
+    assert f"events-0, offsets 0 to {end - 1}" in said and victim.name in said
+    report = without_space_warning(admin.json("status", code=None))
+    advice = " ".join(report["problems"] + report["warnings"])
+    assert "Put an intact copy" in advice and "delet" not in advice
     admin.run("health", code=10)
     assert f"offsets 0 to {end - 1}" in admin.run("backup", "create", code=1).stderr
     assert states(admin) == ["incomplete"]
