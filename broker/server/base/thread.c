@@ -150,3 +150,22 @@ int srv_thread_start(const char *name, void *(*fn)(void *), void *arg, pthread_t
     (void)pthread_setname_np(*ret, name);
     return 0;
 }
+
+void srv_cond_init(pthread_cond_t *cond)
+{
+    pthread_condattr_t monotonic;
+    (void)pthread_condattr_init(&monotonic);
+    (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    (void)pthread_cond_init(cond, &monotonic);
+    (void)pthread_condattr_destroy(&monotonic);
+}
+
+struct timespec srv_cond_deadline(uint64_t after_us)
+{
+    enum { NS_PER_S = 1000000000 };
+    struct timespec t;
+    (void)clock_gettime(CLOCK_MONOTONIC, &t);
+    uint64_t ns = (uint64_t)t.tv_nsec + after_us * 1000;
+    return (struct timespec){.tv_sec = t.tv_sec + (time_t)(ns / NS_PER_S),
+                             .tv_nsec = (long)(ns % NS_PER_S)};
+}

@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <time.h>
 
 struct kb_thread_group;
 
@@ -12,6 +13,10 @@ struct kb_thread_group;
 int srv_thread_start(const char *name, void *(*fn)(void *), void *arg, pthread_t *ret);
 /* Calls fn on this thread, which counts as the state thread meanwhile. */
 void srv_thread_run_state(void *(*fn)(void *), void *arg);
+
+/* A condition whose timed waits do not depend on the wall clock, and a deadline for such a wait. */
+void srv_cond_init(pthread_cond_t *cond);
+struct timespec srv_cond_deadline(uint64_t after_us);
 
 /* As kb_env_thread_groups, for the whole process. A thread's name decides its group. */
 size_t srv_thread_groups(struct kb_thread_group *ret);

@@ -16,6 +16,7 @@ enum { HALT_WAIT_S = 2, CHECKS_PER_TIMEOUT = 8, WRITE_NICENESS = 10, RATE_MIN_KB
 enum { CLIENT_THREADS = 32, OTHER_THREADS = 16 };
 enum { KEY_LEVELS = 3 }; /* an object, its partition's folder, and its topic's */
 enum pool_kind { POOL_CLIENT_READS, POOL_READS, POOL_WRITES, POOLS };
+enum { WORKERS = POOLS * CLIENT_THREADS };
 enum stage { WAITING, QUEUED, RUNNING, FINISHED };
 
 struct request {
@@ -28,15 +29,21 @@ struct request {
 };
 TAILQ_HEAD(request_list, request);
 
+/* The place of one thread. It ends when it has been idle for long, and the next takes its place. */
+struct worker {
+    struct pool *pool;
+    enum { NEVER_STARTED, BUSY, IDLE, ENDED } state; /* under the lock */
+    pthread_cond_t wake;
+    pthread_t thread; /* the loop's; joinable unless NEVER_STARTED */
+};
+
 struct pool {
     struct srv_bucket *bucket;
-    pthread_cond_t wake;
     struct request_list queue;   /* under the lock; a thread is free for each */
-    struct request_list waiting; /* for admission; the loop's, like the next three */
+    struct request_list waiting; /* for admission; the loop's, like the next two */
     struct request *admitted[CLIENT_THREADS];
     size_t admitted_count, admitted_max;
-    pthread_t threads[CLIENT_THREADS];
-    size_t threads_count;
+    struct worker workers[CLIENT_THREADS];
     _Atomic uint64_t progress_us;
 };
 
@@ -53,6 +60,11 @@ struct srv_bucket {
     unsigned refs;                /* the loop and each thread */
     bool halted;
 };
+
+static struct worker *worker_at(struct srv_bucket *b, size_t index)
+{
+    return &b->pools[index / CLIENT_THREADS].workers[index % CLIENT_THREADS];
+}
 
 static void request_free(struct srv_bucket *b, struct request *r)
 {
@@ -75,8 +87,8 @@ static void unref(struct srv_bucket *b)
     {
         request_free(b, r);
     }
-    for (size_t i = 0; i < POOLS; i++)
-        (void)pthread_cond_destroy(&b->pools[i].wake);
+    for (size_t i = 0; i < WORKERS; i++)
+        (void)pthread_cond_destroy(&worker_at(b, i)->wake);
     (void)pthread_mutex_destroy(&b->lock);
     (void)srv_credentials_free(b->credentials);
     (void)srv_bucket_setting_free(b->setting);
@@ -126,23 +138,33 @@ static void abandon(struct srv_bucket *b, struct request *r)
 
 /* ---- threads ---- */
 
-static void *work(void *arg)
+/* Under the lock. NULL after a halt, or if no request came for the idle time. A pool's first worker
+ * stays, because a new session reads the CA certificates again. */
+static struct request *await_request(struct worker *w)
 {
-    struct pool *p = arg;
+    struct pool *p = w->pool;
+    struct srv_bucket *b = p->bucket;
+    struct timespec until = srv_cond_deadline(b->setting->idle_ms * UINT64_C(1000));
+    int timed_out = 0;
+    while (!b->halted && TAILQ_EMPTY(&p->queue) && !timed_out) {
+        w->state = IDLE;
+        timed_out = w == p->workers ? pthread_cond_wait(&w->wake, &b->lock)
+                                    : pthread_cond_timedwait(&w->wake, &b->lock, &until);
+        w->state = BUSY;
+    }
+    return b->halted ? NULL : TAILQ_FIRST(&p->queue);
+}
+
+/* Runs requests in one session. Called without the lock, because a session may close slowly. */
+static void serve(struct worker *w)
+{
+    struct pool *p = w->pool;
     struct srv_bucket *b = p->bucket;
     const struct srv_backend *backend = b->setting->directory != NULL ? &srv_backend_directory
                                                                       : &srv_backend_s3;
-    /* No client waits for an upload, so its digest yields the CPU. On Linux this is per thread. */
-    if (p == &b->pools[POOL_WRITES])
-        (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + WRITE_NICENESS);
     void *session = backend->open(b->setting, b->credentials);
     (void)pthread_mutex_lock(&b->lock);
-    while (!b->halted) {
-        struct request *r = TAILQ_FIRST(&p->queue);
-        if (r == NULL) {
-            (void)pthread_cond_wait(&p->wake, &b->lock);
-            continue;
-        }
+    for (struct request *r = await_request(w); r != NULL; r = await_request(w)) {
         TAILQ_REMOVE(&p->queue, r, stage_link);
         r->stage = RUNNING;
         r->transfer.progress_us = srv_now_us();
@@ -155,8 +177,54 @@ static void *work(void *arg)
     }
     (void)pthread_mutex_unlock(&b->lock);
     backend->close(session);
+}
+
+static void *work(void *arg)
+{
+    struct worker *w = arg;
+    struct pool *p = w->pool;
+    struct srv_bucket *b = p->bucket;
+    /* No client waits for an upload, so its digest yields the CPU. On Linux this is per thread. */
+    if (p == &b->pools[POOL_WRITES])
+        (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + WRITE_NICENESS);
+    (void)pthread_mutex_lock(&b->lock);
+    /* A request that came while the session closed may count on this thread. */
+    while (!b->halted && !TAILQ_EMPTY(&p->queue)) {
+        (void)pthread_mutex_unlock(&b->lock);
+        serve(w);
+        (void)pthread_mutex_lock(&b->lock);
+    }
+    w->state = ENDED;
+    (void)pthread_mutex_unlock(&b->lock);
     unref(b);
     return NULL;
+}
+
+/* Under the lock: provides a thread for a request that was just queued. It prefers the first
+ * workers, so that those of a burst stay idle and end. */
+static void call_worker(struct pool *p)
+{
+    struct worker *vacant = NULL;
+    size_t busy_count = 0;
+    for (struct worker *w = p->workers; w < p->workers + p->admitted_max; w++) {
+        if (w->state == IDLE) {
+            w->state = BUSY;
+            (void)pthread_cond_signal(&w->wake);
+            return;
+        }
+        if (w->state == BUSY)
+            busy_count++;
+        else if (vacant == NULL)
+            vacant = w;
+    }
+    if (busy_count >= p->admitted_count) /* one of them has no request, and looks at the queue */
+        return;
+    KB_ASSERT(vacant != NULL);
+    if (vacant->state == ENDED)
+        (void)pthread_detach(vacant->thread);
+    bool started = srv_thread_start("kv-bucket", work, vacant, &vacant->thread) == 0;
+    vacant->state = started ? BUSY : NEVER_STARTED;
+    p->bucket->refs += started;
 }
 
 /* ---- admission ---- */
@@ -203,12 +271,8 @@ static void try_to_admit(struct request *r)
     (void)pthread_mutex_lock(&b->lock);
     r->stage = QUEUED;
     TAILQ_INSERT_TAIL(&p->queue, r, stage_link);
-    (void)pthread_cond_signal(&p->wake);
-    if (!b->halted && p->threads_count < p->admitted_count &&
-        srv_thread_start("kv-bucket", work, p, &p->threads[p->threads_count]) == 0) {
-        p->threads_count++;
-        b->refs++;
-    }
+    if (!b->halted)
+        call_worker(p);
     (void)pthread_mutex_unlock(&b->lock);
 }
 
@@ -327,7 +391,10 @@ struct srv_bucket *srv_bucket_new(struct srv_bucket_setting *setting, struct kb_
         b->pools[i].admitted_max = i == POOL_CLIENT_READS ? CLIENT_THREADS : OTHER_THREADS;
         TAILQ_INIT(&b->pools[i].waiting);
         TAILQ_INIT(&b->pools[i].queue);
-        (void)pthread_cond_init(&b->pools[i].wake, NULL);
+        for (size_t k = 0; k < CLIENT_THREADS; k++) {
+            b->pools[i].workers[k].pool = &b->pools[i];
+            srv_cond_init(&b->pools[i].workers[k].wake);
+        }
     }
     return b;
 }
@@ -346,12 +413,18 @@ void srv_bucket_halt(struct srv_bucket *b)
 {
     struct request *r = NULL;
     struct timespec deadline;
+    pthread_t threads[WORKERS];
+    size_t threads_count = 0;
     if (b == NULL || b->halted)
         return;
     (void)pthread_mutex_lock(&b->lock);
     b->halted = true;
-    for (size_t i = 0; i < POOLS; i++)
-        (void)pthread_cond_broadcast(&b->pools[i].wake);
+    for (size_t i = 0; i < WORKERS; i++) {
+        struct worker *w = worker_at(b, i);
+        (void)pthread_cond_signal(&w->wake);
+        if (w->state != NEVER_STARTED)
+            threads[threads_count++] = w->thread;
+    }
     (void)pthread_mutex_unlock(&b->lock);
     b->timer = kb_timer_free(b->timer);
     TAILQ_FOREACH(r, &b->requests, link)
@@ -360,11 +433,9 @@ void srv_bucket_halt(struct srv_bucket *b)
     }
     (void)clock_gettime(CLOCK_REALTIME, &deadline);
     deadline.tv_sec += HALT_WAIT_S;
-    for (size_t i = 0; i < POOLS; i++) {
-        for (size_t k = 0; k < b->pools[i].threads_count; k++) {
-            if (pthread_timedjoin_np(b->pools[i].threads[k], NULL, &deadline) != 0)
-                (void)pthread_detach(b->pools[i].threads[k]);
-        }
+    for (size_t i = 0; i < threads_count; i++) {
+        if (pthread_timedjoin_np(threads[i], NULL, &deadline) != 0)
+            (void)pthread_detach(threads[i]);
     }
 }
 

@@ -16,12 +16,15 @@ enum { STAGED_AGE_MAX_S = 24 * 3600, RENAME_ATTEMPTS = 8 };
 struct session {
     const struct srv_bucket_setting *setting;
     time_t swept; /* when leftovers were last looked for */
-    uint8_t buffer[SRV_TRANSFER_BUFFER_BYTES];
+    struct kb_buf buffer; /* grows to the largest step; lists and deletes need none */
 };
 
-static size_t step_of(uint64_t rest)
+/* How many of these bytes to copy next. The buffer then has room for them. */
+static size_t prepare_step(struct session *s, uint64_t rest)
 {
-    return rest < SRV_TRANSFER_BUFFER_BYTES ? (size_t)rest : SRV_TRANSFER_BUFFER_BYTES;
+    size_t step = rest < SRV_TRANSFER_BUFFER_BYTES ? (size_t)rest : SRV_TRANSFER_BUFFER_BYTES;
+    kb_buf_reserve(&s->buffer, step);
+    return step;
 }
 
 /* ---- folders: these return -1 and errno on failure ---- */
@@ -96,10 +99,10 @@ static void sweep(struct session *s, int root)
 static bool write_object(struct session *s, int fd, struct srv_transfer *t)
 {
     for (uint64_t at = 0; at < t->call.size;) {
-        size_t step = step_of(t->call.size - at);
-        if (!srv_transfer_read(t, at, s->buffer, step))
+        size_t step = prepare_step(s, t->call.size - at);
+        if (!srv_transfer_read(t, at, s->buffer.data, step))
             return false;
-        ssize_t n = write(fd, s->buffer, step);
+        ssize_t n = write(fd, s->buffer.data, step);
         if (n < 0 && errno != EINTR)
             return srv_directory_fail(t, "write an object");
         at += n > 0 ? (uint64_t)n : 0;
@@ -159,13 +162,13 @@ static bool read_object(struct session *s, int fd, struct srv_transfer *t)
         return srv_transfer_fail(t, KB_BUCKET_NOT_FOUND, "the object does not exist");
     uint64_t size = srv_transfer_expect(t, (uint64_t)st.st_size);
     while (t->result.size < size) {
-        ssize_t n = pread(fd, s->buffer, step_of(size - t->result.size),
-                          (off_t)(t->call.position + t->result.size));
+        size_t step = prepare_step(s, size - t->result.size);
+        ssize_t n = pread(fd, s->buffer.data, step, (off_t)(t->call.position + t->result.size));
         if (n == 0)
             return srv_transfer_fail(t, KB_BUCKET_FAILED, "an object shrank while it was read");
         if (n < 0 && errno != EINTR)
             return srv_directory_fail(t, "read an object");
-        if (n > 0 && !srv_transfer_write(t, s->buffer, (size_t)n))
+        if (n > 0 && !srv_transfer_write(t, s->buffer.data, (size_t)n))
             return false;
     }
     return true;
@@ -229,7 +232,9 @@ static void session_run(void *session, struct srv_transfer *t)
 
 static void session_close(void *session)
 {
-    (void)kb_free(session);
+    struct session *s = session;
+    kb_buf_release(&s->buffer);
+    (void)kb_free(s);
 }
 
 const struct srv_backend srv_backend_directory = {session_open, session_run, session_close};

@@ -14,7 +14,7 @@
 #define SSE "kvorum.bucket.sse"
 #define KMS_KEY "kvorum.bucket.sse.kms.key.id"
 
-enum { PREFIX_BYTES_MAX = 256 };
+enum { PREFIX_BYTES_MAX = 256, IDLE_MS = 10000 };
 
 struct srv_bucket_setting *srv_bucket_setting_free(struct srv_bucket_setting *s)
 {
@@ -107,6 +107,7 @@ static void choose(struct srv_choice *x)
     const char *prefix = srv_choice_setting(x, PREFIX).text;
     s->prefix = prefix != NULL ? prefix : "";
     s->timeout_ms = (uint32_t)srv_config_int(x->c, "kvorum.bucket.timeout.ms");
+    s->idle_ms = IDLE_MS;
     s->directory =
         srv_either(srv_choice_setting(x, DIRECTORY), srv_choice_setting(x, AIVEN_DIRECTORY)).text;
     s->s3_name = srv_choice_setting(x, S3_NAME).text;

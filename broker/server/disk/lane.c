@@ -509,13 +509,8 @@ static size_t run_ahead(struct srv_lane *l)
 /* Wait until as much has come back as the last round answered. Called with the lock held. */
 static void gather(struct srv_lane *l)
 {
-    enum { NS_PER_S = 1000000000 };
     if (l->gather_bytes > 0 && srv_now_us() <= l->progress_us + SRV_PACE_GATHER_MAX_US) {
-        struct timespec until;
-        (void)clock_gettime(CLOCK_MONOTONIC, &until);
-        until.tv_nsec += (long)l->gather_us * 1000;
-        until.tv_sec += until.tv_nsec / NS_PER_S;
-        until.tv_nsec %= NS_PER_S;
+        struct timespec until = srv_cond_deadline(l->gather_us);
         while (!l->stopping && l->gather_bytes > 0 &&
                pthread_cond_timedwait(&l->filled, &l->lock, &until) == 0)
             ;
@@ -562,11 +557,7 @@ int srv_lane_init(struct srv_lane *l, const char *name, unsigned threads_max,
                            .parallel = srv_parallel_new(name),
                            .threads_max = threads_max};
     (void)pthread_mutex_init(&l->lock, NULL);
-    pthread_condattr_t monotonic;
-    (void)pthread_condattr_init(&monotonic);
-    (void)pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    (void)pthread_cond_init(&l->filled, &monotonic);
-    (void)pthread_condattr_destroy(&monotonic);
+    srv_cond_init(&l->filled);
     int r = srv_thread_start(name, lane_main, l, &l->thread);
     l->started = r == 0;
     return r;

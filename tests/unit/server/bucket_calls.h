@@ -44,8 +44,10 @@ static inline void on_outcome(void *arg, const struct kb_bucket_result *r)
     }
 }
 
-/* Gives an open world a new environment with these settings and variables. */
-static inline void bucket_open(struct world *w, const char *properties, char *const *environment)
+/* Gives an open world a new environment with these settings and variables. Returns the setting,
+ * which a test may change before its first call. */
+static inline struct srv_bucket_setting *bucket_open(struct world *w, const char *properties,
+                                                     char *const *environment)
 {
     static const struct srv_host machine = {.root = "", .name = "localhost"};
     struct srv_config c;
@@ -66,6 +68,7 @@ static inline void bucket_open(struct world *w, const char *properties, char *co
     w->srv = srv_env_free(w->srv);
     ck_assert_int_eq(srv_env_new(&options, &w->srv), 0);
     w->env = srv_env_base(w->srv);
+    return options.bucket;
 }
 
 static inline void bucket_wait(struct world *w, const struct outcome *o)

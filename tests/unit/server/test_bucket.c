@@ -3,33 +3,34 @@
 #include <fcntl.h>
 #include <sys/stat.h>
 
+#include "broker/server/base/thread.h"
 #include "tests/unit/server/bucket_calls.h"
 
-static void open_directory(struct world *w, const char *more)
+static struct srv_bucket_setting *open_directory(struct world *w, const char *more)
 {
     char *directory = world_path(w, "bucket");
     char *data = world_path(w, "data");
     char *text = kb_asprintf("kvorum.bucket.dir=%s\n%s", directory, more);
     (void)mkdir(directory, 0755);
     (void)mkdir(data, 0755);
-    bucket_open(w, text, NULL);
+    struct srv_bucket_setting *setting = bucket_open(w, text, NULL);
     (void)kb_free(text);
     (void)kb_free(data);
     (void)kb_free(directory);
+    return setting;
 }
 
 /* Each test has a prefix of its own. */
-static void open_any(struct world *w)
+static struct srv_bucket_setting *open_any(struct world *w)
 {
     const char *server = getenv("KVORUM_TEST_BUCKET");
     world_open(w, NULL);
     char *text = kb_asprintf("rsm.config.key.prefix=%s/p-\n%s", w->dir + 2,
                              server != NULL ? server : "");
-    if (server != NULL)
-        bucket_open(w, text, NULL);
-    else
-        open_directory(w, text);
+    struct srv_bucket_setting *setting = server != NULL ? bucket_open(w, text, NULL)
+                                                        : open_directory(w, text);
     (void)kb_free(text);
+    return setting;
 }
 
 START_TEST(get__returns_the_range_of_what_was_put)
@@ -204,6 +205,55 @@ START_TEST(cancel__and_halt_end_callbacks)
 }
 END_TEST
 
+static size_t bucket_threads(void)
+{
+    struct kb_thread_group groups[KB_THREAD_GROUPS_MAX];
+    size_t at = 0;
+    (void)srv_thread_groups(groups);
+    while (strcmp(groups[at].name, "bucket") != 0)
+        at++;
+    return groups[at].threads;
+}
+
+static void put_a_burst(struct world *w)
+{
+    struct outcome puts[12] = {{0}};
+    for (size_t i = 0; i < 12; i++) {
+        char key[32];
+        (void)snprintf(key, sizeof(key), "topic%zu/0/object", i);
+        (void)bucket_start_put(w, key, "text", &puts[i]);
+    }
+    for (size_t i = 0; i < 12; i++) {
+        bucket_wait(w, &puts[i]);
+        ck_assert_int_eq(puts[i].status, KB_BUCKET_OK);
+    }
+}
+
+/* Requests that follow each other must not keep the threads alive by taking turns on them. */
+START_TEST(threads__of_a_burst_end_while_single_calls_go_on)
+{
+    struct world w;
+    open_any(&w)->idle_ms = 1000;
+    for (int round = 0; round < 2; round++) {
+        while (bucket_threads() < 2)
+            put_a_burst(&w);
+        while (bucket_threads() > 1)
+            ck_assert_int_eq(bucket_put(&w, "single", "text").status, KB_BUCKET_OK);
+    }
+    world_close(&w);
+}
+END_TEST
+
+START_TEST(threads__that_are_ending_lose_no_call)
+{
+    struct world w;
+    open_any(&w)->idle_ms = 0;
+    for (int round = 0; round < 30; round++)
+        put_a_burst(&w);
+    world_close(&w);
+}
+END_TEST
+
 START_TEST(directory__is_missing_when_its_mount_is_gone)
 {
     struct world w;
@@ -259,5 +309,6 @@ END_TEST
 UNIT_MAIN("bucket", get__returns_the_range_of_what_was_put, put__streams_file_ranges,
           calls__report_local_files_that_change_or_fail, list__selects_by_prefix_and_merges_folders,
           list__pages_while_objects_are_deleted, calls__refuse_keys_that_leave_the_bucket,
-          cancel__and_halt_end_callbacks, directory__is_missing_when_its_mount_is_gone,
+          cancel__and_halt_end_callbacks, threads__of_a_burst_end_while_single_calls_go_on,
+          threads__that_are_ending_lose_no_call, directory__is_missing_when_its_mount_is_gone,
           directory__that_hangs_times_out_and_delays_no_shutdown)
