@@ -7,6 +7,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdatomic.h>
@@ -23,7 +24,16 @@
 
 enum { RULES_MAX = 8, PATH_BYTES = 4096 };
 
-enum call { CALL_NONE, CALL_WRITE, CALL_SYNC, CALL_READ, CALL_RENAME, CALL_OPEN, CALL_CUT };
+enum call {
+    CALL_NONE,
+    CALL_WRITE,
+    CALL_SYNC,
+    CALL_READ,
+    CALL_RENAME,
+    CALL_OPEN,
+    CALL_CUT,
+    CALL_THREAD, /* with any action, no thread starts */
+};
 
 enum action {
     ACT_EIO = 1,
@@ -189,6 +199,13 @@ time_t time(time_t *ret)
     if (ret != NULL)
         *ret = now.tv_sec;
     return now.tv_sec;
+}
+
+int pthread_create(pthread_t *ret, const pthread_attr_t *attr, void *(*fn)(void *), void *arg)
+{
+    uint32_t ms = 0;
+    return decide(CALL_THREAD, -1, "", &ms) != 0 ? EAGAIN
+                                                 : REAL(pthread_create)(ret, attr, fn, arg);
 }
 
 ssize_t pwrite64(int fd, const void *data, size_t size, off64_t at)

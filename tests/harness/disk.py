@@ -5,7 +5,7 @@ import os
 import random
 import struct
 
-WRITE, SYNC, READ, RENAME, OPEN, CUT = range(1, 7)
+WRITE, SYNC, READ, RENAME, OPEN, CUT, THREAD = range(1, 8)
 EIO, NOSPC, SHORT, STALL, KILL_BEFORE, KILL_AFTER, SKIP = range(1, 8)
 ALWAYS = 1 << 30
 

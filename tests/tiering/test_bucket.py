@@ -5,6 +5,7 @@ import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
+import disk
 import pytest
 import s3
 from admin_command import Admin
@@ -84,6 +85,21 @@ def test_a_missing_directory_is_reported_until_it_exists(tmp_path: Path) -> None
         (tmp_path / "bucket").mkdir()
         wait_for_status(cluster, "cannot use the bucket", shown=False)
     assert check_config(settings)[0] == 0
+
+
+def test_a_thread_that_cannot_start_is_not_blamed_on_the_bucket(tmp_path: Path) -> None:
+    shim = disk.Shim(str(BUILD / "tests/chaos/libshim.so"), str(tmp_path / "rules"))
+    (tmp_path / "bucket").mkdir()
+    with one_broker({"kvorum.bucket.dir": str(tmp_path / "bucket")}) as cluster:
+        cluster.wrap = lambda _: shim.wrap()
+        cluster.start()
+        admin = Admin(KVORUM, cluster.brokers)
+        wait_for_status(cluster, ": OK last backup")
+        shim.arm(disk.THREAD, disk.EIO, times=disk.ALWAYS)
+        done = admin.run("backup", "create", code=None, timeout="3s")  # it needs the first thread for writes
+        assert done.returncode != 0 and "cannot start a thread" in done.stdout + done.stderr, done
+        shim.disarm()
+        admin("backup", "create")
 
 
 def test_a_broker_without_a_bucket_loads_nothing_for_it() -> None:

@@ -139,7 +139,7 @@ static void abandon(struct srv_bucket *b, struct request *r)
 /* ---- threads ---- */
 
 /* Under the lock. NULL after a halt, or if no request came for the idle time. A pool's first worker
- * stays, because a new session reads the CA certificates again. */
+ * waits without a limit, so that single requests need no new thread. */
 static struct request *await_request(struct worker *w)
 {
     struct pool *p = w->pool;
@@ -201,8 +201,8 @@ static void *work(void *arg)
 }
 
 /* Under the lock: provides a thread for a request that was just queued. It prefers the first
- * workers, so that those of a burst stay idle and end. */
-static void call_worker(struct pool *p)
+ * workers, so that those of a burst stay idle and end. False if the pool has no thread at all. */
+static bool call_worker(struct pool *p)
 {
     struct worker *vacant = NULL;
     size_t busy_count = 0;
@@ -210,7 +210,7 @@ static void call_worker(struct pool *p)
         if (w->state == IDLE) {
             w->state = BUSY;
             (void)pthread_cond_signal(&w->wake);
-            return;
+            return true;
         }
         if (w->state == BUSY)
             busy_count++;
@@ -218,13 +218,14 @@ static void call_worker(struct pool *p)
             vacant = w;
     }
     if (busy_count >= p->admitted_count) /* one of them has no request, and looks at the queue */
-        return;
+        return true;
     KB_ASSERT(vacant != NULL);
     if (vacant->state == ENDED)
         (void)pthread_detach(vacant->thread);
     bool started = srv_thread_start("kv-bucket", work, vacant, &vacant->thread) == 0;
     vacant->state = started ? BUSY : NEVER_STARTED;
     p->bucket->refs += started;
+    return started || busy_count > 0;
 }
 
 /* ---- admission ---- */
@@ -259,7 +260,6 @@ static bool is_within_share(const struct request *r)
     return weight < p->admitted_max;
 }
 
-/* If no thread can be started, the request times out. */
 static void try_to_admit(struct request *r)
 {
     struct pool *p = r->pool;
@@ -271,8 +271,12 @@ static void try_to_admit(struct request *r)
     (void)pthread_mutex_lock(&b->lock);
     r->stage = QUEUED;
     TAILQ_INSERT_TAIL(&p->queue, r, stage_link);
-    if (!b->halted)
-        call_worker(p);
+    if (!b->halted && !call_worker(p)) {
+        (void)srv_transfer_fail(&r->transfer, KB_BUCKET_FAILED,
+                                "the broker cannot start a thread. Raise its limit of processes");
+        TAILQ_REMOVE(&p->queue, r, stage_link);
+        finish(b, r);
+    }
     (void)pthread_mutex_unlock(&b->lock);
 }
 

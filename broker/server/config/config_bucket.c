@@ -14,7 +14,10 @@
 #define SSE "kvorum.bucket.sse"
 #define KMS_KEY "kvorum.bucket.sse.kms.key.id"
 
-enum { PREFIX_BYTES_MAX = 256, IDLE_MS = 10000 };
+enum { PREFIX_BYTES_MAX = 256 };
+/* A new thread for S3 needs about 35 ms to read the CA certificates, so it stays for as long as
+ * libcurl would reuse its connection. */
+enum { DIRECTORY_IDLE_MS = 10000, S3_IDLE_MS = 120000 };
 
 struct srv_bucket_setting *srv_bucket_setting_free(struct srv_bucket_setting *s)
 {
@@ -107,10 +110,10 @@ static void choose(struct srv_choice *x)
     const char *prefix = srv_choice_setting(x, PREFIX).text;
     s->prefix = prefix != NULL ? prefix : "";
     s->timeout_ms = (uint32_t)srv_config_int(x->c, "kvorum.bucket.timeout.ms");
-    s->idle_ms = IDLE_MS;
     s->directory =
         srv_either(srv_choice_setting(x, DIRECTORY), srv_choice_setting(x, AIVEN_DIRECTORY)).text;
     s->s3_name = srv_choice_setting(x, S3_NAME).text;
+    s->idle_ms = s->directory != NULL ? DIRECTORY_IDLE_MS : S3_IDLE_MS;
     if (s->directory != NULL && s->s3_name != NULL)
         SRV_REFUSE(x, "both " DIRECTORY " and " S3_NAME " are set, but a cluster has one "
                       "bucket. Remove one of them");
