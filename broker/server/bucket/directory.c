@@ -15,7 +15,7 @@ enum { STAGED_AGE_MAX_S = 24 * 3600, RENAME_ATTEMPTS = 8 };
 
 struct session {
     const struct srv_bucket_setting *setting;
-    time_t swept; /* when leftovers were last looked for */
+    time_t swept;         /* when leftovers were last looked for */
     struct kb_buf buffer; /* grows to the largest step; lists and deletes need none */
 };
 
