@@ -1,6 +1,8 @@
 """No node's clock or file deletes what the others would keep, and expired data still goes."""
+import re
 import shutil
 import signal
+import subprocess
 import time
 import urllib.request
 from pathlib import Path
@@ -34,6 +36,17 @@ class Stage:
         self.admin = Admin(self.cluster.binary, self.cluster.brokers)
         self.last = self.cluster.brokers[-1]
         self.voters = self.cluster.voters()
+        self.wait_recorded()
+
+    def wait_recorded(self):
+        """The controller records a broker's file a moment after the broker is ready. The file of a broker that stops before that stays unknown."""
+        def recorded(broker):
+            logs = sorted(Path(broker.dir, "__cluster_metadata-0").glob("*.log"))
+            dump = subprocess.run([self.cluster.binary, "log", "dump", "--deep", *logs], capture_output=True, text=True, check=False).stdout
+            return all(re.search(rf'kind=deletion_defaults .*"node_id":{b.id},', dump) for b in running)
+
+        running = [broker for broker in self.cluster.brokers if broker.alive()]
+        wait_until("the metadata has each broker's file", lambda: all(map(recorded, running)))
 
     def set_clocks(self, seconds):
         for shim in self.shims.values():
@@ -76,6 +89,7 @@ class Stage:
         self.shims[node.id] = disk.Shim(self.bench.tool("../chaos/libshim.so"), f"{node.dir}.rules")
         node.start()
         wait_until(f"node {node.id} is ready", lambda: self.bench.healthy(self.cluster, node))
+        self.wait_recorded()
         return node
 
     def edit(self, node, settings):
