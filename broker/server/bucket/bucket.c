@@ -29,7 +29,7 @@ struct request {
 };
 TAILQ_HEAD(request_list, request);
 
-/* The place of one thread. It ends when it has been idle for long, and the next takes its place. */
+/* A slot for one thread. A thread ends after the idle time, and a later thread reuses its slot. */
 struct worker {
     struct pool *pool;
     enum { NEVER_STARTED, BUSY, IDLE, ENDED } state; /* under the lock */
