@@ -36,7 +36,8 @@ enum meta_kvorum_version {
     META_KVORUM_V10 = 10,
     META_KVORUM_V11 = 11,
     META_KVORUM_V12 = 12,
-    META_KVORUM_LATEST = META_KVORUM_V12,
+    META_KVORUM_V13 = 13,
+    META_KVORUM_LATEST = META_KVORUM_V13,
 };
 
 struct meta_feature_info {

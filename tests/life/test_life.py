@@ -56,7 +56,7 @@ def live(directory, rng, hosts, steps):
     with site(directory, Host, hosts + sum(NEW_HOSTS.get(step, 0) for step in steps)) as (operator, machines):
         e = Estate(operator, machines)
         if p.upgrade in steps:
-            script = '. tests/lib.sh; . tests/upgrade/release.sh; release_binary "$SIXTH_RELEASE" plain "${KVORUM_SIXTH_RELEASE_BINARY:-}"'
+            script = '. tests/lib.sh; . tests/upgrade/release.sh; release_binary "$SEVENTH_RELEASE" plain "${KVORUM_SEVENTH_RELEASE_BINARY:-}"'
             p.put_binary(e, subprocess.check_output(["bash", "-euc", script], cwd=ROOT, text=True).strip())
         e.set_up(hosts)
         for done, step in enumerate(steps, 1):

@@ -13,12 +13,12 @@ from test_fifth_release import PROMPT, expect_kept, start_of, write_old_record
 RELEASE = "SIXTH"
 
 
-@pytest.mark.parametrize("layout", [pytest.param("combined-plaintext", marks=pytest.mark.smoke), "separate-sasl"])
+@pytest.mark.parametrize("layout", ["combined-plaintext", "separate-sasl"])
 def test_stored_state(bench, old, note):
     stored_state.upgrade_and_roll_back(bench, old, note, test_fourth_release.State)
 
 
-@pytest.mark.parametrize("layout", [pytest.param("combined-plaintext", marks=pytest.mark.smoke), "separate-mtls"])
+@pytest.mark.parametrize("layout", ["combined-plaintext", "separate-mtls"])
 def test_default_retention_goes_on(bench, old):
     test_retention.test_retention_goes_on(bench, old)
 
@@ -62,6 +62,5 @@ def test_the_upgrade_keeps_what_one_file_kept(bench, old):
     wait_until("the corrected file ends the hold", lambda: start_of(cluster, "kept") > 0)
 
 
-@pytest.mark.smoke
 def test_a_refused_start_changes_nothing(bench, old):
     refused_start.start_on_finalized_directories(bench, old)

@@ -209,7 +209,7 @@ START_TEST(open__refuses_what_is_not_its_own)
         ck_assert_int_eq(l.result, -KB_ECORRUPT);
         life_end(&l, true);
     }
-    static const char v2[] = "version=4\n";
+    static const char v2[] = "version=9\n";
     sim_disk_put(disk, ROOT "/meta.properties", v2, sizeof(v2) - 1);
     ck_assert(life_open(&l));
     ck_assert_int_eq(l.result, -KB_EUNSUPPORTED);
