@@ -57,7 +57,7 @@ export class Pairs {
       h("div", {}, rows.map((row, i) => h("div.pair", { "data-key": row.id },
         input(row, "name", { "aria-label": `Name of ${noun} ${i + 1}`, placeholder: "Name", required: true, pattern, title: "A name without =", ...this.nameAttributes }),
         input(row, "value", { "aria-label": `Value of ${noun} ${i + 1}`, placeholder: "Value" }),
-        h("button.button", { type: "button", "aria-label": `Remove ${noun} ${i + 1}`, onclick: () => rows.splice(i, 1) }, "×")))),
-      h("button.plain-link", { type: "button", onclick: () => rows.push({ id: String(this.added++), name: "", value: "" }) }, `Add a ${noun}`));
+        h("button.button", { "aria-label": `Remove ${noun} ${i + 1}`, onclick: () => rows.splice(i, 1) }, "×")))),
+      h("button.plain-link", { onclick: () => rows.push({ id: String(this.added++), name: "", value: "" }) }, `Add a ${noun}`));
   }
 }

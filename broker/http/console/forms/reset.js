@@ -81,7 +81,7 @@ export function resetForm(group) {
       h("div.row", {},
         field("Reset to", select(state, "target", Object.entries(TARGETS).map(([option, target]) => [option, target.label]))),
         label && field(label, input(state, state.target, { ...attributes, "data-key": state.target }))),
-      h("div", {}, h("button.button", { type: "button", disabled: !argument(), onclick }, "Preview")),
+      h("div", {}, h("button.button", { disabled: !argument(), onclick }, "Preview")),
       result && h("div.plan", {}, loaded(result, ({ partitions, in_use: inUse }) => [
         inUse && notice("warn", "The group has members, which would overwrite the new offsets. Stop them, and preview again."),
         effect(partitions),

@@ -81,12 +81,12 @@ class Dialog {
         h("div.conclusion", {},
           h("section.command", { "aria-label": "Equivalent command" },
             h("header", {}, h("span", {}, "In a terminal, with your connection options"),
-              h("button.plain-link", { type: "button", onclick: () => this.copy(command) }, this.copied === command ? "Copied" : "Copy")),
+              h("button.plain-link", { onclick: () => this.copy(command) }, this.copied === command ? "Copied" : "Copy")),
             h("pre", {}, unbrokenOptions(command))),
           this.outcome,
           h("footer", {},
-            h("button.button", { type: "button", disabled: this.busy, onclick: closeDialog }, "Close"),
-            h(`button.button.${form.danger ? "danger" : "primary"}`, { disabled }, this.busy ? "Working…" : form.verb)))));
+            h("button.button", { disabled: this.busy, onclick: closeDialog }, "Close"),
+            h(`button.button.${form.danger ? "danger" : "primary"}`, { type: "submit", disabled }, this.busy ? "Working…" : form.verb)))));
   }
 }
 

@@ -28,6 +28,8 @@ export function h(selector, attributes = {}, ...children) {
     ? document.createElementNS("http://www.w3.org/2000/svg", tag)
     : document.createElement(tag);
   if (classes.length > 0) element.setAttribute("class", classes.join(" "));
+  // In HTML, a button without a type submits the form around it.
+  if (tag === "button") element.setAttribute("type", "button");
   for (const [name, value] of Object.entries(attributes)) {
     if (typeof value === "function") {
       Reflect.set(element, name, (/** @type {never} */ event) => {

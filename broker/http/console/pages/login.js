@@ -71,11 +71,11 @@ export function loginPage(enabled, done) {
     offered.length === 0 && notice("warn", "This cluster accepts only Kerberos, which the console cannot use. Enable a mechanism with passwords or tokens."),
     problem && notice("bad", problem),
     !isSecureContext && notice("warn", "This connection is not encrypted."),
-    oidc && h("button.button.primary", { type: "button", disabled: busy, onclick: () => attempt(() => beginSignOn(oidc)) }, "Use single sign-on"),
+    oidc && h("button.button.primary", { disabled: busy, onclick: () => attempt(() => beginSignOn(oidc)) }, "Use single sign-on"),
     mechanism !== "OAUTHBEARER" && field("User", "name", "text", "username"),
     mechanism !== "OAUTHBEARER" && field("Password", "password", "password", "current-password"),
     mechanism === "OAUTHBEARER" && field("Token", "token", "password", "off"),
     offered.length > 1 && h("label.field", {}, h("span", {}, "Mechanism"),
       h("select", { onchange: withValue((value) => (mechanism = value)) }, offered.map((name) => h("option", {}, name)))),
-    h(oidc ? "button.button" : "button.button.primary", { disabled: busy }, "Sign in")));
+    h(oidc ? "button.button" : "button.button.primary", { type: "submit", disabled: busy }, "Sign in")));
 }

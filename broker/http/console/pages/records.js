@@ -146,10 +146,8 @@ class RecordBrowser {
       form.start === "time" && field("Local time", h("input", {
         name: "time", type: "datetime-local", step: 1, required: true, value: form.time && dateTime(Number(form.time)).slice(0, 19).replace(" ", "T"),
       })),
-      h("button.button.primary", {}, form.text ? "Search" : "Show"),
-      h("button.button.live", {
-        type: "button", "aria-pressed": String(this.live), onclick: () => (this.live ? this.stopLoading() : this.startTail()),
-      }, "Live tail"));
+      h("button.button.primary", { type: "submit" }, form.text ? "Search" : "Show"),
+      h("button.button.live", { "aria-pressed": String(this.live), onclick: () => (this.live ? this.stopLoading() : this.startTail()) }, "Live tail"));
   }
 
   /** @param {RecordPage} page */
