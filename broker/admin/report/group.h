@@ -69,6 +69,12 @@ static inline int64_t cli_group_waiting(const struct cli_group_row *row)
     int64_t lag = cli_group_lag(row);
     return lag < 0 ? 0 : lag < row->waiting ? lag : row->waiting;
 }
+/* Sums over the rows. A partition in which the group has no offset is left out. */
+int64_t cli_group_total_lag(const struct cli_group *g);
+int64_t cli_group_total_waiting(const struct cli_group *g);
+/* Not before the first commit, nor while a partition's lag is missing, because a partial sum would
+ * look like progress. */
+bool cli_group_total_lag_is_known(const struct cli_group *g);
 void cli_group_sort(struct cli_group *g);
 /* Fill log_start and log_end of all rows, as far as leaders answer. patient: wait for them. */
 void cli_group_ends(struct cli_client *c, struct kb_arena *arena, struct cli_group *g,

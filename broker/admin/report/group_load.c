@@ -190,6 +190,37 @@ int64_t cli_group_lag(const struct cli_group_row *row)
     return row->log_end > row->committed ? row->log_end - row->committed : 0;
 }
 
+int64_t cli_group_total_lag(const struct cli_group *g)
+{
+    int64_t sum = 0;
+    for (size_t i = 0; i < g->count; i++) {
+        int64_t lag = cli_group_lag(&g->rows[i]);
+        sum += lag > 0 ? lag : 0;
+    }
+    return sum;
+}
+
+int64_t cli_group_total_waiting(const struct cli_group *g)
+{
+    int64_t sum = 0;
+    for (size_t i = 0; i < g->count; i++)
+        sum += cli_group_waiting(&g->rows[i]);
+    return sum;
+}
+
+bool cli_group_total_lag_is_known(const struct cli_group *g)
+{
+    bool any = false;
+    for (size_t i = 0; i < g->count; i++) {
+        const struct cli_group_row *row = &g->rows[i];
+        bool has_lag = cli_group_lag(row) >= 0;
+        if (row->failed || row->log_end < 0 || (row->committed >= 0 && !has_lag))
+            return false;
+        any |= has_lag;
+    }
+    return any;
+}
+
 json_t *cli_group_rebalance_json(const struct cli_group *g)
 {
     if (g->rebalance_reason.size <= 0)

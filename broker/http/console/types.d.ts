@@ -137,7 +137,8 @@ interface SchemaVersion { subject: string; version: number; id: number; type: st
 interface Schema extends SchemaVersion { schema: string; parse_error: string | null; references: { name: string; subject: string; version: number }[] }
 interface Subject { versions: SchemaVersion[]; compatibility: string; mode: string }
 
-interface GroupSummary {
+interface GroupTotals { total_lag: number; total_lag_known: boolean; total_waiting?: number; lag_ms?: number | null; stuck_partitions: number }
+interface GroupSummary extends GroupTotals {
   group: string; type: string; state: string; coordinator_id: number; members: number;
   topics: { topic: string; lag: number | null; waiting?: number; lag_ms?: number | null; stuck_partitions: number }[];
   longest_stuck?: StuckPartition | null;
@@ -154,10 +155,9 @@ interface GroupOffset {
   member_id: string | null; members: number; waiting?: number;
   lag_ms?: number | null; unread_offset: number | null; stuck?: boolean | null; stuck_ms: number | null;
 }
-interface Group {
+interface Group extends GroupTotals {
   type: string; last_rebalance: { reason: string; time_ms: number } | null;
-  state: string; coordinator_id: number; protocol: string; total_lag: number; total_lag_known: boolean; total_waiting?: number;
-  lag_ms?: number | null; stuck_partitions: number; unknown_ages?: number;
+  state: string; coordinator_id: number; protocol: string; unknown_ages?: number;
   members: Member[]; partitions: GroupOffset[];
 }
 

@@ -46,12 +46,16 @@ static json_t *group_json(const struct cli_group *g)
                     "waiting", waiting, "lag_ms", cli_known_json(t.lag_ms), "stuck_partitions",
                     (json_int_t)t.stuck);
     }
-    return json_pack("{s:o, s:o, s:i, s:i, s:o, s:s, s:o, s:o}", "group",
+    const struct cli_lag_time t = cli_group_lag_time(g, 0, g->count);
+    return json_pack("{s:o, s:o, s:i, s:i, s:o, s:s, s:o, s:o, s:I, s:b, s:I, s:o, s:I}", "group",
                      cli_str_json(kw_str_of(g->name)), "state", cli_str_json(g->about->group_state),
                      "coordinator_id", g->coordinator, "members", g->about->members_count, "topics",
                      topics, "type", cli_group_type_name(g), "last_rebalance",
-                     cli_group_rebalance_json(g), "longest_stuck",
-                     cli_group_stuck_json(cli_group_lag_time(g, 0, g->count).longest));
+                     cli_group_rebalance_json(g), "longest_stuck", cli_group_stuck_json(t.longest),
+                     "total_lag", (json_int_t)cli_group_total_lag(g), "total_lag_known",
+                     cli_group_total_lag_is_known(g), "total_waiting",
+                     (json_int_t)cli_group_total_waiting(g), "lag_ms", cli_known_json(t.lag_ms),
+                     "stuck_partitions", (json_int_t)t.stuck);
 }
 
 static int print_lag(struct cli_client *c, struct kb_arena *arena, const char *topic)

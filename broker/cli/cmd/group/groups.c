@@ -8,39 +8,6 @@
 /* ---- describe ---------------------------------------------------------------------------------
  */
 
-static int64_t total_lag(const struct cli_group *g)
-{
-    int64_t sum = 0;
-    for (size_t i = 0; i < g->count; i++) {
-        int64_t lag = cli_group_lag(&g->rows[i]);
-        sum += lag > 0 ? lag : 0;
-    }
-    return sum;
-}
-
-static int64_t total_waiting(const struct cli_group *g)
-{
-    int64_t sum = 0;
-    for (size_t i = 0; i < g->count; i++)
-        sum += cli_group_waiting(&g->rows[i]);
-    return sum;
-}
-
-/* Not before the first commit, nor while a partition's lag is missing, because a partial sum would
- * look like progress. A partition in which the group has no offset is left out. */
-static bool is_total_lag_known(const struct cli_group *g)
-{
-    bool any = false;
-    for (size_t i = 0; i < g->count; i++) {
-        const struct cli_group_row *row = &g->rows[i];
-        bool has_lag = cli_group_lag(row) >= 0;
-        if (row->failed || row->log_end < 0 || (row->committed >= 0 && !has_lag))
-            return false;
-        any |= has_lag;
-    }
-    return any;
-}
-
 /* The members that the table of partitions does not show, or all with their tasks. */
 static void print_members(const struct cli_args *args, const struct cli_group *g, json_t *members)
 {
@@ -66,7 +33,7 @@ static void print_members(const struct cli_args *args, const struct cli_group *g
 static void print_group(const struct cli_client *c, const struct cli_group *g, json_t *report)
 {
     const bool shares = g->type == CLI_GROUP_SHARE;
-    const int64_t waiting = total_waiting(g);
+    const int64_t waiting = cli_group_total_waiting(g);
     const struct cli_column columns[] = {
         {"TOPIC", "topic"},
         {">PARTITION", "partition"},
@@ -87,12 +54,12 @@ static void print_group(const struct cli_client *c, const struct cli_group *g, j
               cli_client_name(c, g->coordinator));
     const struct kw_str protocol = a->protocol_type.size > 0 ? a->protocol_type : KW_STR("-");
     char lag[24] = "-";
-    if (is_total_lag_known(g))
-        (void)snprintf(lag, sizeof(lag), "%" PRId64, total_lag(g));
+    if (cli_group_total_lag_is_known(g))
+        (void)snprintf(lag, sizeof(lag), "%" PRId64, cli_group_total_lag(g));
     cli_print(args->out, "protocol %.*s%s%.*s  members %d  total lag %s", CLI_STR(protocol),
               a->protocol_data.size > 0 ? "/" : "", CLI_STR(a->protocol_data), a->members_count,
               lag);
-    if (waiting > 0 && is_total_lag_known(g))
+    if (waiting > 0 && cli_group_total_lag_is_known(g))
         (void)fprintf(args->out, " (%" PRId64 " waiting)", waiting);
     cli_print(args->out, "\ntype %s", cli_group_type_name(g));
     if (g->rebalance_reason.size > 0) {
@@ -182,14 +149,14 @@ static json_t *group_json(const struct cli_group *g)
                         "members", row->members, "waiting", (json_int_t)cli_group_waiting(row));
         cli_stuck_describe_row(row, o);
     }
-    return json_pack("{s:o, s:o, s:i, s:o, s:o, s:I, s:b, s:o, s:o, s:s, s:o, s:I}", "group",
-                     cli_text_json(g->name), "state", cli_str_json(g->about->group_state),
-                     "coordinator_id", g->coordinator, "protocol_type",
-                     cli_str_json(g->about->protocol_type), "protocol",
-                     cli_str_json(g->about->protocol_data), "total_lag", (json_int_t)total_lag(g),
-                     "total_lag_known", is_total_lag_known(g), "members", members_json(g),
-                     "partitions", rows, "type", cli_group_type_name(g), "last_rebalance",
-                     cli_group_rebalance_json(g), "total_waiting", (json_int_t)total_waiting(g));
+    return json_pack(
+        "{s:o, s:o, s:i, s:o, s:o, s:I, s:b, s:o, s:o, s:s, s:o, s:I}", "group",
+        cli_text_json(g->name), "state", cli_str_json(g->about->group_state), "coordinator_id",
+        g->coordinator, "protocol_type", cli_str_json(g->about->protocol_type), "protocol",
+        cli_str_json(g->about->protocol_data), "total_lag", (json_int_t)cli_group_total_lag(g),
+        "total_lag_known", cli_group_total_lag_is_known(g), "members", members_json(g),
+        "partitions", rows, "type", cli_group_type_name(g), "last_rebalance",
+        cli_group_rebalance_json(g), "total_waiting", (json_int_t)cli_group_total_waiting(g));
 }
 
 /* Lag is what a watcher waits for, so it belongs to the key. */
@@ -268,17 +235,17 @@ static json_t *listed_json(const struct cli_args *args, const struct cli_listed_
                            const struct cli_group *g)
 {
     const struct kw_list_groups_response_group *l = listed->group;
-    bool known = g->result == 0 && is_total_lag_known(g);
+    bool known = g->result == 0 && cli_group_total_lag_is_known(g);
     json_t *row =
         json_pack("{s:o, s:o, s:o, s:i, s:o, s:o, s:I, s:b, s:I}", "group",
                   cli_str_json(l->group_id), "state", cli_str_json(l->group_state), "protocol_type",
                   cli_str_json(l->protocol_type), "coordinator_id", listed->node_id, "type",
                   cli_str_json(l->group_type.size > 0 ? l->group_type : KW_STR("classic")),
                   "member_count", cli_known_json(g->about != NULL ? g->about->members_count : -1),
-                  "total_lag", (json_int_t)total_lag(g), "total_lag_known", known, "total_waiting",
-                  (json_int_t)total_waiting(g));
+                  "total_lag", (json_int_t)cli_group_total_lag(g), "total_lag_known", known,
+                  "total_waiting", (json_int_t)cli_group_total_waiting(g));
     if (known)
-        cli_row_cell(args, row, "LAG", "%" PRId64, total_lag(g));
+        cli_row_cell(args, row, "LAG", "%" PRId64, cli_group_total_lag(g));
     cli_stuck_describe_group(g, row);
     if (cli_json_number(row, "stuck_partitions") > 0)
         cli_row_color(args, row, CLI_RED);
@@ -304,7 +271,7 @@ int cli_group_ls(struct cli_client *c, struct kb_arena *arena)
     json_t *rows = json_array();
     for (size_t i = 0; i < count; i++) {
         (void)json_array_append_new(rows, listed_json(c->args, &list[i], &groups[i]));
-        waits |= total_waiting(&groups[i]) > 0;
+        waits |= cli_group_total_waiting(&groups[i]) > 0;
         aged |= cli_group_has_age(&groups[i]);
         stuck |= cli_json_number(json_array_get(rows, i), "stuck_partitions") > 0;
     }
@@ -365,17 +332,27 @@ static int predict_deletion(const struct cli_group *g)
     return g->about->members_count > 0 ? KW_NON_EMPTY_GROUP : KW_NONE;
 }
 
-static int rm_one(struct cli_client *c, struct kb_arena *arena, const char *name,
-                  const char **ret_status)
+/* Brokers leave out the offsets of topics that the user may not describe. */
+static json_int_t visible_offsets(const struct cli_group *g)
+{
+    json_int_t count = 0;
+    for (size_t i = 0; i < g->count; i++)
+        count += g->rows[i].committed >= 0;
+    return count;
+}
+
+/* A dry run adds what it finds to the row. */
+static int rm_one(struct cli_client *c, struct kb_arena *arena, const char *name, json_t *row)
 {
     char what[320];
     struct cli_request r;
     struct cli_group g = {0};
-    *ret_status = "failed";
     int code = c->args->dry_run ? cli_group_load(c, arena, name, &g) : CLI_OK;
     if (code != CLI_OK)
         return code;
     int result = c->args->dry_run ? predict_deletion(&g) : cli_group_delete(c, arena, name, &r);
+    if (c->args->dry_run)
+        (void)json_object_set_new(row, "visible_offsets", json_integer(visible_offsets(&g)));
     cli_group_release(&g);
     (void)snprintf(what, sizeof(what), "cannot delete group \"%s\"", name);
     if (result < 0)
@@ -390,7 +367,7 @@ static int rm_one(struct cli_client *c, struct kb_arena *arena, const char *name
     }
     if (result != 0)
         return cli_kafka_fail(what, (int16_t)result, kw_str_null());
-    *ret_status = c->args->dry_run ? "planned" : "deleted";
+    (void)json_object_set_new(row, "status", json_string(c->args->dry_run ? "planned" : "deleted"));
     return CLI_OK;
 }
 
@@ -402,11 +379,10 @@ static int rm(struct cli_client *c, struct kb_arena *arena)
     int first = CLI_OK;
     cli_client_renew(c);
     for (size_t i = 0; i < args->operands_count; i++) {
-        const char *status = NULL;
-        int one = rm_one(c, arena, args->operands[i], &status);
+        json_t *row = cli_row_add(list, "{s:o, s:s}", "group", cli_text_json(args->operands[i]),
+                                  "status", "failed");
+        int one = rm_one(c, arena, args->operands[i], row);
         first = first == CLI_OK ? one : first;
-        cli_row_add(list, "{s:o, s:s}", "group", cli_text_json(args->operands[i]), "status",
-                    status);
     }
     cli_list_print(args, "groups", columns, list);
     return first;

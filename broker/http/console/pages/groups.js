@@ -19,9 +19,6 @@ const groupBadge = (state, stuck) => (stuck > 0
 /** @param {number | null | undefined} ms */
 const ageText = (ms) => (typeof ms === "number" ? duration(ms) : "–");
 
-/** @param {GroupSummary} group */
-const ageOf = ({ topics }) => (topics.length === 0 || topics.some((t) => typeof t.lag_ms !== "number") ? null : Math.max(...topics.map((t) => t.lag_ms ?? 0)));
-
 /** @param {{topic: string, partition: number, unread_offset: number | null}} place @param {Child} text */
 const recordLink = ({ topic, partition, unread_offset: offset }, text) =>
   h("a.name", { href: href("topics", { name: topic, partition: String(partition), record: String(offset) }) }, text);
@@ -39,11 +36,8 @@ const stuckParams = (params) => (params.has("stuck_after") ? { stuck_after: para
 const unknownAges = (count) => Boolean(count) && notice("warn", `The age of ${plural(count ?? 0, "unread record")} or of its commit is not known, `
   + "so a stuck partition may not be marked. A node may be busy, or run a release before 0.8.0.");
 
-/** @param {GroupSummary} group */
-const lagOf = ({ topics }) => (topics.length === 0 || topics.some((t) => t.lag === null) ? null : sum(topics.map((t) => t.lag ?? 0)));
-
-/** @param {GroupSummary} group */
-const waitingOf = ({ topics }) => sum(topics.map((t) => t.waiting ?? 0));
+/** @param {GroupTotals} group */
+const totalLag = (group) => (group.total_lag_known ? group.total_lag : null);
 
 /** The lag includes the records that a delayed topic holds back. @param {number | null} lag */
 const lagText = (lag, waiting = 0) => [number(lag), lag !== null && waiting > 0
@@ -53,11 +47,11 @@ const lagText = (lag, waiting = 0) => [number(lag), lag !== null && waiting > 0
 const GROUP_COLUMNS = [
   { title: "Group", value: (g) => g.group, cell: (g) => link("groups", g.group) },
   { title: "Type", value: (g) => g.type },
-  { title: "State", value: (g) => (g.longest_stuck ? `Stuck ${g.state}` : g.state), cell: (g) => groupBadge(g.state, sum(g.topics.map((t) => t.stuck_partitions))) },
+  { title: "State", value: (g) => (g.longest_stuck ? `Stuck ${g.state}` : g.state), cell: (g) => groupBadge(g.state, g.stuck_partitions) },
   { title: "Coordinator", value: (g) => nodeName(g.coordinator_id) },
   { title: "Members", numeric: true, value: (g) => g.members },
-  { title: "Oldest unread", numeric: true, value: ageOf, cell: (g) => ageText(ageOf(g)) },
-  { title: "Lag", numeric: true, value: lagOf, cell: (g) => lagText(lagOf(g), waitingOf(g)) },
+  { title: "Oldest unread", numeric: true, value: (g) => g.lag_ms, cell: (g) => ageText(g.lag_ms) },
+  { title: "Lag", numeric: true, value: totalLag, cell: (g) => lagText(totalLag(g), g.total_waiting) },
   { title: "Topics", value: (g) => g.topics.map((t) => t.topic).join(", ") || null },
 ];
 
@@ -106,7 +100,7 @@ function groupList(lag, title, columns, topic, showTotals) {
   return () => loaded(lag, ({ groups, complete, unknown_ages: unknown }) => {
     /** @param {number} value */
     const total = (value) => number(complete ? value : null);
-    const lags = groups.flatMap((g) => g.topics.map((t) => t.lag));
+    const lags = groups.map(totalLag);
     // A group without members may have been stopped on purpose, so those come last.
     const stuck = [...groups].sort((a, b) => b.members - a.members).flatMap(({ group, longest_stuck: s }) => (s ? [{ group, s }] : []));
     return [
@@ -118,7 +112,7 @@ function groupList(lag, title, columns, topic, showTotals) {
         Members: total(sum(groups.map((g) => g.members))),
         Rebalancing: total(groups.filter((g) => /Rebalance|Assigning|Reconciling/.test(g.state)).length),
         "Total lag": !complete || (lags.length > 0 && lags.every((each) => each === null))
-          ? "–" : lagText(sum(lags.map((each) => each ?? 0)), sum(groups.map(waitingOf))),
+          ? "–" : lagText(sum(lags.map((each) => each ?? 0)), sum(groups.map((g) => g.total_waiting ?? 0))),
       }),
       list(groups),
     ];
@@ -135,9 +129,6 @@ export function consumersTab(signal, params) {
   const columns = GROUP_COLUMNS.filter((column) => column.title !== "Topics");
   return groupList(poll(signal, () => get("lag", { topic })), "Consumers", columns, /^[\w.-]+$/.test(topic) ? topic : "TOPIC", () => null);
 }
-
-/** @param {Group} group */
-const totalLag = (group) => (group.total_lag_known ? group.total_lag : null);
 
 /** The longest first. @param {Group} group @returns {StuckPartition[]} */
 const stuckPartitions = ({ partitions, members }) => partitions.filter((p) => p.stuck)
