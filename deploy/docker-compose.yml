@@ -13,6 +13,7 @@ x-env: &env
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
   KAFKA_MIN_INSYNC_REPLICAS: 2
   KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: 3
+  KAFKA_LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS: 2 # a restarted node soon leads again; omit this in production
   KAFKA_KVORUM_HTTP_LISTENER: 0.0.0.0:8080
   KAFKA_KVORUM_HTTP_CHANGES_ENABLE: ${KVORUM_CONSOLE_CHANGES:-} # "true" lets the console make changes
   # These are empty, and so unset, without --env-file deploy/s3.env.

@@ -423,12 +423,16 @@ static void stop_partitions_closed(struct node *n)
     node_quorum_close(n, stop_quorum_closed);
 }
 
-static void stop_handed_over(struct node *n)
+static void stop_clients_closed(struct node *n)
 {
-    node_clients_stop(n);
     KB_ASSERT(!node_partitions_closing(n));
     NODE_CALL_HOOKS(n, stop, n);
     node_partitions_close(n, stop_partitions_closed);
+}
+
+static void stop_handed_over(struct node *n)
+{
+    node_clients_stop(n, n->process->stop_deadline_ms, stop_clients_closed);
 }
 
 void node_stop(struct node *n, uint64_t timeout_ms, node_stopped_fn *done, void *arg)
@@ -441,6 +445,7 @@ void node_stop(struct node *n, uint64_t timeout_ms, node_stopped_fn *done, void 
         return;
     }
     node_set_state(n, NODE_STOPPING);
+    n->process->stop_deadline_ms = node_now(n) + timeout_ms;
     node_lifecycle_stop(n, timeout_ms, stop_handed_over);
 }
 

@@ -226,15 +226,17 @@ static uint64_t leader_broker_epoch(const struct meta_change *ch, const struct m
     return b->epoch;
 }
 
-bool meta_change_defer(const struct meta_change *ch, struct meta_plan *plan)
+enum meta_handover meta_change_hand_over(const struct meta_change *ch, struct meta_plan *plan,
+                                         bool automatic)
 {
     const struct meta_controller_config *config = &plan->c->config;
     const struct meta_partition *p = ch->old;
-    if (ch->leader == p->leader || !meta_plan_live(plan, p, p->leader) ||
-        config->may_move == NULL || config->may_move(config->may_move_arg, p))
-        return false;
-    plan->result->deferred_moves++;
-    return true;
+    if (ch->leader == p->leader || !meta_plan_live(plan, p, p->leader) || config->hand_over == NULL)
+        return META_HANDOVER_DONE;
+    enum meta_handover handover = config->hand_over(config->hand_over_arg, p, automatic);
+    KB_ASSERT(automatic || handover != META_HANDOVER_FAILED);
+    plan->result->deferred_moves += handover == META_HANDOVER_PENDING;
+    return handover;
 }
 
 bool meta_change_emit(struct meta_change *ch, struct meta_plan *plan)

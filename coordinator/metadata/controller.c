@@ -23,7 +23,7 @@ void meta_controller_config_default(struct meta_controller_config *config)
         .transaction_topic_partitions = 50,
         .delete_topic_enable = true,
         .auto_leader_rebalance = true,
-        .leader_rebalance_delay_ms = 2000,
+        .leader_rebalance_delay_ms = 30000,
     };
 }
 

@@ -31,6 +31,13 @@
 struct meta_controller;
 struct meta_survey; /* survey.h */
 
+enum meta_handover {
+    META_HANDOVER_PENDING,
+    META_HANDOVER_DONE,   /* the leader may move now */
+    META_HANDOVER_FAILED, /* only that of an automatic move, until leader_rebalance_delay_ms later
+                           */
+};
+
 struct meta_controller_config {
     int32_t node_id;             /* the own node: its link is always up */
     uint64_t incarnation;        /* of the own process, not 0 */
@@ -52,15 +59,15 @@ struct meta_controller_config {
     int32_t transaction_topic_min_isr;            /* 0 = as for other topics */
     bool delete_topic_enable;
     bool auto_leader_rebalance;
-    uint32_t leader_rebalance_delay_ms; /* after a preferred leader came back to the ISR: 2,000 */
+    uint32_t leader_rebalance_delay_ms; /* before leaders return to a broker (rule 4.17): 30,000 */
     struct meta_static_configs statics; /* this node's topic defaults; borrowed */
     /* Returns this node's static value of a broker key, or NULL. May itself be NULL. */
     const char *(*setting)(const void *arg, const char *name);
     const void *setting_arg;
-    /* Whether a planned move may take p from its live leader now (rule 4.16). If not, the node has
-     * begun the handover. May be NULL: it always may. */
-    bool (*may_move)(void *arg, const struct meta_partition *p);
-    void *may_move_arg;
+    /* Begins the handover that precedes a planned move of p (rule 4.16), or says how far it is.
+     * automatic: nobody has asked for the move. May be NULL: it is always done. */
+    enum meta_handover (*hand_over)(void *arg, const struct meta_partition *p, bool automatic);
+    void *hand_over_arg;
 };
 /* The defaults above. */
 void meta_controller_config_default(struct meta_controller_config *config);
@@ -113,7 +120,7 @@ struct meta_result {
     enum meta_limit limit;       /* part of the request was refused at this limit */
     struct meta_mutations mutations;
     size_t unclean_elections; /* among the records */
-    /* Planned moves that are left out until config.may_move agrees. A tick repeats them by itself.
+    /* Planned moves that are left out until their handovers end. A tick repeats them by itself.
      * The result and response of a command are void then, and it must run again. */
     size_t deferred_moves;
 };

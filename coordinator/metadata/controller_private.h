@@ -35,15 +35,16 @@ struct meta_session {
     int32_t broker_id;
     enum meta_link link;
     uint64_t link_since_ms;
-    uint64_t incarnation; /* of the last hello; 0 = none */
-    uint64_t heard_ms;    /* last sign of life of that incarnation; 0 = none */
-    uint64_t returned_ms; /* when its last pause in those signs ended, or this controller began */
-    uint64_t beat_ms;     /* its last heartbeat, or when this controller began */
-    bool silent;          /* rule 4.14, as of the last tick */
-    uint64_t deposed_ms;  /* when it last lost its leaderships although it ran (4.15); 0 = never */
-    uint64_t pause_ms;    /* it is no preferred leader for this long after that */
-    uint64_t crashed_ms;  /* when it last registered after an unclean shutdown; 0 = it did not */
-    uint64_t grace_ms;    /* rule 7.2, doubled by 7.5 */
+    uint64_t incarnation;   /* of the last hello; 0 = none */
+    uint64_t heard_ms;      /* last sign of life of that incarnation; 0 = none */
+    uint64_t returned_ms;   /* when its last pause in those signs ended, or this controller began */
+    uint64_t registered_ms; /* when it last registered, or this controller began (4.17) */
+    uint64_t beat_ms;       /* its last heartbeat, or when this controller began */
+    bool silent;            /* rule 4.14, as of the last tick */
+    uint64_t deposed_ms; /* when it last lost its leaderships although it ran (4.15); 0 = never */
+    uint64_t pause_ms;   /* it is no preferred leader for this long after that */
+    uint64_t crashed_ms; /* when it last registered after an unclean shutdown; 0 = it did not */
+    uint64_t grace_ms;   /* rule 7.2, doubled by 7.5 */
     uint64_t grace_changed_ms;
     uint64_t fenced_ms;              /* by this controller; 0 = not, or it has returned since */
     uint64_t gave_up_ms;             /* last asked for another leader (1.7, 9.3); 0 = never */
@@ -200,9 +201,10 @@ void meta_change_remove_dead(struct meta_change *ch, const struct meta_plan *pla
 /* The member leaves ISR and ELR (rules 2.8, 4.4). */
 void meta_change_disqualify(struct meta_change *ch, const struct meta_plan *plan,
                             int32_t broker_id);
-/* Rule 4.16: true if this change would take a live leader's partition before its handover has
- * ended. The result then counts it as deferred, and the caller must not emit it. */
-bool meta_change_defer(const struct meta_change *ch, struct meta_plan *plan);
+/* Rule 4.16: a change that takes a live leader's partition may be emitted only when its handover is
+ * done. The result counts a pending one as deferred. */
+enum meta_handover meta_change_hand_over(const struct meta_change *ch, struct meta_plan *plan,
+                                         bool automatic);
 /* Write the record if anything changed: epochs by rules 1.1 and 4.7. */
 bool meta_change_emit(struct meta_change *ch, struct meta_plan *plan);
 

@@ -43,7 +43,7 @@ static struct meta_verdict elect_preferred(struct election *e, const struct meta
                                "The preferred leader was not available. Broker %d is not in sync.",
                                preferred);
     }
-    if (!meta_change_defer(&ch, &e->plan))
+    if (meta_change_hand_over(&ch, &e->plan, false) == META_HANDOVER_DONE)
         (void)meta_change_emit(&ch, &e->plan);
     return meta_fine();
 }

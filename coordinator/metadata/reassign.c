@@ -104,7 +104,7 @@ static void draft_emit(struct draft *d, struct meta_plan *plan, const char *even
     meta_change_set_isr(&ch, plan, p->isr, p->isr_count);
     if (p->leader >= 0)
         meta_elect(&ch, plan);
-    if (meta_change_defer(&ch, plan))
+    if (meta_change_hand_over(&ch, plan, false) != META_HANDOVER_DONE)
         return;
     (void)meta_change_emit(&ch, plan);
     note_step(d, plan, event);

@@ -375,6 +375,7 @@ static void register_new(struct registration *reg, struct meta_plan *plan, struc
     s->disks_count = 0;
     s->dead_links_count = 0;
     s->fenced_ms = 0;
+    s->registered_ms = plan->now_ms;
     meta_links_restarted(s, plan->now_ms, reg->old != NULL && !req->clean);
     note_registration(reg, result, ret->broker_epoch);
 }

@@ -30,7 +30,7 @@ struct meta_session *meta_session_get(struct meta_controller *c, int32_t broker_
     s = kb_new(struct meta_session);
     s->broker_id = broker_id;
     s->grace_ms = c->config.link_grace_ms;
-    s->returned_ms = s->beat_ms = c->elected_ms;
+    s->returned_ms = s->registered_ms = s->beat_ms = c->elected_ms;
     size_t at = session_lower_bound(c, broker_id);
     /* NOLINTNEXTLINE(bugprone-sizeof-expression): an array of pointers */
     meta_array_insert(c->sessions, at, c->sessions_count, c->sessions_capacity);

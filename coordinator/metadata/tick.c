@@ -194,6 +194,12 @@ static void visit_preferred(struct meta_plan *plan, const struct meta_partition 
         balance_again(plan->c, s->deposed_ms + s->pause_ms);
         return;
     }
+    /* Clients may still have its old address, and its logs are still catching up (4.17). */
+    uint64_t delay_ms = plan->c->config.leader_rebalance_delay_ms;
+    if (s != NULL && plan->now_ms < s->registered_ms + delay_ms) {
+        balance_again(plan->c, s->registered_ms + delay_ms);
+        return;
+    }
     /* Rule 4.8 would take it away again. The report is most likely about a broker that has just
      * restarted, and ends soon. */
     if (!meta_isr_reaches(plan->c, p, preferred)) {
@@ -204,8 +210,11 @@ static void visit_preferred(struct meta_plan *plan, const struct meta_partition 
     struct meta_change ch;
     meta_change_begin(&ch, p);
     ch.leader = preferred;
-    if (!meta_change_defer(&ch, plan))
+    enum meta_handover handover = meta_change_hand_over(&ch, plan, true);
+    if (handover == META_HANDOVER_DONE)
         (void)meta_change_emit(&ch, plan);
+    else if (handover == META_HANDOVER_FAILED)
+        balance_again(plan->c, plan->now_ms + delay_ms);
 }
 
 static void balance(struct meta_controller *c, uint64_t now_ms, struct meta_result *result)
@@ -214,8 +223,7 @@ static void balance(struct meta_controller *c, uint64_t now_ms, struct meta_resu
         return;
     if (c->unbalanced) {
         c->unbalanced = false;
-        if (c->balance_ms == META_NEVER)
-            c->balance_ms = now_ms + c->config.leader_rebalance_delay_ms;
+        balance_again(c, now_ms + c->config.leader_rebalance_delay_ms);
     }
     if (now_ms < c->balance_ms)
         return;

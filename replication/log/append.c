@@ -260,7 +260,7 @@ static void append_roll(struct log *log, bool roll)
 
 /* Bookkeeping of one batch that has its final offsets and epoch. */
 static void append_note(struct log *log, struct kb_block *block, size_t position,
-                        const struct log_head *h)
+                        const struct log_head *h, bool live)
 {
     struct log_segment *s = log_active(log);
     if (s->size_bytes == 0)
@@ -278,8 +278,10 @@ static void append_note(struct log *log, struct kb_block *block, size_t position
         log_proof_epoch(log, h->base_offset);
     if (log->producers != NULL) {
         struct log_producer_batch p;
-        if (log_producer_batch_parse(block->data + position, h->size, &p) == 0)
+        if (log_producer_batch_parse(block->data + position, h->size, &p) == 0) {
+            p.live = live;
             (void)log_producers_update(log->producers, &p, kb_env_now_ms(log->env), NULL);
+        }
         log_producers_advance(log->producers, h->last_offset + 1);
     }
     s->size_bytes += h->size;
@@ -354,7 +356,7 @@ int log_append_leader(struct log *log, struct kb_block *block, size_t position, 
                   : leader_epoch;
     kb_put_be64(p, (uint64_t)h.base_offset);
     kb_put_be32(p + LOG_HEAD_BEFORE_LENGTH, (uint32_t)h.epoch);
-    append_note(log, block, position, &h);
+    append_note(log, block, position, &h, true);
     log_cache_add(log, block, position, &h);
     append_write(log, block, position, size, delta + 1, (h.attributes & KW_BATCH_CONTROL) != 0);
     *ret = (struct log_appended){h.base_offset, h.last_offset, size};
@@ -424,7 +426,7 @@ int log_append_follower(struct log *log, struct kb_block *block, size_t position
         r = append_room(log, &h, h.last_offset, &roll);
         if (r != 0)
             break;
-        append_note(log, block, at, &h);
+        append_note(log, block, at, &h, (flags & LOG_APPEND_LIVE) != 0);
         if ((flags & LOG_APPEND_UNCACHED) != 0)
             log_cache_cut(log, 0); /* what is cached must reach up to the end */
         else

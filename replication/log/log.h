@@ -241,6 +241,8 @@ enum log_append_flags {
     LOG_APPEND_UNCACHED = 4,
     /* The caller leads in epoch_max, and copies a mirror's source. */
     LOG_APPEND_LEADS = 8,
+    /* The follower is in sync, so the batches' producers were active a moment ago. */
+    LOG_APPEND_LIVE = 16,
 };
 /* Append whole batches as they are (rule 2.4): each base is the end, epochs do not fall and are at
  * most epoch_max, CRCs hold. Takes as many as it can: LOG_APPEND_OK with size_taken < size when the

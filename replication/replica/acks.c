@@ -77,7 +77,6 @@ void rep_acks_review(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
 {
     int64_t end = rep_counted(r, r->ends);
     int64_t everywhere = end; /* whoever is elected has the log up to here */
-    int64_t in_sync = end;    /* and whoever takes over by plan, up to here */
     int64_t furthest = -1;    /* of the other ISR members */
     bool has_follower = false;
 
@@ -88,8 +87,6 @@ void rep_acks_review(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
         if (rep_peer_is_self(r, p) || !(p->meta.in_isr || p->meta.in_elr || p->joining))
             continue;
         everywhere = rep_min(everywhere, p->checked);
-        if (!p->meta.in_elr || p->joining)
-            in_sync = rep_min(in_sync, p->checked);
         if (p->meta.in_isr) {
             has_follower = true;
             furthest = rep_max(furthest, p->checked);
@@ -104,9 +101,9 @@ void rep_acks_review(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
                        has_receiving_follower(r, now_ms) || is_fault_of_only_follower(r);
     bool may_act_alone = (is_followed && rep_controller_confirms(r, now_ms)) ||
                          KB_MUTANT("outage-acks-1-despite-doubt");
-    int64_t to = may_act_alone ? end : rep_max(everywhere, r->hw);
     if (may_act_alone && hands_over(r) && !KB_MUTANT("outage-handover-acknowledges-alone"))
-        to = rep_max(in_sync, r->hw);
+        may_act_alone = false;
+    int64_t to = may_act_alone ? end : rep_max(everywhere, r->hw);
     if (to > r->acknowledged) {
         r->acknowledged = to;
         fx->flags |= REP_FX_DURABLE;

@@ -39,7 +39,15 @@ void rep_peer_forget(struct rep_peer *p)
     p->mark_ms = 0;
     p->caught_up_ms = 0;
     p->moved_ms = 0;
+    p->round_ms = 0;
+    p->lag_is_level = false;
     p->rejoin_offset = -1;
+}
+
+bool rep_is_in_isr(const struct rep *r)
+{
+    const struct rep_peer *self = rep_peer_find(r, r->config.node_id);
+    return self != NULL && self->meta.in_isr;
 }
 
 size_t rep_isr_size(const struct rep *r)

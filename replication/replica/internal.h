@@ -19,6 +19,8 @@ struct rep_peer {
     uint64_t mark_ms;        /* 0 = no mark yet */
     uint64_t caught_up_ms;   /* 4.2; 0 = never in this epoch */
     uint64_t moved_ms;       /* its counted end last rose; 0 = never in this epoch */
+    uint64_t round_ms;       /* outside the ISR: how long it took to reach the last mark; or 0 */
+    bool lag_is_level;       /* that was long, and hardly shorter than the round before */
     int64_t rejoin_offset;   /* our LEO when it left the ISR in this epoch (4.1); or -1 */
     bool joining;            /* proposed addition: part of the maximal ISR (3.3) */
     bool leaving;            /* proposed removal: still counts */

@@ -8,6 +8,9 @@
 
 /* Who keeps up (4.2), who may join (4.1), and the proposals that follow (3.3). */
 
+/* A planned move waits about this long for a follower (4.16). */
+enum { SHORT_LAG_MS = 1000 };
+
 bool rep_peer_eligible(const struct rep_peer *p)
 {
     return p->meta.broker_epoch >= 0 && !p->meta.fenced && !p->meta.stopping && !p->meta.stalled &&
@@ -59,6 +62,17 @@ void rep_isr_joined(const struct rep *r, struct rep_peer *p, uint64_t now_ms)
 {
     p->caught_up_ms = now_ms; /* lag is counted from the joining: no in and out at once */
     set_mark(p, r->log_end, now_ms);
+    p->round_ms = 0;
+    p->lag_is_level = false;
+}
+
+/* In each round, a follower copies what was written during the one before. A first long round says
+ * nothing, because it may include an absence. */
+static void end_round(struct rep_peer *p, uint64_t now_ms)
+{
+    uint64_t round_ms = p->meta.in_isr ? 0 : rep_elapsed_ms(now_ms, p->mark_ms);
+    p->lag_is_level = p->round_ms > SHORT_LAG_MS && round_ms >= p->round_ms - p->round_ms / 10;
+    p->round_ms = round_ms;
 }
 
 void rep_isr_peer_moved(const struct rep *r, struct rep_peer *p, uint64_t now_ms)
@@ -68,6 +82,8 @@ void rep_isr_peer_moved(const struct rep *r, struct rep_peer *p, uint64_t now_ms
     if (counted < 0)
         return;
     if (counted >= r->log_end) {
+        p->round_ms = 0;
+        p->lag_is_level = false;
         p->caught_up_ms = now_ms;
         set_mark(p, r->log_end, now_ms);
     } else if (p->mark_ms == 0) {
@@ -75,6 +91,7 @@ void rep_isr_peer_moved(const struct rep *r, struct rep_peer *p, uint64_t now_ms
     } else if (counted >= p->mark_offset) {
         if (p->mark_ms > p->caught_up_ms)
             p->caught_up_ms = p->mark_ms;
+        end_round(p, now_ms);
         set_mark(p, r->log_end, now_ms);
     }
 }
@@ -92,6 +109,17 @@ void rep_isr_appended(struct rep *r, int64_t old_end, uint64_t now_ms)
     }
 }
 
+bool rep_isr_has_caught_up(const struct rep *r, uint64_t now_ms)
+{
+    for (size_t i = 0; i < r->n_peers; i++) {
+        const struct rep_peer *p = &r->peers[i];
+        if (!rep_peer_is_self(r, p) && (p->meta.in_isr || p->joining) &&
+            rep_peer_lag_ms(r, p, now_ms) > SHORT_LAG_MS)
+            return false;
+    }
+    return r->state == REP_LEADER;
+}
+
 /* ---- proposals ------------------------------------------------------------------------------- */
 
 static bool must_leave(const struct rep *r, const struct rep_peer *p, uint64_t now_ms)
@@ -100,7 +128,16 @@ static bool must_leave(const struct rep *r, const struct rep_peer *p, uint64_t n
            rep_peer_lag_ms(r, p, now_ms) > r->config.lag_max_ms;
 }
 
-static bool may_join(const struct rep *r, const struct rep_peer *p)
+/* Below the minimum the HW stands still, so reaching it says nothing about the acks=1 records above
+ * it. On a saturated link a follower gets no closer, and waiting would only stop the consumers. */
+static bool has_copied_backlog(const struct rep *r, const struct rep_peer *p, uint64_t now_ms)
+{
+    if (rep_isr_size(r) >= (size_t)r->image.min_isr || KB_MUTANT("outage-join-with-backlog"))
+        return true;
+    return rep_peer_lag_ms(r, p, now_ms) <= (p->lag_is_level ? r->config.lag_max_ms : SHORT_LAG_MS);
+}
+
+static bool may_join(const struct rep *r, const struct rep_peer *p, uint64_t now_ms)
 {
     int64_t counted = rep_peer_counted(r, p);
 
@@ -115,7 +152,7 @@ static bool may_join(const struct rep *r, const struct rep_peer *p)
     if (rep_holds_handover_up(r, p)) /* it could become the successor */
         return false;
     /* Below the minimum, the HW stays where a follower that cannot copy has stopped. */
-    if (counted < p->rejoin_offset)
+    if (counted < p->rejoin_offset || !has_copied_backlog(r, p, now_ms))
         return false;
     return counted >= (KB_MUTANT("join-below-hw") ? 0 : r->hw) &&
            counted >= (KB_MUTANT("join-below-epoch-start") ? 0 : r->epoch_start); /* 4.1, P13 */
@@ -190,7 +227,7 @@ void rep_isr_review(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
         leaving += r->peers[i].leaving;
     }
     for (size_t i = 0; i < r->n_peers && leaving == 0; i++) {
-        r->peers[i].joining = may_join(r, &r->peers[i]);
+        r->peers[i].joining = may_join(r, &r->peers[i], now_ms);
         joining += r->peers[i].joining;
     }
     if (leaving + joining > 0) {
@@ -247,7 +284,7 @@ static bool has_proposal_to_send(const struct rep *r, uint64_t now_ms)
     if (r->proposal_phase != REP_PROPOSAL_NONE)
         return r->proposal_phase == REP_PROPOSAL_RESEND;
     for (size_t i = 0; i < r->n_peers; i++) {
-        if (must_leave(r, &r->peers[i], now_ms) || may_join(r, &r->peers[i]))
+        if (must_leave(r, &r->peers[i], now_ms) || may_join(r, &r->peers[i], now_ms))
             return true;
     }
     return all_synced(r);

@@ -280,6 +280,8 @@ enum rep_append_done rep_append_done(const struct rep *r, int32_t leader_epoch, 
 /* Whether this replica leads, and its maximal ISR has every record that was acknowledged (4.16).
  * That stays true in this epoch for as long as view.hands_over does. */
 bool rep_is_handed_over(const struct rep *r);
+/* Whether this replica leads, and its maximal ISR lags so little that a handover can succeed. */
+bool rep_isr_has_caught_up(const struct rep *r, uint64_t now_ms);
 
 /* ---- leader: followers -----------------------------------------------------------------------
  */
@@ -512,6 +514,7 @@ int64_t rep_usable_end(const struct rep *r);
  * has them too. They may be the only copy (2.17). */
 bool rep_may_hold_lost_records(const struct rep *r);
 bool rep_is_leader(const struct rep *r);
+bool rep_is_in_isr(const struct rep *r); /* by the last image */
 /* What the controller must know; sent again to each new controller. NONE most of the time. */
 enum rep_report rep_standing_report(const struct rep *r, int32_t *ret_report_epoch);
 bool rep_is_cut_off(struct rep *r, uint64_t now_ms);

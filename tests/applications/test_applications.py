@@ -170,6 +170,15 @@ def test_on_the_generated_cluster(bench, note, pytestconfig, scenario):
     judge(bench, note, attempt, expected, {app for app in EVERYONE if scenario is events.power_losses or app.endswith(".default")})
 
 
+@pytest.mark.timeout(1800)
+def test_restarts_of_the_generated_cluster(bench, note):
+    expected = recording.expectations("restarts")
+
+    def attempt(names, number):
+        return play(Fleet(bench, new_generated(bench, SETTINGS), names, expected), events.restarts, f"restarts-generated-{number}")
+    judge(bench, note, attempt, expected, EVERYONE)
+
+
 @pytest.mark.long  # its short timeouts need a machine that is not overloaded
 @pytest.mark.parametrize("fault", ["frozen", "unreachable"])
 def test_lost_machine(bench, note, fault):

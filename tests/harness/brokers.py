@@ -59,10 +59,11 @@ class Broker:
             **self.cluster.credentials.node_settings(self),
             "controller.quorum.voters": self.cluster.voters(),
             "log.dirs": self.dir,
+            "leader.imbalance.check.interval.seconds": 2,  # more moves in a short test; None gives the default
         }
         settings.update(extra)
         with open(self.config, "w") as f:
-            f.writelines(f"{key}={value}\n" for key, value in settings.items())
+            f.writelines(f"{key}={value}\n" for key, value in settings.items() if value is not None)
 
     def start(self):
         status = self.process and self.process.poll()

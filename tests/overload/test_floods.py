@@ -125,6 +125,27 @@ def test_producer_ids(bench: Bench, long: bool, note: Callable) -> None:
     note(f"{count} ids in {PARTITIONS} partitions, {waits} waits; {during}; with a restart {flood.check_peak('restart_mb')}")
 
 
+def test_a_new_replica_admits_producers_like_the_old_one(bench: Bench) -> None:
+    """The old leader evicts at once, which stands for days at a low rate. The new one replays all ids within its minimum idle time."""
+    cluster = bench.cluster(3)
+    cluster.broker(1).write_config(bench.settings({"kvorum.producer.id.min.idle.ms": 0}))
+    bench.start(cluster)
+    with cluster.broker(1).connect(90) as old, cluster.broker(2).connect(90) as new:
+        assert old.create_topic("flood", assignments=[[1]], configs={"flush.messages": "1000000"})[0] == wire.NONE
+        wait_until("the topic is led", lambda: old.end_offset("flood", 0)[0] == wire.NONE)
+        ids = itertools.count()
+        for _ in range(0, 90000, WINDOW):
+            work = [(next(ids), [0]) for _ in range(WINDOW)]
+            while work := write_everywhere(old, work):
+                time.sleep(0.2)
+        retried = wire.batch([b"y"], (next(ids), 0, 0))
+        first = old.produce("flood", 0, retried)
+        old.request("AlterPartitionReassignments", 0, timeout_ms=60000, topics=[{"name": "flood", "partitions": [{"partition_index": 0, "replicas": [2]}]}])
+        wait_until("the new replica leads", lambda: new.end_offset("flood", 0)[0] == wire.NONE, 120)
+        assert not [refused for _ in range(400) for refused in write_everywhere(new, [(next(ids), [0])])]
+        assert new.produce("flood", 0, retried) == first
+
+
 # ---- transactional ids ----
 
 class Coordinators:

@@ -234,6 +234,12 @@ static void put_on_wire(struct sim_conn *c, struct sim_segment *s)
         delay += kb_prng_range(&w->net_prng, SIM_RETRANSMIT_US_MIN, SIM_RETRANSMIT_US_MAX);
         sim_net_disturbed(local_of(c), c->remote, delay);
     }
+    if (link->bytes_per_s != 0) { /* it queues behind the previous segment */
+        uint64_t due_us = c->peer->last_due_us;
+        delay = due_us > w->now_us + delay ? due_us - w->now_us : delay;
+        delay += (uint64_t)s->size * 1000000 / link->bytes_per_s;
+        sim_net_disturbed(local_of(c), c->remote, delay);
+    }
     c->unacked_bytes += s->size;
     inbox_add(c->peer, s, w->now_us + delay);
     if (sim_net_chance(w, link->reset_ppm)) {
@@ -246,7 +252,10 @@ static void put_on_wire(struct sim_conn *c, struct sim_segment *s)
 /* Build one segment of what the window allows; 0 or the reason to close, negated. */
 static int build_segment(struct sim_conn *c, struct sim_segment **ret)
 {
+    enum { SLOW_SEGMENT_BYTES = 8 << 10 };
     uint64_t room = SIM_WINDOW_BYTES - c->unacked_bytes;
+    if (room > SLOW_SEGMENT_BYTES && sim_net_link(local_of(c), c->remote)->bytes_per_s != 0)
+        room = SLOW_SEGMENT_BYTES; /* a large frame arrives bit by bit */
     uint64_t size = c->out_bytes < room ? c->out_bytes : room;
     struct sim_segment *s = kb_realloc(NULL, sizeof(*s) + size);
     int64_t n = 0;

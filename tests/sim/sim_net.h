@@ -19,6 +19,7 @@ struct sim_link_settings {
     /* Each connection is later than this link's others by some time of its own, up to this: what
      * two connections carry comes in another order than it was sent in. */
     uint32_t skew_us_max;
+    uint32_t bytes_per_s; /* of each connection, as under fair queueing; 0 = unlimited */
 };
 /* Every link, now and later made. */
 void sim_net_set_all(struct sim_world *w, const struct sim_link_settings *settings);

@@ -184,7 +184,9 @@ static int write_config(const struct demo_nodes *n, struct demo_node *node)
     for (int i = 0; i < DEMO_NODES; i++)
         (void)fprintf(f, "%s%d@127.0.0.1:%u", i > 0 ? "," : "", n->nodes[i].id,
                       n->nodes[i].controller_port);
-    (void)fprintf(f, "\nkvorum.http.listener=127.0.0.1:%u\n", node->http_port);
+    (void)fprintf(
+        f, "\nkvorum.http.listener=127.0.0.1:%u\nleader.imbalance.check.interval.seconds=2\n",
+        node->http_port);
     if (fclose(f) != 0) {
         cli_error("cannot write %s: %s", node->config, strerror(errno));
         return CLI_FAILED;

@@ -192,8 +192,8 @@ void node_controller_elected(struct node *n)
                                                                    : UINT32_MAX;
     config.setting = static_setting;
     config.setting_arg = n;
-    config.may_move = node_handovers_may_move;
-    config.may_move_arg = ctl->handovers = node_handovers_new(n);
+    config.hand_over = node_handovers_request;
+    config.hand_over_arg = ctl->handovers = node_handovers_new(n, config.leader_rebalance_delay_ms);
     config.statics = (struct meta_static_configs){.entries = n->static_configs,
                                                   .count = n->static_configs_count};
     while ((p = node_peer_next(n, &cursor)) != NULL) {

@@ -1,6 +1,6 @@
 /* The controller's part in a planned move (rule 4.16). It asks the leader to hand over, and lets
- * the move happen when the leader has responded or the time is over. None of this is replicated: a
- * new controller asks again. */
+ * the move happen when the leader has responded or the time is over. An automatic move happens only
+ * if the leader reports success. None of this is replicated: a new controller asks again. */
 #include <uthash.h>
 
 #include "broker/node/base/hold.h"
@@ -19,12 +19,14 @@ struct key {
     struct kb_uuid topic_id;
     int32_t partition;
     int32_t leader_epoch;
+    uint32_t must_succeed; /* 0 or 1; a key has no padding */
 };
 
 struct handover {
     struct key key;
     struct request *request;
     struct handover *next; /* of that request */
+    bool succeeded;
     UT_hash_handle hh;
 };
 
@@ -32,7 +34,8 @@ struct request {
     struct node *node;
     int32_t leader;
     uint64_t began_ms;
-    bool sent, complete;
+    uint64_t forget_ms; /* its partitions can be asked for again from then on */
+    bool must_succeed, sent, complete;
     struct node_calls call;
     struct handover *first;
     size_t count;
@@ -43,7 +46,9 @@ struct node_handovers {
     struct node *node;
     struct handover *table;
     TAILQ_HEAD(request_list, request) requests; /* oldest first */
-    struct kb_timer *send_timer;
+    struct kb_timer *timer;                     /* sends requests, and forgets them */
+    uint64_t forget_ms;                         /* the earliest of the requests' */
+    uint64_t retry_ms;                          /* between a failed handover and the next */
 };
 
 static void request_free(struct node_handovers *all, struct request *r)
@@ -63,11 +68,31 @@ static void request_free(struct node_handovers *all, struct request *r)
 static void forget_before(struct node_handovers *all, uint64_t now_ms)
 {
     struct request *next = NULL;
-    for (struct request *r = TAILQ_FIRST(&all->requests);
-         r != NULL && r->began_ms + VALID_MS <= now_ms; r = next) {
+    if (now_ms < all->forget_ms)
+        return;
+    all->forget_ms = UINT64_MAX;
+    for (struct request *r = TAILQ_FIRST(&all->requests); r != NULL; r = next) {
         next = TAILQ_NEXT(r, entries);
-        request_free(all, r);
+        if (r->forget_ms <= now_ms)
+            request_free(all, r);
+        else if (r->forget_ms < all->forget_ms)
+            all->forget_ms = r->forget_ms;
     }
+}
+
+static void note_successes(struct request *r, const Kvorum__HandoverResponse *response)
+{
+    size_t position = 0;
+    size_t failed = 0;
+    for (struct handover *h = r->first; h != NULL; h = h->next, position++) {
+        h->succeeded = position < response->n_succeeded && response->succeeded[position];
+        failed += !h->succeeded;
+    }
+    if (failed > 0)
+        kb_log_info("controller",
+                    "event=leader_return_postponed leader=%d partitions=%zu why=\"their in-sync "
+                    "replicas are behind\"",
+                    r->leader, failed);
 }
 
 static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block *frame,
@@ -78,6 +103,8 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
     if (m == NULL)
         return;
     r->complete = true;
+    if (r->must_succeed)
+        note_successes(r, m->handover_response);
     node_holds_run(n); /* the commands that wait */
     node_controller_run_ticks(n);
 }
@@ -97,6 +124,7 @@ static void send_request(struct request *r)
         w->leader_epoch = h->key.leader_epoch;
         request.items[request.n_items++] = w;
     }
+    request.has_must_succeed = request.must_succeed = r->must_succeed;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_HANDOVER_REQUEST;
     m.handover_request = &request;
     r->sent = true;
@@ -109,10 +137,14 @@ static void send_request(struct request *r)
     (void)kb_free(items);
 }
 
-static void on_send_timer(void *arg)
+static void on_timer(void *arg)
 {
     struct node_handovers *all = arg;
     struct request *r = NULL;
+    uint64_t now_ms = node_now(all->node);
+    forget_before(all, now_ms);
+    if (!TAILQ_EMPTY(&all->requests))
+        kb_timer_arm(all->timer, all->forget_ms - now_ms);
     TAILQ_FOREACH(r, &all->requests, entries)
     {
         if (!r->sent)
@@ -121,48 +153,72 @@ static void on_send_timer(void *arg)
 }
 
 /* The moves of one tick or command travel together. */
-static struct request *unsent_request(struct node_handovers *all, int32_t leader)
+static struct request *unsent_request(struct node_handovers *all, int32_t leader, bool must_succeed)
 {
     struct request *r = TAILQ_LAST(&all->requests, request_list);
+    uint64_t now_ms = node_now(all->node);
+    uint64_t kept_ms = must_succeed ? NODE_HANDOVER_MS + all->retry_ms : 0;
     for (; r != NULL && !r->sent; r = TAILQ_PREV(r, request_list, entries)) {
-        if (r->leader == leader && r->count < ITEMS_MAX)
+        if (r->leader == leader && r->must_succeed == must_succeed && r->count < ITEMS_MAX)
             return r;
     }
     r = kb_new(struct request);
-    *r = (struct request){.node = all->node, .leader = leader, .began_ms = node_now(all->node)};
+    *r = (struct request){.node = all->node,
+                          .leader = leader,
+                          .began_ms = now_ms,
+                          .forget_ms = now_ms + (kept_ms > VALID_MS ? kept_ms : VALID_MS),
+                          .must_succeed = must_succeed};
     TAILQ_INSERT_TAIL(&all->requests, r, entries);
-    kb_timer_arm(all->send_timer, 0);
+    if (r->forget_ms < all->forget_ms)
+        all->forget_ms = r->forget_ms;
+    kb_timer_arm(all->timer, 0);
     return r;
 }
 
-bool node_handovers_may_move(void *arg, const struct meta_partition *p)
+static enum meta_handover progress_of(const struct handover *h, uint64_t now_ms)
+{
+    const struct request *r = h->request;
+    if (!r->must_succeed) /* the next tick would be too late */
+        return r->complete || now_ms + NODE_TICK_MS >= r->began_ms + NODE_HANDOVER_MS
+                   ? META_HANDOVER_DONE
+                   : META_HANDOVER_PENDING;
+    if (now_ms >= r->began_ms + VALID_MS)
+        return META_HANDOVER_FAILED;
+    if (!r->complete)
+        return META_HANDOVER_PENDING;
+    return h->succeeded || KB_MUTANT("outage-return-despite-failure") ? META_HANDOVER_DONE
+                                                                      : META_HANDOVER_FAILED;
+}
+
+enum meta_handover node_handovers_request(void *arg, const struct meta_partition *p, bool automatic)
 {
     struct node_handovers *all = arg;
-    const struct key key = {p->topic->id, p->index, p->leader_epoch};
+    const struct meta_image *image = all->node->image;
+    const bool must_succeed = automatic && meta_kvorum_at_least(image, META_KVORUM_V13);
+    const struct key key = {p->topic->id, p->index, p->leader_epoch, must_succeed};
     uint64_t now_ms = node_now(all->node);
     struct handover *h = NULL;
-    if (!meta_kvorum_at_least(all->node->image, META_KVORUM_V12) ||
-        KB_MUTANT("outage-handover-not-requested"))
-        return true;
+    if (!meta_kvorum_at_least(image, META_KVORUM_V12) || KB_MUTANT("outage-handover-not-requested"))
+        return META_HANDOVER_DONE;
     forget_before(all, now_ms);
     HASH_FIND(hh, all->table, &key, sizeof(key), h);
-    if (h != NULL) /* the next tick would be too late */
-        return h->request->complete ||
-               now_ms + NODE_TICK_MS >= h->request->began_ms + NODE_HANDOVER_MS;
-    struct request *r = unsent_request(all, p->leader);
+    if (h != NULL)
+        return progress_of(h, now_ms);
+    struct request *r = unsent_request(all, p->leader, must_succeed);
     h = kb_new(struct handover);
     *h = (struct handover){.key = key, .request = r, .next = r->first};
     r->first = h;
     r->count++;
     HASH_ADD(hh, all->table, key, sizeof(key), h);
-    return false;
+    return META_HANDOVER_PENDING;
 }
 
-struct node_handovers *node_handovers_new(struct node *n)
+struct node_handovers *node_handovers_new(struct node *n, uint64_t retry_ms)
 {
     struct node_handovers *all = kb_new(struct node_handovers);
     all->node = n;
-    all->send_timer = kb_timer_new(n->env, on_send_timer, all);
+    all->timer = kb_timer_new(n->env, on_timer, all);
+    all->retry_ms = retry_ms;
     TAILQ_INIT(&all->requests);
     return all;
 }
@@ -170,6 +226,6 @@ struct node_handovers *node_handovers_new(struct node *n)
 struct node_handovers *node_handovers_free(struct node_handovers *all)
 {
     forget_before(all, UINT64_MAX);
-    (void)kb_timer_free(all->send_timer);
+    (void)kb_timer_free(all->timer);
     return kb_free(all);
 }

@@ -25,10 +25,11 @@ struct node_control {
 void node_controller_run_ticks(struct node *n);
 
 /* handovers.c: the planned moves that wait for their leaders (rule 4.16). */
-struct node_handovers *node_handovers_new(struct node *n);
+struct node_handovers *node_handovers_new(struct node *n, uint64_t retry_ms);
 struct node_handovers *node_handovers_free(struct node_handovers *all);
-/* The controller's may_move, with the handovers as its argument. */
-bool node_handovers_may_move(void *arg, const struct meta_partition *p);
+/* The controller's hand_over, with the handovers as its argument. */
+enum meta_handover node_handovers_request(void *arg, const struct meta_partition *p,
+                                          bool automatic);
 
 /* stalls.c: tells a stalled disk from a stall that the cluster's disks share (rule 9.4). */
 struct node_stalls *node_stalls_new(struct node *n);

@@ -1,4 +1,5 @@
-/* Replays a partition's log into a new state machine, one slice per event (rules 6.7, 7.7). */
+/* Replays a partition's log into a new state machine (rules 6.7, 7.7). All shards read at once, but
+ * the node replays only one slice per event, however many of them load. */
 #include "broker/node/coord/private.h"
 #include "broker/node/upkeep/upkeep.h"
 #include "proto/base/mutant.h"
@@ -6,7 +7,8 @@
 #include "broker/node/coord/group.h"
 
 enum {
-    SLICE_BYTES = 1 << 20,
+    READ_BYTES = 1 << 20,
+    SLICE_BYTES = 128 << 10,
     UNWRITTEN_RETRY_MS = 20,
 };
 
@@ -89,15 +91,18 @@ static int replay_batch(struct coord_shard *s, const struct kw_batch *b)
     return r;
 }
 
-static int replay_slice(struct coord_shard *s, const struct kb_buf *bytes)
+/* Returns 1 if batches of the last read remain, 0 if none does, or an error. */
+static int replay_slice(struct coord_shard *s)
 {
-    struct kw_batches it;
     struct kw_batch b;
-    int r = 0;
-    kw_batches_init(&it, bytes->data, bytes->size);
-    while (r == 0 && kw_batches_next(&it, &b) == KW_BATCHES_ONE)
-        r = kw_batch_crc_ok(&b) ? replay_batch(s, &b) : -KB_ECORRUPT;
-    return r;
+    for (size_t bytes = 0; bytes < SLICE_BYTES; bytes += b.size) {
+        if (kw_batches_next(&s->unreplayed, &b) != KW_BATCHES_ONE)
+            return 0;
+        int r = kw_batch_crc_ok(&b) ? replay_batch(s, &b) : -KB_ECORRUPT;
+        if (r < 0)
+            return r;
+    }
+    return 1;
 }
 
 /* Returns whether records remain to be read. */
@@ -111,19 +116,17 @@ static bool advance(struct coord_shard *s, int64_t offset)
     return false;
 }
 
-static void on_bytes(struct node_load *load, int result)
+void coord_load_drop_bytes(struct coord_shard *s)
 {
-    struct coord_shard *s = load->user;
-    bool unwritten = load->bytes.size == 0; /* the log's tail is still in the write queue */
-    s->copying = false;
-    if (s->partition == NULL) {
-        coord_shard_free_orphan(s);
-        return;
-    }
-    KB_ASSERT(s->state == COORD_REPLAYING);
-    if (result == 0)
-        result = replay_slice(s, &load->bytes);
-    node_load_release(load);
+    KB_ASSERT(!s->copying);
+    s->has_bytes = false;
+    node_load_release(&s->load);
+}
+
+static void end_read(struct coord_shard *s, int result)
+{
+    bool unwritten = s->load.bytes.size == 0; /* the log's tail is still in the write queue */
+    coord_load_drop_bytes(s);
     if (result < 0) {
         kb_log_error(s->type->name, "event=load_failed tp=%s error=%s",
                      node_partition_name(s->partition), kb_err_name(result));
@@ -132,6 +135,50 @@ static void on_bytes(struct node_load *load, int result)
     } else if (advance(s, s->read.next_offset)) {
         kb_timer_arm(s->timer, unwritten ? UNWRITTEN_RETRY_MS : 0);
     }
+}
+
+static int64_t offsets_left(const struct coord_shard *s)
+{
+    return s->load_end - s->read.offset;
+}
+
+/* The shortest load goes first, so that most groups wait for less than all of them take. */
+void coord_load_replay(void *arg)
+{
+    struct coord_runtime *runtime = arg;
+    struct coord_shard *next = NULL;
+    struct coord_shard *s = NULL;
+    TAILQ_FOREACH(s, &runtime->shards, entries)
+    {
+        if (s->has_bytes && (next == NULL || offsets_left(s) < offsets_left(next)))
+            next = s;
+    }
+    if (next == NULL)
+        return;
+    KB_ASSERT(next->state == COORD_REPLAYING);
+    kb_timer_arm(runtime->replay_timer, 0);
+    int r = replay_slice(next);
+    if (r <= 0)
+        end_read(next, r);
+}
+
+static void on_bytes(struct node_load *load, int result)
+{
+    struct coord_shard *s = load->user;
+    s->copying = false;
+    if (s->partition == NULL) {
+        coord_shard_free_orphan(s);
+        return;
+    }
+    KB_ASSERT(s->state == COORD_REPLAYING);
+    if (result < 0) {
+        end_read(s, result);
+        return;
+    }
+    s->has_bytes = true;
+    kw_batches_init(&s->unreplayed, load->bytes.data, load->bytes.size);
+    if (!kb_timer_armed(s->node->coord->replay_timer))
+        kb_timer_arm(s->node->coord->replay_timer, 0);
 }
 
 static void on_read(struct log_read *r, int result)
@@ -153,7 +200,7 @@ static void on_read(struct log_read *r, int result)
 void coord_load_next(struct coord_shard *s)
 {
     s->read.bound_offset = s->load_end;
-    s->read.max_bytes = SLICE_BYTES;
+    s->read.max_bytes = READ_BYTES;
     s->read.min_one = true;
     s->read.done = on_read;
     s->read.user = s;

@@ -9,6 +9,7 @@ void coord_runtime_init(struct node *n)
     n->coord = kb_new(struct coord_runtime);
     TAILQ_INIT(&n->coord->shards);
     n->coord->hints = coord_hints_new(n);
+    n->coord->replay_timer = kb_timer_new(n->env, coord_load_replay, n->coord);
 }
 
 static const struct coord_registration *registration_of(const struct node *n, const char *topic)
@@ -62,6 +63,7 @@ void coord_runtime_free(struct node *n)
         (void)kb_free(r->types[i].shared);
     (void)kb_free(r->types);
     coord_hints_free(r->hints);
+    (void)kb_timer_free(r->replay_timer);
     n->coord = kb_free(r);
 }
 

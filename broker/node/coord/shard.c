@@ -66,6 +66,8 @@ static void unload(struct coord_shard *s)
     if (s->reading)
         log_read_cancel(&s->read);
     s->reading = false;
+    if (s->has_bytes)
+        coord_load_drop_bytes(s);
     s->failed = false;
     coord_shard_set_state(s, COORD_UNLOADED);
 }
@@ -131,7 +133,7 @@ static void on_timer(void *arg)
             kb_timer_arm(s->timer, COORD_RETRY_MS);
         break;
     case COORD_REPLAYING:
-        if (!s->reading && !s->copying)
+        if (!s->reading && !s->copying && !s->has_bytes)
             coord_load_next(s);
         break;
     case COORD_REPLAYED:

@@ -425,7 +425,8 @@ static bool entry_append(struct node_fetcher_entry *e)
         struct log_appended appended = {0};
         struct rep_effects fx;
         int r = log_append_follower(p->log, e->block, e->position, e->size, e->answer.leader_epoch,
-                                    LOG_APPEND_CHECK_CRC | LOG_APPEND_GAPS | LOG_APPEND_UNCACHED,
+                                    LOG_APPEND_CHECK_CRC | LOG_APPEND_GAPS | LOG_APPEND_UNCACHED |
+                                        (rep_is_in_isr(p->rep) ? LOG_APPEND_LIVE : 0),
                                     &appended);
         if (r == LOG_APPEND_NO_SPACE && can_decline_records(n))
             break;

@@ -13,14 +13,18 @@ struct item {
     struct kb_uuid topic_id;
     int32_t index;
     int32_t leader_epoch;
+    size_t position; /* in the request */
 };
 
 /* One request of the controller. */
 struct handover_wait {
     struct node_reply reply;
     uint64_t began_ms;
-    struct item *items;
-    size_t count; /* those that are complete have been dropped from the end */
+    bool must_succeed;
+    struct item *items; /* those that are not complete */
+    size_t count;
+    protobuf_c_boolean *succeeded; /* by position */
+    size_t succeeded_count;
     LIST_ENTRY(handover_wait) entries;
 };
 
@@ -48,26 +52,38 @@ bool node_handover_is_complete(const struct node *n)
     return true;
 }
 
+static void hold(struct node_partition *p, int32_t leader_epoch, uint64_t until_ms)
+{
+    if (p->handover_epoch < leader_epoch)
+        p->handover_epoch = leader_epoch;
+    if (p->handover_until_ms < until_ms)
+        p->handover_until_ms = until_ms;
+}
+
 /* True if it is complete. The controller's image may be ahead, so that the epoch or even the
  * replica appears here only later. */
-static bool hand_over(struct node *n, const struct item *item, uint64_t began_ms)
+static bool hand_over(struct node *n, struct handover_wait *w, const struct item *item)
 {
     struct node_partition *p = node_partition_find(n, &item->topic_id, item->index);
     if (p == NULL)
         return false;
     if (rep_leader_epoch(p->rep) > item->leader_epoch)
         return true;
-    if (p->handover_epoch < item->leader_epoch)
-        p->handover_epoch = item->leader_epoch;
-    if (p->handover_until_ms < began_ms + LASTS_MS)
-        p->handover_until_ms = began_ms + LASTS_MS;
-    return rep_leader_epoch(p->rep) == item->leader_epoch && rep_is_handed_over(p->rep);
+    /* Producers must not wait for a handover that is bound to fail, or for one that has failed. */
+    if (w->must_succeed && !rep_isr_has_caught_up(p->rep, node_now(n)))
+        return false;
+    bool succeeded = rep_leader_epoch(p->rep) == item->leader_epoch && rep_is_handed_over(p->rep);
+    hold(p, item->leader_epoch,
+         w->began_ms + (succeeded || !w->must_succeed ? LASTS_MS : NODE_HANDOVER_MS));
+    w->succeeded[item->position] = succeeded;
+    return succeeded;
 }
 
 static void wait_free(struct handover_wait *w)
 {
     LIST_REMOVE(w, entries);
     (void)kb_free(w->items);
+    (void)kb_free(w->succeeded);
     (void)kb_free(w);
 }
 
@@ -75,11 +91,19 @@ static void respond_if_complete(struct node *n, struct handover_wait *w)
 {
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__HandoverResponse response = KVORUM__HANDOVER_RESPONSE__INIT;
-    while (w->count > 0 && hand_over(n, &w->items[w->count - 1], w->began_ms))
-        w->count--;
-    if (w->count > 0 && node_now(n) < w->began_ms + NODE_HANDOVER_MS) {
+    size_t waiting = 0;
+    for (size_t i = 0; i < w->count; i++) {
+        if (!hand_over(n, w, &w->items[i]))
+            w->items[waiting++] = w->items[i];
+    }
+    w->count = waiting;
+    if (waiting > 0 && node_now(n) < w->began_ms + NODE_HANDOVER_MS) {
         kb_timer_arm(n->replicas->handover_waits->timer, CHECK_MS);
         return;
+    }
+    if (w->must_succeed) {
+        response.succeeded = w->succeeded;
+        response.n_succeeded = w->succeeded_count;
     }
     m.body_case = KVORUM__PEER_MESSAGE__BODY_HANDOVER_RESPONSE;
     m.handover_response = &response;
@@ -104,12 +128,14 @@ void node_handover_serve(struct node *n, const struct node_message *msg)
     struct handover_wait *w = kb_new(struct handover_wait);
     w->reply = msg->reply;
     w->began_ms = node_now(n);
+    w->must_succeed = request->must_succeed;
     w->items = kb_new_array(struct item, request->n_items);
+    w->succeeded = kb_new_array(protobuf_c_boolean, request->n_items);
+    w->succeeded_count = request->n_items;
     for (size_t i = 0; i < request->n_items; i++) {
         const Kvorum__HandoverRequest__Item *q = request->items[i];
-        struct item item = {.index = q->partition, .leader_epoch = q->leader_epoch};
-        if (kc_uuid_get(q->has_topic_id, &q->topic_id, &item.topic_id) == 0 &&
-            !hand_over(n, &item, w->began_ms))
+        struct item item = {.index = q->partition, .leader_epoch = q->leader_epoch, .position = i};
+        if (kc_uuid_get(q->has_topic_id, &q->topic_id, &item.topic_id) == 0)
             w->items[w->count++] = item;
     }
     if (n->replicas->handover_waits == NULL) {

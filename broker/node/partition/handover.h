@@ -6,7 +6,8 @@
 
 #include "broker/node/peer/link.h"
 
-/* Begins the handovers that the controller asks for, and responds when they are complete. */
+/* Begins the handovers that the controller asks for, and responds when they are complete or the
+ * time is over. */
 void node_handover_serve(struct node *n, const struct node_message *msg);
 /* For a stopping broker: whether that holds for every partition that it leads. */
 bool node_handover_is_complete(const struct node *n);

@@ -26,6 +26,7 @@ struct node_producers {
     size_t coordinator_bytes;
     int crowded_logs;
     uint64_t count_ms, clean_ms, expired_ms;
+    uint64_t replayed_ms; /* no log has replayed ids to spare; look again then */
     struct node_fairness fairness;
 };
 
@@ -151,14 +152,44 @@ static void evict_idle(struct node *n)
         node_limit_hit(n, NODE_LIMIT_IDLE_PRODUCERS, keep_bytes, NULL);
 }
 
+static void evict_replayed_from(struct node_partition *p, size_t keep_bytes, size_t keep_count)
+{
+    size_t gone = log_producers_evict_replayed(state_of(p), keep_bytes, keep_count);
+    p->node->replicas->producers->stats.evicted += gone;
+    if (gone > 0)
+        node_producers_visit(p);
+}
+
+/* A recovery or a catch-up brings back ids that were evicted long ago, and makes them look new. But
+ * live producers are among them, and retry just then. So only the largest logs lose their oldest,
+ * step by step, and no log more than it could lose of idle ones. */
+static void evict_replayed(struct node *n, uint64_t keep_bytes)
+{
+    const struct node_producer_stats *s = node_producers_stats(n);
+    const uint64_t step_bytes = sixteenths(s->limit_bytes, 1);
+    const uint64_t floor_bytes = sixteenths(s->limit_bytes, EVICT_IDLE_ABOVE);
+    KB_ASSERT(step_bytes > 0);
+    for (uint64_t total = keep_bytes; s->bytes > keep_bytes && total > floor_bytes;
+         total -= step_bytes) {
+        size_t log_bytes = fair_bytes(n, (size_t)total);
+        for (struct node_partition *p = node_partition_first(n); p; p = node_partition_next(p)) {
+            if (state_of(p) != NULL)
+                evict_replayed_from(p, log_bytes, SIZE_MAX);
+        }
+    }
+}
+
 static void enforce_limit(struct node *n)
 {
     struct node_producer_stats *s = &n->replicas->producers->stats;
+    uint64_t keep_bytes = sixteenths(s->limit_bytes, EVICT_EARLY_DOWN_TO);
     if (s->bytes > s->limit_bytes)
         evict_idle(n);
+    if (s->bytes > s->limit_bytes)
+        evict_replayed(n, keep_bytes);
     if (s->bytes <= s->limit_bytes)
         return;
-    size_t gone = evict(n, 0, (size_t)sixteenths(s->limit_bytes, EVICT_EARLY_DOWN_TO), SIZE_MAX);
+    size_t gone = evict(n, 0, (size_t)keep_bytes, SIZE_MAX);
     s->evicted_early += gone;
     if (gone > 0)
         node_limit_hit(n, NODE_LIMIT_RECENT_PRODUCERS, s->limit_bytes, NULL);
@@ -238,11 +269,30 @@ static bool is_refused(struct node *n, const struct node_sender *sender, uint64_
                                           used > sixteenths(limit, REFUSE_ADDRESS_ABOVE));
 }
 
+/* Replayed ids must not keep out a producer that the previous leader would have admitted. */
+static void make_room(struct node_partition *p, const struct node_sender *sender)
+{
+    enum { SLACK_PARTS = 64 }; /* so that few admissions visit all logs */
+    struct node *n = p->node;
+    struct node_producers *t = n->replicas->producers;
+    uint64_t bytes_max = sixteenths(t->stats.limit_bytes, REFUSE_APPLICATION_ABOVE);
+    if (is_refused(n, sender, log_producers_count(state_of(p)), LOG_PRODUCERS_MAX))
+        evict_replayed_from(p, SIZE_MAX,
+                            (size_t)sixteenths(LOG_PRODUCERS_MAX, REFUSE_APPLICATION_ABOVE));
+    if (node_now(n) < t->replayed_ms ||
+        !is_refused(n, sender, t->stats.bytes, t->stats.limit_bytes))
+        return;
+    evict_replayed(n, bytes_max - bytes_max / SLACK_PARTS);
+    if (t->stats.bytes > bytes_max)
+        t->replayed_ms = node_now(n) + CLEAN_INTERVAL_MS;
+}
+
 bool node_producers_admit(struct node_partition *p, const struct node_sender *sender)
 {
     struct node *n = p->node;
     struct node_producers *t = n->replicas->producers;
     update_limit(n);
+    make_room(p, sender);
     if (is_refused(n, sender, t->stats.bytes, t->stats.limit_bytes)) {
         node_limit_hit_by(n, NODE_LIMIT_PRODUCER_MEMORY, t->stats.limit_bytes, sender);
         return false;

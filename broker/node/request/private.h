@@ -101,6 +101,8 @@ struct node_client_table {
     struct node_client *spares[NODE_SPARE_CONNECTIONS];
     size_t next_spare; /* which one gives way when all are taken */
     bool stopped;
+    void (*closed)(struct node *); /* while the stop waits for logins */
+    uint64_t logins_until_ms;
     struct kb_log_rate rate;
 };
 

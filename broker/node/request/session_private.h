@@ -39,6 +39,8 @@ static inline bool node_session_has_user(const struct node_session *s)
 /* For a new connection. Does nothing on a listener without SASL. False: close it. */
 bool node_session_open(struct node_client *c);
 void node_session_close(struct node_client *c);
+/* From its first request to the end of the exchange, and during a re-authentication. */
+bool node_session_is_logging_in(const struct node_client *c);
 /* Check a request that has just arrived. NULL, or the reason to close the connection. */
 const char *node_session_admit(struct node_client *c, struct node_request *rq);
 /* A request has ended, so the timeout of an unfinished login runs again. */

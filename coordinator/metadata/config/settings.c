@@ -266,8 +266,9 @@ static const struct meta_key settings[] = {
             "leaves sooner: see broker.session.timeout.ms.")},
     {KEY("auto.leader.rebalance.enable", BOOLEAN, "true",
          "Move leadership back to preferred replicas automatically.")},
-    {NUMBER("leader.imbalance.check.interval.seconds", LONG, "2", 0, INT64_MAX,
-            "Leadership moves to a preferred replica at most this long after it is in sync."),
+    {NUMBER("leader.imbalance.check.interval.seconds", LONG, "30", 0, INT64_MAX,
+            "Leaderships return to a broker no sooner than this after its start, and about this "
+            "long at most after its replicas have caught up."),
      .kafka_default = "300"},
     {KEY("controlled.shutdown.enable", BOOLEAN, "true",
          "Move leadership to other brokers before stopping.")},

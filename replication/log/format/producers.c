@@ -164,13 +164,23 @@ size_t log_producers_bytes(const struct log_producers *p)
     return p->bytes;
 }
 
-size_t log_producers_evict(struct log_producers *p, uint64_t now_ms, uint64_t idle_ms,
-                           size_t keep_bytes, size_t keep_count)
+struct eviction {
+    uint64_t now_ms, idle_ms;
+    bool replayed; /* in place of the times */
+    size_t keep_bytes, keep_count;
+};
+
+static bool is_evictable(const struct producer *e, const struct eviction *v)
+{
+    return v->replayed ? !e->live : v->now_ms >= e->used_ms && v->now_ms - e->used_ms >= v->idle_ms;
+}
+
+static size_t evict(struct log_producers *p, const struct eviction *v)
 {
     size_t gone = 0;
     struct producer *e = TAILQ_FIRST(&p->list);
-    while (e != NULL && (p->bytes > keep_bytes || p->map.count > keep_count) &&
-           now_ms >= e->used_ms && now_ms - e->used_ms >= idle_ms) {
+    while (e != NULL && (p->bytes > v->keep_bytes || p->map.count > v->keep_count) &&
+           is_evictable(e, v)) {
         struct producer *next = TAILQ_NEXT(e, link);
         if (e->state.txn_first_offset < 0 || KB_MUTANT("txn-open-producer-expires")) {
             producers_remove(p, e);
@@ -179,6 +189,17 @@ size_t log_producers_evict(struct log_producers *p, uint64_t now_ms, uint64_t id
         e = next;
     }
     return gone;
+}
+
+size_t log_producers_evict(struct log_producers *p, uint64_t now_ms, uint64_t idle_ms,
+                           size_t keep_bytes, size_t keep_count)
+{
+    return evict(p, &(struct eviction){now_ms, idle_ms, false, keep_bytes, keep_count});
+}
+
+size_t log_producers_evict_replayed(struct log_producers *p, size_t keep_bytes, size_t keep_count)
+{
+    return evict(p, &(struct eviction){0, 0, true, keep_bytes, keep_count});
 }
 
 size_t log_producers_expire(struct log_producers *p, uint64_t now_ms)
@@ -533,6 +554,7 @@ bool log_producers_update(struct log_producers *p, const struct log_producer_bat
     bool after_gap = p->gap_end > e->end_offset;
     e->end_offset = last_offset + 1;
     e->used_ms = now_ms;
+    e->live = b->live;
     TAILQ_REMOVE(&p->list, e, link);
     TAILQ_INSERT_TAIL(&p->list, e, link);
     if (b->control) {

@@ -44,6 +44,7 @@ struct log_producer_batch {
     bool control;
     enum log_marker marker; /* with control: end of a transaction; NONE: another control record */
     int32_t coordinator_epoch; /* with marker */
+    bool live;                 /* it was written just now, and is not replayed or copied late */
     bool seal;                 /* of a mirror (mirrored.h); it has no producer id and no marker */
 };
 /* Read it from the bytes of one whole v2 batch. 0, or -KB_ECORRUPT when size is below the batch's
@@ -122,6 +123,9 @@ enum { LOG_PRODUCER_BYTES_MIN = 144 }; /* of one with a single batch */
  * first, until at most keep_bytes and keep_count are left. Returns how many went. */
 size_t log_producers_evict(struct log_producers *p, uint64_t now_ms, uint64_t idle_ms,
                            size_t keep_bytes, size_t keep_count);
+/* The same for producers that came from a snapshot, or whose last batch was not live. They may have
+ * been idle for any time. It stops at the first other one, since all later ones are as recent. */
+size_t log_producers_evict_replayed(struct log_producers *p, size_t keep_bytes, size_t keep_count);
 /* Free the spare capacity that a past peak has left in the tables. */
 void log_producers_shrink(struct log_producers *p);
 

@@ -34,6 +34,7 @@ struct producer {
     uint64_t used_ms;
     int64_t end_offset; /* all its batches and markers are below it */
     struct producer_state state;
+    bool live;                       /* used_ms is when it wrote, not when that was replayed */
     uint8_t capacity;                /* of batches; most short-lived producers write only one */
     struct producer_batch batches[]; /* state.batch_count, oldest first */
 };

@@ -214,7 +214,10 @@ static void create_topic(struct client *c)
         assignments[i] = (struct kw_create_topics_request_assignment){
             .partition_index = i, .broker_ids = replicas[i], .broker_ids_count = 3};
     }
+    struct kw_create_topics_request_config minimum = {KW_STR("min.insync.replicas"), KW_STR("2")};
     struct kw_create_topics_request_topic topic = {.name = KW_STR(TOPIC),
+                                                   .configs = &minimum,
+                                                   .configs_count = 1,
                                                    .num_partitions = -1,
                                                    .replication_factor = -1,
                                                    .assignments = assignments,

@@ -413,6 +413,66 @@ static void planned_move(struct run *r)
               (unsigned long long)counts.lost);
 }
 
+static bool all_are_in_sync(struct run *r)
+{
+    const struct meta_partition *p = sim_outage_partition(r->load, victims_partition(r));
+    return p->isr_count == p->replicas_count;
+}
+
+static bool other_is_down(struct run *r)
+{
+    return sim_cluster_node(r->cluster, r->other) == NULL;
+}
+
+static void limit_links(struct run *r, uint32_t bytes_per_s)
+{
+    for (uint32_t i = 0; i < r->nodes; i++)
+        sim_net_link(host(r, i), host(r, r->victim))->bytes_per_s = bytes_per_s;
+}
+
+static void write_burst(struct run *r, int64_t duration_ms)
+{
+    sim_outage_load_write(r->load, LARGE_BYTES);
+    sim_outage_load_hurry(r->load, true);
+    run_for(r, duration_ms);
+    sim_outage_load_hurry(r->load, false);
+    sim_outage_load_write(r->load, SMALL_BYTES);
+}
+
+/* A broker restarts, and needs seconds to copy what it missed. Its partition may have only one
+ * other replica and be below its minimum. Then that leader may stop as soon as the ISR is full. Or
+ * more bursts come while the leadership is due to return. */
+static void move_with_backlog(struct run *r)
+{
+    static const char *const names[] = {"return with a backlog", "return below the minimum",
+                                        "stop after a backlog"};
+    uint32_t kind = draw(r, 0, 2);
+    begin(r, names[kind], SMALL_BYTES);
+    int32_t victim = (int32_t)r->victim + 1;
+    int32_t other = (int32_t)r->other + 1;
+    reassign(r, (int32_t[]){victim, other, 3 * (int32_t)r->nodes - 3 - victim - other},
+             kind == 0 ? 3 : 2);
+    (void)sim_cluster_stop(r->cluster, r->victim);
+    (void)await(r, victim_is_down, "it has stopped");
+    write_burst(r, draw(r, 2000, 4000));
+    limit_links(r, draw(r, 100000, 200000));
+    sim_cluster_start(r->cluster, r->victim);
+    (void)await(r, all_are_in_sync, "it has joined the ISR");
+    if (kind == 2) {
+        (void)sim_cluster_stop(r->cluster, r->other);
+        (void)await(r, other_is_down, "the leader has stopped");
+        sim_cluster_start(r->cluster, r->other);
+    } else {
+        run_for(r, draw(r, 0, 1000));
+        write_burst(r, draw(r, 1000, 2000));
+    }
+    (void)await(r, victim_leads, "the leader has returned");
+    limit_links(r, 0);
+    struct sim_outage_counts counts = end(r);
+    sim_check(&r->checks, SIM_CHECK_P53, counts.lost == 0, "%s: %llu records are lost", r->fault,
+              (unsigned long long)counts.lost);
+}
+
 static void run_faults(struct run *r)
 {
     static void (*const faults[])(struct run *) = {general_outage, lost_host,        wrong_mtu,
@@ -428,6 +488,7 @@ static void run_faults(struct run *r)
     for (int i = 0; i < 2; i++)
         planned_move(r);
     faults[draw(r, 0, sizeof(faults) / sizeof(faults[0]) - 1)](r);
+    move_with_backlog(r);
 }
 
 void sim_outage_run(const struct sim_run_options *options, struct sim_result *ret)
@@ -449,7 +510,8 @@ void sim_outage_run(const struct sim_run_options *options, struct sim_result *re
     sim_story_begin(&story, r->world, options);
     sim_story_watch(&story, &r->checks);
     uint32_t delay_us = draw(r, 0, 1) == 0 ? 200 : draw(r, 1000, 30000);
-    sim_net_set_all(r->world, &(struct sim_link_settings){delay_us, delay_us + delay_us / 8});
+    sim_net_set_all(r->world, &(struct sim_link_settings){.delay_us_min = delay_us,
+                                                          .delay_us_max = delay_us + delay_us / 8});
     r->cluster = sim_cluster_new(r->world, &cluster);
     r->load = sim_outage_load_new(r->world, r->cluster, &r->checks);
     run_faults(r);

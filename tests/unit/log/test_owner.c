@@ -224,7 +224,7 @@ END_TEST
 START_TEST(start__refuses_newer_formats_by_name)
 {
     static const char *const cases[][2] = {
-        {"data/meta.properties", "#\nnode.id=1\nversion=5\n"},
+        {"data/meta.properties", "#\nnode.id=1\nversion=7\n"},
         {"data/kvorum.state", "version=5\njournal=1\n"},
         {"data/kvorum.state", "version=7\njournal=1\n"},
         {"data/.kafka_cleanshutdown", "{\"version\":1,\"brokerEpoch\":4}"},

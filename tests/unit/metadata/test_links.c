@@ -26,7 +26,7 @@ static void run_for(uint64_t ms)
     }
 }
 
-static void start(void)
+static void start_with_delay(uint32_t delay_ms)
 {
     static const int32_t all[] = {1, 2, 3, 4, 5};
     t = toy_up(NODES);
@@ -34,6 +34,7 @@ static void start(void)
     memset(dead_link, 0, sizeof(dead_link));
     (void)toy_topic(t, "a", "2,3,4;3,4,2", NULL);
     meta_controller_config_default(&t->config);
+    t->config.leader_rebalance_delay_ms = delay_ms;
     t->config.node_id = 1;
     t->config.incarnation = t->brokers[1].incarnation;
     toy_take_over(t, all, NODES);
@@ -41,6 +42,11 @@ static void start(void)
     for (int32_t id = 1; id <= NODES; id++)
         toy_report_again(t, id);
     run_for(10000);
+}
+
+static void start(void)
+{
+    start_with_delay(2000);
 }
 
 static int16_t join_all(int32_t partition)
@@ -193,7 +199,50 @@ START_TEST(leader__in_a_crash_loop_returns_later_until_it_stops_cleanly)
 }
 END_TEST
 
-UNIT_MAIN("links", follower__leaves_early_and_leader_late, follower__stays_if_the_minimum_needs_it,
+static void restart(int32_t id, bool unclean, uint64_t down_ms)
+{
+    toy_kill(t, id);
+    behaviour[id] = SILENT;
+    run_for(down_ms);
+    behaviour[id] = BEATS;
+    ck_assert_int_eq(toy_start(t, id, &(struct toy_start){.unclean = unclean}), KW_NONE);
+    toy_unfence(t, id);
+    ck_assert_int_eq(join_all(0), KW_NONE);
+    ck_assert_int_eq(join_all(1), KW_NONE);
+}
+
+/* Clients cache the old address of a new pod. */
+START_TEST(leader__returns_no_sooner_than_the_delay_after_its_registration)
+{
+    start_with_delay(30000);
+    run_for(31000);
+    restart(2, false, 12000);
+    run_for(29500);
+    ck_assert_int_eq(toy_partition(t, "a", 0)->leader, 3);
+    run_for(1000);
+    ck_assert_int_eq(toy_partition(t, "a", 0)->leader, 2);
+    (void)toy_free(t);
+}
+END_TEST
+
+START_TEST(leader__does_not_wait_for_the_pause_of_another_broker)
+{
+    start();
+    for (int i = 0; i < 3; i++) {
+        restart(2, true, 100);
+        run_for(3000);
+    }
+    ck_assert_int_eq(toy_partition(t, "a", 0)->leader, 3);
+    restart(3, false, 100);
+    run_for(2500);
+    ck_assert_int_eq(toy_partition(t, "a", 1)->leader, 3);
+    (void)toy_free(t);
+}
+END_TEST
+
+UNIT_MAIN("links", leader__returns_no_sooner_than_the_delay_after_its_registration,
+          leader__does_not_wait_for_the_pause_of_another_broker,
+          follower__leaves_early_and_leader_late, follower__stays_if_the_minimum_needs_it,
           follower__leaves_if_only_its_pings_arrive,
           follower__stays_out_while_it_reports_its_leader,
           reports__of_a_leaders_own_outage_change_nothing,

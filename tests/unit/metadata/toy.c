@@ -138,6 +138,7 @@ struct toy *toy_new(int voters)
         list[i].port = (uint16_t)(9093 + i);
     }
     meta_controller_config_default(&t->config);
+    t->config.leader_rebalance_delay_ms = 2000;
     t->config.session_timeout_ms = t->config.dead_link_ms = t->config.silence_ms;
     t->config.node_id = 1;
     t->config.incarnation = t->brokers[1].incarnation = ++t->incarnations;

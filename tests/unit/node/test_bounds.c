@@ -189,7 +189,44 @@ START_TEST(connections__of_one_address_give_way_to_another)
 }
 END_TEST
 
-UNIT_MAIN("node_bounds", flood__waits_while_others_keep_exactly_once,
+/* Returns the id that follows the last one. */
+static int64_t write_until_ids_are_idle(struct scenario *s)
+{
+    int64_t next = flood(s);
+    scenario_run_for(s, node_at(s, 0)->config.producer_id_min_idle_ms);
+    return next;
+}
+
+static bool first_leads(struct scenario *s)
+{
+    return scenario_leader(s) == 1;
+}
+
+START_TEST(replayed_ids__keep_no_producer_out)
+{
+    struct scenario s;
+    struct log_producer_info info;
+    start(&s, 1);
+    int64_t next = write_until_ids_are_idle(&s);
+    int64_t offset = write_as_other(&s, LIVE, 0);
+    sim_cluster_kill(s.cluster, 0, false);
+    scenario_run_for(&s, 100);
+    sim_cluster_start(s.cluster, 0);
+    scenario_until(&s, first_leads, 10000, "it leads");
+    ck_assert(log_producers_get(state_at(&s, 0), FLOOD, &info));
+    node_at(&s, 0)->config.memory_max_bytes = MEMORY_BYTES;
+    for (int i = 0; i < NODE_FAIRNESS_FEW + 50; i++)
+        ck_assert_int_eq(scenario_produce_sequence(&s, "v", next + i, 0), KW_NONE);
+    const struct node_producer_stats *stats = node_producers_stats(node_at(&s, 0));
+    ck_assert_uint_gt(stats->bytes, stats->limit_bytes * 3 / 4);
+    ck_assert_uint_eq(stats->evicted_early, 0);
+    ck_assert_int_eq(write_as_other(&s, LIVE, 0), offset);
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_bounds", replayed_ids__keep_no_producer_out,
+          flood__waits_while_others_keep_exactly_once,
           idle_ids__are_evicted_on_all_replicas_and_go_on,
           follower_above_its_limit__evicts_recent_ids_and_reports_it,
           expiry__follows_its_check_interval, connections__of_one_address_give_way_to_another)

@@ -7,11 +7,13 @@ enum { WAIT_MS = 1000, COMMIT_MS = 100 };
 
 static struct scenario s;
 static int32_t leader, successor;
+static uint64_t return_delay_s; /* 0: leaders do not return by themselves */
 
 static void adjust(uint32_t node, struct node_config *config)
 {
     config->times.broker_session = 8000;
-    config->auto_leader_rebalance = false;
+    config->auto_leader_rebalance = return_delay_s != 0;
+    config->leader_rebalance_delay_s = return_delay_s;
 }
 
 static struct sim_host *host_of(int32_t id)
@@ -152,6 +154,95 @@ START_TEST(failover__does_not_wait_for_a_handover)
 }
 END_TEST
 
-UNIT_MAIN("node_handover", move__waits_until_the_successor_has_the_record,
+/* How long a record with acks=1 takes. */
+static uint64_t write_ms(void)
+{
+    bool acknowledged = false;
+    int64_t began_ms = sim_world_wall_ms(s.world);
+    scenario_send(&s, leader, &(struct scenario_record){.value = "v", .producer_id = -1, .acks = 1},
+                  on_produced, &acknowledged);
+    ck_assert(sim_world_run_until_flag(s.world, &acknowledged, 3000));
+    return (uint64_t)(sim_world_wall_ms(s.world) - began_ms);
+}
+
+/* The successor gets the leader's records late, and so stays in the ISR. */
+static void lag_by(uint32_t lag_ms)
+{
+    struct sim_link_settings *link = sim_net_link(host_of(leader), host_of(successor));
+    for (uint32_t us = link->delay_us_max; us < lag_ms * 1000; us += 100000) {
+        link->delay_us_min = link->delay_us_max = us;
+        (void)write_ms();
+        scenario_run_for(&s, 100);
+    }
+    link->delay_us_min = link->delay_us_max = lag_ms * 1000;
+}
+
+START_TEST(return__is_not_forced_and_its_retries_hold_up_no_write)
+{
+    return_delay_s = 5;
+    start(0);
+    lag_by(1300);
+    for (int i = 0; i < 200; i++) {
+        ck_assert_uint_lt(write_ms(), 100);
+        scenario_run_for(&s, 100);
+        ck_assert(!leader_has_moved(NULL));
+    }
+    lag_by(1);
+    ck_assert(sim_world_run_until(s.world, leader_has_moved, NULL, 5000 + 3 * WAIT_MS));
+    scenario_end(&s);
+    return_delay_s = 0;
+}
+END_TEST
+
+/* Every run from start(0) is the same. */
+static uint64_t return_after_ms(void)
+{
+    start(0);
+    int64_t began_ms = sim_world_wall_ms(s.world);
+    ck_assert(sim_world_run_until(s.world, leader_has_moved, NULL, 6000));
+    int64_t ms = sim_world_wall_ms(s.world) - began_ms;
+    scenario_end(&s);
+    return (uint64_t)ms;
+}
+
+START_TEST(return__that_fails_ends_its_hold_and_is_tried_again_after_the_delay)
+{
+    return_delay_s = 5;
+    uint64_t due_ms = return_after_ms();
+    start(0);
+    scenario_run_for(&s, due_ms - 150);
+    sim_net_clog(host_of(leader), host_of(successor), 1400000);
+    ck_assert_uint_lt(write_ms(), 100);
+    scenario_run_for(&s, 200);
+    uint64_t held_ms = write_ms();
+    ck_assert(held_ms > WAIT_MS / 2 && held_ms <= WAIT_MS);
+    ck_assert_uint_lt(write_ms(), 100);
+    ck_assert(!sim_world_run_until(s.world, leader_has_moved, NULL, 4500));
+    ck_assert(sim_world_run_until(s.world, leader_has_moved, NULL, WAIT_MS));
+    scenario_end(&s);
+    return_delay_s = 0;
+}
+END_TEST
+
+START_TEST(election__does_not_wait_for_the_delay_of_a_failed_return)
+{
+    return_delay_s = 5;
+    start(0);
+    lag_by(1300);
+    for (int i = 0; i < 60; i++) {
+        (void)write_ms();
+        scenario_run_for(&s, 100);
+    }
+    elect();
+    ck_assert(sim_world_run_until(s.world, leader_has_moved, NULL, WAIT_MS + COMMIT_MS));
+    scenario_end(&s);
+    return_delay_s = 0;
+}
+END_TEST
+
+UNIT_MAIN("node_handover", return__is_not_forced_and_its_retries_hold_up_no_write,
+          return__that_fails_ends_its_hold_and_is_tried_again_after_the_delay,
+          election__does_not_wait_for_the_delay_of_a_failed_return,
+          move__waits_until_the_successor_has_the_record,
           move__waits_at_most_a_second_for_a_follower, move__waits_at_most_a_second_for_its_leader,
           failover__does_not_wait_for_a_handover)

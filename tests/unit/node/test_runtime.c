@@ -13,8 +13,11 @@ static void destroy(void *machine, enum kw_error error, struct coord_effects *fx
     (void)kb_free(machine);
 }
 
+static size_t replayed_bytes;
+
 static int replay(void *machine, struct kb_view key, struct kb_view value)
 {
+    replayed_bytes += value.size;
     *(int *)machine += value.data[0];
     return 0;
 }
@@ -138,5 +141,32 @@ START_TEST(find_coordinator__serves_registered_key_types)
 }
 END_TEST
 
-UNIT_MAIN("node_runtime", failover__keeps_only_committed_records,
-          find_coordinator__serves_registered_key_types)
+START_TEST(load__replays_little_in_each_event)
+{
+    enum { RECORDS = 100, VALUE_BYTES = 20000 };
+    static const uint8_t key_and_value[1 + VALUE_BYTES] = {'k', 1};
+    struct scenario s;
+    start(&s);
+    for (int i = 0; i < RECORDS; i++) {
+        struct coord_effects fx;
+        struct kb_chain record = {0};
+        coord_effects_init(&fx);
+        kb_chain_add_copy(&record, key_and_value, sizeof(key_and_value));
+        coord_effects_add(&fx, &record, 1, false);
+        coord_submit(active(&s), &fx);
+        scenario_run_for(&s, 50);
+    }
+    scenario_run_for(&s, 500);
+    sim_cluster_kill(s.cluster, (uint32_t)coordinator_id(&s) - 1, false);
+    for (size_t all_bytes = 0; all_bytes < (size_t)RECORDS * VALUE_BYTES;
+         all_bytes += replayed_bytes) {
+        replayed_bytes = 0;
+        ck_assert(sim_world_step(s.world));
+        ck_assert_uint_le(replayed_bytes, 200 << 10);
+    }
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_runtime", load__replays_little_in_each_event,
+          failover__keeps_only_committed_records, find_coordinator__serves_registered_key_types)

@@ -60,7 +60,7 @@ static bool produce(struct scenario *s, const char *value)
     struct scenario_record record = {
         .value = value, .producer_id = -1, .producer_epoch = -1, .sequence = -1, .acks = -1};
     struct outcome outcome = {0};
-    uint32_t running = sim_cluster_node(s->cluster, 0) != NULL ? 0 : 1;
+    uint32_t running = sim_cluster_is_registered(s->cluster, 0) ? 0 : 1;
     int32_t leader = orders(s, running)->leader;
     if (leader < 0)
         return false;
@@ -123,8 +123,8 @@ START_TEST(slow_disk__stays_as_the_second_copy_but_does_not_lead)
     start(&s, 3);
     scenario_set_config(&s, "orders", "min.insync.replicas", "1");
     uint32_t slow = (uint32_t)scenario_leader(&s) - 1;
-    uint32_t fit = (slow + 1) % 3;
-    uint32_t down = (slow + 2) % 3;
+    uint32_t down = scenario_bystander(&s); /* a new controller would need longer to judge */
+    uint32_t fit = 3 - slow - down;
     sim_env_power_cut(sim_cluster_env(s.cluster, down));
     (void)produce_small(&s, 3000);
     disk(&s, slow)->sync_delay_us = SLOW_US;

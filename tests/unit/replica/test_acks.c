@@ -160,7 +160,23 @@ START_TEST(removed_follower__does_not_join_at_a_stalled_high_watermark)
 }
 END_TEST
 
-UNIT_MAIN("replica acks", acks_1__waits_when_nobody_copies,
+/* If the whole cluster stops, a member of the ELR may win the next election. */
+START_TEST(acks_1__waits_for_the_elr_during_a_handover)
+{
+    lead();
+    set_isr(1, 2, 1001);
+    toy_node_append(&t, 1, false, 1010);
+    ck_assert(is_acknowledged(10));
+    t.hands_over = true;
+    toy_node_append(&t, 1, false, 1020);
+    ck_assert(!is_acknowledged(11));
+    at(2, 12, 1030);
+    ck_assert(is_acknowledged(11));
+}
+END_TEST
+
+UNIT_MAIN("replica acks", acks_1__waits_for_the_elr_during_a_handover,
+          acks_1__waits_when_nobody_copies,
           acks_1__waits_for_the_controller_or_all_electable_replicas,
           acks_1__waits_one_heartbeat_for_the_only_follower,
           acks_1__never_waits_without_a_successor,

@@ -418,7 +418,59 @@ START_TEST(minimum__wakes_appends_that_the_high_watermark_has_passed)
 }
 END_TEST
 
-UNIT_MAIN("replica isr", minimum__wakes_appends_that_the_high_watermark_has_passed,
+/* The leader is alone. In each round, the follower copies what the leader had when that round
+ * began, and the leader appends more. Returns the first round after which it may join, or 0. */
+static size_t join_after_rounds(const uint64_t *rounds_ms, size_t count)
+{
+    uint64_t now_ms = 2000;
+    lead(1);
+    toy_node_append(&t, 100, false, 1500);
+    at(2, 10, 10, now_ms);
+    ck_assert_uint_eq(proposed(), 0);
+    for (size_t i = 0; i < count; i++) {
+        int64_t goal = t.log.end;
+        toy_node_append(&t, 10, false, now_ms + 1);
+        now_ms += rounds_ms[i];
+        at(2, goal, goal, now_ms);
+        if (proposed() != 0)
+            return i + 1;
+    }
+    return 0;
+}
+
+#define JOIN_AFTER(...)                                                                            \
+    join_after_rounds((uint64_t[]){__VA_ARGS__},                                                   \
+                      sizeof((uint64_t[]){__VA_ARGS__}) / sizeof(uint64_t))
+
+START_TEST(join__below_the_minimum_needs_the_backlog)
+{
+    ck_assert_uint_eq(JOIN_AFTER(8000, 4000, 2000, 1000, 500), 4);
+    ck_assert_uint_eq(JOIN_AFTER(400), 1);                     /* long round trips */
+    ck_assert_uint_eq(JOIN_AFTER(20000, 5000, 5000, 5000), 3); /* a saturated link */
+    ck_assert_uint_eq(JOIN_AFTER(5000, 6000), 2);
+    ck_assert_uint_eq(JOIN_AFTER(40000, 40000, 40000), 0); /* it would have to leave again */
+}
+END_TEST
+
+/* It reaches a mark from before its absence at once. */
+START_TEST(join__does_not_take_an_absence_for_a_saturated_link)
+{
+    lead(3);
+    at(2, 10, 10, 1001);
+    toy_node_append(&t, 1, false, 1002);
+    toy_image_isr(&m, 1, 2);
+    toy_node_image(&t, &m.image, 9000);
+    toy_node_append(&t, 100, false, 10000);
+    at(2, 11, 11, 20000);
+    ck_assert_uint_eq(proposed(), 0);
+    at(2, 111, 111, 26000);
+    ck_assert_uint_eq(proposed(), 3);
+}
+END_TEST
+
+UNIT_MAIN("replica isr", join__below_the_minimum_needs_the_backlog,
+          join__does_not_take_an_absence_for_a_saturated_link,
+          minimum__wakes_appends_that_the_high_watermark_has_passed,
           turned_strong__is_synced_when_every_member_is, stalled__does_not_hold_the_high_watermark,
           lag__is_measured_on_durable_ends, lag__a_reached_mark_is_caught_up,
           lag__idle_partition_never_shrinks,

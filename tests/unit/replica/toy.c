@@ -94,6 +94,11 @@ static bool view_looks_dead(void *arg)
     return ((struct toy_node *)arg)->looks_dead;
 }
 
+static bool view_hands_over(void *arg)
+{
+    return ((struct toy_node *)arg)->hands_over;
+}
+
 static uint64_t view_link_heard(void *arg, int32_t follower, uint64_t link)
 {
     (void)follower;
@@ -112,6 +117,7 @@ void toy_node_open(struct toy_node *t, int32_t id, enum rep_log_state state, int
                             .first_base = view_first_base,
                             .controller_heard_ms = view_controller_heard,
                             .looks_dead = view_looks_dead,
+                            .hands_over = view_hands_over,
                             .link_heard_ms = view_link_heard};
     struct rep_log_facts facts = {
         .state = state,

@@ -42,6 +42,7 @@ struct toy_node {
     uint64_t controller_heard_ms;
     uint64_t link_heard_ms;
     bool looks_dead;
+    bool hands_over;
 
     struct rep_effects fx; /* of the last call */
     uint32_t seen;         /* flags since toy_node_forget */

@@ -1,0 +1,88 @@
+"""A follower returns to a partition that is below its minimum, and has much to copy over a slow link."""
+import signal
+import time
+
+import network
+import pytest
+import wire
+from load import wait_until
+
+pytestmark = pytest.mark.layouts(["combined-plaintext", "separate-mtls"])
+TOPIC = "orders"
+LINK_BYTES_PER_S = 2_000_000
+BATCH_BYTES = 50_000
+BATCH = wire.batch([b"x" * BATCH_BYTES])
+
+
+class Behind:
+    """Broker 2 is the preferred leader and is down. Broker 1 leads alone."""
+
+    def __init__(self, bench, backlog_s, round_trip_ms=0):
+        self.stage = bench.stage(network_cuts=True, start=False, round_trip_ms=round_trip_ms)
+        self.cluster, self.offsets = self.stage.cluster, []
+        bench.start(self.cluster)
+        self.witness = self.cluster.broker(3).connect(60)
+        assert self.witness.create_topic(TOPIC, assignments=[[2, 1]], configs={"min.insync.replicas": "2"})[0] == wire.NONE
+        wait_until("a full ISR", lambda: len(self.partition()["isr"]) == 2)
+        self.cluster.broker(2).kill(signal.SIGTERM)
+        self.clients = {1: self.cluster.broker(1).connect(60)}
+        wait_until("broker 1 leads", lambda: self.partition()["leader"] == 1)
+        while len(self.offsets) < backlog_s * LINK_BYTES_PER_S // BATCH_BYTES:
+            self.write()
+        network.run(["tc", "-n", self.stage.network.hub, "qdisc", "add", "dev", "node2", "root",
+                     "tbf", "rate", f"{8 * LINK_BYTES_PER_S}bit", "burst", "64kb", "latency", "50ms"])
+
+    def partition(self):
+        return self.witness.metadata(TOPIC)["partitions"][0]
+
+    def write(self):
+        leader = self.partition()["leader"]
+        self.clients[leader] = self.clients.get(leader) or self.cluster.broker(leader).connect(60)
+        error, offset = self.clients[leader].produce(TOPIC, 0, BATCH, acks=1, timeout_ms=30000)
+        assert error in (wire.NONE, wire.NOT_LEADER_OR_FOLLOWER)
+        self.offsets += [offset] * (error == wire.NONE)
+        return error == wire.NONE
+
+    def expect_no_loss(self):
+        """A leader that lacked acknowledged records would give their offsets to the next ones."""
+        wait_until("a write at the new leader", self.write)
+        assert self.offsets == sorted(set(self.offsets))
+
+    def write_until(self, what, condition, share_of_link):
+        """Returns how long it took."""
+        began, before = time.monotonic(), len(self.offsets)
+        while not condition():
+            assert time.monotonic() < began + 90, f"waited in vain for {what}"
+            due = began + (len(self.offsets) - before) * BATCH_BYTES / (share_of_link * LINK_BYTES_PER_S)
+            time.sleep(max(0, due - time.monotonic()))
+            self.write()
+        return time.monotonic() - began
+
+
+def test_the_return_of_the_leader_loses_no_record(bench, note):
+    behind = Behind(bench, 8)
+    behind.cluster.broker(2).start()
+    seconds = behind.write_until("the return", lambda: behind.partition()["leader"] == 2, 0.1)
+    behind.expect_no_loss()
+    note(f"it led again after {seconds:.1f} s")
+
+
+def test_a_stop_as_soon_as_health_passes_loses_no_record(bench):
+    behind = Behind(bench, 8)
+    behind.cluster.broker(2).start()
+    wait_until("health passes", lambda: bench.healthy(behind.cluster), 90)
+    behind.cluster.broker(1).kill(signal.SIGTERM)
+    wait_until("broker 2 leads", lambda: behind.partition()["leader"] == 2)
+    behind.expect_no_loss()
+
+
+def test_it_joins_under_continuous_writes_with_long_round_trips(bench, note):
+    behind = Behind(bench, 0.5, round_trip_ms=200)
+    behind.cluster.broker(2).start()
+    note(f"it joined after {behind.write_until('a full ISR', lambda: len(behind.partition()['isr']) == 2, 1):.1f} s")
+
+
+def test_it_joins_on_a_saturated_link(bench, note):
+    behind = Behind(bench, 3)
+    behind.cluster.broker(2).start()
+    note(f"it joined after {behind.write_until('a full ISR', lambda: len(behind.partition()['isr']) == 2, 1):.1f} s")
