@@ -191,6 +191,26 @@ static struct meta_verdict check_cleanup(const struct alteration *a)
                                    : meta_fine();
 }
 
+/* Kafka always has min.insync.replicas as a dynamic default, and refuses to remove it. That also
+ * stops a program that names one key from erasing all other defaults. Here the key may be unset,
+ * so a request without it passes if it removes nothing. */
+static struct meta_verdict check_replaced_defaults(const struct alteration *a)
+{
+    const struct meta_configs *old = a->target.old;
+    if (a->target.type != META_RESOURCE_BROKER || a->resource.size > 0 || old == NULL ||
+        meta_configs_get(&a->next, "min.insync.replicas") != NULL)
+        return meta_fine();
+    for (size_t i = 0; i < old->count; i++) {
+        if (meta_configs_get(&a->next, old->entries[i].name) == NULL)
+            return meta_refuse(a->target.arena, KW_INVALID_CONFIG,
+                               "AlterConfigs replaces all cluster defaults, so this request would "
+                               "remove %s. Use IncrementalAlterConfigs, or include "
+                               "min.insync.replicas to replace them all.",
+                               old->entries[i].name);
+    }
+    return meta_fine();
+}
+
 static struct meta_verdict finish(struct alteration *a, bool validate_only,
                                   struct meta_result *result)
 {
@@ -283,6 +303,8 @@ static struct meta_verdict alter(struct alteration *a, bool replace, const struc
         else
             v = apply_op(a, items[i].op, name, value);
     }
+    if (v.error == KW_NONE && replace)
+        v = check_replaced_defaults(a);
     if (v.error == KW_NONE)
         v = finish(a, validate_only, result);
     meta_configs_release(&a->next);

@@ -311,6 +311,47 @@ START_TEST(incremental__resources)
 }
 END_TEST
 
+/* pairs: names and values, until NULL. */
+static int16_t replace_defaults(struct toy *t, const char *const *pairs)
+{
+    struct kw_alter_configs_request_config configs[4];
+    struct kw_alter_configs_request_resource resource = {
+        .resource_type = META_RESOURCE_BROKER, .resource_name = KW_STR(""), .configs = configs};
+    struct kw_alter_configs_request req = {.resources = &resource, .resources_count = 1};
+    struct kw_alter_configs_response resp;
+    for (; *pairs != NULL; pairs += 2)
+        configs[resource.configs_count++] = (struct kw_alter_configs_request_config){
+            .name = kw_str_of(pairs[0]), .value = kw_str_of(pairs[1])};
+    ck_assert_int_eq(meta_controller_alter_configs(t->c, &req, &t->arena, &t->result, &resp), 0);
+    (void)toy_commit(t);
+    return resp.responses[0].error_code;
+}
+#define REPLACE_DEFAULTS(t, ...) replace_defaults(t, (const char *const[]){__VA_ARGS__, NULL})
+
+static size_t defaults_count(const struct toy *t)
+{
+    return meta_image_resource_configs(t->committed, META_RESOURCE_BROKER, "")->count;
+}
+
+START_TEST(alter_configs__erases_defaults_only_where_kafka_does)
+{
+    struct toy *t = toy_up(1);
+    ck_assert_int_eq(REPLACE_DEFAULTS(t, "log.retention.ms", "5"), KW_NONE);
+    ck_assert_int_eq(REPLACE_DEFAULTS(t, "message.max.bytes", "9000"), KW_INVALID_CONFIG);
+    ck_assert_int_eq(REPLACE_DEFAULTS(t, NULL), KW_INVALID_CONFIG);
+    ck_assert_int_eq(REPLACE_DEFAULTS(t, "log.retention.ms", "6", "message.max.bytes", "9000"),
+                     KW_NONE);
+    ck_assert_int_eq(toy_set_config(t, NULL, "min.insync.replicas", "1"), KW_NONE);
+    ck_assert_int_eq(REPLACE_DEFAULTS(t, "log.retention.ms", "6", "message.max.bytes", "9000"),
+                     KW_INVALID_CONFIG);
+    ck_assert_uint_eq(defaults_count(t), 3);
+    ck_assert_int_eq(REPLACE_DEFAULTS(t, "min.insync.replicas", "1"), KW_NONE);
+    ck_assert_uint_eq(defaults_count(t), 1);
+    ck_assert_int_eq(toy_set_config(t, NULL, "min.insync.replicas", NULL), KW_NONE);
+    (void)toy_free(t);
+}
+END_TEST
+
 /* The old AlterConfigs replaces all configs of the resource. */
 START_TEST(alter_configs__replaces)
 {
@@ -468,5 +509,5 @@ UNIT_MAIN("configs", unregister__removes_the_brokers_configs, value_check__limit
           value__highest_level_counts, min_isr__by_founding_topic_and_replicas,
           log_config__is_typed, incremental__operations, incremental__tidies_values,
           incremental__append_ends_at_the_longest_string, incremental__resources,
-          alter_configs__replaces, alter_configs__repeated,
-          cluster_default__for_too_many_partitions)
+          alter_configs__replaces, alter_configs__erases_defaults_only_where_kafka_does,
+          alter_configs__repeated, cluster_default__for_too_many_partitions)
