@@ -30,9 +30,31 @@ static bool is_overtaken(struct node_request *rq, struct coord_shard *g,
                          const struct kw_offset_commit_request *req)
 {
     struct group_shard *s = coord_machine(g);
-    bool was_away = node_request_note_commit(rq, coord_partition(g));
+    bool was_away = node_request_missed_a_leader(rq, coord_partition(g));
     return (was_away || group_shard_has_moved_on(s, req, node_request_connection(rq))) &&
            group_shard_rewinds(s, rq->header.api_version, req);
+}
+
+/* The shard that takes the commit now. NULL: the request has been taken over. Earlier commits of
+ * the connection may be in progress. They decide what this one rewinds, and it must not wait
+ * beside them, so it is refused or doubted only after their responses. */
+static struct coord_shard *find_shard(struct node_request *rq,
+                                      const struct kw_offset_commit_request *req)
+{
+    enum kw_error error = KW_NONE;
+    struct coord_shard *g = coord_find_writable(rq->node, &coord_groups, req->group_id, &error);
+    bool doubted = g != NULL && is_overtaken(rq, g, req);
+    if ((g == NULL || doubted) && node_request_wait_until_first(rq))
+        return NULL;
+    if (g == NULL) {
+        if (!coord_wait_for_load(rq, &coord_groups, req->group_id, error))
+            fail_commit(rq, error);
+        return NULL;
+    }
+    node_request_note_commit(rq, coord_partition(g));
+    if (doubted)
+        node_request_confirm_sender(rq);
+    return doubted ? NULL : g;
 }
 
 static enum kw_error check_committed_topic(struct node_request *rq, void *item)
@@ -85,7 +107,6 @@ void api_offset_commit(struct node_request *rq)
     struct kw_offset_commit_response *resp = kb_arena_new(&rq->arena,
                                                           struct kw_offset_commit_response);
     struct coord_effects fx;
-    enum kw_error error = KW_NONE;
     if (resp == NULL) {
         node_request_reject_no_memory(rq);
         return;
@@ -100,16 +121,9 @@ void api_offset_commit(struct node_request *rq)
             node_request_respond(rq, resp);
         return;
     }
-    struct coord_shard *g = coord_find_writable(rq->node, &coord_groups, req->group_id, &error);
-    if (g == NULL) {
-        if (!coord_wait_for_load(rq, &coord_groups, req->group_id, error))
-            fail_commit(rq, error);
+    struct coord_shard *g = find_shard(rq, req);
+    if (g == NULL)
         return;
-    }
-    if (is_overtaken(rq, g, req)) {
-        node_request_confirm_sender(rq);
-        return;
-    }
     group_shard_note_connection(coord_machine(g), req, node_request_connection(rq));
     kw_offset_commit_response_init(resp);
     struct coord_now now = coord_time(g);
@@ -124,6 +138,7 @@ void api_offset_commit(struct node_request *rq)
     if (req->generation_id_or_member_epoch < 0 && fx.records_count > 0 &&
         node_audit_wants_commit(rq, req->group_id))
         audit_set_offsets(rq, coord_machine(g), resp);
+    node_request_admit_next(rq, 0, false);
     coord_respond(g, &fx, rq, resp, fail_commit);
 }
 

@@ -11,6 +11,7 @@ import idle
 import lateness
 import mirrors
 import moves
+import offsets
 import orders
 import production
 import quotas
@@ -295,6 +296,9 @@ SCENARIOS = [
     on_volumes("latency", "Produce latency at a third of the bandwidth", 12, PACED, p50(), p99()),
     on_two_volumes("12", "16 KB batches", two_volumes.BATCHES),
     on_two_volumes("large", "1 MB batches", LARGE | {"window": 24}),
+    Scenario("volume-commits", "volumes", "Offset commits on one connection", offsets.run,
+             [Row("times", "times as many without waiting"), Row("rate", "asynchronous commits/s"), Row("awaited", "synchronous commits/s")],
+             settings=cloud.SETTINGS, warm=lambda *_: None),
     Scenario("volume-slow", "volumes", "One volume drops to 1 MB/s", sustained.slow_volume,
              [Row("share", "share of the calm rate after 5 s"), rate(), STALL], ("kvorum",), cloud.SETTINGS),
 ]

@@ -5,6 +5,7 @@ import time
 
 import pytest
 import wire
+from brokers import paused
 from layouts import ALL, WITHOUT_TLS
 from load import expect, wait_until
 from wire import array, string
@@ -117,6 +118,28 @@ def test_rewind_on_an_older_connection(bench):
         for connection, offset in (new, 7), (old, 5), (new, 3):
             assert commit(connection, *who, offset)
             assert committed(new) == (offset, wire.NONE)
+
+
+@pytest.mark.layouts(WITHOUT_TLS)
+def test_second_of_two_commits_rewinds_on_a_superseded_connection(bench):
+    """The first is in progress when the second arrives, because a follower stands still."""
+    cluster, coordinator = start_with_coordinator(bench)
+    with coordinator.connect() as old, coordinator.connect() as abandoned, coordinator.connect() as new:
+        who = join_alone(old)
+        assert commit(abandoned, *who, 6)
+        assert commit(new, *who, 7)
+        for connection, offsets in (abandoned, (8, 5)), (old, (9, 4, 6)):
+            with paused([next(b for b in cluster.brokers if b is not coordinator)]):
+                for offset in offsets:
+                    send_commit(connection, *who, offset)
+                time.sleep(0.1)
+            assert only_partition(connection.receive(len(offsets) - 1)).take(">h") == wire.NONE
+            if connection is abandoned:
+                abandoned.close()
+                time.sleep(1)
+                assert committed(new) == (8, wire.NONE)
+        assert [only_partition(old.receive(later)).take(">h") for later in (1, 0)] == [wire.NONE] * 2
+        assert committed(new) == (6, wire.NONE)
 
 
 @pytest.mark.layouts(WITHOUT_TLS)

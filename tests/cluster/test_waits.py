@@ -7,6 +7,7 @@ import time
 import pytest
 import wire
 from applications import GROUP, TRANSACTION, Application, Transactions, retry
+from brokers import paused
 from layouts import ALL
 from load import wait_until
 from schema_client import errors
@@ -30,19 +31,6 @@ def cluster(new_cluster):
 def coordinator_of(app, kind):
     found = retry("a coordinator", lambda: app.ask(app.any_broker(), "FindCoordinator", 3, key=app.name, key_type=kind))
     return app.cluster.broker(found["node_id"])
-
-
-@contextlib.contextmanager
-def paused(nodes):
-    """They resume one by one, so the first finds no new message from the others."""
-    for node in nodes:
-        node.process.send_signal(signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        for node in nodes:
-            node.process.send_signal(signal.SIGCONT)
-            time.sleep(0.1)
 
 
 class Consumer(Application):

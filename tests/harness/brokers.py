@@ -27,6 +27,19 @@ def kill_together(nodes):
         node.kill()
 
 
+@contextlib.contextmanager
+def paused(nodes):
+    """They resume one by one, so the first finds no new message from the others."""
+    for node in nodes:
+        node.process.send_signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for node in nodes:
+            node.process.send_signal(signal.SIGCONT)
+            time.sleep(0.1)
+
+
 def writes_log(pid: int) -> bool:
     """Whether the process's log thread is runnable or waits for the disk. It sleeps once it has written every line."""
     for stat in Path(f"/proc/{pid}/task").glob("*/stat"):

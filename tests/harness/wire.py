@@ -196,12 +196,13 @@ class Connection:
             data += part
         return bytes(data)
 
-    def receive(self):
+    def receive(self, later=0):
+        """`later` requests have been sent after the one that this response is for."""
         size = struct.unpack(">i", self.receive_exactly(4))[0]
         reader = Reader(self.receive_exactly(size))
         number = reader.take(">i")
-        if number != self.number:
-            raise AssertionError(f"answer {number} to request {self.number}")
+        if number != self.number - later:
+            raise AssertionError(f"answer {number} to request {self.number - later}")
         return reader
 
     def call(self, key, version, body):

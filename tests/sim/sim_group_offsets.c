@@ -21,6 +21,7 @@ struct commit {
     int32_t generation;
     int64_t offset;
     enum sim_commit_outcome outcome;
+    bool pipelined; /* behind the previous commit */
     uint64_t asked_us, done_us;
     int64_t position; /* in the coordinator's log; -1 not seen there */
     int64_t stamp_ms; /* ... and the time that it has there */
@@ -132,6 +133,12 @@ uint64_t sim_group_offsets_commit(struct sim_group_offsets *o, uint32_t group, u
                                                   .asked_us = now_us,
                                                   .position = -1};
     return o->commit_count++;
+}
+
+void sim_group_offsets_pipelined(struct sim_group_offsets *o, uint64_t id)
+{
+    KB_ASSERT(id > 0);
+    o->commits[id].pipelined = true;
 }
 
 void sim_group_offsets_text(uint64_t id, char text[24])
@@ -522,6 +529,22 @@ static void judge_refused(struct sim_group_offsets *o)
     }
 }
 
+static void judge_pipelines(struct sim_group_offsets *o)
+{
+    int64_t last_position = -1;
+    for (size_t i = 0; i < o->commit_count; i++) {
+        const struct commit *c = &o->commits[i];
+        if (!c->pipelined)
+            last_position = -1;
+        if (c->position < 0)
+            continue;
+        sim_check(o->options.checks, SIM_CHECK_G1, c->position > last_position,
+                  "group %u: c%zu is in the log before an earlier commit of its connection",
+                  c->group, i);
+        last_position = c->position;
+    }
+}
+
 static void judge_delivered(struct sim_group_offsets *o, const int64_t *ends)
 {
     for (uint32_t g = 0; g < o->options.consuming; g++) {
@@ -543,6 +566,7 @@ void sim_group_offsets_judge(struct sim_group_offsets *o, const int64_t *ends)
     for (size_t i = 0; i < o->listing_count; i++)
         judge_listing(o, &o->listings[i]);
     judge_refused(o);
+    judge_pipelines(o);
     judge_delivered(o, ends);
 }
 

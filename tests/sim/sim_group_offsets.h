@@ -33,6 +33,8 @@ enum sim_commit_outcome {
 /* A commit goes out; its number. generation -1: from outside the group. */
 uint64_t sim_group_offsets_commit(struct sim_group_offsets *o, uint32_t group, uint32_t partition,
                                   int32_t generation, int64_t offset, uint64_t now_us);
+/* This commit was sent on the connection of the previous one, before that had its response. */
+void sim_group_offsets_pipelined(struct sim_group_offsets *o, uint64_t id);
 /* The metadata of commit id: "c<id>". */
 void sim_group_offsets_text(uint64_t id, char text[24]);
 void sim_group_offsets_done(struct sim_group_offsets *o, uint64_t id,

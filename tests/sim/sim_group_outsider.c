@@ -10,6 +10,7 @@
 #include "tests/sim/sim_group_wire.h"
 
 #define TOPIC_RESOURCE 2
+#define PIPELINE_MAX 8
 
 struct sim_outsider {
     struct kb_env *env;
@@ -21,11 +22,12 @@ struct sim_outsider {
     bool asking;            /* any request is under way */
     int32_t coordinator;    /* answered as one last; 0 none */
     bool told[SIM_GROUPS_MAX];
-    uint32_t fetching;              /* the group whose offsets are asked for */
-    struct sim_group_asker asked;   /* who asks what is under way */
-    struct sim_group_commit commit; /* under way */
-    int64_t next_offset;            /* to commit */
-    uint32_t describing;            /* the group */
+    uint32_t fetching;                             /* the group whose offsets are asked for */
+    struct sim_group_asker asked;                  /* who asks what is under way */
+    struct sim_group_commit commits[PIPELINE_MAX]; /* under way on one connection */
+    uint32_t commits_sent, commits_ended;
+    int64_t next_offset; /* to commit */
+    uint32_t describing; /* the group */
     struct sim_group_listing listings[SIM_GROUPS_MAX];
     bool beating;
     struct sim_group_asker beat; /* under way */
@@ -208,33 +210,46 @@ void sim_outsider_forget(struct sim_outsider *o)
 static void take_committed(void *arg, const void *response)
 {
     struct sim_outsider *o = arg;
+    const struct sim_group_commit *c = &o->commits[o->commits_ended++];
     int16_t error = KW_NONE;
-    o->asking = false;
+    o->asking = o->commits_ended < o->commits_sent;
     if (response == NULL) {
         lost(o);
         return;
     }
-    error = sim_group_commit_error(o->client, o->options.client.topics, o->commit.partition,
-                                   response);
-    sim_group_offsets_done(o->options.offsets, o->commit.id,
+    error = sim_group_commit_error(o->client, o->options.client.topics, c->partition, response);
+    sim_group_offsets_done(o->options.offsets, c->id,
                            error == KW_NONE ? SIM_COMMIT_OK : SIM_COMMIT_OPEN, now_us(o));
     if (error != KW_UNKNOWN_TOPIC_OR_PARTITION && error != KW_UNKNOWN_TOPIC_ID)
         take_answer(o, SIM_GROUP_COMMIT, error);
 }
 
-static void commit(struct sim_outsider *o)
+/* Some commits rewind, so that a coordinator doubts them if it has been away. */
+static void commit_one(struct sim_outsider *o, int32_t broker)
 {
     struct sim_group_commit_request rq;
-    uint32_t p = draw(o, sim_topics_partitions(o->options.client.topics));
+    struct sim_group_commit *c = &o->commits[o->commits_sent++];
+    c->partition = draw(o, sim_topics_partitions(o->options.client.topics));
+    c->offset = draw(o, 4) == 0 ? 0 : o->next_offset++;
+    c->id = sim_group_offsets_commit(o->options.offsets, o->options.memberless, c->partition, -1,
+                                     c->offset, now_us(o));
+    if (o->commits_sent > 1)
+        sim_group_offsets_pipelined(o->options.offsets, c->id);
+    sim_group_fill_commit(o->client, o->options.client.topics, c, 1, &rq);
+    rq.rq.group_id = kw_str_of(o->options.groups[o->options.memberless]);
+    ask(o, o->options.memberless, broker, KW_API_OFFSET_COMMIT, &rq.rq, take_committed);
+}
+
+static void commit(struct sim_outsider *o)
+{
     struct kb_uuid id = sim_client_topic_id(o->client, 0);
     if (kb_uuid_is_zero(&id))
         return;
-    o->commit = (struct sim_group_commit){.partition = p, .offset = o->next_offset++};
-    o->commit.id = sim_group_offsets_commit(o->options.offsets, o->options.memberless, p, -1,
-                                            o->commit.offset, now_us(o));
-    sim_group_fill_commit(o->client, o->options.client.topics, &o->commit, 1, &rq);
-    rq.rq.group_id = kw_str_of(o->options.groups[o->options.memberless]);
-    ask(o, o->options.memberless, likely_broker(o), KW_API_OFFSET_COMMIT, &rq.rq, take_committed);
+    int32_t broker = likely_broker(o);
+    uint32_t count = 1 + draw(o, PIPELINE_MAX);
+    o->commits_sent = o->commits_ended = 0;
+    while (o->commits_sent < count)
+        commit_one(o, broker);
 }
 
 /* ---- DescribeGroups ---- */

@@ -57,20 +57,6 @@ uint64_t node_request_connection(const struct node_request *rq)
     return rq->client != NULL ? rq->client->number : 0;
 }
 
-bool node_request_note_commit(struct node_request *rq, const struct node_partition *p)
-{
-    struct node_client *c = rq->client;
-    int32_t epoch = node_partition_leader_epoch(p);
-    if (c == NULL)
-        return false;
-    bool missed = c->has_committed && c->commit_partition == node_partition_index(p) &&
-                  epoch - c->commit_epoch > 1;
-    c->has_committed = true;
-    c->commit_partition = node_partition_index(p);
-    c->commit_epoch = epoch;
-    return missed;
-}
-
 struct node_client_info node_request_client_info(const struct node_request *rq)
 {
     const struct node_client *c = rq->client;

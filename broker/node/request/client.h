@@ -91,10 +91,14 @@ void node_request_fail(struct node_request *rq, int error, const char *text);
 bool node_request_decode(struct node_request *rq);
 /* No answer (acks=0), next request may come. */
 void node_request_done(struct node_request *rq);
-/* All batches of this Produce request have their place in the order of appends, so the connection's
- * next Produce request may start, in a later callback. work_bytes: as in struct node_validation.
+/* All records of this request have their place in the order of appends, so the next request may
+ * start, in a later callback, if it is of the same API. work_bytes: as in struct node_validation.
  * may_duplicate: a retry of it would be written again, because its producer is not idempotent. */
 void node_request_admit_next(struct node_request *rq, uint64_t work_bytes, bool may_duplicate);
+/* For a request that has changed nothing and admitted no successor. True: earlier requests of its
+ * connection are in progress, so it was taken over, and is dispatched again after their responses.
+ */
+bool node_request_wait_until_first(struct node_request *rq);
 /* The result borrows from rq and transactional_id, which may be null. */
 static inline struct node_sender node_request_sender(const struct node_request *rq,
                                                      struct kw_str transactional_id)
@@ -163,9 +167,6 @@ void node_request_note_no_leader(struct node_request *rq);
  * the one that brought rq (0: it is gone, or rq was forwarded). */
 uint64_t node_clients_accepted(const struct node *n);
 uint64_t node_request_connection(const struct node_request *rq);
-/* Note that its connection commits offsets to this led partition. True when it did so last before
- * the lead went to another broker and came back. */
-bool node_request_note_commit(struct node_request *rq, const struct node_partition *p);
 
 /* What is known of the request's connection. The strings belong to it, and are "unknown" unless
  * they were noted. */

@@ -1,9 +1,9 @@
 /* The order of a connection's requests.
  *
  * A Produce request starts as soon as the one before it has appended all its batches, or queued
- * them for a check, so that they share syncs and replication round trips. Any other request runs
- * alone. Responses leave in request order. Hence only the newest running request can be held or
- * yielded. */
+ * them for a check, so that they share syncs and replication round trips. Consecutive OffsetCommit
+ * requests overlap likewise. Any other request runs alone. Responses leave in request order. Hence
+ * only the newest running request can be held or yielded. */
 #include "broker/node/request/private.h"
 #include "broker/node/request/quota.h"
 #include "broker/node/request/session_private.h"
@@ -147,9 +147,20 @@ static bool takes_turns(const struct node_request *rq)
             kb_conn_queued_bytes(rq->client->conn) > LARGE_BYTES);
 }
 
+bool node_request_wait_until_first(struct node_request *rq)
+{
+    if (rq->client == NULL || rq == TAILQ_FIRST(&rq->client->requests))
+        return false;
+    KB_ASSERT(!rq->slot_.admits_next);
+    node_request_detach(rq);
+    rq->slot_.state = NODE_SLOT_QUEUED;
+    return true;
+}
+
 void node_pipeline_add(struct node_client *c, struct node_request *rq)
 {
-    bool alone = c->requests_count == 0;
+    const struct node_request *previous = TAILQ_LAST(&c->requests, node_pipeline);
+    bool alone = previous == NULL;
     enqueue(c, rq);
     if (!alone)
         charge(rq, 0);
@@ -157,7 +168,8 @@ void node_pipeline_add(struct node_client *c, struct node_request *rq)
         node_pipeline_resume(c);
     else if (alone && takes_turns(rq))
         node_request_yield(rq, start_queued);
-    else if (alone || rq->header.api_key == KW_API_PRODUCE)
+    else if (alone ||
+             (previous->slot_.admits_next && previous->header.api_key == rq->header.api_key))
         start(rq);
 }
 

@@ -1,6 +1,7 @@
 #include "broker/node/request/postpone.h"
 
 #include "broker/node/base/timeouts.h"
+#include "broker/node/partition/query.h"
 #include "broker/node/request/private.h"
 
 /* TCP delivers the end of an abandoned connection within a round trip of its last request. */
@@ -17,6 +18,23 @@ void node_request_confirm_sender(struct node_request *rq)
     c->read_ahead_until_ms = node_now(rq->node) + CONFIRM_SENDER_MS;
     node_pipeline_resume(c); /* more requests may lie between this one and the end */
     node_request_postpone(rq, c->read_ahead_until_ms);
+}
+
+void node_request_note_commit(struct node_request *rq, const struct node_partition *p)
+{
+    struct node_client *c = rq->client;
+    if (c == NULL)
+        return;
+    c->has_committed = true;
+    c->commit_partition = node_partition_index(p);
+    c->commit_epoch = node_partition_leader_epoch(p);
+}
+
+bool node_request_missed_a_leader(const struct node_request *rq, const struct node_partition *p)
+{
+    const struct node_client *c = rq->client;
+    return c != NULL && c->has_committed && c->commit_partition == node_partition_index(p) &&
+           node_partition_leader_epoch(p) - c->commit_epoch > 1;
 }
 
 static bool waits_for_sender(struct node_request *rq)

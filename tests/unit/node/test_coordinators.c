@@ -560,7 +560,52 @@ START_TEST(load__that_meets_damage_makes_way)
 }
 END_TEST
 
-UNIT_MAIN("node_coordinators", load__that_meets_damage_makes_way,
+static void read_produced(void *arg, const void *response)
+{
+    const struct kw_produce_response *r = response;
+    *(int *)arg = r->responses->partition_responses->error_code;
+}
+
+static int64_t log_end_of(struct scenario *s, int32_t id, const char *topic)
+{
+    return node_partition_log_end(node_partition_find_named(
+        sim_cluster_node(s->cluster, (uint32_t)id - 1), kw_str_of(topic), 0));
+}
+
+/* The commits are in the log before the first is synced, but no other request overlaps them. */
+START_TEST(consecutive_commits__share_a_sync)
+{
+    enum { COMMITS = 50, SYNC_MS = 100 };
+    struct scenario s;
+    struct fetched fetched;
+    int errors[COMMITS + 1];
+    int produced = -1;
+    scenario_start_nodes(&s, 17, 1);
+    scenario_until(&s, commits_five, 20000, "a commit");
+    sim_disk_settings(sim_host_disk(host_of(&s, 1)))->sync_delay_us = SYNC_MS * 1000;
+    int64_t before = log_end_of(&s, 1, "__consumer_offsets");
+    for (int i = 0; i < COMMITS; i++) {
+        errors[i] = -1;
+        ask_commit(&s, 1, i % 2 == 0 ? 100 + i : i, &errors[i]);
+    }
+    scenario_send(&s, 1, &(struct scenario_record){.value = "v", .producer_id = -1, .acks = -1},
+                  read_produced, &produced);
+    ask_fetch(&s, 1, &fetched);
+    ask_commit(&s, 1, 1000, &errors[COMMITS]);
+    scenario_run_for(&s, SYNC_MS / 2);
+    ck_assert_int_eq(log_end_of(&s, 1, "__consumer_offsets"), before + COMMITS);
+    ck_assert_int_eq(log_end_of(&s, 1, "orders"), 0);
+    ck_assert_int_eq(errors[0], -1);
+    scenario_run_for(&s, UINT64_C(10) * SYNC_MS);
+    for (int i = 0; i <= COMMITS; i++)
+        ck_assert_int_eq(errors[i], KW_NONE);
+    ck_assert_int_eq(produced, KW_NONE);
+    ck_assert_int_eq(fetched.offset, COMMITS - 1);
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_coordinators", consecutive_commits__share_a_sync, load__that_meets_damage_makes_way,
           returned__coordinator_takes_no_overtaken_commit,
           catching_up__broker_answers_nobody_in_the_middle, cut_off__controller_counts_one_session,
           cut_off__leader_does_not_name_itself, cut_off__coordinator_answers_nothing,
