@@ -22,6 +22,16 @@ bool share_acks_are_valid(const struct share_acks *a)
     return true;
 }
 
+unsigned share_acks_types(const struct share_acks *a)
+{
+    unsigned types = 0;
+    for (size_t i = 0; i < a->batches_count; i++) {
+        for (int32_t k = 0; k < a->batches[i].acknowledge_types_count; k++)
+            types |= 1U << a->batches[i].acknowledge_types[k];
+    }
+    return types;
+}
+
 struct walk {
     const struct share_partition *partition;
     const struct share_rules *rules;

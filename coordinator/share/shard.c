@@ -1,7 +1,12 @@
 /* Each record is the complete state of a share partition, so compaction bounds the log.
  *
  *   key:   int16 KEY_STATE, string group, uuid topic, int32 partition
- *   value: int16 0, int32 leader epoch, int64 state epoch, int64 version, bytes snapshot */
+ *   value: int16 0, int32 leader epoch, int64 state epoch, int64 version, bytes snapshot
+ *
+ * With partition -1, the record instead has the number of partitions that the topic had when the
+ * group first got state for it:
+ *
+ *   value: int16 1, int32 partitions */
 #include "coordinator/share/shard.h"
 
 #include <uthash.h>
@@ -12,12 +17,20 @@
 
 enum {
     KEY_STATE = 1000, /* apart from Kafka's record types, whose formats differ */
+    WHOLE_TOPIC = -1, /* as a partition */
+    VALUE_STATE = 0,
+    VALUE_PARTITIONS = 1,
     TABLE_BYTES = sizeof(UT_hash_table) + HASH_INITIAL_NUM_BUCKETS * sizeof(UT_hash_bucket),
 };
 
+/* What share_snapshot_write makes of offset 0 without a leader epoch. The leader goes on from there
+ * to the log start offset. */
+static const uint8_t FROM_START[] = {1, 0};
+
 struct entry {
-    struct share_stored stored; /* first */
+    struct share_stored stored;
     uint8_t *snapshot;
+    int32_t partitions; /* only for WHOLE_TOPIC */
     UT_hash_handle hh;
 };
 
@@ -53,6 +66,11 @@ static struct entry *find_entry(const struct group *g, const struct share_key *k
     return e;
 }
 
+static const struct entry *find_topic(const struct group *g, const struct kb_uuid *topic_id)
+{
+    return find_entry(g, &(struct share_key){*topic_id, WHOLE_TOPIC});
+}
+
 static size_t group_bytes(const struct group *g)
 {
     return sizeof(*g) + (size_t)g->id_size + TABLE_BYTES;
@@ -83,7 +101,8 @@ static void remove_entry(struct share_shard *s, struct group *g, struct entry *e
     (void)kb_free(g);
 }
 
-static void put_entry(struct share_shard *s, struct kw_str id, const struct share_stored *stored)
+static void put_entry(struct share_shard *s, struct kw_str id, const struct share_stored *stored,
+                      int32_t partitions)
 {
     struct group *g = find_group(s, id);
     struct entry *e = find_entry(g, &stored->key);
@@ -108,6 +127,7 @@ static void put_entry(struct share_shard *s, struct kw_str id, const struct shar
     e->snapshot = kb_memdup(stored->snapshot.data, stored->snapshot.size);
     e->stored = *stored;
     e->stored.snapshot.data = e->snapshot;
+    e->partitions = partitions;
 }
 
 struct share_shard *share_shard_new(struct kb_budget *memory, struct coord_holdings *families)
@@ -130,15 +150,27 @@ void share_shard_loaded(struct share_shard *s, int64_t log_end_offset)
     s->next_epoch = log_end_offset;
 }
 
-const struct share_stored *share_shard_first(const struct share_shard *s, struct kw_str group)
+bool share_shard_list(const struct share_shard *s, struct kw_str group,
+                      share_partitions_fn *partitions, const void *partitions_arg,
+                      bool (*visit)(void *arg, const struct share_stored *state), void *arg)
 {
     const struct group *g = find_group(s, group);
-    return g != NULL ? &g->entries->stored : NULL;
-}
-
-const struct share_stored *share_shard_next(const struct share_stored *previous)
-{
-    return ((const struct entry *)previous)->hh.next;
+    for (const struct entry *e = g != NULL ? g->entries : NULL; e != NULL; e = e->hh.next) {
+        if (e->stored.key.partition != WHOLE_TOPIC) {
+            if (!visit(arg, &e->stored))
+                return false;
+            continue;
+        }
+        struct share_stored added = e->stored;
+        int32_t count = partitions(partitions_arg, &added.key.topic_id);
+        added.snapshot = kb_view_of(FROM_START, sizeof(FROM_START));
+        for (added.key.partition = e->partitions; added.key.partition < count;
+             added.key.partition++) {
+            if (find_entry(g, &added.key) == NULL && !visit(arg, &added))
+                return false;
+        }
+    }
+    return true;
 }
 
 /* ---- records ---- */
@@ -153,10 +185,12 @@ static bool is_snapshot(struct kb_view bytes)
     return true;
 }
 
-int share_shard_replay(struct share_shard *s, struct kb_view key, struct kb_view value)
+int share_shard_replay(struct share_shard *s, struct kb_view key, struct kb_view value,
+                       uint64_t now_ms)
 {
     struct kw_reader rd;
-    struct share_stored stored = {0};
+    struct share_stored stored = {.replayed_ms = now_ms};
+    int32_t partitions = 0;
     kw_reader_init(&rd, key.data, key.size);
     if (kw_get_int16(&rd) != KEY_STATE)
         return 1;
@@ -173,16 +207,34 @@ int share_shard_replay(struct share_shard *s, struct kb_view key, struct kb_view
         return 0;
     }
     kw_reader_init(&rd, value.data, value.size);
-    if (kw_get_int16(&rd) != 0)
+    bool is_topic = stored.key.partition == WHOLE_TOPIC;
+    if (kw_get_int16(&rd) != (is_topic ? VALUE_PARTITIONS : VALUE_STATE))
         return 1;
-    stored.leader_epoch = kw_get_int32(&rd);
-    stored.state_epoch = kw_get_int64(&rd);
-    stored.version = kw_get_int64(&rd);
-    stored.snapshot = kw_bytes_view(kw_get_bytes(&rd, false, false));
-    if (kw_reader_finish(&rd) < 0 || (stored.snapshot.size > 0 && !is_snapshot(stored.snapshot)))
+    if (is_topic) {
+        partitions = kw_get_int32(&rd);
+    } else {
+        stored.leader_epoch = kw_get_int32(&rd);
+        stored.state_epoch = kw_get_int64(&rd);
+        stored.version = kw_get_int64(&rd);
+        stored.snapshot = kw_bytes_view(kw_get_bytes(&rd, false, false));
+    }
+    if (kw_reader_finish(&rd) < 0 || (is_topic && partitions <= 0) ||
+        (stored.snapshot.size > 0 && !is_snapshot(stored.snapshot)))
         return -KB_ECORRUPT;
-    put_entry(s, id, &stored);
+    put_entry(s, id, &stored, partitions);
     return 0;
+}
+
+/* Starts a record in chain. Returns the size of its key. */
+static size_t put_key(struct kw_writer *w, struct kb_chain *chain, struct kw_str group,
+                      const struct share_key *key)
+{
+    kw_writer_init(w, chain);
+    kw_put_int16(w, KEY_STATE);
+    kw_put_str(w, false, false, group);
+    kw_put_uuid(w, &key->topic_id);
+    kw_put_int32(w, key->partition);
+    return (size_t)w->size;
 }
 
 /* value NULL: a tombstone. */
@@ -191,14 +243,9 @@ static void add_record(struct coord_effects *fx, struct kw_str group, const stru
 {
     struct kb_chain chain = {0};
     struct kw_writer w;
-    kw_writer_init(&w, &chain);
-    kw_put_int16(&w, KEY_STATE);
-    kw_put_str(&w, false, false, group);
-    kw_put_uuid(&w, &key->topic_id);
-    kw_put_int32(&w, key->partition);
-    size_t key_size = (size_t)w.size;
+    size_t key_size = put_key(&w, &chain, group, key);
     if (value != NULL) {
-        kw_put_int16(&w, 0);
+        kw_put_int16(&w, VALUE_STATE);
         kw_put_int32(&w, value->leader_epoch);
         kw_put_int64(&w, value->state_epoch);
         kw_put_int64(&w, value->version);
@@ -211,7 +258,7 @@ static void add_record(struct coord_effects *fx, struct kw_str group, const stru
 
 void share_add_no_op(struct coord_effects *fx)
 {
-    add_record(fx, KW_STR(""), &(struct share_key){.partition = -1}, NULL);
+    add_record(fx, KW_STR(""), &(struct share_key){.partition = WHOLE_TOPIC}, NULL);
 }
 
 /* ---- commands ---- */
@@ -234,7 +281,10 @@ static bool has_room(const struct share_shard *s, struct kw_str group,
 enum kw_error share_shard_load(struct share_shard *s, struct kw_str group,
                                struct share_stored *state, struct coord_effects *fx)
 {
-    const struct entry *e = find_entry(find_group(s, group), &state->key);
+    const struct group *g = find_group(s, group);
+    const struct entry *e = find_entry(g, &state->key);
+    const struct entry *topic = find_topic(g, &state->key.topic_id);
+    KB_ASSERT(state->key.partition >= 0);
     if (e == NULL && !has_room(s, group, fx))
         return KW_COORDINATOR_NOT_AVAILABLE;
     if (e != NULL && state->leader_epoch < e->stored.leader_epoch)
@@ -242,6 +292,9 @@ enum kw_error share_shard_load(struct share_shard *s, struct kw_str group,
     state->state_epoch = s->next_epoch++;
     state->version = 0;
     state->snapshot = e != NULL ? e->stored.snapshot : (struct kb_view){0};
+    if (e == NULL && topic != NULL && state->key.partition >= topic->partitions &&
+        !KB_MUTANT("share-added-partition-starts-late"))
+        state->snapshot = kb_view_of(FROM_START, sizeof(FROM_START));
     add_record(fx, group, &state->key, state);
     return KW_NONE;
 }
@@ -250,7 +303,7 @@ enum kw_error share_shard_write(struct share_shard *s, struct kw_str group,
                                 const struct share_stored *state, struct coord_effects *fx)
 {
     const struct entry *e = find_entry(find_group(s, group), &state->key);
-    if (e == NULL)
+    if (e == NULL || state->key.partition == WHOLE_TOPIC)
         return KW_FENCED_STATE_EPOCH;
     bool fenced = state->state_epoch != e->stored.state_epoch ||
                   state->leader_epoch != e->stored.leader_epoch;
@@ -281,6 +334,38 @@ enum kw_error share_shard_reset(struct share_shard *s, struct kw_str group,
                                       .snapshot = kb_view_of(snapshot.data, snapshot.size)});
     kb_buf_release(&snapshot);
     return KW_NONE;
+}
+
+void share_shard_count_topic(struct share_shard *s, struct kw_str group,
+                             const struct kb_uuid *topic_id, int32_t partitions,
+                             struct coord_effects *fx)
+{
+    struct kb_chain chain = {0};
+    struct kw_writer w;
+    if (partitions <= 0 || find_topic(find_group(s, group), topic_id) != NULL)
+        return;
+    size_t key_size = put_key(&w, &chain, group, &(struct share_key){*topic_id, WHOLE_TOPIC});
+    kw_put_int16(&w, VALUE_PARTITIONS);
+    kw_put_int32(&w, partitions);
+    int r = kw_writer_finish(&w);
+    KB_ASSERT(r == 0);
+    coord_effects_add(fx, &chain, key_size, false);
+}
+
+/* A topic whose entries are not adjacent gets several equal records, which compaction removes. */
+void share_shard_count_topics(struct share_shard *s, share_partitions_fn *partitions,
+                              const void *arg, struct coord_effects *fx)
+{
+    for (const struct group *g = s->groups; g != NULL; g = g->hh.next) {
+        const struct kb_uuid *previous = NULL;
+        for (const struct entry *e = g->entries; e != NULL; e = e->hh.next) {
+            const struct kb_uuid *topic_id = &e->stored.key.topic_id;
+            if (previous == NULL || !kb_uuid_equal(previous, topic_id))
+                share_shard_count_topic(s, (struct kw_str){g->id, g->id_size}, topic_id,
+                                        partitions(arg, topic_id), fx);
+            previous = topic_id;
+        }
+    }
 }
 
 void share_shard_delete(struct share_shard *s, struct kw_str group,

@@ -22,6 +22,7 @@ struct share_stored {
     int64_t state_epoch;     /* new with each load and reset; never used twice */
     int64_t version;         /* of the snapshot, within the state epoch */
     struct kb_view snapshot; /* empty until the start offset is chosen */
+    uint64_t replayed_ms;    /* when its last record was replayed; not stored */
 };
 
 struct share_shard;
@@ -29,8 +30,9 @@ struct share_shard;
  * in families. */
 struct share_shard *share_shard_new(struct kb_budget *memory, struct coord_holdings *families);
 struct share_shard *share_shard_free(struct share_shard *s);
-/* 0, 1 for a record of an unknown version, or -KB_ECORRUPT. */
-int share_shard_replay(struct share_shard *s, struct kb_view key, struct kb_view value);
+/* 0, 1 for a record of an unknown version, or -KB_ECORRUPT. now_ms is monotonic. */
+int share_shard_replay(struct share_shard *s, struct kb_view key, struct kb_view value,
+                       uint64_t now_ms);
 /* Call after the log is replayed, before the first command. */
 void share_shard_loaded(struct share_shard *s, int64_t log_end_offset);
 void share_add_no_op(struct coord_effects *fx);
@@ -40,8 +42,8 @@ bool share_shard_family_is_full(const struct share_shard *s, struct kw_str group
 
 /* A partition leader takes over the state, which is created if necessary, and fences all earlier
  * writers. Reads key and leader_epoch of *state and fills in the rest; the snapshot is borrowed
- * until the next replay. KW_NONE, FENCED_LEADER_EPOCH, or COORDINATOR_NOT_AVAILABLE if the memory
- * is used up. */
+ * until the next replay. An added partition starts at offset 0. KW_NONE, FENCED_LEADER_EPOCH, or
+ * COORDINATOR_NOT_AVAILABLE if the memory is used up. */
 enum kw_error share_shard_load(struct share_shard *s, struct kw_str group,
                                struct share_stored *state, struct coord_effects *fx);
 /* Store a snapshot, unless this or a later version is stored. KW_NONE, FENCED_STATE_EPOCH or
@@ -58,8 +60,23 @@ void share_shard_delete(struct share_shard *s, struct kw_str group,
                         bool (*matches)(const void *arg, const struct kb_uuid *topic_id),
                         const void *arg, struct coord_effects *fx);
 
-/* Iterate over a group's partitions until NULL. Valid until the next replay. */
-const struct share_stored *share_shard_first(const struct share_shard *s, struct kw_str group);
-const struct share_stored *share_shard_next(const struct share_stored *previous);
+/* The present number of a topic's partitions; 0 if it is not known. */
+typedef int32_t share_partitions_fn(const void *arg, const struct kb_uuid *topic_id);
+
+/* Record the number of a topic's partitions, unless the group has one. Call it when the group gets
+ * state for the topic. Higher partitions then count as added. Both need kvorum.version 13. */
+void share_shard_count_topic(struct share_shard *s, struct kw_str group,
+                             const struct kb_uuid *topic_id, int32_t partitions,
+                             struct coord_effects *fx);
+/* The same for all state in the shard, which an earlier release may have written. */
+void share_shard_count_topics(struct share_shard *s, share_partitions_fn *partitions,
+                              const void *arg, struct coord_effects *fx);
+
+/* Call visit for each partition for which the group has state, and for each added one with the
+ * state that a load would create. The state is borrowed for the call. Stops, and returns false,
+ * when visit does. */
+bool share_shard_list(const struct share_shard *s, struct kw_str group,
+                      share_partitions_fn *partitions, const void *partitions_arg,
+                      bool (*visit)(void *arg, const struct share_stored *state), void *arg);
 
 #endif

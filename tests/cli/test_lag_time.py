@@ -9,8 +9,10 @@ from confluent_kafka import Consumer as RealConsumer
 from confluent_kafka import Producer, TopicPartition
 from load import wait_until
 from remedies import advised, type_line
+from schema_client import errors
 
 HOUR_MS = 3600_000
+REJECT, RENEW = 3, 4
 
 
 def partitions(admin, group, after="1ms"):
@@ -147,7 +149,7 @@ def test_what_counts_as_unread(bench, tmp_path):
 
     ShareConsumer(cluster, "jobs", "jobs")
     produce(cluster, "jobs", [old])
-    assert state("jobs") == (0, 5, False)
+    assert state("jobs") == (0, 5, True)
 
     produce(cluster, "left", [old])
     assert state("left", 0) == (0, 5, True)
@@ -157,6 +159,36 @@ def test_what_counts_as_unread(bench, tmp_path):
 
     wait_until("the records are only in the bucket", lambda: (admin.json("topic", "describe", "history")["topics"][0]["partitions"][0]["tier"] or {}).get("local_start"))
     assert state("history", 1) == (1, 4, True)
+
+
+def test_a_stopped_queue_is_stuck(new_shell):
+    sh = new_shell(1, SETTINGS)
+    admin = Admin(sh.binary, sh.cluster.brokers)
+    admin("topic", "create", "jobs", "-p", "1")
+    worker = ShareConsumer(sh.cluster, "jobs", "workers")
+
+    def listed():
+        return admin.run("group", "ls", "--stuck-after", "2s").stderr
+
+    def ask(connection, api, epoch, ack=None, **fields):
+        batches = [{"first_offset": 0, "last_offset": 0, "acknowledge_types": [ack]}] if ack else []
+        worker.heartbeat()
+        assert not errors(connection.request(api, 2, group_id=worker.name, member_id=worker.id, share_session_epoch=epoch, **fields, topics=[
+            {"topic_id": worker.topic_id, "partitions": [{"partition_index": 0, "acknowledgement_batches": batches}]}]))
+    sh.out("kvorum produce jobs", b"a\n")
+    wait_until("a job that nobody takes", lambda: "jobs-0 has been stuck at offset 0" in listed())
+    admin("config", "set", "group", "workers", "errors.deadletterqueue.topic.name=dlq.missing")
+    with worker.leader().connect() as connection:
+        ask(connection, "ShareFetch", 0, max_wait_ms=5000, min_bytes=1, max_records=1, batch_size=1)
+        for epoch in 1, 2, 3:
+            time.sleep(1)
+            ask(connection, "ShareAcknowledge", epoch, RENEW, is_renew_ack=True)
+            assert "stuck" not in listed()
+        ask(connection, "ShareAcknowledge", 4, REJECT)
+        wait_until("a job whose dead letter waits", lambda: "dead-letter topic" in listed())
+    admin("topic", "create", "dlq.missing", "-c", "errors.deadletterqueue.group.enable=true")
+    wait_until("the queue goes on", lambda: worker.start_offset() == 1)
+    assert "stuck" not in listed()
 
 
 def test_a_reset_is_previewed_while_the_group_runs(new_shell):

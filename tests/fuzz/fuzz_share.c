@@ -41,8 +41,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct kb_budget memory = {0};
     struct coord_holdings families = {0};
     struct share_shard *s = share_shard_new(&memory, &families);
-    (void)share_shard_replay(s, key, in);
-    (void)share_shard_replay(s, key, (struct kb_view){0});
+    (void)share_shard_replay(s, key, in, 0);
+    (void)share_shard_replay(s, key, (struct kb_view){0}, 0);
     KB_ASSERT(memory.used_bytes == 0);
     (void)share_shard_free(s);
     use_snapshot(in);

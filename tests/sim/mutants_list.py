@@ -664,6 +664,7 @@ mutant("share-write-not-fenced", "S2", "the coordinator takes state from an earl
        "a deposed leader must still reach the coordinator after its successor has loaded the state, which is rare")
 mutant("share-archives-before-dead-letter", "S3", "a record is archived before its dead letter is committed")
 mutant("share-load-drops-unfinished", "S3", "a new leader takes all delivered records for finished")
+mutant("share-added-partition-starts-late", "S3", "an added partition starts at share.auto.offset.reset")
 mutant("share-delivers-aborted", "S4", "a read_committed share group gets aborted records")
 mutant("share-count-lost-at-load", "S5", "a new leader forgets delivery counts")
 mutant("share-epoch-lost-at-load", "S6", "a new coordinator forgets a share group's epoch")

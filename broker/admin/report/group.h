@@ -17,9 +17,10 @@ struct cli_group_row {
     const struct kw_describe_groups_response_member *member; /* to whom it is assigned; or NULL */
     int32_t members; /* how many it is assigned to; a share group's rows name none of them */
     bool is_share;
-    bool failed;        /* the share state or its lag could not be read */
-    int64_t share_lag;  /* from the coordinator; -1: not known */
-    int64_t changed_ms; /* when a commit last moved the offset; 0: not known */
+    bool failed;       /* the share state or its lag could not be read */
+    int64_t share_lag; /* from the coordinator; -1: not known */
+    int64_t
+        changed_ms; /* when a commit last moved the offset, or a share group worked; 0: not known */
     /* From cli_groups_ages; -1: not known. */
     int64_t lag_ms;        /* the age of the oldest unread record; 0 if there is none */
     int64_t unread_offset; /* of that record; also -1 if there is none */
@@ -122,6 +123,7 @@ enum { CLI_STUCK_AFTER_MS = 5 * 60 * 1000 };
 struct cli_ages {
     size_t unknown;   /* rows with lag for which it is not known whether they are stuck */
     int32_t old_node; /* one whose release cannot say; -1: none */
+    bool unfinalized; /* the feature level is too low to say it of share groups */
     bool unsupported; /* the cluster is Apache Kafka */
 };
 /* Fills lag_ms, unread_offset and stuck_ms of all rows, whose log ends must be filled. It may

@@ -216,7 +216,7 @@ int64_t cli_group_stuck_ms(const struct cli_group *g, const struct cli_group_row
     /* A stable group has given every partition that it still reads to a member. */
     bool is_left = row->members == 0 && g->about != NULL &&
                    kw_str_is(g->about->group_state, "Stable");
-    if (after_ms < 0 || wait_ms < after_ms || is_left || row->is_share)
+    if (after_ms < 0 || wait_ms < after_ms || is_left)
         return 0;
     if (row->changed_ms <= 0)
         return -1;
@@ -306,7 +306,8 @@ struct cli_ages cli_groups_ages(struct cli_client *c, struct kb_arena *arena,
         const struct cli_group_row *row = items[i].row;
         bool lacks_commit_time = row->lag_ms >= 0 && row->stuck_ms < 0;
         ages.unknown += row->lag_ms < 0 || lacks_commit_time;
-        if (lacks_commit_time)
+        ages.unfinalized |= lacks_commit_time && row->is_share;
+        if (lacks_commit_time && !row->is_share)
             ages.old_node = items[i].group->coordinator;
     }
     (void)kb_free(batches);
@@ -338,10 +339,11 @@ json_t *cli_group_stuck_json(const struct cli_group_row *row)
     if (row == NULL)
         return json_null();
     const struct kw_describe_groups_response_member *m = row->member;
-    return json_pack("{s:o, s:i, s:I, s:I, s:o, s:o, s:o}", "topic", cli_str_json(row->topic),
+    return json_pack("{s:o, s:i, s:I, s:I, s:o, s:o, s:o, s:i}", "topic", cli_str_json(row->topic),
                      "partition", row->partition, "unread_offset", (json_int_t)row->unread_offset,
                      "stuck_ms", (json_int_t)row->stuck_ms, "member_id",
                      m != NULL ? cli_str_json(m->member_id) : json_null(), "client_id",
                      m != NULL ? cli_str_json(m->client_id) : json_null(), "host",
-                     m != NULL ? cli_str_json(cli_member_address(m)) : json_null());
+                     m != NULL ? cli_str_json(cli_member_address(m)) : json_null(), "members",
+                     row->members);
 }

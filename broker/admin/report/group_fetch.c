@@ -45,6 +45,7 @@ static void ask_offsets(struct kb_arena *arena, struct batch *b, struct cli_requ
 static void ask_share_offsets(struct kb_arena *arena, struct batch *b)
 {
     struct kw_describe_share_group_offsets_request *q = &b->body.share_offsets;
+    q->include_changed = true;
     q->groups = kb_arena_calloc(arena, (size_t)b->count, sizeof(*q->groups));
     for (int32_t i = 0; q->groups != NULL && i < b->count; i++)
         q->groups[q->groups_count++] = (struct kw_describe_share_group_offsets_request_group){

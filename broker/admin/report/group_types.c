@@ -188,6 +188,7 @@ int cli_share_group_take_offsets(struct cli_group *g,
             const struct kw_describe_share_group_offsets_response_partition *p = &t->partitions[k];
             struct cli_group_row *row = cli_group_row(g, t->topic_name, p->partition_index);
             row->is_share = true;
+            row->changed_ms = p->changed_ms;
             row->failed = p->error_code != KW_NONE || (p->start_offset >= 0 && p->lag < 0);
             row->committed = p->error_code == KW_NONE ? p->start_offset : -1;
             row->share_lag = row->failed || p->lag < 0 ? -1 : p->lag;

@@ -103,13 +103,15 @@ static const struct meta_topic *find_topic(struct node_request *rq, enum kw_acl_
 /* ---- DescribeShareGroupOffsets: any broker serves it, one group after the other ---- */
 
 static struct kw_describe_share_group_offsets_response_partition
-describe_partition(const struct node_share_offset *o)
+describe_partition(const struct call *c, const struct node_share_offset *o)
 {
+    bool tells_time = c->query.include_changed && o->idle_ms >= 0;
     return (struct kw_describe_share_group_offsets_response_partition){
         .partition_index = o->partition,
         .start_offset = o->start_offset,
         .leader_epoch = o->leader_epoch,
-        .lag = o->lag};
+        .lag = o->lag,
+        .changed_ms = tells_time ? node_wall_ms(c->rq->node) - o->idle_ms : 0};
 }
 
 static void describe_topic(const struct call *c,
@@ -128,9 +130,10 @@ static void describe_topic(const struct call *c,
         struct node_share_offset none = {.topic_id = ret->topic_id,
                                          .partition = asked->partitions[i],
                                          .start_offset = -1,
-                                         .lag = -1};
+                                         .lag = -1,
+                                         .idle_ms = -1};
         const struct node_share_offset *o = find_state(c, &none, partition_order);
-        ret->partitions[i] = describe_partition(o != NULL ? o : &none);
+        ret->partitions[i] = describe_partition(c, o != NULL ? o : &none);
         if (error == KW_TOPIC_AUTHORIZATION_FAILED)
             ret->partitions[i].error_code = (int16_t)error;
     }
@@ -147,7 +150,7 @@ static void describe_all(const struct call *c,
         size_t first = end;
         for (; end < c->summary_count && topic_order(&c->summary[first], &c->summary[end]) == 0;
              end++)
-            partitions[end] = describe_partition(&c->summary[end]);
+            partitions[end] = describe_partition(c, &c->summary[end]);
         const struct meta_topic *t = api_topic(rq, kw_str_null(), &c->summary[first].topic_id);
         if (t != NULL && node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_TOPIC, kw_str_of(t->name)))
             g->topics[g->topics_count++] = (struct kw_describe_share_group_offsets_response_topic){

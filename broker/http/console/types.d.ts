@@ -145,7 +145,7 @@ interface GroupSummary extends GroupTotals {
 }
 interface StuckPartition {
   topic: string; partition: number; unread_offset: number | null; stuck_ms: number | null;
-  member_id: string | null; client_id: string | null; host: string | null;
+  member_id: string | null; client_id: string | null; host: string | null; members: number;
 }
 interface Lag { groups: GroupSummary[]; complete: boolean; unknown_ages?: number }
 interface Member { member_id: string; instance_id: string | null; client_id: string; host: string }

@@ -6,6 +6,12 @@
 
 enum { LAG_WAIT_MS = 1000 };
 
+/* What the coordinator has said of a partition, beyond its node_share_offset. */
+struct detail {
+    int64_t finished; /* as in ShareItem */
+    bool awaits_dead_letters;
+};
+
 struct node_share_admin_call {
     struct node *node;
     struct node_share_admin_op *op;
@@ -15,8 +21,9 @@ struct node_share_admin_call {
     enum { ASK_COORDINATOR, ASK_LEADERS, AWAIT_LEADERS, FINISHED } step;
     struct node_share_offset *items; /* of the operation, or the summary */
     size_t count;
-    size_t applied, sent; /* items */
-    int64_t *finished;    /* per item of a summary: ShareItem.finished */
+    size_t applied, sent;   /* items */
+    struct detail *details; /* per item of a summary */
+    int64_t renewed_ms;     /* since the group's last renewal in any partition; INT64_MAX: none */
     LIST_ENTRY(node_share_admin_call) entries;
     struct kw_str group;
     char group_bytes[];
@@ -25,7 +32,7 @@ struct node_share_admin_call {
 static void call_free(struct node_share_admin_call *c)
 {
     (void)kb_free(c->items);
-    (void)kb_free(c->finished);
+    (void)kb_free(c->details);
     (void)kb_free(c);
 }
 
@@ -46,10 +53,20 @@ void node_share_admin_cancel(struct node_share_admin_op *op)
     call_free(c);
 }
 
+/* A consumer with a long job fetches from none of its other partitions meanwhile. */
+static void count_renewals(struct node_share_admin_call *c)
+{
+    for (size_t i = 0; c->details != NULL && i < c->count; i++) {
+        if (!c->details[i].awaits_dead_letters && c->items[i].idle_ms > c->renewed_ms)
+            c->items[i].idle_ms = c->renewed_ms;
+    }
+}
+
 static void finish(struct node_share_admin_call *c, enum kw_error error)
 {
     struct node_share_admin_op *op = c->op;
     detach(c);
+    count_renewals(c);
     op->done(op, error, c->items,
              error == KW_NONE && op->kind == NODE_SHARE_SUMMARIZE ? c->count : 0);
     call_free(c);
@@ -75,7 +92,7 @@ static struct node_share_offset offset_of(const Kvorum__ShareItem *item)
 {
     struct share_key key = share_item_key(item);
     return (struct node_share_offset){key.topic_id, key.partition, item->offset, item->leader_epoch,
-                                      -1};
+                                      -1,           item->idle_ms};
 }
 
 static struct node_share_offset *find_offset(const struct node_share_admin_call *c,
@@ -90,12 +107,14 @@ static void take_summary(struct node_share_admin_call *c, const Kvorum__ShareRes
     (void)kb_free(c->items);
     c->count = r->n_items;
     c->items = kb_new_array(struct node_share_offset, c->count);
-    c->finished = kb_new_array(int64_t, c->count);
+    c->details = kb_new_array(struct detail, c->count);
+    c->renewed_ms = INT64_MAX;
     for (size_t i = 0; i < c->count; i++)
         c->items[i] = offset_of(r->items[i]);
     qsort(c->items, c->count, sizeof(c->items[0]), compare_offsets);
     for (size_t i = 0; i < c->count; i++)
-        c->finished[find_offset(c, r->items[i]) - c->items] = r->items[i]->finished;
+        c->details[find_offset(c, r->items[i]) - c->items] =
+            (struct detail){r->items[i]->finished, r->items[i]->awaits_dead_letters};
     c->step = ASK_LEADERS;
 }
 
@@ -105,8 +124,12 @@ static void take_high_watermarks(struct node_share_admin_call *c, const Kvorum__
         struct node_share_offset *o = find_offset(c, r->items[i]);
         if (o == NULL || o->start_offset < 0 || r->items[i]->offset < 0)
             continue;
-        int64_t lag = r->items[i]->offset - o->start_offset - c->finished[o - c->items];
+        int64_t lag = r->items[i]->offset - o->start_offset - c->details[o - c->items].finished;
         o->lag = lag > 0 ? lag : 0;
+        if (r->items[i]->idle_ms == 0 && o->idle_ms > 0)
+            o->idle_ms = 0;
+        if (r->items[i]->renewed_ms >= 0 && r->items[i]->renewed_ms < c->renewed_ms)
+            c->renewed_ms = r->items[i]->renewed_ms;
     }
 }
 
@@ -165,8 +188,10 @@ static void ask_coordinator(struct node_share_admin_call *c)
 
 static void ask_leader(struct node_share_admin_call *c, int32_t broker_id)
 {
-    const struct share_call call = {.kind = SHARE_CALL_HIGH_WATERMARKS, .broker_id = broker_id};
+    struct share_call call = {.kind = SHARE_CALL_HIGH_WATERMARKS, .broker_id = broker_id};
     struct share_items items = {0};
+    if (meta_kvorum_at_least(c->node->image, META_KVORUM_V13))
+        call.group = c->group; /* asks for its locks too */
     for (size_t i = 0; i < c->count; i++) {
         const struct meta_partition *m = meta_image_partition(c->node->image, &c->items[i].topic_id,
                                                               c->items[i].partition);

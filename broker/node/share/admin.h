@@ -11,7 +11,7 @@
 struct node;
 
 enum node_share_admin_kind {
-    NODE_SHARE_SUMMARIZE,    /* every partition that has state; takes no items */
+    NODE_SHARE_SUMMARIZE,    /* every partition that has state or was added; takes no items */
     NODE_SHARE_RESET,        /* start again at start_offset, with no delivery counts */
     NODE_SHARE_DELETE,       /* all partitions of each item's topic */
     NODE_SHARE_DELETE_GROUP, /* takes no items */
@@ -24,6 +24,9 @@ struct node_share_offset {
     /* Only in a summary. */
     int32_t leader_epoch;
     int64_t lag; /* -1: unknown, because the partition's leader did not respond */
+    /* Since the group last worked on the partition. A lock and a retry backoff count as work, and
+     * so does a renewal elsewhere, unless the partition waits for dead letters. -1: unknown. */
+    int64_t idle_ms;
 };
 
 /* The caller owns the operation. */

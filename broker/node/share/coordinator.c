@@ -18,6 +18,7 @@ struct coordinator {
     struct share_shard *state;
     uint64_t submitted, committed; /* records */
     bool topics_deleted;
+    bool topics_counted; /* those for which an earlier release has stored state */
     TAILQ_HEAD(, response) responses;
 };
 
@@ -43,8 +44,30 @@ struct command {
     struct kw_str group;
     const Kvorum__ShareRequest *request;
     struct share_items *results;
+    struct kb_uuid counted_topic; /* the last one; fx is not replayed yet */
     struct coord_effects fx;
 };
+
+static bool counts_topics(const struct node *n)
+{
+    return meta_kvorum_at_least(n->image, META_KVORUM_V13);
+}
+
+static int32_t partitions_of(const void *image, const struct kb_uuid *topic_id)
+{
+    const struct meta_topic *t = meta_image_topic_by_id(image, topic_id);
+    return t != NULL ? (int32_t)t->partitions_count : 0;
+}
+
+static void count_topic(struct command *cmd, const struct kb_uuid *topic_id)
+{
+    const struct coordinator *c = cmd->coordinator;
+    if (!counts_topics(c->node) || kb_uuid_equal(&cmd->counted_topic, topic_id))
+        return;
+    cmd->counted_topic = *topic_id;
+    share_shard_count_topic(c->state, cmd->group, topic_id, partitions_of(c->node->image, topic_id),
+                            &cmd->fx);
+}
 
 static enum kw_error report_memory(const struct command *cmd, enum kw_error error)
 {
@@ -66,7 +89,10 @@ static enum kw_error load(struct command *cmd, struct share_stored *state)
         return KW_COORDINATOR_NOT_AVAILABLE;
     if (state->leader_epoch < m->leader_epoch)
         return KW_FENCED_LEADER_EPOCH;
-    return report_memory(cmd, share_shard_load(c->state, cmd->group, state, &cmd->fx));
+    enum kw_error error = share_shard_load(c->state, cmd->group, state, &cmd->fx);
+    if (error == KW_NONE)
+        count_topic(cmd, &state->key.topic_id);
+    return report_memory(cmd, error);
 }
 
 static void sync_item(struct command *cmd, const Kvorum__ShareItem *item)
@@ -82,23 +108,35 @@ static void sync_item(struct command *cmd, const Kvorum__ShareItem *item)
     result->error = error;
 }
 
+static bool add_summary(void *arg, const struct share_stored *s)
+{
+    struct command *cmd = arg;
+    struct node *n = cmd->coordinator->node;
+    struct share_partition p;
+    int32_t leader_epoch = 0;
+    if (cmd->results->count == SUMMARY_ITEMS_MAX)
+        return false;
+    Kvorum__ShareItem *result = share_items_add(cmd->results, &s->key, (struct kb_view){0});
+    result->leader_epoch = s->leader_epoch;
+    if (share_snapshot_read(s->snapshot, &p, &leader_epoch) < 0)
+        return true; /* empty: it has no start offset yet */
+    result->offset = share_partition_start(&p);
+    result->finished = p.end_offset - result->offset - p.unfinished;
+    if (meta_kvorum_at_least(n->image, META_KVORUM_V13)) {
+        result->has_idle_ms = true;
+        result->idle_ms = (int64_t)(node_now(n) - s->replayed_ms);
+        result->has_awaits_dead_letters = result->awaits_dead_letters = p.has_dead_letters;
+    }
+    share_partition_release(&p);
+    return true;
+}
+
 static enum kw_error summarize(struct command *cmd)
 {
-    for (const struct share_stored *s = share_shard_first(cmd->coordinator->state, cmd->group);
-         s != NULL; s = share_shard_next(s)) {
-        struct share_partition p;
-        int32_t leader_epoch = 0;
-        if (cmd->results->count == SUMMARY_ITEMS_MAX)
-            return KW_MESSAGE_TOO_LARGE;
-        Kvorum__ShareItem *result = share_items_add(cmd->results, &s->key, (struct kb_view){0});
-        result->leader_epoch = s->leader_epoch;
-        if (share_snapshot_read(s->snapshot, &p, &leader_epoch) < 0)
-            continue; /* empty: it has no start offset yet */
-        result->offset = share_partition_start(&p);
-        result->finished = p.end_offset - result->offset - p.unfinished;
-        share_partition_release(&p);
-    }
-    return KW_NONE;
+    const struct coordinator *c = cmd->coordinator;
+    return share_shard_list(c->state, cmd->group, partitions_of, c->node->image, add_summary, cmd)
+               ? KW_NONE
+               : KW_MESSAGE_TOO_LARGE;
 }
 
 static enum kw_error reset(struct command *cmd)
@@ -111,6 +149,8 @@ static enum kw_error reset(struct command *cmd)
         if (meta_image_partition(c->node->image, &key.topic_id, key.partition) == NULL)
             return KW_UNKNOWN_TOPIC_OR_PARTITION;
         error = share_shard_reset(c->state, cmd->group, &key, item->offset, &cmd->fx);
+        if (error == KW_NONE)
+            count_topic(cmd, &key.topic_id);
     }
     return report_memory(cmd, error);
 }
@@ -207,7 +247,8 @@ static void destroy(void *machine, enum kw_error error, struct coord_effects *fx
 
 static int replay(void *machine, struct kb_view key, struct kb_view value)
 {
-    return share_shard_replay(((struct coordinator *)machine)->state, key, value);
+    struct coordinator *c = machine;
+    return share_shard_replay(c->state, key, value, node_now(c->node));
 }
 
 static void no_op(void *machine, struct coord_effects *fx)
@@ -232,9 +273,15 @@ static void committed(void *machine, size_t records)
     send_responses(c, c->committed, KW_NONE);
 }
 
+static bool must_count_topics(const struct coordinator *c)
+{
+    return !c->topics_counted && counts_topics(c->node);
+}
+
 static uint64_t deadline(const void *machine)
 {
-    return ((const struct coordinator *)machine)->topics_deleted ? 0 : UINT64_MAX;
+    const struct coordinator *c = machine;
+    return c->topics_deleted || must_count_topics(c) ? 0 : UINT64_MAX;
 }
 
 static bool is_deleted(const void *image, const struct kb_uuid *topic_id)
@@ -247,6 +294,11 @@ static void tick(void *machine, struct coord_now now, struct coord_effects *fx)
 {
     struct coordinator *c = machine;
     (void)now;
+    /* Not only at a load of the partition: a running group may see none before the topic grows. */
+    if (must_count_topics(c)) {
+        share_shard_count_topics(c->state, partitions_of, c->node->image, fx);
+        c->topics_counted = true;
+    }
     share_shard_delete(c->state, kw_str_null(), is_deleted, c->node->image, fx);
     c->submitted += fx->records_count;
     c->topics_deleted = false;
@@ -256,11 +308,13 @@ static void metadata_changed(struct node *n, const struct meta_delta *delta)
 {
     struct coord_shard *s = NULL;
     bool deleted = delta->all;
+    bool finalized = counts_topics(n) && !n->share_groups->counts_topics;
+    n->share_groups->counts_topics = counts_topics(n);
     for (size_t i = 0; i < delta->topics_count; i++)
         deleted |= (delta->topics[i].changes & META_TOPIC_REMOVED) != 0;
-    while (deleted && (s = coord_next(n, &coord_share_state, s)) != NULL) {
+    while ((deleted || finalized) && (s = coord_next(n, &coord_share_state, s)) != NULL) {
         struct coord_effects none; /* schedules the tick */
-        ((struct coordinator *)coord_machine(s))->topics_deleted = true;
+        ((struct coordinator *)coord_machine(s))->topics_deleted |= deleted;
         coord_effects_init(&none);
         coord_submit(s, &none);
     }

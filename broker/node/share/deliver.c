@@ -61,14 +61,17 @@ void node_share_acknowledge(struct node_share_op *op, struct share_acks acks)
     (void)node_share_refresh(sp);
     if (sp->phase != SHARE_ACTIVE) {
         op->ack_error = KW_INVALID_RECORD_STATE;
-        op->ack_error_text = "This member holds no lock in the partition's current leader epoch.";
+        op->ack_error_text = "This member holds no lock at the partition's current leader.";
         return;
     }
     acks.owner = op->owner;
     acks.now_ms = node_now(sp->group->node);
     op->ack_error = share_partition_acknowledge(
         &sp->state, &node_share_group_config(sp->group)->rules, &acks, &op->ack_error_text);
-    if (op->ack_error == KW_NONE)
+    unsigned types = op->ack_error == KW_NONE ? share_acks_types(&acks) : 0;
+    if ((types & (1U << SHARE_RENEW)) != 0)
+        sp->renewed_ms = acks.now_ms;
+    if ((types & ~(1U << SHARE_RENEW)) != 0)
         op->ack_version_ = sp->state.version;
     node_share_changed(sp);
 }
@@ -108,6 +111,7 @@ bool node_share_plan_read(struct node_share_op *op, const struct node_share_dema
     if (offset < 0 || offset >= node_partition_high_watermark(p))
         return false;
     op->generation_ = sp->generation;
+    op->leader_epoch_ = sp->leader_epoch;
     *ret = (struct node_read_op){
         .partition = p,
         .offset = offset,
@@ -195,7 +199,7 @@ int32_t node_share_acquire(struct node_share_op *op, const struct node_share_dem
     struct scan s = {0};
     KB_ASSERT(op->acquired.count == 0);
     (void)node_share_refresh(sp);
-    if (op->generation_ != sp->generation)
+    if (op->generation_ != sp->generation || op->leader_epoch_ != sp->leader_epoch)
         return 0;
     scan_read(&s, read);
     struct share_rules rules = acquire_rules(sp);

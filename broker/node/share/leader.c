@@ -1,4 +1,4 @@
-/* The phases of a share partition, from loading it to the end of the leader epoch. */
+/* The phases of a share partition, from loading it to the end of the leadership. */
 #include "broker/node/partition/offsets.h"
 #include "broker/node/partition/remote.h"
 #include "broker/node/share/private.h"
@@ -64,6 +64,16 @@ void node_share_committed(struct node_share_partition *sp, int64_t version)
             op->fn(op, false);
     }
     node_share_dead_letters_poll(sp);
+}
+
+bool node_share_is_busy(struct node_share_partition *sp)
+{
+    const struct node_partition *p = node_share_refresh(sp);
+    if (sp->phase != SHARE_ACTIVE || sp->state.deadline_ms == UINT64_MAX)
+        return false;
+    /* Without consumers, a backoff explains nothing about the other records. */
+    int64_t next = share_partition_next(&sp->state, &node_share_group_config(sp->group)->rules);
+    return sp->group->sessions != NULL || next < 0 || next >= node_partition_high_watermark(p);
 }
 
 void node_share_unload(struct node_share_partition *sp)
@@ -154,9 +164,32 @@ static void choose_start(struct node_share_partition *sp, struct node_partition 
 
 /* ---- loading ---- */
 
+/* An unclean election can remove delivered records. Returns the first offset that the log has lost
+ * since this epoch, or -1 if it has all that were delivered. */
+static int64_t truncated_at(const struct node_share_partition *sp, const struct node_partition *p,
+                            int32_t epoch)
+{
+    int64_t end = node_partition_epoch_end(p, epoch).end_offset;
+    return epoch != node_partition_leader_epoch(p) && end >= 0 && end < sp->state.end_offset ? end
+                                                                                             : -1;
+}
+
+/* The leader epoch also rises when a follower is removed, which must not end the locks. If another
+ * broker has led and loaded the state meanwhile, the coordinator fences every further write. */
+static void enter_epoch(struct node_share_partition *sp, const struct node_partition *p)
+{
+    if (sp->phase != SHARE_ACTIVE || truncated_at(sp, p, sp->leader_epoch) >= 0)
+        return;
+    sp->leader_epoch = node_partition_leader_epoch(p);
+    node_share_sync_add(sp);
+    node_share_wake(sp);
+}
+
 struct node_partition *node_share_refresh(struct node_share_partition *sp)
 {
     struct node_partition *p = node_share_led(sp->group->node, &sp->key);
+    if (p != NULL && node_partition_leader_epoch(p) != sp->leader_epoch)
+        enter_epoch(sp, p);
     if (p == NULL || node_partition_leader_epoch(p) != sp->leader_epoch) {
         if (sp->phase != SHARE_UNLOADED)
             node_share_unload(sp);
@@ -177,17 +210,16 @@ void node_share_load(struct node_share_partition *sp, const struct node_partitio
 {
     KB_ASSERT(sp->phase == SHARE_UNLOADED);
     sp->phase = SHARE_LOADING;
-    sp->leader_epoch = node_partition_leader_epoch(p);
+    sp->leader_epoch = sp->load_epoch = node_partition_leader_epoch(p);
     node_share_sync_add(sp);
 }
 
-/* An unclean election can remove delivered records. The new records at their offsets must not count
- * as finished. */
+/* The new records at the offsets of lost ones must not count as finished. */
 static void check_truncation(struct node_share_partition *sp, const struct node_partition *p,
                              int32_t written_epoch)
 {
-    int64_t end = node_partition_epoch_end(p, written_epoch).end_offset;
-    if (written_epoch == sp->leader_epoch || end < 0 || end >= sp->state.end_offset)
+    int64_t end = truncated_at(sp, p, written_epoch);
+    if (end < 0)
         return;
     kb_log_warn("share", "event=share_state_truncated group=%s tp=%s from=%lld to=%lld",
                 KB_QUOTE_BYTES(sp->group->id.data, sp->group->id.size), node_partition_name(p),

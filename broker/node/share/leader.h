@@ -2,7 +2,8 @@
 #define NODE_SHARE_LEADER_H
 
 /* Share partitions at the partition leader. A change applies in memory at once and is then written
- * to the coordinator. A client may learn of it only after that write is committed. */
+ * to the coordinator. A client may learn of it only after that write is committed. Renewals are the
+ * exception, because locks are not stored. */
 
 #include "broker/node/partition/partition.h"
 #include "coordinator/share/partition.h"
@@ -44,7 +45,8 @@ struct node_share_op {
 
     /* Private. */
     int64_t ack_version_, acquire_version_; /* 0 unless uncommitted */
-    uint64_t generation_;
+    uint64_t generation_;                   /* these two: when the read was planned */
+    int32_t leader_epoch_;
     TAILQ_ENTRY(node_share_op) entries_;
 };
 void node_share_op_begin(struct node_share_op *op);

@@ -39,6 +39,8 @@ struct node_share_groups {
     struct kb_timer *tick; /* armed while there are groups */
     LIST_HEAD(, node_share_admin_call) admin_calls;
     size_t dead_letter_writers;
+    bool
+        counts_topics; /* coordinator.c: the feature level allowed it at the last metadata change */
     struct kb_log_rate dead_letter_rate;
     struct kb_log_rate write_rate;
 };
@@ -74,13 +76,15 @@ struct node_share_partition {
     uint32_t refs; /* the tick frees it at 0, once it has nothing left to do */
     uint64_t serial;
     enum share_phase phase;
-    uint64_t generation; /* rises with each unload */
-    int32_t leader_epoch;
+    uint64_t generation;  /* rises with each unload */
+    int32_t leader_epoch; /* of the partition, at the last refresh */
+    int32_t load_epoch;   /* the leader epoch by which the coordinator knows this writer */
     int64_t state_epoch;
     struct share_partition state; /* only while active */
     size_t state_bytes;           /* as charged */
     int64_t seen_version;         /* by node_share_changed */
     int64_t committed_version;
+    uint64_t renewed_ms;                /* when a lock was last renewed; 0 = never */
     uint32_t record_bytes, batch_bytes; /* averages of the last read; 0 = unknown */
     TAILQ_HEAD(, node_share_op) ops;
     struct node_share_time_query *time_query;
@@ -121,6 +125,8 @@ void node_share_changed(struct node_share_partition *sp);
 void node_share_committed(struct node_share_partition *sp, int64_t version);
 /* Have the waiting fetches read again. */
 void node_share_wake(struct node_share_partition *sp);
+/* Whether the partition waits for a running job or a retry backoff, rather than for a consumer. */
+bool node_share_is_busy(struct node_share_partition *sp);
 
 /* ---- sync.c ---- */
 
@@ -163,8 +169,8 @@ struct share_key share_item_key(const Kvorum__ShareItem *item);
 /* Everything is borrowed for the call. */
 struct share_call {
     enum share_call_kind kind;
-    struct kw_str group; /* goes to its coordinator; if null, to broker_id */
-    int32_t broker_id;
+    struct kw_str group; /* may be null in a call for a partition leader */
+    int32_t broker_id;   /* that leader; the other kinds go to the group's coordinator */
     const struct share_items *items;
     struct kb_block *payload;  /* may be NULL */
     struct node_calls *handle; /* may be NULL */

@@ -55,11 +55,14 @@ void node_share_call(struct node *n, const struct share_call *call, node_answer_
     q.items = call->items->items;
     q.n_items = call->items->count;
     if (call->group.data != NULL) {
-        const struct meta_partition *home = coord_partition_of(n, &coord_share_state, call->group);
-        broker_id = home != NULL ? home->leader : -1;
-        q.has_group = q.has_coordinator_epoch = true;
+        q.has_group = true;
         q.group.data = (uint8_t *)kc_str(call->group.data);
         q.group.len = (size_t)call->group.size;
+    }
+    if (call->kind != SHARE_CALL_HIGH_WATERMARKS && call->kind != SHARE_CALL_DEAD_LETTERS) {
+        const struct meta_partition *home = coord_partition_of(n, &coord_share_state, call->group);
+        broker_id = home != NULL ? home->leader : -1;
+        q.has_coordinator_epoch = true;
         q.coordinator_epoch = home != NULL ? home->leader_epoch : -1;
     }
     m.body_case = KVORUM__PEER_MESSAGE__BODY_SHARE_REQUEST;
@@ -93,16 +96,38 @@ void node_share_respond(struct node *n, const struct node_reply *to, enum kw_err
     node_reply_send(n, to, &m, NULL);
 }
 
+/* sp may be NULL. */
+static void add_activity(struct node_share_partition *sp, Kvorum__ShareItem *ret)
+{
+    if (sp == NULL)
+        return;
+    if (node_share_is_busy(sp)) {
+        ret->has_idle_ms = true;
+        ret->idle_ms = 0;
+    }
+    if (sp->renewed_ms != 0) {
+        ret->has_renewed_ms = true;
+        ret->renewed_ms = (int64_t)(node_now(sp->group->node) - sp->renewed_ms);
+    }
+}
+
 static void serve_high_watermarks(struct node *n, const Kvorum__ShareRequest *q,
                                   const struct node_reply *reply)
 {
     struct share_items results = {0};
+    const struct node_share_group *g =
+        q->group.len > 0 && q->group.len <= INT16_MAX
+            ? node_share_group_find(n, kw_str_of_view(kc_view(&q->group)))
+            : NULL;
     for (size_t i = 0; i < q->n_items; i++) {
         struct share_key key = share_item_key(q->items[i]);
         const struct node_partition *p = node_share_led(n, &key);
         int64_t offset = -1;
-        if (p != NULL && node_partition_latest(p, &offset))
-            share_items_add(&results, &key, (struct kb_view){0})->offset = offset;
+        if (p == NULL || !node_partition_latest(p, &offset))
+            continue;
+        Kvorum__ShareItem *result = share_items_add(&results, &key, (struct kb_view){0});
+        result->offset = offset;
+        add_activity(g != NULL ? node_share_partition_find(g, &key) : NULL, result);
     }
     node_share_respond(n, reply, KW_NONE, &results);
     share_items_release(&results);

@@ -101,7 +101,7 @@ static void add_partition(struct sync_call *call, struct share_items *items,
     Kvorum__ShareItem *item = share_items_add(items, &sp->key,
                                               kb_view_of(snapshot.data, snapshot.size));
     kb_buf_release(&snapshot);
-    item->leader_epoch = sp->leader_epoch;
+    item->leader_epoch = sp->load_epoch;
     item->state_epoch = sp->state_epoch;
     item->version = writes ? sp->state.version : 0;
     kb_array_reserve(call->sent, call->count, call->capacity);

@@ -11,7 +11,7 @@ struct delivery {
     int16_t count;
     uint64_t expires_us;    /* the earliest possible timeout of the lock */
     uint64_t held_us;       /* until then, only a new leader epoch can have ended the lock */
-    uint64_t confirmed_us;  /* when the last confirmed ack was sent; UINT64_MAX if it is final */
+    uint64_t confirmed_us;  /* when the last stored ack was sent; UINT64_MAX if it is final */
     enum sim_share_ack ack; /* the last one, unless it was refused */
 };
 
@@ -171,7 +171,11 @@ void sim_share_check_acked(struct sim_share_check *c, struct sim_share_lock lock
      * lock may have ended, the outcome may be another consumer's. */
     if (call->received_us >= d->expires_us || call->received_epoch != d->call.sent_epoch)
         return;
-    d->confirmed_us = call->sent_us;
+    /* A renewal is not stored, so a deposed leader may confirm it. */
+    if (d->ack != SIM_SHARE_RENEW)
+        d->confirmed_us = call->sent_us;
+    else if (call->sent_us > d->held_us)
+        d->held_us = call->sent_us;
     d->expires_us = call->sent_us + LOCK_US;
     if (finishes) {
         sim_check(c->checks, SIM_CHECK_S2, r->outcome == SIM_SHARE_GAP,

@@ -89,6 +89,10 @@ static void send_batch(struct sim_share_producer *p)
         p->first_record = p->next_record;
     }
     p->partition = sim_share_draw(p->x, 0, SIM_SHARE_PARTITIONS - 1);
+    if (sim_client_partition(p->client, p->partition)->replica_count == 0) { /* not added yet */
+        sim_client_refresh(p->client);
+        p->partition = 0;
+    }
     p->count = sim_share_draw(p->x, 1, RECORDS_MAX);
     struct kb_block *batch = build_batch(p);
     struct kw_produce_request_partition partition = {

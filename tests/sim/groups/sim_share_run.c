@@ -16,6 +16,7 @@ enum {
     LIMIT_MS = 60000,
     ACCEPTED_MIN = 100,
     DEAD_LETTER_LEVEL = 2,
+    LAST_PARTITION = SIM_SHARE_PARTITIONS - 1,
     RESOURCE_GROUP = 32,
 };
 
@@ -30,6 +31,9 @@ struct sim_shares {
     struct kb_timer *timer;
     struct sim_client *admin;
     bool asking, read_committed;
+    /* The queue lacks its last partition until the group has accepted so many records; 0 = no. */
+    uint32_t grows_after;
+    bool finds_added; /* the group got its state at a level that counts partitions */
     struct sim_share_producer *producer; /* NULL until everything is set up */
     struct sim_share_member *members[MEMBERS];
     /* After the faults. */
@@ -94,6 +98,19 @@ static bool has_configs(const struct meta_image *image)
                              "share.auto.offset.reset") != NULL;
 }
 
+static bool starts_at_latest(const struct meta_image *image)
+{
+    return has_configs(image) &&
+           strcmp(meta_group_config(image, SIM_SHARE_GROUP, strlen(SIM_SHARE_GROUP),
+                                    "share.auto.offset.reset"),
+                  "latest") == 0;
+}
+
+static bool counts_partitions(const struct meta_image *image)
+{
+    return meta_kvorum_at_least(image, META_KVORUM_V13);
+}
+
 /* A node that is down catches up before it leads again. */
 static bool all_images(const struct sim_shares *s, bool (*has)(const struct meta_image *))
 {
@@ -130,7 +147,7 @@ static void create_topic(struct sim_shares *s, uint32_t partition)
     const struct sim_topic *t = &topics.topic[partition == SIM_SHARE_DEAD];
     struct kw_create_topics_request_topic topic = {
         .name = kw_str_of(t->name),
-        .num_partitions = t->partitions,
+        .num_partitions = t->partitions - (partition < SIM_SHARE_DEAD && s->grows_after > 0),
         .replication_factor = 3,
         .configs = configs,
         .configs_count = partition == SIM_SHARE_DEAD ? 3 : 2};
@@ -141,10 +158,10 @@ static void create_topic(struct sim_shares *s, uint32_t partition)
         ask(s, partition, KW_API_FIND_COORDINATOR, &find, on_response);
 }
 
-static void set_configs(struct sim_shares *s)
+static void set_configs(struct sim_shares *s, const char *offset_reset)
 {
     struct kw_incremental_alter_configs_request_config configs[] = {
-        {.name = KW_STR("share.auto.offset.reset"), .value = KW_STR("earliest")},
+        {.name = KW_STR("share.auto.offset.reset"), .value = kw_str_of(offset_reset)},
         {.name = KW_STR("share.isolation.level"),
          .value = kw_str_of(s->read_committed ? "read_committed" : "read_uncommitted")},
         {.name = KW_STR("errors.deadletterqueue.topic.name"),
@@ -159,18 +176,23 @@ static void set_configs(struct sim_shares *s)
     ask(s, 0, KW_API_INCREMENTAL_ALTER_CONFIGS, &rq, on_response);
 }
 
+static bool exists(const struct sim_shares *s, uint32_t partition)
+{
+    return sim_client_partition(s->admin, partition)->replica_count > 0;
+}
+
 static bool set_up(struct sim_shares *s)
 {
     uint32_t missing = 0;
     while (missing <= SIM_SHARE_TXN_STATE &&
-           sim_client_partition(s->admin, missing)->replica_count > 0)
+           (exists(s, missing) || (missing == LAST_PARTITION && s->grows_after > 0)))
         missing++;
     if (!all_images(s, has_level))
         raise_level(s);
     else if (missing <= SIM_SHARE_TXN_STATE)
         create_topic(s, missing);
     else if (!all_images(s, has_configs))
-        set_configs(s);
+        set_configs(s, "earliest");
     else
         return true;
     return false;
@@ -181,12 +203,31 @@ bool sim_shares_prepare(struct sim_shares *s)
     return s == NULL || !is_finalized(s) || set_up(s);
 }
 
+/* The group gets Kafka's default first, so that only an added partition is read from its start. */
+static void grow(struct sim_shares *s)
+{
+    struct kw_create_partitions_request_topic topic = {
+        .name = KW_STR(SIM_SHARE_QUEUE), .count = SIM_SHARE_PARTITIONS, .assignments_count = -1};
+    struct kw_create_partitions_request rq = {
+        .topics = &topic, .topics_count = 1, .timeout_ms = 1000};
+    if (exists(s, LAST_PARTITION) || sim_share_check_accepted(s->x.check) < s->grows_after)
+        return;
+    if (s->finds_added && !all_images(s, starts_at_latest))
+        set_configs(s, "latest");
+    else
+        ask(s, 0, KW_API_CREATE_PARTITIONS, &rq, on_response);
+}
+
 static void on_tick(void *arg)
 {
     struct sim_shares *s = arg;
     kb_timer_arm(s->timer, TICK_MS);
-    if (s->producer == NULL && is_finalized(s) && set_up(s))
+    if (s->producer == NULL && is_finalized(s) && set_up(s)) {
+        s->finds_added = all_images(s, counts_partitions);
         s->producer = sim_share_producer_new(&s->x);
+    }
+    if (s->producer != NULL && s->grows_after > 0)
+        grow(s);
     for (uint32_t i = 0; s->producer != NULL && i < MEMBERS; i++) {
         if (s->members[i] == NULL)
             s->members[i] = sim_share_member_new(&s->x);
@@ -205,7 +246,7 @@ void sim_shares_start(struct sim_shares *s)
 
 static bool has_stopped(struct sim_shares *s)
 {
-    return sim_share_check_accepted(s->x.check) >= ACCEPTED_MIN &&
+    return sim_share_check_accepted(s->x.check) >= ACCEPTED_MIN && exists(s, LAST_PARTITION) &&
            sim_share_producer_stop(s->producer);
 }
 
@@ -350,6 +391,8 @@ struct sim_shares *sim_shares_new(struct sim_world *w, struct sim_cluster *clust
     s->x.env = sim_env_kb(sim_world_add_env(w, "shares"));
     kb_prng_init(&s->x.prng, sim_world_seed(w) ^ UINT64_C(0x7368617265));
     s->read_committed = sim_share_draw(&s->x, 0, 2) != 0;
+    if (sim_share_draw(&s->x, 0, 1) == 0)
+        s->grows_after = sim_share_draw(&s->x, 1, ACCEPTED_MIN / 2);
     s->x.check = sim_share_check_new(checks, s->read_committed);
     s->timer = kb_timer_new(s->x.env, on_tick, s);
     s->admin = sim_client_new(s->x.env, &s->x.client);

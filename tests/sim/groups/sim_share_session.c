@@ -53,7 +53,8 @@ static int32_t leader_epoch(const struct sim_share_session *s, uint32_t partitio
     const struct meta_topic *t = n != NULL && n->image != NULL
                                      ? meta_image_topic(n->image, SIM_SHARE_QUEUE)
                                      : NULL;
-    return t != NULL ? meta_topic_partition(t, (int32_t)partition)->leader_epoch : -1;
+    const struct meta_partition *m = meta_topic_partition(t, (int32_t)partition);
+    return m != NULL ? m->leader_epoch : -1;
 }
 
 /* ---- responses ---- */

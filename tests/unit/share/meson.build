@@ -6,3 +6,6 @@ test('share_delivery', executable('test_share_delivery', 'test_delivery.c', 'que
 test('share_delay', executable('test_share_delay', 'test_delay.c', 'queue.c',
   '../transactions/producer.c', dependencies: [scenario_dep]),
   suite: 'unit', protocol: 'exitcode', timeout: 120)
+test('share_changes', executable('test_share_changes', 'test_changes.c', 'queue.c',
+  '../transactions/producer.c', dependencies: [scenario_dep]),
+  suite: 'unit', protocol: 'exitcode', timeout: 120)

@@ -2,11 +2,12 @@
 
 #include <stdio.h>
 
-enum { TYPES_MAX = 16 };
+enum { TYPES_MAX = 16, PARTITIONS_MAX = 8 };
 
 struct producer admin;
 static struct kb_uuid orders_id;
 static struct kb_buf text;
+static int64_t idle_times_ms[PARTITIONS_MAX]; /* of the last summary */
 
 void create_topic(const char *name, int32_t leader, int32_t replicas)
 {
@@ -43,7 +44,14 @@ void configure(enum meta_resource type, const char *name, const char *key, const
 
 void queue_begin(int32_t replicas)
 {
+    queue_begin_at(replicas, META_KVORUM_LATEST);
+}
+
+void queue_begin_at(int32_t replicas, int16_t level)
+{
     fleet_begin(1);
+    for (int id = 1; id <= FLEET_MAX; id++)
+        fleet[id].level_max = level;
     fleet[COORDINATOR].broker_only = fleet[LEADER].broker_only = true;
     fleet_start("12345");
     fleet_expect_cluster("12345");
@@ -65,6 +73,11 @@ void queue_end(void)
 
 void produce(const char *values)
 {
+    produce_to(0, values);
+}
+
+void produce_to(int32_t index, const char *values)
+{
     struct kw_batch_builder builder;
     struct kb_block *batch = NULL;
     kw_batch_builder_init(&builder);
@@ -73,7 +86,7 @@ void produce(const char *values)
                                    kw_bytes_of(values, 1), kw_bytes_of(values, 1));
     ck_assert_int_eq(kw_batch_builder_finish(&builder, &batch), 0);
     struct kw_produce_request_partition partition = {
-        .records = kw_bytes_of(batch->data, batch->size)};
+        .index = index, .records = kw_bytes_of(batch->data, batch->size)};
     struct kw_produce_request_topic topic = {
         .name = KW_STR(ORDERS), .partition_data = &partition, .partition_data_count = 1};
     struct kw_produce_request rq = {
@@ -147,9 +160,12 @@ static void on_administered(struct node_share_admin_op *op, enum kw_error error,
                             const struct node_share_offset *summary, size_t count)
 {
     text.size = 0;
-    if (count > 0)
-        kb_buf_printf(&text, "%d+%d", (int)summary->start_offset, (int)summary->lag);
-    else
+    for (size_t i = 0; i < count; i++) {
+        kb_buf_printf(&text, "%s%d+%d", i > 0 ? " " : "", (int)summary[i].start_offset,
+                      (int)summary[i].lag);
+        idle_times_ms[i] = summary[i].idle_ms;
+    }
+    if (count == 0)
         kb_buf_printf(&text, "%s", error == KW_NONE ? "none" : kw_error_name(error));
     ((struct admin_wait *)op)->done = true;
 }
@@ -163,6 +179,12 @@ const char *administer(enum node_share_admin_kind kind, int64_t start_offset)
     node_share_admin_run(fleet_node(1), &w.op);
     wait_for(&w.done);
     return (const char *)text.data;
+}
+
+int64_t idle_ms(int32_t partition)
+{
+    (void)administer(NODE_SHARE_SUMMARIZE, 0);
+    return idle_times_ms[partition];
 }
 
 /* ---- consumers ---- */
@@ -257,8 +279,10 @@ void fetch_start(struct consumer *c, int64_t first, const char *types)
                                                                  .last_offset = first + count - 1,
                                                                  .acknowledge_types = list,
                                                                  .acknowledge_types_count = count};
-    struct kw_share_fetch_request_partition partition = {
-        .acknowledgement_batches = &batch, .acknowledgement_batches_count = count > 0};
+    struct kw_share_fetch_request_partition partition = {.partition_index = c->partition,
+                                                         .acknowledgement_batches = &batch,
+                                                         .acknowledgement_batches_count = count >
+                                                                                          0};
     struct kw_share_fetch_request rq = c->request;
     rq.topics = &(struct kw_share_fetch_request_topic){
         .topic_id = orders_id, .partitions = &partition, .partitions_count = 1};
@@ -288,7 +312,8 @@ const char *acknowledge(struct consumer *c, int64_t first, const char *types)
         .last_offset = first + count - 1,
         .acknowledge_types = list,
         .acknowledge_types_count = count};
-    struct kw_share_acknowledge_request_partition partition = {.acknowledgement_batches = &batch,
+    struct kw_share_acknowledge_request_partition partition = {.partition_index = c->partition,
+                                                               .acknowledgement_batches = &batch,
                                                                .acknowledgement_batches_count = 1};
     struct kw_share_acknowledge_request_topic topic = {
         .topic_id = orders_id, .partitions = &partition, .partitions_count = 1};

@@ -297,10 +297,10 @@ static size_t replay_all(struct share_shard *s, struct coord_effects *fx)
         struct kb_view key;
         struct kb_view value;
         coord_effects_record(fx, i, &key, &value);
-        ck_assert_int_eq(share_shard_replay(s, kb_view_of(key.data, key.size - 1), value),
+        ck_assert_int_eq(share_shard_replay(s, kb_view_of(key.data, key.size - 1), value, 0),
                          -KB_ECORRUPT);
-        ck_assert_int_eq(share_shard_replay(s, key, kb_view_str("newer")), 1);
-        ck_assert_int_eq(share_shard_replay(s, key, value), 0);
+        ck_assert_int_eq(share_shard_replay(s, key, kb_view_str("newer"), 0), 1);
+        ck_assert_int_eq(share_shard_replay(s, key, value, 0), 0);
     }
     coord_effects_clear(fx);
     return count;

@@ -40,6 +40,9 @@ static void print_row(FILE *out, const struct cli_group_row *row)
         cli_print(out, "Its member is %.*s at %.*s.\n",
                   CLI_STR(m->client_id.size > 0 ? m->client_id : m->member_id),
                   CLI_STR(cli_member_address(m)));
+    else if (row->members > 0)
+        cli_print(out, "Its members take no records. Check them, and the group's dead-letter topic "
+                       "if it has one.\n");
     else
         cli_print(out, "No member has it.\n");
 }
@@ -69,16 +72,17 @@ static size_t list_stuck(const struct cli_group *g, struct kb_buf *ret)
 }
 
 /* Nothing that a broker sees tells which partition holds the failing record, so one command prints
- * the records of all. */
+ * the records of all. In a share group, no record stops another partition. */
 static void print_command(FILE *out, const struct cli_group *g)
 {
     const struct cli_lag_time t = cli_group_lag_time(g, 0, g->count);
-    if (t.stuck == 1)
+    const bool is_alone = t.stuck == 1 || (t.stuck > 1 && g->type == CLI_GROUP_SHARE);
+    if (is_alone)
         cli_print(out, "  Print the record with: %s\n",
                   KW_COMMAND("kvorum consume %.*s:%d --offset %" PRId64 " --count 1 --exit -o json",
                              CLI_STR(t.longest->topic), t.longest->partition,
                              t.longest->unread_offset));
-    if (t.stuck <= 1)
+    if (is_alone || t.stuck == 0)
         return;
     struct kb_buf operands = {0};
     const size_t listed = list_stuck(g, &operands);
@@ -143,6 +147,9 @@ void cli_stuck_print_unknown(FILE *out, struct cli_ages ages)
               ages.unknown, CLI_PLURAL(ages.unknown), ages.unknown == 1 ? "is" : "are");
     if (ages.old_node >= 0)
         cli_print(out, "node %d runs a release before 0.8.0.\n", ages.old_node);
+    else if (ages.unfinalized)
+        cli_print(out,
+                  "share groups need kvorum.version 13 for that. Run: kvorum feature upgrade\n");
     else
         cli_print(out, "a leader could not read the records in time.\n");
 }

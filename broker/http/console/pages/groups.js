@@ -26,7 +26,8 @@ const recordLink = ({ topic, partition, unread_offset: offset }, text) =>
 /** @param {StuckPartition} s @param {Child} prefix */
 const stuckText = (s, prefix = null) => h("p", {}, prefix,
   `${s.topic}-${s.partition} has been stuck at offset ${s.unread_offset} for ${ageText(s.stuck_ms)}. `,
-  s.member_id === null ? "No member has it. " : ["Its member is ", h("bdi", {}, s.client_id || s.member_id), ` at ${s.host}. `],
+  s.member_id !== null && ["Its member is ", h("bdi", {}, s.client_id || s.member_id), ` at ${s.host}. `],
+  s.member_id === null && (s.members > 0 ? "Its members take no records. Check them, and the group's dead-letter topic if it has one. " : "No member has it. "),
   recordLink(s, "Show the record"));
 
 /** The page's address may set another limit than the default. @param {URLSearchParams} params @returns {Record<string, string>} */
@@ -34,7 +35,7 @@ const stuckParams = (params) => (params.has("stuck_after") ? { stuck_after: para
 
 /** @param {number | undefined} count */
 const unknownAges = (count) => Boolean(count) && notice("warn", `The age of ${plural(count ?? 0, "unread record")} or of its commit is not known, `
-  + "so a stuck partition may not be marked. A node may be busy, or run a release before 0.8.0.");
+  + "so a stuck partition may not be marked. A node may be busy, or an upgrade may be unfinished.");
 
 /** @param {GroupTotals} group */
 const totalLag = (group) => (group.total_lag_known ? group.total_lag : null);
