@@ -7,7 +7,7 @@ import operations
 from application import Application
 from applications import TRANSACTION
 from generated import GeneratedCluster
-from libraries import MODES, UNCOMMITTED_MODES, Library, advised_settings
+from libraries import MODES, UNCOMMITTED_MODES, Library, advised_settings, tls_files
 from load import poll
 from operations import VICTIM
 
@@ -20,9 +20,8 @@ class Fleet:
         self.cluster, self.expected, self.network = cluster, expected or {}, network
         self.outcomes = {}  # by step and application
         self.applications = []
-        credentials = cluster.credentials
         generated = cluster.client_folder() if isinstance(cluster, GeneratedCluster) else None
-        tls = None if generated else credentials.authority and {"ca": str(credentials.authority), "store": f"{credentials.certificate('app')}.store"}
+        tls = None if generated else tls_files(cluster)
         for name, all_modes in MODES.items():
             if modes := [mode for mode in all_modes + UNCOMMITTED_MODES if f"{name}.{mode}" in names]:
                 library = Library(name, bootstrap or cluster.bootstrap(), f"{cluster.dir}/{name}.log", tls, advised and advised_settings(name),

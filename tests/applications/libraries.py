@@ -34,6 +34,12 @@ def advised_settings(library):
     return dict(re.findall(r"`([\w.]+)=(\w+)`", row))
 
 
+def tls_files(cluster):
+    """For Library; None without TLS."""
+    credentials = cluster.credentials
+    return credentials.authority and {"ca": str(credentials.authority), "store": f"{credentials.certificate('app')}.store"}
+
+
 class Library:
     def __init__(self, name, bootstrap, log, tls=None, settings=None, enter=(), generated=None):
         """`enter` is a command that enters the network of the process. `generated` is a GeneratedCluster's client_folder."""

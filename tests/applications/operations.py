@@ -1,6 +1,7 @@
 """What an operator does around the applications, in requests that Kvorum and Kafka both take."""
 import contextlib
 import itertools
+import random
 import time
 
 import wire
@@ -31,6 +32,15 @@ def create_topics(cluster, sizes, configs=None):
              "configs": [{"name": key, "value": value} for key, value in (configs or {}).items()],
              "assignments": [{"partition_index": p, "broker_ids": replicas(p)} for p in range(count)]} for name, count in sizes.items()])
     assert {topic["error_code"] for topic in response["topics"]} <= {0, TOPIC_ALREADY_EXISTS}, response
+
+
+def produce(cluster, topic, partition, count=1):
+    """Writes one batch to whichever broker leads, and returns its offsets."""
+    def attempt():
+        with contextlib.suppress(OSError, wire.Closed), random.choice(cluster.brokers).connect(user="admin") as client:
+            error, offset = client.produce(topic, partition, wire.batch([b"0"] * count))
+            return None if error else range(offset, offset + count)
+    return wait_until(f"a write to {topic}-{partition}", attempt, 120, 0.01)
 
 
 def coordinator(cluster, name, kind=GROUP):

@@ -57,3 +57,8 @@ def differences(outcomes, expected):
             elif outcome["seconds"] > allowed["seconds"] + SLACK_S:
                 worse[step, name, "stall"] = f"{outcome['seconds']} s against {allowed['seconds']} s"
     return worse
+
+
+def side_by_side(outcomes, expected):
+    """A line for each outcome, with Kafka's."""
+    return "".join(f"\n  {step}: {name}: {outcome} (Kafka: {expected[step][name]})" for step, found in outcomes.items() for name, outcome in found.items())

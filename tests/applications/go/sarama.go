@@ -99,9 +99,10 @@ func (p saramaProducer) end(commit bool) error {
 
 // sarama cannot seek within a session. A seek ends the session, and resets the offset that it commits last.
 type saramaConsumer struct {
-	name    string
-	leave   chan struct{}
-	cleanup chan func(sarama.ConsumerGroupSession)
+	name        string
+	commitsEach bool
+	leave       chan struct{}
+	cleanup     chan func(sarama.ConsumerGroupSession)
 }
 
 func (saramaLibrary) consumer(name, mode, group string, topics []string) (consumer, error) {
@@ -109,12 +110,12 @@ func (saramaLibrary) consumer(name, mode, group string, topics []string) (consum
 	if mode == "transactional" {
 		config.Consumer.IsolationLevel = sarama.ReadCommitted
 	}
-	config.Consumer.Offsets.AutoCommit.Enable = mode != "manual"
+	config.Consumer.Offsets.AutoCommit.Enable = mode != "manual" && mode != "each"
 	client, err := sarama.NewConsumerGroup(options.Brokers, group, config)
 	if err != nil {
 		return nil, err
 	}
-	c := saramaConsumer{name, make(chan struct{}), make(chan func(sarama.ConsumerGroupSession), 1)}
+	c := saramaConsumer{name, mode == "each", make(chan struct{}), make(chan func(sarama.ConsumerGroupSession), 1)}
 	go func() {
 		for {
 			if err := client.Consume(context.Background(), topics, c); err != nil {
@@ -149,6 +150,9 @@ func (c saramaConsumer) ConsumeClaim(session sarama.ConsumerGroupSession, claim 
 			}
 			say("record", c.name, m.Topic, m.Partition, m.Offset, string(m.Value))
 			session.MarkMessage(m, "")
+			if c.commitsEach {
+				session.Commit()
+			}
 		case <-c.leave:
 			return nil
 		case <-session.Context().Done():

@@ -4,6 +4,7 @@ import java.io.BufferedReader;
 import java.io.FileReader;
 import java.io.InputStreamReader;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -13,10 +14,15 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
 import java.util.function.Function;
+import org.apache.kafka.clients.consumer.AcknowledgeType;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.ConsumerRecords;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.KafkaShareConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
@@ -32,13 +38,14 @@ import org.apache.kafka.streams.processor.api.Record;
 
 /** Apache Kafka's client behind the line protocol of ../README.md. */
 public class Application {
+    static final Duration JOB = Duration.ofSeconds(3), RENEWAL = Duration.ofMillis(500);
+
     /** A consumer with the only thread that may use it. */
-    record Member(String name, AutoCloseable consumer, Function<Duration, ConsumerRecords<String, String>> next, ExecutorService thread)
-            implements AutoCloseable {
+    record Member(String name, AutoCloseable consumer, Function<Duration, ConsumerRecords<String, String>> next,
+            Consumer<ConsumerRecord<String, String>> handler, ExecutorService thread) implements AutoCloseable {
         void poll() {
             try {
-                for (var r : next.apply(Duration.ofSeconds(1)))
-                    say("record " + name + " " + r.topic() + " " + r.partition() + " " + r.offset() + " " + r.value());
+                next.apply(Duration.ofSeconds(1)).forEach(handler);
             } catch (RuntimeException error) {
                 say("error " + name + " " + error);
             }
@@ -66,6 +73,32 @@ public class Application {
         System.out.println(line.replace('\n', ' '));
     }
 
+    static void report(String name, ConsumerRecord<String, String> r) {
+        say("record " + name + " " + r.topic() + " " + r.partition() + " " + r.offset() + " " + r.value());
+    }
+
+    /** Each job takes long, and is reported when it starts. A poll returns a renewed record again. */
+    static Consumer<ConsumerRecord<String, String>> worker(String name, KafkaShareConsumer<String, String> consumer) {
+        var ends = new HashMap<List<Object>, Instant>();
+        return r -> {
+            var end = ends.computeIfAbsent(List.of(r.partition(), r.offset(), r.deliveryCount()), delivery -> {
+                report(name, r);
+                return Instant.now().plus(JOB);
+            });
+            LockSupport.parkNanos(RENEWAL.toNanos());
+            consumer.acknowledge(r, Instant.now().isBefore(end) ? AcknowledgeType.RENEW : AcknowledgeType.ACCEPT);
+        };
+    }
+
+    static Consumer<ConsumerRecord<String, String>> committingEach(String name, KafkaConsumer<String, String> consumer) {
+        return r -> {
+            report(name, r);
+            consumer.commitAsync(Map.of(new TopicPartition(r.topic(), r.partition()), new OffsetAndMetadata(r.offset() + 1)), (offsets, error) -> {
+                if (error != null) say("error " + name + " " + error);
+            });
+        };
+    }
+
     static void startProducer(String name, boolean transactional) {
         var config = new HashMap<>(CONFIG);
         if (transactional) config.put("transactional.id", name);
@@ -77,17 +110,22 @@ public class Application {
         var config = new HashMap<>(CONFIG);
         config.put("group.id", group);
         if (mode.equals("transactional")) config.put("isolation.level", "read_committed");
-        if (mode.equals("manual")) config.put("enable.auto.commit", false);
+        if (mode.equals("manual") || mode.equals("each")) config.put("enable.auto.commit", false);
         if (mode.equals("kip-848")) config.put("group.protocol", "consumer");
+        if (mode.equals("worker"))
+            config.putAll(Map.of("share.acknowledgement.mode", "explicit", "share.acquire.mode", "record_limit", "max.poll.records", 1));
+        Consumer<ConsumerRecord<String, String>> plain = r -> report(name, r);
         Member member;
-        if (mode.equals("share")) {
+        if (mode.equals("share") || mode.equals("worker")) {
             var consumer = new KafkaShareConsumer<>(config, new StringDeserializer(), new StringDeserializer());
             consumer.subscribe(topics);
-            member = new Member(name, consumer, consumer::poll, Executors.newSingleThreadExecutor());
+            member = new Member(name, consumer, consumer::poll, mode.equals("worker") ? worker(name, consumer) : plain,
+                    Executors.newSingleThreadExecutor());
         } else {
             var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
             consumer.subscribe(topics);
-            member = new Member(name, consumer, consumer::poll, Executors.newSingleThreadExecutor());
+            member = new Member(name, consumer, consumer::poll, mode.equals("each") ? committingEach(name, consumer) : plain,
+                    Executors.newSingleThreadExecutor());
         }
         MEMBERS.put(name, member);
         member.thread.execute(member::poll);

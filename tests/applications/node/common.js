@@ -70,6 +70,6 @@ export async function startProducer(producer) {
 export async function startConsumer(name, consumer, topics, runOptions = {}) {
     await consumer.connect();
     await consumer.subscribe({ topics });
-    await consumer.run({ ...runOptions, eachMessage: async payload => reportRecord(name, payload) });
+    await consumer.run({ eachMessage: async payload => reportRecord(name, payload), ...runOptions });
     return { ...seekCommand(consumer), close: () => consumer.disconnect() };
 }

@@ -1,5 +1,15 @@
 import { Kafka } from 'kafkajs';
-import { kafkajsOptions, nested, reportCrashes, serve, startConsumer, startProducer } from './common.js';
+import { kafkajsOptions, nested, reportCrashes, reportRecord, say, serve, startConsumer, startProducer } from './common.js';
+
+// The handler does not wait for its commit.
+const committingEach = (name, consumer) => ({
+    autoCommit: false,
+    async eachMessage(payload) {
+        const { topic, partition, message } = payload;
+        reportRecord(name, payload);
+        consumer.commitOffsets([{ topic, partition, offset: String(Number(message.offset) + 1) }]).catch(error => say('error', name, error.message));
+    },
+});
 
 serve({
     producer(name, mode) {
@@ -9,6 +19,6 @@ serve({
     consumer(name, mode, groupId, ...topics) {
         const consumer = new Kafka(kafkajsOptions()).consumer({ groupId, ...nested('consumer') });
         reportCrashes(name, consumer);
-        return startConsumer(name, consumer, topics, { autoCommit: mode !== 'manual' });
+        return startConsumer(name, consumer, topics, mode === 'each' ? committingEach(name, consumer) : { autoCommit: mode !== 'manual' });
     },
 });

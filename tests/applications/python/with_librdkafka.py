@@ -49,7 +49,8 @@ class Producer:
 
 class Consumer:
     async def start(self, name, mode, group, *topics):
-        more = {"manual": {"enable.auto.commit": False}, "kip-848": {"group.protocol": "consumer"}}
+        more = {"manual": {"enable.auto.commit": False}, "each": {"enable.auto.commit": False}, "kip-848": {"group.protocol": "consumer"}}
+        self.commits_each = mode == "each"
         self.client = confluent_kafka.Consumer(CONFIG | {"group.id": group} | more.get(mode, {}))
         self.client.subscribe(list(topics))
         self.thread = ThreadPoolExecutor(1)  # a call from another thread would wait for the poll
@@ -61,6 +62,8 @@ class Consumer:
             say("error", name, message.error())
         elif message is not None:
             say("record", name, message.topic(), message.partition(), message.offset(), message.value().decode())
+            if self.commits_each:
+                self.client.commit(message=message, asynchronous=True)
         self.thread.submit(self.poll, name)
 
     async def close(self):
