@@ -75,7 +75,10 @@ void node_watch_link(struct node *n, struct node_peer *p)
         (void)kb_map_remove(lost, (uint32_t)p->id);
     else
         (void)kb_map_put(lost, (uint32_t)p->id, p);
-    tell(n, open ? NODE_EVENT_PEER_BACK : NODE_EVENT_LINK_LOST, p->id, NULL);
+    struct node_event e = event_of(n, open ? NODE_EVENT_PEER_BACK : NODE_EVENT_LINK_LOST, p->id);
+    if (!open && p->fell_silent && p->heard_ms != 0 && e.mono_ms >= p->heard_ms)
+        e.silent_ms = (int64_t)(e.mono_ms - p->heard_ms);
+    node_events_add(&n->watch->events, &e);
 }
 
 void node_watch_peer_dead(struct node *n, struct node_peer *p, const char *why)

@@ -71,17 +71,24 @@ static json_t *scrub_json(const Kvorum__StatusBackups *b)
                      (json_int_t)b->damaged_backups);
 }
 
+static const char *state_of(const struct totals *sum)
+{
+    if (sum->failing > 0)
+        return "failing";
+    return sum->backups->damaged_objects > 0 ? "damaged" : "ok";
+}
+
 json_t *cli_bucket_json(const struct cli_cluster *c)
 {
     const struct totals sum = totals_of(c);
     if (sum.name == NULL)
         return json_null();
     return json_pack("{s:o, s:s, s:b, s:I, s:I, s:I, s:I, s:o, s:b, s:I, s:o, s:o}", "name",
-                     cli_text_json(sum.name), "state", sum.failing > 0 ? "failing" : "ok",
-                     "tiering", sum.tiering, "tiered_partitions", (json_int_t)sum.partitions,
-                     "remote_bytes", (json_int_t)sum.remote_bytes, "upload_lag_bytes",
-                     (json_int_t)sum.lag_bytes, "upload_lag_ms", (json_int_t)sum.lag_ms,
-                     "last_backup", last_backup_json(sum.backups), "backup_running",
+                     cli_text_json(sum.name), "state", state_of(&sum), "tiering", sum.tiering,
+                     "tiered_partitions", (json_int_t)sum.partitions, "remote_bytes",
+                     (json_int_t)sum.remote_bytes, "upload_lag_bytes", (json_int_t)sum.lag_bytes,
+                     "upload_lag_ms", (json_int_t)sum.lag_ms, "last_backup",
+                     last_backup_json(sum.backups), "backup_running",
                      sum.backups->has_running_sequence, "backup_interval_ms",
                      (json_int_t)sum.interval_ms, "restore", restore_json(sum.backups->restore),
                      "scrub", scrub_json(sum.backups));

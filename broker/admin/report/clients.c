@@ -199,11 +199,24 @@ static struct row make_row(const struct entry *entries, size_t count)
     return row;
 }
 
+/* Whoever looks at the console would otherwise find its polling at the top of a quiet cluster. Its
+ * status requests have the admin command's client id. */
+static double rank_of(const struct row *row)
+{
+    struct rates counted = row->total;
+    const struct kw_str id = name_of(row->entries, CLI_CLIENT_ID);
+    if ((row->entries->by & 1U << CLI_CLIENT_ID) != 0 &&
+        (kw_str_is(id, "kvorum-console") || kw_str_is(id, "kvorum")) &&
+        row->peak.requests < QUOTA_REQUESTS_MIN)
+        counted.requests = 0;
+    return load_of(counted);
+}
+
 static int busiest_first(const void *a, const void *b)
 {
     const struct row *x = a;
     const struct row *y = b;
-    int r = (load_of(x->total) < load_of(y->total)) - (load_of(x->total) > load_of(y->total));
+    int r = (rank_of(x) < rank_of(y)) - (rank_of(x) > rank_of(y));
     if (r == 0)
         r = (x->connections < y->connections) - (x->connections > y->connections);
     return r != 0 ? r : compare_keys(x->entries, y->entries);

@@ -69,18 +69,29 @@ bool cli_directory_has_path(struct kw_str directory, const char *path)
     return size > 0 && size == (size_t)directory.size && memcmp(directory.data, path, size) == 0;
 }
 
+static const char *condition_of(const struct cli_directory *d)
+{
+    const Kvorum__StatusVolume *v = d->volume;
+    if (!cli_directory_is(d, "online"))
+        return d->state;
+    if (v == NULL || !v->has_free_bytes)
+        return "no report";
+    return kc_volume_is_almost_full(v->free_bytes, v->total_bytes) ? "almost full" : d->state;
+}
+
 static json_t *directory_json(const struct cli_directory *d)
 {
     static const Kvorum__StatusVolume none = KVORUM__STATUS_VOLUME__INIT;
     const Kvorum__StatusVolume *v = d->volume != NULL ? d->volume : &none;
-    return json_pack("{s:o, s:o, s:o, s:o, s:b, s:b, s:I, s:I, s:o, s:o, s:o}", "path",
+    return json_pack("{s:o, s:o, s:o, s:o, s:b, s:b, s:I, s:I, s:o, s:o, s:o, s:o}", "path",
                      cli_text_json(d->path), "id", cli_text_json(d->id), "state",
                      cli_text_json(d->state), "reason", cli_text_json(v->reason), "cordoned",
                      d->cordoned, "metadata", v->metadata, "replicas", (json_int_t)d->replicas,
                      "leaders", (json_int_t)d->leaders, "log_bytes",
                      cli_number_json(v->has_log_bytes, v->log_bytes), "total_bytes",
                      cli_number_json(v->has_total_bytes, v->total_bytes), "free_bytes",
-                     cli_number_json(v->has_free_bytes, v->free_bytes));
+                     cli_number_json(v->has_free_bytes, v->free_bytes), "condition",
+                     cli_text_json(condition_of(d)));
 }
 
 json_t *cli_directories_json(const struct cli_cluster *c, const struct cli_node *n)

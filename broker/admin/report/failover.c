@@ -1,4 +1,4 @@
-/* The last failover and the replicas out of their ISR, in words: from the events nodes keep. */
+/* A failover and the replicas out of their ISR, in words: from the events that nodes keep. */
 #include "broker/admin/report/failover.h"
 
 #include <string.h>
@@ -7,54 +7,93 @@
 #include "broker/admin/report/causes.h"
 
 enum {
-    LOST_BEFORE_MS = 30000, /* a link lost earlier than that has nothing to do with it */
-    MOVED_AFTER_MS = 2000,  /* leaders move in the batch that fences, or soon after it */
-    SILENT_MS = 2000,       /* a link that closes after such a silence has only timed out */
+    REJOIN_MS = 30000,     /* a link that has worked again for longer was no part of the outage */
+    MOVED_AFTER_MS = 2000, /* leaders move in the batch that fences, or soon after it */
+    HEARD_MS = 1000,       /* nodes hear from each other several times a second */
+    SILENT_MS = 2000,      /* a link that closes after such a silence has only timed out */
     LEAVERS_MAX = 256,
 };
 
-static bool is_about(const Kvorum__StatusEvent *e, const char *kind, int32_t node_id)
+bool cli_event_is(const Kvorum__StatusEvent *e, const char *kind, int32_t node_id)
 {
-    return e->kind != NULL && strcmp(e->kind, kind) == 0 &&
-           (node_id < 0 || (e->has_node_id && e->node_id == node_id));
+    return e->kind != NULL && strcmp(e->kind, kind) == 0 && e->has_node_id &&
+           (node_id < 0 || e->node_id == node_id);
 }
 
-/* The newest of this kind before i that is no older than a limit; count when there is none. */
-static size_t find_before(Kvorum__StatusEvent *const *events, size_t count, size_t i,
-                          const char *kind, int32_t node_id)
+/* The newest event of each kind about one node since it last came into service, or NULL. */
+struct absence {
+    const Kvorum__StatusEvent *fenced, *stopping, *lost, *dead, *back;
+};
+
+static struct absence absence_before(Kvorum__StatusEvent *const *events, size_t end,
+                                     int32_t node_id)
 {
-    for (size_t k = i; k > 0; k--) {
-        if (events[k - 1]->age_ms > events[i]->age_ms + LOST_BEFORE_MS)
-            break;
-        if (is_about(events[k - 1], kind, node_id))
-            return k - 1;
+    struct absence a = {0};
+    for (size_t i = 0; i < end; i++) {
+        const Kvorum__StatusEvent *e = events[i];
+        if (cli_event_is(e, "unfenced", node_id)) {
+            a = (struct absence){0};
+        } else if (cli_event_is(e, "fenced", node_id) || cli_event_is(e, "registered", node_id)) {
+            a.fenced = e;
+        } else if (cli_event_is(e, "stopping", node_id)) {
+            a.stopping = e;
+        } else if (cli_event_is(e, "peer_dead", node_id)) {
+            a.dead = e;
+        } else if (cli_event_is(e, "peer_back", node_id)) {
+            a.back = e;
+        } else if (cli_event_is(e, "link_lost", node_id)) {
+            /* A process that crashes again soon after its start prolongs the same outage. */
+            if (a.back != NULL && a.back->age_ms > e->age_ms + REJOIN_MS)
+                a.dead = NULL;
+            if (a.dead == NULL)
+                a.lost = e;
+            a.back = NULL;
+        }
     }
-    return count;
+    return a;
 }
 
-/* When did it begin: the controlled stop, the lost link, or the silence. Index of the event. */
-static size_t find_begin(Kvorum__StatusEvent *const *events, size_t count, size_t fenced,
-                         struct cli_failover *f)
+bool cli_failover_ends_at(Kvorum__StatusEvent *const *events, size_t index)
 {
-    size_t back = find_before(events, count, fenced, "unfenced", f->node_id);
-    size_t stop = find_before(events, count, fenced, "stopping", f->node_id);
-    size_t lost = find_before(events, count, fenced, "link_lost", f->node_id);
-    if (lost < count &&
-        events[fenced]->age_ms + events[fenced]->silent_ms > events[lost]->age_ms + SILENT_MS)
-        lost = count;
-    size_t begin = stop < count ? stop : lost;
-    if (begin < count && (back == count || begin > back)) {
-        f->stopped = begin == stop;
-        f->wall_ms = events[begin]->wall_ms;
-        f->age_ms = events[begin]->age_ms;
-        return begin;
+    const Kvorum__StatusEvent *e = events[index];
+    if (!cli_event_is(e, "registered", -1))
+        return cli_event_is(e, "fenced", -1);
+    const struct absence a = absence_before(events, index, e->node_id);
+    /* Links also close while a cluster forms, before a node's first registration. */
+    return a.fenced == NULL && a.lost != NULL && (a.dead != NULL || a.lost->silent_ms > 0);
+}
+
+static void begin_before(struct cli_failover *f, const Kvorum__StatusEvent *e, uint64_t ms)
+{
+    f->silent = ms > 0;
+    f->wall_ms = e->wall_ms - (int64_t)ms;
+    f->age_ms = e->age_ms + ms;
+}
+
+/* Whether the outage that ends with this event began when the link was lost. */
+static bool began_with_link(const struct absence *a, const Kvorum__StatusEvent *end)
+{
+    if (a->lost == NULL)
+        return false;
+    if (a->back == NULL)
+        return end->age_ms + end->silent_ms <= a->lost->age_ms + SILENT_MS;
+    return end->silent_ms < HEARD_MS &&
+           (a->dead != NULL || a->back->age_ms <= end->age_ms + REJOIN_MS);
+}
+
+/* It began with the controlled stop, the lost link or the silence. */
+static void find_begin(const struct absence *a, const Kvorum__StatusEvent *end,
+                       struct cli_failover *f)
+{
+    f->stopped = a->stopping != NULL;
+    if (f->stopped) {
+        begin_before(f, a->stopping, 0);
+    } else if (began_with_link(a, end)) {
+        begin_before(f, a->lost, a->lost->silent_ms);
+    } else {
+        f->start_unknown = end->silent_ms < HEARD_MS;
+        begin_before(f, end, f->start_unknown ? 0 : end->silent_ms);
     }
-    f->silent = true;
-    f->wall_ms = events[fenced]->wall_ms - (int64_t)events[fenced]->silent_ms;
-    f->age_ms = events[fenced]->age_ms + events[fenced]->silent_ms;
-    for (begin = fenced; begin > 0 && events[begin - 1]->age_ms <= f->age_ms;)
-        begin--;
-    return begin;
 }
 
 static int64_t since(const struct cli_failover *f, const Kvorum__StatusEvent *e)
@@ -62,63 +101,60 @@ static int64_t since(const struct cli_failover *f, const Kvorum__StatusEvent *e)
     return f->age_ms > e->age_ms ? (int64_t)(f->age_ms - e->age_ms) : 0;
 }
 
-static void take_event(struct cli_failover *f, const Kvorum__StatusEvent *e, bool after_fencing)
+static void take_event(struct cli_failover *f, const Kvorum__StatusEvent *e, bool after_end)
 {
     if (f->detected_ms < 0 && !f->stopped &&
-        (is_about(e, "peer_dead", f->node_id) || is_about(e, "fenced", f->node_id)))
+        (cli_event_is(e, "peer_dead", f->node_id) || cli_event_is(e, "fenced", f->node_id)))
         f->detected_ms = since(f, e);
-    if (f->controller_ms < 0 && !after_fencing && is_about(e, "controller", -1) &&
-        e->node_id != f->node_id) {
+    /* The last election counts, which the node itself can win after a restart. */
+    if (!after_end && cli_event_is(e, "controller", -1) && since(f, e) > 0) {
         f->controller_ms = since(f, e);
         f->controller_id = e->node_id;
     }
-    if (is_about(e, "leaders_moved", f->node_id) && e->has_other_id) {
+    if (cli_event_is(e, "leaders_moved", f->node_id) && e->has_other_id) {
         f->leaders_ms = since(f, e);
         f->leaders_moved += e->count;
     }
 }
 
-struct cli_failover cli_failover_at(Kvorum__StatusEvent *const *events, size_t count, size_t fenced)
+static struct cli_failover failover_of(int32_t node_id)
 {
-    struct cli_failover f = {
-        .detected_ms = -1, .controller_ms = -1, .leaders_ms = -1, .controller_id = -1};
-    f.node_id = events[fenced]->node_id;
-    for (size_t i = find_begin(events, count, fenced, &f); i < count; i++) {
+    return (struct cli_failover){.node_id = node_id,
+                                 .detected_ms = -1,
+                                 .controller_ms = -1,
+                                 .leaders_ms = -1,
+                                 .controller_id = -1};
+}
+
+struct cli_failover cli_failover_at(Kvorum__StatusEvent *const *events, size_t count, size_t end)
+{
+    struct cli_failover f = failover_of(events[end]->node_id);
+    const struct absence a = absence_before(events, end, f.node_id);
+    find_begin(&a, events[end], &f);
+    for (size_t i = 0; i < count; i++) {
         const Kvorum__StatusEvent *e = events[i];
-        if (i > fenced && (e->age_ms + MOVED_AFTER_MS < events[fenced]->age_ms ||
-                           is_about(e, "unfenced", f.node_id)))
+        if (i > end && (e->age_ms + MOVED_AFTER_MS < events[end]->age_ms ||
+                        cli_event_is(e, "unfenced", f.node_id)))
             break;
-        take_event(&f, e, i > fenced);
+        if (e->age_ms <= f.age_ms)
+            take_event(&f, e, i > end);
     }
+    if (f.start_unknown)
+        f.detected_ms = f.controller_ms = f.leaders_ms = -1;
     return f;
 }
 
-bool cli_failover_find(Kvorum__StatusEvent *const *events, size_t count, struct cli_failover *ret)
+struct cli_failover cli_failover_pending(const Kvorum__StatusResponse *witness,
+                                         const struct cli_node *n, int64_t now_ms)
 {
-    size_t fenced = count;
-    while (fenced > 0 && !is_about(events[fenced - 1], "fenced", -1))
-        fenced--;
-    if (fenced == 0)
-        return false;
-    *ret = cli_failover_at(events, count, fenced - 1);
-    return true;
-}
-
-bool cli_failover_of_cluster(const struct cli_cluster *c, struct cli_failover *ret)
-{
-    bool found = false;
-    if (c->best != NULL && cli_failover_find(c->best->events, c->best->n_events, ret))
-        return true;
-    for (size_t i = 0; i < c->nodes_count; i++) {
-        const Kvorum__StatusResponse *s = c->nodes[i].status;
-        struct cli_failover f;
-        if (s == NULL || !cli_failover_find(s->events, s->n_events, &f) ||
-            (found && f.age_ms >= ret->age_ms))
-            continue;
-        *ret = f;
-        found = true;
-    }
-    return found;
+    struct cli_failover f = failover_of(n->id);
+    const struct absence a = absence_before(witness->events, witness->n_events, n->id);
+    const Kvorum__StatusEvent now = {
+        .wall_ms = now_ms, .silent_ms = n->seen_age_ms > 0 ? (uint64_t)n->seen_age_ms : 0};
+    find_begin(&a, &now, &f);
+    if (a.dead != NULL && !f.start_unknown)
+        take_event(&f, a.dead, false);
+    return f;
 }
 
 static void add_step(struct kb_buf *b, const char *what, int64_t ms)
@@ -136,77 +172,34 @@ char *cli_failover_text(const struct cli_failover *f)
     if (localtime_r(&seconds, &tm) != NULL)
         (void)strftime(at, sizeof(at), "%H:%M:%S", &tm);
     kb_buf_printf(&b, "node %d %s %s.%03d", f->node_id,
-                  f->stopped  ? "stopped"
-                  : f->silent ? "silent since"
-                              : "lost",
+                  f->start_unknown ? "fenced"
+                  : f->stopped     ? "stopped"
+                  : f->silent      ? "silent since"
+                                   : "lost",
                   at, (int)(f->wall_ms % 1000));
+    if (f->start_unknown)
+        kb_buf_append_str(&b, " (when it was lost is unknown)");
     add_step(&b, "detected", f->detected_ms <= f->controller_ms ? f->detected_ms : -1);
     add_step(&b, "new controller", f->controller_ms);
     add_step(&b, "detected", f->detected_ms > f->controller_ms ? f->detected_ms : -1);
     if (f->leaders_moved > 0)
-        kb_buf_printf(&b, " → %u leader%s moved +%.2f s", f->leaders_moved,
-                      f->leaders_moved == 1 ? "" : "s", (double)f->leaders_ms / 1000);
+        kb_buf_printf(&b, " → %u leader%s moved", f->leaders_moved, CLI_PLURAL(f->leaders_moved));
+    if (f->leaders_ms >= 0)
+        kb_buf_printf(&b, " +%.2f s", (double)f->leaders_ms / 1000);
     char *text = kb_strndup((const char *)b.data, b.size);
     kb_buf_release(&b);
     return text;
 }
 
-void cli_failover_print(const struct cli_args *args, const struct cli_cluster *c)
-{
-    struct cli_failover f;
-    if (!cli_failover_of_cluster(c, &f))
-        return;
-    char *text = cli_failover_text(&f);
-    cli_print(args->out, "last failover: %s\n", text);
-    (void)kb_free(text);
-}
-
 json_t *cli_failover_json(const struct cli_failover *f)
 {
-    return json_pack("{s:i, s:b, s:b, s:I, s:I, s:o, s:o, s:o, s:o, s:i}", "node_id", f->node_id,
-                     "stopped", f->stopped, "silent", f->silent, "wall_ms", (json_int_t)f->wall_ms,
-                     "age_ms", (json_int_t)f->age_ms, "detected_ms", cli_known_json(f->detected_ms),
-                     "controller_ms", cli_known_json(f->controller_ms), "controller_id",
-                     cli_known_json(f->controller_id), "leaders_moved_ms",
-                     cli_known_json(f->leaders_ms), "leaders_moved", (int)f->leaders_moved);
-}
-
-json_t *cli_last_failover_json(const struct cli_cluster *c)
-{
-    struct cli_failover f;
-    return cli_failover_of_cluster(c, &f) ? cli_failover_json(&f) : json_null();
-}
-
-static json_t *event_json(const Kvorum__StatusEvent *e)
-{
-    json_t *o = json_pack("{s:I, s:s?, s:I, s:I}", "sequence", (json_int_t)e->sequence, "kind",
-                          e->kind, "wall_ms", (json_int_t)e->wall_ms, "age_ms",
-                          (json_int_t)e->age_ms);
-    if (e->has_node_id)
-        (void)json_object_set_new(o, "node_id", json_integer(e->node_id));
-    if (e->has_other_id)
-        (void)json_object_set_new(o, "other_id", json_integer(e->other_id));
-    if (e->has_term)
-        (void)json_object_set_new(o, "term", json_integer((json_int_t)e->term));
-    if (e->has_count)
-        (void)json_object_set_new(o, "count", json_integer(e->count));
-    if (e->has_silent_ms)
-        (void)json_object_set_new(o, "silent_ms", json_integer((json_int_t)e->silent_ms));
-    if (e->reason != NULL)
-        (void)json_object_set_new(o, "reason", json_string(e->reason));
-    if (e->topic != NULL) {
-        (void)json_object_set_new(o, "topic", json_string(e->topic));
-        (void)json_object_set_new(o, "partition", json_integer(e->partition));
-    }
-    return o;
-}
-
-json_t *cli_events_json(const struct cli_cluster *c)
-{
-    json_t *list = json_array();
-    for (size_t i = 0; i < c->best->n_events; i++)
-        (void)json_array_append_new(list, event_json(c->best->events[i]));
-    return list;
+    return json_pack(
+        "{s:i, s:b, s:b, s:I, s:I, s:o, s:o, s:o, s:o, s:i, s:b}", "node_id", f->node_id, "stopped",
+        f->stopped, "silent", f->silent, "wall_ms", (json_int_t)f->wall_ms, "age_ms",
+        (json_int_t)f->age_ms, "detected_ms", cli_known_json(f->detected_ms), "controller_ms",
+        cli_known_json(f->controller_ms), "controller_id", cli_known_json(f->controller_id),
+        "leaders_moved_ms", cli_known_json(f->leaders_ms), "leaders_moved", (int)f->leaders_moved,
+        "start_known", !f->start_unknown);
 }
 
 /* ---- who is out of an ISR, and why -------------------------------------------------------------

@@ -9,9 +9,11 @@ struct cli_failover {
     int32_t node_id; /* who went away */
     bool stopped;    /* it had asked for its controlled stop */
     bool silent;     /* no link closed: nothing was heard of it any more */
+    /* The events do not show when it went. The next two are then those of its fencing. */
+    bool start_unknown;
     int64_t wall_ms; /* when it went, by the clock of the node that tells */
     uint64_t age_ms; /* since then */
-    /* Since then; -1 = did not happen, or was not needed. */
+    /* Since then; -1 = did not happen, was not needed, or is unknown like the start. */
     int64_t detected_ms;
     int64_t controller_ms;
     int64_t leaders_ms; /* the last of them */
@@ -19,21 +21,19 @@ struct cli_failover {
     uint32_t leaders_moved;
 };
 
-/* The failover around events[fenced], which is of the kind "fenced". */
-struct cli_failover cli_failover_at(Kvorum__StatusEvent *const *events, size_t count,
-                                    size_t fenced);
+/* node_id -1 stands for any node. */
+bool cli_event_is(const Kvorum__StatusEvent *e, const char *kind, int32_t node_id);
+/* Whether this event of one node's list takes a node out of service: its fencing, or a new
+ * registration that no fencing has preceded. */
+bool cli_failover_ends_at(Kvorum__StatusEvent *const *events, size_t index);
+/* The failover around events[end], which is such an event. */
+struct cli_failover cli_failover_at(Kvorum__StatusEvent *const *events, size_t count, size_t end);
+/* The loss of a node that is down but not fenced. now_ms is the wall clock. */
+struct cli_failover cli_failover_pending(const Kvorum__StatusResponse *witness,
+                                         const struct cli_node *n, int64_t now_ms);
 json_t *cli_failover_json(const struct cli_failover *f);
-/* The last one within these events (oldest first). False when there was none. */
-bool cli_failover_find(Kvorum__StatusEvent *const *events, size_t count, struct cli_failover *ret);
-/* The last one any node tells of, the best view first. */
-bool cli_failover_of_cluster(const struct cli_cluster *c, struct cli_failover *ret);
 /* "node 1 lost 12:04:11.302 → detected +0.02 s → …", heap. */
 char *cli_failover_text(const struct cli_failover *f);
-/* Its line, if there was one. */
-void cli_failover_print(const struct cli_args *args, const struct cli_cluster *c);
-json_t *cli_last_failover_json(const struct cli_cluster *c); /* or null */
-/* All events of the best view. */
-json_t *cli_events_json(const struct cli_cluster *c);
 
 /* Replicas out of their ISR, node by node, with the reason their leaders know. Prints nothing when
  * there are none. */

@@ -70,6 +70,23 @@ struct cli_copy_progress cli_mirror_progress(const Kvorum__MirrorStatus *m)
     return sum;
 }
 
+int64_t cli_topic_not_copied(const Kvorum__MirrorTopicStatus *t)
+{
+    return t->state == CLI_COPY_WRITABLE && t->failed_over ? cli_topic_progress(t).lag_records : -1;
+}
+
+int64_t cli_mirror_not_copied(const Kvorum__MirrorStatus *m)
+{
+    int64_t sum = 0;
+    bool any = false;
+    for (size_t i = 0; i < m->n_topics; i++) {
+        int64_t records = cli_topic_not_copied(m->topics[i]);
+        any |= records >= 0;
+        add_clamped(&sum, records);
+    }
+    return any ? sum : -1;
+}
+
 static size_t count_topics(const Kvorum__MirrorStatus *m, uint32_t state)
 {
     size_t count = 0;
@@ -196,5 +213,6 @@ json_t *cli_mirror_summary_json(const Kvorum__MirrorStatus *m)
                      cli_text_json(m->source_brokers), "address_error",
                      cli_text_json(m->sync != NULL ? m->sync->address_error : NULL)));
     (void)json_object_set_new(o, "pending_start_ms", cli_number_json(s->has_start_ms, s->start_ms));
+    (void)json_object_set_new(o, "not_copied_records", cli_known_json(cli_mirror_not_copied(m)));
     return cli_copy_lag_json(o, &p);
 }

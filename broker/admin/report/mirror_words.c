@@ -23,6 +23,8 @@ void cli_words_mirror(const Kvorum__MirrorStatus *m, struct kb_buf *ret)
     kb_buf_append_str(ret, "mirror ");
     kw_escape_controls(kw_str_of(m->name), ret);
     kb_buf_printf(ret, ": %s", cli_mirror_state(m));
+    if (cli_mirror_not_copied(m) > 0)
+        kb_buf_printf(ret, " (not copied: at least %" PRId64 ")", cli_mirror_not_copied(m));
     if (topics == 0)
         return;
     kb_buf_append_str(ret, "  ");

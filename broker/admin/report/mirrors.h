@@ -47,6 +47,10 @@ void cli_copy_add(struct cli_copy_progress *sum, const Kvorum__MirrorPartitionSt
 struct cli_copy_progress cli_topic_progress(const Kvorum__MirrorTopicStatus *t);
 /* Of the topics that are not writable yet. */
 struct cli_copy_progress cli_mirror_progress(const Kvorum__MirrorStatus *m);
+/* The records that a failover has left on the source by the last known lag, so a lower bound. -1
+ * if no topic has failed over. */
+int64_t cli_topic_not_copied(const Kvorum__MirrorTopicStatus *t);
+int64_t cli_mirror_not_copied(const Kvorum__MirrorStatus *m);
 size_t cli_mirror_read_only_topics(const Kvorum__MirrorStatus *m);
 uint32_t cli_mirror_skipped_topics(const Kvorum__MirrorStatus *m);
 /* 100 only without lag; -1 if it is stale. */

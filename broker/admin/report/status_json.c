@@ -1,8 +1,11 @@
 #include "broker/admin/report/bucket.h"
+#include "broker/admin/report/conditions.h"
 #include "broker/admin/report/directories.h"
+#include "broker/admin/report/events.h"
 #include "broker/admin/report/failover.h"
 #include "broker/admin/report/levels.h"
 #include "broker/admin/report/mirrors.h"
+#include "broker/admin/report/timeline.h"
 
 const char *cli_node_absence_text(const struct cli_node *n)
 {
@@ -57,6 +60,8 @@ static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
                           cli_node_is_up(n), "voter", n->voter, "fenced", n->fenced, "leaders",
                           (json_int_t)n->leaders, "in_isr", (json_int_t)n->in_isr, "assigned",
                           (json_int_t)n->assigned, "host", n->host, "port", (int)n->port);
+    (void)json_object_set_new(o, "condition", json_string(cli_node_condition(n)));
+    (void)json_object_set_new(o, "in_sync", json_integer((json_int_t)cli_node_in_sync(n)));
     (void)json_object_set_new(o, "responded", json_boolean(s != NULL));
     (void)json_object_set_new(o, "cordoned", json_boolean(n->cordoned));
     (void)json_object_set_new(o, "controller_only", json_boolean(n->controller_only));
@@ -109,6 +114,7 @@ json_t *cli_status_json(const struct cli_cluster *c)
         (void)json_array_append_new(mirrors, cli_mirror_summary_json(c->mirrors->mirrors[i]));
     for (size_t i = 0; i < c->nodes_count; i++)
         (void)json_array_append_new(nodes, node_json(c, &c->nodes[i]));
+    (void)json_object_set_new(o, "spare_voters", json_integer((json_int_t)cli_spare_voters(c)));
     (void)json_object_set_new(o, "node_list", nodes);
     (void)json_object_set_new(o, "problems", cli_words_problems(c));
     (void)json_object_set_new(o, "warnings", cli_cluster_warnings(c));

@@ -1,17 +1,13 @@
-/* Every recent failover with its recovery. A restart empties a node's events, so the events of all
- * nodes are merged. */
 #include "broker/admin/report/timeline.h"
 
 #include <stdlib.h>
-
-#include "broker/admin/report/failover.h"
 
 enum { SAME_FAILOVER_MS = 1500 }; /* responses are up to CLI_NODE_TIMEOUT_MS apart */
 
 struct entry {
     struct cli_failover failover;
     const Kvorum__StatusResponse *witness;
-    size_t fenced; /* index into the witness's events */
+    size_t end; /* index into the witness's events */
 };
 struct timeline {
     struct entry *entries;
@@ -19,83 +15,165 @@ struct timeline {
     size_t capacity;
 };
 
-static bool is_kind(const Kvorum__StatusEvent *e, const char *kind)
+static uint64_t end_age_ms(const struct entry *e)
 {
-    return e->kind != NULL && e->has_node_id && strcmp(e->kind, kind) == 0;
+    return e->witness->events[e->end]->age_ms;
 }
 
-static bool is_known(const struct timeline *t, const Kvorum__StatusResponse *witness,
-                     const Kvorum__StatusEvent *fenced)
+/* Another witness's account of the same failover, or NULL. */
+static struct entry *find_same(const struct timeline *t, const struct entry *wanted)
 {
     for (size_t i = 0; i < t->count; i++) {
-        const struct entry *e = &t->entries[i];
-        uint64_t age_ms = e->witness->events[e->fenced]->age_ms;
-        if (e->witness != witness && e->failover.node_id == fenced->node_id &&
-            age_ms < fenced->age_ms + SAME_FAILOVER_MS &&
-            fenced->age_ms < age_ms + SAME_FAILOVER_MS)
-            return true;
+        struct entry *e = &t->entries[i];
+        if (e->witness != wanted->witness && e->failover.node_id == wanted->failover.node_id &&
+            end_age_ms(e) < end_age_ms(wanted) + SAME_FAILOVER_MS &&
+            end_age_ms(wanted) < end_age_ms(e) + SAME_FAILOVER_MS)
+            return e;
     }
-    return false;
+    return NULL;
+}
+
+/* A witness that has started during an outage has missed its start. */
+static bool knows_more(const struct cli_failover *f, const Kvorum__StatusResponse *than_witness,
+                       const struct cli_failover *than)
+{
+    return !f->start_unknown && (than->start_unknown || f->age_ms > than_witness->uptime_ms);
 }
 
 static void add_witness(struct timeline *t, const Kvorum__StatusResponse *s)
 {
     for (size_t i = 0; i < s->n_events; i++) {
-        const Kvorum__StatusEvent *e = s->events[i];
         /* A node learns of its own fencing only when it is back. */
-        if (!is_kind(e, "fenced") || e->node_id == s->node_id || is_known(t, s, e))
+        if (s->events[i]->node_id == s->node_id || !cli_failover_ends_at(s->events, i))
             continue;
-        kb_array_reserve(t->entries, t->count, t->capacity);
-        t->entries[t->count++] = (struct entry){cli_failover_at(s->events, s->n_events, i), s, i};
+        const struct entry e = {cli_failover_at(s->events, s->n_events, i), s, i};
+        struct entry *same = find_same(t, &e);
+        if (same == NULL) {
+            kb_array_reserve(t->entries, t->count, t->capacity);
+            t->entries[t->count++] = e;
+        } else if (knows_more(&e.failover, same->witness, &same->failover)) {
+            *same = e;
+        }
     }
 }
 
-static bool is_in_sync(const struct cli_cluster *c, int32_t id)
+/* The caller frees the entries. */
+static struct timeline merge_witnesses(const struct cli_cluster *c)
 {
+    struct timeline t = {0};
+    if (c->best != NULL)
+        add_witness(&t, c->best);
     for (size_t i = 0; i < c->nodes_count; i++) {
-        if (c->nodes[i].id == id)
-            return c->nodes[i].in_isr == c->nodes[i].assigned;
+        if (c->nodes[i].status != NULL && c->nodes[i].status != c->best)
+            add_witness(&t, c->nodes[i].status);
     }
-    return false;
+    return t;
 }
+
+/* It is down, and no running node has heard from it or has seen its failover. */
+static bool is_unwitnessed(const struct cli_cluster *c, const struct cli_node *n)
+{
+    if (cli_node_is_up(n) || !n->registered || n->seen_age_ms >= 0)
+        return false;
+    struct timeline t = merge_witnesses(c);
+    bool found = false;
+    for (size_t i = 0; i < t.count; i++)
+        found |= t.entries[i].failover.node_id == n->id;
+    (void)kb_free(t.entries);
+    return !found;
+}
+
+/* ---- the last one ---- */
+
+bool cli_failover_of_cluster(const struct cli_cluster *c, struct cli_failover *ret)
+{
+    struct timeline t = merge_witnesses(c);
+    const struct entry *last = NULL;
+    for (size_t i = 0; i < t.count; i++) {
+        if (last == NULL || end_age_ms(&t.entries[i]) <= end_age_ms(last))
+            last = &t.entries[i];
+    }
+    if (last != NULL)
+        *ret = last->failover;
+    (void)kb_free(t.entries);
+    return t.count > 0;
+}
+
+void cli_failover_print(const struct cli_args *args, const struct cli_cluster *c)
+{
+    struct cli_failover f;
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        if (is_unwitnessed(c, &c->nodes[i]))
+            cli_print(args->out, "when node %d was lost is unknown: no running node has seen it\n",
+                      c->nodes[i].id);
+    }
+    if (!cli_failover_of_cluster(c, &f))
+        return;
+    char *text = cli_failover_text(&f);
+    cli_print(args->out, "last failover: %s\n", text);
+    (void)kb_free(text);
+}
+
+json_t *cli_last_failover_json(const struct cli_cluster *c)
+{
+    struct cli_failover f;
+    return cli_failover_of_cluster(c, &f) ? cli_failover_json(&f) : json_null();
+}
+
+/* ---- all, with their recovery ---- */
+
+/* What became of the node after a failover. */
+struct recovery {
+    const Kvorum__StatusEvent *returned, *in_sync; /* NULL: not yet */
+    json_t *new_leaders;
+};
 
 static json_t *delay_json(const struct cli_failover *f, const Kvorum__StatusEvent *e)
 {
     return e != NULL ? json_integer((json_int_t)(f->age_ms - e->age_ms)) : json_null();
 }
 
-static json_t *entry_json(const struct cli_cluster *c, const struct entry *entry)
+static struct recovery recovery_of(const struct cli_cluster *c, const struct entry *entry)
 {
     const struct cli_failover *f = &entry->failover;
-    const Kvorum__StatusEvent *returned = NULL;
-    const Kvorum__StatusEvent *joined = NULL;
-    json_t *leaders = json_array();
+    const struct cli_node *n = cli_cluster_node(c, f->node_id);
+    struct recovery r = {.new_leaders = json_array()};
     int64_t missing = 0; /* ISRs that it has left and not rejoined */
     bool latest = true;
     for (size_t i = 0; i < entry->witness->n_events && latest; i++) {
         const Kvorum__StatusEvent *e = entry->witness->events[i];
         if (e->node_id != f->node_id || e->age_ms > f->age_ms)
             continue;
-        if (i > entry->fenced && is_kind(e, "fenced")) {
+        if (i > entry->end && cli_failover_ends_at(entry->witness->events, i)) {
             latest = false;
-        } else if (i > entry->fenced && is_kind(e, "unfenced")) {
-            returned = joined = e;
-        } else if (returned == NULL && is_kind(e, "isr_left")) {
+        } else if (i > entry->end && cli_event_is(e, "unfenced", -1)) {
+            r.returned = r.in_sync = e;
+        } else if (r.returned == NULL && cli_event_is(e, "isr_left", -1)) {
             missing += e->count;
-        } else if (returned != NULL && missing > 0 && is_kind(e, "isr_joined")) {
+        } else if (r.returned != NULL && missing > 0 && cli_event_is(e, "isr_joined", -1)) {
             missing -= e->count;
-            joined = e;
-        } else if (returned == NULL && is_kind(e, "leaders_moved") && e->has_other_id) {
-            cli_row_add(leaders, "{s:i, s:I, s:o}", "node_id", e->other_id, "count",
+            r.in_sync = e;
+        } else if (r.returned == NULL && cli_event_is(e, "leaders_moved", -1) && e->has_other_id) {
+            cli_row_add(r.new_leaders, "{s:i, s:I, s:o}", "node_id", e->other_id, "count",
                         (json_int_t)e->count, "at_ms", delay_json(f, e));
         }
     }
     /* It never rejoins the ISRs of a topic that was deleted meanwhile. */
-    bool in_sync = missing <= 0 || (latest && is_in_sync(c, f->node_id));
+    if (missing > 0 && !(latest && n != NULL && n->in_isr == n->assigned))
+        r.in_sync = NULL;
+    return r;
+}
+
+/* Takes r.new_leaders. removed_after is the last event of a node that has left the cluster. */
+static json_t *entry_json(const struct cli_failover *f, struct recovery r,
+                          const Kvorum__StatusEvent *removed_after)
+{
     json_t *o = cli_failover_json(f);
-    (void)json_object_set_new(o, "new_leaders", leaders);
-    (void)json_object_set_new(o, "returned_ms", delay_json(f, returned));
-    (void)json_object_set_new(o, "in_sync_ms", delay_json(f, in_sync ? joined : NULL));
+    (void)json_object_update_new(
+        o, json_pack("{s:o, s:o, s:o, s:b, s:o}", "new_leaders", r.new_leaders, "returned_ms",
+                     delay_json(f, r.returned), "in_sync_ms", delay_json(f, r.in_sync), "removed",
+                     removed_after != NULL, "outage_ms",
+                     delay_json(f, r.returned != NULL ? r.returned : removed_after)));
     return o;
 }
 
@@ -108,17 +186,48 @@ static int by_age(const void *a, const void *b)
 
 json_t *cli_timeline_json(const struct cli_cluster *c)
 {
-    struct timeline t = {0};
+    struct timeline t = merge_witnesses(c);
     json_t *list = json_array();
-    add_witness(&t, c->best);
-    for (size_t i = 0; i < c->nodes_count; i++) {
-        if (c->nodes[i].status != NULL && c->nodes[i].status != c->best)
-            add_witness(&t, c->nodes[i].status);
-    }
     if (t.count > 0)
         qsort(t.entries, t.count, sizeof(t.entries[0]), by_age);
-    for (size_t i = 0; i < t.count; i++)
-        (void)json_array_append_new(list, entry_json(c, &t.entries[i]));
+    for (size_t i = 0; i < t.count; i++) {
+        const struct entry *e = &t.entries[i];
+        const struct cli_node *n = cli_cluster_node(c, e->failover.node_id);
+        const struct recovery r = recovery_of(c, e);
+        bool removed = r.returned == NULL && (n == NULL || !(n->registered || n->voter));
+        (void)json_array_append_new(
+            list, entry_json(&e->failover, r, removed ? e->witness->events[e->end] : NULL));
+    }
     (void)kb_free(t.entries);
+    return list;
+}
+
+static struct cli_failover pending_of(const struct cli_cluster *c, const struct cli_node *n)
+{
+    const int64_t now_ms = cli_wall_ms();
+    const Kvorum__StatusResponse *witness = c->best;
+    struct cli_failover found = cli_failover_pending(witness, n, now_ms);
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const Kvorum__StatusResponse *s = c->nodes[i].status;
+        const struct cli_failover f = s != NULL ? cli_failover_pending(s, n, now_ms) : found;
+        if (s != NULL && knows_more(&f, witness, &found)) {
+            found = f;
+            witness = s;
+        }
+    }
+    return found;
+}
+
+json_t *cli_pending_failovers_json(const struct cli_cluster *c)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const struct cli_node *n = &c->nodes[i];
+        if (cli_node_is_up(n) || !n->registered || (n->fenced && !is_unwitnessed(c, n)))
+            continue;
+        const struct cli_failover f = pending_of(c, n);
+        const struct recovery none = {.new_leaders = json_array()};
+        (void)json_array_append_new(list, entry_json(&f, none, NULL));
+    }
     return list;
 }

@@ -1,7 +1,7 @@
 /* kvorum events: elections, lost nodes, leader moves and ISR changes, as the node with the best
  * view of the cluster recorded them. */
 #include "broker/cli/cmd/cmd.h"
-#include "broker/admin/report/failover.h"
+#include "broker/admin/report/events.h"
 
 enum {
     POLL_MS = 250,
@@ -34,8 +34,9 @@ static void print_header(const struct cli_args *args)
         cli_print(args->out, "%-24s  SEEN-BY  %-13s  DETAILS\n", "TIME", "EVENT");
 }
 
-static void print_row(const struct cli_args *args, int32_t seen_by, const Kvorum__StatusEvent *e)
+static void print_row(void *arg, const Kvorum__StatusEvent *e, int32_t seen_by)
 {
+    const struct cli_args *args = arg;
     struct kb_buf raw = {0};
     struct kb_buf text = {0};
     describe(e, &raw);
@@ -50,20 +51,15 @@ static void print_row(const struct cli_args *args, int32_t seen_by, const Kvorum
 static void print_range(const struct cli_args *args, const struct cli_cluster *c, uint64_t after,
                         uint64_t last)
 {
-    json_t *list = cli_events_json(c);
     for (size_t i = 0; i < c->best->n_events; i++) {
         const Kvorum__StatusEvent *e = c->best->events[i];
         if (e->sequence <= after || e->sequence > last)
             continue;
-        if (args->json) {
-            json_t *o = json_incref(json_array_get(list, i));
-            (void)json_object_set_new(o, "seen_by", json_integer(c->best->node_id));
-            cli_json_print(args, o);
-        } else {
-            print_row(args, c->best->node_id, e);
-        }
+        if (args->json)
+            cli_json_print(args, cli_event_json(e, c->best->node_id));
+        else
+            print_row((void *)(uintptr_t)args, e, c->best->node_id);
     }
-    json_decref(list);
 }
 
 /* Sequence numbers are per process. Every process's cursor advances, so that when another node
@@ -123,7 +119,7 @@ static void print_all(const struct cli_args *args, const struct cli_cluster *c)
         cli_json_print(args, json_pack("{s:i, s:o}", "seen_by", c->best->node_id, "events",
                                        cli_events_json(c)));
     else
-        print_range(args, c, 0, UINT64_MAX);
+        cli_events_visit(c, print_row, (void *)(uintptr_t)args);
 }
 
 int cli_events(const struct cli_args *args)

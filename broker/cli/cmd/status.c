@@ -7,7 +7,9 @@
 #include "broker/admin/report/bucket.h"
 #include "broker/admin/report/cluster.h"
 #include "broker/admin/report/directories.h"
+#include "broker/admin/report/conditions.h"
 #include "broker/admin/report/failover.h"
+#include "broker/admin/report/timeline.h"
 #include "broker/admin/report/levels.h"
 #include "broker/admin/report/mirrors.h"
 #include "broker/admin/report/rejoin.h"
@@ -46,7 +48,7 @@ static void print_quorum(const struct cli_args *args, const struct cli_cluster *
     size_t needed = c->voters / 2 + 1;
     if (c->changes)
         (void)fprintf(args->out, "metadata changes: OK (quorum %zu/%zu, can lose %zu more)\n",
-                      c->voters_up, c->voters, c->voters_up - needed);
+                      c->voters_up, c->voters, cli_spare_voters(c));
     else if (c->best->cluster_id == NULL)
         (void)fprintf(args->out, "metadata changes: STOPPED (not formed yet)\n");
     else

@@ -9,9 +9,10 @@
 const struct kw_metadata_response_topic **cli_topics_sorted(const struct cli_client *c,
                                                             bool internal, size_t *ret_count);
 /* A new object from topic names to the bytes of their replicas on all nodes that respond. It is
- * empty for Apache Kafka, and for a user who may not describe the cluster. So is *ret_mirrored,
- * the result of cli_mirrored_topics_json. ret_mirrored may be NULL. */
-json_t *cli_topic_sizes(const struct cli_args *args, json_t **ret_mirrored);
+ * empty for Apache Kafka, and for a user who may not describe the cluster. It gathers the nodes
+ * into *c, which the caller has initialised and releases. */
+struct cli_cluster;
+json_t *cli_topic_sizes(const struct cli_args *args, struct cli_cluster *c);
 /* "NAME=VALUE"; views into text. */
 void cli_split_config(const char *text, struct kw_str *ret_name, struct kw_str *ret_value);
 /* All configs of a topic: CLI_OK and *ret in the arena, or the exit code, told on stderr. */

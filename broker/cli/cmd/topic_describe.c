@@ -8,6 +8,7 @@
 #include "broker/cli/cmd/topic.h"
 #include "broker/admin/report/causes.h"
 #include "broker/admin/report/client_text.h"
+#include "broker/admin/report/conditions.h"
 #include "broker/admin/report/mirrors.h"
 
 enum { PAGE_PARTITIONS = 2000, PAGES_MAX = 1000 };
@@ -312,10 +313,9 @@ static void finish_row(const struct cli_args *args, struct cli_cluster *cluster,
         cli_row_cell(args, row, "LEADER", "none");
     if (p->elr == NULL)
         cli_row_cell(args, row, "ELR", "%s", "");
-    if (m->leader_id < 0 || m->isr_nodes_count < p->min_isr)
-        cli_row_color(args, row, CLI_RED);
-    else if (m->isr_nodes_count < p->factor)
-        cli_row_color(args, row, CLI_YELLOW);
+    enum cli_color color = cli_partition_health(cluster, m, p->factor, p->min_isr).color;
+    if (color != CLI_PLAIN)
+        cli_row_color(args, row, color);
     kb_buf_release(&left);
 }
 
@@ -418,9 +418,10 @@ static json_t *partition_json(struct cli_cluster *cluster, const struct topic *t
     json_t *ends = json_array();
     for (int32_t i = 0; i < m->replica_nodes_count; i++) {
         struct replica r = replica_of(cluster, t, p, m->replica_nodes[i]);
-        cli_row_add(ends, "{s:i, s:o, s:o, s:o, s:s?}", "node_id", m->replica_nodes[i], "log_end",
-                    cli_known_json(r.log_end), "durable", cli_known_json(r.durable), "lag",
-                    cli_known_json(r.lag), "left_reason", r.left_reason);
+        cli_row_add(ends, "{s:i, s:o, s:o, s:o, s:s?, s:s}", "node_id", m->replica_nodes[i],
+                    "log_end", cli_known_json(r.log_end), "durable", cli_known_json(r.durable),
+                    "lag", cli_known_json(r.lag), "left_reason", r.left_reason, "condition",
+                    cli_replica_condition(cluster, m, m->replica_nodes[i]));
     }
     json_t *o = json_pack("{s:i, s:i, s:i, s:o, s:o, s:o}", "partition", m->partition_index,
                           "leader", m->leader_id, "leader_epoch", m->leader_epoch, "replicas",
@@ -445,6 +446,9 @@ static json_t *partition_json(struct cli_cluster *cluster, const struct topic *t
     (void)json_object_set_new(o, "high_watermark", cli_known_json(p->high_watermark));
     (void)json_object_set_new(o, "last_stable_offset", cli_known_json(p->last_stable));
     (void)json_object_set_new(o, "size_bytes", cli_known_json(size_of(p->status)));
+    (void)json_object_set_new(
+        o, "condition",
+        json_string(cli_partition_health(cluster, m, p->factor, p->min_isr).condition));
     (void)json_object_set_new(o, "log_ends", ends);
     (void)json_object_set_new(o, "tier", tier_json(p->status));
     return o;

@@ -8,6 +8,8 @@
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/cmd/trash.h"
 #include "broker/admin/report/client_text.h"
+#include "broker/admin/report/conditions.h"
+#include "broker/admin/report/mirrors.h"
 #include "broker/cli/scale/scale.h"
 
 enum { CREATE_CAP = 6, DELETE_BY_ID = 6 };
@@ -51,7 +53,7 @@ struct topic_counts {
     int32_t leaderless;
 };
 
-static struct topic_counts count_topic(struct cli_moving moving,
+static struct topic_counts count_topic(const struct cli_cluster *cluster, struct cli_moving moving,
                                        const struct kw_metadata_response_topic *t)
 {
     struct topic_counts n = {0};
@@ -60,8 +62,9 @@ static struct topic_counts count_topic(struct cli_moving moving,
         int32_t factor = cli_moving_factor(moving, t->name, p);
         if (n.replicas == 0)
             n.replicas = factor;
-        n.under_replicated += p->isr_nodes_count < factor;
-        n.leaderless += p->leader_id < 0;
+        const struct cli_partition_health health = cli_partition_health(cluster, p, factor, -1);
+        n.under_replicated += health.under_replicated;
+        n.leaderless += health.leaderless;
     }
     return n;
 }
@@ -92,8 +95,9 @@ const struct kw_metadata_response_topic **cli_topics_sorted(const struct cli_cli
 static void list_topics(const struct cli_client *c, struct cli_moving moving)
 {
     const struct cli_args *args = c->args;
-    json_t *mirrored = NULL;
-    json_t *sizes = cli_topic_sizes(args, &mirrored);
+    struct cli_cluster cluster = {.with_mirrors = true};
+    json_t *sizes = cli_topic_sizes(args, &cluster);
+    json_t *mirrored = cli_mirrored_topics_json(&cluster);
     const struct cli_column columns[] = {
         {"TOPIC", "name"},
         {">PARTITIONS", "partitions"},
@@ -110,7 +114,7 @@ static void list_topics(const struct cli_client *c, struct cli_moving moving)
         const struct kw_metadata_response_topic *t = list[i];
         if (!cli_name_matches(args, t->name))
             continue;
-        struct topic_counts n = count_topic(moving, t);
+        struct topic_counts n = count_topic(&cluster, moving, t);
         json_t *bytes = json_object_getn(sizes, t->name.data, (size_t)t->name.size);
         json_t *mirror = json_object_getn(mirrored, t->name.data, (size_t)t->name.size);
         json_t *row = cli_row_add(topics, "{s:s%, s:o, s:b, s:i, s:i, s:i, s:i, s:O?, s:O?}",
@@ -125,6 +129,7 @@ static void list_topics(const struct cli_client *c, struct cli_moving moving)
     cli_list_print(args, "topics", columns, topics);
     json_decref(mirrored);
     json_decref(sizes);
+    cli_cluster_release(&cluster);
     (void)kb_free(list);
 }
 

@@ -162,7 +162,7 @@ static void check_backups(struct doctor *d)
             d->findings, "backups", SETUP_FAILED,
             "Give every broker a bucket and kvorum.backup.interval.ms. See backup.md.",
             "the cluster has no bucket, and so no backups");
-    else if (strcmp(cli_json_text(bucket, "state"), "ok") != 0)
+    else if (strcmp(cli_json_text(bucket, "state"), "failing") == 0)
         setup_finding_add(d->findings, "backups", SETUP_FAILED, "See: kvorum status",
                           "requests to the bucket fail");
     else if (interval_ms == 0)

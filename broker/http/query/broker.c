@@ -1,5 +1,5 @@
 /* What the overview does not tell about one node: its listeners and replicas. */
-#include "broker/admin/report/cluster.h"
+#include "broker/admin/report/conditions.h"
 #include "broker/http/query/private.h"
 
 /* A broker that hangs must not cost the page what the others know about it. */
@@ -39,11 +39,7 @@ static json_t *listeners_json(const Kvorum__StatusBroker *b, const Kvorum__Statu
 
 static bool has(const int32_t *ids, int32_t count, int32_t id)
 {
-    for (int32_t i = 0; i < count; i++) {
-        if (ids[i] == id)
-            return true;
-    }
-    return false;
+    return cli_ids_contain(ids, (size_t)count, id);
 }
 
 /* A new string. */
@@ -53,7 +49,8 @@ static char *replica_key(struct kw_str topic, int32_t partition)
 }
 
 /* A new object from replica_key to each replica that the metadata assigns to the broker. */
-static json_t *assigned_replicas(const struct kw_metadata_response *m, int32_t id)
+static json_t *assigned_replicas(const struct cli_cluster *cluster,
+                                 const struct kw_metadata_response *m, int32_t id)
 {
     json_t *replicas = json_object();
     for (int32_t i = 0; i < m->topics_count; i++) {
@@ -65,12 +62,12 @@ static json_t *assigned_replicas(const struct kw_metadata_response *m, int32_t i
             char *key = replica_key(t->name, p->partition_index);
             (void)json_object_set_new(
                 replicas, key,
-                json_pack("{s:o, s:i, s:b, s:b, s:b, s:b, s:n, s:n}", "topic",
+                json_pack("{s:o, s:i, s:b, s:b, s:b, s:b, s:s, s:n, s:n}", "topic",
                           cli_str_json(t->name), "partition", p->partition_index, "leader",
                           p->leader_id == id, "preferred", p->replica_nodes[0] == id, "in_sync",
                           has(p->isr_nodes, p->isr_nodes_count, id), "offline",
-                          has(p->offline_replicas, p->offline_replicas_count, id), "size_bytes",
-                          "log_dir"));
+                          has(p->offline_replicas, p->offline_replicas_count, id), "condition",
+                          cli_replica_condition(cluster, p, id), "size_bytes", "log_dir"));
             (void)kb_free(key);
         }
     }
@@ -112,14 +109,15 @@ static void ask_for_sizes(struct cli_client *c, int32_t id, const json_t *replic
     kb_arena_release(&arena);
 }
 
-static int add_replicas(const struct cli_args *args, int32_t id, json_t *to)
+static int add_replicas(const struct cli_args *args, const struct cli_cluster *cluster, int32_t id,
+                        json_t *to)
 {
     struct cli_client c;
     int r = cli_client_init(&c, args);
     if (r == CLI_OK)
         r = cli_refresh_for(&c, "cannot list the replicas", NULL, 0);
     if (r == CLI_OK) {
-        json_t *replicas = assigned_replicas(c.metadata, id);
+        json_t *replicas = assigned_replicas(cluster, c.metadata, id);
         json_t *list = json_array();
         ask_for_sizes(&c, id, replicas);
         for (void *at = json_object_iter(replicas); at != NULL;
@@ -141,7 +139,7 @@ static int describe(const struct cli_args *args, const struct cli_cluster *c, in
     }
     const Kvorum__StatusBroker *b = http_registration(c, id);
     json_t *o = json_pack("{s:i, s:o}", "node_id", id, "listeners", listeners_json(b, n->status));
-    int r = add_replicas(args, id, o);
+    int r = add_replicas(args, c, id, o);
     if (r == CLI_OK)
         cli_json_print(args, json_incref(o));
     json_decref(o);

@@ -89,6 +89,7 @@ static json_t *overview_json(const struct cli_cluster *c)
     (void)json_object_del(o, "isr_left"); /* a summary does not have it */
     (void)json_object_set_new(o, "bucket_bounds_us", bounds);
     (void)json_object_set_new(o, "failovers", cli_timeline_json(c));
+    (void)json_object_set_new(o, "pending_failovers", cli_pending_failovers_json(c));
     return o;
 }
 

@@ -108,6 +108,17 @@ static bool is_open(struct kw_str state)
            kw_str_is(state, "PrepareAbort");
 }
 
+static json_t *open_json(const struct kw_describe_transactions_response_transaction_state *t)
+{
+    int64_t age_ms = cli_wall_ms() - t->transaction_start_time_ms;
+    json_t *topics = json_array();
+    for (int32_t i = 0; i < t->topics_count; i++)
+        (void)json_array_append_new(topics, cli_str_json(t->topics[i].topic));
+    return json_pack("{s:o, s:I, s:i, s:o}", "transactional_id", cli_str_json(t->transactional_id),
+                     "age_ms", (json_int_t)(age_ms > 0 ? age_ms : 0), "timeout_ms",
+                     t->transaction_timeout_ms, "topics", topics);
+}
+
 /* Append the open transactions of one coordinator. False if some could not be described. */
 static bool describe_open(struct cli_client *c, struct kb_arena *arena, int32_t node_id,
                           const struct cli_listed_txn *txns, size_t count, json_t *list)
@@ -126,13 +137,9 @@ static bool describe_open(struct cli_client *c, struct kb_arena *arena, int32_t 
     for (int32_t i = 0; got != NULL && i < got->transaction_states_count; i++) {
         const struct kw_describe_transactions_response_transaction_state *t =
             &got->transaction_states[i];
-        int64_t age_ms = cli_wall_ms() - t->transaction_start_time_ms;
         complete = complete && t->error_code == KW_NONE;
         if (is_open(t->transaction_state) && t->transaction_start_time_ms >= 0)
-            (void)json_array_append_new(list, json_pack("{s:o, s:I, s:i}", "transactional_id",
-                                                        cli_str_json(t->transactional_id), "age_ms",
-                                                        (json_int_t)(age_ms > 0 ? age_ms : 0),
-                                                        "timeout_ms", t->transaction_timeout_ms));
+            (void)json_array_append_new(list, open_json(t));
     }
     (void)kb_free(request.transactional_ids);
     return complete;

@@ -12,7 +12,7 @@
 enum { NODE_EVENTS_MAX = 256, NODE_EVENTS_MERGE_MS = 100 };
 
 enum node_event_kind {
-    NODE_EVENT_LINK_LOST,     /* the last control link between us and the node closed */
+    NODE_EVENT_LINK_LOST,     /* our last control link closed; silent_ms if it timed out */
     NODE_EVENT_PEER_DEAD,     /* rule 7.2 took its process for dead; reason: the evidence */
     NODE_EVENT_PEER_BACK,     /* a hello of a node whose link was lost */
     NODE_EVENT_CONTROLLER,    /* the node leads the metadata log in term */

@@ -54,6 +54,7 @@ json_t *cli_mirror_topic_json(const Kvorum__MirrorStatus *m, const Kvorum__Mirro
                           cli_copy_state(m, t, &p), "progress_percent",
                           cli_number_json(p.stale == 0, cli_copy_percent(&p)), "size_bytes",
                           (json_int_t)p.size_bytes, "halted_partitions", (json_int_t)p.halted);
+    (void)json_object_set_new(o, "not_copied_records", cli_known_json(cli_topic_not_copied(t)));
     (void)json_object_set_new(cli_copy_lag_json(o, &p), "partitions", partitions);
     return o;
 }
@@ -184,7 +185,9 @@ static json_t *add_row(const struct cli_args *args, json_t *rows, json_t *row, b
     if (!is_copying && json_is_integer(json_object_get(row, "lag_ms")))
         cli_row_cell(args, row, "BEHIND", "-");
     json_int_t least = json_integer_value(json_object_get(row, "min_lag_records"));
-    if (least > 0 && json_is_null(json_object_get(row, "lag_records")))
+    if (!is_copying && cli_json_number(row, "not_copied_records") > 0)
+        cli_row_cell(args, row, "LAG", ">=%lld", cli_json_number(row, "not_copied_records"));
+    else if (least > 0 && json_is_null(json_object_get(row, "lag_records")))
         cli_row_cell(args, row, "LAG", ">=%lld", least);
     cli_row_color(args, row, color_of(cli_json_text(row, "state")));
     return cli_row_add(rows, "o", row);

@@ -20,7 +20,9 @@ static double room_bytes(const struct cli_reversal *r)
 /* Of the new copies of all replaced topics, with the old primary's replicas. */
 static double needed_bytes(const struct cli_reversal *r)
 {
-    json_t *sizes = cli_topic_sizes(r->here->args, NULL);
+    struct cli_cluster cluster = {0};
+    json_t *sizes = cli_topic_sizes(r->here->args, &cluster);
+    cli_cluster_release(&cluster);
     double sum = 0;
     for (size_t i = 0; i < r->here->mirror->n_topics; i++) {
         const struct cli_reversed_topic *t = &r->topics[i];
