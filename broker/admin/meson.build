@@ -26,6 +26,7 @@ admin_lib = static_library('admin', files(
     'client/wire_handshake.c',
     'client/wire_metadata.c',
     'registry/candidate.c',
+    'registry/catalog.c',
     'registry/decoder.c',
     'registry/parse.c',
     'registry/registry.c',

@@ -120,5 +120,8 @@ enum { SCH_JSON_SORTED = 1 /* also prints 1.0 as 1 */, SCH_JSON_INDENTED = 2 };
 /* Appends any value, without a NUL. Unlike jansson, it does not print 0.1 as 0.10000000000000001.
  */
 void sch_json_print(const json_t *value, unsigned flags, struct kb_buf *to);
+/* The same for a result of sch_decode. With a JSON Schema, `text` is the record without its header,
+ * which has the digits that the value has rounded. Otherwise it is empty. */
+void sch_json_print_record(const json_t *value, struct kb_view text, struct kb_buf *to);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <float.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -245,6 +246,24 @@ void sch_json_print_exact(const json_t *value, struct kb_view compact, bool one_
     print_value(value, twin, flags, 0, to);
     json_decref(twin);
     kb_buf_release(&quoted);
+}
+
+static bool has_long_number(struct kb_view text)
+{
+    for (size_t i = 0, size; i < text.size; i += size) {
+        size = token_size(text.data + i, text.size - i);
+        if (size > DBL_DIG && in_number(text.data[i]))
+            return true;
+    }
+    return false;
+}
+
+void sch_json_print_record(const json_t *value, struct kb_view text, struct kb_buf *to)
+{
+    if (has_long_number(text))
+        sch_json_print_exact(value, text, false, 0, to);
+    else
+        sch_json_print(value, 0, to);
 }
 
 const char *sch_text(const json_t *value)

@@ -309,6 +309,22 @@ static void find_by_guid(const struct reg_shard *s, const struct reg_command *c)
         (void)reg_refuse(c, KC_REGISTRY_NO_SCHEMA, "Schema not found");
 }
 
+/* Readers of keys that only look like ids would otherwise ask for thousands, one by one. */
+static void respond_unused_ids(const struct reg_shard *s, const struct reg_command *c, int32_t id)
+{
+    Kvorum__RegistryResponse *r = c->response;
+    r->has_first_unused_id = r->has_last_unused_id = true;
+    r->first_unused_id = 1;
+    r->last_unused_id = INT32_MAX;
+    for (size_t i = 0; i < s->all.count; i++) {
+        int32_t used = s->all.items[i]->schema.id;
+        if (used < id && used >= r->first_unused_id)
+            r->first_unused_id = used + 1;
+        else if (used > id && used <= r->last_unused_id)
+            r->last_unused_id = used - 1;
+    }
+}
+
 void reg_find(const struct reg_shard *s, const struct reg_command *c)
 {
     if (c->request->find->has_guid) {
@@ -321,6 +337,8 @@ void reg_find(const struct reg_shard *s, const struct reg_command *c)
     if (q.subject != NULL && !reg_authorize_read(s, c, q.subject, q.has_version ? q.version : 0))
         return;
     reg_respond_settings(s, c, q.subject);
+    if (q.unconfirmed && q.id > 0 && list.count == 0)
+        respond_unused_ids(s, c, q.id);
     if (q.subject != NULL && !select_subject(s, c, &q, &list))
         return;
     const char *denied = collect(&w, list, &q);

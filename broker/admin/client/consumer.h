@@ -27,6 +27,7 @@ struct cli_consumed {
     int32_t partition;
     const struct kw_record *record; /* borrowed for the call */
     bool log_append_time;           /* the broker set the timestamp */
+    uint64_t fetch;                 /* the number of the response that brought it, from 1 */
 };
 
 struct cli_consumer_options {

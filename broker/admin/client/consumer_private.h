@@ -52,7 +52,8 @@ struct cli_consumer {
     uint64_t generation; /* of the parts: answers of older ones are void */
     size_t first;        /* of the next fetch, so that each comes first in turn */
     uint64_t pumped_ms;
-    bool stopped; /* on_record wanted no more */
+    uint64_t fetches; /* responses so far */
+    bool stopped;     /* on_record wanted no more */
 };
 
 /* One request under way. */

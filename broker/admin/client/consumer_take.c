@@ -155,7 +155,7 @@ static int take_batch(struct cli_consumer *c, struct consumer_part *p, const str
         return r;
     while (!c->stopped && !p->ended && (r = kw_records_next(it, &record)) == 1) {
         struct cli_consumed out = {p->topic, p->index, &record,
-                                   (b->attributes & KW_BATCH_APPEND_TIME) != 0};
+                                   (b->attributes & KW_BATCH_APPEND_TIME) != 0, c->fetches};
         if (record.offset < p->position)
             continue;
         p->ended = c->options.end_ms != NULL && record.timestamp >= *c->options.end_ms;
@@ -256,6 +256,7 @@ void consumer_on_fetch(void *arg, int result, const void *response)
     const struct kw_fetch_response *r = response;
     bool crowded = r != NULL && is_crowded(r);
     (void)result;
+    c->fetches++;
     for (size_t i = 0; i < s->count && !c->stopped; i++) {
         if (is_void(s, i))
             continue;

@@ -1,50 +1,25 @@
 #include "broker/admin/registry/decoder.h"
 
-#include "broker/admin/registry/registry.h"
-#include "proto/base/assert.h"
+#include "broker/admin/registry/catalog.h"
+#include "proto/base/map.h"
+#include "proto/cluster/guid.h"
 
-enum {
-    ENTRIES_MAX = 256,
-    FAILURE_MS = 1000, /* a mirror may copy a schema after its first records */
-    OUTAGE_MS = 30000,
-};
-
-/* How a record names its schema. All zero: none. */
-struct name {
-    int32_t id;
-    bool has_guid;
-    struct kb_uuid guid;
-};
-
-struct entry {
-    struct name name;
-    int32_t id; /* 0: not known */
-    struct sch_schema *schema;
-    char *why; /* it has none */
-    bool unknown;
-    uint64_t retry_ms;
-};
+enum { MISFITS_MAX = 8, MISFIT_BYTES_MAX = 128 };
 
 struct cli_decoder {
-    struct cli_client client;
-    bool usable; /* the bootstrap list is valid */
-    int64_t patience_ms;
-    struct entry entries[ENTRIES_MAX]; /* the most recently used first */
-    char *outage;
-    uint64_t outage_until_ms;
+    struct cli_catalog *catalog;
+    struct kb_map key_ids; /* the set of those that have decoded a key of an unambiguous size */
+    /* By the size of a key: the ids of other subjects' schemas that such a key did not fit. */
+    struct {
+        int32_t ids[MISFITS_MAX];
+        size_t count;
+    } misfits[MISFIT_BYTES_MAX + 1];
 };
-
-static void release_entry(struct entry *e)
-{
-    (void)sch_free(e->schema);
-    (void)kb_free(e->why);
-}
 
 struct cli_decoder *cli_decoder_new(const struct cli_args *args, int64_t patience_ms)
 {
     struct cli_decoder *d = kb_new(struct cli_decoder);
-    d->usable = cli_client_open(&d->client, args) == 0;
-    d->patience_ms = patience_ms;
+    d->catalog = cli_catalog_new(args, patience_ms);
     return d;
 }
 
@@ -52,66 +27,14 @@ struct cli_decoder *cli_decoder_free(struct cli_decoder *d)
 {
     if (d == NULL)
         return NULL;
-    for (size_t i = 0; i < ENTRIES_MAX; i++)
-        release_entry(&d->entries[i]);
-    cli_client_release(&d->client);
-    (void)kb_free(d->outage);
+    (void)cli_catalog_free(d->catalog);
+    kb_map_release(&d->key_ids);
     return kb_free(d);
 }
 
-static struct entry load(struct cli_decoder *d, struct name name)
+void cli_decoder_expire(struct cli_decoder *d)
 {
-    struct kb_arena arena;
-    struct cli_registry r = {.client = &d->client, .arena = &arena, .message = d->outage};
-    struct entry e = {.name = name, .id = name.id};
-    const struct cli_schema_filter filter = {.id = name.id,
-                                             .guid = name.has_guid ? &name.guid : NULL};
-    const Kvorum__RegistrySchema *stored = NULL;
-    char text[KC_GUID_TEXT_SIZE];
-    if (name.has_guid)
-        kc_guid_format(&name.guid, text);
-    else
-        (void)snprintf(text, sizeof(text), "%d", name.id);
-    KB_ASSERT(d->usable); /* the record came from the same brokers */
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
-    d->client.deadline_ms = cli_now_ms() + (uint64_t)d->patience_ms;
-    if (cli_now_ms() >= d->outage_until_ms)
-        e.schema = cli_registry_load(&r, filter, &stored);
-    if (stored != NULL)
-        e.id = stored->id;
-    if (e.schema == NULL)
-        e.why = kb_asprintf("cannot load schema %s: %s", text, r.message);
-    else if (sch_warning(e.schema) != NULL) /* a record does not say how its writer counted */
-        cli_error("warning: schema %d: %s", e.id, sch_warning(e.schema));
-    if (e.schema == NULL && r.code == KC_REGISTRY_UNAVAILABLE) {
-        (void)kb_free(d->outage);
-        d->outage = kb_strdup(r.message);
-        d->outage_until_ms = cli_now_ms() + OUTAGE_MS;
-    }
-    e.unknown = e.schema == NULL && r.code == KC_REGISTRY_NO_SCHEMA;
-    e.retry_ms = cli_now_ms() + FAILURE_MS;
-    kb_arena_release(&arena);
-    return e;
-}
-
-static bool is_same(struct name a, struct name b)
-{
-    return a.id == b.id && a.has_guid == b.has_guid && kb_uuid_equal(&a.guid, &b.guid);
-}
-
-static const struct entry *find(struct cli_decoder *d, struct name name)
-{
-    size_t i = 0;
-    while (i < ENTRIES_MAX - 1 && !is_same(d->entries[i].name, name))
-        i++;
-    struct entry e = d->entries[i];
-    if (!is_same(e.name, name) || (e.schema == NULL && cli_now_ms() >= e.retry_ms)) {
-        release_entry(&e);
-        e = load(d, name);
-    }
-    memmove(d->entries + 1, d->entries, i * sizeof(e));
-    d->entries[0] = e;
-    return d->entries;
+    cli_catalog_expire(d->catalog);
 }
 
 /* The last one counts, as for Java. Null if there is none. */
@@ -128,14 +51,36 @@ static struct kw_bytes id_header(const struct kw_record *record, bool key)
     return value;
 }
 
-static struct cli_decoded decode_with(const struct entry *e, struct kb_view framed)
+static char *load_failure(struct cli_schema_name name, const char *why)
 {
-    struct cli_decoded decoded = {.id = e->id};
-    if (e->schema != NULL)
-        decoded.value = sch_decode(e->schema, framed, &decoded.why);
+    char text[KC_GUID_TEXT_SIZE];
+    if (name.has_guid)
+        kc_guid_format(&name.guid, text);
     else
-        decoded.why = kb_strdup(e->why);
+        (void)snprintf(text, sizeof(text), "%d", name.id);
+    return kb_asprintf("cannot load schema %s: %s", text, why != NULL ? why : "Schema not found");
+}
+
+/* payload: the end of `framed`, as the record has it. */
+static struct cli_decoded decode_with(struct cli_schema_name name, struct cli_catalog_entry e,
+                                      struct kb_view framed, struct kb_view payload)
+{
+    struct cli_decoded decoded = {.id = e.id};
+    if (e.schema == NULL) {
+        decoded.why = load_failure(name, e.why);
+        return decoded;
+    }
+    decoded.value = sch_decode(e.schema, framed, &decoded.why);
+    if (sch_type_of(e.schema) == SCH_JSON)
+        decoded.json = payload;
     return decoded;
+}
+
+static struct cli_decoded decode_framed(struct cli_schema_name name, struct cli_catalog_entry e,
+                                        struct kb_view framed)
+{
+    return decode_with(name, e, framed,
+                       kb_view_of(framed.data + SCH_HEADER_BYTES, framed.size - SCH_HEADER_BYTES));
 }
 
 /* The header is a 0 and an id, or a 1 and a GUID. Protobuf's message indexes follow there. */
@@ -143,7 +88,8 @@ static struct cli_decoded decode_by_header(struct cli_decoder *d, struct kb_view
                                            struct kb_view payload)
 {
     static const uint8_t any_id[SCH_HEADER_BYTES];
-    struct name name = {.has_guid = header.size > sizeof(name.guid) && header.data[0] == 1};
+    struct cli_schema_name name = {.has_guid = header.size > sizeof(name.guid) &&
+                                               header.data[0] == 1};
     size_t used = name.has_guid ? 1 + sizeof(name.guid) : SCH_HEADER_BYTES;
     if (name.has_guid)
         memcpy(name.guid.bytes, header.data + 1, sizeof(name.guid));
@@ -153,25 +99,85 @@ static struct cli_decoded decode_by_header(struct cli_decoder *d, struct kb_view
     kb_buf_append(&framed, any_id, sizeof(any_id));
     kb_buf_append(&framed, header.data + used, header.size - used);
     kb_buf_append(&framed, payload.data, payload.size);
-    struct cli_decoded decoded = decode_with(find(d, name), kb_view_of(framed.data, framed.size));
+    struct cli_decoded decoded = decode_with(name, cli_catalog_find(d->catalog, name),
+                                             kb_view_of(framed.data, framed.size), payload);
     kb_buf_release(&framed);
     return decoded;
 }
 
-struct cli_decoded cli_decode(struct cli_decoder *d, const struct kw_record *record, bool key)
+/* ---- keys ---- */
+
+/* Keys of this size are probably plain: it is that of a Long, or they fit none of several schemas.
+ * The latter spares a load of every schema in the registry. */
+static bool is_ambiguous(const struct cli_decoder *d, size_t size)
+{
+    return size == sizeof(int64_t) ||
+           (size <= MISFIT_BYTES_MAX && d->misfits[size].count == MISFITS_MAX);
+}
+
+static void note_misfit(struct cli_decoder *d, size_t size, int32_t id)
+{
+    if (size > MISFIT_BYTES_MAX || is_ambiguous(d, size))
+        return;
+    for (size_t i = 0; i < d->misfits[size].count; i++) {
+        if (d->misfits[size].ids[i] == id)
+            return;
+    }
+    d->misfits[size].ids[d->misfits[size].count++] = id;
+}
+
+/* A key is plain if its schema is another subject's and does not fit, or if neither its schema nor
+ * TOPIC-key exists. */
+static struct cli_decoded try_key(struct cli_decoder *d, const char *topic,
+                                  struct cli_schema_name name, struct kb_view bytes)
+{
+    const char *why = NULL;
+    struct cli_catalog_entry e = cli_catalog_find(d->catalog, name);
+    if (e.schema == NULL && e.why == NULL && !cli_catalog_is_key_id(d->catalog, topic, 0, &why))
+        return (struct cli_decoded){0};
+    struct cli_decoded decoded = decode_framed(name, e, bytes);
+    if (decoded.value != NULL) {
+        (void)kb_map_put(&d->key_ids, (uint32_t)name.id, d);
+        return decoded;
+    }
+    if ((e.schema == NULL && !e.is_denied) ||
+        cli_catalog_is_key_id(d->catalog, topic, name.id, &why))
+        return decoded;
+    note_misfit(d, bytes.size, name.id);
+    if (e.is_denied)
+        return decoded;
+    cli_decoded_release(&decoded);
+    return (struct cli_decoded){0};
+}
+
+static struct cli_decoded decode_key(struct cli_decoder *d, const char *topic,
+                                     struct cli_schema_name name, struct kb_view bytes)
+{
+    const char *why = NULL;
+    bool is_used = kb_map_get(&d->key_ids, (uint32_t)name.id) != NULL;
+    if (!is_used && !is_ambiguous(d, bytes.size))
+        return try_key(d, topic, name, bytes);
+    if (is_used || cli_catalog_is_key_id(d->catalog, topic, name.id, &why))
+        return decode_framed(name, cli_catalog_find(d->catalog, name), bytes);
+    return (struct cli_decoded){.why = why != NULL ? load_failure(name, why) : NULL};
+}
+
+struct cli_decoded cli_decode(struct cli_decoder *d, const char *topic,
+                              const struct kw_record *record, bool key)
 {
     struct kw_bytes bytes = key ? record->key : record->value;
     struct kw_bytes header = id_header(record, key);
-    struct name name = {0};
+    struct cli_schema_name name = {0};
     if (bytes.data != NULL && header.data != NULL)
         return decode_by_header(d, kw_bytes_view(header), kw_bytes_view(bytes));
     if (!sch_record_id(kw_bytes_view(bytes), &name.id) || name.id <= 0)
         return (struct cli_decoded){0};
-    const struct entry *e = find(d, name);
-    if (key && e->unknown && bytes.size == sizeof(int64_t))
-        return (struct cli_decoded){0};
-    return decode_with(e, kw_bytes_view(bytes));
+    if (key)
+        return decode_key(d, topic, name, kw_bytes_view(bytes));
+    return decode_framed(name, cli_catalog_find(d->catalog, name), kw_bytes_view(bytes));
 }
+
+/* ---- results ---- */
 
 void cli_decoded_release(struct cli_decoded *decoded)
 {
@@ -182,7 +188,7 @@ void cli_decoded_release(struct cli_decoded *decoded)
 struct kw_bytes cli_decoded_text(const struct cli_decoded *decoded, struct kb_buf *buffer)
 {
     buffer->size = 0;
-    sch_json_print(decoded->value, 0, buffer);
+    sch_json_print_record(decoded->value, decoded->json, buffer);
     return kw_bytes_of(buffer->data, buffer->size);
 }
 

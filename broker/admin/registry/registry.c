@@ -19,7 +19,7 @@ void *cli_registry_refuse(struct cli_registry *r, int code, const char *format, 
     free(text);
     r->code = code;
     r->message = kept != NULL ? kept : "out of memory";
-    r->error = 0;
+    r->error = r->first_unused_id = r->last_unused_id = 0;
     return NULL;
 }
 
@@ -59,6 +59,8 @@ static const Kvorum__RegistryResponse *checked(struct cli_registry *r,
     r->code = response->code;
     r->message = response->message;
     r->error = response->error;
+    r->first_unused_id = response->first_unused_id;
+    r->last_unused_id = response->last_unused_id;
     return NULL;
 }
 
@@ -107,6 +109,7 @@ const Kvorum__RegistryResponse *cli_registry_find(struct cli_registry *r,
     find.has_referenced_by = find.referenced_by = filter.referenced_by;
     find.has_with_text = find.with_text = filter.with_text;
     find.has_with_dependencies = find.with_dependencies = filter.with_dependencies;
+    find.has_unconfirmed = find.unconfirmed = filter.unconfirmed;
     request.kind_case = KVORUM__REGISTRY_REQUEST__KIND_FIND;
     request.find = &find;
     const Kvorum__RegistryResponse *found = cli_registry_call(r->client, r->arena, &request);

@@ -19,6 +19,8 @@ struct cli_registry {
     int code; /* an enum kc_registry_code, or an HTTP status */
     const char *message;
     int error; /* with KC_REGISTRY_UNAVAILABLE: a Kafka error or a negative errno */
+    /* With KC_REGISTRY_NO_SCHEMA after an unconfirmed lookup by id; otherwise 0. */
+    int32_t first_unused_id, last_unused_id;
 };
 
 /* Records a failure, and returns NULL. */
@@ -43,6 +45,7 @@ struct cli_schema_filter {
     uint32_t limit;
     bool deleted, referenced_by, with_text;
     bool with_dependencies; /* implies with_text */
+    bool unconfirmed;       /* "not found" may be stale, and costs no record (rule 18.4) */
     bool may_be_empty;      /* "not found" is an empty response, which has the settings */
 };
 /* With a subject, an id or a GUID, a response has a schema, unless may_be_empty or referenced_by is

@@ -73,11 +73,11 @@ static bool value_passes(struct cli_filter *f, const struct cli_decoded *d)
            cli_match_text(f->match, kw_bytes_view(cli_decoded_text(d, &f->text)));
 }
 
-static bool field_passes(struct cli_filter *f, const struct kw_record *record, bool key,
-                         bool *failed)
+static bool field_passes(struct cli_filter *f, const char *topic, const struct kw_record *record,
+                         bool key, bool *failed)
 {
     struct kw_bytes bytes = key ? record->key : record->value;
-    struct cli_decoded d = cli_decode(f->decoder, record, key);
+    struct cli_decoded d = cli_decode(f->decoder, topic, record, key);
     if (d.id == 0 && d.why == NULL && f->fields != NULL && bytes.size > 0)
         d = parse_json(bytes);
     bool passes = d.value != NULL && value_passes(f, &d);
@@ -89,12 +89,12 @@ static bool field_passes(struct cli_filter *f, const struct kw_record *record, b
     return passes;
 }
 
-bool cli_filter_passes(struct cli_filter *f, const struct kw_record *record)
+bool cli_filter_passes(struct cli_filter *f, const char *topic, const struct kw_record *record)
 {
     bool failed = false;
     if ((f->match != NULL && cli_match_record(f->match, record)) ||
-        (f->values && field_passes(f, record, false, &failed)) ||
-        (f->keys && field_passes(f, record, true, &failed)))
+        (f->values && field_passes(f, topic, record, false, &failed)) ||
+        (f->keys && field_passes(f, topic, record, true, &failed)))
         return true;
     f->undecoded += failed;
     return false;

@@ -14,7 +14,7 @@ struct cli_filter *cli_filter_new(const char *text, const char *where, const cha
                                   struct cli_decoder *decoder);
 /* Accepts NULL and returns NULL. */
 struct cli_filter *cli_filter_free(struct cli_filter *f);
-bool cli_filter_passes(struct cli_filter *f, const struct kw_record *record);
+bool cli_filter_passes(struct cli_filter *f, const char *topic, const struct kw_record *record);
 /* A new object: the count of records that did not pass and could not be decoded, and an error. */
 json_t *cli_filter_undecoded_json(const struct cli_filter *f);
 

@@ -27,7 +27,8 @@ struct consume {
     struct cli_format *format;
     struct cli_decoding *decoding; /* NULL without --decode */
     struct cli_filter *filter;     /* NULL without --search */
-    struct cli_decoder *decoder;   /* of the filter */
+    struct cli_decoder *decoder;   /* NULL unless the filter or the output needs it */
+    uint64_t fetch;                /* of the last record */
     int64_t end_ms;                /* of --to-timestamp */
     struct cli_start start;
     struct cli_group peeked; /* the offsets of -G in a dry run */
@@ -54,7 +55,10 @@ static bool on_record(void *arg, const struct cli_consumed *r)
 {
     struct consume *c = arg;
     const char *topic = cli_wire_topic_at(c->wire, r->topic)->name;
-    if (c->filter != NULL && !cli_filter_passes(c->filter, r->record))
+    if (c->decoder != NULL && r->fetch != c->fetch)
+        cli_decoder_expire(c->decoder);
+    c->fetch = r->fetch;
+    if (c->filter != NULL && !cli_filter_passes(c->filter, topic, r->record))
         return true;
     c->printed = true;
     if (c->style->print != NULL)
@@ -377,6 +381,13 @@ static int take_end(struct consume *c)
     return CLI_USAGE;
 }
 
+static struct cli_decoder *decoder_of(struct consume *c)
+{
+    if (c->decoder == NULL)
+        c->decoder = cli_decoder_new(c->args, c->args->timeout_ms);
+    return c->decoder;
+}
+
 static int take_search(struct consume *c)
 {
     const struct cli_records_options *o = &c->args->records;
@@ -391,9 +402,8 @@ static int take_search(struct consume *c)
                   "--dry-run to search from the group's offsets");
         return CLI_USAGE;
     }
-    c->decoder = cli_decoder_new(c->args, c->args->timeout_ms);
     c->filter = cli_filter_new(o->search, o->search_in, o->match != NULL ? o->match : "ignore-case",
-                               c->decoder);
+                               decoder_of(c));
     return c->filter != NULL ? CLI_OK : CLI_USAGE;
 }
 
@@ -509,7 +519,7 @@ int cli_consume_with(const struct cli_args *args, const struct cli_consume_style
         cli_loop_init(&c.loop);
         c.loop.on_signal = on_signal;
         c.loop.arg = &c;
-        c.decoding = args->records.decode ? cli_decoding_new(args, c.format) : NULL;
+        c.decoding = args->records.decode ? cli_decoding_new(args, c.format, decoder_of(&c)) : NULL;
         start(&c);
         code = c.loop.interrupted ? CLI_INTERRUPTED : c.code;
         (void)cli_wire_free(c.wire);

@@ -50,10 +50,12 @@ int cli_consume_with(const struct cli_args *args, const struct cli_consume_style
  * NULL for each operand. Failures are silent. */
 void cli_report_waiting(const struct cli_args *args, const char *const *partitions);
 
-/* Prints records for --decode, and warns of those that stay raw. It borrows args and format. */
+/* Prints records for --decode, and warns of those that stay raw. It borrows its arguments. */
 struct cli_decoding;
+struct cli_decoder;
 struct cli_format;
-struct cli_decoding *cli_decoding_new(const struct cli_args *args, const struct cli_format *format);
+struct cli_decoding *cli_decoding_new(const struct cli_args *args, const struct cli_format *format,
+                                      struct cli_decoder *decoder);
 /* Reports the total if warnings were left out. Accepts NULL and returns NULL. */
 struct cli_decoding *cli_decoding_free(struct cli_decoding *d);
 void cli_decoding_print(struct cli_decoding *d, const char *topic, const struct cli_consumed *c);

@@ -243,6 +243,7 @@ static void respond_unavailable(const struct reg_command *c, const char *text)
 static bool needs_confirmation(const struct machine *m, const struct reg_command *c)
 {
     return c->response->code == KC_REGISTRY_NO_SCHEMA && c->read_only == NULL &&
+           !c->request->find->unconfirmed &&
            (c->request->find->has_guid ||
             c->request->find->id > reg_shard_stats(m->state)->highest_id) &&
            !KB_MUTANT("schemas-unknown-id-unconfirmed");

@@ -198,6 +198,7 @@ void http_reader_locate(struct http_reader *rd, size_t count)
         if (rd->ranges[i].end >= 0)
             continue;
         locate(rd, &rd->ranges[i], &starts[k], &ends[k], times != NULL ? &times[k] : NULL);
+        cli_decoder_expire(rd->decoder);
         k++;
     }
     (void)kb_free(starts);
@@ -303,7 +304,7 @@ static bool truncate_bytes(struct kw_bytes *b, int32_t size)
 static bool add_decoded(const struct http_reader *rd, const struct kw_record *r, bool key,
                         json_t *o)
 {
-    struct cli_decoded decoded = cli_decode(rd->decoder, r, key);
+    struct cli_decoded decoded = cli_decode(rd->decoder, rd->topic, r, key);
     struct kb_buf buffer = {0};
     bool truncated = false;
     cli_decoded_describe(&decoded, key ? "key" : "value", o);

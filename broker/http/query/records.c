@@ -47,6 +47,7 @@ static void read_range(struct http_reader *rd, struct http_range *r, json_t *rec
 
 static int print_page(struct http_reader *rd, const json_t *params)
 {
+    const struct kb_uuid topic_id = cli_client_topic(&rd->client, kw_str_of(rd->topic))->topic_id;
     http_reader_locate(rd, rd->count);
     size_t omitted = drop_empty(rd);
     if (!http_page_narrow(rd->ranges, rd->count, http_param(params, "begin"), false) ||
@@ -67,8 +68,9 @@ static int print_page(struct http_reader *rd, const json_t *params)
     }
     http_reader_find_outcomes(rd, records);
     cli_json_print(rd->client.args,
-                   json_pack("{s:o, s:o, s:I, s:O}", "records", records, "partitions", ranges,
-                             "partitions_omitted", (json_int_t)omitted, "errors", rd->errors));
+                   json_pack("{s:o, s:o, s:I, s:O, s:o}", "records", records, "partitions", ranges,
+                             "partitions_omitted", (json_int_t)omitted, "errors", rd->errors,
+                             "topic_id", cli_uuid_json(&topic_id)));
     return CLI_OK;
 }
 
@@ -83,6 +85,7 @@ int http_query_records(const struct cli_args *args, const json_t *params)
 
 struct payload {
     FILE *out;
+    const char *topic;
     int64_t offset;
     const char *field;
     int64_t header; /* the index, if that is the field */
@@ -107,7 +110,8 @@ static struct kw_bytes header_value(const struct kw_record *record, int64_t inde
 
 static bool write_decoded(struct payload *p, const struct kw_record *record)
 {
-    struct cli_decoded decoded = cli_decode(p->decoder, record, strcmp(p->field, "key") == 0);
+    struct cli_decoded decoded = cli_decode(p->decoder, p->topic, record,
+                                            strcmp(p->field, "key") == 0);
     struct kb_buf buffer = {0};
     bool ok = decoded.value != NULL;
     if (ok) {
@@ -165,6 +169,7 @@ static int print_payload(struct http_reader *rd, const json_t *params)
 {
     const char *field = http_param(params, "field");
     struct payload p = {.out = rd->client.args->out,
+                        .topic = rd->topic,
                         .offset = rd->offset,
                         .field = field != NULL ? field : "value"};
     if (!http_param_number(params, "header", 0, INT32_MAX, &p.header))

@@ -46,9 +46,10 @@ static bool is_over(const struct search *s)
            (s->searched_offsets > 0 && cli_now_ms() >= s->until_ms);
 }
 
-static bool is_match(void *filter, const struct kw_record *record)
+static bool is_match(void *arg, const struct kw_record *record)
 {
-    return cli_filter_passes(filter, record);
+    const struct search *s = arg;
+    return cli_filter_passes(s->filter, s->reader.topic, record);
 }
 
 /* Search the batch for up to *share matches, and take what that covered off the range. */
@@ -57,7 +58,7 @@ static void search_batch(struct search *s, struct http_range *left, const struct
 {
     struct http_range part = *left;
     const struct http_collector c = {
-        .range = &part, .filter = is_match, .arg = s->filter, .records = json_array()};
+        .range = &part, .filter = is_match, .arg = s, .records = json_array()};
     part.begin = http_range_clamp(left, b->base_offset);
     part.end = http_range_clamp(left, kw_batch_last_offset(b) + 1);
     part.share = MIN(*share, room(s));

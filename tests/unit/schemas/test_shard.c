@@ -596,6 +596,22 @@ START_TEST(find__looks_only_at_what_it_returns)
     end();
 }
 
+START_TEST(find__names_the_unused_ids_around_an_unconfirmed_one)
+{
+    static const int32_t cases[][3] = {{1, 1, 4}, {6, 6, 99}, {99, 6, 99}, {101, 101, INT32_MAX}};
+    begin();
+    append("{'keytype':'SCHEMA','subject':'b','version':1}", "{'id':5,'schema':'x'}");
+    append("{'keytype':'SCHEMA','subject':'a','version':1}", "{'id':100,'schema':'y'}");
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        IS(FIND(ID(cases[i][0]), .unconfirmed = true), "40403");
+        ck_assert_int_eq(response.first_unused_id, cases[i][1]);
+        ck_assert_int_eq(response.last_unused_id, cases[i][2]);
+    }
+    IS(FIND(ID(5), .unconfirmed = true), "b/1=5");
+    ck_assert(!response.has_first_unused_id);
+    end();
+}
+
 START_TEST(compaction__changes_nothing)
 {
     static const char *const names[] = {"a", "b", "c"};
@@ -629,4 +645,4 @@ UNIT_MAIN("schemas_shard", add__gives_equal_contents_one_id, add__refuses_bad_in
           replay__counts_what_it_skips, replay__reads_the_same_text_as_jansson,
           references__keep_their_meaning, modes__allow_imports_or_nothing,
           rights__cover_subjects_and_their_references, find__looks_only_at_what_it_returns,
-          compaction__changes_nothing)
+          find__names_the_unused_ids_around_an_unconfirmed_one, compaction__changes_nothing)

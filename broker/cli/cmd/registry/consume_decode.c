@@ -11,15 +11,17 @@ struct cli_decoding {
     const struct cli_format *format;
     struct cli_decoder *decoder;
     struct kb_buf key, value;
+    struct kb_buf members; /* of the decoded fields, as JSON text that keeps all digits */
     uint64_t failures;
 };
 
-struct cli_decoding *cli_decoding_new(const struct cli_args *args, const struct cli_format *format)
+struct cli_decoding *cli_decoding_new(const struct cli_args *args, const struct cli_format *format,
+                                      struct cli_decoder *decoder)
 {
     struct cli_decoding *d = kb_new(struct cli_decoding);
     d->args = args;
     d->format = format;
-    d->decoder = cli_decoder_new(args, args->timeout_ms);
+    d->decoder = decoder;
     return d;
 }
 
@@ -29,9 +31,9 @@ struct cli_decoding *cli_decoding_free(struct cli_decoding *d)
         return NULL;
     if (d->failures > WARNINGS_MAX && !d->args->quiet)
         cli_error("warning: %" PRIu64 " keys and values in total were not decoded", d->failures);
-    (void)cli_decoder_free(d->decoder);
     kb_buf_release(&d->key);
     kb_buf_release(&d->value);
+    kb_buf_release(&d->members);
     return kb_free(d);
 }
 
@@ -43,7 +45,7 @@ static struct kw_bytes decode(struct cli_decoding *d, const char *topic,
     struct kw_bytes bytes = key ? c->record->key : c->record->value;
     if (bytes.data == NULL || (object == NULL && !cli_format_has(d->format, key ? 'k' : 'v')))
         return bytes;
-    struct cli_decoded decoded = cli_decode(d->decoder, c->record, key);
+    struct cli_decoded decoded = cli_decode(d->decoder, topic, c->record, key);
     if (decoded.id == 0 && decoded.why == NULL && !key) /* plain keys are usual */
         decoded.why = kb_strdup("it does not start with a schema id");
     if (decoded.why != NULL && ++d->failures <= WARNINGS_MAX && !d->args->quiet)
@@ -51,10 +53,12 @@ static struct kw_bytes decode(struct cli_decoding *d, const char *topic,
                   c->record->offset, topic, c->partition, decoded.why);
     if (object != NULL)
         cli_decoded_describe(&decoded, field, object);
-    if (object != NULL && decoded.value != NULL)
-        (void)json_object_set(object, key ? "key_decoded" : "value_decoded", decoded.value);
-    else if (decoded.value != NULL)
+    if (decoded.value != NULL)
         bytes = cli_decoded_text(&decoded, key ? &d->key : &d->value);
+    if (object != NULL && decoded.value != NULL) {
+        kb_buf_printf(&d->members, ",\"%s_decoded\":", field);
+        kb_buf_append(&d->members, bytes.data, (size_t)bytes.size);
+    }
     cli_decoded_release(&decoded);
     return bytes;
 }
@@ -63,6 +67,7 @@ void cli_decoding_print(struct cli_decoding *d, const char *topic, const struct 
 {
     struct kw_record shown = *c->record;
     json_t *object = d->args->json ? cli_record_json(topic, c->partition, c->record) : NULL;
+    d->members.size = 0;
     shown.key = decode(d, topic, c, true, object);
     shown.value = decode(d, topic, c, false, object);
     if (object == NULL) {
@@ -71,7 +76,9 @@ void cli_decoding_print(struct cli_decoding *d, const char *topic, const struct 
     }
     d->value.size = 0;
     sch_json_print(object, 0, &d->value);
-    kb_buf_append_str(&d->value, "\n");
+    d->value.size--; /* the closing brace */
+    kb_buf_append(&d->value, d->members.data, d->members.size);
+    kb_buf_append_str(&d->value, "}\n");
     (void)fwrite(d->value.data, 1, d->value.size, d->args->out);
     json_decref(object);
 }
