@@ -133,9 +133,9 @@ int main(int argc, char **argv)
 {
     static char status[] = "status"; /* the command when none is named */
     bool bare = argc < 2;
+    cli_local_set(&local);
     if (argc == 2 && strcmp(argv[1], HTTP_QUERY_COMMAND) == 0)
         return http_query_main();
-    cli_local_set(&local);
     if (argc > 0 && compat_find(argv[0]) != NULL)
         return compat_main(argc, argv);
     if (bare ? !isatty(STDOUT_FILENO) : is_help_flag(argv[1]))

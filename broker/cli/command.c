@@ -109,6 +109,13 @@ int cli_help(int argc, char *const *argv)
     return CLI_OK;
 }
 
+void cli_command_convert_units(const struct cli_command *c, struct cli_args *args,
+                               struct kb_arena *arena)
+{
+    for (size_t i = 0; cli_command_takes(c, &cli_opt_config) && i < args->configs_count; i++)
+        args->configs[i] = cli_config_without_unit(arena, args->configs[i]);
+}
+
 int cli_command_run(const struct cli_command *c, const struct cli_args *args)
 {
     return c->run != NULL ? c->run(args) : cli_with_client(args, c->with_client);
@@ -182,8 +189,7 @@ int cli_main(int argc, char *const *argv)
     }
     struct kb_arena arena;
     kb_arena_init(&arena, CONFIGS_BYTES_MAX);
-    for (size_t i = 0; cli_command_takes(c, &cli_opt_config) && i < args.configs_count; i++)
-        args.configs[i] = cli_config_without_unit(&arena, args.configs[i]);
+    cli_command_convert_units(c, &args, &arena);
     r = c->offline ? c->run(&args) : cli_command_run_online(c, &args);
     kb_arena_release(&arena);
     if (fflush(stdout) != 0 && r == CLI_OK)

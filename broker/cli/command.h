@@ -15,5 +15,8 @@ extern const char *const cli_main_commands[];
 int cli_command_run(const struct cli_command *c, const struct cli_args *args);
 /* The same, but it first chooses the profile and loads the credentials. */
 int cli_command_run_online(const struct cli_command *c, struct cli_args *args);
+/* Replaces each --config that has a unit by a plain number, in the arena. */
+void cli_command_convert_units(const struct cli_command *c, struct cli_args *args,
+                               struct kb_arena *arena);
 
 #endif

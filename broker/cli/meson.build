@@ -52,6 +52,7 @@ cli_lib = static_library('cli', cli_templates, files(
     'cmd/backup/backup_verify.c',
     'cmd/cleanup_change.c',
     'cmd/config_builtin.c',
+    'cmd/config_unused.c',
     'cmd/configs.c',
     'cmd/consume.c',
     'cmd/consume_waiting.c',

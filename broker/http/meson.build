@@ -80,6 +80,7 @@ http_lib = static_library('http', http_assets, files(
     'query/lag.c',
     'query/login.c',
     'query/merge.c',
+    'query/messages.c',
     'query/metrics.c',
     'query/mirror_metrics.c',
     'query/outcomes.c',

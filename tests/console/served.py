@@ -76,6 +76,10 @@ class ServedCluster(Cluster):
         assert result.returncode == 0, result.stdout + result.stderr + self.log()[-2000:]
         return result.stdout
 
+    def report(self, *words):
+        """The command's JSON, also if it reports an unhealthy cluster."""
+        return json.loads(kvorum(*words, "-o", "json", "-b", self.bootstrap(), *self.security_flags).stdout or "{}")
+
     def wait_healthy(self):
         def healthy():
             assert all(b.alive() for b in self.nodes), [self.log(b.id)[-2000:] for b in self.nodes]
@@ -120,6 +124,35 @@ class ServedCluster(Cluster):
 
     def commit(self, group, topic, offset):
         self.admin("group", "reset", group, "--topic", topic, "--to-offset", offset, "--yes")
+
+
+def secured(folder, nodes, settings=None):
+    """A cluster with SCRAM, ACLs and changes. Its super user is admin."""
+    password = folder / "password"
+    password.write_text("admin-secret")
+    return ServedCluster(nodes, {
+        "listener.security.protocol.map": "CLIENT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "kvorum.http.changes.enable": "true",
+        "sasl.enabled.mechanisms": "SCRAM-SHA-512,SCRAM-SHA-256", "kvorum.initial.user": "admin", "kvorum.initial.password.file": password,
+        "super.users": "User:admin", "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", **(settings or {})},
+        admin=("--user", "admin", "--password-file", password))
+
+
+def visit(page, cluster, route, user="admin", password="admin-secret"):
+    page.goto(f"{cluster.url()}/#/{route}")
+    page.get_by_label("User").fill(user)
+    page.get_by_label("Password").fill(password)
+    page.get_by_role("button", name="Sign in").click()
+
+
+def fill(dialog, fields):
+    for label, value in fields.items():
+        if isinstance(value, bool):
+            dialog.get_by_label(label, exact=True).set_checked(value)
+        elif isinstance(value, list):
+            dialog.get_by_role("combobox", name=label).select_option(label=value)
+        else:
+            dialog.get_by_label(label, exact=True).fill(value)
+    return dialog
 
 
 def dialog_for(page, button):

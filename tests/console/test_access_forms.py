@@ -10,7 +10,17 @@ import pytest
 from playwright.sync_api import expect
 from programs import KVORUM
 from schema_client import Client, errors
-from served import GROUP, PATIENCE, ServedCluster, dialog_for, submit, wait_for
+from served import (
+    GROUP,
+    PATIENCE,
+    ServedCluster,
+    dialog_for,
+    fill,
+    secured,
+    submit,
+    visit,
+    wait_for,
+)
 
 pytestmark = pytest.mark.xdist_group(__name__)
 
@@ -21,33 +31,9 @@ PASSWORD = " -never 'shöwn' $HOME"
 @pytest.fixture(scope="module")
 def pair(tmp_path_factory):
     """The page changes the first cluster, and the shown commands change the second."""
-    password = tmp_path_factory.mktemp("login") / "password"
-    password.write_text("admin-secret")
-    settings = {"listener.security.protocol.map": "CLIENT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "kvorum.http.changes.enable": "true",
-                "sasl.enabled.mechanisms": "SCRAM-SHA-512,SCRAM-SHA-256", "kvorum.log.level": "debug",
-                "kvorum.initial.user": "admin", "kvorum.initial.password.file": password, "super.users": "User:admin",
-                "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
-    flags = "--user", "admin", "--password-file", password
-    with ServedCluster(1, settings, admin=flags).running() as first, ServedCluster(1, settings, admin=flags).running() as second:
+    folder, debug = tmp_path_factory.mktemp("login"), {"kvorum.log.level": "debug"}
+    with secured(folder, 1, debug).running() as first, secured(folder, 1, debug).running() as second:
         yield first, second
-
-
-def visit(page, cluster, route, user="admin", password="admin-secret"):
-    page.goto(f"{cluster.url()}/#/{route}")
-    page.get_by_label("User").fill(user)
-    page.get_by_label("Password").fill(password)
-    page.get_by_role("button", name="Sign in").click()
-
-
-def fill(dialog, fields):
-    for label, value in fields.items():
-        if isinstance(value, bool):
-            dialog.get_by_label(label, exact=True).set_checked(value)
-        elif isinstance(value, list):
-            dialog.get_by_role("combobox", name=label).select_option(label=value)
-        else:
-            dialog.get_by_label(label, exact=True).fill(value)
-    return dialog
 
 
 def make(pair, dialog, verb, piped=None):
@@ -100,7 +86,8 @@ def test_adding_and_removing_an_acl(page, pair, fields, acl):
 def test_an_acl_that_matches_nothing_is_marked(page, pair):
     visit(page, pair[0], "security?tab=acls")
     submit(fill(dialog_for(page, "Add ACL"), {"Permission": ["Deny"], "Principal name": "ext-*", "Resource name": "hr", "Read": True}), "Add")
-    expect(page.locator(".toast")).to_contain_text("The ACL for User:ext-* on topic:hr probably matches nothing: * is not a wildcard")
+    expect(page.get_by_role("dialog")).to_contain_text("The ACL for User:ext-* on topic:hr probably matches nothing: * is not a wildcard")
+    submit(page.get_by_role("dialog"), "Close")
     expect(page.get_by_role("row").filter(has_text="User:ext-*")).to_contain_text("May match nothing")
     pair[0].admin("acl", "rm", "User:ext-*", "--yes")
 
@@ -127,14 +114,17 @@ def test_the_first_and_last_acl_of_an_open_resource_need_consent(page):
         page.goto(f"{c.url()}/#/security?tab=acls")
         expect(page.get_by_role("row", name="Group:ops")).to_contain_text("Use kafka-acls")
         dialog = fill(dialog_for(page, "Add ACL"), {"Principal name": "app", "Resource name": "old-orders", "Read": True})
-        expect(dialog.get_by_role("button", name="Add")).to_be_enabled()
-        fill(dialog, {"Resource name": "orders", "Host": "10.0.0.0/33"})
-        expect(dialog.locator(".notice.warn")).to_contain_text("Because allow.everyone")
+        submit(dialog, "Add")
+        expect(dialog).to_have_count(0)
+        submit(fill(dialog_for(page, "Add ACL"), {"Principal name": "app", "Resource name": "orders", "Read": True, "Host": "10.0.0.0/33"}), "Add")
+        expect(dialog.locator(".notice.bad")).to_contain_text("is not a subnet")
+        submit(fill(dialog, {"Host": ""}), "Add")
+        expect(dialog.locator(".notice.warn")).to_contain_text("has allow.everyone.if.no.acl.found=true, so the first ACL on topic:orders locks out")
         expect(dialog.get_by_role("button", name="Add")).to_be_disabled()
         submit(fill(dialog, {"I accept that": True}), "Add")
-        expect(dialog.locator(".notice.bad")).to_contain_text("Cannot add ACLs")  # and not the command's warning
-        submit(fill(dialog, {"Host": "", "I accept that": True}), "Add")
-        expect(dialog_for(page, "Remove this ACL")).to_contain_text("opens it to every client")
+        page.get_by_role("row", name="Topic orders").get_by_role("button").click()
+        submit(dialog, "Remove")
+        expect(dialog).to_contain_text("opens it to every client")
         expect(dialog.get_by_role("button", name="Remove")).to_be_disabled()
 
 
@@ -199,7 +189,7 @@ def test_adding_partitions_and_deleting_a_group(page, pair):
     expect(page.locator("h1")).to_contain_text("_schemas")
     expect(dialog_for(page, "Add partitions")).to_contain_text("registry needs exactly one partition")
     page.goto(f"{pair[0].url()}/#/groups?{urlencode({'name': GROUP})}")
-    expect(dialog_for(page, "Delete group")).to_contain_text("Partitions with offsets2")
+    expect(dialog_for(page, "Delete group")).to_contain_text("Offsets that you may see2")
     make(pair, dialog, "Delete")
     expect(page.locator("h1")).to_have_text("Groups")
     assert listed(pair, "group", "group") == {("other",)}

@@ -6,6 +6,7 @@ import os
 import re
 import subprocess
 import threading
+import time
 import zlib
 from concurrent.futures import ThreadPoolExecutor
 
@@ -88,7 +89,7 @@ def test_creating_and_deleting_a_topic(page, writable):
     expect(dialog.locator(".notice.bad")).to_contain_text(MARKUP)
     dialog.get_by_label("Name", exact=True).fill("made")
     assert command(dialog) == ("kvorum topic create made --partitions 4 --replication-factor 2 "
-                               "--config retention.ms=129600000 --config segment.bytes=67108864")
+                               "--config 'retention.ms=36 h' --config 'segment.bytes=64 MiB'")
     page.keyboard.press("Enter")
     expect(page.locator("h1 bdi")).to_have_text("made")
     assert [len(p["replicas"]) for p in writable.api("topic", name="made")["topics"][0]["partitions"]] == [2] * 4
@@ -111,28 +112,29 @@ def test_creating_and_deleting_a_topic(page, writable):
 
 def test_editing_a_topics_config(page, writable):
     writable.admin("topic", "create", "tuned")
+    writable.produce("tuned", [{"value": "recent", "timestamp": int(time.time() - 3 * 3600) * 1000}])
     page.goto(f"{writable.url()}/#/topics?name=tuned&tab=configuration")
     row = page.get_by_role("row").filter(has=page.get_by_label("Edit retention.ms"))
     expect(row).to_contain_text(re.compile("Age.*7 days 604800000.*Default", re.IGNORECASE))
     dialog = dialog_for(page, "Edit retention.ms")
-    dialog.get_by_label("New value").fill("30 days")
-    expect(dialog.get_by_label("I accept")).to_have_count(0)
     dialog.get_by_label("New value").fill("2 h")
+    submit(dialog, "Save")
+    expect(dialog.locator(".notice.warn")).to_contain_text("Topic tuned loses up to 1 of 1 records")
     expect(dialog.get_by_role("button", name="Save")).to_be_disabled()
     dialog.get_by_label("I accept").check()
-    assert command(dialog) == "kvorum config set topic tuned retention.ms=7200000"
+    assert command(dialog) == "kvorum config set topic tuned 'retention.ms=2 h'"
     submit(dialog, "Save")
     expect(page.locator("tbody tr").first).to_contain_text(re.compile("^retention.ms.*2 hours 7200000.*This topic"))
 
     dialog_for(page, "Edit retention.ms").get_by_label("Remove the override").check()
     assert command(dialog) == "kvorum config unset topic tuned retention.ms"
-    expect(dialog.get_by_label("I accept")).to_have_count(0)
     submit(dialog, "Save")
     expect(row).to_contain_text("7 days")
 
     dialog_for(page, "Edit compression.type").get_by_label("New value").fill(MARKUP)
     submit(dialog, "Save")
     expect(dialog.locator(".notice.bad")).to_contain_text("INVALID_CONFIG")
+    assert writable.change({"command": "config set", "operands": ["topic", "tuned", f"compression.type={MARKUP}"]}).status == 422
     expect_logged(writable, 'status=422 command="config set" target="topic tuned" details="compression.type"\n')
 
 
@@ -149,7 +151,7 @@ def test_editing_the_configs_of_brokers_and_groups(page, writable):
 
     page.goto(writable.url() + "/#/groups?name=--help&tab=configuration")
     dialog_for(page, "Edit consumer.session.timeout.ms").get_by_label("New value").fill("50 s")
-    assert command(dialog) == "kvorum config set -- group --help consumer.session.timeout.ms=50000"
+    assert command(dialog) == "kvorum config set -- group --help 'consumer.session.timeout.ms=50 s'"
     submit(dialog, "Save")
     expect(page.locator("tbody tr").first).to_contain_text("50 seconds")
 

@@ -56,7 +56,6 @@ def test_units(page, cluster):
              ["local.retention.bytes", "-2", "same as retention.bytes"], ["min.cleanable.dirty.ratio", "0.5", "50 %"],
              ["max.connections", "2147483647", "unlimited"], ["compression.gzip.level", "-1", "-1"], ["segment.jitter.ms", "0", "0"]]
     assert call("withUnit", shown) == shown
-    typed = [["retention.ms", " 1.5 Days ", "129600000"], ["retention.bytes", "unlimited", "-1"], ["segment.bytes", "1GB", "1000000000"],
-             ["flush.ms", "unlimited", "9223372036854775807"], ["segment.bytes", "2 g", "2147483648"], ["segment.ms", "5 m", "5 m"],
-             ["segment.ms", "1,000 s", "1,000 s"], ["log.roll.hours", "1 min", "1 min"], ["flush.ms", "9007199254740993", "9007199254740993"]]
-    assert call("withoutUnit", typed) == typed
+    exact = [["retention.ms", "129600000", "1.5 days"], ["retention.ms", "-1", "unlimited"], ["max.message.bytes", "1048588", "1048588"],
+             ["retention.ms", "9223372036854775807", "9223372036854775807"], ["segment.bytes", "1047552", "1023 KiB"]]
+    assert call("editable", exact) == exact

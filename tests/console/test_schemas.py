@@ -154,3 +154,22 @@ def test_bad_requests(node):
     for query, status in {"subject": 400, "subject?name=none": 404, "schema": 400, "schema?id=0": 400, "schema?id=99": 404,
                           "schema?subject=orders-key": 400, "schema?subject=orders-key&version=2": 404, "subjects?id=x": 400}.items():
         assert node.get(f"/api/v1/{query}").status == status, query
+
+
+def test_long_keys_stay_integers(page, node):
+    node.admin("topic", "create", "counts", "-p", 1)
+    key = struct.pack(">bi", 0, 4) + b"\x04ab"  # with schema 4, this would be "ab"
+    node.produce("counts", [{"key": key, "value": "v"}, {"key": struct.pack(">qq", 1 << 40, 1), "value": "v"}])
+    page.goto(f"{node.url()}/#/topics?name=counts&start=oldest")
+    expect(page.locator(".record td:nth-child(4)")).to_have_text([f"{int.from_bytes(key)} int64", "00 00 01 00 00 00 00 00 00 00 00 00 00 00 00 01"])
+
+
+def test_a_truncated_record_is_copied_whole_as_json(page, node):
+    node.admin("topic", "create", "long", "-p", 1)
+    node.produce("long", [{"value": "x" * 100000}])
+    page.context.grant_permissions(["clipboard-read", "clipboard-write"])
+    page.goto(f"{node.url()}/#/topics?name=long")
+    page.locator(".expand").click()
+    page.get_by_label("Copy as JSON").click()
+    copied = json.loads(wait_for(lambda: "xxx" in (text := page.evaluate("navigator.clipboard.readText()")) and text, "the copy"))
+    assert (len(copied["value"]), copied["truncated"]) == (100000, False)

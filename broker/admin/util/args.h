@@ -43,6 +43,14 @@ struct cli_reset_options {
     bool needs_empty; /* even a plan fails while the group has members; no option sets it */
 };
 
+/* What the console has shown, which its change must still find. No option sets these. */
+struct cli_expectation {
+    enum { CLI_MAY_EXIST, CLI_MUST_EXIST, CLI_MUST_BE_NEW } target; /* the topic or the user */
+    const char *fingerprint; /* of a reset's plan; NULL: the reset makes a new plan */
+    const int64_t *offsets;  /* the plan's, in its order */
+    size_t offsets_count;
+};
+
 struct cli_access_options {
     bool keep_open, exact, prune;
     const char *new_password; /* from the console; no option sets it. NULL: read stdin */
@@ -177,6 +185,7 @@ struct cli_args {
     char local_address[288]; /* where bootstrap points when the environment told the local broker */
     struct cli_topic_options topic;
     struct cli_reset_options reset;
+    struct cli_expectation expected;
     struct cli_access_options access;
     struct cli_cluster_options cluster;
     struct cli_log_options log;

@@ -8,7 +8,7 @@
 static inline bool cli_config_is_secret(const char *name)
 {
     return strstr(name, ".password") != NULL || strstr(name, ".ssl.keystore.key") != NULL ||
-           strstr(name, ".certificate") != NULL;
+           strstr(name, ".certificate") != NULL || strstr(name, ".jaas.config") != NULL;
 }
 
 #endif

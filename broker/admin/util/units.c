@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <fnmatch.h>
+#include <stdlib.h>
 #include <strings.h>
 
 #include "broker/admin/util/util.h"
@@ -29,6 +30,7 @@ int64_t cli_time_unit(const char *name)
                                         {60000, {"min", "minute", "minutes"}},
                                         {3600000, {"h", "hour", "hours"}},
                                         {86400000, {"d", "day", "days"}},
+                                        {604800000, {"w", "week", "weeks"}},
                                         {0}};
     return find_unit(units, name);
 }
@@ -83,11 +85,35 @@ static const char *after_prefix(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0 ? text + strlen(prefix) : text;
 }
 
-static int64_t unlimited_value(const char *key)
+static bool matches(const char *pattern, const char *key)
 {
-    key = after_prefix(after_prefix(key, "log."), "local.");
-    return fnmatch("retention.*", key, 0) == 0 && strchr(key, '.') == strrchr(key, '.') ? -1
-                                                                                        : INT64_MAX;
+    return fnmatch(pattern, key, 0) == 0;
+}
+
+/* What a word such as "unlimited" stands for, as the console prints it. NULL if it is none. */
+static const char *value_of_word(const char *key, const char *word)
+{
+    const char *base = after_prefix(after_prefix(key, "log."), "local.");
+    if (strcasecmp(word, "unlimited") == 0) {
+        if (matches("retention.*", base) && strchr(base, '.') == strrchr(base, '.'))
+            return "-1";
+        if (measure_of(key) != NULL || matches("*.messages", key))
+            return "9223372036854775807";
+        return matches("*max.connection*", key) || matches("group*.max.size", key) ? "2147483647"
+                                                                                   : NULL;
+    }
+    if (matches("*local.retention.*", key) && matches("same as retention.*", word))
+        return "-2";
+    return matches("*remote.copy.lag.*", key) && matches("same as local.retention.*", word) ? "-1"
+                                                                                            : NULL;
+}
+
+/* "12.5 %" as a ratio. */
+static bool parse_percent(const char *text, double *ret)
+{
+    char *end = NULL;
+    *ret = strtod(text, &end) / 100;
+    return isdigit((unsigned char)*text) && strcmp(end + strspn(end, " "), "%") == 0;
 }
 
 /* Appends the digits at *at to *number. False if there are none, or too many. */
@@ -102,7 +128,8 @@ static bool take_digits(const char **at, int64_t *number)
     return *at > first;
 }
 
-/* "1.5 GiB" or "50M/s". The result must be a whole number. */
+/* "1.5 GiB" or "50M/s". A size is rounded down to whole bytes, but not to 0. A time must be whole.
+ */
 static bool parse_amount(const struct measure *m, const char *text, int64_t *ret)
 {
     char name[16];
@@ -124,10 +151,33 @@ static bool parse_amount(const struct measure *m, const char *text, int64_t *ret
     memcpy(name, text, size);
     name[size] = '\0';
     int64_t unit = m->unit(name);
-    if (unit == 0 || __builtin_mul_overflow(amount, unit, &amount) || amount % divisor != 0)
+    if (unit == 0 || __builtin_mul_overflow(amount, unit, &amount))
+        return false;
+    if (amount % divisor != 0 && (m->unit != cli_size_unit || amount < divisor))
         return false;
     *ret = amount / divisor;
     return true;
+}
+
+/* NULL if the value stays as it is. */
+static const char *plain_value(struct kb_arena *arena, const char *key, const char *value)
+{
+    const struct measure *m = measure_of(key);
+    const char *known = value_of_word(key, value);
+    int64_t amount = 0;
+    double ratio = 0;
+    if (known != NULL)
+        return known;
+    if (matches("*.ratio", key) && parse_percent(value, &ratio))
+        return kb_arena_printf(arena, "%.15g", ratio);
+    if (m == NULL || *value == '\0' || !isalpha((unsigned char)value[strlen(value) - 1]))
+        return NULL;
+    if (parse_amount(m, value, &amount))
+        return kb_arena_printf(arena, "%" PRId64, amount);
+    cli_error("%s takes a whole number, or %s", key,
+              m->unit != cli_size_unit ? "a duration such as 30s, 10min, 12h or 7d"
+                                       : "a size such as 512MiB or 1GB");
+    return NULL;
 }
 
 const char *cli_config_without_unit(struct kb_arena *arena, const char *entry)
@@ -135,16 +185,9 @@ const char *cli_config_without_unit(struct kb_arena *arena, const char *entry)
     const char *value = strchr(entry, '=');
     const char *key = value != NULL ? kb_arena_strndup(arena, entry, (size_t)(value - entry))
                                     : NULL;
-    const struct measure *m = key != NULL ? measure_of(key) : NULL;
-    if (m == NULL || !isalpha((unsigned char)value[strlen(value) - 1]))
+    if (key == NULL)
         return entry;
-    int64_t amount = unlimited_value(key);
-    if (strcasecmp(value + 1, "unlimited") != 0 && !parse_amount(m, value + 1, &amount)) {
-        cli_error("%s takes a whole number, or %s", key,
-                  m->unit != cli_size_unit ? "a duration such as 30s, 10min, 12h or 7d"
-                                           : "a size such as 512MiB or 1GB");
-        return entry;
-    }
-    const char *plain = kb_arena_printf(arena, "%s=%" PRId64, key, amount);
+    const char *number = plain_value(arena, key, value + 1);
+    const char *plain = number != NULL ? kb_arena_printf(arena, "%s=%s", key, number) : NULL;
     return plain != NULL ? plain : entry;
 }

@@ -1,7 +1,7 @@
 #ifndef CLI_UNITS_H
 #define CLI_UNITS_H
 
-/* Units of durations and sizes. The console's lib/units.js reads the same ones. */
+/* Units of durations and sizes. They include all that the console's lib/units.js prints. */
 
 #include <stdint.h>
 

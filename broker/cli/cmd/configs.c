@@ -5,6 +5,7 @@
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/config_builtin.h"
+#include "broker/cli/cmd/config_unused.h"
 #include "broker/cli/cmd/deletions.h"
 #include "broker/cli/cmd/local_retention.h"
 #include "broker/cli/cmd/topic.h"
@@ -512,16 +513,6 @@ static int plan_and_ask(struct cli_client *c, struct kb_arena *arena,
     return r;
 }
 
-static void warn_if_unused(const struct cli_config_resource *target, const char *entry)
-{
-    if (target->type != CLI_CONFIG_BROKER && target->type != CLI_CONFIG_GROUP)
-        return;
-    char *name = kb_asprintf("%.*s", (int)strcspn(entry, "="), entry);
-    if (cli_local_ignores(target->type, name))
-        cli_error("warning: in Kvorum, %s has no effect as a dynamic config", name);
-    (void)kb_free(name);
-}
-
 static int change(struct cli_client *c, struct kb_arena *arena, int8_t operation)
 {
     const struct cli_args *args = c->args;
@@ -545,8 +536,8 @@ static int change(struct cli_client *c, struct kb_arena *arena, int8_t operation
     r = cli_configs_change(c, arena, &edit.target, edit.entries, edit.count);
     if (r == CLI_OK)
         print_change(args, &edit, verb, NULL);
-    for (size_t i = 0; r == CLI_OK && operation == OPERATION_SET && i < edit.count; i++)
-        warn_if_unused(&edit.target, entries[i]);
+    if (r == CLI_OK && operation == OPERATION_SET)
+        cli_config_warn_if_unused(c, arena, &edit);
     return r;
 }
 

@@ -444,7 +444,8 @@ static void start(struct produce *p, struct cli_producer_options *o)
                                         .client_id = client_id,
                                         .security = p->args->security,
                                         .connect_timeout_ms = CLI_NODE_TIMEOUT_MS,
-                                        .auto_create = !p->args->dry_run,
+                                        .auto_create = !p->args->dry_run &&
+                                                       p->args->expected.target != CLI_MUST_EXIST,
                                         .on_change = on_change,
                                         .arg = p};
     p->wire = cli_wire_new(&wo);

@@ -180,21 +180,26 @@ static bool read_on(struct cli_erasure *e)
 static void warn(const struct cli_erasure *e, size_t missing, const struct key *first_missing)
 {
     const char *topic = cli_wire_topic_at(e->options.wire, e->options.topic)->name;
+    const char *versions =
+        e->options.args->records.key_schema != NULL
+            ? ", with their schema id: use the version of the schema that the key was written with"
+            : "";
     if (e->obstacle != NULL && e->partitions_count == 1)
         return;
     if (e->obstacle != NULL)
-        cli_error("warning: %s was not searched completely, because %s. The key may still have a "
-                  "value in another partition. To write the tombstone to every partition, add "
-                  "--all-partitions",
-                  topic, e->obstacle);
+        cli_error(
+            "warning: topic %s was not searched completely, because %s. The key may still have a "
+            "value in another partition. To write the tombstone to every partition, add "
+            "--all-partitions",
+            topic, e->obstacle);
     else if (missing > 0 && HASH_COUNT(e->keys) == 1)
         cli_error("warning: no partition of %s holds a value for this key, so the tombstone erases "
-                  "nothing. Keys are compared byte for byte",
-                  topic);
+                  "nothing. Keys are compared byte for byte%s",
+                  topic, versions);
     else if (missing > 0)
         cli_error("warning: no partition of %s holds a value for %zu of the %u keys, first that of "
-                  "line %" PRIu64 ". Keys are compared byte for byte",
-                  topic, missing, HASH_COUNT(e->keys), first_missing->line);
+                  "line %" PRIu64 ". Keys are compared byte for byte%s",
+                  topic, missing, HASH_COUNT(e->keys), first_missing->line, versions);
 }
 
 static void end_search(struct cli_erasure *e)

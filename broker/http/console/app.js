@@ -5,7 +5,7 @@ import { recordForm } from "./forms/record.js";
 import { resetForm } from "./forms/reset.js";
 import { addPartitionsForm, createTopicForm, deleteTopicForm } from "./forms/topic.js";
 import { findNode, get, once, poll, session } from "./lib/api.js";
-import { changeButton, closeDialog, overlays, showToast } from "./lib/change.js";
+import { changeButton, closeDialog, keepOutcome, overlays, showToast } from "./lib/change.js";
 import { cluster, watchCluster } from "./lib/cluster.js";
 import { h, mount } from "./lib/dom.js";
 import { capital } from "./lib/format.js";
@@ -67,8 +67,9 @@ function signOut(event) {
   endLogin(event instanceof CustomEvent ? event.detail : undefined);
   watching?.abort();
   watching = undefined;
+  if (event instanceof CustomEvent) keepOutcome();
+  else showToast(null);
   closeDialog();
-  showToast(null);
   navigate();
 }
 
@@ -109,7 +110,8 @@ function navigate() {
   visit.abort();
   visit = new AbortController();
   if (typeof session.node?.mechanisms === "string" && !session.user) {
-    mount(loginPage(session.node.mechanisms, navigate));
+    const login = loginPage(session.node.mechanisms, navigate);
+    mount(() => [login(), overlays()]);
     return;
   }
   if (!watching) {
@@ -152,7 +154,6 @@ function onKey(event) {
 
 addEventListener("keydown", onKey);
 addEventListener("signout", signOut);
-addEventListener("reopen", navigate);
 addEventListener("hashchange", () => {
   closeDialog();
   navigate();

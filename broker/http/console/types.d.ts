@@ -1,12 +1,14 @@
 // The parts of the HTTP API that the page uses, for JSDoc annotations. Not embedded.
 
-type Child = Node | string | number | false | null | undefined | Child[];
+/** The description of an element. */
+interface Drawn { tag: string; attributes: Record<string, string>; handlers: Record<string, (event: never) => void>; children: (Drawn | string)[] }
+type Child = Drawn | string | number | false | null | undefined | Child[];
 type View = () => Child;
 /** A page starts its polling, which ends with the signal, and returns its view. */
 type Page = (signal: AbortSignal, params: URLSearchParams) => View;
 type Tone = "good" | "warn" | "bad" | "info" | "plain";
 
-interface Resource<T> { data?: T; error?: Error }
+interface Resource<T> { data?: T; error?: Error; /** When a poll got the data. */ at?: number }
 
 interface Column<T> {
   title: string;
@@ -24,11 +26,11 @@ interface Oidc {
 }
 interface Claims { exp: number; iat?: number; [name: string]: unknown }
 /** With single sign-on, renew brings the authorization up to date. It never fails. */
-interface Login { name: string; authorization: string; mechanism: string; principals?: string[]; renew?: () => Promise<void> }
+interface Login { name: string; authorization: string; mechanism: string; basicName?: string; principals?: string[]; renew?: () => Promise<void> }
 
 interface NodeBase {
-  node_id: number; state: string; role: string; voter: boolean; cordoned: boolean; host: string | null; port: number;
-  leaders: number; in_isr: number; assigned: number; controller_only: boolean; rack: string | null; directories: LogDir[];
+  node_id: number; state: string; condition?: string; role: string; voter: boolean; cordoned: boolean; host: string | null; port: number;
+  leaders: number; in_sync: number; assigned: number; controller_only: boolean; rack: string | null; directories: LogDir[];
 }
 interface DownNode extends NodeBase { up: false; responded: false; error: string; seen_age_ms?: number }
 /** Only its peers know that it runs. It is a controller without a client listener, or `error` says why it has not responded. */
@@ -45,11 +47,11 @@ type ClusterNode = UpNode | IndirectNode | DownNode;
 
 interface Listener { name: string; host: string; port: number; certificate_left_ms: number | null }
 interface LogDir {
-  path: string | null; state: string; reason: string | null; cordoned: boolean; metadata: boolean; replicas: number; leaders: number;
+  path: string | null; state: string; condition?: string; reason: string | null; cordoned: boolean; metadata: boolean; replicas: number; leaders: number;
   log_bytes: number | null; total_bytes: number | null; free_bytes: number | null;
 }
 interface Replica {
-  topic: string; partition: number; leader: boolean; preferred: boolean; in_sync: boolean; offline: boolean;
+  topic: string; partition: number; leader: boolean; preferred: boolean; condition?: string;
   size_bytes: number | null; log_dir: string | null;
 }
 interface Broker { listeners: Listener[]; replicas: Replica[] }
@@ -71,16 +73,23 @@ interface QuotaLimits {
 interface Quota extends QuotaLimits { user: string | null; client_id: string | null; ip?: string | null }
 
 /** An admin command, as in query/change.h. An undefined option is left out. */
-interface Change { command: string; operands: string[]; options?: Record<string, string | string[] | true | undefined>; password?: string }
+interface Change {
+  command: string; operands: string[]; options?: Record<string, string | string[] | true | undefined>; password?: string;
+  expect?: { exists: boolean } | { fingerprint: string; offsets: (number | null)[] };
+}
+/** The body of a change that has failed. With `partial`, which is the command's report, a part of it was made. */
+interface Failure { error: string; warnings?: string[]; partial?: object; errors?: string[] }
 interface DeletionPlan { partitions: number; size_bytes: number | null; groups: string[]; also_lost: string | null }
-interface PlannedOffset { topic: string; partition: number; from: number | null; to: number | null; log_end: number }
+interface PlannedOffset { topic: string; partition: number; from: number | null; to: number | null; log_start: number; log_end: number; status: string }
+interface ResetPlan { partitions: PlannedOffset[]; in_use: boolean; fingerprint: string }
 
 interface Failover {
   node_id: number; wall_ms: number; age_ms: number; stopped?: boolean; silent?: boolean;
   detected_ms?: number | null; controller_ms?: number | null; controller_id?: number | null;
   leaders_moved_ms?: number | null; returned_ms?: number | null; in_sync_ms?: number | null;
   leaders_moved: number; new_leaders: { node_id: number; count: number }[];
-  /** Set by the page: the node is down, but no controller has fenced it. */
+  start_known?: boolean; removed?: boolean; outage_ms?: number | null;
+  /** Set by the page for pending_failovers: the node is down, but no controller has fenced it. */
   pending?: boolean;
 }
 interface ClusterEvent {
@@ -89,10 +98,10 @@ interface ClusterEvent {
 }
 interface Overview {
   cluster_id: string | null; verdict: "healthy" | "degraded" | "unavailable"; controller_id: number;
-  nodes: number; nodes_up: number; voters: number; voters_up: number; metadata_changes: boolean;
+  nodes: number; nodes_up: number; voters: number; voters_up: number; spare_voters: number; metadata_changes: boolean;
   partitions: { total: number; leaderless: number; under_replicated: number; under_min_isr: number };
   node_list: ClusterNode[]; problems: string[]; warnings: string[];
-  events: ClusterEvent[]; failovers: Failover[]; bucket_bounds_us: number[]; bucket: Bucket | null;
+  events: ClusterEvent[]; failovers: Failover[]; pending_failovers?: Failover[]; bucket_bounds_us: number[]; bucket: Bucket | null;
 }
 
 interface TopicSummary {
@@ -103,10 +112,10 @@ interface TopicTraffic { name: string; size_bytes: number; remote_bytes?: number
 interface Traffic { nodes: { node_id: number; uptime_ms: number; topics: TopicTraffic[] }[] }
 interface Partition {
   partition: number; leader: number; leader_epoch: number; replicas: number[]; isr: number[]; offline: number[];
-  adding: number[]; removing: number[];
+  adding: number[]; removing: number[]; condition?: string;
   min_isr: number | null; log_start: number | null; high_watermark: number | null;
   last_stable_offset: number | null; size_bytes: number | null;
-  log_ends: { node_id: number; lag: number | null }[];
+  log_ends: { node_id: number; lag: number | null; condition?: string }[];
   tier: { local_start: number; remote_end: number | null; remote_bytes: number; upload_lag_bytes: number | null; error: string | null } | null;
 }
 interface Config { name: string; value: string | null; source: string }
@@ -129,7 +138,7 @@ interface SearchSlice {
   searched_offsets: number; searched_bytes: number; remaining_offsets: number; partitions: number; partitions_not_started: number;
 }
 interface RecordPage {
-  records: KafkaRecord[]; partitions_omitted: number; errors: ReadError[];
+  records: KafkaRecord[]; partitions_omitted: number; topic_id?: string | null; errors: ReadError[];
   partitions: { partition: number; log_start: number; log_end: number; begin: number; end: number }[];
 }
 
@@ -168,7 +177,7 @@ interface ClientRow {
 interface Clients { clients: ClientRow[]; total: number; warnings: string[] }
 
 interface TransactionSummary { transactional_id: string; state: string; producer_id: number; coordinator_id: number }
-interface OpenTransaction { transactional_id: string; age_ms: number; timeout_ms: number }
+interface OpenTransaction { transactional_id: string; age_ms: number; timeout_ms: number; topics?: string[] }
 interface Transaction extends TransactionSummary {
   producer_epoch: number; timeout_ms: number; start_time_ms: number | null;
   partitions: { topic: string; partition: number }[];
@@ -177,7 +186,7 @@ interface Transaction extends TransactionSummary {
 /** What a mirror and each of its topics have in common. */
 interface Copy {
   name: string; state: string; progress_percent: number | null; lag_records: number | null; lag_ms: number | null;
-  halted_partitions: number; size_bytes: number;
+  min_lag_records: number; not_copied_records?: number | null; halted_partitions: number; size_bytes: number;
 }
 interface MirrorSummary extends Copy {
   source: string; source_cluster_id: string; address_error: string | null; throttle_bytes: number; error: string | null;
@@ -193,13 +202,14 @@ interface Mirror extends MirrorSummary {
 }
 
 interface Bucket {
-  name: string; state: "ok" | "failing"; remote_bytes: number; upload_lag_bytes: number;
+  name: string; state: "ok" | "failing" | "damaged"; scrub: { damaged_objects: number } | null; remote_bytes: number; upload_lag_bytes: number;
   last_backup: { age_ms: number } | null; backup_interval_ms: number;
 }
 interface Backup {
   id: string; state: string; scheduled: boolean; started_ms: number; topics: number; groups: number;
-  data_bytes: number; uploaded_bytes: number; error: string | null;
+  data_bytes: number; uploaded_bytes: number; error: string | null; missing_partitions: number; damaged_objects: number;
 }
+interface BackupContents { missing: { topic: string; partition: number | null; reason: string }[] }
 interface Restore {
   backup: string; running: boolean; total_bytes: number; done_bytes: number; problems: { text: string; lasting: boolean }[];
   omissions: string[];

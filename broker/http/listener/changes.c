@@ -81,7 +81,19 @@ void http_change_route(struct http_listener *l, struct evhttp_request *rq, const
     json_decref(query);
 }
 
-void http_change_log(const struct http_listener *l, const json_t *query, enum http_status status)
+static bool is_partial(struct evbuffer *body)
+{
+    size_t size = body != NULL ? evbuffer_get_length(body) : 0;
+    json_t *response = size > 0 ? json_loadb((const char *)evbuffer_pullup(body, -1), size,
+                                             JSON_ALLOW_NUL, NULL)
+                                : NULL;
+    bool partial = json_object_get(response, "partial") != NULL;
+    json_decref(response);
+    return partial;
+}
+
+void http_change_log(const struct http_listener *l, const json_t *query, enum http_status status,
+                     struct evbuffer *body)
 {
     /* With these, nothing was changed, and the user's name may be a mere claim. */
     if (status == HTTP_STATUS_BAD_REQUEST || status == HTTP_STATUS_UNAUTHORIZED ||
@@ -91,9 +103,10 @@ void http_change_log(const struct http_listener *l, const json_t *query, enum ht
     char *user = login != NULL ? http_login_user(login, l->config->http.tokens)
                                : kb_strdup("ANONYMOUS");
     char *summary = http_change_summary(json_object_get(query, "change"));
-    kb_log_change("event=http_change user=%s host=%s status=%d %s", KB_QUOTE(user),
+    kb_log_change("event=http_change user=%s host=%s status=%d %s%s", KB_QUOTE(user),
                   json_string_value(json_object_get(json_object_get(query, "visitor"), "host")),
-                  (int)status, summary);
+                  (int)status, summary,
+                  status == HTTP_STATUS_FAILED && is_partial(body) ? " partial=true" : "");
     (void)kb_free(summary);
     (void)kb_free(user);
 }

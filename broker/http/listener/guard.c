@@ -111,6 +111,12 @@ json_t *http_parse_authorization(const char *header)
     return NULL;
 }
 
+void http_login_take_name(json_t *login, const char *name)
+{
+    if (name != NULL && json_object_get(login, "user") != NULL)
+        (void)json_object_set_new(login, "user", json_string(name));
+}
+
 char *http_login_user(const json_t *login, const struct ks_jwt_policy *tokens)
 {
     const char *token = json_string_value(json_object_get(login, "token"));

@@ -65,7 +65,7 @@ static void fail(struct http_job *j, const char *why)
     char *text = kb_asprintf("%s%s", why, outcome);
     http_process_end(&j->process);
     if (is_change(j->query) && started)
-        http_change_log(j->listener, j->query, HTTP_STATUS_UNAVAILABLE);
+        http_change_log(j->listener, j->query, HTTP_STATUS_UNAVAILABLE, NULL);
     if (j->watcher != NULL)
         (void)j->watcher(j->arg, (struct http_job_result){HTTP_STATUS_UNAVAILABLE});
     for (size_t i = 0; i < j->requests_count; i++)
@@ -100,7 +100,7 @@ static void succeed(struct http_job *j, enum http_status status, struct evbuffer
     if (status == HTTP_STATUS_UNAUTHORIZED || status == HTTP_STATUS_FORBIDDEN)
         http_log_refusal(j->listener, j->query, status);
     if (is_change(j->query))
-        http_change_log(j->listener, j->query, status);
+        http_change_log(j->listener, j->query, status, body);
     for (size_t i = 0; i < j->requests_count; i++) {
         (void)evbuffer_add_buffer_reference(evhttp_request_get_output_buffer(j->requests[i]), body);
         if (payload) /* a browser must not render a record as a page of this origin */

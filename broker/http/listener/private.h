@@ -173,7 +173,8 @@ void http_spares_trim(struct http_listener *l, size_t count_max, uint64_t now_ms
 /* Respond to a POST of a change. refusal is NULL, or why no path is served to this request. */
 void http_change_route(struct http_listener *l, struct evhttp_request *rq, const char *refusal);
 /* Log how the query of a change has ended, unless it was refused before it could begin. */
-void http_change_log(const struct http_listener *l, const json_t *query, enum http_status status);
+void http_change_log(const struct http_listener *l, const json_t *query, enum http_status status,
+                     struct evbuffer *body /* NULL: none */);
 
 /* ---- sign_on.c ---- */
 

@@ -67,6 +67,8 @@ json_t *http_query_new(const struct http_listener *l, struct evhttp_request *rq,
     json_t *login = offered != NULL ? http_parse_authorization(http_header(rq, "Authorization"))
                                     : NULL;
     json_t *text = json_string(path);
+    if (l->site == &http_console_site)
+        http_login_take_name(login, json_string_value(json_object_get(params, "login_name")));
     json_t *query = NULL;
     if (offered != NULL && login == NULL)
         l->site->refuse(rq, HTTP_STATUS_UNAUTHORIZED,

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/admin/util/secret.h"
 #include "proto/base/assert.h"
 #include "proto/base/bytes.h"
 #include "proto/base/mem.h"
@@ -22,6 +23,62 @@ struct option {
 #define ACL_OPERANDS "a principal, operations and a resource as operands"
 #define QUOTA_OPERANDS "a user, client id or address, and quotas as operands"
 
+/* ---- "expect": each check returns whether it is well-formed ---- */
+
+static bool is_existence(json_t *expect)
+{
+    return json_unpack_ex(expect, NULL, JSON_VALIDATE_ONLY, "{s:b!}", "exists") == 0;
+}
+
+static bool is_presence(json_t *expect)
+{
+    return is_existence(expect) && json_is_true(json_object_get(expect, "exists"));
+}
+
+static bool is_previewed_reset(json_t *expect)
+{
+    const json_t *offsets = json_object_get(expect, "offsets");
+    bool all = json_is_array(offsets) &&
+               json_unpack_ex(expect, NULL, JSON_VALIDATE_ONLY, "{s:s, s:o!}", "fingerprint",
+                              "offsets") == 0;
+    for (size_t i = 0; all && i < json_array_size(offsets); i++)
+        all = json_is_integer(json_array_get(offsets, i)) &&
+              json_integer_value(json_array_get(offsets, i)) >= 0;
+    return all;
+}
+
+/* ---- what the report of a failed command shows ---- */
+
+static bool has_deleted(const json_t *report)
+{
+    return json_is_true(json_object_get(report, "deleted"));
+}
+
+static bool has_closed(const json_t *report)
+{
+    return json_integer_value(json_object_get(report, "connections")) > 0;
+}
+
+static bool has_written(const json_t *report)
+{
+    return json_object_get(report, "offset") != NULL;
+}
+
+static bool has_committed(const json_t *report)
+{
+    const json_t *rows = json_object_get(report, "partitions");
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const char *status = json_string_value(json_object_get(json_array_get(rows, i), "status"));
+        if (status != NULL && strcmp(status, "done") == 0)
+            return true;
+    }
+    return false;
+}
+
+/* ---- the commands ---- */
+
+#define DRY_RUN "--dry-run"
+
 /* Options that are not listed would let a visitor name files, brokers or credentials. */
 static const struct command {
     const char *name;
@@ -31,17 +88,21 @@ static const struct command {
     bool with_password;
     enum exposure more_logged;
     struct option options[OPTIONS_MAX];
-    const char *apply; /* the switch that makes the change, if it needs one */
-    const char *plan;  /* NULL: it has no plan; "": leaving out `apply` is enough */
+    const char *apply;               /* the switch that makes the change, if it needs one */
+    const char *plan;                /* NULL: it has no plan; "": leaving out `apply` is enough */
+    bool (*expects)(json_t *expect); /* NULL: it takes no "expect" */
+    bool (*had_effect)(const json_t *report); /* NULL: it does all or nothing */
 } commands[] = {
     {"topic create", 1,
      .options = {{"partitions", SINGLE, WHOLE},
                  {"replication-factor", SINGLE, WHOLE},
                  {"config", REPEATED, BEFORE_EQUALS}}},
-    {"topic rm", 1, .apply = "--yes", .plan = "--dry-run"},
+    {"topic rm", 1, .apply = "--yes", .plan = DRY_RUN},
     {"topic alter", 1, .options = {{"partitions", SINGLE, WHOLE}}},
-    {"config set", 2, CONFIG_OPERANDS, .with_more = true, .more_logged = BEFORE_EQUALS},
-    {"config unset", 2, CONFIG_OPERANDS, .with_more = true, .more_logged = BEFORE_EQUALS},
+    {"config set", 2, CONFIG_OPERANDS, .with_more = true, .more_logged = BEFORE_EQUALS,
+     .plan = DRY_RUN},
+    {"config unset", 2, CONFIG_OPERANDS, .with_more = true, .more_logged = BEFORE_EQUALS,
+     .plan = DRY_RUN},
     {"produce", 1,
      .options = {{"partition", SINGLE, WHOLE},
                  {"partitioner", SINGLE, WHOLE},
@@ -51,7 +112,8 @@ static const struct command {
                  {"tombstone", SWITCH, WHOLE},
                  {"schema", SINGLE, WHOLE},
                  {"schema-key", SINGLE, WHOLE},
-                 {"header", REPEATED, NOTHING}}},
+                 {"header", REPEATED, NOTHING}},
+     .expects = is_presence, .had_effect = has_written},
     {"group reset", 1,
      .options = {{"topic", REPEATED, WHOLE},
                  {"to-earliest", SWITCH, WHOLE},
@@ -59,16 +121,21 @@ static const struct command {
                  {"to-offset", SINGLE, WHOLE},
                  {"to-datetime", SINGLE, WHOLE},
                  {"shift-by", SINGLE, WHOLE}},
-     .apply = "--yes", .plan = ""},
-    {"group rm", 1, .apply = "--yes"},
-    {"user set", 1, .with_password = true, .options = {{"iterations", SINGLE, WHOLE}}},
-    {"user rm", 1, .options = {{"disconnect", SWITCH, WHOLE}}, .apply = "--yes"},
+     .apply = "--yes", .plan = "", .expects = is_previewed_reset, .had_effect = has_committed},
+    {"group rm", 1, .apply = "--yes", .plan = DRY_RUN},
+    {"user set", 1, .with_password = true, .options = {{"iterations", SINGLE, WHOLE}},
+     .expects = is_existence},
+    {"user rm", 1, .options = {{"disconnect", SWITCH, WHOLE}}, .apply = "--yes", .plan = DRY_RUN,
+     .had_effect = has_deleted},
     {"client disconnect", 0, "a user, a client id or an address as operands", .with_more = true,
-     .more_logged = WHOLE, .apply = "--yes"},
-    {"acl allow", 3, ACL_OPERANDS, .options = {{"host", SINGLE, WHOLE}, {"exact", SWITCH, WHOLE}}},
-    {"acl deny", 3, ACL_OPERANDS, .options = {{"host", SINGLE, WHOLE}, {"exact", SWITCH, WHOLE}}},
+     .more_logged = WHOLE, .apply = "--yes", .plan = DRY_RUN, .had_effect = has_closed},
+    {"acl allow", 3, ACL_OPERANDS, .options = {{"host", SINGLE, WHOLE}, {"exact", SWITCH, WHOLE}},
+     .plan = DRY_RUN},
+    {"acl deny", 3, ACL_OPERANDS, .options = {{"host", SINGLE, WHOLE}, {"exact", SWITCH, WHOLE}},
+     .plan = DRY_RUN},
     {"acl rm", 4, "allow or deny, " ACL_OPERANDS,
-     .options = {{"host", SINGLE, WHOLE}, {"exact", SWITCH, WHOLE}}, .apply = "--yes"},
+     .options = {{"host", SINGLE, WHOLE}, {"exact", SWITCH, WHOLE}}, .apply = "--yes",
+     .plan = DRY_RUN},
     {"quota set", 1, QUOTA_OPERANDS, .with_more = true, .more_logged = WHOLE},
     {"quota rm", 1, QUOTA_OPERANDS, .with_more = true, .more_logged = WHOLE},
 };
@@ -152,6 +219,7 @@ static char *check(json_t *change)
     json_t *options = json_object_get(change, "options");
     const json_t *operands = json_object_get(change, "operands");
     const json_t *id = json_object_get(change, "id");
+    json_t *expect = json_object_get(change, "expect");
     size_t count = json_array_size(operands);
     if (c == NULL)
         return list_commands();
@@ -164,9 +232,13 @@ static char *check(json_t *change)
         return kb_strdup("\"password\" must be one line of 1 to 4096 bytes");
     if (id != NULL && (!json_is_string(id) || json_string_length(id) > HTTP_CHANGE_ID_BYTES_MAX))
         return kb_strdup("\"id\" must be a string of up to 64 bytes");
+    if (expect != NULL && (c->expects == NULL || !c->expects(expect)))
+        return kb_asprintf("%s takes no such \"expect\"", c->name);
     /* A misspelled "options" would otherwise widen a change, such as a reset of one topic. */
-    if (json_object_size(change) != 2U + (options != NULL) + (id != NULL) + c->with_password)
-        return kb_strdup("a change has only \"command\", \"operands\", \"options\" and \"id\"");
+    if (json_object_size(change) !=
+        2U + (options != NULL) + (id != NULL) + (expect != NULL) + c->with_password)
+        return kb_strdup(
+            "a change has only \"command\", \"operands\", \"options\", \"expect\" and \"id\"");
     return check_options(c, options);
 }
 
@@ -211,12 +283,25 @@ static void add_word(json_t *words, json_t *taken)
     KB_ASSERT(r == 0);
 }
 
+static bool sets_secret(const struct command *c, const json_t *operands)
+{
+    bool found = false;
+    for (size_t i = c->targets; c->more_logged == BEFORE_EQUALS && i < json_array_size(operands);
+         i++) {
+        const char *entry = value_at(operands, i);
+        char *key = kb_strndup(entry, strcspn(entry, "="));
+        found |= strchr(entry, '=') != NULL && cli_config_is_secret(key);
+        (void)kb_free(key);
+    }
+    return found;
+}
+
 json_t *http_change_words(const json_t *change, bool plan)
 {
     const struct command *c = command_of(change);
     const json_t *operands = json_object_get(change, "operands");
     KB_ASSERT(c != NULL);
-    if (plan && c->plan == NULL)
+    if (plan && (c->plan == NULL || sets_secret(c, operands)))
         return NULL;
     const char *last = plan ? c->plan : c->apply;
     size_t noun = strcspn(c->name, " ");
@@ -238,6 +323,13 @@ json_t *http_change_words(const json_t *change, bool plan)
     for (size_t i = 0; i < json_array_size(operands); i++)
         add_word(words, json_incref(json_array_get(operands, i)));
     return words;
+}
+
+bool http_change_had_effect(const json_t *change, const json_t *report)
+{
+    const struct command *c = command_of(change);
+    KB_ASSERT(c != NULL);
+    return c->had_effect != NULL && c->had_effect(report);
 }
 
 /* ---- the log ---- */

@@ -2,24 +2,42 @@
 #include "broker/cli/command.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "broker/http/query/change.h"
 #include "broker/http/query/private.h"
 #include "proto/base/assert.h"
 
+static struct cli_expectation expectation_of(const json_t *expect, struct kb_arena *arena)
+{
+    const json_t *exists = json_object_get(expect, "exists");
+    const json_t *list = json_object_get(expect, "offsets");
+    int64_t *offsets = kb_arena_new_array(arena, int64_t, json_array_size(list) + 1);
+    KB_ASSERT(offsets != NULL);
+    for (size_t i = 0; i < json_array_size(list); i++)
+        offsets[i] = json_integer_value(json_array_get(list, i));
+    return (struct cli_expectation){.target = exists == NULL         ? CLI_MAY_EXIST
+                                              : json_is_true(exists) ? CLI_MUST_EXIST
+                                                                     : CLI_MUST_BE_NEW,
+                                    .fingerprint = http_param(expect, "fingerprint"),
+                                    .offsets = offsets,
+                                    .offsets_count = json_array_size(list)};
+}
+
 /* The connection, the user and the output are the query's, whatever the words say. */
-static int run_as(const struct cli_args *query, const char *new_password, int argc,
-                  char *const *argv)
+static int run_as(const struct cli_args *query, const json_t *change, int argc, char *const *argv)
 {
     struct cli_args args;
+    struct kb_arena arena;
     int words = 0;
     const struct cli_command *c = cli_command_find(argc, argv, &words);
     KB_ASSERT(c != NULL);
     int code = cli_args_parse(c, argc - words + 1, argv + words - 1, &args);
     if (code != CLI_OK)
         return code;
-    args.access.new_password = new_password;
+    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    cli_command_convert_units(c, &args, &arena);
+    args.expected = expectation_of(json_object_get(change, "expect"), &arena);
+    args.access.new_password = http_param(change, "password");
     args.out = query->out;
     args.json = args.json_lines = args.quiet = true;
     args.bootstrap = query->bootstrap;
@@ -28,7 +46,9 @@ static int run_as(const struct cli_args *query, const char *new_password, int ar
     args.timeout_ms = query->timeout_ms;
     cli_args_mark(&args, CLI_AT(bootstrap));
     cli_args_mark(&args, CLI_AT(timeout_ms));
-    return cli_command_run(c, &args);
+    code = cli_command_run(c, &args);
+    kb_arena_release(&arena);
+    return code;
 }
 
 static int run(const struct cli_args *args, const json_t *change, bool plan)
@@ -40,9 +60,10 @@ static int run(const struct cli_args *args, const json_t *change, bool plan)
     for (size_t i = 0; i < count; i++)
         argv[i] = kb_strdup(json_string_value(json_array_get(words, i)));
     if (words != NULL)
-        code = run_as(args, http_param(change, "password"), (int)count, argv);
+        code = run_as(args, change, (int)count, argv);
     else
-        cli_error("only topic rm and group reset have a plan");
+        cli_error(
+            "this command has no plan, or its change has a secret, which must stay out of a URL");
     for (size_t i = 0; i < count; i++)
         (void)kb_free(argv[i]);
     (void)kb_free(argv);
@@ -50,37 +71,9 @@ static int run(const struct cli_args *args, const json_t *change, bool plan)
     return code;
 }
 
-int http_query_plan(const struct cli_args *args, const json_t *params)
-{
-    const char *text = http_param(params, "change");
-    char *why = NULL;
-    json_t *change = http_change_parse(text, text != NULL ? strlen(text) : 0, &why);
-    int code = CLI_USAGE;
-    if (change != NULL)
-        code = run(args, change, true);
-    else
-        cli_error("%s", why);
-    json_decref(change);
-    (void)kb_free(why);
-    return code;
-}
-
-/* A new array of those that the command has written to stderr, which is a file here. */
-static json_t *warnings_json(void)
-{
-    static const char prefix[] = "kvorum: warning: ";
-    char text[4096] = "";
-    json_t *warnings = json_array();
-    char *rest = pread(STDERR_FILENO, text, sizeof(text) - 1, 0) > 0 ? text : NULL;
-    while (rest != NULL) {
-        const char *line = strsep(&rest, "\n");
-        if (strncmp(line, prefix, strlen(prefix)) == 0)
-            (void)json_array_append_new(warnings, cli_text_json(line + strlen(prefix)));
-    }
-    return warnings;
-}
-
-int http_make_change(const struct cli_args *args, const json_t *change)
+/* *ret_report gets a new object with what the command has printed, which may be nothing. */
+static int capture(const struct cli_args *args, const json_t *change, bool plan,
+                   json_t **ret_report)
 {
     struct cli_args captured = *args;
     char *text = NULL;
@@ -88,16 +81,53 @@ int http_make_change(const struct cli_args *args, const json_t *change)
     captured.out = open_memstream(&text, &size);
     if (captured.out == NULL)
         abort();
-    int code = run(&captured, change, false);
+    int code = run(&captured, change, plan);
     if (ferror(captured.out) || fclose(captured.out) != 0) /* out of memory */
         abort();
-    json_t *warnings = warnings_json();
-    json_t *report = json_array_size(warnings) > 0 ? json_loadb(text, size, 0, NULL) : NULL;
-    if (json_object_set_new(report, "warnings", warnings) == 0)
-        cli_json_print(args, json_incref(report));
-    else
-        (void)fwrite(text, 1, size, args->out);
-    json_decref(report);
+    json_t *report = json_loadb(text, size, JSON_ALLOW_NUL, NULL);
+    *ret_report = report != NULL ? report : json_object();
     free(text);
+    return code;
+}
+
+/* Takes the body. */
+static void print_with_warnings(const struct cli_args *args, json_t *body)
+{
+    json_t *warnings = http_messages(true);
+    if (json_array_size(warnings) > 0)
+        (void)json_object_set(body, "warnings", warnings);
+    json_decref(warnings);
+    cli_json_print(args, body);
+}
+
+int http_query_plan(const struct cli_args *args, const json_t *params)
+{
+    const char *text = http_param(params, "change");
+    char *why = NULL;
+    json_t *change = http_change_parse(text, text != NULL ? strlen(text) : 0, &why);
+    json_t *report = NULL;
+    if (change == NULL) {
+        cli_error("%s", why);
+        (void)kb_free(why);
+        return CLI_USAGE;
+    }
+    int code = capture(args, change, true, &report);
+    print_with_warnings(args, report);
+    json_decref(change);
+    return code;
+}
+
+int http_make_change(const struct cli_args *args, const json_t *change)
+{
+    json_t *report = NULL;
+    int code = capture(args, change, false, &report);
+    json_t *body = code == CLI_OK ? json_incref(report) : http_error_json();
+    if (code != CLI_OK && http_change_had_effect(change, report)) {
+        (void)json_object_set(body, "partial", report);
+        (void)json_object_set_new(body, "errors", http_messages(false));
+        code = CLI_FAILED; /* a 403 or a 404 would say that nothing has happened */
+    }
+    print_with_warnings(args, body);
+    json_decref(report);
     return code;
 }

@@ -15,7 +15,7 @@
 #include "broker/http/query/private.h"
 #include "broker/http/registry/registry.h"
 
-enum { TIMEOUT_MS = CLI_FAILOVER_MS, NICENESS = 5, ERROR_BYTES = 2048 };
+enum { TIMEOUT_MS = CLI_FAILOVER_MS, NICENESS = 5 };
 
 static const struct query {
     const char *path;
@@ -52,6 +52,7 @@ static const struct query {
     {"/api/v1/mirrors", {"mirror", "ls"}},
     {"/api/v1/mirror", {"mirror", "status"}, "name"},
     {"/api/v1/backups", {"backup", "status"}},
+    {"/api/v1/backup", {"backup", "ls"}, "id"},
     {"/api/v1/users", {"user", "ls"}},
     {"/api/v1/acls", {"acl", "ls"}},
     {"/api/v1/quotas", {"quota", "ls"}},
@@ -111,21 +112,6 @@ static enum http_status status_of(int exit_code, bool retriable)
     }
 }
 
-/* The first message that went to stderr, after any warnings. */
-static json_t *error_json(void)
-{
-    static const char prefix[] = "kvorum: ";
-    static const char warning[] = "kvorum: warning: ";
-    char text[ERROR_BYTES] = "";
-    if (pread(STDERR_FILENO, text, sizeof(text) - 1, 0) < (ssize_t)sizeof(prefix))
-        return json_pack("{s:s}", "error", "the query failed");
-    char *line = text;
-    while (strncmp(line, warning, strlen(warning)) == 0 && strstr(line, "\nkvorum: ") != NULL)
-        line = strstr(line, "\nkvorum: ") + 1;
-    line[strcspn(line, "\n")] = '\0';
-    return json_pack("{s:o}", "error", cli_str_json(kw_str_of(line + strlen(prefix))));
-}
-
 /* Returns an exit code. The caller frees args->security in any case. */
 static int init_args(const json_t *request, const char *client_id, struct cli_args *args)
 {
@@ -169,10 +155,10 @@ static void respond(const struct query *q, const json_t *request)
     else if (!logged_in && q == NULL && code != CLI_USAGE)
         status = HTTP_STATUS_NO_BROKER;
     (void)printf("%d", status);
-    if (code == CLI_OK || code == CLI_UNHEALTHY)
+    if (code == CLI_OK || code == CLI_UNHEALTHY || (q == NULL && logged_in))
         (void)fwrite(body, 1, size, stdout);
     else
-        cli_json_print(&args, error_json());
+        cli_json_print(&args, http_error_json());
     free(body);
     kb_buf_release(&brokers);
     (void)cli_security_free(args.security);
@@ -217,7 +203,7 @@ static void serve_registry(json_t *first)
     json_t *request = cli_client_init(&client, &args) == CLI_OK && secured ? json_incref(first)
                                                                            : NULL;
     if (request == NULL) {
-        json_t *error = error_json();
+        json_t *error = http_error_json();
         print_registry_error(HTTP_STATUS_BAD_REQUEST, HTTP_STATUS_BAD_REQUEST,
                              cli_json_text(error, "error"));
         json_decref(error);

@@ -37,13 +37,19 @@ START_TEST(config_without_unit__exact_or_unchanged)
         {"segment.bytes=1m", "segment.bytes=1048576"},
         {"retention.bytes=1.1GB", "retention.bytes=1100000000"},
         {"a.throttled.rate=1KiB/s", "a.throttled.rate=1024"},
+        {"retention.ms=1 week", "retention.ms=604800000"},
+        {"retention.bytes=0.1 GiB", "retention.bytes=107374182"},
+        {"min.cleanable.dirty.ratio=12.5 %", "min.cleanable.dirty.ratio=0.125"},
+        {"max.connections=unlimited", "max.connections=2147483647"},
+        {"flush.messages=unlimited", "flush.messages=9223372036854775807"},
+        {"local.retention.ms=same as retention.ms", "local.retention.ms=-2"},
         {"log.local.retention.ms=unlimited", "log.local.retention.ms=-1"},
         {"delete.retention.ms=unlimited", "delete.retention.ms=9223372036854775807"}};
     static const char *const unchanged[] = {
         "a.ms",          "a.ms=",        "a.ms=5",           "a.ms=6m",
         "a.ms=-1d",      "a.ms=1.d",     "a.ms=1G",          "a.ms=d",
-        "a.hours=90min", "a.bytes=0.1K", "a.bytes=9999999T", "a.ms=99999999999999999999ms",
-        "a.password=7d"};
+        "a.hours=90min", "a.bytes=0.1B", "a.bytes=9999999T", "a.ms=99999999999999999999ms",
+        "a.password=7d", "a.password=unlimited", "a.ratio=%"};
     struct kb_arena arena;
     kb_arena_init(&arena, 1 << 20);
     for (size_t i = 0; i < sizeof(converted) / sizeof(converted[0]); i++)

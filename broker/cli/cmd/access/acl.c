@@ -182,6 +182,8 @@ int cli_acl_rm(struct cli_client *c, struct kb_arena *arena)
 {
     struct cli_acl_list list = {0};
     int r = find(c, arena, false, &list);
+    if (r == CLI_OK && list.count > 0)
+        cli_acls_warn_of_opening(c, arena, &list);
     if (r == CLI_OK && c->args->dry_run && list.count > 0)
         return end_dry_run(c->args, arena, &list, "remove");
     if (r == CLI_OK)

@@ -8,6 +8,8 @@
 
 #define SETTING "allow.everyone.if.no.acl.found"
 
+static const struct kw_acl any = {KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY};
+
 enum cli_acl_openness cli_acls_openness(struct cli_client *c, struct kb_arena *arena)
 {
     if (cli_client_refresh(c, NULL, 0) < 0 || c->metadata->brokers_count == 0)
@@ -86,14 +88,20 @@ static void narrow(struct cli_acl_list *list, const struct cli_acl_list *present
     *list = kept;
 }
 
+static const char *premise_of(enum cli_acl_openness openness)
+{
+    if (openness == CLI_ACLS_OPEN)
+        return "has " SETTING "=true, so";
+    return openness == CLI_ACLS_HIDDEN ? "sets " SETTING " and hides its value. If that is true,"
+                                       : "does not show " SETTING ". If that is true,";
+}
+
 static int warn(struct cli_client *c, struct kb_arena *arena, const struct kw_acl *acl,
                 enum cli_acl_openness openness)
 {
     cli_error("warning: the broker %s the first ACL on %s locks out every client that has no ACL "
               "of its own%s",
-              openness == CLI_ACLS_OPEN ? "has " SETTING "=true, so"
-                                        : "sets " SETTING " and hides its value. If that is true,",
-              cli_acl_resource_text(arena, acl),
+              premise_of(openness), cli_acl_resource_text(arena, acl),
               acl->permission == KW_ACL_ALLOW ? ". --keep-open avoids that" : "");
     if (c->args->dry_run || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO))
         return CLI_OK; /* scripts have always run this command without --yes */
@@ -104,12 +112,12 @@ static int warn(struct cli_client *c, struct kb_arena *arena, const struct kw_ac
 
 int cli_acls_guard_open(struct cli_client *c, struct kb_arena *arena, struct cli_acl_list *list)
 {
-    static const struct kw_acl any = {KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY};
     enum cli_acl_openness openness = cli_acls_openness(c, arena);
     bool keeps_open = c->args->access.keep_open;
     struct cli_acl_list present = {0};
     const struct kw_acl *closing = NULL;
-    if (openness == CLI_ACLS_CLOSED || (openness == CLI_ACLS_UNKNOWN && !keeps_open))
+    if (openness == CLI_ACLS_CLOSED ||
+        (openness == CLI_ACLS_UNKNOWN && !keeps_open && !c->args->dry_run))
         return CLI_OK;
     int r = cli_acls_describe(c, arena, &any, &present);
     for (size_t i = 0; r == CLI_OK && closing == NULL && i < list->count; i++)
@@ -126,4 +134,31 @@ int cli_acls_guard_open(struct cli_client *c, struct kb_arena *arena, struct cli
     }
     (void)kb_free(present.items);
     return r;
+}
+
+static size_t count_covering(const struct cli_acl_list *list, const struct kw_acl *acl)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < list->count; i++)
+        count += covers(&list->items[i], acl);
+    return count;
+}
+
+void cli_acls_warn_of_opening(struct cli_client *c, struct kb_arena *arena,
+                              const struct cli_acl_list *removed)
+{
+    enum cli_acl_openness openness = cli_acls_openness(c, arena);
+    struct cli_acl_list present = {0};
+    const struct kw_acl *last = NULL;
+    if (openness == CLI_ACLS_CLOSED || (openness == CLI_ACLS_UNKNOWN && !c->args->dry_run))
+        return;
+    int r = cli_acls_describe(c, arena, &any, &present);
+    for (size_t i = 0; r == CLI_OK && last == NULL && i < removed->count; i++) {
+        const struct kw_acl *acl = &removed->items[i];
+        last = count_covering(&present, acl) <= count_covering(removed, acl) ? acl : NULL;
+    }
+    if (last != NULL)
+        cli_error("warning: the broker %s removing the last ACL on %s opens it to every client",
+                  premise_of(openness), cli_acl_resource_text(arena, last));
+    (void)kb_free(present.items);
 }

@@ -13,5 +13,8 @@ enum cli_acl_openness cli_acls_openness(struct cli_client *c, struct kb_arena *a
 /* Before these entries are created: warns of that, and asks on a terminal. With --keep-open, it
  * instead narrows the list to the resources that have ACLs, which may empty it. An exit code. */
 int cli_acls_guard_open(struct cli_client *c, struct kb_arena *arena, struct cli_acl_list *list);
+/* Warns if the removal of these ACLs, which exist, opens a resource to everyone. */
+void cli_acls_warn_of_opening(struct cli_client *c, struct kb_arena *arena,
+                              const struct cli_acl_list *removed);
 
 #endif

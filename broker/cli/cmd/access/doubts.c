@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <fnmatch.h>
+#include <strings.h>
 
 #include "broker/admin/util/util.h"
 #include "proto/kafka/acl_host.h"
@@ -17,6 +18,12 @@ static bool contains_any(const char *text, const char *const *parts)
 static bool has_type(const char *name)
 {
     return strncmp(name, "User:", 5) == 0 || strncmp(name, "Role:", 5) == 0;
+}
+
+/* Also in the spelling of a quota's user:NAME. */
+static bool repeats_type(const char *name)
+{
+    return strncasecmp(name, "User:", 5) == 0 || strncasecmp(name, "Role:", 5) == 0;
 }
 
 static const char *name_doubt(const char *name)
@@ -56,7 +63,7 @@ const char *cli_principal_doubt(const char *principal)
     if (strcmp(principal, "Role:*") == 0)
         return "Role:* is not a wildcard, and User:* stands for everyone";
     const char *name = principal + strlen("User:");
-    if (has_type(name))
+    if (repeats_type(name))
         return "a principal has only one User: or Role:";
     if (fnmatch("*[ ,;]User:*", name, 0) == 0 || fnmatch("*[ ,;]Role:*", name, 0) == 0)
         return "several principals are written as one name";
@@ -107,7 +114,7 @@ const char *cli_acl_doubt(const struct kw_acl *acl)
 
 const char *cli_quota_doubt(const char *user, const char *client_id)
 {
-    if (user != NULL && has_type(user))
+    if (user != NULL && repeats_type(user))
         return "a quota names a user without User:, and cannot name a role";
     const char *doubt = user != NULL ? user_doubt(user) : NULL;
     return doubt == NULL && client_id != NULL ? identity_doubt(client_id) : doubt;

@@ -9,7 +9,12 @@
 #include "broker/admin/util/units.h"
 
 enum { USER, CLIENT, IP, PARTS };
-enum { KEYS = 5, BYTE_KEYS = 2, CLIENT_KEYS = 4 }; /* the last is that of an address */
+enum {
+    KEYS = 5,
+    BYTE_KEYS = 2,
+    PERCENT_KEY = 2,
+    CLIENT_KEYS = 4
+}; /* the last is that of an address */
 
 static const struct {
     const char *prefix; /* on the command line */
@@ -71,16 +76,24 @@ static struct kw_str entity_name(const char *name)
     return kw_str_of(strcmp(name, "*") != 0 ? name : NULL);
 }
 
-static bool parse_limit(const char *text, bool bytes, double *ret)
+/* "10M", or as the console prints it: "1.5 MiB/s", "25 %" or "20/s". */
+static bool parse_limit(const char *text, size_t key, double *ret)
 {
+    const char *suffix = key == PERCENT_KEY ? "%" : "/s";
     char *end = NULL;
     *ret = strtod(text, &end);
-    double unit = bytes ? (double)cli_size_unit(end) : 0;
+    end += strspn(end, " ");
+    size_t size = strlen(end);
+    if (size >= strlen(suffix) && strcmp(end + size - strlen(suffix), suffix) == 0)
+        size -= strlen(suffix);
+    char *name = kb_strndup(end, size);
+    double unit = key < BYTE_KEYS ? (double)cli_size_unit(name) : 0;
+    (void)kb_free(name);
     if (unit > 0 && *ret > 0 && *ret * unit < (double)INT64_MAX) {
         *ret = (double)(uint64_t)(*ret * unit);
-        end += strlen(end);
+        size = 0;
     }
-    return *end == '\0' && *ret > 0 && *ret <= DBL_MAX;
+    return size == 0 && *ret > 0 && *ret <= DBL_MAX;
 }
 
 /* KEYS if there is none. */
@@ -95,7 +108,7 @@ static size_t find_key(struct kw_str name)
 const char *cli_quota_parse(const char *name, const char *text, double *ret_limit)
 {
     size_t k = find_key(kw_str_of(name));
-    if (!parse_limit(text, k < BYTE_KEYS, ret_limit))
+    if (!parse_limit(text, k, ret_limit))
         *ret_limit = 0;
     return k < KEYS ? keys[k].name : NULL;
 }
@@ -112,8 +125,7 @@ static bool read_op(const char *word, bool set, struct kw_alter_client_quotas_re
     }
     *op = (struct kw_alter_client_quotas_request_op){.key = kw_str_of(keys[k].name),
                                                      .remove = !set};
-    if (!set ||
-        (word[name.size] == '=' && parse_limit(word + name.size + 1, k < BYTE_KEYS, &op->value)))
+    if (!set || (word[name.size] == '=' && parse_limit(word + name.size + 1, k, &op->value)))
         return true;
     cli_error("\"%s\" needs a number above 0, as in %s=%s", word, keys[k].alias,
               k < BYTE_KEYS ? "10M (bytes per second, with K, M or G)" : "10");
@@ -292,6 +304,32 @@ static bool read_change(const struct cli_args *args, bool set, struct operands *
     return false;
 }
 
+static void warn_if_overridden(const struct operands *o,
+                               const struct kw_describe_client_quotas_response_entry *e)
+{
+    for (int32_t i = 0;
+         part_of(e, USER).data != NULL && part_of(e, CLIENT).data != NULL && i < o->ops_count;
+         i++) {
+        size_t k = find_key(o->ops[i].key);
+        if (limit_of(e, k) > 0)
+            cli_error(
+                "warning: user:%.*s client:%.*s has its own %s quota, which applies to it instead",
+                CLI_STR(part_of(e, USER)), CLI_STR(part_of(e, CLIENT)), keys[k].alias);
+    }
+}
+
+/* The quota of a user with a client id takes precedence. A default is meant to be overridden. */
+static void check_precedence(struct cli_client *c, struct kb_arena *arena, const struct operands *o)
+{
+    const struct kw_describe_client_quotas_response *got = NULL;
+    const char *name = o->names[USER] != NULL ? o->names[USER] : o->names[CLIENT];
+    if ((o->names[USER] != NULL) == (o->names[CLIENT] != NULL) || strcmp(name, "*") == 0 ||
+        describe(c, arena, o, false, &got) != CLI_OK)
+        return;
+    for (int32_t i = 0; i < got->entries_count; i++)
+        warn_if_overridden(o, &got->entries[i]);
+}
+
 int cli_quota_set(struct cli_client *c, struct kb_arena *arena)
 {
     struct operands o;
@@ -300,7 +338,10 @@ int cli_quota_set(struct cli_client *c, struct kb_arena *arena)
     const char *doubt = cli_quota_doubt(o.names[USER], o.names[CLIENT]);
     if (doubt != NULL)
         cli_error("warning: the quota " CLI_DOUBT ": %s", doubt);
-    return alter(c, arena, &o, c->args->dry_run ? "would set" : "set");
+    int r = alter(c, arena, &o, c->args->dry_run ? "would set" : "set");
+    if (r == CLI_OK)
+        check_precedence(c, arena, &o);
+    return r;
 }
 
 int cli_quota_rm(struct cli_client *c, struct kb_arena *arena)

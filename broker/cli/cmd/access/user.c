@@ -167,15 +167,36 @@ cli_user_credential(struct kb_arena *arena, const char *user, enum ks_mechanism 
         .salted_password = kw_bytes_of(salted, ks_scram_size(mechanism))};
 }
 
-static int plan_user(struct cli_client *c, struct kb_arena *arena)
+static int find_user(struct cli_client *c, struct kb_arena *arena, bool *ret_exists)
 {
     const struct kw_describe_user_scram_credentials_response *got = NULL;
     int r = cli_users_describe(c, arena, c->args->operands, 1, &got);
+    if (r == CLI_OK)
+        *ret_exists = got->results_count > 0 && got->results[0].error_code == KW_NONE;
+    return r;
+}
+
+static int plan_user(struct cli_client *c, struct kb_arena *arena)
+{
+    bool exists = false;
+    int r = find_user(c, arena, &exists);
     if (r != CLI_OK)
         return r;
-    bool exists = got->results_count > 0 && got->results[0].error_code == KW_NONE;
     return cli_would(c->args, NULL, "%s user %s", exists ? "change the password of" : "create",
                      c->args->operands[0]);
+}
+
+static int check_expectation(struct cli_client *c, struct kb_arena *arena)
+{
+    bool exists = false;
+    if (c->args->expected.target == CLI_MAY_EXIST)
+        return CLI_OK;
+    int r = find_user(c, arena, &exists);
+    if (r != CLI_OK || exists == (c->args->expected.target == CLI_MUST_EXIST))
+        return r;
+    cli_error("user \"%s\" %s; nothing was changed", c->args->operands[0],
+              exists ? "exists already" : "does not exist");
+    return exists ? CLI_FAILED : CLI_NOT_FOUND;
 }
 
 /* Both mechanisms change in one request, so that no old password stays valid. */
@@ -184,6 +205,9 @@ static int set_user(struct cli_client *c, struct kb_arena *arena)
     const char *user = c->args->operands[0];
     int32_t iterations = CLI_GIVEN(c->args, access.iterations) ? (int32_t)c->args->access.iterations
                                                                : KS_ITERATIONS_MIN;
+    int r = check_expectation(c, arena);
+    if (r != CLI_OK)
+        return r;
     char *password = new_password(c->args);
     if (password == NULL)
         return CLI_USAGE;
@@ -206,6 +230,10 @@ static int delete_and_disconnect(struct cli_client *c, struct kb_arena *arena,
     if (r != CLI_OK)
         return r;
     r = cli_user_disconnect(c->args, user, &closed);
+    if (r != CLI_OK)
+        cli_error("user %s is deleted, but its open connections may keep working. To close them, "
+                  "run as another user, when all brokers are up: %s",
+                  user, KW_COMMAND("kvorum client disconnect user:%s", user));
     if (c->args->json)
         cli_json_print(c->args, json_pack("{s:o, s:b, s:I, s:b}", "name", cli_text_json(user),
                                           "deleted", 1, "closed_connections", (json_int_t)closed,

@@ -9,8 +9,9 @@
 #include "broker/cli/cmd/group/offsets_file.h"
 #include "broker/cli/cmd/selection.h"
 #include "broker/admin/util/files.h"
+#include "proto/base/crc32c.h"
 
-enum { COMMIT_CAP = 9 };
+enum { COMMIT_CAP = 9, FINGERPRINT_SIZE = 9 };
 
 /* ---- what does not need a cluster -------------------------------------------------------------
  */
@@ -171,6 +172,31 @@ struct plan {
     bool in_use;            /* the group has members */
 };
 
+/* Of the chosen partitions and their committed offsets. */
+static const char *fingerprint_of(const struct cli_group *g, char text[FINGERPRINT_SIZE])
+{
+    struct kb_buf rows = {0};
+    for (size_t i = 0; i < g->count; i++)
+        kb_buf_printf(&rows, "%.*s %d %" PRId64 "\n", CLI_STR(g->rows[i].topic),
+                      g->rows[i].partition, g->rows[i].committed);
+    (void)snprintf(text, FINGERPRINT_SIZE, "%08" PRIx32, kb_crc32c(0, rows.data, rows.size));
+    kb_buf_release(&rows);
+    return text;
+}
+
+static int check_expectation(const struct cli_expectation *expected, const struct cli_group *g)
+{
+    char text[FINGERPRINT_SIZE];
+    if (expected->fingerprint == NULL ||
+        (expected->offsets_count == g->count &&
+         strcmp(expected->fingerprint, fingerprint_of(g, text)) == 0))
+        return CLI_OK;
+    cli_error("group \"%s\" has committed since the preview, or its partitions have changed. "
+              "Nothing was reset. Preview it again",
+              g->name);
+    return CLI_FAILED;
+}
+
 static void find_times(struct cli_client *c, struct kb_arena *arena, const struct reset *reset,
                        const struct cli_group *g, struct cli_offset *found)
 {
@@ -183,30 +209,40 @@ static void find_times(struct cli_client *c, struct kb_arena *arena, const struc
         cli_offsets_fetch(c, arena, found, g->count, true);
 }
 
-static int64_t target_of(struct reset *reset, int64_t found, const struct cli_group_row *row)
+static int64_t given_target(int64_t wanted, const struct cli_group_row *row)
 {
-    if (reset->source.name == NULL)
-        return cli_reset_target(reset->kind, reset->argument, found, row);
-    int64_t wanted = cli_group_row(&reset->source, row->topic, row->partition)->committed;
-    int64_t target = cli_reset_target(CLI_RESET_OFFSET, wanted, found, row);
+    int64_t target = cli_reset_target(CLI_RESET_OFFSET, wanted, -1, row);
     if (target >= 0 && target != wanted)
         cli_error("warning: offset %" PRId64 " is outside %.*s-%d, so the group gets %" PRId64,
                   wanted, CLI_STR(row->topic), row->partition, target);
     return target;
 }
 
+static int64_t target_of(struct reset *reset, int64_t found, const struct cli_group_row *row)
+{
+    if (reset->source.name == NULL)
+        return cli_reset_target(reset->kind, reset->argument, found, row);
+    return given_target(cli_group_row(&reset->source, row->topic, row->partition)->committed, row);
+}
+
 static int make_plan(struct cli_client *c, struct kb_arena *arena, struct reset *reset,
                      struct plan *p)
 {
     struct cli_offset *found = kb_new_array(struct cli_offset, p->group.count);
+    const struct cli_expectation *expected = &c->args->expected;
     int r = CLI_OK;
+    if (expected->fingerprint != NULL)
+        reset->kind = CLI_RESET_OFFSET;
     cli_group_ends(c, arena, &p->group, true);
     find_times(c, arena, reset, &p->group, found);
     p->targets = kb_new_array(int64_t, p->group.count);
     p->errors = kb_new_array(int16_t, p->group.count);
     for (size_t i = 0; i < p->group.count; i++) {
         const struct cli_group_row *row = &p->group.rows[i];
-        p->targets[i] = found[i].result == 0 ? target_of(reset, found[i].offset, row) : -1;
+        if (expected->fingerprint != NULL)
+            p->targets[i] = given_target(expected->offsets[i], row);
+        else
+            p->targets[i] = found[i].result == 0 ? target_of(reset, found[i].offset, row) : -1;
         if (p->targets[i] >= 0)
             continue;
         if (row->log_end < 0 || found[i].result != 0)
@@ -227,6 +263,7 @@ static void print_plan(const struct cli_args *args, const struct plan *p, bool a
     static const struct cli_column columns[] = {{"TOPIC", "topic"},   {">PARTITION", "partition"},
                                                 {">FROM", "from"},    {">TO", "to"},
                                                 {"STATUS", "status"}, {NULL}};
+    char fingerprint[FINGERPRINT_SIZE];
     json_t *list = json_array();
     for (size_t i = 0; i < p->group.count; i++) {
         const struct cli_group_row *row = &p->group.rows[i];
@@ -240,8 +277,9 @@ static void print_plan(const struct cli_args *args, const struct plan *p, bool a
                     cli_known_json(row->committed), "to", cli_known_json(p->targets[i]));
     }
     cli_report_print(args, "partitions", columns,
-                     json_pack("{s:o, s:b, s:b, s:o}", "group", cli_text_json(p->group.name),
-                               "applied", applied, "in_use", p->in_use, "partitions", list));
+                     json_pack("{s:o, s:b, s:b, s:s, s:o}", "group", cli_text_json(p->group.name),
+                               "applied", applied, "in_use", p->in_use, "fingerprint",
+                               fingerprint_of(&p->group, fingerprint), "partitions", list));
 }
 
 /* ---- carrying it out --------------------------------------------------------------------------
@@ -370,6 +408,8 @@ static int reset_group(struct cli_client *c, struct kb_arena *arena)
         r = cli_refresh_for(c, "cannot reset", NULL, 0);
     if (r == CLI_OK)
         r = choose_rows(c, arena, &g, &reset.source, &p.group);
+    if (r == CLI_OK)
+        r = check_expectation(&args->expected, &p.group);
     if (r == CLI_OK) {
         p.group.type = g.type;
         r = make_plan(c, arena, &reset, &p);

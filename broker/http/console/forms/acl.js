@@ -1,10 +1,8 @@
 // Adding ACLs, and removing one.
-import { get, resourceOf } from "../lib/api.js";
-import { finish } from "../lib/change.js";
 import { h } from "../lib/dom.js";
 import { plural } from "../lib/format.js";
 import { facts } from "../lib/widgets.js";
-import { checkboxes, consent, field, input, select } from "./fields.js";
+import { checkboxes, field, input, select } from "./fields.js";
 
 const OPEN_KEY = "allow.everyone.if.no.acl.found";
 const CLUSTER = { pattern_type: "Literal", resource_name: "kafka-cluster" };
@@ -39,30 +37,12 @@ const operandsOf = (acl) => [acl.principal, word(acl.operation),
 /** @param {Acl} acl */
 const exactOption = (acl) => (!isPrefix(acl) && !isWildcard(acl) && acl.resource_name.endsWith("*")) || undefined;
 
-/** Whether every resource of b is one of a. @param {Acl} a @param {Acl} b */
-const covers = (a, b) => a.resource_type === b.resource_type
-  && (isWildcard(a) || (!isWildcard(b) && (isPrefix(a) ? b.resource_name.startsWith(a.resource_name) : !isPrefix(b) && a.resource_name === b.resource_name)));
-
-/** Whether a resource without ACLs is open to everyone. */
-async function loadOpenness() {
-  /** @type {Overview} */
-  const { node_list: nodes } = await get("overview");
-  /** @type {{configs: DescribedConfig[]}} */
-  const { configs } = await get("configs", { kind: "broker", name: String(nodes.find((node) => node.up && !node.controller_only)?.node_id) });
-  return configs.some(({ name, value }) => name === OPEN_KEY && value?.toLowerCase() === "true");
-}
-
 /** On an open cluster, the first and the last ACL of a resource also change the rights of all other clients.
- * @param {() => Change} change @param {() => boolean} isOnly @param {string} effect */
-function opennessConsent(change, isOnly, effect) {
-  const open = resourceOf(loadOpenness());
-  const { given, view } = consent(change, () => Boolean(open.data ?? open.error) && isOnly()
-    && `${open.data ? "Because" : "If"} ${OPEN_KEY} is true, ${effect}`);
-  return { view, given: () => (open.data ?? open.error) !== undefined && given() };
-}
+ * @param {{warnings?: string[]}} dryRun */
+const risks = ({ warnings = [] }) => warnings.filter((text) => text.includes(OPEN_KEY));
 
-/** @param {string | null} principal to start with @param {() => Acl[]} present @returns {import("../lib/change.js").Form} */
-export function addAclForm(principal, present) {
+/** @param {string | null} principal to start with @returns {import("../lib/change.js").Form} */
+export function addAclForm(principal) {
   const [, kind = "User", who = ""] = PRINCIPAL.exec(principal ?? "") ?? [];
   const state = { permission: "Allow", kind, who, type: "Topic", pattern: "Literal", name: "", host: "" };
   /** @type {Set<string>} */
@@ -83,8 +63,6 @@ export function addAclForm(principal, present) {
   /** @returns {Change} */
   const change = () => ({ command: `acl ${word(state.permission)}`, operands: operandsOf(acl()), options: { host: acl().host || undefined, exact: exactOption(acl()) } });
   const complete = () => Boolean(acl().operation && acl().resource_name);
-  const closing = opennessConsent(change, () => complete() && !present().some((other) => covers(other, acl())),
-    "the first ACL of a resource locks out every client that no ACL allows. This can stop running applications.");
   const nameHint = () => (acl().resource_name.includes("*") && !isWildcard(acl()) ? "This * is not a wildcard." : state.pattern === "Literal" && "* is any name.");
   return {
     title: "Add an ACL",
@@ -101,20 +79,18 @@ export function addAclForm(principal, present) {
           field("Resource name", input(state, "name", { required: true }), nameHint())]),
       checkboxes("Operations", chosen, OPERATIONS[state.type].map((operation) => [operation, operation])),
       field("Host", input(state, "host", { placeholder: "Any, or as in 10.1.2.3 or 10.0.0.0/8" })),
-      closing.view(),
     ],
-    ready: () => complete() && closing.given(),
+    ready: complete,
+    risks,
     change,
-    done: (/** @type {{acls: Acl[]}} */ { acls }) => finish(`Added ${plural(acls.length, "ACL")}.`),
+    done: (/** @type {{acls: Acl[]}} */ { acls }) => `Added ${plural(acls.length, "ACL")}.`,
   };
 }
 
-/** @param {Acl} acl @param {() => Acl[]} present @returns {import("../lib/change.js").Form} */
-export function removeAclForm(acl, present) {
+/** @param {Acl} acl @returns {import("../lib/change.js").Form} */
+export function removeAclForm(acl) {
   /** Without the host, even "*", it would match those of all hosts. @returns {Change} */
   const change = () => ({ command: "acl rm", operands: [word(acl.permission), ...operandsOf(acl)], options: { host: acl.host, exact: exactOption(acl) } });
-  const opening = opennessConsent(change, () => present().filter((other) => covers(other, acl)).length <= 1,
-    "removing the last ACL of a resource opens it to every client.");
   return {
     title: "Remove an ACL",
     verb: "Remove",
@@ -123,10 +99,9 @@ export function removeAclForm(acl, present) {
       facts({ Principal: acl.principal, Permission: acl.permission, Operation: acl.operation }),
       facts({ Resource: acl.resource_type, [patternText(acl)]: acl.resource_name, Host: acl.host === "*" ? "Any" : acl.host }),
       h("p.muted", {}, "This also applies to clients that are connected."),
-      opening.view(),
     ],
-    ready: opening.given,
+    risks,
     change,
-    done: () => finish("Removed the ACL."),
+    done: () => "Removed the ACL.",
   };
 }

@@ -1,7 +1,8 @@
 // Slowing a client, and closing its connections.
-import { finish } from "../lib/change.js";
+import { plan, resourceOf } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { plural } from "../lib/format.js";
+import { number, plural } from "../lib/format.js";
+import { facts, loaded } from "../lib/widgets.js";
 import { field, input } from "./fields.js";
 
 /** @param {string[]} quota the operands that the node suggests @returns {import("../lib/change.js").Form} */
@@ -18,16 +19,26 @@ export function slowForm(quota) {
       h("p.muted", {}, "Each broker applies the limit separately. You can remove it under Security."),
     ],
     change: () => ({ command: "quota set", operands: [...entity, `${kind}=${state.limit.trim()}`] }),
-    done: () => finish("Saved the quota."),
+    done: () => "Saved the quota.",
   };
 }
 
 /** @param {string[]} operands @returns {import("../lib/change.js").Form} */
-export const disconnectForm = (operands) => ({
-  title: `Disconnect ${operands.join(" ")}`,
-  verb: "Disconnect",
-  danger: true,
-  fields: () => h("p", {}, "This closes all their connections on every broker. Requests in progress fail, and clients that may log in connect again."),
-  change: () => ({ command: "client disconnect", operands }),
-  done: (/** @type {{connections: number}} */ { connections }) => finish(`Closed ${plural(connections, "connection")}.`),
-});
+export function disconnectForm(operands) {
+  const change = { command: "client disconnect", operands };
+  /** @type {Resource<{connections: number}>} */
+  const planned = resourceOf(plan(change));
+  const done = (/** @type {{connections: number}} */ { connections }) => `Closed ${plural(connections, "connection")}.`;
+  return {
+    title: `Disconnect ${operands.join(" ")}`,
+    verb: "Disconnect",
+    danger: true,
+    fields: () => [
+      h("p", {}, "This closes all their connections on every broker. Requests in progress fail, and clients that may log in connect again."),
+      h("div.plan", {}, loaded(planned, ({ connections }) => facts({ Connections: number(connections) }))),
+    ],
+    change: () => change,
+    done,
+    partly: done,
+  };
+}

@@ -1,6 +1,6 @@
 // Controls that keep what is typed in a member of a form's state.
 import { h, withValue } from "../lib/dom.js";
-import { notice } from "../lib/widgets.js";
+import { consentNotice } from "../lib/widgets.js";
 
 /** @typedef {import("../lib/dom.js").Attributes} Attributes */
 
@@ -31,10 +31,7 @@ export function consent(change, risk) {
   const key = () => JSON.stringify(change());
   return {
     given: () => !risk() || accepted === key(),
-    view: () => risk() && notice("warn", [
-      h("p", {}, risk()),
-      h("p", {}, h("label.check", { "data-key": key() },
-        h("input", { type: "checkbox", checked: accepted === key(), onchange: () => (accepted = accepted === key() ? "" : key()) }), "I accept that"))]),
+    view: () => risk() && consentNotice([String(risk())], accepted === key(), () => (accepted = accepted === key() ? "" : key()), key()),
   };
 }
 

@@ -1,14 +1,14 @@
 // Deleting a group.
-import { get, resourceOf } from "../lib/api.js";
-import { announce } from "../lib/change.js";
+import { plan, resourceOf } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { number } from "../lib/format.js";
-import { facts, loaded, notice } from "../lib/widgets.js";
+import { facts, loaded } from "../lib/widgets.js";
 
 /** @param {string} name @returns {import("../lib/change.js").Form} */
 export function deleteGroupForm(name) {
-  /** @type {Resource<{groups: Group[]}>} */
-  const described = resourceOf(get("group", { name }));
+  const change = { command: "group rm", operands: [name] };
+  /** @type {Resource<{groups: {visible_offsets: number}[]}>} */
+  const planned = resourceOf(plan(change));
   return {
     title: `Delete ${name}`,
     verb: "Delete",
@@ -16,16 +16,13 @@ export function deleteGroupForm(name) {
     fields: () => [
       h("p", {}, "This deletes the group with its offsets, which cannot be restored. If its consumers return, they start where ",
         h("code", {}, "auto.offset.reset"), " says."),
-      h("div.plan", {}, loaded(described, ({ groups: [{ members, partitions }] }) => [
-        facts({ Members: number(members.length), "Partitions with offsets": number(partitions.filter((p) => p.committed !== null).length) }),
-        members.length > 0 && notice("warn", "Stop the group's consumers first."),
+      h("div.plan", {}, loaded(planned, ({ groups: [group] }) => [
+        facts({ "Offsets that you may see": number(group.visible_offsets) }),
+        h("p.muted", {}, "Offsets in topics that you may not describe are hidden, and are deleted too."),
       ])),
     ],
-    change: () => ({ command: "group rm", operands: [name] }),
-    done() {
-      location.hash = "#/groups";
-      announce(`Deleted the group ${name}.`);
-      return null;
-    },
+    change: () => change,
+    done: () => `Deleted the group ${name}.`,
+    next: () => "#/groups",
   };
 }

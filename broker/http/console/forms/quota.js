@@ -1,7 +1,6 @@
 // Setting and removing the quotas of a user, a client id or an address.
-import { finish } from "../lib/change.js";
 import { h } from "../lib/dom.js";
-import { editable, withoutUnit, withUnit } from "../lib/units.js";
+import { editable, withUnit } from "../lib/units.js";
 import { checkboxes, field, input, select } from "./fields.js";
 
 /** @typedef {{key: keyof QuotaLimits, word: string, title: string, unit: string, hint: string}} Limit */
@@ -44,8 +43,8 @@ export function quotaForm(quota) {
       h("p.muted", {}, "Each broker applies these limits separately."),
     ],
     ready: () => entity().length > 0 && edited().length > 0 && emptied().length === 0,
-    change: () => ({ command: "quota set", operands: [...entity(), ...edited().map(({ key, word }) => `${word}=${withoutUnit(key, typed[key].trim())}`)] }),
-    done: () => finish("Saved the quotas."),
+    change: () => ({ command: "quota set", operands: [...entity(), ...edited().map(({ key, word }) => `${word}=${typed[key].trim()}`)] }),
+    done: () => "Saved the quotas.",
   };
 }
 
@@ -64,6 +63,6 @@ export function removeQuotaForm(quota) {
     ready: () => chosen.size > 0,
     // Without any name, a copy of the command would remove them all.
     change: () => ({ command: "quota rm", operands: [...entityOf(quota), ...(chosen.size > 0 ? chosen : ["QUOTA"])] }),
-    done: () => finish("Removed the quotas."),
+    done: () => "Removed the quotas.",
   };
 }

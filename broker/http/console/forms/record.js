@@ -1,5 +1,5 @@
 // Producing one record.
-import { resourceOf } from "../lib/api.js";
+import { get, resourceOf } from "../lib/api.js";
 import { h, withValue } from "../lib/dom.js";
 import { topicSchemas } from "../lib/subjects.js";
 import { consent, field, input, Pairs, select } from "./fields.js";
@@ -18,17 +18,30 @@ function jsonHint(text) {
   }
 }
 
+/** @param {{partition: number, offset: number, partitions?: {partition: number}[]}} report */
+function written({ partition, offset, partitions = [] }) {
+  dispatchEvent(new Event("produced")); // the list of records does not poll
+  if (partitions.length > 1) return `Wrote the tombstone to partitions ${partitions.map((p) => p.partition).sort((a, b) => a - b).join(", ")}.`;
+  return `Wrote the record to partition ${partition} at offset ${offset}.`;
+}
+
 /** @param {string} topic @returns {import("../lib/change.js").Form} */
 export function recordForm(topic) {
-  const state = { key: "", value: "", partition: "", message: "", partitioner: "" };
+  const state = { key: "", value: "", partition: "", message: "", partitioner: "", keyVersion: "" };
   const headers = new Pairs("header");
   let tombstone = false;
   let everywhere = false;
   let plain = false;
   const byKey = () => Boolean(state.key) && !state.partition;
-  const schemas = resourceOf(topicSchemas(topic));
+  const loading = topicSchemas(topic);
+  const schemas = resourceOf(loading);
+  // A tombstone erases only the same bytes, and those include the id of the key's schema.
+  const keySubject = resourceOf(loading.then(({ key }) => (key ? /** @type {Promise<Subject>} */ (get("subject", { name: key.subject })) : undefined)));
+  const keyVersions = () => keySubject.data?.versions.filter((v) => !v.deleted).toReversed() ?? [];
   /** @param {"key" | "value"} part */
-  const expected = (part) => ((part === "key" ? state.key : !tombstone) ? schemas.data?.[part] : undefined);
+  const schemaOf = (part) => (part === "key" && keyVersions().find((v) => String(v.version) === state.keyVersion)) || schemas.data?.[part];
+  /** @param {"key" | "value"} part */
+  const expected = (part) => ((part === "key" ? state.key : !tombstone) ? schemaOf(part) : undefined);
   /** @param {"key" | "value"} part */
   const option = (part, message = "") => {
     const schema = plain ? undefined : expected(part);
@@ -36,7 +49,7 @@ export function recordForm(topic) {
   };
   /** @param {"key" | "value"} part */
   const schemaHint = (part) => {
-    const schema = !plain && schemas.data?.[part];
+    const schema = !plain && schemaOf(part);
     return schema && `Enter JSON. It is encoded with version ${schema.version} of ${schema.subject}.`;
   };
   const change = () => ({
@@ -52,6 +65,7 @@ export function recordForm(topic) {
       schema: option("value", state.message.trim()),
       "schema-key": option("key"),
     },
+    expect: { exists: true },
   });
   const risk = consent(change, () => (schemas.error
     ? `The record is written as plain text, because the topic's schemas are unknown: ${schemas.error.message}`
@@ -63,6 +77,8 @@ export function recordForm(topic) {
       h("div.row", {},
         field("Key", input(state, "key", { placeholder: "None", autofocus: true }), schemaHint("key")),
         field("Partition", input(state, "partition", { type: "number", min: 0, placeholder: !state.key ? "Any" : tombstone ? "Where the key is" : "By the key" }))),
+      !plain && keyVersions().length > 1 && field("Schema of the key",
+        select(state, "keyVersion", keyVersions().map((v) => [String(v.version), `Version ${v.version}, id ${v.id}`])), "With another id, it is another key."),
       field("Value", h("textarea", { rows: 6, spellcheck: "false", disabled: tombstone, oninput: withValue((value) => (state.value = value)) }),
         tombstone ? "In a compacted topic, this deletes the key's earlier records." : schemaHint("value") || jsonHint(state.value)),
       h("label.check", {}, h("input", { type: "checkbox", onchange: () => (tombstone = !tombstone) }), "Tombstone (null)"),
@@ -78,10 +94,8 @@ export function recordForm(topic) {
     ],
     change,
     ready: () => Boolean(schemas.data ?? schemas.error) && risk.given(),
-    done(/** @type {{partition: number, offset: number, partitions?: {partition: number}[]}} */ { partition, offset, partitions = [] }) {
-      dispatchEvent(new Event("reopen")); // the list of records does not poll
-      if (partitions.length > 1) return `Wrote the tombstone to partitions ${partitions.map((p) => p.partition).sort((a, b) => a - b).join(", ")}.`;
-      return `Wrote the record to partition ${partition} at offset ${offset}.`;
-    },
+    repeats: true,
+    done: written,
+    partly: written,
   };
 }

@@ -1,6 +1,5 @@
-// Resetting a group's offsets. The change is only offered for the fields that were previewed.
-import { get, plan, refresh } from "../lib/api.js";
-import { announce } from "../lib/change.js";
+// Resetting a group's offsets. The change commits exactly the offsets that were previewed.
+import { get, plan, resourceOf } from "../lib/api.js";
 import { h, redraw } from "../lib/dom.js";
 import { plural, sum } from "../lib/format.js";
 import { commandLine } from "../lib/shell.js";
@@ -35,18 +34,31 @@ function effect(partitions) {
   const shifts = partitions.map((p) => shift(p) ?? 0);
   const skipped = sum(shifts.filter((n) => n > 0));
   const repeated = Math.abs(sum(shifts.filter((n) => n < 0)));
-  const steps = [skipped > 0 && `skip ${plural(skipped, "offset")}`, repeated > 0 && `read ${plural(repeated, "offset")} again`].filter(Boolean);
-  return notice(skipped > 0 ? "warn" : "info", steps.length > 0 ? `The group will ${steps.join(" and ")}.` : "No committed offset moves.");
+  const fresh = partitions.filter((p) => p.from === null);
+  const passed = sum(fresh.map((p) => (p.to ?? p.log_start) - p.log_start));
+  const steps = [
+    skipped > 0 && `skip ${plural(skipped, "offset")}`,
+    repeated > 0 && `read ${plural(repeated, "offset")} again`,
+    fresh.length > 0 && `get its first offset in ${plural(fresh.length, "partition")}${passed > 0 ? `, with ${plural(passed, "offset")} left unread` : ""}`,
+  ].filter(Boolean);
+  return notice(skipped + passed > 0 ? "warn" : "info", steps.length > 0 ? `The group will ${steps.join(" and ")}.` : "No committed offset moves.");
+}
+
+/** @param {ResetPlan} report */
+function committed({ partitions }) {
+  const done = partitions.filter((p) => p.status === "done");
+  const topics = [...new Set(done.map((p) => p.topic))].join(", ");
+  return `Reset the offsets of ${plural(done.length, "partition")}${done.length < partitions.length ? `, in ${topics}` : ""}.`;
 }
 
 /** @param {string} group @returns {import("../lib/change.js").Form} */
 export function resetForm(group) {
   /** Also has each target's argument. @type {Record<string, string>} */
   const state = { target: "to-earliest", topic: "", partitions: "" };
-  const offsets = table("New offsets", COLUMNS, { searchable: false, pageSize: 6 });
+  const offsets = table("New offsets", COLUMNS, { searchable: false, pageSize: 6, key: (p) => [p.topic, p.partition] });
   /** @type {string[]} */
   let topics = [];
-  /** @type {{of: string, result: Resource<{partitions: PlannedOffset[], in_use: boolean}>} | undefined} */
+  /** @type {{of: string, result: Resource<ResetPlan>} | undefined} */
   let preview;
   get("group", { name: group }).then((/** @type {{groups: Group[]}} */ { groups: [found] }) => {
     topics = [...new Set(found.partitions.map((p) => p.topic))];
@@ -62,12 +74,12 @@ export function resetForm(group) {
   /** @returns {Change} */
   function change() {
     const topic = state.topic.trim();
-    const partitions = state.partitions.replaceAll(" ", "");
+    const partitions = state.partitions.trim().replace(/ *([,-]) */g, "$1");
     return { command: "group reset", operands: [group], options: { topic: topic ? [partitions ? `${topic}:${partitions}` : topic] : [], [state.target]: argument() } };
   }
 
   const current = () => (preview?.of === JSON.stringify(change()) ? preview.result : undefined);
-  const onclick = () => (preview = { of: JSON.stringify(change()), result: plan(change()) });
+  const onclick = () => (preview = { of: JSON.stringify(change()), result: resourceOf(plan(change())) });
 
   function fields() {
     const [label, attributes] = TARGETS[state.target].argument ?? [];
@@ -95,13 +107,13 @@ export function resetForm(group) {
     verb: "Reset",
     danger: true,
     fields,
-    change,
+    change() {
+      const shown = current()?.data;
+      return { ...change(), expect: shown && { fingerprint: shown.fingerprint, offsets: shown.partitions.map((p) => p.to) } };
+    },
     command: () => commandLine(change(), ["--yes"]),
     ready: () => current()?.data?.in_use === false,
-    done(/** @type {{partitions: PlannedOffset[]}} */ { partitions }) {
-      refresh();
-      announce(`Reset the offsets of ${plural(partitions.length, "partition")}.`);
-      return null;
-    },
+    done: committed,
+    partly: committed,
   };
 }

@@ -1,9 +1,8 @@
 // Creating a topic, adding partitions to it, and deleting it.
 import { get, plan, resourceOf } from "../lib/api.js";
-import { announce, finish } from "../lib/change.js";
 import { h } from "../lib/dom.js";
 import { bytes, number } from "../lib/format.js";
-import { withoutUnit } from "../lib/units.js";
+import { entry } from "../lib/units.js";
 import { facts, href, loaded, notice } from "../lib/widgets.js";
 import { consent, field, input, Pairs, select } from "./fields.js";
 
@@ -17,7 +16,7 @@ export function createTopicForm() {
   const configs = () => [
     ...[{ name: "cleanup.policy", value: state.policy }, { name: "retention.ms", value: state.retention }].filter(({ value }) => value),
     ...more.rows,
-  ].map(({ name, value }) => `${name.trim()}=${withoutUnit(name.trim(), value)}`);
+  ].map(({ name, value }) => entry(name.trim(), value));
   return {
     title: "Create a topic",
     verb: "Create",
@@ -37,11 +36,8 @@ export function createTopicForm() {
       operands: [state.name.trim()],
       options: { partitions: state.partitions || undefined, "replication-factor": state.replicas || undefined, config: configs() },
     }),
-    done(/** @type {{topics: {topic: string}[]}} */ { topics: [{ topic }] }) {
-      location.hash = href("topics", { name: topic });
-      announce(`Created the topic ${topic}.`);
-      return null;
-    },
+    done: (/** @type {{topics: {topic: string}[]}} */ { topics: [{ topic }] }) => `Created the topic ${topic}.`,
+    next: (/** @type {{topics: {topic: string}[]}} */ { topics: [{ topic }] }) => href("topics", { name: topic }),
   };
 }
 
@@ -64,7 +60,7 @@ export function addPartitionsForm(name) {
     ],
     change,
     ready: reordering.given,
-    done: () => finish(`Added partitions to ${name}.`),
+    done: () => `Added partitions to ${name}.`,
   };
 }
 
@@ -80,7 +76,7 @@ export function deleteTopicForm(name) {
   const state = { typed: "" };
   const change = { command: "topic rm", operands: [name] };
   /** @type {Resource<{plan: Record<string, DeletionPlan>}>} */
-  const planned = plan(change);
+  const planned = resourceOf(plan(change));
   return {
     title: `Delete ${name}`,
     verb: "Delete",
@@ -92,10 +88,7 @@ export function deleteTopicForm(name) {
     ],
     ready: () => state.typed.trim() === name,
     change: () => change,
-    done() {
-      location.hash = "#/topics";
-      announce(`Deleted the topic ${name}.`);
-      return null;
-    },
+    done: () => `Deleted the topic ${name}.`,
+    next: () => "#/topics",
   };
 }

@@ -1,15 +1,17 @@
 // Creating a SCRAM user, setting its password, and deleting it.
-import { session } from "../lib/api.js";
-import { finish } from "../lib/change.js";
+import { plan, resourceOf, session } from "../lib/api.js";
 import { h } from "../lib/dom.js";
-import { notice } from "../lib/widgets.js";
+import { plural } from "../lib/format.js";
+import { loaded, notice } from "../lib/widgets.js";
 import { checkboxes, field, input, SECRET } from "./fields.js";
 
 const DEFAULT_ITERATIONS = 4096;
 
 /** @param {string} name */
-const ownLoginNotice = (name) => session.user?.name === name && session.user.mechanism.startsWith("SCRAM")
-  && notice("warn", "You are signed in as this user, so this signs you out.");
+const isOwnLogin = (name) => session.user?.name === name && session.user.mechanism.startsWith("SCRAM");
+
+/** @param {string} name */
+const ownLoginNotice = (name) => isOwnLogin(name) && notice("warn", "You are signed in as this user, so this signs you out.");
 
 /** @param {User[]} taken whose passwords a new user must not replace @param {User} [user] absent for a new one
  * @returns {import("../lib/change.js").Form} */
@@ -37,8 +39,9 @@ export function userForm(taken, user) {
       operands: [name()],
       options: { iterations: iterations > DEFAULT_ITERATIONS ? String(iterations) : undefined },
       password: state.password,
+      expect: { exists: Boolean(user) },
     }),
-    done: () => finish(`Saved the user ${name()}.`),
+    done: () => `Saved the user ${name()}.`,
   };
 }
 
@@ -46,17 +49,23 @@ export function userForm(taken, user) {
 export function deleteUserForm(name) {
   /** @type {Set<string>} */
   const chosen = new Set();
+  /** @type {Resource<{action: string}>} */
+  const planned = resourceOf(plan({ command: "user rm", operands: [name] }));
+  const done = (/** @type {{closed_connections?: number}} */ { closed_connections: closed }) =>
+    `Deleted the user ${name}${closed === undefined ? "" : `, and closed ${plural(closed, "connection")}`}.`;
   return {
     title: `Delete ${name}`,
     verb: "Delete",
     danger: true,
     fields: () => [
-      h("p", {}, "The user can no longer log in. The user's ACLs and quotas stay."),
+      h("div.plan", {}, loaded(planned, ({ action }) => h("p", {}, `This will ${action}, who can then no longer log in. The user's ACLs and quotas stay.`))),
       checkboxes("Open connections", chosen, [["disconnect", "Close them"]]),
       !chosen.size && h("p.muted", {}, "Otherwise they last until ", h("code", {}, "connections.max.reauth.ms"), "."),
       ownLoginNotice(name),
+      chosen.size > 0 && isOwnLogin(name) && notice("warn", "Without a login, you cannot close them afterwards. Let another user delete this one."),
     ],
     change: () => ({ command: "user rm", operands: [name], options: { disconnect: chosen.size > 0 || undefined } }),
-    done: () => finish(`Deleted the user ${name}.`),
+    done,
+    partly: done,
   };
 }

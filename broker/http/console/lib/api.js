@@ -9,10 +9,11 @@ const CHANGE_TIMEOUT_MS = 30000;
 const CHANGE_BYTES_MAX = 64 * 1024;
 
 export class HttpError extends Error {
-  /** @param {number} status @param {string} message */
-  constructor(status, message) {
-    super(message);
+  /** @param {number} status @param {Failure} body */
+  constructor(status, body) {
+    super(body.error);
     this.status = status;
+    this.body = body;
   }
 }
 
@@ -41,7 +42,7 @@ export const homeNode = () => home;
 async function fetchJson(url, signal, headers = {}, more = {}) {
   const response = await fetch(url, { signal, headers, credentials: "omit", ...more });
   const body = await response.json();
-  if (!response.ok) throw new HttpError(response.status, body.error);
+  if (!response.ok) throw new HttpError(response.status, body);
   return body;
 }
 
@@ -53,11 +54,13 @@ const probe = async (url) => ({ url, node: await fetchJson(`${url}/api/v1/node`,
 
 /** Stay with the current node if it responds promptly. Otherwise take the first that responds. */
 export async function findNode() {
+  const began = session.url;
   const current = probe(session.url);
   (session.url === location.origin ? current : probe(location.origin)).then(({ node }) => (home = node), () => (home = undefined));
   const others = [...new Set([location.origin, ...urls.values()])].filter((url) => url !== session.url);
   const found = await Promise.race([current.catch(() => undefined), sleep(PATIENCE_MS).then(() => undefined)])
     ?? await Promise.any([current, ...others.map(probe)]).catch(() => undefined);
+  if (session.url !== began) return; // another call has moved on meanwhile
   session.offline = !found;
   if (!found) return;
   const previous = session.node?.node_id;
@@ -70,11 +73,14 @@ export async function findNode() {
   }
 }
 
+/** HTTP Basic cannot carry a name with a colon. @param {Login | undefined} user @returns {Record<string, string>} */
+export const loginParams = (user) => (user ? { mechanism: user.mechanism, ...(user.basicName && { login_name: user.basicName }) } : {});
+
 /** @template T @param {string} path @param {Record<string, string>} params @returns {Promise<T>} */
 export async function get(path, params = {}, user = session.user) {
   await user?.renew?.();
   const { url } = session;
-  const query = new URLSearchParams(user ? { ...params, mechanism: user.mechanism } : params);
+  const query = new URLSearchParams({ ...params, ...loginParams(user) });
   const signal = AbortSignal.any([nodeChange.signal, AbortSignal.timeout(QUERY_TIMEOUT_MS)]);
   try {
     return await fetchJson(`${url}/api/v1/${path}?${query}`, signal, user && { Authorization: user.authorization });
@@ -97,8 +103,9 @@ export function resourceOf(loading) {
   return resource;
 }
 
-/** What a change would do. @template T @param {Change} change @returns {Resource<T>} */
-export const plan = (change) => resourceOf(get("plan", { change: JSON.stringify(change) }));
+/** What a change would do: its command's dry run. It is sent in the URL, so it must have no secret.
+ * @template T @param {Change} change @returns {Promise<T>} */
+export const plan = (change) => get("plan", { change: JSON.stringify(change) });
 
 /** Sends a change once. Its id lets the node refuse a copy that the browser sends by itself.
  * @template T @param {Change} change @returns {Promise<T>} */
@@ -109,7 +116,7 @@ export async function post(change) {
   const headers = { "Content-Type": "application/json", "Kvorum-Change": "1", ...(user && { Authorization: user.authorization }) };
   if (body.length > CHANGE_BYTES_MAX) throw new Error("the console sends at most 64 KiB. Use the admin command");
   try {
-    return await fetchJson(`/api/v1/change?${new URLSearchParams(user && { mechanism: user.mechanism })}`,
+    return await fetchJson(`/api/v1/change?${new URLSearchParams(loginParams(user))}`,
       AbortSignal.timeout(CHANGE_TIMEOUT_MS), headers, { method: "POST", body });
   } catch (error) {
     if (error instanceof HttpError) throw error;
@@ -143,6 +150,7 @@ export function poll(signal, load, pauseMs = (tookMs) => Math.min(10000, Math.ma
       try {
         resource.data = await load();
         resource.error = undefined;
+        resource.at = Date.now();
       } catch (error) {
         resource.error = /** @type {Error} */ (error);
         refused = error instanceof HttpError && error.status < 500;

@@ -1,9 +1,9 @@
 // The dialog around every change: its form, the equivalent command, and the outcome.
-import { HttpError, homeNode, post, refresh, session } from "./api.js";
+import { HttpError, homeNode, plan, post, refresh, session } from "./api.js";
 import { h, redraw } from "./dom.js";
-import { capital } from "./format.js";
+import { sentence } from "./format.js";
 import { commandLine } from "./shell.js";
-import { icon, notice } from "./widgets.js";
+import { consentNotice, icon, notice } from "./widgets.js";
 
 const TOAST_MS = 10000;
 const WARNING_MS = 30000;
@@ -13,7 +13,11 @@ const WARNING_MS = 30000;
  * @property {string} verb the label of the button that makes the change
  * @property {View} fields
  * @property {() => Change} change what the fields amount to
- * @property {(result: never) => Child} done Called after a success. A message keeps the dialog open.
+ * @property {(result: never) => string} done what a success has done
+ * @property {(report: never) => string} [partly] the same for a change that was made in part
+ * @property {(result: never) => string} [next] the address to go to after a success
+ * @property {boolean} [repeats] the dialog stays open for another change
+ * @property {(dryRun: never) => string[]} [risks] The button first asks for the change's dry run. It needs consent if this finds any in it.
  * @property {() => boolean} [ready] false disables the button
  * @property {() => string} [command] instead of the change's own command line
  * @property {boolean} [danger] */
@@ -21,10 +25,31 @@ const WARNING_MS = 30000;
 /** A line must not end within an option's name. @param {string} command */
 const unbrokenOptions = (command) => command.split(/(?<= )(--[a-z-]{1,20})/).map((part, i) => (i % 2 === 1 ? h("span", {}, part) : part));
 
+/** @param {string[] | undefined} warnings */
+const warningNotice = (warnings = []) => warnings.length > 0 && notice("warn", warnings.map((text) => h("p", {}, sentence(text))));
+
+/** @param {Form} form @param {Error} error */
+function failureNotices(form, error) {
+  const { warnings, partial, errors = [error.message] } = error instanceof HttpError ? error.body : /** @type {Partial<Failure>} */ ({});
+  const denied = error instanceof HttpError && error.status === 403;
+  const heading = partial ? `Done only in part. ${form.partly?.(/** @type {never} */ (partial)) ?? ""} ` : denied && "Not authorized. ";
+  return [notice("bad", [heading && h("strong", {}, heading), errors.map((text, i) => h(i === 0 ? "span" : "p", {}, sentence(text)))]), warningNotice(warnings)];
+}
+
 class Dialog {
+  static count = 0;
+  id = ++Dialog.count;
   /** @type {Child} */
   outcome = null;
+  /** The outcome of a change whose own dialog has been closed. A toast would lie behind this one. @type {Child} */
+  earlier = null;
+  /** What the dry run has found for one change. @type {{of: string, risks: string[], accepted: boolean} | undefined} */
+  checked;
   busy = false;
+  /** The change has been made, and the dialog only stays open for its warnings. */
+  finished = false;
+  /** @type {string | undefined} */
+  next;
   /** @type {string | undefined} */
   copied;
   opener = document.activeElement;
@@ -34,25 +59,57 @@ class Dialog {
     this.form = form;
   }
 
-  /** Sends the change once. A dialog that navigation has closed meanwhile reports in a toast. */
+  /** Those of the fields as they are now. */
+  risks() {
+    return this.checked?.of === JSON.stringify(this.form.change()) ? this.checked : undefined;
+  }
+
+  /** Whether the change can be sent without a question. @param {Change} change */
+  async isHarmless(change) {
+    const { risks: find } = this.form;
+    if (!find || this.risks()?.accepted) return true;
+    const risks = await plan(change).then((dryRun) => find(/** @type {never} */ (dryRun)), (error) => {
+      if (error instanceof HttpError && error.status < 500) throw error;
+      return [`What this changes is unknown, because its dry run has failed: ${error.message}`];
+    });
+    this.checked = risks.length > 0 ? { of: JSON.stringify(change), risks, accepted: false } : undefined;
+    return risks.length === 0;
+  }
+
+  /** @param {Change} change */
+  async send(change) {
+    const { form } = this;
+    /** @type {{warnings?: string[]}} */
+    const result = await post(change).finally(refresh);
+    const warnings = result.warnings?.filter((text) => !this.checked?.risks.includes(text)) ?? [];
+    this.outcome = [notice("good", form.done(/** @type {never} */ (result))), warningNotice(warnings)];
+    this.finished = !form.repeats;
+    this.checked = undefined;
+    this.next = form.next?.(/** @type {never} */ (result));
+    if (dialog === this && this.finished && warnings.length === 0) this.close();
+    return warnings.length === 0;
+  }
+
+  /** Sends the change at most once. If the dialog has been closed meanwhile, the outcome appears elsewhere. */
   async submit() {
     const change = this.form.change();
+    let plain = false;
     this.busy = true;
     this.outcome = null;
     try {
-      /** @type {{warnings?: string[]}} */
-      const result = await post(change);
-      const message = this.form.done(/** @type {never} */ (result));
-      if (result.warnings) showToast([toast, result.warnings.map((text) => notice("warn", capital(text)))], WARNING_MS);
-      if (message) this.outcome = notice("good", message);
-      else if (dialog === this) closeDialog();
+      if (await this.isHarmless(change) && dialog === this) plain = await this.send(change);
     } catch (error) {
-      const denied = error instanceof HttpError && error.status === 403;
-      this.outcome = notice("bad", [denied && h("strong", {}, "Not authorized. "), capital(/** @type {Error} */ (error).message)]);
+      this.outcome = failureNotices(this.form, /** @type {Error} */ (error));
+      this.finished = error instanceof HttpError && Boolean(error.body.partial) && !this.form.repeats;
     }
-    if (dialog !== this && this.outcome) showToast(this.outcome);
+    if (dialog !== this && this.outcome) report(this.outcome, plain ? TOAST_MS : WARNING_MS);
     this.busy = false;
     redraw();
+  }
+
+  close() {
+    closeDialog();
+    if (this.next !== undefined) location.hash = this.next;
   }
 
   /** @param {string} command */
@@ -68,25 +125,30 @@ class Dialog {
     const { form } = this;
     const command = form.command?.() ?? commandLine(form.change());
     const obstacle = obstacleNotice();
-    const disabled = this.busy || Boolean(obstacle) || form.ready?.() === false;
+    const checked = this.risks();
+    const disabled = this.busy || Boolean(obstacle) || form.ready?.() === false || checked?.accepted === false;
     const onsubmit = (/** @type {Event} */ event) => {
       event.preventDefault();
-      if (!disabled) this.submit();
+      if (!disabled && !this.finished) this.submit();
     };
-    return h("dialog.card", { "aria-label": form.title, "data-key": form.title, onclose: () => dialog === this && closeDialog() },
+    // The first click of a double click may have made the change already, or opened this dialog.
+    const onclick = (/** @type {MouseEvent} */ event) => event.detail > 1 && event.preventDefault();
+    return h("dialog.card", { "aria-label": form.title, "data-key": this.id, onclose: () => dialog === this && this.close() },
       h("form", { onsubmit, autocomplete: "off" },
         h("h2", {}, form.title),
+        h("div.dated", {}, this.earlier),
         obstacle,
-        form.fields(),
+        h("fieldset", { disabled: this.finished }, form.fields()),
         h("div.conclusion", {},
           h("section.command", { "aria-label": "Equivalent command" },
             h("header", {}, h("span", {}, "In a terminal, with your connection options"),
               h("button.plain-link", { onclick: () => this.copy(command) }, this.copied === command ? "Copied" : "Copy")),
             h("pre", {}, unbrokenOptions(command))),
-          this.outcome,
+          checked && consentNotice(checked.risks.map(sentence), checked.accepted, () => (checked.accepted = !checked.accepted), checked.of),
+          h("div.dated", {}, this.outcome),
           h("footer", {},
-            h("button.button", { disabled: this.busy, onclick: closeDialog }, "Close"),
-            h(`button.button.${form.danger ? "danger" : "primary"}`, { type: "submit", disabled }, this.busy ? "Working…" : form.verb)))));
+            h("button.button", { disabled: this.busy, onclick: () => this.close() }, "Close"),
+            !this.finished && h(`button.button.${form.danger ? "danger" : "primary"}`, { type: "submit", disabled, onclick }, this.busy ? "Working…" : form.verb)))));
   }
 }
 
@@ -127,14 +189,15 @@ export function showToast(content, ms = TOAST_MS) {
   redraw();
 }
 
-/** @param {Child} message */
-export const announce = (message) => showToast(notice("good", message));
+/** @param {Child} outcome @param {number} ms */
+function report(outcome, ms) {
+  if (dialog) dialog.earlier = outcome;
+  else showToast(outcome, ms);
+}
 
-/** Ends a form whose result shows on the current page. @param {Child} message */
-export function finish(message) {
-  refresh();
-  announce(message);
-  return null;
+/** For a login that a change has ended: what the change has said must outlast its dialog. */
+export function keepOutcome() {
+  if (dialog?.outcome) showToast(dialog.outcome, WARNING_MS);
 }
 
 export const overlays = () => [dialog?.view(), toast && h("div.toast", {}, toast)];

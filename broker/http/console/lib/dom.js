@@ -1,67 +1,85 @@
-// Views build fresh elements, and redraw() patches the document to match, which keeps the focus, the
-// selection and typed input. Strings only ever become text nodes.
+// Views describe elements, and redraw() patches the document to match, which keeps the focus, the
+// selection and typed input. A description never changes, so it can be kept and drawn again.
+// Strings only ever become text nodes.
 
 const SVG_TAGS = new Set(["svg", "path", "rect"]);
 const HANDLERS = ["onclick", "oninput", "onchange", "onsubmit", "onclose", "onpointermove", "onpointerleave"];
 
 /** @typedef {Record<string, string | number | boolean | undefined | ((event: never) => unknown)>} Attributes */
 
-/** @param {Element} element @param {string} name @param {string} value */
-function setAttribute(element, name, value) {
-  // The content security policy allows inline styles only through the object model.
-  if (name === "style") /** @type {HTMLElement} */ (element).style.cssText = value;
-  else element.setAttribute(name, value);
+/** An absent child becomes an empty text, so that its siblings keep their positions.
+ * @param {Child} child @returns {(Drawn | string)[]} */
+function flatten(child) {
+  if (Array.isArray(child)) return child.flatMap(flatten);
+  return [child && typeof child === "object" ? child : child === false ? "" : String(child ?? "")];
 }
 
-/** An absent child leaves an empty text node, so that its siblings keep their positions.
- * @param {Element} parent @param {Child} child */
-function append(parent, child) {
-  if (Array.isArray(child)) child.forEach((each) => append(parent, each));
-  else if (child instanceof Node) parent.append(child);
-  else parent.append(child === false ? "" : String(child ?? ""));
-}
-
-/** @param {string} selector "tag.class.class" @param {Attributes} attributes @param {Child[]} children */
-export function h(selector, attributes = {}, ...children) {
+/** An element with a "data-key" keeps its identity among its siblings, wherever it moves.
+ * @param {string} selector "tag.class.class" @param {Attributes} given @param {Child[]} children @returns {Drawn} */
+export function h(selector, given = {}, ...children) {
   const [tag, ...classes] = selector.split(".");
-  const element = SVG_TAGS.has(tag)
-    ? document.createElementNS("http://www.w3.org/2000/svg", tag)
-    : document.createElement(tag);
-  if (classes.length > 0) element.setAttribute("class", classes.join(" "));
+  /** @type {Drawn} */
+  const drawn = { tag, attributes: {}, handlers: {}, children: flatten(children) };
+  if (classes.length > 0) drawn.attributes.class = classes.join(" ");
   // In HTML, a button without a type submits the form around it.
-  if (tag === "button") element.setAttribute("type", "button");
-  for (const [name, value] of Object.entries(attributes)) {
+  if (tag === "button") drawn.attributes.type = "button";
+  for (const [name, value] of Object.entries(given)) {
     if (typeof value === "function") {
-      Reflect.set(element, name, (/** @type {never} */ event) => {
+      drawn.handlers[name] = (event) => {
         value(event);
         redraw();
-      });
+      };
     } else if (value !== false && value !== undefined) {
-      setAttribute(element, name, value === true ? "" : String(value));
+      drawn.attributes[name] = value === true ? "" : String(value);
     }
   }
-  append(element, children);
+  return drawn;
+}
+
+/** @param {Element} element @param {Drawn} drawn */
+function patch(element, { attributes, handlers, children }) {
+  for (const name of element.getAttributeNames()) {
+    if (!(name in attributes) && name !== "open") element.removeAttribute(name); // showModal() sets that
+  }
+  for (const [name, value] of Object.entries(attributes)) {
+    // The content security policy allows inline styles only through the object model.
+    if (name === "style") /** @type {HTMLElement} */ (element).style.cssText = value;
+    else if (element.getAttribute(name) !== value) element.setAttribute(name, value);
+  }
+  for (const name of HANDLERS) Reflect.set(element, name, handlers[name] ?? null);
+  arrange(element, nodesFor([...element.childNodes], children));
   return element;
 }
 
-/** @param {ChildNode} old @param {ChildNode} fresh */
-function patch(old, fresh) {
-  if (!(old instanceof Element && fresh instanceof Element)) {
-    if (!old.isEqualNode(fresh)) old.replaceWith(fresh);
-    return;
+/** @param {Drawn} drawn */
+export const create = (drawn) => patch(SVG_TAGS.has(drawn.tag)
+  ? document.createElementNS("http://www.w3.org/2000/svg", drawn.tag)
+  : document.createElement(drawn.tag), drawn);
+
+/** @param {ChildNode | undefined} node */
+const keyOf = (node) => (node instanceof Element ? node.getAttribute("data-key") : null);
+
+/** Reuses the node with a child's key, or for a child without one, the node in its position.
+ * @param {ChildNode[]} old @param {Drawn["children"]} children @returns {ChildNode[]} */
+function nodesFor(old, children) {
+  const byKey = Map.groupBy(old.filter((node) => keyOf(node) !== null), keyOf);
+  return children.map((child, i) => {
+    const key = typeof child === "string" ? undefined : child.attributes["data-key"];
+    const node = key !== undefined ? byKey.get(key)?.shift() : keyOf(old[i]) === null ? old[i] : undefined;
+    if (typeof child === "string") return node instanceof Text && node.data === child ? node : new Text(child);
+    return node instanceof Element && node.localName === child.tag ? patch(node, child) : create(child);
+  });
+}
+
+/** A node that is moved loses the focus, so the others move around that one. @param {Element} parent @param {ChildNode[]} wanted */
+function arrange(parent, wanted) {
+  const kept = new Set(wanted);
+  for (const node of [...parent.childNodes]) if (!kept.has(node)) node.remove();
+  let next = parent.firstChild;
+  for (const node of wanted) {
+    if (node === next || node.contains(document.activeElement)) next = node.nextSibling;
+    else parent.insertBefore(node, next);
   }
-  if (old.tagName !== fresh.tagName || old.getAttribute("data-key") !== fresh.getAttribute("data-key")) {
-    old.replaceWith(fresh);
-    return;
-  }
-  if (old instanceof HTMLDialogElement) fresh.toggleAttribute("open", old.open);
-  for (const name of old.getAttributeNames()) if (!fresh.hasAttribute(name)) old.removeAttribute(name);
-  for (const { name, value } of fresh.attributes) if (old.getAttribute(name) !== value) setAttribute(old, name, value);
-  for (const name of HANDLERS) Reflect.set(old, name, Reflect.get(fresh, name));
-  const before = [...old.childNodes];
-  const after = [...fresh.childNodes];
-  after.forEach((child, i) => (i < before.length ? patch(before[i], child) : old.append(child)));
-  before.slice(after.length).forEach((child) => child.remove());
 }
 
 /** @type {View} */

@@ -54,5 +54,8 @@ export const time = (ms) => dateTime(ms).slice(-12);
 /** @param {string} text */
 export const capital = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
+/** A node's message may begin with a name or a key, whose case must stay. @param {string} text */
+export const sentence = (text) => text.replace(/^(an?|authentication|backup|broker|cannot|give|group|in|its?|log|mirror|no|node|offset|only|partition|sign|some|the|this|topic|user|with) /, capital);
+
 /** @param {number[]} values */
 export const sum = (values) => values.reduce((a, b) => a + b, 0);

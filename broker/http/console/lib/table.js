@@ -10,8 +10,9 @@ export const remember = (name, value) => history.replaceState({ ...history.state
 
 /** Returns a view that remembers its order, filter and page.
  * @template T @param {string} title @param {Column<T>[]} columns
- * @param {{none?: View, pageSize?: number, searchable?: boolean}} options */
-export function table(title, columns, { none = () => empty("None"), pageSize = 50, searchable = true } = {}) {
+ * @param {{none?: View, pageSize?: number, searchable?: boolean, key?: (row: T) => unknown}} options
+ * key identifies a row, so that the focus stays with it. By default, that is its first column. */
+export function table(title, columns, { none = () => empty("None"), pageSize = 50, searchable = true, key = columns[0].value } = {}) {
   /** @type {{sortedBy?: string, descending?: boolean, filter?: string, page?: number}} */
   const kept = history.state?.[title] ?? {};
   let sorted = columns.find((column) => column.title === kept.sortedBy);
@@ -46,7 +47,7 @@ export function table(title, columns, { none = () => empty("None"), pageSize = 5
   }
 
   /** @param {T} row */
-  const line = (row) => h("tr", {}, columns.map(({ value, cell, numeric }) => {
+  const line = (row) => h("tr", { "data-key": JSON.stringify(key(row)) }, columns.map(({ value, cell, numeric }) => {
     const plain = value(row) ?? "–";
     return h(numeric ? "td.numeric" : "td", {}, cell?.(row) ?? (numeric && typeof plain === "number" ? number(plain) : plain));
   }));

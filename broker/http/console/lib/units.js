@@ -1,28 +1,24 @@
-// Config values with units, such as "7 days" or "1 GiB". A key's name tells its unit.
+// Config values with units, such as "7 days" or "1 GiB". A key's name tells its unit. The admin command reads them back.
 
 const LONG_MAX = "9223372036854775807";
 const INT_MAX = "2147483647";
 
-/** Each unit's name, its size, and the other spellings that are read.
- * @typedef {{name: string, size: number, spelling: RegExp, plural?: boolean}} Unit */
+/** @typedef {{name: string, size: number, plural?: boolean}} Unit */
 /** @type {Unit[]} */
 const TIMES = [
-  { name: "day", size: 86400000, spelling: /^d(ays?)?$/, plural: true },
-  { name: "hour", size: 3600000, spelling: /^h(ours?)?$/, plural: true },
-  { name: "minute", size: 60000, spelling: /^min(utes?)?$/, plural: true },
-  { name: "second", size: 1000, spelling: /^s(ec(onds?)?)?$/, plural: true },
-  { name: "ms", size: 1, spelling: /^ms$/ },
+  { name: "day", size: 86400000, plural: true },
+  { name: "hour", size: 3600000, plural: true },
+  { name: "minute", size: 60000, plural: true },
+  { name: "second", size: 1000, plural: true },
+  { name: "ms", size: 1 },
 ];
-/** A retention of "6m" may be meant as months, but a delay is not. @type {Unit[]} */
-const WAITS = [...TIMES, { name: "minute", size: 60000, spelling: /^m$/ }];
 /** @type {Unit[]} */
 const SIZES = [
-  { name: "TiB", size: 2 ** 40, spelling: /^t(ib)?$/ },
-  { name: "GiB", size: 2 ** 30, spelling: /^g(ib)?$/ },
-  { name: "MiB", size: 2 ** 20, spelling: /^m(ib)?$/ },
-  { name: "KiB", size: 2 ** 10, spelling: /^k(ib)?$/ },
-  { name: "byte", size: 1, spelling: /^b(ytes?)?$/, plural: true },
-  ...["kB", "MB", "GB", "TB"].map((name, i) => ({ name, size: 1000 ** (i + 1), spelling: new RegExp(`^${name}$`, "i") })),
+  { name: "TiB", size: 2 ** 40 },
+  { name: "GiB", size: 2 ** 30 },
+  { name: "MiB", size: 2 ** 20 },
+  { name: "KiB", size: 2 ** 10 },
+  { name: "byte", size: 1, plural: true },
 ];
 
 /** The first match counts. `base` is what the number 1 stands for.
@@ -30,14 +26,13 @@ const SIZES = [
 const MEASURES = [
   { key: /bytes\.per\.second$|throttled\.rate$|_byte_rate$/, units: SIZES, base: 1, per: "/s" },
   { key: /\.bytes$|\.bytes\.between\.|\.(buffer|receive)\.size$/, units: SIZES, base: 1 },
-  { key: /\.(delay|timeout|backoff.*)\.ms$/, units: WAITS, base: 1 },
   { key: /\.ms$/, units: TIMES, base: 1 },
   { key: /\.seconds$/, units: TIMES, base: 1000 },
   { key: /\.minutes$/, units: TIMES, base: 60000 },
   { key: /\.hours$/, units: TIMES, base: 3600000 },
 ];
 
-const DECIMALS = new Intl.NumberFormat("en", { maximumFractionDigits: 2 });
+const DECIMALS = new Intl.NumberFormat("en", { maximumFractionDigits: 2, useGrouping: false });
 
 /** @param {string} key */
 const measureOf = (key) => MEASURES.find((measure) => measure.key.test(key));
@@ -67,27 +62,17 @@ export function withUnit(key, value) {
   return `${about}${DECIMALS.format(count)} ${unit.name}${unit.plural && count !== 1 ? "s" : ""}${measure.per ?? ""}`;
 }
 
-/** What Kafka expects for a typed value. Anything else goes to the broker as it is, which checks it.
- * @param {string} key @param {string} typed */
-export function withoutUnit(key, typed) {
-  const measure = measureOf(key);
-  if (!measure) return typed;
-  const text = typed.trim().toLowerCase();
-  if (text === "unlimited") return isRetention(key) ? "-1" : LONG_MAX;
-  const [, count, name] = /^(\d+(?:\.\d+)?) *([a-z]+)(?:\/s)?$/.exec(text) ?? [];
-  const unit = measure.units.find(({ spelling }) => spelling.test(name ?? ""));
-  const amount = unit ? Number(count) * unit.size / measure.base : NaN;
-  const whole = Math.round(amount);
-  return Number.isSafeInteger(whole) && Math.abs(whole - amount) < 0.001 ? String(whole) : typed.trim();
-}
-
-/** The value with its unit, if that reads back exactly. @param {string} key @param {string} value */
+/** The value with its unit, if that is exact. @param {string} key @param {string} value */
 export function editable(key, value) {
   const text = withUnit(key, value);
-  return withoutUnit(key, text) === value ? text : value;
+  const isExact = measureOf(key) && !text.startsWith("≈") && (text !== "unlimited" || value === (isRetention(key) ? "-1" : LONG_MAX));
+  return isExact ? text : value;
 }
 
-/** Examples of what withoutUnit reads, or "". @param {string} key */
+/** White space around a value with a unit means nothing. @param {string} key @param {string} typed */
+export const entry = (key, typed) => `${key}=${measureOf(key) ? typed.trim() : typed}`;
+
+/** Examples of what the admin command reads, or "". @param {string} key */
 export function unitExamples(key) {
   const measure = measureOf(key);
   return measure ? `${measure.units !== SIZES ? "30 s, 12 h or 7 days" : "512 MiB or 1 GB"}${isRetention(key) ? ", or unlimited" : ""}` : "";

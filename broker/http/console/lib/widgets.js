@@ -1,7 +1,7 @@
 // Small parts that the pages share.
 import { HttpError, session } from "./api.js";
 import { h } from "./dom.js";
-import { capital } from "./format.js";
+import { capital, sentence, time } from "./format.js";
 
 const RING = "M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18z";
 /** @type {Record<string, string>} */
@@ -36,8 +36,23 @@ export const brand = () => h("div.brand", {}, icon("logo"), "Kvorum");
 /** States have a shape and a word besides their colour. @param {Tone} tone @param {string} text */
 export const badge = (tone, text) => h(`span.badge.${tone}`, {}, tone !== "plain" && tone !== "info" && icon(tone), text);
 
+/** The colours of the conditions that the node reports. Any other is a warning. @type {Record<string, Tone>} */
+const CONDITION_TONES = {
+  running: "good", online: "good", "in sync": "good", ok: "good", unknown: "plain", "no report": "plain",
+  DOWN: "bad", "other cluster": "bad", offline: "bad", stalled: "bad", full: "bad", leaderless: "bad", "below min ISR": "bad", failing: "bad", damaged: "bad",
+};
+
+export const toneOf = (condition = "unknown") => CONDITION_TONES[condition] ?? "warn";
+
+export const conditionBadge = (condition = "unknown") => badge(toneOf(condition), { DOWN: "Down", ok: "OK" }[condition] ?? capital(condition));
+
 /** @param {Tone} tone @param {Child} content */
 export const notice = (tone, content) => h(`div.notice.${tone}`, { role: "status" }, icon(tone), h("div", {}, content));
+
+/** @param {string[]} risks @param {boolean} accepted @param {() => unknown} toggle */
+export const consentNotice = (risks, accepted, toggle, key = "") => notice("warn", [
+  h("div.risks", {}, risks.map((text) => h("p", {}, text))),
+  h("label.check", { "data-key": key }, h("input", { type: "checkbox", checked: accepted, onchange: toggle }), "I accept that")]);
 
 /** @param {string} title @param {Child} hint */
 export const empty = (title, hint = "") => h("div.empty", {}, h("strong", {}, title), h("p", {}, hint));
@@ -63,13 +78,21 @@ export const link = (page, name) => h("a.name", { href: href(page, { name }) }, 
 export const tabs = (label, titles, current, hrefOf) => h("nav.tabs", { "aria-label": label },
   Object.entries(titles).map(([id, title]) => h("a", { href: hrefOf(id), "aria-current": id === current && "page" }, title)));
 
+/** Whether its data is from before a failure. @param {Resource<unknown>} resource */
+export const isOld = ({ error }) => Boolean(error) || session.offline;
+
+/** What is old loses its colours. @param {Resource<unknown>} resource @param {Child} content */
+export const dated = (resource, content) => h(isOld(resource) ? "div.dated.old" : "div.dated", {}, content);
+
 /** @template T @param {Resource<T>} resource @param {(data: T) => Child} view */
-export function loaded({ data, error }, view) {
+export function loaded(resource, view) {
+  const { data, error, at } = resource;
   if (data !== undefined) {
-    return [error && notice("warn", `Showing older data: ${error.message}`), view(data)];
+    const since = at === undefined ? "" : `, from ${time(at).slice(0, 8)}`;
+    return [isOld(resource) && notice("warn", `Showing older data${since}: ${error?.message ?? "no node responds"}`), dated(resource, view(data))];
   }
   if (!error) return h("div.card.loading", { role: "status", "aria-label": "Loading" });
   const status = error instanceof HttpError ? error.status : 0;
   const title = { 400: "Invalid request", 403: "Not authorized", 404: "Not found", 422: "Not possible" }[status] ?? "Not available";
-  return h("div.card", { role: "alert" }, empty(title, capital(error.message)));
+  return h("div.card", { role: "alert" }, empty(title, sentence(error.message)));
 }

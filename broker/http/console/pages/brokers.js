@@ -4,18 +4,14 @@ import { cluster } from "../lib/cluster.js";
 import { h } from "../lib/dom.js";
 import { bytes, capital, duration, number } from "../lib/format.js";
 import { table } from "../lib/table.js";
-import { badge, empty, facts, href, link, loaded, notice, tabs } from "../lib/widgets.js";
+import { badge, conditionBadge, dated, empty, facts, href, link, loaded, notice, tabs } from "../lib/widgets.js";
 import { configTable } from "./configs.js";
-
-const ALMOST_FULL = 0.85; // as in kvorum status
 
 /** @param {ClusterNode} node */
 function stateBadges(node) {
-  const catchingUp = node.state === "running" && node.in_isr < node.assigned;
-  const tone = !node.up ? "bad" : node.state !== "running" || catchingUp ? "warn" : "good";
   const failing = node.directories.length > 1 && node.directories.find((dir) => dir.state !== "online");
   return [
-    badge(tone, catchingUp ? "Catching up" : capital(node.state.toLowerCase())),
+    conditionBadge(node.condition),
     failing && badge("warn", `Directory ${failing.state}`),
     node.cordoned && badge("plain", "Cordoned"),
   ];
@@ -37,7 +33,7 @@ const dataBytes = (node) => (node.responded ? node.disk_bytes : undefined);
 /** @type {Column<ClusterNode>[]} */
 const NODE_COLUMNS = [
   { title: "Node", value: (n) => n.node_id, cell: (n) => h("a.name", { href: href("brokers", { name: String(n.node_id) }) }, `Node ${n.node_id}`) },
-  { title: "State", value: (n) => n.state, cell: stateBadges },
+  { title: "State", value: (n) => n.condition, cell: stateBadges },
   { title: "Roles", value: rolesText },
   { title: "Address", value: (n) => `${n.host ?? "?"}:${n.port}` },
   { title: "Rack", value: (n) => n.rack },
@@ -51,13 +47,6 @@ const NODE_COLUMNS = [
 /** @param {LogDir} dir */
 const usedShare = ({ total_bytes: total, free_bytes: free }) => (total && free !== null ? 1 - free / total : null);
 
-/** @param {LogDir} dir @returns {[Tone, string]} */
-function dirState(dir) {
-  if (dir.state !== "online") return [dir.state === "slow" ? "warn" : "bad", capital(dir.state)];
-  if (dir.free_bytes === null) return ["plain", "No report"];
-  return (usedShare(dir) ?? 0) > ALMOST_FULL ? ["warn", "Almost full"] : ["good", "Online"];
-}
-
 /** @param {LogDir} dir */
 function usage(dir) {
   const share = usedShare(dir);
@@ -69,8 +58,8 @@ const DIR_COLUMNS = [
   { title: "Path", value: (d) => d.path, cell: (d) => d.path && h("code", { title: d.path }, d.path) },
   {
     title: "State",
-    value: (d) => dirState(d)[1],
-    cell: (d) => [badge(...dirState(d)), d.cordoned && badge("plain", "Cordoned"), d.metadata && badge("plain", "Metadata"), d.reason && h("small.event", {}, d.reason)],
+    value: (d) => d.condition,
+    cell: (d) => [conditionBadge(d.condition), d.cordoned && badge("plain", "Cordoned"), d.metadata && badge("plain", "Metadata"), d.reason && h("small.event", {}, d.reason)],
   },
   { title: "Volume used", value: usedShare, cell: usage },
   { title: "Leaders", numeric: true, value: (d) => d.leaders },
@@ -89,9 +78,6 @@ const LISTENER_COLUMNS = [
   { title: "Certificate", value: (l) => certificateText(l.certificate_left_ms) },
 ];
 
-/** @param {Replica} r @returns {[Tone, string]} */
-const replicaState = (r) => (r.offline ? ["bad", "Offline"] : r.in_sync ? ["good", "In sync"] : ["warn", "Out of sync"]);
-
 /** @param {Replica} r */
 const replicaRole = (r) => (r.leader ? "Leader" : r.preferred ? "Follower, preferred leader" : "Follower");
 
@@ -99,8 +85,8 @@ const replicaRole = (r) => (r.leader ? "Leader" : r.preferred ? "Follower, prefe
 const REPLICA_COLUMNS = [
   { title: "Topic", value: (r) => r.topic, cell: (r) => link("topics", r.topic) },
   { title: "Partition", value: (r) => r.partition },
-  { title: "Role", value: replicaRole, cell: (r) => badge(r.leader ? "info" : "plain", replicaRole(r)) },
-  { title: "State", value: (r) => replicaState(r)[1], cell: (r) => badge(...replicaState(r)) },
+  { title: "Role", value: replicaRole, cell: (r) => badge(r.leader && r.condition !== "offline" ? "info" : "plain", replicaRole(r)) },
+  { title: "State", value: (r) => r.condition, cell: (r) => conditionBadge(r.condition) },
   { title: "Log directory", value: (r) => r.log_dir },
   { title: "Size", numeric: true, value: (r) => r.size_bytes, cell: (r) => bytes(r.size_bytes ?? undefined) },
 ];
@@ -120,9 +106,9 @@ function detailsTab(signal, id) {
   const broker = poll(signal, () => get("broker", { id }));
   const dirs = table("Log directories", DIR_COLUMNS, { searchable: false, none: () => empty("Not known", "Only a running broker reports its directories.") });
   const listeners = table("Listeners", LISTENER_COLUMNS, { searchable: false });
-  const replicas = table("Replicas", REPLICA_COLUMNS, { none: () => empty("No replicas to show") });
+  const replicas = table("Replicas", REPLICA_COLUMNS, { key: (r) => [r.topic, r.partition], none: () => empty("No replicas to show") });
   return () => [
-    nodeNamed(id) && dirs(nodeNamed(id)?.directories ?? []),
+    nodeNamed(id) && dated(cluster.overview, dirs(nodeNamed(id)?.directories ?? [])),
     loaded(broker, (b) => [listeners(b.listeners), replicas(b.replicas.toSorted((x, y) => (y.size_bytes ?? 0) - (x.size_bytes ?? 0)))]),
   ];
 }
@@ -145,7 +131,7 @@ const summary = (node) => [
     Version: node.responded ? node.version : "–",
     Uptime: node.responded ? duration(node.uptime_ms) : "–",
     Leaders: number(node.leaders),
-    "Replicas in sync": `${number(node.up ? node.in_isr : 0)} / ${number(node.assigned)}`,
+    "Replicas in sync": `${number(node.in_sync)} / ${number(node.assigned)}`,
     "Free space": freeText(node),
   })),
   threadLoad(node),
@@ -159,7 +145,7 @@ export function brokerPage(signal, params) {
   return () => {
     const node = nodeNamed(name);
     return [
-      node ? summary(node) : [null, null, null],
+      node ? loaded(cluster.overview, () => summary(node)) : [null, null],
       tabs("Broker", { details: "Details", configuration: "Configuration" }, current, (tab) => href("brokers", { name, tab })),
       current === "configuration" && node?.controller_only
         ? empty("This node is only a controller", ["To see or change its configs, use ", h("code", {}, "kafka-configs.sh --bootstrap-controller"), " of Apache Kafka."])

@@ -3,7 +3,7 @@ import { disconnectForm, slowForm } from "../forms/client.js";
 import { get, poll } from "../lib/api.js";
 import { rowButton } from "../lib/change.js";
 import { h } from "../lib/dom.js";
-import { byteRate, capital, number } from "../lib/format.js";
+import { byteRate, number, sentence } from "../lib/format.js";
 import { commandLine } from "../lib/shell.js";
 import { table } from "../lib/table.js";
 import { empty, href, link, loaded, notice, tabs } from "../lib/widgets.js";
@@ -68,11 +68,13 @@ export function clientsPage(signal, params) {
   const by = Object.keys(VIEWS).find((view) => view === params.get("by")) ?? DEFAULT_VIEW;
   /** @type {Resource<Clients>} */
   const report = poll(signal, () => get("clients", { by }));
-  const list = table("Busiest clients", columns(by), { none: () => empty("No clients to show") });
+  const all = columns(by);
+  const key = (/** @type {ClientRow} */ c) => all.slice(0, by.split(",").length).map((column) => column.value(c));
+  const list = table("Busiest clients", all, { key, none: () => empty("No clients to show") });
   return () => [
     tabs("Rows", VIEWS, by, (view) => href("clients", { by: view })),
     loaded(report, ({ clients, total, warnings }) => [
-      warnings.length > 0 && notice("warn", warnings.map((text) => h("p", {}, `${capital(text)}.`))),
+      warnings.length > 0 && notice("warn", warnings.map((text) => h("p", {}, `${sentence(text)}.`))),
       list(clients),
       clients[0]?.quota && h("p", {}, "To slow the busiest: ", h("code", {}, commandLine({ command: "quota set", operands: clients[0].quota }))),
       h("p.muted", {}, "The rates are averages over the last 5 to 10 seconds.",

@@ -47,4 +47,4 @@ const COLUMNS = [
 ];
 
 /** @param {string} title */
-export const eventTable = (title) => table(title, COLUMNS, { pageSize: 10, none: () => empty("No recent events") });
+export const eventTable = (title) => table(title, COLUMNS, { pageSize: 10, key: (event) => [event.wall_ms, event.kind, event.node_id], none: () => empty("No recent events") });

@@ -148,8 +148,8 @@ export function groupPage(signal, params) {
     return found;
   });
   const history = chart("Lag", { lag: "Records behind" }, short);
-  const offsets = table("Offsets", offsetColumns(false), { none: () => empty("No committed offsets") });
-  const shareOffsets = table("Offsets", offsetColumns(true), { none: () => empty("No start offsets") });
+  const offsets = table("Offsets", offsetColumns(false), { key: (o) => [o.topic, o.partition], none: () => empty("No committed offsets") });
+  const shareOffsets = table("Offsets", offsetColumns(true), { key: (o) => [o.topic, o.partition], none: () => empty("No start offsets") });
   const members = table("Members", MEMBER_COLUMNS, { none: () => empty("No consumer is connected") });
   const tasks = table("Tasks", TASK_COLUMNS, { none: () => empty("No instance is running") });
   return () => loaded(group, (g) => [

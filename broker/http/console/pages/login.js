@@ -2,7 +2,7 @@
 import { get, session } from "../lib/api.js";
 import { claimsOf, withParties } from "../lib/claims.js";
 import { h, redraw, withFields, withValue } from "../lib/dom.js";
-import { capital } from "../lib/format.js";
+import { sentence } from "../lib/format.js";
 import { beginSignOn, finishSignOn, isBackFromProvider, rememberSignOut, signsOnAtOnce } from "../lib/oidc.js";
 import { brand, notice } from "../lib/widgets.js";
 
@@ -17,8 +17,9 @@ let busy = false;
 /** Only a page that has just loaded may leave for the provider by itself, so a failure cannot cause a loop. */
 let justLoaded = true;
 
-/** Why a token was refused, without the broker's address and the SASL status. @param {string} message */
-const reason = (message) => /Authentication failed: (.*): \{"status"/.exec(message)?.[1] ?? capital(message);
+/** Why a login was refused, without the broker's address and the SASL status. @param {string} message */
+const reason = (message) => /Authentication failed: (.*): \{"status"/.exec(message)?.[1]
+  ?? /Authentication failed.*/.exec(message)?.[0] ?? sentence(message);
 
 /** @param {string} [refusal] why the broker no longer accepts the credentials */
 export function endLogin(refusal) {
@@ -53,8 +54,12 @@ export function loginPage(enabled, done) {
   }
 
   /** @param {Record<string, string>} fields */
-  const signIn = ({ name = "Token", password, token }) =>
-    attempt(() => enter({ name, mechanism, authorization: token ? `Bearer ${token.trim()}` : `Basic ${base64(`${name}:${password}`)}` }));
+  const signIn = ({ name = "Token", password, token }) => attempt(() => enter({
+    name,
+    mechanism,
+    authorization: token ? `Bearer ${token.trim()}` : `Basic ${base64(`${name.replaceAll(":", "_")}:${password}`)}`,
+    basicName: name.includes(":") ? name : undefined,
+  }));
 
   if (oidc && isBackFromProvider()) attempt(() => finishSignOn(oidc).then((user) => user && enter(user)));
   else if (oidc && justLoaded && signsOnAtOnce(offered.length === 1)) attempt(() => beginSignOn(oidc));

@@ -2,7 +2,7 @@
 import { get, poll } from "../lib/api.js";
 import { chart, WINDOW_MS } from "../lib/chart.js";
 import { h } from "../lib/dom.js";
-import { byteRate, bytes, capital, duration, number, plural, short } from "../lib/format.js";
+import { byteRate, bytes, capital, duration, number, plural, sentence, short } from "../lib/format.js";
 import { table } from "../lib/table.js";
 import { badge, empty, facts, link, loaded, notice } from "../lib/widgets.js";
 
@@ -26,12 +26,21 @@ const progress = (copy) => (isWritable(copy) || copy.progress_percent === null ?
 /** @param {Copy} copy */
 const behind = (copy) => (copy.lag_ms === null || isWritable(copy) ? "–" : duration(copy.lag_ms));
 
+/** @param {number} least */
+const notCopiedText = (least) => (least > 0 ? `At least ${number(least)} not copied` : "Unknown");
+
+/** A failover has given up its lag, and a source that does not respond may have got more. @param {Copy} copy */
+function lagText({ lag_records: lag, min_lag_records: least, not_copied_records: notCopied, state }) {
+  if (typeof notCopied === "number" && (state === "failed_over" || state === "writable")) return notCopiedText(notCopied);
+  return lag !== null ? number(lag) : least > 0 ? `At least ${number(least)}` : "Unknown";
+}
+
 /** @param {string} title @param {string} page @returns {Column<Copy>[]} */
 const columns = (title, page) => [
   { title, value: (c) => c.name, cell: (c) => link(page, c.name) },
   { title: "State", value: (c) => c.state, cell: (c) => stateBadge(c.state) },
   { title: "Progress", value: (c) => c.progress_percent, cell: progress },
-  { title: "Lag", numeric: true, value: (c) => c.lag_records },
+  { title: "Lag", numeric: true, value: (c) => c.not_copied_records || c.min_lag_records, cell: lagText },
   { title: "Behind", numeric: true, value: (c) => c.lag_ms, cell: behind },
   { title: "Halted", numeric: true, value: (c) => c.halted_partitions },
   { title: "Size", numeric: true, value: (c) => c.size_bytes, cell: (c) => bytes(c.size_bytes) },
@@ -41,7 +50,7 @@ const columns = (title, page) => [
 const SKIPPED_COLUMNS = [
   { title: "Kind", value: (s) => s.kind },
   { title: "Name", value: (s) => s.name },
-  { title: "Reason", value: (s) => s.reason, cell: (s) => h("div.event", {}, capital(s.reason)) },
+  { title: "Reason", value: (s) => s.reason, cell: (s) => h("div.event", {}, sentence(s.reason)) },
 ];
 
 /** One for each topic with a halted partition. @param {Mirror} mirror */
@@ -81,7 +90,7 @@ export function mirrorPage(signal, params) {
     /** @type {{mirrors: Mirror[]}} */
     const { mirrors: [found] } = await get("mirror", { name: params.get("name") ?? "" });
     const at = Date.now();
-    samples = [...samples.filter((s) => at - s.at <= WINDOW_MS), { at, values: { lag: found.lag_records ?? NaN } }];
+    samples = [...samples.filter((s) => at - s.at <= WINDOW_MS), { at, values: { lag: isWritable(found) ? NaN : found.lag_records ?? NaN } }];
     return found;
   });
   const history = chart("Lag", { lag: "Records behind" }, short);
@@ -96,7 +105,7 @@ export function mirrorPage(signal, params) {
     h("div.card.tiles", {}, facts({
       State: stateBadge(m.state),
       Progress: progress(m),
-      Lag: number(m.lag_records),
+      Lag: lagText(m),
       Behind: behind(m),
       Groups: number(m.copied_groups),
       Throttle: m.throttle_bytes > 0 ? byteRate(m.throttle_bytes) : "None",

@@ -2,10 +2,10 @@
 import { chart } from "../lib/chart.js";
 import { cluster } from "../lib/cluster.js";
 import { h } from "../lib/dom.js";
-import { byteRate, bytes, capital, duration, millis, number, plural, short } from "../lib/format.js";
-import { badge, facts, href, icon, loaded, notice } from "../lib/widgets.js";
+import { byteRate, bytes, capital, duration, millis, number, plural, sentence, short } from "../lib/format.js";
+import { badge, conditionBadge, facts, href, icon, isOld, loaded, notice, toneOf } from "../lib/widgets.js";
 import { eventTable } from "./events.js";
-import { spareVoters, viewsTable } from "./quorum.js";
+import { viewsTable } from "./quorum.js";
 import { failoversOf, timeline } from "./timeline.js";
 
 /** @type {Record<Overview["verdict"], Tone>} */
@@ -17,7 +17,7 @@ function healthText(o) {
   if (o.verdict === "healthy") sentences.push("All nodes are up and all replicas are in sync.");
   if (o.verdict === "degraded" && o.problems.length === 0) sentences.push("Every partition has a leader and enough replicas in sync.");
   if (o.metadata_changes && o.voters > 1) {
-    sentences.push(spareVoters(o) > 0 ? `The quorum can lose ${plural(spareVoters(o), "node")}.` : "The quorum cannot lose another node.");
+    sentences.push(o.spare_voters > 0 ? `The quorum can lose ${plural(o.spare_voters, "node")}.` : "The quorum cannot lose another node.");
   }
   return sentences.join(" ");
 }
@@ -27,8 +27,10 @@ const partitionCount = (o, count) => number(o.metadata_changes || o.partitions.t
 
 /** @param {Overview} o */
 const health = (o) => h(`section.card.health.${VERDICT_TONES[o.verdict]}`, { "aria-label": "Health" },
-  icon(VERDICT_TONES[o.verdict]),
-  h("div", { role: "status" }, h("h2", {}, capital(o.verdict)), h("p", {}, healthText(o))),
+  icon(isOld(cluster.overview) ? "warn" : VERDICT_TONES[o.verdict]),
+  h("div", { role: "status" }, isOld(cluster.overview)
+    ? [h("h2", {}, "Unknown"), h("p", {}, `At its last response, the cluster was ${o.verdict}.`)]
+    : [h("h2", {}, capital(o.verdict)), h("p", {}, healthText(o))]),
   facts({
     Nodes: `${o.nodes_up} / ${o.nodes}`,
     Partitions: partitionCount(o, o.partitions.total),
@@ -41,19 +43,17 @@ const reachText = (node) => (node.error === undefined ? "controller only" : `not
 
 /** @param {ClusterNode} node */
 function nodeCard(node) {
-  const catchingUp = node.state === "running" && node.in_isr < node.assigned;
-  const tone = !node.up ? "bad" : node.state !== "running" || catchingUp || "error" in node ? "warn" : "good";
   const detail = node.responded ? `version ${node.version}` : node.up ? reachText(node) : node.error;
-  return h(`section.card.node.${tone}`, { "aria-label": `Node ${node.node_id}` },
+  return h(`section.card.node.${toneOf(node.condition)}`, { "aria-label": `Node ${node.node_id}` },
     h("header", {},
       h("h2", {}, h("a.name", { href: href("brokers", { name: String(node.node_id) }) }, `Node ${node.node_id}`)),
       node.role === "controller" && badge("info", "Controller"),
       node.cordoned && badge("plain", "Cordoned"),
-      badge(tone, catchingUp ? "Catching up" : capital(node.state.toLowerCase()))),
+      conditionBadge(node.condition)),
     h("p.summary", {}, `${node.host ?? "?"}:${node.port} · ${detail}`),
     facts({
       Leaders: number(node.leaders),
-      "In sync": `${number(node.up ? node.in_isr : 0)} / ${number(node.assigned)}`,
+      "In sync": `${number(node.in_sync)} / ${number(node.assigned)}`,
       ...(node.responded
         ? { Data: bytes(node.disk_bytes), Free: bytes(node.storage.free_bytes ?? undefined), Uptime: duration(node.uptime_ms) }
         : { "Last seen": node.seen_age_ms === undefined ? "never" : `${duration(node.seen_age_ms)} ago` }),
@@ -72,11 +72,11 @@ export function overviewPage() {
   ];
   return () => loaded(cluster.overview, (o) => {
     const now = cluster.samples.at(-1)?.at ?? Date.now();
-    const outages = failoversOf(o).map((f) => ({ from: now - f.age_ms, to: now - f.age_ms + (f.returned_ms ?? f.age_ms) }));
+    const outages = failoversOf(o).map((f) => ({ from: now - f.age_ms, to: now - f.age_ms + (f.outage_ms ?? f.returned_ms ?? f.age_ms) }));
     return [
       health(o),
-      o.problems.length > 0 && notice("bad", o.problems.map((text) => h("p", {}, capital(text)))),
-      o.warnings.length > 0 && notice("warn", o.warnings.map((text) => h("p", {}, capital(text)))),
+      o.problems.length > 0 && notice("bad", o.problems.map((text) => h("p", {}, sentence(text)))),
+      o.warnings.length > 0 && notice("warn", o.warnings.map((text) => h("p", {}, sentence(text)))),
       h("div.columns", {}, o.node_list.map(nodeCard)),
       !o.metadata_changes && views(o.node_list),
       failover(o),

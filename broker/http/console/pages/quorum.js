@@ -1,16 +1,13 @@
 // The metadata quorum, as each node sees it.
 import { cluster } from "../lib/cluster.js";
 import { h } from "../lib/dom.js";
-import { capital, plural } from "../lib/format.js";
+import { capital, plural, sentence } from "../lib/format.js";
 import { table } from "../lib/table.js";
 import { badge, facts, loaded, notice } from "../lib/widgets.js";
 import { eventTable } from "./events.js";
 
 /** @param {number} id */
 export const nodeName = (id) => (id >= 0 ? `Node ${id}` : "None");
-
-/** @param {Overview} overview */
-export const spareVoters = ({ voters, voters_up: up }) => Math.max(0, up - Math.floor(voters / 2) - 1);
 
 /** @param {(node: UpNode) => string | number} value */
 const ifUp = (value) => (/** @type {ClusterNode} */ node) => (node.responded ? value(node) : null);
@@ -44,12 +41,12 @@ export function quorumPage() {
   const views = viewsTable();
   const elections = eventTable("Elections");
   return () => loaded(cluster.overview, (o) => [
-    !o.metadata_changes && notice("bad", o.problems.map((text) => h("p", {}, capital(text)))),
+    !o.metadata_changes && notice("bad", o.problems.map((text) => h("p", {}, sentence(text)))),
     h("div.card.tiles", {}, facts({
       Controller: nodeName(o.controller_id),
       Term: Math.max(...o.node_list.map((n) => (n.responded ? n.term : 0))),
       "Voters up": `${o.voters_up} of ${o.voters}`,
-      "Can lose": plural(spareVoters(o), "voter"),
+      "Can lose": plural(o.spare_voters, "voter"),
     })),
     views(o.node_list),
     elections(o.events.filter((event) => event.kind === "controller").reverse()),

@@ -1,7 +1,7 @@
 // Records as rows and in detail, with their link, copy and download.
-import { get, homeNode, HttpError, once, poll, session } from "../lib/api.js";
-import { h, redraw } from "../lib/dom.js";
-import { bytes, capital, dateTime, number, plural } from "../lib/format.js";
+import { get, homeNode, HttpError, loginParams, once, poll, session } from "../lib/api.js";
+import { create, h, redraw } from "../lib/dom.js";
+import { bytes, capital, dateTime, number, plural, sentence } from "../lib/format.js";
 import { bytesOf, payload, plainText, preview } from "../lib/payload.js";
 import { topicSchemas } from "../lib/subjects.js";
 import { badge, card, empty, facts, href, loaded, notice } from "../lib/widgets.js";
@@ -44,7 +44,7 @@ async function copyText(text) {
 /** The type keeps the browser from rendering the bytes. @param {Uint8Array<ArrayBuffer>} data @param {string} name */
 function save(data, name) {
   const url = URL.createObjectURL(new Blob([data], { type: "application/octet-stream" }));
-  /** @type {HTMLElement} */ (h("a", { href: url, download: name })).click();
+  /** @type {HTMLElement} */ (create(h("a", { href: url, download: name }))).click();
   setTimeout(() => URL.revokeObjectURL(url), 60000);
 }
 
@@ -90,11 +90,19 @@ export class RecordView {
     if (!record.truncated) return part.header ? bytesOf(record.headers[Number(part.header)], "value") : bytesOf(record, part.field === "key" ? "key" : "value");
     const { url, user } = session;
     const query = new URLSearchParams({
-      topic: this.topic, partition: String(record.partition), offset: String(record.offset), ...part, ...(user && { mechanism: user.mechanism }),
+      topic: this.topic, partition: String(record.partition), offset: String(record.offset), ...part, ...loginParams(user),
     });
     const response = await fetch(`${url}/api/v1/payload?${query}`, { credentials: "omit", headers: user && { Authorization: user.authorization } });
-    if (!response.ok) throw new HttpError(response.status, (await response.json()).error);
+    if (!response.ok) throw new HttpError(response.status, await response.json());
     return new Uint8Array(await response.arrayBuffer());
+  }
+
+  /** @param {KafkaRecord} record */
+  async copyWhole(record) {
+    const whole = record.truncated ? await this.fetchOne(String(record.partition), String(record.offset)) : record;
+    if (!whole) throw new Error("the record has been deleted");
+    if (whole.truncated) throw new Error("this record exceeds 2 MiB. Copy or download its key and its value separately");
+    await copyText(JSON.stringify(whole));
   }
 
   /** Undefined unless the page shows it decoded. @param {KafkaRecord} record @param {"key" | "value"} field */
@@ -110,10 +118,11 @@ export class RecordView {
   }
 
   /** Every small int64 starts like a record with a schema, so it gets no badge. @param {KafkaRecord} record @param {"key" | "value"} field */
-  cell(record, field) {
+  cell(record, field, withId = false) {
     const error = record[`${field}_bytes`] !== 8 && record[`${field}_decode_error`];
     const warning = error || this.lack(record, field);
     return h("td", { title: warning }, warning && [badge("warn", error ? "Not decoded" : "No schema"), " "],
+      withId && record[`${field}_schema_id`] && [badge("plain", `id ${record[`${field}_schema_id`]}`), " "],
       h("code", {}, preview(this.decoded(record, field) ?? record, field, this)));
   }
 
@@ -165,8 +174,8 @@ export class RecordView {
     return [
       h("header.record-actions", {}, link,
         this.button(record, "Copy link", "Copy link", () => copyText(new URL(this.linkTo(record), homeNode() ? location.origin : session.url).href)),
-        this.button(record, "Copy as JSON", "Copy as JSON", () => copyText(JSON.stringify(record)))),
-      error && notice("bad", capital(error.message)),
+        this.button(record, "Copy as JSON", "Copy as JSON", () => this.copyWhole(record))),
+      error && notice("bad", sentence(error.message)),
       record.transaction === "aborted" && notice("info", "Its transaction was aborted, so read_committed consumers skip this record."),
       record.transaction === "open" && notice("info", "Its transaction is open, so read_committed consumers wait for its end."),
       record.truncated && notice("info", ["The page shows only the start of this record. Copy and Download get all of it. ",
@@ -183,8 +192,8 @@ export class RecordView {
       h("button", { "aria-pressed": String(this.format === format), onclick: () => (this.format = format) }, label)));
   }
 
-  /** @param {KafkaRecord} record @param {boolean} outcomes @param {() => void} onToggle */
-  row(record, outcomes, onToggle) {
+  /** @param {KafkaRecord} record @param {{outcomes: boolean, keyIds: boolean}} shown @param {() => void} onToggle */
+  row(record, { outcomes, keyIds }, onToggle) {
     const open = this.expanded.has(idOf(record));
     const onclick = (/** @type {MouseEvent} */ event) => {
       if (/** @type {Element} */ (event.target).closest("a")) return;
@@ -192,16 +201,16 @@ export class RecordView {
       if (!this.expanded.delete(idOf(record))) this.expanded.add(idOf(record));
     };
     return [
-      h(record.transaction === "aborted" ? "tr.record.aborted" : "tr.record", { onclick },
+      h(record.transaction === "aborted" ? "tr.record.aborted" : "tr.record", { "data-key": idOf(record), onclick },
         h("td", {}, h("button.expand", { "aria-expanded": String(open) }, dateTime(record.timestamp)),
           this.delayMs > 0 && h("div.due", {}, `Due ${dateTime(record.timestamp + this.delayMs).slice(0, 19)}`)),
         h("td.numeric", {}, record.partition),
         h("td.numeric", {}, h("a.name", { href: this.linkTo(record) }, record.offset)),
-        this.cell(record, "key"),
+        this.cell(record, "key", keyIds),
         this.cell(record, "value"),
         outcomes && h("td.outcome", {}, record.transactional && outcome(record)),
         h("td.numeric", {}, bytes(record.value_bytes))),
-      open && h("tr.details", {}, h("td", { colspan: outcomes ? 7 : 6 },
+      open && h("tr.details", { "data-key": `${idOf(record)} details` }, h("td", { colspan: outcomes ? 7 : 6 },
         this.details(record, h("a.action", { href: this.linkTo(record) }, "Open this record")))),
     ];
   }
@@ -209,13 +218,15 @@ export class RecordView {
   /** @param {KafkaRecord[]} records @param {() => void} onToggle */
   table(records, onToggle = () => {}) {
     const outcomes = records.some((record) => record.transactional);
+    // Keys that look equal are different keys if their schema ids differ.
+    const keyIds = new Set(records.flatMap((record) => record.key_schema_id ?? [])).size > 1;
     /** @param {string} tag @param {string} title */
     const heading = (tag, title) => h(tag, { scope: "col" }, title);
     return h("div.scroll", {}, h("table.records", {},
       h("thead", {}, h("tr", {},
         heading("th", "Timestamp"), heading("th.numeric", "Partition"), heading("th.numeric", "Offset"), heading("th", "Key"), heading("th", "Value"),
         outcomes && heading("th.outcome", "Transaction"), heading("th.numeric", "Size"))),
-      h("tbody", {}, records.map((record) => this.row(record, outcomes, onToggle)))));
+      h("tbody", {}, records.map((record) => this.row(record, { outcomes, keyIds }, onToggle)))));
   }
 }
 

@@ -49,7 +49,18 @@ class RecordBrowser {
     this.topic = params.get("name") ?? "";
     this.form = formOf(params);
     this.records = new RecordView(signal, this.topic, () => this.search?.records ?? this.page.data?.records ?? []);
-    this.show(this.form);
+    /** What the records were chosen by, which the form may no longer say. */
+    this.shown = { ...this.form };
+    if (params.has("live")) this.startTail();
+    else this.show(this.form);
+    addEventListener("produced", () => this.live || this.show(this.shown), { signal });
+  }
+
+  /** The address keeps the form, so that a search can be shared, and Back returns to it. @param {Record<string, string>} form */
+  remember(form) {
+    const chosen = Object.entries(form).filter(([name, value]) => value !== (CHOICES[name]?.[0][0] ?? ""));
+    this.shown = form;
+    history.replaceState(null, "", href("topics", { name: this.topic, ...Object.fromEntries(chosen), ...(this.live && { live: "1" }) }));
   }
 
   /** @param {Record<string, string>} params */
@@ -67,6 +78,11 @@ class RecordBrowser {
     this.loading.abort();
     this.search?.stop("");
     this.page = { data: this.page.data }; // a late response goes to the old object
+  }
+
+  pauseTail() {
+    this.stopLoading();
+    this.remember(this.shown);
   }
 
   reset() {
@@ -99,6 +115,7 @@ class RecordBrowser {
     this.partition = this.form.partition.trim();
     const tail = (this.tail = new Tail({ topic: this.topic, ...(this.partition && { partition: this.partition }) }, filter));
     this.live = this.newestFirst = true;
+    this.remember({ ...this.form, start: "newest", offset: "", time: "" });
     this.records.sought = filter && soughtBy(filter);
     if (filter) this.page = {};
     this.repeat(() => tail.step());
@@ -119,13 +136,15 @@ class RecordBrowser {
     this.records.sought = soughtBy(query);
   }
 
-  /** The address keeps the form, so that a search can be shared, and Back returns to it. @param {Record<string, string>} fields */
+  /** @param {Record<string, string>} fields */
   submit(fields) {
+    if (this.live && fields.text && fields.start === "newest") {
+      this.startTail();
+      return;
+    }
     const form = { ...fields, ...(fields.time && { time: String(new Date(fields.time).getTime()) }) };
-    const chosen = Object.entries(form).filter(([name, value]) => value !== (CHOICES[name]?.[0][0] ?? ""));
-    history.replaceState(null, "", href("topics", { name: this.topic, ...Object.fromEntries(chosen) }));
-    if (this.live && fields.text && fields.start === "newest") this.startTail();
-    else this.show(form);
+    this.show(form);
+    this.remember(form);
   }
 
   controls() {
@@ -147,7 +166,7 @@ class RecordBrowser {
         name: "time", type: "datetime-local", step: 1, required: true, value: form.time && dateTime(Number(form.time)).slice(0, 19).replace(" ", "T"),
       })),
       h("button.button.primary", { type: "submit" }, form.text ? "Search" : "Show"),
-      h("button.button.live", { "aria-pressed": String(this.live), onclick: () => (this.live ? this.stopLoading() : this.startTail()) }, "Live tail"));
+      h("button.button.live", { "aria-pressed": String(this.live), onclick: () => (this.live ? this.pauseTail() : this.startTail()) }, "Live tail"));
   }
 
   /** @param {RecordPage} page */
@@ -177,7 +196,7 @@ class RecordBrowser {
       tail && tail.behind > 0 && notice("info", `The filter is ${plural(tail.behind, "offset")} behind.`),
       omitted > 0 && notice("info", `This list leaves out ${plural(omitted, "partition")}. Enter their numbers to read them. A search reads all.`),
       card(unknown ? "Records" : plural(records.length, "record"), this.tools(page), records.length > 0
-        ? this.records.table(records, () => this.live && this.stopLoading()) // or the record would scroll away
+        ? this.records.table(records, () => this.live && this.pauseTail()) // or the record would scroll away
         : unknown ? empty("No record could be read")
           : tail?.filter ? empty("No match so far")
             : empty(this.live ? "Waiting for records" : "No records here", ["Write some with ", h("code", {}, `kvorum produce ${this.topic}`)])),

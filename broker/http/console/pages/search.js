@@ -2,7 +2,7 @@
 // search runs only while this page asks for the next slice.
 import { get, HttpError } from "../lib/api.js";
 import { h, redraw } from "../lib/dom.js";
-import { capital, decimalBytes, number, plural } from "../lib/format.js";
+import { decimalBytes, number, plural, sentence } from "../lib/format.js";
 import { card, empty, loaded, notice } from "../lib/widgets.js";
 import { errorNotice } from "./record.js";
 
@@ -117,7 +117,7 @@ export class Search {
     const title = `${number(this.matches)} ${this.matches === 1 ? "match" : "matches"}`;
     return [
       this.status(),
-      this.error && notice("warn", capital(this.error.message)),
+      this.error && notice("warn", sentence(this.error.message)),
       errorNotice([...this.obstacles, ...this.skipped]),
       undecodedNotice(this.undecoded),
       this.matches > records.length && notice("info", `The page keeps the ${number(records.length)} matches that it found last.`),

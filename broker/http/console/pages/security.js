@@ -5,7 +5,7 @@ import { deleteUserForm, userForm } from "../forms/user.js";
 import { get, HttpError, poll } from "../lib/api.js";
 import { changeButton, rowButton } from "../lib/change.js";
 import { h } from "../lib/dom.js";
-import { capital } from "../lib/format.js";
+import { capital, sentence } from "../lib/format.js";
 import { table } from "../lib/table.js";
 import { badge, empty, href, loaded, notice, tabs } from "../lib/widgets.js";
 
@@ -29,7 +29,7 @@ const USER_COLUMNS = [
 
 /** @type {Column<Acl>[]} */
 const ACL_COLUMNS = [
-  { title: "Principal", value: (a) => a.principal, cell: (a) => [aclsLink(a.principal, a.principal), a.warning && h("div", { title: capital(a.warning) }, badge("warn", "May match nothing"))] },
+  { title: "Principal", value: (a) => a.principal, cell: (a) => [aclsLink(a.principal, a.principal), a.warning && h("div", { title: sentence(a.warning) }, badge("warn", "May match nothing"))] },
   { title: "Permission", value: (a) => a.permission, cell: (a) => badge(a.permission.toLowerCase() === "deny" ? "bad" : "good", capital(a.permission)) },
   { title: "Operation", value: (a) => capital(a.operation) },
   { title: "Resource", value: (a) => capital(a.resource_type) },
@@ -73,18 +73,17 @@ async function loadAcls() {
 function aclsTab(signal, params) {
   const principal = params.get("principal");
   const acls = poll(signal, loadAcls);
-  const present = () => acls.data ?? [];
   const remove = changeColumn((/** @type {Acl} */ acl) => (isExpressible(acl)
-    ? rowButton("Remove", "this ACL", () => removeAclForm(acl, present))
+    ? rowButton("Remove", "this ACL", () => removeAclForm(acl))
     : h("span.muted", { title: "kvorum acl rm cannot name this ACL alone." }, "Use kafka-acls")));
-  const list = table("ACLs", [...ACL_COLUMNS, remove], { none: addWith("No ACLs", "kvorum acl allow User:NAME read topic:TOPIC") });
+  const list = table("ACLs", [...ACL_COLUMNS, remove], { key: (acl) => acl, none: addWith("No ACLs", "kvorum acl allow User:NAME read topic:TOPIC") });
   return () => loaded(acls, (all) => {
     if (!all) return h("div.card", {}, empty("No authorizer", ["Every client may do everything. To use ACLs, set ", h("code", {}, "authorizer.class.name"), "."]));
     return [
       principal !== null && notice("info", ["These are the ACLs of ", h("bdi", {}, principal), " and of all users. Super users need none. ",
         h("a", { href: href("security", { tab: "acls" }) }, "Show all")]),
       list(all.filter((acl) => principal === null || acl.principal === principal || acl.principal === "User:*"),
-        changeButton("add", "Add ACL", () => addAclForm(principal, present))),
+        changeButton("add", "Add ACL", () => addAclForm(principal))),
     ];
   });
 }
@@ -93,8 +92,8 @@ function aclsTab(signal, params) {
 function quotasTab(signal) {
   /** @type {Resource<{quotas: Quota[]}>} */
   const quotas = poll(signal, () => get("quotas"));
-  const list = table("Quotas on each broker", QUOTA_COLUMNS, { none: addWith("No quotas", "kvorum quota set user:NAME produce=10M") });
-  return () => loaded(quotas, (data) => list(data.quotas, changeButton("add", "Add quota", quotaForm)));
+  const list = table("Quotas on each broker", QUOTA_COLUMNS, { key: entityOf, none: addWith("No quotas", "kvorum quota set user:NAME produce=10M") });
+  return () => h("div.quotas", {}, loaded(quotas, (data) => list(data.quotas, changeButton("add", "Add quota", quotaForm))));
 }
 
 const TABS = Object.entries({ users: usersTab, acls: aclsTab, quotas: quotasTab });

@@ -19,6 +19,8 @@ export class Tail {
   behind = 0;
   pauseMs = 1000;
   started = false;
+  /** Of the topic that the offsets belong to. @type {string | null | undefined} */
+  topicId;
 
   /** @param {Record<string, string>} source the topic and its partitions @param {Record<string, string> | undefined} filter */
   constructor(source, filter) {
@@ -26,9 +28,20 @@ export class Tail {
     this.filter = filter;
   }
 
-  async newest() {
+  /** Starts over if the topic has been deleted and created again.
+   * @param {() => Record<string, string>} position @returns {Promise<RecordPage>} */
+  async fetch(position) {
     /** @type {RecordPage} */
-    const page = await get("records", { ...this.source, begin: [...this.next].map((entry) => entry.join(":")).join() });
+    const page = await get("records", { ...this.source, ...position() });
+    const replaced = this.topicId && page.topic_id && page.topic_id !== this.topicId;
+    this.topicId = page.topic_id;
+    if (!replaced) return page;
+    Object.assign(this, new Tail(this.source, this.filter));
+    return this.fetch(position);
+  }
+
+  async newest() {
+    const page = await this.fetch(() => ({ begin: [...this.next].map((entry) => entry.join(":")).join() }));
     const failed = new Set(page.errors.filter((e) => e.retriable).map((e) => e.partition));
     for (const { partition, end } of page.partitions) if (!failed.has(partition)) this.next.set(partition, end);
     return { ...page, records: page.records.filter((record) => !failed.has(record.partition)) };
@@ -38,8 +51,7 @@ export class Tail {
   async locate() {
     // An empty range only checks the filter, which an idle topic would never do.
     if (!this.started) await get("search", { ...this.source, ...this.filter, partition: "0:0:0" });
-    /** @type {RecordPage} */
-    const page = await get("records", { ...this.source, ...(this.started && { offset: BEYOND_ALL_OFFSETS }) });
+    const page = await this.fetch(() => ({ ...(this.started && { offset: BEYOND_ALL_OFFSETS }) }));
     for (const p of page.partitions) this.next.set(p.partition, this.next.get(p.partition) ?? (this.started ? p.log_start : p.begin));
     this.started = true;
     return page;

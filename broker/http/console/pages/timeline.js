@@ -6,39 +6,27 @@ import { card } from "../lib/widgets.js";
 
 /** @typedef {{id: string, title: string, ms?: number | null, absent?: string}} Step */
 
+/** @param {number} ms */
+const elapsed = (ms) => (ms < 100000 ? millis(ms) : duration(ms));
+
 /** The recorded failovers, and the losses that no controller has acted on. Newest first.
  * @param {Overview} overview @returns {Failover[]} */
-export function failoversOf({ failovers, node_list: nodes, events }) {
-  const pending = nodes.flatMap((node) => {
-    const { node_id } = node;
-    if (node.up || node.seen_age_ms === undefined || node.in_isr === 0) return [];
-    if (failovers.find((f) => f.node_id === node_id)?.returned_ms === null) return [];
-    const own = events.filter((event) => event.node_id === node_id);
-    const since = own.slice(own.findLastIndex((event) => event.kind === "peer_back") + 1);
-    // A link that closes after a silence has only timed out.
-    const silent_ms = node.seen_age_ms - 2000;
-    const lost = since.find((event) => event.kind === "link_lost" && event.age_ms >= silent_ms);
-    const dead = since.find((event) => event.kind === "peer_dead");
-    const age_ms = lost?.age_ms ?? node.seen_age_ms;
-    return [{
-      node_id, age_ms, wall_ms: lost?.wall_ms ?? Date.now() - age_ms, silent: !lost, pending: true,
-      detected_ms: dead && Math.max(0, age_ms - dead.age_ms), leaders_moved: 0, new_leaders: [],
-    }];
-  });
-  return [...pending, ...failovers].sort((a, b) => a.age_ms - b.age_ms);
-}
+export const failoversOf = ({ failovers, pending_failovers: pending = [] }) =>
+  [...pending.map((f) => ({ ...f, pending: true })), ...failovers].sort((a, b) => a.age_ms - b.age_ms);
 
 /** @param {Failover | undefined} f @returns {Step[]} */
 function stepsOf(f) {
-  const absent = f?.pending ? "waiting" : "not needed";
+  const unknown = f?.start_known === false && "unknown";
+  const absent = unknown || (f?.pending ? "waiting" : "not needed");
+  const awaited = f?.removed ? "removed" : "waiting";
   const detected = { id: "detected", title: "Detected", ms: f?.detected_ms, absent };
   const elected = { id: "elected", title: "Controller elected", ms: f?.controller_ms, absent };
   return [
-    { id: "lost", title: f?.stopped ? "Stopping" : "Lost", ms: f && 0 },
+    { id: "lost", title: unknown && !f?.pending ? "Fenced" : f?.stopped ? "Stopping" : "Lost", ms: unknown && f?.pending ? null : f && 0, absent },
     ...((elected.ms ?? Infinity) < (detected.ms ?? 0) ? [elected, detected] : [detected, elected]),
-    { id: "moved", title: "Leaders moved", ms: f?.leaders_moved_ms, absent: f?.pending ? "waiting" : "none" },
-    { id: "returned", title: "Returned", ms: f?.returned_ms, absent: "waiting" },
-    { id: "synced", title: "Back in sync", ms: f?.in_sync_ms, absent: "waiting" },
+    { id: "moved", title: "Leaders moved", ms: f?.leaders_moved_ms, absent: unknown || (f?.pending ? "waiting" : "none") },
+    { id: "returned", title: "Returned", ms: f?.returned_ms, absent: awaited },
+    { id: "synced", title: "Back in sync", ms: f?.in_sync_ms, absent: awaited },
   ];
 }
 
@@ -53,7 +41,7 @@ function markOf(f, step, id) {
   }
   /** @type {Record<string, [Tone, string]>} */
   const marks = {
-    lost: ["bad", f.stopped ? "shutting down" : f.silent ? "last heard" : "connection lost"],
+    lost: ["bad", f.start_known === false ? "down" : f.stopped ? "shutting down" : f.silent ? "last heard" : "connection lost"],
     detected: ["bad", "declared dead"],
     moved: ["bad", `−${plural(f.leaders_moved, "leader")}`],
     returned: ["warn", "catching up"],
@@ -77,10 +65,13 @@ function lane(id, f, steps, wasDown) {
 /** @param {Failover | undefined} f */
 function summary(f) {
   if (!f) return "No recent failover. Kill a node, even the one that serves this page, and each step appears here.";
+  if (f.start_known === false) {
+    return `Node ${f.node_id} ${f.pending ? "is down" : `was fenced at ${time(f.wall_ms)}, ${duration(f.age_ms)} ago`}. When it was lost is unknown.`;
+  }
   const what = `Node ${f.node_id} ${f.stopped ? "shut down" : f.silent ? "fell silent" : "was lost"} at ${time(f.wall_ms)}, ${duration(f.age_ms)} ago. `;
   if (f.pending) return `${what}No controller has replaced it yet.`;
   if (typeof f.leaders_moved_ms !== "number") return `${what}No partition got a new leader.`;
-  return [what, h("strong", {}, `${plural(f.leaders_moved, "partition")} had a new leader after ${millis(f.leaders_moved_ms)}.`)];
+  return [what, h("strong", {}, `${plural(f.leaders_moved, "partition")} had a new leader after ${elapsed(f.leaders_moved_ms)}.`)];
 }
 
 export function timeline() {
@@ -94,6 +85,7 @@ export function timeline() {
     /** @param {ClusterNode} node */
     const wasDown = (node) => {
       const earlier = all.slice(chosen + 1).find((other) => other.node_id === node.node_id);
+      if (f?.pending && f.start_known === false && f.node_id === node.node_id) return true;
       if (f && earlier) return earlier.age_ms - (earlier.returned_ms ?? Infinity) < f.age_ms;
       return !node.up && !all.some((other) => other.node_id === node.node_id);
     };
@@ -104,7 +96,7 @@ export function timeline() {
       h("p.summary", {}, summary(f)),
       h("table.timeline", {},
         h("thead", {}, h("tr", {}, h("td"), steps.map(({ id, title, ms, absent }) => h("th", { scope: "col", "data-step": id }, title,
-          typeof ms === "number" ? h("strong", {}, ms < 100000 ? millis(ms) : duration(ms)) : h("em", {}, f ? absent : "–"))))),
+          typeof ms === "number" ? h("strong", {}, elapsed(ms)) : h("em", {}, f ? absent : "–"))))),
         h("tbody", {}, overview.node_list.map((node) => lane(node.node_id, f, steps, wasDown(node))))));
   };
 }

@@ -3,27 +3,21 @@ import { get, HttpError, poll } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { bytes, capital, duration, number, sum } from "../lib/format.js";
 import { table } from "../lib/table.js";
-import { badge, facts, href, link, loaded, notice } from "../lib/widgets.js";
+import { badge, conditionBadge, dated, facts, href, link, loaded, notice } from "../lib/widgets.js";
 import { configTable } from "./configs.js";
 import { consumersTab } from "./groups.js";
 import { nodeName } from "./quorum.js";
 import { recordsTab } from "./records.js";
 import { recordCount, sizeOf } from "./topics.js";
 
-/** @param {Partition} p @returns {[Tone, string]} */
-function stateOf(p) {
-  if (p.leader < 0) return ["bad", "Leaderless"];
-  if (p.isr.length < (p.min_isr ?? 0)) return ["bad", "Below min ISR"];
-  if (p.isr.length < p.replicas.length - p.adding.length) return ["warn", "Under-replicated"];
-  return p.adding.length + p.removing.length > 0 ? ["info", "Moving"] : ["good", "In sync"];
-}
+/** @param {Partition} p */
+const stateBadges = (p) => [conditionBadge(p.condition), p.adding.length + p.removing.length > 0 && badge("info", "Moving")];
 
 /** @param {Partition} p */
-const replicas = (p) => p.log_ends.map(({ node_id: id, lag }) => {
-  if (p.offline.includes(id)) return badge("bad", `Node ${id} offline`);
-  if (p.adding.includes(id) && !p.isr.includes(id)) return badge("plain", `Node ${id} copying`);
-  if (!p.isr.includes(id)) return badge("warn", `Node ${id} behind${lag ? ` by ${number(lag)}` : ""}`);
-  return badge(id === p.leader ? "info" : "plain", String(id));
+const replicas = (p) => p.log_ends.map(({ node_id: id, lag, condition }) => {
+  if (condition === "offline") return badge("bad", `Node ${id} offline`);
+  if (condition !== "out of sync") return badge(id === p.leader ? "info" : "plain", String(id));
+  return p.adding.includes(id) ? badge("plain", `Node ${id} copying`) : badge("warn", `Node ${id} behind${lag ? ` by ${number(lag)}` : ""}`);
 });
 
 /** @param {Partition} p */
@@ -62,7 +56,7 @@ function partitionsTab(signal, params) {
       value: (p) => p.partition,
       cell: (p) => h("a.name", { href: href("topics", { name, partition: String(p.partition) }) }, p.partition),
     },
-    { title: "State", value: (p) => stateOf(p)[1], cell: (p) => badge(...stateOf(p)) },
+    { title: "State", value: (p) => p.condition, cell: stateBadges },
     { title: "Leader", value: (p) => nodeName(p.leader) },
     { title: "Replicas", value: (p) => p.replicas.join(), cell: replicas },
     { title: "ISR", value: (p) => p.isr.join(", ") },
@@ -90,10 +84,10 @@ function summary({ partitions, configs, size_bytes: size, remote_bytes: remote }
   const offsets = counted ? sum(partitions.map((p) => Math.max(0, (p.high_watermark ?? 0) - (p.log_start ?? 0)))) : null;
   return h("section.card.tiles.topic-summary", { "aria-label": "Summary" }, facts({
     "Estimated records": recordCount(offsets, policy),
-    "Size of all replicas": sizeOf(size ?? undefined, partitions.some((p) => p.leader < 0 || p.offline.length > 0)),
+    "Size of all replicas": sizeOf(size ?? undefined, partitions.some((p) => p.log_ends.some((replica) => replica.condition === "offline"))),
     ...(remote !== null && { "Remote size": bytes(remote) }),
     Partitions: number(partitions.length),
-    "Not in sync": number(partitions.filter((p) => stateOf(p)[0] !== "good").length),
+    "Not in sync": number(partitions.filter((p) => p.condition !== "in sync").length),
     "Replicas / min ISR": `${number(partitions[0] && partitions[0].replicas.length - partitions[0].adding.length)} / ${number(partitions[0]?.min_isr)}`,
     Cleanup: policy ?? "–",
   }));
@@ -114,7 +108,7 @@ export function topicPage(signal, params) {
       found?.mirror && notice("info", ["This topic is a read-only copy, made by the mirror ", link("mirrors", found.mirror.name), "."]),
       delayMs() > 0 && notice("info", `Consumers get each record ${duration(delayMs())} after its append. The console also shows the records that still wait.`),
       found && topic.error && (current === "records" || current === "consumers") && notice("warn", `Showing older figures: ${topic.error.message}`),
-      found ? summary(found) : !topic.error && h("div.card.loading.tiles"),
+      found ? dated(topic, summary(found)) : !topic.error && h("div.card.loading.tiles"),
       h("nav.tabs", { "aria-label": "Topic" }, TABS.map(([tab]) =>
         h("a", { href: href("topics", { name, tab }), "aria-current": tab === current && "page" }, capital(tab)))),
       topic.error instanceof HttpError && topic.error.status === 403 ? loaded(topic, () => null) : view(),

@@ -22,6 +22,7 @@ const columns = (open) => [
   { title: "Coordinator", value: (t) => nodeName(t.coordinator_id) },
   { title: "Producer id", value: (t) => t.producer_id },
   { title: "Age", numeric: true, value: (t) => open(t)?.age_ms, cell: (t) => age(open(t)) },
+  { title: "Topics", value: (t) => open(t)?.topics?.join(", "), cell: (t) => open(t)?.topics?.map((name, i) => [i > 0 && ", ", link("topics", name)]) },
 ];
 
 /** @type {Column<Transaction["partitions"][number]>[]} */
