@@ -17,6 +17,7 @@
 #include "broker/node/coord/group.h"
 #include "broker/node/task/task.h"
 #include "broker/node/request/pressure.h"
+#include "broker/node/request/readiness.h"
 #include "broker/node/share/share.h"
 #include "broker/node/txn/txn.h"
 #include "broker/node/upkeep/upkeep.h"
@@ -423,30 +424,40 @@ static void stop_partitions_closed(struct node *n)
     node_quorum_close(n, stop_quorum_closed);
 }
 
-static void stop_clients_closed(struct node *n)
+static void stop_handed_over(struct node *n)
 {
+    node_clients_stop(n);
     KB_ASSERT(!node_partitions_closing(n));
     NODE_CALL_HOOKS(n, stop, n);
     node_partitions_close(n, stop_partitions_closed);
 }
 
-static void stop_handed_over(struct node *n)
+static bool is_serving(const struct node *n)
 {
-    node_clients_stop(n, n->process->stop_deadline_ms, stop_clients_closed);
+    return n->state == NODE_JOINING || n->state == NODE_FENCED || n->state == NODE_RUNNING;
+}
+
+static void stop_logins_finished(struct node *n)
+{
+    uint64_t deadline_ms = n->process->stop_deadline_ms;
+    if (!is_serving(n)) {
+        stop_marked(n);
+        return;
+    }
+    node_set_state(n, NODE_STOPPING);
+    node_lifecycle_stop(n, deadline_ms > node_now(n) ? deadline_ms - node_now(n) : 0,
+                        stop_handed_over);
 }
 
 void node_stop(struct node *n, uint64_t timeout_ms, node_stopped_fn *done, void *arg)
 {
     n->process->stopped = done;
     n->process->stopped_arg = arg;
-    if (n->state != NODE_JOINING && n->state != NODE_FENCED && n->state != NODE_RUNNING) {
-        node_set_state(n, NODE_STOPPED);
-        done(arg);
-        return;
-    }
-    node_set_state(n, NODE_STOPPING);
     n->process->stop_deadline_ms = node_now(n) + timeout_ms;
-    node_lifecycle_stop(n, timeout_ms, stop_handed_over);
+    if (is_serving(n))
+        node_logins_finish(n, timeout_ms / 2, stop_logins_finished);
+    else
+        stop_marked(n);
 }
 
 const char *node_next_console_url(struct node *n, size_t *cursor, int32_t *ret_id)

@@ -2,9 +2,11 @@
 import collections
 import itertools
 import os
+import random
 import signal
 import ssl
 import threading
+import time
 
 import operations
 import pytest
@@ -14,7 +16,7 @@ from generated import GeneratedCluster
 from libraries import Library
 from load import wait_until
 from schema_client import Client
-from test_startup import is_listening
+from schema_codec import Request
 
 CONSUMERS = 20
 PARTITIONS = 6
@@ -32,18 +34,22 @@ def test_a_stop_finishes_logins_and_waits_only_briefly_for_a_stalled_one(bench, 
     cluster = form(bench, new_hosts)
     node, password = cluster.broker(1), cluster.credentials.password("app")
     context = ssl.create_default_context(cafile=cluster.prod / "ca.pem")
-    exchanging, greeted, stalled, silent = (Client(node.port, host=node.host, tls=context) for _ in range(4))
+    exchanging, greeted, stalled, late = (Client(node.port, host=node.host, tls=context) for _ in range(4))
     for client in exchanging, stalled:
         assert client.request("SaslHandshake", mechanism=MECHANISM)["error_code"] == wire.NONE
     assert greeted.request("ApiVersions", 1)["error_code"] == wire.NONE
     node.process.send_signal(signal.SIGTERM)
-    assert silent.closed(30)
-    assert not is_listening(node)
+    wait_until("the stop", lambda: "event=stopping" in node.read_log(), pause=0.01)
+    late.send_request(Request("SaslHandshake", 1, mechanism=MECHANISM))
     assert greeted.request("SaslHandshake", mechanism=MECHANISM)["error_code"] == wire.NONE
     for client in exchanging, greeted:
         scram.log_in(client.authenticate, MECHANISM, "app", password)
-        assert client.closed(30)
-    assert node.process.wait(9) == 0  # the login's own timeout is longer
+    with Client(node.port, host=node.host, tls=context) as status:
+        status.client_id = "kvorum-cli"
+        assert status.request("SaslHandshake", mechanism=MECHANISM)["error_code"] == wire.NONE
+    assert late.closed(30)
+    assert node.process.wait(30) == 0
+    assert "event=login_failed" not in node.read_log()  # it has not waited for the stalled login's own timeout
 
 
 class Readers:
@@ -88,6 +94,7 @@ def test_rolling_restarts_end_no_kafkajs_consumer(bench, new_hosts, note, delay_
         assert node.process.returncode == 0
         node.start()
         cluster.type("health", "--wait", "--timeout", "120s", "--profile", "prod")
+        time.sleep(random.choice([0, 0, random.uniform(1.5, 3)]))  # with the short delay, leaders return just before the next stop
         assert not [error for error in readers.errors if "SASL" in error]
     written = len(acknowledged)
     wait_until("more writes", lambda: len(acknowledged) > written + PARTITIONS, 120)

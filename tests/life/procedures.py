@@ -2,9 +2,11 @@
 import random
 import re
 import shutil
+import subprocess
 from pathlib import Path
 
 from estate import (
+    LOGIN,
     MANUAL,
     RESTART,
     RETENTIONS_H,
@@ -135,6 +137,28 @@ def retire(e: Estate, rng: random.Random) -> None:
 def restart(e: Estate, rng: random.Random) -> None:
     for host in rng.sample(e.hosts, len(e.hosts)):
         e.restart(host)
+
+
+def restart_behind(e: Estate, rng: random.Random) -> None:
+    """A topic with two replicas gets records with acks=1. One replica is away, and then needs 10 s to copy them over a slow link."""
+    backlog, later = 20000, 600
+    e.must("kvorum topic create clicks -p 1 -r 2 -c min.insync.replicas=2")
+    first, second = rng.sample([e.host(node) for node in e.ask("topic describe clicks")["topics"][0]["partitions"][0]["replicas"]], 2)
+    produce = f"kvorum produce clicks --acks 1 {LOGIN}"
+    e.operator.sh(f"tc qdisc add dev {first.name} root tbf rate 16mbit burst 64kb latency 50ms")
+    first.sh("sudo systemctl disable --now kvorum")
+    e.operator.sh(f"seq -f %01000.0f {backlog} | {produce}")
+    trickle = f"for i in $(seq {backlog + 1} {backlog + later}); do echo $i; sleep 0.03; done | {produce}"
+    with subprocess.Popen(e.operator.command(trickle), env=e.operator.env) as producer:
+        first.sh("sudo systemctl enable --now kvorum")
+        e.wait_healthy()
+        e.restart(second)
+    e.operator.sh(f"tc qdisc del dev {first.name} root")
+    e.wait_healthy()
+    found = set(map(int, e.operator.sh(f"kvorum consume clicks -e -q {LOGIN}").split()))
+    assert (producer.returncode, len(found)) == (0, backlog + later)
+    e.must("kvorum topic delete clicks --yes")
+    wait("the trash to be emptied", lambda: e.type("kvorum trash rm clicks --yes").returncode == 0)
 
 
 def change_retention(e: Estate, rng: random.Random, step: int) -> None:

@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.skipif(os.geteuid() != 0, reason="hosts with their own
 NEW_HOSTS = {p.grow: 2, p.add: 1, p.replace_by_the_manual: 1, p.replace_by_advice: 1}
 
 
-def plan(rng, hosts, length, upgrades):
+def plan(rng, hosts, length, upgrades, falls_behind):
     """The previous release runs only procedures that it supports. Finalizing comes at any later time."""
     steps, retention = [], RETENTIONS_H.index(168)
     if upgrades:
@@ -34,7 +34,7 @@ def plan(rng, hosts, length, upgrades):
         hosts += {p.grow: 2, p.add: 1, p.retire: -1}.get(step, 0)
         retention += {p.shorten: -1, p.lengthen: 1}.get(step, 0)
         steps.append(step)
-    return steps
+    return steps + [p.restart_behind] * (falls_behind and hosts > 1)
 
 
 def check(e, rng, after):
@@ -69,7 +69,7 @@ def live(directory, rng, hosts, steps):
 def test_a_life(seed, tmp_path, note):
     rng = random.Random(seed)
     hosts = rng.choice([1, 3, 3])
-    note(live(tmp_path, rng, hosts, plan(rng, hosts, 8, seed % 4 == 0)))
+    note(live(tmp_path, rng, hosts, plan(rng, hosts, 8, seed % 4 == 0, seed % 3 == 0)))
 
 
 @pytest.mark.smoke

@@ -10,6 +10,7 @@
 #include "broker/node/request/address_limits.h"
 #include "broker/node/request/kerberos.h"
 #include "broker/node/request/quota.h"
+#include "broker/node/request/readiness.h"
 #include "broker/node/request/session_private.h"
 #include "broker/node/request/usage.h"
 
@@ -338,27 +339,6 @@ static void close_idle(struct node *n, uint64_t now_ms)
     }
 }
 
-/* kafkajs gives up for good if a connection ends inside the SASL exchange, and librdkafka reports
- * an authentication error if it ends between ApiVersions and that. */
-static void close_unless_logging_in(struct node *n)
-{
-    struct node_client_table *t = n->clients;
-    struct node_client *c = NULL;
-    void (*closed)(struct node *) = t->closed;
-    bool waits = false;
-    TAILQ_FOREACH(c, &t->clients, entries)
-    {
-        if (!c->closing && node_session_is_logging_in(c) && node_now(n) < t->logins_until_ms)
-            waits = true;
-        else if (c->conn != NULL)
-            kb_conn_close_after_send(c->conn);
-    }
-    if (waits)
-        return;
-    t->closed = NULL;
-    closed(n);
-}
-
 void node_clients_tick(struct node *n, uint64_t now_ms)
 {
     if (n->clients == NULL)
@@ -367,8 +347,7 @@ void node_clients_tick(struct node *n, uint64_t now_ms)
     close_idle(n, now_ms);
     node_pressure_tick(n);
     node_usage_tick(n->clients->usage, now_ms);
-    if (n->clients->closed != NULL)
-        close_unless_logging_in(n);
+    node_logins_tick(n);
 }
 
 int node_clients_start(struct node *n, char **ret_reason)
@@ -402,17 +381,18 @@ int node_clients_start(struct node *n, char **ret_reason)
     return 0;
 }
 
-void node_clients_stop(struct node *n, uint64_t deadline_ms, void (*closed)(struct node *))
+void node_clients_stop(struct node *n)
 {
-    enum { LOGINS_WAIT_MS = 2000 };
     struct node_client_table *t = n->clients;
-    uint64_t until_ms = node_now(n) + LOGINS_WAIT_MS;
+    struct node_client *c = NULL;
     t->stopped = true;
-    t->closed = closed;
-    t->logins_until_ms = until_ms < deadline_ms ? until_ms : deadline_ms;
     for (size_t i = 0; i < t->listeners_count; i++)
         t->listeners[i].listener = kb_listener_close(t->listeners[i].listener);
-    close_unless_logging_in(n);
+    TAILQ_FOREACH(c, &t->clients, entries)
+    {
+        if (c->conn != NULL)
+            kb_conn_close_after_send(c->conn);
+    }
 }
 
 void node_clients_free(struct node *n)

@@ -195,9 +195,7 @@ void node_client_set_user(struct node_client *c, const char *name, const char *r
 
 int node_clients_start(struct node *n, char **ret_reason);
 void node_clients_tick(struct node *n, uint64_t now_ms);
-/* Closes the listeners and connections. A login that has begun may finish first, for a moment and
- * at most until deadline_ms. closed runs once after that, maybe before this returns. */
-void node_clients_stop(struct node *n, uint64_t deadline_ms, void (*closed)(struct node *));
+void node_clients_stop(struct node *n);
 void node_clients_free(struct node *n);
 /* While the node is freed: also cancel the requests that have no connection. */
 void node_requests_cancel(struct node *n);

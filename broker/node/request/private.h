@@ -101,8 +101,12 @@ struct node_client_table {
     struct node_client *spares[NODE_SPARE_CONNECTIONS];
     size_t next_spare; /* which one gives way when all are taken */
     bool stopped;
-    void (*closed)(struct node *); /* while the stop waits for logins */
-    uint64_t logins_until_ms;
+    /* A stop has begun. It goes on with `finished` when no login runs, or at until_ms. */
+    struct {
+        bool refused;
+        void (*finished)(struct node *);
+        uint64_t until_ms;
+    } logins;
     struct kb_log_rate rate;
 };
 

@@ -1,7 +1,8 @@
 /* Both the moment and the manner of the refusal matter to clients:
  *
  * - kafkajs gives up for good if a connection ends inside the SASL exchange. It tries another
- *   bootstrap address only after a reset, and only while it connects.
+ *   bootstrap address only after a reset, and only while it connects. It ends the exchange itself
+ *   if its other connection to this broker ends, or if the broker leaves the metadata.
  * - librdkafka reports an authentication error if a connection ends after ApiVersions. */
 #include "broker/node/request/readiness.h"
 
@@ -11,6 +12,10 @@
 #include "broker/node/request/workarounds.h"
 
 #define NOT_JOINED "this broker has not joined the cluster yet"
+
+/* A stop waits this long for the logins that are under way. A busy Node.js process with many
+ * clients needs seconds for SCRAM. The rest of Docker's 10 s is for the stop itself. */
+enum { FINISH_MS = 5000 };
 
 struct obstacle {
     const char *why; /* NULL: there is none */
@@ -61,6 +66,54 @@ static struct obstacle before_handshake(struct node_request *rq, uint64_t asked_
                              NODE_HOLD_MS};
 }
 
+static bool is_logging_in(const struct node_session *s)
+{
+    return s != NULL && (s->login != NULL || (s->has_versions && !node_session_has_user(s)));
+}
+
+static bool begins_login(const struct node_request *rq)
+{
+    const struct node_session *s = rq->client->session;
+    return s != NULL && !is_logging_in(s) &&
+           (rq->header.api_key == KW_API_SASL_HANDSHAKE || !node_session_has_user(s));
+}
+
+void node_logins_tick(struct node *n)
+{
+    struct node_client_table *t = n->clients;
+    void (*finished)(struct node *) = t->logins.finished;
+    const struct node_client *c = NULL;
+    if (finished == NULL)
+        return;
+    TAILQ_FOREACH(c, &t->clients, entries)
+    {
+        if (!c->closing && is_logging_in(c->session) && node_now(n) < t->logins.until_ms)
+            return;
+    }
+    t->logins.finished = NULL;
+    finished(n);
+}
+
+void node_logins_finish(struct node *n, uint64_t timeout_ms, void (*finished)(struct node *))
+{
+    struct node_client_table *t = n->clients;
+    t->logins.refused = true;
+    t->logins.finished = finished;
+    t->logins.until_ms = node_now(n) + (timeout_ms < FINISH_MS ? timeout_ms : FINISH_MS);
+    node_logins_tick(n);
+}
+
+static struct obstacle obstacle_of(struct node_request *rq, uint64_t asked_ms)
+{
+    const struct node_client_table *t = rq->node->clients;
+    /* The reset waits, because the same client may be logging in on another connection. */
+    if (t->logins.refused && begins_login(rq))
+        return (struct obstacle){"this broker is stopping",
+                                 t->logins.finished != NULL ? 2 * FINISH_MS : 0};
+    return rq->header.api_key == KW_API_API_VERSIONS ? before_api_versions(rq)
+                                                     : before_handshake(rq, asked_ms);
+}
+
 bool node_request_awaits_readiness(struct node_request *rq)
 {
     struct node *n = rq->node;
@@ -70,8 +123,9 @@ bool node_request_awaits_readiness(struct node_request *rq)
         node_request_is_to_controller(rq) || node_request_is_from_own_client(rq))
         return false;
     const uint64_t asked_ms = rq->received_us / 1000;
-    const struct obstacle o = key == KW_API_API_VERSIONS ? before_api_versions(rq)
-                                                         : before_handshake(rq, asked_ms);
+    const struct obstacle o = obstacle_of(rq, asked_ms);
+    if (o.why == NULL && key == KW_API_API_VERSIONS && rq->client->session != NULL)
+        rq->client->session->has_versions = true;
     if (o.why == NULL)
         return false;
     if (node_now(n) < asked_ms + o.wait_ms && !n->freeing && n->state != NODE_STOPPING) {

@@ -189,14 +189,7 @@ void node_session_end_login(struct node_client *c, uint64_t lifetime_ms)
     s->login = login_free(s->login);
     s->deadline = kb_timer_free(s->deadline);
     address_leave(c);
-    c->send_away |= c->node->clients->stopped;
     kb_conn_set_limits(c->conn, c->node->config.request_bytes_max, &c->node->flow.requests);
-}
-
-bool node_session_is_logging_in(const struct node_client *c)
-{
-    const struct node_session *s = c->session;
-    return s != NULL && (s->login != NULL || (!node_session_has_user(s) && s->early_requests > 0));
 }
 
 bool node_credentials_are_current(const struct node *n)

@@ -26,6 +26,7 @@ struct node_session {
     uint64_t used_ms;             /* of the login's timeout, before that */
     struct node_address *address; /* counts this connection; NULL after its first login */
     unsigned early_requests;
+    bool has_versions;           /* an application's ApiVersions has been served */
     enum ks_mechanism mechanism; /* of the last login */
     uint64_t expires_ms;         /* 0 = never */
     bool status_only;
@@ -39,8 +40,6 @@ static inline bool node_session_has_user(const struct node_session *s)
 /* For a new connection. Does nothing on a listener without SASL. False: close it. */
 bool node_session_open(struct node_client *c);
 void node_session_close(struct node_client *c);
-/* From its first request to the end of the exchange, and during a re-authentication. */
-bool node_session_is_logging_in(const struct node_client *c);
 /* Check a request that has just arrived. NULL, or the reason to close the connection. */
 const char *node_session_admit(struct node_client *c, struct node_request *rq);
 /* A request has ended, so the timeout of an unfinished login runs again. */
