@@ -181,6 +181,15 @@ static void describe_dir(struct node_request *rq, struct node_dir *d, const stru
     describe_topics(rq, d, selected, ret);
 }
 
+static void describe_room(struct node_dir *d, struct kw_describe_log_dirs_response_result *ret)
+{
+    ret->volume_id = (int64_t)node_storage_report(d)->volume.id;
+    if (d->state != NODE_DIR_ONLINE)
+        return;
+    ret->margin_bytes = (int64_t)log_volume_margin(log_dir_volume(d->store));
+    ret->copies_wait = d->crowded || node_move_waits_for(d);
+}
+
 static void respond_log_dirs(struct node_request *rq, const void *request, bool fresh)
 {
     const struct kw_describe_log_dirs_request *req = request;
@@ -198,7 +207,7 @@ static void respond_log_dirs(struct node_request *rq, const void *request, bool 
         struct kw_describe_log_dirs_response_result *result = &dirs[resp.results_count++];
         describe_dir(rq, d, req->topics_count < 0 ? NULL : &selected, result);
         if (req->include_volume_ids)
-            result->volume_id = (int64_t)node_storage_report(d)->volume.id;
+            describe_room(d, result);
     }
     kb_map_release(&selected);
     api_respond(rq, &resp);

@@ -163,7 +163,7 @@ cli_lib = static_library('cli', cli_templates, files(
     'scale/moves.c',
     'scale/node.c',
     'scale/progress.c',
-    'scale/rebalance.c',
+    'scale/rebalance.c', 'scale/room.c',
     'scale/session.c',
     'scale/show.c',
     'scale/state.c',

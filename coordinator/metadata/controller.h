@@ -223,6 +223,7 @@ struct meta_directory_health {
     bool failed;
     bool full;
     uint64_t stall_ms;
+    uint64_t free_bytes, total_bytes; /* of its volume; both 0 if unknown */
     struct meta_disk_sample sample;
 };
 struct meta_heartbeat_request {

@@ -45,3 +45,14 @@ bool meta_mirror_copies_config(enum meta_topic_key key)
         return false;
     }
 }
+
+/* A mirror from before kvorum.version 13 has only its last lag, and a reversed one began with its
+ * records. */
+bool meta_partition_is_first_copy(const struct meta_partition *p)
+{
+    const struct meta_mirrored_partition *s = p != NULL ? meta_mirrored_partition(p) : NULL;
+    if (s == NULL || !meta_topic_is_copying(p->topic))
+        return false;
+    return meta_topic_is_from_backup(p->topic) ||
+           (!s->caught_up && s->lag_records != 0 && s->rewind.epoch == 0);
+}

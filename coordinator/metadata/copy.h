@@ -36,6 +36,7 @@ struct meta_mirrored_partition {
     int64_t lag_records;
     int64_t source_ms;
     int64_t complete_as_of_ms; /* at first, when the partition was created */
+    bool caught_up;            /* once, as reported from kvorum.version 13 on */
     /* The leader epoch that began when copying stopped; -1 before. The mirror wrote only in lower
      * epochs, and the seal and clients write only from it on. */
     int32_t seal_epoch;
@@ -91,6 +92,8 @@ static inline bool meta_topic_awaits_backup(const struct meta_topic *t)
 }
 /* NULL if no mirror has ever written to the partition. */
 const struct meta_mirrored_partition *meta_mirrored_partition(const struct meta_partition *p);
+/* A restore writes it, or a mirror that has never caught up (rule 9.17). p may be NULL. */
+bool meta_partition_is_first_copy(const struct meta_partition *p);
 /* The source decides this topic config, and clients cannot change it on a copy. */
 bool meta_mirror_copies_config(enum meta_topic_key key);
 

@@ -94,7 +94,7 @@ struct meta_placer *meta_placer_new(struct meta_controller *c)
 {
     const struct meta_image *image = c->image;
     struct meta_placer *p = kb_new(struct meta_placer);
-    p->spread.image = image;
+    p->spread.controller = c;
     p->candidates = kb_new_array(struct candidate, image->brokers_count);
     for (size_t i = 0; i < image->brokers_count; i++) {
         if (!image->brokers[i]->controller_only || KB_MUTANT("controller-gets-replicas"))

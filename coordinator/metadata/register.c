@@ -454,7 +454,7 @@ void meta_controller_register(struct meta_controller *c, uint64_t now_ms,
         reg.given[i] = req->logs[i];
     qsort(reg.given, req->logs_count, sizeof(reg.given[0]), meta_report_order);
     meta_arrivals_init(&reg.directories, c->image, req);
-    reg.spread.image = c->image;
+    reg.spread.controller = c;
     if (reg.old != NULL && reg.old->incarnation == req->incarnation)
         register_again(&reg, &plan, arena, ret);
     else

@@ -172,6 +172,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} reports a problem. kvorum health names it and the remedy."
+      - alert: KvorumBackgroundWorkFails
+        expr: kvorum_background_work_failing > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.work }} keeps failing on {{ $labels.instance }}. kvorum status names the partition and the error."
       - alert: KvorumMirrorHalted
         expr: sum by (env, mirror) (kvorum_mirror_halted_partitions) > 0
         for: 1m

@@ -17,7 +17,7 @@ kc_header_files = []
 foreach target : kc_proto_sources
   kc_header_files += target[1]
 endforeach
-kc_lib = static_library('kc', files('mirror_verdict.c', 'private_api.c', 'reversal.c', 'unpack.c'), kc_header_files,
+kc_lib = static_library('kc', files('mirror_verdict.c', 'private_api.c', 'reversal.c', 'room.c', 'unpack.c'), kc_header_files,
   include_directories: root_inc, dependencies: [kb_dep, protobuf_c_dep],
   implicit_include_directories: false)
 kc_dep = declare_dependency(link_with: [kc_lib, kc_proto_lib], include_directories: root_inc,

@@ -4,15 +4,50 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+/* Who may take the last free space of a volume (rule 9.7). Each class stops at a higher floor than
+ * the one before it. */
+enum kc_space_class {
+    KC_SPACE_CLEANUP, /* a temporary file that frees more than it takes */
+    KC_SPACE_RECORD,
+    KC_SPACE_TRASH,    /* deleted topics are erased below this floor */
+    KC_SPACE_COPY,     /* records that are safe elsewhere, so they can wait (rule 9.17) */
+    KC_SPACE_OPTIONAL, /* what can do without the space: balancing, and replaced segments */
+};
+
+enum { KC_SPACE_WARNING_PERCENT = 15 }; /* free */
+
+/* The free bytes that a class must leave. margin_bytes is the volume's margin. */
+static inline uint64_t kc_space_floor(enum kc_space_class class, uint64_t total_bytes,
+                                      uint64_t margin_bytes)
+{
+    static const struct {
+        uint8_t half_margins;
+        uint8_t percent, gib_max; /* of the volume, in addition */
+        uint8_t least_percent;    /* of the volume, in all */
+    } floors[] = {
+        [KC_SPACE_CLEANUP] = {1, 0, 0, 0},
+        [KC_SPACE_RECORD] = {2, 0, 0, 0},
+        [KC_SPACE_TRASH] = {2, 10, 4, 0},
+        [KC_SPACE_COPY] = {2, 11, 5, 5},
+        [KC_SPACE_OPTIONAL] = {2, 11, 5, KC_SPACE_WARNING_PERCENT},
+    };
+    uint64_t share = total_bytes / 100 * floors[class].percent;
+    uint64_t share_max = (uint64_t)floors[class].gib_max << 30;
+    uint64_t least = total_bytes / 100 * floors[class].least_percent;
+    uint64_t sum = margin_bytes * floors[class].half_margins / 2 +
+                   (share < share_max ? share : share_max);
+    return sum > least ? sum : least;
+}
+
 /* From here on, `status` warns and brokers delete inside segments (rule 9.8). */
 static inline bool kc_volume_is_almost_full(uint64_t free_bytes, uint64_t total_bytes)
 {
-    return (double)free_bytes < (double)total_bytes * 0.15;
+    return (double)free_bytes < (double)total_bytes * KC_SPACE_WARNING_PERCENT / 100;
 }
 
-/* The free space that a trim needs to copy this many bytes, if an operator has ordered it. The rest
- * is for the producers meanwhile. */
-static inline uint64_t kc_ordered_trim_room(uint64_t copy_bytes)
+/* The free space that a compaction needs to copy this many bytes, or a trim that an operator has
+ * ordered. The rest is for the producers meanwhile. */
+static inline uint64_t kc_rewrite_room(uint64_t copy_bytes)
 {
     return copy_bytes + copy_bytes / 4;
 }

@@ -12,6 +12,7 @@
 #include "replication/log/recover.h"
 
 enum { CLEAN_SEGMENTS_MAX = 16 }; /* per pass: the lane is not held up for long */
+enum { REMOVAL_RETRY_MS = 10000 };
 
 static const char *const clean_suffixes[] = {".log", ".index", ".timeindex", ".txnindex",
                                              ".snapshot"};
@@ -24,6 +25,7 @@ struct doom_job {
     char *dir;
     int64_t base_offset;
     uint32_t token;
+    bool failed_before;
 };
 
 static void doom_release(struct log_work *work)
@@ -54,9 +56,26 @@ static int doom_run(struct kb_job *job, struct kb_fs *fs)
     return unlink_renamed(fs, d->dir, d->base_offset, true);
 }
 
+static void doom_in(struct log *log, struct log_doomed what, uint64_t delay_ms);
+
 static void doom_finish(struct log *log, struct log_job *j, int result)
 {
+    const struct doom_job *d = (struct doom_job *)j;
     log_removed(log, result); /* recovery removes what stays */
+    if (result == 0 || result == -KB_ENOENT) {
+        log->removal_error = d->failed_before ? 0 : log->removal_error;
+    } else if (log_is_open(log) && log->failure == 0) {
+        log->removal_error = result;
+        doom_in(
+            log,
+            (struct log_doomed){.base_offset = d->base_offset, .token = d->token, .failed = true},
+            REMOVAL_RETRY_MS);
+    }
+}
+
+int log_removal_error(const struct log *log)
+{
+    return log->removal_error;
 }
 
 static void doom_due(void *arg)
@@ -70,6 +89,7 @@ static void doom_due(void *arg)
         job->dir = kb_strdup(log->dir);
         job->base_offset = d->base_offset;
         job->token = d->token;
+        job->failed_before = d->failed;
         job->j.job.housekeeping = true;
         free(d);
         /* In lane order: the same name may be renamed to .deleted again later. */
@@ -79,18 +99,23 @@ static void doom_due(void *arg)
         kb_timer_arm(log->doom_timer, d->due_ms - now_ms);
 }
 
-void log_doom(struct log *log, int64_t base_offset, uint32_t token)
+static void doom_in(struct log *log, struct log_doomed what, uint64_t delay_ms)
 {
     struct log_doomed *d = kb_new(struct log_doomed);
-    int64_t delay = log->config.file_delete_delay_ms;
-    d->base_offset = base_offset;
-    d->token = token;
-    d->due_ms = kb_env_now_ms(log->env) + (delay > 0 ? (uint64_t)delay : 0);
+    *d = what;
+    d->due_ms = kb_env_now_ms(log->env) + delay_ms;
     STAILQ_INSERT_TAIL(&log->doomed, d, link);
     if (log->doom_timer == NULL)
         log->doom_timer = kb_timer_new(log->env, doom_due, log);
     if (!kb_timer_armed(log->doom_timer))
-        kb_timer_arm(log->doom_timer, delay > 0 ? (uint64_t)delay : 0);
+        kb_timer_arm(log->doom_timer, delay_ms);
+}
+
+void log_doom(struct log *log, int64_t base_offset, uint32_t token)
+{
+    int64_t delay = log->config.file_delete_delay_ms;
+    doom_in(log, (struct log_doomed){.base_offset = base_offset, .token = token},
+            delay > 0 ? (uint64_t)delay : 0);
 }
 
 void log_purge_deleted(struct log *log)
@@ -102,7 +127,7 @@ void log_purge_deleted(struct log *log)
     {
         d->due_ms = 0;
     }
-    kb_timer_arm(log->doom_timer, 0);
+    doom_due(log);
 }
 
 /* ---- renaming the oldest segments ---- */
@@ -240,9 +265,20 @@ bool log_clean_allowed(const struct log *log)
            !log->saving_tail && !log->damaged;
 }
 
+bool log_delete_allowed(const struct log *log)
+{
+    return log_clean_allowed(log) && !log->held;
+}
+
+void log_hold_segments(struct log *log, bool held)
+{
+    log->held = held;
+    (void)log_clean_below_start(log);
+}
+
 size_t log_clean_below_start(struct log *log)
 {
-    if (!log_clean_allowed(log))
+    if (!log_delete_allowed(log))
         return 0;
     size_t count = 0;
     while (count + 1 < log->segment_count && count < CLEAN_SEGMENTS_MAX &&
@@ -345,7 +381,7 @@ int64_t log_retention_end(const struct log *log, int64_t wall_ms, struct log_ret
 
 int log_clean_by_limits(struct log *log, int64_t wall_ms, struct log_retention limits)
 {
-    if (!log_clean_allowed(log))
+    if (!log_delete_allowed(log))
         return 0;
     if (log->producers != NULL)
         (void)log_producers_expire(log->producers, kb_env_now_ms(log->env));

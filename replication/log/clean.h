@@ -26,6 +26,11 @@ static inline int64_t log_tiered_age_ms(int64_t by_timestamps_ms, int64_t by_clo
     return by_clock_ms >= TRUSTED_AFTER_MS && by_timestamps_ms > by_clock_ms ? by_timestamps_ms
                                                                              : by_clock_ms;
 }
+/* While they are held, retention, trims and a rising start offset delete no segment. The caller
+ * repeats the first two; the release catches up with the third. */
+void log_hold_segments(struct log *log, bool held);
+/* Why a deleted segment's file could not be removed; 0 once another attempt has succeeded. */
+int log_removal_error(const struct log *log);
 /* An expired segment is being read to verify its age. A later pass deletes it. */
 bool log_is_checking_age(const struct log *log);
 

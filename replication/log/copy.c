@@ -37,6 +37,8 @@ struct log_copy {
     struct kb_env *env;
     struct log_dir *target;
     struct log_volume_limits limits;
+    enum kc_space_class class;
+    bool yielded; /* written by the job */
     unsigned source_disk, target_disk;
     char *topic;
     int32_t partition;
@@ -91,6 +93,7 @@ static void finish(struct log_copy *c, int result, bool in_target)
     c->status.busy = false;
     c->status.error = result;
     c->status.error_in_target = in_target;
+    c->status.yielded = c->yielded;
     c->wake(c->arg);
 }
 
@@ -179,6 +182,13 @@ static int remove_if_outdated(void *arg, const char *name, enum kb_fs_type type)
     return r;
 }
 
+static int admit(struct log_copy *c, struct kb_fs *fs, uint64_t bytes)
+{
+    int r = log_volume_admit(fs, &c->limits, c->class, bytes);
+    c->yielded = r == -KB_ENOSPC && c->class == KC_SPACE_COPY;
+    return r;
+}
+
 static int prepare_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct walk w = {(struct log_copy *)job, fs};
@@ -189,7 +199,7 @@ static int prepare_run(struct kb_job *job, struct kb_fs *fs)
     int r = kb_fs_mkdir(fs, w.copy->to.path);
     if (r == -KB_EEXIST)
         r = kb_fs_list(fs, w.copy->to.path, remove_if_outdated, &w);
-    return r < 0 ? r : log_volume_admit(fs, &w.copy->limits, missing_bytes);
+    return r < 0 ? r : admit(w.copy, fs, missing_bytes);
 }
 
 static void prepare_done(struct kb_job *job, int result)
@@ -247,7 +257,7 @@ static int write_run(struct kb_job *job, struct kb_fs *fs)
     const struct file *f = current_file(c);
     struct kb_fd *fd = NULL;
     char *path = kb_asprintf("%s/%s", c->to.path, f->name);
-    int r = log_volume_admit(fs, &c->limits, c->piece_bytes);
+    int r = admit(c, fs, c->piece_bytes);
     if (r == 0)
         r = kb_fs_open(fs, path, f->created ? KB_FS_WRITE : KB_FS_WRITE | KB_FS_CREATE, &fd);
     if (r == 0 && c->piece_bytes > 0)
@@ -360,6 +370,8 @@ void log_copy_step(struct log_copy *c, const struct log *log, size_t max_bytes)
     KB_ASSERT(c->status.error == 0);
     KB_ASSERT(c->status.state < LOG_COPY_COMPLETE);
     KB_ASSERT(max_bytes > 0);
+    /* A closed log serves nobody until its copy is complete. */
+    c->class = log->phase == LOG_CLOSED ? KC_SPACE_RECORD : KC_SPACE_COPY;
     if (c->piece != NULL) {
         submit(c, c->target_disk, write_run, write_done);
     } else if (c->pass.stage == PASS_COPYING) {

@@ -26,6 +26,7 @@ struct log_copy_status {
     bool busy; /* of the functions below, only log_copy_status is legal */
     int error; /* final; -KB_ECORRUPT: the copy differs from the log */
     bool error_in_target;
+    bool yielded;        /* with -KB_ENOSPC: the rest of the target's space is for records (9.17) */
     uint64_t size_bytes; /* of the copied segments */
     uint64_t io_bytes;   /* all that it has written */
 };

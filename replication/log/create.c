@@ -58,7 +58,7 @@ static struct kb_buf format_text(const struct log_creation *c, enum text_file fi
 
 static int make_directory(struct kb_fs *fs, struct log_creation *c, struct paths *dirty)
 {
-    int r = log_volume_admit(fs, &c->limits, c->allocate_bytes);
+    int r = log_volume_admit(fs, &c->limits, KC_SPACE_RECORD, c->allocate_bytes);
     if (r == 0)
         r = kb_fs_mkdir(fs, c->dir);
     c->existed = r == -KB_EEXIST;
@@ -100,7 +100,7 @@ static int make_segment(struct kb_fs *fs, struct log_creation *c, struct paths *
     struct kb_fd *fd = NULL;
     char *segment = log_segment_path(c->dir, c->first_offset, ".log");
     /* Again, because the batch's earlier logs have taken space since. */
-    int r = log_volume_admit(fs, &c->limits, c->allocate_bytes);
+    int r = log_volume_admit(fs, &c->limits, KC_SPACE_RECORD, c->allocate_bytes);
     if (r == 0)
         r = install(fs, c, METADATA);
     if (r == 0)

@@ -89,6 +89,7 @@ struct log_doomed {
     int64_t base_offset;
     uint32_t token; /* of a replaced segment's second name; 0: it was renamed */
     uint64_t due_ms;
+    bool failed; /* an earlier attempt has */
 };
 
 /* See ranges.h. */
@@ -111,6 +112,7 @@ struct log_saved {
 struct log_saves {
     struct log_saved last;
     uint64_t duration_ms;
+    int error;
     bool running;
 };
 
@@ -136,13 +138,15 @@ struct log {
 
     enum log_phase phase;
     int failure;
-    bool deleting;    /* closed without being sealed */
-    bool damaged;     /* appends wait for a cut */
-    bool rolling;     /* a roll is queued or under way */
-    bool cutting;     /* a cut or reset is */
-    bool replacing;   /* closed segments are being swapped */
-    bool saving_tail; /* a job reads the segment files (tail.c) */
-    bool index_valid; /* false while a cut rebuilds the index */
+    bool deleting;     /* closed without being sealed */
+    bool damaged;      /* appends wait for a cut */
+    bool rolling;      /* a roll is queued or under way */
+    bool cutting;      /* a cut or reset is */
+    bool replacing;    /* closed segments are being swapped */
+    bool held;         /* see log_hold_segments */
+    int removal_error; /* see log_removal_error */
+    bool saving_tail;  /* a job reads the segment files (tail.c) */
+    bool index_valid;  /* false while a cut rebuilds the index */
     bool checking_age;
     bool files_changed; /* by a job in one of its lanes, since it was opened */
     bool name_unsynced; /* of the active segment, during an overlapped roll */
@@ -193,6 +197,8 @@ struct log {
     enum log_space space;
     bool preallocated; /* the whole segment was requested */
     bool space_wanted; /* an append was refused */
+    bool copying;      /* see space.h */
+    bool took_as_copy; /* the last append did; a roll reserves like it */
 
     struct log_trim trim;       /* the one that is queued */
     struct kb_timer *cut_timer; /* a cut that met a full disk */
@@ -311,8 +317,9 @@ void log_space_reset(struct log *log, uint64_t allocated_bytes);
 struct log_volume_limits log_space_limits(const struct log *log);
 /* In a job. As log_volume_admit, but if space is short it first lowers *bytes, down to needed_bytes
  * or the smallest step. */
-int log_space_admit(struct kb_fs *fs, const struct log_volume_limits *limits, uint64_t needed_bytes,
-                    uint64_t *bytes);
+int log_space_admit(struct kb_fs *fs, const struct log_volume_limits *limits,
+                    enum kc_space_class class, uint64_t needed_bytes, uint64_t *bytes);
+enum kc_space_class log_space_class(const struct log *log);
 bool log_volume_is_full(const struct log *log);
 /* A job met a full disk: appends are refused until it looks better. */
 void log_space_full(struct log *log);
@@ -398,6 +405,8 @@ void log_front_moved(struct log *log);
 /* The log's size, without what may not have been written yet. */
 uint64_t log_written_bytes(const struct log *log);
 bool log_clean_allowed(const struct log *log);
+/* The same, and nobody holds the segments. */
+bool log_delete_allowed(const struct log *log);
 /* Remove whole segments below the start offset. Returns how many. */
 size_t log_clean_below_start(struct log *log);
 

@@ -33,7 +33,7 @@ static int copy_segment(struct kb_fs *fs, const struct log_install *in, const ch
 {
     struct kb_fd *from = NULL;
     struct kb_fd *to = NULL;
-    int r = log_volume_admit(fs, &in->limits, in->view.segments[0].size_bytes);
+    int r = log_volume_admit(fs, &in->limits, KC_SPACE_RECORD, in->view.segments[0].size_bytes);
     if (r == 0)
         r = kb_fs_open(fs, in->view.segments[0].path, KB_FS_READ, &from);
     int64_t size = r == 0 ? kb_fs_size(fs, from) : r;

@@ -273,7 +273,7 @@ static int open_run(struct kb_job *job, struct kb_fs *fs)
     struct open_job *o = (struct open_job *)LOG_JOB_OF(job);
     if (!o->create)
         return log_recovery_run(fs, &o->rc);
-    int r = log_volume_admit(fs, &o->limits, LOG_CHUNK_MIN);
+    int r = log_volume_admit(fs, &o->limits, KC_SPACE_RECORD, LOG_CHUNK_MIN);
     if (r == 0 && o->debt.segment != NULL)
         r = kb_fs_mkdirs(fs, o->rc.dir);
     if (r == 0 && !KB_MUTANT("journal-outlives-deletion"))

@@ -8,6 +8,7 @@ log_lib = static_library('log', files(
     'compact/compact_clean.c',
     'compact/compact_keys.c',
     'compact/compact_map.c',
+    'compact/compact_pass.c',
     'compact/compact_sort.c',
     'compact/compact_swap.c',
     'copy.c',

@@ -425,7 +425,7 @@ static int write_copy(struct rewrite *w, const char *path)
 {
     const struct log_install *in = w->in;
     bool in_place = spool_begins_the_copy(in);
-    int r = log_volume_admit(w->fs, &in->limits,
+    int r = log_volume_admit(w->fs, &in->limits, KC_SPACE_RECORD,
                              in->view.segments[0].size_bytes + (in_place ? 0 : w->given_bytes));
     if (r == 0 && in->spool_bytes != 0)
         r = open_spool(w, path);

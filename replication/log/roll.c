@@ -83,6 +83,7 @@ struct roll_job {
     struct log_seal seal;
     uint64_t allocate_bytes;
     struct log_volume_limits limits;
+    enum kc_space_class class;
     uint32_t generation;
     struct log_journal *journal;
 };
@@ -98,7 +99,7 @@ static int create_next(struct kb_fs *fs, struct roll_job *j, bool sync)
 {
     const struct log_seal *s = &j->seal;
     /* Retention must be able to roll on a full disk. */
-    if (log_space_admit(fs, &j->limits, 0, &j->allocate_bytes) < 0)
+    if (log_space_admit(fs, &j->limits, j->class, 0, &j->allocate_bytes) < 0)
         j->allocate_bytes = 0;
     int r = sync ? log_segment_create(fs, s->dir, s->end_offset, j->allocate_bytes)
                  : log_segment_create_unsynced(fs, s->dir, s->end_offset, j->allocate_bytes);
@@ -320,6 +321,7 @@ static void roll_begin(struct log *log, struct log_step *step)
     r->seal.debt = log_journal_debt(log->journal, log->dir);
     r->generation = log->generation;
     r->limits = log_space_limits(log);
+    r->class = log_space_class(log);
     r->allocate_bytes = log_is_full(log) ? 0 : log->chunk_bytes;
     if (r->allocate_bytes > log->config.segment_bytes)
         r->allocate_bytes = log->config.segment_bytes;

@@ -12,6 +12,7 @@ enum { PRODUCER_BYTES = 150, SKIPPED = 1 };
 struct save {
     char *dir;
     struct log_volume_limits limits;
+    int obstacle; /* with SKIPPED */
     struct log_saved end;
     struct log_savepoint point;
     struct kb_buf aborted;
@@ -55,6 +56,7 @@ struct log_save_status log_save_status(const struct log *log)
                       log_producers_count(log->producers) * PRODUCER_BYTES +
                       log_aborted(log)->count * sizeof(struct log_aborted_txn),
         .duration_ms = log->saves.duration_ms,
+        .error = log->saves.error,
         .running = log->saves.running,
         .possible = active->size_bytes > saved && is_steady(log) && log->step == NULL &&
                     STAILQ_EMPTY(&log->steps) && !log_volume_is_full(log) &&
@@ -71,7 +73,7 @@ static int note_last(void *arg, const struct log_head *h, const uint8_t *batch, 
 }
 
 /* Moves last_position from the last index entry to the last batch. */
-static bool find_last_batch(struct kb_fs *fs, struct save *s)
+static int find_last_batch(struct kb_fs *fs, struct save *s)
 {
     struct kb_fd *fd = NULL;
     struct log_scan scan = {.segment_base = s->point.segment_base,
@@ -89,7 +91,8 @@ static bool find_last_batch(struct kb_fs *fs, struct save *s)
         r = log_scan_run(fs, fd, &scan);
     (void)kb_fs_close(fs, fd);
     (void)kb_free(path);
-    return r == 0 && scan.position == s->end.position && scan.next_offset == s->end.offset;
+    bool found = scan.position == s->end.position && scan.next_offset == s->end.offset;
+    return r == 0 && !found ? -KB_ECORRUPT : r;
 }
 
 static int write_run(struct kb_job *job, struct kb_fs *fs)
@@ -97,7 +100,10 @@ static int write_run(struct kb_job *job, struct kb_fs *fs)
     struct save *s = &((struct save_job *)LOG_JOB_OF(job))->save;
     const struct log_savepoint *p = &s->point;
     uint64_t bytes = s->aborted.size + p->offsets.size + p->times.size + p->producers.size;
-    if (log_volume_admit(fs, &s->limits, bytes) < 0 || !find_last_batch(fs, s))
+    s->obstacle = log_volume_admit(fs, &s->limits, KC_SPACE_RECORD, bytes);
+    if (s->obstacle == 0)
+        s->obstacle = find_last_batch(fs, s);
+    if (s->obstacle < 0)
         return SKIPPED;
     int r = log_aborted_save(fs, s->dir, &s->aborted); /* before the state that refers to it */
     return r < 0 ? r : log_savepoint_write(fs, s->dir, p);
@@ -113,6 +119,7 @@ static void write_finish(struct log *log, struct log_job *j, int result)
 {
     const struct save *s = &((struct save_job *)j)->save;
     log->saves.duration_ms = kb_env_now_ms(log->env) - s->began_ms;
+    log->saves.error = result == SKIPPED ? s->obstacle : result;
     if (result == 0)
         log->saves.last = s->end;
     else if (result == -KB_EIO)

@@ -1,5 +1,7 @@
 /* Space is reserved before an offset is given (rule 9.3). A small log grows in small steps, so many
  * are asked for: they must not part the writes of other logs. */
+#include "replication/log/space.h"
+
 #include <stdlib.h>
 
 #include "proto/base/log.h"
@@ -8,6 +10,8 @@
 /* A whole segment, or a step ahead of the appends, is reserved only while this many would fit:
  * reservations must not fill a disk. */
 enum { PREALLOCATE_FREE_FACTOR = 8 };
+/* Many copies run at once, and no estimate includes what each has reserved beyond its end. */
+enum { COPY_FREE_FACTOR = 256 };
 
 struct space_job {
     struct log_job j;
@@ -20,6 +24,8 @@ struct space_job {
     uint64_t wanted_size; /* instead of size, if the disk has plenty of space; or 0 */
     uint32_t layout;
     struct log_volume_limits limits;
+    enum kc_space_class class;
+    bool yielded; /* a copy has reached its floor */
 };
 
 static void space_release(struct log_work *work)
@@ -30,18 +36,19 @@ static void space_release(struct log_work *work)
     free(s);
 }
 
-int log_space_admit(struct kb_fs *fs, const struct log_volume_limits *limits, uint64_t needed_bytes,
-                    uint64_t *bytes)
+int log_space_admit(struct kb_fs *fs, const struct log_volume_limits *limits,
+                    enum kc_space_class class, uint64_t needed_bytes, uint64_t *bytes)
 {
     uint64_t least = needed_bytes > LOG_CHUNK_MIN ? needed_bytes : LOG_CHUNK_MIN;
+    uint64_t factor = class == KC_SPACE_COPY ? COPY_FREE_FACTOR : PREALLOCATE_FREE_FACTOR;
     KB_ASSERT(needed_bytes <= *bytes);
     while (*bytes > least) {
-        int r = log_volume_admit(fs, limits, *bytes * PREALLOCATE_FREE_FACTOR);
+        int r = log_volume_admit(fs, limits, class, *bytes * factor);
         if (r != -KB_ENOSPC)
             return r;
         *bytes = *bytes / 2 > least ? *bytes / 2 : least;
     }
-    return log_volume_admit(fs, limits, *bytes);
+    return log_volume_admit(fs, limits, class, *bytes);
 }
 
 static int space_run(struct kb_job *job, struct kb_fs *fs)
@@ -53,7 +60,8 @@ static int space_run(struct kb_job *job, struct kb_fs *fs)
         free_bytes / PREALLOCATE_FREE_FACTOR >= s->wanted_size)
         s->size = s->wanted_size;
     uint64_t asked = s->size;
-    int r = log_space_admit(fs, &s->limits, s->needed_size, &s->size);
+    int r = log_space_admit(fs, &s->limits, s->class, s->needed_size, &s->size);
+    s->yielded = r == -KB_ENOSPC && s->class == KC_SPACE_COPY;
     s->reduced = s->size < asked;
     if (r == 0)
         r = kb_fs_open(fs, s->path, KB_FS_WRITE, &fd);
@@ -74,6 +82,16 @@ static void space_start(struct log *log, uint64_t size, uint64_t needed);
 struct log_volume_limits log_space_limits(const struct log *log)
 {
     return log->volume != NULL ? log->volume->limits : (struct log_volume_limits){0};
+}
+
+void log_space_set_copying(struct log *log, bool copying)
+{
+    log->copying = copying;
+}
+
+enum kc_space_class log_space_class(const struct log *log)
+{
+    return log->took_as_copy && log->space != LOG_SPACE_FULL ? KC_SPACE_COPY : KC_SPACE_RECORD;
 }
 
 bool log_volume_is_full(const struct log *log)
@@ -129,7 +147,9 @@ static void space_finish(struct log *log, struct log_job *j, int result)
     if (log->space == LOG_SPACE_FULL && result == 0)
         kb_log_debug("log", "event=space_back dir=%s", log->dir);
     log->space = LOG_SPACE_IDLE;
-    if (result == -KB_ENOSPC && !stale && !was_full && log->chunk_bytes > LOG_CHUNK_MIN) {
+    if (s->yielded) {
+        log->volume->crowded = true;
+    } else if (result == -KB_ENOSPC && !stale && !was_full && log->chunk_bytes > LOG_CHUNK_MIN) {
         log->chunk_bytes = LOG_CHUNK_MIN; /* less may still be had */
     } else if (result == -KB_ENOSPC && !stale) {
         log_space_full(log);
@@ -168,6 +188,7 @@ static void space_start(struct log *log, uint64_t size, uint64_t needed)
     }
     s->layout = log->layout;
     s->limits = log_space_limits(log);
+    s->class = log_space_class(log);
     s->j.job.any_order = true; /* it reserves behind all that is written; a cut makes it stale */
     s->j.job.awaited = true;
     if (log->space != LOG_SPACE_FULL)
@@ -191,6 +212,7 @@ enum log_append_result log_space_take(struct log *log, uint64_t size)
 {
     uint64_t used = log_active(log)->size_bytes;
     uint64_t left = log->allocated_bytes > used ? log->allocated_bytes - used : 0;
+    log->took_as_copy = log->copying;
     if (left < size) {
         log->space_wanted = true;
         if (log->space == LOG_SPACE_FULL)

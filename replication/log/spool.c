@@ -35,7 +35,7 @@ static int append_run(struct log_range_op *op, struct kb_fs *fs)
     struct kb_fd *fd = NULL;
     if (c->position + c->block->size > INT32_MAX)
         return -KB_ETOOBIG;
-    int r = log_volume_admit(fs, &c->limits, c->block->size);
+    int r = log_volume_admit(fs, &c->limits, KC_SPACE_RECORD, c->block->size);
     if (r == 0)
         r = kb_fs_open(fs, c->path,
                        KB_FS_WRITE | (c->position == 0 ? KB_FS_CREATE | KB_FS_TRUNCATE : 0), &fd);

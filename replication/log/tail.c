@@ -231,7 +231,7 @@ static int tail_run(struct kb_job *job, struct kb_fs *fs)
         r = log_bases_list(fs, t->dir, ".log.swap", &swaps);
     bool any = t->bytes > 0 || swaps.count > 0;
     if (r == 0 && any) /* each attempt would otherwise fill the disk, and stop the other logs */
-        r = log_volume_admit(fs, &t->limits, t->bytes_to_copy + SMALL_FILES_BYTES);
+        r = log_volume_admit(fs, &t->limits, KC_SPACE_RECORD, t->bytes_to_copy + SMALL_FILES_BYTES);
     if (r == 0 && any)
         r = write_stray(fs, t, &swaps);
     log_bases_release(&swaps);

@@ -171,11 +171,11 @@ static int copy_batch(void *arg, const struct log_head *h, const uint8_t *batch,
 static int admit_early(struct kb_fs *fs, const struct trim *t, uint64_t bytes)
 {
     uint64_t free_bytes = 0;
-    uint64_t room = t->request.reason == LOG_TRIM_ORDERED ? kc_ordered_trim_room(bytes) : 2 * bytes;
+    uint64_t room = t->request.reason == LOG_TRIM_ORDERED ? kc_rewrite_room(bytes) : 2 * bytes;
     int r = kb_fs_free_bytes(fs, t->dir, &free_bytes);
     if (r == 0 && free_bytes < room) /* also without a reserve */
         r = -KB_ENOSPC;
-    return r < 0 ? r : log_volume_admit(fs, &t->limits, room);
+    return r < 0 ? r : log_volume_admit(fs, &t->limits, KC_SPACE_RECORD, room);
 }
 
 /* Continues the scan. A read error is for the scrub to judge, but a write error is final (9.3). */
@@ -477,7 +477,7 @@ static void begin(struct log *log, struct log_step *step)
     struct trim *t = job->trim = kb_new(struct trim);
     t->request = log->trim;
     t->generation = (uint32_t)step->offset;
-    if (!log_clean_allowed(log) || log->generation != t->generation || log->segment_count < 2 ||
+    if (!log_delete_allowed(log) || log->generation != t->generation || log->segment_count < 2 ||
         !is_intact(log)) {
         log_job_background(log, &job->j, skip_run, skipped, job_release);
         return;
@@ -489,7 +489,7 @@ static void begin(struct log *log, struct log_step *step)
 
 bool log_trim_should_wait(const struct log *log)
 {
-    if (!log_clean_allowed(log) || log->rolling)
+    if (!log_delete_allowed(log) || log->rolling)
         return true;
     const struct log_segment *active = log_active(log);
     int64_t age_ms = kb_env_wall_ms(log->env) - active->made_wall_ms;
@@ -513,7 +513,7 @@ uint64_t log_trim_estimate(const struct log *log, const struct log_trim *trim)
     const struct log_config *c = &log->config;
     const struct log_segment *s = log->segments[0];
     int64_t wall_ms = trim->wall_ms;
-    if (!log_clean_allowed(log) || log->rolling || s->size_bytes == 0 ||
+    if (!log_delete_allowed(log) || log->rolling || s->size_bytes == 0 ||
         trim->bound <= s->base_offset)
         return 0;
     if (trim->reason != LOG_TRIM_FULL) {

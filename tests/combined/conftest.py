@@ -16,6 +16,10 @@ def pytest_addoption(parser):
 
 def pytest_generate_tests(metafunc):
     seeds = range(1, 21) if PART else metafunc.config.option.seeds
+    if metafunc.function.__name__ == "test_space":
+        metafunc.parametrize("seed", seeds, ids=lambda seed: f"seed-{seed}")
+    if metafunc.function.__name__ != "test_story":
+        return
     metafunc.parametrize("seed, layout", [
         pytest.param(seed, layout, id=f"seed-{seed}", marks=[pytest.mark.smoke] * (seed == SMOKE_SEED)) for seed in sorted(seeds)
         for layout in layouts_for(metafunc.config, str(seed), ["separate-mtls" if seed % 2 else "combined-plaintext"])])

@@ -93,6 +93,7 @@ CASES = [
     ("KvorumLagUnknown", {"kvorum_consumergroup_scrape_complete": ("1", "0")}),
     ("KvorumLagUnknown", {"kvorum_consumergroup_unknown_ages": ("3x4 0", "3")}),
     ("KvorumNodeProblem", {"kvorum_node_problems": ("0", "1")}),
+    ("KvorumBackgroundWorkFails", {'kvorum_background_work_failing{work="compaction"}': ("0", "1")}),
 ]
 MINUTES = {"KvorumScrubStalled": 450, "KvorumStrayLogs": 90, "KvorumNodeCordoned": 1500}  # the others have 30
 ALSO_FIRES = {"KvorumClusterDown": ["KvorumNodeDown"]}

@@ -8,6 +8,7 @@
 #include "replication/log/dir/copies.h"
 #include "replication/log/format/head.h"
 #include "replication/log/save.h"
+#include "tests/unit/log/compact_run.h"
 #include "tests/crash/store.h"
 #include "tests/crash/crash_main.h"
 
@@ -229,7 +230,7 @@ struct compact_job {
 static int compact_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct compact_job *c = (struct compact_job *)job;
-    return log_compact_run(fs, &c->in, &c->result);
+    return compact_run_all(fs, &c->in, &c->result);
 }
 
 static void compact_done(struct kb_job *job, int result)

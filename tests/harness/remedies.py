@@ -15,6 +15,8 @@ REMEDIES = {
     "backup new-folder": {
         "an older cluster": "tiering/test_folder.py::test_an_offline_copy_keeps_the_newer_backups",
         "an older bucket": "tiering/test_folder.py::test_an_older_bucket_is_not_written"},
+    "backup restore": {
+        "a restore waits for space": "recovery/test_room.py::test_a_restore_waits_for_the_disk_of_a_follower_and_is_cancelled"},
     "config set": {
         "_schemas is not compacted": "registry/test_store_takeover.py::test_status_names_what_is_wrong_with_the_topic",
         "a full disk": "recovery/test_remedies.py::test_a_full_disk_gets_space_or_loses_only_the_named_topic",
@@ -46,6 +48,8 @@ REMEDIES = {
         "compacted differently": "recovery/test_loss.py::test_from_uses_a_copy_that_was_compacted_differently"},
     "mirror failover": {
         "the source has lost records": "mirror/test_halts.py::test_a_source_that_lost_records"},
+    "mirror pause": {
+        "a first copy waits for space": "recovery/test_room.py::test_a_first_copy_waits_but_a_standby_that_has_caught_up_does_not"},
     "mirror promote": {
         "a write to a copy": "mirror/test_migration.py::test_a_secured_migration_with_a_broker_killed_on_each_side"},
     "mirror reverse": {
@@ -74,6 +78,7 @@ REMEDIES = {
         "a client floods the cluster": "cli/test_busy_clients.py::test_the_flooding_client_is_named_slowed_and_disconnected",
         "a quota of a mirror's source": "mirror/test_groups.py::test_the_check_names_what_it_leaves_behind"},
     "rebalance": {
+        "a reassignment waits for space": "recovery/test_room.py::test_a_reassignment_waits_keeps_the_trash_and_is_cancelled",
         "group offsets with one replica": "recovery/test_remedies.py::test_offsets_with_one_replica_get_more"},
     "stray restore": {
         "a truncated tail": "recovery/test_remedies.py::test_an_unclean_election_comes_after_starting_the_node_and_keeps_the_tail"},

@@ -8,7 +8,7 @@ from remedies import BY_HAND, READ_ONLY, REMEDIES
 ROOT = PAGE.parents[2]
 SOURCES = ["broker/admin/report/*.[ch]", "broker/cli/cmd/status.c", "broker/cli/cmd/health.c", "broker/api/**/status*.c",
            "broker/node/**/*.[ch]", "broker/features/**/*.[ch]",
-           "broker/server/**/*.[ch]", "replication/**/*.[ch]", "coordinator/metadata/policy.c"]
+           "broker/server/**/*.[ch]", "replication/**/*.[ch]", "coordinator/metadata/policy.c", "proto/cluster/room.c"]
 PAGES = [*RECOVERY_PAGES, *map(PAGE.with_name, ["alerts.md", "bucket-damage.md", "log-events.md", "troubleshooting.md"]),
          ROOT / "deploy/monitoring/rules.yml"]
 COMMANDS = re.findall(r"^#+ `?kvorum ([a-z-]+(?: [a-z][a-z-]*)?)", PAGE.with_name("command-reference.md").read_text(), re.MULTILINE)

@@ -41,5 +41,5 @@ def test_replica_plan_counts_each_volume_once(new_cluster, volumes):
 
     assert "too little disk space" in plan(code=1).stderr
     node.kill()
-    node.write_config(voters | log_dirs(f"{first}/a", f"{first}/b", f"{second}/c"))
+    node.write_config(voters | log_dirs(f"{first}/a", f"{first}/b", f"{second}/c", f"{second}/d"))
     plan(code=0)

@@ -1,11 +1,31 @@
 #include "broker/admin/report/space.h"
 
+#include "proto/cluster/room.h"
+
+/* Reassignments and moves between directories have the same remedy. */
+static void advise_cancelling(const Kvorum__StatusResponse *s, struct kb_buf *text)
+{
+    const char *last = "";
+    for (enum kc_copy_kind kind = 0; kind < KC_COPY_KINDS_; kind++) {
+        struct kc_copy_words words = kc_copy_words(kind);
+        for (size_t i = 0; i < s->n_notices; i++) {
+            if (!kw_str_is(kw_str_of(s->notices[i]->key), words.key) ||
+                strcmp(last, words.remedy) == 0)
+                continue;
+            kb_buf_printf(text, "Some of the space is taken by %s. %s ", words.name, words.remedy);
+            last = words.remedy;
+        }
+    }
+}
+
 /* Retention of a tiered topic needs the bucket. While that fails, a shorter one frees nothing, and
  * deletes the history afterwards. A follower may not know that its leader cannot upload. */
 void cli_space_remedy(const Kvorum__StatusResponse *s, struct kb_buf *text)
 {
     bool tiering = s != NULL && s->bucket != NULL && s->bucket->tiering;
     bool failing = tiering && s->bucket->last_error != NULL;
+    if (s != NULL)
+        advise_cancelling(s, text);
     if (failing)
         kb_buf_append_str(text, "The bucket fails, so tiered topics keep their records on the "
                                 "disk. Repair the bucket, and they free their space. ");

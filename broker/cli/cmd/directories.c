@@ -10,6 +10,7 @@
 
 #include "broker/admin/report/client_text.h"
 #include "broker/admin/report/directories.h"
+#include "broker/cli/scale/scale.h"
 #include "proto/cluster/directory.pb-c.h"
 
 #define REPLACE_FILE "kvorum.replace"
@@ -191,7 +192,10 @@ int cli_dir_remove(const struct cli_args *args)
     }
     const Kvorum__DirectoryResult *plan = r.result;
     if (code == CLI_OK && plan != NULL) {
-        code = confirm(&r);
+        if (plan->replicas > 0)
+            code = cli_dir_check_removal(args, r.request.node_id, plan->replicas);
+        if (code == CLI_OK)
+            code = confirm(&r);
         r.request.dry_run = 0;
         if (code == CLI_OK && !args->dry_run)
             code = submit(&r);

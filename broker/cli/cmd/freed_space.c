@@ -113,7 +113,7 @@ static void add_replica(struct item *item, double size, bool trims, double free_
     double freed = (double)(uint64_t)(deleted / item->segment_bytes) * item->segment_bytes;
     double next_segment = size - freed < item->segment_bytes ? size - freed : item->segment_bytes;
     bool worthwhile = trims && (deleted - freed) * 4 >= next_segment;
-    bool fits = (double)kc_ordered_trim_room((uint64_t)(next_segment - (deleted - freed))) <=
+    bool fits = (double)kc_rewrite_room((uint64_t)(next_segment - (deleted - freed))) <=
                 free_bytes + freed;
     if ((worthwhile && fits) ||
         (item->deletion->by_retention && item->deletion->target == item->deletion->end))

@@ -120,13 +120,18 @@ static void evacuate(struct spread *s)
     }
 }
 
+static bool has_ample_room(const struct plan_directory *d, const struct plan_replica *r)
+{
+    return r->size_bytes <= d->room_bytes - d->reserved_bytes;
+}
+
 /* The smallest replica, of the kind that evens out the leaders too if there is one. */
 static struct plan_replica *choose(const struct spread *s, size_t from, size_t to)
 {
     bool leader = s->loads[from].own_leaders > s->loads[to].own_leaders + 1;
     struct plan_replica *best = NULL;
     for (struct plan_replica *r = s->first; r < s->end; r++) {
-        if (r->directory != from || !r->movable || r->size_bytes > s->directories[to].room_bytes ||
+        if (r->directory != from || !r->movable || !has_ample_room(&s->directories[to], r) ||
             gain(s, r, to) < 0)
             continue;
         if (best == NULL ||
@@ -173,8 +178,7 @@ static bool improve_bytes(struct spread *s, struct plan_replica *replicas,
              to++) {
             const struct plan_directory *d = &s->directories[to];
             int64_t worth = gain(s, r, to) - r->size_bytes / 4;
-            if (to == r->directory || !d->open || d->room_bytes < r->size_bytes ||
-                worth <= best_worth)
+            if (to == r->directory || !d->open || !has_ample_room(d, r) || worth <= best_worth)
                 continue;
             best = r;
             best_to = to;

@@ -121,10 +121,13 @@ static bool is_candidate(const struct search *s, const struct plan_partition *p,
     return role_of(s, node) == PLAN_OPEN && !plan_has(p->target, node);
 }
 
-static bool has_room(const struct search *s, const struct plan_partition *p, int32_t node)
+static bool has_room(const struct search *s, const struct plan_partition *p, int32_t node,
+                     bool required)
 {
-    return plan_has(p->replicas, node) ||
-           p->size_bytes <= s->plan->nodes[node].room_bytes - s->loads[node].received_bytes;
+    const struct plan_node *n = &s->plan->nodes[node];
+    return plan_has(p->replicas, node) || p->size_bytes <= n->room_bytes -
+                                                               (required ? 0 : n->reserved_bytes) -
+                                                               s->loads[node].received_bytes;
 }
 
 /* The best option so far. The priority counts before the score. */
@@ -180,9 +183,10 @@ static enum plan_result add_missing(struct search *s, struct plan_partition *p)
     int32_t candidates = 0;
     for (int32_t node = 0; node < s->plan->nodes_count; node++) {
         candidates += is_candidate(s, p, node);
-        if (is_candidate(s, p, node) && has_room(s, p, node))
-            offer(&best, (struct choice){0, node, -in_rack(s, p, node, NONE),
-                                         score(s, p, node, 1) - *followers(s, p, node) / 2.0});
+        if (is_candidate(s, p, node) && has_room(s, p, node, true))
+            offer(&best, (struct choice){
+                             0, node, has_room(s, p, node, false) - 2 * in_rack(s, p, node, NONE),
+                             score(s, p, node, 1) - *followers(s, p, node) / 2.0});
     }
     if (candidates < p->factor - p->target.count)
         return PLAN_TOO_FEW_NODES;
@@ -228,7 +232,7 @@ static bool move_replica(struct search *s, struct plan_partition *p, bool both_g
     if (!p->balance || p->in_sync.count == 0)
         return false;
     for (int32_t to = 0; to < s->plan->nodes_count; to++) {
-        if (!is_candidate(s, p, to) || !has_room(s, p, to))
+        if (!is_candidate(s, p, to) || !has_room(s, p, to, false))
             continue;
         for (int32_t i = 0; i < p->target.count; i++) {
             int32_t from = p->target.at[i];

@@ -66,8 +66,9 @@ static void select_partitions(void *arg, struct kw_str topic, int32_t index)
                                KW_COMMAND("kvorum topic describe %.*s", CLI_STR(topic)));
 }
 
-static int check_room(struct scale *s, const struct scale_directory *to)
+static int check_room(struct scale *s, const struct scale_broker *b, size_t directory)
 {
+    const struct scale_directory *to = &b->directories[directory];
     int64_t bytes = 0;
     bool adds = false;
     for (size_t i = 0; i < s->directory_moves.count; i++) {
@@ -80,10 +81,14 @@ static int check_room(struct scale *s, const struct scale_directory *to)
     if (adds && (to->offline || to->cordoned))
         return scale_fail(s, CLI_FAILED, "%.*s is %s. Choose another directory", CLI_STR(to->path),
                           to->offline ? "offline" : "cordoned");
-    if (to->free_bytes >= 0 && bytes > to->free_bytes / 100 * SCALE_USABLE_PERCENT)
-        return scale_fail(s, CLI_FAILED, "%.*s has no room for %s. Move fewer replicas",
-                          CLI_STR(to->path), CLI_BYTES_TEXT((uint64_t)bytes));
-    return CLI_OK;
+    struct kc_room room = scale_room_after_directory_moves(s, b);
+    bool fits = bytes == 0 || kc_room_left(room, directory, KC_SPACE_COPY) >= 0;
+    if (fits && bytes > 0)
+        scale_warn_of_room(s, b, room, directory);
+    (void)kb_free(room.directories);
+    return fits ? CLI_OK
+                : scale_fail(s, CLI_FAILED, "%.*s has no room for %s. Move fewer replicas",
+                             CLI_STR(to->path), CLI_BYTES_TEXT((uint64_t)bytes));
 }
 
 static int move(struct scale *s)
@@ -96,7 +101,7 @@ static int move(struct scale *s)
         if (!cli_parse_topic(s->args->operands[i], select_partitions, &t))
             return cli_topic_syntax_fail(s->args->operands[i]);
     }
-    r = t.result != CLI_OK ? t.result : check_room(s, &t.broker->directories[t.directory]);
+    r = t.result != CLI_OK ? t.result : check_room(s, t.broker, t.directory);
     if (r == CLI_OK)
         r = scale_confirm(s);
     if (r == CLI_OK && s->started)

@@ -46,14 +46,44 @@ void scale_directory_move_add(struct scale *s, const struct scale_broker *b,
                                       .size_bytes = p->size_bytes};
 }
 
-static struct plan_directory directory_of(const struct scale_directory *d)
+static struct plan_directory directory_of(const struct scale_broker *b, struct kc_room room,
+                                          size_t i)
 {
-    return (struct plan_directory){
-        .open = !d->offline && !d->cordoned,
-        .leaving = d->cordoned,
-        .room_bytes = d->free_bytes >= 0 ? d->free_bytes / 100 * SCALE_USABLE_PERCENT : INT64_MAX,
-        .volume_id = d->volume_id,
-        .total_bytes = d->total_bytes};
+    const struct scale_directory *d = &b->directories[i];
+    int64_t room_bytes = scale_room_bytes(room, i, KC_SPACE_COPY);
+    return (struct plan_directory){.open = !d->offline && !d->cordoned,
+                                   .leaving = d->cordoned,
+                                   .room_bytes = room_bytes,
+                                   .reserved_bytes = room_bytes -
+                                                     scale_room_bytes(room, i, KC_SPACE_OPTIONAL),
+                                   .volume_id = d->volume_id,
+                                   .total_bytes = d->total_bytes};
+}
+
+struct kc_room scale_room_after_directory_moves(const struct scale *s, const struct scale_broker *b)
+{
+    struct kc_room room = scale_room(&s->state, b, false);
+    for (size_t i = 0; i < s->directory_moves.count; i++) {
+        const struct scale_directory_move *m = &s->directory_moves.items[i];
+        if (m->node_id != b->id || kw_str_equal(m->from, m->to) ||
+            scale_directory_copied(scale_partition(&s->state, m->topic, m->index), b->id) >= 0)
+            continue;
+        for (size_t k = 0; k < room.count; k++) {
+            if (kw_str_equal(m->to, b->directories[k].path))
+                room.directories[k].incoming_bytes += (uint64_t)m->size_bytes;
+        }
+    }
+    return room;
+}
+
+static void warn_of_room(struct scale *s, const struct scale_broker *b, struct kc_room before)
+{
+    struct kc_room after = scale_room_after_directory_moves(s, b);
+    for (size_t i = 0; i < after.count; i++) {
+        if (after.directories[i].incoming_bytes > before.directories[i].incoming_bytes)
+            scale_warn_of_room(s, b, after, i);
+    }
+    (void)kb_free(after.directories);
 }
 
 /* Returns the number of selected replicas that must stay in a cordoned directory. */
@@ -66,8 +96,9 @@ static size_t plan_broker(struct scale *s, const struct scale_broker *b, bool co
     size_t count = 0;
     size_t left = 0;
     int32_t topic = 0;
+    struct kc_room room = scale_room(state, b, false);
     for (size_t i = 0; i < b->directories_count; i++)
-        directories[i] = directory_of(&b->directories[i]);
+        directories[i] = directory_of(b, room, i);
     for (size_t i = 0; i < state->partitions_count; i++) {
         const struct scale_partition *p = &state->partitions[i];
         int32_t at = scale_directory_of(p, b->id);
@@ -90,6 +121,9 @@ static size_t plan_broker(struct scale *s, const struct scale_broker *b, bool co
             (p->selected && scale_directory_copied(p, b->id) >= 0))
             scale_directory_move_add(s, b, p, replicas[i].directory);
     }
+    if (!s->started)
+        warn_of_room(s, b, room);
+    (void)kb_free(room.directories);
     (void)kb_free(positions);
     (void)kb_free(replicas);
     (void)kb_free(directories);
@@ -249,6 +283,17 @@ static int32_t node_that_is_down(const struct scale_state *now, const struct sca
     return -1;
 }
 
+static void find_crowded(const struct scale_broker *b, const struct scale_directory_move *m,
+                         struct scale_progress *progress)
+{
+    for (size_t i = 0; i < b->directories_count; i++) {
+        if (b->directories[i].copies_wait && kw_str_equal(b->directories[i].path, m->to)) {
+            progress->crowded = &b->directories[i];
+            progress->crowded_node = b->id;
+        }
+    }
+}
+
 /* Adds the finished moves to *progress, and asks for those that have not begun. */
 static int advance(struct scale *s, struct scale_state *now, struct wave w,
                    struct scale_progress *progress)
@@ -271,6 +316,8 @@ static int advance(struct scale *s, struct scale_state *now, struct wave w,
         int64_t copied = scale_directory_copied(p, m->node_id);
         if (copied > 0)
             progress->bytes_done += copied < m->size_bytes ? copied : m->size_bytes;
+        if (copied >= 0)
+            find_crowded(b, m, progress);
         if (progress->waiting_for < 0)
             progress->waiting_for = node_that_is_down(now, p);
         if (!has_arrived(now, p, m) && scale_broker(now, m->node_id)->up)
@@ -289,6 +336,7 @@ static int move_wave(struct scale *s, struct scale_state *now, struct wave w,
     int64_t due_ms = rate > 0 ? (int64_t)((double)w.size_bytes * 1000 / (double)rate) : 0;
     for (;;) {
         *progress = before;
+        progress->crowded = NULL; /* it points into *now */
         int r = scale_state_load(s, now);
         if (r == CLI_OK)
             r = advance(s, now, w, progress);

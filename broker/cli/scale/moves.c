@@ -4,19 +4,47 @@
 enum { POLL_MS_MIN = 50, POLL_MS_MAX = 1000 };
 
 /* A topic that was deleted meanwhile, or a move that ended before its cancellation, is no error. */
-static struct scale_error alter_error(const void *response)
+static struct scale_error first_error(const struct kw_alter_partition_reassignments_response *got,
+                                      int16_t ignored)
 {
-    const struct kw_alter_partition_reassignments_response *got = response;
     for (int32_t i = 0; got->error_code == KW_NONE && i < got->responses_count; i++) {
         for (int32_t k = 0; k < got->responses[i].partitions_count; k++) {
             const struct kw_alter_partition_reassignments_response_partition *p =
                 &got->responses[i].partitions[k];
             if (p->error_code != KW_NONE && p->error_code != KW_UNKNOWN_TOPIC_OR_PARTITION &&
-                p->error_code != KW_NO_REASSIGNMENT_IN_PROGRESS)
+                p->error_code != KW_NO_REASSIGNMENT_IN_PROGRESS && p->error_code != ignored)
                 return (struct scale_error){p->error_code, p->error_message};
         }
     }
     return (struct scale_error){got->error_code, got->error_message};
+}
+
+static struct scale_error alter_error(const void *response)
+{
+    return first_error(response, KW_NONE);
+}
+
+/* What rule 4.11 forbids to cancel holds up no other cancellation. */
+static struct scale_error cancel_error(const void *response)
+{
+    return first_error(response, KW_INVALID_REPLICA_ASSIGNMENT);
+}
+
+static void keep_refused(struct scale *s,
+                         const struct kw_alter_partition_reassignments_response *got)
+{
+    for (int32_t i = 0; i < got->responses_count; i++) {
+        for (int32_t k = 0; k < got->responses[i].partitions_count; k++) {
+            const struct kw_alter_partition_reassignments_response_partition *p =
+                &got->responses[i].partitions[k];
+            if (p->error_code != KW_INVALID_REPLICA_ASSIGNMENT)
+                continue;
+            char *reason = kb_asprintf("%.*s (INVALID_REPLICA_ASSIGNMENT)",
+                                       CLI_STR(p->error_message));
+            scale_keep_move(s, got->responses[i].name, p->partition_index, reason);
+            (void)kb_free(reason);
+        }
+    }
 }
 
 /* Sends one request, for partitions from *next on. */
@@ -27,7 +55,8 @@ static int submit_batch(struct scale *s, size_t *next)
     struct kw_alter_partition_reassignments_request_topic *t = NULL;
     struct kw_alter_partition_reassignments_request request = {
         .timeout_ms = scale_request_timeout_ms(s), .topics = topics};
-    struct scale_call call = {KW_API_ALTER_PARTITION_REASSIGNMENTS, &request, alter_error, NULL};
+    struct scale_call call = {KW_API_ALTER_PARTITION_REASSIGNMENTS, &request,
+                              s->args->cancel ? cancel_error : alter_error, NULL};
     for (size_t count = 0; *next < s->state.partitions_count && count < SCALE_BATCH; ++*next) {
         const struct scale_partition *p = &s->state.partitions[*next];
         if (scale_list_equal(p->to, p->target))
@@ -44,7 +73,10 @@ static int submit_batch(struct scale *s, size_t *next)
             .replicas_count = s->args->cancel ? -1 : p->target.count};
         request.allow_replication_factor_change |= p->moving || p->target.count != p->to.count;
     }
-    return t != NULL ? scale_call(s, &s->arena, &call) : CLI_OK;
+    int r = t != NULL ? scale_call(s, &s->arena, &call) : CLI_OK;
+    if (t != NULL && r == CLI_OK)
+        keep_refused(s, call.response);
+    return r;
 }
 
 static struct scale_error election_error(const void *response)
@@ -97,6 +129,19 @@ static int32_t blocking_node(const struct scale_state *now, const struct scale_p
     return -1;
 }
 
+static void find_crowded(const struct scale_state *now, const struct scale_partition *p,
+                         struct scale_progress *progress)
+{
+    for (int32_t i = 0; i < p->all.count; i++) {
+        const struct scale_broker *b = scale_broker(now, p->all.at[i]);
+        if (p->directories[i] < 0 || plan_has(p->from, b->id) || plan_has(p->isr, b->id) ||
+            !b->directories[p->directories[i]].copies_wait)
+            continue;
+        progress->crowded = &b->directories[p->directories[i]];
+        progress->crowded_node = b->id;
+    }
+}
+
 /* Returns a partition that is neither at its target nor moving there, or NULL. */
 static const struct scale_partition *measure(const struct scale *s, const struct scale_state *now,
                                              struct scale_progress *ret)
@@ -123,6 +168,8 @@ static const struct scale_partition *measure(const struct scale *s, const struct
         ret->bytes_done += bytes > q->missing_bytes ? bytes - q->missing_bytes : 0;
         if (q->moving && ret->waiting_for < 0)
             ret->waiting_for = blocking_node(now, q);
+        if (q->moving && ret->crowded == NULL)
+            find_crowded(now, q, ret);
     }
     return diverted;
 }

@@ -6,12 +6,12 @@
 #include "broker/admin/report/cluster.h"
 #include "broker/cli/scale/scale.h"
 #include "broker/admin/util/progress.h"
+#include "proto/cluster/room.h"
 
 /* Functions that return int give CLI_OK, or print the error and give the exit code.
  * In this folder, a plan_list holds node ids. */
 
-enum { SCALE_BATCH = 1000 };        /* partitions in one request */
-enum { SCALE_USABLE_PERCENT = 90 }; /* of the free space; the rest is for writes during a move */
+enum { SCALE_BATCH = 1000 }; /* partitions in one request */
 
 struct scale_directory {
     struct kw_str path;
@@ -19,6 +19,8 @@ struct scale_directory {
     bool cordoned;
     int64_t total_bytes, free_bytes; /* -1 if unknown */
     int64_t volume_id; /* directories with the same id share their free space; 0 if unknown */
+    int64_t margin_bytes;
+    bool copies_wait; /* for space (rule 9.17) */
 };
 
 struct scale_broker {
@@ -26,8 +28,7 @@ struct scale_broker {
     struct kw_str rack;
     bool registered; /* false: only replica lists name it */
     bool up;
-    bool cordoned;      /* all its directories that are online */
-    int64_t free_bytes; /* of its open directories, after the moves in progress; -1 if unknown */
+    bool cordoned;                       /* all its directories that are online */
     struct scale_directory *directories; /* none if it is down */
     size_t directories_count;
 };
@@ -47,6 +48,7 @@ struct scale_partition {
     int64_t *sizes;        /* parallel to `all` */
     int32_t *directories;  /* likewise: a position in the broker's list; -1 without a log */
     int64_t *copied; /* likewise: bytes in another directory of the broker; -1 unless it moves */
+    int32_t *copy_directories; /* likewise: that directory, if it moves */
     /* Set by the command. */
     bool selected; /* its move in progress is awaited or cancelled */
     bool balance;
@@ -86,7 +88,8 @@ struct scale_directory_moves {
 /* One run of a command. */
 struct scale {
     const struct cli_args *args;
-    const char *what; /* starts error messages: "cannot rebalance" */
+    const char *what;  /* starts error messages: "cannot rebalance" */
+    const void *input; /* of scale_run_with */
     struct cli_client client;
     struct kb_arena arena;
     struct scale_state state;
@@ -96,15 +99,20 @@ struct scale {
     char *next_step;             /* owned; the last line after a success, or NULL */
     struct scale_directory_moves directory_moves;
     json_t *steps;          /* of the plan, other than moves */
+    json_t *warnings;       /* sentences about the plan */
+    json_t *kept_moves;     /* that --cancel must leave running */
     json_t *deleted_topics; /* that lose copies; NULL unless nodes are drained */
     json_t *report;         /* NULL until the plan is shown */
     bool started;           /* changes may have been made */
+    bool told_of_space;     /* that a move waits for it */
     struct cli_progress line;
 };
 
 /* ---- session.c ---- */
 
 int scale_run(const struct cli_args *args, const char *what, int (*run)(struct scale *));
+int scale_run_with(const struct cli_args *args, const char *what, int (*run)(struct scale *),
+                   const void *input);
 /* Print s->what and the reason, and return `code`. */
 int scale_fail(struct scale *s, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -161,11 +169,25 @@ static inline int64_t scale_copy_bytes(const struct scale_partition *p)
     return p->size_bytes * (p->target.count - scale_list_common(p->target, p->from));
 }
 
+/* ---- room.c ---- */
+
+/* The broker's directories after the moves in progress, and with `planned` also after it has got
+ * the new replicas of the targets. The caller frees .directories. */
+struct kc_room scale_room(const struct scale_state *state, const struct scale_broker *b,
+                          bool planned);
+/* What a plan may put into a directory: never negative, and INT64_MAX if that is unknown. */
+int64_t scale_room_bytes(struct kc_room room, size_t directory, enum kc_space_class class);
+/* Adds a warning if the directory will be almost full. */
+void scale_warn_of_room(struct scale *s, const struct scale_broker *b, struct kc_room room,
+                        size_t directory);
+
 /* ---- targets.c ---- */
 
 /* Set the targets in s->state so that s->nodes end up empty, or for --cancel so that the selected
  * moves are undone. */
 int scale_plan(struct scale *s);
+/* Lists a move that cannot be cancelled. The command fails once it has cancelled the others. */
+void scale_keep_move(struct scale *s, struct kw_str topic, int32_t index, const char *reason);
 /* Brokers that are up, not cordoned and not in s->nodes. */
 int32_t scale_open_brokers(const struct scale *s);
 
@@ -185,6 +207,9 @@ int64_t scale_directory_copied(const struct scale_partition *p, int32_t node_id)
 /* Add to s->directory_moves. The replica must have a log. Its own directory cancels a move. */
 void scale_directory_move_add(struct scale *s, const struct scale_broker *b,
                               const struct scale_partition *p, size_t to);
+/* scale_room, with those of s->directory_moves that have not begun. */
+struct kc_room scale_room_after_directory_moves(const struct scale *s,
+                                                const struct scale_broker *b);
 /* Set s->directory_moves for the selected replicas that stay on their brokers. */
 void scale_plan_directories(struct scale *s);
 /* Carry them out, and wait until the replicas are in sync. Fails if any is refused or stranded. */
@@ -229,6 +254,8 @@ enum scale_action {
 void scale_step(struct scale *s, enum scale_action action, int32_t id);
 /* Print the plan and set s->report. Returns whether it has anything that is not under way yet. */
 bool scale_show_plan(struct scale *s);
+/* On stderr, also with --quiet. */
+void scale_show_warnings(const struct scale *s);
 void scale_show_result(struct scale *s, int code);
 /* A line on stderr, unless --quiet. */
 void scale_note(struct scale *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -242,7 +269,9 @@ struct scale_progress {
     int64_t bytes_done;
     int64_t bytes_total;
     int64_t bytes_per_s;
-    int32_t waiting_for; /* a node that is down, or -1 */
+    int32_t waiting_for;                   /* a node that is down, or -1 */
+    const struct scale_directory *crowded; /* where a move waits for space, or NULL */
+    int32_t crowded_node;
 };
 void scale_progress(struct scale *s, const struct scale_progress *p);
 /* End the bar's line, before anything else is printed. */

@@ -108,6 +108,20 @@ static int even_out_directories(struct scale *s)
     return r == CLI_OK ? scale_move_directories(s) : r;
 }
 
+/* A move that waits for space would hold up the very moves between directories that free it. */
+static int relieve_directories(struct scale *s)
+{
+    bool waits = false;
+    for (size_t i = 0; i < s->state.brokers_count; i++) {
+        for (size_t k = 0; k < s->state.brokers[i].directories_count; k++)
+            waits |= s->state.brokers[i].directories[k].copies_wait;
+    }
+    if (!waits || s->args->cancel || !moves_between_brokers(s))
+        return CLI_OK;
+    s->directory_moves.stranded = 0; /* the second plan counts them again */
+    return scale_move_directories(s);
+}
+
 static int rebalance(struct scale *s)
 {
     int r = select_topics(s);
@@ -123,8 +137,15 @@ static int rebalance(struct scale *s)
     if (!has_several_directories(s))
         return confirm_and_move(s);
     scale_plan_directories(s);
-    r = confirm_and_move(s);
-    return r == CLI_OK && s->started ? even_out_directories(s) : r;
+    r = scale_confirm(s);
+    if (r != CLI_OK || !s->started)
+        return r;
+    r = scale_add_voters(s);
+    if (r == CLI_OK)
+        r = relieve_directories(s);
+    if (r == CLI_OK)
+        r = scale_move(s);
+    return r == CLI_OK ? even_out_directories(s) : r;
 }
 
 int cli_rebalance(const struct cli_args *args)

@@ -8,15 +8,44 @@
 
 enum { OUTAGE_MS = 60000, REQUEST_MS_MAX = 30000 };
 
+static int list_kept_moves(struct scale *s)
+{
+    for (size_t i = 0; i < json_array_size(s->kept_moves); i++) {
+        const json_t *move = json_array_get(s->kept_moves, i);
+        (void)scale_fail(s, CLI_FAILED, "%s", cli_json_text(move, "reason"));
+    }
+    if (s->report != NULL && s->args->cancel)
+        (void)json_object_set(s->report, "not_cancelled", s->kept_moves);
+    if (json_array_size(s->kept_moves) == 0)
+        return CLI_OK;
+    if (s->started)
+        scale_note(s, "Moves that continue: %zu. All others are cancelled.",
+                   json_array_size(s->kept_moves));
+    return CLI_FAILED;
+}
+
 int scale_run(const struct cli_args *args, const char *what, int (*run)(struct scale *))
 {
-    struct scale s = {.args = args, .what = what, .steps = json_array()};
+    return scale_run_with(args, what, run, NULL);
+}
+
+int scale_run_with(const struct cli_args *args, const char *what, int (*run)(struct scale *),
+                   const void *input)
+{
+    struct scale s = {.args = args,
+                      .what = what,
+                      .input = input,
+                      .steps = json_array(),
+                      .warnings = json_array(),
+                      .kept_moves = json_array()};
     int r = cli_client_init(&s.client, args);
     kb_arena_init(&s.arena, CLI_ARENA_BYTES);
     if (r == CLI_OK && args->cancel && CLI_GIVEN(args, throttle))
         r = scale_fail(&s, CLI_USAGE, "give either --cancel or --throttle");
     if (r == CLI_OK)
         r = run(&s);
+    if (r == CLI_OK)
+        r = list_kept_moves(&s);
     if (s.report != NULL)
         scale_show_result(&s, r);
     if (r == CLI_OK && s.next_step != NULL)
@@ -24,6 +53,8 @@ int scale_run(const struct cli_args *args, const char *what, int (*run)(struct s
     (void)kb_free(s.next_step);
     json_decref(s.report);
     json_decref(s.steps);
+    json_decref(s.warnings);
+    json_decref(s.kept_moves);
     json_decref(s.deleted_topics);
     (void)kb_free(s.directory_moves.items);
     scale_state_release(&s.state);
@@ -103,6 +134,7 @@ int scale_confirm(struct scale *s)
             KC_LEVEL_REASSIGNMENT);
     bool is_new = scale_show_plan(s);
     scale_warn_of_trash(s);
+    scale_show_warnings(s);
     if (s->args->dry_run)
         return CLI_OK;
     int r = is_new ? cli_confirm(s->args, "This plan changes the cluster.") : CLI_OK;

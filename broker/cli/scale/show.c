@@ -18,6 +18,12 @@ void scale_note(struct scale *s, const char *format, ...)
     (void)fputc('\n', stderr);
 }
 
+void scale_show_warnings(const struct scale *s)
+{
+    for (size_t i = 0; i < json_array_size(s->warnings); i++)
+        cli_print(stderr, "Warning: %s\n", json_string_value(json_array_get(s->warnings, i)));
+}
+
 void scale_step(struct scale *s, enum scale_action action, int32_t id)
 {
     static const struct {
@@ -229,6 +235,7 @@ bool scale_show_plan(struct scale *s)
         t.bytes += scale_copy_bytes(p);
     }
     s->report = plan_json(s, t.bytes);
+    (void)json_object_set(s->report, "warnings", s->warnings);
     if (s->deleted_topics != NULL)
         (void)json_object_set(s->report, "deleted_topics", s->deleted_topics);
     if (!args->json)

@@ -76,7 +76,7 @@ static struct scale_broker *add_broker(struct scale_state *state, int32_t id)
     size_t at = state->brokers_count++;
     for (; at > 0 && state->brokers[at - 1].id > id; at--)
         state->brokers[at] = state->brokers[at - 1];
-    state->brokers[at] = (struct scale_broker){.id = id, .free_bytes = -1};
+    state->brokers[at] = (struct scale_broker){.id = id};
     return &state->brokers[at];
 }
 
@@ -200,6 +200,7 @@ static int load_partitions(struct scale *s, struct scale_state *state)
         p->factor = p->to.count;
         p->sizes = kb_arena_new_array(&state->memory, int64_t, (size_t)p->all.count);
         p->directories = scale_list_new(&state->memory, p->all.count).at;
+        p->copy_directories = scale_list_new(&state->memory, p->all.count).at;
         p->copied = kb_arena_new_array(&state->memory, int64_t, (size_t)p->all.count);
         KB_ASSERT(p->sizes != NULL);
         KB_ASSERT(p->copied != NULL);
@@ -223,6 +224,7 @@ static void take_sizes(struct scale_state *state, int32_t id, int32_t directory,
         for (int32_t k = 0; p != NULL && k < p->all.count; k++) {
             if (p->all.at[k] == id && t->partitions[i].is_future_key) {
                 p->copied[k] = t->partitions[i].partition_size;
+                p->copy_directories[k] = directory;
             } else if (p->all.at[k] == id) {
                 p->sizes[k] = t->partitions[i].partition_size;
                 p->directories[k] = directory;
@@ -233,17 +235,6 @@ static void take_sizes(struct scale_state *state, int32_t id, int32_t directory,
     }
 }
 
-/* An earlier open directory has the same free space. */
-static bool is_counted(const struct scale_broker *b, const struct scale_directory *d)
-{
-    for (const struct scale_directory *earlier = b->directories; earlier < d; earlier++) {
-        if (!earlier->offline && !earlier->cordoned && d->volume_id != 0 &&
-            earlier->volume_id == d->volume_id)
-            return true;
-    }
-    return false;
-}
-
 static void take_directories(struct scale_state *state, struct scale_broker *b,
                              const struct kw_describe_log_dirs_response *got)
 {
@@ -252,7 +243,6 @@ static void take_directories(struct scale_state *state, struct scale_broker *b,
                                         b->directories_count);
     KB_ASSERT(b->directories != NULL);
     b->cordoned = true;
-    b->free_bytes = 0;
     for (int32_t i = 0; i < got->results_count; i++) {
         const struct kw_describe_log_dirs_response_result *r = &got->results[i];
         b->directories[i] = (struct scale_directory){.path = r->log_dir,
@@ -260,28 +250,20 @@ static void take_directories(struct scale_state *state, struct scale_broker *b,
                                                      .cordoned = r->is_cordoned,
                                                      .total_bytes = r->total_bytes,
                                                      .free_bytes = r->usable_bytes,
-                                                     .volume_id = r->volume_id};
+                                                     .volume_id = r->volume_id,
+                                                     .margin_bytes = r->margin_bytes,
+                                                     .copies_wait = r->copies_wait};
         for (int32_t k = 0; k < r->topics_count; k++)
             take_sizes(state, b->id, i, &r->topics[k]);
-        if (r->error_code != KW_NONE || r->is_cordoned || is_counted(b, &b->directories[i]))
-            continue;
-        b->cordoned = false;
-        if (r->usable_bytes < 0 || b->free_bytes < 0 ||
-            __builtin_add_overflow(b->free_bytes, r->usable_bytes, &b->free_bytes))
-            b->free_bytes = -1;
+        b->cordoned &= r->error_code != KW_NONE || r->is_cordoned;
     }
 }
 
-static void count_missing(struct scale_state *state, struct scale_partition *p)
+static void count_missing(struct scale_partition *p)
 {
     for (int32_t i = 0; p->moving && i < p->all.count; i++) {
-        struct scale_broker *b = scale_broker(state, p->all.at[i]);
-        int64_t missing = p->size_bytes - p->sizes[i];
-        if (b == NULL || plan_has(p->from, b->id) || plan_has(p->isr, b->id))
-            continue;
-        p->missing_bytes += missing;
-        if (b->free_bytes >= 0)
-            b->free_bytes = b->free_bytes > missing ? b->free_bytes - missing : 0;
+        if (!plan_has(p->from, p->all.at[i]) && !plan_has(p->isr, p->all.at[i]))
+            p->missing_bytes += p->size_bytes - p->sizes[i];
     }
 }
 
@@ -308,7 +290,7 @@ static void load_sizes(struct scale *s, struct scale_state *state)
             take_directories(state, b, got);
     }
     for (size_t i = 0; i < state->partitions_count; i++)
-        count_missing(state, &state->partitions[i]);
+        count_missing(&state->partitions[i]);
     (void)kb_free(calls);
 }
 

@@ -4,6 +4,7 @@
 
 #include "broker/node/base/feature.h"
 #include "broker/node/base/state.h"
+#include "broker/node/partition/copies.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/remote.h"
 #include "broker/node/partition/tick.h"
@@ -11,6 +12,7 @@
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/mutant.h"
 #include "replication/log/mirror.h"
+#include "replication/log/space.h"
 
 struct node_mirror_writer {
     struct node_writer base; /* exclusive while a lost seal is appended again */
@@ -140,12 +142,17 @@ static void append_rest(struct node_partition *p)
     struct node_mirror_writer *w = attached(p);
     if (w == NULL || !w->appending)
         return;
+    bool yields = w->op->block != NULL && node_is_first_copy(p);
     w->op->result = check_role(p, w->op->leader_epoch);
+    if (w->op->result == NODE_MIRROR_OK && yields && node_first_copy_waits_for(p) >= 0)
+        w->op->result = NODE_MIRROR_CROWDED;
     if (w->op->result != NODE_MIRROR_OK) {
         w->appending = false;
         return;
     }
+    log_space_set_copying(node_partition_mutable_log(p), yields);
     int r = log_mirror_append_run(&w->append, node_partition_mutable_log(p));
+    log_space_set_copying(node_partition_mutable_log(p), false);
     w->appending = r == LOG_APPEND_BUSY;
     if (!w->appending)
         log_mirror_append_release(&w->append);

@@ -1,5 +1,9 @@
 #include "broker/features/import/import.h"
 
+#include <inttypes.h>
+
+#include "coordinator/metadata/disks/directory.h"
+
 enum { SPACE_ATTEMPTS = 20, SPACE_POLL_MS = 100 };
 
 struct call {
@@ -54,13 +58,26 @@ struct space_survey {
     size_t attempts, asked;
 };
 
+static void note_room(struct import_room *least, bool first, struct import_room room)
+{
+    if (first || room.bytes < least->bytes)
+        *least = room;
+}
+
+/* Below kvorum.version 13, a broker reports only its free bytes. */
 static void on_space(struct node_task *t, void *arg, const Kvorum__MirrorPeerResponse *r)
 {
-    struct import_space *space = arg;
+    struct import_space *space = ((struct space_survey *)t)->space;
+    int32_t node_id = *(const int32_t *)arg;
     if (r == NULL || !r->has_free_bytes)
         return;
-    if (space->brokers++ == 0 || r->free_bytes < space->least_bytes)
-        space->least_bytes = r->free_bytes;
+    bool first = space->brokers++ == 0;
+    note_room(
+        &space->copy, first,
+        (struct import_room){node_id, r->has_copy_room_bytes ? r->copy_room_bytes : r->free_bytes});
+    note_room(&space->ample, first,
+              (struct import_room){node_id,
+                                   r->has_ample_room_bytes ? r->ample_room_bytes : r->free_bytes});
     space->sum_bytes += r->free_bytes;
 }
 
@@ -87,9 +104,11 @@ static void read_space(struct node_task *t)
     *s->space = (struct import_space){0};
     for (size_t i = 0; i < meta_image_brokers_count(t->node->image); i++) {
         const struct meta_broker *b = meta_image_broker_at(t->node->image, i);
-        if (meta_broker_active(b)) {
+        if (meta_broker_active(b) && !meta_broker_cordoned(t->node->image, b->id)) {
+            int32_t *id = kb_arena_memdup(&t->arena, &b->id, sizeof(b->id));
+            KB_ASSERT(id != NULL);
             s->asked++;
-            import_ask_broker(t, b->id, &q, on_space, s->space);
+            import_ask_broker(t, b->id, &q, on_space, id);
         }
     }
     node_task_then(t, after_space);
@@ -101,4 +120,26 @@ void import_read_space(struct node_task *t, struct import_space *ret)
     s->space = ret;
     node_task_start(&s->task, t, NULL);
     read_space(&s->task);
+}
+
+/* Placement gives each broker the same number of replicas. With fewer replicas than brokers, the
+ * tightest one may get none, so the copy is only known to wait if the sum is too small. */
+const char *import_judge_space(const struct import_space *space, struct import_need need,
+                               struct kb_arena *arena, bool *ret_waits)
+{
+    KB_ASSERT(space->complete);
+    bool everywhere = need.replicas >= space->brokers;
+    uint64_t takers = everywhere || need.replicas == 0 ? space->brokers : need.replicas;
+    uint64_t share = need.bytes / takers;
+    *ret_waits = need.certain_bytes > space->sum_bytes ||
+                 (everywhere && need.certain_bytes / takers > space->copy.bytes);
+    if (share <= space->ample.bytes && !*ret_waits)
+        return NULL;
+    struct import_room room = *ret_waits ? space->copy : space->ample;
+    return kb_arena_printf(
+        arena,
+        "%" PRIu64 " MiB with all replicas, or about %" PRIu64
+        " MiB on each broker. Node %d can take %" PRIu64 " MiB before %s",
+        (need.bytes >> 20) + 1, (share >> 20) + 1, room.node_id, room.bytes >> 20,
+        *ret_waits ? "the copy must wait for space" : "one of its disks is 85 % full");
 }

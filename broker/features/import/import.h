@@ -24,10 +24,25 @@ void import_ask_broker(struct node_task *t, int32_t broker_id, const Kvorum__Mir
                        import_response_fn *fn, void *arg);
 
 struct import_space {
-    bool complete;  /* every active broker has reported its free space */
+    bool complete;  /* every broker that gets new replicas has reported its free space */
     size_t brokers; /* that have */
-    uint64_t sum_bytes, least_bytes;
+    uint64_t sum_bytes;
+    /* The broker with the least room before copies wait, and before a disk is almost full. */
+    struct import_room {
+        int32_t node_id;
+        uint64_t bytes;
+    } copy, ample;
 };
+/* What the new topics will take, with all replicas. */
+struct import_need {
+    uint64_t bytes;
+    uint64_t certain_bytes; /* what tiering cannot move off the disks */
+    uint64_t replicas;
+};
+/* NULL if they fit into a complete survey. Otherwise a text in the arena, to which the caller adds
+ * how to copy less. *ret_waits: the copy would have to wait (rule 9.17). */
+const char *import_judge_space(const struct import_space *space, struct import_need need,
+                               struct kb_arena *arena, bool *ret_waits);
 /* The task waits until *ret is filled in. */
 void import_read_space(struct node_task *t, struct import_space *ret);
 

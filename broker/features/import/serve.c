@@ -6,8 +6,10 @@
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/groups/mirrored.h"
 #include "coordinator/metadata/backup/restore.h"
+#include "coordinator/metadata/disks/directory.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "proto/base/mutant.h"
+#include "proto/cluster/room.h"
 
 enum { VOLUME_AGE_MS = 1000 };
 
@@ -236,14 +238,27 @@ static bool is_counted(struct node_dir *d)
 
 static void add_free_space(struct node *n, Kvorum__MirrorPeerResponse *ret)
 {
+    struct kc_room_directory directories[KB_DISKS_MAX];
+    struct kc_room room = {directories, 0};
     for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
         if (!takes_replicas(d))
             continue;
         node_storage_refresh(d, VOLUME_AGE_MS);
         const struct kb_fs_volume *volume = &node_storage_report(d)->volume;
+        const struct meta_directory named = {.path = d->absolute_path};
         ret->has_free_bytes |= volume->path != NULL;
         ret->free_bytes += is_counted(d) ? 0 : volume->free_bytes;
+        directories[room.count++] = (struct kc_room_directory){
+            .open = !meta_directory_cordoned(n->image, n->config.node_id, &named),
+            .volume_id = volume->id,
+            .total_bytes = volume->total_bytes,
+            .free_bytes = volume->free_bytes,
+            .margin_bytes = log_volume_margin(log_dir_volume(d->store))};
     }
+    ret->has_copy_room_bytes = ret->has_ample_room_bytes = meta_kvorum_at_least(n->image,
+                                                                                META_KVORUM_V13);
+    ret->copy_room_bytes = (uint64_t)kc_room_spread(room, KC_SPACE_COPY);
+    ret->ample_room_bytes = (uint64_t)kc_room_spread(room, KC_SPACE_OPTIONAL);
 }
 
 void import_serve(struct node *n, const struct node_message *msg, import_describe_fn *describe)

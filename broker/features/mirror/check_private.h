@@ -33,6 +33,7 @@ struct mirror_check {
     size_t next_group;
     bool has_group_configs; /* the source knows them */
     struct import_space space;
+    uint64_t new_replicas;
     struct check_finding *findings;
     size_t findings_count;
     enum kw_error error;

@@ -171,6 +171,7 @@ static void count_topic(struct mirror_check *c, const struct sync_topic *topic,
                    topic);
     if (topic->role != SYNC_TOPIC_NEW)
         return;
+    c->new_replicas += (uint64_t)t->partitions * (uint64_t)t->replication_factor;
     c->result.has_needed_bytes &= t->has_size_bytes;
     c->result.needed_bytes = add_capped(c->result.needed_bytes, (uint64_t)t->size_bytes,
                                         (uint64_t)t->replication_factor);
@@ -213,24 +214,20 @@ static void conclude_space(struct mirror_check *c)
     uint64_t needed = (uint64_t)r->needed_bytes; /* without has_needed_bytes, at least this */
     r->has_free_bytes = c->space.complete;
     r->free_bytes = add_capped(0, c->space.sum_bytes, 1);
-    if (!r->has_free_bytes)
+    if (!r->has_free_bytes) {
         check_find(c, false, "incomplete", "not every broker here has reported its free space",
                    NULL);
-    else if (needed > c->space.sum_bytes)
-        check_find(c, true, "space",
+        return;
+    }
+    bool waits = false;
+    const char *figures = import_judge_space(
+        &c->space, (struct import_need){needed, needed, c->new_replicas}, &c->task.scratch, &waits);
+    if (figures != NULL)
+        check_find(c, waits, "space",
                    kb_arena_printf(&c->task.scratch,
-                                   "the copies need %" PRIu64 " MiB with all replicas, and the "
-                                   "brokers have %" PRIu64 " MiB free. Add space, or select fewer "
-                                   "topics with --topics",
-                                   (needed >> 20) + 1, c->space.sum_bytes >> 20),
-                   NULL);
-    else if (needed / c->space.brokers > c->space.least_bytes / 10 * 9)
-        check_find(c, false, "space",
-                   kb_arena_printf(&c->task.scratch,
-                                   "the copies need about %" PRIu64 " MiB on each broker, and one "
-                                   "has only %" PRIu64 " MiB free",
-                                   (needed / c->space.brokers >> 20) + 1,
-                                   c->space.least_bytes >> 20),
+                                   "the copies need %s. Add space, or select fewer topics with "
+                                   "--topics",
+                                   figures),
                    NULL);
 }
 

@@ -35,6 +35,9 @@ static void on_appended(struct node_mirror_append *op)
     case NODE_MIRROR_NO_SPACE:
         mirror_copy_retry(c, MIRROR_DISK_FULL);
         break;
+    case NODE_MIRROR_CROWDED:
+        mirror_copy_retry(c, MIRROR_DISK_CROWDED);
+        break;
     case NODE_MIRROR_CORRUPT:
         mirror_copy_retry_corrupt(c, op->bad_offset);
         break;

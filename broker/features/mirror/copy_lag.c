@@ -32,8 +32,11 @@ void mirror_lag_update(struct mirror_copy *c)
     /* A copy that has not begun misses nothing. */
     if (committed_end(c) >= c->source.end || node_partition_log_end(c->partition) == 0)
         c->complete_ms = later(c->complete_ms, c->source.heard_ms);
+    c->caught_up |= committed_end(c) >= c->source.end;
     if (committed_end(c) < c->goal_end)
         return;
+    /* A busy source is always a little ahead. */
+    c->caught_up |= c->goal_ms > 0 && c->source.heard_ms - c->goal_ms < FRESH_MS;
     c->complete_ms = later(c->complete_ms, c->goal_ms);
     c->goal_end = c->source.end;
     c->goal_ms = c->source.heard_ms;
@@ -91,6 +94,11 @@ static bool complete_time_is_due(const struct mirror_copy *c, const struct meta_
             gain_ms >= config->delete_retention_ms / 4);
 }
 
+bool mirror_lag_has_caught_up(const struct mirror_copy *c)
+{
+    return c->caught_up && meta_kvorum_at_least(c->node->image, META_KVORUM_V13);
+}
+
 bool mirror_lag_is_news(struct mirror_copy *c)
 {
     const struct meta_partition *m = mirror_copy_metadata(c);
@@ -98,7 +106,8 @@ bool mirror_lag_is_news(struct mirror_copy *c)
     if (recorded == NULL || c->source.end < 0)
         return false;
     struct mirror_progress p = mirror_lag_progress(c);
-    if (recorded->source_ms < 0 || complete_time_is_due(c, m))
+    if (recorded->source_ms < 0 || complete_time_is_due(c, m) ||
+        (mirror_lag_has_caught_up(c) && !recorded->caught_up))
         return true;
     if (p.source_end == recorded->source_end && p.lag_records == recorded->lag_records)
         return false;

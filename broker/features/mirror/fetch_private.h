@@ -13,6 +13,10 @@
 #include "broker/node/task/task.h"
 #include "coordinator/metadata/mirror/mirror.h"
 
+#define MIRROR_DISK_CROWDED                                                                        \
+    "the first copy waits, because a disk of its replicas is almost full. The "                    \
+    "groups' offsets wait with it, and the source's retention may overtake it. kvorum status "     \
+    "names the disk. Free space on it"
 #define MIRROR_DISK_FULL "this broker's disk is full. Free space on it"
 #define MIRROR_TOO_FEW_REPLICAS "the copy has too few in-sync replicas. Check kvorum health"
 
@@ -93,6 +97,7 @@ struct mirror_copy {
     } source;
     int64_t goal_end, goal_ms; /* an earlier source end, on which the copy is gaining */
     int64_t complete_ms;       /* the copy has all that the source had then */
+    bool caught_up;            /* at some time in this leader epoch */
     int64_t final_end;         /* with COPY_SEALING: the log end offset before the seal */
 
     /* copy_start.c */
@@ -285,6 +290,8 @@ void mirror_gaps_take_configs(struct mirror_link *l, const struct kw_describe_co
 /* Bring heard_ms and complete_ms up to date. Call it before the source's offsets change. */
 void mirror_lag_update(struct mirror_copy *c);
 struct mirror_progress mirror_lag_progress(struct mirror_copy *c);
+/* Whether the metadata log may record that. */
+bool mirror_lag_has_caught_up(const struct mirror_copy *c);
 /* Whether the metadata log should get its progress. */
 bool mirror_lag_is_news(struct mirror_copy *c);
 

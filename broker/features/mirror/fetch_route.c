@@ -1,6 +1,7 @@
 /* Finding each copy's leader in the source's metadata. Every retry passes through here, so one
  * backoff per mirror paces them all. */
 #include "broker/features/mirror/fetch_private.h"
+#include "broker/node/partition/copies.h"
 #include "proto/base/mutant.h"
 
 enum {
@@ -33,6 +34,8 @@ static const char *local_obstacle(const struct mirror_copy *c, const struct meta
     const struct node_dir *d = node_dir_assigned(c->node, m);
     if (d != NULL && d->full)
         return MIRROR_DISK_FULL;
+    if (node_first_copy_waits_for(c->partition) >= 0)
+        return MIRROR_DISK_CROWDED;
     return (int32_t)m->isr_count < meta_min_isr(c->node->image, m) ? MIRROR_TOO_FEW_REPLICAS : NULL;
 }
 

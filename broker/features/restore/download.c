@@ -4,7 +4,7 @@
  * An append can end the leadership before it returns. So a download looks its partition up in each
  * event, and only the tick frees it. */
 #include "broker/features/import/append.h"
-#include "broker/node/partition/partition.h"
+#include "broker/node/partition/copies.h"
 #include "broker/features/restore/private.h"
 #include "broker/features/tier/scan.h"
 #include "broker/features/tier/tier.h"
@@ -109,6 +109,15 @@ static void retry_load(struct restore_download *d, const char *object, int resul
     retry(d, result != -KB_EIO, object, node_tier_load_why(d->task.node, result));
 }
 
+static void wait_for_space(struct restore_download *d, int32_t node_id)
+{
+    char *why = kb_asprintf("It waits, because a disk of node %d is almost full. Free space on it, "
+                            "or run kvorum backup restore --cancel.",
+                            node_id >= 0 ? node_id : d->task.node->config.node_id);
+    retry(d, false, NULL, why);
+    (void)kb_free(why);
+}
+
 /* ---- appending ---- */
 
 static void note_position(struct restore_download *d, int64_t offset)
@@ -143,6 +152,9 @@ static void on_appended(struct node_mirror_append *op)
         break;
     case NODE_MIRROR_NO_SPACE:
         retry(d, false, NULL, "Its leader's disk is full. Free space on it.");
+        break;
+    case NODE_MIRROR_CROWDED:
+        wait_for_space(d, node_first_copy_waits_for(op->partition));
         break;
     case NODE_MIRROR_CORRUPT:
     case NODE_MIRROR_OLD_FORMAT:
@@ -268,6 +280,8 @@ static void advance(struct restore_download *d)
         node_task_wake(&d->all->task);
     } else if (d->manifest_name == NULL) {
         append(d, p, NULL);
+    } else if (node_first_copy_waits_for(p) >= 0) {
+        wait_for_space(d, node_first_copy_waits_for(p));
     } else if (d->manifest.count == 0) {
         set_state(d, LOADING);
         node_tier_load_manifest(&d->task, d->manifest_name, on_manifest, d);

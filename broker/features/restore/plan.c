@@ -4,6 +4,7 @@
 
 #include "broker/features/registry/registry.h"
 #include "broker/node/base/defaults.h"
+#include "broker/features/import/import.h"
 #include "broker/features/restore/private.h"
 #include "broker/node/share/share.h"
 #include "coordinator/metadata/tier/tier.h"
@@ -21,6 +22,7 @@ struct survey {
     struct tally fewer_replicas, no_data, untiered, inheriting, expiring, changed_unlisted;
     struct tally cut_compacted, extended;
     size_t changed;
+    uint64_t replicas;
     uint64_t certain_bytes; /* of needed_bytes: what tiering cannot move off the disks */
     struct kb_uuid *ids;    /* in the backup, of the topics to create */
     size_t ids_count;
@@ -99,6 +101,7 @@ static void count_topic(struct restore_planner *p, struct survey *s,
     p->plan.download_bytes += item->download_bytes;
     p->plan.inherited_bytes += item->inherited_bytes;
     p->plan.needed_bytes += needed;
+    s->replicas += (uint64_t)item->partitions * (uint64_t)item->replication_factor;
     s->certain_bytes += item->tiered ? 0 : needed;
     (void)kc_uuid_get(true, &from->topic_id, NODE_PUSH(p->arena, s->ids, s->ids_count));
     count_if(&s->fewer_replicas, item->replication_factor < from->replication_factor, item->name);
@@ -261,16 +264,21 @@ static void check_brokers(struct restore_planner *p)
 static void check_space(struct restore_planner *p, const struct survey *s)
 {
     const Kvorum__RestorePlan *plan = &p->plan;
-    if (!plan->has_free_bytes)
+    if (!plan->has_free_bytes) {
         restore_find(p, false, "space",
                      "Not every broker has reported its free space. Check kvorum health.");
-    else if (plan->needed_bytes > plan->free_bytes / 10 * 9)
-        restore_find(p, s->certain_bytes > plan->free_bytes, "space",
+        return;
+    }
+    bool waits = false;
+    const char *figures = import_judge_space(
+        p->space, (struct import_need){plan->needed_bytes, s->certain_bytes, s->replicas}, p->arena,
+        &waits);
+    if (figures != NULL)
+        restore_find(p, waits, "space",
                      kb_arena_printf(p->arena,
-                                     "The topics need up to %" PRIu64 " MiB with all replicas, and "
-                                     "the brokers have %" PRIu64 " MiB free. Add space, or restore "
-                                     "single topics with --topic.",
-                                     (plan->needed_bytes >> 20) + 1, plan->free_bytes >> 20));
+                                     "The topics need up to %s. Add space, or restore single "
+                                     "topics with --topic.",
+                                     figures));
 }
 
 /* ---- groups and settings ---- */

@@ -208,6 +208,7 @@ struct restore_candidates restore_candidates(const struct meta_image *image,
 /* ---- plan.c ---- */
 
 struct restore_planner {
+    const struct import_space *space;
     struct node *node;
     const struct meta_restore_options *options;
     const struct meta_acl_client *admin;

@@ -137,6 +137,7 @@ static void make_plan(struct node_task *t)
         return;
     }
     r->planner.index = r->index->contents;
+    r->planner.space = &r->space;
     restore_plan(&r->planner);
     if (r->request->action_case == KVORUM__RESTORE_REQUEST__ACTION_PLAN) {
         finish(r, KW_NONE, NULL);

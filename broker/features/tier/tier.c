@@ -6,7 +6,7 @@
 #include "broker/features/tier/task_private.h"
 #include "broker/node/partition/tick.h"
 
-#define NOTICE "tier:upload"
+#define NOTICE KC_NOTICE_FAILING "upload"
 
 struct node_tier *tier_of(struct node *n)
 {

@@ -11,6 +11,7 @@
 #include "broker/http/query/exposition.h"
 #include "broker/http/query/private.h"
 #include "broker/tls/certificate.h"
+#include "proto/cluster/status.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define CONTROLLER "kafka_controller_kafkacontroller_"
@@ -250,6 +251,21 @@ static void print_counters(FILE *out, const Kvorum__StatusResponse *s)
     }
 }
 
+static void print_failing_work(FILE *out, const Kvorum__StatusResponse *s)
+{
+    static const char *const works[] = {"compaction", "retention", "savepoint", "scrub", "upload"};
+    static const char name[] = "kvorum_background_work_failing";
+    http_metric_family(out, name, "gauge", "1 if this work keeps failing on a local replica.");
+    for (size_t i = 0; i < sizeof(works) / sizeof(works[0]); i++) {
+        char *key = kb_asprintf(KC_NOTICE_FAILING "%s", works[i]);
+        bool failing = false;
+        for (size_t k = 0; k < s->n_notices; k++)
+            failing |= kw_str_is(kw_str_of(s->notices[k]->key), key);
+        (void)fprintf(out, "%s{work=\"%s\"} %d\n", name, works[i], failing);
+        (void)kb_free(key);
+    }
+}
+
 static void print_conditions(FILE *out, const Kvorum__StatusResponse *s)
 {
     int64_t cordoned = 0;
@@ -264,6 +280,7 @@ static void print_conditions(FILE *out, const Kvorum__StatusResponse *s)
     gauge(out, "kvorum_corrupt_logs", "Local replicas that are corrupt up to their end.", corrupt);
     gauge(out, "kvorum_cordoned", "1 if this broker gets no new replicas.", cordoned);
     gauge(out, "kvorum_node_problems", "Conditions of this node that need an operator.", problems);
+    print_failing_work(out, s);
     gauge(out, "kvorum_trash_logs", "Logs of deleted topics.", s->trash_logs);
     gauge(out, "kvorum_trash_bytes", "Size of the logs of deleted topics.",
           (int64_t)s->trash_bytes);

@@ -38,10 +38,18 @@ struct node_dir {
     char *failure; /* why it has failed, for people; else NULL */
     bool full;     /* some log found no space */
     bool stalled;  /* full, or a sync hangs (9.4): as leaders were told */
+    bool crowded;  /* copies wait (9.17): as leaders were told */
     bool hung;     /* one of several, and no progress for a second: nothing more may queue for it */
 
     /* Written by partition/. */
     uint64_t written_ms; /* when a write of records last ended; 0 = never */
+
+    /* Written by upkeep/, for the trash. */
+    struct node_cleanup_space {
+        uint64_t present_bytes;                 /* at most, in a compaction's temporary files */
+        uint64_t recent_bytes, recent_until_ms; /* which a measurement may include until then */
+        uint64_t wanted_bytes;                  /* that a compaction is waiting for */
+    } cleanup;
 
     /* Private state of the layers. */
     struct node_storage *storage;

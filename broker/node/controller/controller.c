@@ -478,6 +478,8 @@ static struct meta_directory_health *health_of(struct kb_arena *a,
             .failed = w->failed,
             .full = w->full,
             .stall_ms = w->stall_ms,
+            .free_bytes = w->free_bytes,
+            .total_bytes = w->total_bytes,
             .sample = {.wait_us = w->append_wait_us, .bytes = w->durable_bytes}};
         (void)uuid_of(&w->id, &out[i].id);
     }

@@ -87,7 +87,7 @@ bool node_dir_take_offline(struct node_dir *d, const char *why)
                  n->config.node_id, KB_QUOTE(d->path), KB_QUOTE(why));
     d->state = NODE_DIR_FAILED;
     d->failure = kb_strdup(why);
-    d->full = d->stalled = d->hung = false;
+    d->full = d->stalled = d->hung = d->crowded = false;
     d->health->failed_ms = node_now(n);
     if (d->store != NULL)
         log_dir_abandon(d->store);
@@ -372,6 +372,11 @@ static void describe_health(struct node_dir *d, Kvorum__PeerDirectoryHealth *w)
     w->has_stall_ms = w->has_full = true;
     w->stall_ms = stall_ms(d);
     w->full = d->full;
+    if (d->state == NODE_DIR_ONLINE && meta_kvorum_at_least(d->node->image, META_KVORUM_V13)) {
+        w->has_free_bytes = w->has_total_bytes = true;
+        w->free_bytes = log_dir_volume(d->store)->free_bytes;
+        w->total_bytes = log_dir_volume(d->store)->total_bytes;
+    }
     if (!meta_kvorum_at_least(d->node->image, META_KVORUM_V6))
         return;
     struct meta_disk_sample sample = node_disk_speed_sample(d, &d->health->speed, w->stall_ms);

@@ -6,11 +6,13 @@
  * once), so two are under way at most. */
 #include "broker/node/task/retry.h"
 #include "proto/base/mutant.h"
+#include "broker/node/partition/copies.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/replicate_private.h"
 #include "broker/node/partition/throttle.h"
 #include "broker/node/peer/rpc.h"
 #include "replication/log/format/head.h"
+#include "replication/log/space.h"
 
 enum {
     ANSWERED_MS = 2 * NODE_FETCH_WAIT_MS,
@@ -70,6 +72,7 @@ struct fetcher {
     uint64_t send_ms;            /* when it fires, if armed */
     struct kb_timer *report_timer;
     bool disk_stalled;                                /* as the leader was last told on this link */
+    uint64_t crowded_disks;                           /* likewise; a bit for each */
     Kvorum__FetchPartition *items[REQUEST_ITEMS_MAX]; /* of the request that is being made */
 };
 
@@ -108,13 +111,27 @@ static bool can_decline_records(const struct node *n)
     return meta_kvorum_at_least(n->image, META_KVORUM_V6);
 }
 
+static bool is_crowded(const struct node_dir *d)
+{
+    return d->state == NODE_DIR_ONLINE && log_dir_volume(d->store)->crowded;
+}
+
+/* Rule 9.17. */
+static bool must_yield(const struct node_fetcher_entry *e)
+{
+    const struct node_partition *p = e->partition;
+    return is_crowded(p->dir) && can_decline_records(p->node) &&
+           node_is_added_copy(p, e->answer.high_watermark);
+}
+
 static Kvorum__FetchPartition *fill_partition(struct kb_arena *arena, struct node_fetcher_entry *e)
 {
     struct node_partition *p = e->partition;
     struct rep_fetch_target t;
     if (!rep_fetch_position(p->rep, &t) || t.leader != e->fetcher->peer->id)
         return NULL;
-    bool without_records = (p->dir->full || p->dir->hung) && can_decline_records(p->node);
+    bool without_records = ((p->dir->full || p->dir->hung) && can_decline_records(p->node)) ||
+                           must_yield(e);
     /* The leader sends no more records until it gets the next position. */
     size_t allowed = without_records
                          ? 0
@@ -278,6 +295,20 @@ static bool all_disks_stalled(const struct node *n)
     return true;
 }
 
+/* Returns them as bits, too. ids has room for all directories. */
+static uint64_t list_crowded(const struct node *n, ProtobufCBinaryData *ids, size_t *ret_count)
+{
+    uint64_t disks = 0;
+    *ret_count = 0;
+    for (const struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
+        if (!is_crowded(d) || !meta_kvorum_at_least(n->image, META_KVORUM_V13))
+            continue;
+        disks |= UINT64_C(1) << d->disk;
+        ids[(*ret_count)++] = kc_uuid_field(&d->id);
+    }
+    return disks;
+}
+
 static void on_report_timer(void *arg)
 {
     struct fetcher *f = arg;
@@ -319,7 +350,11 @@ static void on_report_timer(void *arg)
         item->partition_epoch = t.fetch.partition_epoch;
         items[count++] = item;
     }
-    if (count > 0 || f->disk_stalled != all_disks_stalled(f->node)) {
+    ProtobufCBinaryData crowded[KB_DISKS_MAX];
+    size_t crowded_count = 0;
+    uint64_t crowded_disks = list_crowded(f->node, crowded, &crowded_count);
+    if (count > 0 || f->disk_stalled != all_disks_stalled(f->node) ||
+        f->crowded_disks != crowded_disks) {
         Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
         Kvorum__DurableReport body = KVORUM__DURABLE_REPORT__INIT;
         m.body_case = KVORUM__PEER_MESSAGE__BODY_DURABLE_REPORT;
@@ -329,6 +364,9 @@ static void on_report_timer(void *arg)
         body.has_disk_stalled = 1;
         body.disk_stalled = all_disks_stalled(f->node);
         f->disk_stalled = body.disk_stalled;
+        body.crowded_directories = crowded;
+        body.n_crowded_directories = crowded_count;
+        f->crowded_disks = crowded_disks;
         node_link_send(l, &m, NULL);
     }
     kb_arena_release(&arena);
@@ -421,13 +459,18 @@ static bool entry_append(struct node_fetcher_entry *e)
     if (e->told.count > 0 && !log_epochs_told(p->log, &e->told))
         return false;
     log_epochs_release(&e->told);
-    while (e->size > 0) {
+    while (e->size > 0 && !must_yield(e)) {
         struct log_appended appended = {0};
         struct rep_effects fx;
+        /* The follower of a first copy goes on in a crowded directory, until its leader knows. */
+        log_space_set_copying(
+            p->log, !is_crowded(p->dir) &&
+                        (node_is_added_copy(p, e->answer.high_watermark) || node_is_first_copy(p)));
         int r = log_append_follower(p->log, e->block, e->position, e->size, e->answer.leader_epoch,
                                     LOG_APPEND_CHECK_CRC | LOG_APPEND_GAPS | LOG_APPEND_UNCACHED |
                                         (rep_is_in_isr(p->rep) ? LOG_APPEND_LIVE : 0),
                                     &appended);
+        log_space_set_copying(p->log, false);
         if (r == LOG_APPEND_NO_SPACE && can_decline_records(n))
             break;
         if (r == LOG_APPEND_BUSY || r == LOG_APPEND_NO_SPACE)
@@ -461,7 +504,7 @@ static void entry_finish(struct node_fetcher_entry *e, int64_t streamed_to)
     struct node_partition *p = e->partition;
     struct rep_effects fx;
     struct rep_answer answer = e->answer;
-    bool declined = e->size > 0 && log_is_full(p->log);
+    bool declined = e->size > 0 && (log_is_full(p->log) || must_yield(e));
     entry_drop_records(e);
     rep_answer_end(p->rep, &answer, node_now(p->node), &fx);
     if (streamed_to == rep_log_end(p->rep)) {
@@ -471,7 +514,7 @@ static void entry_finish(struct node_fetcher_entry *e, int64_t streamed_to)
     int64_t purged = rep_purged_below(p->rep);
     if (p->dir_log != NULL)
         log_dir_mark_set(p->dir->store, p->dir_log, LOG_DIR_PURGED, purged > 0 ? purged : -1);
-    if (declined) { /* by then the broker knows that its disk is full */
+    if (declined) { /* by then the broker knows that its disk is full or crowded */
         fx.flags &= ~(uint32_t)REP_FX_FETCH;
         entry_due(e, retry_policy.pause_ms_max);
     }
@@ -706,6 +749,7 @@ void node_fetcher_link_open(struct node *n, struct node_peer *peer)
     struct node_fetcher_entry *e = NULL;
     struct forgotten *g = NULL;
     f->disk_stalled = false; /* a new link knows nothing */
+    f->crowded_disks = 0;
     while ((g = TAILQ_FIRST(&f->forgotten)) != NULL) {
         TAILQ_REMOVE(&f->forgotten, g, entries);
         (void)kb_free(g);

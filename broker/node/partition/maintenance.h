@@ -38,7 +38,7 @@ int64_t node_partition_replicated_offset(const struct node_partition *p);
  * Otherwise fn follows when the purge offset is durable. */
 bool node_partition_purge(struct node_partition *p, const struct log_compact_result *result,
                           log_dir_done_fn *fn, void *arg);
-/* result is NULL unless all segments were swapped in. */
+/* After each swap, and at the end of a pass. result is NULL unless that is complete. */
 void node_partition_compacted(struct node_partition *p, const struct log_compact_result *result);
 /* The records from offset on count as dirty. fn(p) follows when that is durable, maybe at once,
  * unless p is freed first. */

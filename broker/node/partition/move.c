@@ -13,7 +13,7 @@
 #include "replication/log/copy.h"
 #include "replication/log/ranges.h"
 
-enum { POLL_MS = 20, IDLE_POLL_MS = 1000, FAILURE_KEPT_MS = 60000 };
+enum { POLL_MS = 20, IDLE_POLL_MS = 1000, FAILURE_KEPT_MS = 60000, YIELD_MS = 2000 };
 
 enum phase {
     QUEUED,
@@ -42,6 +42,8 @@ struct node_move {
     bool waited;            /* for the switch, so the copy has fallen behind again */
     bool served;            /* the successor has opened its log, so the source is stale */
     bool opened_equal;
+    uint64_t
+        resume_ms; /* after it has yielded: by then the target's free space is measured again */
     uint64_t failed_ms; /* 0: it has not, or a request was told */
 };
 
@@ -97,6 +99,32 @@ static void fail(struct node_move *v, const char *why)
         enter(v, ASSIGNING);
 }
 
+static void add_move(struct node_partition *p, struct node_dir *to)
+{
+    p->move = kb_new(struct node_move);
+    *p->move = (struct node_move){.key = p->key, .source = p, .to = to, .asked_epoch = -1};
+    TAILQ_INSERT_TAIL(&p->node->replicas->moves->queue, p->move, entries);
+    enter(p->move, QUEUED);
+}
+
+/* Rule 9.17. A partial copy would keep the target's space, and hold up the log's compaction and the
+ * other moves. So the move begins again when the whole log fits. */
+static void yield(struct node_move *v)
+{
+    struct node_partition *p = v->source;
+    end(v);
+    add_move(p, v->to);
+    p->move->resume_ms = node_now(p->node) + YIELD_MS;
+}
+
+static bool waits_for_room(const struct node_move *v)
+{
+    return v->phase == QUEUED && v->to->state == NODE_DIR_ONLINE &&
+           (node_now(v->to->node) < v->resume_ms ||
+            log_volume_room(log_dir_volume(v->to->store), KC_SPACE_COPY) <
+                log_size_bytes(v->source->log));
+}
+
 static bool is_writable(const struct node_dir *d)
 {
     return d->state == NODE_DIR_ONLINE && !d->stalled;
@@ -106,7 +134,9 @@ static bool is_writable(const struct node_dir *d)
 static bool check_copy(struct node_move *v)
 {
     struct log_copy_status s = log_copy_status(v->copy);
-    if (s.error < 0) {
+    if (s.yielded && v->phase == COPYING) {
+        yield(v);
+    } else if (s.error < 0) {
         char *why = kb_asprintf("cannot %s: %s",
                                 s.error_in_target ? "write the copy" : "read the log",
                                 kb_err_text(s.error));
@@ -341,9 +371,33 @@ bool node_move_is_running(const struct node_partition *p)
     return v != NULL && v->phase != QUEUED && memcmp(&v->key, &p->key, sizeof(p->key)) == 0;
 }
 
+bool node_moves_exist(const struct node *n)
+{
+    return n->replicas->moves != NULL && !TAILQ_EMPTY(&n->replicas->moves->queue);
+}
+
+bool node_move_waits_for(const struct node_dir *d)
+{
+    const struct node_moves *all = d->node->replicas->moves;
+    for (const struct node_move *v = all != NULL ? TAILQ_FIRST(&all->queue) : NULL; v != NULL;
+         v = TAILQ_NEXT(v, entries)) {
+        if (v->to == d && waits_for_room(v))
+            return true;
+    }
+    return false;
+}
+
+static void let_others_pass(struct node_move *v)
+{
+    TAILQ_REMOVE(&moves_of(v)->queue, v, entries);
+    TAILQ_INSERT_TAIL(&moves_of(v)->queue, v, entries);
+}
+
 static void advance(struct node_move *v)
 {
-    if (v->phase == QUEUED)
+    if (waits_for_room(v))
+        let_others_pass(v);
+    else if (v->phase == QUEUED)
         begin(v);
     else if (v->phase == COPYING)
         copy_more(v);
@@ -467,10 +521,7 @@ static enum kw_error enqueue(struct node_partition *p, struct node_dir *to)
         return KW_KAFKA_STORAGE_ERROR;
     if (p->move != NULL)
         end(p->move);
-    p->move = kb_new(struct node_move);
-    *p->move = (struct node_move){.key = p->key, .source = p, .to = to, .asked_epoch = -1};
-    TAILQ_INSERT_TAIL(&n->replicas->moves->queue, p->move, entries);
-    enter(p->move, QUEUED);
+    add_move(p, to);
     return KW_NONE;
 }
 
@@ -510,6 +561,7 @@ bool node_move_progress(struct node *n, const struct kb_uuid *topic_id, int32_t 
     double lag = copied < size ? (double)offsets * (double)(size - copied) / (double)size : 0;
     *ret = (struct node_move_progress){.from = p->dir,
                                        .to = v->to,
+                                       .waits = waits_for_room(v),
                                        .size_bytes = size,
                                        .copied_bytes = copied,
                                        .offset_lag = lag < (double)offsets ? (int64_t)lag

@@ -15,10 +15,13 @@ struct node_move_progress {
     const struct node_dir *from, *to;
     uint64_t size_bytes, copied_bytes;
     int64_t offset_lag; /* estimated from the bytes */
+    bool waits;         /* for room in the target (rule 9.17) */
 };
 /* False if the replica is not moving. */
 bool node_move_progress(struct node *n, const struct kb_uuid *topic_id, int32_t index,
                         struct node_move_progress *ret);
+/* A move waits for room in this directory. */
+bool node_move_waits_for(const struct node_dir *d);
 /* Its files are being copied or switched, so compaction must wait. */
 bool node_move_is_running(const struct node_partition *p);
 
@@ -30,6 +33,7 @@ const struct node_partition *node_move_switching(const struct node *n,
                                                  const struct kb_uuid *topic_id, int32_t index);
 /* For a partition that has a move, after each change of its state. */
 void node_move_state_changed(struct node_partition *p);
+bool node_moves_exist(const struct node *n);
 void node_moves_free(struct node *n);
 
 #endif

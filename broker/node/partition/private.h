@@ -144,6 +144,7 @@ struct node_replicas {
     size_t refused_count;              /* producers, summed over those partitions */
     bool recovered;
     bool has_copies;
+    uint64_t copies_review_ms;    /* copies.c: the next one */
     bool refresh_soon;            /* node_partitions_refresh_all at the next tick */
     struct kb_buf blocked_topics; /* ids of those with a replica whose path is taken */
     bool path_freed;              /* they are tried again at the next tick */

@@ -5,6 +5,7 @@
  * has moved. A poll is answered when a partition has records behind the follower's position,
  * soon after its high watermark moved, when a partition must be told something (diverging, error),
  * or when its time is up. */
+#include "broker/node/partition/copies.h"
 #include "broker/node/partition/replicate_private.h"
 
 enum {
@@ -191,6 +192,12 @@ void node_replicate_durable(struct node *n, const struct node_message *msg)
     const Kvorum__DurableReport *q = msg->m->durable_report;
     if (q->has_disk_stalled)
         take_disk_state(n, msg->link, q->disk_stalled);
+    msg->link->crowded_dirs = 0;
+    for (size_t i = 0; i < q->n_crowded_directories; i++) {
+        struct kb_uuid id;
+        if (kc_uuid_get(true, &q->crowded_directories[i], &id) == 0)
+            msg->link->crowded_dirs |= node_directory_bit(n, msg->peer->id, &id);
+    }
     for (size_t i = 0; i < q->n_items; i++) {
         const Kvorum__DurableReport__Item *item = q->items[i];
         struct kb_uuid topic_id;

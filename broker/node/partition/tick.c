@@ -3,6 +3,7 @@
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/writer.h"
 #include "broker/node/partition/origin.h"
+#include "broker/node/partition/copies.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/partition/producers.h"
 #include "broker/node/partition/trash.h"
@@ -251,6 +252,7 @@ void node_partitions_tick(struct node *n, uint64_t now_ms)
     node_refused_expire(n, now_ms);
     if (n->replicas->ticks != NULL)
         visit_due(n->replicas->ticks, now_ms);
+    node_copies_tick(n, now_ms);
     for (size_t i = 0; i < n->dirs_count; i++) {
         node_trash_tick(&n->dirs[i], now_ms);
         node_origins_write(&n->dirs[i]);

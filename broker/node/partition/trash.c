@@ -15,7 +15,6 @@ enum {
     CHECK_MS = 200,
     MEASURE_MS = 1500, /* by then the volume's free space reflects an erasure */
 };
-#define HEADROOM_BYTES_MAX (UINT64_C(4) << 30)
 
 /* A recovery of the quorum may have lost a restore. The log then has records that nobody deleted,
  * so it must not expire with the topic. */
@@ -102,16 +101,21 @@ static void match_image(struct node_dir *d)
     }
 }
 
-/* The reserve is not free space, but appends stop a part of its size before the volume is full. */
+/* A compaction's temporary files do not count, but it must be able to write one. */
 static uint64_t missing_bytes(struct node_dir *d)
 {
     const struct log_volume *v = log_dir_volume(d->store);
-    uint64_t tenth = v->total_bytes / 10;
-    uint64_t margin = v->limits.reserve_bytes < v->total_bytes / 4 ? v->limits.reserve_bytes / 4
-                                                                   : v->total_bytes / 16;
-    uint64_t wanted = margin + (tenth < HEADROOM_BYTES_MAX ? tenth : HEADROOM_BYTES_MAX);
+    const struct node_cleanup_space *c = &d->cleanup;
     if (d->full)
         return UINT64_MAX; /* a quota, or inodes, may be what is short */
+    uint64_t temporary = c->present_bytes;
+    if (node_now(d->node) < c->recent_until_ms && c->recent_bytes > temporary)
+        temporary = c->recent_bytes;
+    uint64_t floor_bytes = log_volume_floor(v, KC_SPACE_TRASH);
+    uint64_t wanted = floor_bytes > temporary ? floor_bytes - temporary : 0;
+    uint64_t for_cleanup = log_volume_floor(v, KC_SPACE_RECORD) + c->wanted_bytes;
+    if (c->wanted_bytes > 0 && for_cleanup > wanted)
+        wanted = for_cleanup;
     return v->free_bytes < wanted ? wanted - v->free_bytes : 0;
 }
 

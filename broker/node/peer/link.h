@@ -57,6 +57,8 @@ struct node_link {
     void *fetch_session;     /* replicate.c: what this follower asked for */
     uint64_t polled_ms;      /* replicate.c: this follower's last FetchRequest */
     bool disk_stalled;       /* replicate.c: this follower says so: rule 9.4 */
+    uint64_t crowded_dirs;   /* replicate.c: likewise 9.17; a bit for each of its directories in the
+                                image */
     LIST_ENTRY(node_link) accepted_links;
 };
 

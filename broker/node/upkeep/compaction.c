@@ -1,10 +1,10 @@
-/* Compacts one log at a time: chooses it, runs the job, and swaps in the new segments. */
+/* Compacts one log at a time: chooses it, and starts its pass. */
 #include "broker/node/base/image.h"
 #include "broker/node/base/shares.h"
 #include "broker/node/partition/deletable.h"
 #include "broker/node/partition/move.h"
 #include "broker/node/partition/trash.h"
-#include "broker/node/upkeep/private.h"
+#include "broker/node/upkeep/cleaner.h"
 #include "coordinator/metadata/copy.h"
 #include "proto/base/mutant.h"
 #include "replication/log/format/head.h"
@@ -12,60 +12,19 @@
 
 enum { BLOCKED_RETRY_MS = 600000 };
 
-/* One compaction under way. A disk job cannot be cancelled, so it may outlive its replica. */
-struct cleaner {
-    struct kb_job job;
-    struct node *node;
-    struct node_dir *owner;
-    struct kb_uuid topic_id;
-    int32_t index;
-    uint32_t generation; /* 0, which no log has: its log is gone */
-    char *dir;
-    struct log_compact_segment *segments;
-    struct log_producer_last *producers;
-    struct log_epochs epochs;
-    struct log_compact_input input;
-    struct log_compact_result result;
-    size_t group; /* being swapped in */
-    int64_t *bases;
-    bool purging; /* the purge offset is being recorded, or has been */
-    LIST_ENTRY(cleaner) entries;
-};
-
 struct node_compaction {
     struct node_task task;
     uint64_t due_ms;
-    LIST_HEAD(, cleaner) cleaners; /* all but the first are in failed directories */
+    LIST_HEAD(, node_cleaner) cleaners; /* all but the first are in failed directories */
     struct node_partition_key *paused;
     size_t paused_count, paused_capacity;
 };
 
-static void cleaner_free(struct cleaner *c)
+static void cleaner_free(struct node_cleaner *c)
 {
     LIST_REMOVE(c, entries);
-    log_compact_result_release(&c->result);
-    log_epochs_release(&c->epochs);
-    (void)kb_free(c->dir);
-    (void)kb_free(c->segments);
-    (void)kb_free(c->producers);
-    (void)kb_free(c->bases);
-    (void)kb_free(c);
+    node_cleaner_free(c);
 }
-
-/* NULL if the replica has left its directory. */
-static struct node_partition *partition_of(const struct cleaner *c)
-{
-    struct node_partition *p = node_partition_find(c->node, &c->topic_id, c->index);
-    return p != NULL && node_partition_dir(p) == c->owner ? p : NULL;
-}
-
-static int cleaner_run(struct kb_job *job, struct kb_fs *fs)
-{
-    struct cleaner *c = (struct cleaner *)job;
-    return log_compact_run(fs, &c->input, &c->result);
-}
-
-static void cleaner_next_group(struct cleaner *c);
 
 static uint64_t wanted_map_bytes(const struct node *n)
 {
@@ -78,7 +37,7 @@ static uint64_t map_bytes(const struct node *n)
     return wanted_map_bytes(n) < share ? wanted_map_bytes(n) : share;
 }
 
-static void log_map_limit(const struct cleaner *c, const struct node_partition *p)
+static void log_map_limit(const struct node_cleaner *c, const struct node_partition *p)
 {
     uint64_t bytes = c->input.config.map_bytes;
     bool capped = bytes < wanted_map_bytes(c->node);
@@ -86,9 +45,10 @@ static void log_map_limit(const struct cleaner *c, const struct node_partition *
                    bytes, node_partition_topic(p));
 }
 
-static void cleaner_end(struct cleaner *c, bool complete)
+static void cleaner_end(struct node_cleaner *c, const char *failure)
 {
-    struct node_partition *p = partition_of(c);
+    bool complete = failure == NULL;
+    struct node_partition *p = node_cleaner_partition(c);
     const struct log_compact_result *r = &c->result;
     /* A transaction whose marker is in the active segment can stop all progress. */
     bool failed = !complete || r->first_dirty == c->input.first_dirty;
@@ -97,6 +57,7 @@ static void cleaner_end(struct cleaner *c, bool complete)
         node_partition_upkeep(p)->compaction.blocked_end = complete && failed ? c->input.end_offset
                                                                               : 0;
         node_partition_compacted(p, complete ? r : NULL);
+        node_upkeep_report(p, UPKEEP_COMPACTION, failure);
     }
     if (complete) {
         if (r->first_dirty > c->input.first_dirty)
@@ -112,70 +73,6 @@ static void cleaner_end(struct cleaner *c, bool complete)
                     (unsigned long long)r->bytes_written, (unsigned long long)r->bytes_spilled);
     }
     cleaner_free(c);
-}
-
-static void on_replaced(struct log *log, void *user, int result)
-{
-    struct cleaner *c = user;
-    (void)log;
-    if (result != LOG_REPLACE_OK) {
-        cleaner_end(c, false);
-        return;
-    }
-    c->group++;
-    cleaner_next_group(c);
-}
-
-static void on_purge_recorded(void *arg, int result)
-{
-    if (result < 0)
-        cleaner_end(arg, false);
-    else
-        cleaner_next_group(arg);
-}
-
-static void cleaner_next_group(struct cleaner *c)
-{
-    struct node_partition *p = partition_of(c);
-    /* The generation stays the same while a tail is saved, but the pass may rely on that tail. */
-    if (!node_partition_is_open(p) || log_generation(log_of(p)) != c->generation ||
-        log_has_ranges(log_of(p)) || node_partition_role(p) == REP_TRUNCATING) {
-        cleaner_end(c, false);
-        return;
-    }
-    if (c->group == c->result.group_count) {
-        cleaner_end(c, true);
-        return;
-    }
-    if (c->result.purged_below > 0 && !c->purging) {
-        c->purging = true;
-        if (!node_partition_purge(p, &c->result, on_purge_recorded, c))
-            cleaner_end(c, false);
-        return;
-    }
-    const struct log_compact_group *g = &c->result.groups[c->group];
-    for (size_t i = 0; i < g->count; i++)
-        c->bases[i] = c->segments[g->first + i].base_offset;
-    log_replace_segments(log_of(p), c->bases, g->count, on_replaced, c);
-}
-
-static void cleaner_done(struct kb_job *job, int result)
-{
-    struct cleaner *c = (struct cleaner *)job;
-    struct node *n = c->node;
-    if (result < 0) {
-        struct node_dir *d = c->owner;
-        bool disk_failed = c->result.disk_failed;
-        kb_log_warn("cleaner", "event=compaction_failed dir=%s error=%s", c->dir,
-                    kb_err_name(result));
-        if (result == -KB_ECORRUPT && c->result.damaged_from >= 0)
-            node_upkeep_corrupt(partition_of(c), c->generation, c->result.damaged_from);
-        cleaner_end(c, false);
-        if (disk_failed) /* what a failed sync says of one file it says of the disk (9.3) */
-            n->disk_failed(d, -KB_EIO);
-        return;
-    }
-    cleaner_next_group(c);
 }
 
 /* Segments are merged only as far as their indexes stay within segment.index.bytes. */
@@ -283,8 +180,9 @@ void node_compaction_resume(struct node *n, const struct node_partition_key *key
 
 bool node_compaction_is_running(const struct node_partition *p)
 {
-    const struct cleaner *c = LIST_FIRST(&node_partition_node(p)->upkeep->compaction->cleaners);
-    return c != NULL && partition_of(c) == p;
+    const struct node_cleaner *c =
+        LIST_FIRST(&node_partition_node(p)->upkeep->compaction->cleaners);
+    return c != NULL && node_cleaner_partition(c) == p;
 }
 
 /* Each log counts its generations from 1. */
@@ -292,6 +190,7 @@ void node_compaction_forget(struct node_partition *p)
 {
     if (node_compaction_is_running(p))
         LIST_FIRST(&node_partition_node(p)->upkeep->compaction->cleaners)->generation = 0;
+    node_partition_upkeep(p)->retention_held = false;
 }
 
 static bool is_paused(const struct node_partition *p)
@@ -310,7 +209,8 @@ static bool is_blocked(const struct node_partition *p, const struct log_compact_
                node_partition_upkeep(p)->compaction.failed_ms + BLOCKED_RETRY_MS;
 }
 
-static void consider(struct node_partition *p, struct candidate *best)
+/* urgent: whatever its dirty ratio is. Returns the dirty bytes that a pass could clean. */
+static uint64_t consider(struct node_partition *p, bool urgent, struct candidate *best)
 {
     const struct meta_log_config m = *node_partition_settings(p);
     struct log_compact_config config;
@@ -319,36 +219,66 @@ static void consider(struct node_partition *p, struct candidate *best)
     int64_t end = 0;
     if (!m.cleanup_compact || log_has_ranges(log_of(p)) ||
         node_partition_deletable_end(p, NODE_DELETE_COMPACTED) < 0 || is_paused(p))
-        return;
+        return 0;
     compact_config(node_partition_node(p), &m, &config);
-    if (node_partition_upkeep(p)
-            ->compaction.unfinished) /* the result must not depend on the size of the map */
+    /* The result must not depend on the size of the map. */
+    if (node_partition_upkeep(p)->compaction.unfinished || urgent)
         config.min_cleanable_ratio = 0;
     size_t count = closed_segments(p, &segments, &end);
     int64_t wall_ms = node_due_ms(node_partition_node(p), m.min_compaction_lag_ms);
     log_compact_plan(segments, count, end, node_partition_cleaner_offset(p), &config, wall_ms,
                      &plan);
-    if (plan.due && plan.segment_count > 0 && !is_blocked(p, &plan) &&
-        comes_before(p, &plan, best)) {
+    if (plan.dirty_bytes == 0)
+        node_upkeep_report(p, UPKEEP_COMPACTION, NULL);
+    bool blocked = is_blocked(p, &plan);
+    if (plan.due && plan.segment_count > 0 && !blocked && comes_before(p, &plan, best)) {
         (void)kb_free(best->segments);
         *best = (struct candidate){
             .partition = p, .plan = plan, .config = config, .segments = segments};
-        return;
+    } else {
+        (void)kb_free(segments);
     }
-    (void)kb_free(segments);
+    return blocked ? 0 : plan.dirty_bytes;
+}
+
+static bool is_compacted(const struct node_partition *p)
+{
+    return node_partition_in_service(p) && !node_partition_dir(p)->hung &&
+           log_get_config(log_of(p))->cleanup_compact;
+}
+
+/* If the live keys take half of a disk, it is full before half of the log is dirty. So a directory
+ * that has more dirty bytes than room is compacted whatever the ratios are (9.18). */
+static void choose(struct node *n, struct candidate *best)
+{
+    uint64_t dirty_bytes[KB_DISKS_MAX] = {0};
+    struct node_partition *p = NULL;
+    for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
+        if (is_compacted(p))
+            dirty_bytes[node_partition_dir(p)->disk] += consider(p, false, best);
+        else if (node_partition_in_service(p) && !node_partition_dir(p)->hung)
+            node_upkeep_report(p, UPKEEP_COMPACTION, NULL);
+    }
+    for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
+        if (dirty_bytes[d->disk] == 0 ||
+            dirty_bytes[d->disk] < log_volume_room(log_dir_volume(d->store), KC_SPACE_RECORD))
+            continue;
+        for (p = node_partition_first(n); p != NULL; p = node_partition_next(p)) {
+            if (node_partition_dir(p) == d && is_compacted(p))
+                (void)consider(p, true, best);
+        }
+    }
 }
 
 static void compact_start(struct node *n, struct candidate *best)
 {
     struct node_partition *p = best->partition;
-    struct cleaner *c = kb_new(struct cleaner);
+    struct node_cleaner *c = kb_new(struct node_cleaner);
     size_t producers = 0;
     int64_t wall_ms = node_due_ms(n, (int64_t)best->config.delete_retention_ms);
     node_assert_deletable(p, NODE_DELETE_COMPACTED, log_start_offset(log_of(p)),
                           best->plan.end_offset);
-    c->job.run = cleaner_run;
-    c->job.done = cleaner_done;
-    c->job.housekeeping = true;
+    c->ended = cleaner_end;
     c->node = n;
     c->owner = node_partition_dir(p);
     c->topic_id = *node_partition_topic_id(p);
@@ -356,7 +286,6 @@ static void compact_start(struct node *n, struct candidate *best)
     c->generation = log_generation(log_of(p));
     c->dir = kb_strdup(log_dir_path(log_of(p)));
     c->segments = best->segments;
-    c->bases = kb_new_array(int64_t, best->plan.segment_count);
     c->producers = log_producers_last(log_producers(log_of(p)), &producers);
     log_epochs_take(log_of(p), &c->epochs);
     c->input = (struct log_compact_input){
@@ -380,15 +309,17 @@ static void compact_start(struct node *n, struct candidate *best)
         .limits = log_dir_volume(node_partition_dir(p)->store)->limits,
     };
     LIST_INSERT_HEAD(&n->upkeep->compaction->cleaners, c, entries);
-    kb_disk_job(n->env, node_partition_dir(p)->disk, &c->job);
+    node_cleaner_start(c);
 }
 
 static void compact_if_due(struct node_task *task)
 {
     struct node_compaction *t = (struct node_compaction *)task;
     struct node *n = task->node;
-    const struct cleaner *running = LIST_FIRST(&t->cleaners);
     struct candidate best = {0};
+    if (!LIST_EMPTY(&t->cleaners))
+        node_cleaner_poll(LIST_FIRST(&t->cleaners));
+    const struct node_cleaner *running = LIST_FIRST(&t->cleaners);
     if (!n->config.cleaner_enable || !node_retention_may_run(n))
         return;
     uint64_t now_ms = node_now(n);
@@ -402,12 +333,7 @@ static void compact_if_due(struct node_task *task)
     /* One map takes the whole share of memory. But a job in a failed directory may never end. */
     if (running != NULL && running->owner->state == NODE_DIR_ONLINE)
         return;
-    for (struct node_partition *p = node_partition_first(n); p != NULL;
-         p = node_partition_next(p)) {
-        if (node_partition_in_service(p) && !node_partition_dir(p)->hung &&
-            log_get_config(log_of(p))->cleanup_compact)
-            consider(p, &best);
-    }
+    choose(n, &best);
     if (best.partition != NULL)
         compact_start(n, &best);
 }
@@ -415,8 +341,8 @@ static void compact_if_due(struct node_task *task)
 static void release(struct node_task *task)
 {
     struct node_compaction *t = (struct node_compaction *)task;
-    struct cleaner *next = NULL;
-    for (struct cleaner *c = LIST_FIRST(&t->cleaners); c != NULL; c = next) {
+    struct node_cleaner *next = NULL;
+    for (struct node_cleaner *c = LIST_FIRST(&t->cleaners); c != NULL; c = next) {
         next = LIST_NEXT(c, entries);
         cleaner_free(c);
     }

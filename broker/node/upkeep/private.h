@@ -5,9 +5,18 @@
 #include "broker/node/task/task.h"
 #include "broker/node/upkeep/upkeep.h"
 
+enum upkeep_work {
+    UPKEEP_COMPACTION,
+    UPKEEP_RETENTION,
+    UPKEEP_SAVEPOINT,
+    UPKEEP_SCRUB,
+    UPKEEP_WORKS_
+};
+
 /* It lives as long as its partition. Each member belongs to the file of that name. */
 struct upkeep_replica {
-    bool retention_has_more; /* the last pass may have left segments to remove */
+    bool retention_has_more;                  /* the last pass may have left segments to remove */
+    bool retention_held, retention_postponed; /* see node_retention_hold */
     struct upkeep_trim {
         bool running;
         uint64_t began_ms, next_ms;
@@ -30,9 +39,11 @@ struct upkeep_replica {
     struct upkeep_savepoints {
         int64_t end_offset;           /* at the last visit */
         bool tried;                   /* a save began at that offset */
+        bool unreported;              /* the outcome of the last save */
         uint64_t idle_ms, overdue_ms; /* from when the log counts as such */
     } savepoints;
-    uint32_t scrub_round;       /* the last one that met it */
+    struct upkeep_failure *failures[UPKEEP_WORKS_]; /* NULL after a success */
+    uint32_t scrub_round;                           /* the last one that met it */
     struct node_repair *repair; /* NULL unless corruption is known or suspected */
 };
 
@@ -44,6 +55,7 @@ struct node_upkeep {
     struct node_savepoints *savepoints;
     struct node_scrub *scrub;
     struct node_repairs *repairs;
+    LIST_HEAD(, upkeep_failure) lasting[UPKEEP_WORKS_]; /* failures.c */
     uint64_t early_trim_ms[KB_DISKS_MAX]; /* by disk: when node_trim_early looks again */
     bool trim_wanted[KB_DISKS_MAX];       /* by disk: one of its logs may have trim.wanted */
 };
@@ -64,6 +76,14 @@ int64_t node_retention_wall_ms(const struct node_partition *p);
 bool node_retention_may_run(struct node *n);
 void node_retention_begin_round(struct node *n);
 void node_retention_configure(struct node_partition *p, const struct log_config *config);
+/* While a compaction reads p's segments, none is deleted unless the disk is full. The release
+ * applies the retention that was due meanwhile. */
+void node_retention_hold(struct node_partition *p, bool held);
+/* Removes the files of d that wait for file.delete.delay.ms, in the lane for files. */
+void node_retention_purge_deleted(struct node_dir *d);
+/* The outcome of one attempt. failure is NULL after a success, or else a static text. Failures that
+ * last become a notice. */
+void node_upkeep_report(struct node_partition *p, enum upkeep_work work, const char *failure);
 void node_trim_next(struct node_dir *d);
 /* p has applied its retention to whole segments. An almost full directory goes on inside one. */
 void node_trim_after_retention(struct node_partition *p);

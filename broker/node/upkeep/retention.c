@@ -13,6 +13,7 @@ enum {
     RETENTION_PAUSE_MS = 1000, /* between two passes over a log that has more to remove */
     FULL_PAUSE_MS = 250,       /* between two passes over all logs of a full disk */
     FULL_LINGER_MS = 5000,     /* those passes go on after the disk takes writes again */
+    PURGE_PAUSE_MS = 500,      /* between two purges of a crowded disk */
     TIERED_PAUSE_MS = 200,     /* between two passes over the tiered logs */
     BUSY_LOGS_PER_TICK = 64,   /* that start to remove segments outside a round */
 };
@@ -24,6 +25,7 @@ struct node_retention {
     size_t share;                          /* logs looked at in one tick */
     uint64_t go_on_ms;                     /* with logs that have more to remove; 0: none */
     uint64_t full_ms;                      /* the next pass over all logs, if the disk is full */
+    uint64_t purge_ms;                     /* the next one in the crowded directories */
     uint64_t tiered_ms;                    /* the next pass over the tiered logs */
     uint64_t short_until_ms[KB_DISKS_MAX]; /* by disk */
 };
@@ -40,11 +42,23 @@ static void log_removal(const struct node_partition *p, int removed)
                     node_partition_name(p), removed, (long long)log_start_offset(log_of(p)));
 }
 
+static bool is_short_of_space(const struct node_dir *d, uint64_t now_ms);
+
 static void retain(struct node_partition *p)
 {
     struct node *n = node_partition_node(p);
     struct upkeep_replica *u = node_partition_upkeep(p);
+    int removal_error = log_removal_error(log_of(p));
+    node_upkeep_report(p, UPKEEP_RETENTION, removal_error < 0 ? kb_err_text(removal_error) : NULL);
     u->retention_has_more = false;
+    u->retention_postponed = u->retention_held &&
+                             !is_short_of_space(node_partition_dir(p), node_now(n));
+    if (u->retention_postponed)
+        return;
+    if (u->retention_held) {
+        u->retention_held = false;
+        log_hold_segments(log_of(p), false);
+    }
     if (node_partition_deletable_end(p, NODE_DELETE_LOCAL) < 0)
         return;
     if (!node_total_retention_applies(p)) {
@@ -69,6 +83,27 @@ static void retain(struct node_partition *p)
     node_trim_after_retention(p);
     if (log_start_offset(log_of(p)) != start)
         node_log_start_delete(p, log_start_offset(log_of(p)));
+}
+
+void node_retention_hold(struct node_partition *p, bool held)
+{
+    struct upkeep_replica *u = node_partition_upkeep(p);
+    if (u->retention_held == held || !node_partition_is_open(p))
+        return;
+    u->retention_held = held;
+    log_hold_segments(log_of(p), held);
+    if (!held && u->retention_postponed && node_partition_in_service(p) &&
+        node_retention_may_run(node_partition_node(p)))
+        retain(p);
+}
+
+void node_retention_purge_deleted(struct node_dir *d)
+{
+    for (struct node_partition *p = node_partition_first(d->node); p != NULL;
+         p = node_partition_next(p)) {
+        if (node_partition_dir(p) == d && node_partition_is_open(p))
+            log_purge_deleted(log_of(p));
+    }
 }
 
 /* The disk may be far smaller than what is produced between two rounds. */
@@ -189,6 +224,16 @@ static void make_room(struct node *n, uint64_t now_ms)
     }
 }
 
+/* Copies and the trash must not give way to files that are already deleted. */
+static void purge_crowded_dirs(struct node *n, uint64_t now_ms)
+{
+    n->upkeep->retention->purge_ms = now_ms + PURGE_PAUSE_MS;
+    for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
+        if (d->crowded && !d->full && !d->hung)
+            node_retention_purge_deleted(d);
+    }
+}
+
 static bool has_full_dir(const struct node *n)
 {
     for (size_t i = 0; i < n->dirs_count; i++) {
@@ -225,6 +270,8 @@ static void retain_if_due(struct node_task *task)
         node_retention_begin_round(n);
     if (note_full_dirs(n, now_ms))
         make_room(n, now_ms);
+    if (now_ms >= t->purge_ms)
+        purge_crowded_dirs(n, now_ms);
     if (!has_full_dir(n))
         node_trim_clear_notice(n);
     if (n->config.tier.enabled && now_ms >= t->tiered_ms)

@@ -41,6 +41,12 @@ static bool visit(struct node_savepoints *t, struct node_partition *p, uint64_t 
     struct log_save_status s = log_save_status(log_of(p));
     uint64_t units = s.unsaved_bytes / t->unit_bytes;
     bool worthwhile = units > s.cost_bytes / UNIT_COST_BYTES;
+    if (u->unreported && !s.running) {
+        u->unreported = false;
+        node_upkeep_report(p, UPKEEP_SAVEPOINT, s.error < 0 ? kb_err_text(s.error) : NULL);
+    }
+    if (!worthwhile)
+        node_upkeep_report(p, UPKEEP_SAVEPOINT, NULL);
     if (u->end_offset != log_end_offset(log_of(p))) {
         u->end_offset = log_end_offset(log_of(p));
         u->idle_ms = now_ms + IDLE_MS;
@@ -53,7 +59,7 @@ static bool visit(struct node_savepoints *t, struct node_partition *p, uint64_t 
     if (!worthwhile || !due || !s.possible || node_move_is_running(p))
         return false;
     u->overdue_ms = now_ms + AGE_MS;
-    u->tried = true;
+    u->tried = u->unreported = true;
     t->saving = p;
     t->saving_idle = idle;
     t->pause_factor = idle || units >= BUSY_UNITS ? SHORT_PAUSE : LONG_PAUSE;

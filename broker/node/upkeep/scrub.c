@@ -87,11 +87,16 @@ static uint64_t pause_ms(const struct node_scrub *s)
     return ms < PAUSE_MS_MAX ? (uint64_t)ms : PAUSE_MS_MAX;
 }
 
+static bool lacks_resources(int result)
+{
+    return result == -KB_ELIMIT || result == -KB_ENOMEM;
+}
+
 /* A bad checksum must be seen twice, and an error must last, because all disks may have it at once.
  * A lack of descriptors or memory never counts. */
 static bool is_corruption(const struct node_task *t, int result)
 {
-    if (t->retry.failures == 0 || result == -KB_ELIMIT || result == -KB_ENOMEM)
+    if (t->retry.failures == 0 || lacks_resources(result))
         return false;
     return result == -KB_ECORRUPT ||
            node_retry_has_lasted(t->node, &t->retry, UPKEEP_UNREADABLE_MS);
@@ -123,6 +128,9 @@ static void on_read(struct log_scrub *read, int result)
     s->read_bytes += read->bytes_read;
     s->total_bytes += read->bytes_read;
     s->due_ms = node_now(s->task.node) + pause_ms(s);
+    /* Other errors end in a repair, which has its own notices. */
+    node_upkeep_report(s->partition, UPKEEP_SCRUB,
+                       lacks_resources(result) ? kb_err_text(result) : NULL);
     if (!can_be_read(s->partition))
         s->partition = NULL;
     else if (result < 0)

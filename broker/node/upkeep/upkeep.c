@@ -29,6 +29,8 @@ static void on_removed(struct node_partition *p)
     node_savepoints_forget(p);
     node_repair_forget(p);
     node_retention_forget(p);
+    for (enum upkeep_work work = 0; work < UPKEEP_WORKS_; work++)
+        node_upkeep_report(p, work, NULL);
     (void)kb_free(node_partition_upkeep(p));
 }
 

@@ -213,8 +213,9 @@ static void remove_directory(struct meta_plan *plan, const Kvorum__DirectoryRemo
                              struct kb_arena *arena, Kvorum__DirectoryResult *out)
 {
     const struct meta_image *image = plan->c->image;
-    struct removal r = {
-        .broker = meta_image_broker(image, q->node_id), .spread = {.image = image}, .out = out};
+    struct removal r = {.broker = meta_image_broker(image, q->node_id),
+                        .spread = {.controller = plan->c},
+                        .out = out};
     struct meta_verdict v = check_removal(plan, &r, q, arena);
     out->has_error = out->has_replicas = out->has_last_copies = out->has_unfinished = 1;
     out->error = v.error;

@@ -9,10 +9,10 @@
 
 /* ---- directory_spread.c ---- */
 
-/* How many replicas each directory has, with those that one command has added. Set only the image
- * to start; it must not change meanwhile. */
+/* How many replicas each directory has, with those that one command has added. Set only the
+ * controller to start; its image must not change meanwhile. */
 struct meta_spread {
-    const struct meta_image *image;
+    const struct meta_controller *controller;
     bool counted;
     struct kb_uuid topic_id; /* of the last choice */
     struct kb_map loads;

@@ -6,6 +6,7 @@
 #include "proto/base/quote.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
+#include "proto/cluster/space.h"
 
 enum {
     WAIT_FACTOR = 4, /* over the other brokers' median */
@@ -260,6 +261,8 @@ void meta_slow_disk_heartbeat(struct meta_plan *plan, const struct meta_broker *
         if (k == req->directories_count || d->failed || d->path == NULL)
             continue;
         struct disk one = {b, d, watch_of(s, &d->id), d->slow};
+        one.watch->almost_full = kc_volume_is_almost_full(req->directories[k].free_bytes,
+                                                          req->directories[k].total_bytes);
         take_sample(plan, &one, &req->directories[k].sample);
     }
 }

@@ -11,6 +11,7 @@ struct meta_plan;
 struct meta_disk_watch {
     struct kb_uuid directory;     /* zero: the broker reports its only disk */
     uint64_t wait_us, sampled_ms; /* the latest sample with appends */
+    bool almost_full;             /* by the latest heartbeat */
     uint64_t heard_ms;            /* the latest heartbeat */
     struct {
         uint64_t since_ms, bytes;

@@ -537,6 +537,7 @@ static int apply_partition(struct meta_image *image, const Kc__MirrorPartitionRe
         .lag_records = r->lag_records,
         .source_ms = r->source_ms,
         .complete_as_of_ms = r->complete_as_of_ms,
+        .caught_up = r->caught_up,
         .seal_epoch = r->seal_epoch,
         .sealed = r->sealed,
         .copied_end = r->copied_end,

@@ -70,6 +70,7 @@ void meta_mirror_emit_partition(const struct meta_partition *p,
     r.lag_records = state->lag_records;
     r.source_ms = state->source_ms;
     r.complete_as_of_ms = state->complete_as_of_ms;
+    r.has_caught_up = r.caught_up = state->caught_up;
     r.has_seal_epoch = state->seal_epoch >= 0;
     r.seal_epoch = state->seal_epoch;
     r.has_sealed = r.sealed = state->sealed;

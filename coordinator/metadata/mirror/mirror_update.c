@@ -77,6 +77,8 @@ static void take_progress(struct next_state *next, const struct meta_partition *
         s->source_ms = u->source_ms;
         next->changed = true;
     }
+    next->changed |= u->caught_up && !s->caught_up;
+    s->caught_up |= u->caught_up;
     /* Only an unclean election takes it back. */
     if (u->has_complete_as_of_ms && u->complete_as_of_ms != s->complete_as_of_ms &&
         (u->complete_as_of_ms > s->complete_as_of_ms || p->last_unclean_epoch >= 0)) {

@@ -110,8 +110,7 @@ bool compact_is_aborted(const struct compact *c, const struct kw_batch *b)
            c->aborted[low].first_offset <= b->base_offset;
 }
 
-/* Where segment i ends. */
-static int64_t segment_end(const struct log_compact_input *in, size_t i)
+int64_t compact_segment_end(const struct log_compact_input *in, size_t i)
 {
     return i + 1 < in->segment_count ? in->segments[i + 1].base_offset : in->end_offset;
 }
@@ -134,7 +133,7 @@ int compact_scan(struct compact *c, const struct log_compact_segment *segment, b
     if (c->in->epochs != NULL) {
         size_t i = (size_t)(segment - c->in->segments);
         scan.gaps_below = c->in->gaps_below;
-        scan.end_offset = segment_end(c->in, i);
+        scan.end_offset = compact_segment_end(c->in, i);
         scan.known = c->in->epochs;
         scan.known_below = INT64_MAX;
     }
@@ -156,7 +155,7 @@ int compact_scan_from(struct compact *c, int64_t offset, bool check_crc, log_sca
 {
     int r = 0;
     for (size_t i = 0; i < c->in->segment_count && r == 0; i++)
-        if (segment_end(c->in, i) > offset)
+        if (compact_segment_end(c->in, i) > offset)
             r = compact_scan(c, &c->in->segments[i], check_crc, fn, arg);
     return r < 0 ? r : 0;
 }
@@ -216,106 +215,13 @@ int compact_find_txns(struct compact *c, int64_t from)
     return r;
 }
 
-/* ---- groups ---- */
-
-/* How many segments from `first` on become one: by size, and so that offsets relative to the first
- * base fit in an index entry. */
-static size_t group_size(const struct compact *c, size_t first)
-{
-    const struct log_compact_input *in = c->in;
-    uint64_t bytes = in->segments[first].size_bytes;
-    size_t count = 1;
-    while (first + count < in->segment_count &&
-           in->segments[first + count].base_offset < c->map_end &&
-           bytes + in->segments[first + count].size_bytes <= in->config.segment_bytes &&
-           segment_end(in, first + count) - in->segments[first].base_offset <= INT32_MAX) {
-        bytes += in->segments[first + count].size_bytes;
-        count++;
-    }
-    return count;
-}
-
-static int clean_groups(struct compact *c)
-{
-    const struct log_compact_input *in = c->in;
-    struct log_compact_result *result = c->result;
-    struct compact_cleaner *cleaner = compact_cleaner_new(c);
-    int r = 0;
-    result->groups = kb_new_array(struct log_compact_group, in->segment_count);
-    for (size_t i = 0; i < in->segment_count && in->segments[i].base_offset < c->map_end;) {
-        struct log_compact_group *g = &result->groups[result->group_count];
-        bool changed = false;
-        *g = (struct log_compact_group){
-            .first = i,
-            .count = group_size(c, i),
-            .base_offset = in->segments[i].base_offset,
-            .max_timestamp = -1,
-            .max_timestamp_offset = -1,
-        };
-        r = compact_clean_group(cleaner, g, &changed);
-        if (r < 0)
-            break;
-        result->group_count += changed;
-        i += g->count;
-    }
-    (void)compact_cleaner_free(cleaner);
-    return r;
-}
-
-/* ---- a run ---- */
+/* ---- results ---- */
 
 int compact_wrote(struct compact *c, int result)
 {
     if (result == -KB_EIO)
         c->result->disk_failed = true;
     return result;
-}
-
-static int attempt(struct compact *c)
-{
-    const struct log_compact_input *in = c->in;
-    *c->result = (struct log_compact_result){.first_dirty = in->first_dirty, .damaged_from = -1};
-    c->map_end = in->end_offset;
-    int r = compact_wrote(c, compact_clear_cleaned(c->fs, in->dir));
-    if (r == 0)
-        r = compact_keys_find(c);
-    if (r == 0 && c->map_end > in->first_dirty) {
-        c->result->first_dirty = c->map_end;
-        r = clean_groups(c);
-    }
-    compact_keys_release(c);
-    if (r == 0 && c->result->disk_failed)
-        r = -KB_EIO;
-    if (r == 0 && c->result->group_count != 0)
-        r = compact_wrote(c, kb_fs_sync_dir(c->fs, in->dir));
-    if (r < 0 && r != -KB_ECRASHED)
-        (void)compact_wrote(c, compact_clear_cleaned(c->fs, in->dir));
-    (void)kb_free(c->aborted);
-    return r;
-}
-
-int log_compact_run(struct kb_fs *fs, const struct log_compact_input *in,
-                    struct log_compact_result *ret)
-{
-    struct log_compact_result result;
-    struct compact c = {.fs = fs, .in = in, .result = &result, .may_spill = true};
-    int r = attempt(&c);
-    if (r == -KB_ENOSPC && c.spilled && !result.disk_failed) {
-        /* One map's worth of keys needs less space, and may free some. */
-        log_compact_result_release(&result);
-        r = attempt(&(struct compact){.fs = fs, .in = in, .result = &result});
-    }
-    if (r < 0) {
-        const struct log_compact_result why = {
-            .damaged_from = r == -KB_ECORRUPT ? result.damaged_from : -1,
-            .disk_failed = result.disk_failed,
-        };
-        log_compact_result_release(&result);
-        *ret = why;
-        return r;
-    }
-    *ret = result;
-    return 0;
 }
 
 void log_compact_result_release(struct log_compact_result *r)

@@ -11,9 +11,9 @@
 #include "replication/log/format/volume.h"
 
 /* Compaction of closed segments: the last value of each key stays. Two layers:
- *   - log_compact_run: the work itself, inside a background job, over files nobody writes any more;
- *     it reads NNN.log and leaves NNN.log.cleaned and
- *     its indexes beside them, synced. Shares nothing with the loop.
+ *   - a pass: the work itself, in steps that are background jobs, over files nobody writes any
+ *     more. A step reads one group of NNN.log and leaves NNN.log.cleaned and its indexes beside
+ *     them, synced. It shares nothing with the loop.
  *   - the swap, in three short steps that the log's owner runs (log.h), and what recovery does with
  *     a swap that a crash cut short.
  *
@@ -94,7 +94,7 @@ struct log_compact_group {
     int64_t max_timestamp_offset;
 };
 struct log_compact_result {
-    struct log_compact_group *groups; /* only those that changed */
+    struct log_compact_group *groups; /* those that have changed so far, oldest first */
     size_t group_count;
     int64_t first_dirty;    /* for the checkpoint, once all groups are swapped in */
     int64_t purged_below;   /* above every tombstone and marker that was purged; 0: none was */
@@ -106,13 +106,38 @@ struct log_compact_result {
     int64_t damaged_from; /* with -KB_ECORRUPT: the first offset that cannot be read; -1: none */
     bool disk_failed;     /* with an error: a write, sync or removal failed (9.3), not a read */
 };
-/* One run per log at a time, swaps included: it first removes what an unfinished one has left.
- * 0, or a negative error; the log is untouched then and the .cleaned files are gone (after
- * -KB_ECRASHED recovery removes them). -KB_ECORRUPT: a batch is not what was
- * written (ret->damaged_from), its records are malformed, or a spill file is corrupt. With an error
- * nothing of *ret is set but this and disk_failed. */
-int log_compact_run(struct kb_fs *fs, const struct log_compact_input *in,
-                    struct log_compact_result *ret);
+
+/* A pass keeps one key map and one list of open transactions for all its groups. So it cannot be
+ * resumed: after an interruption, the next one begins at the first segment with the old
+ * first_dirty. One pass per log at a time, swaps included. `in` and `result` outlive it, and the
+ * loop may read *result between its steps. */
+struct log_compact_pass *log_compact_pass_new(const struct log_compact_input *in,
+                                              struct log_compact_result *result);
+/* Touches no file. Accepts NULL, and returns NULL. */
+struct log_compact_pass *log_compact_pass_free(struct log_compact_pass *pass);
+
+enum log_compact_step {
+    LOG_COMPACT_MORE,
+    LOG_COMPACT_SWAP,  /* the result has a new last group, to be swapped before any later one */
+    LOG_COMPACT_TIGHT, /* nothing was done, because the next group does not fit as `class` */
+    LOG_COMPACT_DONE,
+};
+/* The first step removes what an unfinished pass has left, and reads the keys. Each later one
+ * cleans a group. With KC_SPACE_CLEANUP it tries that however little space there is.
+ *
+ * An error ends the pass, and removes its .cleaned files (after -KB_ECRASHED recovery does).
+ * -KB_ECORRUPT: a batch is not what was written (damaged_from), its records are malformed, or a
+ * spill file is corrupt. */
+int log_compact_step(struct kb_fs *fs, struct log_compact_pass *pass, enum kc_space_class class);
+/* Between steps: the log now begins with the segment at base_offset. False if the pass has yet to
+ * clean that one and does not know it, so that it must be cancelled. */
+bool log_compact_skip_to(struct log_compact_pass *pass, int64_t base_offset);
+/* The size of the group that the next step cleans; 0 if it cleans none. */
+uint64_t log_compact_next_bytes(const struct log_compact_pass *pass);
+/* An upper estimate of the pass's temporary files until the next step has ended. */
+uint64_t log_compact_temporary_bytes(const struct log_compact_pass *pass);
+/* In place of a step: removes the spill files, and the last group unless it was swapped. */
+int log_compact_cancel(struct kb_fs *fs, struct log_compact_pass *pass);
 void log_compact_result_release(struct log_compact_result *r);
 
 /* The swap of one group. Each step is for a job of the data lane, in this order; between them the

@@ -18,6 +18,7 @@ struct compact_cleaner {
     const struct log_compact_segment *segment;
     bool last_segment;
     bool changed;
+    bool spares_records; /* the disk was not full when it began */
     struct kb_fd *fd;
     struct kb_buf pending; /* not written yet */
     uint64_t position;     /* behind pending */
@@ -47,7 +48,11 @@ static int flush(struct compact_cleaner *cl)
     if (cl->pending.size == 0)
         return 0;
     uint64_t at = cl->position - cl->pending.size;
-    int r = log_volume_admit_cleanup(c->fs, &c->in->limits, cl->pending.size);
+    /* Producers must not find the disk full because of a group that turns out not to fit. */
+    int r = cl->spares_records
+                ? log_volume_admit(c->fs, &c->in->limits, KC_SPACE_RECORD,
+                                   kc_rewrite_room(cl->position) - at)
+                : log_volume_admit(c->fs, &c->in->limits, KC_SPACE_CLEANUP, cl->pending.size);
     if (r == 0)
         r = compact_wrote(c, kb_fs_pwrite(c->fs, cl->fd, cl->pending.data, cl->pending.size, at));
     c->result->bytes_written += cl->pending.size;
@@ -411,7 +416,6 @@ static int clean_segments(struct compact_cleaner *cl)
     for (size_t i = 0; i < g->count && r == 0; i++) {
         cl->segment = &c->in->segments[g->first + i];
         cl->last_segment = i + 1 == g->count;
-        g->old_bytes += cl->segment->size_bytes;
         r = compact_scan(c, cl->segment, true, clean_batch, cl);
     }
     if (r == 0)
@@ -428,6 +432,8 @@ int compact_clean_group(struct compact_cleaner *cl, struct log_compact_group *g,
     cl->position = 0;
     cl->pending.size = 0;
     cl->changed = g->count > 1;
+    cl->spares_records = log_volume_admit(c->fs, &c->in->limits, KC_SPACE_RECORD,
+                                          CLEAN_WRITE_BYTES) == 0;
     log_index_init(&cl->index, c->in->config.index_interval_bytes);
     int r = compact_wrote(
         c, kb_fs_open(c->fs, path, KB_FS_WRITE | KB_FS_CREATE | KB_FS_TRUNCATE, &cl->fd));

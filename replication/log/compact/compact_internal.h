@@ -7,8 +7,9 @@
 #include "replication/log/format/index.h"
 #include "replication/log/format/scan.h"
 
-/* Inside of a compaction run: compact.c finds the transactions, compact_keys.c what is newest,
- * compact_clean.c judges batch by batch and writes the new segments. */
+/* Inside of a compaction: compact_pass.c takes the steps, compact.c finds the transactions,
+ * compact_keys.c what is newest, and compact_clean.c judges batch by batch and writes the new
+ * segments. */
 
 /* A transaction that aborted: its producer's data in [first, last] is void. */
 struct compact_aborted {
@@ -31,18 +32,22 @@ void compact_open_add(struct compact_open_list *list, int64_t producer_id, int64
 void compact_open_remove(struct compact_open_list *list, struct compact_open *open);
 
 struct compact {
-    struct kb_fs *fs;
+    struct kb_fs *fs; /* of the running job; NULL between jobs */
     const struct log_compact_input *in;
     struct log_compact_result *result;
     struct compact_keys *keys;
     bool may_spill, spilled;
     bool txns_found;
+    int64_t skipped_below;           /* retention has deleted segments that were not cleaned yet */
     int64_t map_end;                 /* records below it are judged; the rest stays as it is */
     struct compact_aborted *aborted; /* by producer, then marker */
     size_t aborted_count, aborted_capacity;
 };
 /* Reads the keys. Lowers map_end at an open transaction, or if a map that may not spill is full. */
 int compact_keys_find(struct compact *c);
+/* Before the end of each job. */
+void compact_keys_close(struct compact *c);
+/* Removes the spill files too, unless c->fs is NULL. */
 void compact_keys_release(struct compact *c);
 /* The cleaner calls this for each batch below map_end, in order. 0 or an error of the spill file.
  */
@@ -54,6 +59,8 @@ bool compact_is_superseded(const struct compact *c, const struct kw_record *reco
 int compact_find_txns(struct compact *c, int64_t from);
 /* What a call that changes the disk returned: notes whether the disk failed. */
 int compact_wrote(struct compact *c, int result);
+/* Where segment i ends. */
+int64_t compact_segment_end(const struct log_compact_input *in, size_t i);
 /* Does this data batch belong to an aborted transaction? */
 bool compact_is_aborted(const struct compact *c, const struct kw_batch *b);
 

@@ -25,6 +25,12 @@ struct compact_keys {
     size_t delta_count, delta_capacity;
 };
 
+void compact_keys_close(struct compact *c)
+{
+    if (c->keys != NULL)
+        compact_sort_close(c->keys->survivors);
+}
+
 void compact_keys_release(struct compact *c)
 {
     if (c->keys == NULL)
@@ -166,10 +172,12 @@ int compact_keys_enter(struct compact *c, const struct log_head *h)
     k->delta_count = 0;
     while (r == 0 && k->survivors != NULL && (slot = compact_sort_peek(k->survivors)) != NULL &&
            slot->offset <= h->last_offset) {
-        if (slot->offset < h->base_offset) /* no batch had it */
+        if (slot->offset >= h->base_offset) {
+            kb_array_reserve(k->deltas, k->delta_count, k->delta_capacity);
+            k->deltas[k->delta_count++] = (uint32_t)(slot->offset - h->base_offset);
+        } else if (slot->offset >= c->skipped_below) { /* no batch had it */
             return -KB_ECORRUPT;
-        kb_array_reserve(k->deltas, k->delta_count, k->delta_capacity);
-        k->deltas[k->delta_count++] = (uint32_t)(slot->offset - h->base_offset);
+        }
         r = compact_sort_pop(k->survivors);
     }
     return r;

@@ -35,7 +35,8 @@ struct compact_sort {
     enum compact_order order;
     size_t hash_bytes, entry_bytes, block_entries, fan_in;
     char *path;
-    struct kb_fd *fd; /* NULL until the first run */
+    struct kb_fd *fd; /* NULL until the first run, and between jobs */
+    bool has_file;
     uint64_t file_bytes;
     struct kb_buf block; /* being written */
     struct compact_slot *unsorted;
@@ -71,14 +72,19 @@ struct compact_sort *compact_sort_new(struct compact *c, enum compact_order orde
     return s;
 }
 
+void compact_sort_close(struct compact_sort *s)
+{
+    if (s != NULL && s->fd != NULL)
+        s->fd = kb_fs_close(s->compact->fs, s->fd);
+}
+
 struct compact_sort *compact_sort_free(struct compact_sort *s)
 {
     if (s == NULL)
         return NULL;
-    if (s->fd != NULL) {
-        (void)kb_fs_close(s->compact->fs, s->fd);
-        (void)compact_wrote(s->compact, kb_fs_unlink(s->compact->fs, s->path));
-    }
+    compact_sort_close(s);
+    int r = s->has_file && s->compact->fs != NULL ? kb_fs_unlink(s->compact->fs, s->path) : 0;
+    (void)compact_wrote(s->compact, r);
     for (size_t i = 0; i < s->heap_count; i++)
         (void)kb_free(s->heap[i].block);
     kb_buf_release(&s->block);
@@ -143,11 +149,12 @@ static int run_begin(struct compact_sort *s, uint64_t count)
 {
     struct compact *c = s->compact;
     /* As much must stay free as was spilled, so that appends do not find the disk full. */
-    int r = log_volume_admit(c->fs, &c->in->limits,
+    int r = log_volume_admit(c->fs, &c->in->limits, KC_SPACE_RECORD,
                              c->result->bytes_spilled + 2 * count * s->entry_bytes);
     if (r == 0 && s->fd == NULL)
         r = compact_wrote(
             c, kb_fs_open(c->fs, s->path, KB_FS_WRITE | KB_FS_CREATE | KB_FS_TRUNCATE, &s->fd));
+    s->has_file = s->fd != NULL;
     kb_array_reserve(s->runs, s->run_count, s->run_capacity);
     s->runs[s->run_count++] = (struct run){s->file_bytes, count};
     return r;
@@ -195,11 +202,14 @@ int compact_sort_add(struct compact_sort *s, const struct compact_slot *slot)
 
 /* ---- merging ---- */
 
-static int read_block(const struct compact_sort *s, struct reader *rd)
+static int read_block(struct compact_sort *s, struct reader *rd)
 {
     const char *dir = s->compact->in->dir;
     size_t count = clamp(rd->unread.count, 1, s->block_entries);
     size_t size = count * s->entry_bytes;
+    int r = s->fd == NULL ? kb_fs_open(s->compact->fs, s->path, KB_FS_READ, &s->fd) : 0;
+    if (r < 0)
+        return r;
     int64_t got = kb_fs_pread(s->compact->fs, s->fd, rd->block, size + CRC_BYTES,
                               rd->unread.position);
     if (got < 0)
@@ -218,7 +228,7 @@ static int read_block(const struct compact_sort *s, struct reader *rd)
     return 0;
 }
 
-static int read_head(const struct compact_sort *s, struct reader *rd)
+static int read_head(struct compact_sort *s, struct reader *rd)
 {
     int r = rd->at == rd->size ? read_block(s, rd) : 0;
     if (r < 0)

@@ -19,8 +19,10 @@ enum compact_order {
 
 /* A compaction has at most one sort of each order. */
 struct compact_sort *compact_sort_new(struct compact *c, enum compact_order order);
-/* Removes the file; result->disk_failed tells if that failed. */
+/* Removes the file inside a job; result->disk_failed tells if that failed. */
 struct compact_sort *compact_sort_free(struct compact_sort *s);
+/* Closes the file of a finished sort until it is read again. Accepts NULL. */
+void compact_sort_close(struct compact_sort *s);
 int compact_sort_add(struct compact_sort *s, const struct compact_slot *slot);
 /* Reorders the caller's slots and writes them at once, without memory of its own. */
 int compact_sort_add_run(struct compact_sort *s, struct compact_slot *slots, size_t count);

@@ -106,7 +106,7 @@ static int write_item(struct kb_fs *fs, const char *root, const char *path, stru
     if (r == 0)
         r = kb_uuid_is_zero(&o->topic_id) ? -KB_ENOENT : find_first_segment(fs, path, o);
     if (r == 0) /* thousands of new files must not use up the margin (rule 9.7) */
-        r = log_volume_admit(fs, &limits, DIR_SMALL_FILE_MAX);
+        r = log_volume_admit(fs, &limits, KC_SPACE_RECORD, DIR_SMALL_FILE_MAX);
     return r < 0 ? r : log_offsets_save(fs, path, o, item->durable);
 }
 

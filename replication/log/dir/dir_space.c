@@ -18,6 +18,8 @@ void dir_space_adopt(struct log_dir *dir, const struct log_volume_check *check)
     s->volume.total_bytes = check->total_bytes;
     s->volume.free_bytes = check->free_bytes;
     s->volume.full = check->full;
+    /* A refusal may be newer than the measurement. */
+    s->volume.crowded = check->crowded || (s->volume.crowded && !check->was_crowded);
     s->reserve_present = check->reserve_present;
     s->checked_ms = kb_env_now_ms(dir->env);
     if (check->restore_failed)
@@ -65,6 +67,7 @@ void log_dir_space_tick(struct log_dir *dir, uint64_t now_ms)
         return;
     s->checking = true;
     s->job.check = (struct log_volume_check){.was_full = s->volume.full,
+                                             .was_crowded = s->volume.crowded,
                                              .total_bytes = s->volume.total_bytes,
                                              .may_restore = now_ms >= s->restore_ms &&
                                                             !KB_MUTANT("reserve-not-restored")};

@@ -9,6 +9,7 @@
 enum {
     RESERVES_PER_VOLUME_MIN = 4, /* or a small volume would have no space for records */
     MARGINS_PER_RESERVE = 4,
+    RESUME_DIVISOR = 20, /* copies resume this part of their floor above it */
     ZEROS_BYTES = 64 << 10,
 };
 
@@ -26,6 +27,32 @@ static char *reserve_path(const struct log_volume_limits *limits, const char *su
     return kb_asprintf("%s/" LOG_FILE_RESERVE "%s", limits->root, suffix);
 }
 
+static uint64_t capped_reserve(const struct log_volume_limits *limits, uint64_t total_bytes)
+{
+    uint64_t cap = total_bytes / RESERVES_PER_VOLUME_MIN;
+    return limits->reserve_bytes < cap ? limits->reserve_bytes : cap;
+}
+
+uint64_t log_volume_margin(const struct log_volume *v)
+{
+    return capped_reserve(&v->limits, v->total_bytes) / MARGINS_PER_RESERVE;
+}
+
+uint64_t log_volume_floor(const struct log_volume *v, enum kc_space_class class)
+{
+    return kc_space_floor(class, v->total_bytes, log_volume_margin(v));
+}
+
+uint64_t log_volume_room(const struct log_volume *v, enum kc_space_class class)
+{
+    uint64_t floor_bytes = log_volume_floor(v, class);
+    if (v->full)
+        return 0;
+    if (v->total_bytes == 0)
+        return UINT64_MAX;
+    return v->free_bytes > floor_bytes ? v->free_bytes - floor_bytes : 0;
+}
+
 /* The file is looked up last: the space of a concurrent release is then never taken for free. */
 static int measure(struct kb_fs *fs, const struct log_volume_limits *limits,
                    struct measurement *ret)
@@ -38,8 +65,7 @@ static int measure(struct kb_fs *fs, const struct log_volume_limits *limits,
         r = kb_fs_stat(fs, path, &st);
     (void)kb_free(volume.path);
     (void)kb_free(path);
-    uint64_t cap = volume.total_bytes / RESERVES_PER_VOLUME_MIN;
-    uint64_t reserve_bytes = limits->reserve_bytes < cap ? limits->reserve_bytes : cap;
+    uint64_t reserve_bytes = capped_reserve(limits, volume.total_bytes);
     *ret = (struct measurement){.total_bytes = volume.total_bytes,
                                 .free_bytes = volume.free_bytes,
                                 .reserve_bytes = reserve_bytes,
@@ -49,34 +75,29 @@ static int measure(struct kb_fs *fs, const struct log_volume_limits *limits,
     return r;
 }
 
-/* Some network file systems report no size at all. */
-static bool leaves_free(const struct measurement *m, uint64_t bytes, uint64_t floor_bytes)
+static uint64_t floor_of(const struct measurement *m, enum kc_space_class class)
 {
-    return m->reserve_bytes == 0 || m->free_bytes >= bytes + floor_bytes;
+    bool owes_reserve = class != KC_SPACE_CLEANUP && !m->reserve_present;
+    return kc_space_floor(class, m->total_bytes, m->margin_bytes) +
+           (owes_reserve ? m->reserve_bytes : 0);
 }
 
-static uint64_t records_floor(const struct measurement *m)
+/* There is no floor without a reserve, or on a network file system that reports no size. */
+static bool fits(const struct measurement *m, enum kc_space_class class, uint64_t bytes)
 {
-    return m->margin_bytes + (m->reserve_present ? 0 : m->reserve_bytes);
+    bool has_floor = class > KC_SPACE_RECORD ? m->total_bytes != 0 : m->reserve_bytes != 0;
+    return !has_floor || m->free_bytes >= bytes + floor_of(m, class);
 }
 
-int log_volume_admit(struct kb_fs *fs, const struct log_volume_limits *limits, uint64_t bytes)
+int log_volume_admit(struct kb_fs *fs, const struct log_volume_limits *limits,
+                     enum kc_space_class class, uint64_t bytes)
 {
     struct measurement m;
-    if (limits->reserve_bytes == 0 || KB_MUTANT("records-take-reserve"))
+    if (limits->root == NULL || (limits->reserve_bytes == 0 && class <= KC_SPACE_RECORD) ||
+        (class == KC_SPACE_RECORD && KB_MUTANT("records-take-reserve")))
         return 0;
     int r = measure(fs, limits, &m);
-    return r == 0 && !leaves_free(&m, bytes, records_floor(&m)) ? -KB_ENOSPC : r;
-}
-
-int log_volume_admit_cleanup(struct kb_fs *fs, const struct log_volume_limits *limits,
-                             uint64_t bytes)
-{
-    struct measurement m;
-    if (limits->reserve_bytes == 0)
-        return 0;
-    int r = measure(fs, limits, &m);
-    return r == 0 && !leaves_free(&m, bytes, m.margin_bytes / 2) ? -KB_ENOSPC : r;
+    return r == 0 && !fits(&m, class, bytes) ? -KB_ENOSPC : r;
 }
 
 static int unlink_reserve(struct kb_fs *fs, const struct log_volume_limits *limits,
@@ -99,10 +120,10 @@ int log_volume_borrow(struct kb_fs *fs, const struct log_volume_limits *limits, 
     if (limits->reserve_bytes == 0)
         return 0;
     int r = measure(fs, limits, &m);
-    if (r < 0 || leaves_free(&m, bytes, m.margin_bytes / 2))
+    if (r < 0 || fits(&m, KC_SPACE_CLEANUP, bytes))
         return r;
     m.free_bytes += m.reserve_present ? m.reserve_bytes : 0;
-    return leaves_free(&m, bytes, m.margin_bytes / 2) ? log_volume_release(fs, limits) : -KB_ENOSPC;
+    return fits(&m, KC_SPACE_CLEANUP, bytes) ? log_volume_release(fs, limits) : -KB_ENOSPC;
 }
 
 /* ---- restoring the reserve ---- */
@@ -165,14 +186,14 @@ int log_volume_refill(struct kb_fs *fs, const struct log_volume_limits *limits)
 
 static bool has_space(const struct measurement *m, bool was_full)
 {
-    return leaves_free(m, was_full ? m->margin_bytes / 2 : 0, records_floor(m));
+    return fits(m, KC_SPACE_RECORD, was_full ? m->margin_bytes / 2 : 0);
 }
 
 static int adjust_reserve(struct kb_fs *fs, const struct log_volume_limits *limits,
                           const struct measurement *m, struct log_volume_check *check)
 {
     if (m->reserve_present) {
-        bool needed = limits->reserve_bytes == 0 || !leaves_free(m, 0, m->margin_bytes / 2);
+        bool needed = limits->reserve_bytes == 0 || !fits(m, KC_SPACE_CLEANUP, 0);
         return needed ? log_volume_release(fs, limits) : 0;
     }
     if (m->reserve_bytes == 0)
@@ -199,6 +220,8 @@ int log_volume_check(struct kb_fs *fs, const struct log_volume_limits *limits,
     check->free_bytes = m.free_bytes;
     check->reserve_present = m.reserve_present;
     check->full = m.reserve_bytes != 0 && (!m.reserve_present || !has_space(&m, check->was_full));
+    check->crowded = !fits(&m, KC_SPACE_COPY,
+                           check->was_crowded ? floor_of(&m, KC_SPACE_COPY) / RESUME_DIVISOR : 0);
     KB_ASSERT(!check->full || limits->reserve_bytes != 0);
     return r;
 }

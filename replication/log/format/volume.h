@@ -5,6 +5,7 @@
 #include <stdint.h>
 
 #include "proto/base/env.h"
+#include "proto/cluster/space.h"
 
 /* Decides who may use the last free space of the data directory's volume (rule 9.7).
  *
@@ -26,18 +27,21 @@ struct log_volume {
     struct log_volume_limits limits;
     uint64_t total_bytes;
     uint64_t free_bytes;
-    bool full; /* appends and new logs are refused; a log that finds no space sets it too */
+    bool full;    /* appends and new logs are refused; a log that finds no space sets it too */
+    bool crowded; /* copies wait (rule 9.17); one that is refused space sets it too */
 };
+uint64_t log_volume_margin(const struct log_volume *v);
+/* The free bytes that the class must leave while the reserve file exists. */
+uint64_t log_volume_floor(const struct log_volume *v, enum kc_space_class class);
+/* What the class could take at the last measurement. UINT64_MAX if the volume reports no size. */
+uint64_t log_volume_room(const struct log_volume *v, enum kc_space_class class);
 
 /* The functions below run inside jobs. They return 0, -KB_ENOSPC or another file error. */
 
-/* May records, or a copy that replaces nothing, take this many bytes? */
-int log_volume_admit(struct kb_fs *fs, const struct log_volume_limits *limits, uint64_t bytes);
-/* The same for a copy that frees more than it takes. It may use half of the margin, and the space
- * of a reserve that has been released. */
-int log_volume_admit_cleanup(struct kb_fs *fs, const struct log_volume_limits *limits,
-                             uint64_t bytes);
-/* Like log_volume_admit_cleanup, but releases the reserve if the copy fits only then. */
+/* May the class take this many bytes? Only a cleanup may use the space of a released reserve. */
+int log_volume_admit(struct kb_fs *fs, const struct log_volume_limits *limits,
+                     enum kc_space_class class, uint64_t bytes);
+/* Admits a cleanup, and releases the reserve if it fits only then. */
 int log_volume_borrow(struct kb_fs *fs, const struct log_volume_limits *limits, uint64_t bytes);
 /* Remove the reserve file. 0 also if it was missing. */
 int log_volume_release(struct kb_fs *fs, const struct log_volume_limits *limits);
@@ -50,13 +54,14 @@ int log_volume_refill(struct kb_fs *fs, const struct log_volume_limits *limits);
 struct log_volume_check {
     /* in */
     bool was_full; /* then it stays full until half a margin more is free */
+    bool was_crowded;
     bool may_restore;
     /* out */
     uint64_t total_bytes;
     uint64_t free_bytes;
     bool reserve_present;
     bool restore_failed; /* the volume reported enough space, but a quota may apply */
-    bool full;
+    bool full, crowded;
 };
 /* Measure the volume. Release the reserve if half of the margin is gone, and restore it if that
  * leaves space for records. One call at a time. Never -KB_ENOSPC. */

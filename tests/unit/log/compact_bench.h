@@ -6,6 +6,7 @@
 #include "replication/log/compact/compact_map.h"
 #include "replication/log/format/head.h"
 #include "replication/log/format/index.h"
+#include "tests/unit/log/compact_run.h"
 #include "tests/sim/sim_env.h"
 #include "tests/sim/sim_world.h"
 #include "tests/unit/log/compact_kit.h"
@@ -90,7 +91,7 @@ static inline void compact(struct bench *b, struct kit_log *ret_before,
     struct log_compact_input in;
     kit_read(b->disk, ret_before);
     input_of(b, ret_before, &in);
-    ck_assert_int_eq(log_compact_run(b->fs, &in, ret), 0);
+    ck_assert_int_eq(compact_run_all(b->fs, &in, ret), 0);
     swap_all(b, ret_before, ret);
     kit_read(b->disk, ret_after);
     kb_free((void *)in.producers);

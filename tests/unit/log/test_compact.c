@@ -459,7 +459,7 @@ START_TEST(run__keeps_remembered_batches_for_an_absent_replica)
     in.producers = producers;
     in.producer_count = 2;
     in.replicated_offset = end;
-    ck_assert_int_eq(log_compact_run(b.fs, &in, &result), 0);
+    ck_assert_int_eq(compact_run_all(b.fs, &in, &result), 0);
     swap_all(&b, &before, &result);
     kit_read(b.disk, &after);
     for (size_t i = 0; i + 1 < before.count; i++) {
@@ -537,7 +537,7 @@ START_TEST(run__damage_is_refused_and_nothing_changes)
             continue;
         ck_assert_int_eq(sim_disk_flip_bit(b.disk, path, at, 3), 0);
         input_of(&b, &before, &in);
-        int r = log_compact_run(b.fs, &in, &result);
+        int r = compact_run_all(b.fs, &in, &result);
         ck_assert_int_eq(sim_disk_flip_bit(b.disk, path, at, 3), 0);
         ck_assert(r == -KB_ECORRUPT || r == 0); /* 0: a head outside the CRC, still in order */
         if (r == 0) {
@@ -586,13 +586,13 @@ START_TEST(run__a_corrupt_spill_file_changes_nothing)
     kit_read(b.disk, &before);
     input_of(&b, &before, &in);
     disturb_spills(&b, false);
-    ck_assert_int_eq(log_compact_run(b.fs, &in, &result), 0);
+    ck_assert_int_eq(compact_run_all(b.fs, &in, &result), 0);
     log_compact_result_release(&result);
     uint64_t reads = UINT64_MAX - spill.reads_until_flip;
     ck_assert_uint_gt(reads, 25);
     for (uint64_t i = 1; i <= reads; i++) {
         spill.reads_until_flip = i;
-        ck_assert_int_eq(log_compact_run(b.fs, &in, &result), -KB_ECORRUPT);
+        ck_assert_int_eq(compact_run_all(b.fs, &in, &result), -KB_ECORRUPT);
         ck_assert_int_eq(result.damaged_from, -1); /* the log is not blamed */
         ck_assert_uint_eq(litter(&b), 0);
     }
@@ -621,7 +621,7 @@ START_TEST(run__full_disk_leaves_the_log_as_it_was)
         struct log_compact_result result;
         sim_disk_settings(b.disk)->capacity_bytes = sim_disk_used_bytes(b.disk) + room;
         input_of(&b, &before, &in);
-        int r = log_compact_run(b.fs, &in, &result);
+        int r = compact_run_all(b.fs, &in, &result);
         kb_free((void *)in.producers);
         if (r == 0) {
             log_compact_result_release(&result);
@@ -666,7 +666,7 @@ START_TEST(run__a_failed_write_or_sync_is_told_apart_from_a_failed_read)
         disk->write_fail_next = turn == 1 ? 1 : 0;
         disk->sync_eio_ppm = turn >= 2 ? 200000 : 0; /* any of the syncs */
         input_of(&b, &before, &in);
-        int r = log_compact_run(b.fs, &in, &result);
+        int r = compact_run_all(b.fs, &in, &result);
         kb_free((void *)in.producers);
         if (sim_disk_failures(b.disk) == failures) {
             ck_assert_int_eq(r, 0);
@@ -706,7 +706,7 @@ static int crash_run(struct kb_job *job, struct kb_fs *fs)
     if (j->recover)
         return log_compact_recover(fs, KIT_DIR);
     input_of(b, j->before, &in);
-    int r = log_compact_run(fs, &in, &result);
+    int r = compact_run_all(fs, &in, &result);
     kb_free((void *)in.producers);
     if (r < 0)
         return r;

@@ -20,7 +20,7 @@ START_TEST(run__keeps_only_the_last_abort_of_a_live_producer)
         kit_read(b.disk, &l);
         input_of(&b, &l, &in);
         ((struct log_producer_last *)in.producers)->aborted = true;
-        ck_assert_int_eq(log_compact_run(b.fs, &in, &result), 0);
+        ck_assert_int_eq(compact_run_all(b.fs, &in, &result), 0);
         swap_all(&b, &l, &result);
         ck_assert_uint_eq(result.purged_aborts_count, i == 2 ? 10 : 0);
         b.first_dirty = result.first_dirty;

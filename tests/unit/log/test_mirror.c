@@ -6,6 +6,7 @@
 #include "replication/log/format/scan.h"
 #include "replication/log/mirror.h"
 #include "replication/log/recover.h"
+#include "tests/unit/log/compact_run.h"
 #include "tests/unit/log/log_world.h"
 #include "tests/unit/log/mirror_kit.h"
 #include "tests/unit/unit.h"
@@ -571,7 +572,7 @@ static void compact(void)
         segments[i] = (struct log_compact_segment){s.base_offset, s.size_bytes, -1, -1};
         bases[i] = s.base_offset;
     }
-    ck_assert_int_eq(log_compact_run(sim_env_fs(l.env), &in, &result), 0);
+    ck_assert_int_eq(compact_run_all(sim_env_fs(l.env), &in, &result), 0);
     log_forget_aborted(l.log, result.purged_aborts, result.purged_aborts_count);
     for (size_t g = 0; g < result.group_count; g++) {
         log_replace_segments(l.log, bases + result.groups[g].first, result.groups[g].count,

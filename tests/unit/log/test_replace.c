@@ -7,6 +7,7 @@
 #include "proto/base/err.h"
 #include "proto/kafka/batch.h"
 #include "replication/log/compact/compact.h"
+#include "tests/unit/log/compact_run.h"
 #include "tests/unit/log/log_world.h"
 #include "tests/unit/unit.h"
 
@@ -86,7 +87,7 @@ static void clean(struct lw *l, struct log_compact_result *ret)
                    .batch_bytes_max = 1 << 20},
         .now_wall_ms = 5000,
     };
-    ck_assert_int_eq(log_compact_run(sim_env_fs(l->env), &in, ret), 0);
+    ck_assert_int_eq(compact_run_all(sim_env_fs(l->env), &in, ret), 0);
     free(segments);
     ck_assert_uint_ge(ret->group_count, 1);
 }

@@ -9,6 +9,7 @@
 #include "proto/base/prng.h"
 #include "proto/kafka/batch.h"
 #include "replication/log/compact/compact.h"
+#include "tests/unit/log/compact_run.h"
 #include "tests/unit/log/log_world.h"
 #include "tests/unit/unit.h"
 
@@ -149,7 +150,7 @@ struct compaction {
 static int compaction_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct compaction *c = (struct compaction *)job;
-    return log_compact_run(fs, &c->input, &c->result);
+    return compact_run_all(fs, &c->input, &c->result);
 }
 
 static void compaction_done(struct kb_job *job, int result)

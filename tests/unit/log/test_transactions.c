@@ -7,6 +7,7 @@
 #include "replication/log/format/names.h"
 #include "replication/log/format/scan.h"
 #include "replication/log/save.h"
+#include "tests/unit/log/compact_run.h"
 #include "tests/unit/log/log_world.h"
 #include "tests/unit/unit.h"
 
@@ -168,7 +169,7 @@ static void compact(struct model *m)
                    .batch_bytes_max = 4096},
         .now_wall_ms = 2000,
     };
-    ck_assert_int_eq(log_compact_run(sim_env_fs(m->l.env), &in, &result), 0);
+    ck_assert_int_eq(compact_run_all(sim_env_fs(m->l.env), &in, &result), 0);
     log_forget_aborted(log, result.purged_aborts, result.purged_aborts_count);
     for (size_t g = 0; g < result.group_count; g++) {
         log_replace_segments(log, bases + result.groups[g].first, result.groups[g].count,

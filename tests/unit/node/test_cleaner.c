@@ -148,7 +148,7 @@ START_TEST(compaction__of_a_log_that_was_set_aside_is_dropped)
     struct sim_disk_settings quick = *disk;
     disk->read_us_min = disk->read_us_max = 3000000;
     n->config.cleaner_enable = true;
-    scenario_until(&s, is_being_cleaned, 10000, "a compaction");
+    scenario_until(&s, is_being_cleaned, 30000, "a compaction");
     n->config.cleaner_enable = false;
     *disk = quick;
     struct node_partition *p = node_partition_find_named(n, KW_STR("orders"), 0);

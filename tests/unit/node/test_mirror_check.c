@@ -109,7 +109,7 @@ START_TEST(check__finds_copies_that_do_not_fit)
     for (int id = 2; id <= 4; id++)
         sim_disk_settings(fleet_disk(id))->capacity_bytes = sim_disk_used_bytes(fleet_disk(id)) +
                                                             (1 << 20);
-    ck_assert(has_finding(check_source("", false), true, "space", "MiB free"));
+    ck_assert(has_finding(check_source("", false), true, "space", "before the copy must wait"));
     two_end();
 }
 END_TEST
