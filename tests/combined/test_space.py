@@ -1,6 +1,7 @@
 """The commands that copy records, in a seeded order on small disks that are 60 to 80 % full. README.md describes a seed."""
 import random
 import shlex
+import subprocess
 
 import log_dirs
 import pytest
@@ -107,6 +108,7 @@ class Story:
         self.wait_in_sync()
         node.kill()
         lost.replace()
+        subprocess.run([self.cluster.binary, "dir", "replace", lost.path, "--yes"], check=True, capture_output=True)
         node.start()
         wait_until("the new disk is online", lambda: self.site.bench.healthy(self.cluster, node) and
                    log_dirs.describe(node)[lost.path]["error_code"] == 0)

@@ -1,6 +1,6 @@
 /* Runs a pass of compaction. Each group is swapped in before the next one is written, so the pass
  * needs the space of about one segment (rule 9.18). Retention gets its turn between the groups. */
-#include "broker/node/upkeep/cleaner.h"
+#include "broker/node/upkeep/cleaner_private.h"
 
 #include "replication/log/dir/trash.h"
 

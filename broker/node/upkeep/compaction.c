@@ -4,7 +4,7 @@
 #include "broker/node/partition/deletable.h"
 #include "broker/node/partition/move.h"
 #include "broker/node/partition/trash.h"
-#include "broker/node/upkeep/cleaner.h"
+#include "broker/node/upkeep/cleaner_private.h"
 #include "coordinator/metadata/copy.h"
 #include "proto/base/mutant.h"
 #include "replication/log/format/head.h"

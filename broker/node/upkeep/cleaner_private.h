@@ -1,5 +1,5 @@
-#ifndef NODE_UPKEEP_CLEANER_H
-#define NODE_UPKEEP_CLEANER_H
+#ifndef NODE_UPKEEP_CLEANER_PRIVATE_H
+#define NODE_UPKEEP_CLEANER_PRIVATE_H
 
 #include "broker/node/upkeep/private.h"
 
