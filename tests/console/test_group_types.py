@@ -69,6 +69,20 @@ def test_group(node, page, kind):
     assert kind not in listed()
 
 
+def test_a_queue_without_workers_is_stuck(node, page):
+    node.admin("config", "set", "group", "stopped", "share.auto.offset.reset=earliest")
+    with ShareConsumer({"bootstrap.servers": node.bootstrap(), "group.id": "stopped", "share.acknowledgement.mode": "explicit"}) as consumer:
+        consumer.subscribe(["jobs"])
+        for record in wait_for(lambda: consumer.poll(1), "records"):
+            consumer.acknowledge(record, AcknowledgeType.RELEASE if record.offset() == 4 else AcknowledgeType.ACCEPT)
+        consumer.commit_sync(PATIENCE)
+    series = 'kvorum_consumergroup_stuck_seconds{consumergroup="stopped",topic="jobs",partition="0",offset="4"'
+    wait_for(lambda: series in node.get("/metrics", stuck_after="1s").text, "the series of the alert")
+    assert series not in node.get("/metrics", stuck_after="1h").text
+    page.goto(f"{node.url()}/#/groups?name=stopped&stuck_after=1s")
+    expect(page.locator(".notice.bad")).to_contain_text("jobs-0 has been stuck at offset 4")
+
+
 def test_the_page_of_a_streams_group(node, page):
     """The member is a bare heartbeat, because only the Java client has the protocol."""
     join = {"group_id": "app", "member_id": "m", "rebalance_timeout_ms": 60000, "process_id": MARKUP, "client_tags": [],
