@@ -3,13 +3,12 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <float.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 /* An Avro record in a union takes four levels of JSON. */
-enum { SCHEMA_JSON_DEPTH_MAX = 4 * SCH_DEPTH_MAX, NUMBER_BYTES = 32 };
+enum { SCHEMA_JSON_DEPTH_MAX = 4 * SCH_DEPTH_MAX, NUMBER_BYTES = 32, DOUBLE_DIGITS = 15 };
 
 static bool in_number(uint8_t c)
 {
@@ -252,7 +251,7 @@ static bool has_long_number(struct kb_view text)
 {
     for (size_t i = 0, size; i < text.size; i += size) {
         size = token_size(text.data + i, text.size - i);
-        if (size > DBL_DIG && in_number(text.data[i]))
+        if (size > DOUBLE_DIGITS && in_number(text.data[i]))
             return true;
     }
     return false;

@@ -226,8 +226,10 @@ START_TEST(find__the_survivor_knows_more_than_a_restarted_controller)
     lose_quorum(&old, "fenced");
     (void)tell(&young, "controller", 2, 90500);
     (void)tell(&young, "fenced", 1, 90600);
-    const Kvorum__StatusResponse restarted = {.node_id = 2, .uptime_ms = 11000, .events = young.list, .n_events = young.count};
-    const Kvorum__StatusResponse survivor = {.node_id = 3, .uptime_ms = 100000, .events = old.list, .n_events = old.count};
+    const Kvorum__StatusResponse restarted = {
+        .node_id = 2, .uptime_ms = 11000, .events = young.list, .n_events = young.count};
+    const Kvorum__StatusResponse survivor = {
+        .node_id = 3, .uptime_ms = 100000, .events = old.list, .n_events = old.count};
     struct cli_node nodes[] = {{.id = 2, .status = &restarted}, {.id = 3, .status = &survivor}};
     const struct cli_cluster c = {.nodes = nodes, .nodes_count = 2, .best = &restarted};
     ck_assert(cli_failover_of_cluster(&c, &f));
@@ -269,4 +271,6 @@ END_TEST
 
 UNIT_MAIN("cli_failover", find__nothing_happened, find__killed_controller,
           find__its_return_is_no_failover, find__frozen_node_is_silent,
-          find__link_times_out_during_the_silence, find__controlled_stop, find__long_outage, find__long_outage_of_a_silent_host, find__an_old_lost_link_is_not_the_start, find__the_survivor_knows_more_than_a_restarted_controller, text__one_line)
+          find__link_times_out_during_the_silence, find__controlled_stop, find__long_outage,
+          find__long_outage_of_a_silent_host, find__an_old_lost_link_is_not_the_start,
+          find__the_survivor_knows_more_than_a_restarted_controller, text__one_line)

@@ -45,11 +45,21 @@ START_TEST(config_without_unit__exact_or_unchanged)
         {"local.retention.ms=same as retention.ms", "local.retention.ms=-2"},
         {"log.local.retention.ms=unlimited", "log.local.retention.ms=-1"},
         {"delete.retention.ms=unlimited", "delete.retention.ms=9223372036854775807"}};
-    static const char *const unchanged[] = {
-        "a.ms",          "a.ms=",        "a.ms=5",           "a.ms=6m",
-        "a.ms=-1d",      "a.ms=1.d",     "a.ms=1G",          "a.ms=d",
-        "a.hours=90min", "a.bytes=0.1B", "a.bytes=9999999T", "a.ms=99999999999999999999ms",
-        "a.password=7d", "a.password=unlimited", "a.ratio=%"};
+    static const char *const unchanged[] = {"a.ms",
+                                            "a.ms=",
+                                            "a.ms=5",
+                                            "a.ms=6m",
+                                            "a.ms=-1d",
+                                            "a.ms=1.d",
+                                            "a.ms=1G",
+                                            "a.ms=d",
+                                            "a.hours=90min",
+                                            "a.bytes=0.1B",
+                                            "a.bytes=9999999T",
+                                            "a.ms=99999999999999999999ms",
+                                            "a.password=7d",
+                                            "a.password=unlimited",
+                                            "a.ratio=%"};
     struct kb_arena arena;
     kb_arena_init(&arena, 1 << 20);
     for (size_t i = 0; i < sizeof(converted) / sizeof(converted[0]); i++)

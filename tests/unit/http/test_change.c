@@ -100,10 +100,13 @@ START_TEST(parse__refuses_what_is_not_listed)
         {"{'command':'produce','operands':['a'],'options':{'key':'k'}}", "value"},
         {"{'command':'topic rm','operands':['a'],'expect':{'exists':true}}", "expect"},
         {"{'command':'produce','operands':['a'],'expect':{'exists':false}}", "expect"},
-        {"{'command':'user set','operands':['a'],'password':'b','expect':{'exist':true}}", "expect"},
+        {"{'command':'user set','operands':['a'],'password':'b','expect':{'exist':true}}",
+         "expect"},
         {"{'command':'group reset','operands':['a'],'expect':{'offsets':[1]}}", "expect"},
-        {"{'command':'group reset','operands':['a'],'expect':{'fingerprint':'','offsets':[-1]}}", "expect"},
-        {"{'command':'group reset','operands':['a'],'expect':{'fingerprint':'','offsets':[null]}}", "expect"},
+        {"{'command':'group reset','operands':['a'],'expect':{'fingerprint':'','offsets':[-1]}}",
+         "expect"},
+        {"{'command':'group reset','operands':['a'],'expect':{'fingerprint':'','offsets':[null]}}",
+         "expect"},
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
         char *why = NULL;
@@ -138,7 +141,8 @@ START_TEST(words__a_plan_changes_nothing)
     expect_words("{'command':'topic create','operands':['a']}", true, NULL);
     expect_words("{'command':'config set','operands':['topic','a','b=c']}", true,
                  "[\"config\",\"set\",\"--dry-run\",\"--\",\"topic\",\"a\",\"b=c\"]");
-    expect_words("{'command':'config set','operands':['broker','1','ssl.key.password=c']}", true, NULL);
+    expect_words("{'command':'config set','operands':['broker','1','ssl.key.password=c']}", true,
+                 NULL);
     expect_words("{'command':'group rm','operands':['g']}", true,
                  "[\"group\",\"rm\",\"--dry-run\",\"--\",\"g\"]");
     expect_words("{'command':'produce','operands':['a'],'options':{'value':''}}", true, NULL);
