@@ -108,7 +108,7 @@ class Story:
         self.wait_in_sync()
         node.kill()
         lost.replace()
-        subprocess.run([self.cluster.binary, "dir", "replace", lost.path, "--yes"], check=True, capture_output=True)
+        subprocess.run([self.cluster.binary, "dir", "replace", lost.path], check=True, capture_output=True)
         node.start()
         wait_until("the new disk is online", lambda: self.site.bench.healthy(self.cluster, node) and
                    log_dirs.describe(node)[lost.path]["error_code"] == 0)

@@ -1,7 +1,9 @@
 /* Which logs are cleaned, and when: there is one cleaner for all that are compacted, and retention
  * takes a few segments at a time. */
 #include "tests/unit/node/scenario.h"
+#include "broker/node/base/notices.h"
 #include "broker/node/partition/inspect.h"
+#include "broker/node/upkeep/private.h"
 
 enum { TOPICS = 12, SEGMENTS = 100 };
 
@@ -379,8 +381,70 @@ START_TEST(topic_settings__preallocate_and_retention_bytes_reach_the_log)
 }
 END_TEST
 
-UNIT_MAIN("node_cleaner", segment__jitter_is_another_one_for_each_log,
-          compaction__comes_before_the_maximal_lag,
+static size_t count_failing(const struct node *n)
+{
+    size_t count = 0;
+    for (const struct node_notice *notice = n->notices; notice != NULL; notice = notice->next)
+        count += strncmp(notice->key, KC_NOTICE_FAILING, strlen(KC_NOTICE_FAILING)) == 0;
+    return count;
+}
+
+static bool has_no_failing_work(struct scenario *s)
+{
+    return count_failing(sim_cluster_node(s->cluster, 0)) == 0;
+}
+
+static bool has_failing_work(struct scenario *s)
+{
+    sim_disk_settings(sim_host_disk(sim_cluster_host(s->cluster, 0)))->no_space_at = 1;
+    return !has_no_failing_work(s);
+}
+
+/* A copy-on-write file system may need space even to remove a file. */
+START_TEST(removal__that_keeps_failing_is_a_notice_until_it_succeeds)
+{
+    struct scenario s;
+    struct kb_view v;
+    scenario_start_nodes(&s, 713, 1);
+    struct node *n = sim_cluster_node(s.cluster, 0);
+    struct sim_disk *disk = sim_host_disk(sim_cluster_host(s.cluster, 0));
+    scenario_set_config(&s, "orders", "segment.ms", "1");
+    scenario_set_config(&s, "orders", "file.delete.delay.ms", "10000");
+    fill(&s, "orders");
+    scenario_set_config(&s, "orders", "retention.bytes", "1");
+    scenario_run_for(&s, 5000);
+    ck_assert_int_eq(sim_disk_view(disk, SCENARIO_LOG ".deleted", false, &v), 0);
+    scenario_until(&s, has_failing_work, 5 * n->config.retention_check_ms + 60000, "a notice");
+    ck_assert_str_eq(n->notices->key, KC_NOTICE_FAILING "retention");
+    sim_disk_settings(disk)->no_space_at = 0;
+    scenario_until(&s, has_no_failing_work, n->config.retention_check_ms + 60000, "its end");
+    ck_assert_int_lt(sim_disk_view(disk, SCENARIO_LOG ".deleted", false, &v), 0);
+    scenario_end(&s);
+}
+END_TEST
+
+START_TEST(scrub__failures_that_are_few_or_brief_are_no_notice)
+{
+    struct scenario s;
+    scenario_start_nodes(&s, 714, 1);
+    struct node *n = sim_cluster_node(s.cluster, 0);
+    struct node_partition *p = node_partition_find_named(n, KW_STR("orders"), 0);
+    for (int i = 0; i < 10; i++)
+        node_upkeep_report(p, UPKEEP_SCRUB, "briefly");
+    node_upkeep_report(p, UPKEEP_SCRUB, NULL);
+    for (int i = 0; i < 3; i++) {
+        ck_assert_uint_eq(count_failing(n), 0);
+        scenario_run_for(&s, 30000);
+        node_upkeep_report(p, UPKEEP_SCRUB, "again");
+    }
+    ck_assert_uint_eq(count_failing(n), 1);
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_cleaner", removal__that_keeps_failing_is_a_notice_until_it_succeeds,
+          scrub__failures_that_are_few_or_brief_are_no_notice,
+          segment__jitter_is_another_one_for_each_log, compaction__comes_before_the_maximal_lag,
           retention__goes_on_until_all_that_is_old_is_gone,
           retention__forgets_a_clock_that_was_wrong_at_the_start,
           compaction__of_a_log_that_was_set_aside_is_dropped,
