@@ -104,7 +104,7 @@ class Story:
         node.kill()
         lost.unmount()
         node.start()
-        self.run(advised(self.site.wait_status("kvorum dir remove"), "dir remove").removeprefix("kvorum "))
+        self.run(self.site.advised_removal())
         self.wait_in_sync()
         node.kill()
         lost.replace()

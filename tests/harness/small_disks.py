@@ -13,6 +13,7 @@ from brokers import Broker
 from compare import ask, records
 from growth import Command, new_node
 from load import expect, wait_until
+from remedies import advised
 from traffic import Writer
 from volumes import Volume
 
@@ -111,6 +112,12 @@ class SmallDisks:
 
     def wait_status(self, words: str) -> str:
         return str(wait_until(f"status says '{words}'", self.checked(self.status), pause=0.2, accept=lambda text: words in text))
+
+    def advised_removal(self) -> str:
+        """The `dir remove` that status offers, once the controller too knows that the directory is offline."""
+        line = str(advised(self.wait_status("kvorum dir remove"), "dir remove")).removeprefix("kvorum ")
+        wait_until("the directory is offline", lambda: "is online" not in self.admin.run(*line.split(), "--dry-run", code=None).stderr)
+        return line
 
     def expect_never(self, *events: str) -> None:
         for broker in self.cluster.brokers:

@@ -271,7 +271,7 @@ def test_dir_remove_is_refused_if_the_other_disk_has_no_room(bench):
     node.kill()
     lost.unmount()
     node.start()
-    line = advised(site.wait_status("kvorum dir remove"), "dir remove").removeprefix("kvorum ")
+    line = site.advised_removal()
     outcome, text = site.follow(line)
     assert outcome == "refused" and "kvorum dir replace" in text, text
     site.admin("topic", "trim", "orders", "--before-offset", "100", "--yes")
