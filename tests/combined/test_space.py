@@ -7,7 +7,7 @@ import log_dirs
 import pytest
 from load import expect, wait_until
 from remedies import advised
-from small_disks import LiveWrites, SmallDisks
+from small_disks import LiveWrites, SmallDisks, fill_to
 
 BROKERS = 4
 BIG, ORDERS = 12, 6  # partitions
@@ -26,8 +26,12 @@ class Story:
 
     def prepare(self, big):
         """The topic with one replica would not survive the loss of a disk."""
-        if big != self.has_big:
-            self.site.load("big", BIG, 1, 8) if big else self.site.erase("big")
+        if big and not self.has_big:
+            for volume in self.site.all_volumes():
+                fill_to(volume, 0)  # these records have no retention to bound them
+            self.site.load("big", BIG, 1, 8)
+        elif self.has_big and not big:
+            self.site.erase("big")
         self.has_big = big
         self.site.fill({volume: self.rng.choice([60, 70, 78, 80]) for volume in self.site.all_volumes()})
 
