@@ -37,7 +37,7 @@ def test_back_returns_to_the_same_list(page, node):
 
 def test_one_missing_replica_of_thousands_shows(page, node):
     overview = node.api("overview")
-    overview["node_list"][0] |= {"in_isr": 2149, "assigned": 2150}
+    overview["node_list"][0] |= {"in_sync": 2149, "assigned": 2150}
     page.route("**/api/v1/overview?", lambda route: route.fulfill(json=overview))
     page.goto(node.url())
     assert "2,149 / 2,150" in page.get_by_role("region", name="Node 1").inner_text()

@@ -169,6 +169,7 @@ def test_a_double_click_writes_once(page, node):
 def test_fields_read_all_that_the_pages_print(page, node):
     node.admin("topic", "create", "units")
     page.goto(node.url())
+    accepted = 0
     for kind, name in ("topic", "units"), ("broker", "1"), ("group", "units"):
         configs = [c for c in node.api("configs", kind=kind, name=name)["configs"] if c["value"] and not c["read_only"]]
         texts = page.evaluate("async (all) => { const { withUnit } = await import('/lib/units.js'); return all.map((c) => withUnit(c.name, c.value)); }", configs)
@@ -177,6 +178,8 @@ def test_fields_read_all_that_the_pages_print(page, node):
                 plans = [node.get("/api/v1/plan", change=json.dumps({"command": "config set", "operands": [kind, name, f"{config['name']}={value}"]}))
                          for value in (text, config["value"])]
                 assert plans[0].text == plans[1].text, text
+                accepted += plans[0].status == 200
+    assert accepted > 30
     for entry in "retention.bytes=0.1 GiB", "retention.ms=1 week", "min.cleanable.dirty.ratio=25 %":
         assert node.change({"command": "config set", "operands": ["topic", "units", entry]}).status == 200
     assert "10min" in node.change({"command": "config set", "operands": ["topic", "units", "retention.ms=30m"]}).json()["error"]
@@ -199,7 +202,7 @@ def test_names_keep_their_case_and_tables_fit(page, node):
     node.admin("quota", "set", "user:CN=payments-service,OU=platform,O=example", "client:payments-service-production", "produce=100M", "fetch=100M")
     page.set_viewport_size({"width": 1280, "height": 800})
     page.goto(f"{node.url()}/#/groups")
-    expect(page.get_by_role("button", name="Lag", exact=True)).to_be_in_viewport(ratio=1)
+    assert page.locator(".scroll").evaluate("e => e.scrollWidth <= e.clientWidth")
     page.goto(f"{node.url()}/#/security?tab=quotas")
     expect(page.get_by_label("Remove user:CN")).to_be_in_viewport(ratio=1)
     node.admin("topic", "create", "unread", "-p", 1)

@@ -122,7 +122,7 @@ static void check_front_end(const struct compat_tool *tool, int argc, char **arg
 
 static void check_units(const char *word)
 {
-    static const char *const keys[] = {"", "retention.bytes=", "log.retention.hours="};
+    static const char *const keys[] = {"", "retention.bytes=", "log.retention.hours=", "a.ratio="};
     struct kb_arena arena;
     kb_arena_init(&arena, 1 << 24);
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
