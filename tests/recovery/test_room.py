@@ -1,4 +1,6 @@
 """Compaction and copies on disks that are already well filled: they never take the space of live records."""
+import contextlib
+import http.client
 import random
 import shlex
 import shutil
@@ -7,6 +9,7 @@ from pathlib import Path
 
 import log_dirs
 import pytest
+from claims import free_ports
 from compare import ask, records
 from data import describe, ends
 from load import wait_until
@@ -120,7 +123,8 @@ def test_retention_and_compaction_share_a_partition(bench):
 
 
 def test_compaction_that_keeps_failing_is_a_problem_until_it_succeeds(bench):
-    site = SmallDisks(bench, [[96]])
+    address = f"127.0.0.1:{free_ports(1)[0]}"
+    site = SmallDisks(bench, [[96]], {"kvorum.http.listener": address})
     site.create("table", 1, 1, f"segment.bytes={20 * MB}")
     writer = Writer(site.cluster)
     writer.send(("table", 0), [(str(key), "v" * 10000) for key in range(2200)])
@@ -131,6 +135,9 @@ def test_compaction_that_keeps_failing_is_a_problem_until_it_succeeds(bench):
     assert "keeps failing" not in site.status()
     site.wait_status("compaction keeps failing for table-0")
     assert not bench.healthy(site.cluster)
+    with contextlib.closing(http.client.HTTPConnection(address, timeout=60)) as connection:
+        connection.request("GET", "/metrics")
+        assert b'kvorum_background_work_failing{work="compaction"} 1' in connection.getresponse().read()
     site.expect_never("disk_full")
     fill_to(site.volumes[1][0], 0)
     wait_until("the cluster is healthy", lambda: bench.healthy(site.cluster))

@@ -11,8 +11,12 @@ enum {
     MOVES_EVERY = 5, /* seeds */
     REPLICAS = 3,
     TIMEOUT_MS = 1000,
-    QUIET_MS = 2000, /* a request without a response may still take effect */
+    QUIET_MS = 2000,   /* a request without a response may still take effect */
+    CROWDED_EVERY = 3, /* seeds */
+    CROWDED_MS = 4000,
 };
+#define CROWDING_BYTES (UINT64_C(1) << 45) /* even an endless disk is below the floor for copies   \
+                                            */
 
 struct sim_mover {
     struct sim_cluster *cluster;
@@ -21,6 +25,7 @@ struct sim_mover {
     struct sim_client *client;
     struct kb_timer *tick;
     struct kb_prng prng;
+    struct sim_disk *crowded; /* at times, so that added replicas wait (rule 9.17); may be NULL */
     bool healing;
     uint64_t busy_ms; /* when something was last left to restore */
     uint64_t choice;  /* of the last partition */
@@ -164,12 +169,21 @@ static void tell_holders(const struct sim_mover *m, const struct meta_image *ima
     }
 }
 
+static void crowd(const struct sim_mover *m)
+{
+    bool crowded = !m->healing && kb_env_now_ms(m->env) / CROWDED_MS % 3 != 0;
+    if (m->crowded != NULL)
+        sim_disk_settings(m->crowded)->foreign_bytes = crowded ? CROWDING_BYTES : 0;
+}
+
 static void on_tick(void *arg)
 {
     struct sim_mover *m = arg;
     const struct meta_image *image = newest_image(m);
     bool soon = !m->healing && draw(m, 0, 2) == 0;
     kb_timer_arm(m->tick, soon ? draw(m, 1, 30) : draw(m, 100, 600));
+    if (!m->healing)
+        crowd(m);
     if (image != NULL && !m->healing && meta_kvorum_at_least(image, META_KVORUM_V3))
         disturb(m, image);
     if (image == NULL || !m->healing || restore(m, image))
@@ -199,6 +213,9 @@ struct sim_mover *sim_mover_new(struct sim_world *world, struct sim_cluster *clu
     struct sim_mover *m = kb_new(struct sim_mover);
     m->prng = prng;
     m->cluster = cluster;
+    if (sim_world_seed(world) % CROWDED_EVERY == 0)
+        m->crowded = sim_host_disk(sim_cluster_host(
+            cluster, (uint32_t)(sim_world_seed(world) / CROWDED_EVERY % REPLICAS)));
     m->topics = client->topics;
     m->env = sim_env_kb(sim_world_add_env(world, "mover"));
     m->client = sim_client_new(m->env, client);
@@ -220,8 +237,10 @@ struct sim_mover *sim_mover_free(struct sim_mover *m)
 
 void sim_mover_heal(struct sim_mover *m)
 {
-    if (m != NULL)
-        m->healing = true;
+    if (m == NULL)
+        return;
+    m->healing = true;
+    crowd(m);
 }
 
 bool sim_mover_settled(const struct sim_mover *m)

@@ -423,6 +423,21 @@ START_TEST(removal__that_keeps_failing_is_a_notice_until_it_succeeds)
 }
 END_TEST
 
+START_TEST(savepoint__that_keeps_failing_is_a_notice_until_it_succeeds)
+{
+    struct scenario s;
+    scenario_start_nodes(&s, 715, 1);
+    struct node *n = sim_cluster_node(s.cluster, 0);
+    node_savepoints_set_unit(n, 1);
+    ck_assert_int_eq(produce(&s, "orders"), KW_NONE);
+    scenario_until(&s, has_failing_work, 120000, "a notice");
+    ck_assert_str_eq(n->notices->key, KC_NOTICE_FAILING "savepoint");
+    sim_disk_settings(sim_host_disk(sim_cluster_host(s.cluster, 0)))->no_space_at = 0;
+    scenario_until(&s, has_no_failing_work, 60000, "its end");
+    scenario_end(&s);
+}
+END_TEST
+
 START_TEST(scrub__failures_that_are_few_or_brief_are_no_notice)
 {
     struct scenario s;
@@ -442,7 +457,8 @@ START_TEST(scrub__failures_that_are_few_or_brief_are_no_notice)
 }
 END_TEST
 
-UNIT_MAIN("node_cleaner", removal__that_keeps_failing_is_a_notice_until_it_succeeds,
+UNIT_MAIN("node_cleaner", savepoint__that_keeps_failing_is_a_notice_until_it_succeeds,
+          removal__that_keeps_failing_is_a_notice_until_it_succeeds,
           scrub__failures_that_are_few_or_brief_are_no_notice,
           segment__jitter_is_another_one_for_each_log, compaction__comes_before_the_maximal_lag,
           retention__goes_on_until_all_that_is_old_is_gone,
