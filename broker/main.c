@@ -1,6 +1,9 @@
 #include <ctype.h>
+#include <event2/event.h>
+#include <jansson.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -20,6 +23,7 @@
 #include "broker/server/probe.h"
 #include "broker/server/recovery.h"
 #include "broker/server/server.h"
+#include "proto/base/mem.h"
 
 /* The one binary: `kvorum server` is the broker, the other sub-commands administer a cluster. */
 
@@ -129,10 +133,24 @@ static const struct cli_local local = {local_address, srv_key_catalog,          
                                        srv_probe_ask, srv_recovery_run,         srv_backup_copy,
                                        ignores,       srv_local_settings_error, other_default};
 
+static void *allocate(size_t size)
+{
+    return kb_realloc(NULL, size);
+}
+
+/* When memory is short, these libraries would leave a member out of a JSON object, or bytes out of
+ * a buffer. They end the process instead, as Kvorum's own allocations do. */
+static void never_drop_output(void)
+{
+    json_set_alloc_funcs(allocate, free);
+    event_set_mem_functions(allocate, kb_realloc, free);
+}
+
 int main(int argc, char **argv)
 {
     static char status[] = "status"; /* the command when none is named */
     bool bare = argc < 2;
+    never_drop_output();
     cli_local_set(&local);
     if (argc == 2 && strcmp(argv[1], HTTP_QUERY_COMMAND) == 0)
         return http_query_main();

@@ -69,6 +69,7 @@ admin_lib = static_library('admin', files(
     'search/match.c',
     'util/abbreviations.c',
     'util/args.c',
+    'util/capture.c',
     'util/clock.c',
     'util/files.c',
     'util/format.c',

@@ -192,7 +192,7 @@ int cli_main(int argc, char *const *argv)
     cli_command_convert_units(c, &args, &arena);
     r = c->offline ? c->run(&args) : cli_command_run_online(c, &args);
     kb_arena_release(&arena);
-    if (fflush(stdout) != 0 && r == CLI_OK)
+    if ((fflush(stdout) != 0 || ferror(stdout)) && r == CLI_OK)
         r = CLI_FAILED;
     return r;
 }

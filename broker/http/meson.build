@@ -76,6 +76,7 @@ http_lib = static_library('http', http_assets, files(
     'query/configs.c',
     'query/exposition.c',
     'query/grant.c',
+    'query/group_metrics.c',
     'query/groups.c',
     'query/lag.c',
     'query/login.c',

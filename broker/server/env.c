@@ -4,6 +4,7 @@
 #include <openssl/rand.h>
 #include <signal.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
@@ -257,22 +258,32 @@ static unsigned count_disks(const struct srv_config *c)
     return count;
 }
 
-/* Shares of the descriptor limit: half for files, the rest for clients but for a reserve that
- * peers, listeners and the process itself need. */
-static void fill_options(struct srv_env_options *o, const struct srv_env_options *given)
+static size_t descriptors_max(void)
 {
     struct rlimit limit = {.rlim_cur = 1024};
+    (void)getrlimit(RLIMIT_NOFILE, &limit);
+    return limit.rlim_cur < 1048576 ? (size_t)limit.rlim_cur : 1048576;
+}
+
+static size_t bucket_descriptors(const struct srv_env_options *o)
+{
+    return o->bucket != NULL ? MIN(descriptors_max() / 5, SRV_BUCKET_DESCRIPTORS) : 0;
+}
+
+/* Shares of the descriptor limit: half for files, network threads and the bucket, the rest for
+ * clients but for a reserve that peers, listeners and the process itself need. */
+static void fill_options(struct srv_env_options *o, const struct srv_env_options *given)
+{
     if (given != NULL)
         *o = *given;
-    (void)getrlimit(RLIMIT_NOFILE, &limit);
-    size_t fds = limit.rlim_cur < 1048576 ? (size_t)limit.rlim_cur : 1048576;
+    size_t fds = descriptors_max();
     size_t reserve = fds / 8 < 4096 ? fds / 8 : 4096;
     if (o->pool_keep_bytes == 0)
         o->pool_keep_bytes = POOL_KEEP_BYTES;
     if (o->network_threads * FDS_PER_NETWORK_THREAD > reserve)
         o->network_threads = (unsigned)(reserve / FDS_PER_NETWORK_THREAD);
     if (o->open_files_max == 0)
-        o->open_files_max = (fds / 2 < 16384 ? fds / 2 : 16384) -
+        o->open_files_max = (fds / 2 < 16384 ? fds / 2 : 16384) - bucket_descriptors(o) -
                             o->network_threads * FDS_PER_NETWORK_THREAD;
     if (o->conns_max == 0)
         o->conns_max = fds - (fds / 2 < 16384 ? fds / 2 : 16384) - reserve;
@@ -341,7 +352,8 @@ int srv_env_new(const struct srv_env_options *options, struct srv_env **ret)
     }
     e->net = srv_net_new(&net, &e->base, &e->loop, e->disk);
     if (e->options.bucket != NULL) {
-        e->bucket = srv_bucket_new(e->options.bucket, &e->base, &e->loop.mailbox);
+        e->bucket = srv_bucket_new(e->options.bucket, &e->base, &e->loop.mailbox,
+                                   bucket_descriptors(&e->options));
         e->base.bucket = srv_bucket_base(e->bucket);
     }
     e->upkeep_timer = timer_new(&e->base, upkeep, e);

@@ -289,7 +289,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} cannot report the lag of some groups. Run kvorum health, and check the ACLs of the scraping user."
+          summary: "{{ $labels.instance }} cannot report the lag of some groups. Run kvorum health, check the ACLs of the scraping user, and look for many finished groups in kvorum group ls."
       - alert: KvorumCertificateExpiring
         expr: min by (env, node_id, listener) (kvorum_certificate_expiry_timestamp_seconds) - time() < 21 * 86400 >= 3 * 86400
         for: 5m

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/base/mem.h"
+
 /* Most requests need one small chunk, with its head small enough for malloc's cache of the thread;
  * large ones are given back to the system as a whole. */
 #define CHUNK_BYTES_MIN 1008
@@ -61,11 +63,7 @@ void *kb_arena_alloc(struct kb_arena *a, size_t size_bytes)
             a->failed = 1;
             return NULL;
         }
-        c = malloc(sizeof(*c) + SPREAD * capacity);
-        if (c == NULL) {
-            a->failed = 1;
-            return NULL;
-        }
+        c = kb_realloc(NULL, sizeof(*c) + SPREAD * capacity);
         ASAN_POISON_MEMORY_REGION(c->data, SPREAD * capacity);
         c->capacity = capacity;
         c->next = a->chunks;

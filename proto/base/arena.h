@@ -19,8 +19,7 @@ struct kb_arena {
         *budget; /* set after init: charged for all but a small first chunk; may be NULL */
 };
 void kb_arena_init(struct kb_arena *a, size_t limit_bytes);
-/* Zeroed, 16-byte aligned. NULL when the limit would be passed or memory is gone (failed is set).
- */
+/* Zeroed, 16-byte aligned. NULL when the limit would be passed (failed is set). */
 void *kb_arena_alloc(struct kb_arena *a, size_t size_bytes);
 void *kb_arena_calloc(struct kb_arena *a, size_t count, size_t size_bytes);
 /* Copies; NULL on refusal. The string copy ends with a NUL. */

@@ -1,5 +1,6 @@
 /* Preloaded into a broker, it gives a local volume the quirk that ODD_VOLUME names. */
 #undef _FILE_OFFSET_BITS /* each function must keep its own name */
+#include <errno.h>
 #include <fcntl.h>
 #include <stdbool.h>
 #include <stdlib.h>
@@ -27,4 +28,14 @@ int flock(int fd, int operation)
 int fallocate64(int fd, int mode, off64_t offset, off64_t len)
 {
     return (int)syscall(SYS_fallocate, fd, has_quirk("fallocate") ? 0 : mode, offset, len);
+}
+
+/* Another program's file on the volume has failed to sync. */
+/* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc's are reserved */
+int syncfs(int fd)
+{
+    if (!has_quirk("foreign-error"))
+        return (int)syscall(SYS_syncfs, fd);
+    errno = EIO;
+    return -1;
 }

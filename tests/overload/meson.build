@@ -1,1 +1,2 @@
 executable('crowd', 'crowd.c', include_directories: root_inc)
+shared_library('failing_malloc', 'failing_malloc.c')

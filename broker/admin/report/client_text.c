@@ -342,6 +342,12 @@ int cli_with_client(const struct cli_args *args, cli_client_fn *run)
     kb_arena_init(&arena, CLI_ARENA_BYTES);
     if (r == CLI_OK)
         r = run(&c, &arena);
+    if (r == CLI_OK && arena.failed) {
+        cli_error("the output is incomplete, because the responses need more than %d MiB. Name "
+                  "fewer topics or groups",
+                  CLI_ARENA_BYTES >> 20);
+        r = CLI_FAILED;
+    }
     kb_arena_release(&arena);
     cli_client_release(&c);
     return r;

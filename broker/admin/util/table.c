@@ -1,4 +1,5 @@
 /* How answers look: tables for people, JSON for programs. */
+#include <errno.h>
 #include <libsmartcols/libsmartcols.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -6,16 +7,25 @@
 #include <unistd.h>
 
 #include "broker/admin/util/util.h"
+#include "proto/base/assert.h"
+
+/* libsmartcols fails only without memory, and would then print a table with holes. */
+static void need(bool succeeded)
+{
+    if (!succeeded)
+        kb_panic(__FILE__, __LINE__, "out of memory");
+}
 
 struct libscols_table *cli_table_new(const struct cli_args *args, const char *const *columns)
 {
     struct libscols_table *t = scols_new_table();
+    need(t != NULL);
     (void)scols_table_set_stream(t, args->out);
     (void)scols_table_enable_noheadings(t, args->no_headers);
     (void)scols_table_enable_colors(t, args->color);
     for (; *columns != NULL; columns++) {
         bool right = (*columns)[0] == '>';
-        (void)scols_table_new_column(t, *columns + right, 0, right ? SCOLS_FL_RIGHT : 0);
+        need(scols_table_new_column(t, *columns + right, 0, right ? SCOLS_FL_RIGHT : 0) != NULL);
     }
     (void)scols_table_enable_noencoding(t, 1); /* the cells are escaped already */
     (void)scols_table_enable_maxout(t, 0);
@@ -37,7 +47,7 @@ void cli_table_set_cell(struct libscols_line *line, size_t column, const char *c
             kb_buf_printf(&text, "\\x%02x", escaped.data[i]);
     }
     kb_buf_append(&text, "", 1);
-    (void)scols_line_set_data(line, column, (const char *)text.data);
+    need(line != NULL && scols_line_set_data(line, column, (const char *)text.data) != -ENOMEM);
     kb_buf_release(&text);
     kb_buf_release(&escaped);
 }
@@ -76,7 +86,7 @@ void cli_print_colored(const struct cli_args *args, enum cli_color color, const 
 
 void cli_table_print(struct libscols_table *t)
 {
-    (void)scols_print_table(t);
+    need(scols_print_table(t) != -ENOMEM);
     scols_unref_table(t);
 }
 

@@ -6,35 +6,32 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "broker/admin/util/capture.h"
 #include "broker/admin/util/util.h"
 
 enum { PAUSE_MS = 500, ERRORS_BYTES_MAX = 64 << 10 };
 
 struct picture {
-    char *text;
-    size_t text_size;
-    char *key;
-    size_t key_size;
+    struct kb_buf text, key;
     char errors[ERRORS_BYTES_MAX]; /* what went to stderr meanwhile */
     size_t errors_size;
 };
 
 static void release(struct picture *p)
 {
-    free(p->text);
-    free(p->key);
-    p->text = p->key = NULL;
+    kb_buf_release(&p->text);
+    kb_buf_release(&p->key);
 }
 
 /* What is written to stderr while the picture is made is part of it. */
 static int capture(const struct cli_args *args, const struct cli_view *view, struct picture *p)
 {
     struct cli_args inner = *args;
-    FILE *key = open_memstream(&p->key, &p->key_size);
+    FILE *key = cli_capture(&p->key);
     int saved = dup(STDERR_FILENO);
     int errors = memfd_create("errors", MFD_CLOEXEC);
-    inner.out = open_memstream(&p->text, &p->text_size);
-    if (key == NULL || inner.out == NULL || saved < 0 || errors < 0)
+    inner.out = cli_capture(&p->text);
+    if (saved < 0 || errors < 0)
         abort();
     (void)dup2(errors, STDERR_FILENO);
     int r = view->render(view->arg, &inner, key);
@@ -65,7 +62,7 @@ static void draw_lines(const char *text, size_t size)
 static void redraw(const struct picture *p, bool first)
 {
     (void)fputs(first ? "\033[2J\033[H" : "\033[H", stdout);
-    draw_lines(p->text, p->text_size);
+    draw_lines((const char *)p->text.data, p->text.size);
     draw_lines(p->errors, p->errors_size);
     (void)fputs("\033[J", stdout);
     (void)fflush(stdout);
@@ -73,7 +70,7 @@ static void redraw(const struct picture *p, bool first)
 
 static bool same(const struct picture *a, const struct picture *b)
 {
-    return a->key_size == b->key_size && memcmp(a->key, b->key, a->key_size) == 0 &&
+    return a->key.size == b->key.size && memcmp(a->key.data, b->key.data, a->key.size) == 0 &&
            a->errors_size == b->errors_size && memcmp(a->errors, b->errors, a->errors_size) == 0;
 }
 
@@ -81,9 +78,9 @@ static void print(const struct cli_args *args, const struct picture *p)
 {
     char at[40];
     cli_time_text(cli_wall_ms(), at);
-    if (p->text_size > 0 && !args->json)
+    if (p->text.size > 0 && !args->json)
         (void)printf("-- %s\n", at);
-    (void)fwrite(p->text, 1, p->text_size, stdout);
+    (void)fwrite(p->text.data, 1, p->text.size, stdout);
     (void)fwrite(p->errors, 1, p->errors_size, stderr);
     (void)fflush(stdout);
 }
@@ -147,15 +144,12 @@ int cli_watch(const struct cli_args *args, cli_render_fn *render)
 
 int cli_show(const struct cli_args *args, cli_render_fn *render)
 {
-    char *text = NULL;
-    size_t size = 0;
+    struct kb_buf text = {0};
     if (args->watch)
         return cli_watch(args, render);
-    FILE *key = open_memstream(&text, &size);
-    if (key == NULL)
-        abort();
+    FILE *key = cli_capture(&text);
     int r = render(args, key);
     (void)fclose(key);
-    free(text);
+    kb_buf_release(&text);
     return r;
 }

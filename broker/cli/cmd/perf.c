@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "broker/admin/client/consumer.h"
+#include "broker/admin/util/capture.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/records.h"
 #include "broker/admin/report/client_text.h"
@@ -359,15 +360,12 @@ static void start_consumer(struct perf *p)
 static int create_topic(const struct cli_args *args)
 {
     struct cli_args inner = *args;
-    char *text = NULL;
-    size_t size = 0;
+    struct kb_buf text = {0};
     inner.topic.if_not_exists = true;
-    inner.out = open_memstream(&text, &size);
-    if (inner.out == NULL)
-        abort();
+    inner.out = cli_capture(&text);
     int r = cli_topic_create(&inner);
     (void)fclose(inner.out);
-    free(text);
+    kb_buf_release(&text);
     return r;
 }
 

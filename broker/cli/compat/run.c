@@ -1,6 +1,7 @@
 /* How a front end uses the admin commands. */
 #include <stdlib.h>
 
+#include "broker/admin/util/capture.h"
 #include "broker/cli/compat/private.h"
 
 /* Init containers rely on Kafka's tools to block until the broker is up. */
@@ -31,15 +32,12 @@ int compat_connect(struct cli_client *c, const struct cli_args *args)
 int compat_call(int (*command)(const struct cli_args *), const struct cli_args *args, json_t **ret)
 {
     struct cli_args captured = *args;
-    char *text = NULL;
-    size_t size = 0;
+    struct kb_buf text = {0};
     captured.json = captured.json_lines = true;
-    captured.out = open_memstream(&text, &size);
-    if (captured.out == NULL)
-        abort();
+    captured.out = cli_capture(&text);
     int r = command(&captured);
     (void)fclose(captured.out);
-    *ret = json_loadb(text, size, JSON_ALLOW_NUL, NULL);
-    free(text);
+    *ret = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL);
+    kb_buf_release(&text);
     return r;
 }

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "broker/admin/client/loop.h"
+#include "broker/admin/util/capture.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/demo/demo.h"
 
@@ -90,11 +91,8 @@ static void draw(void *arg)
 {
     struct screen *s = arg;
     struct cli_args args = *s->args;
-    char *text = NULL;
-    size_t size = 0;
-    args.out = open_memstream(&text, &size);
-    if (args.out == NULL)
-        abort();
+    struct kb_buf text = {0};
+    args.out = cli_capture(&text);
     args.bootstrap = s->nodes->bootstrap;
     args.quiet = true;
     if (cli_status(&args) != CLI_OK)
@@ -105,10 +103,11 @@ static void draw(void *arg)
     print_help(s, args.out);
     (void)fclose(args.out);
     (void)fputs("\033[H", stdout);
-    print_lines(text);
+    kb_buf_append(&text, "", 1);
+    print_lines((char *)text.data);
     (void)fputs("\033[J", stdout);
     (void)fflush(stdout);
-    free(text);
+    kb_buf_release(&text);
     const struct demo_node *dead = demo_nodes_dead(s->nodes);
     if (dead != NULL)
         (void)snprintf(s->note, sizeof(s->note), "node %d exited unexpectedly. See its log",

@@ -156,7 +156,7 @@ interface StuckPartition {
   topic: string; partition: number; unread_offset: number | null; stuck_ms: number | null;
   member_id: string | null; client_id: string | null; host: string | null; members: number;
 }
-interface Lag { groups: GroupSummary[]; complete: boolean; unknown_ages?: number }
+interface Lag { groups: GroupSummary[]; complete: boolean; too_many?: boolean; unknown_ages?: number }
 interface Member { member_id: string; instance_id: string | null; client_id: string; host: string }
 interface StreamsMember extends Member { process_id: string; endpoint: string | null; active_tasks: string[]; standby_tasks: string[] }
 interface GroupOffset {

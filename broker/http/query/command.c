@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "broker/admin/util/capture.h"
 #include "broker/http/query/change.h"
 #include "broker/http/query/private.h"
 #include "proto/base/assert.h"
@@ -76,17 +77,13 @@ static int capture(const struct cli_args *args, const json_t *change, bool plan,
                    json_t **ret_report)
 {
     struct cli_args captured = *args;
-    char *text = NULL;
-    size_t size = 0;
-    captured.out = open_memstream(&text, &size);
-    if (captured.out == NULL)
-        abort();
+    struct kb_buf text = {0};
+    captured.out = cli_capture(&text);
     int code = run(&captured, change, plan);
-    if (ferror(captured.out) || fclose(captured.out) != 0) /* out of memory */
-        abort();
-    json_t *report = json_loadb(text, size, JSON_ALLOW_NUL, NULL);
+    (void)fclose(captured.out);
+    json_t *report = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL);
     *ret_report = report != NULL ? report : json_object();
-    free(text);
+    kb_buf_release(&text);
     return code;
 }
 

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "broker/admin/client/security.h"
+#include "broker/admin/util/capture.h"
 #include "broker/cli/command.h"
 #include "broker/http/query/grant.h"
 #include "broker/http/query/private.h"
@@ -129,12 +130,9 @@ static void respond(const struct query *q, const json_t *request)
 {
     struct cli_args args;
     struct kb_buf brokers = {0};
-    char *body = NULL;
-    size_t size = 0;
+    struct kb_buf body = {0};
     int code = init_args(request, "kvorum-console", &args);
-    args.out = open_memstream(&body, &size);
-    if (args.out == NULL)
-        abort();
+    args.out = cli_capture(&body);
     if (code == CLI_OK)
         code = http_check_login(&args);
     if (code == CLI_OK && json_is_true(json_object_get(request, "controller_only")) &&
@@ -146,8 +144,7 @@ static void respond(const struct query *q, const json_t *request)
     if (code == CLI_OK)
         code = q != NULL ? run_query(q, &args, json_object_get(request, "params"))
                          : http_make_change(&args, json_object_get(request, "change"));
-    if (ferror(args.out) || fclose(args.out) != 0) /* out of memory */
-        abort();
+    (void)fclose(args.out);
     args.out = stdout;
     enum http_status status = status_of(code, q != NULL && q->run != http_query_plan);
     if (!logged_in && code == CLI_UNAUTHORIZED)
@@ -156,10 +153,10 @@ static void respond(const struct query *q, const json_t *request)
         status = HTTP_STATUS_NO_BROKER;
     (void)printf("%d", status);
     if (code == CLI_OK || code == CLI_UNHEALTHY || (q == NULL && logged_in))
-        (void)fwrite(body, 1, size, stdout);
+        (void)fwrite(body.data, 1, body.size, stdout);
     else
         cli_json_print(&args, http_error_json());
-    free(body);
+    kb_buf_release(&body);
     kb_buf_release(&brokers);
     (void)cli_security_free(args.security);
 }
@@ -231,21 +228,11 @@ static void yield_to_broker(void)
     }
 }
 
-/* jansson would leave a member out of the response instead. */
-static void *allocate_or_abort(size_t size)
-{
-    void *p = malloc(size);
-    if (p == NULL)
-        abort();
-    return p;
-}
-
 /* oom_score_adj is not enough: Kubernetes kills a whole container when it exceeds its limit. */
 static bool limit_memory(json_int_t bytes)
 {
     const struct rlimit none = {0};
     struct rlimit data;
-    json_set_alloc_funcs(allocate_or_abort, free);
     if (bytes <= 0 || getrlimit(RLIMIT_DATA, &data) < 0 || setrlimit(RLIMIT_CORE, &none) < 0)
         return false;
     data.rlim_cur = MIN(data.rlim_cur, (rlim_t)bytes);

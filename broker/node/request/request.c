@@ -125,8 +125,11 @@ void node_request_reject(struct node_request *rq, const char *why)
 
 void node_request_reject_no_memory(struct node_request *rq)
 {
-    node_request_reject(rq, "the request needs too much memory. Send smaller requests, or raise "
-                            "kvorum.memory.max.bytes");
+    node_request_reject(rq, rq->node->config.memory_max_bytes / 8 < REQUEST_ARENA_BYTES
+                                ? "the request needs too much memory. Name fewer topics, groups or "
+                                  "partitions in each request, or raise kvorum.memory.max.bytes"
+                                : "the request needs more than 64 MiB. Name fewer topics, groups "
+                                  "or partitions in each request");
 }
 
 /* A login reads its own messages, because a token may come without a Kafka header. */

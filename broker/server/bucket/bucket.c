@@ -2,6 +2,7 @@
 #include "broker/server/bucket/bucket.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <time.h>
 
@@ -376,7 +377,7 @@ static void call_cancel(struct kb_bucket_call *call)
 /* ---- life ---- */
 
 struct srv_bucket *srv_bucket_new(struct srv_bucket_setting *setting, struct kb_env *env,
-                                  struct srv_mailbox *mailbox)
+                                  struct srv_mailbox *mailbox, size_t descriptors)
 {
     static const struct kb_bucket_ops ops = {.start = call_start, .cancel = call_cancel};
     struct srv_bucket *b = kb_new(struct srv_bucket);
@@ -392,7 +393,9 @@ struct srv_bucket *srv_bucket_new(struct srv_bucket_setting *setting, struct kb_
     (void)pthread_mutex_init(&b->lock, NULL);
     for (size_t i = 0; i < POOLS; i++) {
         b->pools[i].bucket = b;
-        b->pools[i].admitted_max = i == POOL_CLIENT_READS ? CLIENT_THREADS : OTHER_THREADS;
+        size_t threads = i == POOL_CLIENT_READS ? CLIENT_THREADS : OTHER_THREADS;
+        b->pools[i].admitted_max =
+            MAX(1, MIN(threads, threads * descriptors / SRV_BUCKET_DESCRIPTORS));
         TAILQ_INIT(&b->pools[i].waiting);
         TAILQ_INIT(&b->pools[i].queue);
         for (size_t k = 0; k < CLIENT_THREADS; k++) {

@@ -9,9 +9,13 @@
  * called on the loop. */
 struct srv_bucket;
 
-/* Takes the setting. env, whose timers and files it uses, and the mailbox are borrowed. */
+/* What all its threads need together: libcurl holds a socket and a pair for wake-ups in each. */
+enum { SRV_BUCKET_DESCRIPTORS = 192 };
+
+/* Takes the setting. env, whose timers and files it uses, and the mailbox are borrowed. With fewer
+ * descriptors than SRV_BUCKET_DESCRIPTORS, it runs fewer threads. */
 struct srv_bucket *srv_bucket_new(struct srv_bucket_setting *setting, struct kb_env *env,
-                                  struct srv_mailbox *mailbox);
+                                  struct srv_mailbox *mailbox, size_t descriptors);
 struct kb_bucket *srv_bucket_base(struct srv_bucket *b);
 /* A failure while the credentials cannot be renewed, but calls still use the former ones. base is
  * from srv_bucket_base. */

@@ -73,7 +73,8 @@ static const char *open_place(struct copy *c, const json_t *request, const char 
                      : kb_asprintf("%s:%u %s", s->endpoint.host, s->endpoint.port, s->name);
     const char *name = kb_arena_printf(&c->arena, "%s", root != NULL ? root : s->name);
     (void)kb_free(root);
-    p->bucket = srv_bucket_new(s, srv_env_base(c->env), srv_env_mailbox(c->env));
+    p->bucket = srv_bucket_new(s, srv_env_base(c->env), srv_env_mailbox(c->env),
+                               SRV_BUCKET_DESCRIPTORS);
     p->env.bucket = srv_bucket_base(p->bucket);
     return name;
 }

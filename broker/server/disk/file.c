@@ -110,20 +110,38 @@ static int evict_one(struct srv_files *fs)
     return -1;
 }
 
-static int open_path(const char *path, struct srv_open *o)
+int srv_files_open(struct srv_files *fs, const char *path, int flags, mode_t mode)
 {
-    int fd = open(path, O_RDWR | O_CLOEXEC);
+    enum { PAUSE_US = 10000, PAUSES_MAX = 1000 };
+    for (int pauses = 0;;) {
+        int fd = open(path, flags | O_CLOEXEC, mode);
+        if (fd >= 0 || (errno != EMFILE && errno != ENFILE) || pauses == PAUSES_MAX)
+            return fd;
+        (void)pthread_mutex_lock(&fs->lock);
+        int victim = evict_one(fs);
+        (void)pthread_mutex_unlock(&fs->lock);
+        if (victim >= 0) {
+            (void)close(victim);
+        } else {
+            (void)usleep(PAUSE_US);
+            pauses++;
+        }
+    }
+}
+
+static int open_path(struct srv_files *fs, const char *path, struct srv_open *o)
+{
+    int fd = srv_files_open(fs, path, O_RDWR, 0);
     if (fd < 0 && (errno == EACCES || errno == EROFS || errno == EPERM))
-        fd = open(path, O_RDONLY | O_CLOEXEC);
+        fd = srv_files_open(fs, path, O_RDONLY, 0);
     if (fd < 0)
         return kb_err_from_errno(errno);
     o->fd = fd;
     return 0;
 }
 
-/* Open f's path without the lock; the path may change meanwhile, then the new one is opened. The
- * process may be out of descriptors: then cached ones make room. Called and returns with the lock
- * held. */
+/* Open f's path without the lock; the path may change meanwhile, then the new one is opened.
+ * Called and returns with the lock held. */
 static int open_unlocked(struct srv_files *fs, struct srv_file *f, struct srv_open *o)
 {
     int victim = fs->open_count >= fs->open_max ? evict_one(fs) : -1;
@@ -134,18 +152,13 @@ static int open_unlocked(struct srv_files *fs, struct srv_file *f, struct srv_op
         if (victim >= 0)
             (void)close(victim);
         victim = -1;
-        int r = open_path(path, o);
+        int r = open_path(fs, path, o);
         (void)kb_free(path);
         (void)pthread_mutex_lock(&fs->lock);
-        if (f->path_changes != changes) {
-            if (r == 0)
-                (void)close(o->fd);
-            continue;
-        }
-        if (r == -KB_ELIMIT)
-            victim = evict_one(fs);
-        if (victim < 0)
+        if (f->path_changes == changes)
             return r;
+        if (r == 0)
+            (void)close(o->fd);
     }
 }
 

@@ -54,6 +54,9 @@ void srv_files_init(struct srv_files *fs, size_t open_max);
 /* Closes what is cached; nothing may be pinned. */
 void srv_files_release(struct srv_files *fs);
 size_t srv_files_open_count(struct srv_files *fs);
+/* open(2), for a descriptor that the caller closes. If the process has none left, cached ones make
+ * room, and without those it waits for up to 10 s. Not under the lock. */
+int srv_files_open(struct srv_files *fs, const char *path, int flags, mode_t mode);
 
 struct srv_file *srv_file_new(struct srv_files *fs, struct kb_env *env, const char *path);
 /* Both are called on the loop. They return a descriptor that the caller must get closed elsewhere

@@ -58,7 +58,7 @@ static void pause_if_due(struct kb_fs *fs)
 
 static int fs_open(struct kb_fs *fs, const char *path, int flags, struct kb_fd **ret)
 {
-    int sys = O_CLOEXEC | ((flags & KB_FS_WRITE) != 0 ? O_RDWR : O_RDONLY);
+    int sys = (flags & KB_FS_WRITE) != 0 ? O_RDWR : O_RDONLY;
     pause_if_due(fs);
     if ((flags & KB_FS_CREATE) != 0)
         sys |= O_CREAT;
@@ -66,7 +66,7 @@ static int fs_open(struct kb_fs *fs, const char *path, int flags, struct kb_fd *
         sys |= O_EXCL;
     if ((flags & KB_FS_TRUNCATE) != 0)
         sys |= O_TRUNC;
-    int fd = open(path, sys, mode_of(path, 0644));
+    int fd = srv_files_open(((struct srv_fs *)fs)->files, path, sys, mode_of(path, 0644));
     if (fd < 0)
         return kb_err_from_errno(errno);
     struct kb_fd *f = kb_new(struct kb_fd);
@@ -257,7 +257,7 @@ static int fs_rmdir(struct kb_fs *fs, const char *path)
 static int fs_sync_dir(struct kb_fs *fs, const char *path)
 {
     pause_if_due(fs);
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = srv_files_open(((struct srv_fs *)fs)->files, path, O_RDONLY | O_DIRECTORY, 0);
     if (fd < 0)
         return kb_err_from_errno(errno);
     int r = result_of(fsync(fd));
@@ -294,12 +294,15 @@ static enum kb_fs_type type_of(int dir_fd, const struct dirent *d)
     return S_ISDIR(st.st_mode) ? KB_FS_DIR : KB_FS_FILE;
 }
 
-static int read_entries(const char *path, struct entries *es)
+static int read_entries(struct srv_files *files, const char *path, struct entries *es)
 {
-    DIR *dir = opendir(path);
-    int r = 0;
+    int fd = srv_files_open(files, path, O_RDONLY | O_DIRECTORY, 0);
+    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
+    int r = dir == NULL ? kb_err_from_errno(errno) : 0;
+    if (dir == NULL && fd >= 0)
+        (void)close(fd);
     if (dir == NULL)
-        return kb_err_from_errno(errno);
+        return r;
     for (;;) {
         errno = 0;
         const struct dirent *d = readdir(dir);
@@ -319,8 +322,7 @@ static int read_entries(const char *path, struct entries *es)
 static int fs_list(struct kb_fs *fs, const char *path, kb_fs_list_fn *fn, void *arg)
 {
     struct entries es = {0};
-    (void)fs;
-    int r = read_entries(path, &es);
+    int r = read_entries(((struct srv_fs *)fs)->files, path, &es);
     if (r == 0 && es.count > 0)
         qsort(es.items, es.count, sizeof(es.items[0]), compare_entries);
     for (size_t i = 0; i < es.count && r == 0; i++)
@@ -409,7 +411,7 @@ static bool take_locks(int fd)
 
 static int lock_file(struct srv_files *files, const char *path)
 {
-    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+    int fd = srv_files_open(files, path, O_RDWR | O_CREAT, 0644);
     if (fd < 0)
         return kb_err_from_errno(errno);
     if (!take_locks(fd)) {

@@ -5,6 +5,7 @@
 #include <linux/magic.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <sys/stat.h>
 #include <sys/utsname.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -60,17 +61,31 @@ static int write_result(const char *path)
     return written ? 0 : -KB_EIO;
 }
 
+/* syncfs covers one file system, and a partition may be a link to another. */
+static bool share_a_volume(const struct kb_fs_path *paths, size_t count)
+{
+    dev_t first = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct stat st;
+        if (stat(paths[i].path, &st) < 0 || (i > 0 && st.st_dev != first))
+            return false;
+        first = st.st_dev;
+    }
+    return true;
+}
+
 int srv_volume_sync(const struct kb_fs_path *paths, size_t count)
 {
     if (count < PATHS_MIN || !is_reliable(paths[0].path) ||
-        dirty_kib() > count * DIRTY_KIB_PER_PATH)
+        dirty_kib() > count * DIRTY_KIB_PER_PATH || !share_a_volume(paths, count))
         return -KB_EUNSUPPORTED;
     int fd = open(paths[0].path, O_RDWR | O_CLOEXEC);
     if (fd < 0)
         return -KB_EUNSUPPORTED;
-    /* The second sync flushes the disk's cache once
-     * more: ext4 without a journal writes some metadata after its own flush. */
-    int r = syncfs(fd) < 0 ? -KB_EIO : srv_sync_fd(fd);
+    /* An error of syncfs may be that of another program's file, so each path must tell its own. The
+     * second sync flushes the disk's cache once more: ext4 without a journal writes some metadata
+     * after its own flush. */
+    int r = syncfs(fd) < 0 ? -KB_EUNSUPPORTED : srv_sync_fd(fd);
     (void)close(fd);
     for (size_t i = 0; i < count && r == 0; i++) {
         if (paths[i].type == KB_FS_FILE)

@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "broker/admin/util/capture.h"
 #include "broker/cli/cmd/access/credentials.h"
 #include "broker/admin/report/levels.h"
 #include "proto/base/assert.h"
@@ -64,18 +65,16 @@ static void report(const struct cli_reversal *r, json_t *rows, const char *statu
 static int promote(const struct cli_reversal *r, bool dry_run)
 {
     struct cli_args args = *r->here->args;
-    char *text = NULL;
-    size_t size = 0;
+    struct kb_buf text = {0};
     if (r->here->mirror->phase == CLI_MIRROR_ENDED)
         return CLI_OK;
-    FILE *hidden = open_memstream(&text, &size);
-    KB_ASSERT(hidden != NULL);
+    FILE *hidden = cli_capture(&text);
     args.yes = true;
     args.dry_run = dry_run;
     args.out = dry_run && !args.json ? args.out : hidden;
     int code = cli_mirror_promote(&args);
     (void)fclose(hidden);
-    free(text);
+    kb_buf_release(&text);
     return code;
 }
 

@@ -98,7 +98,7 @@ function groupList(lag, title, columns, topic, showTotals) {
       ? noneVisible("groups", ["Start one with ", h("code", {}, `kvorum consume ${topic} --group NAME`)])
       : empty("The groups are unknown", "Their coordinators did not respond.")),
   });
-  return () => loaded(lag, ({ groups, complete, unknown_ages: unknown }) => {
+  return () => loaded(lag, ({ groups, complete, too_many: tooMany, unknown_ages: unknown }) => {
     /** @param {number} value */
     const total = (value) => number(complete ? value : null);
     const lags = groups.map(totalLag);
@@ -107,7 +107,9 @@ function groupList(lag, title, columns, topic, showTotals) {
     return [
       stuck.length > 0 && notice("bad", stuck.slice(0, STUCK_NOTICES_MAX).map(({ group, s }) => stuckText(s, [link("groups", group), ": "]))),
       complete && unknownAges(unknown),
-      !complete && notice("warn", "Some groups or offsets could not be read, so this list is incomplete."),
+      !complete && notice("warn", tooMany
+        ? "There are too many groups to show all. Those with members were taken first. kvorum group ls lists every group."
+        : "Some groups or offsets could not be read, so this list is incomplete."),
       showTotals({
         Groups: total(groups.length),
         Members: total(sum(groups.map((g) => g.members))),
