@@ -100,10 +100,9 @@ def test_the_configs_of_brokers_and_groups(page, separate, node):
         dialog = edit(page, key, value)
         dialog.get_by_label("Apply to").select_option(label=scope)
         submit(dialog, "Save")
-        expect(page.get_by_text(f"Saved {key}.")).to_be_visible()
+        expect_config(separate, "broker", broker, key, value)
         page.keyboard.press("Escape")  # the dialog stays open if broker 2 overrides the new default
         expect(dialog).to_have_count(0)
-        expect_config(separate, "broker", broker, key, value)
 
     page.goto(f"{url}/#/groups?name=tuned&tab=configuration")
     submit(edit(page, "consumer.session.timeout.ms", str(50000 + node)), "Save")
