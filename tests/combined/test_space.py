@@ -38,8 +38,8 @@ class Story:
     def type_advice(self, text, command, *flags):
         self.admin(*shlex.split(advised(text, command))[1:], *flags)
 
-    def cancel(self, what, command):
-        self.type_advice(self.site.wait_status(f"{what} waits for space"), command, "--yes")
+    def cancel(self, status, command):
+        self.type_advice(status, command, "--yes")
         wait_until("nothing waits", lambda: "waits for space" not in self.site.status())
 
     def run(self, line):
@@ -51,13 +51,14 @@ class Story:
                 cordoned.append(shlex.split(advised(result[1], "dir cordon"))[3:])
                 self.admin("dir", "cordon", *cordoned[-1])
             elif line.startswith("dir remove"):
-                expect(self.run(advised(result[1], "node drain").removeprefix("kvorum ")) == "done", "the advised drain waits")
+                if self.run(advised(result[1], "node drain").removeprefix("kvorum ")) == "waiting":
+                    self.site.fill(dict.fromkeys(self.site.all_volumes(), 0))
             else:
                 expect("space" in result[1] and not enlarged, "kvorum %s: %s", line, result[1])
                 self.site.fill(dict.fromkeys(self.site.all_volumes(), 0))
                 enlarged = True
         if result[0] == "waiting":
-            self.cancel(*(("a restore", "backup restore --cancel") if line.startswith("backup") else ("", "rebalance --cancel")))
+            self.cancel(result[1], "backup restore --cancel" if line.startswith("backup") else "rebalance --cancel")
         for directory in cordoned:
             self.admin("dir", "uncordon", *directory)
         self.outcomes.append(f"{line}: {result[0]}")
@@ -73,10 +74,11 @@ class Story:
         target = self.rng.randint(1, BROKERS)
         before = {p["partition"]: p["replicas"] for p in self.admin.json("topic", "describe", "big")["topics"][0]["partitions"]}
         self.site.reassign("big", {index: {*ids, target} for index, ids in before.items()})
-        wait_until("the moves end or wait", self.site.checked(lambda: not self.site.moving() or "waits for space" in self.site.status()))
+        status = wait_until("the moves end or wait", self.site.checked(self.site.status),
+                            accept=lambda text: "waits for space" in text or not self.site.moving())
         self.outcomes.append(f"reassignment to {target}: {'waiting' if self.site.moving() else 'done'}")
         if self.site.moving():
-            self.cancel("a reassignment", "rebalance --cancel")
+            self.cancel(status, "rebalance --cancel")
         expect(self.site.moving() == 0, "moves are left")
         self.site.reassign("big", before)
 

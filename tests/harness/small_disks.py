@@ -132,18 +132,22 @@ class SmallDisks:
         return check
 
     def follow(self, line: str) -> tuple[str, str]:
-        """Runs a command until it is "done", "refused" or "waiting" for space. Also returns its stderr."""
+        """Runs a command until it is "done", "refused" or "waiting" for space. Also returns its stderr, or for the last what status says.
+        A wait counts once both the command's progress and status show it, because a short one ends by itself."""
         with Command(self.cluster, line) as command:
+            waits, status = line.startswith("backup"), ""  # a restore's progress is text
+
             def outcome() -> str | None:
+                nonlocal waits, status
                 while not command.events.empty():
                     if (event := command.events.get()) is None:
                         return "refused" if command.process.wait() else "done"
                     expect(event.get("status") != "failed", "kvorum %s has failed after its start: %s", line, event)
-                    if event.get("waiting_for_space"):
-                        return "waiting"
-                return "waiting" if line.startswith("backup") and "a restore waits" in self.status() else None
+                    waits = bool(event.get("waiting_for_space", waits))
+                status = self.status() if waits else ""
+                return "waiting" if "waits for space" in status else None
             result = wait_until(f"kvorum {line} ends or waits", self.checked(outcome), timeout=120, pause=0.2)
-        return result, command.process.stderr.read()
+        return result, status if result == "waiting" else command.process.stderr.read()
 
 
 class LiveWrites:
