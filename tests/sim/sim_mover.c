@@ -15,8 +15,9 @@ enum {
     CROWDED_EVERY = 3, /* seeds */
     CROWDED_MS = 4000,
 };
-#define CROWDING_BYTES (UINT64_C(1) << 45) /* even an endless disk is below the floor for copies   \
-                                            */
+#define CROWDING_BYTES                                                                             \
+    (UINT64_C(1) << 45) /* even an endless disk is below the floor for copies                      \
+                         */
 
 struct sim_mover {
     struct sim_cluster *cluster;
