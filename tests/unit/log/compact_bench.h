@@ -108,4 +108,50 @@ static inline void compact_after(struct bench *b, struct kit_log *ret_after)
     log_compact_result_release(&result);
 }
 
+static inline int count_litter(void *arg, const char *name, enum kb_fs_type type)
+{
+    (void)type;
+    *(size_t *)arg += strstr(name, ".cleaned") != NULL || strstr(name, ".swap") != NULL ||
+                      strstr(name, ".deleted") != NULL;
+    return 0;
+}
+
+static inline size_t litter(struct bench *b)
+{
+    size_t count = 0;
+    ck_assert_int_eq(sim_disk_list(b->disk, KIT_DIR, false, count_litter, &count), 0);
+    return count;
+}
+
+static inline int swap_last(struct kb_fs *fs, const struct log_compact_input *in,
+                            const struct log_compact_result *result)
+{
+    const struct log_compact_group *g = &result->groups[result->group_count - 1];
+    int64_t bases[100] = {0};
+    for (size_t k = 0; k < g->count; k++)
+        bases[k] = in->segments[g->first + k].base_offset;
+    int r = log_compact_commit(fs, KIT_DIR, bases, g->count, 7);
+    if (r == 0)
+        r = log_compact_finish(fs, KIT_DIR, bases, g->count);
+    if (r == 0)
+        r = log_compact_install(fs, KIT_DIR, bases[0]);
+    for (size_t k = 0; k < g->count && r == 0; k++)
+        r = log_compact_discard(fs, KIT_DIR, bases[k], 7);
+    return r;
+}
+
+/* The rest of a pass as a node runs it: each group is swapped before the next is written. */
+static inline int run_and_swap(struct kb_fs *fs, struct log_compact_pass *pass,
+                               const struct log_compact_input *in,
+                               const struct log_compact_result *result)
+{
+    int r = LOG_COMPACT_MORE;
+    while (r >= 0 && r != LOG_COMPACT_DONE) {
+        r = log_compact_step(fs, pass, KC_SPACE_CLEANUP);
+        if (r == LOG_COMPACT_SWAP)
+            r = swap_last(fs, in, result);
+    }
+    return r < 0 ? r : 0;
+}
+
 #endif

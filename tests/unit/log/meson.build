@@ -21,6 +21,8 @@ test('log_compact', executable('test_log_compact', 'test_compact.c', 'compact_ki
   dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 test('log_compact_markers', executable('test_log_compact_markers', 'test_compact_markers.c', 'compact_kit.c',
   dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
+test('log_compact_steps', executable('test_log_compact_steps', 'test_compact_steps.c', 'compact_kit.c',
+  dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 test('log_owner', executable('test_log_owner', 'test_owner.c',
   dependencies: [log_dep, srv_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 foreach name : ['ranges', 'install', 'loss']

@@ -556,21 +556,6 @@ START_TEST(run__damage_is_refused_and_nothing_changes)
 }
 END_TEST
 
-static int count_litter(void *arg, const char *name, enum kb_fs_type type)
-{
-    (void)type;
-    *(size_t *)arg += strstr(name, ".cleaned") != NULL || strstr(name, ".swap") != NULL ||
-                      strstr(name, ".deleted") != NULL;
-    return 0;
-}
-
-static size_t litter(struct bench *b)
-{
-    size_t count = 0;
-    ck_assert_int_eq(sim_disk_list(b->disk, KIT_DIR, false, count_litter, &count), 0);
-    return count;
-}
-
 START_TEST(run__a_corrupt_spill_file_changes_nothing)
 {
     struct bench b;
@@ -696,36 +681,6 @@ struct crash_job {
     bool recover; /* instead of a run */
     bool done;
 };
-
-static int swap_last(struct kb_fs *fs, const struct log_compact_input *in,
-                     const struct log_compact_result *result)
-{
-    const struct log_compact_group *g = &result->groups[result->group_count - 1];
-    int64_t bases[100] = {0};
-    for (size_t k = 0; k < g->count; k++)
-        bases[k] = in->segments[g->first + k].base_offset;
-    int r = log_compact_commit(fs, KIT_DIR, bases, g->count, 7);
-    if (r == 0)
-        r = log_compact_finish(fs, KIT_DIR, bases, g->count);
-    if (r == 0)
-        r = log_compact_install(fs, KIT_DIR, bases[0]);
-    for (size_t k = 0; k < g->count && r == 0; k++)
-        r = log_compact_discard(fs, KIT_DIR, bases[k], 7);
-    return r;
-}
-
-/* The rest of a pass as a node runs it: each group is swapped before the next is written. */
-static int run_and_swap(struct kb_fs *fs, struct log_compact_pass *pass,
-                        const struct log_compact_input *in, const struct log_compact_result *result)
-{
-    int r = LOG_COMPACT_MORE;
-    while (r >= 0 && r != LOG_COMPACT_DONE) {
-        r = log_compact_step(fs, pass, KC_SPACE_CLEANUP);
-        if (r == LOG_COMPACT_SWAP)
-            r = swap_last(fs, in, result);
-    }
-    return r < 0 ? r : 0;
-}
 
 static int crash_run(struct kb_job *job, struct kb_fs *fs)
 {
@@ -902,110 +857,10 @@ START_TEST(recover__damaged_swap_is_dropped_while_the_old_are_whole)
 }
 END_TEST
 
-/* ---- between the steps ---- */
-
-/* Each of 40 segments has ten new keys, and one value that the next segment replaces. */
-static void write_mostly_live(struct bench *b, uint64_t map_bytes)
-{
-    char key[16];
-    bench_init(b, 50);
-    b->no_producers = true;
-    b->config.segment_bytes = 1000;
-    b->config.map_bytes = map_bytes;
-    for (int i = 0; i < 400; i++) {
-        (void)snprintf(key, sizeof(key), "k%d", i);
-        kit_write_record(&b->writer, key, "value");
-        if (i % 10 == 9) {
-            kit_write_record(&b->writer, "same", key);
-            kit_roll(&b->writer);
-        }
-    }
-}
-
-START_TEST(pass__needs_the_space_of_one_group)
-{
-    struct bench b;
-    struct kit_log before;
-    struct log_compact_input in;
-    struct log_compact_result result;
-    write_mostly_live(&b, 1 << 20);
-    kit_read(b.disk, &before);
-    input_of(&b, &before, &in);
-    uint64_t used = sim_disk_used_bytes(b.disk);
-    sim_disk_settings(b.disk)->capacity_bytes = used + used / 5;
-    ck_assert_int_eq(compact_run_all(b.fs, &in, &result), -KB_ENOSPC);
-    struct log_compact_pass *pass = log_compact_pass_new(&in, &result);
-    ck_assert_int_eq(run_and_swap(b.fs, pass, &in, &result), 0);
-    ck_assert_uint_eq(result.records_kept, 401);
-    ck_assert_uint_eq(litter(&b), 0);
-    (void)log_compact_pass_free(pass);
-    log_compact_result_release(&result);
-    kit_release(&before);
-    bench_release(&b);
-}
-END_TEST
-
-START_TEST(pass__skips_the_segments_that_retention_has_deleted)
-{
-    for (int spills = 0; spills < 2; spills++) {
-        struct bench b;
-        struct kit_log before;
-        struct log_compact_input in;
-        struct log_compact_result result;
-        write_mostly_live(&b, spills ? 600 : 1 << 20);
-        kit_read(b.disk, &before);
-        input_of(&b, &before, &in);
-        struct log_compact_pass *pass = log_compact_pass_new(&in, &result);
-        ck_assert_int_eq(log_compact_step(b.fs, pass, KC_SPACE_CLEANUP), LOG_COMPACT_MORE);
-        ck_assert_int_eq(result.bytes_spilled > 0, spills);
-        for (size_t i = 0; i < 5; i++) {
-            char path[80];
-            (void)snprintf(path, sizeof(path), KIT_DIR "/%020lld.log",
-                           (long long)in.segments[i].base_offset);
-            ck_assert_int_eq(sim_disk_remove(b.disk, path), 0);
-        }
-        ck_assert(log_compact_skip_to(pass, in.segments[5].base_offset));
-        ck_assert_int_eq(run_and_swap(b.fs, pass, &in, &result), 0);
-        ck_assert_uint_eq(result.records_kept, 351);
-        ck_assert_int_eq(result.first_dirty, in.end_offset);
-        (void)log_compact_pass_free(pass);
-        log_compact_result_release(&result);
-        kit_release(&before);
-        bench_release(&b);
-    }
-}
-END_TEST
-
-/* The rest of a trimmed segment could keep a value whose tombstone a later group purges. */
-START_TEST(pass__cannot_skip_into_a_segment_and_is_cancelled_without_litter)
-{
-    struct bench b;
-    struct kit_log before;
-    struct log_compact_input in;
-    struct log_compact_result result;
-    write_mostly_live(&b, 600);
-    kit_read(b.disk, &before);
-    input_of(&b, &before, &in);
-    struct log_compact_pass *pass = log_compact_pass_new(&in, &result);
-    ck_assert_int_eq(log_compact_step(b.fs, pass, KC_SPACE_CLEANUP), LOG_COMPACT_MORE);
-    ck_assert_int_eq(log_compact_step(b.fs, pass, KC_SPACE_CLEANUP), LOG_COMPACT_SWAP);
-    ck_assert(!log_compact_skip_to(pass, in.segments[5].base_offset + 1));
-    ck_assert_uint_gt(litter(&b), 0);
-    ck_assert_int_eq(log_compact_cancel(b.fs, pass), 0);
-    ck_assert_uint_eq(litter(&b), 0);
-    (void)log_compact_pass_free(pass);
-    log_compact_result_release(&result);
-    kit_release(&before);
-    bench_release(&b);
-}
-END_TEST
-
-UNIT_MAIN("compact", pass__needs_the_space_of_one_group,
-          pass__skips_the_segments_that_retention_has_deleted,
-          pass__cannot_skip_into_a_segment_and_is_cancelled_without_litter, run__equals_naive_pass,
-          run__small_map_goes_on_where_it_stopped, run__with_spills_equals_naive_pass,
-          run__a_corrupt_spill_file_changes_nothing, run__an_empty_batch_loses_its_codec,
-          run__nothing_to_do_leaves_nothing, run__tombstone_lives_until_its_horizon,
+UNIT_MAIN("compact", run__equals_naive_pass, run__small_map_goes_on_where_it_stopped,
+          run__with_spills_equals_naive_pass, run__a_corrupt_spill_file_changes_nothing,
+          run__an_empty_batch_loses_its_codec, run__nothing_to_do_leaves_nothing,
+          run__tombstone_lives_until_its_horizon,
           run__keeps_remembered_batches_for_an_absent_replica,
           run__aborted_data_goes_before_its_marker, run__damage_is_refused_and_nothing_changes,
           run__full_disk_leaves_the_log_as_it_was,
