@@ -614,7 +614,7 @@ static void fill_self(struct status_build *b)
     else
         b->refused = true;
     SET(r, node_id, n->config.node_id);
-    r->state = kc_str(node_state_name(n->state));
+    r->state = kc_str(node_state_name(node_state(n)));
     r->version = n->config.version;
     SET(r, uptime_ms, age(b, n->started_ms));
     r->cluster_id = n->cluster_id;
@@ -697,7 +697,7 @@ static void respond_denied(struct node_request *rq)
 {
     Kvorum__StatusResponse resp = KVORUM__STATUS_RESPONSE__INIT;
     SET(&resp, node_id, rq->node->config.node_id);
-    resp.state = kc_str(node_state_name(rq->node->state));
+    resp.state = kc_str(node_state_name(node_state(rq->node)));
     SET(&resp, replicas_catching_up, node_replicas_catching_up(rq->node) > 0); /* no count for it */
     resp.denied = kc_str(node_image_is(rq->node, NODE_IMAGE_JOINED)
                              ? "the request needs the Describe permission on the cluster"

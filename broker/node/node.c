@@ -170,9 +170,14 @@ struct node *node_free(struct node *n)
     return kb_free(n);
 }
 
+static bool is_serving(const struct node *n)
+{
+    return n->state == NODE_JOINING || n->state == NODE_FENCED || n->state == NODE_RUNNING;
+}
+
 enum node_state node_state(const struct node *n)
 {
-    return n->state;
+    return is_serving(n) && n->process->stopped != NULL ? NODE_STOPPING : n->state;
 }
 
 static bool is_original_replica(const struct meta_partition *p, int32_t id)
@@ -430,11 +435,6 @@ static void stop_handed_over(struct node *n)
     KB_ASSERT(!node_partitions_closing(n));
     NODE_CALL_HOOKS(n, stop, n);
     node_partitions_close(n, stop_partitions_closed);
-}
-
-static bool is_serving(const struct node *n)
-{
-    return n->state == NODE_JOINING || n->state == NODE_FENCED || n->state == NODE_RUNNING;
 }
 
 static void stop_logins_finished(struct node *n)

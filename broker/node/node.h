@@ -31,6 +31,7 @@ void node_stop(struct node *n, uint64_t timeout_ms, node_stopped_fn *done, void 
  * been dropped by env before, or never called back. */
 struct node *node_free(struct node *n);
 
+/* For reports. A node is stopping from node_stop on, although it serves while logins finish. */
 enum node_state node_state(const struct node *n);
 /* How many of this node's replicas have yet to return to their ISR. Replicas without a leader and
  * those that a reassignment is adding do not count. Walks all local partitions. */

@@ -38,7 +38,7 @@ static void on_accept(struct evconnlistener *listener, evutil_socket_t fd, struc
 {
     const struct srv_probes *p = arg;
     uint8_t report[REPORT_BYTES] = {
-        [4] = (uint8_t)p->node->state, [5] = node_replicas_catching_up(p->node) == 0};
+        [4] = (uint8_t)node_state(p->node), [5] = node_replicas_catching_up(p->node) == 0};
     kb_put_be32(report, (uint32_t)p->node->config.node_id);
     (void)send(fd, report, sizeof(report), MSG_NOSIGNAL);
     (void)close(fd);

@@ -128,11 +128,12 @@ static bool must_leave(const struct rep *r, const struct rep_peer *p, uint64_t n
            rep_peer_lag_ms(r, p, now_ms) > r->config.lag_max_ms;
 }
 
-/* Below the minimum the HW stands still, so reaching it says nothing about the acks=1 records above
- * it. On a saturated link a follower gets no closer, and waiting would only stop the consumers. */
+/* Reaching the HW says nothing about the acks=1 records above it: it stands still below the
+ * minimum, and otherwise this follower may hold it back. On a saturated link a follower gets no
+ * closer, and waiting would gain nothing. */
 static bool has_copied_backlog(const struct rep *r, const struct rep_peer *p, uint64_t now_ms)
 {
-    if (rep_isr_size(r) >= (size_t)r->image.min_isr || KB_MUTANT("outage-join-with-backlog"))
+    if (KB_MUTANT("outage-join-with-backlog"))
         return true;
     return rep_peer_lag_ms(r, p, now_ms) <= (p->lag_is_level ? r->config.lag_max_ms : SHORT_LAG_MS);
 }

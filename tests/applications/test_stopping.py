@@ -15,6 +15,7 @@ import wire
 from generated import GeneratedCluster
 from libraries import Library
 from load import wait_until
+from programs import kvorum
 from schema_client import Client
 from schema_codec import Request
 
@@ -47,6 +48,8 @@ def test_a_stop_finishes_logins_and_waits_only_briefly_for_a_stalled_one(bench, 
     with Client(node.port, host=node.host, tls=context) as status:
         status.client_id = "kvorum-cli"
         assert status.request("SaslHandshake", mechanism=MECHANISM)["error_code"] == wire.NONE
+    login = cluster.credentials.command_flags()
+    assert "not safe to stop" in kvorum("node", "can-stop", "2", *login).stdout
     assert late.closed(30)
     assert node.process.wait(30) == 0
     assert "event=login_failed" not in node.read_log()  # it has not waited for the stalled login's own timeout

@@ -704,7 +704,7 @@ mutant("outage-handover-acknowledges-alone", "P53", "a leader that hands over ke
 mutant("outage-handover-does-not-wait", "P53", "a handover ends before the successor has the acknowledged records")
 mutant("outage-handover-not-requested", "P53", "the controller moves a leader without a handover")
 mutant("outage-return-despite-failure", "P53", "a leader returns although its handover has failed")
-mutant("outage-join-with-backlog", "P53", "below the minimum, a follower joins the ISR before it has copied the backlog")
+mutant("outage-join-with-backlog", "P53", "a follower joins the ISR before it has copied the backlog")
 mutant("outage-shared-stall-counts", "P53", "a stall of all disks moves leaders after it has ended")
 mutant("outage-handshake-proves-link", "P53", "a link that loses large packets counts as working")
 

@@ -418,10 +418,10 @@ static void tell(const struct cli_cluster *c, enum trouble t, const struct gathe
         break;
     default:
         kb_buf_append_str(
-            ret,
-            g->isolated
-                ? ". All writes to them fail."
-                : ". Writes with acks=all to them fail (NOT_ENOUGH_REPLICAS), but reads continue.");
+            ret, g->isolated
+                     ? ". All writes to them fail."
+                     : ". Writes with acks=all to them fail (NOT_ENOUGH_REPLICAS), but reads of "
+                       "committed records continue.");
         if (g->offsets && !all_brokers_are_full(c))
             kb_buf_append_str(ret, " Groups that keep their offsets there " GROUPS_STOP);
         advise_start(c, g, ret);

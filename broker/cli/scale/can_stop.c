@@ -39,6 +39,12 @@ static bool omits_problems(const struct cli_node *n)
     return count >= KC_STATUS_NOTICES_MAX;
 }
 
+/* It still votes and is in its ISRs, but not for long. */
+static bool is_stopping(const struct cli_node *n)
+{
+    return strcmp(cli_node_state(n), "stopping") == 0;
+}
+
 static void check_partition(const struct scale *s, const struct cli_cluster *c,
                             const Kvorum__StatusPartition *p, struct effects *e)
 {
@@ -51,7 +57,7 @@ static void check_partition(const struct scale *s, const struct cli_cluster *c,
         if (plan_has(s->nodes, p->isr[i])) {
             stops = true;
             stops_intact |= !is_corrupt(n, p);
-        } else if (cli_node_serves(n)) {
+        } else if (cli_node_serves(n) && !is_stopping(n)) {
             left++;
             intact += !is_corrupt(n, p) && !omits_problems(n);
         }
@@ -81,7 +87,8 @@ static json_t *verdict(const struct scale *s, const struct cli_cluster *c)
     json_t *reasons = json_array();
     size_t left = 0;
     for (size_t i = 0; i < c->nodes_count; i++)
-        left += cli_node_votes(&c->nodes[i]) && !plan_has(s->nodes, c->nodes[i].id);
+        left += cli_node_votes(&c->nodes[i]) && !is_stopping(&c->nodes[i]) &&
+                !plan_has(s->nodes, c->nodes[i].id);
     if (left <= c->voters / 2)
         (void)json_array_append_new(
             reasons, json_sprintf("the quorum needs %zu of %zu voters, and %zu would be up",

@@ -452,6 +452,26 @@ START_TEST(join__below_the_minimum_needs_the_backlog)
 }
 END_TEST
 
+/* Above the minimum, it reaches the HW because it holds the HW back. */
+START_TEST(join__needs_more_than_a_high_watermark_that_waits_for_it)
+{
+    lead(5);
+    toy_node_append(&t, 100, false, 1500);
+    at(3, 110, 110, 1501);
+    at(2, 10, 10, 2000);
+    toy_node_append(&t, 50, false, 2001);
+    at(3, 160, 160, 2002);
+    at(2, 110, 110, 10000);
+    toy_node_append(&t, 20, false, 10001);
+    at(3, 180, 180, 10002);
+    at(2, 160, 160, 11400);
+    ck_assert_int_eq(rep_hw(t.rep), 160);
+    ck_assert_uint_eq(proposed(), 0);
+    at(2, 180, 180, 11800);
+    ck_assert_uint_eq(proposed(), 7);
+}
+END_TEST
+
 /* It reaches a mark from before its absence at once. */
 START_TEST(join__does_not_take_an_absence_for_a_saturated_link)
 {
@@ -469,6 +489,7 @@ START_TEST(join__does_not_take_an_absence_for_a_saturated_link)
 END_TEST
 
 UNIT_MAIN("replica isr", join__below_the_minimum_needs_the_backlog,
+          join__needs_more_than_a_high_watermark_that_waits_for_it,
           join__does_not_take_an_absence_for_a_saturated_link,
           minimum__wakes_appends_that_the_high_watermark_has_passed,
           turned_strong__is_synced_when_every_member_is, stalled__does_not_hold_the_high_watermark,
