@@ -93,8 +93,9 @@ int log_volume_admit(struct kb_fs *fs, const struct log_volume_limits *limits,
                      enum kc_space_class class, uint64_t bytes)
 {
     struct measurement m;
-    if (limits->root == NULL || (limits->reserve_bytes == 0 && class <= KC_SPACE_RECORD) ||
-        (class == KC_SPACE_RECORD && KB_MUTANT("records-take-reserve")))
+    if (limits->root == NULL || (limits->reserve_bytes == 0 && class <= KC_SPACE_RECORD))
+        return 0;
+    if (KB_MUTANT("records-take-reserve") && class == KC_SPACE_RECORD)
         return 0;
     int r = measure(fs, limits, &m);
     return r == 0 && !fits(&m, class, bytes) ? -KB_ENOSPC : r;
