@@ -256,8 +256,10 @@ mutant("appends-in-validation-order", "P11", "a small batch overtakes an earlier
        "the sequence check refuses a simulated producer's batch that overtakes, and the producer retries")
 mutant("tick-overlooks-partition", "P21", "an idle partition stays idle although its replica has a new deadline")
 mutant("duplicate-answered-at-once", "P9 P12", "a batch sent again is answered before it is committed")
-mutant("join-below-hw", "P13", "a replica joins the ISR before it has all that is committed")
-mutant("join-below-epoch-start", "P13", "a replica joins the ISR before it has reached the epoch's start")
+mutant("join-below-hw", "P13", "a replica joins the ISR before it has all that is committed", "replica_isr",
+       "the test for a backlog stops almost every such follower as well")
+mutant("join-below-epoch-start", "P13", "a replica joins the ISR before it has reached the epoch's start", "replica_isr",
+       "the test for a backlog stops almost every such follower as well")
 mutant("join-by-old-report", "P13", "a replica joins the ISR by what it held before the last change")
 mutant("report-written-as-durable", "P14", "followers report what they have written as durable")
 mutant("stream-gap-not-fetched", "P21", "a follower does not fetch again after it waited for space (rule 2.13)")

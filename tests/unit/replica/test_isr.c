@@ -472,6 +472,32 @@ START_TEST(join__needs_more_than_a_high_watermark_that_waits_for_it)
 }
 END_TEST
 
+/* In both cases its lag is short, so that only the offset keeps it out (P13). */
+START_TEST(join__needs_committed_records_despite_a_short_lag)
+{
+    lead(3);
+    toy_node_append(&t, 3, false, 1001);
+    at(3, 10, 10, 1002);
+    toy_node_append(&t, 3, false, 1003);
+    at(2, 16, 16, 1004);
+    at(3, 13, 13, 1005);
+    ck_assert_int_eq(rep_hw(t.rep), 16);
+    ck_assert_uint_eq(proposed(), 0);
+
+    toy_node_free(&t);
+    toy_node_init(&t, 1, 3, 10, 2);
+    toy_image_init(&m);
+    toy_node_image(&t, &m.image, 1000);
+    for (int stalled = 1; stalled >= 0; stalled--) {
+        m.replicas[2].stalled = stalled;
+        toy_image_isr(&m, 3, 0);
+        toy_node_image(&t, &m.image, 1001);
+    }
+    at(3, 9, 9, 1002);
+    ck_assert_uint_eq(proposed(), 0);
+}
+END_TEST
+
 /* It reaches a mark from before its absence at once. */
 START_TEST(join__does_not_take_an_absence_for_a_saturated_link)
 {
@@ -489,6 +515,7 @@ START_TEST(join__does_not_take_an_absence_for_a_saturated_link)
 END_TEST
 
 UNIT_MAIN("replica isr", join__below_the_minimum_needs_the_backlog,
+          join__needs_committed_records_despite_a_short_lag,
           join__needs_more_than_a_high_watermark_that_waits_for_it,
           join__does_not_take_an_absence_for_a_saturated_link,
           minimum__wakes_appends_that_the_high_watermark_has_passed,
