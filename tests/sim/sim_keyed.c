@@ -188,7 +188,7 @@ static void look_at_node(struct sim_keyed *k, uint32_t node)
     k->highest = bound > k->highest ? bound : k->highest;
     if (sim_log_end(log) < k->highest)
         return;
-    sim_compact_check_begin(k->check, node, bound);
+    sim_compact_check_begin(k->check, node, k->highest);
     /* A replica that is added again starts a new log, like a new process. */
     uint64_t since = sim_probe_replica_since(sim_cluster_node(k->options.cluster, node), TOPIC, 0);
     if (sim_disk_rotten(disk) == 0) /* what was damaged is copied anew, as others have cleaned it */
