@@ -231,7 +231,8 @@ void sim_return_check_failed(struct sim_return_check *c, int32_t id, const uint8
     now->offline = true;
     if (d != NULL && b->unfenced)
         d->epoch = 0;
-    for (struct report *r = a->reports; r < a->reports + a->count; r++) {
+    for (size_t i = 0; i < a->count; i++) {
+        struct report *r = &a->reports[i];
         if ((r->directories >> (now - a->directories.list) & 1) != 0)
             r->whole = r->damaged = false;
     }
