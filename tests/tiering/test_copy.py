@@ -128,6 +128,52 @@ def test_a_destination_that_fails_gets_no_backup(cloud, remote, new_cluster, buc
         assert not [key for key in cloud.objects if key.endswith(".summary")]
 
 
+def large_backup(new_cluster, bucket):
+    """48 objects of almost a megabyte."""
+    cluster = new_cluster(bucket)
+    admin = admin_of(cluster)
+    admin("topic", "create", "large", "-p", "1")
+    admin("produce", "large", lines=["x" * 900000] * 48)
+    admin("backup", "create")
+    assert cluster.stop()
+
+
+def test_a_copy_outlasts_an_outage(cloud, remote, new_cluster, bucket):
+    assert stock(new_cluster(bucket)).stop()
+    began = []
+
+    def slow_down(request):
+        if request.method == "PUT" and not began:
+            began.append(time.monotonic())
+        return error(503, "SlowDown") if began and time.monotonic() < began[0] + 4 else None
+    cloud.hook = slow_down
+    assert copy(bucket, remote)["status"] == "copied"
+    assert all((bucket / key).read_bytes() == data for key, data in cloud.objects.items())
+
+
+@pytest.mark.long  # it waits for 90 s
+def test_a_copy_gives_up_without_progress(cloud, remote, new_cluster, bucket):
+    assert stock(new_cluster(bucket)).stop()
+    cloud.hook = lambda r: error(503, "SlowDown") if r.method == "PUT" else None
+    began = time.monotonic()
+    done = subprocess.run([KVORUM, "backup", "copy", "--latest", "--from", bucket, "--to", remote], capture_output=True, text=True, timeout=200)
+    assert done.returncode == 1 and "cannot use the destination" in done.stderr and time.monotonic() - began > 90
+
+
+def test_a_repeated_copy_skips_what_it_has_verified(cloud, remote, new_cluster, bucket):
+    large_backup(new_cluster, bucket)
+    puts = itertools.count()
+    cloud.hook = lambda r: error(403, "AccessDenied") if r.method == "PUT" and r.key.endswith(".object") and next(puts) >= 44 else None
+    assert "destination" in copy(bucket, remote, code=1)["error"]
+    cloud.wait_idle()
+    had = {key for key in cloud.objects if key.endswith(".object")}
+    cloud.hook = lambda r: None
+    cloud.requests.clear()
+    report = copy(bucket, remote)
+    assert report["unread_objects"] == len(had - {r.key for r in cloud.requests}) >= 10
+    assert copy(bucket, remote)["unread_objects"] == 0  # a finished copy is checked as usual
+
+
 def test_damage_is_not_copied_and_a_copy_is_repaired(new_cluster, bucket, vault):
     assert stock(new_cluster(bucket)).stop()
     original = next(bucket.glob("*/tier/*/*/*.object"))

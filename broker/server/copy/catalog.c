@@ -103,6 +103,7 @@ struct catalog {
     const char **folders;
     struct meta_backup_id *ids;
     size_t folders_count, ids_count;
+    struct meta_backup_key checkpoint; /* the latest; its sequence number is 0 without one */
     bool has_marker;
 };
 
@@ -114,9 +115,14 @@ static void on_entry(void *arg, const struct kb_bucket_entry *e)
         strcmp(e->key + FOLDER_DIGITS, "/") == 0)
         *NODE_PUSH(all->arena, all->folders,
                    all->folders_count) = kb_arena_strndup(all->arena, e->key, FOLDER_DIGITS);
-    else if (meta_backup_key_parse(e->key, &key) == 0 && key.file == META_BACKUP_SUMMARY)
-        *NODE_PUSH(all->arena, all->ids, all->ids_count) = key.id;
     all->has_marker |= strstr(e->key, ".marker") != NULL;
+    if (meta_backup_key_parse(e->key, &key) < 0)
+        return;
+    if (key.file == META_BACKUP_SUMMARY)
+        *NODE_PUSH(all->arena, all->ids, all->ids_count) = key.id;
+    else if (key.file == META_BACKUP_PINS && key.attempt == 0 &&
+             key.id.sequence > all->checkpoint.id.sequence)
+        all->checkpoint = key;
 }
 
 /* folder NULL: of all folders. */
@@ -211,11 +217,29 @@ void copy_choose(struct copy *c, const char *id, const char *folder)
 
 /* ---- the destination ---- */
 
-static bool read_pins(struct copy *c, const Kvorum__BackupSummary *s, struct tier_pins *ret)
+static bool read_pins(struct copy *c, struct meta_backup_key key, struct tier_pins *ret)
 {
-    struct meta_backup_key key = key_of(s, META_BACKUP_PINS);
     struct kb_view bytes = get(c, &c->to, key);
     return bytes.data != NULL && tier_pins_merge(ret, bytes, name_of(c, key)) == 0;
+}
+
+/* A checkpoint has the format of pins, and the attempt 0 in its name. It counts only until a copy
+ * of that backup or a later one is finished, so that later runs read the objects in turn. */
+static void resume(struct copy *c, const struct catalog *all, uint64_t newest_sequence)
+{
+    const struct meta_backup_key own = {
+        {c->summary->bootstrap_id, c->summary->sequence}, 0, META_BACKUP_PINS};
+    for (size_t i = 0; i < all->ids_count; i++) {
+        if (all->ids[i].sequence == own.id.sequence)
+            return;
+    }
+    if (c->full)
+        return;
+    c->checkpoint.name = name_of(c, own);
+    if (all->checkpoint.id.sequence >= own.id.sequence && read_pins(c, own, &c->checkpoint.pins))
+        return;
+    if (all->checkpoint.id.sequence > newest_sequence)
+        (void)read_pins(c, all->checkpoint, &c->checkpoint.pins);
 }
 
 /* Returns the earlier copies of the folder's backups. The newest one vouches for its objects. */
@@ -240,7 +264,8 @@ static struct catalog survey(struct copy *c)
         newest = all.ids[i].sequence > newest.sequence ? all.ids[i] : newest;
     if (!c->full && all.ids_count > 0 && read_summary(c, &c->to, newest, &s) == 0 &&
         s->damaged == 0)
-        (void)read_pins(c, s, &c->verified);
+        (void)read_pins(c, key_of(s, META_BACKUP_PINS), &c->verified);
+    resume(c, &all, newest.sequence);
     c->turns = 1; /* a power of two, so that a growing backup seldom changes it */
     while (c->turns < TURNS_MAX && c->turns * TURN_BYTES < c->summary->data_bytes)
         c->turns *= 2;
@@ -256,8 +281,8 @@ static void mark_damaged(struct copy *c, const struct catalog *earlier)
     for (size_t i = 0; i < earlier->ids_count; i++) {
         Kvorum__BackupSummary *s = NULL;
         struct tier_pins pins = {0};
-        if (read_summary(c, &c->to, earlier->ids[i], &s) == 0 && read_pins(c, s, &pins) &&
-            tier_pins_hold(&pins, c->lost))
+        if (read_summary(c, &c->to, earlier->ids[i], &s) == 0 &&
+            read_pins(c, key_of(s, META_BACKUP_PINS), &pins) && tier_pins_hold(&pins, c->lost))
             store_summary(c, *s, true);
         tier_pins_release(&pins);
     }
@@ -302,7 +327,7 @@ static void copy_one(struct copy *c, const Kvorum__BackupSummary *s)
     c->needed.hashes.size = 0;
     copy_objects(c, index);
     if (c->found_decay && c->unread_objects > 0) {
-        c->needed.hashes.size = c->verified.hashes.size = 0;
+        c->needed.hashes.size = c->verified.hashes.size = c->checkpoint.pins.hashes.size = 0;
         copy_objects(c, index);
     }
     tier_pins_sort(&c->needed);

@@ -43,9 +43,12 @@ static json_t *report_of(const struct copy *c)
 void copy_round(struct copy *c)
 {
     srv_env_round(c->env, PROGRESS_MS);
-    if (c->summary == NULL || srv_now_us() < c->progress_us + PROGRESS_MS * UINT64_C(1000))
+    if ((c->summary == NULL && c->obstacle[0] == '\0') ||
+        srv_now_us() < c->progress_us + PROGRESS_MS * UINT64_C(1000))
         return;
     json_t *report = report_of(c);
+    if (c->obstacle[0] != '\0')
+        (void)json_object_set_new(report, "obstacle", json_string(c->obstacle));
     c->progress(c->arg, report);
     c->progress_us = srv_now_us();
     json_decref(report);
@@ -73,9 +76,7 @@ static const char *open_place(struct copy *c, const json_t *request, const char 
                      : kb_asprintf("%s:%u %s", s->endpoint.host, s->endpoint.port, s->name);
     const char *name = kb_arena_printf(&c->arena, "%s", root != NULL ? root : s->name);
     (void)kb_free(root);
-    p->bucket = srv_bucket_new(s, srv_env_base(c->env), srv_env_mailbox(c->env),
-                               SRV_BUCKET_DESCRIPTORS);
-    p->env.bucket = srv_bucket_base(p->bucket);
+    copy_place_open(c, p, s);
     return name;
 }
 
@@ -117,6 +118,8 @@ json_t *srv_backup_copy(json_t *request, void (*progress)(void *arg, const json_
     (void)srv_env_free(c.env);
     tier_pins_release(&c.verified);
     tier_pins_release(&c.needed);
+    tier_pins_release(&c.checkpoint.pins);
+    tier_pins_release(&c.checkpoint.added);
     copy_names_release(&c);
     json_decref(c.warnings);
     (void)kb_free(c.error);

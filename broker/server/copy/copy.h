@@ -7,7 +7,7 @@
  *
  * The request is borrowed. It has "from" and "to" as for srv_bucket_setting_of, the flag "full",
  * and "backup", or else an optional "folder" whose latest backup is meant. progress borrows the
- * report so far.
+ * report so far, which has an "obstacle" while a request is being repeated.
  *
  * Returns the report, which the caller owns. Its "status" is "copied", or "incomplete" if the
  * original is. Otherwise it is "invalid", "not_found" or "failed", and "error" says why.

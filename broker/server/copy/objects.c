@@ -12,6 +12,8 @@
 #include "replication/tier/placeholder.h"
 
 enum { JOBS_MAX = 16, JOBS_BYTES = 192 << 20, OBJECT_BYTES_MAX = 1 << 30, ATTEMPTS_MAX = 3 };
+/* Between two checkpoints, it verifies at least so much, and so many times a checkpoint's size. */
+enum { CHECKPOINT_BYTES = 8 << 20, CHECKPOINT_FACTOR = 100 };
 
 /* A key, or a cluster's folder. */
 struct copy_name {
@@ -140,6 +142,10 @@ static void succeed(struct job *j, uint64_t size_bytes, bool is_read)
     n->listed_bytes = size_bytes;
     n->counted = true;
     n->intact = is_read;
+    if (is_read && c->checkpoint.name != NULL) {
+        tier_pins_add(&c->checkpoint.added, j->entry.name);
+        c->checkpoint.added_bytes += size_bytes;
+    }
     end(j);
 }
 
@@ -220,7 +226,7 @@ static uint64_t listed_bytes(struct objects *all, const char *key)
 
 static bool is_vouched_for(const struct copy *c, const char *key)
 {
-    if (KB_MUTANT("copy-trusts-listing"))
+    if (tier_pins_hold(&c->checkpoint.pins, key) || KB_MUTANT("copy-trusts-listing"))
         return true;
     return tier_pins_hold(&c->verified, key) &&
            kb_crc32c(0, key, strlen(key)) % c->turns != c->turn;
@@ -242,6 +248,35 @@ static void start(struct objects *all)
         succeed(j, listed, false);
     else
         get(j);
+}
+
+/* ---- checkpoints ---- */
+
+static void on_checkpoint_stored(void *arg, const struct kb_bucket_result *r)
+{
+    struct copy *c = arg;
+    c->checkpoint.storing = false;
+    (void)copy_check_call(c, &c->to, r);
+}
+
+static void store_checkpoint_if_due(struct copy *c)
+{
+    struct tier_pins *pins = &c->checkpoint.pins;
+    const struct kb_buf *added = &c->checkpoint.added.hashes;
+    struct kb_buf bytes = {0};
+    struct kb_chain chain = {0};
+    if (c->checkpoint.storing || c->error != NULL ||
+        c->checkpoint.added_bytes < CHECKPOINT_BYTES + CHECKPOINT_FACTOR * pins->hashes.size)
+        return;
+    tier_pins_add_hashes(pins, kb_view_of(added->data, added->size));
+    tier_pins_sort(pins);
+    tier_pins_release(&c->checkpoint.added);
+    c->checkpoint.added_bytes = 0;
+    c->checkpoint.storing = true;
+    tier_pins_format(pins, c->checkpoint.name, &bytes);
+    kb_chain_add_copy(&chain, bytes.data, bytes.size);
+    kb_buf_release(&bytes);
+    (void)kb_bucket_put(&c->to.env, c->checkpoint.name, &chain, on_checkpoint_stored, c);
 }
 
 /* ---- all of them ---- */
@@ -270,7 +305,8 @@ void copy_objects(struct copy *c, const Kvorum__BackupIndex *index)
             add_manifest(j, p->tiered_manifest, p->tiered_end);
         }
     }
-    while (all.waiting != NULL || all.running > 0) {
+    while (all.waiting != NULL || all.running > 0 || c->checkpoint.storing) {
+        store_checkpoint_if_due(c);
         if (all.waiting != NULL && all.running < JOBS_MAX && all.running_bytes < JOBS_BYTES)
             start(&all);
         else

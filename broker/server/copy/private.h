@@ -13,8 +13,11 @@
  * they start nothing and return empty results. */
 
 struct copy_place {
+    struct kb_bucket repeating; /* first */
+    struct copy *copy;
     struct srv_bucket *bucket;
-    struct kb_env env; /* has only the bucket */
+    struct kb_env env; /* has only the repeating bucket */
+    bool has_served;
 };
 
 struct copy {
@@ -28,6 +31,8 @@ struct copy {
     void (*progress)(void *arg, const json_t *report);
     void *arg;
     uint64_t progress_us;
+    uint64_t served_us;                 /* when a call last succeeded */
+    char obstacle[KB_BUCKET_WHY_BYTES]; /* why the last one is being repeated, or "" */
 
     Kvorum__BackupSummary *summary;
     struct tier_pins verified; /* by earlier copies */
@@ -35,6 +40,14 @@ struct copy {
     /* Of those, it reads the objects whose hash has this remainder. turns is at least 1. */
     uint64_t turn, turns;
     bool found_decay; /* one of them was bad */
+    /* What unfinished copies have verified at the destination. */
+    struct {
+        const char *name;       /* under which this run stores it; NULL: it does not */
+        struct tier_pins pins;  /* sorted */
+        struct tier_pins added; /* since it was stored */
+        uint64_t added_bytes;   /* of those objects */
+        bool storing;
+    } checkpoint;
     struct {
         struct copy_name *table;
         struct kb_arena arena;
@@ -52,6 +65,11 @@ void copy_fail(struct copy *c, const char *status, char *why);
 /* Whether the bucket has served the call. A missing object is no failure. */
 bool copy_check_call(struct copy *c, const struct copy_place *p, const struct kb_bucket_result *r);
 void copy_round(struct copy *c);
+
+/* ---- retry.c ---- */
+
+/* Takes the setting. Calls through p->env must end before the copy does. */
+void copy_place_open(struct copy *c, struct copy_place *p, struct srv_bucket_setting *setting);
 
 /* ---- catalog.c ---- */
 

@@ -19,9 +19,16 @@ static void on_progress(void *arg, const json_t *report)
     struct kb_buf line = {0};
     if (arg == NULL)
         return;
-    kb_buf_printf(&line, "copying backup %s: %s of %s", text_of(report, "backup"),
-                  CLI_BYTES_TEXT(number_of(report, "done_bytes")),
-                  CLI_BYTES_TEXT(number_of(report, "data_bytes")));
+    if (json_is_string(json_object_get(report, "backup")))
+        kb_buf_printf(&line, "copying backup %s: %s of %s", text_of(report, "backup"),
+                      CLI_BYTES_TEXT(number_of(report, "done_bytes")),
+                      CLI_BYTES_TEXT(number_of(report, "data_bytes")));
+    else
+        kb_buf_append_str(&line, "listing the backups");
+    if (json_object_get(report, "obstacle") != NULL) {
+        kb_buf_append_str(&line, "; retrying: ");
+        kw_escape_controls(kw_str_of(text_of(report, "obstacle")), &line);
+    }
     cli_progress_draw(arg, &line);
     kb_buf_release(&line);
 }
