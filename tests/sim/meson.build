@@ -35,7 +35,7 @@ sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_clus
     'mirror/sim_mirror_actor.c', 'mirror/sim_mirror_groups.c', 'mirror/sim_mirror_operator.c', 'mirror/sim_mirror_readers.c', 'mirror/sim_mirror_run.c',
     'mirror/sim_mirror_source.c', 'mirror/sim_mirror_watch.c', 'mirror/sim_mirror_writers.c', 'mirror/sim_reverse_load.c', 'mirror/sim_reverse_run.c',
     'mirror/sim_mirror_replicas.c', 'tier/sim_tier_group.c', 'tier/sim_tier_objects.c', 'tier/sim_tier_operator.c', 'tier/sim_tier_readers.c', 'tier/sim_tier_run.c',
-    'tier/sim_tier_damage.c', 'tier/sim_tier_watch.c',
+    'tier/sim_tier_behind.c', 'tier/sim_tier_damage.c', 'tier/sim_tier_watch.c',
     'tier/sim_tier_brokers.c', 'tier/sim_tier_standby.c',
     'disks/sim_slow_disk.c', 'disks/sim_faults_files.c',
     'disks/sim_cluster_disks.c', 'disks/sim_dirs_check.c', 'disks/sim_dirs_mover.c', 'disks/sim_dirs_probe.c', 'disks/sim_dirs_trial.c', 'disks/sim_faults_mount.c',

@@ -594,6 +594,11 @@ mutant("tier-epochs-lost", "P19", "a leader forgets the leader epochs below its 
 
 # ---- backups
 mutant("backup-pins-nothing", "P47", "objects that a backup refers to are deleted")
+mutant("backup-omits-newest-pins", "P47", "a sweep lacks the pins of the newest backup")
+mutant("backup-pins-start-again", "P48", "each removal makes the load of all pins begin again", "node_backup_slow",
+       "it takes dozens of backups")
+mutant("backup-hides-deletions", "P50", "a backup does not name the records that retention deleted while it ran")
+mutant("tier-lag-restarts", "P49", "the upload lag begins again with each object")
 mutant("backup-running-pins-nothing", "P47", "objects are deleted while a backup runs", "node_backup_logs",
        "they must expire and be swept within one backup")
 mutant("backup-sweeps-running-backup", "P47", "a sweep deletes the objects of a backup that began after it", "node_backup",
@@ -655,6 +660,9 @@ COPY = "copy", "the admin command copies a backup, without a cluster"
 mutant("copy-summary-first", "P50", "a copy is listed before it has its objects", *COPY)
 mutant("copy-skips-checksums", "P50", "a copy takes corrupt batches", *COPY)
 mutant("copy-trusts-listing", "P50", "a copy reuses objects that nobody has verified", *COPY)
+mutant("restore-offsets-not-raised", "P51", "a group gets an offset below the backup's start")
+mutant("restore-hides-compaction", "P50", "a restore to a time lacks compacted keys, and does not say so", "node_restore_ends",
+       "no seed restores to a time")
 mutant("restore-skips-groups", "P51", "a restore leaves out the group offsets")
 mutant("restore-offsets-not-clamped", "P51", "a group gets an offset above the backup's end", RESTORE,
        "the group of a tiered run commits only offsets that the backup has")

@@ -46,6 +46,7 @@ struct sim_bucket {
     LIST_HEAD(, change) changes;
     sim_bucket_witness_fn *witness;
     void *witness_arg;
+    uint64_t busy_until_us; /* with earlier puts */
 };
 
 /* ---- objects ---- */
@@ -128,9 +129,22 @@ void sim_bucket_damage(struct sim_bucket *b, const char *key, enum sim_object_da
 
 /* ---- chance ---- */
 
-static uint64_t delay_us(struct sim_bucket *b)
+static uint64_t delay_us(struct sim_bucket *b, const struct sim_host *h)
 {
-    return kb_prng_range(&b->prng, b->settings.delay_us_min, b->settings.delay_us_max);
+    return kb_prng_range(&b->prng, b->settings.delay_us_min, b->settings.delay_us_max) +
+           (uint64_t)h->bucket_distance_ms * 1000;
+}
+
+/* Puts are served in the order of their arrival. */
+static uint64_t transfer_us(struct sim_bucket *b, const struct call *c)
+{
+    uint64_t now_us = sim_world_now_us(b->world);
+    if (c->base.op != KB_BUCKET_PUT || c->result.status != KB_BUCKET_OK ||
+        b->settings.put_bytes_per_s == 0)
+        return 0;
+    b->busy_until_us = (b->busy_until_us > now_us ? b->busy_until_us : now_us) +
+                       c->base.size * MILLION / b->settings.put_bytes_per_s;
+    return b->busy_until_us - now_us;
 }
 
 static bool strikes(struct sim_bucket *b, uint32_t *next, uint32_t ppm)
@@ -338,7 +352,8 @@ static void call_send(void *arg)
     struct sim_bucket *b = c->env->world->bucket;
     bool effective = choose_fault(b, c);
     bool lost = c->result.status == KB_BUCKET_TIMEOUT;
-    uint64_t answer_us = lost ? b->settings.timeout_ms * UINT64_C(1000) : delay_us(b);
+    uint64_t answer_us = lost ? b->settings.timeout_ms * UINT64_C(1000)
+                              : delay_us(b, c->env->host) + transfer_us(b, c);
     b->counts.calls[c->base.op]++;
     if (c->base.op == KB_BUCKET_PUT || c->base.op == KB_BUCKET_DELETE) {
         if (effective)
@@ -362,7 +377,7 @@ static struct kb_bucket_call *call_start(const struct kb_bucket_call *call)
     if (sim_env_gone(e))
         kb_bucket_call_release(&c->base);
     else
-        sim_event_in(e->world, &c->event, delay_us(e->world->bucket));
+        sim_event_in(e->world, &c->event, delay_us(e->world->bucket, e->host));
     return &c->base;
 }
 
@@ -427,6 +442,11 @@ void sim_host_cut_bucket(struct sim_host *h, bool cut)
     h->bucket_cut = cut;
 }
 
+void sim_host_set_bucket_distance(struct sim_host *h, uint32_t delay_ms)
+{
+    h->bucket_distance_ms = delay_ms;
+}
+
 /* ---- the bucket ---- */
 
 struct sim_bucket *sim_world_bucket(struct sim_world *w)
@@ -470,6 +490,7 @@ void sim_bucket_heal(struct sim_bucket *b)
     const struct sim_bucket_settings *s = &b->settings;
     b->settings = (struct sim_bucket_settings){.delay_us_min = s->delay_us_min,
                                                .delay_us_max = s->delay_us_max,
+                                               .put_bytes_per_s = s->put_bytes_per_s,
                                                .timeout_ms = s->timeout_ms,
                                                .page_entries = s->page_entries};
     for (size_t i = 0; i < b->world->host_count; i++)

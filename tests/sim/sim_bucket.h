@@ -16,9 +16,12 @@ struct sim_bucket *sim_world_bucket(struct sim_world *w);
 void sim_host_set_bucket(struct sim_host *h, bool configured);
 /* While it is cut off, the host's calls fail with KB_BUCKET_UNREACHABLE. */
 void sim_host_cut_bucket(struct sim_host *h, bool cut);
+/* The host's calls take so much longer each way. A heal leaves that. */
+void sim_host_set_bucket_distance(struct sim_host *h, uint32_t delay_ms);
 
 struct sim_bucket_settings {
     uint32_t delay_us_min, delay_us_max; /* each way; 0.5 to 3 ms at first */
+    uint32_t put_bytes_per_s;            /* of all puts together; 0: no limit */
     uint32_t timeout_ms;                 /* until a lost call reports it; 3 s at first */
     uint32_t page_entries;               /* of a list; 7 at first, so that callers must page */
     /* Chances in a million. A put or a delete that fails or times out takes effect half of the
@@ -31,7 +34,7 @@ struct sim_bucket_settings {
 };
 /* To be changed in place at any time. */
 struct sim_bucket_settings *sim_bucket_settings(struct sim_bucket *b);
-/* Ends the outage and all faults, and reconnects every host. Delays stay. */
+/* Ends the outage and all faults, and reconnects every host. Delays and the rate stay. */
 void sim_bucket_heal(struct sim_bucket *b);
 
 struct sim_bucket_counts {

@@ -25,7 +25,11 @@ enum sim_kind sim_kind_of(uint64_t seed)
         return SIM_KIND_OUTAGE;
     case 38:
         return SIM_KIND_READERS;
+    case 39:
+        return SIM_KIND_BEHIND;
     }
+    if (seed % (UINT64_C(2) * PERIOD) == 46)
+        return SIM_KIND_BEHIND;
     if (seed % (UINT64_C(2) * PERIOD) == 24)
         return SIM_KIND_READERS;
     if (seed % (UINT64_C(2) * PERIOD) == 70)

@@ -1,4 +1,4 @@
-/* The kind of run that a seed has. Any 100 consecutive seeds include every kind. Only the nine
+/* The kind of run that a seed has. Any 100 consecutive seeds include every kind. Only the
  * billions from 30,000,000,000 on have one kind each, for long runs of it. */
 #ifndef SIM_KIND_H
 #define SIM_KIND_H
@@ -15,7 +15,8 @@ enum sim_kind {
     SIM_KIND_HINTS,
     SIM_KIND_OUTAGE,
     SIM_KIND_READERS,
-    SIM_KIND_MIXED, /* a tiered run with all features together */
+    SIM_KIND_BEHIND, /* a tiered run with a slow bucket */
+    SIM_KIND_MIXED,  /* a tiered run with all features together */
     SIM_KIND_TIER,
     SIM_KIND_MIRROR,
     SIM_KIND_ONE_CLUSTER,

@@ -104,6 +104,7 @@ struct sim_host {
     bool up;
     bool without_bucket;
     bool bucket_cut;
+    uint32_t bucket_distance_ms;
     uint32_t lives;
     uint16_t next_port;
     int64_t skew_ms;

@@ -759,7 +759,7 @@ void sim_run(const struct sim_run_options *options, struct sim_result *ret)
         [SIM_KIND_MIRROR] = sim_mirror_run,     [SIM_KIND_OUTLIER] = sim_outlier_run,
         [SIM_KIND_DEFAULTS] = sim_defaults_run, [SIM_KIND_ONE_CLUSTER] = run_one_cluster,
         [SIM_KIND_HINTS] = sim_hint_run,        [SIM_KIND_OUTAGE] = sim_outage_run,
-        [SIM_KIND_READERS] = sim_readers_run};
+        [SIM_KIND_READERS] = sim_readers_run,   [SIM_KIND_BEHIND] = sim_tier_run};
     uint64_t cpu_start = cpu_ms();
     memset(ret, 0, sizeof(*ret));
     ret->seed = options->seed;

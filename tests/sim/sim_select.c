@@ -35,7 +35,7 @@ static bool has_unclean_choice(uint64_t seed)
 
 static const struct sim_selection selections[] = {
     {"mirrors", 1U << SIM_KIND_MIRROR, NULL},
-    {"tiers", 1U << SIM_KIND_TIER | 1U << SIM_KIND_MIXED, NULL},
+    {"tiers", 1U << SIM_KIND_TIER | 1U << SIM_KIND_MIXED | 1U << SIM_KIND_BEHIND, NULL},
     {"mixed", 1U << SIM_KIND_MIXED, NULL},
     {"disks", UINT32_MAX, sim_disks_wanted},
     {"one-cluster", ONE_CLUSTER, NULL},

@@ -129,3 +129,18 @@ def test_records_that_no_backup_has_are_named(new_cluster, bucket):
     admin("topic", "trim", "orders", "--before-offset", "end", "--yes")
     admin("backup", "create")
     assert "Topic orders: up to 100 records are left out" in restore(cluster, "--until", until)
+
+
+def test_keys_that_compaction_removed_are_named_with_their_restore(new_cluster, bucket):
+    cluster = new_cluster(bucket)
+    admin = admin_of(cluster)
+    admin("topic", "create", "table", "-p", "1", "-c", "cleanup.policy=compact", "-c", "segment.ms=100", "-c", "min.cleanable.dirty.ratio=0.01")
+    fill(cluster, "table", range(1000))
+    until, baseline = moment_and_backup(cluster, "backup-first")
+    fill(cluster, "table", range(900))
+    wait_until("it is compacted", lambda: fill(cluster, "table", [5000]) or len(values(cluster, "table")) < 1100)
+    admin("backup", "create")
+    command = f"kvorum backup restore {baseline} --topic table --as table-baseline"
+    assert command in restore(cluster, "--until", until, code=1)
+    admin(*command.split()[1:], "--yes")
+    assert len(values(cluster, "table")) == 100 and len(values(cluster, "table-baseline")) == 1000

@@ -188,6 +188,13 @@ static void warn_of_backups(const struct totals *sum, json_t *list)
         kb_buf_printf(&text, "backup %" PRIu64 " has not succeeded (%s). See: kvorum backup ls",
                       b->failed_sequence, b->failure);
     cli_sentence_add(list, &text);
+    if (b->emptied_partitions > 0)
+        kb_buf_printf(&text,
+                      "backup %" PRIu64 " has no records of %u partition%s, because they were "
+                      "deleted before it could save them. See: kvorum backup ls %" PRIu64,
+                      b->emptied_sequence, b->emptied_partitions,
+                      b->emptied_partitions == 1 ? "" : "s", b->emptied_sequence);
+    cli_sentence_add(list, &text);
     if (cli_backup_is_overdue(b->last_age_ms, sum->interval_ms))
         kb_buf_printf(&text,
                       "the last complete backup is %s old, although backups are scheduled. See: "

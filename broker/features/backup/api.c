@@ -17,7 +17,7 @@
 #include "coordinator/metadata/tier/tier.h"
 #include "proto/base/bucket.h"
 
-enum { MISSING_MAX = 1000 };
+enum { MISSING_MAX = 1000, GROUPS_NAMED = 10 };
 
 static void reply(struct node_request *rq, Kvorum__BackupResponse *resp)
 {
@@ -64,7 +64,10 @@ static void reply_with_state(struct node_request *rq, Kvorum__BackupResponse *re
     resp->has_interval_ms = resp->has_keep = true;
     resp->coordinator = meta_bucket_broker(n->image);
     resp->progress = report.sequence != 0 ? progress_of(rq, &report) : NULL;
-    resp->collecting = report.collecting;
+    resp->has_removals = resp->has_swept_removals = true;
+    resp->removals = report.removals;
+    resp->swept_removals = report.swept_removals;
+    resp->collecting = report.swept_removals != report.removals;
     resp->collect_error = kc_str(report.collect_error);
     resp->applied_index = node_quorum_applied(n);
     resp->interval_ms = n->config.backup.interval_ms;
@@ -160,6 +163,44 @@ static void summarize_topic(const Kvorum__BackupTopic *from, Kvorum__BackupTopic
     }
 }
 
+/* d is about a partition of t. */
+static void name_passed_groups(struct node_request *rq, const Kvorum__BackupIndex *index,
+                               const Kvorum__BackupTopic *t, Kvorum__BackupDeletion *d)
+{
+    d->groups = api_new_array(rq, ProtobufCBinaryData, GROUPS_NAMED);
+    for (size_t i = 0; d->groups != NULL && i < index->n_groups && d->n_groups < GROUPS_NAMED;
+         i++) {
+        const Kvorum__BackupGroup *g = index->groups[i];
+        int64_t offset = backup_group_offset(g, t, d->partition);
+        if (offset >= d->start_offset && offset < d->end_offset &&
+            node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_GROUP,
+                        (struct kw_str){(const char *)g->id.data, (int32_t)g->id.len}))
+            d->groups[d->n_groups++] = g->id;
+    }
+}
+
+static void add_deletions(struct node_request *rq, const Kvorum__BackupIndex *index,
+                          const Kvorum__BackupTopic *t, Kvorum__BackupResponse *resp)
+{
+    for (size_t i = 0; i < t->n_partitions && resp->n_deletions < MISSING_MAX; i++) {
+        const Kvorum__BackupPartition *p = t->partitions[i];
+        Kvorum__BackupDeletion *d = p->has_initial_start
+                                        ? kb_arena_new(&rq->arena, Kvorum__BackupDeletion)
+                                        : NULL;
+        if (d == NULL)
+            continue;
+        kvorum__backup_deletion__init(d);
+        d->has_partition = d->has_start_offset = d->has_end_offset = d->has_emptied = true;
+        d->topic = t->name;
+        d->partition = (int32_t)i;
+        d->start_offset = p->initial_start;
+        d->end_offset = p->start_offset;
+        d->emptied = p->manifest == NULL;
+        name_passed_groups(rq, index, t, d);
+        resp->deletions[resp->n_deletions++] = d;
+    }
+}
+
 static void describe(struct node_request *rq, const Kvorum__BackupIndex *index)
 {
     Kvorum__BackupResponse resp = KVORUM__BACKUP_RESPONSE__INIT;
@@ -170,11 +211,13 @@ static void describe(struct node_request *rq, const Kvorum__BackupIndex *index)
     resp.n_backups = 1;
     resp.topics = kb_arena_calloc(&rq->arena, index->n_topics, sizeof(void *));
     resp.missing = kb_arena_calloc(&rq->arena, MISSING_MAX, sizeof(void *));
+    resp.deletions = kb_arena_calloc(&rq->arena, MISSING_MAX, sizeof(void *));
     for (size_t i = 0; !rq->arena.failed && i < index->n_topics; i++) {
         if (!may_describe(rq, index->topics[i]->name))
             continue;
         summarize_topic(index->topics[i], &topics[i]);
         resp.topics[resp.n_topics++] = &topics[i];
+        add_deletions(rq, index, index->topics[i], &resp);
     }
     for (size_t i = 0; !rq->arena.failed && i < index->n_missing; i++) {
         if (resp.n_missing < MISSING_MAX &&

@@ -39,6 +39,7 @@ void node_backups_tick(struct node *n, uint64_t now_ms)
         resign(n);
         backup_saves_free(n);
     }
+    backup_saves_match(n);
     if (!coordinates(n)) {
         resign(n);
         return;

@@ -18,7 +18,8 @@ struct node_backup_report {
     uint32_t partitions, partitions_done;
     uint64_t uploaded_bytes, pending_bytes;
     const char *obstacle;
-    bool collecting; /* objects of removed or failed backups remain */
+    /* Backups that were removed or have failed, and how many of those have left the bucket. */
+    uint64_t removals, swept_removals;
     const char *collect_error;
 };
 /* All zero on any other broker. */

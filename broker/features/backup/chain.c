@@ -36,13 +36,14 @@ void backup_chain_shorten(struct tier_manifest *chain, const struct backup_chain
         tier_manifest_truncate_end(chain, chain->entries[first].start_offset);
 }
 
-void backup_chain_split(struct tier_manifest *chain, int64_t log_start, struct tier_manifest *rest)
+void backup_chain_split(struct tier_manifest *chain, int64_t from, struct tier_manifest *rest)
 {
-    if (chain->count == 0 || chain->entries[0].start_offset >= log_start)
+    if (chain->count == 0 || chain->entries[0].start_offset == from)
         return;
     *rest = *chain;
     *chain = (struct tier_manifest){0};
-    tier_manifest_truncate_start(rest, rest->entries[0].end_offset);
+    if (rest->entries[0].start_offset < from)
+        tier_manifest_truncate_start(rest, rest->entries[0].end_offset);
 }
 
 void backup_chain_join(struct tier_manifest *chain, struct tier_manifest *rest)

@@ -11,7 +11,7 @@
 #include "coordinator/metadata/backup/scrub.h"
 
 enum {
-    PAUSE_MS = 60000,          /* between two scheduled backups, so that objects can be deleted */
+    PAUSE_MS = 60000,          /* between two scheduled backups */
     FAILURE_PAUSE_MS = 300000, /* both at most the interval */
 };
 

@@ -44,6 +44,10 @@ static void status(struct node_request *rq, Kvorum__StatusResponse *ret)
     }
     if (running != NULL)
         API_SET(w, running_sequence, running->sequence);
+    if (done != NULL && done->totals.emptied > 0) {
+        API_SET(w, emptied_sequence, done->sequence);
+        API_SET(w, emptied_partitions, done->totals.emptied);
+    }
     if (failed != NULL) {
         API_SET(w, failed_sequence, failed->sequence);
         w->failure = failed->error;

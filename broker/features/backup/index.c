@@ -79,7 +79,7 @@ bool backup_partition_is_valid(const Kvorum__BackupPartition *p)
     if (p->start_offset < 0 || p->end_offset < p->start_offset || p->leader_epoch < 0 ||
         p->last_epoch < -1 || p->last_epoch > p->leader_epoch || !epochs_are_valid(p) ||
         p->tiered_bytes > p->data_bytes || (p->missing && p->end_offset != 0) || p->has_saved_end ||
-        p->later_manifest != NULL)
+        p->later_manifest != NULL || p->initial_start < 0 || p->initial_start > p->start_offset)
         return false;
     if (p->has_tiered_end && (p->tiered_end <= p->start_offset || p->tiered_end > p->end_offset))
         return false;
@@ -225,6 +225,21 @@ const Kvorum__BackupTopic *backup_index_topic(const Kvorum__BackupIndex *index, 
     return found != NULL ? *found : NULL;
 }
 
+int64_t backup_group_offset(const Kvorum__BackupGroup *g, const Kvorum__BackupTopic *t,
+                            int32_t partition)
+{
+    for (size_t i = 0; i < g->n_topics; i++) {
+        const Kvorum__BackupGroup__Topic *of = g->topics[i];
+        if (!kb_view_equal(kc_view(&of->topic_id), kc_view(&t->topic_id)))
+            continue;
+        for (size_t k = 0; k < of->n_partitions; k++) {
+            if (of->partitions[k] == partition)
+                return of->offsets[k];
+        }
+    }
+    return -1;
+}
+
 Kvorum__BackupSummary *backup_summary_new(const struct meta_image *image,
                                           const struct meta_backup *b, struct kb_arena *arena)
 {
@@ -253,6 +268,8 @@ Kvorum__BackupSummary *backup_summary_new(const struct meta_image *image,
     s->partitions = b->totals.partitions;
     s->groups = b->totals.groups;
     s->missing = b->totals.missing;
+    s->shortened = b->totals.shortened;
+    s->has_shortened = s->shortened > 0;
     s->damaged = meta_backup_damage(image, b->sequence);
     s->has_damaged = s->damaged > 0;
     s->data_bytes = b->totals.data_bytes;

@@ -8,7 +8,10 @@
 #include "broker/node/task/calls.h"
 #include "broker/features/tier/folder.h"
 
-enum { BACKUP_RETRY_MS = 500 };
+enum {
+    BACKUP_RETRY_MS = 500,
+    BACKUP_BUCKET_TIMEOUT_MS = 90000, /* without progress; then the backup fails */
+};
 static const struct node_retry_policy backup_retry_policy = {.pause_ms = BACKUP_RETRY_MS};
 
 /* Each part is NULL until it is needed. */
@@ -75,10 +78,14 @@ bool backup_read_commits(struct node *n, const Kvorum__BackupPeerRequest__Commit
 /* Begins those that are new, and reports on all. The result borrows from them and the arena. */
 void backup_saves_serve(struct node *n, const Kvorum__BackupPeerRequest *q, struct kb_arena *arena,
                         Kvorum__BackupPeerResponse *ret);
+/* Call it on each tick. When a backup begins, it notes where the logs start. */
+void backup_saves_match(struct node *n);
 void backup_saves_free(struct node *n);
 
 /* ---- run.c: one attempt at the running backup ---- */
 
+/* Whether the topic belongs in a backup. */
+bool backup_includes(const struct meta_topic *t);
 /* Starts or cancels it, as the image says. */
 void backup_run_match(struct backup_coordinator *c);
 void backup_run_report(const struct node *n, struct node_backup_report *ret);

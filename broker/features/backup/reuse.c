@@ -25,9 +25,8 @@ static enum node_check_depth depth_of(void *arg, const struct tier_entry *object
     const struct backup_reuse *r = arg;
     if (KB_MUTANT("backup-reuses-unchecked"))
         return NODE_CHECK_NOTHING;
-    return r->downloads_all || backup_saves_may_download(r->task.node, object->size_bytes)
-               ? NODE_CHECK_BYTES
-               : NODE_CHECK_LISTED;
+    return r->downloads_all || backup_saves_may_download(r->task.node, object) ? NODE_CHECK_BYTES
+                                                                               : NODE_CHECK_LISTED;
 }
 
 static void take_damage(struct backup_reuse *r, const struct node_check_step *step)
@@ -83,7 +82,7 @@ static void on_step(void *arg, const struct node_check_step *step)
         backup_upload_load_failed(r->save, tier_entry_label(step->entry), step->result);
         return;
     }
-    r->save->error = KW_NONE;
+    backup_upload_note_progress(r->save);
     if (step->entry == NULL) {
         finish(r);
         return;

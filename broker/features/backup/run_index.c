@@ -43,6 +43,8 @@ static void add_topic(struct backup_run *r, const struct backup_run_topic *saved
         t.partitions[i] = p->result;
         tier_pins_add_hashes(&r->pins, p->pins);
         r->totals.data_bytes += p->result->data_bytes;
+        r->totals.shortened += p->result->has_initial_start != 0;
+        r->totals.emptied += p->result->has_initial_start && p->result->manifest == NULL;
         if (p->why_missing != NULL)
             backup_run_add_missing(r, saved->name, p->index, p->why_missing);
     }

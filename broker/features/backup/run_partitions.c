@@ -1,6 +1,7 @@
 /* Polls the leaders until each partition is saved or given up. A request names the partitions that
  * the image gives to that broker, so one whose leader has changed is simply asked for elsewhere. */
 #include "broker/features/backup/run_private.h"
+#include "coordinator/metadata/features.h"
 #include "proto/base/mutant.h"
 
 enum {
@@ -56,6 +57,7 @@ static void add_topic(struct backup_run *r, const struct meta_topic *from)
 static void list_partitions(struct backup_run *r)
 {
     const struct meta_image *image = r->task.node->image;
+    r->progress_ms = node_now(r->task.node);
     r->leaders = kb_arena_new(&r->task.arena, struct backup_leaders);
     r->leaders->unfinished = kb_arena_calloc(&r->task.arena, meta_image_partitions_count(image),
                                              sizeof(void *));
@@ -83,6 +85,7 @@ static void set_result(struct backup_run *r, struct backup_run_partition *p,
     r->pending_bytes -= p->pending_bytes;
     p->pending_bytes = 0;
     r->partitions_done++;
+    r->progress_ms = node_now(r->task.node);
 }
 
 static void give_up(struct backup_run *r, struct backup_run_partition *p, const char *why)
@@ -99,24 +102,30 @@ static void take_failure(struct backup_run *r, const struct leader *l,
 {
     const char *why = message != NULL ? message : "its leader sent an invalid response";
     bool bucket = error == KW_KAFKA_STORAGE_ERROR;
+    /* A leader has waited already, unless it is of an earlier release. */
+    uint64_t bucket_timeout_ms = meta_kvorum_at_least(r->task.node->image, META_KVORUM_V13)
+                                     ? 0
+                                     : BACKUP_BUCKET_TIMEOUT_MS;
     if (error == KW_INVALID_CONFIG)
         backup_run_fail(r, "broker %d has no bucket. " META_BACKUP_SET_BUCKET, l->id);
     if (!backup_run_note_failure(r, p->topic->name, p->index, why, &p->retry,
-                                 bucket ? BACKUP_BUCKET_TIMEOUT_MS : BACKUP_TIMEOUT_MS))
+                                 bucket ? bucket_timeout_ms : BACKUP_TIMEOUT_MS))
         return;
-    if (bucket)
+    if (!bucket)
+        give_up(r, p, why);
+    else if (node_now(r->task.node) >= r->progress_ms + BACKUP_BUCKET_TIMEOUT_MS)
         backup_run_fail(r, "broker %d cannot store %s-%d: %s", l->id, p->topic->name, p->index,
                         why);
-    else
-        give_up(r, p, why);
 }
 
 static void take_report(struct backup_run *r, const struct leader *l,
                         struct backup_run_partition *p,
                         const Kvorum__BackupPeerResponse__Partition *report)
 {
-    if (report->uploaded_bytes > p->uploaded_bytes)
+    if (report->uploaded_bytes > p->uploaded_bytes) {
         r->totals.uploaded_bytes += report->uploaded_bytes - p->uploaded_bytes;
+        r->progress_ms = node_now(r->task.node);
+    }
     r->pending_bytes = r->pending_bytes - p->pending_bytes + report->pending_bytes;
     p->uploaded_bytes = report->uploaded_bytes;
     p->pending_bytes = report->pending_bytes;
@@ -129,6 +138,9 @@ static void take_report(struct backup_run *r, const struct leader *l,
     } else if (report->saved != NULL || report->error != KW_NONE) {
         take_failure(r, l, p, report->error, report->message);
     } else {
+        if (report->message != NULL) /* its leader is still retrying */
+            (void)backup_run_note_failure(r, p->topic->name, p->index, report->message, &p->retry,
+                                          0);
         node_retry_reset(r->task.node, &p->retry);
     }
 }

@@ -7,10 +7,7 @@
 #include "broker/features/backup/private.h"
 #include "replication/tier/pins.h"
 
-enum {
-    BACKUP_TIMEOUT_MS = 30000,        /* for a partition; then the backup goes on without it */
-    BACKUP_BUCKET_TIMEOUT_MS = 60000, /* then it fails */
-};
+enum { BACKUP_TIMEOUT_MS = 30000 }; /* for a partition; then the backup goes on without it */
 
 struct backup_run_partition {
     struct backup_run_topic *topic;
@@ -67,6 +64,7 @@ struct backup_run {
     size_t topics_count;
     uint32_t partitions, partitions_done;
     uint64_t pending_bytes;
+    uint64_t progress_ms; /* when a leader last reported an upload or a result */
 
     struct kb_buf index; /* the parts so far, packed */
     struct tier_pins pins;
@@ -83,8 +81,6 @@ bool backup_run_note_failure(struct backup_run *r, const char *topic, int32_t pa
                              const char *why, struct node_retry *retry, uint64_t timeout_ms);
 /* A request with the fields that identify the attempt. */
 Kvorum__BackupPeerRequest backup_run_request(const struct backup_run *r);
-/* Whether the topic belongs in a backup. */
-bool backup_includes(const struct meta_topic *t);
 
 /* ---- run_shards.c ---- */
 

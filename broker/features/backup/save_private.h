@@ -38,6 +38,7 @@ struct backup_save {
     struct backup_upload *upload; /* from its first turn until it is done */
 
     enum kw_error error; /* of the last step; the retry has its text */
+    bool stalled;        /* with a bucket's error: it came after BACKUP_BUCKET_TIMEOUT_MS of them */
     char *lacks;         /* what is lost of its tiered part, or NULL */
     uint64_t uploaded_bytes;
 
@@ -47,6 +48,7 @@ struct backup_save {
         uint64_t data_bytes, records;
         int64_t max_timestamp;
     } total, tiered;
+    int64_t oldest_timestamp; /* the highest one in the first object; -1: none */
     struct log_epochs tiered_epochs;
     struct tier_pins pins;
 
@@ -59,8 +61,9 @@ struct backup_save {
 
 /* A turn is free: give it to the next save without waiting for the tick. */
 void backup_saves_wake(struct node *n);
-/* Takes the bytes from kvorum.backup.check.bytes, if so many are left for this backup. */
-bool backup_saves_may_download(struct node *n, uint64_t bytes);
+/* Whether it is this backup's turn to verify a reused object. If so, its size is taken from
+ * kvorum.backup.check.bytes. */
+bool backup_saves_may_download(struct node *n, const struct tier_entry *object);
 
 /* ---- reuse.c ---- */
 
@@ -86,6 +89,8 @@ char *backup_reuse_describe(const struct node *n, const struct backup_reuse_resu
 struct node_partition *backup_save_partition(const struct backup_save *s);
 /* Continue a waiting save. It goes on by itself until it is done or has to wait again. */
 void backup_upload_continue(struct backup_save *s);
+/* A step has succeeded, so the earlier failures no longer count. */
+void backup_upload_note_progress(struct backup_save *s);
 /* The save waits for a retry. result is an error of load.h. */
 void backup_upload_load_failed(struct backup_save *s, const char *what, int result);
 struct node_referrer backup_save_referrer(const struct backup_save *s, bool is_tier);

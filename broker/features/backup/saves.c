@@ -1,13 +1,25 @@
 /* The partitions that this broker saves for the running backup: which may begin, and the reports
  * that the coordinator polls. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "broker/features/backup/save_private.h"
+#include "broker/node/partition/remote.h"
+#include "coordinator/metadata/features.h"
+#include "coordinator/metadata/tier/tier.h"
+#include "proto/base/crc32c.h"
+#include "proto/base/mutant.h"
 
 enum {
     RUNNING_MAX = 4,
     UNASKED_MS = 5000,    /* then the coordinator has given up, or is gone: retry no more */
     PINS_BYTES = 4 << 20, /* in one response; one more partition may follow */
+};
+
+/* A replica that had records when this broker learned of the backup. */
+struct initial_start {
+    struct node_partition_key key; /* first */
+    int64_t offset;
 };
 
 struct backup_saves {
@@ -17,6 +29,9 @@ struct backup_saves {
     TAILQ_HEAD(, backup_save) unfinished; /* in the order of their arrival */
     size_t charged_bytes;
     uint64_t checked_bytes;
+    uint64_t check_turns;         /* so many backups verify all that they reuse */
+    struct initial_start *starts; /* sorted; in the task's arena */
+    size_t starts_count;
 };
 
 static void save_free(struct backup_saves *all, struct backup_save *s)
@@ -54,6 +69,14 @@ static void forget_ended_backup(struct node *n)
 
 /* ---- taking turns ---- */
 
+/* A save that the bucket has failed keeps its turn. Otherwise an outage would begin all the others,
+ * and its next attempt could be hours away. */
+static bool has_turn(const struct backup_save *s, uint64_t now_ms)
+{
+    return s->state == BACKUP_SAVE_RUNNING ||
+           (s->error == KW_KAFKA_STORAGE_ERROR && now_ms < s->asked_ms + UNASKED_MS);
+}
+
 static bool may_continue(const struct backup_save *s, uint64_t now_ms)
 {
     return s->state == BACKUP_SAVE_WAITING &&
@@ -73,7 +96,7 @@ static void give_turns(struct node_task *t)
         return;
     TAILQ_FOREACH_SAFE(s, &all->unfinished, unfinished, next)
     {
-        running += s->state == BACKUP_SAVE_RUNNING;
+        running += has_turn(s, node_now(n));
         if (s->state == BACKUP_SAVE_DONE) {
             TAILQ_REMOVE(&all->unfinished, s, unfinished);
             s->is_queued = false;
@@ -81,12 +104,14 @@ static void give_turns(struct node_task *t)
             save_free(all, s);
         }
     }
-    for (s = TAILQ_FIRST(&all->unfinished); s != NULL && running < RUNNING_MAX;
-         s = TAILQ_NEXT(s, unfinished)) {
-        if (!may_continue(s, node_now(n)))
+    /* An error ends the save after a while, so its retry does not wait for a turn. */
+    TAILQ_FOREACH(s, &all->unfinished, unfinished)
+    {
+        if (!may_continue(s, node_now(n)) || (running >= RUNNING_MAX && s->error == KW_NONE))
             continue;
+        running -= has_turn(s, node_now(n));
         backup_upload_continue(s);
-        running += s->state == BACKUP_SAVE_RUNNING;
+        running += has_turn(s, node_now(n));
     }
     kb_budget_give(&n->background_budget, all->charged_bytes);
     all->charged_bytes = HASH_COUNT(all->by_key) * sizeof(*s);
@@ -98,12 +123,66 @@ void backup_saves_wake(struct node *n)
     node_task_wake(&n->backups->saves->task);
 }
 
-bool backup_saves_may_download(struct node *n, uint64_t bytes)
+bool backup_saves_may_download(struct node *n, const struct tier_entry *object)
 {
-    if (bytes > n->config.backup.check_bytes - n->backups->saves->checked_bytes)
+    struct backup_saves *all = n->backups->saves;
+    uint64_t hash = kb_crc32c(0, object->name, strlen(object->name));
+    if ((hash + all->sequence) % all->check_turns != 0 ||
+        object->size_bytes > n->config.backup.check_bytes - all->checked_bytes)
         return false;
-    n->backups->saves->checked_bytes += bytes;
+    all->checked_bytes += object->size_bytes;
     return true;
+}
+
+/* ---- the beginning of a backup ---- */
+
+static int key_order(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct node_partition_key));
+}
+
+/* A power of two, so that growing logs seldom change it. A turn takes at most half of the budget on
+ * average, because the objects fall into the turns unevenly. */
+static uint64_t check_turns_for(uint64_t led_bytes, uint64_t budget_bytes)
+{
+    uint64_t turns = 1;
+    while (budget_bytes > 0 && led_bytes / turns > budget_bytes / 2)
+        turns *= 2;
+    return turns;
+}
+
+/* Followers note their starts too, since they may lead before the backup ends. */
+static void survey_logs(struct node *n, struct backup_saves *all)
+{
+    uint64_t led_bytes = 0;
+    for (const struct node_partition *p = node_partition_first(n); p != NULL;
+         p = node_partition_next(p)) {
+        const struct meta_partition *m = node_partition_metadata(p);
+        if (m == NULL || !node_partition_is_open(p) || !backup_includes(m->topic) ||
+            node_partition_log_start(p) >= node_partition_log_end(p))
+            continue;
+        *NODE_PUSH(&all->task.arena, all->starts, all->starts_count) =
+            (struct initial_start){*node_partition_key(p), node_partition_log_start(p)};
+        if (m->leader == n->config.node_id)
+            led_bytes += node_partition_size_bytes(p) + meta_tier_state(m)->size_bytes;
+    }
+    if (all->starts_count > 0)
+        qsort(all->starts, all->starts_count, sizeof(*all->starts), key_order);
+    all->check_turns = check_turns_for(led_bytes, n->config.backup.check_bytes);
+}
+
+void backup_saves_match(struct node *n)
+{
+    const struct meta_backup *b = meta_backup_active(n->image);
+    forget_ended_backup(n);
+    if (n->backups->saves != NULL || b == NULL || b->state != META_BACKUP_RUNNING)
+        return;
+    struct backup_saves *all = n->backups->saves = kb_new(struct backup_saves);
+    all->sequence = b->sequence;
+    node_task_init(&all->task, n);
+    node_task_poll(&all->task, give_turns);
+    TAILQ_INIT(&all->unfinished);
+    survey_logs(n, all);
 }
 
 /* ---- the coordinator's requests ---- */
@@ -193,6 +272,20 @@ static void describe_tier(struct backup_save *s, struct kb_arena *arena, Kvorum_
     }
 }
 
+static void describe_oldest(const struct backup_save *s, Kvorum__BackupPartition *p)
+{
+    const struct backup_saves *all = s->task.node->backups->saves;
+    const struct initial_start *initial = all->starts_count > 0
+                                              ? bsearch(&s->key, all->starts, all->starts_count,
+                                                        sizeof(*all->starts), key_order)
+                                              : NULL;
+    p->has_initial_start = initial != NULL && initial->offset < p->start_offset &&
+                           !KB_MUTANT("backup-hides-deletions");
+    p->initial_start = p->has_initial_start ? initial->offset : 0;
+    p->has_oldest_timestamp = s->oldest_timestamp >= 0;
+    p->oldest_timestamp = s->oldest_timestamp;
+}
+
 static Kvorum__BackupPartition *describe(struct backup_save *s, struct kb_arena *arena)
 {
     Kvorum__BackupPartition *p = kb_arena_new(arena, Kvorum__BackupPartition);
@@ -211,6 +304,8 @@ static Kvorum__BackupPartition *describe(struct backup_save *s, struct kb_arena 
     p->purged_below = s->saved.compaction.purged_below;
     p->has_cleaned_below = p->cleaned_below > 0;
     p->has_purged_below = p->purged_below > 0;
+    if (meta_kvorum_at_least(s->task.node->image, META_KVORUM_V13))
+        describe_oldest(s, p);
     if (s->saved.tiered_end > 0)
         describe_tier(s, arena, p);
     return p;
@@ -226,7 +321,7 @@ static void report(struct backup_save *s, bool with_result, struct kb_arena *are
         return;
     }
     s->asked_ms = node_now(s->task.node);
-    ret->error = s->error;
+    ret->error = s->error == KW_KAFKA_STORAGE_ERROR && !s->stalled ? KW_NONE : s->error;
     ret->message = s->error != KW_NONE ? s->task.retry.error : NULL;
     ret->has_uploaded_bytes = ret->has_pending_bytes = true;
     ret->uploaded_bytes = s->uploaded_bytes;
@@ -244,14 +339,7 @@ void backup_saves_serve(struct node *n, const Kvorum__BackupPeerRequest *q, stru
                         Kvorum__BackupPeerResponse *ret)
 {
     size_t pins_bytes = 0;
-    forget_ended_backup(n);
-    if (n->backups->saves == NULL) {
-        n->backups->saves = kb_new(struct backup_saves);
-        n->backups->saves->sequence = q->sequence;
-        node_task_init(&n->backups->saves->task, n);
-        node_task_poll(&n->backups->saves->task, give_turns);
-        TAILQ_INIT(&n->backups->saves->unfinished);
-    }
+    backup_saves_match(n);
     KB_ASSERT(n->backups->saves->sequence == q->sequence);
     if (n->backups->saves->attempt != q->attempt)
         node_folder_require_current(n);

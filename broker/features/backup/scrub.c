@@ -89,6 +89,8 @@ static void on_verified(void *arg, const Kvorum__BackupVerifyStep *step, const c
     if (step != NULL && step->next == NULL) {
         begin_backup(s, s->at.backup, META_SCRUB_OLDER_BACKUPS);
     } else if (step != NULL) {
+        if (s->at.topic != step->next->topic || s->at.partition != step->next->partition)
+            s->at.end_offset = 0;
         s->at.topic = step->next->topic;
         s->at.partition = step->next->partition;
         s->at.offset = step->next->offset;
@@ -96,9 +98,24 @@ static void on_verified(void *arg, const Kvorum__BackupVerifyStep *step, const c
     end_stint(s, step == NULL);
 }
 
+/* The cursor follows the newest backup, in which a partition may grow faster than it is read. */
+static void bound_partition(struct meta_scrub_cursor *at, const Kvorum__BackupIndex *index)
+{
+    if (at->topic >= index->n_topics || at->partition >= index->topics[at->topic]->n_partitions)
+        return;
+    if (at->end_offset == 0) {
+        at->end_offset = index->topics[at->topic]->partitions[at->partition]->end_offset;
+    } else if (at->offset >= at->end_offset) {
+        at->partition++;
+        at->offset = at->end_offset = 0;
+    }
+}
+
 static void on_index(void *arg, enum kw_error error, const char *why, struct backup_index *index)
 {
     struct backup_scrub *s = arg;
+    if (error == KW_NONE)
+        bound_partition(&s->at, index->contents);
     const Kvorum__BackupCursor from = {
         .topic = s->at.topic, .partition = s->at.partition, .offset = s->at.offset};
     if (error == KW_NONE)

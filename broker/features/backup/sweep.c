@@ -30,9 +30,10 @@ struct mark {
 struct backup_sweep {
     struct node_task task;
     struct mark mark;
-    uint64_t swept_version; /* the pins_version of the last pass that ended */
-    uint64_t due_ms;        /* of the next pass, unless the mark changes before */
-    bool running, follow_up;
+    uint64_t swept_version;  /* the pins_version of the last pass that ended */
+    uint64_t due_ms;         /* of the next pass, unless the mark changes before */
+    uint64_t wanted_version; /* of the pins that the next pass waits for */
+    bool waiting, running, follow_up;
 
     struct tier_pins pins;
     enum { CATALOG, OBJECTS, LISTED } folder; /* an index goes before what it names */
@@ -129,7 +130,7 @@ static void begin_pass(struct backup_sweep *s, const struct tier_pins *pins)
     size_t count = meta_image_backups(s->task.node->image, &all);
     tier_pins_add_hashes(&s->pins, kb_view_of(pins->hashes.data, pins->hashes.size));
     for (size_t i = 0; i < count; i++) {
-        if (all[i].state == META_BACKUP_DONE)
+        if (all[i].state == META_BACKUP_DONE || all[i].state == META_BACKUP_REMOVING)
             pin_files(s, &all[i]);
     }
     tier_pins_sort(&s->pins);
@@ -139,21 +140,39 @@ static void begin_pass(struct backup_sweep *s, const struct tier_pins *pins)
     s->deleted = 0;
 }
 
+/* Backups may follow each other without a pause. A running one reuses only what its predecessor
+ * pins, so a pass need not wait for it while that is done. */
+static uint64_t last_sweepable(const struct meta_image *image)
+{
+    const struct meta_backup *active = meta_backup_active(image);
+    const struct meta_backup *before = active != NULL
+                                           ? meta_backup_find(image, active->sequence - 1)
+                                           : NULL;
+    return before != NULL && before->state == META_BACKUP_DONE ? before->sequence
+                                                               : meta_backup_last_sequence(image);
+}
+
 static void poll_image(struct node_task *t)
 {
     struct backup_sweep *s = (struct backup_sweep *)t;
     struct node *n = t->node;
-    const struct mark now = {meta_backup_last_sequence(n->image), node_tier_pins_version(n)};
+    const struct mark now = {last_sweepable(n->image), node_tier_pins_version(n)};
     /* A woken step may see a new folder before the tick has replaced this task. */
     if (now.last_sequence == 0 || n->backups->bootstrap_id != meta_bucket_folder(n->image))
         return;
     bool changed = now.last_sequence != s->mark.last_sequence ||
                    now.pins_version != s->mark.pins_version;
-    const struct tier_pins *pins = !s->running && (changed || node_now(n) >= s->due_ms)
-                                       ? node_tier_pins(n)
+    /* Later removals are left to the next pass, or this one might never begin. */
+    if (!s->running && !s->waiting && (changed || node_now(n) >= s->due_ms)) {
+        s->waiting = true;
+        s->wanted_version = now.pins_version;
+    }
+    const struct tier_pins *pins = s->waiting
+                                       ? node_tier_pins(n, now.last_sequence, s->wanted_version)
                                        : NULL;
     if (pins != NULL) {
-        s->mark = now;
+        s->waiting = false;
+        s->mark = (struct mark){now.last_sequence, s->wanted_version};
         s->follow_up = changed;
         begin_pass(s, pins);
     }
@@ -164,8 +183,9 @@ static void poll_image(struct node_task *t)
 void backup_sweep_report(const struct node *n, struct node_backup_report *ret)
 {
     const struct backup_sweep *s = n->backups->coordinator.sweep;
-    ret->collecting = node_tier_pins_version(n) != (s != NULL ? s->swept_version : 0);
-    if (ret->collecting)
+    ret->removals = node_tier_pins_version(n);
+    ret->swept_removals = s != NULL ? s->swept_version : 0;
+    if (ret->swept_removals != ret->removals)
         ret->collect_error = s != NULL && s->task.retry.error != NULL ? s->task.retry.error
                                                                       : node_tier_pins_error(n);
 }

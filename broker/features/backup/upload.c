@@ -17,7 +17,7 @@ struct backup_upload {
     int64_t bound;  /* the high watermark when compaction had paused; -1 before */
     int64_t stable; /* the last stable offset at that time */
     bool has_previous, planned, copied;
-    struct tier_manifest rest;     /* of `tail`, while its first object is uploaded again */
+    struct tier_manifest rest;     /* of `tail`, while the records before it are uploaded */
     struct tier_manifest previous; /* all entries, to see whether its manifests still hold */
     struct tier_manifest tier, tail;
     struct {
@@ -55,13 +55,19 @@ static void wait_for_retry(struct backup_save *s, enum kw_error error, char *why
     (void)node_retry_failed(s->task.node, &s->task.retry, &backup_retry_policy, "%s", why);
     (void)kb_free(why);
     s->error = error;
+    s->stalled = node_retry_has_lasted(s->task.node, &s->task.retry, BACKUP_BUCKET_TIMEOUT_MS);
     s->state = BACKUP_SAVE_WAITING;
+}
+
+void backup_upload_note_progress(struct backup_save *s)
+{
+    s->error = KW_NONE;
+    node_retry_reset(s->task.node, &s->task.retry);
 }
 
 static void step_succeeded(struct backup_save *s)
 {
-    s->error = KW_NONE;
-    node_retry_reset(s->task.node, &s->task.retry);
+    backup_upload_note_progress(s);
     backup_upload_continue(s);
 }
 
@@ -197,16 +203,18 @@ static int64_t segment_base(const struct node_partition *p, int64_t offset)
     return base > start ? base : start;
 }
 
-/* Keep the tail only as far as it continues the tier, or covers the log's start. */
+/* The tail begins where the tier ends, or else at the log start. Of the objects that it has, only
+ * one that begins below that offset is uploaded again. */
 static void fit_tail(struct backup_save *s, const struct node_partition *p)
 {
     struct backup_upload *u = s->upload;
-    bool tiered = s->saved.tiered_end > 0;
-    int64_t from = tiered ? s->saved.tiered_end : s->saved.start_offset;
-    tier_manifest_truncate_start(&u->tail, from);
-    if (u->tail.count > 0 &&
-        (tiered ? u->tail.entries[0].start_offset != from : u->tail.entries[0].start_offset > from))
+    int64_t from = s->saved.tiered_end > 0 ? s->saved.tiered_end : s->saved.start_offset;
+    if (u->rest.count > 0) { /* the upload of the records before it was overtaken */
         tier_manifest_release(&u->tail);
+        u->tail = u->rest;
+        u->rest = (struct tier_manifest){0};
+    }
+    tier_manifest_truncate_start(&u->tail, from);
     if (is_overtaken(s, p))
         tier_manifest_release(&u->tail);
     if (next_offset(s) < u->bound)
@@ -218,7 +226,6 @@ static void fit_tail(struct backup_save *s, const struct node_partition *p)
                                            .segment_count = node_partition_segment_count(p),
                                            .object_bytes = s->task.node->config.tier.object_bytes,
                                        });
-    tier_manifest_release(&u->rest);
     backup_chain_split(&u->tail, from, &u->rest);
     if (node_partition_settings(p)
             ->cleanup_compact) /* the rest could miss a tombstone (rule 2.11) */
@@ -436,6 +443,7 @@ static void finish(struct backup_save *s)
     const struct tier_entry tiered = tier_manifest_total(&s->upload->tier);
     s->total = (struct backup_size){total.data_bytes, total.record_count, total.max_timestamp};
     s->tiered = (struct backup_size){tiered.data_bytes, tiered.record_count, tiered.max_timestamp};
+    s->oldest_timestamp = s->upload->tail.count > 0 ? s->upload->tail.entries[0].max_timestamp : -1;
     pin_all(s, &s->upload->tail);
     if (s->saved.manifest[0] != '\0')
         tier_pins_add(&s->pins, s->saved.manifest);

@@ -27,22 +27,27 @@ void restore_note(struct backup_index *copy, bool omission, const char *kind, co
                   ...)
 {
     Kvorum__BackupIndex *index = restore_contents(copy);
-    char text[RESTORE_TEXT_BYTES] = "There are more such topics. --dry-run with --topic shows one.";
+    char text[RESTORE_TEXT_BYTES];
     size_t alike = 0;
     va_list args;
-    for (size_t i = 0; i < index->n_notes; i++)
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
+    for (size_t i = 0; i < index->n_notes; i++) {
+        if (strcmp(index->notes[i]->text, text) == 0)
+            return;
         alike += index->notes[i]->omission == omission && strcmp(index->notes[i]->kind, kind) == 0;
+    }
     if (alike == NOTES_MAX)
         return;
-    va_start(args, format);
-    if (alike + 1 < NOTES_MAX)
-        (void)vsnprintf(text, sizeof(text), format, args);
-    va_end(args);
     Kvorum__BackupNote *note = backup_index_alloc(copy, sizeof(*note));
     kvorum__backup_note__init(note);
     note->omission = omission;
     note->kind = kc_str(kind);
-    note->text = restore_strdup(copy, text);
+    note->text =
+        restore_strdup(copy, alike + 1 < NOTES_MAX
+                                 ? text
+                                 : "There are more such topics. --dry-run with --topic shows one.");
     index->notes = grow(copy, index->notes, index->n_notes, index->n_notes + 1);
     index->notes[index->n_notes++] = note;
 }

@@ -5,6 +5,8 @@
 #include "broker/features/restore/private.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/mutant.h"
+#include "proto/kafka/names.h"
+#include "replication/tier/manifest.h"
 
 /* ---- finding it ---- */
 
@@ -86,6 +88,14 @@ void restore_find_baseline(struct restore_ends *all)
     node_backup_list(&f->task, on_listed, f);
 }
 
+/* NULL if the baseline lacks it. */
+static const Kvorum__BackupPartition *in_baseline(const struct restore_ends *all,
+                                                  const Kvorum__BackupTopic *t, size_t partition)
+{
+    t = all->baseline != NULL ? restore_same_topic(all->baseline->contents, t) : NULL;
+    return t != NULL && partition < t->n_partitions ? t->partitions[partition] : NULL;
+}
+
 int64_t restore_baseline_end(const struct restore_ends *all, const Kvorum__BackupTopic *t,
                              size_t partition)
 {
@@ -93,8 +103,65 @@ int64_t restore_baseline_end(const struct restore_ends *all, const Kvorum__Backu
         return 0;
     if (all->baseline == all->index)
         return t->partitions[partition]->saved_end;
-    t = all->baseline != NULL ? restore_same_topic(all->baseline->contents, t) : NULL;
-    return t != NULL && partition < t->n_partitions ? t->partitions[partition]->end_offset : 0;
+    const Kvorum__BackupPartition *then = in_baseline(all, t, partition);
+    return then != NULL ? then->end_offset : 0;
+}
+
+/* ---- what was compacted since ---- */
+
+/* Offsets without a record, in the objects that begin in [from, to). */
+static int64_t count_gaps(const struct tier_manifest *m, int64_t from, int64_t to)
+{
+    int64_t count = 0;
+    for (size_t i = 0; i < m->count && m->entries[i].start_offset < to; i++) {
+        const struct tier_entry *e = &m->entries[i];
+        uint64_t span = (uint64_t)(e->end_offset - e->start_offset);
+        if (e->start_offset >= from && span > e->record_count)
+            count += (int64_t)(span - e->record_count);
+    }
+    return count;
+}
+
+/* Records below end_offset must have gone since the baseline, and compaction must have reached that
+ * offset. The cleaner offset does not show that if it fails to explain the gaps, as after an
+ * interrupted pass or on a replica that has copied a compacted log. then may be NULL. */
+static bool may_lack_values(const Kvorum__BackupPartition *then, const Kvorum__BackupPartition *now,
+                            const struct tier_manifest *m, int64_t end_offset)
+{
+    bool comparable = then != NULL && then->start_offset == now->start_offset;
+    uint64_t span = comparable ? (uint64_t)(then->end_offset - then->start_offset) : 0;
+    int64_t known_gaps = comparable && span > then->records ? (int64_t)(span - then->records) : 0;
+    if (count_gaps(m, 0, end_offset) <= known_gaps)
+        return false;
+    return now->cleaned_below > end_offset || now->purged_below >= end_offset ||
+           (comparable && now->cleaned_below <= then->cleaned_below) ||
+           count_gaps(m, now->cleaned_below, INT64_MAX) > 0;
+}
+
+void restore_check_compaction(struct restore_ends *all, const Kvorum__BackupTopic *t,
+                              size_t partition, const struct tier_manifest *m, int64_t end_offset)
+{
+    const Kvorum__BackupPartition *now = t->partitions[partition];
+    const Kvorum__BackupPartition *then = in_baseline(all, t, partition);
+    if ((!t->cleanup_compact && now->cleaned_below == 0) || end_offset <= now->start_offset ||
+        !may_lack_values(then, now, m, end_offset) || KB_MUTANT("restore-hides-compaction"))
+        return;
+    if (then == NULL || then->manifest == NULL) {
+        restore_note(all->index, true, "until",
+                     "Topic %s may lack keys that changed after --until, because compaction has "
+                     "removed their earlier values. No backup from before that time has them.",
+                     t->name);
+        return;
+    }
+    const char *id = all->baseline->contents->summary->id;
+    const char *name = restore_same_topic(all->baseline->contents, t)->name;
+    restore_note(
+        all->index, true, "until",
+        "Topic %s may lack keys that changed after --until, because compaction has "
+        "removed their earlier values. Backup %s has the keys as they were at its time. "
+        "To get them: %s",
+        t->name, id,
+        KW_COMMAND("kvorum backup restore %s --topic %s --as %s-baseline", id, name, name));
 }
 
 /* ---- what was deleted since ---- */

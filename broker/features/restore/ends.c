@@ -132,6 +132,7 @@ static void cut(struct search *s, int64_t offset)
     Kvorum__BackupPartition *p = s->p;
     int64_t span = p->end_offset - p->start_offset;
     int64_t kept = offset > p->start_offset ? offset - p->start_offset : 0;
+    restore_check_compaction(s->all, s->topic, s->number, &s->manifest, offset);
     p->end_offset = p->start_offset + kept;
     p->records = p->records < (uint64_t)kept ? p->records : (uint64_t)kept;
     p->data_bytes = (uint64_t)((double)p->data_bytes * (double)kept / (double)span);

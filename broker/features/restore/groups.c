@@ -72,7 +72,7 @@ static int64_t offset_of(const struct target *to, const Kvorum__BackupGroup__Top
     const Kvorum__BackupPartition *p = to->source->partitions[t->partitions[i]];
     int64_t end = p->end_offset;
     /* Below the start, a consumer would apply auto.offset.reset, and might skip to the end. */
-    if (p->has_saved_end && t->offsets[i] < p->start_offset)
+    if (t->offsets[i] < p->start_offset && !KB_MUTANT("restore-offsets-not-raised"))
         return p->start_offset;
     return t->offsets[i] < end || KB_MUTANT("restore-offsets-not-clamped") ? t->offsets[i] : end;
 }

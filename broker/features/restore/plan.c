@@ -8,9 +8,10 @@
 #include "broker/features/restore/private.h"
 #include "broker/node/share/share.h"
 #include "coordinator/metadata/tier/tier.h"
+#include "proto/base/quote.h"
 #include "proto/kafka/names.h"
 
-enum { TOPICS_LISTED = 10000, CHANGES_LISTED = 20 };
+enum { TOPICS_LISTED = 10000, CHANGES_LISTED = 20, GROUPS_LISTED = 20 };
 
 /* Topics of which the same is to be said. */
 struct tally {
@@ -20,12 +21,12 @@ struct tally {
 struct survey {
     struct restore_target target;
     struct tally fewer_replicas, no_data, untiered, inheriting, expiring, changed_unlisted;
-    struct tally cut_compacted, extended;
+    struct tally extended;
     size_t changed;
     uint64_t replicas;
     uint64_t certain_bytes; /* of needed_bytes: what tiering cannot move off the disks */
-    struct kb_uuid *ids;    /* in the backup, of the topics to create */
-    size_t ids_count;
+    const Kvorum__BackupTopic **sources; /* of the topics to create */
+    size_t sources_count;
 };
 
 void restore_find(struct restore_planner *p, bool error, const char *kind, const char *text)
@@ -71,23 +72,24 @@ static uint64_t disk_bytes(const Kvorum__RestoreNewTopic *t, bool tiered)
     return sum;
 }
 
+static bool has_retention(const struct restore_planner *p, const Kvorum__BackupTopic *t)
+{
+    return !p->options->unlimited_retention && t->cleanup_delete && t->has_retention_ms &&
+           t->retention_ms >= 0;
+}
+
 /* At least half of the retention time has passed since the backup. */
 static bool expires(const struct restore_planner *p, const Kvorum__BackupTopic *t)
 {
     int64_t age_ms = kb_env_wall_ms(p->node->env) - p->index->summary->started_ms;
-    return !p->options->unlimited_retention && t->cleanup_delete && t->has_retention_ms &&
-           t->retention_ms >= 0 && age_ms > t->retention_ms / 2;
+    return has_retention(p, t) && age_ms > t->retention_ms / 2;
 }
 
 static void count_ends(struct survey *s, const Kvorum__BackupTopic *t, const char *name)
 {
-    bool cut = false;
     bool extended = false;
-    for (size_t i = 0; i < t->n_partitions && t->partitions[i]->has_saved_end; i++) {
-        cut |= t->partitions[i]->end_offset < t->partitions[i]->saved_end;
+    for (size_t i = 0; i < t->n_partitions && t->partitions[i]->has_saved_end; i++)
         extended |= t->partitions[i]->end_offset > t->partitions[i]->saved_end;
-    }
-    count_if(&s->cut_compacted, cut && t->cleanup_compact, name);
     count_if(&s->extended, extended, name);
 }
 
@@ -103,7 +105,7 @@ static void count_topic(struct restore_planner *p, struct survey *s,
     p->plan.needed_bytes += needed;
     s->replicas += (uint64_t)item->partitions * (uint64_t)item->replication_factor;
     s->certain_bytes += item->tiered ? 0 : needed;
-    (void)kc_uuid_get(true, &from->topic_id, NODE_PUSH(p->arena, s->ids, s->ids_count));
+    *NODE_PUSH(p->arena, s->sources, s->sources_count) = from;
     count_if(&s->fewer_replicas, item->replication_factor < from->replication_factor, item->name);
     count_if(&s->no_data, restore_missing_partitions(from) > 0, item->name);
     count_if(&s->untiered, !item->tiered && restore_is_tiered(from->configs, from->n_configs),
@@ -188,9 +190,6 @@ static void find_about_topics(struct restore_planner *p, const struct survey *s)
     find_about(p, s->inheriting, false, "inherited",
                "the history stays in the other cluster's objects, which this cluster only reads. "
                "If that cluster still runs, keep this backup there, or use --copy-history.");
-    find_about(p, s->cut_compacted, false, "until",
-               "compaction may have removed values that were overwritten after --until. A backup "
-               "from before that time has them.");
     find_about(p, s->extended, false, "roll_forward",
                "records that were tiered after the backup are added. Group offsets and other "
                "topics stay as old as the backup.");
@@ -285,22 +284,106 @@ static void check_space(struct restore_planner *p, const struct survey *s)
 
 static int id_order(const void *a, const void *b)
 {
-    return memcmp(a, b, sizeof(struct kb_uuid));
+    return memcmp((*(const Kvorum__BackupTopic *const *)a)->topic_id.data,
+                  (*(const Kvorum__BackupTopic *const *)b)->topic_id.data, sizeof(struct kb_uuid));
+}
+
+/* NULL unless that topic is to be created. */
+static const Kvorum__BackupTopic *source_of(const struct survey *s, ProtobufCBinaryData topic_id)
+{
+    const Kvorum__BackupTopic *wanted = &(Kvorum__BackupTopic){.topic_id = topic_id};
+    const Kvorum__BackupTopic *const *found = bsearch(&wanted, s->sources, s->sources_count,
+                                                      sizeof(void *), id_order);
+    return found != NULL ? *found : NULL;
+}
+
+/* An estimate that takes the writes as even. The last tenth of the retention counts too, since the
+ * group needs time to start. Where the index has no oldest timestamp, a log that has lost records
+ * is taken to span its retention. */
+static bool is_expiring(const struct restore_planner *p, const Kvorum__BackupTopic *t,
+                        const Kvorum__BackupPartition *at, int64_t offset)
+{
+    if (!has_retention(p, t) || offset >= at->end_offset || at->max_timestamp < 0)
+        return false;
+    double span_ms = at->start_offset > 0 ? (double)t->retention_ms : 0;
+    if (at->has_oldest_timestamp)
+        span_ms = (double)at->max_timestamp - (double)at->oldest_timestamp;
+    int64_t end = at->end_offset > at->saved_end ? at->end_offset : at->saved_end;
+    double age_ms = (double)kb_env_wall_ms(p->node->env) - (double)at->max_timestamp +
+                    span_ms * (double)(end - offset) / (double)(end - at->start_offset);
+    return age_ms > 0.9 * (double)t->retention_ms;
+}
+
+/* Groups of which the same is to be said. */
+struct group_list {
+    size_t count;
+    const char *names;
+};
+
+static void list_if(struct restore_planner *p, struct group_list *l, bool applies,
+                    const Kvorum__BackupGroup *g)
+{
+    const struct kw_str id = import_str_of(&g->id);
+    if (applies && l->count++ < GROUPS_LISTED)
+        l->names = kb_arena_printf(p->arena, "%s%s%s", l->count > 1 ? l->names : "",
+                                   l->count > 1 ? ", " : "", KB_QUOTE_BYTES(id.data, id.size));
+}
+
+static void find_about_groups(struct restore_planner *p, struct group_list l, const char *kind,
+                              const char *text)
+{
+    const char *more = l.count > GROUPS_LISTED
+                           ? kb_arena_printf(p->arena, " and %zu more", l.count - GROUPS_LISTED)
+                           : "";
+    if (l.count > 0)
+        restore_find(p, false, kind,
+                     kb_arena_printf(p->arena, "Group%s %s%s: %s", l.count > 1 ? "s" : "", l.names,
+                                     more, text));
+}
+
+static void plan_group(struct restore_planner *p, const struct survey *s,
+                       const Kvorum__BackupGroup *g, struct group_list *raised,
+                       struct group_list *expiring)
+{
+    bool concerned = false;
+    bool is_raised = false;
+    bool is_passed = false;
+    for (size_t i = 0; i < g->n_topics; i++) {
+        const Kvorum__BackupGroup__Topic *of = g->topics[i];
+        const Kvorum__BackupTopic *t = source_of(s, of->topic_id);
+        concerned |= t != NULL;
+        for (size_t k = 0; t != NULL && k < of->n_partitions; k++) {
+            if ((size_t)of->partitions[k] >= t->n_partitions)
+                continue;
+            const Kvorum__BackupPartition *at = t->partitions[of->partitions[k]];
+            bool below = of->offsets[k] < at->start_offset;
+            is_raised |= below;
+            is_passed |= is_expiring(p, t, at, below ? at->start_offset : of->offsets[k]);
+        }
+    }
+    p->plan.groups += concerned && !g->share;
+    p->plan.share_groups += concerned && g->share;
+    list_if(p, raised, is_raised, g);
+    list_if(p, expiring, is_passed, g);
 }
 
 static void plan_groups(struct restore_planner *p, const struct survey *s)
 {
-    if (s->ids_count == 0)
+    struct group_list raised = {0};
+    struct group_list expiring = {0};
+    if (s->sources_count == 0)
         return;
-    qsort(s->ids, s->ids_count, sizeof(*s->ids), id_order);
-    for (size_t i = 0; i < p->index->n_groups; i++) {
-        const Kvorum__BackupGroup *g = p->index->groups[i];
-        bool concerned = false;
-        for (size_t k = 0; k < g->n_topics && !concerned; k++)
-            concerned = bsearch(g->topics[k]->topic_id.data, s->ids, s->ids_count, sizeof(*s->ids),
-                                id_order) != NULL;
-        p->plan.groups += concerned && !g->share;
-        p->plan.share_groups += concerned && g->share;
+    qsort(s->sources, s->sources_count, sizeof(void *), id_order);
+    for (size_t i = 0; i < p->index->n_groups; i++)
+        plan_group(p, s, p->index->groups[i], &raised, &expiring);
+    if (p->options->topic == NULL || p->options->groups) {
+        find_about_groups(p, raised, "raised_offsets",
+                          "an offset is raised to the first restored record. The records before "
+                          "that were deleted before the backup could save them.");
+        find_about_groups(p, expiring, "retention",
+                          "retention is likely to delete unread records right after the restore, "
+                          "and auto.offset.reset then applies. To keep them, use "
+                          "--unlimited-retention.");
     }
     uint32_t all = p->plan.groups + p->plan.share_groups;
     if (p->options->topic != NULL && !p->options->groups && all > 0) {

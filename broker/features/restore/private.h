@@ -89,7 +89,8 @@ void restore_write_groups(struct restore_driver *d, const Kvorum__BackupIndex *i
 
 Kvorum__BackupIndex *restore_contents(struct backup_index *copy);
 char *restore_strdup(struct backup_index *copy, const char *text);
-/* A warning in the plan. An omission also makes the restore incomplete. kind is static. */
+/* A warning in the plan, unless it has that text. An omission also makes the restore incomplete.
+ * kind is static. */
 void restore_note(struct backup_index *copy, bool omission, const char *kind, const char *format,
                   ...) __attribute__((format(printf, 4, 5)));
 /* Reserve room before adding topics. t is in the copy's memory, and its name and id are new. */
@@ -137,11 +138,17 @@ void restore_find_newer(struct restore_ends *all);
 
 /* ---- baseline.c and rewind.c ---- */
 
+struct tier_manifest;
+
 /* Sets all->baseline or all->error, at once or from a child task. */
 void restore_find_baseline(struct restore_ends *all);
 /* Offsets below it were written before --until. */
 int64_t restore_baseline_end(const struct restore_ends *all, const Kvorum__BackupTopic *t,
                              size_t partition);
+/* Notes it if compaction may have removed records below the new end in favour of later ones. m is
+ * the partition's manifest, and its end is not moved yet. */
+void restore_check_compaction(struct restore_ends *all, const Kvorum__BackupTopic *t,
+                              size_t partition, const struct tier_manifest *m, int64_t end_offset);
 /* Both follow the searches for the ends, unless the backup is its own baseline. */
 void restore_supply_deleted(struct restore_ends *all);
 void restore_rewind_groups(struct restore_ends *all);

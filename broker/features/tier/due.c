@@ -45,6 +45,21 @@ static bool is_due(const struct node_partition *p, const struct log_segment_info
            (c->copy_lag_bytes >= 0 && newer_bytes >= (uint64_t)c->copy_lag_bytes);
 }
 
+/* An upper bound, since the log does not record when a segment was closed. */
+static uint64_t due_age_ms(const struct node_partition *p, const struct log_segment_info *s,
+                           int64_t wall_ms)
+{
+    const struct meta_log_config *c = node_partition_settings(p);
+    int64_t age_ms = wall_ms - s->written_ms;
+    int64_t records_age_ms = s->newest_ms < s->written_ms ? wall_ms - s->newest_ms : age_ms;
+    if (s->active && age_ms >= c->segment_ms)
+        age_ms -= c->segment_ms;
+    if (c->copy_lag_ms > 0 && c->copy_lag_bytes < 0 && records_age_ms >= c->copy_lag_ms &&
+        records_age_ms - c->copy_lag_ms < age_ms)
+        age_ms = records_age_ms - c->copy_lag_ms;
+    return age_ms > 0 ? (uint64_t)age_ms : 0;
+}
+
 /* While the bucket holds nothing, the log's own retention closes and deletes a segment each second
  * if records have expired when they arrive. Those segments are not worth an object each. */
 static bool is_being_deleted(const struct node_partition *p, const struct meta_tier *record)
@@ -92,6 +107,10 @@ struct tier_due tier_due_upload(const struct node_partition *p, const struct met
         stable > due.to) {
         due.to = stable;
         due.bytes = due.pending_bytes;
+    }
+    if (due.to > from) {
+        const struct log_segment_info oldest = node_partition_segment(p, first);
+        due.age_ms = due_age_ms(p, &oldest, wall_ms);
     }
     return due;
 }

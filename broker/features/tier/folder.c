@@ -224,10 +224,9 @@ static bool continue_if_matching(struct tier_folder *f)
 {
     struct round *r = &f->round;
     const struct meta_folder_marker now = meta_folder_marker(f->task.node->image);
-    const struct meta_folder_marker m = tier_folder_listing_has(&r->listing, now)
-                                            ? now
-                                            : r->listing.expected;
     char key[TIER_NAME_SIZE];
+    tier_folder_listing_follow(&r->listing, f->task.node->image);
+    const struct meta_folder_marker m = tier_folder_listing_latest(&r->listing);
     if (!tier_folder_listing_has(&r->listing, m) ||
         tier_folder_listing_is_newer(&r->listing, f->task.node->image, key))
         return false;
@@ -237,7 +236,9 @@ static bool continue_if_matching(struct tier_folder *f)
     r->goal = r->goal != 0 ? r->goal : m.generation + 1;
     if (r->listing.newest.generation > now.generation && !KB_MUTANT("folder-ignores-clone"))
         r->claims = true;
-    if (!r->claims || !has_markers(f->task.node))
+    /* A broker that has stored no marker leaves the earlier ones to the winner. */
+    if (!r->claims || !has_markers(f->task.node) ||
+        (m.generation >= r->goal && f->next.generation != r->goal))
         finish(f, NULL);
     else if (m.generation >= r->goal)
         delete_next(f);
@@ -458,8 +459,13 @@ void tier_folder_note_claims(struct node *n)
 bool tier_folder_applied(struct node *n)
 {
     struct tier_folder *f = n->tier != NULL ? n->tier->folder : NULL;
-    if (f == NULL || f->id == meta_bucket_folder(n->image))
+    if (f == NULL)
         return false;
+    if (f->id == meta_bucket_folder(n->image)) {
+        if (f->round.listings > 0)
+            tier_folder_listing_follow(&f->round.listing, n->image);
+        return false;
+    }
     release_round(f);
     clear_mismatch(f);
     node_task_release(&f->task);

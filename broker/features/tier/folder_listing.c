@@ -57,6 +57,7 @@ static uint64_t known_backup(const struct meta_image *image)
 
 void tier_folder_listing_release(struct tier_folder_listing *l)
 {
+    (void)kb_free(l->committed);
     (void)kb_free(l->markers);
     (void)kb_free(l->manifests);
     *l = (struct tier_folder_listing){0};
@@ -67,6 +68,16 @@ void tier_folder_listing_begin(struct tier_folder_listing *l, const struct meta_
     tier_folder_listing_release(l);
     l->expected = meta_folder_marker(image);
     l->known_backup = known_backup(image);
+}
+
+void tier_folder_listing_follow(struct tier_folder_listing *l, const struct meta_image *image)
+{
+    const struct meta_folder_marker m = meta_folder_marker(image);
+    if (m.generation ==
+        (l->committed_count > 0 ? l->committed[l->committed_count - 1] : l->expected).generation)
+        return;
+    kb_array_reserve(l->committed, l->committed_count, l->committed_capacity);
+    l->committed[l->committed_count++] = m;
 }
 
 void tier_folder_listing_add(struct tier_folder_listing *l, const char *key)
@@ -96,6 +107,15 @@ bool tier_folder_listing_has(const struct tier_folder_listing *l, struct meta_fo
             return true;
     }
     return m.generation == 0;
+}
+
+struct meta_folder_marker tier_folder_listing_latest(const struct tier_folder_listing *l)
+{
+    for (size_t i = l->committed_count; i > 0; i--) {
+        if (tier_folder_listing_has(l, l->committed[i - 1]))
+            return l->committed[i - 1];
+    }
+    return l->expected;
 }
 
 static bool lacks_manifest(const struct tier_folder_listing *l, uint64_t folder, const char *key)

@@ -20,21 +20,32 @@ static const struct node_retry_policy retry_policy = {
          .after_failures = QUIET_FAILURES + 1},
 };
 
+/* The pins of all backups up to last_sequence that the image had when it was their turn. */
+struct set {
+    struct tier_pins pins;
+    uint64_t last_sequence;
+    size_t backups_count;
+    uint64_t version; /* it has none of the backups that had gone then */
+};
+
+/* Hashes cannot be taken out of a set, so forgetting a backup means loading all the others again.
+ * That may take longer than the time between two removals. So it is never begun anew, and the
+ * former set serves meanwhile. */
 struct node_tier_pins {
     struct node_task task;
-    struct tier_pins all;
+    struct set current, next;
+    bool reloads; /* into `next` */
     size_t charged_bytes;
-    /* It holds the pins of so many backups: all that were done up to this sequence number. */
-    size_t backups_count;
-    uint64_t last_sequence;
     struct meta_backup_key loading;
+    struct set *loading_into;
 };
 
 static void charge(struct node *n)
 {
-    kb_budget_give(&n->background_budget, n->tier_pins->charged_bytes);
-    n->tier_pins->charged_bytes = n->tier_pins->all.hashes.size;
-    kb_budget_charge(&n->background_budget, n->tier_pins->charged_bytes);
+    struct node_tier_pins *p = n->tier_pins;
+    kb_budget_give(&n->background_budget, p->charged_bytes);
+    p->charged_bytes = p->current.pins.hashes.size + p->next.pins.hashes.size;
+    kb_budget_charge(&n->background_budget, p->charged_bytes);
 }
 
 static void note_failure(struct node *n, int result)
@@ -49,87 +60,120 @@ static void note_failure(struct node *n, int result)
                     p->loading.id.sequence, kb_err_name(result));
 }
 
+static void advance(struct node *n, uint64_t version);
+
 static void on_got(void *arg, const struct kb_bucket_result *r)
 {
     struct node *n = arg;
     struct node_tier_pins *p = n->tier_pins;
+    struct set *s = p->loading_into;
     char key[META_BACKUP_KEY_SIZE];
     int result = r->status == KB_BUCKET_NOT_FOUND ? -KB_ENOENT : -KB_EIO;
     meta_backup_key_format(&p->loading, key);
     if (r->status == KB_BUCKET_OK)
-        result = tier_pins_merge(&p->all, kb_view_of(r->block->data, r->block->size), key);
+        result = tier_pins_merge(&s->pins, kb_view_of(r->block->data, r->block->size), key);
     if (result < 0) {
         note_failure(n, result);
         return;
     }
-    p->backups_count++;
-    p->last_sequence = p->loading.id.sequence;
+    s->backups_count++;
+    s->last_sequence = p->loading.id.sequence;
     charge(n);
     node_retry_reset(n, &p->task.retry);
-    (void)node_tier_pins(n);
+    advance(n, 0);
 }
 
-/* Returns the oldest backup whose pins are not loaded, or NULL. */
-static const struct meta_backup *forget_removed(struct node *n)
+/* Returns the oldest backup whose pins the set lacks, or NULL. One that is being removed counts,
+ * because its summary may still be in the bucket. A set without extra pins gets the latest version.
+ */
+static const struct meta_backup *compare(const struct node *n, struct set *s)
 {
-    struct node_tier_pins *p = n->tier_pins;
     const struct meta_backup *all = NULL;
-    const struct meta_backup *first = NULL;
-    const struct meta_backup *next = NULL;
+    const struct meta_backup *lacking = NULL;
     size_t loaded = 0;
     for (size_t i = meta_image_backups(n->image, &all); i > 0; i--) {
-        if (all[i - 1].state != META_BACKUP_DONE)
+        const struct meta_backup *b = &all[i - 1];
+        if (b->state != META_BACKUP_DONE && b->state != META_BACKUP_REMOVING)
             continue;
-        first = &all[i - 1];
-        loaded += first->sequence <= p->last_sequence;
-        next = first->sequence > p->last_sequence ? first : next;
+        if (b->sequence <= s->last_sequence)
+            loaded++;
+        else if (!KB_MUTANT("backup-omits-newest-pins") ||
+                 b != meta_backup_last_done(n->image, false))
+            lacking = b;
     }
-    if (loaded == p->backups_count && p->loading.id.bootstrap_id == meta_bucket_folder(n->image))
-        return next;
-    tier_pins_release(&p->all);
-    p->backups_count = 0;
-    p->last_sequence = 0;
+    if (loaded == s->backups_count)
+        s->version = node_tier_pins_version(n);
+    return KB_MUTANT("backup-pins-nothing") ? NULL : lacking;
+}
+
+static void replace_current(struct node *n)
+{
+    struct node_tier_pins *p = n->tier_pins;
+    tier_pins_release(&p->current.pins);
+    p->current = p->next;
+    p->next = (struct set){0};
+    p->reloads = false;
     charge(n);
-    return first;
 }
 
-static bool is_changing(const struct meta_image *image)
+static void forget_all(struct node *n)
 {
-    const struct meta_backup *all = NULL;
-    for (size_t i = meta_image_backups(image, &all); i > 0; i--) {
-        if (all[i - 1].state == META_BACKUP_REMOVING)
-            return true;
-    }
-    if (KB_MUTANT("backup-running-pins-nothing"))
-        return false;
-    return meta_backup_active(image) != NULL;
+    struct node_tier_pins *p = n->tier_pins;
+    node_task_cancel(&p->task);
+    tier_pins_release(&p->next.pins);
+    p->next = (struct set){0};
+    replace_current(n);
 }
 
-const struct tier_pins *node_tier_pins(struct node *n)
+/* Starts the next download, if one is needed. */
+static void advance(struct node *n, uint64_t version)
 {
+    struct node_tier_pins *p = n->tier_pins;
     char key[META_BACKUP_KEY_SIZE];
+    if (p->loading.id.bootstrap_id != meta_bucket_folder(n->image))
+        forget_all(n);
+    p->loading.id.bootstrap_id = meta_bucket_folder(n->image);
+    if (!node_task_is_idle(&p->task))
+        return;
+    if (KB_MUTANT("backup-pins-start-again") && p->reloads &&
+        p->next.version < node_tier_pins_version(n)) {
+        tier_pins_release(&p->next.pins);
+        p->next = (struct set){0};
+    }
+    const struct meta_backup *b = compare(n, &p->current);
+    p->loading_into = &p->current;
+    p->reloads |= p->current.version < version;
+    if (b == NULL && p->reloads) {
+        b = compare(n, &p->next);
+        p->loading_into = &p->next;
+        if (b == NULL)
+            replace_current(n);
+    }
+    if (b == NULL) {
+        node_retry_reset(n, &p->task.retry);
+    } else if (node_task_is_ready(&p->task)) {
+        p->loading = (struct meta_backup_key){
+            {meta_bucket_folder(n->image), b->sequence}, b->attempt, META_BACKUP_PINS};
+        meta_backup_key_format(&p->loading, key);
+        node_task_get(&p->task, key, 0, TIER_PINS_BYTES_MAX, on_got, n);
+    }
+}
+
+const struct tier_pins *node_tier_pins(struct node *n, uint64_t last_sequence, uint64_t version)
+{
+    const struct meta_backup *active = meta_backup_active(n->image);
     if (n->tier_pins == NULL) {
         n->tier_pins = kb_new(struct node_tier_pins);
         node_task_init(&n->tier_pins->task, n);
     }
-    struct node_tier_pins *p = n->tier_pins;
-    if (!node_task_is_idle(&p->task))
+    struct set *current = &n->tier_pins->current;
+    advance(n, version);
+    if (active != NULL && active->sequence <= last_sequence &&
+        !KB_MUTANT("backup-running-pins-nothing"))
         return NULL;
-    const struct meta_backup *next = forget_removed(n);
-    if (next == NULL || KB_MUTANT("backup-pins-nothing")) {
-        node_retry_reset(n, &p->task.retry);
-        return is_changing(n->image) ? NULL : &p->all;
-    }
-    if (node_task_is_ready(&p->task)) {
-        p->loading = (struct meta_backup_key){
-            {meta_bucket_folder(n->image), next->sequence}, next->attempt, META_BACKUP_PINS};
-        meta_backup_key_format(&p->loading, key);
-        node_task_get(&p->task, key, 0, TIER_PINS_BYTES_MAX, on_got, n);
-    }
-    return NULL;
+    return compare(n, current) == NULL && current->version >= version ? &current->pins : NULL;
 }
 
-/* The number of backups that have failed or are gone. */
 uint64_t node_tier_pins_version(const struct node *n)
 {
     const struct meta_backup *all = NULL;
@@ -149,8 +193,7 @@ void node_tier_pins_free(struct node *n)
 {
     if (n->tier_pins == NULL)
         return;
+    forget_all(n);
     node_task_release(&n->tier_pins->task);
-    tier_pins_release(&n->tier_pins->all);
-    charge(n);
     n->tier_pins = kb_free(n->tier_pins);
 }

@@ -7,12 +7,16 @@
 
 struct node;
 
-/* Delete an object only if the image has made it garbage by now, and these pins do not hold it. A
- * backup that begins later cannot refer to such an object. Borrowed for the current event.
- * NULL: delete nothing, and ask again later. A backup is running or being removed, or the pins are
- * being downloaded, which this call starts. */
-const struct tier_pins *node_tier_pins(struct node *n);
-/* Changes whenever an object that was held may have become free. */
+/* Delete an object only if these pins do not hold it, and no backup above last_sequence can refer
+ * to it (rule 16.5).
+ *
+ * They include those of every done backup. They may include those of removed ones, but not of any
+ * that had gone at this node_tier_pins_version. Borrowed for the current event.
+ * NULL: delete nothing, and ask again later with the same version. A backup up to last_sequence is
+ * running, or pins are being downloaded, which this call starts. */
+const struct tier_pins *node_tier_pins(struct node *n, uint64_t last_sequence, uint64_t version);
+/* The number of backups that have failed or are gone, so it rises whenever an object that was held
+ * may have become free. */
 uint64_t node_tier_pins_version(const struct node *n);
 /* Why the last download failed, or NULL. A notice shows it too. Borrowed for the current event. */
 const char *node_tier_pins_error(const struct node *n);

@@ -5,6 +5,7 @@
 #include "broker/features/tier/load.h"
 #include "broker/features/tier/pins.h"
 #include "broker/features/tier/task_private.h"
+#include "coordinator/metadata/backup/backup.h"
 #include "proto/base/mutant.h"
 
 enum {
@@ -39,6 +40,7 @@ struct tier_sweep {
      * bucket has its objects, which a recovery relies on. */
     bool second_listing, needs_second;
     uint64_t listed, held, pins_version;
+    uint64_t last_backup; /* the last one that began before the record was taken */
 };
 
 struct tier_sweeps {
@@ -135,7 +137,7 @@ static enum node_purge_verdict judge(struct node_task *t, const char *key)
     s->needs_second |= name.kind != TIER_KIND_MANIFEST;
     if (!s->second_listing)
         return name.kind == TIER_KIND_MANIFEST ? NODE_PURGE_DELETE : NODE_PURGE_KEEP;
-    const struct tier_pins *pins = node_tier_pins(t->node);
+    const struct tier_pins *pins = node_tier_pins(t->node, s->last_backup, s->pins_version);
     if (pins == NULL)
         return NODE_PURGE_WAIT;
     if (!tier_pins_hold(pins, key))
@@ -255,6 +257,7 @@ void tier_sweep_start(struct node *n, const struct tier_sweep_scope *scope,
     KB_ASSERT(*owner == NULL);
     *s = (struct tier_sweep){.scope = *scope, .schedule = schedule, .owner = owner};
     node_task_start(&s->task, node_root_task(n), release);
+    s->last_backup = meta_backup_last_sequence(n->image);
     s->start_ms = node_now(n) + n->config.tier.task_interval_ms;
     tier_name_prefix(&name, scope->partition < 0 ? TIER_NAME_TOPIC : TIER_NAME_PARTITION,
                      s->folder);

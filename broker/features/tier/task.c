@@ -217,6 +217,7 @@ static bool has_due_upload(struct tier_task *t, const struct node_partition *p,
 {
     struct tier_due due = tier_due_upload(p, record);
     bool is_due = due.to > due.from && due.to > t->gap_end;
+    t->inherits_backlog &= is_due;
     if (!is_due)
         t->due_ms = 0;
     else if (t->due_ms == 0)

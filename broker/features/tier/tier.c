@@ -51,6 +51,7 @@ static void look_at_partition(struct node *n, const struct meta_partition *m)
     t->topic_id = m->topic->id;
     t->index = m->index;
     t->leader_epoch = m->leader_epoch;
+    t->inherits_backlog = meta_tier_state(m)->manifest != NULL;
     t->schedule.last_ms = node_now(n);
     struct node_tier *all = tier_of(n);
     HASH_ADD(hh, all->tasks, key, sizeof(t->key), t);
@@ -184,6 +185,13 @@ void node_tier_free(struct node *n)
 
 /* ---- reports ---- */
 
+/* Old segments may have only just become due: when tiering is turned on, or a transaction ends. */
+static uint64_t lag_ms_of(const struct tier_task *t, uint64_t age_ms)
+{
+    uint64_t busy_ms = t->due_ms != 0 ? node_now(t->task.node) - t->due_ms : 0;
+    return t->inherits_backlog || age_ms < busy_ms ? age_ms : busy_ms;
+}
+
 bool node_tier_progress(struct node_partition *p, struct node_tier_progress *ret)
 {
     const struct tier_task *t = tier_task_find(node_partition_node(p), node_partition_key(p));
@@ -192,11 +200,10 @@ bool node_tier_progress(struct node_partition *p, struct node_tier_progress *ret
         return false;
     struct tier_due due = tier_due_upload(p, meta_tier_state(tier_task_metadata(t)));
     bool lags = due.to > due.from && due.to > t->gap_end;
-    *ret = (struct node_tier_progress){
-        .pending_bytes = due.pending_bytes,
-        .lag_bytes = lags ? due.bytes : 0,
-        .lag_ms = lags && t->due_ms != 0 ? node_now(node_partition_node(p)) - t->due_ms : 0,
-        .error = tier_task_error(t)};
+    *ret = (struct node_tier_progress){.pending_bytes = due.pending_bytes,
+                                       .lag_bytes = lags ? due.bytes : 0,
+                                       .lag_ms = lags ? lag_ms_of(t, due.age_ms) : 0,
+                                       .error = tier_task_error(t)};
     return true;
 }
 

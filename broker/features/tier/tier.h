@@ -16,7 +16,7 @@ void node_tier_free(struct node *n);
 struct node_tier_progress {
     uint64_t pending_bytes; /* not in the bucket yet; an estimate inside a segment */
     uint64_t lag_bytes;     /* of those, due for upload */
-    uint64_t lag_ms;        /* since an upload was due and none succeeded; or 0 */
+    uint64_t lag_ms;        /* how long the oldest of those has been due; or 0 */
     const char *error;      /* why the last attempt failed, or NULL; valid in this event */
 };
 /* False unless the topic is tiered and this broker leads p. */

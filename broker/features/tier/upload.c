@@ -11,6 +11,7 @@
 #include "broker/features/tier/label.h"
 #include "broker/features/tier/load.h"
 #include "broker/features/tier/task_private.h"
+#include "proto/base/mutant.h"
 
 enum { FIRST_PAGE_ENTRIES = 4, UPLOADS_SHIFT = 40 };
 
@@ -339,7 +340,8 @@ static void note_commit(struct tier_task *t, const struct meta_partition *m)
     t->oldest = tier_oldest_of(&u->manifest.entries[0]);
     if (u->object.name[0] == '\0')
         return;
-    t->due_ms = 0;
+    if (KB_MUTANT("tier-lag-restarts"))
+        t->due_ms = 0;
     t->task.node->tier->stats.uploaded_objects++;
     t->task.node->tier->stats.uploaded_bytes += u->object.size_bytes;
     kb_log_debug("tier", "event=uploaded tp=%s-%d start=%lld end=%lld object=%s", m->topic->name,

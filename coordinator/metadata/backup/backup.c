@@ -138,6 +138,9 @@ Kc__BackupRecord meta_backup_record(const struct meta_backup *b)
     r.data_bytes = b->totals.data_bytes;
     r.uploaded_bytes = b->totals.uploaded_bytes;
     r.index_bytes = b->totals.index_bytes;
+    r.has_shortened = r.has_emptied = b->totals.shortened > 0;
+    r.shortened = b->totals.shortened;
+    r.emptied = b->totals.emptied;
     r.error = b->error;
     return r;
 }
@@ -153,7 +156,7 @@ struct meta_backup meta_backup_of_record(const Kc__BackupRecord *r)
         .finished_ms = r->finished_ms,
         .attempt = r->attempt,
         .totals = {r->topics, r->partitions, r->groups, r->missing, r->data_bytes,
-                   r->uploaded_bytes, r->index_bytes},
+                   r->uploaded_bytes, r->index_bytes, r->shortened, r->emptied},
         .error = r->error,
     };
 }

@@ -40,6 +40,9 @@ struct meta_backup_totals {
     uint32_t topics, partitions, groups;
     uint32_t missing; /* partitions; above 0, the backup is incomplete */
     uint64_t data_bytes, uploaded_bytes, index_bytes;
+    /* Partitions that lost their oldest records before they were saved; of those, the ones that
+     * lost all. Both are 0 below kvorum.version 13. */
+    uint32_t shortened, emptied;
 };
 struct meta_backup {
     uint64_t sequence;

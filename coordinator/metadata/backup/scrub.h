@@ -51,7 +51,7 @@ struct meta_scrub_cursor {
     uint32_t topic;
     uint32_t partition;
     int64_t offset;
-    int64_t end_offset;              /* of a tier, when the pass reached it */
+    int64_t end_offset;              /* of the partition, when the pass reached it */
     int64_t started_ms, finished_ms; /* wall clock, of the last pass that did so; 0: none */
 };
 

@@ -1,5 +1,8 @@
 /* The group commits the end of the committed log, and repeats that offset as its metadata. So a
- * backup that saved the records before the offsets would have to lower them. */
+ * backup that saved the records before the offsets would have to lower them. With a slow bucket, it
+ * stays far behind in the topic "trimmed", so that retention passes it. */
+#include <stdlib.h>
+
 #include "tests/sim/tier/sim_tier_private.h"
 
 #define GROUP "readers"
@@ -32,10 +35,13 @@ static void commit(struct sim_tier_group *g, int32_t coordinator)
     char text[TEXT_BYTES];
     if (log == NULL)
         return;
-    (void)snprintf(text, sizeof(text), "%" PRId64, log->ledger.end);
+    int64_t offset = sim_tier_of(&g->actor)->behind && log->partition == SIM_MIRROR_TRIMMED
+                         ? log->ledger.start / 2
+                         : log->ledger.end;
+    (void)snprintf(text, sizeof(text), "%" PRId64, offset);
     struct kw_offset_commit_request_partition partition = {.partition_index = log->partition ==
                                                                               SIM_MIRROR_ADDED,
-                                                           .committed_offset = log->ledger.end,
+                                                           .committed_offset = offset,
                                                            .committed_leader_epoch = -1,
                                                            .committed_metadata = kw_str_of(text)};
     struct kw_offset_commit_request_topic topic = {
@@ -54,19 +60,22 @@ static void on_fetched(void *arg, const void *response)
     struct sim_tier *t = sim_tier_of(&g->actor);
     const struct kw_offset_fetch_response *rs = response;
     const struct kw_offset_fetch_response_group_topic_partition *p = NULL;
-    int64_t end = t->restored.ranges[partitions[g->turn]].end;
+    const struct sim_tier_range *range = &t->restored.ranges[partitions[g->turn]];
     char text[TEXT_BYTES];
     if (rs != NULL && rs->groups[0].error_code == KW_NONE)
         p = &rs->groups[0].topics[0].partitions[0];
     sim_mirror_actor_rest(&g->actor, p != NULL, 50);
     if (p == NULL || p->error_code != KW_NONE)
         return;
-    (void)snprintf(text, sizeof(text), "%" PRId64, p->committed_offset);
-    sim_check(t->checks, SIM_CHECK_P51, p->committed_offset <= end && kw_str_is(p->metadata, text),
-              "partition %u: the restored group has offset %s; it committed \"%.*s\", and the "
-              "backup ends at %" PRId64,
-              partitions[g->turn], text, p->metadata.data != NULL ? (int)p->metadata.size : 0,
-              p->metadata.data != NULL ? p->metadata.data : "", end);
+    (void)snprintf(text, sizeof(text), "%.*s", p->metadata.data != NULL ? (int)p->metadata.size : 0,
+                   p->metadata.data != NULL ? p->metadata.data : "");
+    int64_t committed = strtoll(text, NULL, 10);
+    sim_check(t->checks, SIM_CHECK_P51,
+              text[0] != '\0' && p->committed_offset <= range->end &&
+                  p->committed_offset == (committed > range->start ? committed : range->start),
+              "partition %u: the restored group has offset %" PRId64 "; it committed \"%s\", and "
+              "the backup has offsets %" PRId64 "-%" PRId64,
+              partitions[g->turn], p->committed_offset, text, range->start, range->end);
     g->through |= 1U << g->turn;
 }
 

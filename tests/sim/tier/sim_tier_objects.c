@@ -98,6 +98,7 @@ static void take_partition(struct sim_tier_objects *o, struct sim_tier_backup *b
         return;
     b->ranges[partition] = (struct sim_tier_range){
         .log = log, .restored = true, .start = p->start_offset, .end = p->end_offset};
+    b->initial_starts[partition] = p->has_initial_start ? p->initial_start : -1;
     const char *names[] = {p->manifest, p->tiered_manifest};
     for (size_t i = 0; i < 2; i++)
         (void)snprintf(b->manifests[partition][i], TIER_NAME_SIZE, "%s",

@@ -35,6 +35,7 @@ struct sim_tier_backup {
     uint64_t sequence, attempt;
     bool retained; /* written, and not being removed */
     struct sim_tier_range ranges[SIM_MIRROR_PARTITIONS];
+    int64_t initial_starts[SIM_MIRROR_PARTITIONS];            /* as its index has them, or -1 */
     char manifests[SIM_MIRROR_PARTITIONS][2][TIER_NAME_SIZE]; /* "": none */
 };
 
@@ -46,6 +47,7 @@ struct sim_tier {
     enum sim_tier_upset upset;
     enum sim_tier_ending ending;
     bool mixed;      /* with several disks, a fourth broker, moves and a standby */
+    bool behind;     /* with a slow bucket and scheduled backups */
     uint32_t tiered; /* partitions, as a mask */
     /* Set by the watch. */
     uint64_t bootstrap_id;
@@ -98,6 +100,17 @@ struct sim_tier_damage *sim_tier_damage_new(struct sim_tier *t, const struct sim
 void sim_tier_damage_tick(struct sim_tier_damage *d);
 /* No tier refers to a damaged object, and exactly those backups that do are marked. */
 bool sim_tier_damage_has_healed(const struct sim_tier_damage *d);
+
+/* ---- sim_tier_behind.c: a bucket that is slower than the producers ---- */
+
+/* Slows the bucket down. Free it with kb_free. */
+struct sim_tier_behind *sim_tier_behind_new(struct sim_tier *t, const struct sim_tier_watch *w);
+/* Checks the lags and the backups, as long as only the bucket has had faults. */
+void sim_tier_behind_tick(struct sim_tier_behind *b);
+/* Lifts the limit on the rate. The distances stay. */
+void sim_tier_behind_recover(struct sim_tier_behind *b);
+/* The backlog of that moment is uploaded, and the first backup has left the bucket. */
+bool sim_tier_behind_has_caught_up(const struct sim_tier_behind *b);
 
 /* ---- sim_tier_readers.c: a consumer of each isolation level ---- */
 

@@ -2,6 +2,7 @@
  * the garbage must go, and most runs restore the last backup under new faults. */
 #include "tests/sim/tier/sim_tier_run.h"
 
+#include "broker/node/base/state.h"
 #include "coordinator/metadata/backup/backup.h"
 #include "coordinator/metadata/backup/restore.h"
 #include "proto/cluster/restore.pb-c.h"
@@ -16,6 +17,7 @@ enum {
     TICK_MS = 10,
     COMPARE_MS = 1000,
     BUCKET_ROUND_MS = 3500,
+    BEHIND_ROUND_MS = 12000,
     FAULT_ROUND_MS = 12000,
     RESTORE_ROUND_MS = 4500,
     SETTLE_MS = 1500,  /* for requests that the faults have held up */
@@ -40,6 +42,7 @@ struct run {
     struct sim_tier_watch *watch;
     struct sim_tier_operator *op;
     struct sim_tier_damage *damage; /* NULL in every other run */
+    struct sim_tier_behind *behind; /* only in a run of that kind */
     struct sim_tier_readers *readers, *restored_readers;
     struct sim_tier_group *group, *restored_group;
     struct sim_mirror_actor restorer; /* its side is NULL before the restore */
@@ -47,6 +50,7 @@ struct run {
     struct sim_tier_standby *standby;
     struct sim_faults *faults[ROUNDS];
     struct node_tier_config config;
+    struct node_backup_config schedule;
     uint64_t ticks;
     uint64_t bucket_ms; /* the bucket's faults change then; UINT64_MAX: it has none */
     bool faulty, copies_history, damages;
@@ -77,6 +81,8 @@ static void disturb_bucket(struct run *run)
     uint64_t kind = sim_mirror_draw(m, 0, 6);
     heal_bucket(run);
     run->bucket_ms = sim_mirror_now_ms(m) + sim_mirror_draw(m, 100, 1500);
+    if (run->t.behind && !run->t.had_faults && kind < 2) /* so that outages are the exception */
+        run->bucket_ms += sim_mirror_draw(m, 2000, 6000);
     sim_world_note(m->world, "the bucket is %s", names[kind]);
     if (kind == 2) {
         s->delay_us_max = (uint32_t)sim_mirror_draw(m, 20000, 300000);
@@ -161,6 +167,8 @@ static void tick(struct run *run)
         sim_tier_standby_tick(run->standby);
     if (run->damage != NULL)
         sim_tier_damage_tick(run->damage);
+    if (run->behind != NULL)
+        sim_tier_behind_tick(run->behind);
     if (run->t.writers != NULL)
         sim_mirror_writers_tick(run->t.writers, m->source_stopped);
     if (!m->source_stopped)
@@ -262,6 +270,11 @@ static bool bucket_has_healed(struct run *run)
     return run->damage == NULL || (run->ticks % 20 == 0 && sim_tier_damage_has_healed(run->damage));
 }
 
+static bool has_caught_up(struct run *run)
+{
+    return sim_tier_behind_has_caught_up(run->behind);
+}
+
 static bool has_backup(struct run *run)
 {
     return sim_tier_operator_backup(run->op) != 0;
@@ -309,6 +322,8 @@ static void adjust_config(void *arg, uint32_t node, struct node_config *config)
     config->tier.follower_skips_tiered = drawn->follower_skips_tiered;
     config->tier.scrub_requests_per_hour = drawn->scrub_requests_per_hour;
     config->tier.scrub_interval_ms = SCRUB_INTERVAL_MS;
+    if (((const struct run *)arg)->t.behind)
+        config->backup = ((const struct run *)arg)->schedule;
     config->trash_retention_ms = INT64_MAX;
     config->auto_leader_rebalance = false;
 }
@@ -391,6 +406,30 @@ static bool start(struct run *run)
     return await(run, clients_have_begun, SIM_CHECK_LIVE, "the clients have begun");
 }
 
+static void set_interval(struct run *run, uint64_t interval_ms)
+{
+    run->schedule.interval_ms = interval_ms;
+    for (uint32_t i = 0; i < SIM_MIRROR_NODES; i++) {
+        struct node *n = (struct node *)(uintptr_t)sim_mirror_running_node(&run->t.m.source, i);
+        if (n != NULL)
+            n->config.backup.interval_ms = interval_ms;
+    }
+}
+
+/* The schedule and the outages go on while the backlog and the garbage are awaited. */
+static bool fall_behind(struct run *run)
+{
+    run->behind = sim_tier_behind_new(&run->t, run->watch);
+    run_for(run, BEHIND_ROUND_MS / 4);
+    set_interval(run, sim_mirror_draw(&run->t.m, 100, 1500));
+    run_for(run, BEHIND_ROUND_MS);
+    sim_tier_behind_recover(run->behind);
+    bool caught_up = await(run, has_caught_up, SIM_CHECK_P48,
+                           "the backlog is uploaded, and a removed backup has left the bucket");
+    set_interval(run, 0);
+    return caught_up;
+}
+
 static bool disturb(struct run *run)
 {
     struct sim_cluster *c = run->t.m.source.cluster;
@@ -398,7 +437,10 @@ static bool disturb(struct run *run)
     run->bucket_ms = 0;
     if (run->damages)
         run->damage = sim_tier_damage_new(&run->t, run->watch, run->options->seed);
-    run_for(run, BUCKET_ROUND_MS);
+    if (!run->t.behind)
+        run_for(run, BUCKET_ROUND_MS);
+    else if (!fall_behind(run))
+        return false;
     run->t.had_faults = true;
     sim_check(run->t.checks, SIM_CHECK_P49, sim_cluster_counts(c).elections == elections,
               "a leader has changed while only the bucket had faults");
@@ -545,6 +587,14 @@ static void make_world(struct run *run)
     run->config.cache_bytes = sim_mirror_one_in(m, 2) ? 64 << 10 : 0;
     run->config.follower_skips_tiered = sim_mirror_one_in(m, 2);
     run->damages = sim_mirror_one_in(m, 2);
+    t->behind = sim_kind_of(run->options->seed) == SIM_KIND_BEHIND;
+    if (t->behind) {
+        m->expires = true;
+        run->damages = false;
+        run->config.object_bytes = 4096;
+        run->schedule.keep = (uint32_t)sim_mirror_draw(m, 1, 2);
+        run->schedule.check_bytes = 16 << 10;
+    }
     run->config.scrub_requests_per_hour = run->damages ? 3600000 : 36000;
     run->bucket_ms = UINT64_MAX;
     run->stable_topics = sim_mirror_topics;
@@ -586,6 +636,7 @@ static void free_world(struct run *run)
     sim_tier_brokers_free(run->brokers);
     sim_tier_operator_free(run->op);
     (void)kb_free(run->damage);
+    (void)kb_free(run->behind);
     sim_tier_watch_free(run->watch);
     for (int i = SIDES; i-- > 0;) {
         (void)sim_client_free(run->probers[i].client);

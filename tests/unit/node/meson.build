@@ -31,7 +31,7 @@ foreach name : ['mirror_sync', 'mirror_check', 'mirror_deletions']
 endforeach
 test('node_mirror_repair', executable('test_node_mirror_repair', 'test_mirror_repair.c',
   dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)
-foreach name : ['backup', 'backup_logs']
+foreach name : ['backup', 'backup_logs', 'backup_slow']
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c', 'backup_kit.c', dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
 endforeach
 foreach name : ['restore', 'restore_ends', 'restore_logs', 'restore_recovered']

@@ -1,4 +1,7 @@
 /* Restores that end before or after their backup. */
+#include <stdio.h>
+
+#include "broker/node/partition/partition.h"
 #include "coordinator/metadata/tier/tier.h"
 #include "replication/tier/manifest.h"
 #include "tests/unit/node/restore_kit.h"
@@ -88,6 +91,117 @@ START_TEST(until__is_incomplete_if_a_timestamp_is_far_ahead)
 }
 END_TEST
 
+/* Until the leader has compacted all of these records. */
+static void write_and_compact(const char *const *keys, const char *value)
+{
+    for (; *keys != NULL; keys++)
+        two_write(SOURCE, "table", *keys, value, NULL);
+    const struct node_partition *p = node_partition_find(fleet_node(SOURCE),
+                                                         &kit_topic(SOURCE, "table")->id, 0);
+    int64_t end = node_partition_log_end(p);
+    char unique[24];
+    (void)snprintf(unique, sizeof(unique), "last-%d", (int)end);
+    fleet_run_for(1500);
+    two_write(SOURCE, "table", unique, value, NULL);
+    TWO_UNTIL(node_partition_cleaner_offset(p) >= end)
+}
+
+static void begin_table(uint64_t seed)
+{
+    kit_begin(seed, "2345");
+    two_create_topic(SOURCE, "table", 1);
+    two_set_config(SOURCE, "table", "cleanup.policy", "compact");
+    two_set_config(SOURCE, "table", "segment.ms", "1000");
+    two_set_config(SOURCE, "table", "min.cleanable.dirty.ratio", "0.01");
+    write_and_compact((const char *[]){"a", "a", "b", "c", NULL}, "1");
+}
+
+START_TEST(until__is_incomplete_if_compaction_removed_earlier_values)
+{
+    begin_table(7);
+    char *baseline = kit_backup(SOURCE);
+    int64_t until_ms = pause_ms();
+    write_and_compact((const char *[]){"a", "b", NULL}, "2");
+    (void)kit_backup(SOURCE);
+    ck_assert_int_eq(kit_start(TARGET, OPTIONS(.until_ms = until_ms), 1)->error, KW_NONE);
+    const Kvorum__RestoreStatus *status = kit_await(TARGET);
+    ck_assert_uint_eq(status->n_omissions, 1);
+    ck_assert_ptr_nonnull(strstr(status->omissions[0], baseline));
+    kit_restore(TARGET, OPTIONS(.backup = baseline, .topic = kc_str("table"),
+                                .new_name = kc_str("table-baseline")));
+    ck_assert_str_eq(two_read_committed(TARGET, "table-baseline"), "1:a=1 2:b=1 3:c=1 4:last-4=1 ");
+    two_end();
+}
+END_TEST
+
+/* Compaction passes the time without removing anything, or removes values only before it. */
+START_TEST(until__does_not_warn_if_compaction_removed_no_value_of_that_time)
+{
+    for (int passes = 0; passes < 2; passes++) {
+        begin_table(8);
+        (void)kit_backup(SOURCE);
+        if (!passes)
+            write_and_compact((const char *[]){"a", NULL}, "2");
+        two_set_config(SOURCE, "table", "segment.ms", passes ? "1000" : "600000");
+        int64_t until_ms = pause_ms();
+        if (passes)
+            write_and_compact((const char *[]){"d", NULL}, "2");
+        else
+            two_write(SOURCE, "table", "b", "3", NULL);
+        (void)kit_backup(SOURCE);
+        ck_assert_ptr_null(kit_finding(kit_plan(TARGET, OPTIONS(.until_ms = until_ms)), "until"));
+        kit_restore(TARGET, OPTIONS(.until_ms = until_ms));
+        ck_assert_ptr_nonnull(strstr(two_read_committed(TARGET, "table"), "2:b=1 3:c=1 "));
+        two_end();
+    }
+}
+END_TEST
+
+START_TEST(groups__start_at_the_first_restored_record_if_theirs_are_gone)
+{
+    kit_begin(9, "2345");
+    two_create_topic(SOURCE, "ledger", 1);
+    two_create_topic(SOURCE, "unread", 1);
+    kit_fill(SOURCE, "ledger", 3);
+    two_commit(SOURCE, "late", "ledger", 30);
+    two_commit(SOURCE, "prompt", "ledger", 280);
+    kit_delete_records(SOURCE, "ledger", 200);
+    (void)kit_backup(SOURCE);
+    const Kvorum__RestoreResponse *r = kit_plan(TARGET, OPTIONS(0));
+    kit_restore(TARGET, OPTIONS(0));
+    ck_assert_int_eq(two_offset(TARGET, "late", "ledger"), 200);
+    ck_assert_int_eq(two_offset(TARGET, "prompt", "ledger"), 280);
+    ck_assert_int_eq(two_offset(TARGET, "late", "unread"), -1);
+    ck_assert_ptr_nonnull(strstr(kit_finding(r, "raised_offsets")->text, "Group \"late\":"));
+    ck_assert_ptr_null(kit_finding(r, "retention"));
+    two_end();
+}
+END_TEST
+
+START_TEST(groups__that_retention_would_pass_are_named)
+{
+    enum { HOUR_MS = 3600000 };
+    kit_begin(10, "2345");
+    two_create_topic(SOURCE, "ledger", 1);
+    two_set_config(SOURCE, "ledger", "retention.ms", "36000000");
+    two_set_config(SOURCE, "ledger", "segment.ms", "60000");
+    int64_t now_ms = pause_ms();
+    for (int64_t i = 0; i < 20; i++)
+        two_write_at(SOURCE, "ledger", "k", "v", NULL, now_ms - (39 - 2 * i) * HOUR_MS / 4);
+    two_commit(SOURCE, "late", "ledger", 0);
+    two_commit(SOURCE, "prompt", "ledger", 15);
+    (void)kit_backup(SOURCE);
+    const Kvorum__RestoreResponse *r = kit_plan(TARGET, OPTIONS(0));
+    ck_assert_ptr_nonnull(kit_finding(r, "retention"));
+    const char *text = kit_finding(r, "retention")->text;
+    ck_assert_msg(strstr(text, "Group \"late\":") && strstr(text, "--unlimited-retention"), "%s",
+                  text);
+    ck_assert_ptr_null(
+        kit_finding(kit_plan(TARGET, OPTIONS(.unlimited_retention = true)), "retention"));
+    two_end();
+}
+END_TEST
+
 START_TEST(roll_forward__ends_the_backups_open_transactions_through_restarts)
 {
     kit_begin(2, "2345");
@@ -162,6 +276,10 @@ END_TEST
 UNIT_MAIN("restore_ends", until__aborts_the_transactions_that_were_open_then,
           until__combines_the_backups_on_both_sides_through_restarts,
           until__is_incomplete_if_a_timestamp_is_far_ahead,
+          until__is_incomplete_if_compaction_removed_earlier_values,
+          until__does_not_warn_if_compaction_removed_no_value_of_that_time,
+          groups__start_at_the_first_restored_record_if_theirs_are_gone,
+          groups__that_retention_would_pass_are_named,
           roll_forward__ends_the_backups_open_transactions_through_restarts,
           roll_forward__refuses_to_skip_records,
           roll_forward__adds_newer_topics_also_from_the_manifests_of_earlier_releases)

@@ -81,12 +81,14 @@ static int report_backup(struct cli_backup_run *run, const Kvorum__BackupSummary
     else
         cli_say(run->args, "%s is %s. It uploaded %s.", cli_backup_text(run, b),
                 b->missing > 0 ? "INCOMPLETE" : "done", CLI_BYTES_TEXT(b->uploaded_bytes));
-    if (b->missing == 0)
+    if (b->missing == 0 && b->shortened == 0)
         return CLI_OK;
     (void)fflush(run->args->out);
     run->what = "cannot read which partitions the backup lacks";
     if (cli_backup_call(run, KVORUM__BACKUP_REQUEST__ACTION_DESCRIBE, b->id, &got) == CLI_OK)
         cli_backup_print_missing(got);
+    if (b->missing == 0)
+        return CLI_OK;
     cli_error("the rest of the backup can be restored. See: kvorum status");
     return CLI_FAILED;
 }
@@ -120,6 +122,7 @@ int cli_backup_create(const struct cli_args *args)
 struct removal {
     char ids[CLI_OPERANDS_MAX][ID_BYTES];
     size_t count, sent;
+    uint64_t removals; /* the coordinator's count when these were gone; 0 before */
 };
 
 static bool includes(const struct removal *removal, const Kvorum__BackupSummary *b)
@@ -219,16 +222,21 @@ static int send_removals(struct cli_backup_run *run, struct kb_buf *ret_line)
 
 static int look_at_removal(struct cli_backup_run *run, struct kb_buf *ret_line)
 {
+    struct removal *removal = run->arg;
     bool coordinates = false;
     const Kvorum__BackupResponse *all = cli_backup_poll(run, &coordinates);
     if (!coordinates) {
         kb_buf_append_str(ret_line, "waiting for the coordinating broker");
         return CLI_WAITING;
     }
-    bool is_left = all->collecting;
+    bool is_left = false;
     for (size_t i = 0; i < all->n_backups; i++)
-        is_left |= includes(run->arg, all->backups[i]) &&
+        is_left |= includes(removal, all->backups[i]) &&
                    all->backups[i]->state != CLI_BACKUP_FAILED;
+    /* The schedule may go on removing others, so this waits only for those up to now. */
+    if (!is_left && removal->removals == 0)
+        removal->removals = all->removals;
+    is_left |= all->collecting && (!all->has_removals || all->swept_removals < removal->removals);
     kb_buf_append_str(ret_line, "deleting objects");
     kb_buf_append_str(ret_line, all->collect_error != NULL ? "; retrying: " : "");
     kw_escape_controls(kw_str_of(all->collect_error), ret_line);

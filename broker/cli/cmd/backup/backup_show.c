@@ -113,6 +113,27 @@ static void print_backups(const struct cli_args *args, const Kvorum__BackupRespo
     }
 }
 
+static struct kw_str group_of(const Kvorum__BackupDeletion *d, size_t i)
+{
+    return (struct kw_str){d->groups[i].len > 0 ? (const char *)d->groups[i].data : "",
+                           (int32_t)d->groups[i].len};
+}
+
+static void print_deletion(const Kvorum__BackupDeletion *d)
+{
+    struct kb_buf groups = {0};
+    for (size_t i = 0; i < d->n_groups; i++) {
+        kb_buf_append_str(&groups, i == 0 ? ". These groups had not read them: " : ", ");
+        kw_escape_controls(group_of(d, i), &groups);
+    }
+    cli_error("warning: offsets %" PRId64 " to %" PRId64 " of %s-%d were deleted before the backup "
+              "could save them%s%.*s",
+              d->start_offset, d->end_offset - 1, cli_backup_str(d->topic), d->partition,
+              d->emptied ? ", so it has no record of that partition" : "", (int)groups.size,
+              groups.size > 0 ? (const char *)groups.data : "");
+    kb_buf_release(&groups);
+}
+
 void cli_backup_print_missing(const Kvorum__BackupResponse *got)
 {
     for (size_t i = 0; i < got->n_missing && i < MISSING_SHOWN; i++) {
@@ -126,6 +147,27 @@ void cli_backup_print_missing(const Kvorum__BackupResponse *got)
     }
     if (got->n_missing > MISSING_SHOWN)
         cli_error("it lacks more partitions. List them with: kvorum backup ls ID -o json");
+    for (size_t i = 0; i < got->n_deletions && i < MISSING_SHOWN; i++)
+        print_deletion(got->deletions[i]);
+    if (got->n_deletions > MISSING_SHOWN)
+        cli_error("warning: more partitions lost records during the backup. List them with: kvorum "
+                  "backup ls ID -o json");
+}
+
+static json_t *deletions_json(const Kvorum__BackupResponse *got)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < got->n_deletions; i++) {
+        const Kvorum__BackupDeletion *d = got->deletions[i];
+        json_t *groups = json_array();
+        for (size_t k = 0; k < d->n_groups; k++)
+            (void)json_array_append_new(groups, cli_str_json(group_of(d, k)));
+        cli_row_add(list, "{s:o, s:i, s:I, s:I, s:b, s:o}", "topic", cli_text_json(d->topic),
+                    "partition", d->partition, "start_offset", (json_int_t)d->start_offset,
+                    "end_offset", (json_int_t)d->end_offset, "emptied", d->emptied, "groups",
+                    groups);
+    }
+    return list;
 }
 
 static json_t *contents_json(const Kvorum__BackupResponse *got)
@@ -144,8 +186,8 @@ static json_t *contents_json(const Kvorum__BackupResponse *got)
                     m->has_partition ? json_integer(m->partition) : json_null(), "reason",
                     cli_text_json(m->reason));
     }
-    return json_pack("{s:o, s:o, s:o}", "backups", backups_json(got), "topics", topics, "missing",
-                     missing);
+    return json_pack("{s:o, s:o, s:o, s:o}", "backups", backups_json(got), "topics", topics,
+                     "missing", missing, "deletions", deletions_json(got));
 }
 
 static int list_contents(struct cli_backup_run *run)
