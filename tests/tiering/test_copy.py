@@ -156,7 +156,7 @@ def test_a_copy_gives_up_without_progress(cloud, remote, new_cluster, bucket):
     assert stock(new_cluster(bucket)).stop()
     cloud.hook = lambda r: error(503, "SlowDown") if r.method == "PUT" else None
     began = time.monotonic()
-    done = subprocess.run([KVORUM, "backup", "copy", "--latest", "--from", bucket, "--to", remote], capture_output=True, text=True, timeout=200)
+    done = subprocess.run([KVORUM, "backup", "copy", "--latest", "--from", bucket, "--to", remote], capture_output=True, text=True, timeout=200, check=False)
     assert done.returncode == 1 and "cannot use the destination" in done.stderr and time.monotonic() - began > 90
 
 
