@@ -28,6 +28,7 @@ admin_lib = static_library('admin', files(
     'registry/candidate.c',
     'registry/catalog.c',
     'registry/decoder.c',
+    'registry/history.c',
     'registry/parse.c',
     'registry/registry.c',
     'registry/settings.c',

@@ -103,6 +103,7 @@ struct sch_format {
     bool (*encode)(struct sch_walk *w, const void *schema, const struct sch_input *input,
                    struct kb_buf *to);
     const char *(*warning)(const void *schema); /* optional */
+    uint64_t (*outline)(struct kb_view text);   /* optional */
 };
 
 extern const struct sch_format sch_avro, sch_protobuf, sch_json_schema;

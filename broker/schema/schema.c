@@ -146,6 +146,11 @@ bool sch_same(const struct sch_schema *a, const struct sch_schema *b, enum sch_f
     return same;
 }
 
+uint64_t sch_outline(enum sch_type type, struct kb_view text)
+{
+    return formats[type]->outline != NULL ? formats[type]->outline(without_bom(text)) : 0;
+}
+
 const char *sch_warning(const struct sch_schema *schema)
 {
     const struct sch_format *format = formats[schema->type];

@@ -82,6 +82,9 @@ enum sch_form {
 char *sch_print(const struct sch_schema *schema, enum sch_form form);
 /* Whether the two are equal in this form. The caller compares their references. */
 bool sch_same(const struct sch_schema *a, const struct sch_schema *b, enum sch_form form);
+/* A hash of the names that a text declares, at a fraction of the cost of parsing it, or 0 for
+ * unknown. Unless it is 0, a valid text has the same one as its SCH_IDENTITY form. */
+uint64_t sch_outline(enum sch_type type, struct kb_view text);
 /* Why a client may read records of this valid schema wrongly, or NULL. The schema owns it. */
 const char *sch_warning(const struct sch_schema *schema);
 

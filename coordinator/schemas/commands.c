@@ -3,6 +3,7 @@
 
 enum {
     CONFIG_BYTES_MAX = 64 << 10,
+    RECORD_OVERHEAD_BYTES = 32,   /* in a batch, beside the key and the value */
     IMPORTED_ID_MAX = 2000000000, /* ids never go down, so an import must leave some */
 };
 
@@ -189,7 +190,27 @@ static bool check_new_version(const struct reg_shard *s, const struct reg_comman
                           ". Raise that topic's max.message.bytes or segment.bytes.",
                           record_bytes);
     return check_references(s, c, m, q->schema->has_id) &&
-           check_memory(s, c, reg_version_memory(v));
+           check_memory(
+               s, c, reg_version_memory(v) + (reg_text_sharer(s, v) != NULL ? 0 : v->text_bytes));
+}
+
+/* The new version serves the id from now on, so the subject's soft-deleted versions with that id
+ * are garbage. Those whose tombstones do not fit into its batch stay until the next time. */
+static void remove_superseded(const struct reg_shard *s, const struct reg_command *c,
+                              const Kvorum__RegistrySchema *m, size_t batch_bytes)
+{
+    struct reg_list list = reg_list_of_subject(reg_with_id(s, m->id), m->subject);
+    for (size_t i = 0; i < list.count && list.items[i]->schema.version < m->version; i++) {
+        const struct reg_version *old = list.items[i];
+        if (!old->schema.deleted || !reg_contents_equal(&old->schema, m) ||
+            reg_referrers(s, m->subject, old->schema.version).count > 0)
+            continue;
+        for (const struct reg_key *key = old->keys; key != NULL; key = key->next)
+            batch_bytes += strlen(key->text) + RECORD_OVERHEAD_BYTES;
+        if (batch_bytes > c->record_bytes_max)
+            return;
+        reg_write_tombstones(c->fx, old->keys);
+    }
 }
 
 static enum reg_outcome add_version(const struct reg_shard *s, const struct reg_command *c,
@@ -214,6 +235,7 @@ static enum reg_outcome add_version(const struct reg_shard *s, const struct reg_
     }
     v->schema.deleted = false;
     reg_write_version(c->fx, &v->schema);
+    remove_superseded(s, c, &v->schema, record_bytes);
     reg_respond_schema(c, &v->schema, false);
     return REG_DONE;
 }

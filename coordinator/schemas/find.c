@@ -6,6 +6,7 @@
 
 enum {
     PAGE_BYTES = 1 << 20,       /* of the arena; a response ends with the schema that passes it */
+    TAIL_BYTES = 256 << 10,     /* of a page that ends at before_version */
     PROBLEMS_MAX = 1000,        /* of a survey */
     DEPTH_MAX = 1000,           /* of references. Other registries have no limit */
     HASHED_BYTES_MAX = 4 << 20, /* by one request, because it holds up the state thread */
@@ -127,6 +128,18 @@ static void add_dependencies(struct walk *w, const Kvorum__RegistrySchema *schem
     }
 }
 
+static void leave_out_known(struct walk *w, const Kvorum__RegistryFind *q)
+{
+    for (size_t i = 0; i < q->n_known; i++) {
+        const Kvorum__RegistryReference *r = q->known[i];
+        struct reg_version *v = r->subject != NULL
+                                    ? reg_version_find(w->shard, r->subject, r->version, true)
+                                    : NULL;
+        if (v != NULL)
+            (void)is_first_visit(w, v);
+    }
+}
+
 /* ---- authorization ---- */
 
 struct kw_str reg_subject_topic(const char *subject)
@@ -211,10 +224,11 @@ static const char *collect(struct walk *w, struct reg_list list, const Kvorum__R
     const char *denied = NULL;
     const struct reg_version *wanted = NULL;
     size_t full_bytes = c->arena->used_bytes + PAGE_BYTES;
+    leave_out_known(w, q);
     for (size_t i = start_of(list, q); i < list.count && !c->arena->failed; i++) {
         const Kvorum__RegistrySchema *m = &list.items[i]->schema;
         if (strncmp(m->subject, prefix, strlen(prefix)) != 0 ||
-            (q->limit > 0 && c->response->n_schemas == q->limit))
+            (q->limit > 0 && c->response->skipped + c->response->n_schemas == q->limit))
             break;
         if ((m->deleted && !q->deleted) || (q->text != NULL && strcmp(q->text, m->text) != 0))
             continue;
@@ -227,6 +241,11 @@ static const char *collect(struct walk *w, struct reg_list list, const Kvorum__R
         }
         if (subject == denied || (q->has_version && wanted != list.items[i]))
             continue;
+        if (c->response->skipped < q->skip) {
+            c->response->has_skipped = true;
+            c->response->skipped++;
+            continue;
+        }
         if (c->arena->used_bytes > full_bytes) {
             c->response->has_more = c->response->more = true;
             break;
@@ -236,6 +255,38 @@ static const char *collect(struct walk *w, struct reg_list list, const Kvorum__R
             add_dependencies(w, m, 0);
     }
     return denied;
+}
+
+/* The subject's versions that have the rarest of the query's references. */
+static struct reg_list with_rarest_reference(const struct reg_shard *s,
+                                             const Kvorum__RegistryFind *q, struct reg_list list)
+{
+    for (size_t i = 0; i < q->n_refers_to; i++) {
+        const Kvorum__RegistryReference *r = q->refers_to[i];
+        if (r->subject == NULL)
+            continue;
+        struct reg_list with = reg_list_of_subject(reg_referrers(s, r->subject, r->version),
+                                                   q->subject);
+        if (with.count < list.count)
+            list = with;
+    }
+    return list;
+}
+
+/* The page of a subject's list that ends at before_version. */
+static struct reg_list tail_of(const struct reg_command *c, const Kvorum__RegistryFind *q,
+                               struct reg_list list)
+{
+    size_t end = reg_list_position(list, q->subject, q->before_version);
+    size_t first = end;
+    for (size_t bytes = 0; first > 0 && bytes < TAIL_BYTES;) {
+        const struct reg_version *v = list.items[--first];
+        if (q->deleted || !v->schema.deleted)
+            bytes += reg_version_memory(v) + v->text_bytes;
+    }
+    c->response->has_earlier = c->response->earlier = first > 0;
+    return (struct reg_list){.items = end > first ? &list.items[first] : NULL,
+                             .count = end - first};
 }
 
 /* Narrows the list to the query's subject, and adapts the query to it. False: refused. */
@@ -254,6 +305,10 @@ static bool select_subject(const struct reg_shard *s, const struct reg_command *
     } else if (q->has_version && !q->has_id) {
         list->items += reg_list_position(*list, q->subject, v->schema.version);
         list->count = 1;
+    } else if (!q->has_id) {
+        *list = with_rarest_reference(s, q, *list);
+        if (q->has_before_version)
+            *list = tail_of(c, q, *list);
     }
     return true;
 }
@@ -343,7 +398,7 @@ void reg_find(const struct reg_shard *s, const struct reg_command *c)
         return;
     const char *denied = collect(&w, list, &q);
     kb_map_release(&w.seen);
-    if (c->response->n_schemas > 0 || q.after_subject != NULL)
+    if (c->response->skipped + c->response->n_schemas > 0 || q.after_subject != NULL)
         return;
     if (q.has_id && denied != NULL && !c->allows(c->arg, KW_ACL_DESCRIBE, denied, true))
         (void)reg_refuse(c, KC_REGISTRY_DENIED,

@@ -19,8 +19,10 @@ struct reg_key {
 };
 
 struct reg_version {
-    Kvorum__RegistrySchema schema; /* owns all that it points to */
+    /* It owns all that it points to, except that a shard's versions share equal texts. */
+    Kvorum__RegistrySchema schema;
     uint64_t text_hash;
+    size_t text_bytes;
     struct kb_uuid guid; /* a cache, which reads fill */
     bool has_guid;
     struct reg_key *keys;
@@ -55,6 +57,7 @@ struct reg_shard {
     struct reg_subject *subjects;
     struct reg_subject global;
     struct reg_stats stats;
+    int64_t last_offset; /* of all replayed records */
 };
 
 /* ---- state.c. A list that is returned is a view, valid until the next replay. ---- */
@@ -76,7 +79,10 @@ struct reg_version *reg_version_new(const Kvorum__RegistrySchema *schema);
 struct reg_version *reg_version_free(struct reg_version *v);
 size_t reg_contents_bytes(const Kvorum__RegistrySchema *schema);
 bool reg_contents_equal(const Kvorum__RegistrySchema *a, const Kvorum__RegistrySchema *b);
+/* Without its text. */
 size_t reg_version_memory(const struct reg_version *v);
+/* Another version whose text equals that of v, or NULL. */
+struct reg_version *reg_text_sharer(const struct reg_shard *s, const struct reg_version *v);
 /* Takes v, and replaces the version with its number. */
 void reg_version_put(struct reg_shard *s, struct reg_version *v, struct kb_view key);
 void reg_version_remove(struct reg_shard *s, struct reg_version *v);

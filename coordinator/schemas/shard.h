@@ -16,6 +16,9 @@ struct reg_shard *reg_shard_free(struct reg_shard *s);
 /* Accepts any bytes, and counts what it skips. value.data is NULL for a tombstone. */
 void reg_shard_replay(struct reg_shard *s, int64_t offset, struct kb_view key,
                       struct kb_view value);
+/* Call it after the log is replayed. Compaction may have removed a subject's last change, so this
+ * keeps its changed_at from returning to a value that stood for another state. */
+void reg_shard_loaded(struct reg_shard *s);
 void reg_shard_no_op(struct coord_effects *fx);
 /* A record that sets highest_legacy_id, and that other registries ignore. */
 void reg_shard_mark_legacy(struct coord_effects *fx, int32_t highest_id);
@@ -37,6 +40,13 @@ struct reg_stats {
     int32_t ambiguous_id; /* the last one that was replayed with two contents, or -1 */
 };
 const struct reg_stats *reg_shard_stats(const struct reg_shard *s);
+
+struct reg_usage {
+    const char *subject; /* valid until the next replay; NULL if there are no more */
+    size_t bytes;        /* with its part of the texts that it shares */
+};
+/* Fills the list with the largest subjects, in that order. It visits every version. */
+void reg_shard_largest(const struct reg_shard *s, struct reg_usage *list, size_t count);
 
 enum { REG_LIMIT_BYTES = 1 }; /* in coord_effects.limit */
 

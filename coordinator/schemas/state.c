@@ -152,7 +152,7 @@ static size_t length(const char *text)
 
 static bool equal(const char *a, const char *b)
 {
-    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+    return a == b || (a != NULL && b != NULL && strcmp(a, b) == 0);
 }
 
 struct reg_version *reg_version_new(const Kvorum__RegistrySchema *schema)
@@ -173,6 +173,7 @@ struct reg_version *reg_version_new(const Kvorum__RegistrySchema *schema)
         to->references[i] = r;
     }
     v->text_hash = hash(schema->text, 0);
+    v->text_bytes = strlen(schema->text);
     return v;
 }
 
@@ -219,8 +220,20 @@ bool reg_contents_equal(const Kvorum__RegistrySchema *a, const Kvorum__RegistryS
 
 size_t reg_version_memory(const struct reg_version *v)
 {
-    return VERSION_BYTES + 2 * strlen(v->schema.subject) + strlen(v->schema.type) +
-           reg_contents_bytes(&v->schema) + v->schema.n_references * REFERENCE_BYTES;
+    Kvorum__RegistrySchema rest = v->schema;
+    rest.text = NULL;
+    return VERSION_BYTES + 2 * strlen(rest.subject) + strlen(rest.type) +
+           reg_contents_bytes(&rest) + rest.n_references * REFERENCE_BYTES;
+}
+
+struct reg_version *reg_text_sharer(const struct reg_shard *s, const struct reg_version *v)
+{
+    struct reg_list list = reg_with_text(s, v);
+    for (size_t i = 0; i < list.count; i++) {
+        if (list.items[i] != v && equal(list.items[i]->schema.text, v->schema.text))
+            return list.items[i];
+    }
+    return NULL;
 }
 
 static bool is_ambiguous(const struct reg_shard *s, int32_t id)
@@ -240,6 +253,10 @@ void reg_version_remove(struct reg_shard *s, struct reg_version *v)
         s->stats.ambiguous_id = -1;
     keys_clear(s, &v->keys);
     s->stats.bytes -= reg_version_memory(v);
+    if (reg_text_sharer(s, v) != NULL)
+        v->schema.text = NULL;
+    else
+        s->stats.bytes -= v->text_bytes;
     (void)reg_version_free(v);
 }
 
@@ -252,6 +269,13 @@ void reg_version_put(struct reg_shard *s, struct reg_version *v, struct kb_view 
         v->keys = old->keys;
         old->keys = NULL;
         reg_version_remove(s, old);
+    }
+    const struct reg_version *sharer = reg_text_sharer(s, v);
+    if (sharer != NULL) {
+        (void)kb_free(v->schema.text);
+        v->schema.text = sharer->schema.text;
+    } else {
+        s->stats.bytes += v->text_bytes;
     }
     struct reg_list others = reg_with_id(s, v->schema.id);
     if (others.count > 0 && !reg_contents_equal(&others.items[0]->schema, &v->schema))
@@ -335,9 +359,33 @@ int64_t reg_changed_at(const struct reg_shard *s, const char *subject)
 struct reg_shard *reg_shard_new(void)
 {
     struct reg_shard *s = kb_new(struct reg_shard);
-    s->global.changed_at = s->stats.changed_at = -1;
+    s->global.changed_at = s->stats.changed_at = s->last_offset = -1;
     s->stats.ambiguous_id = -1;
     return s;
+}
+
+void reg_shard_loaded(struct reg_shard *s)
+{
+    s->global.changed_at = s->last_offset;
+}
+
+void reg_shard_largest(const struct reg_shard *s, struct reg_usage *list, size_t count)
+{
+    memset(list, 0, count * sizeof(*list));
+    for (size_t i = 0; i < s->all.count;) {
+        struct reg_usage next = {s->all.items[i]->schema.subject, 0};
+        for (; i < s->all.count && equal(s->all.items[i]->schema.subject, next.subject); i++) {
+            const struct reg_version *v = s->all.items[i];
+            next.bytes += reg_version_memory(v) + v->text_bytes / reg_with_text(s, v).count;
+        }
+        for (size_t k = 0; k < count; k++) {
+            struct reg_usage displaced = list[k];
+            if (next.bytes > displaced.bytes) {
+                list[k] = next;
+                next = displaced;
+            }
+        }
+    }
 }
 
 static void clear_settings(struct reg_shard *s, const char *subject)

@@ -62,6 +62,15 @@ static void check_printing(struct sch_source source, const struct sch_schema *sc
     }
 }
 
+static void check_outline(const struct sch_schema *schema, struct kb_view text)
+{
+    char *identity = sch_print(schema, SCH_IDENTITY);
+    uint64_t printed = sch_outline(sch_type_of(schema), kb_view_str(identity));
+    uint64_t written = sch_outline(sch_type_of(schema), text);
+    KB_ASSERT(printed == 0 || written == 0 || printed == written);
+    (void)kb_free(identity);
+}
+
 static void check_records(const struct sch_schema *schema, struct kb_view json,
                           struct kb_view record)
 {
@@ -100,6 +109,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct sch_schema *schema = parse(source, text);
     if (schema != NULL) {
         check_printing(source, schema);
+        if (text.size > 0 && text.data[0] != '\n')
+            check_outline(schema, text);
         check_records(schema, json, in);
     }
     if (schema != NULL && other != NULL)

@@ -109,6 +109,7 @@ static void read_further_pages(struct call *k)
     Kvorum__RegistryFind *original = k->request->find;
     Kvorum__RegistryFind next = *original;
     Kvorum__RegistryResponse *r = &k->last;
+    next.has_skip = false;
     k->request->find = &next;
     while (r->more && r->n_schemas > 0) {
         const Kvorum__RegistryResponse earlier = *r;
@@ -116,11 +117,12 @@ static void read_further_pages(struct call *k)
         next.after_version = r->schemas[r->n_schemas - 1]->version;
         next.has_after_version = true;
         if (original->has_limit && original->limit > 0)
-            next.limit = original->limit - (uint32_t)r->n_schemas;
+            next.limit = original->limit - r->skipped - (uint32_t)r->n_schemas;
         call_leader(k);
         if (r->error != KW_NONE || r->code != KC_REGISTRY_OK)
             break;
         r->changed_at = earlier.changed_at; /* a change between two pages makes an add stale */
+        r->skipped = earlier.skipped;
         join(k->arena, &r->schemas, &r->n_schemas, earlier.schemas, earlier.n_schemas);
         join(k->arena, &r->dependencies, &r->n_dependencies, earlier.dependencies,
              earlier.n_dependencies);

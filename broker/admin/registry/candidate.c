@@ -6,13 +6,14 @@
 void cli_candidate_init(struct cli_candidate *c)
 {
     *c = (struct cli_candidate){.schema = KVORUM__REGISTRY_SCHEMA__INIT, .conflicts = json_array()};
+    cli_dependencies_init(&c->dependencies_);
 }
 
 void cli_candidate_release(struct cli_candidate *c)
 {
     json_decref(c->conflicts);
     (void)sch_free(c->parsed_);
-    (void)kb_free(c->referenced_.dependencies);
+    cli_dependencies_release(&c->dependencies_);
 }
 
 void cli_candidate_refer(struct cli_candidate *c, struct kb_arena *arena, const char *name,
@@ -50,50 +51,21 @@ bool cli_candidate_copy_latest(struct cli_registry *r, struct cli_candidate *c)
 
 /* ---- parsing ---- */
 
-static void keep_referenced(struct cli_candidate *c, Kvorum__RegistrySchema **list, size_t count)
-{
-    Kvorum__RegistryResponse *all = &c->referenced_;
-    for (size_t i = 0; i < count; i++) {
-        kb_array_reserve(all->dependencies, all->n_dependencies, c->referenced_capacity_);
-        all->dependencies[all->n_dependencies++] = list[i];
-    }
-}
-
-static bool fetch_references(struct cli_registry *r, struct cli_candidate *c)
-{
-    c->referenced_.n_dependencies = 0;
-    for (size_t i = 0; i < c->schema.n_references; i++) {
-        Kvorum__RegistryReference *to = c->schema.references[i];
-        const struct cli_schema_filter filter = {.subject = to->subject,
-                                                 .version = to->version,
-                                                 .deleted = to->version != KC_REGISTRY_LATEST,
-                                                 .with_dependencies = true};
-        const Kvorum__RegistryResponse *found = cli_registry_find(r, filter);
-        if (found == NULL && cli_registry_status(r) == 404)
-            (void)cli_registry_refuse(r, KC_REGISTRY_INVALID_SCHEMA,
-                                      "Invalid schema reference '%s': %s", to->name, r->message);
-        if (found == NULL)
-            return false;
-        to->version = found->schemas[0]->version;
-        keep_referenced(c, found->schemas, found->n_schemas);
-        keep_referenced(c, found->dependencies, found->n_dependencies);
-    }
-    return true;
-}
-
 static bool parse(struct cli_registry *r, struct cli_candidate *c, unsigned flags)
 {
     if (c->normalize)
         flags |= CLI_PARSE_SKIPS_MAP_ENTRIES |
                  (c->from_java ? CLI_PARSE_SKIPS_DESCRIPTOR_ENTRIES : 0);
     (void)sch_free(c->parsed_);
-    c->parsed_ = cli_registry_parse(r, &c->schema, &c->referenced_, flags);
+    c->parsed_ = cli_dependencies_parse(r, &c->dependencies_, &c->schema, flags);
     return c->parsed_ != NULL;
 }
 
 static bool parse_as_new(struct cli_registry *r, struct cli_candidate *c,
                          const Kvorum__RegistrySettings *settings)
 {
+    if (!cli_dependencies_resolve(r, &c->dependencies_, &c->schema))
+        return false;
     json_t *config = cli_registry_config(settings);
     bool validates = !json_is_false(json_object_get(config, "validateNewSchemas"));
     json_decref(config);
@@ -176,7 +148,7 @@ static bool find_text(struct cli_registry *r, const struct cli_candidate *c, con
 static bool match_text(struct cli_registry *r, struct cli_candidate *c, bool deleted,
                        const Kvorum__RegistrySchema **ret)
 {
-    if (!fetch_references(r, c))
+    if (!cli_dependencies_resolve(r, &c->dependencies_, &c->schema))
         return false;
     bool valid = parse(r, c, 0);
     if (strlen(c->schema.text) > SCH_TEXT_BYTES_MAX && !valid)
@@ -195,17 +167,32 @@ static bool match_text(struct cli_registry *r, struct cli_candidate *c, bool del
 
 enum likeness { DIFFERENT, SAME_MEANING, SAME_SPELLING };
 
-static enum likeness likeness_of(struct cli_registry *r, const struct cli_candidate *c,
-                                 const Kvorum__RegistryResponse *versions,
-                                 const Kvorum__RegistrySchema *stored, bool as_earlier)
+static uint64_t outline_of(const struct sch_schema *parsed)
 {
+    char *text = sch_print(parsed, SCH_IDENTITY);
+    uint64_t outline = sch_outline(sch_type_of(parsed), kb_view_str(text));
+    (void)kb_free(text);
+    return outline;
+}
+
+/* Rules out most versions without a parser. */
+static bool may_match(const struct cli_candidate *c, uint64_t outline,
+                      const Kvorum__RegistrySchema *stored)
+{
+    enum sch_type type = sch_type_of(c->parsed_);
     /* Java's Avro serializer sends the referenced types within the schema. */
-    bool is_inlined = c->schema.n_references == 0 && sch_type_of(c->parsed_) == SCH_AVRO;
+    bool is_inlined = c->schema.n_references == 0 && type == SCH_AVRO;
     if (!matches_besides_text(&c->schema, stored) ||
         (!is_inlined && !has_same_references(&c->schema, stored)))
-        return DIFFERENT;
-    struct sch_schema *old = cli_registry_parse(r, stored, versions,
-                                                as_earlier ? CLI_PARSE_FOR_RECORDS : 0);
+        return false;
+    uint64_t other = outline != 0 ? sch_outline(type, kb_view_str(stored->text)) : 0;
+    return other == 0 || other == outline;
+}
+
+static enum likeness likeness_of(struct cli_history *h, const struct cli_candidate *c,
+                                 const Kvorum__RegistrySchema *stored, bool as_earlier)
+{
+    struct sch_schema *old = cli_history_parse(h, stored, as_earlier ? CLI_PARSE_FOR_RECORDS : 0);
     enum likeness likeness = DIFFERENT;
     if (old != NULL && sch_same(c->parsed_, old, as_earlier ? SCH_ROUNDED : SCH_IDENTITY)) {
         char *sent = sch_print(c->parsed_, c->normalize ? SCH_NORMALIZED : SCH_CANONICAL);
@@ -218,52 +205,77 @@ static enum likeness likeness_of(struct cli_registry *r, const struct cli_candid
     return likeness;
 }
 
-/* Another registry keeps two spellings as two versions, and other schemas refer to one of them. So
- * the closest counts, and of equally close ones the newest. */
-static const Kvorum__RegistrySchema *match_meaning(struct cli_registry *r,
-                                                   const struct cli_candidate *c,
-                                                   const Kvorum__RegistryResponse *versions,
-                                                   bool as_earlier)
+static const Kvorum__RegistrySchema *copy_of(struct cli_registry *r,
+                                             const Kvorum__RegistrySchema *s)
 {
-    const Kvorum__RegistrySchema *closest = NULL;
-    for (size_t i = versions->n_schemas; c->parsed_ != NULL && i-- > 0;) {
-        enum likeness likeness = likeness_of(r, c, versions, versions->schemas[i], as_earlier);
-        if (likeness == SAME_SPELLING || (likeness == SAME_MEANING && closest == NULL))
-            closest = versions->schemas[i];
-        if (likeness == SAME_SPELLING || c->as_latest)
-            break;
+    struct kb_buf bytes = {0};
+    ProtobufCMessage *copy = NULL;
+    size_t size = kc_pack(&bytes, &s->base);
+    (void)kc_unpack(s->base.descriptor, r->arena, kb_view_of(bytes.data, size), size, &copy);
+    kb_buf_release(&bytes);
+    return copy != NULL ? (const Kvorum__RegistrySchema *)copy
+                        : cli_registry_refuse(r, KC_REGISTRY_UNAVAILABLE, "Out of memory");
+}
+
+/* Another registry keeps two spellings as two versions, and other schemas refer to one of them. So
+ * the closest counts, and of equally close ones the newest. The results are as for find_text. */
+static bool match_meaning(struct cli_registry *r, struct cli_candidate *c, bool deleted,
+                          bool as_earlier, const Kvorum__RegistrySchema **ret)
+{
+    const struct cli_schema_filter filter = {.subject = c->schema.subject,
+                                             .version = c->as_latest ? KC_REGISTRY_LATEST : 0,
+                                             .like = &c->schema,
+                                             .deleted = deleted,
+                                             .may_be_empty = true};
+    if (c->parsed_ == NULL)
+        return true;
+    const uint64_t outline = outline_of(c->parsed_);
+    const Kvorum__RegistrySchema *stored = NULL;
+    enum likeness closest = DIFFERENT;
+    struct cli_history h;
+    cli_history_init(&h, r, &c->dependencies_, filter);
+    while (closest != SAME_SPELLING && (stored = cli_history_next(&h)) != NULL) {
+        enum likeness likeness = may_match(c, outline, stored)
+                                     ? likeness_of(&h, c, stored, as_earlier)
+                                     : DIFFERENT;
+        if (likeness > closest) {
+            closest = likeness;
+            *ret = copy_of(r, stored);
+            h.failed = *ret == NULL;
+        }
     }
-    return closest != NULL ? closest
-                           : cli_registry_refuse(r, KC_REGISTRY_NO_SCHEMA, "Schema not found");
+    cli_history_release(&h);
+    return !h.failed;
 }
 
 const Kvorum__RegistrySchema *cli_candidate_look_up(struct cli_registry *r, struct cli_candidate *c,
                                                     bool deleted)
 {
-    const struct cli_schema_filter all = {
-        .subject = c->schema.subject, .deleted = deleted, .with_dependencies = true};
+    const struct cli_schema_filter last = {
+        .subject = c->schema.subject, .version = KC_REGISTRY_LATEST, .deleted = deleted};
     const Kvorum__RegistrySchema *same = NULL;
     if (!match_text(r, c, deleted, &same) || same != NULL)
         return same;
-    const Kvorum__RegistryResponse *versions = cli_registry_find(r, all);
-    if (versions == NULL)
+    const Kvorum__RegistryResponse *head = cli_registry_find(r, last);
+    if (head == NULL || !match_meaning(r, c, deleted, false, &same))
         return NULL;
-    same = match_meaning(r, c, versions, false);
     /* Release 0.6.0 stored a serializer's map entries as map<>, and up to 0.7.0 normalizing rounded
      * numbers. A producer that may not register must still find that version. One that registers
      * gets a new one, which every client reads alike. */
-    if (same == NULL && (versions->highest_legacy_id > 0 || strcmp(c->schema.type, "JSON") == 0))
-        same = match_meaning(r, c, versions, true);
-    return same;
+    if (same == NULL && (head->highest_legacy_id > 0 || strcmp(c->schema.type, "JSON") == 0) &&
+        !match_meaning(r, c, deleted, true, &same))
+        return NULL;
+    return same != NULL ? same : cli_registry_refuse(r, KC_REGISTRY_NO_SCHEMA, "Schema not found");
 }
 
 /* ---- checking ---- */
 
-static void compare(struct cli_registry *r, struct cli_candidate *c,
-                    const Kvorum__RegistryResponse *versions, size_t index, int direction)
+static void compare(struct cli_registry *r, struct cli_candidate *c, struct cli_history *h,
+                    const Kvorum__RegistrySchema *stored, int direction)
 {
-    const Kvorum__RegistrySchema *stored = versions->schemas[index];
-    struct sch_schema *old = cli_registry_parse(r, stored, versions, 0);
+    struct sch_schema *old = cli_history_parse(h, stored, 0);
+    if (h->failed)
+        return;
     json_t *messages = json_array();
     if (old == NULL)
         (void)json_array_append_new(messages, cli_text_json(r->message));
@@ -278,36 +290,44 @@ static void compare(struct cli_registry *r, struct cli_candidate *c,
     (void)sch_free(old);
 }
 
-/* From the newest version back to the first one that conflicts. */
-static bool check_against(struct cli_registry *r, struct cli_candidate *c,
-                          const Kvorum__RegistryResponse *versions)
+/* With one version, or for 0 from the newest back to the first one that conflicts. */
+static bool check_against(struct cli_registry *r, struct cli_candidate *c, int32_t version,
+                          const Kvorum__RegistrySettings *settings)
 {
-    c->level = cli_registry_level(r, versions->settings);
+    c->level = cli_registry_level(r, settings);
     c->compared = 0;
     const struct cli_schema_level *level = cli_registry_level_named(r, c->level);
-    if (level == NULL || !parse_as_new(r, c, versions->settings))
+    if (level == NULL || !parse_as_new(r, c, settings))
         return false;
-    for (size_t i = versions->n_schemas; level->direction != 0 && i-- > 0;) {
-        compare(r, c, versions, i, level->direction);
-        if (!level->transitive || json_array_size(c->conflicts) > 0)
-            break;
-    }
-    return true;
+    const struct cli_schema_filter filter = {
+        .subject = c->schema.subject,
+        .version = version == 0 && !level->transitive ? KC_REGISTRY_LATEST : version,
+        .may_be_empty = version <= 0};
+    const Kvorum__RegistrySchema *stored = NULL;
+    struct cli_history h;
+    cli_history_init(&h, r, &c->dependencies_, filter);
+    while (level->direction != 0 && json_array_size(c->conflicts) == 0 &&
+           (stored = cli_history_next(&h)) != NULL)
+        compare(r, c, &h, stored, level->direction);
+    cli_history_release(&h);
+    return !h.failed;
 }
 
-static const Kvorum__RegistryResponse *live_versions(struct cli_registry *r,
-                                                     const struct cli_candidate *c, int32_t version)
+/* The subject's settings and changed_at, with this live version, or for 0 with any latest one. */
+static const Kvorum__RegistryResponse *head_of(struct cli_registry *r,
+                                               const struct cli_candidate *c, int32_t version)
 {
-    return cli_registry_find(r, (struct cli_schema_filter){.subject = c->schema.subject,
-                                                           .version = version,
-                                                           .with_dependencies = true,
-                                                           .may_be_empty = version <= 0});
+    return cli_registry_find(
+        r, (struct cli_schema_filter){.subject = c->schema.subject,
+                                      .version = version != 0 ? version : KC_REGISTRY_LATEST,
+                                      .with_text = true,
+                                      .may_be_empty = version <= 0});
 }
 
 bool cli_candidate_check(struct cli_registry *r, struct cli_candidate *c, int32_t version)
 {
-    const Kvorum__RegistryResponse *versions = live_versions(r, c, version);
-    return versions != NULL && fetch_references(r, c) && check_against(r, c, versions);
+    const Kvorum__RegistryResponse *head = head_of(r, c, version);
+    return head != NULL && check_against(r, c, version, head->settings);
 }
 
 /* ---- registering ---- */
@@ -358,23 +378,23 @@ static bool number_as_next(struct cli_registry *r, Kvorum__RegistrySchema *schem
 }
 
 static const Kvorum__RegistrySchema *store(struct cli_registry *r, struct cli_candidate *c,
-                                           const Kvorum__RegistryResponse *versions)
+                                           const Kvorum__RegistryResponse *head)
 {
     Kvorum__RegistryRequest request = KVORUM__REGISTRY_REQUEST__INIT;
     Kvorum__RegistryAdd add = KVORUM__REGISTRY_ADD__INIT;
     Kvorum__RegistrySchema schema = c->schema;
-    schema.text = text_to_store(r, c, versions->settings);
+    schema.text = text_to_store(r, c, head->settings);
     if (c->as_latest && !schema.has_version && !number_as_next(r, &schema))
         return NULL;
     /* Serializers send neither, and must not drop a rule that encrypts a field. */
-    if (versions->n_schemas > 0 && !schema.has_id) {
-        const Kvorum__RegistrySchema *latest = versions->schemas[versions->n_schemas - 1];
+    if (head->n_schemas > 0 && !schema.has_id) {
+        const Kvorum__RegistrySchema *latest = head->schemas[0];
         schema.metadata = schema.metadata != NULL ? schema.metadata : latest->metadata;
         schema.rule_set = schema.rule_set != NULL ? schema.rule_set : latest->rule_set;
     }
     add.schema = &schema;
     add.has_changed_at = true;
-    add.changed_at = versions->changed_at;
+    add.changed_at = head->changed_at;
     request.kind_case = KVORUM__REGISTRY_REQUEST__KIND_ADD;
     request.add = &add;
     const Kvorum__RegistryResponse *response = cli_registry_send(r, &request);
@@ -392,16 +412,17 @@ static const Kvorum__RegistrySchema *store(struct cli_registry *r, struct cli_ca
 static const Kvorum__RegistrySchema *try_to_register(struct cli_registry *r,
                                                      struct cli_candidate *c)
 {
-    const Kvorum__RegistryResponse *versions = live_versions(r, c, 0);
-    if (versions == NULL)
+    /* It is read first, so a change during any later read makes the write stale. */
+    const Kvorum__RegistryResponse *head = head_of(r, c, 0);
+    const Kvorum__RegistrySchema *same = NULL;
+    if (head == NULL || !match_meaning(r, c, false, false, &same))
         return NULL;
-    const Kvorum__RegistrySchema *same = match_meaning(r, c, versions, false);
     if (same != NULL)
         return same;
     /* An import is not checked. The broker takes an id only in that mode. */
-    if (!c->schema.has_id && !check_against(r, c, versions))
+    if (!c->schema.has_id && !check_against(r, c, 0, head->settings))
         return NULL;
-    return json_array_size(c->conflicts) > 0 ? refuse_conflicts(r, c) : store(r, c, versions);
+    return json_array_size(c->conflicts) > 0 ? refuse_conflicts(r, c) : store(r, c, head);
 }
 
 const Kvorum__RegistrySchema *cli_candidate_register(struct cli_registry *r,

@@ -3,7 +3,7 @@
 
 /* A schema that a user has sent, to be looked up, checked or registered. */
 
-#include "broker/admin/registry/registry.h"
+#include "broker/admin/registry/history.h"
 
 struct cli_candidate {
     /* The caller sets subject, type and text, and may set the rest; all is borrowed. A reference to
@@ -19,8 +19,7 @@ struct cli_candidate {
     bool added;        /* by cli_candidate_register */
     /* Private. */
     struct sch_schema *parsed_;
-    Kvorum__RegistryResponse referenced_; /* only its dependencies, in an array on the heap */
-    size_t referenced_capacity_;
+    struct cli_dependencies dependencies_;
 };
 
 void cli_candidate_init(struct cli_candidate *c);

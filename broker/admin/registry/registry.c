@@ -76,7 +76,8 @@ static bool is_complete(const Kvorum__RegistryResponse *found, const struct cli_
         if (found->schemas[i]->subject == NULL || (f->with_text && found->schemas[i]->text == NULL))
             return false;
     }
-    return found->n_schemas > 0 || f->referenced_by || (f->subject == NULL && f->id == 0);
+    return found->skipped + found->n_schemas > 0 || f->referenced_by ||
+           (f->subject == NULL && f->id == 0);
 }
 
 /* A leader of an earlier release ignores the GUID, and returns any schema or none. */
@@ -105,6 +106,14 @@ const Kvorum__RegistryResponse *cli_registry_find(struct cli_registry *r,
     find.id = filter.id;
     find.has_limit = true;
     find.limit = filter.limit;
+    find.has_skip = filter.skip > 0;
+    find.skip = filter.skip;
+    find.has_before_version = filter.before_version > 0;
+    find.before_version = filter.before_version;
+    find.refers_to = filter.like != NULL ? filter.like->references : NULL;
+    find.n_refers_to = filter.like != NULL ? filter.like->n_references : 0;
+    find.known = filter.known;
+    find.n_known = filter.known_count;
     find.has_deleted = find.deleted = filter.deleted;
     find.has_referenced_by = find.referenced_by = filter.referenced_by;
     find.has_with_text = find.with_text = filter.with_text;

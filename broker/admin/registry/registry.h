@@ -43,13 +43,19 @@ struct cli_schema_filter {
     const char *subject_prefix;
     const char *text;
     uint32_t limit;
+    /* Hints, which a leader of an earlier release ignores. */
+    uint32_t skip;
+    int64_t before_version;
+    const Kvorum__RegistrySchema *like; /* refers_to is the references of this schema */
+    Kvorum__RegistryReference **known;
+    size_t known_count;
     bool deleted, referenced_by, with_text;
     bool with_dependencies; /* implies with_text */
     bool unconfirmed;       /* "not found" may be stale, and costs no record (rule 18.4) */
     bool may_be_empty;      /* "not found" is an empty response, which has the settings */
 };
-/* With a subject, an id or a GUID, a response has a schema, unless may_be_empty or referenced_by is
- * set. */
+/* With a subject, an id or a GUID, a response has a schema, unless may_be_empty, skip or
+ * referenced_by is set. */
 const Kvorum__RegistryResponse *cli_registry_find(struct cli_registry *r,
                                                   struct cli_schema_filter filter);
 /* version 0 is the whole subject. The response lists what was deleted. */

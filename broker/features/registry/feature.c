@@ -1,4 +1,5 @@
 #include "broker/api/feature.h"
+#include "broker/api/status_metrics.h"
 #include "broker/features/registry/registry.h"
 #include "coordinator/metadata/registry/schema_ids.h"
 
@@ -9,7 +10,13 @@ static void init(struct node *n)
 
 static void status(struct node_request *rq, Kvorum__StatusResponse *ret)
 {
+    size_t bytes = 0;
     node_registry_check_trash(rq->node);
+    if (node_registry_size(rq->node, &bytes)) {
+        api_status_add_counter(rq, ret, "registry_bytes", bytes);
+        api_status_add_counter(rq, ret, "registry_limit_bytes",
+                               rq->node->config.registry_bytes_max);
+    }
 }
 
 static const struct node_message_type messages[] = {

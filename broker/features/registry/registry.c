@@ -10,10 +10,12 @@
 #include "coordinator/metadata/registry/schema_ids.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/mutant.h"
+#include "proto/base/quote.h"
 #include "proto/cluster/unpack.h"
 
 #define TOPIC KC_REGISTRY_TOPIC
 #define NOTICE "schemas"
+#define SIZE_NOTICE "schemas:size"
 #define TRASH_NOTICE "schemas:trash"
 #define NEEDS_ID "A new schema id needs the controller. See: kvorum status"
 #define TOO_LARGE TOPIC " does not fit into the registry's memory. Raise kvorum.registry.max.bytes."
@@ -21,7 +23,9 @@
 enum {
     BATCH_OVERHEAD_BYTES = 200 /* with room for the legacy mark */,
     RESPONSE_ARENA_BYTES = 4096,
-    CONFIRM_PAUSE_US = 100000
+    CONFIRM_PAUSE_US = 100000,
+    WARNING_PERCENT = 80,
+    NAMED_SUBJECTS = 3,
 };
 
 struct machine {
@@ -30,9 +34,10 @@ struct machine {
     struct reg_shard *state; /* NULL: the topic is too large */
     size_t *node_bytes;      /* of all machines: a deleted topic's may still exist */
     int32_t reserved_id;
-    bool reserving;        /* the update in flight takes an id */
-    bool reported;         /* the controller has had an update in this epoch */
-    uint64_t confirmed_us; /* when a lookup last appended a record */
+    bool reserving;         /* the update in flight takes an id */
+    bool reported;          /* the controller has had an update in this epoch */
+    uint64_t confirmed_us;  /* when a lookup last appended a record */
+    size_t noticed_percent; /* of the limit, as SIZE_NOTICE states it; 0 without that notice */
 };
 
 /* ---- the topic ---- */
@@ -145,6 +150,79 @@ static void update_notice(struct machine *m, const struct meta_topic *t)
     kb_buf_release(&text);
 }
 
+/* ---- the size ---- */
+
+/* Other writers know no limit, and must not exhaust the broker's memory. */
+static uint64_t loadable_bytes(const struct node_config *config)
+{
+    return config->registry_bytes_max + config->memory_max_bytes / 4;
+}
+
+bool node_registry_size(struct node *n, size_t *ret_bytes)
+{
+    const struct meta_topic *t = meta_image_topic(n->image, TOPIC);
+    const struct node_partition *p = t != NULL ? node_partition_find(n, &t->id, 0) : NULL;
+    const struct coord_shard *s = p != NULL ? node_partition_shard(p) : NULL;
+    const struct machine *m = s != NULL ? coord_machine(s) : NULL;
+    if (m == NULL || m->state == NULL)
+        return false;
+    *ret_bytes = reg_shard_stats(m->state)->bytes;
+    return true;
+}
+
+/* The size in percent of the limit, or 0 if that needs no warning. */
+static size_t alarming_percent(const struct machine *m)
+{
+    size_t bytes = m->state != NULL ? reg_shard_stats(m->state)->bytes : 0;
+    size_t percent = bytes * 100 / m->task.node->config.registry_bytes_max;
+    return percent >= WARNING_PERCENT ? percent : 0;
+}
+
+/* With a command, it names only the subjects that its caller may read. */
+static void describe_size(const struct machine *m, const struct reg_command *c, struct kb_buf *text)
+{
+    const double mib = 1 << 20;
+    const struct node_config *config = &m->task.node->config;
+    struct reg_usage largest[NAMED_SUBJECTS];
+    const char *separator = " Among the largest subjects are ";
+    kb_buf_printf(
+        text,
+        "The registry's schemas take %.1f MiB, which is %zu %% of "
+        "kvorum.registry.max.bytes. From %.1f MiB it refuses new ones, and above %.1f MiB "
+        "it cannot be read. Raise that setting, or delete schemas permanently.",
+        (double)reg_shard_stats(m->state)->bytes / mib, alarming_percent(m),
+        (double)config->registry_bytes_max / mib, (double)loadable_bytes(config) / mib);
+    reg_shard_largest(m->state, largest, NAMED_SUBJECTS);
+    for (size_t i = 0; i < NAMED_SUBJECTS && largest[i].subject != NULL; i++) {
+        if (c != NULL && !c->allows(c->arg, KW_ACL_DESCRIBE, largest[i].subject, false))
+            continue;
+        kb_buf_printf(text, "%s%s (%zu KiB)", separator, KB_QUOTE(largest[i].subject),
+                      largest[i].bytes >> 10);
+        separator = ", ";
+    }
+    if (*separator == ',')
+        kb_buf_append_str(text, ".");
+}
+
+/* A mirror's copy takes no new schemas, so it needs no room. */
+static void update_size_notice(struct machine *m, const struct meta_topic *t)
+{
+    struct node *n = m->task.node;
+    struct kb_buf text = {0};
+    size_t percent = meta_topic_refuses_clients(t) ? 0 : alarming_percent(m);
+    if (percent == m->noticed_percent)
+        return;
+    m->noticed_percent = percent;
+    if (percent == 0) {
+        (void)node_notice_clear(n, SIZE_NOTICE);
+        return;
+    }
+    describe_size(m, NULL, &text);
+    (void)node_notice_set(n, SIZE_NOTICE, NODE_NOTICE_WARNING, "%.*s", (int)text.size, text.data);
+    kb_log_warn("registry", "event=schemas_size percent=%zu", percent);
+    kb_buf_release(&text);
+}
+
 /* ---- ids ---- */
 
 static void on_ids(void *arg, int32_t error, struct kb_view response)
@@ -220,6 +298,7 @@ static void look(struct node_task *task)
     if (coord_machine(m->shard) == NULL || t == NULL || !node_writes_schemas(task->node))
         return;
     update_notice(m, t);
+    update_size_notice(m, t);
     if (m->state != NULL && !meta_topic_refuses_clients(t) &&
         !KB_MUTANT("schemas-inherited-ids-unrecorded") &&
         (!m->reported ||
@@ -271,6 +350,12 @@ static void survey_topic(const struct machine *m, const struct reg_command *c)
     if (text.size > 0)
         reg_respond_problem(c, NULL,
                             kb_arena_strndup(c->arena, (const char *)text.data + 1, text.size - 1));
+    text.size = 0;
+    if (alarming_percent(m) > 0) { /* also on a copy, which is checked before its promotion */
+        describe_size(m, c, &text);
+        reg_respond_problem(c, NULL,
+                            kb_arena_strndup(c->arena, (const char *)text.data, text.size));
+    }
     kb_buf_release(&text);
 }
 
@@ -352,6 +437,7 @@ static void destroy(void *machine, enum kw_error error, struct coord_effects *fx
 {
     struct machine *m = machine;
     (void)node_notice_clear(m->task.node, NOTICE);
+    (void)node_notice_clear(m->task.node, SIZE_NOTICE);
     node_task_release(&m->task);
     drop_state(m);
     (void)kb_free(m);
@@ -360,17 +446,22 @@ static void destroy(void *machine, enum kw_error error, struct coord_effects *fx
 static int replay_at(void *machine, int64_t offset, struct kb_view key, struct kb_view value)
 {
     struct machine *m = machine;
-    const struct node_config *config = &m->task.node->config;
     if (m->state == NULL)
         return 0;
     const struct reg_stats *stats = reg_shard_stats(m->state);
     *m->node_bytes -= stats->bytes;
     reg_shard_replay(m->state, offset, key, value);
     *m->node_bytes += stats->bytes;
-    /* Other writers know no limit, and must not exhaust the broker's memory. */
-    if (stats->bytes > config->registry_bytes_max + config->memory_max_bytes / 4)
+    if (stats->bytes > loadable_bytes(&m->task.node->config))
         drop_state(m);
     return 0;
+}
+
+static void loaded(void *machine, struct coord_now now, struct coord_effects *fx)
+{
+    struct machine *m = machine;
+    if (m->state != NULL)
+        reg_shard_loaded(m->state);
 }
 
 static void no_op(void *machine, struct coord_effects *fx)
@@ -401,6 +492,7 @@ const struct coord_type coord_schemas = {
     .create = create,
     .destroy = destroy,
     .replay_at = replay_at,
+    .loaded = loaded,
     .opens_at_once = opens_at_once,
     .no_op = no_op,
     .attach = attach,

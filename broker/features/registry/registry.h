@@ -15,6 +15,9 @@ const char *node_registry_read_only(struct node *n, const struct meta_topic *t);
 /* Sets or clears the notice that the topic is in the trash. No shard exists then to do it. */
 void node_registry_check_trash(struct node *n);
 
+/* The memory of the schemas. False unless this broker leads the topic and has loaded it. */
+bool node_registry_size(struct node *n, size_t *ret_bytes);
+
 /* Whether this cluster has a _schemas that is neither the topic with this id nor a copy of it. The
  * id is zero if it is unknown. */
 bool node_registry_differs(const struct node *n, const struct kb_uuid *topic_id);

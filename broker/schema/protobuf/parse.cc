@@ -398,6 +398,41 @@ const char *warning(const void *schema)
     return text.empty() ? nullptr : text.c_str();
 }
 
+/* Adds up the names of fields and enum values. A map<> leaves out its "key" and "value". */
+uint64_t outline(kb_view text)
+{
+    if (std::count(text.data, text.data + text.size, ';') == 0)
+        return 0; /* it may be a descriptor */
+    const std::string lines = with_line_feeds(text);
+    ErrorSink ignored;
+    pb::io::ArrayInputStream stream(lines.data(), (int)lines.size());
+    pb::io::Tokenizer tokens(&stream, &ignored);
+    enum { START, OPTION, DECLARATION, REST } state = START; /* of the statement */
+    uint64_t sum = 1;
+    int braces = 0; /* within an option's value */
+    while (tokens.Next()) {
+        const std::string_view token = tokens.current().text;
+        const std::string_view before = tokens.previous().text;
+        if (braces > 0 || (token == "{" && (before == "=" || before == "[" || before == ","))) {
+            braces += (token == "{") - (token == "}");
+        } else if (token == ";" || token == "{" || token == "}") {
+            state = START;
+        } else if (state == START) {
+            state = token == "option" ? OPTION : DECLARATION;
+        } else if (state == OPTION && before == "=" && isdigit((unsigned char)token[0])) {
+            return 0; /* within `extend`, this is a field of the type "option" */
+        } else if (state == OPTION ? token == "(" : token == "[") {
+            state = REST;
+        } else if (state == DECLARATION && token == "=") {
+            const std::string name = unmarked(std::string(before));
+            if (name != "syntax" && name != "key" && name != "value")
+                sum += std::hash<std::string>()(name);
+            state = REST;
+        }
+    }
+    return sum;
+}
+
 void destroy(void *schema)
 {
     delete static_cast<Schema *>(schema);
@@ -426,6 +461,6 @@ Wire wire_of(const Field *field)
 } // namespace sch
 
 const struct sch_format sch_protobuf = {
-    "PROTOBUF",   sch::parse,  sch::destroy, sch::print,
-    sch::compare, sch::decode, sch::encode,  sch::warning,
+    "PROTOBUF",  sch::parse,  sch::destroy, sch::print,   sch::compare,
+    sch::decode, sch::encode, sch::warning, sch::outline,
 };

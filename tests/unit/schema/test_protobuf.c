@@ -58,6 +58,33 @@ END_TEST
 #define MAP "map<bool, bool> m = 1;"
 #define NESTED "message A { int32 a = 1; } message B { int32 b = 1; }"
 
+static uint64_t outline(const char *text)
+{
+    return sch_outline(SCH_PROTOBUF, kb_view_str(text));
+}
+
+START_TEST(outline__tells_apart_only_different_schemas)
+{
+    static const char *const texts[] = {
+        M(MAP NESTED),
+        M(ENTRY "M /* x = 1; */ a = 0x2 [json_name = 'b = 3;']; // c = 4;\n"),
+        PROTO3 "// only CR\rmessage M { int32 a = 1; }",
+        "option (x) = { a: 1 b { c: [1] } }; option (y).z = 5; enum E { A = -1 [(v) = [1, 2]]; }",
+        "message M { optional group G = 1 { optional int32 a = 2 [default = 3]; } extensions 9; }"
+        "extend M { optional int32 e = 9; } service S { rpc R (M) returns (M); }",
+        "enum A { X = 0; } enum B { X = 0; }",
+    };
+    use_type(SCH_PROTOBUF);
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+        ck_assert_uint_ne(outline(texts[i]), 0);
+        ck_assert_uint_eq(outline(texts[i]), outline(printed(texts[i], SCH_IDENTITY)));
+    }
+    ck_assert_uint_eq(outline(printed(M(MAP), SCH_SERIALIZED)), 0);
+    ck_assert_uint_eq(outline("extend M { option a = 1; }"), 0);
+    ck_assert_uint_ne(outline(M("int32 a = 1;")), outline(M("int32 b = 1;")));
+}
+END_TEST
+
 START_TEST(positions__count_the_declarations_of_the_text)
 {
     use_type(SCH_PROTOBUF);
@@ -179,4 +206,4 @@ END_TEST
 UNIT_MAIN("schema_protobuf", parse__names_the_mistake, print__keeps_positions_and_options,
           positions__count_the_declarations_of_the_text, parse__accepts_what_other_registries_store,
           compare__names_the_field_and_the_rule, records__convert_both_ways,
-          limits__protect_the_library)
+          limits__protect_the_library, outline__tells_apart_only_different_schemas)

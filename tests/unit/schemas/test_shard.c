@@ -375,6 +375,119 @@ START_TEST(remove__is_soft_and_then_permanent)
     end();
 }
 
+START_TEST(add__removes_the_soft_deleted_versions_with_its_id)
+{
+    enum { RUNS_IN_A_YEAR = 365 * 24 * 12 };
+    size_t bytes = 0;
+    begin();
+    (void)add("a", "x");
+    (void)add("a", "y");
+    (void)add("other", "x");
+    (void)drop("other", ALL, false);
+    (void)drop("a", ALL, false);
+    IS(add("a", "x"), "a/3=1");
+    IS(records[records_count - 1].key, records[0].key);
+    ck_assert_ptr_null(records[records_count - 1].value);
+    IS(FIND(.deleted = true), "a/2=2! a/3=1 other/1=1!");
+    (void)add_referring("b", "a", 3);
+    (void)drop("b", ALL, false);
+    (void)drop("a", ALL, false);
+    IS(add("a", "x"), "a/4=1");
+    IS(FIND(SUBJECT("a"), .deleted = true), "a/2=2! a/3=1! a/4=1");
+    check_compaction();
+    for (int run = 1; run <= RUNS_IN_A_YEAR; run++) {
+        records_count = 0;
+        kb_arena_reset(&arena);
+        (void)add("smoke", "s");
+        (void)drop("smoke", ALL, false);
+        bytes = run == 1 ? reg_shard_stats(shard)->bytes : bytes;
+    }
+    IS(FIND(SUBJECT("smoke"), .deleted = true), "smoke/105120=4!");
+    ck_assert_uint_eq(reg_shard_stats(shard)->bytes, bytes + strlen("105120") - strlen("1"));
+    end();
+}
+
+START_TEST(add__writes_only_the_tombstones_that_fit_into_its_batch)
+{
+    begin();
+    for (int i = 1; i <= 100; i++)
+        append(kb_arena_printf(&arena, "{'keytype':'SCHEMA','subject':'a','version':%d}", i),
+               i == 2 ? "{'id':1,'schema':'another','deleted':true}"
+                      : "{'id':1,'schema':'x','deleted':true}");
+    command.record_bytes_max = 5000;
+    IS(add("a", "x"), "a/101=1");
+    ck_assert_uint_gt(reg_shard_stats(shard)->versions, 20);
+    IS(FIND(SUBJECT("a"), .deleted = true, .limit = 1), "a/2=1!");
+    (void)drop("a", 2, true);
+    (void)drop("a", ALL, false);
+    (void)add("a", "x");
+    IS(FIND(.deleted = true), "a/102=1");
+    end();
+}
+
+START_TEST(texts__are_charged_once)
+{
+    enum { BYTES = 80000 };
+    struct reg_usage largest[3];
+    begin();
+    const char *text = kb_arena_printf(&arena, "%*d", BYTES, 1);
+    command.bytes_max = 3 * BYTES / 2;
+    IS(add("a", text), "a/1=1");
+    IS(add("b", text), "b/1=1");
+    IS(add("b", "x"), "b/2=2");
+    IS(add("c", text + 1), "42205");
+    reg_shard_largest(shard, largest, 3);
+    IS(largest[0].subject, "b");
+    IS(largest[1].subject, "a");
+    ck_assert_uint_eq(largest[1].bytes / 1000, BYTES / 2 / 1000);
+    ck_assert_ptr_null(largest[2].subject);
+    (void)drop("a", ALL, false);
+    (void)drop("a", ALL, true);
+    IS(FIND(ID(1), .with_text = true), "b/1=1");
+    IS(response.schemas[0]->text, text);
+    ck_assert_uint_gt(reg_shard_stats(shard)->bytes, BYTES);
+    end();
+}
+
+START_TEST(changed_at__does_not_return_after_a_compaction)
+{
+    begin();
+    (void)add("a", "x");
+    (void)add("a", "y");
+    (void)FIND(SUBJECT("a"));
+    int64_t with_both = response.changed_at;
+    (void)drop("a", 1, false);
+    (void)drop("a", 1, true);
+    check_compaction();
+    reg_shard_loaded(shard);
+    IS(FIND(SUBJECT("a")), "a/2=2");
+    ck_assert_int_gt(response.changed_at, with_both);
+    end();
+}
+
+START_TEST(find__leaves_out_what_the_caller_does_not_need)
+{
+    Kvorum__RegistryReference a2 = {SUBJECT("a"), VERSION(2)};
+    Kvorum__RegistryReference *list[] = {&a2};
+    begin();
+    for (int i = 1; i <= 5; i++) {
+        (void)add("a", kb_arena_printf(&arena, "%150000d", i));
+        (void)add_referring("b", "a", i);
+    }
+    IS(FIND(SUBJECT("a"), .has_before_version = true, .before_version = 5), "a/3=5 a/4=7");
+    ck_assert(response.earlier);
+    IS(FIND(SUBJECT("a"), .has_before_version = true, .before_version = 3), "a/1=1 a/2=3");
+    ck_assert(!response.earlier);
+    IS(FIND(SUBJECT("b"), .refers_to = list, .n_refers_to = 1), "b/2=4");
+    (void)FIND(SUBJECT("b"), .limit = 3, .with_dependencies = true, .known = list, .n_known = 1);
+    IS(describe(response.dependencies, response.n_dependencies), "a/1=1 a/3=5");
+    rights = " Describe:b ";
+    IS(FIND(.skip = 2, .limit = 4), "b/3=6 b/4=8");
+    IS(FIND(SUBJECT("b"), .skip = 9), "");
+    ck_assert_uint_eq(response.skipped, 5);
+    end();
+}
+
 START_TEST(records__are_those_of_confluent)
 {
     static const char *const expected[][2] = {
@@ -645,4 +758,8 @@ UNIT_MAIN("schemas_shard", add__gives_equal_contents_one_id, add__refuses_bad_in
           replay__counts_what_it_skips, replay__reads_the_same_text_as_jansson,
           references__keep_their_meaning, modes__allow_imports_or_nothing,
           rights__cover_subjects_and_their_references, find__looks_only_at_what_it_returns,
-          find__names_the_unused_ids_around_an_unconfirmed_one, compaction__changes_nothing)
+          find__names_the_unused_ids_around_an_unconfirmed_one, compaction__changes_nothing,
+          add__removes_the_soft_deleted_versions_with_its_id,
+          add__writes_only_the_tombstones_that_fit_into_its_batch, texts__are_charged_once,
+          changed_at__does_not_return_after_a_compaction,
+          find__leaves_out_what_the_caller_does_not_need)

@@ -1,6 +1,6 @@
 /* kvorum schema verify: what in _schemas will not work as it did with its writer. */
 #include "broker/cli/cmd/registry/schema.h"
-#include "broker/admin/registry/registry.h"
+#include "broker/admin/registry/history.h"
 
 struct report {
     json_t *problems;
@@ -16,11 +16,11 @@ static void add(struct report *report, const char *subject, const Kvorum__Regist
                       cli_known_json(s != NULL ? s->id : -1), "problem", cli_text_json(text));
 }
 
-static void verify_version(struct cli_registry *r, const Kvorum__RegistryResponse *found,
-                           size_t index, struct report *report)
+/* Lists the problems in reverse, as its caller does the versions. */
+static void verify_version(struct cli_registry *r, struct cli_history *h,
+                           const Kvorum__RegistrySchema *s, bool is_latest, struct report *report)
 {
-    const Kvorum__RegistrySchema *s = found->schemas[index];
-    struct sch_schema *parsed = cli_registry_parse(r, s, found, CLI_PARSE_FOR_RECORDS);
+    struct sch_schema *parsed = cli_history_parse(h, s, CLI_PARSE_FOR_RECORDS);
     report->versions++;
     if (parsed == NULL) {
         add(report, s->subject, s,
@@ -29,35 +29,38 @@ static void verify_version(struct cli_registry *r, const Kvorum__RegistryRespons
                             r->message));
         return;
     }
-    if (sch_warning(parsed) != NULL)
-        add(report, s->subject, s, sch_warning(parsed));
-    (void)sch_free(parsed);
-    for (size_t later = index + 1; later < found->n_schemas; later++) {
-        if (!found->schemas[later]->deleted)
-            return;
-    }
-    parsed = cli_registry_parse(r, s, found, CLI_PARSE_STRICT);
-    if (parsed == NULL && !s->deleted)
+    struct sch_schema *strict = is_latest ? cli_history_parse(h, s, CLI_PARSE_STRICT) : NULL;
+    if (is_latest && strict == NULL)
         add(report, s->subject, s,
             kb_arena_printf(r->arena, "Its next version must correct this. %s", r->message));
+    if (sch_warning(parsed) != NULL)
+        add(report, s->subject, s, sch_warning(parsed));
+    (void)sch_free(strict);
     (void)sch_free(parsed);
 }
 
-/* All texts together may not fit into one arena. Records outlive a soft deletion. */
-static int verify_subject(struct cli_client *c, const char *subject, struct report *report)
+/* Records outlive a soft deletion. */
+static int verify_subject(struct cli_registry *r, struct cli_dependencies *d, const char *subject,
+                          struct report *report)
 {
     const struct cli_schema_filter filter = {
-        .subject = subject, .deleted = true, .with_dependencies = true, .may_be_empty = true};
-    struct kb_arena arena;
-    struct cli_registry r = {c, &arena};
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
-    cli_client_renew(c);
-    const Kvorum__RegistryResponse *found = cli_registry_find(&r, filter);
-    int code = found != NULL ? CLI_OK : cli_registry_fail(&r, "cannot read the schemas");
-    for (size_t i = 0; found != NULL && i < found->n_schemas; i++)
-        verify_version(&r, found, i, report);
-    kb_arena_release(&arena);
-    return code;
+        .subject = subject, .deleted = true, .may_be_empty = true};
+    struct report reversed = {.problems = json_array()};
+    const Kvorum__RegistrySchema *s = NULL;
+    bool had_live = false;
+    struct cli_history h;
+    cli_history_init(&h, r, d, filter);
+    for (cli_client_renew(r->client); (s = cli_history_next(&h)) != NULL;
+         cli_client_renew(r->client)) {
+        verify_version(r, &h, s, !had_live && !s->deleted, &reversed);
+        had_live |= !s->deleted;
+    }
+    for (size_t i = json_array_size(reversed.problems); i-- > 0;)
+        (void)json_array_append(report->problems, json_array_get(reversed.problems, i));
+    report->versions += reversed.versions;
+    json_decref(reversed.problems);
+    cli_history_release(&h);
+    return h.failed ? cli_registry_fail(r, "cannot read the schemas") : CLI_OK;
 }
 
 static int verify_settings(struct cli_registry *r, struct report *report)
@@ -90,8 +93,11 @@ int cli_schema_verify(struct cli_client *c, struct kb_arena *arena)
         return cli_registry_fail(&r, "cannot list schemas");
     struct report report = {.problems = json_array()};
     int code = verify_settings(&r, &report);
+    struct cli_dependencies dependencies;
+    cli_dependencies_init(&dependencies);
     for (size_t i = 0; code == CLI_OK && i < subjects->n_schemas; i++)
-        code = verify_subject(c, subjects->schemas[i]->subject, &report);
+        code = verify_subject(&r, &dependencies, subjects->schemas[i]->subject, &report);
+    cli_dependencies_release(&dependencies);
     size_t count = json_array_size(report.problems);
     if (code == CLI_OK && (count > 0 || c->args->json))
         cli_report_print(c->args, "problems", columns,
