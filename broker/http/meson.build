@@ -64,6 +64,7 @@ http_lib = static_library('http', http_assets, files(
     'listener/registry.c',
     'listener/reply.c',
     'listener/request.c',
+    'listener/responses.c',
     'listener/routes.c',
     'listener/sign_on.c',
     'listener/spares.c',

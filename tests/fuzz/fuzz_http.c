@@ -7,6 +7,7 @@
 #include "broker/admin/search/match.h"
 #include "broker/http/query/page.h"
 #include "broker/http/registry/input.h"
+#include "broker/http/registry/registry.h"
 #include "proto/base/assert.h"
 #include "proto/sasl/jwt.h"
 #include "tests/fuzz/input.h"
@@ -148,6 +149,9 @@ static void check_registry(const char *text)
         KB_ASSERT(*q.subject != '\0');
         KB_ASSERT(q.version != 0); /* which would delete the whole subject */
     }
+    const struct http_registry_request request = {.method = "GET", .path = text};
+    struct http_registry_basis basis = http_registry_basis(&request, &arena);
+    KB_ASSERT((basis.constant != NULL) + (basis.id != 0) + (basis.subject != NULL) <= 1);
     struct kb_uuid guid;
     char again[KC_GUID_TEXT_SIZE];
     if (kc_guid_parse(text, &guid)) {

@@ -7,7 +7,7 @@
 
 enum { TIMEOUT_MS = 1500 }; /* longer than the leader holds a request */
 
-static struct kb_block *request_frame(int32_t id)
+static struct kb_block *request_frame(const struct node_lookup *lookup)
 {
     const struct kw_request_header header = {.api_key = KW_API_KVORUM_REGISTRY,
                                              .client_id = KW_STR("kvorum-registry")};
@@ -16,10 +16,13 @@ static struct kb_block *request_frame(int32_t id)
     struct kb_chain chain = {0};
     struct kb_buf bytes = {0};
     struct kw_writer w;
-    find.has_id = find.has_limit = true;
-    find.id = id;
+    find.has_id = find.has_with_text = find.with_text = lookup->subject == NULL;
+    find.id = lookup->id;
+    find.subject = kc_str(lookup->subject);
+    find.has_version = lookup->subject != NULL;
+    find.version = lookup->version;
+    find.has_limit = find.has_deleted = find.deleted = true;
     find.limit = 1;
-    find.has_deleted = find.deleted = find.has_with_text = find.with_text = true;
     request.kind_case = KVORUM__REGISTRY_REQUEST__KIND_FIND;
     request.find = &find;
     kw_writer_init(&w, &chain);
@@ -59,7 +62,7 @@ void node_registry_look_up(struct node *n, struct node_lookup *lookup)
         return;
     }
     const struct meta_topic *t = meta_image_topic(n->image, KC_REGISTRY_TOPIC);
-    struct kb_block *frame = request_frame(lookup->id);
+    struct kb_block *frame = request_frame(lookup);
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__ForwardRequest origin = KVORUM__FORWARD_REQUEST__INIT;
     origin.principal = kc_str(lookup->principal != NULL ? lookup->principal

@@ -1,8 +1,8 @@
 #ifndef FEATURES_REGISTRY_LOOKUP_H
 #define FEATURES_REGISTRY_LOOKUP_H
 
-/* Asks the leader of _schemas for a schema by its id, for a caller whose login this node has
- * checked. The leader applies the ACLs (rule 18.5). */
+/* Asks the leader of _schemas for one version, for a caller whose login this node has checked. The
+ * leader applies the ACLs (rule 18.5). */
 
 #include "broker/node/peer/rpc.h"
 
@@ -11,7 +11,11 @@ enum { NODE_LOOKUP_BYTES_MAX = 128 << 10 };
 
 /* The caller owns it and its strings, until `done` runs or it has cancelled `call`. */
 struct node_lookup {
+    /* An id returns its text. A subject's version, which may be KC_REGISTRY_LATEST, has none. Both
+     * may be soft-deleted. */
     int32_t id;
+    const char *subject;
+    int32_t version;
     const char *principal; /* NULL: anonymous */
     const char *roles;     /* may be NULL */
     const char *host;

@@ -1,6 +1,6 @@
 /* Runs queries in child processes, a few at a time. Equal queries, which includes their
  * credentials and the browser's address, share one process and one copy of the response. Changes
- * never do, nor do requests to the registry, whose clients must read what they have written. */
+ * never do. For the registry, whose clients must read what they have written, lookups.c decides. */
 #include <spawn.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "broker/http/listener/private.h"
+#include "broker/http/registry/registry.h"
 #include "proto/base/quote.h"
 
 enum { SHARING_MAX = HTTP_CONNECTIONS_MAX / 2, STATUS_DIGITS = 3 };
@@ -25,6 +26,8 @@ struct http_job {
     struct http_process process; /* none while it is queued */
     http_job_fn *watcher;        /* may be NULL */
     void *arg;
+    bool is_login;   /* it only checks one, for the registry */
+    bool is_suspect; /* a login from an address whose other one was refused */
     TAILQ_ENTRY(http_job) entries;
 };
 
@@ -56,6 +59,28 @@ static bool is_console(const struct http_listener *l)
     return l->site == &http_console_site;
 }
 
+static const char *host_of(const json_t *query)
+{
+    return cli_json_text(json_object_get(query, "visitor"), "host");
+}
+
+static bool is_login_from(const struct http_job *j, const char *host)
+{
+    return j->is_login && strcmp(host_of(j->query), host) == 0;
+}
+
+/* Logins go ahead of other jobs, because many requests may wait for each. Suspects do not. */
+static void enqueue(struct http_listener *l, struct http_job *j)
+{
+    struct http_job *at = j->is_login && !j->is_suspect ? TAILQ_FIRST(&l->jobs) : NULL;
+    while (at != NULL && at->is_login && !at->is_suspect)
+        at = TAILQ_NEXT(at, entries);
+    if (at != NULL)
+        TAILQ_INSERT_BEFORE(at, j, entries);
+    else
+        TAILQ_INSERT_TAIL(&l->jobs, j, entries);
+}
+
 static void fail(struct http_job *j, const char *why)
 {
     bool started = j->process.stream != NULL;
@@ -74,19 +99,39 @@ static void fail(struct http_job *j, const char *why)
     job_free(j);
 }
 
+/* Logins have places of their own in the queue, and suspects get only an eighth of those. */
+static size_t places(const struct http_listener *l, bool is_suspect)
+{
+    return l->connections_max / (is_suspect ? 16 : 2);
+}
+
+static void suspect_logins(struct http_listener *l, const char *host)
+{
+    struct http_job *next = NULL;
+    size_t logins = 0;
+    for (struct http_job *j = TAILQ_FIRST(&l->jobs); j != NULL; j = next) {
+        next = TAILQ_NEXT(j, entries);
+        if (j->is_suspect || !is_login_from(j, host))
+            continue;
+        j->is_suspect = true;
+        TAILQ_REMOVE(&l->jobs, j, entries);
+        enqueue(l, j);
+        if (++logins > places(l, true) && j->process.stream == NULL)
+            fail(j, "too many logins are waiting. Try again");
+    }
+}
+
 /* The broker's own line for a failed login shows only the address of the query process. */
 void http_log_refusal(struct http_listener *l, const json_t *query, enum http_status status)
 {
     const char *path = json_string_value(json_object_get(query, "path"));
     const char *user = json_string_value(json_object_get(json_object_get(query, "login"), "user"));
-    const char *host =
-        json_string_value(json_object_get(json_object_get(query, "visitor"), "host"));
     uint64_t suppressed = 0;
     if (kb_log_burst_allow(&l->refusals, cli_now_ms(), &suppressed))
         kb_log_warn("audit", "event=%s user=%s host=%s path=%s suppressed=%llu",
                     status == HTTP_STATUS_FORBIDDEN ? "http_denied" : "http_login_failed",
-                    KB_QUOTE(user != NULL ? user : ""), host, is_console(l) ? path : KB_QUOTE(path),
-                    (unsigned long long)suppressed);
+                    KB_QUOTE(user != NULL ? user : ""), host_of(query),
+                    is_console(l) ? path : KB_QUOTE(path), (unsigned long long)suppressed);
 }
 
 static void succeed(struct http_job *j, enum http_status status, struct evbuffer *body)
@@ -111,7 +156,7 @@ static void succeed(struct http_job *j, enum http_status status, struct evbuffer
 }
 
 /* Responds with the first `size` bytes of the process's output, and ends the job. */
-static bool finish(struct http_job *j, size_t size)
+static bool finish(struct http_job *j, size_t size, bool reusable)
 {
     struct evbuffer *output = bufferevent_get_input(j->process.stream);
     char digits[STATUS_DIGITS + 1] = "";
@@ -125,8 +170,10 @@ static bool finish(struct http_job *j, size_t size)
     (void)evbuffer_drain(output, SIZE_MAX);
     enum http_status status = (enum http_status)strtol(digits, NULL, 10);
     if (j->watcher != NULL &&
-        j->watcher(j->arg, (struct http_job_result){status, body, j->process.started_ms}))
+        j->watcher(j->arg, (struct http_job_result){status, body, j->process.started_ms, reusable}))
         j->requests_count = 0;
+    if (j->is_login && status == HTTP_STATUS_UNAUTHORIZED)
+        suspect_logins(j->listener, host_of(j->query));
     /* After these two, its client may have given up on a broker. */
     if (j->process.pid > 0 && status != HTTP_STATUS_UNAUTHORIZED &&
         status != HTTP_STATUS_UNAVAILABLE)
@@ -136,12 +183,12 @@ static bool finish(struct http_job *j, size_t size)
     return true;
 }
 
-static bool ends_with_nul(struct evbuffer *output)
+static bool has_byte(struct evbuffer *output, size_t position, char wanted)
 {
     struct evbuffer_ptr at;
-    char last = 1;
-    return evbuffer_ptr_set(output, &at, evbuffer_get_length(output) - 1, EVBUFFER_PTR_SET) == 0 &&
-           evbuffer_copyout_from(output, &at, &last, 1) == 1 && last == '\0';
+    char byte = 0;
+    return evbuffer_ptr_set(output, &at, position, EVBUFFER_PTR_SET) == 0 &&
+           evbuffer_copyout_from(output, &at, &byte, 1) == 1 && byte == wanted;
 }
 
 static void on_output(struct bufferevent *stream, void *arg)
@@ -149,9 +196,11 @@ static void on_output(struct bufferevent *stream, void *arg)
     struct http_job *j = arg;
     struct http_listener *l = j->listener;
     struct evbuffer *output = bufferevent_get_input(stream);
-    if (evbuffer_get_length(output) > HTTP_RESPONSE_BYTES_MAX)
+    size_t size = evbuffer_get_length(output);
+    if (size > HTTP_RESPONSE_BYTES_MAX)
         fail(j, l->site->too_large);
-    else if (is_console(l) || !ends_with_nul(output) || !finish(j, evbuffer_get_length(output) - 1))
+    else if (is_console(l) || size < 2 || !has_byte(output, size - 1, '\0') ||
+             !finish(j, size - 2, has_byte(output, size - 2, HTTP_QUERY_REUSABLE)))
         return;
     http_connections_trim(l);
     start_queued(l);
@@ -167,7 +216,7 @@ static void on_end(struct bufferevent *stream, short what, void *arg)
         j->process.pid = 0;
     }
     if (j->process.pid != 0 || exit_status != 0 ||
-        !finish(j, evbuffer_get_length(bufferevent_get_input(stream)))) {
+        !finish(j, evbuffer_get_length(bufferevent_get_input(stream)), false)) {
         kb_log_rate_warn(&l->rate, cli_now_ms(), "http", "event=http_query_failed wait_status=%d",
                          exit_status);
         fail(j, "the query process failed. If the cluster or its records are large, raise "
@@ -258,22 +307,50 @@ static bool is_monitoring(const struct http_job *j)
 }
 
 /* Nor must an identity provider that hangs hold up either, so grants have one process. */
+enum share { BROWSING, MONITORING, GRANTS, SHARES };
+
+static enum share share_of(const struct http_job *j)
+{
+    return json_object_get(j->query, "grant") != NULL ? GRANTS
+           : is_monitoring(j)                         ? MONITORING
+                                                      : BROWSING;
+}
+
+/* A refused login holds its process for a while, so logins leave one to other jobs that wait. */
 static void start_queued(struct http_listener *l)
 {
+    struct http_job *j = NULL;
     struct http_job *next = NULL;
-    size_t running[2] = {0};
-    size_t grants = 0;
-    for (struct http_job *j = TAILQ_FIRST(&l->jobs); j != NULL; j = next) {
-        bool is_grant = json_object_get(j->query, "grant") != NULL;
-        size_t *count = is_grant ? &grants : &running[is_monitoring(j)];
+    size_t running[SHARES] = {0};
+    size_t logins = 0;
+    size_t logins_max = l->limits.processes;
+    TAILQ_FOREACH(j, &l->jobs, entries)
+    {
+        if (j->process.pid > 0) {
+            running[share_of(j)]++;
+            logins += j->is_login;
+        } else if (!j->is_login) {
+            logins_max = MAX(l->limits.processes - 1, 1);
+        }
+    }
+    for (j = TAILQ_FIRST(&l->jobs); j != NULL; j = next) {
+        enum share share = share_of(j);
         next = TAILQ_NEXT(j, entries);
-        if (*count == (is_grant ? 1 : l->limits.processes))
+        if (j->process.pid > 0 || running[share] == (share == GRANTS ? 1 : l->limits.processes) ||
+            (j->is_login && logins >= logins_max))
             continue;
-        if (j->process.pid > 0 || start(j, *count))
-            ++*count;
+        logins += j->is_login;
+        if (start(j, running[share]))
+            running[share]++;
         else
             fail(j, "cannot start a query process. Check the limits on processes and open files");
     }
+}
+
+void http_refuse_busy(struct http_listener *l, struct evhttp_request *rq)
+{
+    http_add_header(rq, "Retry-After", "1");
+    l->site->refuse(rq, HTTP_STATUS_UNAVAILABLE, "too many requests are waiting. Try again");
 }
 
 static size_t body_bytes(const json_t *query)
@@ -293,18 +370,20 @@ void http_job_watch(struct http_listener *l, struct evhttp_request *rq, json_t *
     struct http_job *j = NULL;
     size_t waiting = 0;
     size_t bytes = body_bytes(query);
+    bool is_login = strcmp(cli_json_text(query, "method"), HTTP_REGISTRY_IDENTIFY) == 0;
+    bool is_suspect = false;
     TAILQ_FOREACH(j, &l->jobs, entries)
     {
-        waiting += j->requests_count;
+        waiting += j->is_login == is_login ? j->requests_count : 0;
+        is_suspect |= is_login && j->is_suspect && is_login_from(j, host_of(query));
         bytes += body_bytes(j->query);
         if (is_console(l) && !is_change(query) && json_equal(j->query, query))
             same = j;
     }
-    if (waiting >= l->connections_max / 2 || bytes > HTTP_REQUESTS_BYTES_MAX) {
+    if (waiting >= places(l, is_suspect) || bytes > HTTP_REQUESTS_BYTES_MAX) {
         if (fn != NULL)
             (void)fn(arg, (struct http_job_result){HTTP_STATUS_UNAVAILABLE});
-        http_add_header(rq, "Retry-After", "1");
-        l->site->refuse(rq, HTTP_STATUS_UNAVAILABLE, "too many requests are waiting. Try again");
+        http_refuse_busy(l, rq);
     } else if (same != NULL) {
         same->requests[same->requests_count++] = rq;
     } else {
@@ -315,9 +394,11 @@ void http_job_watch(struct http_listener *l, struct evhttp_request *rq, json_t *
                                .requests_count = 1,
                                .watcher = fn,
                                .arg = arg,
+                               .is_login = is_login,
+                               .is_suspect = is_suspect,
                                .deadline_ms = cli_now_ms() +
                                               (is_change(query) ? CHANGE_QUEUE_MS : HTTP_QUERY_MS)};
-        TAILQ_INSERT_TAIL(&l->jobs, j, entries);
+        enqueue(l, j);
         start_queued(l);
     }
     json_decref(query);

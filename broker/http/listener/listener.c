@@ -42,7 +42,7 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
     copy_stores(&l->stores, l->next_stores.context, l->next_stores.trust);
     (void)pthread_mutex_unlock(&l->lock);
     http_jobs_expire(l, cli_now_ms());
-    http_lookups_forget_logins(l->lookups, cli_now_ms());
+    http_lookups_expire(l->lookups, cli_now_ms());
     http_connections_trim(l);
     (void)evconnlistener_enable(l->acceptor);
 }

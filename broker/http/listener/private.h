@@ -128,10 +128,13 @@ struct http_job_result {
     enum http_status status;
     struct evbuffer *body; /* borrowed; NULL if no process has responded */
     uint64_t login_ms;     /* when that process started */
+    bool reusable;         /* see http_registry_serve */
 };
 typedef bool http_job_fn(void *arg, struct http_job_result result);
 void http_job_watch(struct http_listener *l, struct evhttp_request *rq, json_t *query,
                     http_job_fn *fn, void *arg);
+/* With 503, because a queue is full. */
+void http_refuse_busy(struct http_listener *l, struct evhttp_request *rq);
 /* Writes the audit line of a 401 or 403. */
 void http_log_refusal(struct http_listener *l, const json_t *query, enum http_status status);
 /* Fail the jobs whose deadline is not after now_ms. */
@@ -143,13 +146,29 @@ void http_jobs_expire(struct http_listener *l, uint64_t now_ms);
  * also if it fails. The second accepts NULL and returns NULL. */
 bool http_lookups_open(struct http_listener *l, struct node *node);
 struct http_lookups *http_lookups_close(struct http_lookups *all);
-/* Responds to a request of the registry: from memory if it asks for an id, or else with a job.
- * Takes the query. */
+/* Responds to a request of the registry, with a job only if it needs one. Takes the query. */
 void http_lookups_submit(struct http_lookups *all, struct evhttp_request *rq, json_t *query);
 /* Call it after each round of the loop. Accepts NULL. */
 void http_lookups_next_round(struct http_lookups *all);
-/* Those that have expired. Accepts NULL. */
-void http_lookups_forget_logins(struct http_lookups *all, uint64_t now_ms);
+/* Forgets old logins, and fails the requests that have waited too long. Accepts NULL. */
+void http_lookups_expire(struct http_lookups *all, uint64_t now_ms);
+
+/* ---- responses.c ---- */
+
+/* Bodies by a digest of all that they depend on. The oldest make room for new ones. */
+struct http_responses {
+    json_t *bodies; /* an object, which the owner creates and frees */
+    size_t bytes;
+};
+struct http_digest {
+    char text[45]; /* SHA-256 in base64 */
+};
+struct http_digest http_digest_of(struct kb_view first, struct kb_view second);
+/* Valid until the next put. NULL data if there is none. */
+struct kb_view http_responses_get(const struct http_responses *all, const struct http_digest *key);
+/* Copies the body. */
+void http_responses_put(struct http_responses *all, const struct http_digest *key,
+                        struct kb_view body);
 
 /* ---- spares.c ---- */
 

@@ -41,7 +41,8 @@ static bool is_from_java(struct evhttp_request *rq)
     return client != NULL && strncasecmp(client, "java/", strlen("java/")) == 0;
 }
 
-static void submit(struct http_listener *l, struct evhttp_request *rq, const char *path)
+static void submit(struct http_listener *l, struct evhttp_request *rq, const char *path,
+                   enum node_state state)
 {
     /* A base URL that ends with a slash gives "//subjects/S", in which evhttp sees a host. */
     const char *target = evhttp_request_get_uri(rq);
@@ -52,10 +53,12 @@ static void submit(struct http_listener *l, struct evhttp_request *rq, const cha
         return;
     (void)json_object_set_new(query, "method", json_string(method_of(rq)));
     (void)json_object_set_new(query, "from_java", json_boolean(is_from_java(rq)));
-    if (json_object_set_new(query, "body", take_body(rq)) == 0)
-        http_lookups_submit(l->lookups, rq, json_incref(query));
-    else
+    if (json_object_set_new(query, "body", take_body(rq)) < 0)
         refuse(rq, HTTP_STATUS_BAD_REQUEST, "the body must be JSON in UTF-8");
+    else if (state == NODE_RUNNING)
+        http_lookups_submit(l->lookups, rq, json_incref(query));
+    else /* a constant response would claim that the registry is up */
+        http_job_submit(l, rq, json_incref(query));
     json_decref(query);
 }
 
@@ -69,7 +72,7 @@ static void route(struct http_listener *l, struct evhttp_request *rq, const char
     else if (http_header(rq, "Origin") != NULL)
         refuse(rq, HTTP_STATUS_FORBIDDEN, "web pages may not use the registry. Send no Origin");
     else
-        submit(l, rq, path);
+        submit(l, rq, path, s->state);
 }
 
 const struct http_site http_registry_site = {

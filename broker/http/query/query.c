@@ -171,15 +171,13 @@ static void print_registry_error(int status, int code, const char *message)
 
 static void respond_as_registry(struct cli_client *client, const json_t *request)
 {
-    const struct http_registry_request rest = {
-        cli_json_text(request, "method"), cli_json_text(request, "path"),
-        json_object_get(request, "params"), cli_json_text(request, "body"),
-        json_is_true(json_object_get(request, "from_java"))};
+    const struct http_registry_request rest = http_registry_request_of(request);
     struct kb_arena arena;
     struct cli_registry r = {.client = client, .arena = &arena};
     kb_arena_init(&arena, CLI_ARENA_BYTES);
     cli_client_renew(client);
-    json_t *body = http_registry_serve(&r, &rest);
+    bool reusable = false;
+    json_t *body = http_registry_serve(&r, &rest, &reusable);
     if (body == NULL) {
         print_registry_error(cli_registry_status(&r), r.code, r.message);
     } else if (json_is_string(body)) {
@@ -188,6 +186,7 @@ static void respond_as_registry(struct cli_client *client, const json_t *request
         (void)printf("%d", HTTP_STATUS_OK);
         (void)json_dumpf(body, stdout, JSON_COMPACT | JSON_ENCODE_ANY);
     }
+    (void)putchar(reusable ? HTTP_QUERY_REUSABLE : HTTP_QUERY_UNIQUE);
     json_decref(body);
     kb_arena_release(&arena);
 }

@@ -16,12 +16,28 @@ struct http_registry_request {
     const char *body;
     bool from_java;
 };
+/* Borrows from a query (query/query.h). */
+struct http_registry_request http_registry_request_of(const json_t *query);
 
 /* Logs in, and returns the response as a new value. A string is the body itself, and any other
- * value is sent as JSON. After a failure it returns NULL, and r has the reason. */
-json_t *http_registry_serve(struct cli_registry *r, const struct http_registry_request *request);
+ * value is sent as JSON. After a failure it returns NULL, and r has the reason.
+ * *ret_reusable says that an equal request gets the same outcome from every caller who may read
+ * what its http_registry_basis names, for as long as that does not change. */
+json_t *http_registry_serve(struct cli_registry *r, const struct http_registry_request *request,
+                            bool *ret_reusable);
 
-/* The next two need no query process. The response to a lookup by id, as a new object. */
+/* ---- the rest needs no query process ---- */
+
+/* All that the response depends on, besides the request. It is one of these, or else all zero. */
+struct http_registry_basis {
+    const char *constant; /* the body itself; static */
+    int32_t id;
+    const char *subject; /* in the arena; its versions and settings */
+    int32_t version;     /* with a subject: the one that the caller must be allowed to read */
+};
+struct http_registry_basis http_registry_basis(const struct http_registry_request *request,
+                                               struct kb_arena *arena);
+/* The response to a lookup by id, as a new object. */
 json_t *http_registry_id_json(const Kvorum__RegistrySchema *s);
 /* Whether the parameters ask for another text than the stored one, which takes a parser. */
 bool http_registry_reformats(const json_t *params, const Kvorum__RegistrySchema *s);

@@ -6,6 +6,14 @@
 
 enum { UNAUTHORIZED = 401 };
 
+struct http_registry_request http_registry_request_of(const json_t *query)
+{
+    return (struct http_registry_request){
+        cli_json_text(query, "method"), cli_json_text(query, "path"),
+        json_object_get(query, "params"), cli_json_text(query, "body"),
+        json_is_true(json_object_get(query, "from_java"))};
+}
+
 static json_t *identify(struct cli_registry *r)
 {
     Kvorum__RegistryRequest request = KVORUM__REGISTRY_REQUEST__INIT;
@@ -41,21 +49,22 @@ static const struct route {
     http_rest_fn *run;
     http_rest_schema_fn *with_schema;
     const char *constant;
+    bool repeats; /* every instance of an application sends it, and it has an http_registry_basis */
 } routes[] = {
     {"GET", "/", .constant = "{}"},
     {"GET", "/schemas", http_rest_schemas},
     {"GET", "/schemas/types", .constant = "[\"JSON\",\"PROTOBUF\",\"AVRO\"]"},
-    {"GET", "/schemas/ids/N", http_rest_get},
+    {"GET", "/schemas/ids/N", http_rest_get, .repeats = true},
     {"GET", "/schemas/ids/N/schema", http_rest_get_text},
     {"GET", "/schemas/ids/N/subjects", http_rest_subjects},
     {"GET", "/schemas/ids/N/versions", http_rest_uses},
     {"GET", "/schemas/guids/G", http_rest_get},
     {"GET", "/subjects", http_rest_subjects},
-    {"POST", "/subjects/S", .with_schema = http_rest_look_up},
+    {"POST", "/subjects/S", .with_schema = http_rest_look_up, .repeats = true},
     {"DELETE", "/subjects/S", http_rest_delete},
     {"GET", "/subjects/S/versions", http_rest_versions},
-    {"POST", "/subjects/S/versions", .with_schema = http_rest_register},
-    {"GET", "/subjects/S/versions/V", http_rest_get},
+    {"POST", "/subjects/S/versions", .with_schema = http_rest_register, .repeats = true},
+    {"GET", "/subjects/S/versions/V", http_rest_get, .repeats = true},
     {"DELETE", "/subjects/S/versions/V", http_rest_delete},
     {"GET", "/subjects/S/versions/V/schema", http_rest_get_text},
     {"GET", "/subjects/S/versions/V/referencedby", http_rest_referrers},
@@ -64,7 +73,7 @@ static const struct route {
     {"GET", "/config", http_rest_get_config},
     {"PUT", "/config", http_rest_put_config},
     {"DELETE", "/config", http_rest_delete_config},
-    {"GET", "/config/S", http_rest_get_config},
+    {"GET", "/config/S", http_rest_get_config, .repeats = true},
     {"PUT", "/config/S", http_rest_put_config},
     {"DELETE", "/config/S", http_rest_delete_config},
     {"GET", "/mode", http_rest_get_mode},
@@ -110,21 +119,51 @@ static bool log_in(struct cli_registry *r)
     return any.result == 0;
 }
 
+struct http_registry_basis http_registry_basis(const struct http_registry_request *request,
+                                               struct kb_arena *arena)
+{
+    struct cli_registry r = {.arena = arena};
+    struct http_rest q = {.registry = &r, .params = request->params};
+    const struct route *route = find_route(&r, request);
+    if (route == NULL || (!route->repeats && route->constant == NULL) ||
+        !http_rest_read_path(&q, route->pattern, request->path) || !http_rest_read_page(&q) ||
+        http_rest_prefix(&q) != NULL)
+        return (struct http_registry_basis){0};
+    return (struct http_registry_basis){route->constant, q.id, q.subject,
+                                        q.version != 0 ? q.version : KC_REGISTRY_LATEST};
+}
+
+/* Then the response depends on another subject. */
+static bool refers_to_latest(const Kvorum__RegistrySchema *s)
+{
+    for (size_t i = 0; i < s->n_references; i++) {
+        if (s->references[i]->version == KC_REGISTRY_LATEST)
+            return true;
+    }
+    return false;
+}
+
 static json_t *run(const struct route *route, struct http_rest *q)
 {
     struct cli_candidate c;
     if (route->with_schema == NULL)
         return route->run != NULL ? route->run(q) : json_string(route->constant);
     cli_candidate_init(&c);
-    json_t *response = http_rest_read_schema(q, &c) ? route->with_schema(q, &c) : NULL;
+    bool valid = http_rest_read_schema(q, &c);
+    q->is_unique = refers_to_latest(&c.schema);
+    json_t *response = valid ? route->with_schema(q, &c) : NULL;
+    /* The right to a subject includes the references of its versions, but no others. */
+    q->is_unique |= c.added || (response == NULL && c.schema.n_references > 0);
     cli_candidate_release(&c);
     return response;
 }
 
-json_t *http_registry_serve(struct cli_registry *r, const struct http_registry_request *request)
+json_t *http_registry_serve(struct cli_registry *r, const struct http_registry_request *request,
+                            bool *ret_reusable)
 {
     struct http_rest q = {
         .registry = r, .params = request->params, .from_java = request->from_java};
+    *ret_reusable = false;
     if (strcmp(request->method, HTTP_REGISTRY_IDENTIFY) == 0)
         return log_in(r) ? identify(r) : NULL;
     const struct route *route = log_in(r) ? find_route(r, request) : NULL;
@@ -133,6 +172,8 @@ json_t *http_registry_serve(struct cli_registry *r, const struct http_registry_r
         return NULL;
     bool has_body = strcmp(route->method, "POST") == 0 || strcmp(route->method, "PUT") == 0;
     json_t *response = !has_body || http_rest_read_body(&q, request->body) ? run(route, &q) : NULL;
+    *ret_reusable = route->repeats && !q.is_unique &&
+                    (response != NULL || cli_registry_status(r) == HTTP_NOTFOUND);
     json_decref(q.body);
     return response;
 }

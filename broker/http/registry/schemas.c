@@ -58,6 +58,7 @@ static json_t *formatted_json(struct http_rest *q, const Kvorum__RegistrySchema 
     const struct cli_schema_filter filter = {
         .subject = s->subject, .version = s->version, .id = s->id};
     struct sch_schema *parsed = cli_registry_load(q->registry, filter, NULL);
+    q->is_unique |= parsed == NULL; /* it may parse once a lost reference has been imported */
     if (parsed == NULL)
         return q->registry->code == KC_REGISTRY_INVALID_SCHEMA ? version_json(s) : NULL;
     char *text = sch_print(parsed, sch_type_of(parsed) == SCH_AVRO ? SCH_RESOLVED : SCH_SERIALIZED);
@@ -167,13 +168,13 @@ json_t *http_rest_delete(struct http_rest *q)
 
 typedef json_t *item_fn(const Kvorum__RegistrySchema *s);
 
-/* Takes the array. */
-static json_t *page_of(const struct http_rest *q, json_t *items)
+/* Takes the array, which lacks the first `skipped` items of the list. */
+static json_t *page_of(const struct http_rest *q, json_t *items, size_t skipped)
 {
     json_t *page = json_array();
     size_t end = q->limit < 0 ? SIZE_MAX : (size_t)(q->offset + q->limit);
-    for (size_t i = (size_t)q->offset; i < end && i < json_array_size(items); i++)
-        (void)json_array_append(page, json_array_get(items, i));
+    for (size_t i = (size_t)q->offset; i < end && i - skipped < json_array_size(items); i++)
+        (void)json_array_append(page, json_array_get(items, i - skipped));
     json_decref(items);
     return page;
 }
@@ -189,6 +190,11 @@ static json_t *list(struct http_rest *q, struct cli_schema_filter filter, item_f
     bool only_deleted = lists_only_deleted(q);
     bool with_deleted = filter.deleted || only_deleted;
     filter.deleted = with_deleted || filter.id != 0; /* an id outlives its versions */
+    /* Where each version gives an item, the leader selects the page. */
+    if (filter.id == 0 && !only_deleted) {
+        filter.skip = (uint32_t)q->offset;
+        filter.limit = q->limit < 0 ? 0 : (uint32_t)(q->offset + (q->limit > 0 ? q->limit : 1));
+    }
     const Kvorum__RegistryResponse *found = cli_registry_find(q->registry, filter);
     if (found == NULL)
         return NULL;
@@ -206,7 +212,7 @@ static json_t *list(struct http_rest *q, struct cli_schema_filter filter, item_f
         json_decref(item);
         item = next;
     }
-    return page_of(q, items);
+    return page_of(q, items, found->skipped);
 }
 
 static json_t *subject_json(const Kvorum__RegistrySchema *s)
@@ -237,8 +243,6 @@ json_t *http_rest_schemas(struct http_rest *q)
     struct cli_schema_filter filter = filter_of(q);
     filter.version = http_rest_flag(q, "latestOnly") ? KC_REGISTRY_LATEST : 0;
     filter.with_text = true;
-    /* All texts together may not fit into a query's memory, so read no more than the page needs. */
-    filter.limit = q->limit < 0 || lists_only_deleted(q) ? 0 : (uint32_t)(q->offset + q->limit);
     return list(q, filter, version_json);
 }
 
@@ -276,5 +280,5 @@ json_t *http_rest_referrers(struct http_rest *q)
             (void)json_array_append_new(items, json_integer(ids[i]));
     }
     (void)kb_free(ids);
-    return page_of(q, items);
+    return page_of(q, items, 0);
 }
