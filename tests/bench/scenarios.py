@@ -6,6 +6,7 @@ from functools import partial
 import cloud
 import delays
 import disturbances
+import fleet
 import groups
 import idle
 import lateness
@@ -220,6 +221,10 @@ SCENARIOS = [
               Row("cpu_us", "CPU µs per lookup from 50 addresses", True), Row("address_times", "times that from one address", True),
               Row("unknown_times", "times the time, beside 60 clients with an unknown id", True),
               Row("idle_mb", "RSS of three nodes with 200, MB", True), Row("large_mb", "the same with 20,000", True)], ("kvorum",)),
+    Scenario("fleet", "rest", "1,000 pods of 50 users start their serializers at once", fleet.run,
+             [Row("cpu_s", "CPU s for five Avro schemas", True), Row("address_times", "times that from one address", True),
+              Row("protobuf_cpu_s", "CPU s for a Protobuf schema", True), Row("history_times", "times as much with 1,000 versions", True)],
+             ("kvorum",)),
     Scenario("production-default", "production", "TLS, zstd, three groups, default threads", production.run, PRODUCTION_ROWS,
              ("kvorum",), tls.SETTINGS),
     Scenario("production-3", "production", "TLS, zstd, three groups, four threads of each kind", production.run, PRODUCTION_ROWS,
