@@ -14,7 +14,6 @@ from proto_files import ProtoFile
 from registries import PATIENCE, body_of, record
 from stores import OFF, Writer, create_topic, produce, restart, wait_for_warning
 
-
 MEMORY = {"kvorum.memory.max.bytes": 256 << 20, "kvorum.http.query.memory.max.bytes": 256 << 20}
 
 
