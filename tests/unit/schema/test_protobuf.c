@@ -70,8 +70,8 @@ START_TEST(outline__tells_apart_only_different_schemas)
         M(ENTRY "M /* x = 1; */ a = 0x2 [json_name = 'b = 3;']; // c = 4;\n"),
         PROTO3 "// only CR\rmessage M { int32 a = 1; }",
         "option (x) = { a: 1 b { c: [1] } }; option (y).z = 5; enum E { A = -1 [(v) = [1, 2]]; }",
-        "message M { optional group G = 1 { optional int32 a = 2 [default = 3]; } extensions 9; }"
-        "extend M { optional int32 e = 9; } service S { rpc R (M) returns (M); }",
+        ("message M { optional group G = 1 { optional int32 a = 2 [default = 3]; } extensions 9; }"
+         "extend M { optional int32 e = 9; } service S { rpc R (M) returns (M); }"),
         "enum A { X = 0; } enum B { X = 0; }",
     };
     use_type(SCH_PROTOBUF);
