@@ -97,10 +97,11 @@ static const struct meta_backup *compare(const struct node *n, struct set *s)
             continue;
         if (b->sequence <= s->last_sequence)
             loaded++;
-        else if (!KB_MUTANT("backup-omits-newest-pins") ||
-                 b != meta_backup_last_done(n->image, false))
+        else
             lacking = b;
     }
+    if (KB_MUTANT("backup-omits-newest-pins") && lacking == meta_backup_last_done(n->image, false))
+        lacking = NULL;
     if (loaded == s->backups_count)
         s->version = node_tier_pins_version(n);
     return KB_MUTANT("backup-pins-nothing") ? NULL : lacking;
