@@ -376,7 +376,9 @@ void reg_shard_largest(const struct reg_shard *s, struct reg_usage *list, size_t
         struct reg_usage next = {s->all.items[i]->schema.subject, 0};
         for (; i < s->all.count && equal(s->all.items[i]->schema.subject, next.subject); i++) {
             const struct reg_version *v = s->all.items[i];
-            next.bytes += reg_version_memory(v) + v->text_bytes / reg_with_text(s, v).count;
+            size_t sharers = reg_with_text(s, v).count;
+            KB_ASSERT(sharers > 0); /* the index has every version */
+            next.bytes += reg_version_memory(v) + v->text_bytes / sharers;
         }
         for (size_t k = 0; k < count; k++) {
             struct reg_usage displaced = list[k];
