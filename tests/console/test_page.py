@@ -65,7 +65,8 @@ def test_the_page_outlives_its_node(page, mortal, request, capsys):
     wait_for(lambda: counts("overview") == counts("status"), "the summary to agree with the full status")
 
     last.kill()
-    expect(page.get_by_text("No node responds")).to_be_visible()
+    expect(page.get_by_text("No node responds. The page continues")).to_be_visible()
+    expect(page.get_by_text("Showing older data").first).to_be_visible()
     assert page.evaluate("window.notReloaded")
 
 
