@@ -51,7 +51,8 @@ def check(build):
     new = new_code.new_files(".c", ".cc")
     analyzed = analyzed_files(new)
     others = plainly_checked([path for path in new if path not in analyzed])
-    print(f"tidy: {len(analyzed) + len(others)} of {len(new)} files, {len(analyzed)} with the analyzer", flush=True)
+    # A line that begins with the rule's name would be taken for a finding.
+    print(f"clang-tidy checks {len(analyzed) + len(others)} of {len(new)} files, {len(analyzed)} with the analyzer", flush=True)
     # The analyzer keeps state from one file to the next, and then reports false errors, so it gets one file at a time.
     runs = [([path], True) for path in analyzed] + [([path], False) for path in others if not path.endswith(".c")]
     in_c = [path for path in others if path.endswith(".c")]
