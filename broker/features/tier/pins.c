@@ -107,10 +107,16 @@ static const struct meta_backup *compare(const struct node *n, struct set *s)
     return KB_MUTANT("backup-pins-nothing") ? NULL : lacking;
 }
 
+static void clear(struct set *s)
+{
+    tier_pins_release(&s->pins);
+    *s = (struct set){0};
+}
+
 static void replace_current(struct node *n)
 {
     struct node_tier_pins *p = n->tier_pins;
-    tier_pins_release(&p->current.pins);
+    clear(&p->current);
     p->current = p->next;
     p->next = (struct set){0};
     p->reloads = false;
@@ -121,8 +127,7 @@ static void forget_all(struct node *n)
 {
     struct node_tier_pins *p = n->tier_pins;
     node_task_cancel(&p->task);
-    tier_pins_release(&p->next.pins);
-    p->next = (struct set){0};
+    clear(&p->next);
     replace_current(n);
 }
 
@@ -137,10 +142,8 @@ static void advance(struct node *n, uint64_t version)
     if (!node_task_is_idle(&p->task))
         return;
     if (KB_MUTANT("backup-pins-start-again") && p->reloads &&
-        p->next.version < node_tier_pins_version(n)) {
-        tier_pins_release(&p->next.pins);
-        p->next = (struct set){0};
-    }
+        p->next.version < node_tier_pins_version(n))
+        clear(&p->next);
     const struct meta_backup *b = compare(n, &p->current);
     p->loading_into = &p->current;
     p->reloads |= p->current.version < version;
