@@ -1,4 +1,6 @@
 """What the commands say when records are deleted before a backup has saved them."""
+from concurrent.futures import ThreadPoolExecutor
+
 from aws import SECRET, error
 from data import commit, committed, fill, values
 from load import wait_until
@@ -19,12 +21,13 @@ def test_a_group_that_a_deletion_passed_reads_all_restored_records(cloud, new_cl
     commit(cluster, "audit", "orders", 280)
     # The first batch of an object begins with its offset.
     cloud.hook = lambda r: error(503, "SlowDown") if r.key.endswith(".object") and r.body[:8] == bytes(8) else None
-    admin("backup", "create", "--timeout", "1s", code=None)
+    creation = ThreadPoolExecutor().submit(admin.run, "backup", "create", timeout="60s")
     wait_until("the backup waits", lambda: (admin.json("backup", "status")["progress"] or {}).get("obstacle"))
     for topic in "orders", "clicks":
         admin("topic", "trim", topic, "--before-offset", "270", "--yes")
-    wait_until("it is done", lambda: [b["state"] for b in admin.json("backup", "ls")["backups"]] == ["done"])
-    deletions, shown, status = admin.json("backup", "ls", "1").get("deletions"), admin.run("backup", "ls", "1"), admin("status", code=None)
+    shown = creation.result()
+    deletions, status = admin.json("backup", "ls", "1").get("deletions"), admin("status", code=None)
+    assert shown.returncode == 0
 
     wipe(cluster)
     plan = admin("backup", "restore", "--latest", "--yes")

@@ -6,7 +6,7 @@
 #include "proto/base/mutant.h"
 #include "replication/tier/placeholder.h"
 
-enum { REPAIR_WAIT_MS = 120000, FAILURES_MAX = 5 };
+enum { REPAIR_WAIT_MS = 120000, UNREADABLE_MS = 20000 };
 
 struct backup_reuse {
     struct node_task task;
@@ -16,7 +16,6 @@ struct backup_reuse {
     backup_reuse_fn *fn;
     struct node_check *check;
     struct backup_reuse_result result;
-    unsigned failures;    /* of the bucket, in a row */
     uint64_t wait_end_ms; /* for the tier's repairs; 0 before the check has ended */
 };
 
@@ -71,9 +70,10 @@ static void finish(struct backup_reuse *r)
 static void on_step(void *arg, const struct node_check_step *step)
 {
     struct backup_reuse *r = arg;
-    r->failures = step->result == -KB_EIO ? r->failures + 1 : 0;
-    /* One bad sector must not stop every later backup, since the log has these records. */
-    if (r->failures >= FAILURES_MAX && r->by.kind == NODE_REFERRER_BACKUP) {
+    /* One bad sector must not stop every later backup, since the log has these records. But a
+     * short outage must not make it upload them all again. */
+    if (step->result == -KB_EIO && r->by.kind == NODE_REFERRER_BACKUP &&
+        node_retry_has_lasted(r->task.node, &r->save->task.retry, UNREADABLE_MS)) {
         take_damage(r, step);
         finish(r);
         return;

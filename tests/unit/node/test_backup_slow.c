@@ -83,6 +83,25 @@ START_TEST(outage__is_forgiven_while_one_upload_takes_minutes)
 }
 END_TEST
 
+START_TEST(outage__that_is_short_costs_no_reused_object)
+{
+    kit_begin(13);
+    restart_with((struct node_backup_config){.check_bytes = 1 << 20});
+    kit_topic("orders", "3");
+    fill_objects("orders", 40);
+    (void)kit_backup();
+    kit_slow_bucket(100);
+    (void)kit_create(1, false);
+    fleet_run_for(8000);
+    sim_bucket_settings(kit_bucket)->outage = KB_BUCKET_FAILED;
+    fleet_run_for(10000);
+    sim_bucket_heal(kit_bucket);
+    ck_assert_uint_eq(kit_await(2)->state, META_BACKUP_DONE);
+    ck_assert_uint_eq(kit_await(2)->uploaded_bytes, 0);
+    kit_end();
+}
+END_TEST
+
 START_TEST(outage__fails_a_backup_90_s_after_its_last_progress)
 {
     kit_begin(3);
@@ -341,6 +360,7 @@ END_TEST
 
 UNIT_MAIN("backup_slow", outage__that_is_short_fails_no_long_backup,
           outage__is_forgiven_while_one_upload_takes_minutes,
+          outage__that_is_short_costs_no_reused_object,
           outage__fails_a_backup_90_s_after_its_last_progress,
           sweep__keeps_up_with_many_backups_at_a_linear_cost,
           sweep__keeps_what_only_the_newest_backup_needs,
