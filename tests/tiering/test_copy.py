@@ -160,15 +160,38 @@ def test_a_copy_gives_up_without_progress(cloud, remote, new_cluster, bucket):
     assert done.returncode == 1 and "cannot use the destination" in done.stderr and time.monotonic() - began > 90
 
 
-def test_a_repeated_copy_skips_what_it_has_verified(cloud, remote, new_cluster, bucket):
-    large_backup(new_cluster, bucket)
+def copy_partly(cloud, bucket, remote):
+    """Returns the keys of the objects that have arrived, in their order."""
     puts = itertools.count()
     cloud.hook = lambda r: error(403, "AccessDenied") if r.method == "PUT" and r.key.endswith(".object") and next(puts) >= 44 else None
     assert "destination" in copy(bucket, remote, code=1)["error"]
     cloud.wait_idle()
-    had = {key for key in cloud.objects if key.endswith(".object")}
     cloud.hook = lambda r: None
     cloud.requests.clear()
+    return [key for key in cloud.objects if key.endswith(".object")]
+
+
+def test_a_repeated_copy_does_not_skip_what_was_found_corrupt(cloud, remote, new_cluster, bucket):
+    large_backup(new_cluster, bucket)
+    key = copy_partly(cloud, bucket, remote)[0]
+    cloud.objects[key] = corrupt(cloud.objects[key])
+    (bucket / key).unlink()
+    for words in ["1", "--full"], ["1"]:
+        assert "missing at the source" in copy(bucket, remote, *words, code=1)["error"]
+
+
+def test_a_repeated_copy_checks_everything_if_a_verified_object_has_changed(cloud, remote, new_cluster, bucket):
+    large_backup(new_cluster, bucket)
+    first, second, *_ = copy_partly(cloud, bucket, remote)
+    cloud.objects[first] = cloud.objects[first][:-1]
+    cloud.objects[second] = corrupt(cloud.objects[second])
+    assert copy(bucket, remote)["unread_objects"] == 0
+    assert cloud.objects[second] == (bucket / second).read_bytes()
+
+
+def test_a_repeated_copy_skips_what_it_has_verified(cloud, remote, new_cluster, bucket):
+    large_backup(new_cluster, bucket)
+    had = set(copy_partly(cloud, bucket, remote))
     report = copy(bucket, remote)
     assert report["unread_objects"] == len(had - {r.key for r in cloud.requests}) >= 10
     assert copy(bucket, remote)["unread_objects"] == 0  # a finished copy is checked as usual

@@ -102,8 +102,8 @@ struct catalog {
     struct kb_arena *arena;
     const char **folders;
     struct meta_backup_id *ids;
-    size_t folders_count, ids_count;
-    struct meta_backup_key checkpoint; /* the latest; its sequence number is 0 without one */
+    struct meta_backup_key *checkpoints;
+    size_t folders_count, ids_count, checkpoints_count;
     bool has_marker;
 };
 
@@ -120,9 +120,8 @@ static void on_entry(void *arg, const struct kb_bucket_entry *e)
         return;
     if (key.file == META_BACKUP_SUMMARY)
         *NODE_PUSH(all->arena, all->ids, all->ids_count) = key.id;
-    else if (key.file == META_BACKUP_PINS && key.attempt == 0 &&
-             key.id.sequence > all->checkpoint.id.sequence)
-        all->checkpoint = key;
+    else if (key.file == META_BACKUP_PINS && key.attempt == 0)
+        *NODE_PUSH(all->arena, all->checkpoints, all->checkpoints_count) = key;
 }
 
 /* folder NULL: of all folders. */
@@ -229,6 +228,7 @@ static void resume(struct copy *c, const struct catalog *all, uint64_t newest_se
 {
     const struct meta_backup_key own = {
         {c->summary->bootstrap_id, c->summary->sequence}, 0, META_BACKUP_PINS};
+    struct meta_backup_key latest = {0};
     for (size_t i = 0; i < all->ids_count; i++) {
         if (all->ids[i].sequence == own.id.sequence)
             return;
@@ -236,10 +236,29 @@ static void resume(struct copy *c, const struct catalog *all, uint64_t newest_se
     if (c->full)
         return;
     c->checkpoint.name = name_of(c, own);
-    if (all->checkpoint.id.sequence >= own.id.sequence && read_pins(c, own, &c->checkpoint.pins))
+    for (size_t i = 0; i < all->checkpoints_count; i++) {
+        if (all->checkpoints[i].id.sequence > latest.id.sequence)
+            latest = all->checkpoints[i];
+    }
+    if (latest.id.sequence >= own.id.sequence && read_pins(c, own, &c->checkpoint.pins))
         return;
-    if (all->checkpoint.id.sequence > newest_sequence)
-        (void)read_pins(c, all->checkpoint, &c->checkpoint.pins);
+    if (latest.id.sequence > newest_sequence)
+        (void)read_pins(c, latest, &c->checkpoint.pins);
+}
+
+/* Empties those that have the lost object, or the next run would skip it and succeed. */
+static void revoke_checkpoints(struct copy *c, const struct catalog *all)
+{
+    for (size_t i = 0; i < all->checkpoints_count; i++) {
+        struct tier_pins pins = {0};
+        struct kb_buf bytes = {0};
+        if (read_pins(c, all->checkpoints[i], &pins) && tier_pins_hold(&pins, c->lost)) {
+            tier_pins_format(&(struct tier_pins){0}, name_of(c, all->checkpoints[i]), &bytes);
+            store(c, all->checkpoints[i], kb_view_of(bytes.data, bytes.size));
+        }
+        tier_pins_release(&pins);
+        kb_buf_release(&bytes);
+    }
 }
 
 /* Returns the earlier copies of the folder's backups. The newest one vouches for its objects. */
@@ -286,6 +305,7 @@ static void mark_damaged(struct copy *c, const struct catalog *earlier)
             store_summary(c, *s, true);
         tier_pins_release(&pins);
     }
+    revoke_checkpoints(c, earlier);
     if (c->error != NULL)
         (void)json_array_append_new(
             c->warnings,
@@ -339,7 +359,7 @@ static void copy_one(struct copy *c, const Kvorum__BackupSummary *s)
 }
 
 /* Returns whether it is damaged for good. That is no error yet, so the others are checked too. */
-static bool repair_copy(struct copy *c, struct meta_backup_id id)
+static bool repair_copy(struct copy *c, const struct catalog *all, struct meta_backup_id id)
 {
     Kvorum__BackupSummary *s = NULL;
     if (read_summary(c, &c->to, id, &s) < 0 && read_summary(c, &c->from, id, &s) < 0) {
@@ -355,9 +375,10 @@ static bool repair_copy(struct copy *c, struct meta_backup_id id)
         return false;
     (void)json_array_append_new(c->warnings,
                                 json_sprintf("the copy of %s is damaged: %s", s->id, c->error));
-    c->lost = NULL;
     c->error = kb_free(c->error);
     store_summary(c, *s, true);
+    revoke_checkpoints(c, all);
+    c->lost = NULL;
     return true;
 }
 
@@ -368,7 +389,7 @@ static void repair_other_copies(struct copy *c)
     size_t damaged = 0;
     for (size_t i = 0; i < all.ids_count && c->error == NULL; i++) {
         kb_arena_init(&c->arena, SIZE_MAX / 2); /* so that the indexes do not add up */
-        damaged += repair_copy(c, all.ids[i]);
+        damaged += repair_copy(c, &all, all.ids[i]);
         kb_arena_release(&c->arena);
     }
     c->arena = lasting;

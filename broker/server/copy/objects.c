@@ -200,7 +200,9 @@ static void on_got(void *arg, const struct kb_bucket_result *r)
     } else if (result == 0) {
         succeed(j, r->size, true);
     } else if (j->stage == CHECKING || ++j->failures < ATTEMPTS_MAX) {
-        c->found_decay |= j->stage == CHECKING && tier_pins_hold(&c->verified, j->entry.name);
+        c->found_decay |= j->stage == CHECKING &&
+                          (tier_pins_hold(&c->verified, j->entry.name) ||
+                           tier_pins_hold(&c->checkpoint.pins, j->entry.name));
         j->stage = FETCHING;
         get(j);
     } else {
