@@ -8,6 +8,8 @@
 #include "proto/kafka/names.h"
 #include "replication/tier/manifest.h"
 
+enum { TRANSACTION_MS_MAX = 900000 }; /* the default of transaction.max.timeout.ms */
+
 /* ---- finding it ---- */
 
 struct finder {
@@ -122,29 +124,43 @@ static int64_t count_gaps(const struct tier_manifest *m, int64_t from, int64_t t
     return count;
 }
 
+/* Whether the last records that compaction has judged are recent enough to be in a transaction that
+ * was open at --until. The restore aborts it, although it may have replaced earlier values. */
+static bool was_cleaned_near(const Kvorum__BackupPartition *p, const struct tier_manifest *m,
+                             int64_t until_ms)
+{
+    size_t i = tier_manifest_find(m, p->cleaned_below - 1);
+    return p->cleaned_below > p->start_offset && i < m->count &&
+           m->entries[i].max_timestamp >= until_ms - TRANSACTION_MS_MAX;
+}
+
 /* Records below end_offset must have gone since the baseline, and compaction must have reached that
- * offset. The cleaner offset does not show that if it fails to explain the gaps, as after an
- * interrupted pass or on a replica that has copied a compacted log. then may be NULL. */
+ * offset or a transaction that is open there. The cleaner offset does not show that if it fails to
+ * explain the gaps, as after an interrupted pass or on a replica that has copied a compacted log.
+ * then may be NULL. */
 static bool may_lack_values(const Kvorum__BackupPartition *then, const Kvorum__BackupPartition *now,
-                            const struct tier_manifest *m, int64_t end_offset)
+                            const struct tier_manifest *m, int64_t end_offset, bool reached_open)
 {
     bool comparable = then != NULL && then->start_offset == now->start_offset;
     uint64_t span = comparable ? (uint64_t)(then->end_offset - then->start_offset) : 0;
     int64_t known_gaps = comparable && span > then->records ? (int64_t)(span - then->records) : 0;
     if (count_gaps(m, 0, end_offset) <= known_gaps)
         return false;
-    return now->cleaned_below > end_offset || now->purged_below >= end_offset ||
+    return reached_open || now->cleaned_below > end_offset || now->purged_below >= end_offset ||
            (comparable && now->cleaned_below <= then->cleaned_below) ||
            count_gaps(m, now->cleaned_below, INT64_MAX) > 0;
 }
 
 void restore_check_compaction(struct restore_ends *all, const Kvorum__BackupTopic *t,
-                              size_t partition, const struct tier_manifest *m, int64_t end_offset)
+                              size_t partition, const struct tier_manifest *m, int64_t end_offset,
+                              bool transactional)
 {
     const Kvorum__BackupPartition *now = t->partitions[partition];
     const Kvorum__BackupPartition *then = in_baseline(all, t, partition);
+    bool reached_open = transactional && was_cleaned_near(now, m, all->options.until_ms);
     if ((!t->cleanup_compact && now->cleaned_below == 0) || end_offset <= now->start_offset ||
-        !may_lack_values(then, now, m, end_offset) || KB_MUTANT("restore-hides-compaction"))
+        !may_lack_values(then, now, m, end_offset, reached_open) ||
+        KB_MUTANT("restore-hides-compaction"))
         return;
     if (then == NULL || then->manifest == NULL) {
         restore_note(all->index, true, "until",

@@ -32,6 +32,7 @@ struct search {
     int64_t offset;
     struct {
         bool found, disordered;
+        bool transactional;        /* a batch that was read belongs to a transaction */
         int64_t offset, timestamp; /* of the first batch after --until */
         uint64_t earlier;          /* records from there on that are not */
         unsigned chunks;
@@ -132,7 +133,8 @@ static void cut(struct search *s, int64_t offset)
     Kvorum__BackupPartition *p = s->p;
     int64_t span = p->end_offset - p->start_offset;
     int64_t kept = offset > p->start_offset ? offset - p->start_offset : 0;
-    restore_check_compaction(s->all, s->topic, s->number, &s->manifest, offset);
+    restore_check_compaction(s->all, s->topic, s->number, &s->manifest, offset,
+                             s->beyond.transactional);
     p->end_offset = p->start_offset + kept;
     p->records = p->records < (uint64_t)kept ? p->records : (uint64_t)kept;
     p->data_bytes = (uint64_t)((double)p->data_bytes * (double)kept / (double)span);
@@ -172,6 +174,7 @@ static void count_earlier(struct search *s, int64_t count, int64_t timestamp)
 static void take_batch(struct search *s, const struct log_head *h)
 {
     bool is_later = h->max_timestamp > s->all->options.until_ms;
+    s->beyond.transactional |= (h->attributes & KW_BATCH_TRANSACTIONAL) != 0;
     if (is_later && !s->beyond.found) {
         s->beyond.found = true;
         s->beyond.offset = h->base_offset;

@@ -146,9 +146,11 @@ void restore_find_baseline(struct restore_ends *all);
 int64_t restore_baseline_end(const struct restore_ends *all, const Kvorum__BackupTopic *t,
                              size_t partition);
 /* Notes it if compaction may have removed records below the new end in favour of later ones. m is
- * the partition's manifest, and its end is not moved yet. */
+ * the partition's manifest, and its end is not moved yet. transactional: a transaction may be open
+ * at the new end. */
 void restore_check_compaction(struct restore_ends *all, const Kvorum__BackupTopic *t,
-                              size_t partition, const struct tier_manifest *m, int64_t end_offset);
+                              size_t partition, const struct tier_manifest *m, int64_t end_offset,
+                              bool transactional);
 /* Both follow the searches for the ends, unless the backup is its own baseline. */
 void restore_supply_deleted(struct restore_ends *all);
 void restore_rewind_groups(struct restore_ends *all);

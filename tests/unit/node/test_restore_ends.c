@@ -91,13 +91,17 @@ START_TEST(until__is_incomplete_if_a_timestamp_is_far_ahead)
 }
 END_TEST
 
+static const struct node_partition *table(void)
+{
+    return node_partition_find(fleet_node(SOURCE), &kit_topic(SOURCE, "table")->id, 0);
+}
+
 /* Until the leader has compacted all of these records. */
 static void write_and_compact(const char *const *keys, const char *value)
 {
     for (; *keys != NULL; keys++)
         two_write(SOURCE, "table", *keys, value, NULL);
-    const struct node_partition *p = node_partition_find(fleet_node(SOURCE),
-                                                         &kit_topic(SOURCE, "table")->id, 0);
+    const struct node_partition *p = table();
     int64_t end = node_partition_log_end(p);
     char unique[24];
     (void)snprintf(unique, sizeof(unique), "last-%d", (int)end);
@@ -130,6 +134,52 @@ START_TEST(until__is_incomplete_if_compaction_removed_earlier_values)
     kit_restore(TARGET, OPTIONS(.backup = baseline, .topic = kc_str("table"),
                                 .new_name = kc_str("table-baseline")));
     ck_assert_str_eq(two_read_committed(TARGET, "table-baseline"), "1:a=1 2:b=1 3:c=1 4:last-4=1 ");
+    two_end();
+}
+END_TEST
+
+/* Compaction stops at the second transaction, before the time. But it has kept only the first
+ * one's value, which the restore aborts. */
+START_TEST(until__is_incomplete_if_an_open_transaction_replaced_a_value)
+{
+    begin_table(11);
+    (void)kit_backup(SOURCE);
+    two_set_config(SOURCE, "table", "segment.ms", "600000");
+    struct two_producer first = two_producer(SOURCE, "first");
+    struct two_producer second = two_producer(SOURCE, "second");
+    two_write(SOURCE, "table", "b", "2", &first);
+    int64_t end = node_partition_log_end(table());
+    two_write(SOURCE, "table", "d", "2", &second);
+    int64_t until_ms = pause_ms();
+    two_end_txn(&first, true);
+    two_set_config(SOURCE, "table", "segment.ms", "1000");
+    fleet_run_for(1500);
+    two_write(SOURCE, "table", "e", "2", NULL);
+    two_set_config(SOURCE, "table", "segment.ms", "600000");
+    two_end_txn(&second, true);
+    TWO_UNTIL(node_partition_cleaner_offset(table()) == end)
+    (void)kit_backup(SOURCE);
+    ck_assert_int_eq(kit_start(TARGET, OPTIONS(.until_ms = until_ms), 1)->error, KW_NONE);
+    const Kvorum__RestoreStatus *status = kit_await(TARGET);
+    ck_assert_ptr_null(strstr(two_read_committed(TARGET, "table"), "b="));
+    ck_assert_uint_eq(status->n_omissions, 1);
+    two_end();
+}
+END_TEST
+
+START_TEST(until__does_not_warn_of_transactions_long_after_the_last_compaction)
+{
+    begin_table(12);
+    (void)kit_backup(SOURCE);
+    write_and_compact((const char *[]){"a", NULL}, "2");
+    two_set_config(SOURCE, "table", "segment.ms", "86400000");
+    fleet_run_for(900000);
+    int64_t until_ms = pause_ms();
+    struct two_producer p = two_producer(SOURCE, "late");
+    two_write(SOURCE, "table", "b", "3", &p);
+    two_end_txn(&p, true);
+    (void)kit_backup(SOURCE);
+    ck_assert_ptr_null(kit_finding(kit_plan(TARGET, OPTIONS(.until_ms = until_ms)), "until"));
     two_end();
 }
 END_TEST
@@ -277,6 +327,8 @@ UNIT_MAIN("restore_ends", until__aborts_the_transactions_that_were_open_then,
           until__combines_the_backups_on_both_sides_through_restarts,
           until__is_incomplete_if_a_timestamp_is_far_ahead,
           until__is_incomplete_if_compaction_removed_earlier_values,
+          until__is_incomplete_if_an_open_transaction_replaced_a_value,
+          until__does_not_warn_of_transactions_long_after_the_last_compaction,
           until__does_not_warn_if_compaction_removed_no_value_of_that_time,
           groups__start_at_the_first_restored_record_if_theirs_are_gone,
           groups__that_retention_would_pass_are_named,
