@@ -57,7 +57,6 @@ struct reg_shard {
     struct reg_subject *subjects;
     struct reg_subject global;
     struct reg_stats stats;
-    int64_t last_offset; /* of all replayed records */
 };
 
 /* ---- state.c. A list that is returned is a view, valid until the next replay. ---- */

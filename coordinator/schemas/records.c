@@ -300,7 +300,6 @@ void reg_shard_replay(struct reg_shard *s, int64_t offset, struct kb_view key, s
     bool is_version = type != NULL && strcmp(type, "SCHEMA") == 0;
     r.value = is_version ? parse_version(value) : parse(value);
     r.subject = text_member(r.key, "subject");
-    s->last_offset = offset;
     /* Karapace writes an empty value as its tombstone. */
     bool parsed = type != NULL && (r.value != NULL || value.size == 0);
     if (!(parsed && replay_record(s, &r, type)) && value.size > 0) {

@@ -16,9 +16,6 @@ struct reg_shard *reg_shard_free(struct reg_shard *s);
 /* Accepts any bytes, and counts what it skips. value.data is NULL for a tombstone. */
 void reg_shard_replay(struct reg_shard *s, int64_t offset, struct kb_view key,
                       struct kb_view value);
-/* Call it after the log is replayed. Compaction may have removed a subject's last change, so this
- * keeps its changed_at from returning to a value that stood for another state. */
-void reg_shard_loaded(struct reg_shard *s);
 void reg_shard_no_op(struct coord_effects *fx);
 /* A record that sets highest_legacy_id, and that other registries ignore. */
 void reg_shard_mark_legacy(struct coord_effects *fx, int32_t highest_id);

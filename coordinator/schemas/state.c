@@ -359,14 +359,9 @@ int64_t reg_changed_at(const struct reg_shard *s, const char *subject)
 struct reg_shard *reg_shard_new(void)
 {
     struct reg_shard *s = kb_new(struct reg_shard);
-    s->global.changed_at = s->stats.changed_at = s->last_offset = -1;
+    s->global.changed_at = s->stats.changed_at = -1;
     s->stats.ambiguous_id = -1;
     return s;
-}
-
-void reg_shard_loaded(struct reg_shard *s)
-{
-    s->global.changed_at = s->last_offset;
 }
 
 void reg_shard_largest(const struct reg_shard *s, struct reg_usage *list, size_t count)

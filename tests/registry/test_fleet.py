@@ -1,13 +1,18 @@
 """Many instances of an application send the same requests, each from its own address."""
 import base64
+import contextlib
+import json
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import fleets
 import pytest
 from load import wait_until
 from registries import body_of, record
+from stores import TOPIC
 
+LOGIN_SECONDS = 5  # until a login is checked again
 MONEY = 'syntax = "proto3"; message Money { int64 cents = 1; }'
 PAYMENT = 'syntax = "proto3"; import "money.proto"; message Payment { Money sum = 1; }'
 
@@ -65,6 +70,16 @@ def test_a_remembered_response_follows_acls_and_changes(new_registry):
         assert r.ok(*requests[1])["id"] == r.ok(*requests[1])["id"] == r.ok(*requests[2], node=3)["id"]
 
 
+def test_nothing_is_remembered_of_a_replaced_topic(new_registry):
+    """The second import corrects the first, and has the same id, version and offset."""
+    r = new_registry(1)
+    for schema in record("wrong"), record("right"):
+        r.ok("PUT", "/mode", {"mode": "IMPORT"})
+        r.register("orders-value", schema, id=42)
+        assert json.loads(r.ok("GET", "/subjects/orders-value/versions/1")["schema"]) == schema
+        r.admin("topic", "rm", TOPIC, "--purge", "--yes")
+
+
 def test_a_reference_to_the_latest_version_is_resolved_each_time(registry):
     registry.register("latest-money", MONEY, "PROTOBUF")
     payment = body_of(PAYMENT, "PROTOBUF", references=[{"name": "money.proto", "subject": "latest-money", "version": -1}])
@@ -100,3 +115,28 @@ def test_wrong_passwords_leave_room_for_others(new_registry):
         finally:
             stop.set()
     assert statuses == [200] * 4 and set(refusals) == {401, 503} and not any(guesser.exception() for guesser in guessers)
+
+
+@pytest.mark.layouts(["separate-mtls"])
+@pytest.mark.parametrize("addresses", [1, 80])
+def test_a_known_login_overtakes_wrong_passwords(new_registry, addresses):
+    """Behind a proxy, all have one address. The refusals together would take longer than a request may wait."""
+    r = new_registry(1, {"connection.failed.authentication.delay.ms": 1000})
+    schema_id, stop, refusals = r.register("orders-value", record("a")), threading.Event(), []
+
+    def guess(number):
+        login = {"Authorization": "Basic " + base64.b64encode(b"app:wrong-%d" % number).decode()}
+        while not stop.is_set():
+            with contextlib.suppress(OSError):  # the broker is killed at the end
+                refusals.append(r.request("GET", "/subjects", headers=login, source=f"127.0.2.{1 + number % addresses}").status)
+            stop.wait(0.5)
+    with ThreadPoolExecutor(80) as pool:
+        guessers = [pool.submit(guess, number) for number in range(80)]
+        try:
+            time.sleep(LOGIN_SECONDS)
+            status = r.request("GET", f"/schemas/ids/{schema_id}", source="127.0.2.1").status
+            checked = refusals.count(401)
+        finally:
+            stop.set()
+            r.cluster.broker(1).kill()
+    assert status == 200 and 0 < checked < 80 and not any(guesser.exception() for guesser in guessers)

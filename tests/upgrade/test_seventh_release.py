@@ -1,11 +1,15 @@
 """Upgrades from release 0.9.0."""
-import fleets
+import itertools
+
 import pytest
 import refused_start
 import stored_state
 import test_fourth_release
 import test_retention
-from registries import Registry, body_of
+from data import records
+from load import wait_until
+from proto_files import ProtoFile
+from registries import Registry, body_of, record
 from rolling import start, stop, wait_healthy
 
 RELEASE = "SEVENTH"
@@ -21,23 +25,32 @@ def test_default_retention_goes_on(bench, old):
     test_retention.test_retention_goes_on(bench, old)
 
 
-def test_the_registry_works_with_a_leader_of_the_release(bench, old):
-    """That leader ignores the fields that select a page."""
-    def source(version):
-        return body_of(fleets.event(version).source(), "PROTOBUF")
-
-    registry = Registry(bench, 3, {"auto.leader.rebalance.enable": "false"})
+def mixed_registry(bench, old):
+    """Returns it, and the options of a request to an upgraded broker. The release has the only replica of _schemas."""
+    registry = Registry(bench, 3)
     for broker in registry.cluster.brokers:
         start(broker, old)
     wait_healthy(bench, registry.cluster)
-    for version in range(1, 5):
-        registry.ok("POST", "/subjects/events/versions", source(version))
-    leader = registry.leader()
-    upgraded = registry.cluster.broker(leader.id % 3 + 1)
+    registry.admin("topic", "create", "_schemas", "-p", "1", "-r", "1", "-c", "cleanup.policy=compact")
+    upgraded = registry.cluster.broker(registry.leader().id % 3 + 1)
     stop(upgraded)
     start(upgraded, bench.binary)
     wait_healthy(bench, registry.cluster)
-    node = {"node": upgraded.id}
+    return registry, {"node": upgraded.id}
+
+
+def test_the_registry_works_with_a_leader_of_the_release(bench, old):
+    """That leader ignores the fields that select a page and its dependencies."""
+    def source(version):
+        return body_of(ProtoFile("Event", range(version, version + 250), (money,)).source(), "PROTOBUF",
+                       references=[{"name": money.path, "subject": "money", "version": 1 + version % 2}])
+
+    registry, node = mixed_registry(bench, old)
+    leader, money = registry.leader(), ProtoFile("Money", range(1))
+    for file in money, ProtoFile("Money", range(2)):
+        registry.register("money", file.source(), "PROTOBUF")
+    for version in range(1, 5):
+        registry.ok("POST", "/subjects/events/versions", source(version), node=leader.id)
     respelled = source(2) | {"schema": source(2)["schema"].replace("  ", "")}
     registry.ok("PUT", "/config/events", {"compatibility": "BACKWARD_TRANSITIVE"}, **node)
     assert [registry.ok("POST", "/subjects/events", respelled, **node)["version"] for _ in range(2)] == [2, 2]
@@ -46,7 +59,28 @@ def test_the_registry_works_with_a_leader_of_the_release(bench, old):
     assert [found["version"] for found in registry.ok("GET", "/schemas?offset=2&limit=2", **node)] == [3, 4]
     registry.ok("DELETE", "/subjects/events/versions/2", node=leader.id)
     assert registry.error("POST", "/subjects/events", respelled, **node) == 40403
-    assert "checked the 5 versions" in registry.admin("schema", "verify") and registry.leader() is leader
+    assert "checked the 7 versions" in registry.admin("schema", "verify")
+
+
+def test_a_deleted_schema_stays_deleted_with_a_leader_of_the_release(bench, old):
+    """After a compaction and a restart, that leader reports the subject's last change before the deletion."""
+    registry, node = mixed_registry(bench, old)
+    leader, levels = registry.leader(), itertools.cycle(["NONE", "FULL"])
+    for schema in record("a"), record("a", "b"):
+        registry.register("orders", schema)
+    assert registry.ok("POST", "/subjects/orders", body_of(record("a")), **node)["version"] == 1
+    for query in "", "?permanent=true":
+        registry.ok("DELETE", "/subjects/orders/versions/1" + query)
+    registry.admin("config", "set", "topic", "_schemas", "segment.ms=100", "min.cleanable.dirty.ratio=0", "delete.retention.ms=0", "--yes")
+
+    def is_compacted():
+        registry.ok("PUT", "/config/other", {"compatibility": next(levels)})
+        return not any('"version":1' in found["key"] for found in records(registry.cluster, "_schemas"))
+    wait_until("the tombstone is gone", is_compacted, pause=0.2)
+    stop(leader)
+    start(leader, old)
+    wait_healthy(bench, registry.cluster)
+    assert registry.error("POST", "/subjects/orders", body_of(record("a")), **node) == 40403
 
 
 @pytest.mark.smoke

@@ -64,10 +64,19 @@ static const Kvorum__RegistryResponse *checked(struct cli_registry *r,
     return NULL;
 }
 
+static const Kvorum__RegistryResponse *call(struct cli_registry *r,
+                                            Kvorum__RegistryRequest *request)
+{
+    const Kvorum__RegistryResponse *response = cli_registry_call(r->client, r->arena, request);
+    if (response->load_id != r->load_id)
+        r->load_id = 0;
+    return response;
+}
+
 const Kvorum__RegistryResponse *cli_registry_send(struct cli_registry *r,
                                                   Kvorum__RegistryRequest *request)
 {
-    return checked(r, cli_registry_call(r->client, r->arena, request));
+    return checked(r, call(r, request));
 }
 
 static bool is_complete(const Kvorum__RegistryResponse *found, const struct cli_schema_filter *f)
@@ -121,9 +130,9 @@ const Kvorum__RegistryResponse *cli_registry_find(struct cli_registry *r,
     find.has_unconfirmed = find.unconfirmed = filter.unconfirmed;
     request.kind_case = KVORUM__REGISTRY_REQUEST__KIND_FIND;
     request.find = &find;
-    const Kvorum__RegistryResponse *found = cli_registry_call(r->client, r->arena, &request);
+    const Kvorum__RegistryResponse *found = call(r, &request);
     while (found->code == KC_REGISTRY_STALE && cli_now_ms() < r->client->deadline_ms)
-        found = cli_registry_call(r->client, r->arena, &request);
+        found = call(r, &request);
     if (found->code == KC_REGISTRY_STALE)
         return cli_registry_refuse(r, KC_REGISTRY_UNAVAILABLE, "%s Try again", found->message);
     if (filter.may_be_empty && found->code / 100 == 404 && found->n_schemas == 0)

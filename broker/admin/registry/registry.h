@@ -21,6 +21,8 @@ struct cli_registry {
     int error; /* with KC_REGISTRY_UNAVAILABLE: a Kafka error or a negative errno */
     /* With KC_REGISTRY_NO_SCHEMA after an unconfirmed lookup by id; otherwise 0. */
     int32_t first_unused_id, last_unused_id;
+    /* Optional: the load_id that the caller expects. A response with another one resets it to 0. */
+    int64_t load_id;
 };
 
 /* Records a failure, and returns NULL. */

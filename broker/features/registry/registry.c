@@ -33,6 +33,7 @@ struct machine {
     struct coord_shard *shard;
     struct reg_shard *state; /* NULL: the topic is too large */
     size_t *node_bytes;      /* of all machines: a deleted topic's may still exist */
+    int64_t load_id;         /* when this machine was created */
     int32_t reserved_id;
     bool reserving;         /* the update in flight takes an id */
     bool reported;          /* the controller has had an update in this epoch */
@@ -391,6 +392,8 @@ const char *node_registry_run(struct coord_shard *s, struct reg_command *c, uint
     c->recorded_id = meta_highest_schema_id(n->image);
     c->highest_legacy_id = highest_legacy_id(m);
     enum reg_outcome outcome = reg_shard_run(m->state, c);
+    c->response->has_load_id = true;
+    c->response->load_id = m->load_id;
     if (outcome == REG_DONE && c->fx->records_count > 0 && adds_protobuf(c->request) &&
         lacks_legacy_mark(m))
         reg_shard_mark_legacy(c->fx, c->highest_legacy_id);
@@ -418,6 +421,7 @@ static void *create(struct node *n, void *shared)
     node_task_poll(&m->task, look);
     m->state = reg_shard_new();
     m->node_bytes = shared;
+    m->load_id = (int64_t)kb_env_now_us(n->env);
     return m;
 }
 
@@ -457,13 +461,6 @@ static int replay_at(void *machine, int64_t offset, struct kb_view key, struct k
     return 0;
 }
 
-static void loaded(void *machine, struct coord_now now, struct coord_effects *fx)
-{
-    struct machine *m = machine;
-    if (m->state != NULL)
-        reg_shard_loaded(m->state);
-}
-
 static void no_op(void *machine, struct coord_effects *fx)
 {
     reg_shard_no_op(fx);
@@ -492,7 +489,6 @@ const struct coord_type coord_schemas = {
     .create = create,
     .destroy = destroy,
     .replay_at = replay_at,
-    .loaded = loaded,
     .opens_at_once = opens_at_once,
     .no_op = no_op,
     .attach = attach,

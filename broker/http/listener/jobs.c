@@ -10,11 +10,20 @@
 
 #include "broker/http/listener/private.h"
 #include "broker/http/registry/registry.h"
+#include "proto/base/assert.h"
 #include "proto/base/quote.h"
 
 enum { SHARING_MAX = HTTP_CONNECTIONS_MAX / 2, STATUS_DIGITS = 3 };
 enum { CHANGE_QUEUE_MS = 8000 }; /* once it runs, a change gets all of HTTP_QUERY_MS */
 enum { PROCESSES_MAX = 3, AMPLE_BYTES = 64 << 20 };
+
+/* The order of the queue. Logins go first, because many requests may wait for each. */
+enum rank {
+    KNOWN_LOGIN, /* it was valid at its last check, so no guess can be in front of it */
+    NEW_LOGIN,
+    SUSPECT_LOGIN, /* a new one from an address whose other one was refused */
+    NO_LOGIN,      /* in one line with the suspects */
+};
 
 struct http_job {
     struct http_listener *listener;
@@ -26,8 +35,7 @@ struct http_job {
     struct http_process process; /* none while it is queued */
     http_job_fn *watcher;        /* may be NULL */
     void *arg;
-    bool is_login;   /* it only checks one, for the registry */
-    bool is_suspect; /* a login from an address whose other one was refused */
+    enum rank rank;
     TAILQ_ENTRY(http_job) entries;
 };
 
@@ -64,16 +72,36 @@ static const char *host_of(const json_t *query)
     return cli_json_text(json_object_get(query, "visitor"), "host");
 }
 
-static bool is_login_from(const struct http_job *j, const char *host)
+/* Such a job only checks a login, for the registry. */
+static bool is_login(const struct http_job *j)
 {
-    return j->is_login && strcmp(host_of(j->query), host) == 0;
+    return j->rank != NO_LOGIN;
 }
 
-/* Logins go ahead of other jobs, because many requests may wait for each. Suspects do not. */
+static bool is_from(const struct http_job *j, const char *host)
+{
+    return strcmp(host_of(j->query), host) == 0;
+}
+
+static enum rank rank_of(const struct http_listener *l, const json_t *query)
+{
+    const struct http_job *j = NULL;
+    if (strcmp(cli_json_text(query, "method"), HTTP_REGISTRY_IDENTIFY) != 0)
+        return NO_LOGIN;
+    if (json_is_true(json_object_get(query, "was_valid")))
+        return KNOWN_LOGIN;
+    TAILQ_FOREACH(j, &l->jobs, entries)
+    {
+        if (j->rank == SUSPECT_LOGIN && is_from(j, host_of(query)))
+            return SUSPECT_LOGIN;
+    }
+    return NEW_LOGIN;
+}
+
 static void enqueue(struct http_listener *l, struct http_job *j)
 {
-    struct http_job *at = j->is_login && !j->is_suspect ? TAILQ_FIRST(&l->jobs) : NULL;
-    while (at != NULL && at->is_login && !at->is_suspect)
+    struct http_job *at = j->rank < SUSPECT_LOGIN ? TAILQ_FIRST(&l->jobs) : NULL;
+    while (at != NULL && at->rank <= j->rank)
         at = TAILQ_NEXT(at, entries);
     if (at != NULL)
         TAILQ_INSERT_BEFORE(at, j, entries);
@@ -99,10 +127,10 @@ static void fail(struct http_job *j, const char *why)
     job_free(j);
 }
 
-/* Logins have places of their own in the queue, and suspects get only an eighth of those. */
-static size_t places(const struct http_listener *l, bool is_suspect)
+/* Each rank has places of its own in the queue. */
+static size_t places(const struct http_listener *l, enum rank rank)
 {
-    return l->connections_max / (is_suspect ? 16 : 2);
+    return l->connections_max / (rank == SUSPECT_LOGIN ? 16 : 2);
 }
 
 static void suspect_logins(struct http_listener *l, const char *host)
@@ -111,12 +139,12 @@ static void suspect_logins(struct http_listener *l, const char *host)
     size_t logins = 0;
     for (struct http_job *j = TAILQ_FIRST(&l->jobs); j != NULL; j = next) {
         next = TAILQ_NEXT(j, entries);
-        if (j->is_suspect || !is_login_from(j, host))
+        if (j->rank != NEW_LOGIN || !is_from(j, host))
             continue;
-        j->is_suspect = true;
+        j->rank = SUSPECT_LOGIN;
         TAILQ_REMOVE(&l->jobs, j, entries);
         enqueue(l, j);
-        if (++logins > places(l, true) && j->process.stream == NULL)
+        if (++logins > places(l, SUSPECT_LOGIN) && j->process.stream == NULL)
             fail(j, "too many logins are waiting. Try again");
     }
 }
@@ -156,7 +184,7 @@ static void succeed(struct http_job *j, enum http_status status, struct evbuffer
 }
 
 /* Responds with the first `size` bytes of the process's output, and ends the job. */
-static bool finish(struct http_job *j, size_t size, bool reusable)
+static bool finish(struct http_job *j, size_t size, char reuse)
 {
     struct evbuffer *output = bufferevent_get_input(j->process.stream);
     char digits[STATUS_DIGITS + 1] = "";
@@ -170,9 +198,9 @@ static bool finish(struct http_job *j, size_t size, bool reusable)
     (void)evbuffer_drain(output, SIZE_MAX);
     enum http_status status = (enum http_status)strtol(digits, NULL, 10);
     if (j->watcher != NULL &&
-        j->watcher(j->arg, (struct http_job_result){status, body, j->process.started_ms, reusable}))
+        j->watcher(j->arg, (struct http_job_result){status, body, j->process.started_ms, reuse}))
         j->requests_count = 0;
-    if (j->is_login && status == HTTP_STATUS_UNAUTHORIZED)
+    if (is_login(j) && status == HTTP_STATUS_UNAUTHORIZED)
         suspect_logins(j->listener, host_of(j->query));
     /* After these two, its client may have given up on a broker. */
     if (j->process.pid > 0 && status != HTTP_STATUS_UNAUTHORIZED &&
@@ -183,12 +211,14 @@ static bool finish(struct http_job *j, size_t size, bool reusable)
     return true;
 }
 
-static bool has_byte(struct evbuffer *output, size_t position, char wanted)
+static char byte_at(struct evbuffer *output, size_t position)
 {
     struct evbuffer_ptr at;
     char byte = 0;
-    return evbuffer_ptr_set(output, &at, position, EVBUFFER_PTR_SET) == 0 &&
-           evbuffer_copyout_from(output, &at, &byte, 1) == 1 && byte == wanted;
+    bool copied = evbuffer_ptr_set(output, &at, position, EVBUFFER_PTR_SET) == 0 &&
+                  evbuffer_copyout_from(output, &at, &byte, 1) == 1;
+    KB_ASSERT(copied);
+    return byte;
 }
 
 static void on_output(struct bufferevent *stream, void *arg)
@@ -199,8 +229,8 @@ static void on_output(struct bufferevent *stream, void *arg)
     size_t size = evbuffer_get_length(output);
     if (size > HTTP_RESPONSE_BYTES_MAX)
         fail(j, l->site->too_large);
-    else if (is_console(l) || size < 2 || !has_byte(output, size - 1, '\0') ||
-             !finish(j, size - 2, has_byte(output, size - 2, HTTP_QUERY_REUSABLE)))
+    else if (is_console(l) || size < 2 || byte_at(output, size - 1) != '\0' ||
+             !finish(j, size - 2, byte_at(output, size - 2)))
         return;
     http_connections_trim(l);
     start_queued(l);
@@ -216,7 +246,7 @@ static void on_end(struct bufferevent *stream, short what, void *arg)
         j->process.pid = 0;
     }
     if (j->process.pid != 0 || exit_status != 0 ||
-        !finish(j, evbuffer_get_length(bufferevent_get_input(stream)), false)) {
+        !finish(j, evbuffer_get_length(bufferevent_get_input(stream)), 0)) {
         kb_log_rate_warn(&l->rate, cli_now_ms(), "http", "event=http_query_failed wait_status=%d",
                          exit_status);
         fail(j, "the query process failed. If the cluster or its records are large, raise "
@@ -328,8 +358,8 @@ static void start_queued(struct http_listener *l)
     {
         if (j->process.pid > 0) {
             running[share_of(j)]++;
-            logins += j->is_login;
-        } else if (!j->is_login) {
+            logins += is_login(j);
+        } else if (!is_login(j)) {
             logins_max = MAX(l->limits.processes - 1, 1);
         }
     }
@@ -337,9 +367,9 @@ static void start_queued(struct http_listener *l)
         enum share share = share_of(j);
         next = TAILQ_NEXT(j, entries);
         if (j->process.pid > 0 || running[share] == (share == GRANTS ? 1 : l->limits.processes) ||
-            (j->is_login && logins >= logins_max))
+            (is_login(j) && logins >= logins_max))
             continue;
-        logins += j->is_login;
+        logins += is_login(j);
         if (start(j, running[share]))
             running[share]++;
         else
@@ -370,17 +400,15 @@ void http_job_watch(struct http_listener *l, struct evhttp_request *rq, json_t *
     struct http_job *j = NULL;
     size_t waiting = 0;
     size_t bytes = body_bytes(query);
-    bool is_login = strcmp(cli_json_text(query, "method"), HTTP_REGISTRY_IDENTIFY) == 0;
-    bool is_suspect = false;
+    const enum rank rank = rank_of(l, query);
     TAILQ_FOREACH(j, &l->jobs, entries)
     {
-        waiting += j->is_login == is_login ? j->requests_count : 0;
-        is_suspect |= is_login && j->is_suspect && is_login_from(j, host_of(query));
+        waiting += j->rank == rank ? j->requests_count : 0;
         bytes += body_bytes(j->query);
         if (is_console(l) && !is_change(query) && json_equal(j->query, query))
             same = j;
     }
-    if (waiting >= places(l, is_suspect) || bytes > HTTP_REQUESTS_BYTES_MAX) {
+    if (waiting >= places(l, rank) || bytes > HTTP_REQUESTS_BYTES_MAX) {
         if (fn != NULL)
             (void)fn(arg, (struct http_job_result){HTTP_STATUS_UNAVAILABLE});
         http_refuse_busy(l, rq);
@@ -394,8 +422,7 @@ void http_job_watch(struct http_listener *l, struct evhttp_request *rq, json_t *
                                .requests_count = 1,
                                .watcher = fn,
                                .arg = arg,
-                               .is_login = is_login,
-                               .is_suspect = is_suspect,
+                               .rank = rank,
                                .deadline_ms = cli_now_ms() +
                                               (is_change(query) ? CHANGE_QUEUE_MS : HTTP_QUERY_MS)};
         enqueue(l, j);

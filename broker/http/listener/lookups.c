@@ -12,7 +12,7 @@
 #include "broker/server/env.h"
 #include "proto/cluster/unpack.h"
 
-enum { ARENA_BYTES = 16 * NODE_LOOKUP_BYTES_MAX };
+enum { ARENA_BYTES = 16 * NODE_LOOKUP_BYTES_MAX, VALID_LOGINS_MAX = 4096 };
 
 enum wait { FOR_NOTHING, FOR_LOGIN, FOR_OWN_JOB, FOR_OTHER_JOB };
 
@@ -30,7 +30,6 @@ struct lookup {
     struct http_digest request; /* without its caller */
     enum wait wait;
     struct http_digest key; /* while it waits: of the login, or of the job's response */
-    bool has_basis;         /* without one, as for an absent subject, nothing is remembered */
     LIST_ENTRY(lookup) entries;
 };
 
@@ -44,6 +43,7 @@ struct http_lookups {
     /* By a digest of the credentials: "principal", "roles" and "until_ms", or null while a job
      * checks them. */
     json_t *logins;
+    json_t *valid_logins; /* a set of such digests, oldest first. It only orders the queue */
     struct http_responses responses;
 };
 
@@ -136,13 +136,13 @@ static bool on_result(void *arg, struct http_job_result result)
     struct lookup *first = arg;
     struct lookup *oldest = NULL;
     struct lookup *next = NULL;
-    if (result.reusable && result.status == HTTP_STATUS_OK && first->has_basis)
+    if (result.reuse == HTTP_REUSE_LATER)
         http_responses_put(&first->all->responses, &first->key, view_of(result.body));
     for (struct lookup *k = LIST_FIRST(&first->all->list); k != NULL; k = next) {
         next = LIST_NEXT(k, entries);
         if (!waits_like(k, FOR_OTHER_JOB, &first->key))
             continue;
-        if (result.reusable)
+        if (result.reuse == HTTP_REUSE_LATER || result.reuse == HTTP_REUSE_NOW)
             reply(k, result.status, view_of(result.body));
         else
             oldest = k;
@@ -175,12 +175,13 @@ static void take_schema(struct lookup *k, const Kvorum__RegistrySchema *s)
         reply_json(k, HTTP_STATUS_OK, http_registry_id_json(s));
         return;
     }
-    k->key = digest_of(json_pack("[i, o]", s->id, http_registry_id_json(s)), kb_view_str(""));
+    k->key = digest_of(json_pack("[O?, i, o]", json_object_get(k->query, "load_id"), s->id,
+                                 http_registry_id_json(s)),
+                       kb_view_str(""));
     share(NULL, k, 0);
 }
 
-/* The response has the subject's changed_at, which never returns to an earlier value while the
- * subject exists. It also has an id, which tells this topic from one that has replaced it. */
+/* The leader's response has load_id and changed_at, which name the state of an existing subject. */
 static void take_subject(struct lookup *k)
 {
     k->key = http_digest_of(kb_view_str(k->request.text),
@@ -200,11 +201,13 @@ static void on_response(void *owner, void *lookup, int64_t unused)
                         &message);
     const Kvorum__RegistryResponse *r = (const Kvorum__RegistryResponse *)message;
     int code = r != NULL && r->error == KW_NONE ? r->code : KC_REGISTRY_UNAVAILABLE;
-    k->has_basis = code == KC_REGISTRY_OK && r->n_schemas > 0;
+    bool has_basis = code == KC_REGISTRY_OK && r->n_schemas > 0;
+    if (has_basis) /* without it, as for an absent subject, the job's response is not remembered */
+        (void)json_object_set_new(k->query, "load_id", json_integer(r->load_id));
     if (k->call.subject != NULL &&
-        (k->has_basis || code == KC_REGISTRY_NO_SUBJECT || code == KC_REGISTRY_NO_VERSION)) {
+        (has_basis || code == KC_REGISTRY_NO_SUBJECT || code == KC_REGISTRY_NO_VERSION)) {
         take_subject(k);
-    } else if (k->has_basis) {
+    } else if (has_basis) {
         take_schema(k, r->schemas[0]);
     } else if (code == KC_REGISTRY_NO_SCHEMA || code == KC_REGISTRY_DENIED) {
         reply_json(
@@ -276,6 +279,16 @@ static void follow_login(struct lookup *k, struct http_job_result result, json_t
         reply(k, result.status, view_of(result.body));
 }
 
+static void note_verdict(struct http_lookups *all, const struct http_digest *key, bool valid)
+{
+    json_t *set = all->valid_logins;
+    (void)json_object_del(set, key->text);
+    if (valid)
+        (void)json_object_set_new(set, key->text, json_true());
+    if (json_object_size(set) > VALID_LOGINS_MAX)
+        (void)json_object_del(set, json_object_iter_key(json_object_iter(set)));
+}
+
 /* After a refusal the job responds to its own request. */
 static bool on_login(void *arg, struct http_job_result result)
 {
@@ -293,6 +306,8 @@ static bool on_login(void *arg, struct http_job_result result)
                               json_integer((json_int_t)result.login_ms + HTTP_LOGIN_MS));
     if (json_object_set(all->logins, key.text, identity) < 0)
         (void)json_object_del(all->logins, key.text);
+    if (identity != NULL || result.status == HTTP_STATUS_UNAUTHORIZED)
+        note_verdict(all, &key, identity != NULL);
     if (refused)
         lookup_free(first);
     for (struct lookup *k = LIST_FIRST(&all->list); k != NULL; k = next) {
@@ -319,6 +334,9 @@ static void log_in(void *unused, void *lookup, int64_t zero)
     json_t *query = json_copy(k->query);
     (void)json_object_set_new(query, "method", json_string(HTTP_REGISTRY_IDENTIFY));
     (void)json_object_del(query, "body");
+    (void)json_object_set_new(
+        query, "was_valid",
+        json_boolean(json_object_get(k->all->valid_logins, k->key.text) != NULL));
     (void)json_object_set_new(k->all->logins, k->key.text, json_null());
     http_job_watch(k->all->listener, k->rq, query, on_login, k);
 }
@@ -421,6 +439,7 @@ bool http_lookups_open(struct http_listener *l, struct node *node)
                                         .node = node,
                                         .to_node = srv_env_mailbox((struct srv_env *)node->env),
                                         .logins = json_object(),
+                                        .valid_logins = json_object(),
                                         .responses.bodies = json_object()};
     return srv_mailbox_init(&l->lookups->inbox, l->base) == 0;
 }
@@ -437,6 +456,7 @@ struct http_lookups *http_lookups_close(struct http_lookups *all)
     }
     srv_mailbox_release(&all->inbox);
     json_decref(all->logins);
+    json_decref(all->valid_logins);
     json_decref(all->responses.bodies);
     return kb_free(all);
 }

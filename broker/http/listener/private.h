@@ -128,7 +128,7 @@ struct http_job_result {
     enum http_status status;
     struct evbuffer *body; /* borrowed; NULL if no process has responded */
     uint64_t login_ms;     /* when that process started */
-    bool reusable;         /* see http_registry_serve */
+    char reuse;            /* an enum http_reuse, or 0 */
 };
 typedef bool http_job_fn(void *arg, struct http_job_result result);
 void http_job_watch(struct http_listener *l, struct evhttp_request *rq, json_t *query,

@@ -176,8 +176,8 @@ static void respond_as_registry(struct cli_client *client, const json_t *request
     struct cli_registry r = {.client = client, .arena = &arena};
     kb_arena_init(&arena, CLI_ARENA_BYTES);
     cli_client_renew(client);
-    bool reusable = false;
-    json_t *body = http_registry_serve(&r, &rest, &reusable);
+    enum http_reuse reuse = HTTP_REUSE_NEVER;
+    json_t *body = http_registry_serve(&r, &rest, &reuse);
     if (body == NULL) {
         print_registry_error(cli_registry_status(&r), r.code, r.message);
     } else if (json_is_string(body)) {
@@ -186,7 +186,7 @@ static void respond_as_registry(struct cli_client *client, const json_t *request
         (void)printf("%d", HTTP_STATUS_OK);
         (void)json_dumpf(body, stdout, JSON_COMPACT | JSON_ENCODE_ANY);
     }
-    (void)putchar(reusable ? HTTP_QUERY_REUSABLE : HTTP_QUERY_UNIQUE);
+    (void)putchar((int)reuse);
     json_decref(body);
     kb_arena_release(&arena);
 }

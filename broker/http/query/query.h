@@ -12,14 +12,12 @@
  *    "controller_only": whether the serving node is no broker, "id_tokens": whether they count}
  *
  * in which a change also has "change" (change.h), and a request to the schema registry has the
- * strings "method" and "body". It writes the three digits of the HTTP status, then the body, to
- * stdout. For the registry, it may add a byte that says whether the response is reusable, and a
- * NUL, instead of exiting. It then reads another request, and serves it with the login and address
- * of the first. */
+ * members of http_registry_request. It writes the three digits of the HTTP status, then the body,
+ * to stdout. For the registry, it may add an enum http_reuse (registry/registry.h) as one byte, and
+ * a NUL, instead of exiting. It then reads another request, and serves it with the login and
+ * address of the first. */
 
 #define HTTP_QUERY_COMMAND "http-query"
-
-enum { HTTP_QUERY_REUSABLE = '+', HTTP_QUERY_UNIQUE = '-' };
 
 enum http_status {
     HTTP_STATUS_OK = 200,

@@ -15,16 +15,23 @@ struct http_registry_request {
     const json_t *params; /* an object of strings */
     const char *body;
     bool from_java;
+    int64_t load_id; /* of the leader's response about its basis; 0 without one */
 };
 /* Borrows from a query (query/query.h). */
 struct http_registry_request http_registry_request_of(const json_t *query);
 
+/* Who else may get a response: callers with an equal request who may read what its
+ * http_registry_basis names, while that does not change. */
+enum http_reuse {
+    HTTP_REUSE_NEVER = '-',
+    HTTP_REUSE_NOW = '=', /* only those that wait for it */
+    HTTP_REUSE_LATER = '+',
+};
+
 /* Logs in, and returns the response as a new value. A string is the body itself, and any other
- * value is sent as JSON. After a failure it returns NULL, and r has the reason.
- * *ret_reusable says that an equal request gets the same outcome from every caller who may read
- * what its http_registry_basis names, for as long as that does not change. */
+ * value is sent as JSON. After a failure it returns NULL, and r has the reason. */
 json_t *http_registry_serve(struct cli_registry *r, const struct http_registry_request *request,
-                            bool *ret_reusable);
+                            enum http_reuse *ret_reuse);
 
 /* ---- the rest needs no query process ---- */
 

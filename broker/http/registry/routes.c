@@ -8,10 +8,12 @@ enum { UNAUTHORIZED = 401 };
 
 struct http_registry_request http_registry_request_of(const json_t *query)
 {
-    return (struct http_registry_request){
-        cli_json_text(query, "method"), cli_json_text(query, "path"),
-        json_object_get(query, "params"), cli_json_text(query, "body"),
-        json_is_true(json_object_get(query, "from_java"))};
+    return (struct http_registry_request){cli_json_text(query, "method"),
+                                          cli_json_text(query, "path"),
+                                          json_object_get(query, "params"),
+                                          cli_json_text(query, "body"),
+                                          json_is_true(json_object_get(query, "from_java")),
+                                          json_integer_value(json_object_get(query, "load_id"))};
 }
 
 static json_t *identify(struct cli_registry *r)
@@ -158,12 +160,23 @@ static json_t *run(const struct route *route, struct http_rest *q)
     return response;
 }
 
+/* A response from another leader than that of the basis may be older than the basis. */
+static enum http_reuse reuse_of(const struct cli_registry *r, const json_t *response)
+{
+    if (response != NULL)
+        return r->load_id != 0 ? HTTP_REUSE_LATER : HTTP_REUSE_NOW;
+    return cli_registry_status(r) == HTTP_NOTFOUND || r->code == CLI_REGISTRY_INCOMPATIBLE
+               ? HTTP_REUSE_NOW
+               : HTTP_REUSE_NEVER;
+}
+
 json_t *http_registry_serve(struct cli_registry *r, const struct http_registry_request *request,
-                            bool *ret_reusable)
+                            enum http_reuse *ret_reuse)
 {
     struct http_rest q = {
         .registry = r, .params = request->params, .from_java = request->from_java};
-    *ret_reusable = false;
+    *ret_reuse = HTTP_REUSE_NEVER;
+    r->load_id = request->load_id;
     if (strcmp(request->method, HTTP_REGISTRY_IDENTIFY) == 0)
         return log_in(r) ? identify(r) : NULL;
     const struct route *route = log_in(r) ? find_route(r, request) : NULL;
@@ -172,8 +185,8 @@ json_t *http_registry_serve(struct cli_registry *r, const struct http_registry_r
         return NULL;
     bool has_body = strcmp(route->method, "POST") == 0 || strcmp(route->method, "PUT") == 0;
     json_t *response = !has_body || http_rest_read_body(&q, request->body) ? run(route, &q) : NULL;
-    *ret_reusable = route->repeats && !q.is_unique &&
-                    (response != NULL || cli_registry_status(r) == HTTP_NOTFOUND);
+    if (route->repeats && !q.is_unique)
+        *ret_reuse = reuse_of(r, response);
     json_decref(q.body);
     return response;
 }

@@ -449,22 +449,6 @@ START_TEST(texts__are_charged_once)
     end();
 }
 
-START_TEST(changed_at__does_not_return_after_a_compaction)
-{
-    begin();
-    (void)add("a", "x");
-    (void)add("a", "y");
-    (void)FIND(SUBJECT("a"));
-    int64_t with_both = response.changed_at;
-    (void)drop("a", 1, false);
-    (void)drop("a", 1, true);
-    check_compaction();
-    reg_shard_loaded(shard);
-    IS(FIND(SUBJECT("a")), "a/2=2");
-    ck_assert_int_gt(response.changed_at, with_both);
-    end();
-}
-
 START_TEST(find__leaves_out_what_the_caller_does_not_need)
 {
     Kvorum__RegistryReference a2 = {SUBJECT("a"), VERSION(2)};
@@ -761,5 +745,4 @@ UNIT_MAIN("schemas_shard", add__gives_equal_contents_one_id, add__refuses_bad_in
           find__names_the_unused_ids_around_an_unconfirmed_one, compaction__changes_nothing,
           add__removes_the_soft_deleted_versions_with_its_id,
           add__writes_only_the_tombstones_that_fit_into_its_batch, texts__are_charged_once,
-          changed_at__does_not_return_after_a_compaction,
           find__leaves_out_what_the_caller_does_not_need)
