@@ -27,6 +27,7 @@
 
 static void on_opened(struct node *n, struct node_peer *p, struct node_link *l)
 {
+    node_peers_met(n);
     node_opinions_link_open(n, p);
     if (l->purpose == NODE_DATA) {
         if (l->dialled) {

@@ -64,14 +64,37 @@ static void snapshot_reply(struct raft_core *c, struct raft_position snapshot, b
 /* ---- the leader is there ----------------------------------------------------------------------
  */
 
+static bool differs_from_committed(const struct raft_core *c, struct raft_position position)
+{
+    uint64_t own = position.index <= c->commit_index ? raft_terms_at(&c->log, position.index) : 0;
+    return own != 0 && own != position.term;
+}
+
+/* A leader of this or a later term has every committed entry, unless it leads another history. */
+static bool contradicts_committed(const struct raft_core *c, const struct raft_message *m)
+{
+    if (m->kind == RAFT_MSG_SNAPSHOT)
+        return differs_from_committed(c, m->snapshot);
+    for (size_t i = 0; i < m->n_entries; i++) {
+        const struct raft_entry *e = &m->entries[i];
+        if (e->first <= c->commit_index &&
+            differs_from_committed(
+                c, (struct raft_position){min_u64(e->last, c->commit_index), e->term}))
+            return true;
+    }
+    return differs_from_committed(c, m->prev);
+}
+
 /* 1: the sender leads this node's term now. 0: an old term, answered. -KB_EINVAL: a second leader
- * of one term, which cannot be (R1). */
+ * of one term, which cannot be (R1). -KB_ECORRUPT: see raft_core_step. */
 static int follow(struct raft_core *c, struct raft_peer *p, const struct raft_message *m)
 {
     if (m->term < c->hard.term && !KB_MUTANT("raft-follow-old-leader")) {
         reply_to(c, p, (struct raft_position){0, 0}, true);
         return 0;
     }
+    if (m->term >= c->hard.term && contradicts_committed(c, m))
+        return -KB_ECORRUPT;
     if (m->term > c->hard.term)
         raft_adopt_term(c, m->term);
     if (c->role == RAFT_LEADER || c->role == RAFT_RESIGNED ||

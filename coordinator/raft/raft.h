@@ -334,6 +334,7 @@ int raft_core_new(const struct raft_core_config *config, struct raft_core **ret)
 struct raft_core *raft_core_free(struct raft_core *c);
 
 /* One input. 0, a raft_answer, or -KB_EINVAL for a malformed message of a peer (close its link).
+ * -KB_ECORRUPT: the message was ignored, because its leader's log contradicts committed entries.
  * *ret_fx is always filled. Aborts when asked to break an invariant (R3, R9). */
 int raft_core_step(struct raft_core *c, const struct raft_input *in, struct raft_effects *ret_fx);
 

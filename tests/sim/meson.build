@@ -39,7 +39,7 @@ sim_cluster_lib = static_library('sim_cluster', files('sim_cluster.c', 'sim_clus
     'tier/sim_tier_brokers.c', 'tier/sim_tier_standby.c',
     'disks/sim_slow_disk.c', 'disks/sim_faults_files.c',
     'disks/sim_cluster_disks.c', 'disks/sim_dirs_check.c', 'disks/sim_dirs_mover.c', 'disks/sim_dirs_probe.c', 'disks/sim_dirs_trial.c', 'disks/sim_faults_mount.c',
-    'disks/sim_removal_run.c', 'groups/sim_hint_run.c', 'network/sim_outage_load.c', 'network/sim_outage_run.c',
+    'disks/sim_removal_run.c', 'groups/sim_hint_run.c', 'network/sim_copy_run.c', 'network/sim_outage_load.c', 'network/sim_outage_run.c',
     'memory/sim_readers_run.c',
     'delay/sim_delay_run.c', 'outlier/sim_aging.c', 'outlier/sim_defaults_run.c', 'outlier/sim_outlier_run.c',
     'schemas/sim_schemas_run.c', 'sim_workloads.c'),

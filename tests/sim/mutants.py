@@ -26,7 +26,7 @@ SIM = mutants_list.SIM
 SEEDS = "1..2000"
 SEEDS_SOUND = "1..20"
 # Mutants with these prefixes have a kind of run of their own, in this billion of seeds.
-BILLIONS = {"delay": 32, "agree": 33, "removal": 34, "defaults": 35, "hint": 36, "outage": 37, "flow": 38}
+BILLIONS = {"delay": 32, "agree": 33, "removal": 34, "defaults": 35, "hint": 36, "outage": 37, "flow": 38, "copy": 40}
 DELAY_SEEDS = BILLIONS["delay"] * 10**9
 # The first pattern that is found in "NAME INVARIANT…" gives the seeds to try first. None: all of them.
 WORKLOADS = {

@@ -10,7 +10,7 @@ BUCKET_PROMISES = [f"P{n}" for n in range(45, 52)]
 # Those that only runs with several disks check.
 DISK_PROMISES = [f"P{n}" for n in range(39, 43)]
 # The invariants in the table of tests/evidence.md.
-PROMISES = ([f"R{n}" for n in range(1, 21)] + [f"P{n}" for n in range(1, 39)] + DISK_PROMISES + BUCKET_PROMISES + ["P52", "P53", "P54"]
+PROMISES = ([f"R{n}" for n in range(1, 22)] + [f"P{n}" for n in range(1, 39)] + DISK_PROMISES + BUCKET_PROMISES + ["P52", "P53", "P54"]
             + [f"G{n}" for n in range(1, 14)]
             + [f"T{n}" for n in range(1, 14)] + [f"S{n}" for n in range(1, 7)])
 ROOMS = ("proto", "replication", "coordinator", "broker")
@@ -717,6 +717,10 @@ mutant("outage-return-despite-failure", "P53", "a leader returns although its ha
 mutant("outage-join-with-backlog", "P53", "a follower joins the ISR before it has copied the backlog")
 mutant("outage-shared-stall-counts", "P53", "a stall of all disks moves leaders after it has ended")
 mutant("outage-handshake-proves-link", "P53", "a link that loses large packets counts as working")
+
+# ---- a copy of a cluster's disks
+mutant("copy-dials-original", "R21", "a node that has moved dials the addresses in its log")
+mutant("copy-forgets-its-move", "R21", "a node of a copy dials them after its next start")
 
 # ---- delayed topics and the retry backoff
 mutant("delay-checks-first-batch", "P52", "a read that begins at a due record runs to the high watermark")

@@ -41,6 +41,7 @@ enum sim_check_id {
     SIM_CHECK_R18,  /* producer ids, topic ids and broker epochs are never given twice */
     SIM_CHECK_R19,  /* a finalized level never falls, and every registered broker supports it */
     SIM_CHECK_R20,  /* the two histories of a recovered cluster exchange only handshakes */
+    SIM_CHECK_R21,  /* a copy with its own addresses sends nothing to its original */
     SIM_CHECK_P27,  /* a recovery keeps each record of a surviving disk in a log or a stray log */
     SIM_CHECK_LIVE, /* after the faults: leaders everywhere, ISRs full, writes go through */
     SIM_CHECK_RUN,  /* the run did enough to count; no leaks, no unexpected exits */

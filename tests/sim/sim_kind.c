@@ -7,6 +7,8 @@ enum { PERIOD = 47, BILLION = 1000000000 };
 enum sim_kind sim_kind_of(uint64_t seed)
 {
     switch (seed / BILLION) {
+    case 40:
+        return SIM_KIND_COPY;
     case 34:
         return SIM_KIND_REMOVAL;
     case 30:
@@ -34,6 +36,8 @@ enum sim_kind sim_kind_of(uint64_t seed)
         return SIM_KIND_READERS;
     if (seed % (UINT64_C(2) * PERIOD) == 70)
         return SIM_KIND_REMOVAL;
+    if (seed % (UINT64_C(2) * PERIOD) == 49)
+        return SIM_KIND_COPY;
     if (seed % (UINT64_C(2) * PERIOD) == 18)
         return SIM_KIND_DEFAULTS;
     if (seed % (UINT64_C(2) * PERIOD) == 22 || seed % (UINT64_C(2) * PERIOD) == 73)

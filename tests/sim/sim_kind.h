@@ -6,6 +6,7 @@
 #include <stdint.h>
 
 enum sim_kind {
+    SIM_KIND_COPY,
     SIM_KIND_REMOVAL,
     SIM_KIND_REVERSAL,
     SIM_KIND_SCHEMAS,

@@ -14,6 +14,7 @@
 #include "tests/sim/delay/sim_delay_run.h"
 #include "tests/sim/groups/sim_hint_run.h"
 #include "tests/sim/memory/sim_readers_run.h"
+#include "tests/sim/network/sim_copy_run.h"
 #include "tests/sim/network/sim_outage_run.h"
 #include "tests/sim/outlier/sim_defaults_run.h"
 #include "tests/sim/outlier/sim_outlier_run.h"
@@ -759,7 +760,8 @@ void sim_run(const struct sim_run_options *options, struct sim_result *ret)
         [SIM_KIND_MIRROR] = sim_mirror_run,     [SIM_KIND_OUTLIER] = sim_outlier_run,
         [SIM_KIND_DEFAULTS] = sim_defaults_run, [SIM_KIND_ONE_CLUSTER] = run_one_cluster,
         [SIM_KIND_HINTS] = sim_hint_run,        [SIM_KIND_OUTAGE] = sim_outage_run,
-        [SIM_KIND_READERS] = sim_readers_run,   [SIM_KIND_BEHIND] = sim_tier_run};
+        [SIM_KIND_READERS] = sim_readers_run,   [SIM_KIND_BEHIND] = sim_tier_run,
+        [SIM_KIND_COPY] = sim_copy_run};
     uint64_t cpu_start = cpu_ms();
     memset(ret, 0, sizeof(*ret));
     ret->seed = options->seed;

@@ -90,15 +90,20 @@ void sim_solo_config(const struct sim_solo *s, struct node_config *ret)
         s->adjust(ret);
 }
 
+void sim_solo_start_with(struct sim_solo *s, struct node_config *config)
+{
+    s->env = sim_host_start(s->host);
+    s->result = 1;
+    s->node = node_new(sim_env_kb(s->env), config);
+    node_config_release(config);
+    node_start(s->node, on_started, s);
+}
+
 void sim_solo_start(struct sim_solo *s)
 {
     struct node_config config;
-    s->env = sim_host_start(s->host);
-    s->result = 1;
     sim_solo_config(s, &config);
-    s->node = node_new(sim_env_kb(s->env), &config);
-    node_config_release(&config);
-    node_start(s->node, on_started, s);
+    sim_solo_start_with(s, &config);
 }
 
 struct wish {

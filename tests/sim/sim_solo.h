@@ -37,6 +37,8 @@ void sim_solo_join(struct sim_solo *s, const struct sim_solo *first, uint32_t nu
 void sim_solo_config(const struct sim_solo *s, struct node_config *ret);
 /* Start the node's next life on the same disk. */
 void sim_solo_start(struct sim_solo *s);
+/* The same with this configuration, which it releases. */
+void sim_solo_start_with(struct sim_solo *s, struct node_config *config);
 /* Run until the node is in this state; false after limit_ms. */
 bool sim_solo_run_until(struct sim_solo *s, enum node_state state, uint64_t limit_ms);
 /* kill -9, or the end of a process that has ended itself; the disk stays. */

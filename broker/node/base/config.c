@@ -223,6 +223,8 @@ void node_config_release(struct node_config *c)
     }
     for (size_t i = 0; i < c->voters_count; i++)
         free(c->voters[i].host);
+    for (size_t i = 0; i < c->witnesses_count; i++)
+        free(c->witnesses[i].host);
     for (size_t i = 0; i < c->topic_defaults_count; i++) {
         free(c->topic_defaults[i].name);
         free(c->topic_defaults[i].value);
@@ -230,6 +232,7 @@ void node_config_release(struct node_config *c)
     free(c->listeners);
     (void)node_sasl_unref(c->sasl);
     free(c->voters);
+    free(c->witnesses);
     free(c->topic_defaults);
     for (size_t i = 0; c->settings != NULL && i < meta_settings_count(); i++)
         free(c->settings[i].value);
@@ -254,6 +257,14 @@ uint64_t node_config_cleaner_bytes(const struct node_config *c)
     return c->cleaner_dedupe_bytes < share ? c->cleaner_dedupe_bytes : share;
 }
 
+static struct node_voter_config *copy_addresses(const struct node_voter_config *from, size_t count)
+{
+    struct node_voter_config *to = kb_memdup(from, count * sizeof(*from));
+    for (size_t i = 0; i < count; i++)
+        to[i].host = copy_text(from[i].host);
+    return to;
+}
+
 void node_config_copy(struct node_config *to, const struct node_config *from)
 {
     *to = *from;
@@ -276,9 +287,8 @@ void node_config_copy(struct node_config *to, const struct node_config *from)
         to->listeners[i].host = copy_text(from->listeners[i].host);
         to->listeners[i].advertised_host = copy_text(from->listeners[i].advertised_host);
     }
-    to->voters = kb_memdup(from->voters, from->voters_count * sizeof(*from->voters));
-    for (size_t i = 0; i < to->voters_count; i++)
-        to->voters[i].host = copy_text(from->voters[i].host);
+    to->voters = copy_addresses(from->voters, from->voters_count);
+    to->witnesses = copy_addresses(from->witnesses, from->witnesses_count);
     to->topic_defaults = kb_memdup(from->topic_defaults,
                                    from->topic_defaults_count * sizeof(*from->topic_defaults));
     for (size_t i = 0; i < to->topic_defaults_count; i++) {

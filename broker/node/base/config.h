@@ -171,6 +171,8 @@ struct node_config {
     struct node_sasl *sasl; /* a reference (sasl.h); may be NULL if no listener has SASL */
     struct node_voter_config *voters; /* empty = a cluster of this node alone */
     size_t voters_count;
+    struct node_voter_config *witnesses; /* kvorum.bootstrap.wait.for; their ids are -1 */
+    size_t witnesses_count;
     struct node_times times;
     enum node_acl_mode acl_mode;
     char *super_users; /* principals separated by semicolons; may be NULL */

@@ -115,9 +115,7 @@ static void accept_hello(struct node_link *l, const Kvorum__PeerHello *h)
         refuse(l, why);
         return;
     }
-    struct node_peer *p = node_peer_find(n, h->node_id);
-    if (p == NULL)
-        p = node_peer_new(n, h->node_id);
+    struct node_peer *p = node_peer_add(n, h->node_id);
     why = displacement_refusal(p, h, node_now(n));
     if (why != NULL) {
         refuse(l, why);

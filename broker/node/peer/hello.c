@@ -135,6 +135,12 @@ bool node_hello_is_other_founding(const struct node *n, uint64_t founding_id)
     return own != 0 && founding_id != 0 && own != founding_id;
 }
 
+bool node_hello_is_shunned(const struct node *n, int32_t id, uint64_t incarnation)
+{
+    const struct node_peer *p = kb_map_get(&n->network->peers, (uint32_t)id);
+    return p != NULL && p->shunned != 0 && p->shunned == incarnation;
+}
+
 static bool lists_id(const uint64_t *ids, size_t count, uint64_t id)
 {
     for (size_t i = 0; i < count && id != 0; i++) {
@@ -210,6 +216,9 @@ const char *node_hello_refusal(const struct node *n, const Kvorum__PeerHello *h,
     }
     if (node_hello_is_other_founding(n, h->founding_id))
         return "another cluster of the same id, which was bootstrapped on other data directories";
+    if (node_hello_is_shunned(n, h->node_id, h->incarnation))
+        return "the metadata logs of the two nodes contradict each other. One may belong to a copy "
+               "of the cluster's disks";
     struct meta_supported supported = node_hello_supported(h);
     if (!meta_supported_check(&supported, h->node_id, &n->network->required_levels, text))
         return text;

@@ -73,9 +73,12 @@ static void grace_over(void *arg)
     node_peer_judge_dead(p, "no_answer");
 }
 
-struct node_peer *node_peer_new(struct node *n, int32_t id)
+struct node_peer *node_peer_add(struct node *n, int32_t id)
 {
-    struct node_peer *p = kb_new(struct node_peer);
+    struct node_peer *p = node_peer_find(n, id);
+    if (p != NULL)
+        return p;
+    p = kb_new(struct node_peer);
     p->node = n;
     p->id = id;
     p->voter = node_configured_voter(n, id) != NULL;
@@ -88,11 +91,7 @@ struct node_peer *node_peer_new(struct node *n, int32_t id)
 
 struct node_peer *node_peer_get(struct node *n, int32_t id, const char *host, uint16_t port)
 {
-    struct node_peer *p = node_peer_find(n, id);
-    if (p == NULL && host == NULL)
-        return NULL;
-    if (p == NULL)
-        p = node_peer_new(n, id);
+    struct node_peer *p = host != NULL ? node_peer_add(n, id) : node_peer_find(n, id);
     if (host != NULL && (p->host == NULL || strcmp(p->host, host) != 0 || p->port != port)) {
         (void)kb_free(p->host);
         p->host = kb_strdup(host);
@@ -281,14 +280,22 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
 /* ---- closing
  * ---------------------------------------------------------------------------------------- */
 
+/* The peer has connected since our own link closed. It may be at a new address, which it can
+ * register only if it does not count as dead. */
+static bool has_returned(const struct node_peer *p)
+{
+    const struct node_link *l = p->accepted[NODE_CONTROL];
+    return node_hint_is_pending(p) ||
+           (l != NULL && p->closed_ms != 0 && l->opened_ms > p->closed_ms && !is_silent(l));
+}
+
 /* Our own control link closed: the only evidence there is (rule 7.2). */
 static void control_evidence(struct node_peer *p, enum kb_close_reason reason, bool was_open)
 {
     struct node *n = p->node;
     if (reason == KB_CLOSE_REFUSED) {
         p->refused = true;
-        if (p->incarnation != 0 && (p->closed_ms != 0 || p->fell_silent) &&
-            !node_hint_is_pending(p))
+        if (p->incarnation != 0 && (p->closed_ms != 0 || p->fell_silent) && !has_returned(p))
             node_peer_judge_dead(p, "refused");
         return;
     }
@@ -694,7 +701,8 @@ static bool is_incompatible(const struct node_link *l)
 {
     char why[META_FEATURE_TEXT_SIZE];
     return l->state == NODE_LINK_OPEN &&
-           (node_hello_is_other_founding(l->node, l->peer_founding_id) ||
+           (node_hello_is_shunned(l->node, l->peer_id, l->peer_incarnation) ||
+            node_hello_is_other_founding(l->node, l->peer_founding_id) ||
             !meta_supported_check(&l->peer_supported, l->peer_id,
                                   &l->node->network->required_levels, why));
 }
@@ -712,6 +720,12 @@ void node_links_recheck(struct node *n)
             }
         }
     }
+}
+
+void node_peer_shun(struct node_peer *p)
+{
+    p->shunned = p->incarnation;
+    node_links_recheck(p->node);
 }
 
 struct meta_levels node_required_levels(const struct node *n)

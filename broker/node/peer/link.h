@@ -105,6 +105,7 @@ struct node_peer {
     struct node_silence silences[NODE_PURPOSE_COUNT_];
     /* Failure detection of our own control link (rules 7.2, 7.3). */
     uint64_t incarnation; /* as last seen in a hello, 0 = never */
+    uint64_t shunned;     /* an incarnation whose hellos are refused; 0 = none */
     uint64_t heard_ms;    /* last control frame, either direction of dialling */
     uint64_t seen_ms;     /* last frame on any link; only for the status */
     uint64_t closed_ms;   /* our control link closed at, 0 = open or never opened */
@@ -151,6 +152,8 @@ void node_links_fail_calls(struct node *n);
 /* The peer with this id, made when host is given and it is new; NULL otherwise. Addresses are
  * updated. */
 struct node_peer *node_peer_get(struct node *n, int32_t id, const char *host, uint16_t port);
+/* The peer with this id, made without an address if it is new. */
+struct node_peer *node_peer_add(struct node *n, int32_t id);
 /* Take the addresses in a broker's registration. */
 void node_peer_registered(struct node *n, const struct meta_broker *b);
 struct node_peer *node_peer_find(struct node *n, int32_t id);
@@ -160,6 +163,8 @@ void node_peer_add_voter(struct node *n, int32_t id, const char *host, uint16_t 
 /* This broker has refused a data link, ours or another broker's. It is dead if our control link to
  * it has closed too (rule 7.2). Ignores unknown ids. */
 void node_peer_refuses(struct node *n, int32_t id);
+/* Close all links to the peer's present process, which has another history, and open none again. */
+void node_peer_shun(struct node_peer *p);
 /* Stop keeping a control link to this node. It may still open one to us. */
 void node_peer_drop_voter(struct node_peer *p);
 /* Stop dialling this node until its address is given again. */

@@ -53,7 +53,6 @@ void node_link_report_receiving(struct node_link *l);
 void node_peer_announce_leader(struct node_peer *p);
 
 /* link.c */
-struct node_peer *node_peer_new(struct node *n, int32_t id);
 void node_peer_judge_dead(struct node_peer *p, const char *why); /* rule 7.2; static text */
 
 /* handshake.c. refusal is NULL unless this side will not talk. */

@@ -127,6 +127,17 @@ static void report_unrejoined(struct node *n, const Kvorum__PeerHello *h)
     report(n, h->node_id, true, h->has_leader_id, text);
 }
 
+void quorum_history_conflict(struct node_quorum *q, struct node_peer *p)
+{
+    static const char why[] = "its metadata log contradicts committed entries. A copy of this "
+                              "cluster's disks may be running with the same addresses. Stop the "
+                              "copy, and then restart this node";
+    if (node_notice_set(q->node, "history_conflict", NODE_NOTICE_PROBLEM,
+                        "it refuses node %d, because %s.", p->id, why))
+        kb_log_error("quorum", "event=history_conflict peer=%d why=\"%s\"", p->id, why);
+    node_peer_shun(p);
+}
+
 void quorum_history_tick(struct node_quorum *q, uint64_t now_ms)
 {
     struct quorum_history *y = q->history;

@@ -12,6 +12,7 @@
 #include "broker/node/quorum/history.h"
 #include "broker/node/quorum/private.h"
 #include "broker/node/quorum/identity.h"
+#include "broker/node/quorum/witnesses.h"
 #include "proto/base/blank_crc.h"
 #include "proto/base/mutant.h"
 
@@ -38,7 +39,8 @@ struct node_identity {
     struct voter_hello hellos[NODE_VOTERS_MAX]; /* in the order of node_config.voters */
     struct node_founding_voter voters[NODE_VOTERS_MAX];
     size_t voters_count;
-    struct kb_timer *solo_delay; /* NULL until it starts */
+    struct kb_timer *solo_delay;        /* NULL until it starts */
+    struct quorum_witnesses *witnesses; /* likewise */
     struct kb_log_rate rate;
 };
 
@@ -191,6 +193,15 @@ static bool waits_for_cluster(struct node_identity *d)
     return kb_timer_armed(d->solo_delay) || n->state != NODE_JOINING;
 }
 
+static bool waits_for_witnesses(struct node_identity *d)
+{
+    if (d->node->config.witnesses_count == 0)
+        return false;
+    if (d->witnesses == NULL)
+        d->witnesses = quorum_witnesses_new(d->node, node_identity_check);
+    return !quorum_witnesses_are_empty(d->witnesses);
+}
+
 static void founding_check(struct node_identity *d)
 {
     struct node *n = d->node;
@@ -200,6 +211,8 @@ static void founding_check(struct node_identity *d)
         return;
     if (hello_of(d, n->config.node_id) == NULL)
         return; /* not listed: it joins the cluster that the listed nodes form */
+    if (waits_for_witnesses(d))
+        return;
     for (size_t i = 0; i < n->config.voters_count; i++) {
         int32_t id = n->config.voters[i].id;
         const struct voter_hello *h = &d->hellos[i];
@@ -374,8 +387,10 @@ void node_identity_free(struct node *n)
         (void)kb_free(n->identity->hellos[i].configured_cluster_id);
         (void)kb_free(n->identity->hellos[i].listed_ids);
     }
-    if (n->identity != NULL)
+    if (n->identity != NULL) {
         (void)kb_timer_free(n->identity->solo_delay);
+        (void)quorum_witnesses_free(n->identity->witnesses);
+    }
     n->identity = kb_free(n->identity);
 }
 

@@ -9,18 +9,31 @@ void node_peers_update(struct node *n)
 {
     const struct meta_voter *voters = NULL;
     size_t count = meta_image_voters(n->image, &voters);
-    for (size_t i = 0; i < count; i++) {
-        if (voters[i].id == n->config.node_id)
-            continue;
-        (void)node_peer_get(n, voters[i].id, voters[i].host, voters[i].port);
-        node_peer_add_voter(n, voters[i].id, voters[i].host, voters[i].port);
-    }
+    bool trusted = quorum_addresses_trusted(n->quorum);
     for (size_t i = 0; i < meta_image_brokers_count(n->image); i++) {
         const struct meta_broker *b = meta_image_broker_at(n->image, i);
         if (b->id == n->config.node_id || b->peer_endpoints_count == 0)
             continue;
-        node_peer_registered(n, b);
+        (void)node_peer_add(n, b->id);
+        if (trusted || quorum_addresses_is_current(n->quorum, b))
+            node_peer_registered(n, b);
     }
+    for (size_t i = 0; i < count; i++) {
+        const struct meta_voter *v = &voters[i];
+        const struct meta_broker *b = meta_image_broker(n->image, v->id);
+        if (v->id == n->config.node_id)
+            continue;
+        bool only_address = trusted && (b == NULL || b->peer_endpoints_count == 0);
+        const struct node_peer *p = node_peer_get(n, v->id, only_address ? v->host : NULL, v->port);
+        if (p != NULL)
+            node_peer_add_voter(n, p->id, p->host, p->port);
+    }
+}
+
+void node_peers_met(struct node *n)
+{
+    if (!n->quorum->addresses.trusted)
+        node_peers_update(n);
 }
 
 /* Otherwise any node that the configuration or a peer has named may be the way to the leader. */

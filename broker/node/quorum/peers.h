@@ -5,8 +5,10 @@
 
 #include "broker/node/base/state.h"
 
-/* Link to the voters and brokers of the image. */
+/* Link to the voters and brokers of the image, as far as addresses.h allows. */
 void node_peers_update(struct node *n);
+/* A peer's hello has been accepted, which may prove its registered address. */
+void node_peers_met(struct node *n);
 /* Stop dialling nodes that have lost their vote or left, if the image is known to be current. */
 void node_peers_prune(struct node *n);
 /* The other voters that this node cannot exchange Raft messages with. Returns their number. */

@@ -6,6 +6,7 @@
 
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/base/load.h"
+#include "broker/node/quorum/addresses.h"
 #include "broker/node/quorum/checksums.h"
 #include "broker/node/quorum/files.h"
 
@@ -126,8 +127,7 @@ struct node_quorum {
         uint64_t index;
         int16_t level;                     /* 0 = none */
     } appended_levels[META_FEATURE_COUNT]; /* the newest in the log, committed or not */
-    struct node_voter_config addresses[RAFT_VOTERS_MAX]; /* of the last voter set recovered */
-    size_t addresses_count;
+    struct quorum_addresses addresses;
     struct quorum_checksums checksums; /* of the batches after the snapshot */
     char *refusal; /* why this node must not run with its metadata; NULL = it may */
 
@@ -196,6 +196,8 @@ void quorum_close_now(struct node_quorum *q);
 void quorum_pass_voters(struct node_quorum *q, const uint8_t *data, size_t size);
 /* history.c */
 void quorum_history_tick(struct node_quorum *q, uint64_t now_ms);
+/* This peer leads a history that contradicts entries which this node knows to be committed. */
+void quorum_history_conflict(struct node_quorum *q, struct node_peer *p);
 void quorum_history_free(struct node_quorum *q);
 /* quorum_wire.c: the protobuf form */
 void quorum_send_message(struct node_quorum *q, const struct raft_message *m,
@@ -235,8 +237,5 @@ void quorum_records_truncated(struct node_quorum *q, uint64_t last_index);
 void quorum_require_levels(struct node_quorum *q);
 /* Why this node must not run with its image (the caller frees it), or NULL. */
 char *quorum_image_problem(const struct node *n);
-/* Link to the voters that the snapshot and the recovered log name. */
-void quorum_link_stored_voters(struct node_quorum *q);
-void quorum_addresses_clear(struct node_quorum *q);
 
 #endif

@@ -146,7 +146,9 @@ void quorum_step(struct node_quorum *q, struct raft_input *in, const struct node
         return;
     in->now_ms = node_now(q->node);
     int r = raft_core_step(q->core, in, &fx);
-    if (r < 0 && msg != NULL) {
+    if (r == -KB_ECORRUPT && msg != NULL) {
+        quorum_history_conflict(q, msg->peer);
+    } else if (r < 0 && msg != NULL) {
         kb_log_rate_warn(&q->node->link_rate, in->now_ms, "raft", "event=bad_message peer=%d",
                          msg->peer->id);
         kb_conn_close(msg->link->conn);
@@ -555,7 +557,7 @@ void node_quorum_free(struct node *n)
     (void)kb_timer_free(q->apply_timer);
     (void)kb_free(q->voters);
     (void)kb_free(q->refusal);
-    quorum_addresses_clear(q);
+    quorum_addresses_release(q);
     quorum_checksums_release(&q->checksums);
     n->image = meta_image_free(n->image);
     n->quorum = kb_free(q);

@@ -72,56 +72,24 @@ static void note_level(struct node_quorum *q, uint64_t index, const Kc__Record *
     quorum_require_levels(q);
 }
 
-void quorum_addresses_clear(struct node_quorum *q)
-{
-    while (q->addresses_count > 0)
-        (void)kb_free(q->addresses[--q->addresses_count].host);
-}
-
-static void note_addresses(struct node_quorum *q, const Kc__VotersRecord *r)
-{
-    quorum_addresses_clear(q);
-    for (size_t i = 0; i < r->n_voters && i < RAFT_VOTERS_MAX; i++) {
-        const Kc__Voter *v = r->voters[i];
-        if (v->host != NULL)
-            q->addresses[q->addresses_count++] = (struct node_voter_config){
-                .id = v->node_id, .host = kb_strdup(v->host), .port = (uint16_t)v->port};
-    }
-}
-
-void quorum_link_stored_voters(struct node_quorum *q)
-{
-    const struct meta_voter *voters = NULL;
-    size_t count = meta_image_voters(q->node->image, &voters);
-    for (size_t i = 0; i < q->addresses_count; i++)
-        node_peer_add_voter(q->node, q->addresses[i].id, q->addresses[i].host,
-                            q->addresses[i].port);
-    for (size_t i = 0; i < count; i++)
-        node_peer_add_voter(q->node, voters[i].id, voters[i].host, voters[i].port);
-}
-
 static void note_recovered(struct node_quorum *q, uint64_t index, const Kc__Record *r)
 {
     if (q->refusal != NULL)
         return;
     note_level(q, index, r);
-    if (r->kind_case == KC__RECORD__KIND_VOTERS)
-        note_addresses(q, r->voters);
-    else if (r->kind_case == KC__RECORD__KIND_FEATURE && r->feature->name != NULL)
+    quorum_addresses_recovered(q, r);
+    if (r->kind_case == KC__RECORD__KIND_FEATURE && r->feature->name != NULL)
         q->refusal = unsupported_level(q->node, r->feature->name, r->feature->level);
     else if (r->kind_case == KC__RECORD__KIND__NOT_SET && r->base.n_unknown_fields > 0)
         q->refusal = kb_asprintf("the record of kind %u at offset %llu " NODE_NEWER_FORMAT,
                                  r->base.unknown_fields[0].tag, (unsigned long long)index);
 }
 
-/* A voter set counts from its append, so an election may need its links before it commits. */
 static void note_appended(struct node_quorum *q, uint64_t index, const Kc__Record *r)
 {
     note_level(q, index, r);
-    for (size_t i = 0; r->kind_case == KC__RECORD__KIND_VOTERS && i < r->voters->n_voters; i++) {
-        const Kc__Voter *v = r->voters->voters[i];
-        node_peer_add_voter(q->node, v->node_id, v->host, (uint16_t)v->port);
-    }
+    if (r->kind_case == KC__RECORD__KIND_VOTERS)
+        quorum_addresses_appended(q, r->voters);
 }
 
 /* Records that cannot be decoded are skipped: replay reports them. */

@@ -4,6 +4,7 @@
 #include "proto/base/mutant.h"
 #include "broker/node/quorum/identity.h"
 #include "broker/node/quorum/only_voter.h"
+#include "broker/node/quorum/peers.h"
 #include "broker/node/quorum/start_plan.h"
 
 /* ---- the log's reports
@@ -327,6 +328,7 @@ void quorum_loaded(struct node_quorum *q, int result, enum quorum_vote_state vot
     if (start_refused(q))
         return;
     quorum_require_levels(q);
+    quorum_addresses_loaded(q);
     struct quorum_start_plan plan = decide(q, vote);
     q->log_state = plan.log_state;
     q->damaged_from = plan.damaged_from;
@@ -394,7 +396,8 @@ void node_quorum_begin(struct node *n)
     if (q->begun || q->stopping)
         return;
     node_discovery_connect(n);
-    quorum_link_stored_voters(q); /* the configured list may be outdated */
+    quorum_addresses_decide(q);
+    node_peers_update(n);
     add_founding_voters(q);
     if (quorum_only_voter_waits(q))
         return;

@@ -96,6 +96,9 @@ void srv_config_release(struct srv_config *c)
     for (size_t i = 0; i < c->voters_count; i++)
         (void)kb_free(c->voters[i].host);
     (void)kb_free(c->voters);
+    for (size_t i = 0; i < c->witnesses_count; i++)
+        (void)kb_free(c->witnesses[i].host);
+    (void)kb_free(c->witnesses);
     *c = (struct srv_config){0};
 }
 

@@ -128,6 +128,8 @@ struct srv_config {
     struct node_sasl *sasl;           /* a reference */
     struct srv_voter_setting *voters; /* empty = a cluster of this node alone */
     size_t voters_count;
+    struct srv_voter_setting *witnesses; /* kvorum.bootstrap.wait.for; their ids are -1 */
+    size_t witnesses_count;
     struct srv_peer_name *peer_names;
     size_t peer_names_count;
     char **log_dirs; /* the entries of log.dirs */

@@ -8,6 +8,7 @@
 #define VOTERS "controller.quorum.voters"
 #define INITIAL "kvorum.initial.controllers"
 #define BOOTSTRAP "controller.quorum.bootstrap.servers"
+#define WAIT_FOR "kvorum.bootstrap.wait.for"
 #define AUTO_JOIN "controller.quorum.auto.join.enable"
 
 enum { FIRST_GENERATED_ID = 1001 }; /* the broker id that ZooKeeper hands out first */
@@ -109,6 +110,20 @@ static bool parse_voters(struct srv_config *c, const char *key)
     return true;
 }
 
+static void parse_witnesses(struct srv_config *c)
+{
+    const char *item = NULL;
+    size_t size = 0;
+    size_t capacity = 0;
+    for (const char *at = srv_config_text(c, WAIT_FOR); srv_next_item(&at, &item, &size);) {
+        kb_array_reserve(c->witnesses, c->witnesses_count, capacity);
+        if (parse_voter(BOOTSTRAP, item, size, &c->witnesses[c->witnesses_count]) == 0)
+            c->witnesses_count++;
+        else
+            srv_config_error(c, WAIT_FOR ": \"%.*s\" is not host:port", (int)size, item);
+    }
+}
+
 static bool finish_id(struct srv_config *c, const char *key)
 {
     bool has_old = srv_config_is_set(c, "broker.id") && srv_config_int(c, "broker.id") >= 0;
@@ -146,6 +161,7 @@ void srv_config_finish_node(struct srv_config *c)
     const char *key = srv_config_quorum_key(c);
     const char *roles = srv_config_has(c, "process.roles") ? srv_config_text(c, "process.roles")
                                                            : NULL;
+    parse_witnesses(c);
     if (key != NULL && !parse_voters(c, key))
         return;
     if (!finish_id(c, key))

@@ -41,6 +41,9 @@ static const struct meta_key settings[] = {
     {NUMBER("kvorum.bootstrap.delay.ms", INT, "500", 0, INT32_MAX,
             "An empty node that lists no other node and has a fixed controller port waits this "
             "long for an existing cluster to contact it, before it forms a new one.")},
+    {KEY("kvorum.bootstrap.wait.for", LIST, "",
+         "The controller listeners of the nodes that are not listed as voters, as host:port. "
+         "Empty voters form a new cluster only after all of these have responded without one.")},
     {NUMBER("controller.quorum.fetch.timeout.ms", INT, "1000", 300, INT32_MAX,
             "A voter starts an election after this time without a message from the Raft leader."),
      .kafka_default = "2000"},

@@ -37,6 +37,11 @@ static void adjust(struct node_config *c)
         (void)sim_logins_set(c, NODE_REALM_CONTROLLER, "node", f->password);
     c->listeners[0].inter_broker = true;
     c->listeners[1].unbound = f->shares_port;
+    c->witnesses_count = f->witnesses != NULL ? strlen(f->witnesses) : 0;
+    c->witnesses = kb_new_array(struct node_voter_config, c->witnesses_count);
+    for (size_t i = 0; i < c->witnesses_count; i++)
+        c->witnesses[i] = (struct node_voter_config){-1, kb_asprintf("node%c", f->witnesses[i]),
+                                                     SIM_SOLO_PEER_PORT};
     if (f->servers == NULL)
         return;
     for (size_t i = 0; i < c->voters_count; i++)

@@ -13,7 +13,8 @@ enum { FLEET_MAX = 5, FLEET_WAIT_MS = 10000 };
 struct fleet_node {
     struct sim_solo solo;
     /* Read at each start. */
-    const char *servers; /* controller.quorum.bootstrap.servers; NULL = voters 1 to 3 by id */
+    const char *servers;   /* controller.quorum.bootstrap.servers; NULL = voters 1 to 3 by id */
+    const char *witnesses; /* kvorum.bootstrap.wait.for; may be NULL */
     const char *cluster_id;
     const char *advertised;  /* host of the controller listener; NULL = its own */
     const char *service;     /* the name of the only entry in servers; NULL = that of its node */

@@ -1,6 +1,7 @@
 /* Which nodes form a cluster: configured cluster ids, and voters that are given by address. */
 #include "tests/unit/node/fleet.h"
 #include "broker/node/quorum/quorum.h"
+#include "tests/sim/sim_net.h"
 
 static void begin(uint64_t seed, const char *servers)
 {
@@ -234,7 +235,66 @@ START_TEST(servers__of_two_clusters_lead_a_new_node_into_one)
 }
 END_TEST
 
-UNIT_MAIN("node_bootstrap", cluster_id__must_be_the_same_on_all_founders,
+START_TEST(witnesses__keep_an_empty_first_node_from_forming_a_second_cluster)
+{
+    begin(1, "1");
+    fleet[1].witnesses = "23";
+    fleet[2].broker_only = fleet[3].broker_only = true;
+    fleet_start("12");
+    fleet_expect_waiting("12");
+    ck_assert(fleet_logged("event=bootstrap_waiting address=node3:9093"));
+    fleet_start("3");
+    fleet_expect_cluster("123");
+    expect_voters("1");
+
+    uint64_t founding_id = node_quorum_founding_id(fleet_node(1));
+    fleet_kill("123");
+    sim_disk_wipe(fleet_disk(1));
+    fleet_start("1");
+    fleet_expect_waiting("1");
+    fleet_start("3");
+    fleet_run_for(FLEET_WAIT_MS);
+    ck_assert_uint_eq(node_quorum_founding_id(fleet_node(1)), founding_id);
+    fleet_end();
+}
+END_TEST
+
+/* Nodes 1 and 2 go back to a copy of their disks, and then elect leaders in later terms than the
+ * history of node 3 has. */
+START_TEST(copy__with_the_same_addresses_stops_no_node)
+{
+    struct sim_disk_copy *copies[3] = {0};
+    form(1, NULL);
+    fleet_kill("123");
+    for (int id = 1; id <= 2; id++)
+        copies[id] = sim_disk_copy_new(fleet_disk(id));
+    for (int round = 0; round < 2; round++) {
+        fleet_start("123");
+        fleet_expect_cluster("123");
+    }
+    fleet_kill("12");
+    for (int id = 1; id <= 2; id++) {
+        sim_disk_restore(fleet_disk(id), copies[id]);
+        (void)sim_disk_copy_free(copies[id]);
+        sim_net_cut(fleet[id].solo.host, fleet[3].solo.host);
+    }
+    for (int round = 0; round < 6; round++) {
+        fleet_start("12");
+        fleet_expect_cluster("12");
+    }
+    uint64_t digest = meta_image_digest(fleet_node(3)->image);
+    sim_net_heal_all(fleet[1].solo.world);
+    fleet_run_for(FLEET_WAIT_MS);
+    ck_assert(fleet_logged("contradicts committed entries"));
+    ck_assert_msg(!sim_env_is_down(fleet[3].solo.env), "%s",
+                  sim_env_exit_reason(fleet[3].solo.env));
+    ck_assert_uint_eq(meta_image_digest(fleet_node(3)->image), digest);
+    fleet_end();
+}
+END_TEST
+
+UNIT_MAIN("node_bootstrap", witnesses__keep_an_empty_first_node_from_forming_a_second_cluster,
+          copy__with_the_same_addresses_stops_no_node, cluster_id__must_be_the_same_on_all_founders,
           cluster_id__of_one_founder_is_used_whoever_leads,
           cluster_id__keeps_a_broker_out_that_linked_before_the_bootstrap,
           servers__form_one_cluster_when_all_have_met, servers__mix_with_a_list_of_voters,

@@ -1,11 +1,6 @@
 /* Entries of one core, stepped by hand: what counts as durable, what is committed and applied, what
  * is cut, what a leader promises (rules 5.1, 5.2, 5.4, 5.6, 6.2, 6.10, R3, R7-R9, R12). */
-#include <signal.h>
-#include <sys/wait.h>
-#include <unistd.h>
-
 #include "proto/base/err.h"
-#include "proto/base/log.h"
 #include "tests/unit/raft/solo.h"
 
 static int propose(struct solo *s, uint32_t n_records, uint32_t size_bytes)
@@ -357,29 +352,20 @@ START_TEST(follower__commits_no_further_than_was_checked)
 }
 END_TEST
 
-static void swallow(void *arg, enum kb_log_level level, const char *component, const char *text)
+START_TEST(follower__refuses_a_leader_that_would_cut_committed_entries)
 {
-}
-
-START_TEST(follower__aborts_rather_than_cut_committed_entries)
-{
-    pid_t pid = fork();
-    if (pid == 0) {
-        struct solo s;
-        struct raft_entry entry = {1, 3, 1};
-        struct raft_entry other = {1, 2, 2};
-        kb_log_set_sink(swallow, NULL, KB_LOG_ERROR);
-        solo_start_plain(&s);
-        (void)solo_follow(&s, 1, (struct raft_position){0, 0}, &entry, 1, 3);
-        (void)solo_hear(
-            &s, 3,
-            (struct raft_message){
-                .kind = RAFT_MSG_APPEND, .term = 2, .round = 1, .entries = &other, .n_entries = 1});
-        _exit(0);
-    }
-    int status;
-    ck_assert_int_eq(waitpid(pid, &status, 0), pid);
-    ck_assert(WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT); /* R9 */
+    struct solo s;
+    struct raft_entry entry = {1, 3, 1};
+    struct raft_entry other = {1, 2, 2};
+    struct raft_message append = {
+        .kind = RAFT_MSG_APPEND, .term = 2, .round = 1, .entries = &other, .n_entries = 1};
+    solo_start_plain(&s);
+    (void)solo_follow(&s, 1, (struct raft_position){0, 0}, &entry, 1, 3);
+    ck_assert_int_eq(solo_hear(&s, 3, append), -KB_ECORRUPT); /* R9 */
+    ck_assert(!s.fx.truncate);
+    ck_assert_uint_eq(s.fx.n_messages, 0);
+    ck_assert_int_eq(solo_follow(&s, 1, (struct raft_position){3, 1}, NULL, 0, 3), 0);
+    solo_free(&s);
 }
 END_TEST
 
@@ -430,5 +416,5 @@ UNIT_MAIN("raft_copying", leader__counts_its_own_entries_only_when_durable,
           follower__acknowledges_only_what_is_durable,
           follower__drops_durable_reports_of_an_older_generation,
           follower__takes_an_append_twice_once, follower__commits_no_further_than_was_checked,
-          follower__aborts_rather_than_cut_committed_entries, transfer__answers_who_cannot_lead,
-          names__are_there_for_every_value)
+          follower__refuses_a_leader_that_would_cut_committed_entries,
+          transfer__answers_who_cannot_lead, names__are_there_for_every_value)
