@@ -17,6 +17,7 @@
 #include "broker/http/query/query.h"
 #include "broker/http/service.h"
 #include "broker/server/config/catalog.h"
+#include "broker/server/config/initial_users.h"
 #include "broker/server/config/local.h"
 #include "broker/server/copy/copy.h"
 #include "broker/server/format.h"
@@ -129,9 +130,16 @@ static bool ignores(int8_t resource_type, const char *name)
     return key != NULL && !meta_key_has_effect(key);
 }
 
-static const struct cli_local local = {local_address, srv_key_catalog,          srv_config_env_key,
-                                       srv_probe_ask, srv_recovery_run,         srv_backup_copy,
-                                       ignores,       srv_local_settings_error, other_default};
+static const struct cli_local local = {local_address,
+                                       srv_key_catalog,
+                                       srv_config_env_key,
+                                       srv_probe_ask,
+                                       srv_recovery_run,
+                                       srv_backup_copy,
+                                       ignores,
+                                       srv_local_settings_error,
+                                       other_default,
+                                       srv_credential_parse};
 
 static void *allocate(size_t size)
 {

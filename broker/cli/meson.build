@@ -179,6 +179,7 @@ cli_lib = static_library('cli', cli_templates, files(
     'setup/doctor_access.c',
     'setup/doctor_data.c',
     'setup/findings.c',
+    'setup/first_users.c',
     'setup/folders.c',
     'setup/init.c',
     'setup/install.c',

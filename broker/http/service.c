@@ -29,7 +29,7 @@ static void publish_to(struct service *s, struct http_listener *l, enum srv_http
                        json_t *peers)
 {
     http_listener_publish(l, node_state(srv_service_node(s->broker)), s->replicas_catching_up,
-                          peers);
+                          srv_certificates_any_refused(s->certificates), peers);
     http_listener_set_stores(l, srv_certificates_https(s->certificates, which),
                              srv_certificates_query_trust(s->certificates));
 }

@@ -412,6 +412,15 @@ int64_t srv_certificates_expiry_ms(struct srv_certificates *c, const char *liste
     return l != NULL ? l->expiry_ms : 0;
 }
 
+bool srv_certificates_any_refused(const struct srv_certificates *c)
+{
+    for (size_t i = 0; c != NULL && i < c->all_count; i++) {
+        if (c->listeners[i].refusal != NULL)
+            return true;
+    }
+    return false;
+}
+
 /* ---- HTTPS ---- */
 
 char *srv_certificates_open_https(struct srv_certificates *c, enum srv_https_site which)

@@ -23,6 +23,14 @@
 
 /* The broker as the service of a process: configuration to node_config, and the node's life. */
 
+static struct node_voter_config *copy_addresses(const struct srv_voter_setting *from, size_t count)
+{
+    struct node_voter_config *to = kb_new_array(struct node_voter_config, count);
+    for (size_t i = 0; i < count; i++)
+        to[i] = (struct node_voter_config){from[i].id, kb_strdup(from[i].host), from[i].port};
+    return to;
+}
+
 static void copy_listeners(const struct srv_config *c, struct node_config *n)
 {
     n->listeners = kb_new_array(struct node_listener_config, c->listeners_count);
@@ -43,11 +51,10 @@ static void copy_listeners(const struct srv_config *c, struct node_config *n)
             .advertises_default = l->advertises_default,
         };
     }
-    n->voters = kb_new_array(struct node_voter_config, c->voters_count);
+    n->voters = copy_addresses(c->voters, c->voters_count);
     n->voters_count = c->voters_count;
-    for (size_t i = 0; i < c->voters_count; i++)
-        n->voters[i] = (struct node_voter_config){c->voters[i].id, kb_strdup(c->voters[i].host),
-                                                  c->voters[i].port};
+    n->witnesses = copy_addresses(c->witnesses, c->witnesses_count);
+    n->witnesses_count = c->witnesses_count;
 }
 
 /* A node without replicas needs only its metadata directory. */

@@ -302,12 +302,15 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The certificate chain of listener {{ $labels.listener }} on node {{ $labels.node_id }} expires within 3 days, or has expired. Renew it now."
+      # The series without a reason comes from /metrics/certificates, which still works when /metrics cannot be verified.
       - alert: KvorumCertificateRefused
-        expr: max by (env, node_id, reason) (kvorum_certificate_refused) > 0
+        expr: >-
+          max by (env, node_id, reason) (kvorum_certificate_refused{reason!=""}) > 0
+          or on (env, node_id) max by (env, node_id) (kvorum_certificate_refused) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node_id }} of {{ $labels.env }}: {{ $labels.reason }}"
+          summary: "Node {{ $labels.node_id }} of {{ $labels.env }}: {{ or $labels.reason `it refuses its new certificates. Run kvorum status.` }}"
       - alert: KvorumLoginsFailing
         expr: sum by (env) (increase(kvorum_failed_logins_total[10m])) > 20
         labels: {severity: warning}

@@ -2,6 +2,7 @@
 import json
 import os
 import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -192,6 +193,15 @@ def test_a_user_changes_its_own_password_but_cannot_delete_itself(new_apply):
     ops.check(topic("t"), 5)
     ops.flags[-1] = second
     ops.check(topic("t"))
+
+    admin({"users": [{"name": "reader", "password-file": first.name}]})
+    with subprocess.Popen([admin.binary, "consume", "t", "-b", f"127.0.0.1:{port}", "--user", "reader", "--password-file", first]) as reader:
+        try:
+            wait_until("the login", lambda: "reader" in admin.run("client", "ls").stdout)
+            warning = admin({"users": [{"name": "reader", "delete": True}]}, "--accept-loss").stderr
+        finally:
+            reader.kill()
+    assert "Run: kvorum client disconnect user:reader" in warning
 
 
 def test_a_late_yes_does_not_cover_a_new_loss(new_apply):

@@ -1,9 +1,12 @@
 """kvorum init --add and --remove, and the votes that follow a change of nodes. tests/life runs such clusters."""
+import hashlib
+import hmac
 import json
 import re
 import shutil
 import signal
 import subprocess
+from base64 import b64decode
 
 import pytest
 import yaml
@@ -78,6 +81,86 @@ def test_edits_stay_and_reach_a_new_host(run, tmp_path):
     assert [values(prod, key)["d"] for key in ("node.id", "broker.rack", "num.io.threads")] == ["4", None, None] and "CLIENT://d:9092" in new
     assert "kvorum:next" in (prod / "hosts/d/docker-compose.yml").read_text()
     assert {name: (prod / "client" / name).read_text() for name in mine} == mine
+
+
+def test_what_a_new_host_lacks_is_named(run, tmp_path):
+    prod = tmp_path / "prod"
+    run("init a b c --dir prod")
+    assert "carried over" not in run("init --add d --dir prod")
+    for host in "abcd":
+        compose = prod / f"hosts/{host}/docker-compose.yml"
+        compose.write_text(compose.read_text().replace("- data:", "- /mnt/data:") + "\n" * (host == "c"))
+        for name in ".env", "docker-compose.override.yml", "public.p12", "server.properties~":
+            (prod / "hosts" / host / name).write_text("")
+    (prod / "hosts/b/b.keytab").write_text("")
+    (prod / "client/kafkajs.js").write_text('brokers: ["a:9092", "b:9092"]\n')
+    printed = run("init --add e --remove b --dir prod")
+    assert set(re.search(r"carried over from the other folders: (.*)\.\n", printed)[1].split(", ")) == {
+        "docker-compose.yml", ".env", "docker-compose.override.yml", "public.p12", "b.keytab"}
+    assert "Update the list of hosts yourself in: client/kafkajs.js.\n" in printed
+
+
+def test_a_new_host_gets_the_ports_of_the_others(run, tmp_path):
+    prod, profile = tmp_path / "prod", tmp_path / ".config/kvorum/profiles/prod.properties"
+    run("init a b c --dir prod")
+    for path in *prod.glob("hosts/*/server.properties"), *prod.glob("client/*.*js"), *prod.glob("client/*.properties"), prod / "admin.properties":
+        path.write_text(re.sub(r":(909[23]|8080)", r":1\1", path.read_text()))
+    printed = run("init --add d --remove b --dir prod")
+    assert "a:19092,c:19092,d:19092" in printed and "yourself in: the profile prod.\n" in printed and "what differs" not in printed
+    assert set(values(prod, "controller.quorum.voters").values()) == {"1@a:19093,3@c:19093,4@d:19093"}
+    assert values(prod, "advertised.listeners")["d"] == "CLIENT://d:19092,CONTROLLER://d:19093"
+    assert "=a:19092,c:19092,d:19092\n" in (prod / "client/java.properties").read_text() and "b:9092" in profile.read_text()
+    assert '"d:18080"' in (prod / "monitoring/targets/d.yml").read_text()
+
+
+def accepts(path, password):
+    """Whether the file's two verifiers of admin are for this password."""
+    def stored_key(digest, salt):
+        salted = hashlib.pbkdf2_hmac(digest, password.encode(), b64decode(salt), 4096)
+        return hashlib.new(digest, hmac.digest(salted, b"Client Key", digest)).digest()
+
+    found = re.findall(r"SHA-(\d+)=\[name=admin,iterations=4096,salt=(.*?),storedkey=(.*?),", path.read_text())
+    return [stored_key(f"sha{bits}", salt) == b64decode(key) for bits, salt, key in found] == [True, True]
+
+
+@pytest.mark.parametrize("command", ["init --add", "init --add d", "cert renew"])
+def test_the_folders_follow_the_password_of_admin(run, tmp_path, command):
+    prod, own = tmp_path / "prod", "SCRAM-SHA-256=[name=ops,password=secret]\n"
+    run("init a b c --dir prod")
+    (prod / "hosts/a/first-users").write_text((prod / "hosts/a/first-users").read_text() + own)
+    (prod / "admin.password").write_text("second\r\n")
+    run(f"{command} --dir prod")
+    assert all(accepts(folder / "first-users", "second") for folder in prod.glob("hosts/*"))
+    assert own in (prod / "hosts/a/first-users").read_text()
+    (prod / "hosts/b/first-users").unlink()
+    assert "without a restart: b.\n" in run("init --add --dir prod") and accepts(prod / "hosts/b/first-users", "second")
+
+    (prod / "admin.password").unlink()
+    run("init --add e --dir prod")
+    assert all(accepts(folder / "first-users", "second") for folder in prod.glob("hosts/*"))
+
+
+def test_a_host_is_replaced_without_the_key_of_the_ca(run, tmp_path):
+    prod = tmp_path / "prod"
+    run("init a b c --dir prod")
+    (prod / "ca.key").rename(tmp_path / "ca.key")
+    printed = run("init --add d --remove b --dir prod")
+    assert "If your own CA issues" in printed and "Git clone" in printed
+    assert {path.name for path in prod.glob("hosts/d/*")} == {"ca.pem", "docker-compose.yml", "first-users", "server.properties"}
+    assert "node.pem" in run("install prod/hosts/d --to etc", 1)
+    assert "Put a node.pem from your CA" in run("cert check --dir prod --files-only", 10)
+    (tmp_path / "ca.key").rename(prod / "ca.key")
+    run("cert renew --dir prod")
+    run("install prod/hosts/d --to etc")
+
+
+def test_keys_that_git_leaves_behind_keep_no_host(run, tmp_path):
+    prod = tmp_path / "prod"
+    run("init a b c --dir prod")
+    run("init --add d --remove b --dir prod")
+    shutil.copytree(prod / "removed/b", prod / "hosts/b", ignore=lambda _, names: set(names) - {"node.pem", "first-users"})
+    run("init --add e --dir prod")
+    assert "=a:9092,c:9092,d:9092,e:9092\n" in (prod / "client/java.properties").read_text()
 
 
 def test_a_new_list_reaches_a_file_that_was_edited_on_the_host(run, tmp_path):

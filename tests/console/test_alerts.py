@@ -54,6 +54,7 @@ CASES = [
     ("KvorumClusterWeak", {"kvorum_missing_voters": ("0", "0"), "kvorum_offsets_unreplicated": ("1x10 0", "1")}),
     ("KvorumCertificateExpiring", {EXPIRY: (f"{22 * DAY}", f"{20 * DAY}")}),
     ("KvorumCertificateRefused", {'kvorum_certificate_refused{node_id="1",listener="SSL",reason="expired"}': ("1 stale _", "1")}),
+    ("KvorumCertificateRefused", {'kvorum_certificate_refused{node_id="1"}': ("1 stale _", "1")}),
     ("KvorumCertificateExpiryImminent", {EXPIRY: (f"{DAY}x2 {90 * DAY}", f"{DAY}")}),
     ("KvorumCertificateExpiryImminent", {EXPIRY: (f"{90 * DAY}", "1")}),
     ("KvorumLoginsFailing", {"kvorum_failed_logins_total": ("0+1", "0+3")}),

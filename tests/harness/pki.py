@@ -34,6 +34,8 @@ class Identity:
                                           now + datetime.timedelta(seconds=valid_in_seconds), now + datetime.timedelta(days=days))
         for extension in extensions:
             builder = builder.add_extension(extension, critical=isinstance(extension, x509.BasicConstraints))
+        if issuer and any(isinstance(e.value, x509.SubjectKeyIdentifier) for e in issuer.certificate.extensions):
+            builder = builder.add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(issuer.private_key.public_key()), critical=False)
         self.certificate = builder.sign(signer.private_key, hashes.SHA256())
         self.chain = [self.certificate] + (issuer.chain if issuer else [])
         self.cert = self.write("cert.pem", b"".join(c.public_bytes(Encoding.PEM) for c in self.chain[:-1] or self.chain))
@@ -55,6 +57,12 @@ class Authority(Identity):
 
     def __init__(self, parent, subject="CN=Test CA", issuer=None, days=3650, key=None, path_length=None, extensions=()):
         super().__init__(parent, issuer, subject, [x509.BasicConstraints(ca=True, path_length=path_length), *extensions], days, key)
+
+    @classmethod
+    def with_key_id(cls, parent):
+        """As cert-manager makes them. A client can then tell two authorities of one name apart."""
+        key = ec.generate_private_key(ec.SECP256R1())
+        return cls(parent, key=key, extensions=[x509.SubjectKeyIdentifier.from_public_key(key.public_key())])
 
     @classmethod
     def load(cls, parent, key, cert):

@@ -11,6 +11,7 @@ from pathlib import Path
 from hosts import Host, Machine
 from load import wait_until
 from page import read_page
+from pki import Authority
 from programs import BUILD, ROOT
 
 MANUAL = read_page(ROOT / "deploy/docs/production.md")
@@ -88,6 +89,7 @@ class Estate:
         self.hosts: list[Host] = []
         self.applications = [Application(operator, library) for library in COMMANDS]
         self.retention_h = 168
+        self.company: Authority | None = None  # issues the certificates, instead of ca.key
         self.rehearsed: dict[Path, bytes] = {}
         self.aged: dict[int, set[str]] = {age: set() for age in AGES_H}
 
@@ -125,6 +127,24 @@ class Estate:
         for host in hosts or self.hosts:
             install(host, self.prod)
 
+    def issue(self, *hosts: Host) -> None:
+        """Certificates from the company's CA."""
+        for host in hosts if self.company else ():
+            identity = self.company.issue(f"CN={host.name}", [host.name, f"kvorum:node:{host.name.removeprefix('kafka')}"])
+            path = self.prod / f"hosts/{host.name}/node.pem"
+            shutil.copy(identity.pem, path)
+            path.chmod(0o600)
+
+    def use_company_ca(self) -> None:
+        """As "Your own CA" says."""
+        self.company = Authority(self.operator.home, "CN=Company CA")
+        trust, admin = self.company.cert.read_text(), self.prod / "admin.properties"
+        for path in self.prod.rglob("ca.pem"):
+            path.write_text(trust)
+        admin.write_text(re.sub("(?<=ssl.truststore.certificates=).*", trust.replace("\n", " "), admin.read_text()))
+        (self.prod / "ca.key").unlink()
+        self.issue(*self.hosts)
+
     def wait_healthy(self) -> None:
         self.must(line(RESTART, "health").replace("10m", f"{PATIENCE_S}s"))
 
@@ -141,9 +161,11 @@ class Estate:
         text = self.operator.run("curl -sf localhost:9090/api/v1/query --data-urlencode 'query=up == 1'").stdout
         return set(re.findall(r"(kafka\d+):8080", text))
 
-    def set_up(self, count: int) -> None:
+    def set_up(self, count: int, company_ca: bool = False) -> None:
         self.hosts = [self.spare.pop(0) for _ in range(count)]
         self.must(line(SETUP, "init").replace("kafka1 kafka2 kafka3", " ".join(host.name for host in self.hosts)))
+        if company_ca:
+            self.use_company_ca()
         self.install()
         self.must(line(SETUP, "health"))
         access = self.prod / "access.yaml"

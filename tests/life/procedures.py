@@ -38,6 +38,8 @@ def follow(e: Estate, command: str, new: tuple[Host, ...] = ()) -> list[str]:
             assert result.returncode == 0, result.stdout
             named = re.findall(r"kafka\d+", " ".join(re.findall("without a restart: (.*)", result.stdout)))
             restarts += re.findall(r"kafka\d+", " ".join(re.findall("restart these nodes(.*)", result.stdout)))
+            assert ("has no ca.key" in result.stdout) == bool(e.company and new)
+            e.issue(*new)
             for host in e.hosts:
                 if host in new or host.name in named:
                     e.install(host)
@@ -182,9 +184,23 @@ def lengthen(e: Estate, rng: random.Random) -> None:
 
 
 def renew(e: Estate, rng: random.Random) -> None:
-    e.must(line("Renewing certificates", "renew"))
+    if e.company:
+        e.issue(*e.hosts)
+    else:
+        e.must(line("Renewing certificates", "renew"))
     e.install()
     wait("the hosts to serve their folders", lambda: e.operator.run(line("Renewing certificates", "check")).returncode == 0)
+
+
+def change_password(e: Estate, rng: random.Random) -> None:
+    heading, path, settings = "Changing the password of `admin`", e.prod / "admin.password", e.prod / "admin.properties"
+    old, new = path.read_text().strip(), f"changed-{rng.getrandbits(32)}"
+    e.operator.sh(f"echo {new} | {line(heading, 'user set')} --timeout 60s")
+    path.write_text(new)
+    settings.write_text(settings.read_text().replace(old, new))
+    wait("doctor to warn", lambda: f"Run: {line(heading, 'init')}" in e.operator.run(f"kvorum doctor {LOGIN}").stdout.replace(str(e.prod), "prod"))
+    e.must(line(heading, "init"))
+    e.install()
 
 
 def put_binary(e: Estate, path: str | Path) -> None:

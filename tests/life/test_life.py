@@ -27,7 +27,7 @@ def plan(rng, hosts, length, upgrades, falls_behind):
         steps = [*rng.sample([p.renew, p.restart, *[p.replace_under_its_name] * (hosts > 1)], rng.randint(0, 1)), p.upgrade]
     finalize_at = rng.randrange(len(steps), length) if upgrades else None
     while len(steps) < length:
-        choices = [p.renew, p.restart, p.restore, *[p.shorten] * 2 * (retention > 0), *[p.lengthen] * 2 * (retention < len(RETENTIONS_H) - 1)]
+        choices = [p.renew, p.restart, p.restore, p.change_password, *[p.shorten] * 2 * (retention > 0), *[p.lengthen] * 2 * (retention < len(RETENTIONS_H) - 1)]
         choices += [p.grow] * 8 if hosts == 1 else [p.replace_under_its_name, *[p.replace_by_the_manual, p.replace_by_advice] * 2]
         choices += [p.add] * 2 * (1 < hosts < 5) + [p.retire] * 4 * (hosts > 3)
         step = p.finalize if len(steps) == finalize_at else rng.choice(choices)
@@ -50,7 +50,7 @@ def check(e, rng, after):
     assert not failures, f"after {after}:\n" + "\n\n".join(failures)
 
 
-def live(directory, rng, hosts, steps):
+def live(directory, rng, hosts, steps, company_ca):
     need("tests/clients/kafkajs/setup")
     need_node()
     with site(directory, Host, hosts + sum(NEW_HOSTS.get(step, 0) for step in steps)) as (operator, machines):
@@ -58,7 +58,7 @@ def live(directory, rng, hosts, steps):
         if p.upgrade in steps:
             script = '. tests/lib.sh; . tests/upgrade/release.sh; release_binary "$SEVENTH_RELEASE" plain "${KVORUM_SEVENTH_RELEASE_BINARY:-}"'
             p.put_binary(e, subprocess.check_output(["bash", "-euc", script], cwd=ROOT, text=True).strip())
-        e.set_up(hosts)
+        e.set_up(hosts, company_ca)
         for done, step in enumerate(steps, 1):
             print("==", step.__name__)
             step(e, rng)
@@ -69,12 +69,12 @@ def live(directory, rng, hosts, steps):
 def test_a_life(seed, tmp_path, note):
     rng = random.Random(seed)
     hosts = rng.choice([1, 3, 3])
-    note(live(tmp_path, rng, hosts, plan(rng, hosts, 8, seed % 4 == 0, seed % 3 == 0)))
+    note(live(tmp_path, rng, hosts, plan(rng, hosts, 8, seed % 4 == 0, seed % 3 == 0), seed % 2 == 1))
 
 
 @pytest.mark.smoke
 def test_a_short_life(tmp_path, note):
-    note(live(tmp_path, random.Random(1), 1, [p.grow, p.replace_by_the_manual]))
+    note(live(tmp_path, random.Random(1), 1, [p.grow, p.change_password, p.replace_by_the_manual], True))
 
 
 def test_a_lost_directory_is_replaced(tmp_path):
@@ -119,4 +119,6 @@ def test_a_lost_directory_is_replaced(tmp_path):
 
         described = e.prod / "cluster.properties"  # as in a copy from before the last host was added
         described.write_text(described.read_text().replace(",kafka3", "").replace("voters=3", "voters=1"))
-        assert "node 3 is in the cluster, but not in" in operator.run("kvorum doctor --profile prod").stdout
+        (e.prod / "hosts/kafka2/node.pem").unlink()
+        found = operator.run("kvorum doctor --profile prod").stdout
+        assert "node 3 is in the cluster, but not in" in found and "the folder of kafka2 lacks node.pem" in found

@@ -79,6 +79,12 @@ bool cli_local_ignores(int8_t resource_type, const char *key)
     return broker != NULL && broker->ignores(resource_type, key);
 }
 
+bool cli_local_parse_credential(const char *line, struct ks_credential *ret)
+{
+    return broker != NULL && broker->parse_credential != NULL &&
+           broker->parse_credential(line, ret) == NULL;
+}
+
 char *cli_local_settings_error(const char *path)
 {
     return broker != NULL && broker->settings_error != NULL ? broker->settings_error(path) : NULL;

@@ -6,6 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct ks_credential;
+
 /* As described for srv_recovery_run. */
 typedef json_t *cli_recover_fn(const char *action, bool force, int argc, char *const *argv,
                                bool (*approve)(void *arg, const json_t *plan), void *arg);
@@ -27,6 +29,7 @@ struct cli_local {
     bool (*ignores)(int8_t resource_type, const char *key);
     char *(*settings_error)(const char *path); /* as described for srv_local_settings_error */
     char *(*other_default)(void);              /* as described for srv_local_other_default */
+    const char *(*parse_credential)(const char *text, struct ks_credential *ret); /* static */
 };
 /* local must outlive all commands. Without it there is no address and no key. */
 void cli_local_set(const struct cli_local *local);
@@ -50,6 +53,8 @@ char *cli_local_key_name(const char *word);
 bool cli_local_ignores(int8_t resource_type, const char *key);
 /* A new string if a broker would refuse a value in this file, else NULL. */
 char *cli_local_settings_error(const char *path);
+/* Whether a broker would take this line of kvorum.initial.users.file for a user. */
+bool cli_local_parse_credential(const char *line, struct ks_credential *ret);
 cli_recover_fn cli_local_recover;
 cli_copy_fn cli_local_copy;
 

@@ -7,6 +7,8 @@ const struct cli_login_option_info cli_login_options[CLI_LOGIN_OPTIONS] = {
                           "Kafka client properties"},
     [CLI_LOGIN_TLS] = {"tls", NULL, "KVORUM_TLS", "use TLS with the system's CAs"},
     [CLI_LOGIN_CA] = {"tls-ca", "FILE", "KVORUM_TLS_CA", "use TLS with these CAs"},
+    [CLI_LOGIN_PREVIOUS_CA] = {"tls-previous-ca", "FILE", "KVORUM_TLS_PREVIOUS_CA",
+                               "trust these as well; both files must be PEM"},
     [CLI_LOGIN_CERT] = {"tls-cert", "FILE", "KVORUM_TLS_CERT", "client certificate"},
     [CLI_LOGIN_KEY] = {"tls-key", "FILE", "KVORUM_TLS_KEY", "its private key"},
     [CLI_LOGIN_USER] = {"user", "NAME", "KVORUM_USER", "log in as this user"},

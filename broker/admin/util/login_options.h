@@ -7,6 +7,7 @@ enum cli_login_option {
     CLI_LOGIN_CONFIG,
     CLI_LOGIN_TLS,
     CLI_LOGIN_CA,
+    CLI_LOGIN_PREVIOUS_CA,
     CLI_LOGIN_CERT,
     CLI_LOGIN_KEY,
     CLI_LOGIN_USER,

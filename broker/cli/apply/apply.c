@@ -1,7 +1,9 @@
 /* kvorum apply: read, compare, validate, ask, change, and compare again. */
 #include "broker/cli/apply/apply.h"
 
+#include "broker/admin/report/levels.h"
 #include "broker/cli/apply/private.h"
+#include "broker/cli/cmd/access/client.h"
 
 /* ---- output ---- */
 
@@ -211,6 +213,16 @@ static int verify(const struct apply_run *run)
     return r;
 }
 
+/* Only Kvorum lists connections. */
+static void warn_of_deleted_users(const struct apply_run *run)
+{
+    const struct apply_changes *deleted = &run->plan.steps[APPLY_DELETE_USER];
+    if (deleted->count == 0 || cli_broker_level(run->client, run->arena) <= 0)
+        return;
+    for (size_t i = 0; i < deleted->count; i++)
+        cli_user_warn_if_connected(run->client->args, deleted->items[i].item->name);
+}
+
 static int carry_out(struct apply_run *run)
 {
     const struct cli_args *args = run->client->args;
@@ -238,6 +250,8 @@ static int carry_out(struct apply_run *run)
     r = apply_send(run);
     if (r == CLI_OK && differs)
         r = verify(run);
+    if (r == CLI_OK)
+        warn_of_deleted_users(run);
     if (r != CLI_OK)
         print_outcome(run, "incomplete",
                       "Some changes may have been made. Run the command again to make the rest.");

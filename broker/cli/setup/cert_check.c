@@ -43,11 +43,12 @@ static void check_files(const struct cli_args *args, json_t *findings)
     (void)kb_free(why);
 }
 
-static void check_served(const struct cli_args *args, const char *host, SSL_CTX *context,
-                         const char *renew, json_t *findings)
+static void check_served(const struct cli_args *args, const struct setup_cluster *s, size_t index,
+                         SSL_CTX *context, const char *renew, json_t *findings)
 {
+    const char *host = setup_host(s, index);
     char *why = NULL;
-    X509 *served = setup_stores_served(host, args->timeout_ms, &why);
+    X509 *served = setup_stores_served(s, index, args->timeout_ms, &why);
     if (served == NULL)
         setup_finding_add(findings, host, SETUP_UNKNOWN,
                           "Start the node. To check only the files, add --files-only.",
@@ -69,7 +70,10 @@ static void check_host(const struct cli_args *args, const struct setup_cluster *
     const char *host = setup_host(s, index);
     char *why = NULL;
     char *folder = setup_host_path(s, index, "");
-    char *renew = kb_asprintf("Run: %s", KW_COMMAND("kvorum cert renew --dir %s", s->dir));
+    char *renew =
+        setup_exists(s->dir, "ca.key")
+            ? kb_asprintf("Run: %s", KW_COMMAND("kvorum cert renew --dir %s", s->dir))
+            : kb_strdup("Put a node.pem from your CA into the folder, or restore ca.key.");
     folder[strlen(folder) - 1] = '\0';
     SSL_CTX *context = setup_stores_load_folder(folder, &why);
     if (context != NULL)
@@ -79,7 +83,7 @@ static void check_host(const struct cli_args *args, const struct setup_cluster *
     else if (args->setup.files_only)
         add_validity(findings, host, context, renew, "");
     else
-        check_served(args, host, context, renew, findings);
+        check_served(args, s, index, context, renew, findings);
     SSL_CTX_free(context);
     (void)kb_free(renew);
     (void)kb_free(folder);
@@ -87,12 +91,13 @@ static void check_host(const struct cli_args *args, const struct setup_cluster *
 }
 
 /* It counts as removed, unless it still serves the certificate of its node. */
-static void check_host_without_folder(const struct cli_args *args, const char *host,
-                                      int32_t node_id, json_t *findings)
+static void check_host_without_folder(const struct cli_args *args, const struct setup_cluster *s,
+                                      size_t index, json_t *findings)
 {
+    const char *host = setup_host(s, index);
     char *why = NULL;
-    X509 *served = setup_stores_served(host, args->timeout_ms, &why);
-    if (served != NULL && tls_certificate_binding(served, node_id) == TLS_THIS_NODE)
+    X509 *served = setup_stores_served(s, index, args->timeout_ms, &why);
+    if (served != NULL && tls_certificate_binding(served, (int32_t)index + 1) == TLS_THIS_NODE)
         setup_finding_add(
             findings, host, SETUP_FAILED,
             "Restore its folder from your copy, or stop the node if it has left.",
@@ -141,7 +146,7 @@ static bool check_cluster(const struct cli_args *args, json_t *findings)
         if (setup_has_folder(&s, i))
             check_host(args, &s, i, findings);
         else if (!args->setup.files_only)
-            check_host_without_folder(args, setup_host(&s, i), (int32_t)i + 1, findings);
+            check_host_without_folder(args, &s, i, findings);
     }
     if (ok && !setup_has_any_folder(&s))
         setup_finding_add(findings, "hosts", SETUP_FAILED, "Restore them from your copy.",

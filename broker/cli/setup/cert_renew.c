@@ -4,6 +4,7 @@
 
 #include "broker/admin/util/files.h"
 #include "broker/cli/setup/ca.h"
+#include "broker/cli/setup/first_users.h"
 #include "broker/cli/setup/setup.h"
 #include "broker/cli/setup/stores.h"
 #include "broker/tls/chain.h"
@@ -66,6 +67,8 @@ static bool add_files(struct renewal *r)
                                                        setup_folder_of(s, i).text));
         if (r->issues)
             setup_ca_issue_node(&r->ca, s, i, days_of(r->args), SETUP_REPLACE, o);
+        if (setup_first_users_are_stale(s, i) && !setup_first_users_renew(s, i, o))
+            return false;
     }
     if (r->args->setup.alt_names != NULL)
         setup_cluster_format(s, setup_output_add(o, SETUP_REPLACE, SETUP_CLUSTER_FILE));
@@ -125,7 +128,7 @@ static char *need_of_old_ca(const struct renewal *r, size_t index)
         return kb_asprintf("its folder has no certificate of the new CA yet. Run: %s",
                            KW_COMMAND("kvorum cert renew --dir %s", r->cluster.dir));
     char *why = NULL;
-    X509 *served = setup_stores_served(setup_host(&r->cluster, index), r->args->timeout_ms, &why);
+    X509 *served = setup_stores_served(&r->cluster, index, r->args->timeout_ms, &why);
     bool is_old = served != NULL && !tls_has_signed(signer, served);
     if (!setup_has_folder(&r->cluster, index)) { /* it has left, unless it shows otherwise */
         why = kb_free(why);

@@ -96,12 +96,43 @@ char *setup_host_path(const struct setup_cluster *s, size_t index, const char *n
     return kb_asprintf("%s/hosts/%s/%s", s->dir, setup_folder_of(s, index).text, name);
 }
 
+static bool host_has(const struct setup_cluster *s, size_t index, const char *name)
+{
+    char *path = kb_asprintf("hosts/%s/%s", setup_folder_of(s, index).text, name);
+    bool exists = setup_exists(s->dir, path);
+    (void)kb_free(path);
+    return exists;
+}
+
+char *setup_host_read(const struct setup_cluster *s, size_t index, const char *name)
+{
+    char *path = setup_host_path(s, index, name);
+    char *text = host_has(s, index, name) ? cli_read_text(path) : NULL;
+    (void)kb_free(path);
+    return text;
+}
+
+json_t *setup_host_settings(const struct setup_cluster *s, size_t index)
+{
+    char *text = setup_host_read(s, index, SETUP_SETTINGS);
+    json_t *settings = setup_settings_parse(text != NULL ? text : "");
+    (void)kb_free(text);
+    return settings;
+}
+
+struct setup_ports setup_host_ports(const struct setup_cluster *s, size_t index)
+{
+    for (size_t i = 0; i < setup_hosts_count(s) && !host_has(s, index, SETUP_SETTINGS); i++)
+        index = i;
+    json_t *settings = setup_host_settings(s, index);
+    const struct setup_ports ports = setup_settings_ports(settings);
+    json_decref(settings);
+    return ports;
+}
+
 bool setup_has_folder(const struct setup_cluster *s, size_t index)
 {
-    char *name = kb_asprintf("hosts/%s", setup_folder_of(s, index).text);
-    bool exists = setup_exists(s->dir, name);
-    (void)kb_free(name);
-    return exists;
+    return host_has(s, index, SETUP_SETTINGS) || host_has(s, index, "ca.pem");
 }
 
 bool setup_has_any_folder(const struct setup_cluster *s)

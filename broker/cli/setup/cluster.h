@@ -5,9 +5,9 @@
  * Functions that return a bool print why it is false. */
 
 #include "broker/admin/util/util.h"
+#include "broker/cli/setup/settings.h"
 
 #define SETUP_CLUSTER_FILE "cluster.properties"
-enum { SETUP_CLIENT_PORT = 9092, SETUP_CONTROLLER_PORT = 9093, SETUP_HTTP_PORT = 8080 };
 
 /* Owns everything. Zero-initialise, and release also after a failure. */
 struct setup_cluster {
@@ -49,7 +49,14 @@ struct setup_folder {
 struct setup_folder setup_folder_of(const struct setup_cluster *s, size_t index);
 /* A new path of a file in that folder. */
 char *setup_host_path(const struct setup_cluster *s, size_t index, const char *name);
-/* A host that has left the cluster has none. */
+/* The text of a file in that folder, as a new string. NULL if it does not exist or, with a message,
+ * cannot be read. */
+char *setup_host_read(const struct setup_cluster *s, size_t index, const char *name);
+/* A new object with the folder's settings, which is empty without any. */
+json_t *setup_host_settings(const struct setup_cluster *s, size_t index);
+/* By its settings. A host without any has the ports of the first host that has some. */
+struct setup_ports setup_host_ports(const struct setup_cluster *s, size_t index);
+/* A host that has left the cluster has none, even if Git has left its ignored keys behind. */
 bool setup_has_folder(const struct setup_cluster *s, size_t index);
 bool setup_has_any_folder(const struct setup_cluster *s);
 

@@ -1,7 +1,7 @@
 #include "broker/cli/setup/folders.h"
 
-#include "broker/admin/util/files.h"
 #include "broker/cli/scale/scale.h"
+#include "broker/cli/setup/first_users.h"
 #include "broker/cli/setup/members.h"
 #include "broker/cli/setup/settings.h"
 #include "broker/cli/setup/setup.h"
@@ -44,9 +44,7 @@ static bool is_member(const struct cli_cluster *c, size_t index)
 /* The first host without a folder that this host's list of voters names, or NULL. */
 static const char *listed_in_vain(const struct setup_cluster *s, size_t index)
 {
-    char *path = setup_host_path(s, index, SETUP_SETTINGS);
-    char *text = cli_read_text(path);
-    json_t *settings = setup_settings_parse(text != NULL ? text : "");
+    json_t *settings = setup_host_settings(s, index);
     const char *host = NULL;
     for (size_t i = 0; host == NULL && i < setup_hosts_count(s); i++) {
         if (setup_voters_name(cli_json_text(settings, SETUP_VOTERS_KEY), (int32_t)i + 1) &&
@@ -54,8 +52,6 @@ static const char *listed_in_vain(const struct setup_cluster *s, size_t index)
             host = setup_host(s, i);
     }
     json_decref(settings);
-    (void)kb_free(text);
-    (void)kb_free(path);
     return host;
 }
 
@@ -101,12 +97,58 @@ static void compare(const struct setup_cluster *s, const struct cli_cluster *c, 
             json_sprintf("Run: %s", KW_COMMAND("kvorum init --remove %s --dir %s", gone, s->dir)));
 }
 
+/* A new string: the first file in /etc/kvorum that the host's settings name and its folder lacks.
+ */
+static char *first_missing_file(const struct setup_cluster *s, size_t index)
+{
+    static const char prefix[] = "/etc/kvorum/";
+    json_t *settings = setup_host_settings(s, index);
+    char *folder = setup_host_path(s, index, "");
+    char *name = NULL;
+    for (void *it = json_object_iter(settings); it != NULL && name == NULL;
+         it = json_object_iter_next(settings, it)) {
+        const char *at = strstr(json_string_value(json_object_iter_value(it)), prefix);
+        if (at == NULL)
+            continue;
+        at += strlen(prefix);
+        name = kb_strndup(at, strcspn(at, ":,;\"' }"));
+        if (setup_exists(folder, name))
+            name = kb_free(name);
+    }
+    (void)kb_free(folder);
+    json_decref(settings);
+    return name;
+}
+
+static void check_for_restore(const struct setup_cluster *s, json_t *list)
+{
+    bool stale = false;
+    for (size_t i = 0; i < setup_hosts_count(s); i++) {
+        char *missing = first_missing_file(s, i);
+        if (missing != NULL)
+            add_difference(list,
+                           json_sprintf("the folder of %s lacks %s, so it cannot replace that host",
+                                        setup_host(s, i), missing),
+                           json_string("Copy the file from the host, or from your copy."));
+        stale = stale || (setup_has_folder(s, i) && setup_first_users_are_stale(s, i));
+        (void)kb_free(missing);
+    }
+    if (stale)
+        add_difference(
+            list,
+            json_string("the folders have another password for admin than " SETUP_ADMIN_PASSWORD
+                        ", and a restore would accept only theirs"),
+            json_sprintf("Run: %s", KW_COMMAND("kvorum init --add --dir %s", s->dir)));
+}
+
 json_t *setup_folders_compare(const struct cli_args *args, const struct cli_cluster *c)
 {
     struct setup_cluster s;
     json_t *list = load_directory(args, &s) && describes(&s, c->best) ? json_array() : NULL;
-    if (list != NULL)
+    if (list != NULL) {
         compare(&s, c, list);
+        check_for_restore(&s, list);
+    }
     setup_cluster_release(&s);
     return list;
 }

@@ -10,13 +10,12 @@
 #include "broker/cli/cmd/profile_store.h"
 #include "broker/cli/setup/bucket.h"
 #include "broker/cli/setup/ca.h"
+#include "broker/cli/setup/first_users.h"
 #include "broker/cli/setup/members.h"
 #include "broker/cli/setup/settings.h"
 #include "broker/cli/setup/setup.h"
 #include "broker/cli/setup/template.h"
 #include "proto/base/assert.h"
-#include "proto/base/base64.h"
-#include "proto/sasl/scram.h"
 
 #define IMAGE_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:@"
 
@@ -31,6 +30,8 @@ struct init {
     bool exists;         /* the command changes a cluster */
     json_t *changed;     /* the names of other hosts' folders that change */
     json_t *uncopied;    /* an object with the keys that new hosts cannot take from the others */
+    json_t *missing;     /* likewise with the names of files */
+    json_t *outdated;    /* the clients' files, and the profile, whose lists it cannot update */
     json_t *values;      /* for the templates */
     struct kb_buf keys;  /* of the bucket; empty without any */
     struct kb_buf users; /* the first users' SCRAM verifiers; empty if they are lost */
@@ -117,7 +118,7 @@ static bool describe_new_cluster(struct init *x)
     return false;
 }
 
-/* A new host gets the access key of the newest host that has one, and its first users. */
+/* A new host gets the access key of the newest host that has one. */
 static bool describe_change(struct init *x)
 {
     const struct cli_setup_options *o = &x->args->setup;
@@ -135,11 +136,7 @@ static bool describe_change(struct init *x)
     bool ok = setup_cluster_load(s) && read_hosts(x);
     for (size_t i = setup_hosts_count(s); ok && i > 0; i--) {
         char *keys = setup_host_path(s, i - 1, SETUP_BUCKET_KEYS);
-        char *users = setup_host_path(s, i - 1, "first-users");
         ok = x->keys.size > 0 || access(keys, F_OK) < 0 || setup_bucket_read_keys(keys, &x->keys);
-        if (x->users.size == 0)
-            (void)tls_read_file(users, &x->users);
-        (void)kb_free(users);
         (void)kb_free(keys);
     }
     return ok;
@@ -195,36 +192,11 @@ static char *password_in(struct init *x, const char *name)
     return kb_strndup((const char *)file->data, file->size - 1);
 }
 
-/* In the syntax of `kvorum format --add-scram`. It checks a login, but does not allow one. */
-static void append_verifier(enum ks_mechanism mechanism, const char *password, struct kb_buf *to)
-{
-    struct ks_credential c = {.mechanism = mechanism, .iterations = KS_ITERATIONS_MIN};
-    uint8_t random[KS_RANDOM_BYTES];
-    uint8_t salted[KS_KEY_BYTES_MAX];
-    fill_randomly(random, sizeof(random));
-    ks_scram_set_salt(&c, random);
-    ks_scram_salt_password(&c, password, salted);
-    ks_scram_set_keys(&c, salted);
-    kb_buf_printf(to, "%s=[name=admin,iterations=%d,salt=", ks_mechanism_name(mechanism),
-                  c.iterations);
-    kb_base64_encode(KB_BASE64, kb_view_of(c.salt, c.salt_size), to);
-    kb_buf_printf(to, ",storedkey=");
-    kb_base64_encode(KB_BASE64, kb_view_of(c.stored_key, ks_scram_size(mechanism)), to);
-    kb_buf_printf(to, ",serverkey=");
-    kb_base64_encode(KB_BASE64, kb_view_of(c.server_key, ks_scram_size(mechanism)), to);
-    kb_buf_printf(to, "]\n");
-}
-
-static void set_first_users(struct init *x, const char *password)
-{
-    setup_template_render("first-users", x->values, &x->users);
-    append_verifier(KS_SCRAM_SHA_512, password, &x->users);
-    append_verifier(KS_SCRAM_SHA_256, password, &x->users);
-}
-
 static bool add_ca(struct init *x)
 {
     const char *dir = x->cluster.dir;
+    if (x->exists && !setup_exists(dir, "ca.key")) /* another CA may issue the certificates */
+        return setup_ca_load_trust(&x->ca, dir);
     if (x->exists || setup_exists(dir, "ca.key") || setup_exists(dir, "ca.pem"))
         return setup_ca_load(&x->ca, dir) && setup_ca_can_issue(&x->ca, dir);
     setup_ca_create(&x->ca);
@@ -245,7 +217,7 @@ static bool add_admin(struct init *x)
     }
     if (password == NULL)
         return false;
-    set_first_users(x, password);
+    setup_first_users_format(NULL, password, &x->users);
     set_text(x, "PASSWORD", password);
     setup_ca_format_property(&x->ca, &trust);
     set_value(x, "TRUST", &trust);
@@ -294,8 +266,12 @@ static void add_copy(struct init *x, const char *folder, const char *name,
 static void set_host_values(struct init *x, size_t index)
 {
     const char *host = setup_host(&x->cluster, index);
+    const struct setup_ports ports = x->members.at[index].ports;
     set_text(x, "ID", kb_asprintf("%zu", index + 1));
     set_text(x, "HOST", strchr(host, ':') != NULL ? kb_asprintf("[%s]", host) : kb_strdup(host));
+    set_text(x, "CLIENT_PORT", kb_asprintf("%u", ports.client));
+    set_text(x, "CONTROLLER_PORT", kb_asprintf("%u", ports.controller));
+    set_text(x, "HTTP_PORT", kb_asprintf("%u", ports.http));
     set_text(x, "FIRST_USERS",
              kb_strdup(x->users.size > 0 ? SETUP_USERS_KEY "=/etc/kvorum/first-users\n" : ""));
 }
@@ -321,7 +297,7 @@ static void add_settings(struct init *x, size_t index, const char *folder)
     setup_members_inherit(m, (const char *)unedited.data, x->users.size > 0, file, x->uncopied);
     file = setup_output_add(&x->output, 0, "%sdocker-compose.yml", folder);
     setup_template_render("docker-compose.yml", x->values, file);
-    setup_members_inherit_file(m, "docker-compose.yml", file);
+    setup_members_inherit_file(m, "docker-compose.yml", file, x->missing);
     (void)kb_free(path);
     kb_buf_release(&unedited);
 }
@@ -332,29 +308,45 @@ static void add_host(struct init *x, size_t index)
     const struct setup_folder name = setup_folder_of(s, index);
     char *folder = kb_asprintf("hosts/%s/", name.text);
     set_host_values(x, index);
-    setup_ca_issue_node(&x->ca, s, index, SETUP_CERTIFICATE_DAYS, 0, &x->output);
+    if (x->ca.signer.key != NULL)
+        setup_ca_issue_node(&x->ca, s, index, SETUP_CERTIFICATE_DAYS, 0, &x->output);
     setup_ca_format_trust(&x->ca, setup_output_add(&x->output, 0, "%sca.pem", folder));
-    add_copy(x, folder, "first-users", &x->users);
+    add_copy(x, folder, SETUP_FIRST_USERS, &x->users);
     add_copy(x, folder, SETUP_BUCKET_KEYS, &x->keys);
     setup_template_render("target.yml", x->values,
                           setup_output_add(&x->output, x->exists ? SETUP_REPLACE : 0,
                                            "monitoring/targets/%s.yml", name.text));
     if (!s->secrets_only)
         add_settings(x, index, folder);
+    setup_members_list_missing(&x->members, index, &x->output, x->missing);
     (void)kb_free(folder);
 }
 
-/* Hosts that 0.8.0 added have no first users, and all others may have left. */
+/* Folders that lack the first users get those of the newest host that has them. */
+static bool choose_first_users(struct init *x)
+{
+    const struct setup_cluster *s = &x->cluster;
+    size_t index = setup_hosts_count(s);
+    char *text = NULL;
+    while (text == NULL && index > 0)
+        text = setup_host_read(s, --index, SETUP_FIRST_USERS);
+    bool derives = text != NULL ? setup_first_users_are_stale(s, index)
+                                : setup_exists(s->dir, SETUP_ADMIN_PASSWORD);
+    char *password = derives ? password_in(x, SETUP_ADMIN_PASSWORD) : NULL;
+    bool ok = !derives || password != NULL;
+    if (password != NULL)
+        setup_first_users_format(text, password, &x->users);
+    else if (text != NULL)
+        kb_buf_append_str(&x->users, text);
+    (void)kb_free(password);
+    (void)kb_free(text);
+    return ok;
+}
+
 static bool update_files(struct init *x)
 {
-    if (x->users.size == 0 && setup_exists(x->cluster.dir, "admin.password")) {
-        char *password = password_in(x, "admin.password");
-        if (password == NULL)
-            return false;
-        set_first_users(x, password);
-        (void)kb_free(password);
-    }
-    return setup_members_update(&x->members, &x->users, &x->output, x->changed);
+    return choose_first_users(x) &&
+           setup_members_update(&x->members, &x->users, &x->output, x->changed, x->outdated);
 }
 
 /* ---- the profile ---- */
@@ -387,6 +379,8 @@ static void plan_profile_update(struct init *x, const char *name)
         (void)kb_free(*list);
         *list = next;
     }
+    if (*list != NULL && setup_members_list_is_outdated(&x->members, *list))
+        (void)json_array_append_new(x->outdated, json_sprintf("the profile %s", name));
     (void)kb_free(ca);
 }
 
@@ -432,16 +426,21 @@ static void print_names(FILE *out, const char *sentence, const json_t *names)
         (void)fputs(".\n", out);
 }
 
+static void print_keys(FILE *out, const char *sentence, json_t *object)
+{
+    json_t *keys = json_array();
+    for (void *it = json_object_iter(object); it != NULL; it = json_object_iter_next(object, it))
+        (void)json_array_append_new(keys, cli_text_json(json_object_iter_key(it)));
+    print_names(out, sentence, keys);
+    json_decref(keys);
+}
+
 static void print_change(const struct init *x, const char *login)
 {
     const struct setup_members *m = &x->members;
     FILE *out = x->args->out;
-    json_t *keys = json_array();
     json_t *restarts = json_array();
     struct kb_buf ids = {0};
-    for (void *it = json_object_iter(x->uncopied); it != NULL;
-         it = json_object_iter_next(x->uncopied, it))
-        (void)json_array_append_new(keys, cli_text_json(json_object_iter_key(it)));
     for (size_t i = 0; i < m->count; i++) {
         if (m->at[i].leaves)
             kb_buf_printf(&ids, " %zu", i + 1);
@@ -449,13 +448,19 @@ static void print_change(const struct init *x, const char *login)
             strcmp(cli_json_text(m->at[i].settings, SETUP_REPLICAS_KEY), "1") == 0)
             (void)json_array_append(restarts, json_array_get(x->cluster.hosts, i));
     }
-    print_names(
-        out, "Before that, set in each new " SETUP_SETTINGS " what differs between hosts: ", keys);
+    print_keys(out, "Before that, set in each new " SETUP_SETTINGS " what differs between hosts: ",
+               x->uncopied);
+    print_keys(out,
+               "Before that, write or adapt the files that init has not carried over from "
+               "the other folders: ",
+               x->missing);
+    print_names(out, "Update the list of hosts yourself in: ", x->outdated);
     print_names(out, "Copy and install the changed folders again, without a restart: ", x->changed);
     print_names(out, "When all is done, restart these nodes, so that topics get three replicas: ",
                 restarts);
-    cli_print(out, "Give Prometheus %s/monitoring/targets, and the clients the addresses %s.\n",
-              x->cluster.dir, m->bootstrap);
+    if (m->added + m->removed > 0)
+        cli_print(out, "Give Prometheus %s/monitoring/targets, and the clients the addresses %s.\n",
+                  x->cluster.dir, m->bootstrap);
     if (m->removed > 0) {
         cli_say(x->args, "Then run here, unless you have done so:");
         cli_say(x->args, "  %s%s %s", "kvorum node remove", (const char *)ids.data, login);
@@ -465,7 +470,6 @@ static void print_change(const struct init *x, const char *login)
     }
     kb_buf_release(&ids);
     json_decref(restarts);
-    json_decref(keys);
 }
 
 static void print_next_steps(const struct init *x)
@@ -513,6 +517,11 @@ static void warn(const struct init *x)
         has_ipv6 |= x->members.at[i].is_new && strchr(setup_host(s, i), ':') != NULL;
     if (x->members.added > 0)
         warn_of_ca(x);
+    if (x->members.added > 0 && x->ca.signer.key == NULL)
+        cli_error("warning: %s has no ca.key, so the new folders have no node.pem. If your own CA "
+                  "issues the certificates, put one for each new host there. If the key is only "
+                  "missing, as in a Git clone, restore it from your copy and run: %s",
+                  s->dir, KW_COMMAND("kvorum cert renew --dir %s", s->dir));
     if (has_ipv6)
         cli_error("warning: kafkajs and older librdkafka cannot use IPv6 addresses with TLS. For "
                   "such clients, give the hosts names instead");
@@ -584,6 +593,8 @@ int cli_init(const struct cli_args *args)
                      .exists = args->setup.add || args->setup.remove != NULL,
                      .changed = json_array(),
                      .uncopied = json_object(),
+                     .missing = json_object(),
+                     .outdated = json_array(),
                      .values = json_object()};
     setup_cluster_init(&x.cluster, args);
     x.output.dir = x.cluster.dir;
@@ -596,6 +607,8 @@ int cli_init(const struct cli_args *args)
     json_decref(x.values);
     json_decref(x.changed);
     json_decref(x.uncopied);
+    json_decref(x.missing);
+    json_decref(x.outdated);
     setup_members_release(&x.members);
     setup_output_release(&x.output);
     setup_ca_release(&x.ca);

@@ -76,6 +76,7 @@ static bool read_folder(struct setup_members *m, size_t index)
     const bool reads = h->stays && !m->cluster->secrets_only && setup_exists(m->cluster->dir, name);
     h->text = reads ? cli_read_text(path) : NULL;
     h->settings = setup_settings_parse(h->text != NULL ? h->text : "");
+    h->ports = setup_host_ports(m->cluster, index);
     (void)kb_free(path);
     (void)kb_free(name);
     return !reads || h->text != NULL;
@@ -154,7 +155,7 @@ static char *list_voters(const struct setup_members *m)
             (void)snprintf(prefix, sizeof(prefix), "%zu@", i + 1);
             if (m->at[i].is_new == is_new && has_role(&m->at[i], "controller") &&
                 !setup_voters_name(kept, (int32_t)i + 1))
-                add_entry(entries, prefix, setup_host(m->cluster, i), SETUP_CONTROLLER_PORT);
+                add_entry(entries, prefix, setup_host(m->cluster, i), m->at[i].ports.controller);
         }
     }
     size_t count = json_array_size(entries);
@@ -169,7 +170,7 @@ static char *list_bootstrap(const struct setup_members *m)
     json_t *entries = json_array();
     for (size_t i = 0; i < m->count; i++) {
         if (has_role(&m->at[i], "broker"))
-            add_entry(entries, "", setup_host(m->cluster, i), SETUP_CLIENT_PORT);
+            add_entry(entries, "", setup_host(m->cluster, i), m->at[i].ports.client);
     }
     char *list = join(entries, MIN(json_array_size(entries), SETUP_VOTERS_MAX));
     json_decref(entries);

@@ -15,6 +15,7 @@ struct setup_member {
     bool leaves;      /* --remove names it, whether or not it still has one */
     char *text;       /* the server.properties of a host that stays; may be NULL */
     json_t *settings; /* parsed from that text */
+    struct setup_ports ports;
 };
 
 /* Owns everything but the cluster. Zero-initialise, and release also after a failure. */
@@ -37,16 +38,21 @@ bool setup_voters_name(const char *voters, int32_t node_id);
 /* ---- members_files.c ---- */
 
 /* Adds the files of hosts that stay, and of clients, in which something changes. `users` is the
- * content of first-users, or empty. Appends the names of the changed folders to the array. */
+ * content of first-users, or empty. Appends the names of the changed folders to one array, and
+ * to the other those of the clients' files whose list of hosts it cannot update. */
 bool setup_members_update(const struct setup_members *m, const struct kb_buf *users,
-                          struct setup_output *o, json_t *folders);
+                          struct setup_output *o, json_t *folders, json_t *outdated);
 /* Replaces a new host's settings by those that all others share. `unedited` are those of the first
  * host that stays, as generated. Sets the keys that it cannot copy in the object. */
 void setup_members_inherit(const struct setup_members *m, const char *unedited, bool has_users,
                            struct kb_buf *settings, json_t *uncopied);
-/* Likewise for a file that is the same in all folders, apart from its first line. */
+/* Likewise for a file that is the same in all folders that have it, apart from its first line.
+ * Otherwise it sets the file's name in the object. */
 void setup_members_inherit_file(const struct setup_members *m, const char *name,
-                                struct kb_buf *text);
+                                struct kb_buf *text, json_t *uncopied);
+/* Sets the names of the files that another folder has, and that this new host does not get. */
+void setup_members_list_missing(const struct setup_members *m, size_t index,
+                                const struct setup_output *o, json_t *uncopied);
 /* A new string with the labels for Prometheus: those of the other hosts, or else the directory's
  * name as env. */
 char *setup_members_labels(const struct setup_members *m);
@@ -55,5 +61,7 @@ bool setup_members_retire(const struct setup_members *m);
 /* A new string: the text with the current bootstrap list in place of a list of known hosts. NULL if
  * the line has no such list, or several. */
 char *setup_members_relist(const struct setup_members *m, const char *line);
+/* Whether the text has the address of a present or former host, but not the current list. */
+bool setup_members_list_is_outdated(const struct setup_members *m, const char *text);
 
 #endif

@@ -7,11 +7,13 @@
 #include <unistd.h>
 
 #include "broker/admin/util/files.h"
+#include "broker/cli/setup/first_users.h"
 #include "broker/cli/setup/members.h"
 #include "broker/cli/setup/settings.h"
 #include "proto/base/address.h"
 
-#define USERS_PATH "/etc/kvorum/first-users"
+#define USERS_PATH "/etc/kvorum/" SETUP_FIRST_USERS
+#define BEFORE_ADDRESS "=,\"' \t"
 
 /* NULL if it does not exist or, with a message, cannot be read. */
 static char *read_if_present(const char *dir, const char *name)
@@ -49,29 +51,35 @@ static void update_keys(const struct setup_members *m, char **text)
 }
 
 /* Any listed voter may form the cluster for a restore, so each needs the first users. */
-static void update_host(const struct setup_members *m, size_t index, const struct kb_buf *users,
+static bool update_host(const struct setup_members *m, size_t index, const struct kb_buf *users,
                         struct setup_output *o, json_t *folders)
 {
     const struct setup_member *h = &m->at[index];
     const struct setup_folder folder = setup_folder_of(m->cluster, index);
+    const size_t files_before = o->count;
     char *name = kb_asprintf("hosts/%s/" SETUP_SETTINGS, folder.text);
-    char *users_name = kb_asprintf("hosts/%s/first-users", folder.text);
-    char *text = kb_strdup(h->text);
-    update_keys(m, &text);
-    if (users->size > 0 && setup_voters_name(m->voters, (int32_t)index + 1) &&
-        json_object_get(h->settings, SETUP_USERS_KEY) == NULL) {
-        if (!setup_exists(o->dir, users_name))
-            kb_buf_append(setup_output_add(o, SETUP_SECRET | SETUP_REPLACE, "%s", users_name),
-                          users->data, users->size);
-        setup_settings_set(&text, SETUP_USERS_KEY, USERS_PATH);
-    }
-    if (strcmp(text, h->text) != 0) {
+    char *users_name = kb_asprintf("hosts/%s/" SETUP_FIRST_USERS, folder.text);
+    char *text = h->text != NULL ? kb_strdup(h->text) : NULL;
+    const char *users_path = json_string_value(json_object_get(h->settings, SETUP_USERS_KEY));
+    if (text != NULL)
+        update_keys(m, &text);
+    if (text != NULL && users->size > 0 && users_path == NULL &&
+        setup_voters_name(m->voters, (int32_t)index + 1))
+        setup_settings_set(&text, SETUP_USERS_KEY, users_path = USERS_PATH);
+    if (users->size > 0 && users_path != NULL && strcmp(users_path, USERS_PATH) == 0 &&
+        !setup_exists(o->dir, users_name))
+        kb_buf_append(setup_output_add(o, SETUP_SECRET | SETUP_REPLACE, "%s", users_name),
+                      users->data, users->size);
+    bool ok = !setup_first_users_are_stale(m->cluster, index) ||
+              setup_first_users_renew(m->cluster, index, o);
+    if (text != NULL && strcmp(text, h->text) != 0)
         replace_file(o, name, text);
+    if (o->count > files_before)
         (void)json_array_append_new(folders, json_string(folder.text));
-    }
     (void)kb_free(text);
     (void)kb_free(users_name);
     (void)kb_free(name);
+    return ok;
 }
 
 static bool names_the_host(const char *key)
@@ -137,34 +145,70 @@ void setup_members_inherit(const struct setup_members *m, const char *unedited, 
 }
 
 void setup_members_inherit_file(const struct setup_members *m, const char *name,
-                                struct kb_buf *text)
+                                struct kb_buf *text, json_t *uncopied)
 {
     char *model = NULL;
     bool is_same = true;
-    for (size_t i = 0; is_same && i < m->count; i++) {
-        if (!m->at[i].stays)
-            continue;
-        char *folder = setup_host_path(m->cluster, i, "");
-        char *other = read_if_present(folder, name);
-        is_same = other != NULL && (model == NULL || strcmp(model + strcspn(model, "\n"),
-                                                            other + strcspn(other, "\n")) == 0);
-        (void)kb_free(model);
-        (void)kb_free(folder);
-        model = other;
+    for (size_t i = 0; i < m->count; i++) {
+        char *other = m->at[i].stays ? setup_host_read(m->cluster, i, name) : NULL;
+        if (other != NULL && model != NULL)
+            is_same &= strcmp(model + strcspn(model, "\n"), other + strcspn(other, "\n")) == 0;
+        if (model == NULL)
+            model = other;
+        else
+            (void)kb_free(other);
     }
     if (is_same && model != NULL)
         take_rest(text, model);
+    if (!is_same)
+        (void)json_object_set_new_nocheck(uncopied, name, json_true());
     (void)kb_free(model);
+}
+
+static int is_kept_by_operator(const struct dirent *entry)
+{
+    const char *name = entry->d_name;
+    return strcmp(name, ".") != 0 && strcmp(name, "..") != 0 && name[strlen(name) - 1] != '~';
+}
+
+static bool is_written(const struct setup_output *o, const char *path)
+{
+    for (size_t i = 0; i < o->count; i++) {
+        if (strcmp(o->files[i].path, path) == 0)
+            return true;
+    }
+    return false;
+}
+
+void setup_members_list_missing(const struct setup_members *m, size_t index,
+                                const struct setup_output *o, json_t *uncopied)
+{
+    for (size_t i = 0; i < m->count; i++) {
+        struct dirent **entries = NULL;
+        char *folder = setup_host_path(m->cluster, i, "");
+        int count = m->at[i].stays || m->at[i].leaves
+                        ? scandir(folder, &entries, is_kept_by_operator, alphasort)
+                        : 0;
+        for (int k = 0; k < count; k++) {
+            char *path = setup_host_path(m->cluster, index, entries[k]->d_name);
+            if (!is_written(o, path))
+                (void)json_object_set_new_nocheck(uncopied, entries[k]->d_name, json_true());
+            (void)kb_free(path);
+            free(entries[k]);
+        }
+        free((void *)entries);
+        (void)kb_free(folder);
+    }
 }
 
 /* ---- the settings of clients ---- */
 
 /* Of the address of a present or former host at the start of the text, or 0. */
-static size_t address_size(const struct setup_cluster *s, const char *text)
+static size_t address_size(const struct setup_members *m, const char *text)
 {
     size_t found = 0;
-    for (size_t i = 0; found == 0 && i < setup_hosts_count(s); i++) {
-        char *address = kb_address_format(setup_host(s, i), SETUP_CLIENT_PORT);
+    for (size_t i = 0; found == 0 && i < m->count; i++) {
+        char *address = kb_address_format(setup_host(m->cluster, i), m->at[i].ports.client);
         size_t size = strlen(address);
         found = strncmp(text, address, size) == 0 && !isdigit((unsigned char)text[size]) ? size : 0;
         (void)kb_free(address);
@@ -177,9 +221,8 @@ char *setup_members_relist(const struct setup_members *m, const char *line)
     const char *start = NULL;
     const char *end = NULL;
     for (const char *at = line; *at != '\0'; at++) {
-        size_t size = at == line || strchr("=,\"' \t", at[-1]) != NULL
-                          ? address_size(m->cluster, at)
-                          : 0;
+        size_t size = at == line || strchr(BEFORE_ADDRESS, at[-1]) != NULL ? address_size(m, at)
+                                                                           : 0;
         if (size == 0)
             continue;
         if (end != NULL && end + strspn(end, ", ") != at)
@@ -192,9 +235,23 @@ char *setup_members_relist(const struct setup_members *m, const char *line)
                          : NULL;
 }
 
+bool setup_members_list_is_outdated(const struct setup_members *m, const char *text)
+{
+    bool names_host = false;
+    for (size_t i = 0; i < m->count && !names_host; i++) {
+        char *start = kb_address_format(setup_host(m->cluster, i), 0);
+        start[strlen(start) - 1] = '\0'; /* "HOST:" */
+        for (const char *at = text; !names_host && (at = strstr(at, start)) != NULL; at++)
+            names_host = (at == text || strchr(BEFORE_ADDRESS, at[-1]) != NULL) &&
+                         isdigit((unsigned char)at[strlen(start)]);
+        (void)kb_free(start);
+    }
+    return names_host && strstr(text, m->bootstrap) == NULL;
+}
+
 /* Only lines that take a list with commas. An array of addresses is the operator's. */
 static bool update_client_file(const struct setup_members *m, const char *name,
-                               struct setup_output *o)
+                               struct setup_output *o, json_t *outdated)
 {
     struct kb_buf to = {0};
     char *text = read_if_present(o->dir, name);
@@ -213,6 +270,8 @@ static bool update_client_file(const struct setup_members *m, const char *name,
     }
     if (to.size > 0 && strcmp((const char *)to.data, text) != 0)
         replace_file(o, name, (const char *)to.data);
+    if (to.size > 0 && setup_members_list_is_outdated(m, (const char *)to.data))
+        (void)json_array_append_new(outdated, cli_text_json(name));
     kb_buf_release(&to);
     (void)kb_free(text);
     return true;
@@ -227,21 +286,21 @@ static int is_client_settings(const struct dirent *entry)
 }
 
 bool setup_members_update(const struct setup_members *m, const struct kb_buf *users,
-                          struct setup_output *o, json_t *folders)
+                          struct setup_output *o, json_t *folders, json_t *outdated)
 {
+    for (size_t i = 0; i < m->count; i++) {
+        if (m->at[i].stays && !update_host(m, i, users, o, folders))
+            return false;
+    }
     if (m->cluster->secrets_only)
         return true;
-    for (size_t i = 0; i < m->count; i++) {
-        if (m->at[i].text != NULL)
-            update_host(m, i, users, o, folders);
-    }
     struct dirent **entries = NULL;
     char *path = kb_asprintf("%s/client", o->dir);
     int count = scandir(path, &entries, is_client_settings, alphasort);
-    bool ok = update_client_file(m, "admin.properties", o);
+    bool ok = update_client_file(m, "admin.properties", o, outdated);
     for (int i = 0; i < count; i++) {
         char *name = kb_asprintf("client/%s", entries[i]->d_name);
-        ok = ok && update_client_file(m, name, o);
+        ok = ok && update_client_file(m, name, o, outdated);
         (void)kb_free(name);
         free(entries[i]);
     }

@@ -1,6 +1,8 @@
 #include "broker/cli/setup/settings.h"
 
+#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "proto/base/bytes.h"
 #include "proto/base/mem.h"
@@ -97,4 +99,44 @@ char *setup_settings_merge(const char *base, const char *edited, const char *nex
     json_decref(mine);
     json_decref(theirs);
     return agree ? merged : kb_free(merged);
+}
+
+/* ---- ports ---- */
+
+static const char *text_of(const json_t *settings, const char *key, const char *otherwise)
+{
+    const char *text = json_string_value(json_object_get(settings, key));
+    return text != NULL ? text : otherwise;
+}
+
+/* Keeps *port unless the address ends with one. */
+static void take_port(const char *address, size_t size, uint16_t *port)
+{
+    const char *colon = memrchr(address, ':', size);
+    long number = colon != NULL ? strtol(colon + 1, NULL, 10) : 0;
+    if (number > 0 && number <= UINT16_MAX)
+        *port = (uint16_t)number;
+}
+
+static void take_listeners(const char *list, const char *controller, struct setup_ports *ports)
+{
+    const size_t name_size = strcspn(controller, ", ");
+    bool has_client = false;
+    for (const char *at = list; *(at += strspn(at, ", ")) != '\0'; at += strcspn(at, ", ")) {
+        bool is_controller = strncasecmp(at, controller, name_size) == 0 && at[name_size] == ':';
+        if (is_controller || !has_client)
+            take_port(at, strcspn(at, ", "), is_controller ? &ports->controller : &ports->client);
+        has_client |= !is_controller;
+    }
+}
+
+struct setup_ports setup_settings_ports(const json_t *settings)
+{
+    struct setup_ports ports = {.client = 9092, .controller = 9093, .http = 8080};
+    const char *controller = text_of(settings, "controller.listener.names", "CONTROLLER");
+    const char *http = text_of(settings, "kvorum.http.listener", "");
+    take_listeners(text_of(settings, "listeners", ""), controller, &ports);
+    take_listeners(text_of(settings, "advertised.listeners", ""), controller, &ports);
+    take_port(http, strlen(http), &ports.http);
+    return ports;
 }

@@ -4,6 +4,7 @@
 /* Changes single keys in the text of a properties file. Comments, order and line endings stay. */
 
 #include <jansson.h>
+#include <stdint.h>
 
 #define SETUP_SETTINGS "server.properties"
 /* The keys that kvorum init keeps current in a host's folder. */
@@ -13,6 +14,12 @@
 
 /* A new object with the last value of each key. It ends at a malformed line. */
 json_t *setup_settings_parse(const char *text);
+/* The ports at which others reach a node with these settings, or else the generated ones. Of
+ * several client listeners, the first counts. settings may be NULL. */
+struct setup_ports {
+    uint16_t client, controller, http;
+};
+struct setup_ports setup_settings_ports(const json_t *settings);
 /* Replaces *text, which it owns. The value is written as it is, and NULL removes the key. */
 void setup_settings_set(char **text, const char *key, const char *value);
 /* `edited` and `next` are both changed versions of `base`. If `next` has changed only the keys

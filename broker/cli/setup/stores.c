@@ -7,7 +7,6 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#include "broker/cli/setup/cluster.h"
 #include "broker/tls/certificate.h"
 #include "broker/tls/chain.h"
 #include "broker/tls/context.h"
@@ -88,8 +87,11 @@ static X509 *handshake(int fd, const char *host, char **ret_why)
     return certificate;
 }
 
-X509 *setup_stores_served(const char *host, int64_t timeout_ms, char **ret_why)
+X509 *setup_stores_served(const struct setup_cluster *s, size_t index, int64_t timeout_ms,
+                          char **ret_why)
 {
+    const char *host = setup_host(s, index);
+    const struct setup_ports ports = setup_host_ports(s, index);
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *addresses = NULL;
     X509 *certificate = NULL;
@@ -98,11 +100,11 @@ X509 *setup_stores_served(const char *host, int64_t timeout_ms, char **ret_why)
         *ret_why = kb_asprintf("cannot resolve it: %s", gai_strerror(r));
         return NULL;
     }
-    int fd = connect_to(addresses, SETUP_CLIENT_PORT, timeout_ms);
+    int fd = connect_to(addresses, ports.client, timeout_ms);
     if (fd < 0 && errno == ECONNREFUSED)
-        fd = connect_to(addresses, SETUP_CONTROLLER_PORT, timeout_ms);
+        fd = connect_to(addresses, ports.controller, timeout_ms);
     if (fd < 0) {
-        *ret_why = kb_asprintf("cannot connect to port %d: %s", SETUP_CLIENT_PORT, strerror(errno));
+        *ret_why = kb_asprintf("cannot connect to port %d: %s", ports.client, strerror(errno));
     } else {
         certificate = handshake(fd, host, ret_why);
         (void)close(fd);

@@ -7,6 +7,8 @@
 #include <openssl/types.h>
 #include <stdint.h>
 
+#include "broker/cli/setup/cluster.h"
+
 /* A context as for links between nodes, or NULL and an error. */
 SSL_CTX *setup_stores_load(const char *keystore, const char *truststore, char **ret_why);
 /* The same for node.pem and ca.pem in a folder. */
@@ -15,6 +17,7 @@ SSL_CTX *setup_stores_load_folder(const char *folder, char **ret_why);
 char *setup_stores_check(SSL_CTX *context, const char *host, int32_t node_id);
 /* The certificate that the host serves to clients or, if it has no such listener, to other nodes.
  * It is not verified. NULL and an error after at most timeout_ms for each step. */
-X509 *setup_stores_served(const char *host, int64_t timeout_ms, char **ret_why);
+X509 *setup_stores_served(const struct setup_cluster *s, size_t index, int64_t timeout_ms,
+                          char **ret_why);
 
 #endif

@@ -45,7 +45,8 @@ static const struct cli_command commands[] = {
          "folder for Docker Compose or kvorum install, and you get a profile with the directory's "
          "name. No host is contacted. If the directory has ca.key and "
          "ca.pem, or admin.password, they are used. --add and --remove update the lists of hosts "
-         "in all files and in the profile, and keep your edits.",
+         "in all files and in the profile, and keep your edits. They also give the folders the "
+         "password in admin.password, which is all that --add does without a host.",
      .examples = {"kvorum init kafka1 kafka2 kafka3 --dir prod --bucket /mnt/shared/kvorum",
                   "kvorum init --add kafka4 --remove kafka2 --dir prod"}},
     {.noun = "install",

@@ -184,7 +184,7 @@ struct http_listener *http_listener_open(const struct http_site *site, const str
     TAILQ_INIT(&l->connections);
     TAILQ_INIT(&l->jobs);
     (void)pthread_mutex_init(&l->lock, NULL);
-    http_listener_publish(l, NODE_STARTING, 0, json_array());
+    http_listener_publish(l, NODE_STARTING, 0, false, json_array());
     KB_ASSERT(url->tls == (context != NULL));
     copy_stores(&l->stores, context, trust);
     copy_stores(&l->next_stores, context, trust);
@@ -226,7 +226,7 @@ struct http_listener *http_listener_close(struct http_listener *l)
 }
 
 void http_listener_publish(struct http_listener *l, enum node_state state,
-                           uint32_t replicas_catching_up, json_t *peers)
+                           uint32_t replicas_catching_up, bool refuses_stores, json_t *peers)
 {
     /* The state thread never waits for this one. The next call makes up for a skipped one. */
     if (pthread_mutex_trylock(&l->lock) != 0) {
@@ -234,7 +234,8 @@ void http_listener_publish(struct http_listener *l, enum node_state state,
         return;
     }
     json_decref(l->snapshot.peers);
-    l->snapshot = (struct http_snapshot){state, replicas_catching_up, peers, cli_now_ms()};
+    l->snapshot = (struct http_snapshot){state, replicas_catching_up, refuses_stores, peers,
+                                         cli_now_ms()};
     (void)pthread_mutex_unlock(&l->lock);
 }
 

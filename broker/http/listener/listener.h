@@ -26,7 +26,7 @@ char *http_listener_failure(const struct http_site *site, const struct srv_confi
 struct http_listener *http_listener_close(struct http_listener *l);
 /* Takes peers, an array of {"node_id", "url"}. /livez fails when these calls stop. */
 void http_listener_publish(struct http_listener *l, enum node_state state,
-                           uint32_t replicas_catching_up, json_t *peers);
+                           uint32_t replicas_catching_up, bool refuses_stores, json_t *peers);
 /* Borrows the results of srv_certificates_https and srv_certificates_query_trust, which apply
  * within a second. Does nothing if the HTTP thread is in the way, so call it regularly. */
 void http_listener_set_stores(struct http_listener *l, SSL_CTX *context, const char *trust);

@@ -33,6 +33,7 @@ enum {
 struct http_snapshot {
     enum node_state state;
     uint32_t replicas_catching_up;
+    bool refuses_stores;
     json_t *peers;
     uint64_t at_ms;
 };

@@ -26,6 +26,18 @@ void http_reply_probe(struct evhttp_request *rq, const struct http_snapshot *s, 
                     json_pack("{s:b, s:s}", "ok", ok, "state", state));
 }
 
+/* After a change of the CA, Prometheus cannot verify a node that has refused it, and must not send
+ * it a password. So this one fact needs no login. */
+static void reply_refusal(const struct http_listener *l, struct evhttp_request *rq,
+                          const struct http_snapshot *s)
+{
+    if (s->refuses_stores)
+        (void)evbuffer_add_printf(evhttp_request_get_output_buffer(rq),
+                                  "kvorum_certificate_refused{node_id=\"%d\"} 1\n",
+                                  l->config->node_id);
+    http_reply(rq, HTTP_STATUS_OK, "text/plain; version=0.0.4; charset=utf-8");
+}
+
 static void submit_query(struct http_listener *l, struct evhttp_request *rq, const char *path)
 {
     json_t *query = http_query_new(l, rq, path);
@@ -93,6 +105,8 @@ static void route(struct http_listener *l, struct evhttp_request *rq, const char
                                   "mechanisms", l->config->http.mechanisms, "changes",
                                   l->changes.enabled, "peers", s->peers, "oidc",
                                   http_sign_on_json(l->config)));
+    } else if (strcmp(path, "/metrics/certificates") == 0) {
+        reply_refusal(l, rq, s);
     } else if (http_query_exists(path)) {
         submit_query(l, rq, path);
     } else {

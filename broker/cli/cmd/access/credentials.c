@@ -27,6 +27,7 @@ static void add_defaults(const char *options[CLI_LOGIN_OPTIONS], const char *con
 {
     bool kerberos = is_kerberos(options[CLI_LOGIN_MECHANISM]);
     bool skip[CLI_LOGIN_OPTIONS] = {
+        [CLI_LOGIN_PREVIOUS_CA] = options[CLI_LOGIN_CA] != NULL,
         [CLI_LOGIN_KEY] = options[CLI_LOGIN_CERT] != NULL,
         [CLI_LOGIN_USER] = options[CLI_LOGIN_TOKEN_FILE] != NULL || kerberos,
         [CLI_LOGIN_PASSWORD_FILE] = skip_password,
@@ -73,6 +74,29 @@ static bool apply_tls_options(struct cli_security *s, const char *const *options
            (on != NULL && strcmp(on, "0") != 0 && strcasecmp(on, "false") != 0);
 }
 
+/* Nodes keep their certificates when they refuse those of a new CA. */
+static bool add_previous_ca(struct cli_security *s, const char *const *options)
+{
+    if (options[CLI_LOGIN_PREVIOUS_CA] == NULL)
+        return true;
+    if (options[CLI_LOGIN_CA] == NULL) {
+        cli_error("--tls-previous-ca needs --tls-ca");
+        return false;
+    }
+    char *current = cli_read_text(options[CLI_LOGIN_CA]);
+    char *previous = current != NULL ? cli_read_text(options[CLI_LOGIN_PREVIOUS_CA]) : NULL;
+    bool read = previous != NULL;
+    if (read) {
+        char *both = kb_asprintf("%s\n%s", current, previous);
+        cli_security_set(s, "ssl.truststore.location", NULL);
+        cli_security_set(s, "ssl.truststore.certificates", both);
+        (void)kb_free(both);
+    }
+    (void)kb_free(current);
+    (void)kb_free(previous);
+    return read;
+}
+
 static char *password_of(const char *const *options, const char *saved)
 {
     if (options[CLI_LOGIN_PASSWORD_FILE] != NULL)
@@ -105,6 +129,8 @@ static bool apply_options(struct cli_security *s, const char *const *options,
         cli_error("give either --user or --token-file, not both");
         return false;
     }
+    if (!add_previous_ca(s, options))
+        return false;
     if (tls || (sasl && !unclear))
         cli_security_set(s, "security.protocol", protocols[sasl][tls]);
     if (mechanism != NULL)
