@@ -1,4 +1,13 @@
-# Three brokers as a StatefulSet. Clients in the Kubernetes cluster bootstrap from kvorum:9092.
+# Three brokers as a StatefulSet. Clients in the Kubernetes cluster bootstrap from kvorum-bootstrap:9092.
+apiVersion: v1
+kind: Service
+metadata:
+  name: kvorum-bootstrap # only ready pods, so not that of a dead machine
+spec:
+  selector: {app: kvorum}
+  ports:
+    - {name: client, port: 9092}
+---
 apiVersion: v1
 kind: Service
 metadata:

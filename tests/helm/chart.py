@@ -55,9 +55,9 @@ EVERYTHING = RELEASED_VALUES | {
 }
 
 
-def released_chart(directory):
-    """Chart 0.5.0, from the Git history."""
-    archive = subprocess.check_output(["git", "-C", ROOT, "archive", "23c87794:deploy/helm"])
+def released_chart(directory, commit="23c87794"):
+    """By default chart 0.5.0, from the Git history."""
+    archive = subprocess.check_output(["git", "-C", ROOT, "archive", f"{commit}:deploy/helm"])
     subprocess.run(["tar", "-xC", directory], input=archive, check=True)
     return directory / "kvorum"
 
@@ -65,6 +65,14 @@ def released_chart(directory):
 def expand(text, variables):
     """$(NAME) and $$, as in a container's command, args and env."""
     return re.sub(r"\$\$|\$\(([^)]*)\)", lambda match: "$" if match[0] == "$$" else variables.get(match[1], match[0]), text)
+
+
+def variables_of(container, **fields):
+    """Its environment in the namespace "default". Variables from other objects keep their source as their value."""
+    variables = {"NODES_NAMESPACE": "default"} | fields
+    for item in container["env"]:
+        variables.setdefault(item["name"], item.get("valueFrom") or expand(item["value"], variables))
+    return variables
 
 
 def helm(*words, values=None, kubeconfig=os.devnull):

@@ -3,9 +3,11 @@ import os
 from pathlib import Path
 
 import pytest
+from chart import released_chart
 from control_plane import ControlPlane, Namespace
 from installation import Installation
 from kubernetes import Kubernetes, started
+from needs import need
 from plugin.fixtures import FAILED
 from programs import KVORUM
 
@@ -33,6 +35,23 @@ def kubernetes():
         if archive := os.environ.get("KVORUM_IMAGE_ARCHIVE"):
             made.import_images(archive)
         yield made
+
+
+def release(kubernetes, directory, ordinal, commit):
+    """Its chart and image."""
+    binary = need(f'. tests/upgrade/release.sh; release_binary "${ordinal}_RELEASE" plain "${{KVORUM_{ordinal}_RELEASE_BINARY:-}}"')
+    kubernetes.add_image(binary, f"kvorum:{commit}")
+    return released_chart(directory, commit), f"kvorum:{commit}"
+
+
+@pytest.fixture(scope="session")
+def first_chart(kubernetes, tmp_path_factory):
+    return release(kubernetes, tmp_path_factory.mktemp("release"), "THIRD", "23c87794")
+
+
+@pytest.fixture(scope="session")
+def last_release(kubernetes, tmp_path_factory):
+    return release(kubernetes, tmp_path_factory.mktemp("release"), "SEVENTH", "82eb4584")
 
 
 @pytest.fixture

@@ -155,12 +155,16 @@ class Installation:
         return output(*self.kubernetes.with_file("/etc/hosts", self.dir / "hosts"), KVORUM, *words, "--timeout=60s",
                       env=os.environ | (env or {}))
 
+    def certificate_of(self, authority, *more_names):
+        """The content of the nodes' Secret, with the names that the manual asks for."""
+        domain = f"{self.namespace.name}.svc.cluster.local"
+        identity = authority.issue("CN=kvorum", [self.host, f"*.kvorum-nodes.{domain}", f"kvorum-bootstrap.{domain}", *more_names])
+        return {"tls.crt": identity.cert.read_text(), "tls.key": identity.key.read_text(), "ca.crt": authority.cert.read_text()}
+
     def add_secrets(self, *more_names):
         """The certificate and the passwords. Returns the CA."""
-        authority = Authority(self.dir)
-        identity = authority.issue("CN=kvorum", [self.host, f"*.kvorum-nodes.{self.namespace.name}.svc.cluster.local", *more_names])
-        self.namespace.add_secret("kvorum-tls", {"tls.crt": identity.cert.read_text(), "tls.key": identity.key.read_text(),
-                                                 "ca.crt": authority.cert.read_text()})
+        authority = Authority.with_key_id(self.dir)
+        self.namespace.add_secret("kvorum-tls", self.certificate_of(authority, *more_names))
         self.namespace.add_secret("kvorum-admin", {"password": f"admin {PASSWORD}"})
         self.namespace.add_secret("shop-password", {"password": f"{PASSWORD}\r\n"})
         return authority

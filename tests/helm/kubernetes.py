@@ -65,6 +65,7 @@ class Kubernetes(Api):
             "storageClassName": "local", "capacity": {"storage": "10Gi"}, "accessModes": [mode], "local": {"path": f"{self.dir}/{name}"},
             "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [
                 {"key": "kubernetes.io/hostname", "operator": "In", "values": nodes}]}]}}}})
+        return name
 
     def cordon(self, node, cordoned=True):
         self.call("PATCH", f"api/v1/nodes/{node}", {"spec": {"unschedulable": cordoned}})
@@ -75,6 +76,21 @@ class Kubernetes(Api):
             shutil.rmtree(volume)
         for node in NODES:
             self.cordon(node, False)
+
+    def on_node(self, node):
+        """The prefix of a command in that node's network, from which the addresses of Services work."""
+        return ["nsenter", f"--net={(self.dir / 'network').readlink().parents[1]}/root/run/netns/{node}"]
+
+    @contextlib.contextmanager
+    def unplugged(self, node):
+        """All its packets are lost."""
+        link = ["nsenter", f"--net={self.dir}/network", "ip", "link", "set", node]
+        subprocess.run([*link, "nomaster"], check=True)
+        try:
+            yield
+        finally:
+            subprocess.run([*link, "master", "hub"], check=True)
+            wait_until(f"the return of {node}", self.is_ready, 180, 1)
 
     @contextlib.contextmanager
     def dns_outage(self):

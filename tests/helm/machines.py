@@ -23,7 +23,7 @@ NODES = {f"node-{i}": f"10.200.0.{10 + i}" for i in range(3)}
 SANDBOX_IMAGE = "docker.io/library/pause:test"
 DNS_CACHE_SECONDS = 30  # a missing name is cached for only 5 s, because every installation waits for that
 NEW_PROCESS_TREE = ["unshare", "--mount", "--uts", "--ipc", "--pid", "--mount-proc", "--kill-child"]
-MORE_CONTROLLERS = "endpoint,endpointslice,persistentvolume-binder,pvc-protection,pv-protection,root-ca-cert-publisher"
+MORE_CONTROLLERS = "endpoint,endpointslice,persistentvolume-binder,pvc-protection,pv-protection,root-ca-cert-publisher,nodelifecycle"
 
 CONTAINERD = """version = 2
 disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.snapshotter.v1.aufs"]

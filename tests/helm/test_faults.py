@@ -2,11 +2,21 @@
 
 import re
 import shutil
+import sys
 import time
 
 import pytest
+from chart import CHART
 from control_plane import ApiError
-from installation import BROKERS, QUICK, Recovery, container_status, is_ready, output
+from installation import (
+    BROKERS,
+    IMAGE,
+    QUICK,
+    Recovery,
+    container_status,
+    is_ready,
+    output,
+)
 
 pytestmark = pytest.mark.long
 WAITS = "The stop of this pod waits"
@@ -118,6 +128,55 @@ def test_lost_volume(cluster, note):
     note(cluster.verdict(load))
     assert cluster.voters() == [0, 1, 2]
     assert len(list(cluster.volume("data-kvorum-2").glob("orders-*"))) == load.partitions
+
+
+@pytest.mark.timeout(1800)
+def test_the_first_pod_of_a_grown_release_loses_its_volume(last_release, cluster, note):
+    cluster.secure()
+    cluster.release.chart, image = last_release
+    cluster.apply(image=image, replicas=1, voters=1)
+    cluster.release.chart = CHART
+    cluster.apply(image=IMAGE, replicas=3)
+    cluster.kvorum("health", "--wait")
+    cluster.kvorum("rebalance", "--yes")
+    assert cluster.voters() == [0, 1, 2]
+    load, cluster_id = cluster.start_load(), cluster.status()["cluster_id"]
+    lose_volumes(cluster, "kvorum-0")
+    Recovery(cluster, "A lost volume", {"kvorum-2": "kvorum-0", "exec kvorum-0": "exec kvorum-1"}).run_rest()
+    cluster.wait_for_rollout()
+    assert f"event=joining cluster={cluster_id}" in (log := cluster.kubectl("logs", "kvorum-0")) and "event=founding" not in log
+    assert cluster.voters() == [0, 1, 2]
+    note(cluster.verdict(load))
+
+
+# A client that tries the dead address reports an error.
+NEW_PRODUCERS = """
+import sys
+from confluent_kafka import Producer
+errors = []
+producers = [Producer({"bootstrap.servers": sys.argv[1], "error_cb": errors.append}) for _ in range(24)]
+for producer in producers:
+    producer.produce("orders", b"first", on_delivery=lambda error, _: error and errors.append(error))
+assert [producer.flush(120) for producer in producers] == [0] * 24 and not errors, errors
+"""
+
+
+def test_new_clients_bootstrap_while_a_machine_is_dead(cluster):
+    def addresses(service):
+        return {item["ip"] for subset in cluster.namespace.get(f"endpoints/{service}")["subsets"] for item in subset.get("addresses", [])}
+
+    cluster.apply(scheduling={"onePodPerNode": True})
+    cluster.kvorum("health", "--wait")
+    cluster.kvorum("topic", "create", "orders", "-p", "6")
+    dead, alive = cluster.pod("kvorum-2"), cluster.pod("kvorum-0")
+    name = re.search(r"bootstrap from (\S+:9092)", cluster.release.helm("get", "notes", "kvorum")[1])[1]
+    with cluster.kubernetes.unplugged(dead["spec"]["nodeName"]):
+        cluster.wait("Kubernetes notices", lambda: {"type": "Ready", "status": "False"} in [
+            {key: condition[key] for key in ("type", "status")} for condition in cluster.pod("kvorum-2")["status"]["conditions"]])
+        time.sleep(5)  # for kube-proxy
+        output(*cluster.kubernetes.on_node(alive["spec"]["nodeName"]), *cluster.kubernetes.with_dns(), sys.executable, "-c", NEW_PRODUCERS, name)
+        assert dead["status"]["podIP"] in addresses("kvorum")
+    cluster.kvorum("health", "--wait")
 
 
 @pytest.mark.parametrize("controllers", ["combined", "separate"])

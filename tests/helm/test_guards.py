@@ -9,7 +9,7 @@ import threading
 from pathlib import Path
 
 import pytest
-from chart import expand, render
+from chart import expand, render, variables_of
 from claims import claim
 from load import wait_until
 from programs import KVORUM, kvorum
@@ -59,7 +59,7 @@ class Pod:
     def waits_to_stop(self):
         [container] = render({})["StatefulSet", "kvorum"]["spec"]["template"]["spec"]["containers"]
         status, text = self.run(container["lifecycle"]["preStop"]["exec"]["command"], {
-            "POD_NAME": "kvorum-1", "KAFKA_NODE_ID": "1", "KAFKA_LISTENERS": f"PLAINTEXT://127.0.0.1:{self.port}",
+            "POD_NAME": "kvorum-1", "NODES_NAMESPACE": "default", "KAFKA_NODE_ID": "1", "KAFKA_LISTENERS": f"PLAINTEXT://127.0.0.1:{self.port}",
             "BASH_FUNC_sleep%%": "() { exit 0; }"})  # one round is enough
         assert status == 0, text
         return WAITS in text
@@ -68,10 +68,8 @@ class Pod:
         """Runs the Jobs that precede a sync, without any Secret. Returns why one has refused, or an empty string."""
         for (kind, _), job in render(values).items():
             if kind == "Job" and "pre-upgrade" in job["metadata"]["annotations"]["helm.sh/hook"]:
-                [container], env = job["spec"]["template"]["spec"]["containers"], {}
-                for item in container["env"]:
-                    if "value" in item:
-                        env[item["name"]] = expand(item["value"], env)
+                [container] = job["spec"]["template"]["spec"]["containers"]
+                env = {name: value for name, value in variables_of(container).items() if isinstance(value, str)}
                 command = [expand(word, env) for word in container["command"] + (container["args"] or [])]
                 status, text = self.run(command, env | {"KAFKA_LOG_DIRS": str(self.dir / "data")})
                 if status != 0:
@@ -137,6 +135,13 @@ def test_a_repair_removes_no_broker_that_is_in_use(nodes, pod):
     nodes.broker(1).kill()
     assert "checks.cluster=false" in pod.sync(REPAIR | {"replicas": 4})
     assert not pod.sync({"replicas": 4, "checks": {"cluster": False}})
+
+
+def test_a_sync_does_not_replace_the_ca_of_running_nodes(pod):
+    values = {"tls": {"enabled": True}, "checks": {"settings": False}}
+    assert "would use a new CA" in pod.sync(values)
+    pod.dns.names = [API]
+    assert not pod.sync(values)
 
 
 def test_the_first_sync_needs_nothing_that_the_release_creates(pod):

@@ -12,10 +12,9 @@ import pytest
 import s3
 from applying import acl
 from aws import Cloud
-from chart import AUTH, CHART, ODD, ROOT, TLS, released_chart
+from chart import AUTH, CHART, ODD, ROOT, TLS
 from installation import BROKERS, IMAGE, PASSWORD, QUICK, values_of_the_manual
 from machines import HUB, NODES
-from needs import need
 from setup_tools import create_topic_in_console
 
 CONTROLLERS = [f"kvorum-controller-{i}" for i in (2, 1, 0)]
@@ -57,23 +56,15 @@ def test_default_values_survive_an_update_and_a_reinstallation(cluster, note):
     assert cluster.kvorum("consume", "kept", "-O", "beginning", "-e") == "one\n"
 
 
-@pytest.fixture(scope="session")
-def last_release(kubernetes, tmp_path_factory):
-    """Its chart and image."""
-    binary = need('. tests/upgrade/release.sh; release_binary "$THIRD_RELEASE" plain "${KVORUM_THIRD_RELEASE_BINARY:-}"')
-    kubernetes.add_image(binary, "kvorum:released")
-    return released_chart(tmp_path_factory.mktemp("release")), "kvorum:released"
-
-
 @pytest.mark.long
 @pytest.mark.timeout(1800)
-def test_upgrade_from_the_last_release_and_rollback(last_release, cluster, note):
+def test_upgrade_from_the_first_chart_and_rollback(first_chart, cluster, note):
     def versions():
         return {cluster.kubectl("exec", name, "--", "sha256sum", "/usr/bin/kvorum") for name in BROKERS}
 
     cluster.secure()
     del cluster.release.values["updates"]
-    cluster.release.chart, image = last_release
+    cluster.release.chart, image = first_chart
     cluster.apply(image=image)
     load, old = cluster.start_load(), versions()
     cluster.release.chart = CHART
@@ -91,6 +82,39 @@ def test_upgrade_from_the_last_release_and_rollback(last_release, cluster, note)
     cluster.apply()
     cluster.check_rolled(BROKERS)
     cluster.kvorum("feature", "upgrade", "--yes")
+    note(cluster.verdict(load))
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)
+def test_upgrade_from_the_last_release_with_its_values_and_rollback(last_release, cluster, note):
+    def settings():
+        lines = cluster.kubectl("exec", "kvorum-0", "--", "env").splitlines()
+        return {line for line in lines if line.startswith(("KAFKA_", "KVORUM_"))}
+
+    def helm(*words):
+        status, text = cluster.release.helm(*words, "--timeout=5m")
+        assert status == 0, text
+        cluster.wait_for_rollout()
+
+    cluster.secure()
+    cluster.release.chart, image = last_release
+    cluster.apply(image=image, tls={"enabled": True})
+    ca = cluster.namespace.secret("kvorum-certificate")["ca.crt"]
+    cluster.client_settings["ssl.ca.location"].write_bytes(ca)
+    load, before = cluster.start_load(), settings()
+    helm("upgrade", "kvorum", CHART, "--reuse-values", f"--set=image={IMAGE}")
+    cluster.check_rolled(BROKERS)
+    assert before < settings()
+    cluster.kvorum("status", "-b", f"kvorum-bootstrap.{cluster.namespace.name}.svc.cluster.local:9092")
+
+    cluster.namespace.call("DELETE", "secrets/kvorum-certificate")  # the manual's renewal
+    helm("upgrade", "kvorum", CHART, "--reuse-values")
+    assert cluster.namespace.secret("kvorum-certificate")["ca.crt"] == ca
+
+    helm("rollback", "kvorum", "1")
+    cluster.check_rolled(BROKERS)
+    assert settings() == before
     note(cluster.verdict(load))
 
 

@@ -5,7 +5,7 @@ import http.client
 import re
 
 import pytest
-from chart import AUTH, CHART, EVERYTHING, ODD, ROOT, TLS, expand, helm, render
+from chart import AUTH, CHART, EVERYTHING, ODD, ROOT, TLS, helm, render, variables_of
 from claims import free_ports
 
 
@@ -35,6 +35,7 @@ REFUSALS = [
     ({"replicas": 2, "controllers": {"separate": True}}, "internal topics need three brokers"),
     ({"resources": {"memory": "256Mi"}}, "resources.memory is 256Mi"),
     ({"tls": {"secret": "s"}}, "Set tls.enabled=true"),
+    ({"tls": {"enabled": True, "caBundle": "b"}}, "tls.caBundle is for a certificate of your own"),
     ({"auth": AUTH["auth"]}, "auth.enabled needs TLS"),
     (TLS | {"auth": {"enabled": True}}, "Set auth.adminSecret"),
     ({"auth": {"users": [{"name": "shop", "secret": "s"}]}}, "Set auth.enabled=true"),
@@ -91,10 +92,7 @@ def pod(objects, name="kvorum"):
 
 
 def environment(objects, name):
-    variables = {"POD_NAME": f"{name}-1", "POD_INDEX": "1"}
-    for item in pod(objects, name)["spec"]["containers"][0]["env"]:
-        variables.setdefault(item["name"], item.get("valueFrom") or expand(item["value"], variables))
-    return variables
+    return variables_of(pod(objects, name)["spec"]["containers"][0], POD_NAME=f"{name}-1", POD_INDEX="1")
 
 
 @pytest.mark.smoke
@@ -125,6 +123,33 @@ def test_new_groups_wait_unless_the_values_say_otherwise():
 def test_the_replica_count_changes_neither_the_voters_nor_the_pods():
     for values in ({}, EVERYTHING):
         assert pod(render(values | {"replicas": 4})) == pod(render(values | {"replicas": 12}))
+
+
+def test_no_container_has_the_namespace_of_the_release():
+    specs = pod_specs(render(EVERYTHING, "--namespace=production"))
+    assert len(specs) == 6 and "production" not in str(specs)
+
+
+@pytest.mark.parametrize(("values", "ordinals"), [({}, []), ({"voters": 1}, [1, 2]), ({"controllers": {"separate": True}}, [0, 1, 2])])
+def test_empty_voters_ask_all_other_pods(values, ordinals):
+    assert render(values)["ConfigMap", "kvorum-nodes"]["data"]["others"] == ",".join(f"kvorum-{i}.kvorum-nodes:9093" for i in ordinals)
+
+
+def test_a_change_of_the_users_shows_without_the_hooks_and_restarts_no_pod():
+    acls = [{"operations": ["read"], "resources": ["topic:a"]}]
+    topics = with_users({"name": "shop"}) | {"apply": {"topics": [{"name": "a"}]}}
+    renderings = [render(values, "--no-hooks") for values in (
+        AUTH, with_users({"name": "shop"}), with_users({"name": "shop", "acls": acls}), with_users({"name": "shop", "secret": "other"}),
+        topics, topics | {"applyPrune": True}, topics | {"applyAcceptLoss": "file-00000000"})]
+    assert len(set(map(str, renderings))) == len(renderings)
+    assert all(pod(objects) == pod(renderings[0]) for objects in renderings)
+
+
+def test_prometheus_sends_its_password_only_to_verified_nodes():
+    values = EVERYTHING | {"tls": TLS["tls"] | {"caBundle": "trust"}}
+    verified, unverified = render(values)["PodMonitor", "kvorum"]["spec"]["podMetricsEndpoints"]
+    assert verified["tlsConfig"] == {"serverName": "kvorum.default.svc.cluster.local", "ca": {"configMap": {"name": "trust", "key": "ca.crt"}}}
+    assert unverified["path"] == "/metrics/certificates" and "basicAuth" not in unverified
 
 
 def test_a_role_may_be_a_super_user():
@@ -161,9 +186,9 @@ def test_no_job_waits_forever_or_for_an_object_of_its_release():
     for name in ("kvorum-check", "kvorum-check-cluster"):
         spec = objects["Job", name]["spec"]["template"]["spec"]
         sources = [volume.get("secret") or volume["configMap"] for volume in spec["volumes"]]
-        sources += [item["valueFrom"]["secretKeyRef"] for item in spec["containers"][0]["env"] if "valueFrom" in item]
+        sources += [item["valueFrom"]["secretKeyRef"] for item in spec["containers"][0]["env"] if "secretKeyRef" in item.get("valueFrom", {})]
         assert all(source["optional"] for source in sources) and "serviceAccountName" not in spec
-    assert "optional" not in str(pod(objects))
+    assert str(pod(objects)).count("optional") == 1  # the list of the other nodes
     assert len(pod_specs(render({"checks": {"settings": False, "cluster": False}}))) == 1
 
 

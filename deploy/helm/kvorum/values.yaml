@@ -41,6 +41,7 @@ tls:
   # TLS for clients and the console, and mutual TLS between nodes. Fixed at installation.
   enabled: false
   secret: "" # with tls.crt, tls.key and ca.crt; if empty, the chart generates them
+  caBundle: "" # a ConfigMap whose ca.crt is trusted instead of the Secret's. It can hold the old and the new CA.
 
 auth:
   # SCRAM logins and ACLs. Needs TLS. Fixed at installation.

@@ -16,6 +16,11 @@ check_health() {
             "updates.requireHealthy=false."$'\n'"$output"
 }
 
+check_ca() {
+    [ -s "$KVORUM_TLS_CA" ] || refuse "the Secret of the generated certificate is missing. Only \"helm upgrade\" can issue it again:" \
+        "\"helm template\" would use a new CA, which the running nodes do not trust. Restore the Secret, or set tls.secret."
+}
+
 # Prints "ID UP VOTER CORDONED REPLICAS" for each node in the JSON of "kvorum status".
 list_nodes() {
     awk -F '[":, ]+' '
@@ -56,6 +61,7 @@ check_members() {
 for check; do
     case $check in
     keeps-pods) keeps_pods=1 ;;
+    keeps-ca) check_ca ;;
     health) check_health ;;
     members) check_members ;;
     rollback) note="Helm now refuses upgrades until a rollback succeeds. To cancel this one, roll back to the deployed revision." ;;

@@ -28,7 +28,7 @@ if [[ $* == *no-role* ]]; then
 fi
 
 output=$(kvorum server --check-config 2>&1)
-# Exit code 1 is a passing fault, such as a bucket that does not respond.
-if [ $? -gt 1 ] || [[ $output == *"unknown key"* ]]; then
+# Exit code 1 is a passing fault, such as a bucket that does not respond. All nodes have the same stores, so links that may fail will.
+if [ $? -gt 1 ] || [[ $output == *"unknown key"* || $output == *"Links between nodes may fail"* ]]; then
     refuse "the brokers cannot use these settings. Correct the values or the Secrets:"$'\n'"$output"
 fi

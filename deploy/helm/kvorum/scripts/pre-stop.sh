@@ -1,7 +1,7 @@
 #!/bin/bash
-# pre-stop SECONDS SERVICE SERVICE_DOMAIN: delay this pod's stop until the cluster is known not to depend on it.
+# pre-stop SECONDS SERVICE CLUSTER_DOMAIN: delay this pod's stop until the cluster is known not to depend on it.
 # A StatefulSet's update waits for the pod that it replaced last, but not for another one that has failed.
-SERVICE=$2 SERVICE_DOMAIN=$3
+SERVICE=$2 SERVICE_DOMAIN=$NODES_NAMESPACE.svc.$3 # kubelet expands no variable in the arguments
 # The pod's own name is in /etc/hosts, so its node responds without DNS.
 KVORUM_BOOTSTRAP=$POD_NAME.$SERVICE-nodes.$SERVICE_DOMAIN:${KVORUM_BOOTSTRAP##*:},$KVORUM_BOOTSTRAP
 

@@ -1,7 +1,7 @@
 {{/* A Job that runs scripts of the chart. Takes root, name, hooks, seconds, scripts, args, as YAML env, mounts and volumes, and
 optionally account. Users' text reaches the scripts only as arguments and variables. */}}
 {{- define "kvorum.hook" -}}
-{{- $pod := dict "env" (fromYamlArray .env) "mounts" (fromYamlArray .mounts) "volumes" (fromYamlArray .volumes) }}
+{{- $pod := dict "env" (print (include "kvorum.namespaceEnv" .) "\n" .env | fromYamlArray) "mounts" (fromYamlArray .mounts) "volumes" (fromYamlArray .volumes) }}
 {{- if hasPrefix "pre-" .hooks }}{{ include "kvorum.makeOptional" $pod }}{{ end -}}
 apiVersion: batch/v1
 kind: Job
@@ -93,6 +93,6 @@ the lists env and volumes, and names them in the variable NEEDS (scripts/check-s
 - {name: FIRST_CONTROLLER, value: "{{ $v.controllers.separate | ternary 9000 0 }}"}
 - {name: LAST_CONTROLLER, value: "{{ $v.controllers.separate | ternary (add 8999 $v.voters) (sub $v.replicas 1) }}"}
 - {name: SERVICE, value: {{ include "kvorum.name" . | quote }}}
-- {name: SERVICE_DOMAIN, value: {{ include "kvorum.serviceDomain" . }}}
+- {name: SERVICE_DOMAIN, value: {{ include "kvorum.ownDomain" . | quote }}}
 {{ include "kvorum.clientEnv" . }}
 {{- end }}

@@ -1,7 +1,7 @@
 {{/* "helm upgrade --reuse-values" brings the defaults of the installed chart. So all templates must work without the values that
 chart 0.5.0 lacks, as in (.Values.serviceAccount).create, and the schema must not require them. */}}
 
-{{/* The name of the brokers' StatefulSet and of the bootstrap Service, and the prefix of all other names. */}}
+{{/* The name of the brokers' StatefulSet and of the Service of all brokers, and the prefix of all other names. */}}
 {{- define "kvorum.name" -}}
 {{ with .Values.fullnameOverride }}{{ . }}{{ else }}{{ .Release.Name }}{{ if not (contains "kvorum" .Release.Name) }}-kvorum{{ end }}{{ end }}
 {{- end }}
@@ -10,13 +10,24 @@ chart 0.5.0 lacks, as in (.Values.serviceAccount).create, and the schema must no
 {{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
-{{- define "kvorum.bootstrapHost" -}}
-{{ include "kvorum.name" . }}.{{ include "kvorum.serviceDomain" . }}
+{{/* Containers take their namespace from the running pod. Otherwise a copy of the release's objects in another namespace would
+dial the original. The three names after this one are for variables that follow it. */}}
+{{- define "kvorum.namespaceEnv" -}}
+- name: NODES_NAMESPACE
+  valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+{{- end }}
+
+{{- define "kvorum.ownDomain" -}}
+$(NODES_NAMESPACE).svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "kvorum.brokersHost" -}}
+{{ include "kvorum.name" . }}.{{ include "kvorum.ownDomain" . }}
 {{- end }}
 
 {{/* Brokers and controllers share this domain, so that one wildcard certificate covers them all. */}}
 {{- define "kvorum.podDomain" -}}
-{{ include "kvorum.name" . }}-nodes.{{ include "kvorum.serviceDomain" . }}
+{{ include "kvorum.name" . }}-nodes.{{ include "kvorum.ownDomain" . }}
 {{- end }}
 
 {{- define "kvorum.scheme" -}}
@@ -28,7 +39,7 @@ http{{ if .Values.tls.enabled }}s{{ end }}
 {{- $scheme := include "kvorum.scheme" . -}}
 {{ $scheme }}://$(POD_NAME).{{ include "kvorum.podDomain" . }}:8080
 {{- range $service := list "" "-console" }}
-  {{- range list "" (printf ".%s.svc" $.Release.Namespace) (print "." (include "kvorum.serviceDomain" $)) -}}
+  {{- range list "" ".$(NODES_NAMESPACE).svc" (print "." (include "kvorum.ownDomain" $)) -}}
     ,{{ $scheme }}://{{ include "kvorum.name" $ }}{{ $service }}{{ . }}:8080
   {{- end }}
 {{- end }}
@@ -38,8 +49,8 @@ http{{ if .Values.tls.enabled }}s{{ end }}
 {{- end }}
 
 {{- define "kvorum.certificateNames" -}}
-*.{{ include "kvorum.podDomain" . }},localhost
-{{- range $service := list "" "-console" "-registry" }}
+*.{{ include "kvorum.name" . }}-nodes.{{ include "kvorum.serviceDomain" . }},localhost
+{{- range $service := list "" "-bootstrap" "-console" "-registry" }}
   {{- range list "" (print "." $.Release.Namespace) (printf ".%s.svc" $.Release.Namespace) (print "." (include "kvorum.serviceDomain" $)) -}}
     ,{{ include "kvorum.name" $ }}{{ $service }}{{ . }}
   {{- end }}
@@ -49,6 +60,11 @@ http{{ if .Values.tls.enabled }}s{{ end }}
 
 {{- define "kvorum.tlsSecret" -}}
 {{ .Values.tls.secret | default (print (include "kvorum.name" .) "-certificate") }}
+{{- end }}
+
+{{/* The volume whose ca.crt the pods trust. It is mounted under its name in /etc/kvorum. */}}
+{{- define "kvorum.caVolume" -}}
+{{ empty .Values.tls.caBundle | ternary "tls" "ca-bundle" }}
 {{- end }}
 
 {{/* Empty for the namespace's default account. */}}
@@ -80,6 +96,16 @@ http{{ if .Values.tls.enabled }}s{{ end }}
 {{- end -}}
 -{{ $i }}.{{ include "kvorum.podDomain" $ }}:9093
 {{- end -}}
+{{- end }}
+
+{{/* The brokers that kvorum.voters leaves out. The names are relative to the pod's namespace. */}}
+{{- define "kvorum.otherNodes" -}}
+{{- $name := include "kvorum.name" . }}
+{{- $addresses := list }}
+{{- range untilStep (.Values.controllers.separate | ternary 0 (int .Values.voters)) (int .Values.replicas) 1 }}
+  {{- $addresses = append $addresses (printf "%s-%d.%s-nodes:9093" $name . $name) }}
+{{- end }}
+{{- join "," $addresses }}
 {{- end }}
 
 {{/* Two clusters of one parent chart differ in their alias, which becomes the chart's name. */}}

@@ -58,6 +58,10 @@ securityContext:
 - name: tls
   secret: {secretName: {{ include "kvorum.tlsSecret" (first .) | quote }}, defaultMode: 288} # 0440
 {{- end }}
+{{- with $v.tls.caBundle }}
+- name: ca-bundle
+  configMap: {name: {{ quote . }}}
+{{- end }}
 {{- if $v.auth.enabled }}
 - name: admin
   secret: {secretName: {{ quote $v.auth.adminSecret }}, defaultMode: 288}
@@ -86,6 +90,9 @@ securityContext:
 {{- if $v.tls.enabled }}
 - {name: tls, mountPath: /etc/kvorum/tls, readOnly: true}
 {{- end }}
+{{- if $v.tls.caBundle }}
+- {name: ca-bundle, mountPath: /etc/kvorum/ca-bundle, readOnly: true}
+{{- end }}
 {{- if $v.auth.enabled }}
 - {name: admin, mountPath: /etc/kvorum/admin, readOnly: true}
 {{- end }}
@@ -105,9 +112,9 @@ securityContext:
 
 {{/* For the admin command, in hooks and under "kubectl exec". */}}
 {{- define "kvorum.clientEnv" -}}
-- {name: KVORUM_BOOTSTRAP, value: "{{ include "kvorum.bootstrapHost" . }}:9092"}
+- {name: KVORUM_BOOTSTRAP, value: "{{ include "kvorum.brokersHost" . }}:9092"}
 {{- if .Values.tls.enabled }}
-- {name: KVORUM_TLS_CA, value: /etc/kvorum/tls/ca.crt}
+- {name: KVORUM_TLS_CA, value: /etc/kvorum/{{ include "kvorum.caVolume" . }}/ca.crt}
 {{- end }}
 {{- if .Values.auth.enabled }}
 - {name: KVORUM_USER, value: admin}
@@ -128,7 +135,7 @@ securityContext:
 {{- end }}
 
 {{/* The settings that the chart computes, and that "config" cannot override. Takes (list ROOT ROLE).
-Kubernetes fills in $(POD_NAME) and $(POD_INDEX). */}}
+Kubernetes fills in $(POD_NAME), $(POD_INDEX) and $(NODES_NAMESPACE). */}}
 {{- define "kvorum.settings" -}}
 {{- $root := first . -}}
 {{- $v := $root.Values -}}
@@ -159,9 +166,9 @@ kvorum.memory.max.bytes: "{{ mul $memory 262144 }}"
 {{- if $v.tls.enabled }}
 ssl.keystore.location: /etc/kvorum/tls/tls.crt
 ssl.key.location: /etc/kvorum/tls/tls.key
-ssl.truststore.location: /etc/kvorum/tls/ca.crt
+ssl.truststore.location: /etc/kvorum/{{ include "kvorum.caVolume" $root }}/ca.crt
 {{- /* Other certificates of the same CA must not pass as nodes. */}}
-kvorum.peer.certificate.names: "*@{{ include "kvorum.bootstrapHost" $root }}"
+kvorum.peer.certificate.names: "*@{{ include "kvorum.brokersHost" $root }}"
 {{- end }}
 {{- if $v.auth.enabled }}
 kvorum.initial.user: admin
@@ -204,7 +211,7 @@ replica.selector.class: org.apache.kafka.common.replica.RackAwareReplicaSelector
 {{- end }}
 {{- end }}
 
-{{/* A node's variables. Takes (list ROOT ROLE), and must follow POD_NAME and POD_INDEX. */}}
+{{/* A node's variables. Takes (list ROOT ROLE), and must follow POD_NAME, POD_INDEX and NODES_NAMESPACE. */}}
 {{- define "kvorum.nodeEnv" -}}
 {{- $root := first . -}}
 {{- $v := $root.Values -}}

@@ -50,6 +50,9 @@
 {{- if and $v.tls.secret (not $v.tls.enabled) }}
   {{- fail "tls.secret is set, but TLS is off. Set tls.enabled=true" }}
 {{- end }}
+{{- if and $v.tls.caBundle (not $v.tls.secret) }}
+  {{- fail "tls.caBundle is for a certificate of your own. Set tls.secret" }}
+{{- end }}
 {{- if and $v.auth.enabled (not $v.tls.enabled) }}
   {{- fail "auth.enabled needs TLS, by which the nodes recognize each other. Set tls.enabled=true" }}
 {{- end }}
@@ -135,14 +138,14 @@
 
 {{- define "kvorum.validateConfig" -}}
 {{- $v := .Values -}}
-{{- $own := list "broker.id" "broker.rack" "log.dir" "controller.listener.names" "controller.quorum.bootstrap.servers" "inter.broker.listener.name" "kvorum.stop.timeout.ms" }}
+{{- $own := list "broker.id" "broker.rack" "log.dir" "controller.listener.names" "controller.quorum.bootstrap.servers" "inter.broker.listener.name" "kvorum.stop.timeout.ms" "kvorum.bootstrap.wait.for" }}
 {{- $own = concat $own (include "kvorum.settings" (list . "broker") | fromYaml | keys) }}
 {{- range concat (keys $v.config) (keys $v.secretConfig) }}
   {{- if has . $own }}
     {{- fail (printf "the chart derives the setting %s from its other values. Remove it from config and secretConfig" .) }}
   {{- end }}
 {{- end }}
-{{- $variables := list "POD_NAME" "POD_INDEX" }}
+{{- $variables := list "POD_NAME" "POD_INDEX" "NODES_NAMESPACE" "KVORUM_TLS_PREVIOUS_CA" }}
 {{- range include "kvorum.nodeEnv" (list . "broker") | fromYamlArray }}{{ $variables = append $variables .name }}{{ end }}
 {{- range $own }}{{ $variables = append $variables (include "kvorum.variable" .) }}{{ end }}
 {{- range $v.extraEnv }}
@@ -184,7 +187,7 @@
 {{/* Without this, pods would wait for a missing Secret until Helm times out. */}}
 {{- define "kvorum.validateSecrets" -}}
 {{- $v := .Values -}}
-{{- $needs := list (list $v.tls.secret "tls.crt" "tls.key" "ca.crt") (list $v.auth.adminSecret "password") (list $v.bucket.s3.secret "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY") (list $v.metrics.podMonitor.secret "username" "password") }}
+{{- $needs := list (list $v.tls.secret "tls.crt" "tls.key" (empty $v.tls.caBundle | ternary "ca.crt" "tls.crt")) (list $v.auth.adminSecret "password") (list $v.bucket.s3.secret "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY") (list $v.metrics.podMonitor.secret "username" "password") }}
 {{- range $v.auth.users }}{{ $needs = append $needs (list .secret "password") }}{{ end }}
 {{- range $v.secretConfig }}{{ $needs = append $needs (list .secret .key) }}{{ end }}
 {{- range $v.extraSecrets }}{{ $needs = append $needs (list .) }}{{ end }}

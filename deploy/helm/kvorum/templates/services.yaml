@@ -1,10 +1,25 @@
 {{- $name := include "kvorum.name" . }}
-{{- /* Pods serve clients and each other before they are ready, so the Services for Kafka's protocol publish them at once. */}}
+{{- /* Only ready brokers, so not the pod of a dead machine. Its cluster IP lets the name resolve while none is ready. */}}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-bootstrap
+  labels: {{- include "kvorum.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "kvorum.selector" (list . "broker") | nindent 4 }}
+  ports:
+    - {name: client, port: 9092}
+---
+{{- /* Pods serve clients and each other before they are ready, so the other Services for Kafka's protocol publish them at once. */}}
 apiVersion: v1
 kind: Service
 metadata:
   name: {{ $name }}
   labels: {{- include "kvorum.labels" . | nindent 4 }}
+  {{- if or .Values.auth.users .Values.apply }}
+  annotations: # Argo CD ignores hooks when it compares, and would not run the Job that applies these values
+    kvorum/users: {{ list .Values.auth.users .Values.apply .Values.applyPrune .Values.applyAcceptLoss | toJson | sha256sum | quote }}
+  {{- end }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

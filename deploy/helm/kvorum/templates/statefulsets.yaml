@@ -6,6 +6,13 @@
 {{- /* Nodes before 0.6.0 dial a new pod's old address until their DNS cache expires. If it took over the quorum meanwhile, it would fence them. */}}
 {{- $installedChart := lookup "v1" "Service" .Release.Namespace (include "kvorum.name" .) | dig "metadata" "labels" "helm.sh/chart" "" }}
 {{- $oldNodes := or $v.updates.oldNodes (hasSuffix "-0.5.0" $installedChart) }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "kvorum.name" . }}-nodes
+  labels: {{- include "kvorum.labels" . | nindent 4 }}
+data:
+  others: {{ include "kvorum.otherNodes" . | quote }}
 {{- range $sets }}
 {{- $name := print (include "kvorum.name" $) .suffix }}
 {{- $role := list $ .role }}
@@ -110,6 +117,12 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_INDEX
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
+            {{- include "kvorum.namespaceEnv" $ | nindent 12 }}
+            - name: KAFKA_KVORUM_BOOTSTRAP_WAIT_FOR # from a ConfigMap, so that scaling restarts no pod. A rollback may delete that first.
+              valueFrom: {configMapKeyRef: {name: {{ include "kvorum.name" $ }}-nodes, key: others, optional: true}}
+            {{- if $v.tls.enabled }}
+            - {name: KVORUM_TLS_PREVIOUS_CA, value: /etc/kvorum/ca-at-start.crt}
+            {{- end }}
             {{- if and $broker $v.racks.enabled }}
             - name: KAFKA_BROKER_RACK
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
@@ -155,13 +168,17 @@ spec:
                   - pre-stop
                   - "{{ int $v.updates.stopWaitSeconds }}"
                   - {{ include "kvorum.name" $ | quote }}
-                  - {{ include "kvorum.serviceDomain" $ }}
+                  - {{ $v.clusterDomain }}
           resources:
             requests: {cpu: {{ quote .resources.cpu }}, memory: {{ .resources.memory }}}
             limits: {{ include "kvorum.limits" .resources }}
           volumeMounts:
             {{- range $volumes }}
             - {name: data{{ with . }}{{ . }}{{ end }}, mountPath: {{ include "kvorum.dataDir" . }}}
+            {{- end }}
+            {{- if $v.tls.enabled }}
+            # Kubernetes never updates a subPath, so the admin command can reach a node that has refused a new CA.
+            - {name: {{ include "kvorum.caVolume" $ }}, mountPath: /etc/kvorum/ca-at-start.crt, subPath: ca.crt, readOnly: true}
             {{- end }}
             {{- with include "kvorum.mounts" $role }}{{ trim . | nindent 12 }}{{ end }}
         {{- with $v.sidecars }}{{ include "kvorum.containers" . | trim | nindent 8 }}{{ end }}
