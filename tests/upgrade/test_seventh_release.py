@@ -1,16 +1,18 @@
 """Upgrades from release 0.9.0."""
 import itertools
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import refused_start
 import stored_state
 import test_fourth_release
 import test_retention
-from data import records
+from data import commit, committed, fill, records
 from load import wait_until
+from mirrors import admin_of
 from proto_files import ProtoFile
 from registries import Registry, body_of, record
-from rolling import start, stop, wait_healthy
+from rolling import finalize, start, stop, wait_healthy
 
 RELEASE = "SEVENTH"
 
@@ -81,6 +83,42 @@ def test_a_deleted_schema_stays_deleted_with_a_leader_of_the_release(bench, old)
     start(leader, old)
     wait_healthy(bench, registry.cluster)
     assert registry.error("POST", "/subjects/orders", body_of(record("a")), **node) == 40403
+
+
+def test_backups_name_deletions_only_after_finalizing(bench, old):
+    """A restore raises a group's offset even if the release has made the backup."""
+    def backup_with_deletion(topic):
+        admin("topic", "create", topic, "-p", "1")
+        admin("produce", topic, lines=["x" * 100000] * 60)
+        with ThreadPoolExecutor() as pool:
+            creation = pool.submit(admin.json, "backup", "create")
+            wait_until("the backup uploads", lambda: (admin.json("backup", "status")["progress"] or {}).get("uploaded_bytes"))
+            admin("topic", "trim", topic, "--before-offset", "end", "--yes")
+        report = admin.json("backup", "ls", creation.result()["backup"]["id"])
+        assert [t["data_bytes"] for t in report["topics"] if t["name"] == topic] == [0]
+        return [deletion["topic"] for deletion in report["deletions"]]
+
+    cluster = bench.cluster(1)
+    [broker], admin = cluster.brokers, admin_of(cluster)
+    broker.write_config(bench.settings(stored_state.with_bucket(cluster) | {
+        "log.segment.bytes": 1 << 20, "log.retention.check.interval.ms": 50, "remote.log.manager.copy.max.bytes.per.second": 300000,
+        "offsets.topic.replication.factor": 1}))
+    broker.binary = old
+    bench.start(cluster)
+    admin("topic", "create", "orders", "-p", "1")
+    fill(cluster, "orders", range(100))
+    commit(cluster, "billing", "orders", 30)
+    admin("topic", "trim", "orders", "--before-offset", "70", "--yes")
+    admin("backup", "create")
+    stop(broker)
+    start(broker, bench.binary)
+    wait_healthy(bench, cluster)
+    admin("topic", "rm", "orders", "--purge", "--yes")
+    admin("backup", "restore", "1", "--topic", "orders", "--groups", "--yes")
+    assert committed(cluster, "billing") == [70]
+    assert backup_with_deletion("before") == [] and "has no records" not in admin("status")
+    finalize(admin)
+    assert backup_with_deletion("after") == ["after"] and "has no records" in admin("status")
 
 
 @pytest.mark.smoke
