@@ -314,10 +314,26 @@ static bool is_expiring(const struct restore_planner *p, const Kvorum__BackupTop
     return age_ms > 0.9 * (double)t->retention_ms;
 }
 
+/* The original may have been over its limit, since retention checks it only now and then. This
+ * estimate takes the records as equally large. --unlimited-retention does not lift that limit. */
+static bool is_beyond_size(const Kvorum__BackupTopic *t, const Kvorum__BackupPartition *at,
+                           int64_t offset)
+{
+    if (!t->cleanup_delete || !t->has_retention_bytes || t->retention_bytes < 0 ||
+        offset >= at->end_offset)
+        return false;
+    double unread = (double)(at->end_offset - offset) / (double)(at->end_offset - at->start_offset);
+    return unread * (double)at->data_bytes > (double)t->retention_bytes;
+}
+
 /* Groups of which the same is to be said. */
 struct group_list {
     size_t count;
     const char *names;
+};
+
+struct group_lists {
+    struct group_list raised, expiring, beyond_size;
 };
 
 static void list_if(struct restore_planner *p, struct group_list *l, bool applies,
@@ -342,12 +358,12 @@ static void find_about_groups(struct restore_planner *p, struct group_list l, co
 }
 
 static void plan_group(struct restore_planner *p, const struct survey *s,
-                       const Kvorum__BackupGroup *g, struct group_list *raised,
-                       struct group_list *expiring)
+                       const Kvorum__BackupGroup *g, struct group_lists *lists)
 {
     bool concerned = false;
     bool is_raised = false;
     bool is_passed = false;
+    bool is_beyond = false;
     for (size_t i = 0; i < g->n_topics; i++) {
         const Kvorum__BackupGroup__Topic *of = g->topics[i];
         const Kvorum__BackupTopic *t = source_of(s, of->topic_id);
@@ -356,34 +372,39 @@ static void plan_group(struct restore_planner *p, const struct survey *s,
             if ((size_t)of->partitions[k] >= t->n_partitions)
                 continue;
             const Kvorum__BackupPartition *at = t->partitions[of->partitions[k]];
-            bool below = of->offsets[k] < at->start_offset;
-            is_raised |= below;
-            is_passed |= is_expiring(p, t, at, below ? at->start_offset : of->offsets[k]);
+            int64_t offset = of->offsets[k] > at->start_offset ? of->offsets[k] : at->start_offset;
+            is_raised |= offset > of->offsets[k];
+            is_passed |= is_expiring(p, t, at, offset);
+            is_beyond |= is_beyond_size(t, at, offset);
         }
     }
     p->plan.groups += concerned && !g->share;
     p->plan.share_groups += concerned && g->share;
-    list_if(p, raised, is_raised, g);
-    list_if(p, expiring, is_passed, g);
+    list_if(p, &lists->raised, is_raised, g);
+    list_if(p, &lists->expiring, is_passed, g);
+    list_if(p, &lists->beyond_size, is_beyond, g);
 }
 
 static void plan_groups(struct restore_planner *p, const struct survey *s)
 {
-    struct group_list raised = {0};
-    struct group_list expiring = {0};
+    struct group_lists lists = {0};
     if (s->sources_count == 0)
         return;
     qsort(s->sources, s->sources_count, sizeof(void *), id_order);
     for (size_t i = 0; i < p->index->n_groups; i++)
-        plan_group(p, s, p->index->groups[i], &raised, &expiring);
+        plan_group(p, s, p->index->groups[i], &lists);
     if (p->options->topic == NULL || p->options->groups) {
-        find_about_groups(p, raised, "raised_offsets",
+        find_about_groups(p, lists.raised, "raised_offsets",
                           "an offset is raised to the first restored record. The records before "
                           "that were deleted before the backup could save them.");
-        find_about_groups(p, expiring, "retention",
+        find_about_groups(p, lists.expiring, "retention",
                           "retention is likely to delete unread records right after the restore, "
                           "and auto.offset.reset then applies. To keep them, use "
                           "--unlimited-retention.");
+        find_about_groups(p, lists.beyond_size, "retention",
+                          "the unread records of a partition exceed retention.bytes, so the oldest "
+                          "may be deleted right after the restore. Start the consumers with "
+                          "auto.offset.reset=earliest, or they then skip the others too.");
     }
     uint32_t all = p->plan.groups + p->plan.share_groups;
     if (p->options->topic != NULL && !p->options->groups && all > 0) {

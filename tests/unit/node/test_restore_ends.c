@@ -252,6 +252,23 @@ START_TEST(groups__that_retention_would_pass_are_named)
 }
 END_TEST
 
+START_TEST(groups__that_the_size_limit_would_pass_are_named)
+{
+    kit_begin(13, "2345");
+    two_create_topic(SOURCE, "ledger", 1);
+    kit_fill(SOURCE, "ledger", 3);
+    two_set_config(SOURCE, "ledger", "retention.bytes", "1000");
+    two_commit(SOURCE, "late", "ledger", 30);
+    two_commit(SOURCE, "prompt", "ledger", 298);
+    (void)kit_backup(SOURCE);
+    const Kvorum__RestoreResponse *r = kit_plan(TARGET, OPTIONS(.unlimited_retention = true));
+    ck_assert_ptr_nonnull(kit_finding(r, "retention"));
+    const char *text = kit_finding(r, "retention")->text;
+    ck_assert_msg(strstr(text, "Group \"late\":") && strstr(text, "retention.bytes"), "%s", text);
+    two_end();
+}
+END_TEST
+
 START_TEST(roll_forward__ends_the_backups_open_transactions_through_restarts)
 {
     kit_begin(2, "2345");
@@ -332,6 +349,7 @@ UNIT_MAIN("restore_ends", until__aborts_the_transactions_that_were_open_then,
           until__does_not_warn_if_compaction_removed_no_value_of_that_time,
           groups__start_at_the_first_restored_record_if_theirs_are_gone,
           groups__that_retention_would_pass_are_named,
+          groups__that_the_size_limit_would_pass_are_named,
           roll_forward__ends_the_backups_open_transactions_through_restarts,
           roll_forward__refuses_to_skip_records,
           roll_forward__adds_newer_topics_also_from_the_manifests_of_earlier_releases)
