@@ -1,6 +1,7 @@
 #include "broker/node/quorum/addresses.h"
 
 #include <strings.h>
+#include <sys/param.h>
 
 #include "broker/node/quorum/private.h"
 #include "proto/base/mutant.h"
@@ -146,27 +147,31 @@ static bool has_met(struct node *n, const struct meta_broker *b)
 }
 
 /* The list may name a voter in another way, such as by a service that leads to it. So a voter is
- * also in place if this node has met it, and it has registered at its address in the set. */
+ * also in place if this node has met it, and it has registered at its address in the set. Until
+ * then, any entry of the list that is no voter's address may be that voter's new one. */
 static bool voters_are_in_place(struct node *n)
 {
     const struct meta_voter *voters = NULL;
     size_t count = meta_image_voters(n->image, &voters);
-    size_t in_place = 0;
+    size_t listed = 0;
+    size_t met = 0;
     size_t elsewhere = 0;
     for (size_t i = 0; i < count; i++) {
         const struct meta_voter *v = &voters[i];
         const struct meta_broker *b = meta_image_broker(n->image, v->id);
         if (is_listed(n, v->host, v->port))
-            in_place++;
+            listed++;
         else if (b == NULL || b->peer_endpoints_count == 0)
             continue;
         else if (same_address(v->host, v->port, b->peer_endpoints[0].host,
                               b->peer_endpoints[0].port))
-            in_place += has_met(n, b);
+            met += has_met(n, b);
         else
             elsewhere++;
     }
-    return in_place > 0 && elsewhere * 2 <= count;
+    size_t other_entries = n->config.voters_count - MIN(listed + met, n->config.voters_count);
+    elsewhere = MAX(elsewhere, MIN(count - listed - met, other_entries));
+    return listed + met > 0 && elsewhere * 2 <= count;
 }
 
 bool quorum_addresses_trusted(struct node_quorum *q)
