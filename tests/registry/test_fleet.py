@@ -120,7 +120,7 @@ def test_wrong_passwords_leave_room_for_others(new_registry):
 @pytest.mark.layouts(["separate-mtls"])
 @pytest.mark.parametrize("addresses", [1, 80])
 def test_a_known_login_overtakes_wrong_passwords(new_registry, addresses):
-    """Behind a proxy, all have one address. The refusals together would take longer than a request may wait."""
+    """Behind a proxy, all have one address. Three refusals end each second."""
     r = new_registry(1, {"connection.failed.authentication.delay.ms": 1000})
     schema_id, stop, refusals = r.register("orders-value", record("a")), threading.Event(), []
 
@@ -134,9 +134,10 @@ def test_a_known_login_overtakes_wrong_passwords(new_registry, addresses):
         guessers = [pool.submit(guess, number) for number in range(80)]
         try:
             time.sleep(LOGIN_SECONDS)
+            before = refusals.count(401)
             status = r.request("GET", f"/schemas/ids/{schema_id}", source="127.0.2.1").status
-            checked = refusals.count(401)
+            meanwhile = refusals.count(401) - before
         finally:
             stop.set()
             r.cluster.broker(1).kill()
-    assert status == 200 and 0 < checked < 80 and not any(guesser.exception() for guesser in guessers)
+    assert status == 200 and before > 0 and meanwhile < 15 and not any(guesser.exception() for guesser in guessers)

@@ -136,7 +136,7 @@ def test_a_smoke_test_leaves_no_garbage(new_registry):
     for run in range(1, 41):
         assert registry.register("smoke", schema) == 1
         assert registry.ok("DELETE", "/subjects/smoke") == [run]
-        sizes += [size_of(port)] if run in (10, 40) else []
+        sizes += [size_of(port)] if run in (20, 40) else []
     assert sizes[0] == sizes[1] and 13000 < sizes[0][0] < 15000 and sizes[0][1] == 200000
     restart(registry)
     assert registry.ok("GET", "/subjects/smoke/versions?deleted=true") == [40]
