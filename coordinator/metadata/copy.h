@@ -45,6 +45,11 @@ struct meta_mirrored_partition {
     int64_t copied_end, stable_end;
     struct meta_rewind rewind;
 };
+/* Some committed offsets of a mirror's source, in brief. A later commit changes it. */
+struct meta_commits {
+    bool known;
+    uint64_t count, sum;
+};
 /* meta_topic.mirrored. It stays for the topic's life, also after the mirror is removed. */
 struct meta_mirrored {
     uint64_t mirror_id; /* 0 after a restore from the trash */
@@ -55,6 +60,7 @@ struct meta_mirrored {
     enum meta_mirrored_state state;
     bool failed_over;
     int64_t state_ms;
+    struct meta_commits commits; /* of all groups for this topic, when it was promoted */
     bool skips_deleted; /* records that the source deletes before they are copied cause no halt */
     /* Until that time, the source compacted with this lower delete.retention.ms. 0 = never. */
     int64_t former_delete_retention_ms, former_until_ms;

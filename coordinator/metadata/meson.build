@@ -19,7 +19,7 @@ meta_lib = static_library('meta',
   files('extensions.c', 'backup/backup.c', 'backup/backup_admin.c', 'backup/restore.c', 'backup/restore_admin.c',
     'backup/restore_apply.c', 'backup/restore_configs.c', 'backup/restore_settings.c', 'backup/restore_topics.c',
     'backup/scrub.c', 'backup/scrub_records.c', 'bucket/folder.c', 'mirror/mirror.c', 'mirror/mirror_admin.c',
-    'mirror/mirror_alter.c', 'mirror/mirror_apply.c', 'mirror/mirror_halts.c', 'mirror/mirror_records.c',
+    'mirror/mirror_alter.c', 'mirror/mirror_apply.c', 'mirror/mirror_groups.c', 'mirror/mirror_halts.c', 'mirror/mirror_records.c',
     'mirror/mirror_reverse.c', 'mirror/mirror_topics.c', 'mirror/mirror_update.c', 'mirror/tiering.c', 'registry/schema_ids.c',
     'tier/tier.c', 'tier/tier_admin.c', 'tier/tier_configs.c'),
   implicit_include_directories: false, dependencies: meta_core_dep, c_pch: '../metadata/controller.h')

@@ -165,6 +165,13 @@ int64_t meta_mirror_start_offset(const struct meta_partition *p)
     return m != NULL && (size_t)p->index < m->start_offsets_count ? m->start_offsets[p->index] : 0;
 }
 
+bool meta_mirror_has_promoted(const struct meta_mirror *m, const struct meta_topic *t)
+{
+    return t != NULL && t->mirrored != NULL && t->mirrored->mirror_id == m->id &&
+           t->mirrored->state == META_MIRRORED_WRITABLE && !t->mirrored->failed_over &&
+           m->reversal != META_REVERSAL_RETIRED;
+}
+
 bool meta_mirror_is_orphan(const struct meta_topic *t)
 {
     for (size_t i = 0; i < t->partitions_count; i++) {

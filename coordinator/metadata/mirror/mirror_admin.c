@@ -155,6 +155,7 @@ static struct meta_verdict resume_mirror(struct meta_mirror_command *k)
         if (meta_mirror_owns(k->mirror, t) && t->mirrored->state == META_MIRRORED_PROMOTING)
             meta_mirror_set_state(k, t, META_MIRRORED_COPYING);
     }
+    meta_mirror_cancel_handovers(k);
     if (k->result->records.count == 0 && !next.paused && next.phase == META_MIRROR_OPEN)
         return meta_fine();
     next.paused = false;
@@ -218,7 +219,7 @@ static struct meta_verdict select_topics(const struct meta_mirror_command *k,
     const struct meta_image *image = k->c->image;
     *ret = (struct selection){
         .topics = kb_arena_calloc(k->arena, image->topics_count, sizeof(void *))};
-    if ((req->all != 0) == (req->n_topics > 0))
+    if ((req->all != 0) == (req->n_topics + req->n_groups > 0))
         return meta_refuse(k->arena, KW_INVALID_REQUEST, "Select either all topics or some.");
     if (ret->topics == NULL)
         return too_many_partitions(k);
@@ -258,10 +259,13 @@ static struct meta_verdict promote(struct meta_mirror_command *k,
     struct selection s;
     struct meta_mirror next = *k->mirror;
     struct meta_verdict v = select_topics(k, req, &s);
-    if (v.error != KW_NONE || next.phase == META_MIRROR_ENDED || (s.count == 0 && !req->all))
+    if (v.error != KW_NONE || next.phase == META_MIRROR_ENDED ||
+        (s.count + req->n_groups == 0 && !req->all))
         return v;
     next.forced = req->force && meta_kvorum_at_least(k->c->image, META_KVORUM_V9);
     v = check_can_catch_up(k, &s, next.forced);
+    if (v.error == KW_NONE)
+        v = meta_mirror_begin_handovers(k, req);
     if (v.error != KW_NONE)
         return v;
     for (size_t i = 0; i < s.count; i++) {
@@ -280,9 +284,10 @@ static struct meta_verdict promote(struct meta_mirror_command *k,
 
 struct meta_verdict meta_mirror_stop(struct meta_mirror_command *k,
                                      const struct meta_topic *const *topics, size_t count,
-                                     bool failover, bool end)
+                                     const Kvorum__MirrorReady *ready, bool end)
 {
     enum { FRAME_BYTES = 16 }; /* around a record in its batch, at most */
+    const bool failover = ready == NULL;
     const struct meta_records *records = &k->result->records;
     struct meta_plan plan = meta_plan_make(k->c, 0, k->result);
     struct meta_mirror next = *k->mirror;
@@ -297,6 +302,12 @@ struct meta_verdict meta_mirror_stop(struct meta_mirror_command *k,
         }
         Kc__MirrorTopicRecord r = state_record(k, t, META_MIRRORED_SEALING);
         r.has_failed_over = r.failed_over = failover || meta_mirror_halted_partition(t) != NULL;
+        if (!failover && ready->topics[i]->has_commits_count &&
+            meta_kvorum_at_least(k->c->image, META_KVORUM_V13)) {
+            r.has_commits_count = r.has_commits_sum = 1;
+            r.commits_count = ready->topics[i]->commits_count;
+            r.commits_sum = ready->topics[i]->commits_sum;
+        }
         meta_records_add(&k->result->records, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
     }
     if (end) {
@@ -320,7 +331,7 @@ static struct meta_verdict fail_over(struct meta_mirror_command *k,
     struct meta_verdict v = select_topics(k, req, &s);
     if (v.error != KW_NONE || k->mirror->phase == META_MIRROR_ENDED || (s.count == 0 && !req->all))
         return v;
-    return meta_mirror_stop(k, s.topics, s.count, true, req->all);
+    return meta_mirror_stop(k, s.topics, s.count, NULL, req->all);
 }
 
 /* ---- resuming topics, recopy and remove ---- */

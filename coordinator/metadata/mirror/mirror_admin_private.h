@@ -29,10 +29,20 @@ void meta_mirror_set_state(struct meta_mirror_command *k, const struct meta_topi
                            enum meta_mirrored_state state);
 /* The first halted partition, or NULL. */
 const struct meta_partition *meta_mirror_halted_partition(const struct meta_topic *t);
-/* Stop copying these topics under new leader epochs (rule 14.6). With `end`, the mirror ends. */
+/* Stop copying these topics under new leader epochs (rule 14.6). With `end`, the mirror ends.
+ * ready lists the same topics in the same order; it is NULL for a failover. */
 struct meta_verdict meta_mirror_stop(struct meta_mirror_command *k,
                                      const struct meta_topic *const *topics, size_t count,
-                                     bool failover, bool end);
+                                     const Kvorum__MirrorReady *ready, bool end);
+
+/* ---- mirror_groups.c ---- */
+
+/* Of the groups that a `promote` names. */
+struct meta_verdict meta_mirror_begin_handovers(struct meta_mirror_command *k,
+                                                const Kvorum__MirrorRequest__Selection *req);
+void meta_mirror_cancel_handovers(struct meta_mirror_command *k);
+struct meta_verdict meta_mirror_finish_handovers(struct meta_mirror_command *k,
+                                                 const Kvorum__MirrorUpdate *update);
 
 /* ---- mirror_halts.c ---- */
 

@@ -104,6 +104,7 @@ static void entry_release(struct meta_mirror_entry *e)
     for (size_t i = 0; i < e->absent_count; i++)
         (void)kb_free(e->absent[i].name);
     (void)kb_free(e->absent);
+    meta_mirror_release_groups(e);
     meta_acls_release(&e->acls);
 }
 
@@ -125,6 +126,7 @@ static void copy_mirrors(struct meta_image *copy, const struct meta_image *image
             e->absent[k] = (struct meta_mirror_absent){kb_strdup(old->absent[k].name),
                                                        old->absent[k].recopy,
                                                        old->absent[k].source_topic_id};
+        meta_mirror_copy_groups(e, old);
         meta_acls_copy(&e->acls, &old->acls);
     }
 }
@@ -484,6 +486,8 @@ static int apply_topic(struct meta_image *image, const Kc__MirrorTopicRecord *r,
          i++)
         m->partitions[i].seal_epoch = t->partitions[i]->leader_epoch;
     m->failed_over |= r->failed_over != 0;
+    if (r->has_commits_count)
+        m->commits = (struct meta_commits){true, r->commits_count, r->commits_sum};
     if (r->has_skips_deleted)
         m->skips_deleted = r->skips_deleted;
     if (r->has_former_until_ms) {
@@ -567,6 +571,10 @@ static int apply_record(const struct meta_replay *r)
         return apply_partition(r->image, r->record->mirror_partition, r->snapshot, r->delta);
     case KC__RECORD__KIND_MIRROR_ABSENT:
         return apply_absent(r->image, r->record->mirror_absent, r->delta);
+    case KC__RECORD__KIND_MIRROR_GROUP:
+        note_change(r->delta);
+        return meta_mirror_apply_group(entry_by_id(r->image, r->record->mirror_group->mirror_id),
+                                       r->record->mirror_group);
     case KC__RECORD__KIND_ACL:
         return apply_acl(r->image, r->record->acl);
     default:

@@ -10,6 +10,9 @@ struct meta_mirror_entry {
     struct meta_mirror_absent *absent;
     size_t absent_count;
     size_t absent_capacity;
+    struct meta_mirror_group *groups;
+    size_t groups_count;
+    size_t groups_capacity;
     struct meta_acls acls;
 };
 
@@ -27,6 +30,14 @@ struct meta_verdict meta_mirror_check_name(const struct meta_image *image, struc
 /* The id of the mirror that made the entry, or 0. */
 uint64_t meta_mirror_acl_owner(const struct meta_image *image, const struct kw_acl *acl);
 bool meta_mirror_reason_valid(const char *reason);
+
+/* ---- mirror_groups.c ---- */
+
+int meta_mirror_apply_group(struct meta_mirror_entry *e, const Kc__MirrorGroupRecord *r);
+void meta_mirror_copy_groups(struct meta_mirror_entry *to, const struct meta_mirror_entry *from);
+void meta_mirror_release_groups(struct meta_mirror_entry *e);
+void meta_mirror_emit_group(const struct meta_mirror *m, struct meta_mirror_group g,
+                            meta_emit_fn *emit, void *arg);
 
 /* ---- mirror_records.c: live objects as records, which borrow from them ---- */
 

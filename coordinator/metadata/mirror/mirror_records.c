@@ -118,6 +118,8 @@ static void emit_mirrors(const struct meta_image *image, meta_emit_fn *emit, voi
         emit(arg, META_RECORD(MIRROR, .mirror = &r));
         for (size_t k = 0; k < e->absent_count; k++)
             meta_mirror_emit_absent(&e->mirror, e->absent[k], emit, arg);
+        for (size_t k = 0; k < e->groups_count; k++)
+            meta_mirror_emit_group(&e->mirror, e->groups[k], emit, arg);
     }
 }
 
@@ -139,6 +141,9 @@ static void emit_copy(const struct meta_topic *t, meta_emit_fn *emit, void *arg)
     r.has_failed_over = r.failed_over = m->failed_over;
     r.partitions = (uint32_t)m->partitions_count;
     r.wall_ms = m->state_ms;
+    r.has_commits_count = r.has_commits_sum = m->commits.known;
+    r.commits_count = m->commits.count;
+    r.commits_sum = m->commits.sum;
     r.has_skips_deleted = r.skips_deleted = m->skips_deleted;
     r.has_former_delete_retention_ms = r.has_former_until_ms = m->former_until_ms != 0;
     r.former_delete_retention_ms = m->former_delete_retention_ms;

@@ -284,7 +284,7 @@ static struct meta_verdict finish_promotion(struct meta_mirror_command *k,
     if (topics == NULL || !covers_promotion(k, ready, topics))
         return meta_refuse(k->arena, KW_INVALID_UPDATE_VERSION,
                            "The promotion has changed since the check, or a partition has halted.");
-    return meta_mirror_stop(k, topics, ready->n_topics, false,
+    return meta_mirror_stop(k, topics, ready->n_topics, ready,
                             k->mirror->phase == META_MIRROR_PROMOTING);
 }
 
@@ -315,7 +315,7 @@ static struct meta_verdict run(struct meta_mirror_command *k, struct meta_mirror
     const struct meta_broker *b = meta_image_broker(k->c->image, sender.broker_id);
     bool has_findings = update->source_brokers != NULL || update->started;
     int parts = has_findings + (update->n_partitions > 0) + (update->n_topics > 0) +
-                (update->n_acls > 0) + (update->ready != NULL);
+                (update->n_acls > 0) + (update->ready != NULL) + (update->n_handovers > 0);
     if (!meta_kvorum_at_least(k->c->image, KC_LEVEL_MIRRORS))
         return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION, META_MIRROR_NEEDS_LEVEL);
     if (b == NULL || b->epoch != sender.broker_epoch)
@@ -333,6 +333,8 @@ static struct meta_verdict run(struct meta_mirror_command *k, struct meta_mirror
         return meta_mirror_take_findings(k, update);
     if (update->ready != NULL)
         return finish_promotion(k, update->ready);
+    if (update->n_handovers > 0)
+        return meta_mirror_finish_handovers(k, update);
     if (update->n_topics > 0)
         meta_mirror_update_topics(k, update->topics, update->n_topics, verdicts);
     for (size_t i = 0; i < update->n_acls; i++)

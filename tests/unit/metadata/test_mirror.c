@@ -430,6 +430,43 @@ START_TEST(promote__seals_only_what_the_poller_has_checked)
 }
 END_TEST
 
+static int32_t hand_over(int32_t broker, uint64_t changed_index, ProtobufCBinaryData group)
+{
+    Kvorum__MirrorHandover item = {.group = group, .commits_count = 2, .commits_sum = 70};
+    Kvorum__MirrorHandover *items = &item;
+    return update(broker, (Kvorum__MirrorUpdate){.has_changed_index = 1,
+                                                 .changed_index = changed_index,
+                                                 .handovers = &items,
+                                                 .n_handovers = 1});
+}
+
+START_TEST(handover__needs_the_level_and_the_pollers_word_and_outlasts_a_resume)
+{
+    ProtobufCBinaryData id = {1, (uint8_t *)kc_str("g")};
+    Kvorum__MirrorRequest__Selection s = {.groups = &id, .n_groups = 1};
+    const Kvorum__MirrorRequest promote = {.action_case = ACTION(PROMOTE), .promote = &s};
+    begin();
+    ck_assert_int_eq(request(promote), KW_UNSUPPORTED_VERSION);
+    toy_finalize(t, META_KVORUM_V13);
+    ck_assert_int_eq(request(promote), KW_NONE);
+    uint64_t cancelled = mirror()->changed_index;
+    ck_assert_int_eq(act(ACTION(RESUME)), KW_NONE);
+    ck_assert_ptr_null(meta_mirror_group_find(mirror(), KW_STR("g")));
+    ck_assert_int_eq(request(promote), KW_NONE);
+    ck_assert_int_ne(hand_over(1, cancelled, id), KW_NONE);
+    ck_assert_int_ne(hand_over(2, mirror()->changed_index, id), KW_NONE);
+    ck_assert(meta_mirror_group_find(mirror(), KW_STR("g"))->waits);
+    ck_assert_int_eq(hand_over(1, mirror()->changed_index, id), KW_NONE);
+    ck_assert(!meta_mirror_group_find(mirror(), KW_STR("g"))->waits);
+    ck_assert_int_eq(request(promote), KW_NONE);
+    ck_assert_int_eq(act(ACTION(RESUME)), KW_NONE);
+    const struct meta_mirror_group *g = meta_mirror_group_find(mirror(), KW_STR("g"));
+    ck_assert(!g->waits && g->commits.known && g->commits.count == 2 && g->commits.sum == 70);
+    ck_assert_int_eq(topic("a")->mirrored->state, META_MIRRORED_COPYING);
+    (void)toy_free(t);
+}
+END_TEST
+
 START_TEST(failover__makes_a_topic_writable_with_its_last_seal)
 {
     begin();
@@ -727,6 +764,7 @@ UNIT_MAIN("metadata_mirror", create__needs_the_level_and_valid_settings_and_is_r
           source_epochs__stay_right_for_a_former_leaders_tail,
           halt__comes_from_the_present_leader_and_lasts_until_resume,
           promote__seals_only_what_the_poller_has_checked,
+          handover__needs_the_level_and_the_pollers_word_and_outlasts_a_resume,
           failover__makes_a_topic_writable_with_its_last_seal,
           repeat__does_not_undo_a_later_command, deleted_copy__returns_only_by_recopy,
           restored_copy__is_sealed_and_leaves_its_mirror, quorum_recovery__stops_all_copying,
