@@ -76,6 +76,15 @@ void node_producers_remove(struct node_partition *p)
     set_count(p, (struct node_producer_count){0});
 }
 
+/* A copy checks no sequences, and its seal clears the ids. An image that is older than the log may
+ * not show yet that the seal is there, and that the ids are those of local producers. */
+static bool needs_only_transactions(const struct node_partition *p)
+{
+    const struct meta_partition *m = node_partition_is_copying(p) ? node_partition_metadata(p)
+                                                                  : NULL;
+    return m != NULL && log_last_epoch(p->log) <= m->leader_epoch;
+}
+
 void node_producers_visit(struct node_partition *p)
 {
     struct log_producers *state = state_of(p);
@@ -83,6 +92,8 @@ void node_producers_visit(struct node_partition *p)
         node_producers_remove(p);
         return;
     }
+    if (log_producers_count(state) > 0 && needs_only_transactions(p))
+        (void)log_producers_evict(state, UINT64_MAX, 0, 0, 0);
     log_producers_shrink(state);
     set_count(p, (struct node_producer_count){
                      log_producers_count(state), log_producers_bytes(state),
