@@ -86,6 +86,7 @@ int mirror_connection_send(struct mirror_connection *c, int16_t api_key, int16_t
     int r = kw_call_write(&c->header, request, &frame);
     if (r == 0) {
         c->step = step;
+        c->arrived_bytes = 0;
         kb_conn_send(c->conn, &frame);
     }
     kb_chain_release(&frame);

@@ -17,12 +17,14 @@ static void on_appended(struct node_mirror_append *op)
 {
     struct mirror_copy *c = op->user;
     c->feed->bytes += op->appended_bytes;
+    c->feed->rate.bytes += op->appended_bytes;
+    c->feed->backlog_rate.bytes += c->member->link->backlog ? op->appended_bytes : 0;
     c->feed->records += op->appended_records;
     switch (op->result) {
     case NODE_MIRROR_OK:
         c->first_offset = 0;
         c->error = kb_free(c->error);
-        mirror_copy_set_state(c, COPY_FETCHING);
+        mirror_copy_take_held(c, NULL);
         break;
     case NODE_MIRROR_NOT_LEADER:
     case NODE_MIRROR_SKIPS_RECORDS:
@@ -53,8 +55,8 @@ static void on_appended(struct node_mirror_append *op)
     }
 }
 
-/* `op` has the records. */
-static void append(struct mirror_copy *c, struct node_mirror_append op)
+/* `op` has the records. `rest` follows them in its block, and is taken afterwards. */
+static void append(struct mirror_copy *c, struct node_mirror_append op, struct kb_view rest)
 {
     op.partition = c->partition;
     op.leader_epoch = c->leader_epoch;
@@ -64,8 +66,8 @@ static void append(struct mirror_copy *c, struct node_mirror_append op)
     op.until_committed |= c->member != NULL && c->member->link->yields;
     op.done = on_appended;
     op.user = c;
+    mirror_copy_hold(c, COPY_APPENDING, rest, rest.size > 0 ? op.block : NULL);
     c->append = op;
-    mirror_copy_set_state(c, COPY_APPENDING);
     node_mirror_append(&c->append);
 }
 
@@ -80,7 +82,6 @@ static bool has_epoch(const struct mirror_copy *c, const struct meta_partition *
     return committed == (epoch < 0 ? -1 : epoch) || KB_MUTANT("mirror-epoch-not-committed");
 }
 
-/* The records are fetched again afterwards, so that nothing holds memory while it waits. */
 static void commit_epoch(struct mirror_copy *c, int32_t epoch, int64_t offset)
 {
     int64_t next = mirror_copy_offset(c);
@@ -138,17 +139,24 @@ static void take_records(struct mirror_copy *c, const struct meta_partition *m,
     if (run.size > 0 && configs == NULL && mirror_gaps_need_configs(c, run.gap_offset)) {
         mirror_copy_hold(c, COPY_READING_CONFIGS, records, frame);
     } else if (run.size > 0) {
-        append(c, (struct node_mirror_append){.block = frame,
-                                              .position = (size_t)(records.data - frame->data),
-                                              .size = run.size});
+        append(c,
+               (struct node_mirror_append){.block = frame,
+                                           .position = (size_t)(records.data - frame->data),
+                                           .size = run.size},
+               kb_view_of(records.data + run.size,
+                          run.reason == RUN_NEW_EPOCH ? records.size - run.size : 0));
     } else if (run.reason == RUN_NEW_EPOCH) {
         commit_epoch(c, run.next.leader_epoch, run.next.base_offset);
+        c->held_frame = kb_block_ref(frame);
+        c->held_records = records;
+        mirror_link_watch_holds(c->member->link);
     } else if (run.reason == RUN_OLD_FORMAT) {
         halt_old_format(c, offset);
     } else if (run.reason == RUN_CORRUPT) {
         mirror_copy_retry_corrupt(c, offset);
     } else if (offset > node_partition_log_end(c->partition) && offset == c->source.end) {
-        append(c, (struct node_mirror_append){0}); /* an empty partition has an offset too */
+        /* An empty partition has an offset too. */
+        append(c, (struct node_mirror_append){0}, (struct kb_view){0});
     } else if (c->state != COPY_FETCHING) {
         c->error = kb_free(c->error);
         mirror_copy_set_state(c, COPY_FETCHING);
@@ -179,6 +187,7 @@ void mirror_copy_fetched(struct mirror_copy *c, const struct kw_fetch_response_p
     const struct meta_partition *m = mirror_copy_metadata(c);
     int64_t offset = mirror_copy_offset(c);
     KB_ASSERT(c->state == COPY_FETCHING);
+    c->fetched_ms = node_now(c->node);
     if (m == NULL || meta_mirror_fetching(c->node->image, m) == NULL) {
         mirror_copy_set_state(c, COPY_STOPPED);
     } else if (p->error_code == KW_OFFSET_OUT_OF_RANGE ||
@@ -254,10 +263,11 @@ static bool skip_deleted(struct mirror_copy *c, const struct meta_partition *m, 
         c->member->link->session_lost = true; /* so that it reports its offsets again */
         c->source.start = start;
         c->source.end = c->source.end > start ? c->source.end : start;
-        append(c, (struct node_mirror_append){.block = block,
-                                              .size = aborts.size,
-                                              .empty_until = start,
-                                              .until_committed = true});
+        append(
+            c,
+            (struct node_mirror_append){
+                .block = block, .size = aborts.size, .empty_until = start, .until_committed = true},
+            (struct kb_view){0});
         (void)kb_block_unref(block);
     }
     kb_buf_release(&aborts);
@@ -310,7 +320,7 @@ static void skip_compacted(struct mirror_copy *c, const struct meta_partition *m
     if (!mirror_gaps_admit(c, m, configs, offset))
         return;
     if (has_epoch(c, m, c->source.end - 1, -1))
-        append(c, (struct node_mirror_append){.empty_until = c->source.end});
+        append(c, (struct node_mirror_append){.empty_until = c->source.end}, (struct kb_view){0});
     else
         commit_epoch(c, -1, offset);
 }
@@ -329,10 +339,11 @@ void mirror_copy_take_held(struct mirror_copy *c, const struct mirror_compaction
 {
     const struct meta_partition *m = mirror_copy_metadata(c);
     struct kb_block *frame = c->held_frame;
-    KB_ASSERT(c->proof.done);
-    KB_ASSERT(frame != NULL || configs != NULL);
+    KB_ASSERT(c->proof.done || (frame == NULL && configs == NULL));
     c->held_frame = NULL;
-    if (m == NULL || meta_mirror_fetching(c->node->image, m) == NULL)
+    if (frame == NULL && configs == NULL)
+        mirror_copy_set_state(c, COPY_FETCHING);
+    else if (m == NULL || meta_mirror_fetching(c->node->image, m) == NULL)
         mirror_copy_set_state(c, COPY_STOPPED);
     else if (frame != NULL)
         take_records(c, m, c->held_records, frame, configs);

@@ -14,6 +14,12 @@ static int64_t later(int64_t a_ms, int64_t b_ms)
     return a_ms > b_ms ? a_ms : b_ms;
 }
 
+/* On a slow link, a response is as old as its fetch took, and the next one takes as long. */
+static int64_t fresh_ms(const struct mirror_copy *c)
+{
+    return FRESH_MS + (c->member != NULL ? 2 * (int64_t)c->member->link->took_ms : 0);
+}
+
 /* Offsets below the source's start need no copying. */
 static int64_t committed_end(const struct mirror_copy *c)
 {
@@ -36,7 +42,7 @@ void mirror_lag_update(struct mirror_copy *c)
     if (committed_end(c) < c->goal_end)
         return;
     /* A busy source is always a little ahead. */
-    c->caught_up |= c->goal_ms > 0 && c->source.heard_ms - c->goal_ms < FRESH_MS;
+    c->caught_up |= c->goal_ms > 0 && c->source.heard_ms - c->goal_ms < fresh_ms(c);
     c->complete_ms = later(c->complete_ms, c->goal_ms);
     c->goal_end = c->source.end;
     c->goal_ms = c->source.heard_ms;
@@ -69,7 +75,7 @@ struct mirror_progress mirror_lag_progress(struct mirror_copy *c)
         .lag_records = known ? later(c->source.end - committed_end(c), 0) : -1,
         .error = c->error,
     };
-    bool caught_up = !p.unproved && p.lag_records == 0 && p.source_age_ms < FRESH_MS;
+    bool caught_up = !p.unproved && p.lag_records == 0 && p.source_age_ms < fresh_ms(c);
     p.lag_ms = caught_up ? 0 : later(now_ms - lag_since_ms(c, now_ms), 0);
     if (c->state == COPY_STOPPED || c->state == COPY_SEALING)
         p.activity = MIRROR_STOPPED;

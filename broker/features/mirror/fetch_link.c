@@ -36,6 +36,7 @@ static void fail(struct mirror_link *l, const char *why)
 {
     struct mirror_member *m = NULL;
     l->session_lost = true;
+    l->connection_id = 0;
     l->unconfirmed = mirror_response_unref(l->unconfirmed);
     l->empty_since_ms = 0;
     TAILQ_FOREACH(m, &l->order, order)
@@ -46,11 +47,19 @@ static void fail(struct mirror_link *l, const char *why)
     mirror_link_wake(l);
 }
 
+static void note_served(struct mirror_link *l, const struct mirror_response *response)
+{
+    if (l->connection_id != response->connection_id)
+        l->connected_ms = node_now(l->feed->node);
+    l->connection_id = response->connection_id;
+    l->served_ms = l->called_ms;
+}
+
 static void send_call(struct mirror_link *l, struct mirror_call call)
 {
     call.target = MIRROR_TO_BROKER;
     call.broker_id = l->broker_id;
-    call.channel = MIRROR_FETCH_CHANNEL;
+    call.channel = l->backlog ? MIRROR_BACKLOG_CHANNEL : MIRROR_FETCH_CHANNEL;
     call.arg = l;
     l->call = call;
     l->called_ms = node_now(l->feed->node);
@@ -179,15 +188,20 @@ static void ask_topic_ids(struct mirror_link *l, struct mirror_response *respons
 
 /* A response is quiet if it has no records, and nothing that could have kept the source from
  * sending some. */
-static size_t measure(const struct mirror_link *l, const struct kw_fetch_response *m,
-                      bool *ret_quiet)
+static size_t measure(struct mirror_link *l, const struct kw_fetch_response *m, bool *ret_quiet)
 {
     size_t size_bytes = 0;
+    struct kw_batch first;
     *ret_quiet = m->throttle_time_ms <= 0 && !l->offsets_changed;
+    l->batch_bytes = 0;
     for (int32_t i = 0; i < m->responses_count; i++) {
         for (int32_t k = 0; k < m->responses[i].partitions_count; k++) {
             const struct kw_fetch_response_partition *p = &m->responses[i].partitions[k];
             size_bytes += (size_t)p->records.size;
+            if (kw_batch_parse(kw_bytes_view(p->records).data, (size_t)p->records.size, &first) ==
+                    KW_BATCH_WHOLE &&
+                first.size > l->batch_bytes)
+                l->batch_bytes = first.size;
             *ret_quiet = *ret_quiet && p->records.size == 0 && p->error_code == KW_NONE;
         }
     }
@@ -204,6 +218,7 @@ static void on_fetched(struct mirror_call *call, struct mirror_response *respons
         fail(l, response->error);
         return;
     }
+    note_served(l, response);
     l->session_id = m->error_code == KW_NONE ? m->session_id : 0;
     if (m->error_code != KW_NONE && l->session_epoch == 0) {
         char *why = kb_asprintf("the source refused a fetch with %s", kw_error_name(m->error_code));
@@ -218,6 +233,8 @@ static void on_fetched(struct mirror_call *call, struct mirror_response *respons
     size_t size_bytes = measure(l, m, &quiet);
     if (size_bytes == 0 && !l->offsets_changed)
         l->not_before_ms = l->sent_ms + EMPTY_PAUSE_MS;
+    l->took_ms = size_bytes > 0 ? now_ms - l->sent_ms : 0;
+    mirror_window_fetched(&l->window, (uint64_t)l->fetch_bytes, size_bytes, l->took_ms, WAIT_MS);
     mirror_pace_fetched(l, size_bytes, m->throttle_time_ms);
     if (!quiet || response->version >= FETCH_VERSION_KEEPS_LAST_BATCH)
         l->empty_since_ms = 0;
@@ -303,6 +320,8 @@ static void on_kept_alive(struct mirror_call *call, struct mirror_response *resp
 {
     if (response->result != MIRROR_OK)
         fail(call->arg, response->error);
+    else
+        note_served(call->arg, response);
     mirror_link_wake(call->arg);
 }
 
@@ -311,7 +330,7 @@ static void wait_connected(struct mirror_link *l, uint64_t now_ms, uint64_t due_
 {
     static const struct kw_metadata_request no_topics;
     uint64_t keepalive_ms = l->called_ms + KEEPALIVE_MS;
-    if (now_ms < keepalive_ms)
+    if (l->called_ms != 0 && now_ms < keepalive_ms)
         kb_timer_arm(l->timer, (due_ms < keepalive_ms ? due_ms : keepalive_ms) - now_ms);
     else
         send_call(l, (struct mirror_call){.api_key = KW_API_METADATA,
@@ -320,12 +339,42 @@ static void wait_connected(struct mirror_link *l, uint64_t now_ms, uint64_t due_
                                           .done = on_kept_alive});
 }
 
+static void on_hold_timer(void *arg)
+{
+    struct mirror_link *l = arg;
+    struct mirror_member *m = NULL;
+    uint64_t now_ms = node_now(l->feed->node);
+    uint64_t next_ms = UINT64_MAX;
+    TAILQ_FOREACH(m, &l->order, order)
+    {
+        struct mirror_copy *c = m->copy;
+        if (c == NULL || c->state != COPY_NEW_EPOCH || c->held_frame == NULL)
+            continue;
+        if (now_ms >= c->fetched_ms + MIRROR_HOLD_MS)
+            c->held_frame = kb_block_unref(c->held_frame);
+        else if (c->fetched_ms + MIRROR_HOLD_MS < next_ms)
+            next_ms = c->fetched_ms + MIRROR_HOLD_MS;
+    }
+    if (next_ms != UINT64_MAX)
+        kb_timer_arm(l->hold_timer, next_ms - now_ms);
+    mirror_link_wake(l);
+}
+
+void mirror_link_watch_holds(struct mirror_link *l)
+{
+    kb_timer_arm(l->hold_timer, 0);
+}
+
 static void fetch_when_due(struct mirror_link *l)
 {
     uint64_t now_ms = node_now(l->feed->node);
     uint64_t due_ms = l->responded_ms + (l->yields ? COMMIT_GRACE_MS : APPEND_GRACE_MS);
     if (l->counts[COPY_APPENDING] + l->counts[COPY_COMPARING] == 0 || now_ms >= due_ms)
         due_ms = mirror_pace_time(l, now_ms);
+    /* Each further response could be held too, and take the memory of clients' requests. */
+    if (l->counts[COPY_NEW_EPOCH] > 0 && kb_timer_armed(l->hold_timer) &&
+        due_ms < l->responded_ms + MIRROR_HOLD_MS)
+        due_ms = l->responded_ms + MIRROR_HOLD_MS;
     if (now_ms < due_ms)
         wait_connected(l, now_ms, due_ms);
     else
@@ -338,9 +387,12 @@ static void fetch_when_due(struct mirror_link *l)
 static void on_timer(void *arg)
 {
     struct mirror_link *l = arg;
+    uint64_t now_ms = node_now(l->feed->node);
     if (mirror_call_pending(&l->call))
         return;
-    if (copies_count(l) == 0)
+    if (copies_count(l) == 0 && now_ms < l->expects_until_ms)
+        wait_connected(l, now_ms, l->expects_until_ms);
+    else if (copies_count(l) == 0)
         mirror_link_free(l);
     else if (l->counts[COPY_READING_CONFIGS] > 0)
         send_call(l, (struct mirror_call){.api_key = KW_API_DESCRIBE_CONFIGS,
@@ -356,17 +408,19 @@ static void on_timer(void *arg)
         fetch_when_due(l);
 }
 
-struct mirror_link *mirror_link_to(struct mirror_feed *f, int32_t broker_id)
+struct mirror_link *mirror_link_to(struct mirror_feed *f, int32_t broker_id, bool backlog)
 {
     struct mirror_link *l = NULL;
     TAILQ_FOREACH(l, &f->links, entries)
     {
-        if (l->broker_id == broker_id)
+        if (l->broker_id == broker_id && l->backlog == backlog)
             return l;
     }
     l = kb_new(struct mirror_link);
     l->feed = f;
     l->broker_id = broker_id;
+    l->backlog = backlog;
+    l->hold_timer = kb_timer_new(f->node->env, on_hold_timer, l);
     l->timer = kb_timer_new(f->node->env, on_timer, l);
     kb_arena_init(&l->arena, SIZE_MAX / 2);
     TAILQ_INIT(&l->order);
@@ -384,6 +438,7 @@ void mirror_link_free(struct mirror_link *l)
     l->feed->links_count--;
     (void)mirror_response_unref(l->unconfirmed);
     (void)kb_timer_free(l->timer);
+    (void)kb_timer_free(l->hold_timer);
     kb_arena_release(&l->arena);
     (void)kb_free(l);
 }

@@ -1,10 +1,12 @@
-/* How much and how often links fetch: memory, both sides' throttles, and room for local clients. */
+/* How much and how often links fetch: memory, both sides' throttles, and room for live copies and
+ * for local clients. */
 #include "broker/features/mirror/fetch_private.h"
 
 enum {
-    FETCH_BYTES_MAX = 4 << 20,
     FETCH_BYTES_MIN = 1 << 10,
-    BUDGET_PARTS = 8, /* each link has two responses, so all use a quarter of the budget */
+    BATCHES_MIN = 4,   /* of a fetch for more than one, because the source cuts the last one off */
+    BACKLOG_PARTS = 8, /* it keeps one of the time, and of the throttle */
+    BUDGET_PARTS = 8,  /* each link has two responses, so all use a quarter of the budget */
     THROTTLED_FETCHES_PER_SECOND = 4,
     BUSY_MS = 200,               /* after a client's append */
     YIELD_FETCH_BYTES = 2 << 20, /* for all links and one more */
@@ -36,11 +38,13 @@ int32_t mirror_pace_bytes(const struct mirror_link *l)
     {
         links += other->links_count;
     }
-    uint64_t bytes = f->node->flow.requests.limit_bytes / BUDGET_PARTS / links;
-    uint64_t throttled = f->share.bytes / THROTTLED_FETCHES_PER_SECOND / f->links_count;
-    if (f->share.bytes > 0 && throttled < bytes)
-        bytes = throttled;
-    uint64_t most = clients_are_busy(f->node) ? YIELD_FETCH_BYTES / links : FETCH_BYTES_MAX;
+    uint64_t bytes = mirror_window_bytes(&l->window);
+    if (f->share.bytes > 0)
+        bytes = mirror_min(bytes, f->share.bytes / THROTTLED_FETCHES_PER_SECOND / f->links_count);
+    if (bytes > l->batch_bytes)
+        bytes = mirror_max(bytes, BATCHES_MIN * l->batch_bytes);
+    bytes = mirror_min(bytes, f->node->flow.requests.limit_bytes / BUDGET_PARTS / links);
+    uint64_t most = clients_are_busy(f->node) ? YIELD_FETCH_BYTES / links : MIRROR_WINDOW_BYTES_MAX;
     if (most < YIELD_FETCH_BYTES_MIN)
         most = YIELD_FETCH_BYTES_MIN;
     if (bytes > most)
@@ -52,6 +56,22 @@ static void wait_until(struct mirror_link *l, uint64_t until_ms)
 {
     if (until_ms > l->not_before_ms)
         l->not_before_ms = until_ms;
+}
+
+static void charge(uint64_t *until_us, const struct mirror_link *l, uint64_t cost_us)
+{
+    *until_us = mirror_max(*until_us, l->sent_ms * 1000) + cost_us;
+}
+
+static uint64_t backlog_links(const struct mirror_feed *f)
+{
+    const struct mirror_link *l = NULL;
+    uint64_t count = 0;
+    TAILQ_FOREACH(l, &f->links, entries)
+    {
+        count += l->backlog;
+    }
+    return count;
 }
 
 void mirror_pace_fetched(struct mirror_link *l, size_t size_bytes, int32_t throttle_time_ms)
@@ -69,11 +89,25 @@ void mirror_pace_fetched(struct mirror_link *l, size_t size_bytes, int32_t throt
     l->yields = clients_are_busy(f->node) && behind;
     l->working_ms = l->yields ? node_now(f->node) : 0;
     f->share.fetched_bytes += size_bytes;
-    if (f->share.bytes == 0 || size_bytes == 0)
-        return;
-    if (f->throttled_until_us < l->sent_ms * 1000)
-        f->throttled_until_us = l->sent_ms * 1000;
-    f->throttled_until_us += (uint64_t)size_bytes * 1000000 / f->share.bytes;
+    uint64_t cost_us = f->share.bytes > 0 ? (uint64_t)size_bytes * 1000000 / f->share.bytes : 0;
+    l->turn_ms = l->sent_ms +
+                 BACKLOG_PARTS * mirror_max(l->took_ms, cost_us / 1000 * backlog_links(f));
+    if (cost_us > 0)
+        charge(&f->throttled_until_us, l, cost_us);
+    if (cost_us > 0 && (!l->backlog || l->overdraws))
+        charge(&f->live_throttled_until_us, l, cost_us);
+}
+
+/* Live copies may use the whole throttle. The backlog gets what they leave, and at least its share,
+ * for which they then wait. */
+static uint64_t throttled_until_ms(const struct mirror_link *l, uint64_t now_ms)
+{
+    const struct mirror_feed *f = l->feed;
+    if (!l->backlog)
+        return f->live_throttled_until_us / 1000;
+    if (f->share.hurries || now_ms < f->share.others_hurry_until_ms)
+        return l->turn_ms;
+    return mirror_min(f->throttled_until_us / 1000, l->turn_ms);
 }
 
 /* While clients write, a link that is far behind rests in proportion to the time from a response to
@@ -81,7 +115,8 @@ void mirror_pace_fetched(struct mirror_link *l, size_t size_bytes, int32_t throt
 uint64_t mirror_pace_time(struct mirror_link *l, uint64_t now_ms)
 {
     struct node_mirrors *all = l->feed->node->mirrors;
-    uint64_t throttled_ms = l->feed->throttled_until_us / 1000;
+    uint64_t throttled_ms = throttled_until_ms(l, now_ms);
+    l->overdraws = l->feed->throttled_until_us / 1000 > now_ms;
     if (l->working_ms != 0) {
         uint64_t rest_ms = (now_ms - l->working_ms) * REST_PER_WORK;
         uint64_t until_ms = now_ms + (rest_ms < REST_MS_MAX ? rest_ms : REST_MS_MAX);

@@ -2,11 +2,13 @@
 #define FEATURES_MIRROR_FETCH_PRIVATE_H
 
 /* Shared by the files of the fetcher. A `copy` is a mirrored partition that this broker leads, a
- * `feed` is its mirror, and a `link` fetches all of a feed's copies from one source broker.
+ * `feed` is its mirror, and a `link` fetches a feed's live copies, or its backlog, from one source
+ * broker.
  *
  * An append can end a leadership before it returns. So copies, links and session members are freed
  * only by timers, and pointers to them stay valid during an event. */
 
+#include "broker/features/mirror/fetch_window.h"
 #include "broker/features/mirror/mirror.h"
 #include "broker/features/mirror/source.h"
 #include "broker/features/import/append.h"
@@ -23,8 +25,10 @@
 enum {
     MIRROR_METADATA_CHANNEL = 0,
     MIRROR_FETCH_CHANNEL = 1,
+    MIRROR_BACKLOG_CHANNEL = 2,
     MIRROR_FETCH_VERSION_MIN = 12,   /* LastFetchedEpoch */
     MIRROR_FETCH_VERSION_BY_ID = 13, /* below it, Fetch names topics */
+    MIRROR_HOLD_MS = 1000,           /* of a response, while its source epochs are committed */
 };
 
 /* The states from COPY_FETCHING to COPY_FINDING_END have a link. */
@@ -34,9 +38,9 @@ enum copy_state {
     COPY_FETCHING,
     COPY_COMPARING,       /* holds a response, and reads its own batch to compare it */
     COPY_READING_CONFIGS, /* holds a response, and waits for the source's configs */
-    COPY_APPENDING,
-    COPY_NEW_EPOCH,     /* waits until the source epoch of its next batch is committed */
-    COPY_FINDING_START, /* its offset was out of range: ListOffsets tells why */
+    COPY_APPENDING,       /* may hold the rest of a response, which has a new source epoch */
+    COPY_NEW_EPOCH,       /* waits until that epoch is committed, and may hold its batches */
+    COPY_FINDING_START,   /* its offset was out of range: ListOffsets tells why */
     COPY_FINDING_END,
     COPY_HALTING, /* waits until its halt is committed */
     COPY_SEALING,
@@ -87,6 +91,7 @@ struct mirror_copy {
     struct node_mirror_append append;
     struct kb_block *held_frame; /* or NULL */
     struct kb_view held_records;
+    uint64_t fetched_ms; /* when its last response came */
 
     struct mirror_proof proof;
 
@@ -139,11 +144,16 @@ struct mirror_link {
     struct mirror_feed *feed;
     int32_t broker_id;
     TAILQ_ENTRY(mirror_link) entries;
+    bool backlog;
     struct kb_timer *timer;
     struct mirror_call call;
     struct kb_arena arena; /* holds the request */
     uint64_t called_ms;
-    uint64_t sent_ms; /* of the last fetch */
+    uint64_t connection_id;    /* of its last response; 0 = none */
+    uint64_t connected_ms;     /* of the first response on that connection */
+    uint64_t served_ms;        /* called_ms of the last one */
+    uint64_t expects_until_ms; /* for copies from the backlog, so it connects without any */
+    uint64_t sent_ms;          /* of the last fetch */
     int64_t sent_wall_ms;
     struct mirror_response *unconfirmed; /* a fetch by name, until its topic ids are checked */
 
@@ -161,7 +171,15 @@ struct mirror_link {
     bool offsets_changed; /* it differed from the one before */
     int64_t heard_ms;     /* sent_wall_ms of the last fetch that had a complete response */
     uint64_t responded_ms;
+    uint64_t took_ms; /* the last fetch, if it had records; else 0 */
+    struct kb_timer *hold_timer;
+
+    /* fetch_pace.c */
+    struct mirror_window window;
+    uint64_t batch_bytes; /* a sample of the last response */
     uint64_t not_before_ms;
+    uint64_t turn_ms;        /* of the backlog: its share allows the next fetch then */
+    bool overdraws;          /* the throttle had nothing to spare for the last one */
     bool yields;             /* to clients: it rests once the last response is committed */
     uint64_t working_ms;     /* since when it works on that response; 0 = it rests */
     uint64_t empty_since_ms; /* all responses have been quiet since; 0 = the last one was not */
@@ -178,6 +196,14 @@ struct mirror_share {
     size_t others;     /* brokers that copy */
     uint64_t *demands; /* that they have reported since surveyed_ms */
     size_t demands_count;
+    bool has_backlog, hurries; /* this broker; see node_mirror_hurries */
+    uint64_t others_hurry_until_ms;
+};
+
+struct mirror_rate {
+    uint64_t bytes; /* appended since the last survey */
+    uint64_t bytes_per_s;
+    uint64_t samples; /* since it was last idle */
 };
 
 struct mirror_feed {
@@ -201,7 +227,8 @@ struct mirror_feed {
 
     /* fetch_pace.c */
     struct mirror_share share;
-    uint64_t throttled_until_us;
+    uint64_t throttled_until_us, live_throttled_until_us; /* by all fetches; by the live ones */
+    struct mirror_rate rate, backlog_rate;
 
     uint64_t bytes, records, errors;
     char *error;
@@ -262,7 +289,7 @@ void mirror_copy_fetched(struct mirror_copy *c, const struct kw_fetch_response_p
 void mirror_copy_found(struct mirror_copy *c, const struct kw_list_offsets_response_partition *p);
 /* The source has long returned nothing for c, which is COPY_FETCHING, although it could have. */
 void mirror_copy_drained(struct mirror_copy *c);
-/* Continue with the response that c holds. configs were read after it, or are NULL. */
+/* Continue with the response that c holds, if any. configs were read after it, or are NULL. */
 void mirror_copy_take_held(struct mirror_copy *c, const struct mirror_compaction *configs);
 
 /* ---- copy_proof.c ---- */
@@ -308,7 +335,9 @@ void mirror_feed_survey(struct mirror_feed *f, uint64_t now_ms);
 /* ---- fetch_link.c ---- */
 
 /* Made if there is none. It frees itself once it has no copies. */
-struct mirror_link *mirror_link_to(struct mirror_feed *f, int32_t broker_id);
+struct mirror_link *mirror_link_to(struct mirror_feed *f, int32_t broker_id, bool backlog);
+/* One of its copies holds a response in COPY_NEW_EPOCH. It loses that after MIRROR_HOLD_MS. */
+void mirror_link_watch_holds(struct mirror_link *l);
 void mirror_link_wake(struct mirror_link *l);
 void mirror_link_free(struct mirror_link *l);
 
@@ -317,6 +346,8 @@ void mirror_link_free(struct mirror_link *l);
 void mirror_session_join(struct mirror_link *l, struct mirror_copy *c);
 /* The copy's state has changed. Without a link in that state, it leaves. */
 void mirror_session_update(struct mirror_copy *c);
+/* It is COPY_FETCHING, and stays so. */
+void mirror_session_move(struct mirror_copy *c, struct mirror_link *to);
 void mirror_session_release(struct mirror_link *l);
 struct kw_fetch_request *mirror_session_request(struct mirror_link *l, int16_t version);
 /* For the copies in this state. */
@@ -330,6 +361,12 @@ const struct meta_topic *mirror_copied_topic(const struct node *n, struct kw_str
 const struct kb_uuid *mirror_source_topic_id(const struct node *n, struct kw_str name);
 /* Allocate for a request, from an arena without a limit. */
 void *mirror_request_array(struct kb_arena *arena, size_t count, size_t size_bytes);
+
+/* ---- fetch_order.c ---- */
+
+bool mirror_copy_is_backlog(const struct mirror_copy *c);
+/* Call every second. */
+void mirror_order_survey(struct mirror_feed *f, uint64_t now_ms);
 
 /* ---- fetch_share.c ---- */
 

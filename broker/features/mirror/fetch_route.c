@@ -62,7 +62,7 @@ static void attach(struct mirror_copy *c, struct mirror_source_partition leader)
         mirror_proof_begin(c);
         c->source_leader_epoch = leader.leader_epoch;
         c->obstacle = local_obstacle(c, m);
-        mirror_session_join(mirror_link_to(c->feed, leader.leader), c);
+        mirror_session_join(mirror_link_to(c->feed, leader.leader, mirror_copy_is_backlog(c)), c);
         mirror_copy_set_state(c, COPY_FETCHING);
     }
 }
@@ -184,7 +184,8 @@ void mirror_feed_survey(struct mirror_feed *f, uint64_t now_ms)
     bool due = f->links_count > 0 && now_ms - f->asked_all_ms >= REFRESH_MS;
     TAILQ_FOREACH(l, &f->links, entries)
     {
-        due = due || (mirror_call_pending(&l->call) && now_ms - l->called_ms >= SILENT_LINK_MS);
+        due = due || (mirror_call_pending(&l->call) &&
+                      now_ms - l->called_ms >= SILENT_LINK_MS + 2 * l->took_ms);
     }
     if (!due)
         return;

@@ -73,7 +73,7 @@ void mirror_session_join(struct mirror_link *l, struct mirror_copy *c)
     c->member = m;
 }
 
-void mirror_session_update(struct mirror_copy *c)
+static void update(struct mirror_copy *c, bool stays)
 {
     struct mirror_member *m = c->member;
     struct mirror_link *l = m->link;
@@ -82,12 +82,12 @@ void mirror_session_update(struct mirror_copy *c)
     m->confirmed = m->counted == COPY_APPENDING && c->state == COPY_FETCHING && m->in_session;
     m->asked = false;
     /* Otherwise it needs a response, and a session would not repeat the last one. */
-    if (c->state == COPY_FETCHING && m->in_session && !m->confirmed)
+    if (stays && c->state == COPY_FETCHING && m->in_session && !m->confirmed)
         l->session_lost = true;
     if (!m->changed)
         TAILQ_INSERT_TAIL(&l->changes, m, changes);
     m->changed = true;
-    if (c->state >= COPY_FETCHING && c->state <= COPY_FINDING_END) {
+    if (stays) {
         m->counted = c->state;
         l->counts[m->counted]++;
     } else {
@@ -95,6 +95,19 @@ void mirror_session_update(struct mirror_copy *c)
         c->member = NULL;
     }
     mirror_link_wake(l);
+}
+
+void mirror_session_update(struct mirror_copy *c)
+{
+    update(c, c->state >= COPY_FETCHING && c->state <= COPY_FINDING_END);
+}
+
+void mirror_session_move(struct mirror_copy *c, struct mirror_link *to)
+{
+    KB_ASSERT(c->state == COPY_FETCHING);
+    update(c, false);
+    mirror_session_join(to, c);
+    update(c, true);
 }
 
 static void unchange(struct mirror_member *m)

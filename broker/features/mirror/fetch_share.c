@@ -1,5 +1,6 @@
 /* Divides a mirror's throttle among the brokers that copy. Each may use an equal part. One that
- * needs more asks the others every second, and shares what they leave with those that also do. */
+ * needs more asks the others every second, and shares what they leave with those that also do.
+ * One with a backlog asks too, because it must yield to their live copies. */
 #include "broker/features/import/import.h"
 #include "broker/features/mirror/fetch_private.h"
 #include "coordinator/metadata/features.h"
@@ -58,18 +59,25 @@ void mirror_share_match(struct mirror_feed *f)
     divide(&f->share);
     if (!changed)
         return;
-    f->throttled_until_us = 0;
+    f->throttled_until_us = f->live_throttled_until_us = 0;
     TAILQ_FOREACH(l, &f->links, entries)
     {
+        l->turn_ms = 0;
         mirror_link_wake(l);
     }
 }
 
 static void on_demand(struct node_task *t, void *arg, const Kvorum__MirrorPeerResponse *r)
 {
+    enum { HURRY_MS = 1500 }; /* until the next survey has its responses */
     struct mirror_share *s = arg;
-    if (r != NULL && r->n_high_watermarks == 1 && r->high_watermarks[0]->has_demand_bytes)
-        *NODE_PUSH(&t->arena, s->demands, s->demands_count) = r->high_watermarks[0]->demand_bytes;
+    const Kvorum__MirrorOffsets *got = r != NULL && r->n_high_watermarks == 1
+                                           ? r->high_watermarks[0]
+                                           : NULL;
+    if (got != NULL && got->has_demand_bytes)
+        *NODE_PUSH(&t->arena, s->demands, s->demands_count) = got->demand_bytes;
+    if (got != NULL && got->hurries)
+        s->others_hurry_until_ms = node_now(t->node) + HURRY_MS;
     divide(s);
 }
 
@@ -93,21 +101,34 @@ static void ask_others(struct mirror_feed *f)
     kb_map_release(&others);
 }
 
+/* An average over about ten surveys. */
+static void measure(struct mirror_rate *r, uint64_t elapsed_ms)
+{
+    enum { SAMPLES_MAX = 10 };
+    r->samples = r->bytes_per_s == 0 ? 1 : r->samples + (r->samples < SAMPLES_MAX);
+    r->bytes_per_s = (r->bytes_per_s * (r->samples - 1) + r->bytes * 1000 / elapsed_ms) /
+                     r->samples;
+    r->bytes = 0;
+}
+
 void mirror_share_survey(struct mirror_feed *f, uint64_t now_ms)
 {
     enum { DEBT_MS = 100 }; /* as after a large batch */
     struct mirror_share *s = &f->share;
-    uint64_t rate = s->fetched_bytes * 1000 / (now_ms - s->surveyed_ms + 1);
+    uint64_t elapsed_ms = now_ms - s->surveyed_ms + 1;
+    uint64_t rate = s->fetched_bytes * 1000 / elapsed_ms;
     bool held_back = rate >= s->bytes / 4 * 3 || f->throttled_until_us / 1000 > now_ms + DEBT_MS;
     s->demand_bytes = held_back ? UINT64_MAX : rate;
     s->fetched_bytes = 0;
     s->surveyed_ms = now_ms;
+    measure(&f->rate, elapsed_ms);
+    measure(&f->backlog_rate, elapsed_ms);
     mirror_share_match(f);
     node_task_cancel(&s->task);
     kb_arena_reset(&s->task.arena);
     s->demands = NULL;
     s->demands_count = 0;
-    if (s->others > 0 && s->demand_bytes >= s->throttle_bytes / (s->others + 1) / 2 &&
-        meta_kvorum_at_least(f->node->image, META_KVORUM_V9))
+    bool needs_more = s->others > 0 && s->demand_bytes >= s->throttle_bytes / (s->others + 1) / 2;
+    if ((needs_more || s->has_backlog) && meta_kvorum_at_least(f->node->image, META_KVORUM_V9))
         ask_others(f);
 }

@@ -151,6 +151,7 @@ static void on_survey(void *arg)
     TAILQ_FOREACH(f, &n->mirrors->feeds, entries)
     {
         mirror_feed_survey(f, node_now(n));
+        mirror_order_survey(f, node_now(n));
         mirror_share_survey(f, node_now(n));
     }
     for (struct mirror_copy *c = n->mirrors->copies; c != NULL; c = c->hh.next) {
@@ -241,6 +242,12 @@ uint64_t node_mirror_demand(const struct node *n, uint64_t mirror_id)
     return f != NULL ? f->share.demand_bytes : UINT64_MAX;
 }
 
+bool node_mirror_hurries(const struct node *n, uint64_t mirror_id)
+{
+    const struct mirror_feed *f = n->mirrors != NULL ? find_feed(n, mirror_id) : NULL;
+    return f != NULL && f->share.hurries && !TAILQ_EMPTY(&f->copies);
+}
+
 int64_t node_mirror_held_start(const struct node_partition *p)
 {
     const struct mirror_copy *c = find_copy(p);
@@ -263,7 +270,10 @@ struct mirror_counters node_mirror_counters(struct node *n, const char *mirror_n
     const struct mirror_feed *f = m != NULL && n->mirrors != NULL ? find_feed(n, m->id) : NULL;
     if (f == NULL)
         return (struct mirror_counters){0};
+    bool copies = f->links_count > 0;
     return (struct mirror_counters){.bytes = f->bytes,
+                                    .bytes_per_s = copies ? f->rate.bytes_per_s : 0,
+                                    .backlog_bytes_per_s = copies ? f->backlog_rate.bytes_per_s : 0,
                                     .records = f->records,
                                     .errors = f->errors,
                                     .error = f->error,

@@ -47,12 +47,16 @@ void node_mirror_allow_start(const struct node_partition *p, int64_t start);
 /* Of this broker, since it first led a partition of the mirror. */
 struct mirror_counters {
     uint64_t bytes, records, errors;
+    uint64_t bytes_per_s;         /* of the last seconds */
+    uint64_t backlog_bytes_per_s; /* the part of first copies */
     const char *error;     /* the last one of any partition, or NULL. Valid until the next event */
     uint64_t error_age_ms; /* with error */
 };
 struct mirror_counters node_mirror_counters(struct node *n, const char *mirror_name);
 /* Bytes per second that this broker needs of a mirror's throttle. UINT64_MAX: all it can get. */
 uint64_t node_mirror_demand(const struct node *n, uint64_t mirror_id);
+/* A live copy of this broker needs the link, so the backlog of all brokers should yield. */
+bool node_mirror_hurries(const struct node *n, uint64_t mirror_id);
 
 /* Only the leader of a copy asks its source. Followers then repair from the leader. */
 node_refetch_fn node_mirror_refetch;

@@ -36,7 +36,7 @@ static void conclude(struct mirror_copy *c, bool failed)
         mirror_copy_retry(c, "the controller did not record the source's leader epoch. If this "
                              "lasts, check kvorum health");
     else if (same && c->state == COPY_NEW_EPOCH)
-        mirror_copy_set_state(c, COPY_FETCHING);
+        mirror_copy_take_held(c, NULL);
     else if (same && c->state == COPY_HALTING)
         mirror_copy_set_state(c, COPY_UNROUTED); /* unless the image has stopped it by then */
     else if (c->state == COPY_NEW_EPOCH || c->state == COPY_HALTING || c->state == COPY_SEALING)

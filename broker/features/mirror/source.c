@@ -438,6 +438,24 @@ static bool is_awaited(const struct mirror_connection *c)
     return j != NULL;
 }
 
+/* A large batch may take minutes on a slow link, and would take as long again. */
+static void extend_if_arriving(struct mirror_connection *c, uint64_t now_ms)
+{
+    enum { STALLED_MS = 10000, BYTES_MIN = 16 << 10 };
+    struct mirror_job *j = NULL;
+    uint32_t size_bytes = 0;
+    size_t arrived_bytes = kb_conn_partial_frame(c->conn, &size_bytes).size;
+    if (c->state != MIRROR_READY || arrived_bytes < c->arrived_bytes + BYTES_MIN)
+        return;
+    c->arrived_bytes = arrived_bytes;
+    c->deadline_ms = now_ms + STALLED_MS;
+    TAILQ_FOREACH(j, &c->source->jobs, entries)
+    {
+        if (j->connection == c && j->deadline_ms < c->deadline_ms)
+            j->deadline_ms = c->deadline_ms;
+    }
+}
+
 static void expire_connections(struct mirror_source *s, uint64_t now_ms)
 {
     struct mirror_connection *c = NULL;
@@ -445,6 +463,8 @@ static void expire_connections(struct mirror_source *s, uint64_t now_ms)
     uint64_t idle_ms = (uint64_t)IDLE_MS + s->node->config.mirror_sync_interval_ms;
     TAILQ_FOREACH_SAFE(c, &s->connections, entries, next)
     {
+        if (c->step != NULL && now_ms >= c->deadline_ms)
+            extend_if_arriving(c, now_ms);
         if (c->step != NULL && now_ms >= c->deadline_ms)
             mirror_connection_fail(
                 c, c->state == MIRROR_READY ? MIRROR_TIMED_OUT : MIRROR_UNREACHABLE,

@@ -84,7 +84,9 @@ struct mirror_call {
     /* Optional. Returns the request in place of `request`, just before it is written. It must not
      * call into the source. */
     const void *(*prepare)(struct mirror_call *call, int16_t version);
-    uint32_t timeout_ms; /* for connecting, waiting and the response; 0 = MIRROR_CALL_TIMEOUT_MS */
+    /* For connecting, waiting and the response; 0 = MIRROR_CALL_TIMEOUT_MS. It is extended while a
+     * response arrives on the call's connection. */
+    uint32_t timeout_ms;
     /* Runs once, in a later event. The response is borrowed. The call may be sent again or freed.
      * A call that fails takes some time, so a retry needs no pause. */
     void (*done)(struct mirror_call *call, struct mirror_response *response);

@@ -36,6 +36,7 @@ struct mirror_connection {
     struct kw_request_header header; /* of the last request */
     mirror_step_fn *step;            /* takes the response; NULL = none is awaited */
     uint64_t deadline_ms;            /* of that response */
+    size_t arrived_bytes;            /* of it, when the deadline was last extended */
     uint64_t used_ms;
     struct node_retry retry; /* it stays closed until that is due */
 };

@@ -24,6 +24,9 @@ static void add_high_watermarks(struct node *n, struct kb_arena *arena, Kvorum__
                            meta_kvorum_at_least(n->image, META_KVORUM_V9);
     if (to->has_demand_bytes)
         to->demand_bytes = node_mirror_demand(n, topic->mirrored->mirror_id);
+    to->has_hurries = to->hurries = to->has_demand_bytes &&
+                                    meta_kvorum_at_least(n->image, META_KVORUM_V13) &&
+                                    node_mirror_hurries(n, topic->mirrored->mirror_id);
     for (int32_t i = 0; topic != NULL && (size_t)i < topic->partitions_count; i++) {
         struct node_partition *p = node_partition_find(n, &id, i);
         struct mirror_progress progress;

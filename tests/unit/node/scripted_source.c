@@ -192,6 +192,13 @@ static int16_t fetch_error(const struct scripted_client *c, const struct kw_fetc
     return p->fetch_offset < s->start || beyond ? KW_OFFSET_OUT_OF_RANGE : KW_NONE;
 }
 
+/* Of a batch that does not fit: at least one byte. */
+static size_t cut_size(size_t size, size_t used, size_t limit)
+{
+    size_t room = limit > used ? limit - used : 1;
+    return room < size ? room : size - 1;
+}
+
 static void read_log(const struct scripted_source *s, const struct kw_fetch_request *rq,
                      struct kw_fetch_response_partition *ret, struct kb_chain *records)
 {
@@ -209,7 +216,8 @@ static void read_log(const struct scripted_source *s, const struct kw_fetch_requ
         if (kw_batch_last_offset(&b) < p->fetch_offset || b.base_offset >= ret->high_watermark)
             continue;
         bool partial = records->size > 0 && records->size + size > (size_t)rq->max_bytes;
-        kb_chain_add_block(records, s->batches[i], 0, partial ? size / 2 : size);
+        kb_chain_add_block(records, s->batches[i], 0,
+                           partial ? cut_size(size, records->size, (size_t)rq->max_bytes) : size);
         if (partial)
             return;
     }
@@ -234,6 +242,7 @@ static void serve_fetch(struct scripted_client *c, const struct kw_fetch_request
             read_log(s, rq, &partition, &records);
     }
     s->fetches += !waited;
+    s->sent_bytes += records.size;
     s->sessions_asked += !waited && rq->session_epoch == 0;
     if (waited || records.size > 0 || partition.error_code != KW_NONE)
         respond(c, &m);
@@ -390,7 +399,9 @@ void scripted_begin(struct scripted_source *s, uint64_t seed)
     sim_solo_init(&s->solo, seed, 1);
     s->solo.apis = api_table(&s->solo.apis_count);
     s->solo.adjust = adjust;
-    s->env_ = sim_env_kb(sim_world_add_env(s->solo.world, "kafka"));
+    struct sim_env *env = sim_world_add_env(s->solo.world, "kafka");
+    s->env_ = sim_env_kb(env);
+    s->host = sim_env_host(env);
     int r = kb_env_listen(s->env_, "", PORT, &options, on_accept, s, &s->listener_);
     KB_ASSERT(r == 0);
     sim_solo_start(&s->solo);

@@ -22,6 +22,7 @@ struct scripted_canned {
 
 struct scripted_source {
     struct sim_solo solo;
+    struct sim_host *host; /* the broker's */
     /* The test may change these at any time. */
     const char *cluster_id;
     const char *advertised_host;
@@ -45,6 +46,7 @@ struct scripted_source {
     void *arg;
     /* What it has seen. */
     uint32_t accepted, logins, fetches;
+    uint64_t sent_bytes;     /* of records */
     uint32_t sessions_asked; /* fetches that asked for a new session */
     int32_t last_fetched_epoch;
     /* Private. */

@@ -1,8 +1,10 @@
 /* One node mirrors a scripted source that misbehaves in each way that must not leave a silent gap.
  */
+#include "broker/features/mirror/fetch_window.h"
 #include "broker/node/base/state.h"
 #include "proto/cluster/mirror.pb-c.h"
 #include "tests/sim/sim_disk.h"
+#include "tests/sim/sim_net.h"
 #include "tests/unit/node/scripted_source.h"
 #include "tests/unit/unit.h"
 
@@ -434,8 +436,8 @@ START_TEST(copy__follows_the_start_of_the_source_while_its_disk_is_full)
     ck_assert_int_eq(log_start_offset(node_partition_log(scripted_copy(&s))), 20);
     ck_assert_int_eq(progress().lag_records, 20);
     ck_assert_uint_le(s.fetches - fetches, 11);
-    /* The deletion frees a little space, so one fetch is for records. */
-    ck_assert_uint_le(s.sessions_asked - sessions_asked, 1);
+    /* The deletion frees a little space, so one fetch is for the proof and one for records. */
+    ck_assert_uint_le(s.sessions_asked - sessions_asked, 2);
     sim_disk_settings(disk)->capacity_bytes = 0;
     expect_caught_up();
     scripted_end(&s);
@@ -497,6 +499,65 @@ START_TEST(pace__leaves_the_disk_to_clients_however_slowly_they_write)
 }
 END_TEST
 
+/* Of a backlog in batches of this size. The copy must not download much more than it keeps. */
+static uint64_t copy_over_link_ms(uint32_t bytes_per_s, uint32_t round_trip_ms, int batches,
+                                  size_t batch_bytes)
+{
+    uint64_t ms = 0;
+    scripted_begin(&s, 1);
+    *sim_net_link(s.host, s.solo.host) = (struct sim_link_settings){
+        round_trip_ms * 1000, round_trip_ms * 1000, .bytes_per_s = bytes_per_s};
+    for (int i = 0; i < batches; i++) {
+        s.leader_epoch += i % 40 == 39;
+        scripted_produce(&s, 1, batch_bytes);
+    }
+    scripted_mirror(&s, 0, NULL);
+    for (; (scripted_copy(&s) == NULL || copy_end() < s.end) && ms < 400000; ms += 100)
+        scripted_run_for(&s, 100);
+    ck_assert_int_eq(copy_end(), s.end);
+    ck_assert_uint_le(s.sent_bytes, (size_t)batches * batch_bytes * 5 / 4);
+    scripted_end(&s);
+    return ms;
+}
+
+START_TEST(window__fits_slow_links_large_batches_and_long_round_trips)
+{
+    ck_assert_uint_le(copy_over_link_ms(125000, 40, 250, 16000), 42000);   /* 32 s of transfer */
+    ck_assert_uint_le(copy_over_link_ms(125000, 40, 30, 200000), 65000);   /* 48 s */
+    ck_assert_uint_le(copy_over_link_ms(125000, 40, 2, 12000000), 200000); /* 192 s */
+    /* The simulated TCP has 256 KiB in flight. Fetches of a fixed 4 MiB take 152 s. */
+    ck_assert_uint_le(copy_over_link_ms(0, 300, 250, 400000), 152000);
+}
+END_TEST
+
+START_TEST(window__of_a_fast_link_is_the_largest_whatever_its_round_trip)
+{
+    enum { BYTES_PER_MS = 12500, WAIT_MS = 500 }; /* 100 Mbit/s */
+    for (uint64_t round_trip_ms = 0; round_trip_ms <= 1000; round_trip_ms += 50) {
+        struct mirror_window w = {0};
+        for (int fetches = 1; fetches <= 20; fetches++) {
+            uint64_t bytes = mirror_window_bytes(&w);
+            ck_assert(fetches <= 5 || bytes == MIRROR_WINDOW_BYTES_MAX);
+            mirror_window_fetched(&w, bytes, bytes, round_trip_ms + bytes / BYTES_PER_MS, WAIT_MS);
+        }
+    }
+}
+END_TEST
+
+START_TEST(epochs__of_one_response_are_committed_without_fetching_it_again)
+{
+    begin(17, NULL);
+    uint64_t sent_bytes = s.sent_bytes;
+    for (int i = 0; i < 12; i++) {
+        s.leader_epoch++;
+        scripted_produce(&s, 1, 2000);
+    }
+    expect_caught_up();
+    ck_assert_uint_le(s.sent_bytes - sent_bytes, 13 * 2100);
+    scripted_end(&s);
+}
+END_TEST
+
 static bool is_writable(void *arg)
 {
     return !meta_topic_is_read_only(scripted_metadata(&s)->topic);
@@ -540,4 +601,7 @@ UNIT_MAIN("node_mirror_fetch", copy__keeps_bytes_and_epochs_through_leader_chang
           copy__follows_the_start_of_the_source_while_its_disk_is_full,
           copy__takes_a_batch_that_is_larger_than_a_fetch, throttles__of_both_sides_are_honoured,
           pace__leaves_the_disk_to_clients_however_slowly_they_write,
+          window__fits_slow_links_large_batches_and_long_round_trips,
+          window__of_a_fast_link_is_the_largest_whatever_its_round_trip,
+          epochs__of_one_response_are_committed_without_fetching_it_again,
           failover__seals_without_the_source_and_records_the_lag)
