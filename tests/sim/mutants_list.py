@@ -488,6 +488,10 @@ mutant("mirror-reverse-keeps-compacted", "P32", "a log is truncated after its ta
 mutant("mirror-reverse-ignores-epochs", "P38", "equal offsets count as common history", "metadata_reverse", "reversals have no unclean elections")
 mutant("mirror-promote-does-not-wait", "P35", "promote does not wait for the copy to catch up")
 mutant("mirror-promote-ignores-transactions", "P35", "promote does not wait for open transactions")
+mutant("mirror-overlooks-late-records", "P35", "records that the source gets after a promotion are not reported", "node_mirror_switch",
+       "a mirror run does not ask for that report")
+mutant("mirror-handover-ignores-lag", "P37", "a group is handed over before its records are copied", "node_mirror_switch",
+       "few mirror runs lag at the handover")
 mutant("mirror-excludes-by-name", "P35", "a later topic with the name of a deleted copy is not copied", "node_mirror_deletions",
        "a mirror run deletes copies only by recopy")
 mutant("mirror-overlooks-deleted-copy", "P35", "a topic whose copy was deleted does not count as skipped", "node_mirror_deletions",

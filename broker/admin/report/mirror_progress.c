@@ -9,6 +9,26 @@ static void add_clamped(int64_t *sum, int64_t value)
         *sum = value < INT64_MAX - *sum ? *sum + value : INT64_MAX;
 }
 
+/* The difference of the sizes is exact for a first copy. It says nothing if the copy starts later,
+ * if the source has tiered or compacted more, or if its size is older than the lag. */
+static void add_lag_bytes(struct cli_copy_progress *sum, const Kvorum__MirrorPartitionStatus *p)
+{
+    int64_t lag = p->has_lag_records ? p->lag_records : p->recorded_lag_records;
+    bool has_lag = p->has_lag_records || p->has_recorded_lag_records;
+    double held = (double)p->high_watermark - (double)p->log_start;
+    double bytes = 0;
+    if (p->sealed || (has_lag && lag <= 0))
+        return;
+    if (p->source_bytes > p->size_bytes && p->start_offset == 0)
+        bytes = (double)(p->source_bytes - p->size_bytes);
+    else if (p->has_source_bytes && held > 0)
+        bytes = (double)lag * (double)p->size_bytes / held;
+    else if (p->has_source_bytes)
+        bytes = (double)lag * (double)p->source_bytes / MAX((double)p->source_end, 1);
+    sum->unsized += !p->has_source_bytes;
+    add_clamped(&sum->lag_bytes, bytes < (double)(INT64_MAX / 2) ? (int64_t)bytes : INT64_MAX);
+}
+
 void cli_copy_add(struct cli_copy_progress *sum, const Kvorum__MirrorPartitionStatus *p)
 {
     bool is_retrying = p->halt_reason == NULL && p->activity == CLI_FETCH_RETRYING;
@@ -18,6 +38,7 @@ void cli_copy_add(struct cli_copy_progress *sum, const Kvorum__MirrorPartitionSt
     sum->stale += !p->sealed && (p->halt_reason != NULL || p->activity >= CLI_FETCH_RETRYING ||
                                  (!p->has_lag_records && p->has_recorded_lag_records));
     sum->size_bytes += p->size_bytes;
+    add_lag_bytes(sum, p);
     if (is_retrying && sum->error == NULL)
         sum->error = p->error;
     if (p->log_start >= 0 && p->high_watermark > p->log_start)
@@ -105,14 +126,30 @@ uint32_t cli_mirror_skipped_topics(const Kvorum__MirrorStatus *m)
     return m->sync != NULL ? m->sync->skipped_topics_count : 0;
 }
 
+uint32_t cli_mirror_late_topics(const Kvorum__MirrorStatus *m)
+{
+    return m->sync != NULL && m->sync->promoted != NULL ? m->sync->promoted->late_count : 0;
+}
+
+/* What the live copies fetch does not shorten a backlog. */
+int64_t cli_mirror_time_left_ms(const Kvorum__MirrorStatus *m, const struct cli_copy_progress *p)
+{
+    uint64_t rate = m->backlog_bytes_per_s > m->bytes_per_s / 100 ? m->backlog_bytes_per_s
+                                                                  : m->bytes_per_s;
+    if (p->unsized + p->stale > 0 || rate == 0)
+        return -1;
+    return (int64_t)MIN((double)p->lag_bytes * 1000 / (double)rate, (double)(INT64_MAX / 2));
+}
+
 int64_t cli_copy_percent(const struct cli_copy_progress *p)
 {
-    double total = (double)p->offsets + (double)p->lag_records;
+    double done = p->unsized == 0 ? (double)p->size_bytes : (double)p->offsets;
+    double total = done + (double)(p->unsized == 0 ? p->lag_bytes : p->lag_records);
     if (p->stale > 0)
         return -1;
     if (p->lag_records == 0 && p->unknown == 0)
         return 100;
-    return total > 0 ? (int64_t)((double)p->offsets * 99 / total) : 0;
+    return total > 0 ? (int64_t)(done * 99 / total) : 0;
 }
 
 static const char *copying_state(const Kvorum__MirrorStatus *m, const struct cli_copy_progress *p,
@@ -181,6 +218,9 @@ json_t *cli_copy_lag_json(json_t *object, const struct cli_copy_progress *p)
                               p->unknown + p->stale == 0 ? json_integer(p->lag_records)
                                                          : json_null());
     (void)json_object_set_new(object, "min_lag_records", json_integer(p->lag_records));
+    (void)json_object_set_new(
+        object, "lag_bytes",
+        cli_number_json(p->unknown + p->stale + p->unsized == 0, p->lag_bytes));
     (void)json_object_set_new(object, "lag_ms",
                               p->unknown == 0 ? json_integer(p->lag_ms) : json_null());
     return object;
@@ -212,6 +252,10 @@ json_t *cli_mirror_summary_json(const Kvorum__MirrorStatus *m)
                      s->follows_deletions ? "follow" : "halt", "source_brokers",
                      cli_text_json(m->source_brokers), "address_error",
                      cli_text_json(m->sync != NULL ? m->sync->address_error : NULL)));
+    (void)json_object_update_new(
+        o, json_pack("{s:s, s:I, s:o}", "progress_unit", p.unsized == 0 ? "bytes" : "offsets",
+                     "bytes_per_second", (json_int_t)m->bytes_per_s, "time_left_ms",
+                     cli_known_json(cli_mirror_time_left_ms(m, &p))));
     (void)json_object_set_new(o, "pending_start_ms", cli_number_json(s->has_start_ms, s->start_ms));
     (void)json_object_set_new(o, "not_copied_records", cli_known_json(cli_mirror_not_copied(m)));
     return cli_copy_lag_json(o, &p);

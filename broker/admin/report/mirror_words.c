@@ -16,6 +16,25 @@ void cli_words_lag(const struct cli_copy_progress *p, struct kb_buf *ret)
                       p->lag_records == 1 ? "" : "s", time);
 }
 
+static void add_pace(const Kvorum__MirrorStatus *m, const struct cli_copy_progress *p,
+                     struct kb_buf *ret)
+{
+    char time[32];
+    int64_t left_ms = cli_mirror_time_left_ms(m, p);
+    if (p->lag_records == 0 || p->stale > 0)
+        return;
+    if (p->unsized == 0)
+        kb_buf_printf(ret, ", %s left", CLI_BYTES_TEXT((uint64_t)p->lag_bytes));
+    if (m->bytes_per_s > 0)
+        kb_buf_printf(ret, ", %s/s", CLI_BYTES_TEXT(m->bytes_per_s));
+    cli_duration_text(left_ms, time);
+    if (left_ms >= 1000)
+        kb_buf_printf(ret, ", about %s to go", time);
+    if (p->unsized > 0)
+        kb_buf_append_str(ret, "; the progress counts offsets, because the source has not reported "
+                               "its sizes");
+}
+
 void cli_words_mirror(const Kvorum__MirrorStatus *m, struct kb_buf *ret)
 {
     const struct cli_copy_progress p = cli_mirror_progress(m);
@@ -34,6 +53,7 @@ void cli_words_mirror(const Kvorum__MirrorStatus *m, struct kb_buf *ret)
     }
     kb_buf_printf(ret, "%zu topic%s, ", topics, topics == 1 ? "" : "s");
     cli_words_lag(&p, ret);
+    add_pace(m, &p, ret);
     if (cli_mirror_skipped_topics(m) > 0)
         kb_buf_printf(ret, "; %u skipped", cli_mirror_skipped_topics(m));
 }
@@ -180,6 +200,13 @@ static void warn_of_mirror(const Kvorum__MirrorStatus *m, json_t *list)
     if (m->sync != NULL && m->sync->skipped_topics_count > 0)
         kb_buf_printf(&text, "mirror %s skips %u topic%s. See: %s", m->name,
                       m->sync->skipped_topics_count, m->sync->skipped_topics_count == 1 ? "" : "s",
+                      KW_COMMAND("kvorum mirror status %s", m->name));
+    cli_sentence_add(list, &text);
+    if (cli_mirror_late_topics(m) > 0)
+        kb_buf_printf(&text,
+                      "the source of mirror %s has got records or commits for %u promoted "
+                      "topic%s. See: %s",
+                      m->name, cli_mirror_late_topics(m), cli_mirror_late_topics(m) == 1 ? "" : "s",
                       KW_COMMAND("kvorum mirror status %s", m->name));
     cli_sentence_add(list, &text);
     if (m->sync != NULL)

@@ -71,8 +71,12 @@ static void merge_topic(const Kvorum__MirrorTopicStatus *to, const Kvorum__Mirro
         memcmp(to->topic_id.data, from->topic_id.data, to->topic_id.len) != 0)
         return;
     for (size_t i = 0; i < MIN(to->n_partitions, from->n_partitions); i++) {
-        const Kvorum__MirrorPartitionStatus *newest = to->partitions[i];
+        Kvorum__MirrorPartitionStatus *newest = to->partitions[i];
         Kvorum__MirrorPartitionStatus *p = from->partitions[i];
+        if (p->index == newest->index) { /* only the polling broker has it */
+            p->has_source_bytes = newest->has_source_bytes |= p->has_source_bytes;
+            p->source_bytes = newest->source_bytes = MAX(newest->source_bytes, p->source_bytes);
+        }
         if (!p->led || p->index != newest->index || p->leader != newest->leader)
             continue;
         p->halt_reason = newest->halt_reason;
@@ -92,6 +96,8 @@ static void merge_mirror(Kvorum__MirrorStatus *to, const Kvorum__MirrorStatus *f
     to->copied_bytes += from->copied_bytes;
     to->copied_records += from->copied_records;
     to->errors += from->errors;
+    to->bytes_per_s += from->bytes_per_s;
+    to->backlog_bytes_per_s += from->backlog_bytes_per_s;
     if (to->sync == NULL)
         to->sync = from->sync;
     for (size_t i = 0; i < from->n_topics; i++)

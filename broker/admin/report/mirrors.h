@@ -41,6 +41,8 @@ struct cli_copy_progress {
     int64_t lag_ms;      /* the largest */
     int64_t offsets;     /* that the copy holds */
     uint64_t size_bytes;
+    int64_t lag_bytes; /* an estimate; void with unsized ones */
+    size_t unsized;    /* they lag, and the source has not reported their size */
     const char *error; /* of the first that is retrying, or NULL */
 };
 void cli_copy_add(struct cli_copy_progress *sum, const Kvorum__MirrorPartitionStatus *p);
@@ -53,7 +55,11 @@ int64_t cli_topic_not_copied(const Kvorum__MirrorTopicStatus *t);
 int64_t cli_mirror_not_copied(const Kvorum__MirrorStatus *m);
 size_t cli_mirror_read_only_topics(const Kvorum__MirrorStatus *m);
 uint32_t cli_mirror_skipped_topics(const Kvorum__MirrorStatus *m);
-/* 100 only without lag; -1 if it is stale. */
+uint32_t cli_mirror_late_topics(const Kvorum__MirrorStatus *m);
+/* Until the lag is copied at the present rate; -1 = unknown. */
+int64_t cli_mirror_time_left_ms(const Kvorum__MirrorStatus *m, const struct cli_copy_progress *p);
+/* Of the bytes, or with unsized partitions of the offsets. 100 only without lag; -1 if it is stale.
+ */
 int64_t cli_copy_percent(const struct cli_copy_progress *p);
 /* "starting", "copying", "caught_up", "retrying", "halted", "paused", "promoting", "sealing",
  * "promoted" or "failed_over"; "writable" for a mirror with topics in both of the last two,
@@ -63,8 +69,8 @@ const char *cli_copy_state(const Kvorum__MirrorStatus *m, const Kvorum__MirrorTo
                            const struct cli_copy_progress *p);
 /* Why it is retrying, or NULL. */
 const char *cli_mirror_error(const Kvorum__MirrorStatus *m);
-/* Add "lag_records" and "lag_ms", which are null if unknown, and "min_lag_records" to the object,
- * and return it. */
+/* Add "lag_records", "lag_bytes" and "lag_ms", which are null if unknown, and "min_lag_records" to
+ * the object, and return it. */
 json_t *cli_copy_lag_json(json_t *object, const struct cli_copy_progress *p);
 /* A new object with the settings, the state and the totals. */
 json_t *cli_mirror_summary_json(const Kvorum__MirrorStatus *m);

@@ -116,6 +116,7 @@ struct cli_mirror_options {
     const char *topic_pattern;                                       /* NULL: all */
     const char *group_pattern;                                       /* NULL: all */
     bool skip_deleted;
+    bool quick;
     bool acls;
     bool wide_acls;
 };

@@ -26,6 +26,8 @@ static CLI_OPTION(opt_despite_errors, 0, "force", NULL, CLI_SWITCH, force,
 static CLI_OPTION(opt_skip_deleted, 0, "skip-deleted", NULL, CLI_SWITCH, mirror.skip_deleted,
                   "these topics skip what the source deletes before it is copied, until they are "
                   "resumed without this");
+static CLI_OPTION(opt_quick, 0, "quick", NULL, CLI_SWITCH, mirror.quick,
+                  "compare ends, retention and group offsets, but read no records");
 static CLI_OPTION(opt_source_config, 0, "source-config", "FILE", CLI_TEXT, mirror.source_config,
                   "client properties for the old primary; by default, this cluster's login");
 static CLI_OPTION(opt_address, 0, "address", "LIST", CLI_TEXT, mirror.address,
@@ -131,25 +133,29 @@ static const struct cli_command commands[] = {
     {.noun = "mirror",
      .verb = "verify",
      .run = cli_mirror_verify,
-     .options = {&cli_opt_quiet, &opt_topic_pattern, &cli_opt_dry_run},
+     .options = {&cli_opt_quiet, &opt_topic_pattern, &opt_quick, &cli_opt_dry_run},
      .operands = {"NAME", 1, 1},
      .summary = "compare records, retention and group offsets; exit with 1 if they differ",
      .description = "The brokers read both sides. It waits up to 20 s for a copy that is behind. "
                     "Without --timeout, it gives up after a minute without progress. A partition "
                     "whose records differ halts, if you have Alter on the cluster.",
-     .examples = {"kvorum mirror verify old --topics orders"},
+     .examples = {"kvorum mirror verify old", "kvorum mirror verify old --topics orders --quick"},
      .option_docs = {{&cli_opt_dry_run, "compare, but halt nothing"}}},
     {.noun = "mirror",
      .verb = "promote",
      .run = cli_mirror_promote,
-     .options = {&cli_opt_quiet, &cli_opt_yes, &opt_topic_pattern, &cli_opt_dry_run,
-                 &cli_opt_force},
+     .options = {&cli_opt_quiet, &cli_opt_yes, &opt_topic_pattern, &opt_group_pattern,
+                 &cli_opt_dry_run, &cli_opt_force},
      .operands = {"NAME", 1, 1},
      .summary = "wait until everything is copied, then make the topics writable",
      .description = "Stop the source's producers and consumers first. After a timeout or Ctrl-C "
                     "the promotion continues, and the same command waits for it again.",
-     .examples = {"kvorum mirror promote old --timeout 10m"},
-     .option_docs = {{&cli_opt_force, "switch without the skipped topics and groups, and keep "
+     .examples = {"kvorum mirror promote old --timeout 10m",
+                  "kvorum mirror promote old --topics invoices --groups billing"},
+     .option_docs = {{&opt_group_pattern, "hand over the groups whose whole name matches; the "
+                                          "topics that they read can stay copies"},
+                     {&cli_opt_force, "switch without the skipped topics and groups or what the "
+                                      "source got after an earlier promotion, and keep "
                                       "halted partitions as they are"}}},
     {.noun = "mirror",
      .verb = "failover",

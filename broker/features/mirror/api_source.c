@@ -7,6 +7,7 @@
 #include "broker/features/mirror/acl_scope.h"
 #include "broker/features/mirror/check.h"
 #include "broker/features/mirror/inventory.h"
+#include "broker/features/mirror/sync_survey.h"
 #include "broker/features/mirror/verify.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/quote.h"
@@ -77,7 +78,8 @@ static void on_inventory(void *arg, const struct mirror_inventory_result *r);
 static void inventory(struct node_request *rq, const Kvorum__MirrorInventoryRequest *q)
 {
     const struct mirror_inventory_caller caller = {may_describe, on_inventory, rq};
-    if (q->name == NULL || (q->topics != NULL && strlen(q->topics) > META_MIRROR_TEXT_MAX))
+    if (q->name == NULL || (q->topics != NULL && strlen(q->topics) > META_MIRROR_TEXT_MAX) ||
+        (q->groups != NULL && strlen(q->groups) > META_MIRROR_TEXT_MAX))
         api_private_fail(rq, KW_INVALID_CONFIG,
                          "The request has no mirror, or too long a pattern.");
     else
@@ -144,6 +146,23 @@ describe_groups(struct node_request *rq, const struct mirror_notes *notes, size_
     return list;
 }
 
+/* NULL if the arena refuses. */
+static Kvorum__MirrorPromotedStatus *describe_promoted(struct node_request *rq,
+                                                       const struct mirror_promoted_report *r)
+{
+    Kvorum__MirrorPromotedStatus *ret = kb_arena_new(&rq->arena, Kvorum__MirrorPromotedStatus);
+    if (ret == NULL)
+        return NULL;
+    kvorum__mirror_promoted_status__init(ret);
+    ret->late = describe_topics(rq, &r->late, &ret->n_late);
+    ret->unchecked = describe_topics(rq, &r->unchecked, &ret->n_unchecked);
+    ret->retired = describe_topics(rq, &r->retired, &ret->n_retired);
+    ret->has_late_count = ret->has_unchecked_count = true;
+    ret->late_count = r->late.total;
+    ret->unchecked_count = r->unchecked.total;
+    return ret;
+}
+
 static void describe_offsets(struct node_request *rq, const struct mirror_sync_report *r,
                              Kvorum__MirrorSyncStatus *ret)
 {
@@ -196,6 +215,34 @@ static void add_dropped(struct node_request *rq, const struct mirror_inventory_r
         all[ret->n_groups++] = others;
 }
 
+static void add_bounds(struct node_request *rq, const struct sync_survey *s,
+                       Kvorum__MirrorInventoryResponse *ret)
+{
+    ret->bounds = kb_arena_calloc(&rq->arena, s->topics_count, sizeof(void *));
+    for (size_t i = 0; !rq->arena.failed && i < s->topics_count; i++) {
+        const struct sync_topic *topic = &s->topics[i];
+        size_t count = (size_t)topic->partitions_count;
+        if (!topic->selected || !may_describe(rq, KW_ACL_TOPIC, kw_str_of(topic->name)))
+            continue;
+        Kvorum__MirrorOffsets *o = kb_arena_new(&rq->arena, Kvorum__MirrorOffsets);
+        int64_t *starts = api_new_array(rq, int64_t, count);
+        int64_t *ends = api_new_array(rq, int64_t, count);
+        if (rq->arena.failed)
+            return;
+        for (size_t k = 0; k < count; k++) {
+            starts[k] = topic->partitions[k].start;
+            ends[k] = topic->partitions[k].end;
+        }
+        kvorum__mirror_offsets__init(o);
+        o->has_topic_id = true;
+        o->topic_id = kc_uuid_field(&topic->copy_id);
+        o->log_starts = starts;
+        o->offsets = ends;
+        o->n_log_starts = o->n_offsets = count;
+        ret->bounds[ret->n_bounds++] = o;
+    }
+}
+
 static void on_inventory(void *arg, const struct mirror_inventory_result *r)
 {
     struct node_request *rq = arg;
@@ -203,6 +250,13 @@ static void on_inventory(void *arg, const struct mirror_inventory_result *r)
     Kvorum__MirrorInventoryResponse found = KVORUM__MIRROR_INVENTORY_RESPONSE__INIT;
     found.groups = describe_groups(rq, &r->groups, &found.n_groups);
     add_dropped(rq, r, &found);
+    add_bounds(rq, r->survey, &found);
+    found.promoted = describe_promoted(rq, &r->promoted);
+    found.affected_groups = describe_groups(rq, &r->affected_groups, &found.n_affected_groups);
+    found.selected_groups = describe_groups(rq, &r->selected_groups, &found.n_selected_groups);
+    found.has_affected_groups_count = found.has_selected_groups_count = true;
+    found.affected_groups_count = r->affected_groups.total;
+    found.selected_groups_count = r->selected_groups.total;
     found.topics = describe_topics(rq, &r->topics, &found.n_topics);
     found.has_topics_count = found.has_groups_count = response.has_error = true;
     found.topics_count = r->topics.total;
@@ -212,7 +266,10 @@ static void on_inventory(void *arg, const struct mirror_inventory_result *r)
     response.error = r->error;
     response.message = kc_str(r->message);
     response.inventory = r->error == KW_NONE ? &found : NULL;
-    node_request_respond(rq, &response);
+    if (rq->arena.failed) /* the lists are incomplete */
+        node_request_reject_no_memory(rq);
+    else
+        node_request_respond(rq, &response);
 }
 
 Kvorum__MirrorSyncStatus *api_mirror_sync_status(struct node_request *rq,
@@ -240,6 +297,8 @@ Kvorum__MirrorSyncStatus *api_mirror_sync_status(struct node_request *rq,
     ret->skipped_topics = describe_topics(rq, &r->skipped_topics, &ret->n_skipped_topics);
     ret->waiting = describe_topics(rq, &r->waiting, &ret->n_waiting);
     ret->skipped_groups = describe_groups(rq, &r->skipped_groups, &ret->n_skipped_groups);
+    ret->waiting_groups = describe_groups(rq, &r->waiting_groups, &ret->n_waiting_groups);
+    ret->promoted = describe_promoted(rq, &r->promoted);
     describe_offsets(rq, r, ret);
     describe_denials(rq, m, ret);
     return rq->arena.failed ? NULL : ret;

@@ -2,6 +2,7 @@
 #include "broker/api/access/access.h"
 #include "broker/features/mirror/api.h"
 #include "broker/features/mirror/mirror.h"
+#include "broker/features/mirror/sync.h"
 #include "broker/node/partition/partition.h"
 #include "coordinator/metadata/mirror/mirror.h"
 
@@ -74,6 +75,10 @@ static Kvorum__MirrorPartitionStatus *describe_partition(struct node_request *rq
     if (ret == NULL)
         return NULL;
     describe_recorded(p, ret);
+    int64_t source_bytes =
+        mirror_source_bytes(node_mirror_sync_report(rq->node, p->topic->mirrored->mirror_id), p);
+    ret->has_source_bytes = source_bytes >= 0;
+    ret->source_bytes = source_bytes >= 0 ? (uint64_t)source_bytes : 0;
     if (led)
         describe_led(rq, local, ret);
     return ret;
@@ -144,6 +149,25 @@ static void describe_topics(struct node_request *rq, const struct meta_mirror *m
     }
 }
 
+static void describe_groups(struct node_request *rq, const struct meta_mirror *m,
+                            Kvorum__MirrorStatus *ret)
+{
+    const struct meta_mirror_group *groups = NULL;
+    size_t count = meta_mirror_groups(m, &groups);
+    Kvorum__MirrorStatus__Group *items = api_new_array(rq, Kvorum__MirrorStatus__Group, count);
+    ret->groups = kb_arena_calloc(&rq->arena, count, sizeof(void *));
+    for (size_t i = 0; !rq->arena.failed && i < count; i++) {
+        if (!node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_GROUP, groups[i].id))
+            continue;
+        kvorum__mirror_status__group__init(&items[i]);
+        items[i].has_name = items[i].has_promoted = 1;
+        items[i].name = (ProtobufCBinaryData){(size_t)groups[i].id.size,
+                                              (uint8_t *)kc_str(groups[i].id.data)};
+        items[i].promoted = !groups[i].waits || m->phase == META_MIRROR_ENDED;
+        ret->groups[ret->n_groups++] = &items[i];
+    }
+}
+
 static void describe_settings(const struct meta_mirror *m, Kvorum__MirrorSettings *ret)
 {
     kvorum__mirror_settings__init(ret);
@@ -186,11 +210,15 @@ static Kvorum__MirrorStatus *describe_mirror(struct node_request *rq, const stru
     ret->created_ms = m->created_ms;
     ret->acls = (uint32_t)meta_mirror_acls_count(m);
     describe_topics(rq, m, req, ret);
+    describe_groups(rq, m, ret);
     ret->sync = api_mirror_sync_status(rq, m);
     ret->has_copied_bytes = ret->has_copied_records = ret->has_errors = 1;
     ret->copied_bytes = counters.bytes;
     ret->copied_records = counters.records;
     ret->errors = counters.errors;
+    ret->has_bytes_per_s = ret->has_backlog_bytes_per_s = 1;
+    ret->bytes_per_s = counters.bytes_per_s;
+    ret->backlog_bytes_per_s = counters.backlog_bytes_per_s;
     if (counters.error != NULL && ret->hidden_topics == 0) { /* it may name any of the topics */
         ret->error = copy_text(rq, counters.error);
         ret->has_error_age_ms = 1;

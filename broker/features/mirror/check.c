@@ -160,19 +160,12 @@ static void read_group_access(struct node_task *t)
 
 /* ---- sizes, users and ACLs ---- */
 
-static void take_sizes(struct mirror_check *c, int32_t broker_id,
-                       const struct kw_describe_log_dirs_response_topic *from)
+static void take_size(void *arg, const struct sync_topic *topic, int32_t partition,
+                      uint64_t size_bytes)
 {
-    const struct sync_topic *topic = sync_find_topic(&c->survey, from->name);
-    for (int32_t i = 0; topic != NULL && i < from->partitions_count; i++) {
-        const struct kw_describe_log_dirs_response_partition *p = &from->partitions[i];
-        if (p->is_future_key || p->partition_size < 0 || p->partition_index < 0 ||
-            p->partition_index >= topic->partitions_count ||
-            topic->partitions[p->partition_index].leader != broker_id)
-            continue;
-        c->topics[topic - c->survey.topics].size_bytes += (uint64_t)p->partition_size;
-        c->topics[topic - c->survey.topics].sized_partitions++;
-    }
+    struct mirror_check *c = arg;
+    c->topics[topic - c->survey.topics].size_bytes += size_bytes;
+    c->topics[topic - c->survey.topics].sized_partitions++;
 }
 
 static void on_log_dirs(struct node_task *t, void *arg, struct mirror_response *response)
@@ -182,12 +175,8 @@ static void on_log_dirs(struct node_task *t, void *arg, struct mirror_response *
     (void)t;
     if (r != NULL && error == KW_NONE && r->results_count == 0) /* a denial before version 3 */
         error = KW_CLUSTER_AUTHORIZATION_FAILED;
-    if (!check_was_told(arg, "the sizes of topics", response, error) || r == NULL)
-        return;
-    for (int32_t i = 0; i < r->results_count; i++) {
-        for (int32_t k = 0; k < r->results[i].topics_count; k++)
-            take_sizes(arg, response->broker_id, &r->results[i].topics[k]);
-    }
+    if (check_was_told(arg, "the sizes of topics", response, error) && r != NULL)
+        sync_each_size(&((struct mirror_check *)arg)->survey, response, take_size, arg);
 }
 
 static bool exists_here(const struct meta_image *image, const char *user,
@@ -332,11 +321,8 @@ static void after_listing(struct node_task *t)
     sync_classify(s, t->node->image, m);
     for (size_t i = 0; i < s->topics_count; i++)
         select_topic(c, &s->topics[i]);
-    struct kw_describe_log_dirs_request *dirs = kb_arena_new(&t->scratch,
-                                                             struct kw_describe_log_dirs_request);
     struct kw_describe_user_scram_credentials_request *users =
         kb_arena_new(&t->scratch, struct kw_describe_user_scram_credentials_request);
-    dirs->topics_count = -1;
     users->users_count = 0; /* means all, as null does; Kafka never responds if it refuses null */
     sync_read_offsets(t, s, SYNC_START);
     sync_read_offsets(t, s, SYNC_END);
@@ -344,10 +330,7 @@ static void after_listing(struct node_task *t)
     if (s->time_ms != 0)
         sync_read_offsets(t, s, SYNC_AT_TIME);
     sync_list_groups(t, s);
-    for (size_t i = 0; i < s->brokers_count; i++)
-        sync_ask_source(t, &c->survey.client,
-                        (struct sync_request){s->brokers[i], KW_API_DESCRIBE_LOG_DIRS, 1, 4, dirs},
-                        on_log_dirs, c);
+    sync_read_sizes(t, s, on_log_dirs, c);
     sync_ask_source(
         t, &c->survey.client,
         (struct sync_request){SYNC_ANY_BROKER, KW_API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, 0, users},

@@ -84,6 +84,13 @@ static void audit_mirrored_topic(const struct node_request *rq, const Kc__Mirror
     node_audit(rq, action, "topic=%s", api_audit_topic_name(rq, &r->topic_id, id));
 }
 
+static void audit_group(const struct node_request *rq, const Kc__MirrorGroupRecord *r)
+{
+    char *id = kb_strndup((const char *)r->group.data, r->group.len);
+    node_audit(rq, r->waits ? "promote_group" : "resume_group", "group=%s", KB_QUOTE(id));
+    (void)kb_free(id);
+}
+
 static void audit(const struct node_request *rq, const Kc__Record *r)
 {
     if (r->kind_case == KC__RECORD__KIND_MIRROR)
@@ -92,6 +99,8 @@ static void audit(const struct node_request *rq, const Kc__Record *r)
         audit_mirrored_topic(rq, r->mirror_topic);
     else if (r->kind_case == KC__RECORD__KIND_MIRROR_ABSENT && !r->mirror_absent->forgotten)
         node_audit(rq, "recopy_topic", "topic=%s", r->mirror_absent->topic);
+    else if (r->kind_case == KC__RECORD__KIND_MIRROR_GROUP)
+        audit_group(rq, r->mirror_group);
 }
 
 static const struct node_message_type messages[] = {

@@ -17,7 +17,7 @@
 #include "proto/base/mutant.h"
 
 enum { RUNNING_MAX = 4, GROUPS_PER_STEP = 64, ROUND_PAUSE_MS = 500, WAIT_MS_MAX = 30000 };
-enum { TOPICS_PER_STEP = 200 };
+enum { TOPICS_PER_STEP = 200, PLAN_TIMEOUT_MS = 10000 };
 
 struct offset {
     const struct sync_topic *topic;
@@ -27,7 +27,7 @@ struct offset {
 
 struct compared_group {
     struct mirror_inventory *inventory;
-    const struct sync_group *listed;
+    struct sync_group *listed;
     struct offset *offsets; /* in the scratch arena */
     size_t offsets_count;
     uint64_t goal; /* the lowest sum of its offsets that the source has reported */
@@ -41,12 +41,15 @@ struct mirror_inventory {
     uint64_t mirror_id, deadline_ms;
     struct sync_survey survey; /* the selected topics have a copy, with the id copy_id */
     struct kb_regex *narrowed;
-    struct sync_topic **copies; /* whose configs are still to be compared */
+    bool is_plan, has_no_topics;
+    struct kb_regex *handed_over; /* of a plan; NULL = no group is */
+    struct sync_topic **copies;   /* whose configs are still to be compared */
     size_t copies_count;
     bool awaits_configs; /* the next poll may bring those of this step */
     struct compared_group *groups;
-    size_t source_groups; /* the first of survey.groups, by id; the dropped ones follow */
-    size_t next;
+    size_t source_groups;     /* the first of survey.groups, by id; the dropped ones follow */
+    size_t next_read, next;   /* of the groups: the source's offsets, and then those here */
+    bool has_judged_promoted; /* after the first round */
     struct mirror_inventory_result result;
 };
 
@@ -62,6 +65,10 @@ void node_mirror_inventory_cancel(struct mirror_inventory *v)
     (void)mirror_source_free(v->survey.client.source);
     sync_survey_release(&v->survey);
     (void)kb_regex_free(v->narrowed);
+    (void)kb_regex_free(v->handed_over);
+    sync_promoted_release(&v->result.promoted);
+    sync_notes_release(&v->result.affected_groups);
+    sync_notes_release(&v->result.selected_groups);
     sync_notes_release(&v->result.topics);
     sync_notes_release(&v->result.groups);
     sync_notes_release(&v->result.dropped);
@@ -74,9 +81,21 @@ static void respond(struct node_task *t)
     if (t->error != NULL && v->result.error == KW_NONE)
         v->result.error = sync_failure_code(v->survey.failure);
     v->result.message = t->error;
+    v->result.survey = &v->survey;
     node_task_complete(t);
     v->caller.done(v->caller.arg, &v->result);
     node_mirror_inventory_cancel(v);
+}
+
+/* NULL if it has been removed, and the task then has the error. */
+static const struct meta_mirror *mirror_of(struct mirror_inventory *v)
+{
+    const struct meta_mirror *m = meta_mirror_by_id(v->task.node->image, v->mirror_id);
+    if (m == NULL) {
+        v->result.error = KW_RESOURCE_NOT_FOUND;
+        node_task_error(&v->task, "the mirror does not exist");
+    }
+    return m;
 }
 
 static void on_exceeded(struct node_task *t, enum node_task_limit limit)
@@ -258,114 +277,118 @@ static void read_local(struct node_task *t, struct compared_group *g)
         import_ask_broker(t, home->leader, &q, on_local_offsets, g);
 }
 
+/* ---- what a promotion would mean for it ---- */
+
+static void plan_group(struct mirror_inventory *v, const struct meta_mirror *m,
+                       const struct sync_group *g)
+{
+    bool reads_selected = false;
+    bool reads_others = false;
+    if (v->handed_over != NULL && sync_matches(v->handed_over, g->id)) {
+        sync_note(&v->result.selected_groups, g->id, "", false);
+        return;
+    }
+    for (size_t i = 0; i < g->offsets_count; i++) {
+        const struct sync_topic *topic = g->offsets[i].topic;
+        reads_selected |= topic->role == SYNC_TOPIC_COPIED && topic->selected;
+        reads_others |= topic->role != SYNC_TOPIC_FINISHED && !topic->selected;
+    }
+    if (reads_selected && g->active)
+        sync_note(&v->result.affected_groups, g->id,
+                  "it still has members on the source, where these topics get no more records",
+                  false);
+    if (reads_selected && reads_others && !sync_group_has_moved(m, g))
+        sync_note(&v->result.affected_groups, g->id,
+                  "it also reads other topics, and would lack its final offsets there. To move it "
+                  "now, add it with --groups",
+                  false);
+}
+
 /* ---- its offsets on the source ---- */
 
-/* Returns the error if it concerns a selected topic. */
-static int16_t take_offset(struct compared_group *g, struct kw_str name, int32_t partition,
-                           int64_t offset, int16_t error)
+static void take_group(struct mirror_inventory *v, const struct meta_mirror *m,
+                       struct compared_group *g)
 {
-    const struct sync_topic *topic = sync_find_topic(&g->inventory->survey, name);
-    if (topic == NULL || !topic->selected || partition < 0 || partition >= topic->partitions_count)
-        return KW_NONE;
-    if (offset >= 0)
-        *NODE_PUSH(&g->inventory->task.scratch, g->offsets,
-                   g->offsets_count) = (struct offset){topic, partition, offset, -1};
-    return error;
-}
-
-static int16_t take_committed(struct compared_group *g, const struct kw_offset_fetch_response *r)
-{
-    int16_t error = r->error_code;
-    for (int32_t i = 0; i < r->topics_count; i++) {
-        for (int32_t k = 0; error == KW_NONE && k < r->topics[i].partitions_count; k++) {
-            const struct kw_offset_fetch_response_partition *o = &r->topics[i].partitions[k];
-            error = take_offset(g, r->topics[i].name, o->partition_index, o->committed_offset,
-                                o->error_code);
-        }
-    }
-    return error;
-}
-
-static int16_t take_starts(struct compared_group *g,
-                           const struct kw_describe_share_group_offsets_response *response)
-{
-    if (response->groups_count != 1)
-        return KW_UNKNOWN_SERVER_ERROR;
-    const struct kw_describe_share_group_offsets_response_group *r = response->groups;
-    int16_t error = r->error_code;
-    for (int32_t i = 0; i < r->topics_count; i++) {
-        for (int32_t k = 0; error == KW_NONE && k < r->topics[i].partitions_count; k++) {
-            const struct kw_describe_share_group_offsets_response_partition *o =
-                &r->topics[i].partitions[k];
-            error = take_offset(g, r->topics[i].topic_name, o->partition_index, o->start_offset,
-                                o->error_code);
-        }
-    }
-    return error;
-}
-
-static void on_source_offsets(struct node_task *t, void *arg, struct mirror_response *r)
-{
-    struct compared_group *g = arg;
-    if (r->result == MIRROR_UNSUPPORTED) {
-        note_group(g, "the source cannot describe its offsets");
-        return;
-    }
-    if (sync_message(t, r) == NULL)
-        return;
+    struct node_task *t = &v->task;
+    struct sync_group *from = g->listed;
     g->offsets = NULL;
     g->offsets_count = 0;
-    int error = g->listed->share ? take_starts(g, r->message) : take_committed(g, r->message);
-    if (error != KW_NONE)
-        note_group(g, kb_arena_printf(&t->scratch, "its offsets cannot be read on the source: %s",
-                                      kw_error_name((enum kw_error)error)));
+    if (!g->dropped && !v->has_judged_promoted)
+        sync_count_commits(&v->survey, from);
+    for (size_t i = 0; from->error == KW_NONE && i < from->offsets_count; i++) {
+        const struct sync_group_offset *o = &from->offsets[i];
+        if (!o->topic->selected)
+            continue;
+        sync_group_failed(t, from, (enum kw_error)o->error, NULL);
+        *NODE_PUSH(&t->scratch, g->offsets,
+                   g->offsets_count) = (struct offset){o->topic, o->partition, o->offset, -1};
+    }
+    if (from->error == KW_NETWORK_EXCEPTION)
+        node_task_error(t, "%s", from->reason);
+    else if (v->is_plan)
+        plan_group(v, m, from);
+    else if (!g->dropped && sync_group_has_moved(m, from))
+        g->passed = true;
+    else if (from->error != KW_NONE)
+        note_group(g, from->reason);
     else
         read_local(t, g);
+    from->error = KW_NONE; /* for the next round */
 }
 
-static struct sync_request offsets_request(struct kb_arena *arena, const struct sync_group *g)
+static void read_groups(struct node_task *t);
+
+static void take_groups(struct node_task *t)
 {
-    if (g->share) {
-        struct kw_describe_share_group_offsets_request *q =
-            kb_arena_new(arena, struct kw_describe_share_group_offsets_request);
-        *NODE_PUSH(arena, q->groups, q->groups_count) =
-            (struct kw_describe_share_group_offsets_request_group){.group_id = g->id,
-                                                                   .topics_count = -1};
-        return (struct sync_request){g->broker_id, KW_API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, q};
+    struct mirror_inventory *v = inventory_of(t);
+    const struct meta_mirror *m = mirror_of(v);
+    for (size_t taken = 0; m != NULL && v->next < v->next_read && taken < GROUPS_PER_STEP;) {
+        struct compared_group *g = &v->groups[v->next++];
+        if (g->passed)
+            continue;
+        take_group(v, m, g);
+        taken++;
     }
-    struct kw_offset_fetch_request *q = kb_arena_new(arena, struct kw_offset_fetch_request);
-    kw_offset_fetch_request_init(q);
-    q->group_id = g->id;
-    q->topics_count = -1;
-    return (struct sync_request){g->broker_id, KW_API_OFFSET_FETCH, 7, 7, q};
+    node_task_then(t, t->error == NULL && v->next < v->next_read ? take_groups : read_groups);
+}
+
+static void end_round(struct mirror_inventory *v)
+{
+    struct node_task *t = &v->task;
+    const struct meta_mirror *m = mirror_of(v);
+    if (t->error == NULL && !v->has_judged_promoted)
+        sync_judge_promoted(t, &v->survey, m, &v->result.promoted);
+    v->has_judged_promoted = true;
+    if (t->error != NULL || v->result.groups.total == 0 || node_now(t->node) >= v->deadline_ms) {
+        respond(t);
+        return;
+    }
+    v->next = v->next_read = 0;
+    sync_notes_release(&v->result.groups);
+    node_task_after(t, ROUND_PAUSE_MS, read_groups);
 }
 
 static void read_groups(struct node_task *t)
 {
     struct mirror_inventory *v = inventory_of(t);
-    size_t asked = 0;
+    struct sync_group **groups = NULL;
+    size_t count = 0;
+    size_t share_count = 0;
     kb_arena_reset(&t->scratch);
-    while (t->error == NULL && v->next < v->survey.groups_count && asked < GROUPS_PER_STEP) {
-        struct compared_group *g = &v->groups[v->next++];
-        if (g->passed)
+    if (t->error != NULL || v->next == v->survey.groups_count) {
+        end_round(v);
+        return;
+    }
+    while (v->next_read < v->survey.groups_count &&
+           sync_step_has_room(&v->survey, count, share_count)) {
+        const struct compared_group *g = &v->groups[v->next_read++];
+        if (g->passed || g->dropped)
             continue;
-        if (g->dropped)
-            read_local(t, g);
-        else
-            sync_ask_source(t, &v->survey.client, offsets_request(&t->scratch, g->listed),
-                            on_source_offsets, g);
-        asked++;
+        *NODE_PUSH(&t->scratch, groups, count) = g->listed;
+        share_count += g->listed->share;
     }
-    if (asked > 0) {
-        node_task_then(t, read_groups);
-    } else if (t->error != NULL || v->result.groups.total == 0 ||
-               node_now(t->node) >= v->deadline_ms) {
-        respond(t);
-    } else {
-        v->next = 0;
-        sync_notes_release(&v->result.groups);
-        node_task_after(t, ROUND_PAUSE_MS, read_groups);
-    }
+    sync_read_group_offsets(t, &v->survey, groups, count, false);
+    node_task_then(t, take_groups);
 }
 
 static void compare_groups(struct node_task *t)
@@ -410,11 +433,18 @@ static void after_groups_listed(struct node_task *t)
 {
     struct mirror_inventory *v = inventory_of(t);
     const struct meta_topic *topic = meta_image_topic(t->node->image, NODE_OFFSETS_TOPIC);
+    struct sync_group *all = v->survey.groups;
+    if (v->survey.groups_count > 1)
+        qsort(all, v->survey.groups_count, sizeof(all[0]), group_order);
+    /* A group whose coordinator is moving is listed twice, and its commits would count twice. */
+    for (size_t i = 1; i < v->survey.groups_count; i++) {
+        if (group_order(&all[i - 1], &all[i]) == 0)
+            node_task_error(t, "a group's coordinator is moving at the source");
+    }
     v->source_groups = v->survey.groups_count;
-    if (v->source_groups > 1)
-        qsort(v->survey.groups, v->source_groups, sizeof(v->survey.groups[0]), group_order);
-    for (size_t i = 0;
-         v->result.has_compared_groups && topic != NULL && i < topic->partitions_count; i++) {
+    for (size_t i = 0; v->result.has_compared_groups && !v->is_plan && topic != NULL &&
+                       i < topic->partitions_count;
+         i++) {
         Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
         q.has_list_shard = true;
         q.list_shard = (int32_t)i;
@@ -427,11 +457,11 @@ static void list_groups(struct node_task *t)
 {
     struct mirror_inventory *v = inventory_of(t);
     v->result.has_compared_groups = meta_kvorum_at_least(t->node->image, META_KVORUM_V9);
-    if (v->result.has_compared_groups) {
+    if (!v->is_plan)
         sync_read_offsets(t, &v->survey, SYNC_START);
-        sync_read_offsets(t, &v->survey, SYNC_END);
+    sync_read_offsets(t, &v->survey, SYNC_END);
+    if (v->result.has_compared_groups)
         sync_list_groups(t, &v->survey);
-    }
     node_task_then(t, after_groups_listed);
 }
 
@@ -500,8 +530,10 @@ static const char *select_topic(struct mirror_inventory *v, const struct meta_mi
                                 struct sync_topic *topic)
 {
     const struct meta_topic *copy = meta_image_topic(v->task.node->image, topic->name);
-    if (!sync_matches(v->narrowed, kw_str_of(topic->name)))
+    if (v->has_no_topics || !sync_matches(v->narrowed, kw_str_of(topic->name))) {
+        topic->promoted = false;
         return NULL;
+    }
     if (topic->skipped != NULL && m->phase != META_MIRROR_ENDED) /* its remedy needs the mirror */
         return topic->skipped;
     if (copy == NULL)
@@ -512,6 +544,8 @@ static const char *select_topic(struct mirror_inventory *v, const struct meta_mi
         return "it was failed over";
     if (topic->role != SYNC_TOPIC_COPIED && v->narrowed == NULL && m->phase != META_MIRROR_ENDED)
         return NULL;
+    if (topic->promoted && !kb_uuid_equal(&topic->id, &copy->mirrored->source_topic_id))
+        return NULL; /* sync_judge_promoted reports it */
     if (topic->problem != NULL)
         return topic->problem;
     if (!kb_uuid_equal(&topic->id, &copy->mirrored->source_topic_id))
@@ -528,11 +562,7 @@ static const char *select_topic(struct mirror_inventory *v, const struct meta_mi
 static void after_topics_listed(struct node_task *t)
 {
     struct mirror_inventory *v = inventory_of(t);
-    const struct meta_mirror *m = meta_mirror_by_id(t->node->image, v->mirror_id);
-    if (m == NULL) {
-        v->result.error = KW_RESOURCE_NOT_FOUND;
-        node_task_error(t, "the mirror does not exist");
-    }
+    const struct meta_mirror *m = mirror_of(v);
     if (m == NULL || !v->survey.listed) {
         respond(t);
         return;
@@ -543,11 +573,13 @@ static void after_topics_listed(struct node_task *t)
         const char *missing = select_topic(v, m, topic);
         if (missing != NULL)
             sync_note(&v->result.topics, kw_str_of(topic->name), missing, false);
-        else if (topic->selected && topic->role == SYNC_TOPIC_COPIED &&
+        else if (topic->selected && topic->role == SYNC_TOPIC_COPIED && !v->is_plan &&
                  !KB_MUTANT("mirror-verify-ignores-configs"))
             *NODE_PUSH(&t->arena, v->copies, v->copies_count) = topic;
     }
-    compare_configs(t);
+    if (!v->has_no_topics)
+        sync_ask_for_promoted(t, &v->survey, m, v->narrowed, &v->result.promoted);
+    node_task_then(t, compare_configs);
 }
 
 struct mirror_inventory *node_mirror_inventory(struct node *n,
@@ -561,12 +593,16 @@ struct mirror_inventory *node_mirror_inventory(struct node *n,
     struct mirror_inventory *v = kb_new(struct mirror_inventory);
     *v = (struct mirror_inventory){
         .caller = caller,
+        .is_plan = q->plan,
+        .has_no_topics = q->plan && q->no_topics,
+        .survey.client.timeout_ms = q->plan ? PLAN_TIMEOUT_MS : 0,
         .mirror_id = m != NULL ? m->id : 0,
         .deadline_ms = node_now(n) + (q->wait_ms < WAIT_MS_MAX ? q->wait_ms : WAIT_MS_MAX)};
     node_task_init(&v->task, n);
     v->task.exceeded = on_exceeded;
     if (m != NULL && sync_select(&v->task, &v->survey, m) &&
-        sync_compile(&v->task, "topics", q->topics, &v->narrowed)) {
+        sync_compile(&v->task, "topics", q->topics, &v->narrowed) &&
+        sync_compile(&v->task, "groups", q->groups, &v->handed_over)) {
         v->survey.client.source = mirror_source_of(n, m);
         sync_list_topics(&v->task, &v->survey, NULL, false);
     } else {

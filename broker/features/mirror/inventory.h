@@ -1,13 +1,15 @@
 #ifndef FEATURES_MIRROR_INVENTORY_H
 #define FEATURES_MIRROR_INVENTORY_H
 
-/* The part of `mirror verify` that compares topics, partition counts and group offsets. It reads
- * both clusters itself, so it does not depend on the poll whose work it checks. */
+/* The part of `mirror verify` that compares topics, partition counts and group offsets, and the
+ * plan of `mirror promote`. It reads both clusters itself, so it does not depend on the poll whose
+ * work it checks. */
 
 #include "broker/features/mirror/sync.h"
 #include "proto/cluster/mirror_sync.pb-c.h"
 #include "proto/kafka/acl.h"
 
+struct sync_survey;
 struct mirror_inventory_result {
     enum kw_error error; /* with one, only message is valid */
     const char *message;
@@ -16,6 +18,9 @@ struct mirror_inventory_result {
     bool may_lack_dropped;              /* a coordinator here has not reported all of its groups */
     bool has_compared_groups;
     uint32_t compared_groups;
+    struct mirror_promoted_report promoted;
+    const struct sync_survey *survey; /* its selected topics were compared, and have their bounds */
+    struct mirror_notes affected_groups, selected_groups; /* of a plan */
 };
 
 struct mirror_inventory;

@@ -41,6 +41,15 @@ void sync_notes_release(struct mirror_notes *notes)
     *notes = (struct mirror_notes){0};
 }
 
+void sync_map_release(struct kb_map *map)
+{
+    size_t cursor = 0;
+    for (void *value = NULL; (value = kb_map_next(map, &cursor, NULL)) != NULL;)
+        (void)kb_free(value);
+    kb_map_release(map);
+    *map = (struct kb_map){0};
+}
+
 static void notes_move(struct mirror_notes *to, struct mirror_notes *from)
 {
     sync_notes_release(to);
@@ -54,6 +63,9 @@ static void report_release(struct mirror_sync_report *r)
     sync_notes_release(&r->skipped_groups);
     sync_notes_release(&r->repeating_groups);
     sync_notes_release(&r->waiting);
+    sync_notes_release(&r->waiting_groups);
+    sync_promoted_release(&r->promoted);
+    sync_map_release(&r->sizes);
     r->error = kb_free(r->error);
     r->address_error = kb_free(r->address_error);
 }
@@ -128,6 +140,7 @@ static void finish(struct node_task *t)
     struct sync_poll *p = sync_poll_of(t);
     struct sync_poller *poller = p->poller;
     uint64_t delay_ms = t->node->config.mirror_sync_interval_ms;
+    uint64_t now_ms = node_now(t->node);
     poller->promotion.copied = p->last_copy && p->report.waiting.total == 0;
     poller->promotion.coordinators_hash = p->survey.coordinators_hash;
     if (poller->promotion.copied) {
@@ -136,6 +149,8 @@ static void finish(struct node_task *t)
     } else if ((p->promoting || p->again_soon) && delay_ms > SOON_MS) {
         delay_ms = SOON_MS;
     }
+    if (p->handover_due_ms != 0 && p->handover_due_ms < now_ms + delay_ms)
+        delay_ms = p->handover_due_ms > now_ms ? p->handover_due_ms - now_ms : 0;
     notes_move(&poller->report.waiting, &p->report.waiting);
     poller->report.needs_force = p->report.needs_force;
     (void)node_task_free(p);
@@ -161,11 +176,17 @@ static void after_groups(struct node_task *t)
     struct mirror_sync_report *r = &p->poller->report;
     notes_move(&r->skipped_groups, &p->report.skipped_groups);
     notes_move(&r->repeating_groups, &p->report.repeating_groups);
+    notes_move(&r->waiting_groups, &p->report.waiting_groups);
+    sync_promoted_release(&r->promoted);
+    r->promoted = p->report.promoted;
+    p->report.promoted = (struct mirror_promoted_report){0};
     r->copied_groups = p->report.copied_groups;
     r->active_groups = p->report.active_groups;
     p->poller->copy_due_ms = p->again_soon
                                  ? 0
                                  : node_now(t->node) + t->node->config.mirror_sync_interval_ms;
+    if (p->handover_due_ms != 0 && p->handover_due_ms < p->poller->copy_due_ms)
+        p->poller->copy_due_ms = p->handover_due_ms;
     report_error(p);
     finish(t);
 }
@@ -224,6 +245,7 @@ static void after_listing(struct node_task *t)
         p->poller->report.reached_ms = node_now(t->node);
     p->applied_index = node_quorum_applied(t->node);
     p->promoting = is_promoting(t->node->image, sync_mirror(p));
+    p->hands_over = sync_is_handing_over(sync_mirror(p));
     sync_classify(&p->survey, t->node->image, sync_mirror(p));
     p->then = after_positions;
     sync_read_positions(p);
@@ -282,6 +304,7 @@ static void poller_free(struct sync_poller *poller)
     node_task_release(&poller->task);
     (void)mirror_source_free(poller->source);
     kb_map_release(&poller->seen);
+    sync_map_release(&poller->still_groups);
     sync_promotion_release(&poller->promotion);
     report_release(&poller->report);
     (void)kb_free(poller);
@@ -299,6 +322,9 @@ static void poller_restart(struct sync_poller *poller, const struct meta_mirror 
     poller->copy_due_ms = 0;
     sync_promotion_release(&poller->promotion);
     sync_notes_release(&poller->report.waiting);
+    sync_notes_release(&poller->report.waiting_groups);
+    if (m->phase == META_MIRROR_ENDED) /* nothing keeps it current any more */
+        sync_promoted_release(&poller->report.promoted);
     poller->report.needs_force = false;
     if (m->paused && is_promoting(poller->task.node->image, m))
         sync_note(&poller->report.waiting, kw_str_null(), "the mirror is paused", false);

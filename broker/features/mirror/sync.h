@@ -23,6 +23,13 @@ struct mirror_notes {
     uint32_t total;
 };
 
+/* Of promoted topics, on the source (rule 14.15). */
+struct mirror_promoted_report {
+    struct mirror_notes late; /* they have got records or commits since */
+    struct mirror_notes unchecked;
+    struct mirror_notes retired;
+};
+
 struct mirror_sync_report {
     uint64_t reached_ms; /* monotonic, of the last poll that reached the source; 0 = none did */
     char *error;         /* of the last poll, or NULL */
@@ -36,9 +43,15 @@ struct mirror_sync_report {
     struct mirror_notes offsets_held;     /* at most one: what newer offsets wait for */
     uint64_t held_ms;                     /* since when */
     struct mirror_notes repeating_groups; /* share groups with acknowledgements that are lost */
+    struct mirror_notes waiting_groups;   /* for their handover; with used_here, for an operator */
+    struct mirror_promoted_report promoted;
+    struct kb_map sizes; /* see mirror_source_bytes */
 };
 /* NULL unless this broker polls for the mirror. Valid until the next event. */
 const struct mirror_sync_report *node_mirror_sync_report(const struct node *n, uint64_t mirror_id);
+
+/* The partition's size on the source, as of a recent poll; -1 = unknown. r may be NULL. */
+int64_t mirror_source_bytes(const struct mirror_sync_report *r, const struct meta_partition *p);
 
 struct node_message;
 /* import_serve, with the progress of the copies that this broker leads. */

@@ -165,14 +165,15 @@ static bool collect(struct plan *plan, const struct kw_describe_acls_response *r
     return true;
 }
 
-static bool has_switched_topics(const struct meta_image *image, const struct meta_mirror *m)
+static bool has_switched(const struct meta_image *image, const struct meta_mirror *m)
 {
     for (size_t i = 0; i < meta_image_topics_count(image); i++) {
         const struct meta_mirrored *copy = meta_image_topic_at(image, i)->mirrored;
         if (copy != NULL && copy->mirror_id == m->id && copy->state != META_MIRRORED_COPYING)
             return true;
     }
-    return false;
+    const struct meta_mirror_group *groups = NULL;
+    return meta_mirror_groups(m, &groups) > 0;
 }
 
 /* False: it cannot be done in this poll. */
@@ -185,7 +186,7 @@ static bool narrow(struct plan *plan)
     if (p->survey.groups_problem != NULL)
         return false;
     /* An application that has moved here needs its rights after its group has left the source. */
-    if (has_switched_topics(p->task.node->image, m))
+    if (has_switched(p->task.node->image, m))
         plan->kept = plan->source;
     if (sync_narrow_acls(&p->task, &p->survey, m, &plan->source))
         return true;

@@ -313,8 +313,8 @@ struct import_offset sync_checkpoint_offset(const struct sync_poll *p, const str
 {
     const struct sync_partition *here = &o->topic->partitions[o->partition];
     struct import_offset to = {&o->topic->copy_id, o->partition, o->offset, o->metadata};
-    bool is_due = p->reached == p->fresh || (p->fresh->is_final && o->topic->promoting) ||
-                  o->offset <= here->copy_start;
+    bool is_due = p->reached == p->fresh || g->is_final ||
+                  (p->fresh->is_final && o->topic->promoting) || o->offset <= here->copy_start;
     const struct sync_group_offset *old = is_due ? o : find_offset(p->reached, g, o);
     if (!is_due && (old == NULL || old->offset < here->copy_start)) {
         /* Without a valid offset, auto.offset.reset=latest would skip all that is here. */
@@ -323,6 +323,7 @@ struct import_offset sync_checkpoint_offset(const struct sync_poll *p, const str
         /* A lower offset skips nothing, but newer metadata may record progress too. */
         to.offset = old->offset < o->offset ? old->offset : o->offset;
         to.metadata = old->metadata;
+        to.at_least = g->is_final && !g->is_ready; /* its consumers may start at any moment */
     }
     /* The same holds for an offset among the records that --start has left out. */
     const struct meta_partition *m = meta_image_partition(p->task.node->image, to.topic_id,

@@ -10,47 +10,9 @@
 
 enum {
     GROUPS_PER_STEP = 128,
-    GROUPS_PER_REQUEST = 64,
     COORDINATOR_GRACE_MS = 15000,
     POLLS_PER_LISTING = 12,
 };
-
-void sync_group_failed(struct sync_poll *p, struct sync_group *g, enum kw_error error,
-                       const char *reason)
-{
-    if (g->error != KW_NONE || error == KW_NONE)
-        return;
-    g->error = error;
-    if (reason != NULL)
-        g->reason = kb_arena_printf(&p->task.arena, "%s", reason);
-    else if (error == KW_GROUP_AUTHORIZATION_FAILED)
-        g->reason = "its offsets cannot be read. Grant Describe on the group at the source";
-    else
-        g->reason = kb_arena_printf(&p->task.arena, "its offsets cannot be read: %s",
-                                    kw_error_name(error));
-}
-
-void sync_group_unread(struct sync_poll *p, struct sync_group *g, const struct mirror_response *r)
-{
-    sync_group_failed(p, g, KW_NETWORK_EXCEPTION, r->error);
-    for (size_t i = p->next; r->result == MIRROR_TIMED_OUT && i < p->survey.groups_count; i++) {
-        struct sync_group *later = &p->survey.groups[i];
-        if (later->broker_id == g->broker_id) {
-            later->error = g->error;
-            later->reason = g->reason;
-        }
-    }
-}
-
-void sync_group_add(struct sync_poll *p, struct sync_group *g, struct sync_group_offset o)
-{
-    if (o.partition < 0 || o.partition >= o.topic->partitions_count || o.offset < 0)
-        return;
-    o.metadata.data = o.metadata.size > 0 ? kb_arena_strndup(&p->task.arena, o.metadata.data,
-                                                             (size_t)o.metadata.size)
-                                          : "";
-    *NODE_PUSH(&p->task.scratch, g->offsets, g->offsets_count) = o;
-}
 
 /* ---- writing ---- */
 
@@ -82,7 +44,7 @@ static void on_written(struct node_task *t, void *arg, const Kvorum__MirrorPeerR
         enum kw_error error = import_group_error(r, i, w->count);
         if (error == KW_NON_EMPTY_GROUP) /* nothing else matters then */
             w->groups[i]->error = KW_NONE;
-        sync_group_failed(sync_poll_of(t), w->groups[i], error, why_not_written(error));
+        sync_group_failed(t, w->groups[i], error, why_not_written(error));
         if (w->then != NULL && w->groups[i]->error == KW_NONE)
             w->then(sync_poll_of(t), w->groups[i], w->arg);
     }
@@ -148,7 +110,7 @@ static void send_listings(struct sync_poll *p)
     struct node_task *t = &p->task;
     const struct sync_survey *s = &p->survey;
     const struct meta_topic *topic = meta_image_topic(t->node->image, NODE_OFFSETS_TOPIC);
-    if (topic == NULL || s->groups_problem != NULL || p->topics_count == 0 ||
+    if (topic == NULL || s->groups_problem != NULL || !p->has_copies ||
         !sync_has_checkpoints(t->node) || p->poller->listings_count++ % POLLS_PER_LISTING != 0)
         return;
     for (size_t i = 0, next = 0; i < topic->partitions_count; i++) {
@@ -168,122 +130,48 @@ static void send_listings(struct sync_poll *p)
 
 /* ---- reading ---- */
 
-static void take_offset(struct sync_poll *p, struct sync_group *g, int16_t error,
-                        struct sync_group_offset o)
-{
-    if (o.topic == NULL || o.topic->role != SYNC_TOPIC_COPIED)
-        return;
-    if (error == KW_NONE)
-        sync_group_add(p, g, o);
-    else if (error != KW_UNSTABLE_OFFSET_COMMIT)
-        sync_group_failed(p, g, (enum kw_error)error, NULL);
-    else if (o.topic->promoting)
-        sync_group_failed(p, g, KW_UNSTABLE_OFFSET_COMMIT,
-                          "an open transaction at the source may still change its offsets");
-}
-
 /* Otherwise the last committed offset will do. A busy application may seldom have a stable one. */
 static bool requires_stable(const struct sync_poll *p)
 {
-    return p->promoting && !KB_MUTANT("mirror-copies-unstable-offsets");
+    return (p->promoting || p->hands_over) && !KB_MUTANT("mirror-copies-unstable-offsets");
 }
 
-/* Groups with the same coordinator on both sides. */
-struct read {
-    struct sync_group *groups;
-    size_t count;
-    struct kw_offset_fetch_request request;
-};
-
-static void on_one_group(struct node_task *t, void *arg, struct mirror_response *response)
+/* Whether the group's copy gets it. */
+static bool takes_offset(struct node_task *t, struct sync_group *g,
+                         const struct sync_group_offset *o)
 {
-    struct sync_poll *p = sync_poll_of(t);
-    struct sync_group *g = arg;
-    const struct kw_offset_fetch_response *r = response->message;
-    if (r == NULL || r->error_code != KW_NONE) {
-        if (r != NULL)
-            sync_group_failed(p, g, (enum kw_error)r->error_code, NULL);
-        else
-            sync_group_unread(p, g, response);
-        return;
+    if (o->topic->role == SYNC_TOPIC_NEW || o->topic->skipped != NULL)
+        g->uncopied = o->topic;
+    if (o->topic->role != SYNC_TOPIC_COPIED)
+        return false;
+    if (o->error != KW_UNSTABLE_OFFSET_COMMIT)
+        sync_group_failed(t, g, (enum kw_error)o->error, NULL);
+    else if (o->topic->promoting)
+        sync_group_failed(t, g, KW_UNSTABLE_OFFSET_COMMIT,
+                          "an open transaction at the source may still change its offsets");
+    return o->error == KW_NONE;
+}
+
+/* The arrays have grown in the scratch arena, which leaves up to three quarters unused. */
+static void keep_offsets(struct sync_poll *p, struct sync_group *g)
+{
+    struct node_task *t = &p->task;
+    size_t count = 0;
+    sync_count_commits(&p->survey, g);
+    for (size_t i = 0; i < g->offsets_count; i++) {
+        struct sync_group_offset o = g->offsets[i];
+        if (!takes_offset(t, g, &o))
+            continue;
+        if (o.metadata.size > 0)
+            o.metadata.data = kb_arena_strndup(&t->arena, o.metadata.data, (size_t)o.metadata.size);
+        g->offsets[count++] = o;
     }
-    for (int32_t i = 0; i < r->topics_count; i++) {
-        const struct sync_topic *topic = sync_find_topic(&p->survey, r->topics[i].name);
-        for (int32_t k = 0; k < r->topics[i].partitions_count; k++) {
-            const struct kw_offset_fetch_response_partition *o = &r->topics[i].partitions[k];
-            take_offset(p, g, o->error_code,
-                        (struct sync_group_offset){topic, o->partition_index, o->committed_offset,
-                                                   o->metadata});
-        }
-    }
-}
-
-/* Kafka 2.8 takes one group in a request. */
-static void read_one_group(struct node_task *t, struct sync_group *g)
-{
-    struct kw_offset_fetch_request *q = kb_arena_new(&t->scratch, struct kw_offset_fetch_request);
-    kw_offset_fetch_request_init(q);
-    q->group_id = g->id;
-    q->topics_count = -1;
-    q->require_stable = requires_stable(sync_poll_of(t));
-    sync_ask_source(t, &sync_poll_of(t)->survey.client,
-                    (struct sync_request){g->broker_id, KW_API_OFFSET_FETCH, 7, 7, q}, on_one_group,
-                    g);
-}
-
-static int topic_id_order(const void *a, const void *b)
-{
-    const struct sync_topic *const *x = a;
-    const struct sync_topic *const *y = b;
-    return kb_uuid_compare(&(*x)->id, &(*y)->id);
-}
-
-/* From version 10, the response has ids. A name may since the survey have gone to a new topic. */
-static const struct sync_topic *topic_of(const struct sync_poll *p,
-                                         const struct kw_offset_fetch_response_group_topic *from)
-{
-    if (kb_uuid_is_zero(&from->topic_id))
-        return sync_find_topic(&p->survey, from->name);
-    const struct sync_topic *key = &(struct sync_topic){.id = from->topic_id};
-    struct sync_topic *const *found = bsearch(&key, p->topics, p->topics_count,
-                                              sizeof(struct sync_topic *), topic_id_order);
-    return found != NULL ? *found : NULL;
-}
-
-static void take_group(struct sync_poll *p, struct sync_group *g,
-                       const struct kw_offset_fetch_response *r)
-{
-    const struct kw_offset_fetch_response_group *from = NULL;
-    for (int32_t i = 0; from == NULL && i < r->groups_count; i++)
-        from = kw_str_equal(r->groups[i].group_id, g->id) ? &r->groups[i] : NULL;
-    if (from == NULL || from->error_code != KW_NONE) {
-        sync_group_failed(
-            p, g, from != NULL ? (enum kw_error)from->error_code : KW_UNKNOWN_SERVER_ERROR, NULL);
-        return;
-    }
-    for (int32_t i = 0; i < from->topics_count; i++) {
-        const struct sync_topic *topic = topic_of(p, &from->topics[i]);
-        for (int32_t k = 0; k < from->topics[i].partitions_count; k++) {
-            const struct kw_offset_fetch_response_group_topic_partition *o =
-                &from->topics[i].partitions[k];
-            take_offset(p, g, o->error_code,
-                        (struct sync_group_offset){topic, o->partition_index, o->committed_offset,
-                                                   o->metadata});
-        }
-    }
-}
-
-static void on_groups(struct node_task *t, void *arg, struct mirror_response *response)
-{
-    const struct read *read = arg;
-    for (size_t i = 0; i < read->count; i++) {
-        if (response->result == MIRROR_OK)
-            take_group(sync_poll_of(t), &read->groups[i], response->message);
-        else if (response->result == MIRROR_UNSUPPORTED)
-            read_one_group(t, &read->groups[i]);
-        else
-            sync_group_unread(sync_poll_of(t), &read->groups[i], response);
-    }
+    g->offsets_count = count = g->share && g->error != KW_NONE ? 0 : count;
+    if (count > 0)
+        g->offsets = memcpy(kb_arena_new_array(&t->arena, struct sync_group_offset, count),
+                            g->offsets, count * sizeof(g->offsets[0]));
+    if (g->share)
+        sync_note_repeats(p, g);
 }
 
 static int batch_order(const void *left, const void *right)
@@ -295,36 +183,6 @@ static int batch_order(const void *left, const void *right)
     if (a->broker_id != b->broker_id)
         return a->broker_id < b->broker_id ? -1 : 1;
     return a->share != b->share ? a->share - b->share : kw_str_compare(a->id, b->id);
-}
-
-/* Returns how many groups from p->next on it has dealt with. */
-static size_t read_groups(struct sync_poll *p)
-{
-    struct node_task *t = &p->task;
-    struct read *read = kb_arena_new(&t->scratch, struct read);
-    struct sync_group *first = read->groups = &p->survey.groups[p->next];
-    if (first->error != KW_NONE)
-        return 1;
-    if (first->share) {
-        sync_read_share_group(p, first);
-        return 1;
-    }
-    kw_offset_fetch_request_init(&read->request);
-    read->request.require_stable = requires_stable(p);
-    while (read->count < GROUPS_PER_REQUEST && p->next + read->count < p->survey.groups_count) {
-        const struct sync_group *g = &first[read->count];
-        if (g->share || g->shard != first->shard || g->broker_id != first->broker_id)
-            break;
-        *NODE_PUSH(&t->scratch, read->request.groups,
-                   read->request.groups_count) = (struct kw_offset_fetch_request_group){
-            .group_id = g->id, .member_epoch = -1, .topics_count = -1};
-        read->count++;
-    }
-    sync_ask_source(
-        t, &sync_poll_of(t)->survey.client,
-        (struct sync_request){first->broker_id, KW_API_OFFSET_FETCH, 8, 10, &read->request},
-        on_groups, read);
-    return read->count;
 }
 
 /* ---- the steps ---- */
@@ -400,15 +258,22 @@ static void report_groups(struct sync_poll *p)
     }
 }
 
+static void after_writing(struct node_task *t)
+{
+    struct sync_poll *p = sync_poll_of(t);
+    report_groups(p);
+    sync_checkpoint_end(p);
+    p->then(t);
+}
+
 static void write_step(struct node_task *t)
 {
     struct sync_poll *p = sync_poll_of(t);
     struct message m;
     kb_arena_reset(&t->scratch);
     if (p->next == p->survey.groups_count) {
-        report_groups(p);
-        sync_checkpoint_end(p);
-        p->then(t);
+        sync_finish_handovers(p);
+        node_task_then(t, after_writing);
         return;
     }
     message_init(&m, p);
@@ -424,28 +289,31 @@ static void write_step(struct node_task *t)
     node_task_then(t, write_step);
 }
 
-/* The arrays have grown in the scratch arena, which leaves up to three quarters unused. */
-static void keep_offsets(struct node_task *t, struct sync_group *g)
-{
-    if (g->offsets_count > 0)
-        g->offsets =
-            memcpy(kb_arena_new_array(&t->arena, struct sync_group_offset, g->offsets_count),
-                   g->offsets, g->offsets_count * sizeof(g->offsets[0]));
-}
-
 static void read_step(struct node_task *t)
 {
     struct sync_poll *p = sync_poll_of(t);
     for (; p->kept_groups < p->next; p->kept_groups++)
-        keep_offsets(t, &p->survey.groups[p->kept_groups]);
+        keep_offsets(p, &p->survey.groups[p->kept_groups]);
     kb_arena_reset(&t->scratch);
     if (p->next == p->survey.groups_count) {
         p->next = 0;
+        sync_keep_commits(p);
+        sync_judge_promoted(t, &p->survey, sync_mirror(p), &p->report.promoted);
+        sync_judge_handovers(p);
         sync_checkpoint_take(p, write_step);
         return;
     }
-    for (size_t end = p->next + GROUPS_PER_STEP; p->next < end && p->next < p->survey.groups_count;)
-        p->next += read_groups(p);
+    struct sync_group **groups = NULL;
+    size_t count = 0;
+    size_t share_count = 0;
+    while (p->next < p->survey.groups_count && sync_step_has_room(&p->survey, count, share_count)) {
+        struct sync_group *g = &p->survey.groups[p->next++];
+        if (g->error != KW_NONE)
+            continue;
+        *NODE_PUSH(&t->scratch, groups, count) = g;
+        share_count += g->share;
+    }
+    sync_read_group_offsets(t, &p->survey, groups, count, requires_stable(p));
     node_task_then(t, read_step);
 }
 
@@ -478,7 +346,7 @@ static void after_listing(struct node_task *t)
     struct sync_survey *s = &p->survey;
     if (s->groups_count > 0 && !import_ensure_offsets_topic(t->node)) {
         for (size_t i = 0; i < s->groups_count; i++)
-            sync_group_failed(p, &s->groups[i], KW_COORDINATOR_NOT_AVAILABLE,
+            sync_group_failed(t, &s->groups[i], KW_COORDINATOR_NOT_AVAILABLE,
                               NODE_OFFSETS_TOPIC " has not been created here yet");
         p->next = s->groups_count;
         p->again_soon = true;
@@ -495,17 +363,17 @@ static void after_listing(struct node_task *t)
 
 void sync_copy_groups(struct sync_poll *p)
 {
-    p->topics = NULL;
-    p->topics_count = p->next = 0;
+    bool needed = p->hands_over;
+    p->next = 0;
     p->survey.groups_count = 0; /* the ACLs may have needed them */
+    p->groups_ms = node_now(p->task.node);
     for (size_t i = 0; i < p->survey.topics_count; i++) {
-        if (p->survey.topics[i].role == SYNC_TOPIC_COPIED)
-            *NODE_PUSH(&p->task.arena, p->topics, p->topics_count) = &p->survey.topics[i];
+        p->has_copies |= p->survey.topics[i].role == SYNC_TOPIC_COPIED;
+        needed |= p->has_copies || p->survey.topics[i].promoted;
     }
-    bool any_copy = p->topics_count > 0;
-    if (any_copy)
-        qsort(p->topics, p->topics_count, sizeof(struct sync_topic *), topic_id_order);
-    if (any_copy && (KB_MUTANT("mirror-promote-skips-offsets") ? !p->last_copy : true))
+    if (needed && (KB_MUTANT("mirror-promote-skips-offsets") ? !p->last_copy : true))
         sync_list_groups(&p->task, &p->survey);
+    sync_ask_for_promoted(&p->task, &p->survey, sync_mirror(p), NULL, &p->report.promoted);
+    sync_follow_sizes(p);
     node_task_then(&p->task, after_listing);
 }

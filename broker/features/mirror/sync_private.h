@@ -39,6 +39,8 @@ struct sync_poller {
     struct sync_checkpoint *pending; /* it waits for its records; may be NULL */
     uint32_t listings_count;         /* complete ones, of the source's groups */
     struct sync_promotion promotion;
+    struct kb_map still_groups; /* sync_handover.c; what it has seen stays true after a command */
+    uint64_t sizes_due_ms;
     struct mirror_sync_report report;
     LIST_ENTRY(sync_poller) entries;
 };
@@ -47,10 +49,13 @@ struct sync_poll {
     struct node_task task; /* first */
     struct sync_poller *poller;
     struct sync_survey survey;
-    uint64_t applied_index; /* when the survey was classified */
-    bool promoting;         /* some topic is */
-    bool last_copy;         /* the promotion waits only for this poll */
-    bool again_soon;        /* it has started something that the next poll can continue */
+    uint64_t applied_index;   /* when the survey was classified */
+    bool promoting;           /* some topic is */
+    bool last_copy;           /* the promotion waits only for this poll */
+    bool hands_over;          /* some group waits for that */
+    uint64_t handover_due_ms; /* the next poll could continue it then; 0 = it need not */
+    uint64_t groups_ms;       /* when it began to read the groups */
+    bool again_soon;          /* it has started something that the next poll can continue */
     struct mirror_sync_report report;
     struct sync_checkpoint *fresh;         /* this poll's */
     const struct sync_checkpoint *reached; /* that, the poller's pending one, or NULL */
@@ -61,6 +66,7 @@ struct sync_poll {
     size_t kept_groups; /* their offsets are in the arena */
     struct sync_topic **topics;
     size_t topics_count;
+    bool has_copies;
     bool more_acls; /* than fit into one update */
     Kvorum__MirrorUpdate update;
 };
@@ -84,6 +90,8 @@ void sync_wait_for(struct sync_poll *p, const char *topic, const char *format, .
 void sync_wait_unless_forced(struct sync_poll *p, const char *topic, const char *reason,
                              bool lasting);
 void sync_notes_release(struct mirror_notes *notes);
+/* Frees its values too. */
+void sync_map_release(struct kb_map *map);
 /* Send p->update to the controller. fn gets p and the result before the task's next step. */
 void sync_send_update(struct sync_poll *p, node_mirror_update_fn *fn);
 
@@ -111,13 +119,6 @@ bool sync_wants_acl(const struct sync_survey *s, const struct kw_acl *acl);
 
 /* ---- sync_groups.c and sync_share.c ---- */
 
-/* Keeps the group's first error. reason is copied; NULL: the source returned the error. */
-void sync_group_failed(struct sync_poll *p, struct sync_group *g, enum kw_error error,
-                       const char *reason);
-/* The same for a failed call. After a timeout, the poll gives up on that broker's groups. */
-void sync_group_unread(struct sync_poll *p, struct sync_group *g, const struct mirror_response *r);
-/* Adds an offset of the source to g, unless it is invalid. Its metadata is copied. */
-void sync_group_add(struct sync_poll *p, struct sync_group *g, struct sync_group_offset o);
 /* By their shard here, and without duplicates. There is at least one, and so is the topic. */
 void sync_sort_groups(struct node *n, struct sync_survey *s);
 /* Send q to the coordinator of these groups, one for each of q. then, which may be NULL, runs for
@@ -125,7 +126,8 @@ void sync_sort_groups(struct node *n, struct sync_survey *s);
 typedef void sync_group_fn(struct sync_poll *p, struct sync_group *g, void *arg);
 void sync_send_groups(struct sync_poll *p, Kvorum__MirrorPeerRequest *q, struct sync_group **groups,
                       sync_group_fn *then, void *arg);
-void sync_read_share_group(struct sync_poll *p, struct sync_group *g);
+/* After its offsets are read: notes if it would get acknowledged records again. */
+void sync_note_repeats(struct sync_poll *p, const struct sync_group *g);
 void sync_write_share_group(struct sync_poll *p, struct sync_group *g);
 
 /* ---- sync_checkpoint.c ---- */
@@ -141,10 +143,38 @@ struct import_offset sync_checkpoint_offset(const struct sync_poll *p, const str
 void sync_checkpoint_end(struct sync_poll *p);
 void sync_checkpoint_forget(struct sync_poller *poller);
 
+/* ---- sync_handover.c ---- */
+
+bool sync_is_handing_over(const struct meta_mirror *m);
+/* After the groups are read: sets their is_ready and is_final. */
+void sync_judge_handovers(struct sync_poll *p);
+/* After they are written. It may send an update, whose memory is in the task's scratch. */
+void sync_finish_handovers(struct sync_poll *p);
+
+/* ---- sync_sizes.c ---- */
+
+/* Reads the sizes again if a copy lags. */
+void sync_follow_sizes(struct sync_poll *p);
+
+/* ---- sync_promoted.c: these add to *ret, which must outlive the calls ---- */
+
+/* For the promoted topics that s does not list. narrowed may be NULL. */
+void sync_ask_for_promoted(struct node_task *t, const struct sync_survey *s,
+                           const struct meta_mirror *m, const struct kb_regex *narrowed,
+                           struct mirror_promoted_report *ret);
+/* For the others, once their ends are read and their commits are counted. No calls. */
+void sync_judge_promoted(struct node_task *t, const struct sync_survey *s,
+                         const struct meta_mirror *m, struct mirror_promoted_report *ret);
+void sync_promoted_release(struct mirror_promoted_report *r);
+
 /* ---- sync_promote.c ---- */
 
 /* Read the offsets of both sides: the source's first, so that a lag of 0 is true. */
 void sync_read_positions(struct sync_poll *p);
+/* For how long the source must stand still before a switch. */
+uint64_t sync_quiet_ms(const struct node *n);
+/* After the groups are read: remembers the promoting topics' commits for their seal. */
+void sync_keep_commits(struct sync_poll *p);
 enum sync_verdict { SYNC_WAIT, SYNC_COPY_ONCE_MORE, SYNC_SEAL };
 /* After that, in a poll with promoting topics. */
 enum sync_verdict sync_judge_promotion(struct sync_poll *p);

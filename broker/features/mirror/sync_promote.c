@@ -7,6 +7,7 @@
 #include <inttypes.h>
 
 #include "broker/features/mirror/sync_private.h"
+#include "coordinator/metadata/features.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 
@@ -17,6 +18,7 @@ enum { QUIET_MS_MIN = 1000, QUIET_MS_MAX = 5000 };
 struct quiet {
     uint32_t hash; /* of the end offsets and leader epochs */
     uint64_t since_ms;
+    struct meta_commits commits; /* as the last copy of the offsets found them */
 };
 
 /* ---- positions ---- */
@@ -103,10 +105,10 @@ void sync_read_positions(struct sync_poll *p)
 {
     for (size_t i = 0; i < p->survey.topics_count; i++)
         p->survey.topics[i].selected = p->survey.topics[i].promoting;
-    if (p->promoting) {
-        sync_read_offsets(&p->task, &p->survey, SYNC_LAST_STABLE);
-        sync_read_offsets(&p->task, &p->survey, SYNC_END);
-    }
+    sync_read_offsets(&p->task, &p->survey, SYNC_LAST_STABLE);
+    for (size_t i = 0; p->hands_over && i < p->survey.topics_count; i++)
+        p->survey.topics[i].selected = p->survey.topics[i].role == SYNC_TOPIC_COPIED;
+    sync_read_offsets(&p->task, &p->survey, SYNC_END);
     node_task_then(&p->task, read_high_watermarks);
 }
 
@@ -114,12 +116,30 @@ void sync_read_positions(struct sync_poll *p)
 
 void sync_promotion_release(struct sync_promotion *promotion)
 {
-    size_t cursor = 0;
-    struct quiet *q = NULL;
-    while ((q = kb_map_next(&promotion->quiet, &cursor, NULL)) != NULL)
-        (void)kb_free(q);
-    kb_map_release(&promotion->quiet);
+    sync_map_release(&promotion->quiet);
     *promotion = (struct sync_promotion){0};
+}
+
+uint64_t sync_quiet_ms(const struct node *n)
+{
+    uint64_t ms = n->config.mirror_sync_interval_ms;
+    return ms < QUIET_MS_MIN ? QUIET_MS_MIN : ms > QUIET_MS_MAX ? QUIET_MS_MAX : ms;
+}
+
+void sync_keep_commits(struct sync_poll *p)
+{
+    const struct sync_survey *s = &p->survey;
+    for (size_t i = 0; p->last_copy && i < s->topics_count; i++) {
+        const struct meta_topic *copy = copy_of(p->task.node->image, &s->topics[i]);
+        struct quiet *q = copy != NULL
+                              ? kb_map_get(&p->poller->promotion.quiet, copy->created_index)
+                              : NULL;
+        if (q == NULL)
+            continue;
+        q->commits = s->topics[i].commits;
+        q->commits.known = !s->lacks_commits && s->groups_problem == NULL &&
+                           meta_kvorum_at_least(p->task.node->image, META_KVORUM_V13);
+    }
 }
 
 /* For how long the topic's end offsets have been what they are now. */
@@ -173,14 +193,12 @@ static bool is_known(struct sync_poll *p, const struct sync_topic *topic,
 static void judge_offsets(struct sync_poll *p, const struct sync_topic *topic,
                           const struct meta_topic *copy)
 {
-    uint64_t wanted_ms = p->task.node->config.mirror_sync_interval_ms;
+    uint64_t wanted_ms = sync_quiet_ms(p->task.node);
     int32_t open = -1;
     int32_t unconfirmed = -1;
     uint64_t lag = 0;
     bool moved = false;
     uint64_t still_ms = quiet_ms(p, topic, copy, &moved);
-    wanted_ms = wanted_ms < QUIET_MS_MIN ? QUIET_MS_MIN : wanted_ms;
-    wanted_ms = wanted_ms > QUIET_MS_MAX ? QUIET_MS_MAX : wanted_ms;
     for (int32_t i = 0; i < topic->partitions_count; i++) {
         const struct sync_partition *s = &topic->partitions[i];
         if (is_given_up(p, copy->partitions[i]))
@@ -304,6 +322,12 @@ void sync_request_seal(struct sync_poll *p)
         t->has_topic_id = t->has_partitions = true;
         t->topic_id = kc_uuid_field(&copy->id);
         t->partitions = (int32_t)copy->partitions_count;
+        const struct quiet *q = kb_map_get(&p->poller->promotion.quiet, copy->created_index);
+        if (q != NULL && q->commits.known) {
+            t->has_commits_count = t->has_commits_sum = true;
+            t->commits_count = q->commits.count;
+            t->commits_sum = q->commits.sum;
+        }
         *NODE_PUSH(&p->task.scratch, ready->topics, ready->n_topics) = t;
     }
     kvorum__mirror_update__init(&p->update);

@@ -13,8 +13,6 @@ struct sync_share_copy {
     struct sync_group *group;
     struct node_share_offset *offsets;
     size_t offsets_count;
-    struct kw_describe_share_group_offsets_request request;
-    struct kw_describe_share_group_offsets_request_group asked;
 };
 
 static int offset_order(const void *left, const void *right)
@@ -48,7 +46,8 @@ static void on_reset(void *arg, enum kw_error error, const struct node_share_off
                      size_t summary_count)
 {
     struct sync_share_copy *c = arg;
-    sync_group_failed(c->poll, c->group, error, "its share coordinator here is not available");
+    sync_group_failed(&c->poll->task, c->group, error,
+                      "its share coordinator here is not available");
 }
 
 static void on_summary(void *arg, enum kw_error error, const struct node_share_offset *summary,
@@ -73,42 +72,16 @@ static void on_unused(struct sync_poll *p, struct sync_group *g, void *arg)
 }
 
 /* The source's lag leaves out the records above the start offset that are acknowledged. */
-static uint64_t acknowledged(const struct sync_topic *topic,
-                             const struct kw_describe_share_group_offsets_response_partition *o)
+void sync_note_repeats(struct sync_poll *p, const struct sync_group *g)
 {
-    if (o->partition_index < 0 || o->partition_index >= topic->partitions_count ||
-        o->start_offset < 0 || o->lag < 0)
-        return 0;
-    int64_t lag_here = topic->partitions[o->partition_index].high_watermark - o->start_offset;
-    return lag_here > o->lag ? (uint64_t)(lag_here - o->lag) : 0;
-}
-
-static void take_offsets(struct sync_share_copy *c,
-                         const struct kw_describe_share_group_offsets_response_group *from)
-{
-    struct sync_poll *p = c->poll;
     uint64_t repeated = 0;
-    sync_group_failed(p, c->group, (enum kw_error)from->error_code, NULL);
-    for (int32_t i = 0; i < from->topics_count; i++) {
-        const struct sync_topic *topic = sync_find_topic(&p->survey, from->topics[i].topic_name);
-        if (topic != NULL && !kb_uuid_is_zero(&from->topics[i].topic_id) &&
-            !kb_uuid_equal(&topic->id, &from->topics[i].topic_id))
-            continue; /* it has been created again since the survey */
-        if (topic == NULL || topic->role != SYNC_TOPIC_COPIED)
-            continue;
-        for (int32_t k = 0; k < from->topics[i].partitions_count; k++) {
-            const struct kw_describe_share_group_offsets_response_partition *o =
-                &from->topics[i].partitions[k];
-            sync_group_failed(p, c->group, (enum kw_error)o->error_code, NULL);
-            sync_group_add(p, c->group,
-                           (struct sync_group_offset){topic, o->partition_index, o->start_offset});
-            repeated += acknowledged(topic, o);
-        }
+    for (size_t i = 0; i < g->offsets_count; i++) {
+        const struct sync_group_offset *o = &g->offsets[i];
+        int64_t lag_here = o->topic->partitions[o->partition].high_watermark - o->offset;
+        repeated += o->lag >= 0 && lag_here > o->lag ? (uint64_t)(lag_here - o->lag) : 0;
     }
-    if (c->group->error != KW_NONE)
-        c->group->offsets_count = 0;
-    else if (repeated > 0)
-        sync_note(&p->report.repeating_groups, c->group->id,
+    if (repeated > 0)
+        sync_note(&p->report.repeating_groups, g->id,
                   kb_arena_printf(&p->task.scratch,
                                   "up to %" PRIu64
                                   " acknowledged records are delivered again here, "
@@ -126,12 +99,12 @@ void sync_write_share_group(struct sync_poll *p, struct sync_group *g)
     Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
     *c = (struct sync_share_copy){.poll = p, .group = g};
     if (!node_share_enabled(n)) {
-        sync_group_failed(p, c->group, KW_UNSUPPORTED_VERSION,
+        sync_group_failed(&p->task, c->group, KW_UNSUPPORTED_VERSION,
                           "share groups are not enabled here. Run: kvorum feature upgrade");
         return;
     }
     if (!import_ensure_share_topic(n)) {
-        sync_group_failed(p, c->group, KW_COORDINATOR_NOT_AVAILABLE,
+        sync_group_failed(&p->task, c->group, KW_COORDINATOR_NOT_AVAILABLE,
                           NODE_SHARE_STATE_TOPIC " has not been created here yet");
         p->again_soon = true;
         return;
@@ -139,35 +112,4 @@ void sync_write_share_group(struct sync_poll *p, struct sync_group *g)
     c->group->has_offsets = true;
     import_add_group(&q, &p->task.scratch, c->group->id, true);
     sync_send_groups(p, &q, &c->group, on_unused, c);
-}
-
-static void on_offsets(struct node_task *t, void *arg, struct mirror_response *response)
-{
-    struct sync_share_copy *c = arg;
-    const struct kw_describe_share_group_offsets_response *r = response->message;
-    (void)t;
-    if (response->result == MIRROR_UNSUPPORTED)
-        sync_group_failed(c->poll, c->group, KW_UNSUPPORTED_VERSION,
-                          "the source cannot describe the offsets of share groups");
-    else if (r == NULL)
-        sync_group_unread(c->poll, c->group, response);
-    else if (r->groups_count != 1)
-        sync_group_failed(c->poll, c->group, KW_UNKNOWN_SERVER_ERROR, NULL);
-    else
-        take_offsets(c, &r->groups[0]);
-}
-
-void sync_read_share_group(struct sync_poll *p, struct sync_group *g)
-{
-    struct sync_share_copy *c = kb_arena_new(&p->task.scratch, struct sync_share_copy);
-    c->poll = p;
-    c->group = g;
-    c->asked.group_id = g->id;
-    c->asked.topics_count = -1;
-    c->request.groups = &c->asked;
-    c->request.groups_count = 1;
-    sync_ask_source(
-        &p->task, &p->survey.client,
-        (struct sync_request){g->broker_id, KW_API_DESCRIBE_SHARE_GROUP_OFFSETS, 0, 1, &c->request},
-        on_offsets, c);
 }

@@ -228,6 +228,7 @@ void sync_classify(struct sync_survey *s, const struct meta_image *image,
             topic->promoting = here->mirrored->state == META_MIRRORED_PROMOTING;
         } else if (ours) {
             topic->role = SYNC_TOPIC_FINISHED;
+            topic->promoted = meta_mirror_has_promoted(m, here);
             if (here->mirrored->failed_over && !KB_MUTANT("mirror-overlooks-failed-over"))
                 topic->skipped = "it was failed over. To copy it again, run kvorum topic rm here, "
                                  "and then kvorum mirror recopy" OR_EXCLUDE;
@@ -294,7 +295,8 @@ static void add_led_partitions(struct node_task *t, struct offsets_call *call,
                                const struct sync_topic *topic, int32_t broker_id)
 {
     struct kw_list_offsets_request_topic *to = NULL;
-    for (int32_t i = 0; topic->selected && i < topic->partitions_count; i++) {
+    bool wanted = topic->selected || (topic->promoted && call->which == SYNC_END);
+    for (int32_t i = 0; wanted && i < topic->partitions_count; i++) {
         if (topic->partitions[i].leader != broker_id)
             continue;
         if (to == NULL)

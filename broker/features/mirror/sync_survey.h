@@ -40,6 +40,8 @@ struct sync_topic {
     const char *skipped;    /* NULL, or why it is not copied until an operator acts; static */
     struct kb_uuid copy_id; /* these two only for SYNC_TOPIC_COPIED */
     bool promoting;
+    bool promoted; /* its copy is writable, and was neither failed over nor reversed */
+    struct meta_commits commits; /* by sync_count_commits */
     /* For the caller. */
     bool selected;
 };
@@ -49,6 +51,8 @@ struct sync_group_offset {
     int32_t partition;
     int64_t offset;
     struct kw_str metadata;
+    int64_t lag;   /* of a share group; -1 = unknown */
+    int16_t error; /* then the offset is void */
 };
 
 struct sync_group {
@@ -56,13 +60,19 @@ struct sync_group {
     int32_t broker_id; /* its coordinator at the source */
     bool share;
     bool active; /* it has members */
-    /* For the caller. */
-    int32_t shard;
-    struct sync_group_offset *offsets; /* at the source */
+    /* By sync_read_group_offsets. */
+    bool is_read;
+    struct sync_group_offset *offsets; /* at the source, for the survey's topics */
     size_t offsets_count;
-    bool has_offsets;
+    struct meta_commits commits; /* for any topic; unknown if one could not be read */
     enum kw_error error;
     const char *reason;
+    /* For the caller. */
+    int32_t shard;
+    bool has_offsets;
+    bool is_final;                     /* its offsets need no checkpoint */
+    bool is_ready;                     /* for its handover */
+    const struct sync_topic *uncopied; /* it has an offset for this topic, which lacks a copy */
 };
 
 struct sync_survey {
@@ -81,7 +91,8 @@ struct sync_survey {
     struct sync_topic *topics; /* by name */
     size_t topics_count;
     uint32_t topics_hash;
-    struct kb_uuid schemas_id; /* of _schemas, selected or not; zero if it is not listed */
+    struct sync_topic **topics_by_id; /* made on first use */
+    struct kb_uuid schemas_id;        /* of _schemas, selected or not; zero if it is not listed */
     /* Of __consumer_offsets, if we may describe it. */
     bool coordinator_missing;
     uint32_t coordinators_hash;
@@ -89,6 +100,8 @@ struct sync_survey {
     struct sync_group *groups; /* a group whose coordinator is moving may be there twice */
     size_t groups_count;
     const char *groups_problem; /* NULL, or why some may be missing */
+    bool batches_groups;        /* the source has taken several groups in one request */
+    bool lacks_commits;         /* by sync_count_commits: a group could not be read */
 };
 
 /* An empty or NULL pattern gives NULL. False: it is invalid, and the task has the error. */
@@ -116,12 +129,43 @@ void sync_classify(struct sync_survey *s, const struct meta_image *image,
 int32_t sync_replication_factor(const struct node *n, const struct sync_topic *topic);
 
 enum sync_offset { SYNC_START, SYNC_LAST_STABLE, SYNC_END, SYNC_AT_TIME };
-/* For the partitions of the selected topics that have a leader. */
+/* For the partitions of the selected topics that have a leader; SYNC_END also for promoted ones. */
 void sync_read_offsets(struct node_task *t, struct sync_survey *s, enum sync_offset which);
 /* The request lives in t->scratch. fn gets a DescribeConfigs response. */
 void sync_read_configs(struct node_task *t, const struct sync_survey *s,
                        struct sync_topic *const *topics, size_t count, sync_source_fn *fn,
                        void *arg);
 void sync_list_groups(struct node_task *t, struct sync_survey *s);
+
+/* ---- sync_offsets.c ---- */
+
+/* Whether one call of the next function may get more groups than these, some of them share groups.
+ */
+bool sync_step_has_room(const struct sync_survey *s, size_t count, size_t share_count);
+/* For groups of s that have no error yet. Their offsets live in t->scratch, as the array must,
+ * which it reorders. stable: an offset in an open transaction gets UNSTABLE_OFFSET_COMMIT. */
+void sync_read_group_offsets(struct node_task *t, struct sync_survey *s, struct sync_group **groups,
+                             size_t count, bool stable);
+/* Keeps the group's first error. reason is copied; NULL: the source returned the error. */
+void sync_group_failed(struct node_task *t, struct sync_group *g, enum kw_error error,
+                       const char *reason);
+/* Adds the offsets of g to their topics' commits. Call it once for each group. No calls. */
+void sync_count_commits(struct sync_survey *s, const struct sync_group *g);
+/* Whether a commit must have come in between. Fewer offsets alone do not show that, as they expire.
+ */
+bool sync_commits_are_later(struct meta_commits now, struct meta_commits then);
+/* m has handed g over, and the source has seen neither members nor commits of it since. */
+bool sync_group_has_moved(const struct meta_mirror *m, const struct sync_group *g);
+
+/* ---- sync_sizes.c ---- */
+
+/* Asks every broker for its log directories. fn gets each DescribeLogDirs response. */
+void sync_read_sizes(struct node_task *t, const struct sync_survey *s, sync_source_fn *fn,
+                     void *arg);
+/* Calls fn for each partition of s that the broker of this successful response leads. */
+typedef void sync_size_fn(void *arg, const struct sync_topic *topic, int32_t partition,
+                          uint64_t size_bytes);
+void sync_each_size(const struct sync_survey *s, const struct mirror_response *response,
+                    sync_size_fn *fn, void *arg);
 
 #endif

@@ -223,13 +223,14 @@ void sync_copy_topics(struct sync_poll *p)
 {
     size_t first = p->poller->configs_cursor < p->survey.topics_count ? p->poller->configs_cursor
                                                                       : 0;
-    p->poller->configs_cursor = first + REFRESHED_PER_POLL;
+    size_t refreshed = p->last_copy ? 0 : REFRESHED_PER_POLL; /* applications wait for that poll */
+    p->poller->configs_cursor = first + refreshed;
     p->next = 0;
     read_starts(p);
     for (size_t i = 0; i < p->survey.topics_count; i++) {
         struct sync_topic *topic = &p->survey.topics[i];
         topic->selected = false;
-        if (needs_update(p, topic, i >= first && i < first + REFRESHED_PER_POLL))
+        if (needs_update(p, topic, i >= first && i < first + refreshed))
             *NODE_PUSH(&p->task.arena, p->topics, p->topics_count) = topic;
     }
     node_task_then(&p->task, next_step);

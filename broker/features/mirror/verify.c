@@ -6,13 +6,14 @@
 #include <stddef.h>
 
 #include "broker/node/base/defaults.h"
+#include "broker/features/mirror/fetch_window.h"
 #include "broker/features/mirror/sync_private.h"
 #include "broker/features/mirror/verify_compare.h"
 #include "broker/node/partition/partition.h"
 #include "broker/node/partition/remote.h"
 #include "proto/base/mutant.h"
 
-enum { VERIFIES_MAX = 8, STEP_BYTES = 4 << 20, CLIENT_IDLE_MS = 30000 };
+enum { VERIFIES_MAX = 8, CLIENT_IDLE_MS = 30000 };
 enum { REREAD_MS = 20, REREADS_MAX = 250 }; /* of records that come from a bucket */
 
 /* Keeps a mirror's connections from one step to the next. */
@@ -20,6 +21,7 @@ struct verify_client {
     uint64_t mirror_id;
     struct mirror_source *source;
     size_t users;
+    struct mirror_window window;
     struct kb_timer *idle;
     LIST_ENTRY(verify_client) entries;
 };
@@ -38,6 +40,7 @@ struct mirror_verify {
     unsigned rereads;
     struct sync_survey survey;
     struct kw_fetch_request fetch;
+    uint64_t sent_ms;
     struct mirror_response *fetched;
     struct kb_view fetched_records;
     struct node_read_op read;
@@ -362,6 +365,8 @@ static void on_fetched(struct node_task *t, void *arg, struct mirror_response *r
                                kw_error_name((enum kw_error)p->error_code)));
     v->fetched = mirror_response_ref(response);
     v->fetched_records = kw_bytes_view(p->records);
+    mirror_window_fetched(&v->client->window, (uint64_t)v->fetch.max_bytes, v->fetched_records.size,
+                          node_now(t->node) - v->sent_ms, 0);
     v->newest_end = node_max_offset(v->newest_end, p->high_watermark);
     struct verify_side *side = &v->comparison.source;
     for (int32_t i = 0; i < p->aborted_transactions_count; i++)
@@ -373,7 +378,9 @@ static void read_both(struct mirror_verify *v, struct node_partition *p, int32_t
 {
     struct node_task *t = &v->task;
     size_t share = t->node->flow.reads.limit_bytes / VERIFIES_MAX;
-    int32_t size_bytes = share < STEP_BYTES ? (int32_t)share : STEP_BYTES;
+    uint64_t window_bytes = mirror_window_bytes(&v->client->window);
+    int32_t size_bytes = (int32_t)(share < window_bytes ? share : window_bytes);
+    v->sent_ms = node_now(t->node);
     kw_fetch_request_init(&v->fetch);
     struct kw_fetch_request_topic *topic = NODE_PUSH(&t->arena, v->fetch.topics,
                                                      v->fetch.topics_count);
@@ -506,12 +513,15 @@ static void after_listing(struct node_task *t)
 
 /* ---- the request ---- */
 
-/* Where the mirror's records end. */
+/* Where the mirror's records end. The leader epochs know better after an unclean election, but
+ * their answer rises once retention has passed the seal. */
 static int64_t copied_end(const struct node_partition *p, const struct meta_mirrored_partition *m)
 {
     int64_t end = node_partition_high_watermark(p);
     int64_t sealed = m->seal_epoch > 0 ? node_partition_epoch_end(p, m->seal_epoch - 1).end_offset
                                        : -1;
+    if (m->sealed && (m->copied_end > 0 || m->source_end == 0))
+        end = node_min_offset(end, m->copied_end);
     return sealed >= 0 && sealed < end ? sealed : end;
 }
 

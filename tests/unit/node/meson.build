@@ -25,7 +25,7 @@ foreach name : ['mirror_client', 'mirror_fetch']
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c',
     dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach
-foreach name : ['mirror_sync', 'mirror_check', 'mirror_deletions']
+foreach name : ['mirror_sync', 'mirror_check', 'mirror_deletions', 'mirror_switch']
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c',
     dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
 endforeach

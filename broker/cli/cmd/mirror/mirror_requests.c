@@ -88,7 +88,8 @@ int cli_mirror_with(const struct cli_args *args, const char *what, bool must_exi
 
 bool cli_mirror_selects(const struct cli_mirror_run *run, const char *topic)
 {
-    return run->topics == NULL || kb_regex_match(run->topics, topic, strlen(topic), NULL) == 1;
+    return !run->has_no_topics &&
+           (run->topics == NULL || kb_regex_match(run->topics, topic, strlen(topic), NULL) == 1);
 }
 
 int64_t cli_mirror_timeout_ms(const struct cli_mirror_run *run, int64_t default_ms)

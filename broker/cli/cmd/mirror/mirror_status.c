@@ -64,7 +64,7 @@ json_t *cli_mirror_reason_json(struct kw_str name, const char *reason)
     return json_pack("{s:o, s:o}", "name", cli_str_json(name), "reason", cli_text_json(reason));
 }
 
-static json_t *reasons_json(Kvorum__MirrorSyncStatus__Topic *const *topics, size_t count)
+json_t *cli_mirror_reasons_json(Kvorum__MirrorSyncStatus__Topic *const *topics, size_t count)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++)
@@ -137,6 +137,16 @@ json_t *cli_mirror_deleted_json(const struct cli_mirror_run *run)
     return list;
 }
 
+static json_t *promoted_groups_json(const Kvorum__MirrorStatus *m)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < m->n_groups; i++) {
+        if (m->groups[i]->promoted)
+            (void)json_array_append_new(list, cli_str_json(cli_bytes_str(m->groups[i]->name)));
+    }
+    return list;
+}
+
 static json_t *mirror_json(const Kvorum__MirrorStatus *m)
 {
     const Kvorum__MirrorSyncStatus *s = sync_of(m);
@@ -144,19 +154,24 @@ static json_t *mirror_json(const Kvorum__MirrorStatus *m)
     json_t *topics = json_array();
     json_t *groups = cli_mirror_groups_json(s->skipped_groups, s->n_skipped_groups);
     cli_mirror_add_offsets_json(s, o);
+    cli_mirror_add_promoted_json(s->promoted, o);
+    (void)json_object_set_new(o, "promoted_groups", promoted_groups_json(m));
+    (void)json_object_set_new(o, "waiting_groups",
+                              cli_mirror_groups_json(s->waiting_groups, s->n_waiting_groups));
     for (size_t i = 0; i < m->n_topics; i++)
         (void)json_array_append_new(topics, cli_mirror_topic_json(m, m->topics[i]));
     (void)json_object_update_new(
-        o, json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o, s:I, s:o}", "poll_age_ms",
-                     cli_number_json(s->has_age_ms, (int64_t)s->age_ms), "copied_groups",
-                     cli_number_json(s->has_age_ms, s->copied_groups), "active_groups",
-                     cli_number_json(s->has_age_ms, s->active_groups), "skipped_groups", groups,
-                     "skipped_topics", reasons_json(s->skipped_topics, s->n_skipped_topics),
-                     "deleted_topics", names_json(m->deleted_topics, m->n_deleted_topics),
-                     "hidden_topics", (json_int_t)m->hidden_topics, "recopied_topics",
-                     names_json(m->recopied_topics, m->n_recopied_topics), "waiting_for",
-                     reasons_json(s->waiting, s->n_waiting), "acls", (json_int_t)m->acls, "topics",
-                     topics));
+        o,
+        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o, s:I, s:o}", "poll_age_ms",
+                  cli_number_json(s->has_age_ms, (int64_t)s->age_ms), "copied_groups",
+                  cli_number_json(s->has_age_ms, s->copied_groups), "active_groups",
+                  cli_number_json(s->has_age_ms, s->active_groups), "skipped_groups", groups,
+                  "skipped_topics", cli_mirror_reasons_json(s->skipped_topics, s->n_skipped_topics),
+                  "deleted_topics", names_json(m->deleted_topics, m->n_deleted_topics),
+                  "hidden_topics", (json_int_t)m->hidden_topics, "recopied_topics",
+                  names_json(m->recopied_topics, m->n_recopied_topics), "waiting_for",
+                  cli_mirror_reasons_json(s->waiting, s->n_waiting), "acls", (json_int_t)m->acls,
+                  "topics", topics));
     return o;
 }
 
@@ -337,6 +352,24 @@ static void print_poll(struct cli_mirror_run *run)
     cli_mirror_print_held(run);
 }
 
+static void print_switched(struct cli_mirror_run *run)
+{
+    const Kvorum__MirrorSyncStatus *s = sync_of(run->mirror);
+    json_t *promoted = promoted_groups_json(run->mirror);
+    json_t *waiting = cli_mirror_groups_json(s->waiting_groups, s->n_waiting_groups);
+    size_t count = json_array_size(promoted);
+    for (size_t i = 0; i < count && i < NAMED_MAX; i++)
+        cli_say(run->args, "handed over: group %s", json_string_value(json_array_get(promoted, i)));
+    print_rest(run->args, "handed over", count, count);
+    cli_mirror_print_reasons(run->args, "handover waits", waiting);
+    json_decref(promoted);
+    json_decref(waiting);
+    if (s->promoted != NULL)
+        print_reasons(run->args, "promoted, not checked", s->promoted->unchecked,
+                      s->promoted->n_unchecked, s->promoted->unchecked_count);
+    cli_mirror_print_late(run, s->promoted);
+}
+
 static void print_mirror(struct cli_mirror_run *run)
 {
     const struct cli_args *args = run->args;
@@ -357,6 +390,7 @@ static void print_mirror(struct cli_mirror_run *run)
         cli_say(args, "retrying: %s", error);
     cli_mirror_print_halts(run);
     print_left_out(run);
+    print_switched(run);
     print_reasons(args, "promotion waits", s->waiting, s->n_waiting, s->waiting_count);
     if (m->paused && m->phase != CLI_MIRROR_ENDED)
         cli_say(args, "To continue: %s", KW_COMMAND("kvorum mirror resume %s", m->name));

@@ -11,9 +11,11 @@ struct change {
     bool has_warned_of_offsets;
     bool was_stopped;        /* paused, halted or skipping, so the last known lag says nothing */
     uint64_t begun_index;    /* of metadata in which it had begun; 0 = not seen yet */
+    uint64_t planned_index;  /* likewise, before the request */
     uint64_t writable_index; /* likewise, in which it was finished */
     uint64_t writable_ms;
     struct cli_progress line;
+    struct cli_mirror_plan plan;
 };
 
 /* Of the selected topics. */
@@ -22,11 +24,22 @@ struct tally {
     size_t unsealed;                /* partitions of the topics that are not writable */
     struct cli_copy_progress open;  /* of the topics that are not writable */
     struct cli_copy_progress total; /* of all */
+    size_t groups, waiting_groups, promoted_groups; /* of --groups */
 };
+
+static bool is_whole(const struct cli_mirror_run *run)
+{
+    return run->topics == NULL && !run->has_no_topics;
+}
 
 static struct tally tally_of(const struct cli_mirror_run *run)
 {
+    const struct change *change = run->arg;
     struct tally n = {0};
+    if (change->plan.found != NULL && run->mirror->phase != CLI_MIRROR_ENDED) {
+        n.groups = change->plan.found->n_selected_groups;
+        cli_mirror_plan_count(run, &change->plan, &n.waiting_groups, &n.promoted_groups);
+    }
     for (size_t i = 0; i < run->mirror->n_topics; i++) {
         const Kvorum__MirrorTopicStatus *t = run->mirror->topics[i];
         if (!cli_mirror_selects(run, t->name) || t->state > CLI_COPY_WRITABLE)
@@ -70,6 +83,8 @@ static void print_json(struct cli_mirror_run *run, const char *status)
                           "skipped_topics", cli_mirror_skipped_json(run), "skipped_groups",
                           skipped_groups_json(run));
     (void)json_object_set_new(cli_copy_lag_json(o, &n.total), "topics", topics);
+    if (!change->is_failover)
+        cli_mirror_plan_add_json(&change->plan, o);
     cli_json_print(run->args, o);
 }
 
@@ -127,8 +142,14 @@ static void print_plan(struct cli_mirror_run *run, const struct tally *n)
     const Kvorum__MirrorSyncStatus *s = run->mirror->sync;
     struct kb_buf lag = {0};
     char age[32];
+    if (run->has_no_topics) {
+        cli_mirror_plan_print(run, &change->plan);
+        (void)fflush(args->out);
+        return;
+    }
     cli_mirror_print_topics(run, true);
     print_skipped(run);
+    cli_mirror_plan_print(run, &change->plan);
     struct cli_copy_progress last_known = n->open;
     last_known.stale = change->was_stopped;
     cli_words_lag(&last_known, &lag);
@@ -176,7 +197,7 @@ static bool skips_something(struct cli_mirror_run *run)
         if (cli_mirror_lacks(run, s->skipped_topics[i]->name))
             return true;
     }
-    for (size_t i = 0; s != NULL && run->topics == NULL && i < s->n_skipped_groups; i++) {
+    for (size_t i = 0; s != NULL && is_whole(run) && i < s->n_skipped_groups; i++) {
         if (s->skipped_groups[i]->used_here)
             return true;
     }
@@ -203,12 +224,17 @@ static int send_request(struct cli_mirror_run *run)
     const Kvorum__MirrorStatus *m = run->mirror;
     Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
     Kvorum__MirrorRequest__Selection selection = KVORUM__MIRROR_REQUEST__SELECTION__INIT;
-    selection.has_all = selection.all = run->topics == NULL;
+    selection.has_all = selection.all = is_whole(run);
     selection.topics = kb_calloc(m->n_topics + 1, sizeof(char *));
     for (size_t i = 0; !selection.all && i < m->n_topics; i++) {
         if (cli_mirror_selects(run, m->topics[i]->name))
             selection.topics[selection.n_topics++] = m->topics[i]->name;
     }
+    const Kvorum__MirrorInventoryResponse *found = change->plan.found;
+    selection.n_groups = found != NULL ? found->n_selected_groups : 0;
+    selection.groups = kb_new_array(ProtobufCBinaryData, selection.n_groups + 1);
+    for (size_t i = 0; found != NULL && i < selection.n_groups; i++)
+        selection.groups[i] = found->selected_groups[i]->name;
     if (change->is_failover) {
         request.action_case = KVORUM__MIRROR_REQUEST__ACTION_FAILOVER;
         request.failover = &selection;
@@ -219,6 +245,7 @@ static int send_request(struct cli_mirror_run *run)
     }
     int r = cli_mirror_change(run, &request);
     (void)kb_free(selection.topics);
+    (void)kb_free(selection.groups);
     return r;
 }
 
@@ -236,11 +263,36 @@ static int32_t straggler(const struct cli_cluster *c, uint64_t index)
     return -1;
 }
 
+/* The first of --groups that waits, with `lasting` for an operator; or NULL. */
+static const Kvorum__MirrorSyncStatus__Group *waiting_group(const struct cli_mirror_run *run,
+                                                            bool lasting)
+{
+    const struct change *change = run->arg;
+    const Kvorum__MirrorSyncStatus *s = run->mirror->sync;
+    for (size_t i = 0; s != NULL && i < s->n_waiting_groups; i++) {
+        const Kvorum__MirrorSyncStatus__Group *g = s->waiting_groups[i];
+        if ((g->used_here || !lasting) && cli_mirror_plan_has(&change->plan, g->name))
+            return g;
+    }
+    return NULL;
+}
+
+static int refuse_group(struct cli_mirror_run *run, const Kvorum__MirrorSyncStatus__Group *g)
+{
+    cli_error("%s: the handover of group %s waits: %s. To hand it over as it is, add --force. To "
+              "cancel the promotion: %s",
+              run->what, cli_mirror_text(run, cli_bytes_str(g->name)),
+              cli_mirror_text(run, kw_str_of(g->reason)),
+              KW_COMMAND("kvorum mirror resume %s", run->name));
+    return CLI_FAILED;
+}
+
 static void describe_wait(const struct cli_mirror_run *run, const struct tally *n,
                           struct kb_buf *ret)
 {
     const Kvorum__MirrorSyncStatus *s = run->mirror->sync;
     const char *error = cli_mirror_error(run->mirror);
+    const Kvorum__MirrorSyncStatus__Group *group = waiting_group(run, false);
     if (!run->cluster.changes) {
         kb_buf_append_str(ret, "this cluster has no active controller");
     } else if (n->in_state[CLI_COPY_SEALING] > 0) {
@@ -249,6 +301,11 @@ static void describe_wait(const struct cli_mirror_run *run, const struct tally *
             n->unsealed, n->unsealed == 1 ? " is" : "s are");
     } else if (error != NULL) {
         kw_escape_controls(kw_str_of(error), ret);
+    } else if (group != NULL && (s->n_waiting == 0 || read_only(n) == 0)) {
+        kb_buf_append_str(ret, "group ");
+        kw_escape_controls(cli_bytes_str(group->name), ret);
+        kb_buf_append_str(ret, ": ");
+        kw_escape_controls(kw_str_of(group->reason), ret);
     } else if (s != NULL && s->n_waiting > 0) {
         kw_escape_controls(kw_str_of(s->waiting[0]->name), ret);
         kb_buf_append_str(ret, s->waiting[0]->name != NULL ? ": " : "");
@@ -298,12 +355,15 @@ static int look(void *arg, struct kb_buf *ret_why)
     }
     const struct tally n = tally_of(run);
     warn_of_offsets(run);
-    bool is_whole = run->topics == NULL;
-    if (is_whole ? run->mirror->phase == CLI_MIRROR_ENDED && read_only(&n) == 0
-                 : read_only(&n) == 0)
+    bool has_begun = is_whole(run)
+                         ? run->mirror->phase != CLI_MIRROR_OPEN
+                         : (read_only(&n) == 0 || n.in_state[CLI_COPY_COPYING] < read_only(&n)) &&
+                               n.waiting_groups + n.promoted_groups == n.groups;
+    /* Metadata from before the request may show an earlier handover of the same groups. */
+    if (has_begun && read_only(&n) + n.waiting_groups == 0 &&
+        (!is_whole(run) || run->mirror->phase == CLI_MIRROR_ENDED) &&
+        (n.groups == 0 || run->cluster.mirrors->applied_index > change->planned_index))
         return look_at_brokers(run, ret_why);
-    bool has_begun = is_whole ? run->mirror->phase != CLI_MIRROR_OPEN
-                              : n.in_state[CLI_COPY_COPYING] < read_only(&n);
     if (!has_begun && change->begun_index != 0) {
         cli_progress_end(&change->line);
         cli_error("%s: the promotion has been cancelled", run->what);
@@ -312,7 +372,12 @@ static int look(void *arg, struct kb_buf *ret_why)
     if (has_begun && change->begun_index == 0)
         change->begun_index = run->cluster.mirrors->applied_index;
     bool needs_all = has_begun && !change->is_failover && !run->args->force;
-    if (needs_all && run->mirror->sync != NULL && run->mirror->sync->needs_force) {
+    if (needs_all && waiting_group(run, true) != NULL) {
+        cli_progress_end(&change->line);
+        return refuse_group(run, waiting_group(run, true));
+    }
+    if (needs_all && !run->has_no_topics && run->mirror->sync != NULL &&
+        run->mirror->sync->needs_force) {
         cli_progress_end(&change->line);
         return refuse_to_wait(run);
     }
@@ -353,6 +418,13 @@ static void print_result(struct cli_mirror_run *run)
         print_json(run, change->is_failover ? "failed_over" : "promoted");
         return;
     }
+    if (n.groups > 0)
+        cli_say(args, "%zu group%s handed over. Start %s consumers with this cluster's address.",
+                n.groups, n.groups == 1 ? " is" : "s are", n.groups == 1 ? "its" : "their");
+    else if (run->has_no_topics)
+        cli_say(args, "The mirror has ended, so it copies no group any more.");
+    if (run->has_no_topics)
+        return;
     print_skipped(run);
     if (change->was_stopped || n.total.unknown > 0)
         cli_say(args, "not copied: an unknown number of records, at least %" PRId64,
@@ -366,12 +438,10 @@ static void print_result(struct cli_mirror_run *run)
             topics, topics == 1 ? " is" : "s are");
 }
 
-static int switch_over(struct cli_mirror_run *run)
+static int check_selection(struct cli_mirror_run *run)
 {
-    struct change *change = run->arg;
-    const struct cli_args *args = run->args;
     const struct tally n = tally_of(run);
-    if (run->topics == NULL && run->mirror->hidden_topics > 0) {
+    if (is_whole(run) && run->mirror->hidden_topics > 0) {
         cli_error("%s: the mirror has topics that you may not describe. Select yours with --topics",
                   run->what);
         return CLI_UNAUTHORIZED;
@@ -381,12 +451,22 @@ static int switch_over(struct cli_mirror_run *run)
                   KW_COMMAND("kvorum mirror status %s", run->name));
         return CLI_NOT_FOUND;
     }
+    return CLI_OK;
+}
+
+static int carry_out(struct cli_mirror_run *run)
+{
+    struct change *change = run->arg;
+    const struct cli_args *args = run->args;
+    const struct tally n = tally_of(run);
     /* A repeated command only waits, so it asks nothing. */
     bool is_new = n.in_state[CLI_COPY_COPYING] > 0 ||
                   (change->is_failover && n.in_state[CLI_COPY_PROMOTING] > 0) ||
-                  (run->topics == NULL && run->mirror->phase == CLI_MIRROR_OPEN);
+                  (is_whole(run) && run->mirror->phase == CLI_MIRROR_OPEN) ||
+                  n.waiting_groups + n.promoted_groups < n.groups;
     bool needs_all = !change->is_failover && !args->force;
-    json_t *skipped = cli_mirror_skipped_json(run);
+    json_t *skipped = run->has_no_topics ? json_array() : cli_mirror_skipped_json(run);
+    change->planned_index = run->cluster.mirrors->applied_index;
     change->was_stopped = n.open.halted > 0 || (run->mirror->paused && n.open.partitions > 0) ||
                           json_array_size(skipped) > 0;
     json_decref(skipped);
@@ -395,6 +475,8 @@ static int switch_over(struct cli_mirror_run *run)
     warn_of_offsets(run);
     if (args->dry_run || (is_new && !args->yes))
         cli_mirror_warn_of_switch(run);
+    if (cli_mirror_plan_judge(run, &change->plan) != CLI_OK)
+        return CLI_FAILED;
     if (needs_all && n.open.halted > 0)
         return refuse_halted(run, n.open.halted);
     if (needs_all && is_new && skips_something(run)) {
@@ -406,7 +488,9 @@ static int switch_over(struct cli_mirror_run *run)
         print_json(run, "planned");
     if (args->dry_run)
         return CLI_OK;
-    int r = is_new ? cli_confirm(args, "Once writable, these topics are never copied again.")
+    int r = is_new ? cli_confirm(args, run->has_no_topics
+                                           ? "These groups then continue here."
+                                           : "Once writable, these topics are never copied again.")
                    : CLI_OK;
     if (r == CLI_OK)
         r = send_request(run);
@@ -415,6 +499,16 @@ static int switch_over(struct cli_mirror_run *run)
     if (r == CLI_OK)
         print_result(run);
     return r;
+}
+
+static int switch_over(struct cli_mirror_run *run)
+{
+    struct change *change = run->arg;
+    run->has_no_topics = run->topics == NULL && run->args->mirror.group_pattern != NULL;
+    int r = check_selection(run);
+    if (r == CLI_OK && !change->is_failover)
+        r = cli_mirror_plan_read(run, &change->plan);
+    return r == CLI_OK ? carry_out(run) : r;
 }
 
 int cli_mirror_promote(const struct cli_args *args)

@@ -3,46 +3,13 @@
 #include <errno.h>
 #include <sys/param.h>
 
-#include "broker/cli/cmd/mirror/mirror.h"
-#include "broker/admin/util/progress.h"
-#include "proto/cluster/mirror_verdict.h"
+#include "broker/cli/cmd/mirror/mirror_verify.h"
 
 enum {
     PATIENCE_MS = 60000, /* without a successful step */
     CATCH_UP_MS = 20000, /* for what the source had when it was first asked */
-    STEPS_MAX = 16,      /* at once, each at another broker */
-};
-
-/* From the best to the worst. */
-enum outcome { EQUAL, PENDING, INCOMPLETE, FAILED, DIFFERENT };
-
-struct partition {
-    const char *topic;
-    int32_t index;
-    int32_t leader;
-    enum outcome outcome;
-    int64_t expected; /* offsets to compare, for the bar */
-    bool is_promoted; /* so the source must have nothing more */
-    const char *halt_reason;
-    bool may_halt;
-    bool has_left_out;
-    unsigned failures;
-    struct kc_verdict verdict;
-    const char *text; /* the difference or the last error, in the run's arena */
-    int16_t error;
-};
-
-struct verification {
-    struct cli_mirror_run *run;
-    struct partition *partitions; /* by topic */
-    size_t count;
-    size_t capacity;
-    size_t first_pending;
-    json_t *skipped, *groups;   /* what is missing or differs, and fails the verification */
-    json_t *left_out;           /* what is not compared, and does not */
-    int64_t compared_groups;    /* -1 = none can be */
-    struct partition inventory; /* only its outcome, text and error */
-    struct cli_progress line;
+    INVENTORY_MS = 1800000,
+    STEPS_MAX = 16, /* at once, each at another broker */
 };
 
 /* With another cleanup.policy than the source's, compaction looks like a difference. */
@@ -57,7 +24,79 @@ static bool may_halt(const struct verification *v, const char *topic)
     return v->inventory.outcome == EQUAL && !v->run->args->dry_run;
 }
 
-static void select_topic(struct verification *v, const Kvorum__MirrorTopicStatus *t)
+static void leave_out(struct verification *v, const char *name, const char *reason)
+{
+    (void)json_array_append_new(v->left_out, cli_mirror_reason_json(kw_str_of(name), reason));
+}
+
+/* NULL unless the list has this topic. */
+static const char *reason_in(Kvorum__MirrorSyncStatus__Topic *const *list, size_t count,
+                             const char *topic)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (kw_str_is(kw_str_of(list[i]->name), topic))
+            return list[i]->reason != NULL ? list[i]->reason : "";
+    }
+    return NULL;
+}
+
+static bool same_id(ProtobufCBinaryData a, ProtobufCBinaryData b)
+{
+    return kw_str_equal(cli_bytes_str(a), cli_bytes_str(b));
+}
+
+/* NULL if the inventory has none. Both lists are by name, so the search continues at *cursor. */
+static const Kvorum__MirrorOffsets *bounds_of(const struct verification *v,
+                                              const Kvorum__MirrorTopicStatus *t, size_t *cursor)
+{
+    for (size_t i = *cursor; v->found != NULL && i < v->found->n_bounds; i++) {
+        const Kvorum__MirrorOffsets *b = v->found->bounds[i];
+        if (same_id(b->topic_id, t->topic_id) && b->n_offsets >= t->n_partitions &&
+            b->n_log_starts >= t->n_partitions) {
+            *cursor = i;
+            return b;
+        }
+    }
+    return NULL;
+}
+
+/* As a step would that compares no records. */
+static void take_ends(struct partition *p, int64_t copy_end, int64_t source_end)
+{
+    Kvorum__MirrorVerifyResponse got = KVORUM__MIRROR_VERIFY_RESPONSE__INIT;
+    got.from_offset = got.next_offset = got.end_offset = MIN(copy_end, source_end);
+    got.source_end = source_end;
+    kc_verdict_take(&p->verdict, &got);
+    p->outcome = copy_end >= source_end && p->halt_reason == NULL ? EQUAL : INCOMPLETE;
+}
+
+static void compare_end(struct verification *v, struct partition *p,
+                        const Kvorum__MirrorPartitionStatus *here, int64_t source_end)
+{
+    const Kvorum__MirrorPromotedStatus *s = v->promoted;
+    const char *late = reason_in(s->late, s->n_late, p->topic);
+    const char *unchecked = reason_in(s->unchecked, s->n_unchecked, p->topic);
+    p->outcome = FAILED;
+    if (late != NULL) {
+        p->outcome = DIFFERENT;
+    } else if (unchecked != NULL || source_end < 0) {
+        p->text = unchecked != NULL ? cli_mirror_text(v->run, kw_str_of(unchecked))
+                                    : "the source has not reported its end";
+    } else if (p->is_promoted && here->sealed) {
+        take_ends(p, source_end, source_end);
+    } else if (!here->has_high_watermark || (here->unproved && p->halt_reason == NULL)) {
+        p->outcome = INCOMPLETE;
+        p->text = "its leader has not compared it with the source yet";
+    } else {
+        take_ends(p, here->high_watermark, source_end);
+        p->text = p->halt_reason != NULL ? "it has halted"
+                  : p->outcome == EQUAL  ? NULL
+                                         : "it has not caught up";
+    }
+}
+
+static void select_topic(struct verification *v, const Kvorum__MirrorTopicStatus *t,
+                         const Kvorum__MirrorOffsets *bounds)
 {
     bool halts = may_halt(v, t->name);
     for (size_t i = 0; i < t->n_partitions; i++) {
@@ -72,26 +111,50 @@ static void select_topic(struct verification *v, const Kvorum__MirrorTopicStatus
                                                        .may_halt = halts,
                                                        .expected = held.offsets,
                                                        .is_promoted = t->state >= CLI_COPY_SEALING};
+        const Kvorum__MirrorPartitionStatus *here = t->partitions[i];
+        int64_t end = bounds != NULL ? bounds->offsets[i] : -1;
+        if (v->run->args->mirror.quick)
+            compare_end(v, &v->partitions[v->count - 1], here, end);
+        else if (end >= 0 && bounds->log_starts[i] == end && here->has_high_watermark &&
+                 here->log_start == end && here->high_watermark == end &&
+                 here->halt_reason == NULL && t->state < CLI_COPY_SEALING)
+            take_ends(&v->partitions[v->count - 1], end, end); /* empty on both sides */
     }
 }
 
-/* The source may have retired the topics that were promoted before the rest, so these are compared
- * only on request. After a failover, the source may have anything. */
+/* Of the topics that were promoted before the rest, the records are compared only on request. After
+ * a failover or a reversal, the source may have anything. */
 static void select_partitions(struct verification *v)
 {
     const Kvorum__MirrorStatus *m = v->run->mirror;
+    const Kvorum__MirrorPromotedStatus *s = v->promoted;
     bool with_promoted = v->run->topics != NULL || m->phase == CLI_MIRROR_ENDED;
+    size_t cursor = 0;
     for (size_t i = 0; i < m->n_topics; i++) {
         const Kvorum__MirrorTopicStatus *t = m->topics[i];
-        const char *why = t->failed_over ? "it was failed over"
-                                         : "it was promoted. To compare it, use --topics";
+        const char *retired = reason_in(s->retired, s->n_retired, t->name);
+        const char *unchecked = reason_in(s->unchecked, s->n_unchecked, t->name);
         if (!cli_mirror_selects(v->run, t->name))
             continue;
-        if (t->state < CLI_COPY_SEALING || (with_promoted && !t->failed_over))
-            select_topic(v, t);
+        v->promoted_count += t->state >= CLI_COPY_SEALING && !t->failed_over;
+        if (t->failed_over)
+            leave_out(v, t->name, "it was failed over");
+        else if (m->reversal == CLI_REVERSAL_RETIRED)
+            leave_out(v, t->name, "its mirror was reversed");
+        else if (retired != NULL)
+            leave_out(v, t->name, retired);
+        else if (t->state < CLI_COPY_SEALING || with_promoted)
+            select_topic(v, t, bounds_of(v, t, &cursor));
+        else if (unchecked != NULL)
+            leave_out(v, t->name,
+                      kb_arena_printf(&v->run->arena, "it was promoted, and is not checked: %s",
+                                      unchecked));
         else
-            (void)json_array_append_new(v->left_out,
-                                        cli_mirror_reason_json(kw_str_of(t->name), why));
+            leave_out(v, t->name, "it was promoted. To compare its records, use --topics");
+    }
+    for (size_t i = 0; i < s->n_unchecked; i++) {
+        if (s->unchecked[i]->name == NULL)
+            leave_out(v, NULL, s->unchecked[i]->reason);
     }
 }
 
@@ -113,17 +176,6 @@ static void find_leaders(struct verification *v)
 }
 
 /* ---- steps ---- */
-
-static int64_t lag_of(const struct partition *p)
-{
-    const Kvorum__MirrorVerifyResponse *r = &p->verdict.last;
-    return r->end_offset >= 0 && r->source_end > r->end_offset ? r->source_end - r->end_offset : 0;
-}
-
-static void leave_out(struct verification *v, const char *name, const char *reason)
-{
-    (void)json_array_append_new(v->left_out, cli_mirror_reason_json(kw_str_of(name), reason));
-}
 
 static void take_step(struct verification *v, struct partition *p,
                       const Kvorum__MirrorVerifyResponse *got)
@@ -202,6 +254,12 @@ static size_t choose(struct verification *v, struct partition *ret[STEPS_MAX])
     return count;
 }
 
+static void skip_finished(struct verification *v)
+{
+    while (v->first_pending < v->count && v->partitions[v->first_pending].outcome != PENDING)
+        v->first_pending++;
+}
+
 /* False if something is to be tried again. */
 static bool run_round(struct verification *v)
 {
@@ -235,8 +293,7 @@ static bool run_round(struct verification *v)
         }
     }
     kb_arena_release(&arena);
-    while (v->first_pending < v->count && v->partitions[v->first_pending].outcome != PENDING)
-        v->first_pending++;
+    skip_finished(v);
     return is_smooth;
 }
 
@@ -271,6 +328,7 @@ static void compare(struct verification *v)
 {
     struct cli_client *c = &v->run->client;
     find_leaders(v);
+    skip_finished(v);
     while (v->first_pending < v->count) {
         bool is_smooth = run_round(v);
         if (!v->run->args->quiet)
@@ -291,13 +349,18 @@ static uint32_t catch_up_ms(const struct cli_mirror_run *run)
     return (uint32_t)MIN(CATCH_UP_MS, cli_mirror_timeout_ms(run, PATIENCE_MS) / 2);
 }
 
+static bool may_catch_up(const struct partition *p)
+{
+    return p->outcome == INCOMPLETE && p->halt_reason == NULL;
+}
+
 /* False if no partition may still catch up. */
 static bool continue_behind(struct verification *v)
 {
     bool any = false;
     for (size_t i = 0; i < v->count; i++) {
         struct partition *p = &v->partitions[i];
-        if (p->outcome != INCOMPLETE || p->halt_reason != NULL)
+        if (!may_catch_up(p))
             continue;
         p->outcome = PENDING;
         v->first_pending = MIN(v->first_pending, i);
@@ -344,6 +407,11 @@ static void leave_out_dropped(struct verification *v, const Kvorum__MirrorSyncSt
 static void take_inventory(struct verification *v, const Kvorum__MirrorInventoryResponse *got)
 {
     v->inventory = (struct partition){.outcome = EQUAL};
+    v->found = got;
+    if (got->promoted != NULL)
+        v->promoted = got->promoted;
+    else
+        leave_out(v, NULL, "the ends of promoted topics, because a broker is older than 0.10.0");
     (void)json_array_clear(v->skipped); /* those of the last poll */
     for (size_t i = 0; i < got->n_topics; i++)
         (void)json_array_append_new(
@@ -378,7 +446,11 @@ static void compare_inventory(struct verification *v)
     extend_deadline(v);
     do {
         struct cli_request r = {.node_id = CLI_ANY_NODE, .message = &message.base};
+        /* The broker gives up by itself after a minute without progress. */
+        uint64_t deadline_ms = run->client.deadline_ms;
+        run->client.deadline_ms = cli_now_ms() + (uint64_t)cli_mirror_timeout_ms(run, INVENTORY_MS);
         (void)cli_client_call(&run->client, &run->arena, &r, 1);
+        run->client.deadline_ms = deadline_ms;
         const Kvorum__MirrorSourceResponse *got = r.response;
         if (got != NULL && got->error == KW_NONE && got->inventory != NULL) {
             take_inventory(v, got->inventory);
@@ -392,173 +464,59 @@ static void compare_inventory(struct verification *v)
     } while (v->inventory.outcome == PENDING && cli_client_pause(&run->client));
 }
 
-/* ---- the result ---- */
+/* ---- the command ---- */
 
-static const char *outcome_name(enum outcome outcome)
+static void release_partitions(struct verification *v)
 {
-    if (outcome == INCOMPLETE)
-        return "incomplete";
-    return outcome == EQUAL ? "equal" : outcome == DIFFERENT ? "different" : "unverified";
+    for (size_t i = 0; i < v->count; i++)
+        kc_verdict_release(&v->partitions[i].verdict);
+    v->count = v->first_pending = v->promoted_count = 0;
 }
 
-static const char *text_of(const struct partition *p)
+/* Every copy that the inventory has seen must be among the partitions. With --quick, selecting them
+ * compares them, so it is repeated while some may catch up. */
+static bool load_partitions(struct verification *v)
 {
-    if (p->outcome != PENDING || p->text != NULL)
-        return p->text;
-    return p->leader < 0 ? "it has no leader"
-                         : "the command timed out before it reached this partition";
-}
-
-static json_t *partition_json(const struct partition *p)
-{
-    json_t *o = json_pack("{s:o, s:i, s:s, s:o}", "topic", cli_text_json(p->topic), "partition",
-                          p->index, "result", outcome_name(p->outcome), "message",
-                          cli_text_json(text_of(p)));
-    if (!p->verdict.has_begun)
-        return o;
-    (void)json_object_update_new(
-        o, json_pack("{s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:o}", "from_offset",
-                     (json_int_t)p->verdict.from_offset, "end_offset",
-                     (json_int_t)p->verdict.last.end_offset, "lag_records", (json_int_t)lag_of(p),
-                     "records", (json_int_t)p->verdict.records, "size_bytes",
-                     (json_int_t)p->verdict.size_bytes, "compacted_records",
-                     (json_int_t)p->verdict.compacted_records, "source_checksum",
-                     json_sprintf("%08x", p->verdict.last.source_checksum), "local_checksum",
-                     json_sprintf("%08x", p->verdict.last.local_checksum), "differing_offset",
-                     p->verdict.last.has_differing_offset
-                         ? json_integer(p->verdict.last.differing_offset)
-                         : json_null()));
-    return o;
-}
-
-static enum outcome worse(enum outcome a, enum outcome b)
-{
-    return a > b ? a : b;
-}
-
-static void print_topics(const struct verification *v)
-{
-    static const char *const columns[] = {"TOPIC", "RESULT",      ">PARTITIONS", ">RECORDS",
-                                          ">SIZE", ">NOT-COPIED", NULL};
-    struct libscols_table *table = cli_table_new(v->run->args, columns);
-    for (size_t first = 0, i = 0; first < v->count; first = i) {
-        struct partition sum = {.outcome = EQUAL};
-        uint64_t lag = 0;
-        for (; i < v->count && v->partitions[i].topic == v->partitions[first].topic; i++) {
-            sum.outcome = worse(sum.outcome, v->partitions[i].outcome);
-            sum.verdict.records += v->partitions[i].verdict.records;
-            sum.verdict.size_bytes += v->partitions[i].verdict.size_bytes;
-            lag += (uint64_t)lag_of(&v->partitions[i]);
-        }
-        cli_table_row(table, "%s\t%s\t%zu\t%" PRIu64 "\t%s\t%" PRIu64, v->partitions[first].topic,
-                      outcome_name(sum.outcome), i - first, sum.verdict.records,
-                      CLI_BYTES_TEXT(sum.verdict.size_bytes), lag);
-        cli_table_color(v->run->args, table, sum.outcome == EQUAL ? CLI_PLAIN : CLI_RED);
+    struct cli_mirror_run *run = v->run;
+    uint64_t until_ms = cli_now_ms() + catch_up_ms(run);
+    json_t *left_out = v->left_out;
+    bool again = true;
+    extend_deadline(v);
+    v->left_out = NULL;
+    while (again && cli_mirror_reload(run) && run->mirror != NULL) {
+        release_partitions(v);
+        json_decref(v->left_out);
+        v->left_out = json_copy(left_out);
+        select_partitions(v);
+        again = false;
+        for (size_t i = 0; i < v->count; i++)
+            again |= may_catch_up(&v->partitions[i]);
+        again = again && cli_now_ms() < until_ms && cli_client_pause(&run->client);
     }
-    cli_table_print(table);
-}
-
-static void print_text(const struct verification *v, enum outcome outcome)
-{
-    const struct cli_args *args = v->run->args;
-    const char *told = NULL;
-    bool has_lag = false;
-    bool can_recopy = false;
-    print_topics(v);
-    for (size_t i = 0; i < v->count; i++) {
-        const struct partition *p = &v->partitions[i];
-        has_lag = has_lag || lag_of(p) > 0;
-        can_recopy = can_recopy || (p->outcome == DIFFERENT && !p->is_promoted);
-        if (p->outcome == DIFFERENT)
-            cli_say(args, "%s-%d differs at offset %" PRId64 ": %s", p->topic, p->index,
-                    p->verdict.last.has_differing_offset ? p->verdict.last.differing_offset
-                                                         : p->verdict.from_offset,
-                    p->text);
-        else if (p->outcome == INCOMPLETE)
-            cli_say(args, "%s-%d lacks %" PRId64 " records: %s", p->topic, p->index, lag_of(p),
-                    p->text);
-        else if (p->outcome != EQUAL && p->topic != told)
-            cli_say(args, "%s-%d is not verified: %s", p->topic, p->index, text_of(p));
-        if (p->outcome == PENDING || p->outcome == FAILED)
-            told = p->topic;
-        if (p->outcome == DIFFERENT && !p->is_promoted)
-            cli_say(args, "%s-%d %s", p->topic, p->index,
-                    p->halt_reason != NULL ? "has halted."
-                                           : "has not halted, so a promotion would accept it.");
-    }
-    cli_mirror_print_reasons(args, "not compared", v->left_out);
-    cli_mirror_print_reasons(args, "skipped topic", v->skipped);
-    cli_mirror_print_reasons(args, "group", v->groups);
-    if (json_array_size(v->groups) > 0)
-        cli_mirror_print_held(v->run);
-    if (v->inventory.outcome != EQUAL)
-        cli_say(args, "topics and groups are not verified: %s", v->inventory.text);
-    else if (v->compared_groups >= 0)
-        cli_say(args, "groups with the source's offsets: %" PRId64, v->compared_groups);
-    if (outcome == INCOMPLETE)
-        cli_say(args, "The copy is incomplete. To verify only the other topics, use --topics.");
-    else if (outcome == EQUAL)
-        cli_say(args, "The copy equals the source%s%s.",
-                has_lag ? " as it was when this command began" : "",
-                json_array_size(v->left_out) > 0 ? ", apart from what was not compared" : "");
-    else if (can_recopy)
-        cli_say(args, "To copy a topic again: %s",
-                KW_COMMAND("kvorum mirror recopy %s TOPIC", v->run->name));
-}
-
-static int report(const struct verification *v)
-{
-    enum outcome outcome = v->inventory.outcome;
-    int16_t error = v->inventory.error;
-    json_t *list = json_array();
-    for (size_t i = 0; i < v->count; i++) {
-        const struct partition *p = &v->partitions[i];
-        outcome = worse(outcome, p->outcome);
-        if (p->outcome == FAILED)
-            error = p->error;
-        if (v->run->args->json)
-            (void)json_array_append_new(list, partition_json(p));
-    }
-    if (json_array_size(v->skipped) + json_array_size(v->groups) > 0)
-        outcome = worse(outcome, INCOMPLETE);
-    if (v->run->args->json)
-        cli_json_print(v->run->args,
-                       json_pack("{s:s, s:s, s:O, s:O, s:O, s:O, s:o, s:o}", "mirror", v->run->name,
-                                 "result", outcome_name(outcome), "partitions", list,
-                                 "skipped_topics", v->skipped, "not_compared", v->left_out,
-                                 "differing_groups", v->groups, "equal_groups",
-                                 cli_number_json(v->compared_groups >= 0, v->compared_groups),
-                                 "error", cli_text_json(v->inventory.text)));
-    else
-        print_text(v, outcome);
-    json_decref(list);
-    if (outcome == EQUAL)
-        return CLI_OK;
-    if (outcome == PENDING)
-        return CLI_TIMEOUT;
-    return outcome == FAILED ? cli_denied_or_failed(error) : CLI_FAILED;
+    json_decref(left_out);
+    return !again;
 }
 
 static int compare_all(struct verification *v)
 {
     struct cli_mirror_run *run = v->run;
     compare_inventory(v);
-    /* Every copy that the inventory has seen must be among the partitions. */
-    if (!cli_mirror_reload(run) || run->mirror == NULL) {
+    if (!load_partitions(v)) {
         cli_error("%s: no broker reports the state of the mirror. See: kvorum status", run->what);
         return CLI_FAILED;
     }
-    select_partitions(v);
-    if (v->count == 0 && (json_array_size(v->skipped) == 0 ||
-                          strcmp(cli_mirror_state(run->mirror), "failed_over") == 0)) {
+    if (v->count == 0 &&
+        (v->promoted_count == 0 || run->mirror->reversal == CLI_REVERSAL_RETIRED) &&
+        (json_array_size(v->skipped) == 0 ||
+         strcmp(cli_mirror_state(run->mirror), "failed_over") == 0)) {
         cli_error("%s: no topic%s is mirrored or promoted. See: %s", run->what,
                   run->topics != NULL ? " that matches --topics" : "",
                   KW_COMMAND("kvorum mirror status %s", run->name));
         return CLI_NOT_FOUND;
     }
-    if (v->inventory.outcome != PENDING)
+    if (v->inventory.outcome != PENDING && !run->args->mirror.quick)
         compare_records(v);
-    return report(v);
+    return cli_verification_report(v);
 }
 
 static int verify(struct cli_mirror_run *run)
@@ -568,15 +526,16 @@ static int verify(struct cli_mirror_run *run)
                   run->what);
         return CLI_UNAUTHORIZED;
     }
+    static const Kvorum__MirrorPromotedStatus none = KVORUM__MIRROR_PROMOTED_STATUS__INIT;
     struct verification v = {.run = run,
+                             .promoted = &none,
                              .skipped = cli_mirror_skipped_json(run),
                              .groups = json_array(),
                              .left_out = cli_mirror_deleted_json(run),
                              .compared_groups = -1,
                              .inventory.outcome = PENDING};
     int r = compare_all(&v);
-    for (size_t i = 0; i < v.count; i++)
-        kc_verdict_release(&v.partitions[i].verdict);
+    release_partitions(&v);
     json_decref(v.groups);
     (void)kb_free(v.partitions);
     json_decref(v.skipped);

@@ -1,4 +1,5 @@
-/* What applications would meet after a switch: old offsets, repeated records and Deny ACLs. */
+/* What applications would meet after a switch: old offsets, repeated records and Deny ACLs. Also
+ * what those that have stayed on the source have left there. */
 #include "broker/cli/cmd/mirror/mirror.h"
 
 void cli_mirror_add_offsets_json(const Kvorum__MirrorSyncStatus *s, json_t *o)
@@ -19,6 +20,31 @@ void cli_mirror_print_held(const struct cli_mirror_run *run)
         cli_say(run->args, "group offsets wait for %.*s: %.*s (since %s)",
                 CLI_STR(kw_str_of(held->name != NULL ? held->name : "the source")),
                 CLI_STR(kw_str_of(held->reason)), CLI_AGE_TEXT((int64_t)s->offsets_held_ms));
+}
+
+void cli_mirror_add_promoted_json(const Kvorum__MirrorPromotedStatus *s, json_t *o)
+{
+    (void)json_object_set_new(
+        o, "late_topics", s != NULL ? cli_mirror_reasons_json(s->late, s->n_late) : json_array());
+    (void)json_object_set_new(o, "unchecked_topics",
+                              s != NULL ? cli_mirror_reasons_json(s->unchecked, s->n_unchecked)
+                                        : json_array());
+}
+
+void cli_mirror_print_late(struct cli_mirror_run *run, const Kvorum__MirrorPromotedStatus *s)
+{
+    if (s == NULL || s->late_count == 0)
+        return;
+    json_t *late = cli_mirror_reasons_json(s->late, s->n_late);
+    cli_mirror_print_reasons(run->args, "not copied", late);
+    json_decref(late);
+    if (s->late_count > s->n_late)
+        cli_say(run->args,
+                "not copied: %zu topics that you may not describe, or that do not fit "
+                "into the list",
+                s->late_count - s->n_late);
+    cli_say(run->args, "Stop the applications that still use these topics on the source. To switch "
+                       "again, see \"A second attempt\" in the manual's page on migration.");
 }
 
 void cli_mirror_warn_of_switch(struct cli_mirror_run *run)
