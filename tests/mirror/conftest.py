@@ -1,9 +1,11 @@
 """Fixtures for all mirror tests."""
-from collections.abc import Callable
+import contextlib
+from collections.abc import Callable, Iterator
 
 import pytest
 from brokers import Cluster
 from layouts import LAYOUTS
+from link import Link
 from mirrors import Mirror, secrets_dir
 
 # The internal topics are small, so that a cluster starts and fails over quickly.
@@ -49,3 +51,10 @@ def target(new_cluster) -> Cluster:
 def mirror(source, target) -> Mirror:
     """It is not created yet."""
     return Mirror(target, source.bootstrap())
+
+
+@pytest.fixture
+def link() -> Iterator[Link]:
+    """40 ms and 2 MB/s."""
+    with contextlib.closing(Link(2e6)) as way:
+        yield way

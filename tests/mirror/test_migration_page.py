@@ -5,7 +5,7 @@ from manual import Steps
 from page import commands_run, read_page
 from pairs import StandbySteps
 
-IN_TURN = ["Roll back to Kafka"] if PART in LANDING_PARTS else []  # sections whose tests are in tests/costly.txt
+IN_TURN = ["Roll back to Kafka", "One team at a time"] if PART in LANDING_PARTS else []  # sections whose tests are in tests/costly.txt
 
 
 @pytest.mark.after_all

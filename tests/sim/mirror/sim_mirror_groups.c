@@ -1,15 +1,15 @@
-/* Both groups commit at the source. On the target, "moved" commits only after the switch, and
- * "early" begins at some time while its offsets are still being copied. */
+/* All groups commit at the source. On the target, "moved" commits only after the switch, "early"
+ * begins at some time while its offsets are still being copied, and "handed" after its handover. */
 #include <stdlib.h>
 
 #include "tests/sim/mirror/sim_mirror_private.h"
 
 #define LOCAL "local" /* the metadata of the target's commits */
 
-enum { MOVED, EARLY, GROUPS };
+enum { MOVED, EARLY, HANDED, GROUPS };
 enum { BEHIND_MAX = 20, EARLY_MS_MAX = 14000 };
 
-static const char *const names[GROUPS] = {"moved", "early"};
+static const char *const names[GROUPS] = {"moved", "early", SIM_HANDED_GROUP};
 
 /* Its index is its metadata. */
 struct commit {
@@ -27,7 +27,7 @@ struct member {
     /* Of the request. */
     uint32_t group, partition;
     const struct sim_copy *copy;
-    bool was_writable;
+    bool was_writable, was_handed;
 };
 
 struct sim_mirror_groups {
@@ -41,6 +41,11 @@ struct sim_mirror_groups {
     const struct sim_copy *first[SIM_MIRROR_PARTITIONS]; /* before any `recopy` */
     /* The source had acknowledged a commit there before `promote`. */
     const struct sim_origin *owed[SIM_MIRROR_PARTITIONS];
+    uint64_t stop_ms;                                            /* of "handed" at the source */
+    const struct sim_origin *handed_owed[SIM_MIRROR_PARTITIONS]; /* likewise, of "handed" */
+    bool is_handed;
+    const struct sim_copy *handed[SIM_MIRROR_PARTITIONS]; /* that were copying at its handover */
+    uint32_t handed_fetches;
 };
 
 static void commit(struct member *b, int32_t coordinator, const struct kb_uuid *topic_id,
@@ -90,6 +95,8 @@ static void on_source_commit(void *arg, const void *response)
         c->outdated |= c->acked && c->group == b->group && c->partition == b->partition;
     if (b->group == MOVED)
         gs->owed[b->partition] = o;
+    if (b->group == HANDED)
+        gs->handed_owed[b->partition] = o;
 }
 
 /* The offset falls at times, as after a reset, or lies beyond the end. */
@@ -99,6 +106,11 @@ static void tick_source(struct member *b)
     struct sim_mirror_groups *gs = b->all;
     char metadata[24];
     choose(b);
+    for (uint32_t p = 0; p < SIM_MIRROR_PARTITIONS; p++)
+        m->hands_over |= gs->handed_owed[p] != NULL && sim_mirror_now_ms(m) >= gs->stop_ms &&
+                         p != SIM_MIRROR_LATE;
+    if (b->group == HANDED && m->hands_over)
+        return;
     const struct sim_origin *o = sim_mirror_current(m->check, b->partition);
     int32_t coordinator = sim_mirror_actor_coordinator(&b->actor, false);
     if (o == NULL || coordinator < 0)
@@ -177,8 +189,18 @@ static void check_copied(struct member *b,
     int64_t offset = p->committed_offset, end = b->copy->copied_end;
     bool is_at_start = offset <= b->copy->ledger.start; /* it skips nothing */
     const struct sim_origin *now = sim_mirror_current(b->actor.mirror->check, b->partition);
-    if (c != NULL && !is_at_start && now != NULL && now->promised < 0)
+    bool is_exempt = b->group == HANDED && b->actor.mirror->hands_over;
+    if (c != NULL && !is_at_start && now != NULL && now->promised < 0 && !is_exempt)
         check_results(b, c);
+    if (b->group == HANDED && b->was_handed && b->copy == b->all->handed[b->partition] &&
+        b->copy->origin == b->all->handed_owed[b->partition] &&
+        (b->partition != SIM_MIRROR_LATE || b->actor.mirror->upset == SIM_UPSET_NONE))
+        sim_check(checks, SIM_CHECK_P37,
+                  c != NULL && !c->outdated &&
+                      (offset == c->offset || offset >= c->ends[b->partition]),
+                  "partition %u: after its handover, handed has offset %" PRId64
+                  ", which is not its last at the source",
+                  b->partition, offset);
     if (offset >= 0 && !(is_at_start && p->metadata.size == 0))
         sim_check(checks, SIM_CHECK_P37,
                   c != NULL && offset <= c->offset && offset <= end &&
@@ -217,6 +239,7 @@ static void on_fetched(void *arg, const void *response)
                   b->partition, names[b->group], p->committed_offset);
     else if (!is_local)
         check_copied(b, p);
+    b->all->handed_fetches += b->group == HANDED && b->was_handed;
     if (b->group == MOVED && b->was_writable)
         b->all->fetched |= 1U << b->partition;
 }
@@ -236,6 +259,7 @@ static void fetch(struct member *b, int32_t coordinator)
     rq.groups = &group;
     rq.groups_count = 1;
     b->was_writable = b->copy->writable;
+    b->was_handed = b->all->is_handed;
     sim_mirror_actor_call(&b->actor, coordinator, KW_API_OFFSET_FETCH, &rq, on_fetched);
 }
 
@@ -245,6 +269,8 @@ static bool commits_locally(const struct member *b)
     const struct sim_mirror *m = b->actor.mirror;
     if (b->group == EARLY)
         return sim_mirror_now_ms(m) >= b->all->early_ms;
+    if (b->group == HANDED)
+        return b->all->handed_fetches > 2 * SIM_MIRROR_PARTITIONS;
     for (uint32_t p = 0; p < SIM_MIRROR_PARTITIONS; p++) {
         if ((b->all->fetched >> p & 1) == 0 && sim_mirror_copy_now(m, p) != NULL)
             return false;
@@ -276,12 +302,40 @@ static void tick_target(struct member *b)
 
 /* ---- both ---- */
 
+static const struct meta_mirror *mirror_of(const struct sim_mirror *m)
+{
+    const struct meta_image *image = sim_mirror_image(&m->target);
+    return image != NULL ? meta_mirror_find(image, SIM_MIRROR_NAME) : NULL;
+}
+
+bool sim_mirror_is_handed_over(const struct sim_mirror *m)
+{
+    const struct meta_mirror_group *g =
+        mirror_of(m) != NULL ? meta_mirror_group_find(mirror_of(m), KW_STR(SIM_HANDED_GROUP))
+                             : NULL;
+    return g != NULL && g->commits.known;
+}
+
+static void watch_handover(struct sim_mirror_groups *gs)
+{
+    const struct sim_mirror *m = gs->target.actor.mirror;
+    if (gs->is_handed || !sim_mirror_is_handed_over(m))
+        return;
+    gs->is_handed = true;
+    sim_world_note(m->world, "the group is handed over");
+    for (uint32_t p = 0; p < SIM_MIRROR_PARTITIONS && !mirror_of(m)->forced; p++) {
+        const struct sim_copy *copy = sim_mirror_copy_now(m, p);
+        gs->handed[p] = copy != NULL && copy->seal_epoch < 0 ? copy : NULL;
+    }
+}
+
 void sim_mirror_groups_tick(struct sim_mirror_groups *gs)
 {
     for (uint32_t p = 0; p < SIM_MIRROR_PARTITIONS; p++) {
         if (gs->first[p] == NULL)
             gs->first[p] = sim_mirror_copy_now(gs->target.actor.mirror, p);
     }
+    watch_handover(gs);
     if (sim_mirror_actor_is_due(&gs->source.actor) && !gs->source.actor.mirror->source_stopped)
         tick_source(&gs->source);
     if (sim_mirror_actor_is_due(&gs->target.actor))
@@ -303,6 +357,9 @@ struct sim_mirror_groups *sim_mirror_groups_new(struct sim_mirror *m)
     sim_mirror_actor_init(&gs->target.actor, m, &m->target);
     gs->source.all = gs->target.all = gs;
     gs->early_ms = sim_mirror_now_ms(m) + sim_mirror_draw(m, 0, EARLY_MS_MAX);
+    gs->stop_ms = sim_mirror_one_in(m, 4)
+                      ? UINT64_MAX
+                      : sim_mirror_now_ms(m) + sim_mirror_draw(m, 0, EARLY_MS_MAX);
     return gs;
 }
 

@@ -242,6 +242,23 @@ static bool restore_speed(struct sim_mirror_operator *o, const struct meta_mirro
     return o->actor.asking;
 }
 
+/* Returns whether a command was needed. Each `resume` cancels a handover that waits. */
+static bool hand_over(struct sim_mirror_operator *o, const struct meta_mirror *mirror)
+{
+    Kvorum__MirrorRequest rq = KVORUM__MIRROR_REQUEST__INIT;
+    Kvorum__MirrorRequest__Selection selection = KVORUM__MIRROR_REQUEST__SELECTION__INIT;
+    if (!o->actor.mirror->hands_over || mirror->paused ||
+        meta_mirror_group_find(mirror, KW_STR(SIM_HANDED_GROUP)) != NULL)
+        return false;
+    selection.groups = &(ProtobufCBinaryData){strlen(SIM_HANDED_GROUP),
+                                              (uint8_t *)kc_str(SIM_HANDED_GROUP)};
+    selection.n_groups = 1;
+    rq.action_case = KVORUM__MIRROR_REQUEST__ACTION_PROMOTE;
+    rq.promote = &selection;
+    command(o, &rq, "promote of a group");
+    return true;
+}
+
 /* ---- the switch ---- */
 
 static bool are_writable(const struct meta_image *image)
@@ -322,6 +339,8 @@ void sim_mirror_operator_tick(struct sim_mirror_operator *o, bool source_is_idle
     o->created_index = mirror->id;
     if (o->plan != PLAN_COPY)
         go_on_switching(o, image, mirror, source_is_idle);
+    else if (hand_over(o, mirror))
+        return;
     else if (m->calm)
         (void)(restore_speed(o, mirror) || repair(o, image));
     else if (sim_mirror_now_ms(m) >= o->whim_ms && (sim_mirror_one_in(m, 2) || !repair(o, image)))

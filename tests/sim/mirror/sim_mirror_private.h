@@ -11,6 +11,7 @@
 #include "tests/sim/mirror/sim_mirror_check.h"
 
 #define SIM_MIRROR_NAME "old"
+#define SIM_HANDED_GROUP "handed"
 
 enum { SIM_MIRROR_NODES = 3, SIM_MIRROR_CALL_MS = 1000, SIM_TXN_WRITERS = 2 };
 
@@ -35,6 +36,8 @@ struct sim_mirror {
     bool expires;                /* the topic "trimmed", by retention.ms */
     /* Set by the run. */
     bool calm; /* no new trouble from the operator or the source's administrator */
+    /* Set by the groups. */
+    bool hands_over; /* SIM_HANDED_GROUP has stopped at the source */
     /* Set by the operator. */
     bool source_stopped; /* its clients are to stop */
 };
@@ -150,11 +153,13 @@ void sim_mirror_readers_rewind(struct sim_mirror_readers *rs);
 bool sim_mirror_readers_are_at_end(const struct sim_mirror_readers *rs);
 uint64_t sim_mirror_readers_count(const struct sim_mirror_readers *rs);
 
-/* ---- sim_mirror_groups.c: two groups that commit on both clusters (P37) ---- */
+/* ---- sim_mirror_groups.c: three groups that commit on both clusters (P37) ---- */
 
 struct sim_mirror_groups *sim_mirror_groups_new(struct sim_mirror *m);
 void sim_mirror_groups_free(struct sim_mirror_groups *gs);
 void sim_mirror_groups_tick(struct sim_mirror_groups *gs);
+/* The image has the handover of SIM_HANDED_GROUP. */
+bool sim_mirror_is_handed_over(const struct sim_mirror *m);
 /* The moved group has fetched its offsets of these partitions after the switch, and committed. */
 bool sim_mirror_groups_have_moved(const struct sim_mirror_groups *gs, uint32_t partitions);
 

@@ -202,6 +202,11 @@ static bool has_caught_up(struct run *run)
     return true;
 }
 
+static bool has_handed_over(struct run *run)
+{
+    return !run->m.hands_over || sim_mirror_is_handed_over(&run->m);
+}
+
 static bool has_switched(struct run *run)
 {
     return sim_mirror_operator_is_done(run->op);
@@ -288,7 +293,8 @@ static bool copy(struct run *run)
         const struct sim_origin *o = sim_mirror_current(m->check, p);
         run->ends[p] = o != NULL ? o->ledger.end : -1;
     }
-    return await(run, has_caught_up, SIM_CHECK_P38, "the mirror has caught up");
+    return await(run, has_caught_up, SIM_CHECK_P38, "the mirror has caught up") &&
+           await(run, has_handed_over, SIM_CHECK_P37, "the group is handed over");
 }
 
 static void check_topics(struct run *run)
