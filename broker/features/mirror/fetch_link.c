@@ -186,22 +186,28 @@ static void ask_topic_ids(struct mirror_link *l, struct mirror_response *respons
 
 /* ---- Fetch ---- */
 
+/* Only whole batches count, because every cut one comes whole in a later response. */
+static void note_batches(struct mirror_link *l, struct kb_view records)
+{
+    struct kw_batch b;
+    while (records.size > 0 && kw_batch_parse(records.data, records.size, &b) == KW_BATCH_WHOLE) {
+        l->batch_bytes = mirror_max(l->batch_bytes, b.size);
+        records = kb_view_of(records.data + b.size, records.size - b.size);
+    }
+}
+
 /* A response is quiet if it has no records, and nothing that could have kept the source from
  * sending some. */
 static size_t measure(struct mirror_link *l, const struct kw_fetch_response *m, bool *ret_quiet)
 {
     size_t size_bytes = 0;
-    struct kw_batch first;
     *ret_quiet = m->throttle_time_ms <= 0 && !l->offsets_changed;
-    l->batch_bytes = 0;
+    l->batch_bytes = l->batch_bytes * 3 / 4;
     for (int32_t i = 0; i < m->responses_count; i++) {
         for (int32_t k = 0; k < m->responses[i].partitions_count; k++) {
             const struct kw_fetch_response_partition *p = &m->responses[i].partitions[k];
             size_bytes += (size_t)p->records.size;
-            if (kw_batch_parse(kw_bytes_view(p->records).data, (size_t)p->records.size, &first) ==
-                    KW_BATCH_WHOLE &&
-                first.size > l->batch_bytes)
-                l->batch_bytes = first.size;
+            note_batches(l, kw_bytes_view(p->records));
             *ret_quiet = *ret_quiet && p->records.size == 0 && p->error_code == KW_NONE;
         }
     }

@@ -39,10 +39,12 @@ int32_t mirror_pace_bytes(const struct mirror_link *l)
         links += other->links_count;
     }
     uint64_t bytes = mirror_window_bytes(&l->window);
+    bool is_slow = bytes <= 2 * l->batch_bytes && bytes < MIRROR_WINDOW_BYTES_MAX;
     if (f->share.bytes > 0)
         bytes = mirror_min(bytes, f->share.bytes / THROTTLED_FETCHES_PER_SECOND / f->links_count);
-    if (bytes > l->batch_bytes)
-        bytes = mirror_max(bytes, BATCHES_MIN * l->batch_bytes);
+    if (is_slow || bytes <= l->batch_bytes)
+        return FETCH_BYTES_MIN; /* the first batch comes whole, and nothing is cut off behind it */
+    bytes = mirror_max(bytes, BATCHES_MIN * l->batch_bytes);
     bytes = mirror_min(bytes, f->node->flow.requests.limit_bytes / BUDGET_PARTS / links);
     uint64_t most = clients_are_busy(f->node) ? YIELD_FETCH_BYTES / links : MIRROR_WINDOW_BYTES_MAX;
     if (most < YIELD_FETCH_BYTES_MIN)

@@ -176,7 +176,7 @@ struct mirror_link {
 
     /* fetch_pace.c */
     struct mirror_window window;
-    uint64_t batch_bytes; /* a sample of the last response */
+    uint64_t batch_bytes; /* about the largest of the last responses */
     uint64_t not_before_ms;
     uint64_t turn_ms;        /* of the backlog: its share allows the next fetch then */
     bool overdraws;          /* the throttle had nothing to spare for the last one */

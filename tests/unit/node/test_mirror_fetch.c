@@ -530,6 +530,25 @@ START_TEST(window__fits_slow_links_large_batches_and_long_round_trips)
 }
 END_TEST
 
+START_TEST(window__wastes_little_on_batches_of_mixed_sizes)
+{
+    uint64_t size_bytes = 0;
+    scripted_begin(&s, 1);
+    *sim_net_link(s.host, s.solo.host) = (struct sim_link_settings){40000, 40000,
+                                                                    .bytes_per_s = 220000};
+    for (size_t i = 1; i <= 60; i++) {
+        size_t batch_bytes = 10000 * (1 + i * i * 37 % 97);
+        scripted_produce(&s, 1, batch_bytes);
+        size_bytes += batch_bytes;
+    }
+    scripted_mirror(&s, 0, NULL);
+    scripted_run_for(&s, size_bytes * 5 / 4 / 220);
+    ck_assert_int_eq(copy_end(), s.end);
+    ck_assert_uint_le(s.sent_bytes, size_bytes * 115 / 100);
+    scripted_end(&s);
+}
+END_TEST
+
 START_TEST(window__of_a_fast_link_is_the_largest_whatever_its_round_trip)
 {
     enum { BYTES_PER_MS = 12500, WAIT_MS = 500 }; /* 100 Mbit/s */
@@ -553,7 +572,7 @@ START_TEST(epochs__of_one_response_are_committed_without_fetching_it_again)
         scripted_produce(&s, 1, 2000);
     }
     expect_caught_up();
-    ck_assert_uint_le(s.sent_bytes - sent_bytes, 13 * 2100);
+    ck_assert_uint_le(s.sent_bytes - sent_bytes, (uint64_t)13 * 2100);
     scripted_end(&s);
 }
 END_TEST
@@ -602,6 +621,7 @@ UNIT_MAIN("node_mirror_fetch", copy__keeps_bytes_and_epochs_through_leader_chang
           copy__takes_a_batch_that_is_larger_than_a_fetch, throttles__of_both_sides_are_honoured,
           pace__leaves_the_disk_to_clients_however_slowly_they_write,
           window__fits_slow_links_large_batches_and_long_round_trips,
+          window__wastes_little_on_batches_of_mixed_sizes,
           window__of_a_fast_link_is_the_largest_whatever_its_round_trip,
           epochs__of_one_response_are_committed_without_fetching_it_again,
           failover__seals_without_the_source_and_records_the_lag)

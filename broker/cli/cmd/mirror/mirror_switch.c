@@ -301,7 +301,7 @@ static void describe_wait(const struct cli_mirror_run *run, const struct tally *
             n->unsealed, n->unsealed == 1 ? " is" : "s are");
     } else if (error != NULL) {
         kw_escape_controls(kw_str_of(error), ret);
-    } else if (group != NULL && (s->n_waiting == 0 || read_only(n) == 0)) {
+    } else if (s != NULL && group != NULL && (s->n_waiting == 0 || read_only(n) == 0)) {
         kb_buf_append_str(ret, "group ");
         kw_escape_controls(cli_bytes_str(group->name), ret);
         kb_buf_append_str(ret, ": ");
