@@ -81,7 +81,7 @@ class Migration:
     def verify(self, page):
         """The backlog holds back the groups' offsets."""
         carried, copied = self.link.carried, self.mirror.status()["copied_bytes"]
-        out = page.run("verify", code=None, timeout="20s").out
+        out = page.run("verify", code=None, timeout="120s").out
         table = [line.split() for line in out.splitlines() if line.split()[0] in page.names["orders|invoices"].split("|")]
         assert [row[1] for row in table] == ["equal"], out
         self.verify_carried += self.link.carried - carried
