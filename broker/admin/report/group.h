@@ -19,8 +19,8 @@ struct cli_group_row {
     bool is_share;
     bool failed;       /* the share state or its lag could not be read */
     int64_t share_lag; /* from the coordinator; -1: not known */
-    int64_t
-        changed_ms; /* when a commit last moved the offset, or a share group worked; 0: not known */
+    /* When a commit last moved the offset, or a share group worked; 0: not known. */
+    int64_t changed_ms;
     /* From cli_groups_ages; -1: not known. */
     int64_t lag_ms;        /* the age of the oldest unread record; 0 if there is none */
     int64_t unread_offset; /* of that record; also -1 if there is none */

@@ -42,8 +42,7 @@ struct node_move {
     bool waited;            /* for the switch, so the copy has fallen behind again */
     bool served;            /* the successor has opened its log, so the source is stale */
     bool opened_equal;
-    uint64_t
-        resume_ms; /* after it has yielded: by then the target's free space is measured again */
+    uint64_t resume_ms; /* after it has yielded, when the target has been measured again */
     uint64_t failed_ms; /* 0: it has not, or a request was told */
 };
 

@@ -39,8 +39,7 @@ struct node_share_groups {
     struct kb_timer *tick; /* armed while there are groups */
     LIST_HEAD(, node_share_admin_call) admin_calls;
     size_t dead_letter_writers;
-    bool
-        counts_topics; /* coordinator.c: the feature level allowed it at the last metadata change */
+    bool counts_topics; /* coordinator.c: as of the last change of the metadata */
     struct kb_log_rate dead_letter_rate;
     struct kb_log_rate write_rate;
 };

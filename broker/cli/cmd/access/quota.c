@@ -9,12 +9,8 @@
 #include "broker/admin/util/units.h"
 
 enum { USER, CLIENT, IP, PARTS };
-enum {
-    KEYS = 5,
-    BYTE_KEYS = 2,
-    PERCENT_KEY = 2,
-    CLIENT_KEYS = 4
-}; /* the last is that of an address */
+/* The last key is that of an address. */
+enum { KEYS = 5, BYTE_KEYS = 2, PERCENT_KEY = 2, CLIENT_KEYS = 4 };
 
 static const struct {
     const char *prefix; /* on the command line */
