@@ -172,6 +172,11 @@ static void lane_job(struct kb_env *ke, struct kb_lane lane, struct kb_job *job)
     srv_disk_lane_job(env_of(ke)->disk, lane, job);
 }
 
+static void lane_hurry(struct kb_env *ke, struct kb_lane lane, struct kb_job *job)
+{
+    srv_disk_lane_hurry(env_of(ke)->disk, lane, job);
+}
+
 static void env_job(struct kb_env *ke, struct kb_job *job)
 {
     srv_disk_job(env_of(ke)->disk, job);
@@ -239,6 +244,7 @@ static const struct kb_env_ops ops = {
     .file_set_path = file_set_path,
     .lane_write = lane_write,
     .lane_job = lane_job,
+    .lane_hurry = lane_hurry,
     .job = env_job,
     .lane_stall_ms = lane_stall_ms,
     .lane_sync_times = lane_sync_times,

@@ -324,6 +324,12 @@ void kb_lane_job(struct kb_env *env, struct kb_lane lane, struct kb_job *job)
     env->ops->lane_job(env, lane, job);
 }
 
+void kb_lane_hurry(struct kb_env *env, struct kb_job *job)
+{
+    KB_ASSERT(job->env_ == env);
+    env->ops->lane_hurry(env, kb_lane_of(job->disk_, KB_LANE_FILES), job);
+}
+
 void kb_disk_job(struct kb_env *env, unsigned disk, struct kb_job *job)
 {
     KB_ASSERT(disk < KB_DISKS_MAX);

@@ -279,6 +279,9 @@ struct kb_job {
 /* Run in lane order, unless any_order: after all writes queued before (which are synced first if
  * they asked for it), before all queued later. */
 void kb_lane_job(struct kb_env *env, struct kb_lane lane, struct kb_job *job);
+/* Let a job that waits in the disk's KB_LANE_FILES pass those that are not hurried. Hurried jobs
+ * keep their order, and cannot starve the others. Does nothing if the job has begun. */
+void kb_lane_hurry(struct kb_env *env, struct kb_job *job);
 /* Run on a background worker of this disk, in no order with anything. For long work (compaction,
  * recovery scans). */
 void kb_disk_job(struct kb_env *env, unsigned disk, struct kb_job *job);
@@ -498,6 +501,7 @@ struct kb_env_ops {
     void (*file_set_path)(struct kb_file *, const char *path);
     void (*lane_write)(struct kb_env *, struct kb_lane lane, struct kb_write *w);
     void (*lane_job)(struct kb_env *, struct kb_lane lane, struct kb_job *job);
+    void (*lane_hurry)(struct kb_env *, struct kb_lane lane, struct kb_job *job);
     void (*job)(struct kb_env *, struct kb_job *job);
     uint64_t (*lane_stall_ms)(struct kb_env *, struct kb_lane lane);
     void (*lane_sync_times)(struct kb_env *, struct kb_lane, struct kb_histogram *); /* optional */

@@ -233,6 +233,7 @@ static int append_gate(struct log *log, const struct kb_block *block)
     }
     if (log->rolling || log->cutting || log->widening || log->corrupt.replays != 0) {
         log->space_wanted = true;
+        log_hurry(log);
         return log->space == LOG_SPACE_FULL ? LOG_APPEND_NO_SPACE : LOG_APPEND_BUSY;
     }
     if (log->damaged)

@@ -55,6 +55,8 @@ struct log_job {
     struct log_work work;
     struct kb_job job;
     bool with_writes;
+    bool may_hurry; /* it is in log->unhurried */
+    STAILQ_ENTRY(log_job) unhurried_link;
     void (*finish)(struct log *log, struct log_job *job, int result); /* then it is released */
 };
 
@@ -188,7 +190,8 @@ struct log {
     int close_result;
     size_t writes_pending; /* with the jobs of log_job_with_writes */
     STAILQ_HEAD(log_step_list, log_step) steps;
-    struct log_step *step; /* under way */
+    STAILQ_HEAD(, log_job) unhurried; /* its jobs in KB_LANE_FILES, in order */
+    struct log_step *step;            /* under way */
 
     /* Space ahead of the last segment's end. */
     struct kb_timer *space_timer;
@@ -269,6 +272,13 @@ void log_job_lane(struct log *log, struct log_job *j,
                   int (*run)(struct kb_job *job, struct kb_fs *fs),
                   void (*finish)(struct log *, struct log_job *, int),
                   void (*release)(struct log_work *));
+/* The same for a job that the append which is waiting now does not need. */
+void log_job_lane_unawaited(struct log *log, struct log_job *j,
+                            int (*run)(struct kb_job *job, struct kb_fs *fs),
+                            void (*finish)(struct log *, struct log_job *, int),
+                            void (*release)(struct log_work *));
+/* If an append waits for a step, those jobs pass the ones of other logs and of the journal. */
+void log_hurry(struct log *log);
 /* In the lane of the writes, and counted as one. Not during a roll or truncation. */
 void log_job_with_writes(struct log *log, struct log_job *j,
                          int (*run)(struct kb_job *job, struct kb_fs *fs),

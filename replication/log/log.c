@@ -146,6 +146,8 @@ static void job_done(struct kb_job *job, int result)
     struct log_job *j = LOG_JOB_OF(job);
     struct log *log = j->work.log;
     log_work_remove(&j->work);
+    if (j->may_hurry)
+        STAILQ_REMOVE(&log->unhurried, j, log_job, unhurried_link);
     /* finish may end in a callback that frees the log, but not while a write is pending. */
     j->finish(log, j, result);
     if (j->with_writes) {
@@ -167,14 +169,38 @@ void log_job_prepare(struct log *log, struct log_job *j,
     log_work_add(log, &j->work);
 }
 
+/* A truncation keeps its place, because the directory's queued copies of its offsets predate it. */
+void log_hurry(struct log *log)
+{
+    struct log_job *j = NULL;
+    bool waits = log->space_wanted && (log->rolling || log->widening || log->epochs_saving);
+    while (waits && !log->cutting && (j = STAILQ_FIRST(&log->unhurried)) != NULL) {
+        STAILQ_REMOVE_HEAD(&log->unhurried, unhurried_link);
+        j->may_hurry = false;
+        kb_lane_hurry(log->env, &j->job);
+    }
+}
+
+void log_job_lane_unawaited(struct log *log, struct log_job *j,
+                            int (*run)(struct kb_job *job, struct kb_fs *fs),
+                            void (*finish)(struct log *, struct log_job *, int),
+                            void (*release)(struct log_work *))
+{
+    log_job_prepare(log, j, run, finish, release);
+    log->files_changed = true;
+    j->may_hurry = log_files_lane(log).kind == KB_LANE_FILES;
+    if (j->may_hurry)
+        STAILQ_INSERT_TAIL(&log->unhurried, j, unhurried_link);
+    kb_lane_job(log->env, log_files_lane(log), &j->job);
+}
+
 void log_job_lane(struct log *log, struct log_job *j,
                   int (*run)(struct kb_job *job, struct kb_fs *fs),
                   void (*finish)(struct log *, struct log_job *, int),
                   void (*release)(struct log_work *))
 {
-    log_job_prepare(log, j, run, finish, release);
-    log->files_changed = true;
-    kb_lane_job(log->env, log_files_lane(log), &j->job);
+    log_job_lane_unawaited(log, j, run, finish, release);
+    log_hurry(log);
 }
 
 void log_job_with_writes(struct log *log, struct log_job *j,
@@ -219,6 +245,7 @@ static void step_free(struct log_step *s)
 void log_step_queue(struct log *log, struct log_step *step)
 {
     STAILQ_INSERT_TAIL(&log->steps, step, link);
+    log_hurry(log);
     log_steps_run(log);
 }
 
@@ -397,6 +424,7 @@ static struct log *open_common(struct kb_env *env, const struct log_options *opt
     };
     LIST_INIT(&log->works);
     STAILQ_INIT(&log->steps);
+    STAILQ_INIT(&log->unhurried);
     STAILQ_INIT(&log->doomed);
     STAILQ_INIT(&log->corrupt.ops);
     log->corrupt.keep = options->keep_ranges;

@@ -67,6 +67,13 @@ static void widen_begin(struct log *log, struct log_step *step)
 
 static void epochs_save(struct log *log);
 
+static void await_epochs(struct log *log)
+{
+    log->space_wanted = true;
+    epochs_save(log);
+    log_hurry(log); /* a save may have been queued before */
+}
+
 bool log_proof_gap(struct log *log, int64_t base_offset, int64_t below)
 {
     if (log->epochs_guessed)
@@ -74,8 +81,7 @@ bool log_proof_gap(struct log *log, int64_t base_offset, int64_t below)
     /* After a crash the epoch file says whose the offsets between were. */
     log->epochs_stale = log->epochs_stale && log->epochs_unsaved != INT64_MAX;
     if (log->epochs_stale) {
-        log->space_wanted = true;
-        epochs_save(log);
+        await_epochs(log);
         return false;
     }
     if (base_offset < log->gaps_below)
@@ -240,8 +246,7 @@ bool log_epochs_told(struct log *log, const struct log_epochs *told)
         log_proof_epoch(log, log->end);
     if (log->epochs_unsaved == INT64_MAX)
         return true;
-    log->space_wanted = true;
-    epochs_save(log);
+    await_epochs(log);
     return false;
 }
 

@@ -264,7 +264,7 @@ static void switch_finish(struct log *log, struct log_job *j, int result)
     r->seal = (struct log_seal){.debt.fence = r->seal.debt.fence};
     /* Before the first append: the journal then forgets the old segment, so this job must precede
      * those of its next checkpoint. */
-    log_job_lane(log, &next->j, settle_run, settle_finish, roll_release);
+    log_job_lane_unawaited(log, &next->j, settle_run, settle_finish, roll_release);
     log->name_unsynced = true;
     resume_appends(log, r, 0);
 }

@@ -136,6 +136,7 @@ static const struct kb_env_ops env_ops = {
     .file_set_path = sim_file_set_path,
     .lane_write = sim_lane_write,
     .lane_job = sim_lane_job,
+    .lane_hurry = sim_lane_hurry,
     .job = sim_env_job,
     .lane_stall_ms = sim_lane_stall_ms,
     .read_now = sim_read_now,

@@ -24,6 +24,7 @@ struct sim_item {
     uint32_t sync_failures; /* of the inode, when it was written */
     uint64_t since_us;
     int result;
+    bool hurried;
 };
 
 /* Whose time a step of the lane takes. */
@@ -235,6 +236,15 @@ static void lane_written(void *arg)
     sim_event_in(e->world, &lane->event, transfer_us + sim_disk_sync_us(lane_disk(lane), 0));
 }
 
+/* The first hurried one, or else the oldest. */
+static struct sim_item *next_job(struct sim_lane *lane)
+{
+    struct sim_item *item = STAILQ_FIRST(&lane->waiting);
+    while (item != NULL && !item->hurried)
+        item = STAILQ_NEXT(item, link);
+    return item != NULL ? item : STAILQ_FIRST(&lane->waiting);
+}
+
 static void lane_start(struct sim_lane *lane)
 {
     struct sim_env *e = lane->env;
@@ -243,7 +253,8 @@ static void lane_start(struct sim_lane *lane)
         return;
     lane->busy = true;
     if (item->kind == ITEM_JOB) {
-        STAILQ_REMOVE_HEAD(&lane->waiting, link);
+        item = next_job(lane);
+        STAILQ_REMOVE(&lane->waiting, item, sim_item, link);
         STAILQ_INSERT_TAIL(&lane->round, item, link);
         sim_event_init(&item->event, e, SIM_EV_JOB, job_run, item);
         sim_event_in(e->world, &item->event, sim_disk_write_us(lane_disk(lane), 0));
@@ -342,6 +353,16 @@ void sim_lane_job(struct kb_env *env, struct kb_lane lane, struct kb_job *job)
     struct sim_item *item = item_new(e, lane_of(e, lane), ITEM_JOB);
     item->job = job;
     lane_add(lane_of(e, lane), item);
+}
+
+void sim_lane_hurry(struct kb_env *env, struct kb_lane lane, struct kb_job *job)
+{
+    struct sim_item *item;
+    STAILQ_FOREACH(item, &lane_of(sim_env_from(env), lane)->waiting, link)
+    {
+        KB_ASSERT(item->kind == ITEM_JOB);
+        item->hurried |= item->job == job;
+    }
 }
 
 void sim_env_job(struct kb_env *env, struct kb_job *job)

@@ -213,6 +213,7 @@ void sim_file_release(struct kb_file *f);
 void sim_file_set_path(struct kb_file *f, const char *path);
 void sim_lane_init(struct sim_env *e);
 void sim_lane_write(struct kb_env *env, struct kb_lane lane, struct kb_write *w);
+void sim_lane_hurry(struct kb_env *env, struct kb_lane lane, struct kb_job *job);
 void sim_lane_job(struct kb_env *env, struct kb_lane lane, struct kb_job *job);
 void sim_env_job(struct kb_env *env, struct kb_job *job);
 uint64_t sim_lane_stall_ms(struct kb_env *env, struct kb_lane lane);

@@ -245,6 +245,11 @@ void srv_disk_lane_job(struct srv_disk *d, struct kb_lane lane, struct kb_job *j
     srv_lane_stage(lane_of(d, lane), job, true);
 }
 
+void srv_disk_lane_hurry(struct srv_disk *d, struct kb_lane lane, const struct kb_job *job)
+{
+    srv_lane_hurry(lane_of(d, lane), job);
+}
+
 void srv_disk_submit(struct srv_disk *d)
 {
     for (struct device *v = d->devices; v < d->devices + d->options.disks; v++) {

@@ -51,6 +51,7 @@ void srv_disk_unpin(struct srv_disk *d, const struct kb_file *file, struct srv_o
 /* Requests for a lane start at the next srv_disk_submit, so those of one round share a sync. */
 void srv_disk_lane_write(struct srv_disk *d, struct kb_lane lane, struct kb_write *w);
 void srv_disk_lane_job(struct srv_disk *d, struct kb_lane lane, struct kb_job *job);
+void srv_disk_lane_hurry(struct srv_disk *d, struct kb_lane lane, const struct kb_job *job);
 void srv_disk_submit(struct srv_disk *d);
 uint64_t srv_disk_lane_stall_ms(struct srv_disk *d, struct kb_lane lane);
 void srv_disk_lane_sync_times(struct srv_disk *d, struct kb_lane lane, struct kb_histogram *ret);

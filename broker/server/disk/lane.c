@@ -1,6 +1,7 @@
 #include "broker/server/disk/lane_private.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <sys/param.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -19,6 +20,8 @@
 #define ROUND_BYTES_MAX ((uint64_t)16 * 1024 * 1024)
 /* Less than this is not worth waking another thread for. */
 #define THREAD_BYTES_MIN ((uint64_t)128 * 1024)
+/* Then the oldest job runs, so that checkpoints and deletions go on under any load. */
+enum { HURRIED_IN_A_ROW_MAX = 8 };
 
 /* A write of the round in work. Once "written" of an unsynced write is posted its owner may free
  * it, so what is needed later is kept here. */
@@ -99,6 +102,26 @@ void srv_lane_submit(struct srv_lane *l)
     (void)pthread_mutex_unlock(&l->lock);
     if (wake) /* afterwards, or the thread wakes only to wait for the lock */
         (void)pthread_cond_signal(&l->filled);
+}
+
+/* The entry of a job that has just ended may have the same address, so all matches are marked. */
+static void mark_hurried(struct srv_lane_queue *q, size_t from, const struct kb_job *job)
+{
+    for (size_t i = from; i < q->count; i++) {
+        KB_ASSERT(q->entries[i].is_job);
+        if (q->entries[i].request == job)
+            q->entries[i].hurried = true;
+    }
+}
+
+void srv_lane_hurry(struct srv_lane *l, const struct kb_job *job)
+{
+    srv_lane_submit(l);
+    (void)pthread_mutex_lock(&l->lock);
+    mark_hurried(&l->active, l->active_done, job);
+    mark_hurried(&l->inbox, 0, job);
+    l->has_hurried = true;
+    (void)pthread_mutex_unlock(&l->lock);
 }
 
 /* Time of the first awaited entry at or behind from; 0 when there is none. */
@@ -475,8 +498,8 @@ static void run_job(struct srv_lane *l, struct kb_job *job)
 }
 
 /* Jobs in any order come first: they cut no round in two, and who waits for them is soon served.
- * The others move up; how many they are. */
-static size_t run_ahead(struct srv_lane *l)
+ * The others move up. */
+static void run_ahead(struct srv_lane *l)
 {
     size_t n_ahead = 0;
     size_t left = 0;
@@ -503,7 +526,39 @@ static size_t run_ahead(struct srv_lane *l)
             l->ahead_us = 0;
         (void)pthread_mutex_unlock(&l->lock);
     }
-    return left;
+}
+
+/* Removes the first hurried entry at or behind from. */
+static bool take_hurried(struct srv_lane_queue *q, size_t from, struct srv_lane_entry *ret)
+{
+    for (size_t i = from; i < q->count; i++) {
+        if (!q->entries[i].hurried)
+            continue;
+        *ret = q->entries[i];
+        q->count--;
+        memmove(&q->entries[i], &q->entries[i + 1], (q->count - i) * sizeof(*ret));
+        return true;
+    }
+    return false;
+}
+
+/* Puts the first hurried job at this position of the active queue, whose entries may move. */
+static void advance_hurried(struct srv_lane *l, size_t position)
+{
+    struct srv_lane_queue *q = &l->active;
+    struct srv_lane_entry e;
+    bool passes = false;
+    (void)pthread_mutex_lock(&l->lock);
+    if (l->has_hurried && l->hurried_in_a_row < HURRIED_IN_A_ROW_MAX)
+        passes = l->has_hurried = take_hurried(q, position, &e) || take_hurried(&l->inbox, 0, &e);
+    if (passes) {
+        queue_push(q, e);
+        memmove(&q->entries[position + 1], &q->entries[position],
+                (q->count - 1 - position) * sizeof(e));
+        q->entries[position] = e;
+    }
+    l->hurried_in_a_row = passes ? l->hurried_in_a_row + 1 : 0;
+    (void)pthread_mutex_unlock(&l->lock);
 }
 
 /* Wait until as much has come back as the last round answered. Called with the lock held. */
@@ -530,18 +585,19 @@ static void *lane_main(void *arg)
         gather(l);
         queue_swap(&l->inbox, &l->active);
         (void)pthread_mutex_unlock(&l->lock);
-        const struct srv_lane_entry *entries = l->active.entries;
         if (l->active.count == 0)
             return NULL;
-        size_t count = run_ahead(l);
-        for (size_t i = 0, j = 0; i < count; i = j) {
+        run_ahead(l);
+        for (size_t i = 0, j = 0; i < l->active.count; i = j) {
+            const struct srv_lane_entry *entries = l->active.entries;
             j = i + 1;
             if (entries[i].is_job) {
-                run_job(l, entries[i].request);
+                advance_hurried(l, i);
+                run_job(l, l->active.entries[i].request);
                 set_done(l, j);
             } else {
                 uint64_t bytes = write_bytes(&entries[i]);
-                while (j < count && !entries[j].is_job && bytes < ROUND_BYTES_MAX)
+                while (j < l->active.count && !entries[j].is_job && bytes < ROUND_BYTES_MAX)
                     bytes += write_bytes(&entries[j++]);
                 run_writes(l, entries + i, j - i, j);
             }

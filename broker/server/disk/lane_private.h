@@ -20,6 +20,7 @@ struct srv_lane_entry {
     uint64_t since_us;
     bool is_job;
     bool awaited; /* a write, or a job that says so: its age is a stall */
+    bool hurried;
 };
 struct srv_lane_queue {
     struct srv_lane_entry *entries;
@@ -38,6 +39,8 @@ struct srv_lane {
     uint64_t progress_us;         /* under lock: when that last moved */
     uint64_t ahead_us;            /* under lock: oldest awaited of `ahead`; 0 none */
     uint64_t gather_bytes;        /* under lock: what is still to come */
+    bool has_hurried;             /* under lock: a waiting job may be */
+    unsigned hurried_in_a_row;    /* the thread's */
     bool stopping;                /* under lock */
     bool started;
     pthread_t thread;
@@ -72,6 +75,8 @@ void srv_lane_release(struct srv_lane *l);
 /* Loop: queue a request; it starts with the next srv_lane_submit. */
 void srv_lane_stage(struct srv_lane *l, void *request, bool is_job);
 void srv_lane_submit(struct srv_lane *l);
+/* Loop: implements kb_lane_hurry, for a lane that has only jobs. */
+void srv_lane_hurry(struct srv_lane *l, const struct kb_job *job);
 /* How long the oldest write or awaited job has been waiting without anything in this lane coming to
  * an end. */
 uint64_t srv_lane_stall_ms(struct srv_lane *l);

@@ -179,7 +179,56 @@ START_TEST(save__covers_only_durable_appends_and_survives_a_full_disk)
 }
 END_TEST
 
+enum { OTHER_JOBS = 50 };
+
+/* Another log's job in the files lane. */
+struct other_job {
+    struct kb_job job;
+    unsigned *ended;
+};
+
+static int other_run(struct kb_job *job, struct kb_fs *fs)
+{
+    return kb_fs_sync_dir(fs, LW_DIR);
+}
+
+static void other_done(struct kb_job *job, int result)
+{
+    ++*((struct other_job *)job)->ended;
+}
+
+/* Neither the roll itself, nor a savepoint that it must follow. */
+START_TEST(roll__waits_for_no_jobs_of_other_logs)
+{
+    for (int saves = 0; saves < 2; saves++) {
+        struct lw l;
+        struct other_job others[OTHER_JOBS];
+        unsigned ended = 0;
+        fill(&l);
+        sim_disk_settings(sim_host_disk(l.host))->sync_us_min = 10000;
+        sim_disk_settings(sim_host_disk(l.host))->sync_us_max = 10000;
+        for (size_t i = 0; i < OTHER_JOBS; i++) {
+            others[i] = (struct other_job){{.run = other_run, .done = other_done}, &ended};
+            kb_lane_job(sim_env_kb(l.env), kb_lane_of(0, KB_LANE_FILES), &others[i].job);
+        }
+        if (saves)
+            log_save(l.log);
+        lw_run(&l, 15);
+        l.options.config.segment_bytes = l.bytes.size;
+        log_set_config(l.log, &l.options.config);
+        ck_assert_int_eq(lw_append(&l, 3, 1, 40, 1), 0);
+        ck_assert_uint_eq(log_segment_count(l.log), 2);
+        ck_assert_uint_le(ended, 4);
+        lw_run(&l, 2000);
+        ck_assert_uint_eq(ended, OTHER_JOBS);
+        lw_check_all(&l);
+        lw_release(&l);
+    }
+}
+END_TEST
+
 UNIT_MAIN("log_savepoint", start__leaves_saved_batches_to_readers_and_the_scrub,
           start__reads_all_after_a_sign_of_damage, start__ignores_a_corrupt_or_outdated_savepoint,
           truncation__continues_from_the_savepoint_or_removes_it,
-          save__covers_only_durable_appends_and_survives_a_full_disk)
+          save__covers_only_durable_appends_and_survives_a_full_disk,
+          roll__waits_for_no_jobs_of_other_logs)

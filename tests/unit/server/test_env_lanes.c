@@ -184,6 +184,32 @@ START_TEST(lane__an_awaited_job_that_hangs_is_a_stall)
 }
 END_TEST
 
+START_TEST(lane__hurried_jobs_pass_in_their_order_and_starve_no_other)
+{
+    enum { JOBS = 14, HANDED_OVER = 7 };
+    const struct kb_lane lane = kb_lane_of(0, KB_LANE_FILES);
+    struct world w;
+    struct story s = {0};
+    struct hung_job jobs[JOBS];
+    world_open(&w, NULL);
+    for (int i = 0; i < JOBS; i++) {
+        jobs[i] = (struct hung_job){
+            .j = {.job = {.run = hung_run, .done = job_done}, .story = &s, .id = i},
+            .freed = i > 0};
+        kb_lane_job(w.env, lane, &jobs[i].j.job);
+        while (i == HANDED_OVER && !jobs[0].begun)
+            srv_env_round(w.srv, 1);
+    }
+    kb_lane_hurry(w.env, &jobs[0].j.job);
+    for (int i = JOBS - 1; i >= 4; i--)
+        kb_lane_hurry(w.env, &jobs[i].j.job);
+    jobs[0].freed = true;
+    ck_assert_int_eq(srv_env_quiesce(w.srv, 10000), 0);
+    check_story(&s, "j0 j4 j5 j6 j7 j8 j9 j10 j11 j1 j12 j13 j2 j3");
+    world_close(&w);
+}
+END_TEST
+
 START_TEST(lane__thousand_writes_to_many_files_with_few_descriptors)
 {
     struct srv_env_options o = {.open_files_max = 8};
@@ -671,6 +697,7 @@ UNIT_MAIN("env_lanes", lane__large_synced_writes_arrive_whole,
           lane__direct_writes_of_any_size_share_a_sync,
           lane__reports_written_then_durable_in_order_around_jobs,
           lane__an_awaited_job_that_hangs_is_a_stall,
+          lane__hurried_jobs_pass_in_their_order_and_starve_no_other,
           lane__thousand_writes_to_many_files_with_few_descriptors,
           lane__more_files_in_a_round_than_descriptors,
           lane__failed_file_stays_failed_and_others_go_on,
