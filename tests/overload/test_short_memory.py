@@ -3,14 +3,23 @@ import json
 import os
 import re
 import subprocess
+import uuid
 
 import pytest
 from aging import add_finished_groups
+from claims import free_ports
 from mirrors import admin_of
 from programs import BUILD
 
 QUERIES = {"/metrics": {}, "/api/v1/lag": {}, "/api/v1/status": {}, "/api/v1/topics": {}, "/api/v1/groups": {},
            "/api/v1/topic": {"name": "orders"}, "/api/v1/records": {"topic": "orders"}}
+ORDERS = {"topic": "orders"}
+MORE_QUERIES = {"/health": {}} | {f"/api/v1/{name}": {} for name in (
+    "login", "overview", "quorum", "traffic", "contents", "subjects", "open-transactions", "transactions", "mirrors", "backups", "users", "acls", "quotas", "clients")} | {
+    f"/api/v1/{name}": params for name, params in {
+        "broker": {"id": "1"}, "configs": {"kind": "topic", "name": "orders"}, "search": ORDERS | {"text": "x"}, "subject": {"name": "orders-value"},
+        "schema": {"id": "1"}, "group": {"name": f"report-{uuid.UUID(int=0)}"},
+        "plan": {"change": json.dumps({"command": "topic rm", "operands": ["orders"]})}}.items()}
 SAMPLES = 150  # of each query's allocations, unless the run is long
 
 
@@ -35,13 +44,18 @@ def admits_a_gap(body):
 
 
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize("path", QUERIES, ids=lambda path: path.rpartition("/")[2])
+@pytest.mark.parametrize("path", [*QUERIES, *(pytest.param(path, marks=pytest.mark.long) for path in MORE_QUERIES)],
+                         ids=lambda path: path.rpartition("/")[2])
 def test_each_allocation_fails_in_turn(bench, long, tmp_path, note, path):
-    bench.start(cluster := bench.cluster(1, {"offsets.topic.num.partitions": 1}))
+    bench.start(cluster := bench.cluster(1, {"offsets.topic.num.partitions": 1, "kvorum.registry.listener": f"127.0.0.1:{free_ports(1)[0]}"}))
     admin_of(cluster)("topic", "create", "orders", "-p", "12")
     admin_of(cluster)("produce", "orders", lines=["x"] * 20)
     add_finished_groups(cluster, "orders", 20)
-    request = json.dumps({"path": path, "params": QUERIES[path], "client": {"bootstrap.servers": cluster.bootstrap()}, "memory_bytes": 64 << 20})
+    if "subject" in path or "schema" in path:
+        (tmp_path / "order.avsc").write_text('"long"')
+        admin_of(cluster)("schema", "add", "orders-value", str(tmp_path / "order.avsc"))
+    request = json.dumps({"path": path, "params": (QUERIES | MORE_QUERIES)[path], "client": {"bootstrap.servers": cluster.bootstrap()},
+                          "memory_bytes": 64 << 20})
 
     def query(number):
         environment = {"LD_PRELOAD": f"{BUILD}/tests/overload/libfailing_malloc.so", "FAILING_ALLOCATION": str(number),
