@@ -135,6 +135,8 @@ def test_the_folders_follow_the_password_of_admin(run, tmp_path, command):
     (prod / "hosts/b/first-users").unlink()
     assert "without a restart: b.\n" in run("init --add --dir prod") and accepts(prod / "hosts/b/first-users", "second")
 
+    (prod / "admin.password").write_text("")
+    assert run("init --add --dir prod", 1).count("admin.password") == 1
     (prod / "admin.password").unlink()
     run("init --add e --dir prod")
     assert all(accepts(folder / "first-users", "second") for folder in prod.glob("hosts/*"))

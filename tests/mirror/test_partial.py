@@ -65,6 +65,26 @@ def test_commits_after_a_promotion_are_reported_although_the_group_is_further_he
     mirror("verify", "--quick", code=1)
 
 
+def test_a_handover_is_refused_after_commits_for_a_promoted_topic(source, target, copied):
+    commit(source, "audit", "events", 10)
+    copied("promote", "--topics", "orders", "--yes")
+    commit(source, "billing", "orders", 60)
+    assert "orders is promoted already" in copied("promote", "--groups", "billing", "--yes", code=1)
+    assert "1 group is handed over" in copied("promote", "--groups", "audit", "--yes")
+    assert (committed(target, "billing"), committed(target, "audit")) == ([40], [10])
+
+
+def test_verify_fails_if_a_group_has_lost_offsets_since_its_handover(target, copied):
+    copied("promote", "--groups", "billing", "--yes")
+    commit(target, "billing", "orders", 60)
+    copied("verify", "--topics", "orders")
+    copied("recopy", "orders", "--yes")
+    copied.wait_copied({"orders": 100})
+    assert "is 40 on the source, and none here" in copied("verify", "--topics", "orders", "--quick", code=1)
+    copied.admin("group", "reset", "billing", "--topic", "orders", "--to-offset", "60", "--yes")
+    copied("verify", "--topics", "orders")
+
+
 def test_late_records_are_found_after_retention_has_passed_the_seal(source, target, copied):
     copied("promote", "--topics", "orders", "--yes")
     fill(target, "orders", range(200))

@@ -330,11 +330,10 @@ static bool choose_first_users(struct init *x)
     char *text = NULL;
     while (text == NULL && index > 0)
         text = setup_host_read(s, --index, SETUP_FIRST_USERS);
-    bool derives = text != NULL ? setup_first_users_are_stale(s, index)
-                                : setup_exists(s->dir, SETUP_ADMIN_PASSWORD);
-    char *password = derives ? password_in(x, SETUP_ADMIN_PASSWORD) : NULL;
-    bool ok = !derives || password != NULL;
-    if (password != NULL)
+    bool has_password = setup_exists(s->dir, SETUP_ADMIN_PASSWORD);
+    char *password = has_password ? password_in(x, SETUP_ADMIN_PASSWORD) : NULL;
+    bool ok = !has_password || password != NULL;
+    if (password != NULL && (text == NULL || setup_first_users_are_stale(s, index)))
         setup_first_users_format(text, password, &x->users);
     else if (text != NULL)
         kb_buf_append_str(&x->users, text);

@@ -32,6 +32,7 @@ struct compared_group {
     size_t offsets_count;
     uint64_t goal; /* the lowest sum of its offsets that the source has reported */
     bool dropped;  /* only this cluster lists it */
+    bool moved;   /* it was handed over, so it goes on here */
     bool passed;
 };
 
@@ -151,7 +152,7 @@ static bool note_if_left_over(struct compared_group *g, const struct kb_uuid *to
 {
     struct mirror_inventory *v = g->inventory;
     const struct meta_topic *copy = meta_image_topic_by_id(v->task.node->image, topic_id);
-    if (local < 0 || copy == NULL || !meta_topic_is_copying(copy))
+    if (local < 0 || g->moved || copy == NULL || !meta_topic_is_copying(copy))
         return false;
     const struct offset o = {sync_find_topic(&v->survey, kw_str_of(copy->name)), partition, -1,
                              local};
@@ -180,6 +181,8 @@ static void compare_group(struct compared_group *g)
         const struct sync_partition *bounds = &o->topic->partitions[o->partition];
         const struct meta_partition *p =
             meta_topic_partition(meta_image_topic_by_id(image, &o->topic->copy_id), o->partition);
+        if (g->moved && o->local >= 0)
+            continue;
         /* After a promotion, the group goes on here. */
         if (p == NULL || o->local < 0 ||
             (o->local > o->source && o->local > meta_mirror_start_offset(p) &&
@@ -202,7 +205,7 @@ static void compare_group(struct compared_group *g)
         return;
     }
     g->passed = true;
-    g->inventory->result.compared_groups++;
+    g->inventory->result.compared_groups += !g->moved;
 }
 
 /* ---- its offsets here ---- */
@@ -286,6 +289,9 @@ static void plan_group(struct mirror_inventory *v, const struct meta_mirror *m,
     bool reads_others = false;
     if (v->handed_over != NULL && sync_matches(v->handed_over, g->id)) {
         sync_note(&v->result.selected_groups, g->id, "", false);
+        /* A handover copies no offsets of a promoted topic, so later commits would be lost. */
+        for (size_t i = 0; i < g->offsets_count; i++)
+            v->survey.topics[g->offsets[i].topic - v->survey.topics].concerned = true;
         return;
     }
     for (size_t i = 0; i < g->offsets_count; i++) {
@@ -323,12 +329,11 @@ static void take_group(struct mirror_inventory *v, const struct meta_mirror *m,
         *NODE_PUSH(&t->scratch, g->offsets,
                    g->offsets_count) = (struct offset){o->topic, o->partition, o->offset, -1};
     }
+    g->moved = !g->dropped && sync_group_has_moved(m, from);
     if (from->error == KW_NETWORK_EXCEPTION)
         node_task_error(t, "%s", from->reason);
     else if (v->is_plan)
         plan_group(v, m, from);
-    else if (!g->dropped && sync_group_has_moved(m, from))
-        g->passed = true;
     else if (from->error != KW_NONE)
         note_group(g, from->reason);
     else
@@ -356,6 +361,8 @@ static void end_round(struct mirror_inventory *v)
 {
     struct node_task *t = &v->task;
     const struct meta_mirror *m = mirror_of(v);
+    for (size_t i = 0; i < v->survey.topics_count; i++)
+        v->survey.topics[i].promoted &= v->survey.topics[i].concerned;
     if (t->error == NULL && !v->has_judged_promoted)
         sync_judge_promoted(t, &v->survey, m, &v->result.promoted);
     v->has_judged_promoted = true;
@@ -530,8 +537,9 @@ static const char *select_topic(struct mirror_inventory *v, const struct meta_mi
                                 struct sync_topic *topic)
 {
     const struct meta_topic *copy = meta_image_topic(v->task.node->image, topic->name);
-    if (v->has_no_topics || !sync_matches(v->narrowed, kw_str_of(topic->name))) {
-        topic->promoted = false;
+    topic->concerned = !v->has_no_topics && sync_matches(v->narrowed, kw_str_of(topic->name));
+    if (!topic->concerned) {
+        topic->promoted &= v->handed_over != NULL;
         return NULL;
     }
     if (topic->skipped != NULL && m->phase != META_MIRROR_ENDED) /* its remedy needs the mirror */

@@ -44,6 +44,7 @@ struct sync_topic {
     struct meta_commits commits; /* by sync_count_commits */
     /* For the caller. */
     bool selected;
+    bool concerned; /* a request names it, or a group that reads it */
 };
 
 struct sync_group_offset {
