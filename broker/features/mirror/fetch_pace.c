@@ -42,9 +42,12 @@ int32_t mirror_pace_bytes(const struct mirror_link *l)
     bool is_slow = bytes <= 2 * l->batch_bytes && bytes < MIRROR_WINDOW_BYTES_MAX;
     if (f->share.bytes > 0)
         bytes = mirror_min(bytes, f->share.bytes / THROTTLED_FETCHES_PER_SECOND / f->links_count);
+    /* A large first batch comes whole, and nothing is cut off behind it. A partition with small
+     * batches must still get many of them in its turn. */
     if (is_slow || bytes <= l->batch_bytes)
-        return FETCH_BYTES_MIN; /* the first batch comes whole, and nothing is cut off behind it */
-    bytes = mirror_max(bytes, BATCHES_MIN * l->batch_bytes);
+        bytes = mirror_min(bytes, l->batch_bytes / BATCHES_MIN);
+    else
+        bytes = mirror_max(bytes, BATCHES_MIN * l->batch_bytes);
     bytes = mirror_min(bytes, f->node->flow.requests.limit_bytes / BUDGET_PARTS / links);
     uint64_t most = clients_are_busy(f->node) ? YIELD_FETCH_BYTES / links : MIRROR_WINDOW_BYTES_MAX;
     if (most < YIELD_FETCH_BYTES_MIN)
