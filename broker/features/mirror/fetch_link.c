@@ -191,7 +191,7 @@ static void note_batches(struct mirror_link *l, struct kb_view records)
 {
     struct kw_batch b;
     while (records.size > 0 && kw_batch_parse(records.data, records.size, &b) == KW_BATCH_WHOLE) {
-        l->batch_bytes = mirror_max(l->batch_bytes, b.size);
+        l->batch_bytes = kb_max(l->batch_bytes, b.size);
         records = kb_view_of(records.data + b.size, records.size - b.size);
     }
 }

@@ -41,14 +41,14 @@ int32_t mirror_pace_bytes(const struct mirror_link *l)
     uint64_t bytes = mirror_window_bytes(&l->window);
     bool is_slow = bytes <= 2 * l->batch_bytes && bytes < MIRROR_WINDOW_BYTES_MAX;
     if (f->share.bytes > 0)
-        bytes = mirror_min(bytes, f->share.bytes / THROTTLED_FETCHES_PER_SECOND / f->links_count);
+        bytes = kb_min(bytes, f->share.bytes / THROTTLED_FETCHES_PER_SECOND / f->links_count);
     /* A large first batch comes whole, and nothing is cut off behind it. A partition with small
      * batches must still get many of them in its turn. */
     if (is_slow || bytes <= l->batch_bytes)
-        bytes = mirror_min(bytes, l->batch_bytes / BATCHES_MIN);
+        bytes = kb_min(bytes, l->batch_bytes / BATCHES_MIN);
     else
-        bytes = mirror_max(bytes, BATCHES_MIN * l->batch_bytes);
-    bytes = mirror_min(bytes, f->node->flow.requests.limit_bytes / BUDGET_PARTS / links);
+        bytes = kb_max(bytes, BATCHES_MIN * l->batch_bytes);
+    bytes = kb_min(bytes, f->node->flow.requests.limit_bytes / BUDGET_PARTS / links);
     uint64_t most = clients_are_busy(f->node) ? YIELD_FETCH_BYTES / links : MIRROR_WINDOW_BYTES_MAX;
     if (most < YIELD_FETCH_BYTES_MIN)
         most = YIELD_FETCH_BYTES_MIN;
@@ -65,7 +65,7 @@ static void wait_until(struct mirror_link *l, uint64_t until_ms)
 
 static void charge(uint64_t *until_us, const struct mirror_link *l, uint64_t cost_us)
 {
-    *until_us = mirror_max(*until_us, l->sent_ms * 1000) + cost_us;
+    *until_us = kb_max(*until_us, l->sent_ms * 1000) + cost_us;
 }
 
 static uint64_t backlog_links(const struct mirror_feed *f)
@@ -95,8 +95,7 @@ void mirror_pace_fetched(struct mirror_link *l, size_t size_bytes, int32_t throt
     l->working_ms = l->yields ? node_now(f->node) : 0;
     f->share.fetched_bytes += size_bytes;
     uint64_t cost_us = f->share.bytes > 0 ? (uint64_t)size_bytes * 1000000 / f->share.bytes : 0;
-    l->turn_ms = l->sent_ms +
-                 BACKLOG_PARTS * mirror_max(l->took_ms, cost_us / 1000 * backlog_links(f));
+    l->turn_ms = l->sent_ms + BACKLOG_PARTS * kb_max(l->took_ms, cost_us / 1000 * backlog_links(f));
     if (cost_us > 0)
         charge(&f->throttled_until_us, l, cost_us);
     if (cost_us > 0 && (!l->backlog || l->overdraws))
@@ -112,7 +111,7 @@ static uint64_t throttled_until_ms(const struct mirror_link *l, uint64_t now_ms)
         return f->live_throttled_until_us / 1000;
     if (f->share.hurries || now_ms < f->share.others_hurry_until_ms)
         return l->turn_ms;
-    return mirror_min(f->throttled_until_us / 1000, l->turn_ms);
+    return kb_min(f->throttled_until_us / 1000, l->turn_ms);
 }
 
 /* While clients write, a link that is far behind rests in proportion to the time from a response to

@@ -31,12 +31,11 @@ void mirror_window_fetched(struct mirror_window *w, uint64_t limit_bytes, uint64
     if (w->bytes == 0 || took_ms < w->latency_ms ||
         (bytes == BYTES_MIN && size_bytes <= FIRST_BYTES))
         w->latency_ms = took_ms;
-    uint64_t target_ms = mirror_min(TARGET_MS_MIN + TARGET_LATENCIES * w->latency_ms,
-                                    TARGET_MS_MAX);
-    uint64_t fitting = size_bytes * target_ms / mirror_max(took_ms, 1);
+    uint64_t target_ms = kb_min(TARGET_MS_MIN + TARGET_LATENCIES * w->latency_ms, TARGET_MS_MAX);
+    uint64_t fitting = size_bytes * target_ms / kb_max(took_ms, 1);
     if (took_ms > target_ms)
-        bytes = mirror_min(bytes, fitting);
+        bytes = kb_min(bytes, fitting);
     else
-        bytes = mirror_max(bytes, mirror_min(fitting, size_bytes * GROWTH_MAX));
-    w->bytes = mirror_max(BYTES_MIN, mirror_min(bytes, MIRROR_WINDOW_BYTES_MAX));
+        bytes = kb_max(bytes, kb_min(fitting, size_bytes * GROWTH_MAX));
+    w->bytes = kb_max(BYTES_MIN, kb_min(bytes, MIRROR_WINDOW_BYTES_MAX));
 }

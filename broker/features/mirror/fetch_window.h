@@ -5,6 +5,8 @@
 
 #include <stdint.h>
 
+#include "proto/base/minmax.h"
+
 enum { MIRROR_WINDOW_BYTES_MAX = 4 << 20 };
 
 /* Zero-initialise to start. */
@@ -12,16 +14,6 @@ struct mirror_window {
     uint64_t bytes;      /* 0 before the first response with records */
     uint64_t latency_ms; /* what a fetch takes however small it is */
 };
-
-static inline uint64_t mirror_min(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static inline uint64_t mirror_max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 uint64_t mirror_window_bytes(const struct mirror_window *w);
 /* A fetch for limit_bytes has brought size_bytes. The source may have waited wait_ms for them. */

@@ -32,7 +32,7 @@ struct compared_group {
     size_t offsets_count;
     uint64_t goal; /* the lowest sum of its offsets that the source has reported */
     bool dropped;  /* only this cluster lists it */
-    bool moved;   /* it was handed over, so it goes on here */
+    bool moved;    /* it was handed over, so it goes on here */
     bool passed;
 };
 

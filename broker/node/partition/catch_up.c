@@ -1,8 +1,7 @@
 #include "broker/node/partition/catch_up.h"
 
-#include <sys/param.h>
-
 #include "proto/base/assert.h"
+#include "proto/base/minmax.h"
 
 enum {
     LIVE_MS = 100,
@@ -45,9 +44,10 @@ void node_catch_up_awaited(struct node_catch_up_pace *pace, uint64_t now_ms)
 bool node_catch_up_is_paced(const struct node_catch_up_pace *pace, const struct node_catch_up *c,
                             int64_t offset, int64_t hw, uint64_t now_ms)
 {
+    int64_t growth = hw - c->from_hw;
     return c->behind && offset < hw && now_ms < pace->live_until_ms &&
-           MAX((offset - c->from_offset) / 2, (c->from_hw - c->from_offset) / GROWTH_DIVISOR) >=
-               hw - c->from_hw;
+           (growth <= (offset - c->from_offset) / 2 ||
+            growth <= (c->from_hw - c->from_offset) / GROWTH_DIVISOR);
 }
 
 size_t node_catch_up_turn_bytes(const struct node_catch_up_pace *pace)
@@ -69,7 +69,7 @@ size_t node_catch_up_begin(struct node_catch_up_pace *pace, struct node_catch_up
         return 0;
     }
     size_t allowed = pace->left_bytes;
-    pace->left_bytes -= MIN(allowed, MAX(c->backlog_bytes, TURN_BYTES_MIN));
+    pace->left_bytes -= kb_min(allowed, kb_max(c->backlog_bytes, TURN_BYTES_MIN));
     pace->sending = c;
     c->end_offset = INT64_MAX;
     return allowed;
@@ -90,12 +90,12 @@ static void fit_turn(struct node_catch_up_pace *pace, struct node_catch_up_arriv
 {
     uint64_t bytes = node_catch_up_turn_bytes(pace);
     /* On a long link, shorter turns would gain the producers little, and starve the copy. */
-    uint64_t wanted_ms = MAX(TURN_MS, a.round_trip_ms);
+    uint64_t wanted_ms = kb_max(TURN_MS, a.round_trip_ms);
     uint64_t transfer_ms = a.now_ms - a.sent_ms + 2 - a.round_trip_ms;
     if (transfer_ms < wanted_ms && pace->sent_bytes < bytes / 2)
         return; /* a small and quick turn says nothing about a full one */
-    bytes = MIN(pace->sent_bytes * wanted_ms / transfer_ms, 2 * bytes);
-    pace->turn_bytes = MAX(MIN(bytes, a.bytes_max), TURN_BYTES_MIN);
+    bytes = kb_min(pace->sent_bytes * wanted_ms / transfer_ms, 2 * bytes);
+    pace->turn_bytes = kb_max(kb_min(bytes, a.bytes_max), TURN_BYTES_MIN);
 }
 
 void node_catch_up_arrived(struct node_catch_up_pace *pace, const struct node_catch_up *c,
@@ -117,7 +117,7 @@ bool node_catch_up_stored(struct node_catch_up_pace *pace, const struct node_cat
         return false;
     pace->sending = NULL;
     pace->left_bytes = 0;
-    pace->resume_ms = MIN(now_ms + PAUSE_FACTOR * (now_ms - pace->sent_ms),
-                          pace->sent_ms + CYCLE_MAX_MS);
+    pace->resume_ms = kb_min(now_ms + PAUSE_FACTOR * (now_ms - pace->sent_ms),
+                             pace->sent_ms + CYCLE_MAX_MS);
     return true;
 }

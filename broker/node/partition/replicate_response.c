@@ -1,8 +1,7 @@
 /* Decides when a follower's long poll gets its response, and builds it. */
 #include "broker/node/partition/replicate_private.h"
 
-#include <sys/param.h>
-
+#include "proto/base/minmax.h"
 #include "proto/base/mutant.h"
 #include "replication/log/cache.h"
 
@@ -126,7 +125,7 @@ static uint64_t backlog_bytes(const struct follow *f, int64_t hw)
     if (f->fetch.offset >= hw || records <= 0)
         return 0;
     return (uint64_t)((double)log_size_bytes(log) / (double)records *
-                      (double)MIN(hw - f->fetch.offset, records));
+                      (double)kb_min((uint64_t)(hw - f->fetch.offset), (uint64_t)records));
 }
 
 /* How many bytes the pacing allows; 0 if the read must wait. A partition that refuses writes for
@@ -170,7 +169,7 @@ static size_t read_allowance(struct follow *f, int64_t hw)
         allowed = f->max_bytes;
     if (allowed == SIZE_MAX)
         allowed = take_turn(f, hw);
-    return MIN(allowed, window_bytes(f->session));
+    return kb_min(allowed, window_bytes(f->session));
 }
 
 void node_follow_arrived(struct follow *f)

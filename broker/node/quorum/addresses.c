@@ -1,9 +1,9 @@
 #include "broker/node/quorum/addresses.h"
 
 #include <strings.h>
-#include <sys/param.h>
 
 #include "broker/node/quorum/private.h"
+#include "proto/base/minmax.h"
 #include "proto/base/mutant.h"
 
 static bool same_address(const char *host, uint32_t port, const char *other, uint32_t other_port)
@@ -169,8 +169,8 @@ static bool voters_are_in_place(struct node *n)
         else
             elsewhere++;
     }
-    size_t other_entries = n->config.voters_count - MIN(listed + met, n->config.voters_count);
-    elsewhere = MAX(elsewhere, MIN(count - listed - met, other_entries));
+    size_t other_entries = n->config.voters_count - kb_min(listed + met, n->config.voters_count);
+    elsewhere = kb_max(elsewhere, kb_min(count - listed - met, other_entries));
     return listed + met > 0 && elsewhere * 2 <= count;
 }
 
