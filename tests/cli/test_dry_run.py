@@ -58,7 +58,7 @@ SETUP = {"init": "a b c --dir new", "install": "made/hosts/a --to etc", "cert re
 REJOIN = {"quorum rejoin": "-c node2.properties"}
 ELSEWHERE = {"backup new-folder"}  # tests/tiering/test_folder.py has the outdated folder that it needs
 CHANGES = DATA | NODES | DISKS | MIRRORS | BACKUPS | FILES | SETUP | REJOIN
-VOLATILE = re.compile(r"(^|_)(age|behind|per|lag_ms|stuck_ms|lag_records|size|copied|progress)(_|$)")
+VOLATILE = re.compile(r"(^|_)(age|behind|per|lag_ms|stuck_ms|lag_records|lag_bytes|time_left|size|copied|progress)(_|$)")
 
 
 def prepare(sh, *lines):

@@ -1,6 +1,7 @@
 /* A log whose appends go through the journal: every power loss and kill of small runs, then
  * corrupt journals, failed syncs, reused names and volumes without space. */
 #include "proto/base/err.h"
+#include "replication/log/impl.h"
 #include "replication/log/journal/entry.h"
 #include "tests/crash/crash_main.h"
 #include "tests/crash/store.h"
@@ -654,7 +655,7 @@ START_TEST(roll__is_repeated_after_a_full_disk_at_each_call)
         store_append(&s, 1, 1, VALUE);
         while (log_durable_offset(s.lw.log) < 4)
             ck_assert(sim_world_step(s.lw.world));
-        if (!rolled && other_jobs > 0) { /* the roll has not synced the new name yet */
+        if (!rolled && s.lw.log->name_unsynced) {
             lose_power(&s);
             ck_assert_int_eq(sim_disk_remove(disk(&s), NEXT_SEGMENT), 0);
             store_open(&s);

@@ -281,12 +281,14 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
  * ---------------------------------------------------------------------------------------- */
 
 /* The peer has connected since our own link closed. It may be at a new address, which it can
- * register only if it does not count as dead. */
+ * register only if it does not count as dead. Once it has registered, we dial the right one. */
 static bool has_returned(const struct node_peer *p)
 {
     const struct node_link *l = p->accepted[NODE_CONTROL];
+    const struct meta_broker *b = meta_image_broker(p->node->image, p->id);
     return node_hint_is_pending(p) ||
-           (l != NULL && p->closed_ms != 0 && l->opened_ms > p->closed_ms && !is_silent(l));
+           (l != NULL && p->closed_ms != 0 && l->opened_ms > p->closed_ms && !is_silent(l) &&
+            (b == NULL || b->incarnation != l->peer_incarnation));
 }
 
 /* Our own control link closed: the only evidence there is (rule 7.2). */
