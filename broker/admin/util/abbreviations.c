@@ -28,6 +28,8 @@ static const struct {
     {{"partiti", "partitio"}, "partition", COMMANDS("produce")},
     {{"p", "pa"}, "partitions", COMMANDS("topic create", "topic alter")},
     {{"pr"}, "profile", COMMANDS("apply")},
+    {{"q", "qu"}, "quiet", COMMANDS("mirror verify")},
+    {{"qui"}, "quiet", COMMANDS("mirror verify")},
     {{"r", "re"}, "region", COMMANDS("init")},
     {{"s"}, "source", COMMANDS("mirror create")},
     {{"t"},
