@@ -14,8 +14,9 @@ from programs import BUILD
 QUERIES = {"/metrics": {}, "/api/v1/lag": {}, "/api/v1/status": {}, "/api/v1/topics": {}, "/api/v1/groups": {},
            "/api/v1/topic": {"name": "orders"}, "/api/v1/records": {"topic": "orders"}}
 ORDERS = {"topic": "orders"}
+# The list of clients is left out, because it changes from one query to the next.
 MORE_QUERIES = {"/health": {}} | {f"/api/v1/{name}": {} for name in (
-    "login", "overview", "quorum", "traffic", "contents", "subjects", "open-transactions", "transactions", "mirrors", "backups", "users", "acls", "quotas", "clients")} | {
+    "login", "overview", "quorum", "traffic", "contents", "subjects", "open-transactions", "transactions", "mirrors", "backups", "users", "acls", "quotas")} | {
     f"/api/v1/{name}": params for name, params in {
         "broker": {"id": "1"}, "configs": {"kind": "topic", "name": "orders"}, "search": ORDERS | {"text": "x"}, "subject": {"name": "orders-value"},
         "schema": {"id": "1"}, "group": {"name": f"report-{uuid.UUID(int=0)}"},
@@ -47,7 +48,12 @@ def admits_a_gap(body):
 @pytest.mark.parametrize("path", [*QUERIES, *(pytest.param(path, marks=pytest.mark.long) for path in MORE_QUERIES)],
                          ids=lambda path: path.rpartition("/")[2])
 def test_each_allocation_fails_in_turn(bench, long, tmp_path, note, path):
-    bench.start(cluster := bench.cluster(1, {"offsets.topic.num.partitions": 1, "kvorum.registry.listener": f"127.0.0.1:{free_ports(1)[0]}"}))
+    (tmp_path / "bucket").mkdir()
+    settings = {"offsets.topic.num.partitions": 1, "kvorum.registry.listener": f"127.0.0.1:{free_ports(1)[0]}"} | {
+        "/api/v1/backups": {"kvorum.bucket.dir": tmp_path / "bucket"},
+        "/api/v1/acls": {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
+                         "kvorum.registry.listener": None}}.get(path, {})
+    bench.start(cluster := bench.cluster(1, settings))
     admin_of(cluster)("topic", "create", "orders", "-p", "12")
     admin_of(cluster)("produce", "orders", lines=["x"] * 20)
     add_finished_groups(cluster, "orders", 20)
