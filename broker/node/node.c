@@ -138,7 +138,7 @@ struct node *node_free(struct node *n)
     coord_runtime_free(n);
     node_share_free(n);
     node_fetcher_free(n);
-    node_handover_free(n);
+    node_handover_waits_free(n);
     node_partitions_free(n);
     node_upkeep_free(n);
     node_lifecycle_free(n);

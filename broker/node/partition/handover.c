@@ -62,7 +62,7 @@ static void hold(struct node_partition *p, int32_t leader_epoch, uint64_t until_
 
 /* True if it is complete. The controller's image may be ahead, so that the epoch or even the
  * replica appears here only later. */
-static bool hand_over(struct node *n, struct handover_wait *w, const struct item *item)
+static bool advance_handover(struct node *n, struct handover_wait *w, const struct item *item)
 {
     struct node_partition *p = node_partition_find(n, &item->topic_id, item->index);
     if (p == NULL)
@@ -93,7 +93,7 @@ static void respond_if_complete(struct node *n, struct handover_wait *w)
     Kvorum__HandoverResponse response = KVORUM__HANDOVER_RESPONSE__INIT;
     size_t waiting = 0;
     for (size_t i = 0; i < w->count; i++) {
-        if (!hand_over(n, w, &w->items[i]))
+        if (!advance_handover(n, w, &w->items[i]))
             w->items[waiting++] = w->items[i];
     }
     w->count = waiting;
@@ -146,7 +146,7 @@ void node_handover_serve(struct node *n, const struct node_message *msg)
     respond_if_complete(n, w);
 }
 
-void node_handover_free(struct node *n)
+void node_handover_waits_free(struct node *n)
 {
     struct node_handover_waits *all = n->replicas->handover_waits;
     struct handover_wait *next = NULL;

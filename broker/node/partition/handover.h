@@ -12,6 +12,6 @@ void node_handover_serve(struct node *n, const struct node_message *msg);
 /* For a stopping broker: whether that holds for every partition that it leads. */
 bool node_handover_is_complete(const struct node *n);
 /* Drops the requests that still wait. */
-void node_handover_free(struct node *n);
+void node_handover_waits_free(struct node *n);
 
 #endif
