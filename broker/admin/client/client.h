@@ -38,13 +38,13 @@ struct cli_request {
     const void *request; /* struct kw_X_request, of kw_X_request_init */
     /* One of Kvorum's own requests, instead of the three above. The client sets its timeout. */
     ProtobufCMessage *message;
-    /* It has its own deadline, and is also repeated while the broker starts or is busy. */
+    /* The request has its own deadline, and is also repeated while the broker starts or is busy. */
     bool patient;
     struct cli_progress *line; /* cli_admin ends it before it prints; may be NULL */
     /* Results. */
     unsigned tries;  /* more than 1: an earlier one may have been carried out */
     int result;      /* 0, or a negative errno: -EPROTONOSUPPORT = the node does not speak it */
-    int16_t version; /* that was used; set by prepare as well */
+    int16_t version; /* the API version that was used; prepare sets it as well */
     const void *response; /* decoded, in the arena of the call; NULL unless result is 0 */
     /* Private. */
     struct wire_peer *peer_;

@@ -24,7 +24,8 @@ struct cli_conn_handler {
     void (*on_open)(void *arg);
     /* The frame without its size; borrowed. The connection may be freed in here. */
     void (*on_frame)(void *arg, const uint8_t *data, size_t size);
-    /* It failed or was closed (-errno). The owner frees it, here or later. Runs once. */
+    /* The connection failed or was closed (-errno). The owner frees the connection, here or later.
+     * Runs once. */
     void (*on_close)(void *arg, int result);
 };
 

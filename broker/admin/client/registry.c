@@ -11,7 +11,7 @@ struct call {
     Kvorum__RegistryRequest *request;
     int32_t node_id;
     unsigned timeouts;
-    Kvorum__RegistryResponse last; /* its error may be an errno */
+    Kvorum__RegistryResponse last; /* the latest response; its error may be an errno */
 };
 
 static void fail(struct call *k, int error, const char *text)
@@ -67,7 +67,8 @@ static bool attempt(struct call *k)
         fail(k, -EPROTONOSUPPORT, "This cluster has no built-in schema registry.");
         return false;
     }
-    /* The deadline may cut the last attempt short. An earlier reason says more than that. */
+    /* The deadline may cut the last attempt short. An error from an earlier attempt then tells the
+     * user more than that timeout does. */
     const bool has_reason = k->last.error == KW_COORDINATOR_NOT_AVAILABLE ||
                             (k->last.error == KW_NOT_COORDINATOR && k->last.leader_id < 0);
     if (!repeatable)

@@ -362,7 +362,7 @@ struct wire_peer *wire_peer_add(struct cli_wire *w, int32_t id, const char *host
         TAILQ_INSERT_TAIL(&w->peers, p, entries);
         w->peers_count++;
     } else if (p->conn != NULL) {
-        wire_peer_close(p, -ECONNRESET); /* it has moved */
+        wire_peer_close(p, -ECONNRESET); /* the node has a new address */
     }
     (void)kb_free(p->host);
     p->host = kb_strdup(host);

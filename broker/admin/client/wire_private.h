@@ -39,7 +39,7 @@ struct wire_peer {
     struct wire_calls calls;
     bool refused;
     char *tls_failure; /* why it was refused, if TLS failed; else NULL */
-    bool served;       /* it has responded to a request after a handshake */
+    bool served;       /* the peer has responded to a request after a handshake */
     struct kcl_handshake handshake;
     uint64_t handshake_deadline_ms;
     struct kerb_initiator *kerberos; /* of the last login with GSSAPI */

@@ -175,7 +175,8 @@ static uint64_t outline_of(const struct sch_schema *parsed)
     return outline;
 }
 
-/* Rules out most versions without a parser. */
+/* A cheap test of whether a stored version can equal the candidate. Most versions fail it, and so
+ * need not be parsed. */
 static bool may_match(const struct cli_candidate *c, uint64_t outline,
                       const Kvorum__RegistrySchema *stored)
 {
@@ -217,8 +218,10 @@ static const Kvorum__RegistrySchema *copy_of(struct cli_registry *r,
                         : cli_registry_refuse(r, KC_REGISTRY_UNAVAILABLE, "Out of memory");
 }
 
-/* Another registry keeps two spellings as two versions, and other schemas refer to one of them. So
- * the closest counts, and of equally close ones the newest. The results are as for find_text. */
+/* Finds the stored version that means the same as the candidate. Another registry keeps two
+ * spellings of a schema as two versions, and other schemas refer to one of them. So the closest
+ * spelling wins, and of equally close ones the newest. Sets *ret only if there is a match, and
+ * returns false if a lookup fails. */
 static bool match_meaning(struct cli_registry *r, struct cli_candidate *c, bool deleted,
                           bool as_earlier, const Kvorum__RegistrySchema **ret)
 {
@@ -290,7 +293,8 @@ static void compare(struct cli_registry *r, struct cli_candidate *c, struct cli_
     (void)sch_free(old);
 }
 
-/* With one version, or for 0 from the newest back to the first one that conflicts. */
+/* Checks the candidate's compatibility with one version. With version 0, checks the versions that
+ * the compatibility level covers, from the newest back to the first one that conflicts. */
 static bool check_against(struct cli_registry *r, struct cli_candidate *c, int32_t version,
                           const Kvorum__RegistrySettings *settings)
 {
@@ -313,7 +317,8 @@ static bool check_against(struct cli_registry *r, struct cli_candidate *c, int32
     return !h.failed;
 }
 
-/* The subject's settings and changed_at, with this live version, or for 0 with any latest one. */
+/* Fetches the subject's settings and changed_at, together with the given live version. With version
+ * 0, the response has the latest version, if there is any. */
 static const Kvorum__RegistryResponse *head_of(struct cli_registry *r,
                                                const struct cli_candidate *c, int32_t version)
 {
@@ -412,7 +417,8 @@ static const Kvorum__RegistrySchema *store(struct cli_registry *r, struct cli_ca
 static const Kvorum__RegistrySchema *try_to_register(struct cli_registry *r,
                                                      struct cli_candidate *c)
 {
-    /* It is read first, so a change during any later read makes the write stale. */
+    /* The subject's changed_at is read first, so that a change during any later read makes the
+     * write stale. */
     const Kvorum__RegistryResponse *head = head_of(r, c, 0);
     const Kvorum__RegistrySchema *same = NULL;
     if (head == NULL || !match_meaning(r, c, false, false, &same))

@@ -15,7 +15,7 @@ struct cli_candidate {
     /* Results. */
     const char *level; /* of the last check */
     size_t compared;   /* the number of versions in that check */
-    json_t *conflicts; /* that it found, as strings */
+    json_t *conflicts; /* the incompatibilities that the last check found, as strings */
     bool added;        /* by cli_candidate_register */
     /* Private. */
     struct sch_schema *parsed_;

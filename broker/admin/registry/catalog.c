@@ -19,19 +19,19 @@ struct entry {
     struct sch_schema *schema;
     char *why;
     bool is_denied;
-    uint64_t generation; /* in which it was loaded */
-    uint64_t retry_ms;   /* with a reason */
+    uint64_t generation; /* the catalog's generation when this entry was loaded */
+    uint64_t retry_ms;   /* when an entry without a schema is looked up again */
 };
 
-/* Ids that no schema has. */
+/* A range of ids that no schema has. */
 struct gap {
     int32_t first, last;
 };
 
 struct key_subject {
     char *topic;
-    struct kb_map ids; /* a set */
-    char *why;         /* the last lookup failed */
+    struct kb_map ids; /* the set of schema ids in the subject TOPIC-key */
+    char *why;         /* why the last lookup failed, or NULL */
     uint64_t generation;
 };
 
@@ -39,9 +39,11 @@ struct cli_catalog {
     struct cli_client client;
     bool usable; /* the bootstrap list is valid */
     int64_t patience_ms;
-    uint64_t generation;               /* from 1. What was absent in an earlier one may exist now */
+    /* Starts at 1, and cli_catalog_expire increments it. A schema that was absent in an earlier
+     * generation may exist now. */
+    uint64_t generation;
     struct entry entries[ENTRIES_MAX]; /* the most recently used first */
-    struct gap gaps[GAPS_MAX];         /* of this generation */
+    struct gap gaps[GAPS_MAX];         /* the unused ids found in the current generation */
     size_t gaps_count;
     struct key_subject *subjects;
     size_t subjects_count, subjects_capacity;
@@ -90,10 +92,12 @@ void cli_catalog_expire(struct cli_catalog *c)
 
 /* ---- lookups ---- */
 
-/* False during an outage, whose reason is then in *ret. */
+/* Prepares *ret for a lookup. Returns false while the registry counts as unavailable; ret->message
+ * then has the reason. */
 static bool begin_lookup(struct cli_catalog *c, struct kb_arena *arena, struct cli_registry *ret)
 {
-    KB_ASSERT(c->usable); /* the record came from the same brokers */
+    /* The bootstrap list is valid, because the record to decode was read from the same brokers. */
+    KB_ASSERT(c->usable);
     kb_arena_init(arena, CLI_ARENA_BYTES);
     *ret = (struct cli_registry){.client = &c->client, .arena = arena, .message = c->outage};
     c->client.deadline_ms = cli_now_ms() + (uint64_t)c->patience_ms;
@@ -136,7 +140,8 @@ static struct entry load(struct cli_catalog *c, struct cli_schema_name name)
         e.id = stored->id;
     if (e.schema == NULL && r.code != KC_REGISTRY_NO_SCHEMA)
         e.why = kb_strdup(r.message);
-    /* A record does not say how its writer counted. */
+    /* The user is warned of an ambiguous schema, because a record does not show how its producer
+     * interpreted the schema. */
     if (e.schema != NULL && sch_warning(e.schema) != NULL)
         cli_error("warning: schema %d: %s", e.id, sch_warning(e.schema));
     if (r.first_unused_id > 0 && c->gaps_count < GAPS_MAX)
@@ -152,7 +157,8 @@ static bool is_same(struct cli_schema_name a, struct cli_schema_name b)
     return a.id == b.id && a.has_guid == b.has_guid && kb_uuid_equal(&a.guid, &b.guid);
 }
 
-/* A mirror may copy a schema after its first records, so a missing one is also retried in time. */
+/* Whether a cached entry can be used without a new lookup. A mirror may copy a schema after its
+ * first records, so the entry of a missing schema also expires with time. */
 static bool is_current(const struct cli_catalog *c, const struct entry *e)
 {
     return e->schema != NULL ||

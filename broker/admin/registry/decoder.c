@@ -8,8 +8,10 @@ enum { MISFITS_MAX = 8, MISFIT_BYTES_MAX = 128 };
 
 struct cli_decoder {
     struct cli_catalog *catalog;
-    struct kb_map key_ids; /* the set of those that have decoded a key of an unambiguous size */
-    /* By the size of a key: the ids of other subjects' schemas that such a key did not fit. */
+    /* The set of schema ids that have decoded a key whose size is_ambiguous does not suspect. */
+    struct kb_map key_ids;
+    /* Indexed by the size of a key: the ids of other subjects' schemas that failed to decode a key
+     * of that size. */
     struct {
         int32_t ids[MISFITS_MAX];
         size_t count;
@@ -61,7 +63,8 @@ static char *load_failure(struct cli_schema_name name, const char *why)
     return kb_asprintf("cannot load schema %s: %s", text, why != NULL ? why : "Schema not found");
 }
 
-/* payload: the end of `framed`, as the record has it. */
+/* Decodes `framed` with the entry's schema. `payload` is the part of `framed` after the schema id,
+ * and must point into the record, because the result may borrow it. */
 static struct cli_decoded decode_with(struct cli_schema_name name, struct cli_catalog_entry e,
                                       struct kb_view framed, struct kb_view payload)
 {
@@ -107,8 +110,9 @@ static struct cli_decoded decode_by_header(struct cli_decoder *d, struct kb_view
 
 /* ---- keys ---- */
 
-/* Keys of this size are probably plain: it is that of a Long, or they fit none of several schemas.
- * The latter spares a load of every schema in the registry. */
+/* Whether keys of this size are probably not schema-encoded: the size is that of a Java Long, or
+ * such keys have fitted none of several schemas. The second test avoids loading every schema in the
+ * registry. */
 static bool is_ambiguous(const struct cli_decoder *d, size_t size)
 {
     return size == sizeof(int64_t) ||
@@ -126,8 +130,9 @@ static void note_misfit(struct cli_decoder *d, size_t size, int32_t id)
     d->misfits[size].ids[d->misfits[size].count++] = id;
 }
 
-/* A key is plain if its schema is another subject's and does not fit, or if neither its schema nor
- * TOPIC-key exists. */
+/* Decodes a key that seems to start with a schema id. Returns an empty result for a plain key,
+ * whose first bytes only look like an id. A key counts as plain if the schema belongs to another
+ * subject and does not fit, or if neither the schema nor the subject TOPIC-key exists. */
 static struct cli_decoded try_key(struct cli_decoder *d, const char *topic,
                                   struct cli_schema_name name, struct kb_view bytes)
 {

@@ -15,15 +15,15 @@ struct cli_decoded {
     int32_t id; /* 0 also for a GUID that was not found */
     json_t *value;
     char *why;
-    struct kb_view json; /* with a JSON Schema, the value's text; borrowed from the record */
+    struct kb_view json; /* with a JSON Schema, the undecoded JSON text; borrowed from the record */
 };
 
 /* Borrows args. A lookup blocks for up to patience_ms; after such a wait, none follows for 30 s. */
 struct cli_decoder *cli_decoder_new(const struct cli_args *args, int64_t patience_ms);
 /* Accepts NULL and returns NULL. */
 struct cli_decoder *cli_decoder_free(struct cli_decoder *d);
-/* Call it before records that may have been written since the last call: their schemas may be as
- * new. Each call can cost a few lookups. */
+/* Call this before decoding records that may have been written since the last call, because their
+ * schemas may be just as new. Each call can cost a few lookups. */
 void cli_decoder_expire(struct cli_decoder *d);
 /* The caller releases the result. */
 struct cli_decoded cli_decode(struct cli_decoder *d, const char *topic,

@@ -2,10 +2,11 @@
 
 #include "proto/base/assert.h"
 
-/* Each holds the dependencies of two schemas at their limits. */
+/* The limits of the dependency cache. Each is enough for the dependencies of two schemas of the
+ * maximum size. */
 enum { KEPT_BYTES_MAX = 2 * SCH_TOTAL_BYTES_MAX, KEPT_MAX = 2 * SCH_REFERENCES_MAX };
 
-/* cli_registry_find, with the response in another arena. */
+/* Like cli_registry_find, but allocates the response in `arena`. */
 static const Kvorum__RegistryResponse *find_into(struct kb_arena *arena, struct cli_registry *r,
                                                  struct cli_schema_filter filter)
 {
@@ -66,7 +67,7 @@ static void keep(struct cli_dependencies *d, Kvorum__RegistrySchema *s)
     d->all_.dependencies[d->all_.n_dependencies++] = s;
 }
 
-/* Keeps the version and all that it depends on. */
+/* Fetches a version, and caches it in d with all the schemas that it depends on. */
 static const Kvorum__RegistrySchema *fetch(struct cli_registry *r, struct cli_dependencies *d,
                                            const char *subject, int32_t version)
 {
@@ -85,7 +86,8 @@ static const Kvorum__RegistrySchema *fetch(struct cli_registry *r, struct cli_de
     return found->schemas[0];
 }
 
-/* Whoever may read a version may read its dependencies, so a known one needs no further check. */
+/* A user who may read a version may also read its dependencies, so a cached dependency needs no
+ * further authorization. */
 bool cli_dependencies_resolve(struct cli_registry *r, struct cli_dependencies *d,
                               const Kvorum__RegistrySchema *sent)
 {
@@ -135,7 +137,9 @@ const Kvorum__RegistrySchema *cli_history_next(struct cli_history *h)
         if (h->left_ > 0) {
             const Kvorum__RegistrySchema *s = h->page->schemas[--h->left_];
             if (s->version >= h->filter_.before_version)
-                continue; /* a leader of an earlier release returns all versions */
+                /* A registry leader of an earlier release ignores before_version, and returns all
+                 * versions. */
+                continue;
             h->filter_.before_version = s->version;
             return s;
         }

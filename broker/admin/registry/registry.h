@@ -19,9 +19,11 @@ struct cli_registry {
     int code; /* an enum kc_registry_code, or an HTTP status */
     const char *message;
     int error; /* with KC_REGISTRY_UNAVAILABLE: a Kafka error or a negative errno */
-    /* With KC_REGISTRY_NO_SCHEMA after an unconfirmed lookup by id; otherwise 0. */
+    /* A range of ids that no schema has. Set with KC_REGISTRY_NO_SCHEMA after an unconfirmed lookup
+     * by id; otherwise 0. */
     int32_t first_unused_id, last_unused_id;
-    /* Optional: the load_id that the caller expects. A response with another one resets it to 0. */
+    /* Optional: the load_id that the caller expects. A response with a different load_id resets
+     * this field to 0. */
     int64_t load_id;
 };
 
@@ -45,19 +47,23 @@ struct cli_schema_filter {
     const char *subject_prefix;
     const char *text;
     uint32_t limit;
-    /* Hints, which a leader of an earlier release ignores. */
+    /* The following fields only narrow the response. A registry leader of an earlier release
+     * ignores them. */
     uint32_t skip;
     int64_t before_version;
-    const Kvorum__RegistrySchema *like; /* refers_to is the references of this schema */
+    const Kvorum__RegistrySchema *like; /* this schema's references are sent as refers_to */
     Kvorum__RegistryReference **known;
     size_t known_count;
     bool deleted, referenced_by, with_text;
     bool with_dependencies; /* implies with_text */
-    bool unconfirmed;       /* "not found" may be stale, and costs no record (rule 18.4) */
-    bool may_be_empty;      /* "not found" is an empty response, which has the settings */
+    /* Accept a "not found" that may be stale, which saves the registry from writing a record (rule
+     * 18.4). */
+    bool unconfirmed;
+    bool may_be_empty; /* "not found" is an empty response, which has the settings */
 };
-/* With a subject, an id or a GUID, a response has a schema, unless may_be_empty, skip or
- * referenced_by is set. */
+/* Looks up the schemas that match the filter. If the filter has a subject, an id or a GUID, a
+ * successful response has at least one schema, unless may_be_empty, skip or referenced_by is
+ * set. */
 const Kvorum__RegistryResponse *cli_registry_find(struct cli_registry *r,
                                                   struct cli_schema_filter filter);
 /* version 0 is the whole subject. The response lists what was deleted. */

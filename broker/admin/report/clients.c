@@ -199,8 +199,9 @@ static struct row make_row(const struct entry *entries, size_t count)
     return row;
 }
 
-/* Whoever looks at the console would otherwise find its polling at the top of a quiet cluster. Its
- * status requests have the admin command's client id. */
+/* The load by which rows are sorted. The few requests of the console do not count, because its own
+ * polling would otherwise top the list in a quiet cluster. The console's status requests have the
+ * admin command's client id. */
 static double rank_of(const struct row *row)
 {
     struct rates counted = row->total;
@@ -286,7 +287,7 @@ static json_t *operand_json(const struct row *row, size_t part)
     for (size_t i = 0; usable && i < row->count; i++)
         usable = !row->entries[i].usage->truncated &&
                  kw_str_equal(name_of(&row->entries[i], part), name);
-    /* It refuses invalid UTF-8. */
+    /* json_sprintf returns NULL for a name that is not valid UTF-8. */
     return usable ? json_sprintf("%s:%.*s", parts[part].word, CLI_STR(name)) : NULL;
 }
 

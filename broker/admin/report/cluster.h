@@ -23,11 +23,13 @@ struct cli_node {
     bool registered; /* in the best view */
     bool cordoned;   /* in the best view */
     bool controller_only;
-    bool stopping;       /* in the best view */
-    bool indirect;       /* it has not responded, but the others report that it runs */
-    bool foreign;        /* the node with this id responded, but from another cluster */
-    bool unreachable;    /* a voter that the controller does not reach */
-    int32_t address_of;  /* it runs, but this other node advertises its address too; -1 = not so */
+    bool stopping;    /* in the best view */
+    bool indirect;    /* the node has not responded, but other nodes report that it runs */
+    bool foreign;     /* the node with this id responded, but from another cluster */
+    bool unreachable; /* a voter that the controller does not reach */
+    /* This node runs, but the node with this id advertises the same address; -1 if there is
+     * none. */
+    int32_t address_of;
     const char *failure; /* why node failure_by cannot connect to it, or NULL */
     int32_t failure_by;
     int64_t seen_age_ms; /* -1 = nobody heard from it */
@@ -75,11 +77,14 @@ struct cli_cluster {
     size_t leaderless; /* or led by a node that does not serve */
     size_t under_replicated;
     size_t under_min_isr;
-    size_t refusing;     /* their leaders refuse writes, although enough replicas seem in sync */
-    size_t waiting;      /* their leaders have not been able to commit for seconds */
+    /* Partitions whose leaders refuse writes, although enough replicas seem to be in sync. */
+    size_t refusing;
+    size_t waiting;      /* partitions whose leaders have been unable to commit for seconds */
     size_t out_of_reach; /* brokers that run, but that this command cannot reach */
-    size_t moving;       /* their new replicas count for nothing until they are in sync */
-    bool changes;        /* metadata can change: a controller is in office and has its majority */
+    /* Partitions that are being reassigned. Their new replicas are not counted until they are in
+     * sync. */
+    size_t moving;
+    bool changes; /* metadata can change: a controller is in office and has its majority */
     struct cli_hanging *hanging;
     size_t hanging_count;
     bool hanging_unknown; /* an old transaction could not be checked, and nothing else is wrong */
@@ -154,10 +159,12 @@ static inline bool cli_node_is_up(const struct cli_node *n)
 {
     return n->status != NULL || n->indirect;
 }
-/* It responded and is in service. A node that has not joined, such as the empty replacement of a
- * lost one, serves none of the replicas that the metadata gives it. NULL is allowed. */
+/* Whether the node has responded and is in service. A node that has not joined, such as the empty
+ * replacement of a lost one, serves none of the replicas that the metadata gives it. NULL is
+ * allowed. */
 bool cli_node_serves(const struct cli_node *n);
-/* It is in service, by its own word or by that of the others. NULL is allowed. */
+/* Whether the node is in service, by its own response or by the reports of other nodes. NULL is
+ * allowed. */
 bool cli_node_is_in_service(const struct cli_node *n);
 /* A broker that runs, but that this command has tried in vain. */
 static inline bool cli_node_is_out_of_reach(const struct cli_node *n)
@@ -168,7 +175,7 @@ static inline bool cli_node_is_out_of_reach(const struct cli_node *n)
  * that are down explain it. */
 const Kvorum__StatusStall *cli_node_stall(const struct cli_cluster *c, const struct cli_node *n,
                                           bool refusing);
-/* It responded, but told this user only its id and state. */
+/* Whether the node has responded with only its id and state, because this user may see no more. */
 static inline bool cli_node_denies(const struct cli_node *n)
 {
     return n->status != NULL && n->status->denied != NULL;
@@ -182,7 +189,8 @@ static inline bool cli_refusal_is_problem(const struct cli_cluster *c, const str
 const char *cli_node_down_reason(const struct cli_node *n);
 /* What a broker that responded advertises for the listener that was asked. NULL if unknown. */
 const Kvorum__StatusEndpoint *cli_node_advertised(const struct cli_node *n);
-/* It is up and takes part: the controller reaches it, and it has the voter's data directory. */
+/* Whether the node is up and takes part in the quorum: the controller reaches it, and it has the
+ * voter's data directory. */
 bool cli_node_votes(const struct cli_node *n);
 /* "running", "DOWN", "fenced", "out of space", … */
 const char *cli_node_state(const struct cli_node *n);
@@ -238,7 +246,7 @@ static inline bool cli_topic_is_internal(const char *name)
 {
     return strncmp(name, "__", 2) == 0;
 }
-/* It reports a problem, or has recently refused ordinary requests at a limit. */
+/* Whether the node reports a problem, or has recently refused ordinary requests at a limit. */
 bool cli_node_has_problem(const Kvorum__StatusResponse *s);
 /* Less than 15 % of the node's fullest volume is free. */
 bool cli_disk_is_almost_full(const Kvorum__StatusResponse *s);

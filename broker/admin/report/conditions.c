@@ -20,7 +20,8 @@ size_t cli_spare_voters(const struct cli_cluster *c)
     return c->changes ? c->voters_up - (c->voters / 2 + 1) : 0;
 }
 
-/* A user who is denied the status cannot tell a dead node from one that is out of reach. */
+/* Whether the node is known to be out of service. Missing responses do not prove that for a user
+ * who is denied the status, who cannot tell a dead node from one that is out of reach. */
 static bool is_out_of_service(const struct cli_cluster *c, int32_t node_id)
 {
     const struct cli_node *n = cli_cluster_node(c, node_id);

@@ -8,14 +8,14 @@
 
 #include "broker/admin/report/cluster.h"
 
-/* cli_node_state, or for a running node "out of reach" or "catching up". */
+/* Returns the text of cli_node_state, or for a running node "out of reach" or "catching up". */
 const char *cli_node_condition(const struct cli_node *n);
-/* Its replicas in an ISR; 0 while it is down. */
+/* The number of the node's replicas that are in an ISR; 0 while the node is down. */
 size_t cli_node_in_sync(const struct cli_node *n);
 /* How many more voters can fail before the metadata stops changing. */
 size_t cli_spare_voters(const struct cli_cluster *c);
 
-/* "offline", "out of sync" or "in sync". */
+/* Returns "offline", "out of sync" or "in sync" for the partition's replica on this node. */
 const char *cli_replica_condition(const struct cli_cluster *c,
                                   const struct kw_metadata_response_partition *p, int32_t node_id);
 
@@ -24,7 +24,8 @@ struct cli_partition_health {
     enum cli_color color;
     const char *condition; /* "leaderless", "below min ISR", "under-replicated" or "in sync" */
 };
-/* factor: the replicas that it should have in sync. min_isr: -1 if it is not known. */
+/* `factor` is the number of replicas that the partition should have in sync. `min_isr` is -1 if it
+ * is not known. */
 struct cli_partition_health cli_partition_health(const struct cli_cluster *c,
                                                  const struct kw_metadata_response_partition *p,
                                                  int32_t factor, int32_t min_isr);

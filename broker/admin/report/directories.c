@@ -172,7 +172,8 @@ static void tell_warning(const struct cli_node *n, const struct cli_directory *d
     }
 }
 
-/* A separate sentence, because an operator often cordons the directory that is almost full. */
+/* The cordon gets a warning of its own, because an operator often cordons a directory that is
+ * almost full, and both must be reported. */
 static void warn_of_cordon(const struct cli_node *n, const struct cli_directory *d,
                            const char *name, json_t *list)
 {

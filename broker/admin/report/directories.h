@@ -5,7 +5,7 @@
 
 #include "broker/admin/report/cluster.h"
 
-/* It borrows from the responses. */
+/* A log directory of a node. The strings borrow from the status responses. */
 struct cli_directory {
     const char *path;  /* NULL: unknown, because the node is down or of an older release */
     const char *id;    /* NULL: it is offline, and has never been used */

@@ -39,7 +39,8 @@ void cli_events_visit(const struct cli_cluster *c, cli_event_fn *fn, void *arg)
 {
     const Kvorum__StatusResponse *best = c->best;
     const Kvorum__StatusResponse *elder = longest_running(c);
-    /* Once events have been overwritten, earlier ones would hide a gap. */
+    /* Another node's older events are added only if the best view still has its first event. If
+     * events have been overwritten, the combined list would hide that gap. */
     bool is_whole = best->n_events == 0 || best->events[0]->sequence <= 1;
     for (size_t i = 0; is_whole && elder != best && i < elder->n_events; i++) {
         if (elder->events[i]->age_ms > best->uptime_ms)

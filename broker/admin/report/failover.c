@@ -1,4 +1,5 @@
-/* A failover and the replicas out of their ISR, in words: from the events that nodes keep. */
+/* Describes a failover, and the replicas that are out of their ISR, from the events that the nodes
+ * keep. */
 #include "broker/admin/report/failover.h"
 
 #include <string.h>
@@ -7,10 +8,14 @@
 #include "broker/admin/report/causes.h"
 
 enum {
-    REJOIN_MS = 30000,     /* a link that has worked again for longer was no part of the outage */
-    MOVED_AFTER_MS = 2000, /* leaders move in the batch that fences, or soon after it */
-    HEARD_MS = 1000,       /* nodes hear from each other several times a second */
-    SILENT_MS = 2000,      /* a link that closes after such a silence has only timed out */
+    /* A link that has worked again for longer than this was not part of the outage. */
+    REJOIN_MS = 30000,
+    /* Leader changes count for a failover until this long after the fencing, because leaders move
+     * in the batch that fences or soon after it. */
+    MOVED_AFTER_MS = 2000,
+    /* A shorter silence is normal, because nodes hear from each other several times a second. */
+    HEARD_MS = 1000,
+    SILENT_MS = 2000, /* a link that closes after such a silence has only timed out */
     LEAVERS_MAX = 256,
 };
 
@@ -42,7 +47,8 @@ static struct absence absence_before(Kvorum__StatusEvent *const *events, size_t 
         } else if (cli_event_is(e, "peer_back", node_id)) {
             a.back = e;
         } else if (cli_event_is(e, "link_lost", node_id)) {
-            /* A process that crashes again soon after its start prolongs the same outage. */
+            /* A process that crashes again soon after its start prolongs the same outage, so the
+             * earlier crash is forgotten only after REJOIN_MS. */
             if (a.back != NULL && a.back->age_ms > e->age_ms + REJOIN_MS)
                 a.dead = NULL;
             if (a.dead == NULL)
@@ -59,7 +65,8 @@ bool cli_failover_ends_at(Kvorum__StatusEvent *const *events, size_t index)
     if (!cli_event_is(e, "registered", -1))
         return cli_event_is(e, "fenced", -1);
     const struct absence a = absence_before(events, index, e->node_id);
-    /* Links also close while a cluster forms, before a node's first registration. */
+    /* A closed link alone does not show an outage, because links also close while a cluster forms,
+     * before a node's first registration. */
     return a.fenced == NULL && a.lost != NULL && (a.dead != NULL || a.lost->silent_ms > 0);
 }
 
@@ -81,7 +88,8 @@ static bool began_with_link(const struct absence *a, const Kvorum__StatusEvent *
            (a->dead != NULL || a->back->age_ms <= end->age_ms + REJOIN_MS);
 }
 
-/* It began with the controlled stop, the lost link or the silence. */
+/* Sets the start of the failover: the controlled stop, the loss of the link, or the time at which
+ * the node fell silent. */
 static void find_begin(const struct absence *a, const Kvorum__StatusEvent *end,
                        struct cli_failover *f)
 {
@@ -106,7 +114,7 @@ static void take_event(struct cli_failover *f, const Kvorum__StatusEvent *e, boo
     if (f->detected_ms < 0 && !f->stopped &&
         (cli_event_is(e, "peer_dead", f->node_id) || cli_event_is(e, "fenced", f->node_id)))
         f->detected_ms = since(f, e);
-    /* The last election counts, which the node itself can win after a restart. */
+    /* The last election counts, because the failed node itself can win one after a restart. */
     if (!after_end && cli_event_is(e, "controller", -1) && since(f, e) > 0) {
         f->controller_ms = since(f, e);
         f->controller_id = e->node_id;

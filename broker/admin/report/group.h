@@ -39,7 +39,9 @@ struct cli_group {
     struct kw_str rebalance_reason; /* empty: this coordinator has seen no rebalance */
     int64_t rebalance_wall_ms;
     int32_t coordinator;
-    int64_t stuck_after_ms; /* its own, from cli_groups_ages. 0: it has none; -1: never */
+    /* The group's own threshold for being stuck, set by cli_groups_ages. 0: the default applies;
+     * -1: the group never counts as stuck. */
+    int64_t stuck_after_ms;
     const struct kw_describe_groups_response_group *about; /* NULL: there is no such group */
     struct cli_group_row *rows;                            /* by topic and partition */
     size_t count;
@@ -70,11 +72,12 @@ static inline int64_t cli_group_waiting(const struct cli_group_row *row)
     int64_t lag = cli_group_lag(row);
     return lag < 0 ? 0 : lag < row->waiting ? lag : row->waiting;
 }
-/* Sums over the rows. A partition in which the group has no offset is left out. */
+/* The following functions sum over the rows. A partition in which the group has no offset is left
+ * out. */
 int64_t cli_group_total_lag(const struct cli_group *g);
 int64_t cli_group_total_waiting(const struct cli_group *g);
-/* Not before the first commit, nor while a partition's lag is missing, because a partial sum would
- * look like progress. */
+/* The total lag is unknown before the group's first commit, and while any partition's lag is
+ * missing, because a partial sum would look like progress. */
 bool cli_group_total_lag_is_known(const struct cli_group *g);
 void cli_group_sort(struct cli_group *g);
 /* Fill log_start and log_end of all rows, as far as leaders answer. patient: wait for them. */
@@ -123,7 +126,7 @@ enum { CLI_STUCK_AFTER_MS = 5 * 60 * 1000 };
 struct cli_ages {
     size_t unknown;   /* rows with lag for which it is not known whether they are stuck */
     int32_t old_node; /* one whose release cannot say; -1: none */
-    bool unfinalized; /* the feature level is too low to say it of share groups */
+    bool unfinalized; /* the feature level is too low for share groups to report these ages */
     bool unsupported; /* the cluster is Apache Kafka */
 };
 /* Fills lag_ms, unread_offset and stuck_ms of all rows, whose log ends must be filled. It may

@@ -244,7 +244,8 @@ static void take_response(const struct cli_args *args, const struct batch *b,
     }
 }
 
-/* Kafka's console consumer invents such a name when it is given none, and never uses it again. */
+/* Whether the group id is one that Kafka's console consumer invents when it is given none. Such a
+ * group is never used again. */
 static bool is_one_off(struct kw_str id)
 {
     static const char prefix[] = "console-consumer-";
@@ -266,8 +267,8 @@ static void take_thresholds(struct cli_group *groups, size_t count,
     }
 }
 
-/* Every broker knows the groups' thresholds, so each request asks for them. A leader that does not
- * respond then leaves only its own partitions unknown. */
+/* Every broker knows the groups' thresholds for being stuck, so each request asks for them. A
+ * leader that does not respond then leaves only its own partitions unknown. */
 static void ask(struct cli_client *c, struct kb_arena *arena, const struct batch *batches,
                 size_t count, struct cli_group *groups, size_t groups_count)
 {

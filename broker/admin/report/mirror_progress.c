@@ -9,8 +9,10 @@ static void add_clamped(int64_t *sum, int64_t value)
         *sum = value < INT64_MAX - *sum ? *sum + value : INT64_MAX;
 }
 
-/* The difference of the sizes is exact for a first copy. It says nothing if the copy starts later,
- * if the source has tiered or compacted more, or if its size is older than the lag. */
+/* Adds an estimate of the partition's lag in bytes. The difference between the sizes of source and
+ * copy is exact for a first copy. That difference is useless if the copy starts at a later offset,
+ * if the source has tiered or compacted more, or if the source's size is older than the lag; the
+ * estimate then uses the average record size. */
 static void add_lag_bytes(struct cli_copy_progress *sum, const Kvorum__MirrorPartitionStatus *p)
 {
     int64_t lag = p->has_lag_records ? p->lag_records : p->recorded_lag_records;
@@ -131,7 +133,8 @@ uint32_t cli_mirror_late_topics(const Kvorum__MirrorStatus *m)
     return m->sync != NULL && m->sync->promoted != NULL ? m->sync->promoted->late_count : 0;
 }
 
-/* What the live copies fetch does not shorten a backlog. */
+/* Prefers the rate of the partitions that have a backlog, because the traffic of partitions that
+ * have caught up does not shorten it. */
 int64_t cli_mirror_time_left_ms(const Kvorum__MirrorStatus *m, const struct cli_copy_progress *p)
 {
     uint64_t rate = m->backlog_bytes_per_s > m->bytes_per_s / 100 ? m->backlog_bytes_per_s

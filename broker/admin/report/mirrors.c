@@ -73,7 +73,9 @@ static void merge_topic(const Kvorum__MirrorTopicStatus *to, const Kvorum__Mirro
     for (size_t i = 0; i < MIN(to->n_partitions, from->n_partitions); i++) {
         Kvorum__MirrorPartitionStatus *newest = to->partitions[i];
         Kvorum__MirrorPartitionStatus *p = from->partitions[i];
-        if (p->index == newest->index) { /* only the polling broker has it */
+        /* Only the broker that polls the source knows the source's size, so both responses get
+         * it. */
+        if (p->index == newest->index) {
             p->has_source_bytes = newest->has_source_bytes |= p->has_source_bytes;
             p->source_bytes = newest->source_bytes = MAX(newest->source_bytes, p->source_bytes);
         }

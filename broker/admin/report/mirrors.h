@@ -11,7 +11,8 @@
 enum { CLI_COPY_COPYING, CLI_COPY_PROMOTING, CLI_COPY_SEALING, CLI_COPY_WRITABLE };
 enum { CLI_MIRROR_OPEN, CLI_MIRROR_PROMOTING, CLI_MIRROR_ENDED };
 enum { CLI_FETCH_COPYING, CLI_FETCH_CAUGHT_UP, CLI_FETCH_RETRYING, CLI_FETCH_STOPPED };
-enum { CLI_REVERSAL_NONE, CLI_REVERSAL_PREPARING, CLI_REVERSAL_RETIRED }; /* its reversal */
+/* The state of a mirror's reversal. */
+enum { CLI_REVERSAL_NONE, CLI_REVERSAL_PREPARING, CLI_REVERSAL_RETIRED };
 
 /* ---- mirrors.c: gathering ---- */
 
@@ -34,32 +35,33 @@ struct cli_copy_progress {
     size_t partitions;
     size_t halted;
     size_t retrying;
-    size_t unreported;   /* their leader has not heard from the source, or has not responded */
+    /* Partitions whose leader has not heard from the source, or has not responded. */
+    size_t unreported;
     size_t unknown;      /* of those, the ones for which no leader has recorded a lag either */
     size_t stale;        /* the source may have got anything since their lag was measured */
     int64_t lag_records; /* a lower bound with unknown or stale ones */
     int64_t lag_ms;      /* the largest */
-    int64_t offsets;     /* that the copy holds */
+    int64_t offsets;     /* the number of offsets that the copy holds */
     uint64_t size_bytes;
-    int64_t lag_bytes; /* an estimate; void with unsized ones */
-    size_t unsized;    /* they lag, and the source has not reported their size */
+    int64_t lag_bytes; /* an estimate; meaningless unless unsized is 0 */
+    size_t unsized;    /* partitions that lag, and whose size the source has not reported */
     const char *error; /* of the first that is retrying, or NULL */
 };
 void cli_copy_add(struct cli_copy_progress *sum, const Kvorum__MirrorPartitionStatus *p);
 struct cli_copy_progress cli_topic_progress(const Kvorum__MirrorTopicStatus *t);
 /* Of the topics that are not writable yet. */
 struct cli_copy_progress cli_mirror_progress(const Kvorum__MirrorStatus *m);
-/* The records that a failover has left on the source by the last known lag, so a lower bound. -1
- * if no topic has failed over. */
+/* The number of records that a failover has left behind on the source. The number comes from the
+ * last known lag, so it is a lower bound. -1 if no topic has failed over. */
 int64_t cli_topic_not_copied(const Kvorum__MirrorTopicStatus *t);
 int64_t cli_mirror_not_copied(const Kvorum__MirrorStatus *m);
 size_t cli_mirror_read_only_topics(const Kvorum__MirrorStatus *m);
 uint32_t cli_mirror_skipped_topics(const Kvorum__MirrorStatus *m);
 uint32_t cli_mirror_late_topics(const Kvorum__MirrorStatus *m);
-/* Until the lag is copied at the present rate; -1 = unknown. */
+/* The time until the lag is copied at the present rate; -1 if it is unknown. */
 int64_t cli_mirror_time_left_ms(const Kvorum__MirrorStatus *m, const struct cli_copy_progress *p);
-/* Of the bytes, or with unsized partitions of the offsets. 100 only without lag; -1 if it is stale.
- */
+/* The percentage of the bytes that have been copied, or of the offsets if a partition's size is
+ * unknown. 100 only without any lag; -1 if the lag is stale. */
 int64_t cli_copy_percent(const struct cli_copy_progress *p);
 /* "starting", "copying", "caught_up", "retrying", "halted", "paused", "promoting", "sealing",
  * "promoted" or "failed_over"; "writable" for a mirror with topics in both of the last two,
@@ -69,8 +71,8 @@ const char *cli_copy_state(const Kvorum__MirrorStatus *m, const Kvorum__MirrorTo
                            const struct cli_copy_progress *p);
 /* Why it is retrying, or NULL. */
 const char *cli_mirror_error(const Kvorum__MirrorStatus *m);
-/* Add "lag_records", "lag_bytes" and "lag_ms", which are null if unknown, and "min_lag_records" to
- * the object, and return it. */
+/* Adds "lag_records", "lag_bytes" and "lag_ms", which are null if unknown, and "min_lag_records" to
+ * the object, and returns the object. */
 json_t *cli_copy_lag_json(json_t *object, const struct cli_copy_progress *p);
 /* A new object with the settings, the state and the totals. */
 json_t *cli_mirror_summary_json(const Kvorum__MirrorStatus *m);

@@ -290,7 +290,9 @@ static void warn_of_replication(const struct cli_cluster *c, json_t *list)
     cli_sentence_add(list, &text);
 }
 
-/* As on the first node of a cluster that has grown. Equal values are the operator's choice. */
+/* Warns of a node whose default replication factor is 1 while other nodes have a higher one, as
+ * happens on the first node of a cluster that has grown. If all nodes have 1, that is the
+ * operator's choice. */
 static void warn_of_single_replica_default(const struct cli_cluster *c, json_t *list)
 {
     bool others_have_more = false;

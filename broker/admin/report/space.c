@@ -2,7 +2,8 @@
 
 #include "proto/cluster/room.h"
 
-/* Reassignments and moves between directories have the same remedy. */
+/* One piece of advice covers reassignments and moves between directories, because both are
+ * cancelled in the same way. */
 static void advise_cancelling(const Kvorum__StatusResponse *s, struct kb_buf *text)
 {
     const char *last = "";

@@ -20,7 +20,8 @@ static uint64_t end_age_ms(const struct entry *e)
     return e->witness->events[e->end]->age_ms;
 }
 
-/* Another witness's account of the same failover, or NULL. */
+/* Finds the entry in which another node (a witness) describes the same failover, or returns
+ * NULL. */
 static struct entry *find_same(const struct timeline *t, const struct entry *wanted)
 {
     for (size_t i = 0; i < t->count; i++) {
@@ -33,7 +34,8 @@ static struct entry *find_same(const struct timeline *t, const struct entry *wan
     return NULL;
 }
 
-/* A witness that has started during an outage has missed its start. */
+/* Whether f is a better account of a failover than `than`. A node that started during an outage has
+ * missed the beginning of it. */
 static bool knows_more(const struct cli_failover *f, const Kvorum__StatusResponse *than_witness,
                        const struct cli_failover *than)
 {
@@ -57,7 +59,7 @@ static void add_witness(struct timeline *t, const Kvorum__StatusResponse *s)
     }
 }
 
-/* The caller frees the entries. */
+/* Merges the failovers that all nodes have seen into one timeline. The caller frees its entries. */
 static struct timeline merge_witnesses(const struct cli_cluster *c)
 {
     struct timeline t = {0};
@@ -70,7 +72,7 @@ static struct timeline merge_witnesses(const struct cli_cluster *c)
     return t;
 }
 
-/* It is down, and no running node has heard from it or has seen its failover. */
+/* Whether the node is down, and no running node has heard from it or has seen its failover. */
 static bool is_unwitnessed(const struct cli_cluster *c, const struct cli_node *n)
 {
     if (cli_node_is_up(n) || !n->registered || n->seen_age_ms >= 0)
@@ -124,7 +126,7 @@ json_t *cli_last_failover_json(const struct cli_cluster *c)
 
 /* What became of the node after a failover. */
 struct recovery {
-    const Kvorum__StatusEvent *returned, *in_sync; /* NULL: not yet */
+    const Kvorum__StatusEvent *returned, *in_sync; /* NULL until the event has happened */
     json_t *new_leaders;
 };
 
@@ -158,13 +160,15 @@ static struct recovery recovery_of(const struct cli_cluster *c, const struct ent
                         (json_int_t)e->count, "at_ms", delay_json(f, e));
         }
     }
-    /* It never rejoins the ISRs of a topic that was deleted meanwhile. */
+    /* The node never rejoins the ISRs of a topic that was deleted meanwhile. So after the latest
+     * failover, it also counts as in sync if it is now in all of its ISRs. */
     if (missing > 0 && !(latest && n != NULL && n->in_isr == n->assigned))
         r.in_sync = NULL;
     return r;
 }
 
-/* Takes r.new_leaders. removed_after is the last event of a node that has left the cluster. */
+/* Takes ownership of r.new_leaders. removed_after is the last event of a node that has left the
+ * cluster. */
 static json_t *entry_json(const struct cli_failover *f, struct recovery r,
                           const Kvorum__StatusEvent *removed_after)
 {

@@ -169,7 +169,8 @@ struct cli_copies cli_trash_copies(const struct cli_trash *trash, const Kvorum__
     struct cli_copies copies = {0};
     for (size_t i = 0; i < p->n_replicas; i++)
         cli_trash_add_copy(trash, t, partition, i, &copies);
-    /* It was deleted before an election. The best of all its logs has what it had then. */
+    /* The topic was deleted before this partition had an election. If all replicas have responded,
+     * the best of their logs has everything that the partition had then. */
     if (p->n_eligible == 0 && copies.count + copies.silent == p->n_replicas) {
         copies.complete = copies.silent == 0;
         copies.silent_complete = copies.silent;

@@ -40,7 +40,7 @@ struct cli_copies {
     size_t count;
     size_t complete;        /* on brokers that were in the ISR or ELR */
     size_t silent;          /* replicas whose broker is registered, but has not responded */
-    size_t silent_complete; /* those of them that were in the ISR or ELR */
+    size_t silent_complete; /* silent replicas that were in the ISR or ELR */
 };
 /* Adds the partition's replica at this position to *sum. */
 void cli_trash_add_copy(const struct cli_trash *trash, const Kvorum__TrashTopic *t,

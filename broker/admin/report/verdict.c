@@ -136,7 +136,8 @@ static bool knows_more(const Kvorum__StatusResponse *s, const Kvorum__StatusResp
     return s->applied_index > than->applied_index;
 }
 
-/* That of the active controller with the highest term, or else the newest. */
+/* Sets c->best to the response of the active controller with the highest term, or without one to
+ * the response with the newest metadata. */
 static void pick_best(struct cli_cluster *c)
 {
     for (size_t i = 0; i < c->nodes_count; i++) {

@@ -19,7 +19,8 @@ size_t cli_missing_voters(const Kvorum__StatusResponse *s)
     return is_weak ? CLI_VOTERS_MIN - s->n_voters : 0;
 }
 
-/* Lower is better: a dedicated controller, and then a node in a zone with few voters. */
+/* Ranks a node as a future voter; lower is better. A dedicated controller comes first, and then a
+ * node in a zone with few voters. */
 static size_t rank_of(const Kvorum__StatusResponse *s, const Kvorum__StatusBroker *b,
                       const int32_t *voters, size_t voters_count)
 {
@@ -71,7 +72,7 @@ bool cli_warn_of_weak_quorum(const Kvorum__StatusResponse *s, json_t *list)
     memcpy(voters, s->voters, s->n_voters * sizeof(voters[0]));
     for (size_t count = s->n_voters; count < CLI_VOTERS_MIN; count++) {
         const Kvorum__StatusBroker *b = cli_next_voter(s, voters, count, NULL, 0);
-        if (b == NULL) /* the response names a node twice */
+        if (b == NULL) /* only if the response lists a node twice */
             break;
         voters[count] = b->node_id;
         kb_buf_printf(&text, " %d", b->node_id);

@@ -3,7 +3,9 @@
 #include "broker/admin/search/fields.h"
 #include "broker/admin/search/match.h"
 
-enum { JSON_BYTES_MAX = 2 << 20 }; /* its tree takes many times that */
+/* Limits the size of a value that is parsed as JSON, because the parsed tree takes many times that
+ * memory. */
+enum { JSON_BYTES_MAX = 2 << 20 };
 
 struct cli_filter {
     struct cli_decoder *decoder;

@@ -43,11 +43,13 @@ struct cli_reset_options {
     bool needs_empty; /* even a plan fails while the group has members; no option sets it */
 };
 
-/* What the console has shown, which its change must still find. No option sets these. */
+/* The state that the console has shown to the user. A change from the console is made only if that
+ * state still holds. No command-line option sets these fields. */
 struct cli_expectation {
-    enum { CLI_MAY_EXIST, CLI_MUST_EXIST, CLI_MUST_BE_NEW } target; /* the topic or the user */
-    const char *fingerprint; /* of a reset's plan; NULL: the reset makes a new plan */
-    const int64_t *offsets;  /* the plan's, in its order */
+    enum { CLI_MAY_EXIST, CLI_MUST_EXIST, CLI_MUST_BE_NEW } target; /* of the topic or the user */
+    /* Identifies the plan of an offset reset. If it is NULL, the reset makes a new plan. */
+    const char *fingerprint;
+    const int64_t *offsets; /* the target offsets of that plan, in its order */
     size_t offsets_count;
 };
 
@@ -214,7 +216,7 @@ struct cli_command {
     int (*run)(const struct cli_args *args);
     /* Instead of run, for a command that starts with a client and an arena. */
     int (*with_client)(struct cli_client *c, struct kb_arena *arena);
-    bool offline; /* it connects to no cluster, and takes no connection options */
+    bool offline; /* the command connects to no cluster, and takes no connection options */
     const struct cli_option *options[CLI_OWN_OPTIONS_MAX]; /* in the order of its help */
     struct {
         const char *text; /* for people; NULL: it takes none */

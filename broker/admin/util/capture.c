@@ -10,7 +10,7 @@ static ssize_t append(void *to, const char *data, size_t size)
 
 FILE *cli_capture(struct kb_buf *to)
 {
-    kb_buf_reserve(to, 1); /* so that its data is not NULL */
+    kb_buf_reserve(to, 1); /* so that to->data is not NULL, even without output */
     FILE *f = fopencookie(to, "w", (cookie_io_functions_t){.write = append});
     KB_ASSERT(f != NULL);
     return f;

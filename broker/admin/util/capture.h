@@ -5,8 +5,9 @@
 
 #include "proto/base/bytes.h"
 
-/* A stream that appends to `to`, which is complete after fclose. It never fails: like every kb_buf,
- * it ends the process if memory runs out. open_memstream would drop the text, without an error. */
+/* Opens a stream that appends to `to`, which is complete after fclose. Writes never fail: like
+ * every kb_buf, `to` ends the process if memory runs out. open_memstream would instead drop the
+ * text without an error. */
 FILE *cli_capture(struct kb_buf *to);
 
 #endif

@@ -36,7 +36,8 @@ void cli_local_set(const struct cli_local *local);
 
 /* args->bootstrap points to this if no flag, variable or profile has given an address. */
 extern char cli_default_bootstrap[];
-/* Changes it from localhost:9092 to the broker on this machine, if that does not listen there. */
+/* Changes the default bootstrap address from localhost:9092 to the address of the broker on this
+ * machine, if that broker listens elsewhere. */
 void cli_local_choose_default(void);
 
 /* False if there is no address or it does not fit. With `tell`, it says on stderr which packaged

@@ -90,7 +90,8 @@ static bool matches(const char *pattern, const char *key)
     return fnmatch(pattern, key, 0) == 0;
 }
 
-/* What a word such as "unlimited" stands for, as the console prints it. NULL if it is none. */
+/* Returns the config value that a word such as "unlimited" stands for in the console's output, or
+ * NULL if the word is not one of those. */
 static const char *value_of_word(const char *key, const char *word)
 {
     const char *base = after_prefix(after_prefix(key, "log."), "local.");
@@ -108,7 +109,7 @@ static const char *value_of_word(const char *key, const char *word)
                                                                                             : NULL;
 }
 
-/* "12.5 %" as a ratio. */
+/* Parses a percentage such as "12.5 %" into a ratio. */
 static bool parse_percent(const char *text, double *ret)
 {
     char *end = NULL;
@@ -128,8 +129,8 @@ static bool take_digits(const char **at, int64_t *number)
     return *at > first;
 }
 
-/* "1.5 GiB" or "50M/s". A size is rounded down to whole bytes, but not to 0. A time must be whole.
- */
+/* Parses an amount with a unit, such as "1.5 GiB" or "50M/s". A size is rounded down to whole
+ * bytes, but not to 0. A time must come to a whole number. */
 static bool parse_amount(const struct measure *m, const char *text, int64_t *ret)
 {
     char name[16];
@@ -159,7 +160,8 @@ static bool parse_amount(const struct measure *m, const char *text, int64_t *ret
     return true;
 }
 
-/* NULL if the value stays as it is. */
+/* Converts a config value that has a unit into the plain number that brokers accept. Returns NULL
+ * if the value stays as it is. */
 static const char *plain_value(struct kb_arena *arena, const char *key, const char *value)
 {
     const struct measure *m = measure_of(key);

@@ -213,7 +213,8 @@ static int verify(const struct apply_run *run)
     return r;
 }
 
-/* Only Kvorum lists connections. */
+/* Warns of deleted users that are still connected. Apache Kafka is skipped, because it cannot list
+ * connections. */
 static void warn_of_deleted_users(const struct apply_run *run)
 {
     const struct apply_changes *deleted = &run->plan.steps[APPLY_DELETE_USER];

@@ -323,7 +323,7 @@ bool apply_document_print(json_t *root, struct kb_buf *to)
     yaml_emitter_set_unicode(&emitter, 1);
     bool ok = add_node(&d, root, 0) != 0;
     if (ok)
-        ok = yaml_emitter_dump(&emitter, &d); /* it takes the document */
+        ok = yaml_emitter_dump(&emitter, &d); /* frees the document */
     else
         yaml_document_delete(&d);
     yaml_emitter_delete(&emitter);

@@ -43,7 +43,8 @@ struct apply_changes {
 
 struct apply_plan {
     const struct apply_state *wanted; /* borrowed */
-    struct apply_state present;       /* its arena also has the edits and notes */
+    /* The cluster's state; its arena also has the edits and notes. */
+    struct apply_state present;
     struct apply_changes steps[APPLY_STEPS];
     bool prunes;                   /* set it before comparing */
     struct apply_changes unlisted; /* the removals that only pruning would make */

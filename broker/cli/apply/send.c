@@ -259,7 +259,8 @@ static size_t records_of(enum apply_step step, const struct apply_change *c)
     return records;
 }
 
-/* It waits for a quota however long that takes, and for a controller until the timeout. */
+/* Sends the batch, and repeats the items that can be retried. A quota is awaited however long that
+ * takes, and a controller until the timeout. */
 static int send_batch(struct batch *b)
 {
     struct cli_client *c = b->run->client;

@@ -48,7 +48,7 @@ struct apply_item {
             int8_t mechanisms[CLI_SCRAM_MECHANISMS]; /* 0: none */
         } user;
         const char *entity[APPLY_PARTS]; /* NULL: no such part. "*": the default */
-        struct kw_acl acl;               /* its texts end with a NUL */
+        struct kw_acl acl;               /* the ACL's strings end with a NUL */
     };
 };
 

@@ -153,7 +153,8 @@ static struct cleanup cleanup_after(const struct cli_config_change *change,
     int64_t delay_ms = limit_of(value_after(change, topic, DELAY));
     if (has_word(policy, "delete")) {
         c.ms = limit_of(value_after(change, topic, RETENTION_MS));
-        if (__builtin_add_overflow(c.ms, delay_ms, &c.ms)) /* it counts from the due time */
+        /* Retention counts from the time at which a delayed record is due. */
+        if (__builtin_add_overflow(c.ms, delay_ms, &c.ms))
             c.ms = INT64_MAX;
         c.bytes = limit_of(value_after(change, topic, RETENTION_BYTES));
     }

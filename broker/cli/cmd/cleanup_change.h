@@ -24,7 +24,8 @@ struct cli_cleanup_change {
 enum { CLI_CLEANUP_KEYS = 7 };
 /* The topic keys that cli_cleanup_change_add reads. */
 void cli_cleanup_keys(struct kw_str ret[CLI_CLEANUP_KEYS]);
-/* A static sentence on what the change may delete besides records, or NULL after the last. */
+/* Returns the index-th sentence on what the change may delete besides records, or NULL after the
+ * last one. The text is static. */
 const char *cli_config_change_other_loss(const struct cli_config_change *change, size_t index);
 /* False if the change deletes no records, whatever the present configs are. */
 bool cli_config_change_may_delete(const struct cli_config_change *change);

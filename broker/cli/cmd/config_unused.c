@@ -21,7 +21,8 @@ static void warn_of_override(int32_t node_id, const struct kw_describe_configs_r
     }
 }
 
-/* The change has been made, so a broker that does not respond is no error. */
+/* Warns of new defaults that a running broker overrides. The change has been made already, so a
+ * broker that does not respond is not an error. */
 static void warn_of_overrides(struct cli_client *c, struct kb_arena *arena,
                               const struct cli_config_change *change)
 {

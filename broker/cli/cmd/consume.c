@@ -28,7 +28,7 @@ struct consume {
     struct cli_decoding *decoding; /* NULL without --decode */
     struct cli_filter *filter;     /* NULL without --search */
     struct cli_decoder *decoder;   /* NULL unless the filter or the output needs it */
-    uint64_t fetch;                /* of the last record */
+    uint64_t fetch;                /* identifies the fetch that returned the last record */
     int64_t end_ms;                /* of --to-timestamp */
     struct cli_start start;
     struct cli_group peeked; /* the offsets of -G in a dry run */
@@ -41,7 +41,7 @@ struct consume {
     uint64_t silent_until_ms; /* no message about waiting before then */
     uint64_t active_ms;       /* when the last record was written out, or the start */
     bool printed;             /* a record since active_ms was set */
-    bool told_missing;        /* that it waits for a topic */
+    bool told_missing;        /* the message about waiting for a topic has been printed */
     bool begun;               /* the topics are there */
     bool corrupt;             /* a partition has stopped at a corrupt batch */
     bool ending;

@@ -147,7 +147,8 @@ int cli_feature_upgrade(struct cli_client *c, struct kb_arena *arena)
         r = finalize(c, arena, &rq);
     if (r == CLI_OK)
         print_finalized(c->args, &rq);
-    /* The controller needs every broker's file to record the cluster's defaults. */
+    /* The controller needs the config file settings of every broker before it can record the
+     * cluster's defaults. */
     if (r == CLI_OK && cluster.best != NULL && cluster.best->has_awaited_node_id)
         cli_error("warning: the default retention waits for the settings of node %d, also after "
                   "finalizing. Start that node, or remove it if it is gone for good",

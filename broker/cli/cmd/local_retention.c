@@ -96,8 +96,9 @@ void cli_local_retention_check_created(struct kw_str topic, const char *const *e
     warn_of_repeats(entries, count);
 }
 
-/* The entries come first, because the broker that is asked may not have the change yet. False if
- * the topic's configs cannot be read. */
+/* Sets *ret to `given`, or without one to the topic's config. `given` comes first because the
+ * broker that is asked may not have applied the change yet. Returns false if the topic's configs
+ * cannot be read. */
 static bool setting_of(struct cli_client *c, struct kb_arena *arena, const char *topic,
                        const char *key, const char *given, struct kw_str *ret)
 {

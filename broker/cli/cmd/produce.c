@@ -43,7 +43,7 @@ struct produce {
     struct cli_record_limits limits; /* known only in a dry run */
     uint64_t began_ms;
     uint64_t lines;
-    uint64_t records; /* that the lines gave */
+    uint64_t records; /* records made from the input lines */
     bool reading;     /* the topic is there */
     bool at_end;      /* of stdin */
     bool warned;

@@ -27,7 +27,7 @@ struct cli_erasure {
     int32_t partitions_count;
     struct cli_consumer *consumer;
     uint64_t began_ms;
-    uint64_t records; /* that were read */
+    uint64_t records; /* records read so far */
     size_t found;     /* keys with a value */
     struct cli_progress progress;
     char *obstacle; /* why some records were not read, or NULL */

@@ -101,7 +101,7 @@ static bool read_json(void *arg, uint64_t number, struct cli_input_record *recor
     }
     record->value = r->value;
     place(k, number, record);
-    for (int32_t i = 0; i < record->headers_count; i++) { /* those of --header */
+    for (int32_t i = 0; i < record->headers_count; i++) { /* the headers from --header */
         kb_array_reserve(r->headers, r->headers_count, r->headers_capacity);
         r->headers[r->headers_count++] = record->headers[i];
     }

@@ -50,7 +50,8 @@ int cli_consume_with(const struct cli_args *args, const struct cli_consume_style
  * NULL for each operand. Failures are silent. */
 void cli_report_waiting(const struct cli_args *args, const char *const *partitions);
 
-/* Prints records for --decode, and warns of those that stay raw. It borrows its arguments. */
+/* Prints records for --decode, and warns of those that cannot be decoded. The object borrows the
+ * arguments that it is created with. */
 struct cli_decoding;
 struct cli_decoder;
 struct cli_format;

@@ -8,9 +8,9 @@
 /* The topics of the metadata at hand, by name. Free the array. */
 const struct kw_metadata_response_topic **cli_topics_sorted(const struct cli_client *c,
                                                             bool internal, size_t *ret_count);
-/* A new object from topic names to the bytes of their replicas on all nodes that respond. It is
- * empty for Apache Kafka, and for a user who may not describe the cluster. It gathers the nodes
- * into *c, which the caller has initialised and releases. */
+/* Returns a new JSON object that maps topic names to the bytes of their replicas on all nodes that
+ * respond. The object is empty for Apache Kafka, and for a user who may not describe the cluster.
+ * The nodes are gathered into *c, which the caller has initialised and releases. */
 struct cli_cluster;
 json_t *cli_topic_sizes(const struct cli_args *args, struct cli_cluster *c);
 /* "NAME=VALUE"; views into text. */

@@ -11,7 +11,7 @@ struct restore {
     struct cli_trash trash;
     const Kvorum__TrashTopic *topic; /* one that the operand names; NULL: none */
     size_t matches;                  /* how many it names */
-    const char *name;                /* that it gets */
+    const char *name;                /* the name that the restored topic gets */
     bool *complete;                  /* per partition */
     size_t incomplete;
 };
@@ -19,7 +19,7 @@ struct restore {
 /* What a restore is known not to bring back, in partitions. */
 struct losses {
     size_t records, replicas;
-    size_t first; /* that lacks records */
+    size_t first; /* the first partition that lacks records */
     bool everything;
 };
 

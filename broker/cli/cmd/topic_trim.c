@@ -10,7 +10,7 @@
 static const char FAILURE[] = "cannot trim";
 
 struct item {
-    const struct cli_group_row *row; /* its log_start and log_end are those of the plan */
+    const struct cli_group_row *row; /* has log_start and log_end as the plan saw them */
     struct kb_uuid topic_id;
     int64_t target; /* the new log start offset */
     int32_t leader;

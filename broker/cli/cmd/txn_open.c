@@ -168,7 +168,8 @@ static bool is_mirrored(struct scan *s)
     return json_object_getn(s->mirrored, s->topic.data, (size_t)s->topic.size) != NULL;
 }
 
-/* Its coordinator is in the source cluster. */
+/* Reports an open transaction in a mirrored partition. It cannot be aborted here, because its
+ * coordinator is in the source cluster. */
 static int note_mirrored(struct scan *s, const struct kw_describe_producers_response_producer *p)
 {
     if (!s->hides_open)
@@ -187,7 +188,7 @@ static int scan_transaction(struct scan *s, const struct kw_describe_producers_r
     if (is_mirrored(s))
         return note_mirrored(s, p);
     int r = find_owner(s, p->producer_id, &id, &tracked);
-    if (r == CLI_OK && !tracked) /* it may have ended since the partition was asked */
+    if (r == CLI_OK && !tracked) /* The transaction may have ended since the partition was asked. */
         r = check_still_open(s, p, &open);
     if (r != CLI_OK || !open || (tracked && s->hides_open))
         return r;

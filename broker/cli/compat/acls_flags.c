@@ -58,7 +58,7 @@ static const struct {
     const char *flag;
     uint32_t producer; /* the operations of that role: bit n is operation n */
     uint32_t consumer;
-    uint32_t tokens; /* its operations for delegation tokens, which only Kafka has */
+    uint32_t tokens; /* the resource's operations for delegation tokens, which only Kafka has */
 } resources[] = {
     [KW_ACL_TOPIC] = {"topic", BIT(WRITE) | BIT(DESCRIBE) | BIT(CREATE), BIT(READ) | BIT(DESCRIBE)},
     [KW_ACL_GROUP] = {"group", 0, BIT(READ)},

@@ -37,7 +37,8 @@ struct compat_tool {
     const char *name;
     const char *doc;
     int (*run)(const struct compat_line *line, struct cli_args *args);
-    const struct compat_flag *flags; /* they hide common flags of the same name */
+    /* The tool's own flags, which hide common flags of the same name. */
+    const struct compat_flag *flags;
     /* The properties of the line reader or formatter, and the flag that sets them; or NULL. */
     const struct compat_property *format;
     const char *format_flag;

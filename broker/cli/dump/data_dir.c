@@ -151,7 +151,7 @@ static size_t first_entry(const struct cli_data_dir *d, struct kb_view name)
     return low;
 }
 
-/* This selects the same entries as replication/log/journal/replay.c. */
+/* The selection of journal entries must match that of replication/log/journal/replay.c. */
 struct cli_dump_patch *cli_data_dir_patches(struct cli_verify *v, const struct cli_data_dir *d,
                                             const char *name, int64_t base_offset,
                                             size_t *ret_count)

@@ -19,7 +19,8 @@ struct cli_dump_context {
     int64_t gaps_below; /* from here on, each batch starts where the previous one ends */
     int64_t end_offset; /* the next segment's base offset; -1: not known */
     int64_t synced;     /* the log had all offsets below this one on disk; 0: not known */
-    bool open;          /* it was being written, so preallocated zeros may follow `synced` */
+    /* The segment was being written, so preallocated zeros may follow `synced`. */
+    bool open;
     const struct log_epochs *epochs;      /* valid below `synced` */
     const struct cli_dump_patch *patches; /* by position; they do not overlap */
     size_t patches_count;

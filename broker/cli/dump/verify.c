@@ -133,7 +133,9 @@ static void check_files(struct cli_verify *v, const struct listing *l, const cha
     const struct log_journal_reach reach = reach_of(v, l);
     int64_t journaled = cli_data_dir_journaled_segment(v, v->data, log, &reach);
     size_t count = 0;
-    if (journaled >= 0) /* it has no file, so only the checksums of its entries are checked */
+    /* A segment that exists only in the journal has no file, so only the checksums of its entries
+     * are checked. */
+    if (journaled >= 0)
         (void)kb_free(cli_data_dir_patches(v, v->data, log, journaled, &count));
     for (int i = 0; i < l->count; i++) {
         const char *name = l->entries[i]->d_name;

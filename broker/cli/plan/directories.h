@@ -8,12 +8,15 @@
 #include <stdint.h>
 
 struct plan_directory {
-    bool open;              /* it may get replicas */
-    bool leaving;           /* cordoned: it gives up all that can move */
-    int64_t room_bytes;     /* the plan uses it up */
-    int64_t reserved_bytes; /* the part of that room which is only for emptying others */
-    int64_t volume_id;      /* directories with the same id share their room; 0 = its own */
-    int64_t total_bytes;    /* of its volume; 0 or less = unknown */
+    bool open; /* the directory may get replicas */
+    /* The directory is cordoned, so every replica that can move leaves it. */
+    bool leaving;
+    int64_t room_bytes; /* free space that the plan may use; planning reduces it */
+    /* The part of room_bytes that only replicas from leaving directories may use. */
+    int64_t reserved_bytes;
+    /* Directories with the same id share their free space; 0 = a volume of its own. */
+    int64_t volume_id;
+    int64_t total_bytes; /* of its volume; 0 or less = unknown */
 };
 
 struct plan_replica {

@@ -32,7 +32,7 @@ struct plan_node {
     enum plan_role role;
     int32_t rack;       /* equal numbers mean the same rack */
     int64_t room_bytes; /* the most it may receive; what it gives up is freed too late to count */
-    int64_t reserved_bytes; /* the part of that room which only required changes may use */
+    int64_t reserved_bytes; /* the part of room_bytes that only required changes may use */
 };
 
 struct plan_partition {

@@ -39,7 +39,7 @@ static bool omits_problems(const struct cli_node *n)
     return count >= KC_STATUS_NOTICES_MAX;
 }
 
-/* It still votes and is in its ISRs, but not for long. */
+/* A stopping node still votes and is in its ISRs, but will soon leave both. */
 static bool is_stopping(const struct cli_node *n)
 {
     return strcmp(cli_node_state(n), "stopping") == 0;

@@ -336,7 +336,7 @@ static int move_wave(struct scale *s, struct scale_state *now, struct wave w,
     int64_t due_ms = rate > 0 ? (int64_t)((double)w.size_bytes * 1000 / (double)rate) : 0;
     for (;;) {
         *progress = before;
-        progress->crowded = NULL; /* it points into *now */
+        progress->crowded = NULL; /* the old value points into *now, which is reloaded */
         int r = scale_state_load(s, now);
         if (r == CLI_OK)
             r = advance(s, now, w, progress);

@@ -24,7 +24,8 @@ static struct scale_error alter_error(const void *response)
     return first_error(response, KW_NONE);
 }
 
-/* What rule 4.11 forbids to cancel holds up no other cancellation. */
+/* Ignores the error for a move that rule 4.11 forbids to cancel, so that such a move does not stop
+ * the other cancellations. */
 static struct scale_error cancel_error(const void *response)
 {
     return first_error(response, KW_INVALID_REPLICA_ASSIGNMENT);

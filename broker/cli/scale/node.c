@@ -143,8 +143,9 @@ static int remove_nodes(struct scale *s)
         r = scale_confirm(s);
     if (r != CLI_OK || !s->started)
         return r;
-    /* The moves may take hours, during which a lost voter would leave the quorum without a spare.
-     * A vote without a successor goes last, so that --cancel leaves the quorum as it was. */
+    /* Successors get their votes first, because the moves may take hours, during which a lost voter
+     * would leave the quorum without a spare. A voter without a successor is removed last, so that
+     * --cancel leaves the quorum as it was. */
     const bool hands_over = s->new_voters.count > 0;
     r = scale_add_voters(s);
     if (r == CLI_OK && hands_over)

@@ -20,7 +20,7 @@ struct scale_directory {
     int64_t total_bytes, free_bytes; /* -1 if unknown */
     int64_t volume_id; /* directories with the same id share their free space; 0 if unknown */
     int64_t margin_bytes;
-    bool copies_wait; /* for space (rule 9.17) */
+    bool copies_wait; /* moves into this directory wait for space (rule 9.17) */
 };
 
 struct scale_broker {
@@ -28,7 +28,7 @@ struct scale_broker {
     struct kw_str rack;
     bool registered; /* false: only replica lists name it */
     bool up;
-    bool cordoned;                       /* all its directories that are online */
+    bool cordoned;                       /* all of the broker's online directories are cordoned */
     struct scale_directory *directories; /* none if it is down */
     size_t directories_count;
 };
@@ -40,7 +40,7 @@ struct scale_partition {
     bool internal;
     bool moving;
     int64_t size_bytes;    /* of the largest replica */
-    int64_t missing_bytes; /* that its move has yet to copy */
+    int64_t missing_bytes; /* bytes that the partition's move has yet to copy */
     struct plan_list isr;
     struct plan_list all;  /* the union of `from` and `to` */
     struct plan_list from; /* before the move in progress */
@@ -48,9 +48,9 @@ struct scale_partition {
     int64_t *sizes;        /* parallel to `all` */
     int32_t *directories;  /* likewise: a position in the broker's list; -1 without a log */
     int64_t *copied; /* likewise: bytes in another directory of the broker; -1 unless it moves */
-    int32_t *copy_directories; /* likewise: that directory, if it moves */
+    int32_t *copy_directories; /* per replica: the directory that it moves to, if it moves */
     /* Set by the command. */
-    bool selected; /* its move in progress is awaited or cancelled */
+    bool selected; /* the command awaits or cancels the partition's move in progress */
     bool balance;
     int32_t factor;
     struct plan_list target; /* initially `to` */
@@ -69,7 +69,8 @@ struct scale_state {
     bool incomplete; /* the controller moves partitions that the metadata lacks */
 };
 
-/* Its strings borrow from scale.state. */
+/* The move of a replica between two directories of one broker. The strings borrow from
+ * scale.state. */
 struct scale_directory_move {
     int32_t node_id;
     struct kw_str topic;
@@ -79,7 +80,7 @@ struct scale_directory_move {
     bool refused; /* below kvorum.version 9: the partition has too few replicas */
 };
 struct scale_directory_moves {
-    struct scale_directory_move *items; /* those of a broker are adjacent */
+    struct scale_directory_move *items; /* the moves of one broker are adjacent */
     size_t count;
     size_t capacity;
     size_t stranded; /* selected replicas that the plan leaves in a cordoned directory */
@@ -89,22 +90,23 @@ struct scale_directory_moves {
 struct scale {
     const struct cli_args *args;
     const char *what;  /* starts error messages: "cannot rebalance" */
-    const void *input; /* of scale_run_with */
+    const void *input; /* the input that was passed to scale_run_with */
     struct cli_client client;
     struct kb_arena arena;
     struct scale_state state;
     struct cli_cluster cluster;
     struct plan_list nodes;
-    struct plan_list new_voters; /* that the plan adds */
+    struct plan_list new_voters; /* the voters that the plan adds */
     char *next_step;             /* owned; the last line after a success, or NULL */
     struct scale_directory_moves directory_moves;
-    json_t *steps;          /* of the plan, other than moves */
-    json_t *warnings;       /* sentences about the plan */
-    json_t *kept_moves;     /* that --cancel must leave running */
-    json_t *deleted_topics; /* that lose copies; NULL unless nodes are drained */
-    json_t *report;         /* NULL until the plan is shown */
-    bool started;           /* changes may have been made */
-    bool told_of_space;     /* that a move waits for it */
+    json_t *steps;      /* of the plan, other than moves */
+    json_t *warnings;   /* sentences about the plan */
+    json_t *kept_moves; /* the moves that --cancel must leave running */
+    /* Deleted topics that lose copies in the trash; NULL unless nodes are drained. */
+    json_t *deleted_topics;
+    json_t *report;     /* NULL until the plan is shown */
+    bool started;       /* changes may have been made */
+    bool told_of_space; /* the message that a move waits for space has been printed */
     struct cli_progress line;
 };
 
@@ -118,7 +120,8 @@ int scale_fail(struct scale *s, int code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Set s->nodes from the operands, and s->cluster, which must know each of them. */
 int scale_load_nodes(struct scale *s);
-/* Set s->cluster unless it is set. It prints nothing, and s->cluster.best may stay NULL. */
+/* Gathers the nodes' status into s->cluster, unless that has been done. Prints nothing, and
+ * s->cluster.best may stay NULL. */
 void scale_probe(struct scale *s);
 /* The finalized kvorum.version is known to be lower. */
 bool scale_is_below_level(struct scale *s, int32_t level);
@@ -171,11 +174,11 @@ static inline int64_t scale_copy_bytes(const struct scale_partition *p)
 
 /* ---- room.c ---- */
 
-/* The broker's directories after the moves in progress, and with `planned` also after it has got
- * the new replicas of the targets. The caller frees .directories. */
+/* Estimates the space in the broker's directories after the moves in progress. With `planned`, the
+ * new replicas of the plan's targets count too. The caller frees .directories. */
 struct kc_room scale_room(const struct scale_state *state, const struct scale_broker *b,
                           bool planned);
-/* What a plan may put into a directory: never negative, and INT64_MAX if that is unknown. */
+/* The bytes that a plan may put into a directory: never negative, and INT64_MAX if unknown. */
 int64_t scale_room_bytes(struct kc_room room, size_t directory, enum kc_space_class class);
 /* Adds a warning if the directory will be almost full. */
 void scale_warn_of_room(struct scale *s, const struct scale_broker *b, struct kc_room room,
@@ -186,7 +189,8 @@ void scale_warn_of_room(struct scale *s, const struct scale_broker *b, struct kc
 /* Set the targets in s->state so that s->nodes end up empty, or for --cancel so that the selected
  * moves are undone. */
 int scale_plan(struct scale *s);
-/* Lists a move that cannot be cancelled. The command fails once it has cancelled the others. */
+/* Records a move that cannot be cancelled. The command fails once it has cancelled the other
+ * moves. */
 void scale_keep_move(struct scale *s, struct kw_str topic, int32_t index, const char *reason);
 /* Brokers that are up, not cordoned and not in s->nodes. */
 int32_t scale_open_brokers(const struct scale *s);
@@ -207,7 +211,7 @@ int64_t scale_directory_copied(const struct scale_partition *p, int32_t node_id)
 /* Add to s->directory_moves. The replica must have a log. Its own directory cancels a move. */
 void scale_directory_move_add(struct scale *s, const struct scale_broker *b,
                               const struct scale_partition *p, size_t to);
-/* scale_room, with those of s->directory_moves that have not begun. */
+/* Like scale_room, but also counts the moves in s->directory_moves that have not begun. */
 struct kc_room scale_room_after_directory_moves(const struct scale *s,
                                                 const struct scale_broker *b);
 /* Set s->directory_moves for the selected replicas that stay on their brokers. */
@@ -228,9 +232,11 @@ int scale_configured_min_isr(struct scale *s, struct kw_str topic, int64_t *ret)
 
 /* Check that those of s->nodes that vote can leave the quorum, and add the steps to the plan. */
 int scale_plan_voter_removal(struct scale *s);
-/* Set s->new_voters to the waiting nodes that take the votes of s->nodes, and add the steps. */
+/* Sets s->new_voters to the waiting nodes that take over the votes of s->nodes, and adds the steps
+ * to the plan. */
 void scale_plan_successors(struct scale *s);
-/* Likewise for those that a quorum needs to survive a failure. */
+/* Sets s->new_voters to the waiting nodes that the quorum needs to survive a failure, and adds the
+ * steps to the plan. */
 void scale_plan_missing_voters(struct scale *s);
 int scale_add_voters(struct scale *s);
 int scale_remove_voters(struct scale *s);
@@ -254,7 +260,7 @@ enum scale_action {
 void scale_step(struct scale *s, enum scale_action action, int32_t id);
 /* Print the plan and set s->report. Returns whether it has anything that is not under way yet. */
 bool scale_show_plan(struct scale *s);
-/* On stderr, also with --quiet. */
+/* Prints the plan's warnings on stderr, also with --quiet. */
 void scale_show_warnings(const struct scale *s);
 void scale_show_result(struct scale *s, int code);
 /* A line on stderr, unless --quiet. */
@@ -269,8 +275,10 @@ struct scale_progress {
     int64_t bytes_done;
     int64_t bytes_total;
     int64_t bytes_per_s;
-    int32_t waiting_for;                   /* a node that is down, or -1 */
-    const struct scale_directory *crowded; /* where a move waits for space, or NULL */
+    /* The node that a move waits for because it is down, or -1. */
+    int32_t waiting_for;
+    /* The directory in which a move waits for space, or NULL. */
+    const struct scale_directory *crowded;
     int32_t crowded_node;
 };
 void scale_progress(struct scale *s, const struct scale_progress *p);

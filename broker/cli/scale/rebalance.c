@@ -49,7 +49,8 @@ static int request_balance(struct scale *s)
     return CLI_OK;
 }
 
-/* --all would lower the factor of a topic that has more than three replicas. */
+/* Suggests the command that gives topics more replicas. The suggestion avoids --all if a topic has
+ * more than three replicas, because --all would lower that topic's factor. */
 static void advise_more_replicas(struct scale *s)
 {
     struct kb_buf names = {0};
@@ -108,7 +109,8 @@ static int even_out_directories(struct scale *s)
     return r == CLI_OK ? scale_move_directories(s) : r;
 }
 
-/* A move that waits for space would hold up the very moves between directories that free it. */
+/* If moves wait for space, makes the moves between directories first. Otherwise a waiting move
+ * between brokers would hold up the very moves that free the space. */
 static int relieve_directories(struct scale *s)
 {
     bool waits = false;
@@ -118,7 +120,7 @@ static int relieve_directories(struct scale *s)
     }
     if (!waits || s->args->cancel || !moves_between_brokers(s))
         return CLI_OK;
-    s->directory_moves.stranded = 0; /* the second plan counts them again */
+    s->directory_moves.stranded = 0; /* the second plan counts the stranded replicas again */
     return scale_move_directories(s);
 }
 

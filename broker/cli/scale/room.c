@@ -51,7 +51,8 @@ static void add_log(struct kc_room room, const struct scale_partition *p, int32_
             unsigned_bytes(p->sizes[at] - p->copied[at]);
 }
 
-/* For the topic whose partitions are first to end. */
+/* Counts, per directory, the node's replicas and leaders of one topic, whose partitions are [first,
+ * end). */
 static void count_topic(struct kc_room room, const struct scale_partition *first,
                         const struct scale_partition *end, int32_t node_id)
 {
@@ -68,7 +69,8 @@ static void count_topic(struct kc_room room, const struct scale_partition *first
 
 enum arrivals { IN_PROGRESS, PLANNED, OFFLINE };
 
-/* The replica needs a log, whose directory the controller has yet to choose or tell. */
+/* Whether the partition will get a new log on this node, in a directory that the controller has yet
+ * to choose or report. */
 static bool arrives(const struct scale_partition *p, int32_t node_id, enum arrivals which)
 {
     if (scale_directory_of(p, node_id) >= 0)
@@ -132,8 +134,9 @@ struct removal {
     size_t replicas;
 };
 
-/* A broker does not say which of its offline directories has a replica. With several, the
- * directory's share of their bytes is taken to be that of their replicas. */
+/* Estimates the space after an offline directory with this many replicas is removed. A broker does
+ * not say which of its offline directories has a replica. With several, the removed directory is
+ * assumed to have the same share of the offline bytes as of the offline replicas. */
 static struct kc_room room_after_removal(const struct scale_state *state,
                                          const struct scale_broker *b, size_t replicas)
 {

@@ -17,8 +17,8 @@ int cli_node_can_stop(const struct cli_args *args);
 int cli_quorum_add(const struct cli_args *args);
 int cli_quorum_remove(const struct cli_args *args);
 
-/* Before `dir remove`: warns or refuses if the node's other directories lack room for the offline
- * one's replicas, of which there are so many. */
+/* Before `dir remove`: warns or refuses if the node's other directories lack room for the replicas
+ * of the offline directory. `replicas` is their number. */
 int cli_dir_check_removal(const struct cli_args *args, int32_t node_id, size_t replicas);
 
 #endif

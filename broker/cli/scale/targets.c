@@ -16,10 +16,12 @@ int32_t scale_open_brokers(const struct scale *s)
     return count;
 }
 
-/* The limits of the plan for one broker. They begin at what all its directories could take. */
+/* The most bytes that the plan may move to one broker: room_bytes for required moves, and
+ * ample_bytes for optional ones. Both begin at what all its directories together could take. */
 struct limits {
     int64_t room_bytes, ample_bytes;
-    const struct scale_directory *crowded; /* lowered room_bytes, although another has more room */
+    /* The directory that lowered room_bytes although another one has more room, or NULL. */
+    const struct scale_directory *crowded;
 };
 
 static int64_t sum_of_room(struct kc_room room, enum kc_space_class class)
@@ -151,11 +153,13 @@ static int plan_within(struct scale *s, const struct limits *limits)
     return result == PLAN_OK ? CLI_OK : refuse(s, result, limits, &state->partitions[failed]);
 }
 
-/* The planner counts a broker's bytes, but the controller spreads its replicas by their number. */
+/* How full a plan would make one broker's directories. The planner only counts a broker's total
+ * bytes, but the controller spreads replicas over directories by their number, so one directory can
+ * overflow. */
 struct estimate {
     struct kc_room before, after;
     int64_t received_bytes;
-    int64_t takers; /* directories that get some of them */
+    int64_t takers; /* directories that get some of the received bytes */
 };
 
 static bool receives(const struct estimate *e, size_t directory)
@@ -181,7 +185,8 @@ static void estimate_release(struct estimate *e)
     (void)kb_free(e->after.directories);
 }
 
-/* Returns whether the directory passes the floor, and *limit could be lowered. */
+/* Lowers *limit if the plan would leave the directory with too little free space for this class of
+ * move. Returns whether *limit was lowered. */
 static bool lower(int64_t *limit, const struct estimate *e, size_t directory,
                   enum kc_space_class class)
 {
@@ -203,7 +208,8 @@ static bool has_roomier(struct kc_room room, size_t directory)
     return false;
 }
 
-/* Returns whether the plan must be made again. */
+/* Lowers one of the broker's limits if the plan overfills one of its directories. Returns whether
+ * the plan must be made again. */
 static bool tighten(const struct scale_state *state, const struct scale_broker *b,
                     struct limits *limits)
 {
@@ -230,7 +236,8 @@ static void warn_of_room(struct scale *s, const struct scale_broker *b)
     estimate_release(&e);
 }
 
-/* Each round lowers a limit below what its broker got, so the rounds come to an end. */
+/* Plans the moves, and plans again with lower limits while a directory would overflow. The loop
+ * ends because each round lowers a limit below what its broker received. */
 static int plan_moves(struct scale *s)
 {
     const struct scale_state *state = &s->state;

@@ -89,7 +89,8 @@ static int plan_additions(struct scale *s)
     return r;
 }
 
-/* Fills the quorum without s->nodes up to `wanted` voters, but never up to an even number. */
+/* Plans new voters until the quorum, not counting s->nodes, has `wanted` voters, but never stops at
+ * an even number. */
 static void plan_votes_up_to(struct scale *s, size_t wanted)
 {
     const struct cli_cluster *c = &s->cluster;
@@ -151,7 +152,8 @@ static int add(struct scale *s)
 {
     int r = scale_load_nodes(s);
     if (r == CLI_OK)
-        r = cli_refresh_for(&s->client, s->what, NULL, 0); /* brokers to fall back on */
+        /* The refresh teaches the client other brokers to fall back on. */
+        r = cli_refresh_for(&s->client, s->what, NULL, 0);
     if (r == CLI_OK)
         r = plan_additions(s);
     if (r == CLI_OK)

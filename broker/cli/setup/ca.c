@@ -103,7 +103,8 @@ static bool has(const STACK_OF(X509) * list, const X509 *certificate)
     return false;
 }
 
-/* The certificate, its issuer, and so on, as far as ca.pem has them. Free with sk_X509_free. */
+/* Returns the chain of a certificate: itself, its issuer, and so on, as far as ca.pem has them. The
+ * caller frees it with sk_X509_free. */
 static STACK_OF(X509) * path_of(const struct setup_ca *ca, X509 *certificate)
 {
     STACK_OF(X509) *path = sk_X509_new_null();
@@ -121,7 +122,8 @@ static STACK_OF(X509) * path_of(const struct setup_ca *ca, X509 *certificate)
     return path;
 }
 
-/* The root of an earlier intermediate CA counts too: through it, that CA's key would stay valid. */
+/* The root of an earlier intermediate CA counts as previous too, because the intermediate CA's key
+ * stays valid while that root is trusted. */
 bool setup_ca_is_previous(const struct setup_ca *ca, X509 *entry)
 {
     if (ca->signer.key == NULL)
@@ -152,7 +154,8 @@ bool setup_ca_can_cross_sign(const struct setup_ca *ca)
     return can;
 }
 
-/* Nodes, Java and Go accept any trusted certificate as the end of a chain. OpenSSL does not. */
+/* Kvorum's nodes, Java and Go accept any trusted certificate as the end of a chain. Clients that
+ * use OpenSSL need a root. */
 void setup_ca_check_for_clients(const struct setup_ca *ca, const char *dir, json_t *findings)
 {
     bool signs = ca->signer.key != NULL;
@@ -211,7 +214,8 @@ void setup_ca_format_property(const struct setup_ca *ca, struct kb_buf *to)
 {
     kb_buf_append_str(to, SETUP_TRUST_KEY "=");
     for (int i = 0; i < sk_X509_num(ca->trusted); i++) {
-        /* Of several certificates on one line, Kafka's parser finds only the last. */
+        /* Each certificate gets its own line, because Kafka's parser finds only the last of several
+         * on one line. */
         kb_buf_append_str(to, i > 0 ? "\\n" : "");
         size_t start = to->size;
         tls_certificate_append_pem(sk_X509_value(ca->trusted, i), to);

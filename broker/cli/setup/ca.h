@@ -37,8 +37,8 @@ bool setup_ca_is_previous(const struct setup_ca *ca, X509 *entry);
 bool setup_ca_has_previous(const struct setup_ca *ca);
 /* Whether the path lengths of the signer and its issuers allow another CA below it. */
 bool setup_ca_can_cross_sign(const struct setup_ca *ca);
-/* Adds a warning for each reason why some clients would refuse the nodes. The signer is optional.
- */
+/* Adds a warning for each reason why some clients would refuse the nodes' certificates. The CA need
+ * not have its signing key. */
 void setup_ca_check_for_clients(const struct setup_ca *ca, const char *dir, json_t *findings);
 
 void setup_ca_format_key(const struct setup_ca *ca, struct kb_buf *to);

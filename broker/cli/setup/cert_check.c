@@ -90,7 +90,7 @@ static void check_host(const struct cli_args *args, const struct setup_cluster *
     (void)kb_free(why);
 }
 
-/* It counts as removed, unless it still serves the certificate of its node. */
+/* A host without a folder counts as removed, unless it still serves the certificate of its node. */
 static void check_host_without_folder(const struct cli_args *args, const struct setup_cluster *s,
                                       size_t index, json_t *findings)
 {
@@ -111,7 +111,8 @@ static void check_ca(const struct setup_cluster *s, json_t *findings)
 {
     struct setup_ca ca = {0};
     char *remedy = NULL;
-    if (!setup_exists(s->dir, "ca.key")) { /* it is kept elsewhere, or another CA issues */
+    /* The CA's key may be kept elsewhere, or another CA may issue the certificates. */
+    if (!setup_exists(s->dir, "ca.key")) {
         if (setup_exists(s->dir, "ca.pem"))
             (void)setup_ca_load_trust(&ca, s->dir);
     } else if (!setup_ca_load(&ca, s->dir)) {

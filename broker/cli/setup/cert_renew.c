@@ -130,7 +130,8 @@ static char *need_of_old_ca(const struct renewal *r, size_t index)
     char *why = NULL;
     X509 *served = setup_stores_served(&r->cluster, index, r->args->timeout_ms, &why);
     bool is_old = served != NULL && !tls_has_signed(signer, served);
-    if (!setup_has_folder(&r->cluster, index)) { /* it has left, unless it shows otherwise */
+    /* A host without a folder has left, unless it still serves a certificate. */
+    if (!setup_has_folder(&r->cluster, index)) {
         why = kb_free(why);
         if (is_old && is_issued_by_any(r->ca.trusted, served))
             why = kb_strdup("it serves a certificate of the old CA, but has no folder. Restore "
@@ -217,7 +218,8 @@ static bool change_ca(struct renewal *r)
     return true;
 }
 
-/* It issues certificates too, because they are how `cert check` sees that a host has the folder. */
+/* Removes the earlier CA from ca.pem. New certificates are issued too, because `cert check` can
+ * only see by its certificate that a host has installed the new folder. */
 static bool drop_old_ca(struct renewal *r)
 {
     if (!setup_ca_load(&r->ca, r->cluster.dir))

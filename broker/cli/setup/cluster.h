@@ -14,7 +14,7 @@ struct setup_cluster {
     char *dir;
     json_t *hosts;     /* strings; node 1 comes first */
     json_t *alt_names; /* strings, which every node's certificate has too */
-    int64_t voters;    /* how many the cluster began with */
+    int64_t voters;    /* the number of voters that the cluster began with */
     bool secrets_only;
     char *image;
     char *bucket, *region; /* may be NULL */
@@ -26,8 +26,8 @@ bool setup_cluster_load(struct setup_cluster *s);
 void setup_cluster_format(const struct setup_cluster *s, struct kb_buf *to);
 void setup_cluster_release(struct setup_cluster *s);
 
-/* A new string: the directory's name, also if --dir is ".", with '_' for each character that would
- * need quoting. */
+/* Returns the cluster's name as a new string: the name of its directory, also if --dir is ".", with
+ * '_' for each character that would need quoting. */
 char *setup_cluster_name(const struct setup_cluster *s);
 
 /* Appends the names and addresses of a list with commas, in their normal form. A repeated one is an
@@ -49,14 +49,16 @@ struct setup_folder {
 struct setup_folder setup_folder_of(const struct setup_cluster *s, size_t index);
 /* A new path of a file in that folder. */
 char *setup_host_path(const struct setup_cluster *s, size_t index, const char *name);
-/* The text of a file in that folder, as a new string. NULL if it does not exist or, with a message,
- * cannot be read. */
+/* Returns the text of a file in the host's folder as a new string. Returns NULL if the file does
+ * not exist, or after printing why it cannot be read. */
 char *setup_host_read(const struct setup_cluster *s, size_t index, const char *name);
-/* A new object with the folder's settings, which is empty without any. */
+/* Returns the settings in the host's folder as a new object, which is empty if there are none. */
 json_t *setup_host_settings(const struct setup_cluster *s, size_t index);
-/* By its settings. A host without any has the ports of the first host that has some. */
+/* Returns the ports in the host's settings. A host without settings gets the ports of the first
+ * host that has some. */
 struct setup_ports setup_host_ports(const struct setup_cluster *s, size_t index);
-/* A host that has left the cluster has none, even if Git has left its ignored keys behind. */
+/* Whether the host has a folder. A host that has left the cluster has none, even if Git has left
+ * the folder's ignored keys behind. */
 bool setup_has_folder(const struct setup_cluster *s, size_t index);
 bool setup_has_any_folder(const struct setup_cluster *s);
 

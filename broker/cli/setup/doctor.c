@@ -139,7 +139,8 @@ static bool lists_former_node(const struct doctor *d, const struct doctor_node *
     return found;
 }
 
-/* A node shows the list that it started with, so the folders are the better source. */
+/* Checks that the lists of voters name only present hosts. The hosts' folders are preferred as the
+ * source, because a running node shows the list that it started with. */
 static void check_lists(struct doctor *d)
 {
     json_t *differences = setup_folders_compare(d->client->args, &d->cluster);

@@ -45,7 +45,7 @@ static enum setup_result judge_elections(const struct doctor_node *n)
 
 struct topics {
     struct doctor_list few_replicas, weak, unlimited;
-    size_t unknown; /* their configs could not be read */
+    size_t unknown; /* topics whose configs could not be read */
 };
 
 static void judge_topic(const struct kw_describe_configs_response_result *t, struct topics *all)

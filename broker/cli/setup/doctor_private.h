@@ -11,14 +11,14 @@ struct doctor_node {
     const struct cli_node *node;
     const Kvorum__StatusResponse *status;                      /* NULL: it has not told its state */
     const struct kw_describe_configs_response_result *configs; /* NULL: nor its settings */
-    bool admits_anonymous; /* it takes this command for User:ANONYMOUS */
+    bool admits_anonymous; /* the node treats this command as User:ANONYMOUS */
 };
 
 struct doctor {
     struct cli_client *client;
     struct kb_arena *arena;
     struct cli_cluster cluster;
-    struct doctor_node *nodes; /* those of the cluster that have an id */
+    struct doctor_node *nodes; /* the cluster's nodes that have an id */
     size_t nodes_count;
     json_t *findings;
 };

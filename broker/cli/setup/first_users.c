@@ -16,7 +16,8 @@ static void derive_keys(struct ks_credential *c, const char *password)
     ks_scram_set_keys(c, salted);
 }
 
-/* In the syntax of `kvorum format --add-scram`. It checks a login, but does not allow one. */
+/* Appends a SCRAM verifier in the syntax of `kvorum format --add-scram`. A broker can check a login
+ * with the verifier, but nobody can log in with it. */
 static void append_verifier(enum ks_mechanism mechanism, const char *password, struct kb_buf *to)
 {
     struct ks_credential c = {.mechanism = mechanism, .iterations = KS_ITERATIONS_MIN};
@@ -78,7 +79,8 @@ static bool has_password(const char *text, const char *password)
     return count > 0;
 }
 
-/* NULL if it is missing or, with a message, cannot be read. */
+/* Returns admin's password as a new string. Returns NULL if the file is missing, or after printing
+ * why it cannot be read. */
 static char *read_password(const struct setup_cluster *s)
 {
     char *path = kb_asprintf("%s/" SETUP_ADMIN_PASSWORD, s->dir);

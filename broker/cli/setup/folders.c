@@ -6,7 +6,8 @@
 #include "broker/cli/setup/settings.h"
 #include "broker/cli/setup/setup.h"
 
-/* The profile names its ca.pem, and --command-config its admin.properties. */
+/* Finds the directory of kvorum init through the login: a profile names the ca.pem in that
+ * directory, and --command-config names the admin.properties. */
 static bool load_directory(const struct cli_args *args, struct setup_cluster *ret)
 {
     const char *file = args->login[CLI_LOGIN_CA] != NULL ? args->login[CLI_LOGIN_CA]
@@ -21,7 +22,8 @@ static bool load_directory(const struct cli_args *args, struct setup_cluster *re
            !ret->secrets_only && setup_has_any_folder(ret);
 }
 
-/* The same login may work for another cluster, such as one that rehearses a restore. */
+/* Whether the directory's hosts are those of the running cluster. The login does not prove that,
+ * because it may also work for another cluster, such as one that rehearses a restore. */
 static bool describes(const struct setup_cluster *s, const Kvorum__StatusResponse *view)
 {
     for (size_t i = 0; i < view->n_brokers; i++) {
@@ -97,8 +99,8 @@ static void compare(const struct setup_cluster *s, const struct cli_cluster *c, 
             json_sprintf("Run: %s", KW_COMMAND("kvorum init --remove %s --dir %s", gone, s->dir)));
 }
 
-/* A new string: the first file in /etc/kvorum that the host's settings name and its folder lacks.
- */
+/* Returns, as a new string, the first file in /etc/kvorum that the host's settings name and its
+ * folder lacks, or NULL. */
 static char *first_missing_file(const struct setup_cluster *s, size_t index)
 {
     static const char prefix[] = "/etc/kvorum/";

@@ -6,7 +6,8 @@
 
 #include "broker/admin/report/cluster.h"
 
-/* A new array of [what is wrong, the remedy], or NULL if there is no such directory. */
+/* Returns a new array of pairs [what is wrong, the remedy], or NULL if the login does not come from
+ * this cluster's directory. */
 json_t *setup_folders_compare(const struct cli_args *args, const struct cli_cluster *c);
 
 #endif

@@ -27,11 +27,12 @@ struct init {
     struct setup_ca ca;
     struct setup_output output;
     struct setup_members members;
-    bool exists;         /* the command changes a cluster */
-    json_t *changed;     /* the names of other hosts' folders that change */
-    json_t *uncopied;    /* an object with the keys that new hosts cannot take from the others */
-    json_t *missing;     /* likewise with the names of files */
-    json_t *outdated;    /* the clients' files, and the profile, whose lists it cannot update */
+    bool exists;      /* the command changes an existing cluster */
+    json_t *changed;  /* the names of other hosts' folders that change */
+    json_t *uncopied; /* an object whose keys are the settings that new hosts cannot inherit */
+    json_t *missing;  /* an object whose keys are the files that new hosts do not get */
+    /* The clients' files, and the profile, whose lists of hosts the command cannot update. */
+    json_t *outdated;
     json_t *values;      /* for the templates */
     struct kb_buf keys;  /* of the bucket; empty without any */
     struct kb_buf users; /* the first users' SCRAM verifiers; empty if they are lost */
@@ -150,7 +151,8 @@ static bool set_cluster_values(struct init *x)
     struct kb_buf bucket = {0};
     set_text(x, "VOTERS", kb_strdup(x->members.voters));
     set_text(x, "BOOTSTRAP", kb_strdup(x->members.bootstrap));
-    /* Without the key, topics get three replicas as soon as the cluster has grown. */
+    /* A small cluster gets no default.replication.factor, so that new topics get three replicas as
+     * soon as it has grown. */
     set_text(x, "REPLICAS",
              kb_strdup(x->members.after < SETUP_REPLICAS ? "" : SETUP_REPLICAS_KEY "=3\n"));
     set_text(x, "NAME", setup_cluster_name(s));
@@ -246,7 +248,8 @@ static bool add_shared_files(struct init *x)
         return true;
     add_template(x, 0, "client/", "java.properties");
     add_template(x, 0, "client/", "librdkafka.properties");
-    /* The same text: only the first name loads in a project of ES modules. */
+    /* Both files have the same text, but only the name kafkajs.cjs loads in a project of ES
+     * modules. */
     add_template(x, 0, "client/", "kafkajs.cjs");
     setup_template_render("kafkajs.cjs", x->values,
                           setup_output_add(&x->output, 0, "client/kafkajs.js"));
@@ -276,7 +279,8 @@ static void set_host_values(struct init *x, size_t index)
              kb_strdup(x->users.size > 0 ? SETUP_USERS_KEY "=/etc/kvorum/first-users\n" : ""));
 }
 
-/* A forgotten retention or listener would make a new node act differently from the others. */
+/* A new host inherits the settings of the existing hosts, because a forgotten retention or listener
+ * would make its node act differently from the others. */
 static void add_settings(struct init *x, size_t index, const char *folder)
 {
     const struct setup_members *m = &x->members;
@@ -365,7 +369,8 @@ static bool is_same_file(const char *a, const char *b)
            x.st_ino == y.st_ino;
 }
 
-/* A profile of that name with another CA belongs to another cluster. */
+/* Updates the profile's bootstrap list. A profile of this name with another CA belongs to another
+ * cluster, and is left alone. */
 static void plan_profile_update(struct init *x, const char *name)
 {
     struct cli_profile *p = &x->profile;
@@ -383,7 +388,8 @@ static void plan_profile_update(struct init *x, const char *name)
     (void)kb_free(ca);
 }
 
-/* It has the directory's name. In a container, it would be lost at once. */
+/* Plans a profile for the admin command, named after the directory. A container gets none, because
+ * the profile would be lost when the container exits. */
 static bool plan_profile(struct init *x)
 {
     const char *dir = x->cluster.dir;
@@ -577,7 +583,8 @@ static int write_all(struct init *x)
         return r;
     if (!dry_run && !setup_members_retire(&x->members))
         return CLI_FAILED;
-    if (is_new && !dry_run) /* the operator will add the applications' passwords */
+    /* The directory is private because the operator will add the applications' passwords to it. */
+    if (is_new && !dry_run)
         (void)chmod(s->dir, 0700);
     /* admin.properties does the same job, so a home that cannot be written is no failure. */
     if (x->profile.name != NULL && cli_profile_write(&x->profile, x->exists, dry_run) != CLI_OK)

@@ -229,7 +229,8 @@ static char *text_of(const struct version *v)
     return kb_strndup(v->content.size > 0 ? (const char *)v->content.data : "", v->content.size);
 }
 
-/* A change of hosts must reach settings that were edited on this host, and keep those edits. */
+/* Merges the new settings into those that were edited on this host, because a change of hosts must
+ * reach the host without discarding its edits. */
 static bool add_merged(struct installation *x, const struct version *baseline,
                        const struct version *current, const struct version *next)
 {
@@ -348,7 +349,8 @@ static int start_service(void)
     return CLI_FAILED;
 }
 
-/* It names the node, because nothing else shows that a first folder is on the wrong host. */
+/* Prints what was installed. The line names the node, because nothing else shows that a first
+ * folder was installed on the wrong host. */
 static void report(const struct installation *x)
 {
     char *node = x->id.node_id >= 0 && x->id.host != NULL

@@ -11,7 +11,7 @@
 
 /* ---- who comes and goes ---- */
 
-/* The number of hosts if it is none of them. */
+/* Returns the index of the host with this name, or the number of hosts if there is none. */
 static size_t index_of(const struct setup_cluster *s, const json_t *name)
 {
     size_t i = 0;
@@ -43,7 +43,8 @@ static bool mark_leaving(struct setup_members *m, const char *list)
     return ok;
 }
 
-/* A name that has been in the cluster gets its node id again. */
+/* Marks the named hosts as new. A name that has been in the cluster before gets its old node id
+ * again. */
 static bool mark_new(struct setup_members *m, struct setup_cluster *s, const json_t *names)
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
@@ -100,8 +101,9 @@ bool setup_voters_name(const char *voters, int32_t node_id)
     return false;
 }
 
-/* The operator may have changed the entries, so those of hosts that stay are kept as they are. Of
- * lists that differ, the longest counts. Returns the length of that one. */
+/* Collects in `ret` the entries of controller.quorum.voters for the hosts that stay. The entries
+ * are kept as they are, because the operator may have changed them. If the hosts' lists differ, the
+ * longest counts. Returns the length of that list. */
 static size_t keep_voters(const struct setup_members *m, json_t *ret)
 {
     size_t longest = 0;
@@ -140,8 +142,9 @@ static void add_entry(json_t *entries, const char *prefix, const char *host, uin
     (void)kb_free(address);
 }
 
-/* A node refuses an even list. Hosts that stay come before new ones, because empty nodes form a
- * cluster of their own if their list has no other. */
+/* Returns the new value of controller.quorum.voters, which has an odd length because a node refuses
+ * an even one. Hosts that stay come before new ones, because empty nodes form a cluster of their
+ * own if their list names no existing node. */
 static char *list_voters(const struct setup_members *m)
 {
     json_t *entries = json_array();

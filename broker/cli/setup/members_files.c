@@ -15,7 +15,8 @@
 #define USERS_PATH "/etc/kvorum/" SETUP_FIRST_USERS
 #define BEFORE_ADDRESS "=,\"' \t"
 
-/* NULL if it does not exist or, with a message, cannot be read. */
+/* Returns a file's text as a new string. Returns NULL if the file does not exist, or after printing
+ * why it cannot be read. */
 static char *read_if_present(const char *dir, const char *name)
 {
     char *path = kb_asprintf("%s/%s", dir, name);
@@ -24,7 +25,8 @@ static char *read_if_present(const char *dir, const char *name)
     return text;
 }
 
-/* The operator may have put a password into the file, and made it private. */
+/* A private file stays private when it is replaced, because the operator may have put a password
+ * into it. */
 static void replace_file(struct setup_output *o, const char *name, const char *text)
 {
     struct stat st = {0};
@@ -50,7 +52,8 @@ static void update_keys(const struct setup_members *m, char **text)
     json_decref(old);
 }
 
-/* Any listed voter may form the cluster for a restore, so each needs the first users. */
+/* Updates the files of a host that stays. Each listed voter needs first-users, because any of them
+ * may form the cluster for a restore. */
 static bool update_host(const struct setup_members *m, size_t index, const struct kb_buf *users,
                         struct setup_output *o, json_t *folders)
 {
@@ -99,7 +102,8 @@ static bool is_shared(const struct setup_members *m, const char *key, const json
     return true;
 }
 
-/* The first line of a generated file names its node. */
+/* Replaces the text by that of `model`, but keeps the text's own first line if that line names the
+ * node, as it does in a generated file. */
 static void take_rest(struct kb_buf *text, const char *model)
 {
     const uint8_t *end = memchr(text->data, '\n', text->size);
@@ -203,7 +207,7 @@ void setup_members_list_missing(const struct setup_members *m, size_t index,
 
 /* ---- the settings of clients ---- */
 
-/* Of the address of a present or former host at the start of the text, or 0. */
+/* Returns the length of the address of a present or former host at the start of the text, or 0. */
 static size_t address_size(const struct setup_members *m, const char *text)
 {
     size_t found = 0;
@@ -240,7 +244,7 @@ bool setup_members_list_is_outdated(const struct setup_members *m, const char *t
     bool names_host = false;
     for (size_t i = 0; i < m->count && !names_host; i++) {
         char *start = kb_address_format(setup_host(m->cluster, i), 0);
-        start[strlen(start) - 1] = '\0'; /* "HOST:" */
+        start[strlen(start) - 1] = '\0'; /* drops the port 0, which leaves "HOST:" */
         for (const char *at = text; !names_host && (at = strstr(at, start)) != NULL; at++)
             names_host = (at == text || strchr(BEFORE_ADDRESS, at[-1]) != NULL) &&
                          isdigit((unsigned char)at[strlen(start)]);
@@ -249,7 +253,8 @@ bool setup_members_list_is_outdated(const struct setup_members *m, const char *t
     return names_host && strstr(text, m->bootstrap) == NULL;
 }
 
-/* Only lines that take a list with commas. An array of addresses is the operator's. */
+/* Updates the list of hosts in a client's file. Only lines that take a comma-separated list are
+ * changed; an array of addresses is left to the operator. */
 static bool update_client_file(const struct setup_members *m, const char *name,
                                struct setup_output *o, json_t *outdated)
 {
@@ -333,7 +338,8 @@ char *setup_members_labels(const struct setup_members *m)
     return labels;
 }
 
-/* The folder is kept, because its node may still run, and it may hold the operator's edits. */
+/* Moves a host's folder to removed/ instead of deleting it, because its node may still run, and the
+ * folder may hold the operator's edits. */
 static bool retire(const struct setup_cluster *s, size_t index)
 {
     const struct setup_folder folder = setup_folder_of(s, index);

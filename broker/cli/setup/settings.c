@@ -27,7 +27,8 @@ json_t *setup_settings_parse(const char *text)
     return parse(text, strlen(text));
 }
 
-/* Of the line at `at` and its continuation lines, without the last line break. */
+/* Returns the length of the line at `at` with its continuation lines, without the last line
+ * break. */
 static size_t logical_line_size(const char *at)
 {
     const char first = at[strspn(at, " \t\f")];
@@ -109,7 +110,7 @@ static const char *text_of(const json_t *settings, const char *key, const char *
     return text != NULL ? text : otherwise;
 }
 
-/* Keeps *port unless the address ends with one. */
+/* Sets *port if the address ends with a port, and otherwise leaves it unchanged. */
 static void take_port(const char *address, size_t size, uint16_t *port)
 {
     const char *colon = memrchr(address, ':', size);

@@ -11,7 +11,8 @@ int cli_cert_check(const struct cli_args *args);
 int cli_cert_renew(const struct cli_args *args);
 int cli_cert_issue(const struct cli_args *args);
 int cli_doctor(struct cli_client *c, struct kb_arena *arena);
-/* kvorum rebalance and node remove, followed by what the directory of kvorum init still needs. */
+/* Run kvorum rebalance and kvorum node remove, and then say which changes the directory of kvorum
+ * init still needs. */
 int cli_rebalance_hosts(const struct cli_args *args);
 int cli_node_remove_hosts(const struct cli_args *args);
 

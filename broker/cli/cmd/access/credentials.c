@@ -74,7 +74,8 @@ static bool apply_tls_options(struct cli_security *s, const char *const *options
            (on != NULL && strcmp(on, "0") != 0 && strcasecmp(on, "false") != 0);
 }
 
-/* Nodes keep their certificates when they refuse those of a new CA. */
+/* Also trusts the CA of --tls-previous-ca, because a node that refuses the certificate from a new
+ * CA keeps serving its old one. */
 static bool add_previous_ca(struct cli_security *s, const char *const *options)
 {
     if (options[CLI_LOGIN_PREVIOUS_CA] == NULL)

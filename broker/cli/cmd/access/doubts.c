@@ -20,7 +20,8 @@ static bool has_type(const char *name)
     return strncmp(name, "User:", 5) == 0 || strncmp(name, "Role:", 5) == 0;
 }
 
-/* Also in the spelling of a quota's user:NAME. */
+/* Whether the name begins with a principal type. Case is ignored, because quotas spell it
+ * user:NAME. */
 static bool repeats_type(const char *name)
 {
     return strncasecmp(name, "User:", 5) == 0 || strncasecmp(name, "Role:", 5) == 0;

@@ -9,7 +9,8 @@
 #include "broker/admin/util/units.h"
 
 enum { USER, CLIENT, IP, PARTS };
-/* The last key is that of an address. */
+/* The number of quota keys, and how they are ordered: two byte rates come first, then the request
+ * percentage. The last key applies to an IP address, and the others to clients. */
 enum { KEYS = 5, BYTE_KEYS = 2, PERCENT_KEY = 2, CLIENT_KEYS = 4 };
 
 static const struct {
@@ -72,7 +73,7 @@ static struct kw_str entity_name(const char *name)
     return kw_str_of(strcmp(name, "*") != 0 ? name : NULL);
 }
 
-/* "10M", or as the console prints it: "1.5 MiB/s", "25 %" or "20/s". */
+/* Parses a limit such as "10M", or one as the console prints it: "1.5 MiB/s", "25 %" or "20/s". */
 static bool parse_limit(const char *text, size_t key, double *ret)
 {
     const char *suffix = key == PERCENT_KEY ? "%" : "/s";
@@ -314,7 +315,8 @@ static void warn_if_overridden(const struct operands *o,
     }
 }
 
-/* The quota of a user with a client id takes precedence. A default is meant to be overridden. */
+/* A quota for a user together with a client id takes precedence over one for either alone, so this
+ * looks for such quotas. A default ("*") is skipped, because it is meant to be overridden. */
 static void check_precedence(struct cli_client *c, struct kb_arena *arena, const struct operands *o)
 {
     const struct kw_describe_client_quotas_response *got = NULL;

@@ -122,7 +122,8 @@ int cli_backup_create(const struct cli_args *args)
 struct removal {
     char ids[CLI_OPERANDS_MAX][ID_BYTES];
     size_t count, sent;
-    uint64_t removals; /* the coordinator's count when these were gone; 0 before */
+    /* The coordinator's count of removals when these backups were gone; 0 until then. */
+    uint64_t removals;
 };
 
 static bool includes(const struct removal *removal, const Kvorum__BackupSummary *b)
@@ -171,7 +172,7 @@ static json_t *show_removal(struct cli_backup_run *run, const Kvorum__BackupResp
 {
     const struct cli_args *args = run->args;
     json_t *list = json_array();
-    size_t complete[2] = {0, 0}; /* that stay, and that go */
+    size_t complete[2] = {0, 0}; /* complete backups: [0] those that stay, [1] those that go */
     for (size_t i = 0; i < all->n_backups; i++) {
         const Kvorum__BackupSummary *b = all->backups[i];
         const bool goes = includes(run->arg, b);
@@ -207,7 +208,8 @@ static int send_removals(struct cli_backup_run *run, struct kb_buf *ret_line)
         request.action_case = KVORUM__BACKUP_REQUEST__ACTION_REMOVE;
         request.remove = true;
         int r = cli_backup_ask(run, &request, &got);
-        /* It was listed, so an earlier attempt or the schedule has removed it. */
+        /* The backup was listed, so "not found" means that an earlier attempt or the schedule has
+         * removed it. */
         if (r == CLI_OK && got->error != KW_RESOURCE_NOT_FOUND)
             r = cli_backup_check(run, got->error, got->message);
         if (r != CLI_OK)
@@ -233,7 +235,8 @@ static int look_at_removal(struct cli_backup_run *run, struct kb_buf *ret_line)
     for (size_t i = 0; i < all->n_backups; i++)
         is_left |= includes(removal, all->backups[i]) &&
                    all->backups[i]->state != CLI_BACKUP_FAILED;
-    /* The schedule may go on removing others, so this waits only for those up to now. */
+    /* The schedule may go on removing other backups, so the command waits only for the removals up
+     * to now. */
     if (!is_left && removal->removals == 0)
         removal->removals = all->removals;
     is_left |= all->collecting && (!all->has_removals || all->swept_removals < removal->removals);

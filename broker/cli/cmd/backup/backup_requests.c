@@ -125,7 +125,7 @@ const Kvorum__BackupResponse *cli_backup_poll_node(struct cli_backup_run *run, i
 {
     Kvorum__BackupRequest request = simple_request(KVORUM__BACKUP_REQUEST__ACTION_STATUS);
     run->client.deadline_ms = cli_now_ms() + POLL_REQUEST_MS;
-    /* This also teaches the client the other brokers, in case its first one fails. */
+    /* The refresh also teaches the client the other brokers, in case its first broker fails. */
     if (!cli_client_knows(&run->client, node_id) && node_id != CLI_ANY_NODE)
         (void)cli_client_refresh(&run->client, NULL, 0);
     return poll_node(run, node_id, &request.base);

@@ -101,7 +101,7 @@ static int step(struct cli_backup_run *run, struct kb_buf *ret_line)
     if (got->verify->next == NULL)
         return CLI_OK;
     v->cursor = *got->verify->next;
-    v->cursor.base.n_unknown_fields = 0; /* they are in the arena */
+    v->cursor.base.n_unknown_fields = 0; /* the unknown fields point into the response's arena */
     describe(v, v->backup->data_bytes, ret_line);
     return CLI_WAITING;
 }

@@ -172,7 +172,7 @@ struct plan {
     bool in_use;            /* the group has members */
 };
 
-/* Of the chosen partitions and their committed offsets. */
+/* A checksum of the chosen partitions and their committed offsets, in hexadecimal. */
 static const char *fingerprint_of(const struct cli_group *g, char text[FINGERPRINT_SIZE])
 {
     struct kb_buf rows = {0};
@@ -439,7 +439,7 @@ static int reset_group(struct cli_client *c, struct kb_arena *arena)
 int cli_group_reset(const struct cli_args *args)
 {
     struct cli_args own = *args;
-    own.reset.needs_empty |= args->yes; /* its dry run fails as it would */
+    own.reset.needs_empty |= args->yes; /* with --yes, a dry run fails as the real run would */
     own.yes &= !args->dry_run;
     return cli_with_client(&own, reset_group);
 }

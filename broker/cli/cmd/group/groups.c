@@ -332,7 +332,8 @@ static int predict_deletion(const struct cli_group *g)
     return g->about->members_count > 0 ? KW_NON_EMPTY_GROUP : KW_NONE;
 }
 
-/* Brokers leave out the offsets of topics that the user may not describe. */
+/* Counts the group's committed offsets that the user can see. Brokers leave out the offsets of
+ * topics that the user may not describe. */
 static json_int_t visible_offsets(const struct cli_group *g)
 {
     json_int_t count = 0;
@@ -341,7 +342,7 @@ static json_int_t visible_offsets(const struct cli_group *g)
     return count;
 }
 
-/* A dry run adds what it finds to the row. */
+/* Deletes one group. A dry run instead adds what it finds about the group to `row`. */
 static int rm_one(struct cli_client *c, struct kb_arena *arena, const char *name, json_t *row)
 {
     char what[320];

@@ -71,8 +71,9 @@ static size_t list_stuck(const struct cli_group *g, struct kb_buf *ret)
     return listed;
 }
 
-/* Nothing that a broker sees tells which partition holds the failing record, so one command prints
- * the records of all. In a share group, no record stops another partition. */
+/* Prints the command that shows the records at which a group is stuck. A broker cannot see which
+ * partition holds the failing record, so the command covers all stuck partitions. In a share group,
+ * a failing record does not stop other partitions. */
 static void print_command(FILE *out, const struct cli_group *g)
 {
     const struct cli_lag_time t = cli_group_lag_time(g, 0, g->count);

@@ -34,7 +34,7 @@ struct cli_mirror_run {
     const Kvorum__MirrorStatus *mirror; /* in cluster; NULL if it does not exist */
     struct kb_regex *topics;            /* of --topics; NULL = all */
     bool has_no_topics;
-    void *arg; /* the command's own */
+    void *arg; /* private data of the running command */
 };
 /* Checks the patterns, gathers the mirrors, and calls run. It fails first if the cluster cannot
  * have mirrors, or with must_exist if the named one does not exist. */
@@ -43,7 +43,8 @@ int cli_mirror_with(const struct cli_args *args, const char *what, bool must_exi
                     cli_mirror_fn *fn, void *arg);
 /* Gathers again, which frees the earlier state. False: no broker has told it. Prints nothing. */
 bool cli_mirror_reload(struct cli_mirror_run *run);
-/* For `promote`, --groups without --topics selects none. */
+/* Whether the command's options select this topic. For `promote`, --groups without --topics selects
+ * no topic. */
 bool cli_mirror_selects(const struct cli_mirror_run *run, const char *topic);
 /* --timeout if it is given. */
 int64_t cli_mirror_timeout_ms(const struct cli_mirror_run *run, int64_t default_ms);
@@ -93,14 +94,18 @@ void cli_mirror_print_reasons(const struct cli_args *args, const char *label, co
 /* ---- mirror_plan.c: what only the source can tell before a promotion ---- */
 
 struct cli_mirror_plan {
-    const Kvorum__MirrorInventoryResponse *found; /* in the run's arena; NULL = not asked or told */
-    const char *error;                            /* why it has not told, or NULL */
+    /* The source's inventory, in the run's arena; NULL if it was not requested or the request
+     * failed. */
+    const Kvorum__MirrorInventoryResponse *found;
+    const char *error; /* why the request failed, or NULL */
 };
-/* Fails only if --groups selects nothing that can be handed over. */
+/* Asks the source what the promotion affects. Fails only if --groups is given and selects no group
+ * that can be handed over. */
 int cli_mirror_plan_read(struct cli_mirror_run *run, struct cli_mirror_plan *ret);
 void cli_mirror_plan_print(struct cli_mirror_run *run, const struct cli_mirror_plan *plan);
 void cli_mirror_plan_add_json(const struct cli_mirror_plan *plan, json_t *o);
-/* Fails if the source has got something for a selected topic that is promoted already. */
+/* Fails, unless --force is given, if the source has received new data for a selected topic that is
+ * promoted already. */
 int cli_mirror_plan_judge(struct cli_mirror_run *run, const struct cli_mirror_plan *plan);
 /* How many of the plan's groups wait for their handover, and how many have had it. */
 void cli_mirror_plan_count(const struct cli_mirror_run *run, const struct cli_mirror_plan *plan,
@@ -112,9 +117,11 @@ bool cli_mirror_plan_has(const struct cli_mirror_plan *plan, ProtobufCBinaryData
 void cli_mirror_add_offsets_json(const Kvorum__MirrorSyncStatus *s, json_t *o);
 /* What the groups' offsets wait for, if anything. */
 void cli_mirror_print_held(const struct cli_mirror_run *run);
-/* "late_topics" and "unchecked_topics". s may be NULL, here and below. */
+/* Adds "late_topics" and "unchecked_topics" to the object. s may be NULL, here and in
+ * cli_mirror_print_late. */
 void cli_mirror_add_promoted_json(const Kvorum__MirrorPromotedStatus *s, json_t *o);
-/* The topics that have got something on the source since their promotion, with the remedy. */
+/* Prints the topics that have received new data on the source since their promotion, with the
+ * remedy. */
 void cli_mirror_print_late(struct cli_mirror_run *run, const Kvorum__MirrorPromotedStatus *s);
 /* To stderr. */
 void cli_mirror_warn_of_switch(struct cli_mirror_run *run);

@@ -1,5 +1,5 @@
-/* What only the source can tell before a promotion: the groups that it affects or hands over, and
- * whether its topics have been used there since an earlier promotion. */
+/* Asks the source what only it knows before a promotion: the groups that the promotion affects or
+ * hands over, and whether topics have been used there since an earlier promotion. */
 #include "broker/admin/report/levels.h"
 #include "broker/cli/cmd/mirror/mirror.h"
 
@@ -12,7 +12,8 @@ static const Kvorum__MirrorInventoryResponse *found_of(const struct cli_mirror_p
     return plan->found != NULL ? plan->found : &nothing;
 }
 
-/* A first promotion of everything leaves no group behind. */
+/* Whether the plan needs the source's inventory. A first promotion of all topics does not, because
+ * it leaves no group behind. */
 static bool needs_source(const struct cli_mirror_run *run)
 {
     const Kvorum__MirrorStatus *m = run->mirror;
@@ -30,7 +31,7 @@ static bool needs_source(const struct cli_mirror_run *run)
 
 static void ask(struct cli_mirror_run *run, struct cli_mirror_plan *ret)
 {
-    enum { ATTEMPTS = 3 }; /* the source may be gone for good */
+    enum { ATTEMPTS = 3 }; /* few, because the source may be gone for good */
     Kvorum__MirrorSourceRequest message = KVORUM__MIRROR_SOURCE_REQUEST__INIT;
     Kvorum__MirrorInventoryRequest q = KVORUM__MIRROR_INVENTORY_REQUEST__INIT;
     q.name = kc_str(run->name);

@@ -11,7 +11,7 @@ struct change {
     bool has_warned_of_offsets;
     bool was_stopped;        /* paused, halted or skipping, so the last known lag says nothing */
     uint64_t begun_index;    /* of metadata in which it had begun; 0 = not seen yet */
-    uint64_t planned_index;  /* likewise, before the request */
+    uint64_t planned_index;  /* the applied metadata index before the request */
     uint64_t writable_index; /* likewise, in which it was finished */
     uint64_t writable_ms;
     struct cli_progress line;
@@ -24,7 +24,7 @@ struct tally {
     size_t unsealed;                /* partitions of the topics that are not writable */
     struct cli_copy_progress open;  /* of the topics that are not writable */
     struct cli_copy_progress total; /* of all */
-    size_t groups, waiting_groups, promoted_groups; /* of --groups */
+    size_t groups, waiting_groups, promoted_groups; /* counts of the groups that --groups selects */
 };
 
 static bool is_whole(const struct cli_mirror_run *run)
@@ -263,7 +263,8 @@ static int32_t straggler(const struct cli_cluster *c, uint64_t index)
     return -1;
 }
 
-/* The first of --groups that waits, with `lasting` for an operator; or NULL. */
+/* Returns the first group of --groups that waits for its handover, or NULL. With `lasting`, only a
+ * group that is in use in this cluster counts, because its wait needs an operator. */
 static const Kvorum__MirrorSyncStatus__Group *waiting_group(const struct cli_mirror_run *run,
                                                             bool lasting)
 {
@@ -359,7 +360,8 @@ static int look(void *arg, struct kb_buf *ret_why)
                          ? run->mirror->phase != CLI_MIRROR_OPEN
                          : (read_only(&n) == 0 || n.in_state[CLI_COPY_COPYING] < read_only(&n)) &&
                                n.waiting_groups + n.promoted_groups == n.groups;
-    /* Metadata from before the request may show an earlier handover of the same groups. */
+    /* The metadata must be newer than the request, because older metadata may show an earlier
+     * handover of the same groups. */
     if (has_begun && read_only(&n) + n.waiting_groups == 0 &&
         (!is_whole(run) || run->mirror->phase == CLI_MIRROR_ENDED) &&
         (n.groups == 0 || run->cluster.mirrors->applied_index > change->planned_index))

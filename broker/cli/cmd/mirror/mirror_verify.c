@@ -9,7 +9,7 @@ enum {
     PATIENCE_MS = 60000, /* without a successful step */
     CATCH_UP_MS = 20000, /* for what the source had when it was first asked */
     INVENTORY_MS = 1800000,
-    STEPS_MAX = 16, /* at once, each at another broker */
+    STEPS_MAX = 16, /* verification requests at once, each to a different broker */
 };
 
 /* With another cleanup.policy than the source's, compaction looks like a difference. */
@@ -29,7 +29,8 @@ static void leave_out(struct verification *v, const char *name, const char *reas
     (void)json_array_append_new(v->left_out, cli_mirror_reason_json(kw_str_of(name), reason));
 }
 
-/* NULL unless the list has this topic. */
+/* Returns the reason that the list gives for this topic, or NULL if the topic is not in the
+ * list. */
 static const char *reason_in(Kvorum__MirrorSyncStatus__Topic *const *list, size_t count,
                              const char *topic)
 {
@@ -45,7 +46,8 @@ static bool same_id(ProtobufCBinaryData a, ProtobufCBinaryData b)
     return kw_str_equal(cli_bytes_str(a), cli_bytes_str(b));
 }
 
-/* NULL if the inventory has none. Both lists are by name, so the search continues at *cursor. */
+/* Returns the topic's offsets in the source's inventory, or NULL. The mirror's topics and the
+ * inventory are both sorted by name, so the search continues at *cursor. */
 static const Kvorum__MirrorOffsets *bounds_of(const struct verification *v,
                                               const Kvorum__MirrorTopicStatus *t, size_t *cursor)
 {
@@ -60,7 +62,8 @@ static const Kvorum__MirrorOffsets *bounds_of(const struct verification *v,
     return NULL;
 }
 
-/* As a step would that compares no records. */
+/* Decides a partition's outcome from the two end offsets alone, as a verification request that
+ * compares no records would. */
 static void take_ends(struct partition *p, int64_t copy_end, int64_t source_end)
 {
     Kvorum__MirrorVerifyResponse got = KVORUM__MIRROR_VERIFY_RESPONSE__INIT;
@@ -122,8 +125,9 @@ static void select_topic(struct verification *v, const Kvorum__MirrorTopicStatus
     }
 }
 
-/* Of the topics that were promoted before the rest, the records are compared only on request. After
- * a failover or a reversal, the source may have anything. */
+/* Selects the partitions to verify. The records of topics that were promoted before the rest are
+ * compared only on request. After a failover or a reversal, the source may hold anything, so it is
+ * no reference. */
 static void select_partitions(struct verification *v)
 {
     const Kvorum__MirrorStatus *m = v->run->mirror;
@@ -412,7 +416,7 @@ static void take_inventory(struct verification *v, const Kvorum__MirrorInventory
         v->promoted = got->promoted;
     else
         leave_out(v, NULL, "the ends of promoted topics, because a broker is older than 0.10.0");
-    (void)json_array_clear(v->skipped); /* those of the last poll */
+    (void)json_array_clear(v->skipped); /* drops the topics that the previous poll skipped */
     for (size_t i = 0; i < got->n_topics; i++)
         (void)json_array_append_new(
             v->skipped,
@@ -446,7 +450,8 @@ static void compare_inventory(struct verification *v)
     extend_deadline(v);
     do {
         struct cli_request r = {.node_id = CLI_ANY_NODE, .message = &message.base};
-        /* The broker gives up by itself after a minute without progress. */
+        /* A long deadline is safe, because the broker gives up by itself after a minute without
+         * progress. */
         uint64_t deadline_ms = run->client.deadline_ms;
         run->client.deadline_ms = cli_now_ms() + (uint64_t)cli_mirror_timeout_ms(run, INVENTORY_MS);
         (void)cli_client_call(&run->client, &run->arena, &r, 1);
@@ -473,8 +478,9 @@ static void release_partitions(struct verification *v)
     v->count = v->first_pending = v->promoted_count = 0;
 }
 
-/* Every copy that the inventory has seen must be among the partitions. With --quick, selecting them
- * compares them, so it is repeated while some may catch up. */
+/* Loads the partitions to verify, which must include every copy that the inventory has seen. With
+ * --quick, selecting a partition also compares it, so the selection is repeated while partitions
+ * may still catch up. */
 static bool load_partitions(struct verification *v)
 {
     struct cli_mirror_run *run = v->run;

@@ -7,7 +7,7 @@
 #include "broker/cli/cmd/mirror/mirror.h"
 #include "proto/cluster/mirror_verdict.h"
 
-/* From the best to the worst. */
+/* The outcomes of a comparison, ordered from the best to the worst. */
 enum outcome { EQUAL, PENDING, INCOMPLETE, FAILED, DIFFERENT };
 
 struct partition {
@@ -15,8 +15,8 @@ struct partition {
     int32_t index;
     int32_t leader;
     enum outcome outcome;
-    int64_t expected; /* offsets to compare, for the bar */
-    bool is_promoted; /* so the source must have nothing more */
+    int64_t expected; /* offsets to compare, for the progress bar */
+    bool is_promoted; /* a promoted partition's source must have no further records */
     const char *halt_reason;
     bool may_halt;
     bool has_left_out;
@@ -28,17 +28,20 @@ struct partition {
 
 struct verification {
     struct cli_mirror_run *run;
-    struct partition *partitions; /* by topic */
+    struct partition *partitions; /* ordered by topic */
     size_t count;
     size_t capacity;
     size_t first_pending;
-    json_t *skipped, *groups;   /* what is missing or differs, and fails the verification */
-    json_t *left_out;           /* what is not compared, and does not */
-    int64_t compared_groups;    /* -1 = none can be */
-    struct partition inventory; /* only its outcome, text and error */
-    const Kvorum__MirrorInventoryResponse *found; /* in the run's arena; NULL if it has failed */
+    json_t *skipped, *groups; /* what is missing or differs, and fails the verification */
+    json_t *left_out;         /* what is not compared, and does not fail the verification */
+    int64_t compared_groups;  /* -1 if groups cannot be compared */
+    /* The result of the inventory; only outcome, text and error are used. */
+    struct partition inventory;
+    /* The source's inventory, in the run's arena; NULL if the request has failed. */
+    const Kvorum__MirrorInventoryResponse *found;
     const Kvorum__MirrorPromotedStatus *promoted; /* never NULL */
-    size_t promoted_count;                        /* selected topics, also those left out */
+    /* Selected topics that are promoted, including those left out. */
+    size_t promoted_count;
     struct cli_progress line;
 };
 

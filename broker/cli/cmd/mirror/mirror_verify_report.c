@@ -1,4 +1,4 @@
-/* The result of kvorum mirror verify. */
+/* Prints the result of kvorum mirror verify. */
 #include "broker/cli/cmd/mirror/mirror_verify.h"
 
 static const char *outcome_name(enum outcome outcome)
@@ -78,7 +78,7 @@ static void print_text(const struct verification *v, enum outcome outcome)
     for (size_t i = 0; i < v->count; i++) {
         const struct partition *p = &v->partitions[i];
         if (p->outcome == DIFFERENT && p->text == NULL)
-            continue; /* its topic is among the late ones */
+            continue; /* the partition's topic is reported with the late topics */
         has_lag = has_lag || lag_of(p) > 0;
         can_recopy = can_recopy || (p->outcome == DIFFERENT && !p->is_promoted);
         if (p->outcome == DIFFERENT)

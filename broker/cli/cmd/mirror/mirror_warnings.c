@@ -1,5 +1,5 @@
-/* What applications would meet after a switch: old offsets, repeated records and Deny ACLs. Also
- * what those that have stayed on the source have left there. */
+/* Warns of what applications would meet after a switch: old offsets, repeated records and Deny
+ * ACLs. Also warns of the data that applications which stayed on the source have written there. */
 #include "broker/cli/cmd/mirror/mirror.h"
 
 void cli_mirror_add_offsets_json(const Kvorum__MirrorSyncStatus *s, json_t *o)

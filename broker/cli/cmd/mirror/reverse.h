@@ -24,8 +24,9 @@ struct cli_reversal {
     struct cli_reversed_topic *topics; /* in it, in the order of here->mirror->topics */
     json_t *groups;                    /* the names of those to delete there */
     json_t *left_out;                  /* from "KIND NAME" to {"kind", "name", "reason"} */
-    json_t *offsets;                   /* that the new mirror must copy; NULL until they are read */
-    uint64_t offsets_ms;               /* when they were read */
+    /* The offsets that the new mirror must copy; NULL until they are read. */
+    json_t *offsets;
+    uint64_t offsets_ms; /* when they were read */
 };
 
 /* ---- reverse_plan.c ---- */

@@ -356,7 +356,7 @@ static int accept_losses(struct command *c)
         for (size_t i = 0; i < c->r.lost.count && c->r.lost.items[i].from <= span.from; i++)
             confirmed = c->r.lost.items[i];
         if (span.to > confirmed.to)
-            break; /* it was not in the plan */
+            break; /* the plan that the user confirmed did not have this loss */
         r = add_loss(c, replica, span, &c->r.accepted) ? CLI_OK : CLI_FAILED;
         act_on_replicas(c, KVORUM__LOG_REPAIR_REQUEST__ACTION_RETRY);
     }

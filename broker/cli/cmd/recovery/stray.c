@@ -22,7 +22,7 @@ struct strays {
     const struct cli_args *args;
     struct cli_cluster cluster;
     struct kb_arena arena;
-    struct stray *items; /* those that the operands select, by node and name */
+    struct stray *items; /* the stray logs that the operands select, ordered by node and name */
     size_t count;
     size_t capacity;
     bool matched[CLI_OPERANDS_MAX];

@@ -11,7 +11,7 @@ struct cli_decoding {
     const struct cli_format *format;
     struct cli_decoder *decoder;
     struct kb_buf key, value;
-    struct kb_buf members; /* of the decoded fields, as JSON text that keeps all digits */
+    struct kb_buf members; /* the decoded fields as JSON text, which keeps all digits of numbers */
     uint64_t failures;
 };
 
@@ -76,7 +76,7 @@ void cli_decoding_print(struct cli_decoding *d, const char *topic, const struct 
     }
     d->value.size = 0;
     sch_json_print(object, 0, &d->value);
-    d->value.size--; /* the closing brace */
+    d->value.size--; /* drops the closing brace */
     kb_buf_append(&d->value, d->members.data, d->members.size);
     kb_buf_append_str(&d->value, "}\n");
     (void)fwrite(d->value.data, 1, d->value.size, d->args->out);

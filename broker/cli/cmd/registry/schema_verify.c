@@ -16,7 +16,8 @@ static void add(struct report *report, const char *subject, const Kvorum__Regist
                       cli_known_json(s != NULL ? s->id : -1), "problem", cli_text_json(text));
 }
 
-/* Lists the problems in reverse, as its caller does the versions. */
+/* Verifies one version. Its problems are added in reverse order, because the caller goes from the
+ * newest version to the oldest and then reverses the list. */
 static void verify_version(struct cli_registry *r, struct cli_history *h,
                            const Kvorum__RegistrySchema *s, bool is_latest, struct report *report)
 {
@@ -39,7 +40,7 @@ static void verify_version(struct cli_registry *r, struct cli_history *h,
     (void)sch_free(parsed);
 }
 
-/* Records outlive a soft deletion. */
+/* Verifies soft-deleted versions too, because records that use them outlive the deletion. */
 static int verify_subject(struct cli_registry *r, struct cli_dependencies *d, const char *subject,
                           struct report *report)
 {
