@@ -90,7 +90,8 @@ static struct kw_acl literal(int8_t resource, struct kw_str name)
     return (struct kw_acl){.resource = resource, .pattern = KW_ACL_LITERAL, .name = name};
 }
 
-/* Those that only an entry names count too, or its Allow would escape a wide Deny. */
+/* Returns the source's resources that the mirror selects. A resource that only an ACL entry names
+ * counts too, or that entry's Allow would be copied without a wider Deny that covers it. */
 static struct sync_acls selected_resources(struct node_task *t, const struct sync_survey *s,
                                            const struct meta_mirror *m,
                                            const struct sync_acls *list)

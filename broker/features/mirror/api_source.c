@@ -37,7 +37,8 @@ static void cancel_check(struct node_request *rq)
     node_mirror_check_cancel(rq->op);
 }
 
-/* It makes the broker connect to an address of the client's choice, with a mirror's secrets. */
+/* A check needs Alter, because it makes the broker connect to an address of the client's choice,
+ * with a mirror's secrets. */
 static void check(struct node_request *rq, const Kvorum__MirrorCheckRequest *q)
 {
     if (!api_private_admit(rq, KW_ACL_ALTER, "The request"))
@@ -146,7 +147,7 @@ describe_groups(struct node_request *rq, const struct mirror_notes *notes, size_
     return list;
 }
 
-/* NULL if the arena refuses. */
+/* Converts the report for the response. Returns NULL if the arena refuses an allocation. */
 static Kvorum__MirrorPromotedStatus *describe_promoted(struct node_request *rq,
                                                        const struct mirror_promoted_report *r)
 {
@@ -191,7 +192,8 @@ static void describe_denials(struct node_request *rq, const struct meta_mirror *
     }
 }
 
-/* They follow the other groups, without a reason. An entry without a name stands for any others. */
+/* Appends the groups that the source no longer lists after the other groups, without a reason. An
+ * entry without a name stands for any that are not named. */
 static void add_dropped(struct node_request *rq, const struct mirror_inventory_result *r,
                         Kvorum__MirrorInventoryResponse *ret)
 {
@@ -266,7 +268,7 @@ static void on_inventory(void *arg, const struct mirror_inventory_result *r)
     response.error = r->error;
     response.message = kc_str(r->message);
     response.inventory = r->error == KW_NONE ? &found : NULL;
-    if (rq->arena.failed) /* the lists are incomplete */
+    if (rq->arena.failed) /* an allocation failed, so the lists are incomplete */
         node_request_reject_no_memory(rq);
     else
         node_request_respond(rq, &response);

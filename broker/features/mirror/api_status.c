@@ -219,7 +219,9 @@ static Kvorum__MirrorStatus *describe_mirror(struct node_request *rq, const stru
     ret->has_bytes_per_s = ret->has_backlog_bytes_per_s = 1;
     ret->bytes_per_s = counters.bytes_per_s;
     ret->backlog_bytes_per_s = counters.backlog_bytes_per_s;
-    if (counters.error != NULL && ret->hidden_topics == 0) { /* it may name any of the topics */
+    /* The error may name any of the topics, so it is shown only if none is hidden from the
+     * client. */
+    if (counters.error != NULL && ret->hidden_topics == 0) {
         ret->error = copy_text(rq, counters.error);
         ret->has_error_age_ms = 1;
         ret->error_age_ms = counters.error_age_ms;

@@ -55,7 +55,8 @@ static void on_appended(struct node_mirror_append *op)
     }
 }
 
-/* `op` has the records. `rest` follows them in its block, and is taken afterwards. */
+/* Appends the records in `op`. `rest` is the part of the response that follows them in the same
+ * block, and is processed afterwards. */
 static void append(struct mirror_copy *c, struct node_mirror_append op, struct kb_view rest)
 {
     op.partition = c->partition;
@@ -155,7 +156,8 @@ static void take_records(struct mirror_copy *c, const struct meta_partition *m,
     } else if (run.reason == RUN_CORRUPT) {
         mirror_copy_retry_corrupt(c, offset);
     } else if (offset > node_partition_log_end(c->partition) && offset == c->source.end) {
-        /* An empty partition has an offset too. */
+        /* An empty append moves the log end, because an empty source partition has an end offset
+         * too. */
         append(c, (struct node_mirror_append){0}, (struct kb_view){0});
     } else if (c->state != COPY_FETCHING) {
         c->error = kb_free(c->error);

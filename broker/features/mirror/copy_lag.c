@@ -14,7 +14,8 @@ static int64_t later(int64_t a_ms, int64_t b_ms)
     return a_ms > b_ms ? a_ms : b_ms;
 }
 
-/* On a slow link, a response is as old as its fetch took, and the next one takes as long. */
+/* How old the source's last response may be and still count as current. On a slow link, a response
+ * is as old as its fetch took, and the next one takes as long again. */
 static int64_t fresh_ms(const struct mirror_copy *c)
 {
     return FRESH_MS + (c->member != NULL ? 2 * (int64_t)c->member->link->took_ms : 0);
@@ -41,7 +42,8 @@ void mirror_lag_update(struct mirror_copy *c)
     c->caught_up |= committed_end(c) >= c->source.end;
     if (committed_end(c) < c->goal_end)
         return;
-    /* A busy source is always a little ahead. */
+    /* A busy source is always a little ahead, so reaching a recent end offset counts as caught
+     * up. */
     c->caught_up |= c->goal_ms > 0 && c->source.heard_ms - c->goal_ms < fresh_ms(c);
     c->complete_ms = later(c->complete_ms, c->goal_ms);
     c->goal_end = c->source.end;

@@ -186,7 +186,8 @@ static void ask_topic_ids(struct mirror_link *l, struct mirror_response *respons
 
 /* ---- Fetch ---- */
 
-/* Only whole batches count, because every cut one comes whole in a later response. */
+/* Tracks the size of the largest batch. Only whole batches count, because a batch that is cut off
+ * arrives whole in a later response. */
 static void note_batches(struct mirror_link *l, struct kb_view records)
 {
     struct kw_batch b;
@@ -377,7 +378,8 @@ static void fetch_when_due(struct mirror_link *l)
     uint64_t due_ms = l->responded_ms + (l->yields ? COMMIT_GRACE_MS : APPEND_GRACE_MS);
     if (l->counts[COPY_APPENDING] + l->counts[COPY_COMPARING] == 0 || now_ms >= due_ms)
         due_ms = mirror_pace_time(l, now_ms);
-    /* Each further response could be held too, and take the memory of clients' requests. */
+    /* The next fetch waits while a response is held for its new source epoch. Each further response
+     * could be held too, and take memory from clients' requests. */
     if (l->counts[COPY_NEW_EPOCH] > 0 && kb_timer_armed(l->hold_timer) &&
         due_ms < l->responded_ms + MIRROR_HOLD_MS)
         due_ms = l->responded_ms + MIRROR_HOLD_MS;

@@ -1,12 +1,14 @@
-/* Which copies go first (rule 14.17). A first copy is part of the backlog, and has a link and a
- * connection apart from the live copies, which have once caught up. While any live copy of the
- * mirror is in a hurry, the backlog's links rest (fetch_pace.c). */
+/* Decides which copies fetch first (rule 14.17). A partition's first copy is part of the backlog,
+ * which has a link and a connection apart from the live copies, those that have caught up once.
+ * While any live copy of the mirror urgently needs the network, the backlog's links pause
+ * (fetch_pace.c). */
 #include "broker/features/mirror/fetch_private.h"
 #include "broker/node/partition/copies.h"
 
 enum {
     BEHIND_MS = 2000,
-    SWITCH_MS = 30000, /* a promotion that takes longer waits for something else than the link */
+    /* A promotion that takes longer than this waits for something other than the link. */
+    SWITCH_MS = 30000,
     EXPECT_MS = 10000,
 };
 
@@ -15,8 +17,10 @@ bool mirror_copy_is_backlog(const struct mirror_copy *c)
     return !c->caught_up && node_is_first_copy(c->partition);
 }
 
-/* The proof holds for the new connection too if that was open while the old one served a call: one
- * process has then served both. Otherwise each move would fetch the last batch again. */
+/* Moves a copy that has caught up from the backlog's link to the live link. The copy's proof that
+ * it matches the source also holds for the new connection if that was open while the old one served
+ * a call, because one process has then served both. Without that rule, each move would fetch the
+ * last batch again. */
 static void go_live(struct mirror_copy *c, uint64_t now_ms)
 {
     const struct mirror_link *from = c->member->link;
@@ -32,7 +36,8 @@ static void go_live(struct mirror_copy *c, uint64_t now_ms)
     mirror_session_move(c, to);
 }
 
-/* A promotion's polls need the link, and its applications are stopped meanwhile. */
+/* Whether a live copy needs the network so urgently that the backlog must pause. That includes a
+ * promotion, whose polls need the network while its applications are stopped. */
 static bool is_in_a_hurry(struct mirror_copy *c)
 {
     const struct meta_partition *m = mirror_copy_metadata(c);
@@ -65,7 +70,7 @@ void mirror_order_survey(struct mirror_feed *f, uint64_t now_ms)
     TAILQ_FOREACH(l, &f->links, entries)
     {
         f->share.has_backlog |= l->backlog;
-        if (l->backlog) /* its rest may be over */
+        if (l->backlog) /* the backlog's pause may be over */
             mirror_link_wake(l);
     }
 }

@@ -1,12 +1,17 @@
-/* How much and how often links fetch: memory, both sides' throttles, and room for live copies and
- * for local clients. */
+/* Decides how much and how often links fetch, given the memory, the throttles of both clusters, and
+ * the needs of live copies and local clients. */
 #include "broker/features/mirror/fetch_private.h"
 
 enum {
     FETCH_BYTES_MIN = 1 << 10,
-    BATCHES_MIN = 4,   /* of a fetch for more than one, because the source cuts the last one off */
-    BACKLOG_PARTS = 8, /* it keeps one of the time, and of the throttle */
-    BUDGET_PARTS = 8,  /* each link has two responses, so all use a quarter of the budget */
+    /* A fetch for several batches asks for at least this many, because the source cuts the last one
+     * off. */
+    BATCHES_MIN = 4,
+    /* The backlog always gets one part in this many of the time, and of the throttle. */
+    BACKLOG_PARTS = 8,
+    /* Each link has up to two responses, so all links together use a quarter of the request
+     * budget. */
+    BUDGET_PARTS = 8,
     THROTTLED_FETCHES_PER_SECOND = 4,
     BUSY_MS = 200,               /* after a client's append */
     YIELD_FETCH_BYTES = 2 << 20, /* for all links and one more */
@@ -19,7 +24,8 @@ enum {
     SOURCE_THROTTLE_MS_MAX = 60000,
 };
 
-/* Their rate cannot tell: it falls when the mirror makes them wait. */
+/* Whether local clients have appended recently. Their rate would be no measure, because it falls
+ * when the mirror makes them wait. */
 static bool clients_are_busy(struct node *n)
 {
     struct node_mirrors *all = n->mirrors;
@@ -42,8 +48,9 @@ int32_t mirror_pace_bytes(const struct mirror_link *l)
     bool is_slow = bytes <= 2 * l->batch_bytes && bytes < MIRROR_WINDOW_BYTES_MAX;
     if (f->share.bytes > 0)
         bytes = kb_min(bytes, f->share.bytes / THROTTLED_FETCHES_PER_SECOND / f->links_count);
-    /* A large first batch comes whole, and nothing is cut off behind it. A partition with small
-     * batches must still get many of them in its turn. */
+    /* A fetch asks either for less than one batch, which the source returns whole with nothing cut
+     * off behind it, or for several batches. The small limit still lets a partition with small
+     * batches get many of them in its turn. */
     if (is_slow || bytes <= l->batch_bytes)
         bytes = kb_min(bytes, l->batch_bytes / BATCHES_MIN);
     else
@@ -102,8 +109,8 @@ void mirror_pace_fetched(struct mirror_link *l, size_t size_bytes, int32_t throt
         charge(&f->live_throttled_until_us, l, cost_us);
 }
 
-/* Live copies may use the whole throttle. The backlog gets what they leave, and at least its share,
- * for which they then wait. */
+/* When the throttle allows the link's next fetch. Live copies may use the whole throttle. The
+ * backlog gets what they leave, but at least its own share, for which the live copies then wait. */
 static uint64_t throttled_until_ms(const struct mirror_link *l, uint64_t now_ms)
 {
     const struct mirror_feed *f = l->feed;

@@ -28,7 +28,8 @@ enum {
     MIRROR_BACKLOG_CHANNEL = 2,
     MIRROR_FETCH_VERSION_MIN = 12,   /* LastFetchedEpoch */
     MIRROR_FETCH_VERSION_BY_ID = 13, /* below it, Fetch names topics */
-    MIRROR_HOLD_MS = 1000,           /* of a response, while its source epochs are committed */
+    /* How long a response is held while its source epochs are committed. */
+    MIRROR_HOLD_MS = 1000,
 };
 
 /* The states from COPY_FETCHING to COPY_FINDING_END have a link. */
@@ -39,8 +40,8 @@ enum copy_state {
     COPY_COMPARING,       /* holds a response, and reads its own batch to compare it */
     COPY_READING_CONFIGS, /* holds a response, and waits for the source's configs */
     COPY_APPENDING,       /* may hold the rest of a response, which has a new source epoch */
-    COPY_NEW_EPOCH,       /* waits until that epoch is committed, and may hold its batches */
-    COPY_FINDING_START,   /* its offset was out of range: ListOffsets tells why */
+    COPY_NEW_EPOCH,       /* waits until a new source epoch is committed; may hold batches */
+    COPY_FINDING_START,   /* the offset was out of range; ListOffsets tells why */
     COPY_FINDING_END,
     COPY_HALTING, /* waits until its halt is committed */
     COPY_SEALING,
@@ -50,7 +51,8 @@ enum copy_state {
 
 /* What a copy has checked since its last interruption. */
 struct mirror_proof {
-    bool done; /* its end matches the source, or the two have no record in common to compare */
+    /* The copy's end matches the source, or the two have no record in common to compare. */
+    bool done;
     bool configs_read;
     uint64_t connection_id; /* for which that holds; 0 = before the first response */
     int64_t low, high;      /* a later batch to compare can only lie between these offsets */
@@ -91,7 +93,7 @@ struct mirror_copy {
     struct node_mirror_append append;
     struct kb_block *held_frame; /* or NULL */
     struct kb_view held_records;
-    uint64_t fetched_ms; /* when its last response came */
+    uint64_t fetched_ms; /* when the copy's last response came */
 
     struct mirror_proof proof;
 
@@ -102,7 +104,7 @@ struct mirror_copy {
     } source;
     int64_t goal_end, goal_ms; /* an earlier source end, on which the copy is gaining */
     int64_t complete_ms;       /* the copy has all that the source had then */
-    bool caught_up;            /* at some time in this leader epoch */
+    bool caught_up;            /* the copy has caught up at some time in this leader epoch */
     int64_t final_end;         /* with COPY_SEALING: the log end offset before the seal */
 
     /* copy_start.c */
@@ -112,7 +114,7 @@ struct mirror_copy {
     struct {
         bool queued;
         bool sent;                /* in the update that is in flight */
-        enum copy_state sent_for; /* its state then */
+        enum copy_state sent_for; /* the copy's state when it was sent */
         uint32_t item;            /* and its position */
         bool sealed;              /* with COPY_SEALING: the seal is committed */
         uint64_t progress_ms;     /* when progress was last sent */
@@ -133,7 +135,7 @@ struct mirror_member {
     enum copy_state counted;  /* under which state the link counts it */
     bool in_session;          /* the source knows it, or will after the request in flight */
     bool changed;             /* the next request must name it, and responses are out of date */
-    bool confirmed;           /* it has had a good response, so silence means no change */
+    bool confirmed;           /* the copy has had a good response, so silence means no change */
     bool asked;               /* in the ListOffsets or DescribeConfigs request in flight */
     TAILQ_ENTRY(mirror_member) order;
     TAILQ_ENTRY(mirror_member) changes;
@@ -149,11 +151,12 @@ struct mirror_link {
     struct mirror_call call;
     struct kb_arena arena; /* holds the request */
     uint64_t called_ms;
-    uint64_t connection_id;    /* of its last response; 0 = none */
-    uint64_t connected_ms;     /* of the first response on that connection */
-    uint64_t served_ms;        /* called_ms of the last one */
-    uint64_t expects_until_ms; /* for copies from the backlog, so it connects without any */
-    uint64_t sent_ms;          /* of the last fetch */
+    uint64_t connection_id; /* the connection of the link's last response; 0 = none */
+    uint64_t connected_ms;  /* when the first response on that connection came */
+    uint64_t served_ms;     /* called_ms of the last call that had a response */
+    /* Until then, copies from the backlog are expected, so the link connects even without any. */
+    uint64_t expects_until_ms;
+    uint64_t sent_ms; /* when the last fetch was sent */
     int64_t sent_wall_ms;
     struct mirror_response *unconfirmed; /* a fetch by name, until its topic ids are checked */
 
@@ -168,18 +171,19 @@ struct mirror_link {
 
     /* fetch_link.c */
     int32_t fetch_bytes;  /* the limit of the last fetch */
-    bool offsets_changed; /* it differed from the one before */
+    bool offsets_changed; /* the last fetch had other offsets than the one before */
     int64_t heard_ms;     /* sent_wall_ms of the last fetch that had a complete response */
     uint64_t responded_ms;
-    uint64_t took_ms; /* the last fetch, if it had records; else 0 */
+    uint64_t took_ms; /* how long the last fetch took if it had records; else 0 */
     struct kb_timer *hold_timer;
 
     /* fetch_pace.c */
     struct mirror_window window;
-    uint64_t batch_bytes; /* about the largest of the last responses */
+    uint64_t batch_bytes; /* about the largest batch in the last responses */
     uint64_t not_before_ms;
-    uint64_t turn_ms;        /* of the backlog: its share allows the next fetch then */
-    bool overdraws;          /* the throttle had nothing to spare for the last one */
+    uint64_t turn_ms; /* for a backlog link: when its share allows the next fetch */
+    /* The last fetch was sent although the throttle had nothing to spare. */
+    bool overdraws;
     bool yields;             /* to clients: it rests once the last response is committed */
     uint64_t working_ms;     /* since when it works on that response; 0 = it rests */
     uint64_t empty_since_ms; /* all responses have been quiet since; 0 = the last one was not */
@@ -194,16 +198,16 @@ struct mirror_share {
     uint64_t fetched_bytes;  /* since surveyed_ms */
     uint64_t surveyed_ms;
     size_t others;     /* brokers that copy */
-    uint64_t *demands; /* that they have reported since surveyed_ms */
+    uint64_t *demands; /* the rates that those brokers have asked for since surveyed_ms */
     size_t demands_count;
-    bool has_backlog, hurries; /* this broker; see node_mirror_hurries */
+    bool has_backlog, hurries; /* both are about this broker; see node_mirror_hurries */
     uint64_t others_hurry_until_ms;
 };
 
 struct mirror_rate {
     uint64_t bytes; /* appended since the last survey */
     uint64_t bytes_per_s;
-    uint64_t samples; /* since it was last idle */
+    uint64_t samples; /* surveys since the rate was last 0 */
 };
 
 struct mirror_feed {
@@ -227,7 +231,8 @@ struct mirror_feed {
 
     /* fetch_pace.c */
     struct mirror_share share;
-    uint64_t throttled_until_us, live_throttled_until_us; /* by all fetches; by the live ones */
+    /* Until when all fetches together, and the live fetches alone, have used up the throttle. */
+    uint64_t throttled_until_us, live_throttled_until_us;
     struct mirror_rate rate, backlog_rate;
 
     uint64_t bytes, records, errors;
@@ -261,7 +266,8 @@ void mirror_copy_set_state(struct mirror_copy *c, enum copy_state state);
 /* Keep these records for as long as it is in this state. frame may be NULL. */
 void mirror_copy_hold(struct mirror_copy *c, enum copy_state state, struct kb_view records,
                       struct kb_block *frame);
-/* It fetches for its proof. With an obstacle it appends nothing, and needs none. */
+/* Whether the copy fetches to prove that it matches the source. A copy with an obstacle appends
+ * nothing, and so needs no proof. */
 static inline bool mirror_copy_is_proving(const struct mirror_copy *c)
 {
     return !c->proof.done && c->obstacle == NULL;
@@ -289,7 +295,8 @@ void mirror_copy_fetched(struct mirror_copy *c, const struct kw_fetch_response_p
 void mirror_copy_found(struct mirror_copy *c, const struct kw_list_offsets_response_partition *p);
 /* The source has long returned nothing for c, which is COPY_FETCHING, although it could have. */
 void mirror_copy_drained(struct mirror_copy *c);
-/* Continue with the response that c holds, if any. configs were read after it, or are NULL. */
+/* Continue with the response that c holds, if any. `configs` are the source's configs, read after
+ * that response, or NULL. */
 void mirror_copy_take_held(struct mirror_copy *c, const struct mirror_compaction *configs);
 
 /* ---- copy_proof.c ---- */
@@ -317,7 +324,7 @@ void mirror_gaps_take_configs(struct mirror_link *l, const struct kw_describe_co
 /* Bring heard_ms and complete_ms up to date. Call it before the source's offsets change. */
 void mirror_lag_update(struct mirror_copy *c);
 struct mirror_progress mirror_lag_progress(struct mirror_copy *c);
-/* Whether the metadata log may record that. */
+/* Whether the copy has caught up, and kvorum.version allows the metadata log to record that. */
 bool mirror_lag_has_caught_up(const struct mirror_copy *c);
 /* Whether the metadata log should get its progress. */
 bool mirror_lag_is_news(struct mirror_copy *c);
@@ -325,7 +332,7 @@ bool mirror_lag_is_news(struct mirror_copy *c);
 /* ---- fetch_route.c ---- */
 
 struct mirror_feed *mirror_feed_new(struct node *n, const struct meta_mirror *m);
-/* It has no copies. */
+/* Frees a feed, which must have no copies left. */
 void mirror_feed_free(struct mirror_feed *f);
 /* A copy has become COPY_UNROUTED. */
 void mirror_feed_wake(struct mirror_feed *f);
@@ -336,7 +343,8 @@ void mirror_feed_survey(struct mirror_feed *f, uint64_t now_ms);
 
 /* Made if there is none. It frees itself once it has no copies. */
 struct mirror_link *mirror_link_to(struct mirror_feed *f, int32_t broker_id, bool backlog);
-/* One of its copies holds a response in COPY_NEW_EPOCH. It loses that after MIRROR_HOLD_MS. */
+/* Call when one of the link's copies holds a response in COPY_NEW_EPOCH. The copy drops that
+ * response after MIRROR_HOLD_MS. */
 void mirror_link_watch_holds(struct mirror_link *l);
 void mirror_link_wake(struct mirror_link *l);
 void mirror_link_free(struct mirror_link *l);
@@ -346,7 +354,7 @@ void mirror_link_free(struct mirror_link *l);
 void mirror_session_join(struct mirror_link *l, struct mirror_copy *c);
 /* The copy's state has changed. Without a link in that state, it leaves. */
 void mirror_session_update(struct mirror_copy *c);
-/* It is COPY_FETCHING, and stays so. */
+/* Moves a copy to another link. The copy must be in COPY_FETCHING, and stays in that state. */
 void mirror_session_move(struct mirror_copy *c, struct mirror_link *to);
 void mirror_session_release(struct mirror_link *l);
 struct kw_fetch_request *mirror_session_request(struct mirror_link *l, int16_t version);
@@ -365,7 +373,8 @@ void *mirror_request_array(struct kb_arena *arena, size_t count, size_t size_byt
 /* ---- fetch_order.c ---- */
 
 bool mirror_copy_is_backlog(const struct mirror_copy *c);
-/* Call every second. */
+/* Moves the copies that have caught up to their live links, and notes whether the backlog must
+ * pause. Call every second. */
 void mirror_order_survey(struct mirror_feed *f, uint64_t now_ms);
 
 /* ---- fetch_share.c ---- */

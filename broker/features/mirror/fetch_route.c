@@ -57,7 +57,8 @@ static void attach(struct mirror_copy *c, struct mirror_source_partition leader)
                           leader.leader_epoch, last_epoch);
     } else if (local_obstacle(c, m) == NULL &&
                node_partition_high_watermark(c->partition) < node_partition_log_end(c->partition)) {
-        mirror_copy_set_state(c, COPY_UNROUTED); /* its proof can read only committed records */
+        /* The comparison with the source can read only committed records, so the copy waits. */
+        mirror_copy_set_state(c, COPY_UNROUTED);
     } else {
         mirror_proof_begin(c);
         c->source_leader_epoch = leader.leader_epoch;

@@ -1,6 +1,7 @@
-/* Divides a mirror's throttle among the brokers that copy. Each may use an equal part. One that
- * needs more asks the others every second, and shares what they leave with those that also do.
- * One with a backlog asks too, because it must yield to their live copies. */
+/* Divides a mirror's throttle among the brokers that copy. Each broker may use an equal part. A
+ * broker that needs more asks the others every second, and shares what they leave unused with the
+ * brokers that also need more. A broker with a backlog asks too, because it must yield to the
+ * others' live copies. */
 #include "broker/features/import/import.h"
 #include "broker/features/mirror/fetch_private.h"
 #include "coordinator/metadata/features.h"
@@ -69,7 +70,9 @@ void mirror_share_match(struct mirror_feed *f)
 
 static void on_demand(struct node_task *t, void *arg, const Kvorum__MirrorPeerResponse *r)
 {
-    enum { HURRY_MS = 1500 }; /* until the next survey has its responses */
+    /* How long another broker's urgent need pauses the backlog: until the next survey has its
+     * responses. */
+    enum { HURRY_MS = 1500 };
     struct mirror_share *s = arg;
     const Kvorum__MirrorOffsets *got = r != NULL && r->n_high_watermarks == 1
                                            ? r->high_watermarks[0]
@@ -101,7 +104,7 @@ static void ask_others(struct mirror_feed *f)
     kb_map_release(&others);
 }
 
-/* An average over about ten surveys. */
+/* Updates the rate, as a moving average over about ten surveys. */
 static void measure(struct mirror_rate *r, uint64_t elapsed_ms)
 {
     enum { SAMPLES_MAX = 10 };

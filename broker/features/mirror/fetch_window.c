@@ -1,5 +1,6 @@
-/* A fetch should take half a second and three times the latency. Long round trips then cost at
- * most a third of the link's rate, and a slow link still delivers a response every few seconds. */
+/* Sizes fetches so that one takes half a second plus three times the latency. Long round trips then
+ * cost at most a third of the link's rate, and a slow link still delivers a response every few
+ * seconds. */
 #include "broker/features/mirror/fetch_window.h"
 
 enum {
@@ -22,12 +23,13 @@ void mirror_window_fetched(struct mirror_window *w, uint64_t limit_bytes, uint64
     uint64_t bytes = mirror_window_bytes(w);
     if (size_bytes == 0)
         return;
-    if (size_bytes < limit_bytes / 4) { /* the source had no more, so it may have waited */
+    /* The source had no more records, so the fetch may have waited for them. */
+    if (size_bytes < limit_bytes / 4) {
         if (took_ms <= wait_ms + TARGET_MS_MAX)
             return;
         took_ms -= wait_ms;
     }
-    /* If the smallest fetch is slow too, its size is not the reason. */
+    /* If even the smallest fetch is slow, the cause is latency and not its size. */
     if (w->bytes == 0 || took_ms < w->latency_ms ||
         (bytes == BYTES_MIN && size_bytes <= FIRST_BYTES))
         w->latency_ms = took_ms;

@@ -32,7 +32,7 @@ struct compared_group {
     size_t offsets_count;
     uint64_t goal; /* the lowest sum of its offsets that the source has reported */
     bool dropped;  /* only this cluster lists it */
-    bool moved;    /* it was handed over, so it goes on here */
+    bool moved;    /* the group was handed over, so it continues in this cluster */
     bool passed;
 };
 
@@ -43,14 +43,18 @@ struct mirror_inventory {
     struct sync_survey survey; /* the selected topics have a copy, with the id copy_id */
     struct kb_regex *narrowed;
     bool is_plan, has_no_topics;
-    struct kb_regex *handed_over; /* of a plan; NULL = no group is */
-    struct sync_topic **copies;   /* whose configs are still to be compared */
+    struct kb_regex *handed_over; /* the groups that a plan hands over; NULL = none */
+    struct sync_topic **copies;   /* the topics whose configs are still to be compared */
     size_t copies_count;
     bool awaits_configs; /* the next poll may bring those of this step */
     struct compared_group *groups;
-    size_t source_groups;     /* the first of survey.groups, by id; the dropped ones follow */
-    size_t next_read, next;   /* of the groups: the source's offsets, and then those here */
-    bool has_judged_promoted; /* after the first round */
+    /* The number of the source's groups, which come first in survey.groups, sorted by id. The
+     * dropped groups follow. */
+    size_t source_groups;
+    /* The next group whose offsets are read on the source, and the next whose offsets are read
+     * here. */
+    size_t next_read, next;
+    bool has_judged_promoted; /* set after the first round */
     struct mirror_inventory_result result;
 };
 
@@ -88,7 +92,7 @@ static void respond(struct node_task *t)
     node_mirror_inventory_cancel(v);
 }
 
-/* NULL if it has been removed, and the task then has the error. */
+/* Returns the mirror. If it has been removed, returns NULL and sets the task's error. */
 static const struct meta_mirror *mirror_of(struct mirror_inventory *v)
 {
     const struct meta_mirror *m = meta_mirror_by_id(v->task.node->image, v->mirror_id);
@@ -289,7 +293,8 @@ static void plan_group(struct mirror_inventory *v, const struct meta_mirror *m,
     bool reads_others = false;
     if (v->handed_over != NULL && sync_matches(v->handed_over, g->id)) {
         sync_note(&v->result.selected_groups, g->id, "", false);
-        /* A handover copies no offsets of a promoted topic, so later commits would be lost. */
+        /* The topics that the group reads are checked too, because a handover copies no offsets of
+         * a promoted topic, so later commits for it would be lost. */
         for (size_t i = 0; i < g->offsets_count; i++)
             v->survey.topics[g->offsets[i].topic - v->survey.topics].concerned = true;
         return;
@@ -338,7 +343,7 @@ static void take_group(struct mirror_inventory *v, const struct meta_mirror *m,
         note_group(g, from->reason);
     else
         read_local(t, g);
-    from->error = KW_NONE; /* for the next round */
+    from->error = KW_NONE; /* cleared, so that the next round reads the group again */
 }
 
 static void read_groups(struct node_task *t);
@@ -542,7 +547,9 @@ static const char *select_topic(struct mirror_inventory *v, const struct meta_mi
         topic->promoted &= v->handed_over != NULL;
         return NULL;
     }
-    if (topic->skipped != NULL && m->phase != META_MIRROR_ENDED) /* its remedy needs the mirror */
+    /* The reason for skipping is given only while the mirror runs, because its remedy needs the
+     * mirror. */
+    if (topic->skipped != NULL && m->phase != META_MIRROR_ENDED)
         return topic->skipped;
     if (copy == NULL)
         return topic->role == SYNC_TOPIC_FINISHED ? "its copy was deleted here" : "it has no copy";
@@ -553,7 +560,7 @@ static const char *select_topic(struct mirror_inventory *v, const struct meta_mi
     if (topic->role != SYNC_TOPIC_COPIED && v->narrowed == NULL && m->phase != META_MIRROR_ENDED)
         return NULL;
     if (topic->promoted && !kb_uuid_equal(&topic->id, &copy->mirrored->source_topic_id))
-        return NULL; /* sync_judge_promoted reports it */
+        return NULL; /* sync_judge_promoted reports a topic that was created again */
     if (topic->problem != NULL)
         return topic->problem;
     if (!kb_uuid_equal(&topic->id, &copy->mirrored->source_topic_id))

@@ -13,14 +13,16 @@ struct sync_survey;
 struct mirror_inventory_result {
     enum kw_error error; /* with one, only message is valid */
     const char *message;
-    struct mirror_notes topics, groups; /* that are missing or differ */
+    struct mirror_notes topics, groups; /* the topics and groups that are missing or differ */
     struct mirror_notes dropped;        /* groups with offsets here that the source does not list */
     bool may_lack_dropped;              /* a coordinator here has not reported all of its groups */
     bool has_compared_groups;
     uint32_t compared_groups;
     struct mirror_promoted_report promoted;
-    const struct sync_survey *survey; /* its selected topics were compared, and have their bounds */
-    struct mirror_notes affected_groups, selected_groups; /* of a plan */
+    /* The source's topics. The selected ones were compared, and have their start and end
+     * offsets. */
+    const struct sync_survey *survey;
+    struct mirror_notes affected_groups, selected_groups; /* only for a plan */
 };
 
 struct mirror_inventory;

@@ -27,7 +27,8 @@ enum mirror_activity {
 
 struct mirror_progress {
     enum mirror_activity activity;
-    bool unproved; /* its end has not been compared with the source since the last interruption */
+    /* The copy's end has not been compared with the source since the last interruption. */
+    bool unproved;
     /* Of the source's last response to this leader; -1 before the first. */
     int64_t source_start, source_last_stable, source_end;
     int64_t source_age_ms; /* since that response */
@@ -47,15 +48,16 @@ void node_mirror_allow_start(const struct node_partition *p, int64_t start);
 /* Of this broker, since it first led a partition of the mirror. */
 struct mirror_counters {
     uint64_t bytes, records, errors;
-    uint64_t bytes_per_s;         /* of the last seconds */
-    uint64_t backlog_bytes_per_s; /* the part of first copies */
+    uint64_t bytes_per_s;         /* averaged over the last seconds */
+    uint64_t backlog_bytes_per_s; /* the part of bytes_per_s that is for first copies */
     const char *error;     /* the last one of any partition, or NULL. Valid until the next event */
     uint64_t error_age_ms; /* with error */
 };
 struct mirror_counters node_mirror_counters(struct node *n, const char *mirror_name);
 /* Bytes per second that this broker needs of a mirror's throttle. UINT64_MAX: all it can get. */
 uint64_t node_mirror_demand(const struct node *n, uint64_t mirror_id);
-/* A live copy of this broker needs the link, so the backlog of all brokers should yield. */
+/* Whether a live copy on this broker urgently needs the network, so that the backlog of all brokers
+ * should yield. */
 bool node_mirror_hurries(const struct node *n, uint64_t mirror_id);
 
 /* Only the leader of a copy asks its source. Followers then repair from the leader. */

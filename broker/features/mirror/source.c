@@ -160,7 +160,9 @@ void mirror_call_cancel(struct mirror_call *call)
 void mirror_source_rotate(struct mirror_source *s)
 {
     s->rotated_ms = node_now(s->node);
-    if (s->searching) /* it has moved on already, and could skip the only address that works */
+    /* A running search has moved on already, and a second step could skip the only address that
+     * works. */
+    if (s->searching)
         return;
     s->any_address++;
     if (s->mirror_id != 0 && s->brokers_count > 0 &&
@@ -438,7 +440,8 @@ static bool is_awaited(const struct mirror_connection *c)
     return j != NULL;
 }
 
-/* A large batch may take minutes on a slow link, and would take as long again. */
+/* Extends the deadline while a response is still arriving. A large batch may take minutes on a slow
+ * link, and a retry would take as long again. */
 static void extend_if_arriving(struct mirror_connection *c, uint64_t now_ms)
 {
     enum { STALLED_MS = 10000, BYTES_MIN = 16 << 10 };

@@ -29,8 +29,8 @@ struct mirror_source *mirror_source_free(struct mirror_source *s);
 /* Calls to any broker go to another one from now on, as when its metadata seems stale. */
 void mirror_source_rotate(struct mirror_source *s);
 
-/* It rises when the client loses a connection, or connects after it had none. While it
- * stays the same, the source has kept running, so nobody has rebuilt or restored it. */
+/* A number that rises when the client loses a connection, or connects after it had none. While the
+ * number stays the same, the source has kept running, so nobody has rebuilt or restored it. */
 uint64_t mirror_source_session(const struct mirror_source *s);
 
 /* ---- calls ---- */
@@ -84,8 +84,8 @@ struct mirror_call {
     /* Optional. Returns the request in place of `request`, just before it is written. It must not
      * call into the source. */
     const void *(*prepare)(struct mirror_call *call, int16_t version);
-    /* For connecting, waiting and the response; 0 = MIRROR_CALL_TIMEOUT_MS. It is extended while a
-     * response arrives on the call's connection. */
+    /* The time for connecting, waiting and the response; 0 = MIRROR_CALL_TIMEOUT_MS. The deadline
+     * is extended while a response arrives on the call's connection. */
     uint32_t timeout_ms;
     /* Runs once, in a later event. The response is borrowed. The call may be sent again or freed.
      * A call that fails takes some time, so a retry needs no pause. */

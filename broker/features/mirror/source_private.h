@@ -22,23 +22,26 @@ enum mirror_connection_state {
 struct mirror_connection;
 typedef void mirror_step_fn(struct mirror_connection *c, struct mirror_response *response);
 
-/* It has at most one request in flight, as a Kafka broker serves no more. */
+/* A connection has at most one request in flight, because a Kafka broker serves no more at a
+ * time. */
 struct mirror_connection {
     struct mirror_source *source;
     TAILQ_ENTRY(mirror_connection) entries;
     struct mirror_address address;
     uint8_t channel;
     enum mirror_connection_state state;
-    struct kb_conn *conn;             /* NULL while closed */
-    struct mirror_settings *settings; /* that it was opened with; NULL while closed */
-    uint64_t id;                      /* of conn */
+    struct kb_conn *conn; /* NULL while closed */
+    /* The settings that conn was opened with; NULL while closed. */
+    struct mirror_settings *settings;
+    uint64_t id; /* of conn */
     struct kcl_handshake handshake;
     struct kw_request_header header; /* of the last request */
     mirror_step_fn *step;            /* takes the response; NULL = none is awaited */
     uint64_t deadline_ms;            /* of that response */
-    size_t arrived_bytes;            /* of it, when the deadline was last extended */
+    /* How much of the response had arrived when the deadline was last extended. */
+    size_t arrived_bytes;
     uint64_t used_ms;
-    struct node_retry retry; /* it stays closed until that is due */
+    struct node_retry retry; /* the connection stays closed until the retry is due */
 };
 
 /* A call in progress. */
@@ -53,9 +56,10 @@ struct mirror_job {
     int32_t broker_id;
     struct mirror_connection *connection; /* NULL until it is routed, and once it is finished */
     bool sent;
-    bool all_topics;                  /* it is a Metadata request for them */
-    struct mirror_response *failure;  /* the most telling one among the addresses tried */
-    struct mirror_response *response; /* it is finished; done runs at deadline_ms */
+    bool all_topics;                 /* the call is a Metadata request for all topics */
+    struct mirror_response *failure; /* the most telling one among the addresses tried */
+    /* Set when the call is finished; `done` then runs at deadline_ms. */
+    struct mirror_response *response;
 };
 
 struct mirror_source {
@@ -65,7 +69,7 @@ struct mirror_source {
     char *remedy; /* "PATH", or how to provide that file, for messages */
     char *bootstrap;
     uint64_t mirror_id;               /* whose addresses it follows; 0 = none */
-    char *remembered;                 /* its source_brokers */
+    char *remembered;                 /* the mirror's source_brokers */
     struct mirror_address *addresses; /* of the bootstrap list, then those; NULL = bad arguments */
     size_t bootstrap_count, addresses_count;
     uint64_t session;

@@ -323,7 +323,7 @@ static void poller_restart(struct sync_poller *poller, const struct meta_mirror 
     sync_promotion_release(&poller->promotion);
     sync_notes_release(&poller->report.waiting);
     sync_notes_release(&poller->report.waiting_groups);
-    if (m->phase == META_MIRROR_ENDED) /* nothing keeps it current any more */
+    if (m->phase == META_MIRROR_ENDED) /* no later poll would keep the report current */
         sync_promoted_release(&poller->report.promoted);
     poller->report.needs_force = false;
     if (m->paused && is_promoting(poller->task.node->image, m))

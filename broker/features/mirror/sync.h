@@ -23,9 +23,9 @@ struct mirror_notes {
     uint32_t total;
 };
 
-/* Of promoted topics, on the source (rule 14.15). */
+/* What has happened on the source to the topics that are promoted (rule 14.15). */
 struct mirror_promoted_report {
-    struct mirror_notes late; /* they have got records or commits since */
+    struct mirror_notes late; /* topics with records or commits since their promotion */
     struct mirror_notes unchecked;
     struct mirror_notes retired;
 };
@@ -43,7 +43,8 @@ struct mirror_sync_report {
     struct mirror_notes offsets_held;     /* at most one: what newer offsets wait for */
     uint64_t held_ms;                     /* since when */
     struct mirror_notes repeating_groups; /* share groups with acknowledgements that are lost */
-    struct mirror_notes waiting_groups;   /* for their handover; with used_here, for an operator */
+    /* Groups whose handover waits; with used_here, for an operator. */
+    struct mirror_notes waiting_groups;
     struct mirror_promoted_report promoted;
     struct kb_map sizes; /* see mirror_source_bytes */
 };

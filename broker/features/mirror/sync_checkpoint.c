@@ -10,7 +10,8 @@
 
 enum { WITNESSES_MAX = 3 };
 
-/* It lives in its poll's arena, and takes that over if it has to wait. */
+/* A checkpoint is allocated in its poll's arena, and takes that arena over if it has to wait for
+ * records. */
 struct sync_checkpoint {
     struct kb_arena arena;
     uint64_t read_ms;
@@ -109,7 +110,8 @@ static bool is_reached(struct sync_poll *p, struct sync_checkpoint *c)
     return c->complete;
 }
 
-/* It waits for records that will never come. */
+/* Whether the old checkpoint waits for records that will never come, because the source no longer
+ * has them. */
 static bool is_obsolete(const struct sync_checkpoint *old, const struct sync_checkpoint *fresh)
 {
     for (size_t i = 0; fresh->complete && i < old->ends.topics_count; i++) {
@@ -323,7 +325,9 @@ struct import_offset sync_checkpoint_offset(const struct sync_poll *p, const str
         /* A lower offset skips nothing, but newer metadata may record progress too. */
         to.offset = old->offset < o->offset ? old->offset : o->offset;
         to.metadata = old->metadata;
-        to.at_least = g->is_final && !g->is_ready; /* its consumers may start at any moment */
+        /* The offset must not move back, because the group's consumers may start here at any
+         * moment. */
+        to.at_least = g->is_final && !g->is_ready;
     }
     /* The same holds for an offset among the records that --start has left out. */
     const struct meta_partition *m = meta_image_partition(p->task.node->image, to.topic_id,

@@ -136,7 +136,7 @@ static bool requires_stable(const struct sync_poll *p)
     return (p->promoting || p->hands_over) && !KB_MUTANT("mirror-copies-unstable-offsets");
 }
 
-/* Whether the group's copy gets it. */
+/* Whether this offset of the source's group is to be written to the group in this cluster. */
 static bool takes_offset(struct node_task *t, struct sync_group *g,
                          const struct sync_group_offset *o)
 {
@@ -152,7 +152,8 @@ static bool takes_offset(struct node_task *t, struct sync_group *g,
     return o->error == KW_NONE;
 }
 
-/* The arrays have grown in the scratch arena, which leaves up to three quarters unused. */
+/* Copies the offsets that are needed into the task's arena. The arrays have grown in the scratch
+ * arena, which leaves up to three quarters of their memory unused. */
 static void keep_offsets(struct sync_poll *p, struct sync_group *g)
 {
     struct node_task *t = &p->task;
@@ -193,7 +194,8 @@ static bool lacks_coordinator(const struct sync_group *g)
            g->error == KW_COORDINATOR_LOAD_IN_PROGRESS;
 }
 
-/* It is normal that a coordinator is missing while its topic is created or its leader changes. */
+/* Whether a coordinator has been missing for too long. A short absence is normal while the
+ * coordinator's topic is created or its leader changes. */
 static bool has_grace_ended(struct sync_poll *p)
 {
     uint64_t *since_ms = &p->poller->no_coordinator_ms;

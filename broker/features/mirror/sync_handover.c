@@ -1,6 +1,7 @@
-/* Hands over the groups that `promote` has named (rule 14.16). One poll finds that a group has
- * stopped and that its records are here, writes its offsets, and has the controller record them. A
- * commit that comes in between differs from that record, and so is noticed. */
+/* Hands over the groups that `promote` has named (rule 14.16). Within one poll, the broker finds
+ * that a group has stopped and that its records are here, writes the group's offsets, and has the
+ * controller record their fingerprint. A commit on the source in between differs from that
+ * fingerprint, and so is noticed. */
 #include <inttypes.h>
 
 #include "broker/features/mirror/sync_private.h"
@@ -31,7 +32,8 @@ static void poll_at(struct sync_poll *p, uint64_t due_ms)
         p->handover_due_ms = due_ms;
 }
 
-/* These return whether the handover goes on. */
+/* Records why the group's handover waits, and returns false. Like the checks below, the result says
+ * whether the handover goes on. */
 static bool wait_for(struct sync_poll *p, struct kw_str id, const char *reason)
 {
     sync_note(&p->report.waiting_groups, id, reason, false);
@@ -48,7 +50,8 @@ static bool wait_unless_forced(struct sync_poll *p, struct kw_str id, const char
 
 /* ---- before the offsets are written ---- */
 
-/* When a poll first saw the group as it is now. */
+/* Returns when a poll first saw the group with its present members and commits, and remembers that
+ * time in `next`. */
 static uint64_t still_since_ms(struct sync_poll *p, const struct sync_group *g, struct kb_map *next)
 {
     const uint64_t state[] = {g->commits.known, g->commits.count, g->commits.sum, g->active};
@@ -60,8 +63,9 @@ static uint64_t still_since_ms(struct sync_poll *p, const struct sync_group *g, 
     return since_ms;
 }
 
-/* The high watermark is not enough, because a failover aborts the open transactions, and the group
- * may have processed their records. An offset beyond the source's end stands for that end. */
+/* Whether this cluster has all records below the group's offset. The high watermark is not enough,
+ * because a failover aborts the open transactions, and the group may have processed their records.
+ * An offset beyond the source's end stands for that end. */
 static bool has_records(struct sync_poll *p, const struct sync_group *g,
                         const struct sync_group_offset *o)
 {

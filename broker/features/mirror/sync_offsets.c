@@ -5,7 +5,7 @@
 
 enum { GROUPS_PER_REQUEST = 128 };
 
-/* One request, for groups of one broker. */
+/* One request for the offsets of groups that have the same coordinator. */
 struct read {
     struct sync_survey *survey;
     struct sync_group **groups;
@@ -28,7 +28,8 @@ void sync_group_failed(struct node_task *t, struct sync_group *g, enum kw_error 
                                     kw_error_name(error));
 }
 
-/* After a timeout, each further step would wait as long for that broker. */
+/* Fails the request's groups. After a timeout, the broker's other unread groups fail too, because
+ * each further step would wait as long for that broker. */
 static void fail(struct node_task *t, const struct read *read, const struct mirror_response *r)
 {
     const struct sync_group *first = read->groups[0];
@@ -50,7 +51,8 @@ static int topic_id_order(const void *a, const void *b)
     return kb_uuid_compare(&(*x)->id, &(*y)->id);
 }
 
-/* The id counts if the response has one: the name may since the survey have gone to a new topic. */
+/* Finds a topic of the survey. The id is used if the response has one, because a new topic may have
+ * taken the name since the survey. */
 static const struct sync_topic *topic_of(struct node_task *t, struct sync_survey *s,
                                          struct kw_str name, const struct kb_uuid *id)
 {
@@ -163,7 +165,7 @@ static void on_one_group(struct node_task *t, void *arg, struct mirror_response 
     }
 }
 
-/* Kafka 2.8 takes one group in a request. */
+/* Reads one group in a request of its own, because Kafka 2.8 accepts no more. */
 static void read_one_group(struct node_task *t, const struct read *all, size_t i)
 {
     struct read *read = kb_arena_new(&t->scratch, struct read);
@@ -238,7 +240,7 @@ static int request_order(const void *left, const void *right)
     return a->share != b->share ? a->share - b->share : kw_str_compare(a->id, b->id);
 }
 
-/* All calls of a step wait for each other, within one timeout. */
+/* A step is limited, because all its calls must finish within one timeout. */
 bool sync_step_has_room(const struct sync_survey *s, size_t count, size_t share_count)
 {
     enum { REQUESTS_MAX = 128, GROUPS_MAX = 1024 };

@@ -36,10 +36,11 @@ struct sync_poller {
     uint64_t seen_session;
     size_t configs_cursor;
     uint64_t no_coordinator_ms; /* since when every poll has missed a coordinator; 0 = none did */
-    struct sync_checkpoint *pending; /* it waits for its records; may be NULL */
+    struct sync_checkpoint *pending; /* a checkpoint that waits for its records; may be NULL */
     uint32_t listings_count;         /* complete ones, of the source's groups */
     struct sync_promotion promotion;
-    struct kb_map still_groups; /* sync_handover.c; what it has seen stays true after a command */
+    /* sync_handover.c: since when each waiting group is unchanged. A command does not reset it. */
+    struct kb_map still_groups;
     uint64_t sizes_due_ms;
     struct mirror_sync_report report;
     LIST_ENTRY(sync_poller) entries;
@@ -49,21 +50,21 @@ struct sync_poll {
     struct node_task task; /* first */
     struct sync_poller *poller;
     struct sync_survey survey;
-    uint64_t applied_index;   /* when the survey was classified */
-    bool promoting;           /* some topic is */
+    uint64_t applied_index;   /* the metadata index when the survey was classified */
+    bool promoting;           /* some topic is being promoted */
     bool last_copy;           /* the promotion waits only for this poll */
-    bool hands_over;          /* some group waits for that */
-    uint64_t handover_due_ms; /* the next poll could continue it then; 0 = it need not */
-    uint64_t groups_ms;       /* when it began to read the groups */
-    bool again_soon;          /* it has started something that the next poll can continue */
+    bool hands_over;          /* some group waits for its handover */
+    uint64_t handover_due_ms; /* when the next poll could continue a handover; 0 = none waits */
+    uint64_t groups_ms;       /* when the poll began to read the groups */
+    bool again_soon;          /* the poll has started something that the next one can continue */
     struct mirror_sync_report report;
     struct sync_checkpoint *fresh;         /* this poll's */
-    const struct sync_checkpoint *reached; /* that, the poller's pending one, or NULL */
+    const struct sync_checkpoint *reached; /* `fresh`, the poller's pending checkpoint, or NULL */
     node_step_fn *then;                    /* follows the part that is running */
-    /* That part's progress. */
+    /* The progress of the part that is running. */
     size_t next;
     struct sync_orphans *orphans;
-    size_t kept_groups; /* their offsets are in the arena */
+    size_t kept_groups; /* groups whose offsets are in the arena */
     struct sync_topic **topics;
     size_t topics_count;
     bool has_copies;
@@ -90,7 +91,7 @@ void sync_wait_for(struct sync_poll *p, const char *topic, const char *format, .
 void sync_wait_unless_forced(struct sync_poll *p, const char *topic, const char *reason,
                              bool lasting);
 void sync_notes_release(struct mirror_notes *notes);
-/* Frees its values too. */
+/* Frees the map's values, and leaves it empty. */
 void sync_map_release(struct kb_map *map);
 /* Send p->update to the controller. fn gets p and the result before the task's next step. */
 void sync_send_update(struct sync_poll *p, node_mirror_update_fn *fn);
@@ -126,7 +127,8 @@ void sync_sort_groups(struct node *n, struct sync_survey *s);
 typedef void sync_group_fn(struct sync_poll *p, struct sync_group *g, void *arg);
 void sync_send_groups(struct sync_poll *p, Kvorum__MirrorPeerRequest *q, struct sync_group **groups,
                       sync_group_fn *then, void *arg);
-/* After its offsets are read: notes if it would get acknowledged records again. */
+/* Call after the share group's offsets are read. Reports the group if it would receive acknowledged
+ * records again in this cluster. */
 void sync_note_repeats(struct sync_poll *p, const struct sync_group *g);
 void sync_write_share_group(struct sync_poll *p, struct sync_group *g);
 
@@ -146,23 +148,26 @@ void sync_checkpoint_forget(struct sync_poller *poller);
 /* ---- sync_handover.c ---- */
 
 bool sync_is_handing_over(const struct meta_mirror *m);
-/* After the groups are read: sets their is_ready and is_final. */
+/* Call after the groups are read. Sets each group's is_ready and is_final. */
 void sync_judge_handovers(struct sync_poll *p);
-/* After they are written. It may send an update, whose memory is in the task's scratch. */
+/* Call after the groups' offsets are written. May send an update to the controller, whose memory is
+ * in the task's scratch arena. */
 void sync_finish_handovers(struct sync_poll *p);
 
 /* ---- sync_sizes.c ---- */
 
-/* Reads the sizes again if a copy lags. */
+/* Reads the sizes of the source's partitions again if a copy lags. */
 void sync_follow_sizes(struct sync_poll *p);
 
 /* ---- sync_promoted.c: these add to *ret, which must outlive the calls ---- */
 
-/* For the promoted topics that s does not list. narrowed may be NULL. */
+/* Asks the source by name for the promoted topics that s does not list, and reports them in *ret.
+ * `narrowed` limits the topics, and may be NULL. */
 void sync_ask_for_promoted(struct node_task *t, const struct sync_survey *s,
                            const struct meta_mirror *m, const struct kb_regex *narrowed,
                            struct mirror_promoted_report *ret);
-/* For the others, once their ends are read and their commits are counted. No calls. */
+/* Reports in *ret on the promoted topics that s lists, once their end offsets are read and their
+ * commits are counted. Sends no request. */
 void sync_judge_promoted(struct node_task *t, const struct sync_survey *s,
                          const struct meta_mirror *m, struct mirror_promoted_report *ret);
 void sync_promoted_release(struct mirror_promoted_report *r);
@@ -171,9 +176,10 @@ void sync_promoted_release(struct mirror_promoted_report *r);
 
 /* Read the offsets of both sides: the source's first, so that a lag of 0 is true. */
 void sync_read_positions(struct sync_poll *p);
-/* For how long the source must stand still before a switch. */
+/* How long the source must show no change before a switch. */
 uint64_t sync_quiet_ms(const struct node *n);
-/* After the groups are read: remembers the promoting topics' commits for their seal. */
+/* Call after the groups are read. Remembers the commits for the topics that are being promoted,
+ * which are recorded with their seal. */
 void sync_keep_commits(struct sync_poll *p);
 enum sync_verdict { SYNC_WAIT, SYNC_COPY_ONCE_MORE, SYNC_SEAL };
 /* After that, in a poll with promoting topics. */

@@ -1,4 +1,5 @@
-/* Whether the source has got records or commits for a topic since its promotion (rule 14.15). */
+/* Finds out whether the source has received records or commits for a topic since its promotion
+ * (rule 14.15). */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -27,7 +28,8 @@ static int name_order(const void *a, const void *b)
                           ((const struct kw_metadata_response_topic *)b)->name);
 }
 
-/* Asked by name, a broker that hides a topic responds with TOPIC_AUTHORIZATION_FAILED. */
+/* Distinguishes deleted topics from hidden ones: when it is asked for a topic by name, a broker
+ * that hides the topic responds with TOPIC_AUTHORIZATION_FAILED. */
 static void on_unlisted(struct node_task *t, void *arg, struct mirror_response *response)
 {
     const struct unlisted *u = arg;
@@ -74,11 +76,12 @@ void sync_ask_for_promoted(struct node_task *t, const struct sync_survey *s,
 
 /* ---- the others ---- */
 
-/* -1 if it was sealed below kvorum.version 9, which recorded no end. */
+/* The end offset of the records that were copied to this partition. -1 if it was sealed below
+ * kvorum.version 9, which recorded no end. */
 static int64_t copied_end(const struct meta_mirrored *copy, int32_t index)
 {
     if ((size_t)index >= copy->partitions_count)
-        return 0; /* the source has added it since */
+        return 0; /* the source has added the partition since the promotion */
     const struct meta_mirrored_partition *p = &copy->partitions[index];
     return p->copied_end == 0 && p->source_end > 0 ? -1 : p->copied_end;
 }

@@ -1,7 +1,10 @@
-/* The sizes of the source's partitions, for the check and for a mirror's progress. */
+/* Reads the sizes of the source's partitions, for the check of a new mirror and for a mirror's
+ * progress. */
 #include "broker/features/mirror/sync_private.h"
 
-enum { REFUSED_PAUSE_MS = 600000 }; /* each refusal is a line in the source's log */
+/* The pause after the source has refused the request. It is long, because each refusal adds a line
+ * to the source's log. */
+enum { REFUSED_PAUSE_MS = 600000 };
 
 void sync_read_sizes(struct node_task *t, const struct sync_survey *s, sync_source_fn *fn,
                      void *arg)
@@ -83,7 +86,7 @@ void sync_follow_sizes(struct sync_poll *p)
             partitions++;
         }
     }
-    if (sizes->count > 2 * partitions) /* most are of former copies */
+    if (sizes->count > 2 * partitions) /* most entries belong to former copies */
         sync_map_release(sizes);
     if ((lags || sizes->count < partitions) && !p->last_copy &&
         node_now(p->task.node) >= p->poller->sizes_due_ms)

@@ -21,7 +21,7 @@ struct sync_partition {
 };
 
 enum sync_role {
-    SYNC_TOPIC_NEW,      /* it is to be copied */
+    SYNC_TOPIC_NEW,      /* the topic is to be copied */
     SYNC_TOPIC_COPIED,   /* the mirror writes a copy */
     SYNC_TOPIC_FINISHED, /* the copy was promoted, failed over or deleted */
     SYNC_TOPIC_CLASH,    /* another topic has its name here */
@@ -32,7 +32,8 @@ struct sync_topic {
     struct kb_uuid id;
     const char *problem; /* NULL, or why it cannot be copied now; it then has no partitions */
     int32_t replication_factor;
-    int32_t operations; /* that the source allows us, as bits; INT32_MIN = unknown */
+    /* The ACL operations that the source allows, as bits; INT32_MIN = unknown. */
+    int32_t operations;
     int32_t partitions_count;
     struct sync_partition *partitions;
     /* By sync_classify. */
@@ -40,40 +41,41 @@ struct sync_topic {
     const char *skipped;    /* NULL, or why it is not copied until an operator acts; static */
     struct kb_uuid copy_id; /* these two only for SYNC_TOPIC_COPIED */
     bool promoting;
-    bool promoted; /* its copy is writable, and was neither failed over nor reversed */
-    struct meta_commits commits; /* by sync_count_commits */
+    bool promoted; /* the copy is writable, and was neither failed over nor reversed */
+    struct meta_commits commits; /* set by sync_count_commits */
     /* For the caller. */
     bool selected;
-    bool concerned; /* a request names it, or a group that reads it */
+    bool concerned; /* the request names the topic, or a group that reads it */
 };
 
 struct sync_group_offset {
-    const struct sync_topic *topic; /* it has that partition */
+    const struct sync_topic *topic; /* a topic that has `partition` */
     int32_t partition;
     int64_t offset;
     struct kw_str metadata;
     int64_t lag;   /* of a share group; -1 = unknown */
-    int16_t error; /* then the offset is void */
+    int16_t error; /* with an error, the offset is meaningless */
 };
 
 struct sync_group {
     struct kw_str id;
-    int32_t broker_id; /* its coordinator at the source */
+    int32_t broker_id; /* the group's coordinator at the source */
     bool share;
-    bool active; /* it has members */
-    /* By sync_read_group_offsets. */
+    bool active; /* the group has members */
+    /* Set by sync_read_group_offsets. */
     bool is_read;
     struct sync_group_offset *offsets; /* at the source, for the survey's topics */
     size_t offsets_count;
-    struct meta_commits commits; /* for any topic; unknown if one could not be read */
+    struct meta_commits commits; /* covers all topics; unknown if an offset could not be read */
     enum kw_error error;
     const char *reason;
-    /* For the caller. */
+    /* The remaining members are for the caller's use. */
     int32_t shard;
     bool has_offsets;
-    bool is_final;                     /* its offsets need no checkpoint */
-    bool is_ready;                     /* for its handover */
-    const struct sync_topic *uncopied; /* it has an offset for this topic, which lacks a copy */
+    bool is_final; /* the group's offsets need no checkpoint */
+    bool is_ready; /* the group is ready for its handover */
+    /* A topic without a copy, for which the group has an offset. */
+    const struct sync_topic *uncopied;
 };
 
 struct sync_survey {
@@ -92,8 +94,9 @@ struct sync_survey {
     struct sync_topic *topics; /* by name */
     size_t topics_count;
     uint32_t topics_hash;
-    struct sync_topic **topics_by_id; /* made on first use */
-    struct kb_uuid schemas_id;        /* of _schemas, selected or not; zero if it is not listed */
+    struct sync_topic **topics_by_id; /* sorted index, built on first use */
+    /* The id of _schemas, selected or not; zero if it is not listed. */
+    struct kb_uuid schemas_id;
     /* Of __consumer_offsets, if we may describe it. */
     bool coordinator_missing;
     uint32_t coordinators_hash;
@@ -101,8 +104,8 @@ struct sync_survey {
     struct sync_group *groups; /* a group whose coordinator is moving may be there twice */
     size_t groups_count;
     const char *groups_problem; /* NULL, or why some may be missing */
-    bool batches_groups;        /* the source has taken several groups in one request */
-    bool lacks_commits;         /* by sync_count_commits: a group could not be read */
+    bool batches_groups;        /* the source has accepted several groups in one request */
+    bool lacks_commits;         /* set by sync_count_commits: a group could not be read */
 };
 
 /* An empty or NULL pattern gives NULL. False: it is invalid, and the task has the error. */
@@ -130,7 +133,8 @@ void sync_classify(struct sync_survey *s, const struct meta_image *image,
 int32_t sync_replication_factor(const struct node *n, const struct sync_topic *topic);
 
 enum sync_offset { SYNC_START, SYNC_LAST_STABLE, SYNC_END, SYNC_AT_TIME };
-/* For the partitions of the selected topics that have a leader; SYNC_END also for promoted ones. */
+/* Reads the offsets of those partitions of the selected topics that have a leader. SYNC_END is also
+ * read for promoted topics. */
 void sync_read_offsets(struct node_task *t, struct sync_survey *s, enum sync_offset which);
 /* The request lives in t->scratch. fn gets a DescribeConfigs response. */
 void sync_read_configs(struct node_task *t, const struct sync_survey *s,
@@ -140,22 +144,24 @@ void sync_list_groups(struct node_task *t, struct sync_survey *s);
 
 /* ---- sync_offsets.c ---- */
 
-/* Whether one call of the next function may get more groups than these, some of them share groups.
- */
+/* Whether one call of sync_read_group_offsets may be given more than `count` groups, of which
+ * share_count are share groups. */
 bool sync_step_has_room(const struct sync_survey *s, size_t count, size_t share_count);
-/* For groups of s that have no error yet. Their offsets live in t->scratch, as the array must,
- * which it reorders. stable: an offset in an open transaction gets UNSTABLE_OFFSET_COMMIT. */
+/* Reads the source's offsets of groups of s that have no error yet. The offsets are allocated in
+ * t->scratch. The array `groups` must be there too, and is reordered. With `stable`, an offset in
+ * an open transaction gets UNSTABLE_OFFSET_COMMIT. */
 void sync_read_group_offsets(struct node_task *t, struct sync_survey *s, struct sync_group **groups,
                              size_t count, bool stable);
-/* Keeps the group's first error. reason is copied; NULL: the source returned the error. */
+/* Records an error, unless the group has one already. `reason` is copied; NULL means that the
+ * source returned the error. */
 void sync_group_failed(struct node_task *t, struct sync_group *g, enum kw_error error,
                        const char *reason);
-/* Adds the offsets of g to their topics' commits. Call it once for each group. No calls. */
+/* Adds the offsets of g to their topics' commits. Call it once for each group. Sends no request. */
 void sync_count_commits(struct sync_survey *s, const struct sync_group *g);
-/* Whether a commit must have come in between. Fewer offsets alone do not show that, as they expire.
- */
+/* Whether a commit must have been made between `then` and `now`. Fewer offsets alone do not show
+ * that, because offsets expire. */
 bool sync_commits_are_later(struct meta_commits now, struct meta_commits then);
-/* m has handed g over, and the source has seen neither members nor commits of it since. */
+/* Whether m has handed g over, and the source has seen neither members nor commits of g since. */
 bool sync_group_has_moved(const struct meta_mirror *m, const struct sync_group *g);
 
 /* ---- sync_sizes.c ---- */

@@ -223,7 +223,8 @@ void sync_copy_topics(struct sync_poll *p)
 {
     size_t first = p->poller->configs_cursor < p->survey.topics_count ? p->poller->configs_cursor
                                                                       : 0;
-    size_t refreshed = p->last_copy ? 0 : REFRESHED_PER_POLL; /* applications wait for that poll */
+    /* The last poll before a switch refreshes no configs, because applications wait for it. */
+    size_t refreshed = p->last_copy ? 0 : REFRESHED_PER_POLL;
     p->poller->configs_cursor = first + refreshed;
     p->next = 0;
     read_starts(p);

@@ -450,7 +450,7 @@ static void stop_at_open_transaction(struct mirror_verify *v, int64_t source_sta
     if (!c->stable)
         return;
     c->end_offset = node_min_offset(c->end_offset, node_min_offset(source_stable, local_stable));
-    if (local_stable <= c->next_offset) /* its marker is not copied yet */
+    if (local_stable <= c->next_offset) /* the transaction's marker is not copied yet */
         v->result.end_offset = c->next_offset;
 }
 
@@ -513,8 +513,9 @@ static void after_listing(struct node_task *t)
 
 /* ---- the request ---- */
 
-/* Where the mirror's records end. The leader epochs know better after an unclean election, but
- * their answer rises once retention has passed the seal. */
+/* The offset at which the mirror's records end in a sealed copy. After an unclean election, the
+ * leader epochs give a better answer than the recorded end, but their answer rises once retention
+ * has passed the seal. So the lower one counts. */
 static int64_t copied_end(const struct node_partition *p, const struct meta_mirrored_partition *m)
 {
     int64_t end = node_partition_high_watermark(p);

@@ -16,7 +16,7 @@ struct verify_aborted {
 struct verify_side {
     const struct kb_view *views; /* whole batches in order; the last may end with a partial one */
     size_t views_count;
-    bool complete;                  /* it has no further batches below end_offset */
+    bool complete;                  /* this side has no further batches below end_offset */
     uint32_t checksum;              /* continued */
     struct verify_aborted *aborted; /* with `stable`, as a fetch lists them; they get sorted */
     size_t aborted_count;
