@@ -51,7 +51,7 @@ static Kvorum__BackupProgress *progress_of(struct node_request *rq,
     p->partitions_done = report->partitions_done;
     p->uploaded_bytes = report->uploaded_bytes;
     p->pending_bytes = report->pending_bytes;
-    /* It may name any topic. */
+    /* The obstacle's text may name any topic, so only a cluster administrator sees it. */
     p->obstacle = node_allows_cluster(rq, KW_ACL_ALTER) ? kc_str(report->obstacle) : NULL;
     return p;
 }
@@ -163,7 +163,8 @@ static void summarize_topic(const Kvorum__BackupTopic *from, Kvorum__BackupTopic
     }
 }
 
-/* d is about a partition of t. */
+/* Lists in d the groups whose committed offset lies in the deleted range, as far as the client may
+ * describe them. d is about a partition of t. */
 static void name_passed_groups(struct node_request *rq, const Kvorum__BackupIndex *index,
                                const Kvorum__BackupTopic *t, Kvorum__BackupDeletion *d)
 {

@@ -291,7 +291,7 @@ struct node_backup_load {
     void *arg;
     struct meta_backup_key key; /* of the file that is being read */
     struct node_tier_attempts attempts;
-    struct backup_index *index; /* its arena also holds the summary */
+    struct backup_index *index; /* the index's arena also holds the summary */
     Kvorum__BackupSummary *summary;
 };
 

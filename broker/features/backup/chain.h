@@ -18,8 +18,9 @@ struct backup_chain_log {
 /* The chain has only objects, and more are about to follow. Remove those that are better uploaded
  * again: a run of small ones at its end, or all if compaction has made the log much smaller. */
 void backup_chain_shorten(struct tier_manifest *chain, const struct backup_chain_log *log);
-/* If the chain does not begin at `from`, this empties it and moves its objects to *rest, which must
- * be empty. It drops one that begins below: those records are deleted or tiered. */
+/* If the chain does not begin at `from`, empties the chain and moves its objects to *rest, which
+ * must be empty. An object that begins below `from` is dropped, because those records are deleted
+ * or tiered. */
 void backup_chain_split(struct tier_manifest *chain, int64_t from, struct tier_manifest *rest);
 /* Moves them back once the chain has reached them. */
 void backup_chain_join(struct tier_manifest *chain, struct tier_manifest *rest);

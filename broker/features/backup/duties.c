@@ -11,7 +11,7 @@
 #include "coordinator/metadata/backup/scrub.h"
 
 enum {
-    PAUSE_MS = 60000,          /* between two scheduled backups */
+    PAUSE_MS = 60000,          /* the least time between two scheduled backups */
     FAILURE_PAUSE_MS = 300000, /* both at most the interval */
 };
 
@@ -107,7 +107,8 @@ static void summary_key(const struct node *n, uint64_t sequence, char ret[META_B
                            ret);
 }
 
-/* Its bytes follow from the committed record, so any coordinator may write it at any time. */
+/* The summary's bytes follow from the committed record, so any coordinator may write the summary at
+ * any time. */
 void backup_put_summary(struct node_task *t, const struct meta_backup *b, kb_bucket_fn *fn,
                         void *arg)
 {

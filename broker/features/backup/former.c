@@ -236,7 +236,7 @@ struct node_backup_former *node_backup_former_remove(struct node_task *parent,
     struct node_backup_former *f = kb_new(struct node_backup_former);
     KB_ASSERT(meta_backup_is_former(parent->node->image, id.bootstrap_id));
     *f = (struct node_backup_former){.id = id, .fn = fn, .arg = arg};
-    node_backup_catalog_free(parent->node); /* it may hold this index */
+    node_backup_catalog_free(parent->node); /* the catalog may hold this backup's index */
     node_task_start(&f->task, parent, release);
     node_task_after(&f->task, 0, begin);
     return f;

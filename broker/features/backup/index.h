@@ -31,7 +31,7 @@ bool backup_group_is_valid(const Kvorum__BackupGroup *g);
 
 /* NULL if the index has no such topic. */
 const Kvorum__BackupTopic *backup_index_topic(const Kvorum__BackupIndex *index, const char *name);
-/* -1 if the group has none for that partition. */
+/* Returns the group's offset for this partition of t, or -1 if the group has none. */
 int64_t backup_group_offset(const Kvorum__BackupGroup *g, const Kvorum__BackupTopic *t,
                             int32_t partition);
 /* A backup of the image's cluster, copied into the arena. NULL if the arena refuses. */

@@ -10,7 +10,8 @@
 
 enum {
     BACKUP_RETRY_MS = 500,
-    BACKUP_BUCKET_TIMEOUT_MS = 90000, /* without progress; then the backup fails */
+    /* A backup fails after the bucket has made no progress for this long. */
+    BACKUP_BUCKET_TIMEOUT_MS = 90000,
 };
 static const struct node_retry_policy backup_retry_policy = {.pause_ms = BACKUP_RETRY_MS};
 
@@ -78,7 +79,8 @@ bool backup_read_commits(struct node *n, const Kvorum__BackupPeerRequest__Commit
 /* Begins those that are new, and reports on all. The result borrows from them and the arena. */
 void backup_saves_serve(struct node *n, const Kvorum__BackupPeerRequest *q, struct kb_arena *arena,
                         Kvorum__BackupPeerResponse *ret);
-/* Call it on each tick. When a backup begins, it notes where the logs start. */
+/* Call on each tick. When a backup begins, this broker records where its logs start, so that later
+ * deletions are noticed. */
 void backup_saves_match(struct node *n);
 void backup_saves_free(struct node *n);
 

@@ -70,8 +70,9 @@ static void finish(struct backup_reuse *r)
 static void on_step(void *arg, const struct node_check_step *step)
 {
     struct backup_reuse *r = arg;
-    /* One bad sector must not stop every later backup, since the log has these records. But a
-     * short outage must not make it upload them all again. */
+    /* An object that stays unreadable counts as damaged and is uploaded again, since the log still
+     * has its records and one bad sector must not stop every later backup. The delay keeps a short
+     * outage from causing all objects to be uploaded again. */
     if (step->result == -KB_EIO && r->by.kind == NODE_REFERRER_BACKUP &&
         node_retry_has_lasted(r->task.node, &r->save->task.retry, UNREADABLE_MS)) {
         take_damage(r, step);

@@ -102,7 +102,8 @@ static void take_failure(struct backup_run *r, const struct leader *l,
 {
     const char *why = message != NULL ? message : "its leader sent an invalid response";
     bool bucket = error == KW_KAFKA_STORAGE_ERROR;
-    /* A leader has waited already, unless it is of an earlier release. */
+    /* From kvorum.version 13 on, a leader reports a failure of the bucket only after it has waited
+     * itself. */
     uint64_t bucket_timeout_ms = meta_kvorum_at_least(r->task.node->image, META_KVORUM_V13)
                                      ? 0
                                      : BACKUP_BUCKET_TIMEOUT_MS;
@@ -138,7 +139,7 @@ static void take_report(struct backup_run *r, const struct leader *l,
     } else if (report->saved != NULL || report->error != KW_NONE) {
         take_failure(r, l, p, report->error, report->message);
     } else {
-        if (report->message != NULL) /* its leader is still retrying */
+        if (report->message != NULL) /* the partition's leader is still retrying */
             (void)backup_run_note_failure(r, p->topic->name, p->index, report->message, &p->retry,
                                           0);
         node_retry_reset(r->task.node, &p->retry);

@@ -7,7 +7,8 @@
 #include "broker/features/backup/private.h"
 #include "replication/tier/pins.h"
 
-enum { BACKUP_TIMEOUT_MS = 30000 }; /* for a partition; then the backup goes on without it */
+/* How long a failing partition is retried before the backup goes on without it. */
+enum { BACKUP_TIMEOUT_MS = 30000 };
 
 struct backup_run_partition {
     struct backup_run_topic *topic;
@@ -44,7 +45,7 @@ struct backup_run {
     struct node_task requests; /* to brokers; the steps continue while these are pending */
     uint64_t sequence, attempt;
     size_t step;
-    uint64_t applied_index; /* that brokers must have reached */
+    uint64_t applied_index; /* the metadata index that brokers must have applied */
     size_t charged_bytes;
     char *failure; /* why the backup has failed, or NULL */
     char *last_error;
@@ -57,7 +58,8 @@ struct backup_run {
     size_t shards_count;
 
     struct backup_index *previous; /* may be NULL */
-    struct kw_str *share_groups;   /* that remain to be read, from the last one on */
+    /* The share groups that remain to be read, from the last one on. */
+    struct kw_str *share_groups;
     size_t share_count;
     struct backup_leaders *leaders;  /* run_partitions.c */
     struct backup_run_topic *topics; /* by name */
@@ -94,7 +96,8 @@ struct backup_shard_step {
 void backup_shard_send(struct backup_shard *s, const Kvorum__BackupPeerRequest *q);
 /* Call it until it returns true. */
 bool backup_run_ask_shards(struct backup_run *r, const struct backup_shard_step *step);
-/* It is asked again after a pause, or counts as missing once its time is up. */
+/* Records a failed request to a coordinator's shard. The shard is asked again after a pause, or
+ * counts as missing once its time is up. */
 void backup_run_shard_failed(struct backup_run *r, const char *topic, struct backup_shard *s,
                              const char *why);
 

@@ -38,7 +38,7 @@ struct backup_save {
     struct backup_upload *upload; /* from its first turn until it is done */
 
     enum kw_error error; /* of the last step; the retry has its text */
-    bool stalled;        /* with a bucket's error: it came after BACKUP_BUCKET_TIMEOUT_MS of them */
+    bool stalled;        /* the bucket's errors have lasted for BACKUP_BUCKET_TIMEOUT_MS */
     char *lacks;         /* what is lost of its tiered part, or NULL */
     uint64_t uploaded_bytes;
 
@@ -48,7 +48,7 @@ struct backup_save {
         uint64_t data_bytes, records;
         int64_t max_timestamp;
     } total, tiered;
-    int64_t oldest_timestamp; /* the highest one in the first object; -1: none */
+    int64_t oldest_timestamp; /* the highest timestamp in the first object; -1: none */
     struct log_epochs tiered_epochs;
     struct tier_pins pins;
 
@@ -61,8 +61,8 @@ struct backup_save {
 
 /* A turn is free: give it to the next save without waiting for the tick. */
 void backup_saves_wake(struct node *n);
-/* Whether it is this backup's turn to verify a reused object. If so, its size is taken from
- * kvorum.backup.check.bytes. */
+/* Whether it is this backup's turn to verify a reused object. If so, the object's size is charged
+ * to the budget kvorum.backup.check.bytes. */
 bool backup_saves_may_download(struct node *n, const struct tier_entry *object);
 
 /* ---- reuse.c ---- */

@@ -16,9 +16,9 @@ enum {
     PINS_BYTES = 4 << 20, /* in one response; one more partition may follow */
 };
 
-/* A replica that had records when this broker learned of the backup. */
+/* The log start offset of a replica that had records when this broker learned of the backup. */
 struct initial_start {
-    struct node_partition_key key; /* first */
+    struct node_partition_key key; /* must be the first member */
     int64_t offset;
 };
 
@@ -29,7 +29,7 @@ struct backup_saves {
     TAILQ_HEAD(, backup_save) unfinished; /* in the order of their arrival */
     size_t charged_bytes;
     uint64_t checked_bytes;
-    uint64_t check_turns;         /* so many backups verify all that they reuse */
+    uint64_t check_turns;         /* every reused object is verified once in this many backups */
     struct initial_start *starts; /* sorted; in the task's arena */
     size_t starts_count;
 };
@@ -69,8 +69,9 @@ static void forget_ended_backup(struct node *n)
 
 /* ---- taking turns ---- */
 
-/* A save that the bucket has failed keeps its turn. Otherwise an outage would begin all the others,
- * and its next attempt could be hours away. */
+/* Whether the save occupies one of the places for running saves. A save that has failed at the
+ * bucket keeps its place. Otherwise an outage would start all the other saves, and the next attempt
+ * of this one could be hours away. */
 static bool has_turn(const struct backup_save *s, uint64_t now_ms)
 {
     return s->state == BACKUP_SAVE_RUNNING ||
@@ -104,7 +105,8 @@ static void give_turns(struct node_task *t)
             save_free(all, s);
         }
     }
-    /* An error ends the save after a while, so its retry does not wait for a turn. */
+    /* A failed save retries without waiting for a free place, because an error that lasts ends the
+     * save. */
     TAILQ_FOREACH(s, &all->unfinished, unfinished)
     {
         if (!may_continue(s, node_now(n)) || (running >= RUNNING_MAX && s->error == KW_NONE))
@@ -141,8 +143,9 @@ static int key_order(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct node_partition_key));
 }
 
-/* A power of two, so that growing logs seldom change it. A turn takes at most half of the budget on
- * average, because the objects fall into the turns unevenly. */
+/* Returns the number of backups over which the verification of reused objects is spread. The number
+ * is a power of two, so that growing logs seldom change it. One backup's part is at most half of
+ * the budget on average, because the objects are divided unevenly. */
 static uint64_t check_turns_for(uint64_t led_bytes, uint64_t budget_bytes)
 {
     uint64_t turns = 1;
@@ -151,7 +154,8 @@ static uint64_t check_turns_for(uint64_t led_bytes, uint64_t budget_bytes)
     return turns;
 }
 
-/* Followers note their starts too, since they may lead before the backup ends. */
+/* Records the start offset of each local log. Followers do so too, since they may become leaders
+ * before the backup ends. */
 static void survey_logs(struct node *n, struct backup_saves *all)
 {
     uint64_t led_bytes = 0;

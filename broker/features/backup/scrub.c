@@ -98,7 +98,8 @@ static void on_verified(void *arg, const Kvorum__BackupVerifyStep *step, const c
     end_stint(s, step == NULL);
 }
 
-/* The cursor follows the newest backup, in which a partition may grow faster than it is read. */
+/* Ends a partition's scrub at the end offset that it had when the scrub reached it. The cursor
+ * follows the newest backup, in which a partition may grow faster than it is read. */
 static void bound_partition(struct meta_scrub_cursor *at, const Kvorum__BackupIndex *index)
 {
     if (at->topic >= index->n_topics || at->partition >= index->topics[at->topic]->n_partitions)
@@ -126,7 +127,7 @@ static void on_index(void *arg, enum kw_error error, const char *why, struct bac
             on_verified, s);
     else if (error == KW_KAFKA_STORAGE_ERROR)
         end_stint(s, true);
-    else /* it was removed, or the load has recorded a finding */
+    else /* the backup was removed, or loading it has recorded a finding */
         begin_backup(s, s->at.backup, META_SCRUB_OLDER_BACKUPS);
     (void)backup_index_unref(index);
 }

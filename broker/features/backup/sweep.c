@@ -31,8 +31,8 @@ struct backup_sweep {
     struct node_task task;
     struct mark mark;
     uint64_t swept_version;  /* the pins_version of the last pass that ended */
-    uint64_t due_ms;         /* of the next pass, unless the mark changes before */
-    uint64_t wanted_version; /* of the pins that the next pass waits for */
+    uint64_t due_ms;         /* when the next pass is due, unless the mark changes before */
+    uint64_t wanted_version; /* the version of the pins that the next pass waits for */
     bool waiting, running, follow_up;
 
     struct tier_pins pins;
@@ -140,8 +140,9 @@ static void begin_pass(struct backup_sweep *s, const struct tier_pins *pins)
     s->deleted = 0;
 }
 
-/* Backups may follow each other without a pause. A running one reuses only what its predecessor
- * pins, so a pass need not wait for it while that is done. */
+/* Returns the sequence number of the last backup that a sweep must consider. Backups may follow
+ * each other without a pause. A running backup reuses only objects that its predecessor pins, so a
+ * pass need not wait for it if the predecessor is done. */
 static uint64_t last_sweepable(const struct meta_image *image)
 {
     const struct meta_backup *active = meta_backup_active(image);
@@ -162,7 +163,7 @@ static void poll_image(struct node_task *t)
         return;
     bool changed = now.last_sequence != s->mark.last_sequence ||
                    now.pins_version != s->mark.pins_version;
-    /* Later removals are left to the next pass, or this one might never begin. */
+    /* Later removals of backups are left to the next pass, or this pass might never begin. */
     if (!s->running && !s->waiting && (changed || node_now(n) >= s->due_ms)) {
         s->waiting = true;
         s->wanted_version = now.pins_version;

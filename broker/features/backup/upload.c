@@ -17,14 +17,15 @@ struct backup_upload {
     int64_t bound;  /* the high watermark when compaction had paused; -1 before */
     int64_t stable; /* the last stable offset at that time */
     bool has_previous, planned, copied;
-    struct tier_manifest rest;     /* of `tail`, while the records before it are uploaded */
+    /* The later part of `tail`, while the records before it are uploaded. */
+    struct tier_manifest rest;
     struct tier_manifest previous; /* all entries, to see whether its manifests still hold */
     struct tier_manifest tier, tail;
     struct {
         bool tiered_manifest, chain, tier;
     } checked;
     unsigned repair_rounds;
-    char tier_manifest[TIER_NAME_SIZE]; /* that `tier` is from */
+    char tier_manifest[TIER_NAME_SIZE]; /* the manifest that `tier` was read from */
     struct backup_reuse *reuse;
     char putting[TIER_NAME_SIZE];
 };
@@ -203,13 +204,15 @@ static int64_t segment_base(const struct node_partition *p, int64_t offset)
     return base > start ? base : start;
 }
 
-/* The tail begins where the tier ends, or else at the log start. Of the objects that it has, only
- * one that begins below that offset is uploaded again. */
+/* Makes the tail, the backup's own objects, begin where the tiered records end, or else at the log
+ * start. Of the objects in the tail, only one that begins below that offset is uploaded again. */
 static void fit_tail(struct backup_save *s, const struct node_partition *p)
 {
     struct backup_upload *u = s->upload;
     int64_t from = s->saved.tiered_end > 0 ? s->saved.tiered_end : s->saved.start_offset;
-    if (u->rest.count > 0) { /* the upload of the records before it was overtaken */
+    /* The start has moved during the upload of the records before `rest`, so only `rest` is
+     * kept. */
+    if (u->rest.count > 0) {
         tier_manifest_release(&u->tail);
         u->tail = u->rest;
         u->rest = (struct tier_manifest){0};

@@ -15,9 +15,10 @@ struct node_backup_verify {
     void *arg;
     uint64_t deadline_ms;
     bool moved;                  /* a step may end only then */
-    struct meta_backup_key file; /* that the first step is checking */
+    struct meta_backup_key file; /* the file that the first step is checking */
     Kvorum__BackupCursor at;
-    bool in_tiered_manifest; /* it is checked before the partition's whole one */
+    /* The tiered manifest is checked before the partition's whole manifest. */
+    bool in_tiered_manifest;
     struct node_tier_attempts attempts;
     struct node_check *check;
     Kvorum__BackupVerifyStep step;

@@ -9,11 +9,12 @@
 
 enum node_mirror_result {
     NODE_MIRROR_OK,
-    /* After these four, fetch again from the log end offset. */
+    /* After the next four results, fetch again from the log end offset. */
     NODE_MIRROR_NOT_LEADER,          /* or not in leader_epoch, or the seal has begun */
     NODE_MIRROR_NOT_ENOUGH_REPLICAS, /* try again after a pause */
     NODE_MIRROR_NO_SPACE,            /* likewise */
-    NODE_MIRROR_CROWDED,             /* likewise: a first copy yields to live records (rule 9.17) */
+    /* Try again after a pause: a first copy yields to live records (9.17). */
+    NODE_MIRROR_CROWDED,
     /* The batches before the bad one are appended. */
     NODE_MIRROR_CORRUPT,    /* bad framing or CRC, or offsets that do not rise */
     NODE_MIRROR_OLD_FORMAT, /* record format 0 or 1 */

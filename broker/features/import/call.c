@@ -64,7 +64,8 @@ static void note_room(struct import_room *least, bool first, struct import_room 
         *least = room;
 }
 
-/* Below kvorum.version 13, a broker reports only its free bytes. */
+/* Takes one broker's report of its space. Below kvorum.version 13, a broker reports only its free
+ * bytes. */
 static void on_space(struct node_task *t, void *arg, const Kvorum__MirrorPeerResponse *r)
 {
     struct import_space *space = ((struct space_survey *)t)->space;
@@ -123,7 +124,8 @@ void import_read_space(struct node_task *t, struct import_space *ret)
 }
 
 /* Placement gives each broker the same number of replicas. With fewer replicas than brokers, the
- * tightest one may get none, so the copy is only known to wait if the sum is too small. */
+ * broker with the least room may get none, so the copy is then only certain to wait if all brokers
+ * together have too little room. */
 const char *import_judge_space(const struct import_space *space, struct import_need need,
                                struct kb_arena *arena, bool *ret_waits)
 {

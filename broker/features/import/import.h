@@ -25,22 +25,24 @@ void import_ask_broker(struct node_task *t, int32_t broker_id, const Kvorum__Mir
 
 struct import_space {
     bool complete;  /* every broker that gets new replicas has reported its free space */
-    size_t brokers; /* that have */
+    size_t brokers; /* the brokers that have reported */
     uint64_t sum_bytes;
-    /* The broker with the least room before copies wait, and before a disk is almost full. */
+    /* The broker with the least room until copies must wait, and the one with the least room until
+     * a disk is almost full. */
     struct import_room {
         int32_t node_id;
         uint64_t bytes;
     } copy, ample;
 };
-/* What the new topics will take, with all replicas. */
+/* The disk space that the new topics will take, with all their replicas. */
 struct import_need {
     uint64_t bytes;
     uint64_t certain_bytes; /* what tiering cannot move off the disks */
     uint64_t replicas;
 };
-/* NULL if they fit into a complete survey. Otherwise a text in the arena, to which the caller adds
- * how to copy less. *ret_waits: the copy would have to wait (rule 9.17). */
+/* Returns NULL if the new topics fit into the space of a survey, which must be complete. Otherwise
+ * returns a text in the arena, to which the caller adds how to copy less. *ret_waits says whether
+ * the copy would have to wait for space (rule 9.17). */
 const char *import_judge_space(const struct import_space *space, struct import_need need,
                                struct kb_arena *arena, bool *ret_waits);
 /* The task waits until *ret is filled in. */

@@ -101,7 +101,8 @@ static void fail_uncommitted(struct node_request *rq, enum kw_error error)
                      " was not confirmed. It may still take effect.");
 }
 
-/* It need not wait for the records that confirm unknown ids. */
+/* Whether the command has found a schema by its id or GUID. Such a response need not wait for the
+ * records that confirm unknown ids. */
 static bool is_known_id(const struct reg_command *c)
 {
     return c->request->kind_case == KVORUM__REGISTRY_REQUEST__KIND_FIND &&

@@ -11,8 +11,8 @@ enum { NODE_LOOKUP_BYTES_MAX = 128 << 10 };
 
 /* The caller owns it and its strings, until `done` runs or it has cancelled `call`. */
 struct node_lookup {
-    /* An id returns its text. A subject's version, which may be KC_REGISTRY_LATEST, has none. Both
-     * may be soft-deleted. */
+    /* A lookup by id returns the schema's text. A lookup by subject and version, which may be
+     * KC_REGISTRY_LATEST, returns no text. Both find soft-deleted schemas too. */
     int32_t id;
     const char *subject;
     int32_t version;

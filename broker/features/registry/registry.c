@@ -33,12 +33,13 @@ struct machine {
     struct coord_shard *shard;
     struct reg_shard *state; /* NULL: the topic is too large */
     size_t *node_bytes;      /* of all machines: a deleted topic's may still exist */
-    int64_t load_id;         /* when this machine was created */
+    int64_t load_id;         /* identifies this load: the time when this machine was created */
     int32_t reserved_id;
-    bool reserving;         /* the update in flight takes an id */
-    bool reported;          /* the controller has had an update in this epoch */
-    uint64_t confirmed_us;  /* when a lookup last appended a record */
-    size_t noticed_percent; /* of the limit, as SIZE_NOTICE states it; 0 without that notice */
+    bool reserving;        /* the update in flight reserves a schema id */
+    bool reported;         /* the controller has had an update in this epoch */
+    uint64_t confirmed_us; /* when a lookup last appended a record */
+    /* The size that SIZE_NOTICE states, in % of the limit; 0 without the notice. */
+    size_t noticed_percent;
 };
 
 /* ---- the topic ---- */
@@ -153,7 +154,8 @@ static void update_notice(struct machine *m, const struct meta_topic *t)
 
 /* ---- the size ---- */
 
-/* Other writers know no limit, and must not exhaust the broker's memory. */
+/* The most memory that loading _schemas may take. Other writers of the topic observe no limit, and
+ * must not exhaust the broker's memory. */
 static uint64_t loadable_bytes(const struct node_config *config)
 {
     return config->registry_bytes_max + config->memory_max_bytes / 4;
@@ -179,7 +181,8 @@ static size_t alarming_percent(const struct machine *m)
     return percent >= WARNING_PERCENT ? percent : 0;
 }
 
-/* With a command, it names only the subjects that its caller may read. */
+/* Appends a description of the registry's size. With a command c, only the subjects that its caller
+ * may read are named. */
 static void describe_size(const struct machine *m, const struct reg_command *c, struct kb_buf *text)
 {
     const double mib = 1 << 20;
@@ -205,7 +208,8 @@ static void describe_size(const struct machine *m, const struct reg_command *c, 
         kb_buf_append_str(text, ".");
 }
 
-/* A mirror's copy takes no new schemas, so it needs no room. */
+/* Raises or clears the notice about the registry's size. A mirror's copy gets none, because it
+ * accepts no new schemas and so needs no room. */
 static void update_size_notice(struct machine *m, const struct meta_topic *t)
 {
     struct node *n = m->task.node;
@@ -352,7 +356,8 @@ static void survey_topic(const struct machine *m, const struct reg_command *c)
         reg_respond_problem(c, NULL,
                             kb_arena_strndup(c->arena, (const char *)text.data + 1, text.size - 1));
     text.size = 0;
-    if (alarming_percent(m) > 0) { /* also on a copy, which is checked before its promotion */
+    /* A mirror's copy reports its size too, because it is checked before its promotion. */
+    if (alarming_percent(m) > 0) {
         describe_size(m, c, &text);
         reg_respond_problem(c, NULL,
                             kb_arena_strndup(c->arena, (const char *)text.data, text.size));

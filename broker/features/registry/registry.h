@@ -15,7 +15,8 @@ const char *node_registry_read_only(struct node *n, const struct meta_topic *t);
 /* Sets or clears the notice that the topic is in the trash. No shard exists then to do it. */
 void node_registry_check_trash(struct node *n);
 
-/* The memory of the schemas. False unless this broker leads the topic and has loaded it. */
+/* Sets *ret_bytes to the memory that the schemas use. Returns false unless this broker leads
+ * _schemas and has loaded it. */
 bool node_registry_size(struct node *n, size_t *ret_bytes);
 
 /* Whether this cluster has a _schemas that is neither the topic with this id nor a copy of it. The

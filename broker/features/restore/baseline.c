@@ -90,7 +90,7 @@ void restore_find_baseline(struct restore_ends *all)
     node_backup_list(&f->task, on_listed, f);
 }
 
-/* NULL if the baseline lacks it. */
+/* Returns this partition as the baseline backup has it, or NULL if the baseline lacks it. */
 static const Kvorum__BackupPartition *in_baseline(const struct restore_ends *all,
                                                   const Kvorum__BackupTopic *t, size_t partition)
 {
@@ -111,7 +111,7 @@ int64_t restore_baseline_end(const struct restore_ends *all, const Kvorum__Backu
 
 /* ---- what was compacted since ---- */
 
-/* Offsets without a record, in the objects that begin in [from, to). */
+/* Counts the offsets without a record in the objects that begin in [from, to). */
 static int64_t count_gaps(const struct tier_manifest *m, int64_t from, int64_t to)
 {
     int64_t count = 0;
@@ -124,8 +124,9 @@ static int64_t count_gaps(const struct tier_manifest *m, int64_t from, int64_t t
     return count;
 }
 
-/* Whether the last records that compaction has judged are recent enough to be in a transaction that
- * was open at --until. The restore aborts it, although it may have replaced earlier values. */
+/* Whether the last records that compaction has processed are recent enough to be in a transaction
+ * that was open at --until. The restore aborts such a transaction, although its records may have
+ * replaced earlier values. */
 static bool was_cleaned_near(const Kvorum__BackupPartition *p, const struct tier_manifest *m,
                              int64_t until_ms)
 {
@@ -134,10 +135,11 @@ static bool was_cleaned_near(const Kvorum__BackupPartition *p, const struct tier
            m->entries[i].max_timestamp >= until_ms - TRANSACTION_MS_MAX;
 }
 
-/* Records below end_offset must have gone since the baseline, and compaction must have reached that
- * offset or a transaction that is open there. The cleaner offset does not show that if it fails to
- * explain the gaps, as after an interrupted pass or on a replica that has copied a compacted log.
- * then may be NULL. */
+/* Whether compaction may have removed values that were current at end_offset. For that, records
+ * below end_offset must have gone since the baseline (`then`, which may be NULL), and compaction
+ * must have reached that offset or a transaction that is open there. The cleaner offset is not
+ * trusted to show the latter if it fails to explain the gaps, as after an interrupted pass or on a
+ * replica that has copied a compacted log. */
 static bool may_lack_values(const Kvorum__BackupPartition *then, const Kvorum__BackupPartition *now,
                             const struct tier_manifest *m, int64_t end_offset, bool reached_open)
 {

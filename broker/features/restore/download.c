@@ -91,7 +91,7 @@ static struct node_partition *partition_of(const struct restore_download *d)
                : NULL;
 }
 
-/* It gives up its turn, so that one bad object holds up no other partition. */
+/* A download that fails gives up its turn, so that one bad object holds up no other partition. */
 static void retry(struct restore_download *d, bool lasting, const char *object, const char *why)
 {
     restore_failed(d->task.node, &d->attempts, lasting, "%s%s%s", object != NULL ? object : "",

@@ -164,7 +164,7 @@ static void on_topic_listed(void *arg, const struct kb_bucket_result *r)
     } else if (last->kind == TIER_KIND_MANIFEST) {
         tier_name_format(last, w->name);
         node_tier_load_manifest(&w->task, w->name, on_manifest, w);
-    } else { /* it was purged, and a backup pins its objects */
+    } else { /* the topic was purged, and only objects that a backup pins remain */
         w->next++;
         list_next(w);
     }

@@ -25,7 +25,7 @@ struct survey {
     size_t changed;
     uint64_t replicas;
     uint64_t certain_bytes; /* of needed_bytes: what tiering cannot move off the disks */
-    const Kvorum__BackupTopic **sources; /* of the topics to create */
+    const Kvorum__BackupTopic **sources; /* the backup's entries for the topics to create */
     size_t sources_count;
 };
 
@@ -288,7 +288,7 @@ static int id_order(const void *a, const void *b)
                   (*(const Kvorum__BackupTopic *const *)b)->topic_id.data, sizeof(struct kb_uuid));
 }
 
-/* NULL unless that topic is to be created. */
+/* Returns the backup's entry for this topic if the topic is to be created, and otherwise NULL. */
 static const Kvorum__BackupTopic *source_of(const struct survey *s, ProtobufCBinaryData topic_id)
 {
     const Kvorum__BackupTopic *wanted = &(Kvorum__BackupTopic){.topic_id = topic_id};
@@ -297,9 +297,10 @@ static const Kvorum__BackupTopic *source_of(const struct survey *s, ProtobufCBin
     return found != NULL ? *found : NULL;
 }
 
-/* An estimate that takes the writes as even. The last tenth of the retention counts too, since the
+/* Estimates whether retention will delete the record at a group's offset soon after the restore.
+ * Writes are assumed to be even over time. The last tenth of the retention counts too, since the
  * group needs time to start. Where the index has no oldest timestamp, a log that has lost records
- * is taken to span its retention. */
+ * is assumed to span its retention. */
 static bool is_expiring(const struct restore_planner *p, const Kvorum__BackupTopic *t,
                         const Kvorum__BackupPartition *at, int64_t offset)
 {
@@ -314,8 +315,9 @@ static bool is_expiring(const struct restore_planner *p, const Kvorum__BackupTop
     return age_ms > 0.9 * (double)t->retention_ms;
 }
 
-/* The original may have been over its limit, since retention checks it only now and then. This
- * estimate takes the records as equally large. --unlimited-retention does not lift that limit. */
+/* Estimates whether retention.bytes will delete the record at a group's offset, assuming records of
+ * equal size. The original log may have been over its limit, since retention checks the size only
+ * now and then. --unlimited-retention does not lift that limit. */
 static bool is_beyond_size(const Kvorum__BackupTopic *t, const Kvorum__BackupPartition *at,
                            int64_t offset)
 {
@@ -326,7 +328,7 @@ static bool is_beyond_size(const Kvorum__BackupTopic *t, const Kvorum__BackupPar
     return unread * (double)at->data_bytes > (double)t->retention_bytes;
 }
 
-/* Groups of which the same is to be said. */
+/* The groups that one warning is about. */
 struct group_list {
     size_t count;
     const char *names;

@@ -89,8 +89,8 @@ void restore_write_groups(struct restore_driver *d, const Kvorum__BackupIndex *i
 
 Kvorum__BackupIndex *restore_contents(struct backup_index *copy);
 char *restore_strdup(struct backup_index *copy, const char *text);
-/* A warning in the plan, unless it has that text. An omission also makes the restore incomplete.
- * kind is static. */
+/* Adds a warning to the plan, unless the plan has the same text already. With `omission`, the
+ * restore also counts as incomplete. `kind` must be static. */
 void restore_note(struct backup_index *copy, bool omission, const char *kind, const char *format,
                   ...) __attribute__((format(printf, 4, 5)));
 /* Reserve room before adding topics. t is in the copy's memory, and its name and id are new. */
@@ -145,9 +145,9 @@ void restore_find_baseline(struct restore_ends *all);
 /* Offsets below it were written before --until. */
 int64_t restore_baseline_end(const struct restore_ends *all, const Kvorum__BackupTopic *t,
                              size_t partition);
-/* Notes it if compaction may have removed records below the new end in favour of later ones. m is
- * the partition's manifest, and its end is not moved yet. transactional: a transaction may be open
- * at the new end. */
+/* Adds a warning if compaction may have removed records below the new end offset in favour of later
+ * ones. m is the partition's manifest, whose end has not been moved yet. `transactional` says that
+ * a transaction may be open at the new end. */
 void restore_check_compaction(struct restore_ends *all, const Kvorum__BackupTopic *t,
                               size_t partition, const struct tier_manifest *m, int64_t end_offset,
                               bool transactional);

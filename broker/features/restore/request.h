@@ -24,8 +24,8 @@ struct node_restore_request *node_restore_request(struct node *n, const Kvorum__
 /* done will not run. Call it before the node is freed. */
 void node_restore_request_cancel(struct node_restore_request *r);
 
-/* It borrows from the image and the arena. NULL if there has been no restore, or the arena fails.
- */
+/* Returns the status of the last restore, which borrows from the image and the arena. Returns NULL
+ * if there has been no restore, or the arena fails. */
 Kvorum__RestoreStatus *node_restore_status(const struct meta_image *image, struct kb_arena *arena);
 
 void node_restores_applied(struct node *n, const struct meta_delta *delta);

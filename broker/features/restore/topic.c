@@ -133,7 +133,8 @@ static void add_configs(const struct restore_target *target, const Kvorum__Backu
     bool uploads = tiered && !untiered && (disabled == NULL || strcmp(disabled, "true") != 0);
     if (o->unlimited_retention)
         add_config(to, arena, "retention.ms", "-1");
-    if (o->unlimited_retention && tiered && !untiered && !uploads) /* they must be equal then */
+    /* Without uploads, the local retention must equal the total retention. */
+    if (o->unlimited_retention && tiered && !untiered && !uploads)
         add_config(to, arena, "local.retention.ms", "-2");
     for (size_t i = 0; i < t->n_configs; i++) {
         const char *name = t->configs[i]->name;

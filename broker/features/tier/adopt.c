@@ -16,8 +16,8 @@ struct tier_adoption {
     struct tier_name latest, recorded;
     uint64_t sequence_min;
     bool is_newer;
-    bool has_objects;  /* that the record's manifest may have listed */
-    bool keeps_record; /* its manifest is lost, and will be rebuilt (rule 15.17) */
+    bool has_objects;  /* the bucket has objects that the record's manifest may have listed */
+    bool keeps_record; /* the record's manifest is lost, and will be rebuilt (rule 15.17) */
     struct tier_manifest manifest;
     struct tier_entry *uploads; /* the objects that were named after the record's manifest */
     size_t uploads_count, uploads_capacity;

@@ -29,7 +29,7 @@ struct miss {
     UT_hash_handle hh;
 };
 
-/* It is freed at its turn, if it is empty. */
+/* The cache misses of one topic. An entry whose queue is empty is freed at its next turn. */
 struct topic_misses {
     struct kb_uuid id;
     TAILQ_HEAD(, miss) queue;
@@ -246,7 +246,8 @@ static void read_ahead(struct node_tier_cache *c, const struct node_partition *p
 
 /* ---- reads ---- */
 
-/* Those that began below `from` were listed with the batches before it. */
+/* Adds the aborted transactions in [from, to) to the read. Transactions that began below `from`
+ * were listed with the earlier batches. */
 static void add_aborted(struct node_read_op *op, const struct cache_extent *e, int64_t from,
                         int64_t to)
 {

@@ -48,14 +48,15 @@ void cache_searches_free(struct cache_searches *s)
     struct tier_search *next = NULL;
     TAILQ_FOREACH_SAFE(search, &s->queue, entries, next)
     {
-        if (search->request != NULL) /* its owner is freed later */
+        if (search->request != NULL) /* the request's owner is freed later */
             cache_search_cancel(search->request);
         search_free(search);
     }
     (void)kb_free(s);
 }
 
-/* It stays in the queue, because a callback may cancel others while the queue is walked. */
+/* A cancelled search stays in the queue, because a callback may cancel other searches while the
+ * queue is walked. */
 void cache_search_cancel(struct node_remote_search *request)
 {
     struct tier_search *s = request->running_;

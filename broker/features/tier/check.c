@@ -18,7 +18,7 @@ struct node_check {
     struct tier_manifest manifest, page;
     struct tier_entry entry; /* being checked */
     int64_t offset;
-    char folder[TIER_NAME_SIZE]; /* that `listed` is of */
+    char folder[TIER_NAME_SIZE]; /* the folder whose contents are in `listed` */
     struct tier_pins listed;     /* names with their sizes */
     struct node_tier_scan *scan;
 };

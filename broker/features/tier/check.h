@@ -9,7 +9,7 @@
 
 enum node_check_depth {
     NODE_CHECK_NOTHING,
-    NODE_CHECK_LISTED, /* it exists with its size; that takes one request for 1,000 objects */
+    NODE_CHECK_LISTED, /* the object exists with its size; takes one request for 1,000 objects */
     NODE_CHECK_BYTES,
 };
 
@@ -26,7 +26,7 @@ struct node_check_step {
     int result;
     /* The object, page or manifest; of the last, only its name and range. NULL at the end. */
     const struct tier_entry *entry;
-    bool object_ended;   /* it is an object, and all that was asked of it holds */
+    bool object_ended;   /* the entry is an object, and has passed all requested checks */
     int64_t offset;      /* everything below is checked */
     uint64_t data_bytes; /* of the batches that this step has verified */
 };

@@ -23,12 +23,13 @@ enum copy_phase {
     COPY_READING,
     COPY_THROTTLED,
     COPY_VERIFYING,
-    COPY_DOUBTING, /* it has failed, and lets the log look for corruption */
+    COPY_DOUBTING, /* the copy has failed, and lets the log look for corruption */
 };
 
 struct node_tier_copy {
     struct node_task task;
-    struct node_wait in_parent; /* it is no child, because its job may outlive the parent */
+    /* Not a child task, because the copy's job may outlive the parent. */
+    struct node_wait in_parent;
     struct kb_job job;
     struct node *node;
     LIST_ENTRY(node_tier_copy) entries;
@@ -92,7 +93,7 @@ void node_tier_copies_free(struct node *n)
     for (c = LIST_FIRST(&n->tier_copies->all); c != NULL; c = next) {
         next = LIST_NEXT(c, entries);
         KB_ASSERT(c->fn == NULL);
-        if (c->busy) /* its job never ends */
+        if (c->busy) /* the copy's job will never end */
             kb_budget_give(&n->flow.reads, c->piece_bytes);
         copy_free(c);
     }

@@ -45,7 +45,8 @@ static bool is_due(const struct node_partition *p, const struct log_segment_info
            (c->copy_lag_bytes >= 0 && newer_bytes >= (uint64_t)c->copy_lag_bytes);
 }
 
-/* An upper bound, since the log does not record when a segment was closed. */
+/* How long the segment has been due for upload. The result is an upper bound, since the log does
+ * not record when a segment was closed. */
 static uint64_t due_age_ms(const struct node_partition *p, const struct log_segment_info *s,
                            int64_t wall_ms)
 {

@@ -143,7 +143,7 @@ static void status(struct node_request *rq, Kvorum__StatusResponse *ret)
     for (size_t i = 0; i < ret->n_partitions; i++) {
         Kvorum__StatusPartition *w = ret->partitions[i];
         const struct meta_topic *t = meta_image_topic(n->image, w->topic);
-        if (w->has_log_end) /* it describes a local replica */
+        if (w->has_log_end) /* the entry describes a local replica */
             w->tier = make_tier(&rq->arena, t->partitions[w->index],
                                 node_partition_find(n, &t->id, w->index));
     }

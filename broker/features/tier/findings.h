@@ -23,7 +23,7 @@ struct node_referrer {
     } kind;
     struct kb_uuid topic_id; /* these two are zero for a catalog file */
     int32_t partition;
-    uint64_t backup; /* its sequence number; 0: not known */
+    uint64_t backup; /* the backup's sequence number; 0: not known */
 };
 /* An entry with only a name and a range, which is all that this module reads of one. */
 struct tier_entry node_finding_entry(const char *name, int64_t start_offset, int64_t end_offset);
@@ -51,9 +51,9 @@ void node_findings_set_cursor(struct node *n, const struct meta_scrub_cursor *cu
 bool node_findings_are_pending(const struct node *n);
 
 struct node_finding_counts {
-    uint32_t objects; /* that a tiered partition or a backup needs */
+    uint32_t objects; /* bad objects that a tiered partition or a backup needs */
     uint32_t lost;    /* of those, the tiered ones that cannot be repaired */
-    uint32_t backups; /* that are damaged */
+    uint32_t backups; /* backups that are damaged */
 };
 struct node_finding_counts node_finding_counts(const struct node *n);
 

@@ -81,7 +81,8 @@ static void finish(struct tier_folder *f, const char *why)
     tier_tasks_wake(f->task.node);
 }
 
-/* It says nothing about the bucket, so the callers wait for the tick to begin another round. */
+/* Ends the round after the controller has not accepted a request. That says nothing about the
+ * bucket, so the callers wait until the tick begins another round. */
 static void await_controller(struct tier_folder *f)
 {
     release_round(f);
@@ -236,7 +237,8 @@ static bool continue_if_matching(struct tier_folder *f)
     r->goal = r->goal != 0 ? r->goal : m.generation + 1;
     if (r->listing.newest.generation > now.generation && !KB_MUTANT("folder-ignores-clone"))
         r->claims = true;
-    /* A broker that has stored no marker leaves the earlier ones to the winner. */
+    /* A broker that has stored no marker leaves the removal of earlier markers to the broker that
+     * has. */
     if (!r->claims || !has_markers(f->task.node) ||
         (m.generation >= r->goal && f->next.generation != r->goal))
         finish(f, NULL);
@@ -263,7 +265,7 @@ static void on_caught_up(void *arg, int32_t error, struct kb_view response)
         return;
     if (now.generation != l->expected.generation &&
         (f->round.listings < LISTINGS_MIN || l->newest.generation >= l->expected.generation)) {
-        list(f); /* it may have shown a marker between those two */
+        list(f); /* the listing may have shown a marker between those two generations */
         return;
     }
     bool is_newer = tier_folder_listing_is_newer(l, f->task.node->image, key);

@@ -18,7 +18,8 @@ int tier_marker_parse(const char *text, struct meta_folder_marker *ret);
 struct tier_folder_listing {
     struct meta_folder_marker expected; /* these two are the image's when the listing began */
     uint64_t known_backup;
-    struct meta_folder_marker *committed; /* since then, oldest first */
+    /* Markers committed since the listing began, oldest first. */
+    struct meta_folder_marker *committed;
     size_t committed_count, committed_capacity;
     struct meta_folder_marker *markers, newest;
     size_t markers_count, markers_capacity;
@@ -35,8 +36,8 @@ void tier_folder_listing_add(struct tier_folder_listing *l, const char *key);
 void tier_folder_listing_release(struct tier_folder_listing *l);
 
 bool tier_folder_listing_has(const struct tier_folder_listing *l, struct meta_folder_marker m);
-/* The latest marker that it has of those that were committed since it began; or else `expected`.
- * Other brokers may replace the marker several times during one request. */
+/* Returns the latest marker that the listing shows among those committed since it began, or else
+ * `expected`. Other brokers may replace the marker several times during one request. */
 struct meta_folder_marker tier_folder_listing_latest(const struct tier_folder_listing *l);
 /* Whether it has an object that the image's cluster cannot have written yet; ret then names it. An
  * image that is behind the controller's gives false alarms. */

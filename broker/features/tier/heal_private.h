@@ -54,7 +54,8 @@ struct tier_salvage_options {
     node_tier_copy_fn *fn;
     void *arg;
 };
-/* It holds the new object in memory, and adds what it leaves out to t->consent. */
+/* Starts a salvage, which holds the new object in memory, and adds the offsets that it leaves out
+ * to t->consent. */
 void tier_salvage_start(struct node_task *parent, struct tier_task *t,
                         const struct tier_salvage_options *o);
 

@@ -20,21 +20,22 @@ static const struct node_retry_policy retry_policy = {
          .after_failures = QUIET_FAILURES + 1},
 };
 
-/* The pins of all backups up to last_sequence that the image had when it was their turn. */
+/* The pins of all backups up to last_sequence that were in the image when they were due to be
+ * loaded. */
 struct set {
     struct tier_pins pins;
     uint64_t last_sequence;
     size_t backups_count;
-    uint64_t version; /* it has none of the backups that had gone then */
+    uint64_t version; /* the set has no backup that had gone at this node_tier_pins_version */
 };
 
 /* Hashes cannot be taken out of a set, so forgetting a backup means loading all the others again.
- * That may take longer than the time between two removals. So it is never begun anew, and the
- * former set serves meanwhile. */
+ * That may take longer than the time between two removals. So a reload is never restarted, and the
+ * former set serves until it ends. */
 struct node_tier_pins {
     struct node_task task;
     struct set current, next;
-    bool reloads; /* into `next` */
+    bool reloads; /* a reload into `next` is under way */
     size_t charged_bytes;
     struct meta_backup_key loading;
     struct set *loading_into;
@@ -83,9 +84,9 @@ static void on_got(void *arg, const struct kb_bucket_result *r)
     advance(n, 0);
 }
 
-/* Returns the oldest backup whose pins the set lacks, or NULL. One that is being removed counts,
- * because its summary may still be in the bucket. A set without extra pins gets the latest version.
- */
+/* Returns the oldest backup whose pins the set lacks, or NULL. A backup that is being removed
+ * counts, because its summary may still be in the bucket. If the set has no pins of backups that
+ * have gone, its version is raised to the latest. */
 static const struct meta_backup *compare(const struct node *n, struct set *s)
 {
     const struct meta_backup *all = NULL;

@@ -7,13 +7,14 @@
 
 struct node;
 
-/* Delete an object only if these pins do not hold it, and no backup above last_sequence can refer
- * to it (rule 16.5).
+/* Returns the pins: the objects that backups need. Delete an object only if the pins do not hold
+ * it, and no backup above last_sequence can refer to it (rule 16.5).
  *
- * They include those of every done backup. They may include those of removed ones, but not of any
- * that had gone at this node_tier_pins_version. Borrowed for the current event.
- * NULL: delete nothing, and ask again later with the same version. A backup up to last_sequence is
- * running, or pins are being downloaded, which this call starts. */
+ * The pins include those of every done backup. They may include those of removed backups, but not
+ * of any that had gone at this node_tier_pins_version. The result is borrowed for the current
+ * event.
+ * NULL means: delete nothing, and ask again later with the same version. Either a backup up to
+ * last_sequence is running, or pins are being downloaded, which this call starts. */
 const struct tier_pins *node_tier_pins(struct node *n, uint64_t last_sequence, uint64_t version);
 /* The number of backups that have failed or are gone, so it rises whenever an object that was held
  * may have become free. */

@@ -9,7 +9,7 @@ struct deletion {
 };
 
 struct purge {
-    struct node_task task; /* its scratch arena holds the page */
+    struct node_task task; /* the task's scratch arena holds the page */
     struct node_task *parent;
     struct node_purge_options options;
     struct node_purge_result result;

@@ -31,7 +31,7 @@ struct tier_rebuild {
     struct tier_entry *found; /* by falling offset */
     size_t found_count, found_capacity;
     int64_t found_offsets;
-    struct tier_entry covering; /* its end is 0 without one */
+    struct tier_entry covering; /* covering.end_offset is 0 if there is no such object */
 };
 
 static void release(struct node_task *t)

@@ -124,7 +124,8 @@ static void conclude(struct tier_repair *r, enum meta_finding_tier state)
     if (known == NULL || known->tier != state || known->corrupt != f.corrupt)
         node_findings_change(n, META_SCRUB_UPDATE, META_SCRUB_FINDINGS, &f);
     if (state == META_FINDING_LOST && has_consent(r->owner, f.start_offset, f.end_offset))
-        r->owner->repairs.next_ms = after_pause(r, 1); /* it would be due at once */
+        /* Without a pause, the next repair would be due at once. */
+        r->owner->repairs.next_ms = after_pause(r, 1);
     else if (state == META_FINDING_LOST)
         r->owner->repairs.lost_ms = after_pause(r, PAUSE_FACTOR);
     finish(r, false, NULL);
@@ -291,7 +292,8 @@ static void repair_entry(struct tier_repair *r)
         t->sweep = node_task_free(t->sweep); /* the rebuild may need what it takes for garbage */
         tier_rebuild_start(&r->task, t, &r->bad, r->is_first, on_rebuilt, r);
     } else if (!r->was_lost && r->bad.start_offset < node_partition_local_start(p)) {
-        conclude(r, META_FINDING_LOST); /* it may return, so only the next attempt divides it */
+        /* The object may come back, so only the next attempt divides it. */
+        conclude(r, META_FINDING_LOST);
     } else {
         copy_next(r);
     }

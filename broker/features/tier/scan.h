@@ -13,7 +13,7 @@ struct node_tier_piece {
     /* The callee owns the only reference, and may change the bytes. NULL if the range is a gap. */
     struct kb_block *block;
     size_t position, size;
-    /* These are all the batches of [from_offset, next_offset). The first may begin earlier. */
+    /* The block holds all batches of [from_offset, next_offset). The first may begin earlier. */
     int64_t from_offset, next_offset;
     const struct tier_footer *footer; /* borrowed until the scan is used again */
 };

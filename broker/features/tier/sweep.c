@@ -15,7 +15,7 @@ enum {
     LIST_PAGE_KEYS = 1000,
 };
 
-/* It has no pause, because the schedule says when a folder is swept again. */
+/* The policy has no pause, because the schedule says when a folder is swept again. */
 static const struct node_retry_policy retry_policy = {
     .notice = {.key = "tier:delete",
                .prefix = "deleted records stay in the bucket, because ",
@@ -40,7 +40,7 @@ struct tier_sweep {
      * bucket has its objects, which a recovery relies on. */
     bool second_listing, needs_second;
     uint64_t listed, held, pins_version;
-    uint64_t last_backup; /* the last one that began before the record was taken */
+    uint64_t last_backup; /* the last backup that began before the record was taken */
 };
 
 struct tier_sweeps {

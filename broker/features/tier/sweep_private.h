@@ -19,8 +19,8 @@ struct tier_sweep_scope {
  * rarely; those sweeps find what late puts have left. */
 struct tier_sweep_schedule {
     uint64_t last_ms;                /* when the last sweep ended, or the schedule began */
-    uint64_t sequence, pins_version; /* that the last one saw */
-    bool complete;                   /* it succeeded */
+    uint64_t sequence, pins_version; /* as the last sweep saw them */
+    bool complete;                   /* the last sweep succeeded */
     uint64_t listed, held;           /* objects that it saw, and garbage that backups kept */
     unsigned unchanged;              /* sweeps in a row that followed no change */
 };
@@ -31,8 +31,9 @@ uint64_t tier_sweep_due_ms(const struct node *n, const struct tier_sweep_schedul
 uint64_t tier_sweep_pause_ms(const struct node *n);
 
 struct tier_sweep;
-/* It begins after one task interval, which readers of the garbage get to finish. When it ends, it
- * updates *schedule and clears *owner, which holds it until then. node_task_free cancels it. */
+/* Starts a sweep. It begins after one task interval, which gives readers of the garbage time to
+ * finish. When the sweep ends, it updates *schedule and clears *owner, which points to it until
+ * then. node_task_free cancels it. */
 void tier_sweep_start(struct node *n, const struct tier_sweep_scope *scope,
                       struct tier_sweep_schedule *schedule, struct tier_sweep **owner);
 void tier_sweeps_tick(struct node *n, uint64_t now_ms);

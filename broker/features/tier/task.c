@@ -179,7 +179,8 @@ static bool is_upload_ready(struct tier_task *t, struct meta_tier *ret, int64_t 
     return t->claimed && tier_upload_is_stored(t->upload, ret, ret_appended_from);
 }
 
-/* Its objects become garbage only when a record takes their sequence number (rule 15.6). */
+/* Whether an upload was given up. The objects of such an upload become garbage only when a record
+ * takes their sequence number (rule 15.6). */
 static bool has_abandoned_upload(const struct tier_task *t, const struct meta_tier *record)
 {
     return t->used_sequence > record->sequence && t->upload == NULL && t->due_ms == 0;

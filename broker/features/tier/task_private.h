@@ -48,7 +48,7 @@ struct tier_task {
     struct tier_oldest oldest; /* the committed manifest's first entry */
     int64_t gap_end;           /* the log has no batch to upload below this offset */
     uint64_t due_ms;           /* since when some upload has been due without a break; or 0 */
-    bool inherits_backlog;     /* that may have begun under an earlier leader */
+    bool inherits_backlog;     /* the backlog may have begun under an earlier leader */
     bool misconfigured;        /* the topic is tiered, and this broker cannot upload */
 
     struct tier_read_back *read_back; /* NULL until local retention needs it */
@@ -129,7 +129,7 @@ int64_t tier_start_offset(const struct node_partition *p, const struct meta_tier
 struct tier_due {
     int64_t from, to;
     uint64_t bytes, pending_bytes; /* of that range, and of all the log from `from` on */
-    uint64_t age_ms;               /* at most so long, its first segment has been due */
+    uint64_t age_ms;               /* an upper bound on how long the first segment has been due */
 };
 struct tier_due tier_due_upload(const struct node_partition *p, const struct meta_tier *record);
 struct tier_oldest tier_oldest_of(const struct tier_entry *e);

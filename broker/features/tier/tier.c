@@ -185,7 +185,8 @@ void node_tier_free(struct node *n)
 
 /* ---- reports ---- */
 
-/* Old segments may have only just become due: when tiering is turned on, or a transaction ends. */
+/* How long uploads have been behind. A segment's age alone would overstate that, because old
+ * segments may have only just become due: when tiering is turned on, or a transaction ends. */
 static uint64_t lag_ms_of(const struct tier_task *t, uint64_t age_ms)
 {
     uint64_t busy_ms = t->due_ms != 0 ? node_now(t->task.node) - t->due_ms : 0;

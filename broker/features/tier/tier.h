@@ -16,7 +16,7 @@ void node_tier_free(struct node *n);
 struct node_tier_progress {
     uint64_t pending_bytes; /* not in the bucket yet; an estimate inside a segment */
     uint64_t lag_bytes;     /* of those, due for upload */
-    uint64_t lag_ms;        /* how long the oldest of those has been due; or 0 */
+    uint64_t lag_ms;        /* how long the oldest segment that is due has waited; or 0 */
     const char *error;      /* why the last attempt failed, or NULL; valid in this event */
 };
 /* False unless the topic is tiered and this broker leads p. */
@@ -24,7 +24,7 @@ bool node_tier_progress(struct node_partition *p, struct node_tier_progress *ret
 
 /* Since the process started. */
 struct node_tier_stats {
-    uint64_t uploaded_bytes, uploaded_objects; /* that were committed */
+    uint64_t uploaded_bytes, uploaded_objects; /* committed uploads only */
     uint64_t deleted_objects;                  /* with pages and manifests */
     uint64_t errors;                           /* attempts that failed */
 };

@@ -24,7 +24,7 @@ struct tier_upload {
     bool changed;
     bool keeps_page;          /* the first entry is a page that cannot be read */
     int64_t copy_to;          /* of the copy in progress */
-    struct tier_entry object; /* that it adds; its name is "" without one */
+    struct tier_entry object; /* the object that the upload adds; its name is "" without one */
     char stored_name[TIER_NAME_SIZE];
     bool stored;
 };
@@ -207,7 +207,9 @@ static void on_page(void *arg, int result, struct tier_manifest *page)
         return;
     }
     node_findings_note(u->task.node, &by, &u->manifest.entries[0], result);
-    u->keeps_page = result < 0; /* it expires as a whole, and must not stop the uploads */
+    /* An unreadable page is kept until it expires as a whole, so that it does not stop the
+     * uploads. */
+    u->keeps_page = result < 0;
     if (result == 0) {
         node_findings_note_folders(u->task.node, &by, page);
         tier_manifest_expand(&u->manifest, 0, page);
