@@ -33,7 +33,8 @@ const char *http_change_refusal(const struct srv_config *c, const struct http_se
 /* A new object with "user" and "password" for Basic, or "token" for Bearer. NULL if the header is
  * NULL or malformed. */
 json_t *http_parse_authorization(const char *header);
-/* HTTP Basic cannot carry a name with a colon, so a parameter may replace it. Both may be NULL. */
+/* HTTP Basic cannot carry a user name with a colon, so a request parameter `name` may replace the
+ * name in `login`. Both may be NULL. */
 void http_login_take_name(json_t *login, const char *name);
 /* The user of such an object, in a new string: for a token, the claim that `tokens` names, or ""
  * without it. The token is not verified. */

@@ -1,6 +1,7 @@
-/* Runs queries in child processes, a few at a time. Equal queries, which includes their
- * credentials and the browser's address, share one process and one copy of the response. Changes
- * never do. For the registry, whose clients must read what they have written, lookups.c decides. */
+/* Runs queries in child processes, a few at a time. Equal queries share one process and one copy of
+ * the response; their credentials and the browser's address must be equal too. Changes never share.
+ * For the registry, whose clients must read what they have written, lookups.c decides what is
+ * shared. */
 #include <spawn.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -19,10 +20,10 @@ enum { PROCESSES_MAX = 3, AMPLE_BYTES = 64 << 20 };
 
 /* The order of the queue. Logins go first, because many requests may wait for each. */
 enum rank {
-    KNOWN_LOGIN, /* it was valid at its last check, so no guess can be in front of it */
+    KNOWN_LOGIN, /* valid at its last check, so that password guesses cannot delay it */
     NEW_LOGIN,
-    SUSPECT_LOGIN, /* a new one from an address whose other one was refused */
-    NO_LOGIN,      /* in one line with the suspects */
+    SUSPECT_LOGIN, /* a new login from an address that has had another one refused */
+    NO_LOGIN,      /* any other job; queued together with the suspect logins */
 };
 
 struct http_job {
@@ -72,7 +73,7 @@ static const char *host_of(const json_t *query)
     return cli_json_text(json_object_get(query, "visitor"), "host");
 }
 
-/* Such a job only checks a login, for the registry. */
+/* Whether the job only checks a login, for the registry. */
 static bool is_login(const struct http_job *j)
 {
     return j->rank != NO_LOGIN;
@@ -127,7 +128,7 @@ static void fail(struct http_job *j, const char *why)
     job_free(j);
 }
 
-/* Each rank has places of its own in the queue. */
+/* How many jobs of this rank may wait. Each rank has its own places in the queue. */
 static size_t places(const struct http_listener *l, enum rank rank)
 {
     return l->connections_max / (rank == SUSPECT_LOGIN ? 16 : 2);
@@ -346,7 +347,8 @@ static enum share share_of(const struct http_job *j)
                                                       : BROWSING;
 }
 
-/* A refused login holds its process for a while, so logins leave one to other jobs that wait. */
+/* A refused login holds its process for a while, so logins leave one process free if other jobs are
+ * waiting. */
 static void start_queued(struct http_listener *l)
 {
     struct http_job *j = NULL;

@@ -19,7 +19,8 @@ struct http_listener;
 struct http_listener *http_listener_open(const struct http_site *site, const struct srv_url *url,
                                          const struct srv_config *config, struct node *node,
                                          SSL_CTX *context, const char *trust, char **ret_why);
-/* That sentence, for this cause. */
+/* Returns, as a new string, the sentence that says that the listener cannot be served because of
+ * `why`. */
 char *http_listener_failure(const struct http_site *site, const struct srv_config *config,
                             const char *why);
 /* Ends the thread and its queries. Accepts NULL; returns NULL. */

@@ -1,9 +1,10 @@
-/* The requests that every instance of an application sends to the registry when it starts.
+/* Serves the requests that every instance of an application sends to the registry when it starts.
  *
- * After the login is checked, the state thread asks the leader of _schemas for the request's basis:
- * the schema with an id, or the state of a subject. So the leader checks the ACLs each time. If the
- * response takes a parser, one job makes it for all equal requests with an equal basis, and it is
- * remembered. A request that has no basis or gets no verdict becomes an ordinary job. */
+ * After the login is checked, the state thread asks the leader of _schemas for the request's basis,
+ * the data that its response depends on: the schema with an id, or the state of a subject. So the
+ * leader checks the ACLs each time. If the response needs a schema parser, one job makes it for all
+ * equal requests with an equal basis, and it is remembered. A request that has no basis or gets no
+ * verdict becomes an ordinary job. */
 #include "broker/http/listener/private.h"
 #include "broker/http/registry/registry.h"
 #include "broker/node/base/state.h"
@@ -18,7 +19,7 @@ enum wait { FOR_NOTHING, FOR_LOGIN, FOR_OWN_JOB, FOR_OTHER_JOB };
 
 struct lookup {
     /* The state thread has these two from ask until on_response. */
-    struct node_lookup call; /* first; owns its subject */
+    struct node_lookup call; /* must be the first member; owns its subject */
     struct kb_buf response;
 
     struct http_lookups *all;
@@ -27,9 +28,9 @@ struct lookup {
     json_t *identity;
     const char *constant;
     uint64_t received_ms;
-    struct http_digest request; /* without its caller */
+    struct http_digest request; /* the digest of the request without its caller's identity */
     enum wait wait;
-    struct http_digest key; /* while it waits: of the login, or of the job's response */
+    struct http_digest key; /* what the lookup waits for: a login, or another job's response */
     LIST_ENTRY(lookup) entries;
 };
 
@@ -40,10 +41,12 @@ struct http_lookups {
     struct srv_mailbox inbox;
     LIST_HEAD(, lookup) list; /* newest first */
     size_t count;
-    /* By a digest of the credentials: "principal", "roles" and "until_ms", or null while a job
-     * checks them. */
+    /* Maps a digest of the credentials to an object with "principal", "roles" and "until_ms", or to
+     * null while a job checks them. */
     json_t *logins;
-    json_t *valid_logins; /* a set of such digests, oldest first. It only orders the queue */
+    /* The digests that were valid at their last check, oldest first. The set only orders the queue,
+     * and grants nothing. */
+    json_t *valid_logins;
     struct http_responses responses;
 };
 
@@ -63,7 +66,8 @@ static bool waits_like(const struct lookup *k, enum wait wait, const struct http
     return k->wait == wait && strcmp(k->key.text, key->text) == 0;
 }
 
-/* A job's watcher must not submit a job, so it lets the loop call the next step. */
+/* Continues the lookup in a later event of the loop, because a job's watcher must not submit a
+ * job. */
 static void resume(struct lookup *k, void (*step)(void *unused, void *lookup, int64_t zero))
 {
     k->wait = FOR_NOTHING;
@@ -79,7 +83,7 @@ static char *text_of(json_t *value)
     return text;
 }
 
-/* Takes the value. */
+/* Returns the digest of the value's JSON text followed by `more`. Takes ownership of the value. */
 static struct http_digest digest_of(json_t *value, struct kb_view more)
 {
     char *text = text_of(value);
@@ -130,7 +134,8 @@ static void become_job(void *unused, void *lookup, int64_t zero)
 
 static void share(void *unused, void *lookup, int64_t zero);
 
-/* After a response that only its own request may have, those that waited take turns. */
+/* Passes a job's response to the lookups that wait for it. If the response is only for the job's
+ * own request, the oldest of those lookups runs its own job next. */
 static bool on_result(void *arg, struct http_job_result result)
 {
     struct lookup *first = arg;
@@ -181,7 +186,8 @@ static void take_schema(struct lookup *k, const Kvorum__RegistrySchema *s)
     share(NULL, k, 0);
 }
 
-/* The leader's response has load_id and changed_at, which name the state of an existing subject. */
+/* The leader's response is part of the key for sharing, because its load_id and changed_at identify
+ * the state of an existing subject. */
 static void take_subject(struct lookup *k)
 {
     k->key = http_digest_of(kb_view_str(k->request.text),
@@ -202,7 +208,8 @@ static void on_response(void *owner, void *lookup, int64_t unused)
     const Kvorum__RegistryResponse *r = (const Kvorum__RegistryResponse *)message;
     int code = r != NULL && r->error == KW_NONE ? r->code : KC_REGISTRY_UNAVAILABLE;
     bool has_basis = code == KC_REGISTRY_OK && r->n_schemas > 0;
-    if (has_basis) /* without it, as for an absent subject, the job's response is not remembered */
+    /* Without a load_id, as for an absent subject, the job's response is not remembered. */
+    if (has_basis)
         (void)json_object_set_new(k->query, "load_id", json_integer(r->load_id));
     if (k->call.subject != NULL &&
         (has_basis || code == KC_REGISTRY_NO_SUBJECT || code == KC_REGISTRY_NO_VERSION)) {
@@ -236,7 +243,8 @@ static void call_leader(void *node, void *call, int64_t unused)
     node_registry_look_up(node, call);
 }
 
-/* The login has been checked, if the listener has logins. */
+/* Asks the leader of _schemas for the request's basis. The login has been checked, if the listener
+ * has logins. */
 static void ask(void *unused, void *lookup, int64_t zero)
 {
     struct lookup *k = lookup;
@@ -263,7 +271,9 @@ static bool is_current(const json_t *identity, uint64_t now_ms)
     return now_ms < (uint64_t)json_integer_value(json_object_get(identity, "until_ms"));
 }
 
-/* The password of a request that came during a refused login may have become valid meanwhile. */
+/* Continues a lookup that has waited for another request's check of the same login. A request that
+ * arrived during a refused check is checked again, because the password may have become valid
+ * meanwhile. */
 static void follow_login(struct lookup *k, struct http_job_result result, json_t *identity)
 {
     k->identity = json_incref(identity);
@@ -289,7 +299,7 @@ static void note_verdict(struct http_lookups *all, const struct http_digest *key
         (void)json_object_del(set, json_object_iter_key(json_object_iter(set)));
 }
 
-/* After a refusal the job responds to its own request. */
+/* Takes the result of a login job. After a refusal, the job itself responds to its own request. */
 static bool on_login(void *arg, struct http_job_result result)
 {
     struct lookup *first = arg;
@@ -387,8 +397,9 @@ static struct lookup *lookup_new(struct http_lookups *all, struct evhttp_request
     return k;
 }
 
-/* Equal requests share one copy. Requests whose login is not checked yet have a budget of their
- * own, so that wrong passwords cannot use up the other. */
+/* Whether there is memory for the request's body. Equal requests share one copy. Requests whose
+ * login is not checked yet have a budget of their own, so that wrong passwords cannot use up the
+ * budget of valid users. */
 static bool has_room_for_body(struct lookup *k, bool logs_in)
 {
     size_t bytes = json_string_length(json_object_get(k->query, "body"));

@@ -134,7 +134,7 @@ struct http_job_result {
 typedef bool http_job_fn(void *arg, struct http_job_result result);
 void http_job_watch(struct http_listener *l, struct evhttp_request *rq, json_t *query,
                     http_job_fn *fn, void *arg);
-/* With 503, because a queue is full. */
+/* Refuses the request with status 503, because a queue is full. */
 void http_refuse_busy(struct http_listener *l, struct evhttp_request *rq);
 /* Writes the audit line of a 401 or 403. */
 void http_log_refusal(struct http_listener *l, const json_t *query, enum http_status status);
@@ -156,7 +156,8 @@ void http_lookups_expire(struct http_lookups *all, uint64_t now_ms);
 
 /* ---- responses.c ---- */
 
-/* Bodies by a digest of all that they depend on. The oldest make room for new ones. */
+/* A cache of response bodies, keyed by a digest of all that they depend on. The oldest are evicted
+ * for new ones. */
 struct http_responses {
     json_t *bodies; /* an object, which the owner creates and frees */
     size_t bytes;
@@ -165,9 +166,9 @@ struct http_digest {
     char text[45]; /* SHA-256 in base64 */
 };
 struct http_digest http_digest_of(struct kb_view first, struct kb_view second);
-/* Valid until the next put. NULL data if there is none. */
+/* Returns the cached body, which is valid until the next put. Its data is NULL if there is none. */
 struct kb_view http_responses_get(const struct http_responses *all, const struct http_digest *key);
-/* Copies the body. */
+/* Stores a copy of the body, unless it is too large. */
 void http_responses_put(struct http_responses *all, const struct http_digest *key,
                         struct kb_view body);
 
@@ -176,7 +177,7 @@ void http_responses_put(struct http_responses *all, const struct http_digest *ke
 /* A query process. All is zero without one. */
 struct http_process {
     pid_t pid;
-    struct bufferevent *stream; /* its stdin and stdout */
+    struct bufferevent *stream; /* the process's stdin and stdout */
     uint64_t started_ms;
 };
 /* Kills it if it runs. */

@@ -57,7 +57,7 @@ static void submit(struct http_listener *l, struct evhttp_request *rq, const cha
         refuse(rq, HTTP_STATUS_BAD_REQUEST, "the body must be JSON in UTF-8");
     else if (state == NODE_RUNNING)
         http_lookups_submit(l->lookups, rq, json_incref(query));
-    else /* a constant response would claim that the registry is up */
+    else /* a constant response would wrongly show that the registry is up */
         http_job_submit(l, rq, json_incref(query));
     json_decref(query);
 }

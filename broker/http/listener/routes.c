@@ -26,8 +26,9 @@ void http_reply_probe(struct evhttp_request *rq, const struct http_snapshot *s, 
                     json_pack("{s:b, s:s}", "ok", ok, "state", state));
 }
 
-/* After a change of the CA, Prometheus cannot verify a node that has refused it, and must not send
- * it a password. So this one fact needs no login. */
+/* Serves the metric kvorum_certificate_refused without a login. After a change of the CA,
+ * Prometheus cannot verify a node that has refused the new CA, and must not send that node a
+ * password. */
 static void reply_refusal(const struct http_listener *l, struct evhttp_request *rq,
                           const struct http_snapshot *s)
 {

@@ -88,10 +88,11 @@ static const struct command {
     bool with_password;
     enum exposure more_logged;
     struct option options[OPTIONS_MAX];
-    const char *apply;               /* the switch that makes the change, if it needs one */
-    const char *plan;                /* NULL: it has no plan; "": leaving out `apply` is enough */
-    bool (*expects)(json_t *expect); /* NULL: it takes no "expect" */
-    bool (*had_effect)(const json_t *report); /* NULL: it does all or nothing */
+    const char *apply; /* the switch that makes the change, if it needs one */
+    /* The switch for a dry run; NULL: none exists; "": leave out `apply`. */
+    const char *plan;
+    bool (*expects)(json_t *expect);          /* validates "expect"; NULL: the command takes none */
+    bool (*had_effect)(const json_t *report); /* NULL: the command does all or nothing */
 } commands[] = {
     {"topic create", 1,
      .options = {{"partitions", SINGLE, WHOLE},

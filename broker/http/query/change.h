@@ -19,10 +19,10 @@ enum { HTTP_CHANGE_BYTES_MAX = 64 << 10, HTTP_CHANGE_ID_BYTES_MAX = 64 };
 
 /* A new object. Or NULL, and in *ret_why a new sentence that the caller frees. */
 json_t *http_change_parse(const char *text, size_t size, char **ret_why);
-/* A new array with the command's words. Options are one word each and operands follow "--", so no
- * text of the visitor is read as an option. With plan, the command only reports what it would do;
- * the result is NULL for a command that cannot, and for a secret, because a plan's change is in its
- * URL. */
+/* Returns a new array with the command's words. Options are one word each and operands follow "--",
+ * so no text from the visitor is read as an option. With `plan`, the command only reports what it
+ * would do. The result is then NULL for a command without a dry run, and for a change with a
+ * secret, because a plan's change is sent in its URL. */
 json_t *http_change_words(const json_t *change, bool plan);
 /* Whether the report of a command that has failed shows that it has changed something. */
 bool http_change_had_effect(const json_t *change, const json_t *report);

@@ -72,7 +72,8 @@ static int run(const struct cli_args *args, const json_t *change, bool plan)
     return code;
 }
 
-/* *ret_report gets a new object with what the command has printed, which may be nothing. */
+/* Runs the change's command, and returns its exit code. *ret_report gets a new object with what the
+ * command has printed, which may be nothing. */
 static int capture(const struct cli_args *args, const json_t *change, bool plan,
                    json_t **ret_report)
 {
@@ -87,7 +88,7 @@ static int capture(const struct cli_args *args, const json_t *change, bool plan,
     return code;
 }
 
-/* Takes the body. */
+/* Prints the body, with the command's warnings added. Takes ownership of the body. */
 static void print_with_warnings(const struct cli_args *args, json_t *body)
 {
     json_t *warnings = http_messages(true);
@@ -122,7 +123,7 @@ int http_make_change(const struct cli_args *args, const json_t *change)
     if (code != CLI_OK && http_change_had_effect(change, report)) {
         (void)json_object_set(body, "partial", report);
         (void)json_object_set_new(body, "errors", http_messages(false));
-        code = CLI_FAILED; /* a 403 or a 404 would say that nothing has happened */
+        code = CLI_FAILED; /* the status 403 or 404 would say that nothing has changed */
     }
     print_with_warnings(args, body);
     json_decref(report);

@@ -1,15 +1,18 @@
-/* The metrics of the groups that this broker coordinates. Their size is bounded, because finished
- * groups stay for a week and can be far more than those that run. */
+/* The metrics of the groups that this broker coordinates. The size of the output is bounded,
+ * because finished groups stay for a week and can far outnumber the running ones. */
 #include "broker/http/query/exposition.h"
 #include "broker/http/query/groups.h"
 #include "broker/http/query/private.h"
 
 enum {
-    TIMEOUT_MS = 2000,                  /* an unreachable leader must not fail the scrape */
-    ABANDONED_MS = 24 * 60 * 60 * 1000, /* its alert has had the time to be noticed */
+    TIMEOUT_MS = 2000, /* an unreachable leader must not fail the scrape */
+    /* An idle group that has been stuck this long counts as abandoned, because there has been time
+     * to notice its alert. */
+    ABANDONED_MS = 24 * 60 * 60 * 1000,
 };
 
-/* series: the metric's name and the group's label, without the closing brace. */
+/* Prints one metric's samples for a group. `series` has the metric's name and the group's label,
+ * without the closing brace. */
 typedef void print_fn(struct kb_buf *out, const char *series, const struct cli_group *g);
 
 static void print_members(struct kb_buf *out, const char *series, const struct cli_group *g)
@@ -33,7 +36,7 @@ static void print_rebalance(struct kb_buf *out, const char *series, const struct
     (void)kb_free(reason);
 }
 
-/* A group's leader can put any topic name into an assignment, so it is escaped. */
+/* The topic's name is escaped, because a group's leader can put any name into an assignment. */
 static void print_sample(struct kb_buf *out, const char *series, struct kw_str topic,
                          int32_t partition, int64_t value)
 {
@@ -84,7 +87,8 @@ static void print_lag_times(struct kb_buf *out, const char *series, const struct
     }
 }
 
-/* One partition of each topic, so that a group that has stopped does not add a series for each. */
+/* Prints only the longest-stuck partition of each topic, so that a group that has stopped does not
+ * add a series for each partition. */
 static void print_stuck(struct kb_buf *out, const char *series, const struct cli_group *g)
 {
     for (size_t row = 0; row < g->count;) {
@@ -124,7 +128,8 @@ static void print_offsets(struct kb_buf *out, const char *series, const struct c
 
 /* ---- what fits ---- */
 
-/* In the order in which they are omitted. An idle group has no members. */
+/* The kinds of series, in the order in which they are omitted when the output is too large. An idle
+ * group is one without members. */
 enum rank {
     IDLE_PARTITIONS,
     IDLE_SUMS,
@@ -139,7 +144,7 @@ static const struct family {
     const char *name;
     const char *help;
     print_fn *print;
-    enum rank idle; /* of the series of an idle group */
+    enum rank idle; /* the rank of this metric's series for an idle group */
 } families[] = {
     {"kafka_consumergroup_members", "Members of the group.", print_members, IDLE_SUMS},
     {"kafka_consumergroup_lag_sum", "Lag in the topic.", print_lag_sums, IDLE_SUMS},
@@ -187,8 +192,9 @@ static size_t total_bytes(const struct scrape *s)
     return sum;
 }
 
-/* A rank goes as a whole, so that the same series are missing from each scrape. The last two, which
- * the alerts need, keep what they have. False: nothing more fits. */
+/* Omits series until the output fits. A rank is omitted as a whole, so that the same series are
+ * missing from each scrape. The last two ranks, which the alerts need, keep what they have. Returns
+ * false if nothing more fits. */
 static bool make_room(struct scrape *s)
 {
     for (size_t rank = 0; rank < IDLE_STUCK && total_bytes(s) > s->bytes_max; rank++) {

@@ -7,11 +7,15 @@
 
 enum {
     LOAD_GROUPS = 200,
-    BUSY_STATES = 6,              /* those of groups with members */
-    MEMORY_BYTES_MAX = 192 << 20, /* more would only make responses that no reader wants */
-    MEMORY_PER_ROW_BYTES = 2048,  /* of which a part takes about a quarter */
-    TEXT_SHARE = 6,               /* the text is copied once, and buffers grow by doubling */
-    TOTAL_MS = 6000,              /* Prometheus waits for 10 s by default */
+    BUSY_STATES = 6, /* the number of states in which a group has members */
+    /* More memory would only allow responses that are too large to be useful. */
+    MEMORY_BYTES_MAX = 192 << 20,
+    /* The memory budget per row; a loaded part uses about a quarter of it. */
+    MEMORY_PER_ROW_BYTES = 2048,
+    /* The text gets 1/6 of the memory, because it is copied once, and buffers grow by doubling. */
+    TEXT_SHARE = 6,
+    /* The time for all groups; Prometheus waits for 10 s by default. */
+    TOTAL_MS = 6000,
 };
 
 struct walk {
@@ -19,8 +23,8 @@ struct walk {
     struct http_groups *groups;
     uint64_t until_ms;
     bool ended;
-    json_t *with_members; /* a set of ids, which the second listing repeats */
-    /* The part that is loaded, but not visited yet. */
+    json_t *with_members; /* the ids from the first listing, which the second one repeats */
+    /* The groups that are loaded, but not visited yet. */
     struct kb_arena arena;
     struct cli_group *list;
     size_t count, capacity, rows;
@@ -38,12 +42,13 @@ size_t http_groups_text_bytes_max(void)
     return memory_bytes() / TEXT_SHARE;
 }
 
-/* Takes g, unless it has failed, was deleted meanwhile, or is not about the topic. */
+/* Takes ownership of g, and keeps it for the visit unless it has failed, was deleted meanwhile, or
+ * does not read the topic. */
 static void keep(struct walk *w, struct cli_group *g)
 {
     const char *topic = w->groups->topic;
     size_t rows = 0;
-    w->rows += g->count + 2; /* the responses stay in the arena */
+    w->rows += g->count + 2; /* all rows count, because the responses stay in the arena */
     for (size_t k = 0; k < g->count; k++) {
         if (topic == NULL || kw_str_is(g->rows[k].topic, topic))
             g->rows[rows++] = g->rows[k];
@@ -55,7 +60,8 @@ static void keep(struct walk *w, struct cli_group *g)
         cli_group_release(g);
         return;
     }
-    g->id = kw_str_of(g->name); /* the listing may be released first */
+    /* The old id points into the listing, which may be released first. */
+    g->id = kw_str_of(g->name);
     kb_array_reserve(w->list, w->count, w->capacity);
     w->list[w->count++] = *g;
 }
@@ -74,7 +80,7 @@ static void visit_part(struct walk *w)
     kb_arena_init(&w->arena, CLI_ARENA_BYTES);
 }
 
-/* Before each request. False: the walk is over. */
+/* Call before each request, to renew the deadline. Returns false if the walk is over. */
 static bool goes_on(struct walk *w)
 {
     bool is_late = cli_now_ms() >= w->until_ms;
@@ -99,7 +105,7 @@ static void load(struct walk *w, const struct cli_listed_group *listed, size_t c
         visit_part(w);
 }
 
-/* got may be NULL. */
+/* Loads the groups that one broker has listed. `got` is NULL if the request has failed. */
 static void take_listing(struct walk *w, int32_t node_id, const struct kw_list_groups_response *got,
                          bool have_members)
 {
@@ -135,7 +141,8 @@ static void init_request(struct kw_list_groups_request *request, struct kw_str s
     request->states_filter_count = have_members ? BUSY_STATES : 0;
 }
 
-/* A listing can take a large part of the memory, so there is only one at a time. */
+/* Lists and loads one broker's groups. A listing can take a large part of the memory, so only one
+ * is held at a time. */
 static void list_at(struct walk *w, int32_t node_id, bool have_members)
 {
     struct kb_arena arena;

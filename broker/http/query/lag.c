@@ -67,7 +67,8 @@ static void print_listing(FILE *out, struct listing *l, const struct http_groups
         qsort(l->entries, l->count, sizeof(*l->entries), by_name);
     (void)fprintf(out, "{\"schema_version\":%d,\"groups\":[", CLI_SCHEMA_VERSION);
     for (size_t i = 0; i < l->count; i++) {
-        /* A group whose coordinator has just moved may have been listed by both. */
+        /* A group whose coordinator has just moved may have been listed by the old and the new
+         * one. */
         if (i == 0 || by_name(&l->entries[i - 1], &l->entries[i]) != 0)
             (void)fprintf(out, "%s%s", i > 0 ? "," : "", l->entries[i].text);
     }

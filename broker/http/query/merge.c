@@ -75,7 +75,8 @@ static bool read_window(struct http_reader *rd, struct lane *l, bool may_wait)
                            .bytes_max = (int32_t)MIN(size, HTTP_PAGE_FETCH_BYTES >> 12) << 12};
     l->count = l->taken = 0;
     while (position < s.end && !l->failed) {
-        if ((int64_t)l->count > rd->limit) { /* it stepped back too far across a compacted gap */
+        /* The window reached too far back across a gap left by compaction. */
+        if ((int64_t)l->count > rd->limit) {
             l->window = (s.end - position + 1) / 2;
             l->count = 0;
             return true;

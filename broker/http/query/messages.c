@@ -1,4 +1,5 @@
-/* What a command has written to stderr, which is a file in a query process. */
+/* Reads back the messages that a command has written to stderr, which is a file in a query
+ * process. */
 #include <unistd.h>
 
 #include "broker/http/query/private.h"

@@ -23,7 +23,7 @@ struct partition {
     struct http_reader *reader;
     struct kb_arena arena; /* of one fetch */
     uint64_t until_ms;
-    struct record *first; /* that is still undecided */
+    struct record *first; /* the first record whose outcome is still undecided */
     struct record *end;
 };
 

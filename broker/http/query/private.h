@@ -27,13 +27,14 @@ http_query_fn http_query_metrics;
 http_query_fn http_query_broker;
 http_query_fn http_query_configs;
 http_query_fn http_query_plan;
-/* Like a query, for a change that the listener has parsed (change.h). It also prints the body of a
- * failure, and returns CLI_FAILED for a change that was made in part. */
+/* Makes a change that the listener has parsed (change.h), and prints the result as a query does.
+ * Also prints the body of a failure, and returns CLI_FAILED for a change that was made in part. */
 int http_make_change(const struct cli_args *args, const json_t *change);
 
-/* A new array of the warnings that cli_error has printed, or of its other messages. */
+/* Returns a new array of the warnings that cli_error has printed, or with `warnings` false, of its
+ * error messages. */
 json_t *http_messages(bool warnings);
-/* A new object with the first of those others as "error". */
+/* Returns a new object whose "error" is the first error message that cli_error has printed. */
 json_t *http_error_json(void);
 
 /* NULL if absent. */

@@ -23,7 +23,8 @@ static const struct query {
     const char *command[2]; /* an admin command, */
     const char *operand;    /* with this parameter as its operand; */
     http_query_fn *run;     /* or a query of our own */
-    bool of_nodes;          /* it starts from the serving node's status, so it needs no broker */
+    /* The query starts from the serving node's status, so it needs no broker. */
+    bool of_nodes;
 } queries[] = {
     {"/health", {"health"}, .of_nodes = true},
     {"/metrics", .run = http_query_metrics, .of_nodes = true},

@@ -16,7 +16,8 @@ enum { SLICE_MS = 500, FETCH_BYTES = 1 << 20 };
 struct lane {
     struct http_range *range; /* what is left */
     int64_t window;           /* newest first: offsets that the next fetch goes back; 0 = unknown */
-    bool waiting;             /* it has failed, and tries again in the next slice */
+    /* The lane's fetch has failed, and is tried again in the next slice. */
+    bool waiting;
 };
 
 struct search {

@@ -17,7 +17,7 @@ struct http_rest {
     const struct kb_uuid *guid;
     bool from_java;        /* the client is Confluent's for Java */
     int64_t offset, limit; /* the page of a list; a limit of -1 is all */
-    bool is_unique;        /* its response is not for others, although its route allows that */
+    bool is_unique;        /* this response must not be shared, although the route allows sharing */
 };
 
 /* In a pattern, the segments S, V, N and G stand for a subject, a version, an id and a GUID, and *

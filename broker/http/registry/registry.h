@@ -15,16 +15,16 @@ struct http_registry_request {
     const json_t *params; /* an object of strings */
     const char *body;
     bool from_java;
-    int64_t load_id; /* of the leader's response about its basis; 0 without one */
+    int64_t load_id; /* from the leader's response about the request's basis; 0 without one */
 };
-/* Borrows from a query (query/query.h). */
+/* Returns the registry request in a query (query/query.h). The result borrows from the query. */
 struct http_registry_request http_registry_request_of(const json_t *query);
 
-/* Who else may get a response: callers with an equal request who may read what its
- * http_registry_basis names, while that does not change. */
+/* Whether other callers may get the same response. They must send an equal request and be allowed
+ * to read what its http_registry_basis names, and that data must not have changed. */
 enum http_reuse {
     HTTP_REUSE_NEVER = '-',
-    HTTP_REUSE_NOW = '=', /* only those that wait for it */
+    HTTP_REUSE_NOW = '=', /* only the callers that are waiting for this response */
     HTTP_REUSE_LATER = '+',
 };
 
@@ -35,11 +35,12 @@ json_t *http_registry_serve(struct cli_registry *r, const struct http_registry_r
 
 /* ---- the rest needs no query process ---- */
 
-/* All that the response depends on, besides the request. It is one of these, or else all zero. */
+/* The data that a response depends on, besides the request. One of `constant`, `id` and `subject`
+ * is set, or else all is zero. */
 struct http_registry_basis {
     const char *constant; /* the body itself; static */
     int32_t id;
-    const char *subject; /* in the arena; its versions and settings */
+    const char *subject; /* in the arena; stands for the subject's versions and settings */
     int32_t version;     /* with a subject: the one that the caller must be allowed to read */
 };
 struct http_registry_basis http_registry_basis(const struct http_registry_request *request,

@@ -51,7 +51,8 @@ static const struct route {
     http_rest_fn *run;
     http_rest_schema_fn *with_schema;
     const char *constant;
-    bool repeats; /* every instance of an application sends it, and it has an http_registry_basis */
+    /* Every instance of an application sends this request, and it has an http_registry_basis. */
+    bool repeats;
 } routes[] = {
     {"GET", "/", .constant = "{}"},
     {"GET", "/schemas", http_rest_schemas},
@@ -135,7 +136,8 @@ struct http_registry_basis http_registry_basis(const struct http_registry_reques
                                         q.version != 0 ? q.version : KC_REGISTRY_LATEST};
 }
 
-/* Then the response depends on another subject. */
+/* Whether the schema refers to the latest version of a subject. The response then also depends on
+ * that other subject, and cannot be shared. */
 static bool refers_to_latest(const Kvorum__RegistrySchema *s)
 {
     for (size_t i = 0; i < s->n_references; i++) {
@@ -154,13 +156,15 @@ static json_t *run(const struct route *route, struct http_rest *q)
     bool valid = http_rest_read_schema(q, &c);
     q->is_unique = refers_to_latest(&c.schema);
     json_t *response = valid ? route->with_schema(q, &c) : NULL;
-    /* The right to a subject includes the references of its versions, but no others. */
+    /* A response about unregistered references is not shared: the right to read a subject covers
+     * the references of its versions, but no others. */
     q->is_unique |= c.added || (response == NULL && c.schema.n_references > 0);
     cli_candidate_release(&c);
     return response;
 }
 
-/* A response from another leader than that of the basis may be older than the basis. */
+/* Decides how far a response may be reused. If it comes from another leader than the basis did
+ * (load_id 0), it may be older than the basis, and is not remembered. */
 static enum http_reuse reuse_of(const struct cli_registry *r, const json_t *response)
 {
     if (response != NULL)

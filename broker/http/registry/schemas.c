@@ -58,7 +58,8 @@ static json_t *formatted_json(struct http_rest *q, const Kvorum__RegistrySchema 
     const struct cli_schema_filter filter = {
         .subject = s->subject, .version = s->version, .id = s->id};
     struct sch_schema *parsed = cli_registry_load(q->registry, filter, NULL);
-    q->is_unique |= parsed == NULL; /* it may parse once a lost reference has been imported */
+    /* The schema may parse later, once a lost reference has been imported. */
+    q->is_unique |= parsed == NULL;
     if (parsed == NULL)
         return q->registry->code == KC_REGISTRY_INVALID_SCHEMA ? version_json(s) : NULL;
     char *text = sch_print(parsed, sch_type_of(parsed) == SCH_AVRO ? SCH_RESOLVED : SCH_SERIALIZED);
@@ -101,7 +102,8 @@ json_t *http_rest_get_text(struct http_rest *q)
 
 json_t *http_rest_look_up(struct http_rest *q, struct cli_candidate *c)
 {
-    c->schema.has_id = c->schema.has_version = false; /* they may be those of another subject */
+    /* The request's id and version are ignored, because they may be those of another subject. */
+    c->schema.has_id = c->schema.has_version = false;
     const Kvorum__RegistrySchema *s = cli_candidate_look_up(q->registry, c,
                                                             http_rest_flag(q, "deleted"));
     return s != NULL ? formatted_json(q, s) : NULL;
@@ -168,7 +170,8 @@ json_t *http_rest_delete(struct http_rest *q)
 
 typedef json_t *item_fn(const Kvorum__RegistrySchema *s);
 
-/* Takes the array, which lacks the first `skipped` items of the list. */
+/* Returns the requested page of a list. Takes ownership of `items`, which lacks the first `skipped`
+ * items of the list. */
 static json_t *page_of(const struct http_rest *q, json_t *items, size_t skipped)
 {
     json_t *page = json_array();
@@ -190,7 +193,7 @@ static json_t *list(struct http_rest *q, struct cli_schema_filter filter, item_f
     bool only_deleted = lists_only_deleted(q);
     bool with_deleted = filter.deleted || only_deleted;
     filter.deleted = with_deleted || filter.id != 0; /* an id outlives its versions */
-    /* Where each version gives an item, the leader selects the page. */
+    /* If each version yields exactly one item, the leader of _schemas can select the page. */
     if (filter.id == 0 && !only_deleted) {
         filter.skip = (uint32_t)q->offset;
         filter.limit = q->limit < 0 ? 0 : (uint32_t)(q->offset + (q->limit > 0 ? q->limit : 1));
