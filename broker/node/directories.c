@@ -42,7 +42,7 @@ struct node_directories {
     struct kb_timer *timer; /* until the node's own tick begins */
     struct node_roster former, roster;
     struct {
-        struct node_roster_entry from; /* its path is borrowed */
+        struct node_roster_entry from; /* from.path is borrowed */
         struct dir_meta identity;
     } relocation; /* of the metadata log */
     uint64_t
@@ -179,7 +179,7 @@ static void on_open(void *arg, struct log_dir *store, int result, const char *re
     struct node_dir *d = arg;
     struct node_directories *all = d->node->directories;
     if (d->state == NODE_DIR_FAILED || all->phase != OPENING)
-        return; /* it was given up, or another directory has ended the start */
+        return; /* this directory was given up, or another one has ended the start */
     if (result == 0) {
         take_found(d, found);
         for (size_t i = 1; d->disk == 0 && i < d->node->dirs_count; i++) {

@@ -16,7 +16,7 @@ struct node_process {
     void *started_arg;
     node_stopped_fn *stopped;
     void *stopped_arg;
-    uint64_t stop_deadline_ms; /* for what precedes the closing of the logs */
+    uint64_t stop_deadline_ms; /* the deadline for the steps before the logs are closed */
 };
 
 extern const struct node_peer_handler node_peer_wiring;

@@ -10,7 +10,7 @@ struct agreement_member {
     int32_t id;
     uint64_t ask_ms; /* when to ask it next */
     bool has_clock;
-    /* Its wall time minus this node's monotonic time lies between these. */
+    /* The other node's wall time minus this node's monotonic time lies between these bounds. */
     int64_t offset_min_ms, offset_max_ms;
     struct node_opinion opinion;
 };

@@ -17,7 +17,7 @@ enum {
 struct verdict {
     bool known;
     bool unchecked;     /* there are other nodes, but they all abstain */
-    bool alone;         /* it is known only from the metadata (rule 19.8) */
+    bool alone;         /* the time is known only from the metadata (rule 19.8) */
     int64_t reached_ms; /* a majority has reached this time, ... */
     int64_t steady_ms;  /* ... and this one without its jumps */
     int64_t wall_ms, latest_ms;

@@ -15,7 +15,7 @@ struct node_controller_settings {
     const char *names[KEYS_MAX]; /* static */
     struct node_setting values[KEYS_MAX];
     size_t count;
-    struct meta_config_entry *topic_defaults; /* their strings are borrowed */
+    struct meta_config_entry *topic_defaults; /* the entries' strings are borrowed */
     size_t topic_defaults_count;
 };
 

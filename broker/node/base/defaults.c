@@ -40,8 +40,8 @@ struct node_defaults {
     bool has_own;
     struct meta_deletion_defaults own;
     struct meta_deletion_defaults applied;
-    bool incomplete;    /* a file that counts is unknown */
-    int32_t awaited_id; /* that of another broker, or -1 */
+    bool incomplete;    /* the config file of a broker that counts is still unknown */
+    int32_t awaited_id; /* another broker whose config file is unknown, or -1 */
     uint32_t held_count;
 };
 
@@ -117,7 +117,7 @@ static const struct meta_deletion_defaults *file_of(const struct node *n, int32_
     return o != NULL && o->has_defaults ? &o->defaults : NULL;
 }
 
-/* The keys on which the node's file has a say. */
+/* Raises each value in d to that in broker b's config file, for the keys that concern b. */
 static void raise_to_file(const struct node *n, const struct meta_broker *b,
                           const struct meta_deletion_defaults *file,
                           struct meta_deletion_defaults *d)
@@ -128,7 +128,8 @@ static void raise_to_file(const struct node *n, const struct meta_broker *b,
     }
 }
 
-/* Rule 19.7. Returns a broker whose file is unknown, or -1. */
+/* Raises d to the longest value in any broker's config file (rule 19.7). Returns the id of a broker
+ * whose file is unknown, or -1. */
 static int32_t raise_to_all_files(const struct node *n, struct meta_deletion_defaults *d)
 {
     int32_t unknown = -1;
@@ -137,7 +138,8 @@ static int32_t raise_to_all_files(const struct node *n, struct meta_deletion_def
         const struct meta_deletion_defaults *file = file_of(n, b->id);
         if (file != NULL)
             raise_to_file(n, b, file, d);
-        /* The cluster's values stand in for a node that has only just joined. */
+        /* Once the cluster's defaults are recorded, they stand in for the unknown file of a node
+         * that has only just joined. */
         else if (cluster_defaults(n) == NULL && !b->controller_only && !node_abstains(n, b) &&
                  !KB_MUTANT("defaults-skip-unknown-file"))
             unknown = b->id;
@@ -191,7 +193,8 @@ int64_t node_default(const struct node *n, enum meta_deletion_key key)
         return n->defaults->incomplete ? META_KEEP_ALL : n->defaults->applied.values[key];
     if (key == META_DELETION_OFFSETS_MS)
         return dynamic * MINUTE_MS;
-    return dynamic > 0 ? dynamic : META_KEEP_ALL; /* as in kvorum.backup.keep */
+    /* 0 keeps everything, as it does in kvorum.backup.keep. */
+    return dynamic > 0 ? dynamic : META_KEEP_ALL;
 }
 
 uint64_t node_trash_default_ms(const struct node *n, uint64_t file_ms)
@@ -337,7 +340,8 @@ struct meta_static_configs node_shortest_defaults(const struct node *n, struct k
 
 /* ---- for the operator ---- */
 
-/* Returns whether this node keeps more than its file says. */
+/* Raises or clears the notice for one key. Returns whether this node keeps data longer than its
+ * config file says. */
 static bool report_key(struct node *n, const struct meta_broker *self, enum meta_deletion_key key)
 {
     const struct node_defaults *d = n->defaults;
@@ -372,7 +376,8 @@ void node_defaults_report(struct node *n)
     const struct meta_broker *self = meta_image_broker(n->image, n->config.node_id);
     n->defaults->held_count = 0;
     for (enum meta_deletion_key key = 0; key < META_DELETION_KEYS; key++) {
-        if (key != META_DELETION_POLICY_COMPACT) /* both words of the policy share a notice */
+        /* The two words of cleanup.policy share one notice. */
+        if (key != META_DELETION_POLICY_COMPACT)
             n->defaults->held_count += report_key(n, self, key);
     }
 }

@@ -1,12 +1,13 @@
 #ifndef NODE_BASE_DEFAULTS_H
 #define NODE_BASE_DEFAULTS_H
 
-/* The defaults by which this node deletes (rule 19.5): for each key the longer of the cluster's
- * value and this node's file. They take the place of that file, so a topic's config and a dynamic
- * config override them.
+/* The default settings by which this node deletes data (rule 19.5): for each key, the longer of the
+ * cluster's value and the value in this node's config file. These defaults take the place of the
+ * file's, so a topic's config and a dynamic config override them.
  *
- * Below kvorum.version 12, all brokers' files count. Below 11 they come from the nodes' opinions
- * (agreement.h), and one that is not known yet keeps everything (rule 19.7). */
+ * Below kvorum.version 12, the files of all brokers count. Below 11, their values come from the
+ * nodes' opinions (agreement.h), and nothing is deleted while one of them is unknown (rule
+ * 19.7). */
 
 #include "broker/node/base/state.h"
 #include "coordinator/metadata/deletion.h"
@@ -16,7 +17,8 @@ void node_defaults_init(struct node *n);
 bool node_defaults_update(struct node *n);
 /* Sets and clears the notices about this node's file. */
 void node_defaults_report(struct node *n);
-/* For how many settings the last report found that the node keeps more than its file says. */
+/* The number of settings for which, at the last report, this node kept data longer than its config
+ * file says. */
 uint32_t node_defaults_held_count(const struct node *n);
 
 /* This node's file. NULL before the node knows its cluster. */
@@ -25,17 +27,19 @@ const struct meta_deletion_defaults *node_own_defaults(const struct node *n);
 const struct meta_deletion_defaults *node_heard_defaults(void *arg, const struct meta_broker *b);
 /* Whether this broker knows every file that could keep more than its own. */
 bool node_defaults_are_known(const struct node *n);
-/* Another broker whose file counts and is unknown, or -1. */
+/* The id of another broker whose config file is needed for the defaults but still unknown, or
+ * -1. */
 int32_t node_defaults_awaited_id(const struct node *n);
 
-/* For a key that is no default of topics, with dynamic configs. May be META_KEEP_ALL. */
+/* The value in force for a key that is not a topic default, with dynamic configs applied. May be
+ * META_KEEP_ALL. */
 int64_t node_default(const struct node *n, enum meta_deletion_key key);
 /* The time in the trash, where file_ms is the controller's own. */
 uint64_t node_trash_default_ms(const struct node *n, uint64_t file_ms);
 /* The same for this node as the controller, with dynamic configs. */
 uint64_t node_trash_retention_ms(const struct node *n);
 
-/* The configs by which this node's replicas of the topic delete. */
+/* Sets *ret to the configs by which this node's replicas of the topic delete data. */
 void node_replica_log_config(const struct node *n, const struct meta_topic *t,
                              struct meta_log_config *ret);
 /* Whether this node's file turns compaction on while another broker's file is unknown. */
@@ -45,9 +49,9 @@ bool node_compaction_is_doubtful(const struct node *n);
 
 void node_topic_log_config(struct node *n, const struct kb_uuid *topic_id,
                            struct meta_log_config *ret);
-/* These two return `own` with other values where its file does not apply, which are in the arena.
- * If the arena refuses, it is marked as failed.
- * What this node keeps. */
+/* Returns the node's static defaults `own`, with the applied value wherever the config file's does
+ * not apply. Replaced values are in the arena, which is marked as failed if it refuses an
+ * allocation. node_shortest_defaults allocates in the same way. */
 struct meta_static_configs
 node_applied_defaults(const struct node *n, struct meta_static_configs own, struct kb_arena *arena);
 /* The least that a new topic keeps, wherever its replicas will be. */

@@ -21,10 +21,10 @@ enum node_dir_state {
 struct node_dir {
     /* Constant. */
     struct node *node;
-    unsigned disk;       /* its position in n->dirs, and its number in env.h */
+    unsigned disk;       /* the directory's position in n->dirs, and its disk number in env.h */
     const char *path;    /* as configured */
     char *absolute_path; /* without a final slash */
-    bool holds_replicas; /* it is in log.dirs */
+    bool holds_replicas; /* the directory is in log.dirs */
 
     /* Set while the node starts. */
     struct kb_uuid id;             /* zero if it has failed and was never opened */
@@ -38,17 +38,23 @@ struct node_dir {
     char *failure; /* why it has failed, for people; else NULL */
     bool full;     /* some log found no space */
     bool stalled;  /* full, or a sync hangs (9.4): as leaders were told */
-    bool crowded;  /* copies wait (9.17): as leaders were told */
-    bool hung;     /* one of several, and no progress for a second: nothing more may queue for it */
+    /* Copies wait for space in this directory (rule 9.17), as leaders were last told. */
+    bool crowded;
+    bool hung; /* one of several, and no progress for a second: nothing more may queue for it */
 
     /* Written by partition/. */
     uint64_t written_ms; /* when a write of records last ended; 0 = never */
 
-    /* Written by upkeep/, for the trash. */
+    /* The space that compaction uses and needs. upkeep/ writes it, and the trash reads it to decide
+     * how much to erase. */
     struct node_cleanup_space {
-        uint64_t present_bytes;                 /* at most, in a compaction's temporary files */
-        uint64_t recent_bytes, recent_until_ms; /* which a measurement may include until then */
-        uint64_t wanted_bytes;                  /* that a compaction is waiting for */
+        /* An upper bound on a compaction's temporary files now. */
+        uint64_t present_bytes;
+        /* The size of removed temporary files, which a measurement of the volume may still include
+         * until recent_until_ms. */
+        uint64_t recent_bytes, recent_until_ms;
+        /* The free space that a compaction is waiting for. */
+        uint64_t wanted_bytes;
     } cleanup;
 
     /* Private state of the layers. */
@@ -68,7 +74,7 @@ struct node_dir *node_dir_find(const struct node *n, const struct kb_uuid *id);
  * replica, or that belongs to a directory which is not in log.dirs. m may be NULL. */
 struct node_dir *node_dir_assigned(const struct node *n, const struct meta_partition *m);
 
-/* Its position among those that hold replicas. */
+/* The directory's position among the directories that hold replicas. */
 size_t node_dir_position(const struct node_dir *d);
 
 static inline struct kb_lane node_dir_lane(const struct node_dir *d, enum kb_lane_kind kind)

@@ -30,7 +30,8 @@ enum node_login_mode {
 struct node_peer_security {
     struct node_realm realms[NODE_REALMS];
     enum node_login_mode mode;
-    char *principals;        /* that may act as nodes, in the form of super.users; may be NULL */
+    /* The principals that may act as nodes, in the syntax of super.users; may be NULL. */
+    char *principals;
     bool skips_host_check;   /* ssl.endpoint.identification.algorithm is empty */
     bool voters_may_use_tls; /* although the controller listener has none: see peer/transport.h */
 };

@@ -41,7 +41,7 @@ struct node_dir_survey {
     const char *path; /* absolute */
     bool holds_replicas;
     int result;      /* 0: formatted; -KB_ENOENT: empty or missing; else it cannot be used */
-    const char *why; /* it cannot be used */
+    const char *why; /* why the directory cannot be used */
     struct dir_meta meta;
     int64_t broker_epoch; /* the last that it has stored */
     bool has_metadata_log;
@@ -56,7 +56,8 @@ struct node_dir_survey {
 const struct node_roster *node_roster_in_force(const struct node_dir_survey *surveys, size_t count);
 
 struct node_dir_plan {
-    bool known;        /* it is on the roster, so the node starts even if it cannot be opened */
+    /* The directory is on the roster, so the node starts even if it cannot be opened. */
+    bool known;
     struct kb_uuid id; /* zero if there is none yet */
     char *offline;     /* why it must not be opened, or NULL; the caller frees it */
     /* Of the first, if it takes over as the metadata directory: the former one, with a borrowed

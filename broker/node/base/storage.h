@@ -11,7 +11,7 @@ struct node_dir;
 struct node_storage_report {
     uint64_t scan;              /* number of the last finished scan; 0: none yet */
     int error;                  /* of that scan; the rest is then from an earlier one */
-    struct kb_fs_volume volume; /* its path is NULL until a scan has succeeded */
+    struct kb_fs_volume volume; /* volume.path is NULL until a scan has succeeded */
     struct log_strays strays;
 };
 
@@ -21,7 +21,8 @@ const struct node_storage_report *node_storage_report(struct node_dir *d);
  * or hangs is not scanned: the number is then that of its last scan. One may also begin to hang
  * later, so wait with node_storage_is_scanned. */
 uint64_t node_storage_scan(struct node_dir *d);
-/* That scan has finished, or it is not worth waiting for. */
+/* Whether the scan with this number has finished, or the directory cannot be scanned, so that
+ * waiting is useless. */
 bool node_storage_is_scanned(struct node_dir *d, uint64_t scan);
 /* Start a scan unless one runs or has started within max_age_ms. */
 void node_storage_refresh(struct node_dir *d, uint64_t max_age_ms);

@@ -19,7 +19,7 @@ bool node_looks_dead(const struct node *n);
 /* From the last acknowledged heartbeat until the clients have had time to find a successor. */
 uint64_t node_failover_ms(const struct node *n);
 
-/* Rule 4.16: a planned move waits this long for its handover. */
+/* How long a planned change of leader waits for the old leader's handover (rule 4.16). */
 enum { NODE_HANDOVER_MS = 1000 };
 
 #endif

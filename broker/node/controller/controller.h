@@ -13,7 +13,8 @@ void node_controller_resigned(struct node *n);
 void node_controller_message(
     struct node *n, const struct node_message *msg); /* Register, Heartbeat, AlterPartition, … */
 void node_controller_link(struct node *n,
-                          struct node_peer *peer); /* its control link opened, closed, died */
+                          /* The peer's control link opened, closed or died. */
+                          struct node_peer *peer);
 void node_controller_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms);
 void node_controller_free(struct node *n);
 /* Take a handler's result (released in any case), append its records as one batch, and when that is

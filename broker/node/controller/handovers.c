@@ -1,6 +1,7 @@
-/* The controller's part in a planned move (rule 4.16). It asks the leader to hand over, and lets
- * the move happen when the leader has responded or the time is over. An automatic move happens only
- * if the leader reports success. None of this is replicated: a new controller asks again. */
+/* The controller's part in a planned change of leader (rule 4.16). The controller asks the leader
+ * to hand over, and lets the change happen when the leader has responded or the time is over. An
+ * automatic change happens only if the leader reports success. None of this state is replicated: a
+ * new controller asks again. */
 #include <uthash.h>
 
 #include "broker/node/base/hold.h"
@@ -10,8 +11,9 @@
 #include "proto/base/mutant.h"
 
 enum {
-    ITEMS_MAX = 1000, /* per request, to keep the control link responsive */
-    /* Later, the leader might acknowledge alone again before the move is committed. */
+    ITEMS_MAX = 1000, /* partitions per request, to keep the control link responsive */
+    /* How long a handover stays valid. After that, the leader might acknowledge writes without its
+     * followers again before the change of leader is committed. */
     VALID_MS = 2 * NODE_HANDOVER_MS,
 };
 
@@ -19,13 +21,13 @@ struct key {
     struct kb_uuid topic_id;
     int32_t partition;
     int32_t leader_epoch;
-    uint32_t must_succeed; /* 0 or 1; a key has no padding */
+    uint32_t must_succeed; /* 0 or 1; not a bool, because a hash key must have no padding */
 };
 
 struct handover {
     struct key key;
     struct request *request;
-    struct handover *next; /* of that request */
+    struct handover *next; /* the next handover of the same request */
     bool succeeded;
     UT_hash_handle hh;
 };
@@ -34,7 +36,8 @@ struct request {
     struct node *node;
     int32_t leader;
     uint64_t began_ms;
-    uint64_t forget_ms; /* its partitions can be asked for again from then on */
+    /* When the request is freed, so that its partitions can be requested again. */
+    uint64_t forget_ms;
     bool must_succeed, sent, complete;
     struct node_calls call;
     struct handover *first;
@@ -46,9 +49,10 @@ struct node_handovers {
     struct node *node;
     struct handover *table;
     TAILQ_HEAD(request_list, request) requests; /* oldest first */
-    struct kb_timer *timer;                     /* sends requests, and forgets them */
-    uint64_t forget_ms;                         /* the earliest of the requests' */
-    uint64_t retry_ms;                          /* between a failed handover and the next */
+    struct kb_timer *timer;                     /* sends new requests, and frees expired ones */
+    uint64_t forget_ms;                         /* the earliest forget_ms of the requests */
+    /* The pause between a failed handover and the next. */
+    uint64_t retry_ms;
 };
 
 static void request_free(struct node_handovers *all, struct request *r)
@@ -105,7 +109,7 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
     r->complete = true;
     if (r->must_succeed)
         note_successes(r, m->handover_response);
-    node_holds_run(n); /* the commands that wait */
+    node_holds_run(n); /* retries the commands that wait for a handover */
     node_controller_run_ticks(n);
 }
 
@@ -152,7 +156,8 @@ static void on_timer(void *arg)
     }
 }
 
-/* The moves of one tick or command travel together. */
+/* Returns a request to this leader that has not been sent yet, or a new one, so that the handovers
+ * of one tick or command share a message. */
 static struct request *unsent_request(struct node_handovers *all, int32_t leader, bool must_succeed)
 {
     struct request *r = TAILQ_LAST(&all->requests, request_list);
@@ -178,7 +183,8 @@ static struct request *unsent_request(struct node_handovers *all, int32_t leader
 static enum meta_handover progress_of(const struct handover *h, uint64_t now_ms)
 {
     const struct request *r = h->request;
-    if (!r->must_succeed) /* the next tick would be too late */
+    /* Without a response, the change goes ahead at the last tick before the time is over. */
+    if (!r->must_succeed)
         return r->complete || now_ms + NODE_TICK_MS >= r->began_ms + NODE_HANDOVER_MS
                    ? META_HANDOVER_DONE
                    : META_HANDOVER_PENDING;

@@ -43,7 +43,8 @@ static enum kw_error check_majority(struct node *n, const struct node_voter_set 
     }
     if (working > set->voters_count / 2 || KB_MUTANT("voter-change-loses-quorum"))
         return KW_NONE;
-    if (is_recent(n, n->control->elected_ms)) /* it may not have heard from all voters yet */
+    /* A newly elected controller may not have heard from all voters yet. */
+    if (is_recent(n, n->control->elected_ms))
         return KW_NOT_CONTROLLER;
     return REFUSE(change, KW_INVALID_REQUEST,
                   "The change would lose the quorum: only %zu of the resulting %zu voters would be "

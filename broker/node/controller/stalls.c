@@ -1,14 +1,15 @@
-/* If all disks stall together, no replica is better off than another, and a verdict would take
- * effect only when it is no longer true. So a stall counts only once other disks are known to work
- * (rule 9.4). The other brokers' heartbeats show that, unless those brokers are idle. A metadata
- * write shows it too, unless the voters have other disks. It takes both. */
+/* If all disks stall together, no replica is better off than another, and moving leaders would take
+ * effect only after the stall has ended. So the controller acts on a stall only once other disks
+ * are known to work (rule 9.4). That needs two kinds of evidence. The other brokers' heartbeats
+ * report no stall, which means little if those brokers are idle. And a probing write to the
+ * metadata log commits, which means little if the voters have other disks. */
 #include "broker/node/controller/private.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/disks/directory.h"
 #include "proto/base/mutant.h"
 
 enum {
-    /* Disks that stall together are reported, and recover, up to this far apart. */
+    /* Disks that stall together may report the stall, and recover, up to this far apart. */
     TOGETHER_MS = 1000,
 };
 
@@ -16,21 +17,23 @@ struct node_stalls {
     struct node *node;
     struct kb_map stalled_ms; /* broker id -> when it last reported a stall of TOGETHER_MS */
     struct kb_timer *probe_timer;
-    uint64_t probing_ms; /* when the write that is under way began; 0 = none is */
-    uint64_t probed_ms;  /* when the last committed one began */
-    uint64_t proven_ms;  /* from then on, a stall that is older than that write is not shared */
+    uint64_t probing_ms; /* when the probing write under way began; 0 = none is */
+    uint64_t probed_ms;  /* when the last committed probing write began */
+    /* From this time on, a stall that began before that write is known not to be shared. */
+    uint64_t proven_ms;
 };
 
 static void on_probed(void *arg, int result, uint64_t index)
 {
     struct node *n = arg;
-    if (result < 0 || n->control == NULL) /* its term has ended */
+    if (result < 0 || n->control == NULL) /* this controller's term has ended */
         return;
     struct node_stalls *all = n->control->stalls;
     uint64_t now_ms = node_now(n);
     uint64_t took_ms = now_ms - all->probing_ms;
     all->probed_ms = all->probing_ms;
-    /* A slow write may have waited for the same disk, which has only just recovered. */
+    /* The proof is delayed by as long as the write took, because a slow write may have waited for
+     * the stalled disk, which has only just recovered. */
     all->proven_ms = now_ms + (took_ms < TOGETHER_MS ? took_ms : TOGETHER_MS);
     all->probing_ms = 0;
 }
@@ -62,7 +65,8 @@ static bool all_others_stall(const struct node_stalls *all, const struct meta_im
     return others > 0;
 }
 
-/* The write begins early, so that it does not delay the verdict on one stalled disk. */
+/* Whether the controller may see this stall. The probing write begins at half of the stall limit,
+ * so that it does not delay the reaction to a single stalled disk. */
 static bool counts(struct node_stalls *all, const struct meta_image *image, int32_t broker_id,
                    uint64_t stall_ms)
 {

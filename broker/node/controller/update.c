@@ -188,7 +188,7 @@ static int16_t decide(struct node *n, const Kvorum__UpdateRequest *q, const stru
         return KW_STALE_BROKER_EPOCH;
     if (q->kind == NODE_UPDATE_DIRECTORY)
         return meta_controller_directory_update(ctl->c, node_now(n), u);
-    if (q->kind == NODE_UPDATE_MIRROR) /* it has a message of its own */
+    if (q->kind == NODE_UPDATE_MIRROR) /* a mirror's update has a message of its own */
         return KW_INVALID_REQUEST;
     return ask_feature(n, q->kind, u);
 }

@@ -13,7 +13,9 @@
 #include "broker/node/quorum/quorum.h"
 #include "broker/node/base/timeouts.h"
 
-enum { RETIRED_AGAIN_MS = 3600000 }; /* it stays so until somebody acts */
+/* The pause before a retired voter is reported again. It is long, because the condition lasts until
+ * an operator acts. */
+enum { RETIRED_AGAIN_MS = 3600000 };
 
 static bool is_retired(const struct node *n, int32_t id, const struct kb_uuid *directory)
 {

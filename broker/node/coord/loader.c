@@ -91,7 +91,8 @@ static int replay_batch(struct coord_shard *s, const struct kw_batch *b)
     return r;
 }
 
-/* Returns 1 if batches of the last read remain, 0 if none does, or an error. */
+/* Replays up to SLICE_BYTES of the last read. Returns 1 if batches of that read may remain, 0 if
+ * none does, or a negative error. */
 static int replay_slice(struct coord_shard *s)
 {
     struct kw_batch b;
@@ -142,7 +143,8 @@ static int64_t offsets_left(const struct coord_shard *s)
     return s->load_end - s->read.offset;
 }
 
-/* The shortest load goes first, so that most groups wait for less than all of them take. */
+/* The shard with the least left to replay goes first, so that most groups are served before all
+ * shards have loaded. */
 void coord_load_replay(void *arg)
 {
     struct coord_runtime *runtime = arg;

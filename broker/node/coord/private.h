@@ -29,7 +29,7 @@ struct coord_runtime {
     uint64_t last_token;
     struct coord_hints *hints;
     struct kb_timer *replay_timer;    /* runs coord_load_replay */
-    TAILQ_HEAD(, coord_shard) shards; /* those that have a partition */
+    TAILQ_HEAD(, coord_shard) shards; /* the shards that have a partition */
     /* Closed shards whose file read is still in flight: env cannot cancel a read. */
     LIST_HEAD(, coord_shard) orphans;
 };
@@ -54,8 +54,9 @@ struct coord_shard {
     bool reading;
     struct node_load load;
     bool copying;
-    bool has_bytes;               /* load has ended, and its bytes wait for their turn */
-    struct kw_batches unreplayed; /* of those */
+    /* `load` has ended, and its bytes wait for their turn to be replayed. */
+    bool has_bytes;
+    struct kw_batches unreplayed; /* the batches in those bytes that are not replayed yet */
 
     /* commit.c */
     TAILQ_HEAD(coord_batches, coord_batch) batches; /* in log order, which is deadline order */
@@ -109,7 +110,8 @@ void coord_load_start(struct coord_shard *s);
 void coord_load_next(struct coord_shard *s);
 /* Replay one slice of one shard. arg is the runtime. */
 void coord_load_replay(void *arg);
-/* Forget what has been read and not replayed. Not while the shard is copying. */
+/* Forget the bytes that have been read but not replayed. Must not be called while the shard is
+ * copying. */
 void coord_load_drop_bytes(struct coord_shard *s);
 /* Activate a replayed shard if the high watermark has reached its end. */
 void coord_load_finish(struct coord_shard *s);

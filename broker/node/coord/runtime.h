@@ -32,7 +32,8 @@ struct coord_type {
     /* Optional. Whether the client that this limit has just refused is one that fills it. */
     bool (*fills_limit)(const void *machine, int limit);
 
-    /* Its monotonic time stands still while the process is paused, so that sessions survive. */
+    /* The state machine's monotonic time stands still while the process is paused, so that sessions
+     * survive the pause. */
     bool skips_pauses;
 
     /* An empty machine, which accepts only replay until loaded is called. */

@@ -298,7 +298,8 @@ static void on_epoch_written(void *arg, int result)
         h->epoch.fn(d->node);
     else if (h->epoch.refused_ms == 0)
         h->epoch.refused_ms = now_ms;
-    else if (now_ms >= h->epoch.refused_ms + EPOCH_WAIT_MS) /* it keeps the whole broker fenced */
+    /* A directory that cannot store the broker epoch would keep the whole broker fenced. */
+    else if (now_ms >= h->epoch.refused_ms + EPOCH_WAIT_MS)
         (void)node_dir_take_offline(d, "the disk has no space for kvorum.state. Free space on it, "
                                        "and restart the broker");
 }

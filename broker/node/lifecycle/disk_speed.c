@@ -10,8 +10,12 @@
 #include "replication/log/dir/dir.h"
 
 enum {
-    TRANSFER_PAUSE_MS = 10000, /* the next leader may have a slow disk too */
-    CPU_WAITS = 4,             /* an append needs two threads in turn, as does the one before it */
+    /* The pause between two transfers of the Raft leadership, because the next leader may have a
+     * slow disk too. */
+    TRANSFER_PAUSE_MS = 10000,
+    /* How often an append can wait for a CPU: it needs two threads in turn, and so does the append
+     * before it. */
+    CPU_WAITS = 4,
 };
 
 struct notice_key {

@@ -19,8 +19,9 @@ struct node_disk_speed {
     bool slow;            /* as last shown */
 };
 
-/* The appends since the previous call. stall_ms is that of the data lane. It has no wait
- * if a shortage of CPU can explain the wait, because that delays appends on any disk. */
+/* Returns a sample of the appends since the previous call. stall_ms is how long the data lane has
+ * stalled. The sample's wait is 0 if a shortage of CPU can explain it, because such a shortage
+ * delays appends on any disk. */
 struct meta_disk_sample node_disk_speed_sample(struct node_dir *dir, struct node_disk_speed *d,
                                                uint64_t stall_ms);
 void node_disk_speed_tick(struct node_dir *dir, struct node_disk_speed *d, uint64_t now_ms);

@@ -41,10 +41,10 @@ struct node_lifecycle {
     uint64_t stuck_since_ms; /* peers have been beyond it since then; 0 = they are not */
     uint64_t beat_sent_ms;
     bool want_stop;
-    uint64_t handover_until_ms; /* a stop waits for the followers until then (4.16) */
+    uint64_t handover_until_ms; /* a stop waits until then for the followers to catch up (4.16) */
     uint64_t stop_deadline_ms;
     uint64_t may_stop_ms; /* the controller has moved what it could; 0 = not yet */
-    uint64_t leaving_ms;  /* it has been asked to fence this broker; 0 = not yet */
+    uint64_t leaving_ms;  /* when the controller was asked to fence this broker; 0 = not yet */
     uint64_t alone_ms;    /* while stopping: no majority of voters is linked since; 0 = it is */
     void (*stopped)(struct node *);
     uint64_t exit_ms; /* a disk failed: leave then */
@@ -160,7 +160,7 @@ static void on_registered(void *arg, const Kvorum__PeerMessage *answer, struct k
     struct node_lifecycle *y = n->lifecycle;
     const Kvorum__RegisterResponse *r = answer != NULL ? answer->register_response : NULL;
     if (r == NULL || r->error == KW_NOT_CONTROLLER) {
-        register_if_due(n); /* it is, if the controller has taken office meanwhile */
+        register_if_due(n); /* due at once if the controller has become active meanwhile */
         return;
     }
     if (r->error != KW_NONE) {
@@ -595,7 +595,9 @@ static bool majority_linked(struct node *n)
     return linked > count / 2;
 }
 
-/* Rule 4.16. Since the stop began, the leaders here have acknowledged nothing alone. */
+/* Asks the controller for the stop once the followers have every acknowledged record, or the time
+ * is over (rule 4.16). Since the stop began, this broker's leaders have acknowledged no write
+ * without their followers. */
 static void stop_when_handed_over(struct node *n, uint64_t now_ms)
 {
     struct node_lifecycle *y = n->lifecycle;

@@ -15,7 +15,8 @@ enum { CHECK_EVERY_MS = 100, BROKERS_NAMED = 3 };
 struct node_topology {
     struct node *node;
     uint64_t due_ms;
-    uint64_t undialled_since_ms; /* it reaches a voter, but no node reaches it; 0 = not so */
+    /* Since when this node reaches a voter while no node reaches it; 0 = not so. */
+    uint64_t undialled_since_ms;
 };
 
 struct node_topology *node_topology_new(struct node *n)
@@ -148,7 +149,8 @@ static bool is_meant_to_vote(const struct node *n, int32_t id)
     return id == n->config.node_id && !n->config.observer && node_discovery_lists_self(n);
 }
 
-/* A list that is no longer than the quorum only names other voters, as during a replacement. */
+/* Whether the config may name more voters than the quorum has. A list that is no longer than the
+ * quorum only names different voters, as during a replacement, which needs no notice. */
 static bool lists_more_voters(const struct node *n)
 {
     const struct meta_voter *voters = NULL;

@@ -64,8 +64,10 @@ static void keep_unused(struct node_partition *p)
     node_partition_retire(p, REP_FAIL_EPOCH_ENDED);
 }
 
-/* Its successor does not wait for it, since this disk may be the reason for the move. Nothing says
- * what became of the partition since a copy that the start has found, so that one is kept. */
+/* Removes a replica that is in the wrong directory. The replica in the new directory does not wait
+ * for the removal, since this disk may be the reason for the move. A log that was only found at the
+ * start is set aside instead of deleted, because nothing says what has become of the partition
+ * since it was written. */
 static void remove_misplaced(struct node_partition *p)
 {
     p->node->replicas->refresh_soon |= !p->hidden;
@@ -309,5 +311,6 @@ void node_partitions_reconcile(struct node *n, const struct kb_uuid *topic_id, i
     else if (n->broker_epoch != 0 && node_image_assigns(n, topic_id, index))
         partition_assigned(n, meta_image_topic_by_id(n->image, topic_id)->name, topic_id, index);
     else
-        n->replicas->refresh_soon |= n->replicas->has_case_conflict; /* it may have moved away */
+        /* The replica that caused a conflict of names may have moved away. */
+        n->replicas->refresh_soon |= n->replicas->has_case_conflict;
 }

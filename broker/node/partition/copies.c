@@ -13,7 +13,7 @@ enum { REVIEW_MS = 1000 };
 
 static bool is_first_copy(const struct node *n, const struct meta_partition *m)
 {
-    /* Below that level, the metadata cannot tell whether a mirror has caught up. */
+    /* Below kvorum.version 13, the metadata cannot tell whether a mirror has caught up. */
     return meta_partition_is_first_copy(m) &&
            (meta_topic_is_from_backup(m->topic) || meta_kvorum_at_least(n->image, META_KVORUM_V13));
 }
@@ -72,10 +72,10 @@ bool node_is_added_copy(const struct node_partition *p, int64_t leader_high_wate
 
 /* ---- notices ---- */
 
-/* The copies of one kind in almost full directories. */
+/* Counts the copies of one kind that write to almost full directories. */
 struct tally {
-    const struct node_dir *dir; /* one of them, where they wait if any do */
-    size_t partitions;          /* in that one */
+    const struct node_dir *dir; /* one such directory, preferably one in which copies wait */
+    size_t partitions;          /* the copies in `dir` */
     bool waits;
 };
 
@@ -142,7 +142,8 @@ static void review(struct node *n)
     bool needed = node_moves_exist(n);
     for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
         needed |= is_tight(d);
-        if (d->crowded) /* a replica that waits may have ceased to be a copy */
+        /* A replica that waits for space may no longer be a copy, and can then fetch again. */
+        if (d->crowded)
             node_fetcher_resume(d);
     }
     for (const struct node_partition *p = node_partition_first(n); needed && p != NULL;

@@ -58,7 +58,8 @@ int64_t node_partition_deletable_end(const struct node_partition *p, enum node_d
     return may_run ? bound_of(p, kind) : -1;
 }
 
-/* It ignores the image's age, because time has passed since the deleter asked. */
+/* The assertion ignores the age of the metadata image, because time has passed since the deleter
+ * asked for its bound. */
 void node_assert_deletable(const struct node_partition *p, enum node_deleter kind, int64_t from,
                            int64_t to)
 {

@@ -5,7 +5,8 @@
 
 enum {
     CHECK_MS = 5,
-    /* The controller decides within two handover times. The rest is for its commit. */
+    /* How long a partition stays handed over. The controller decides within 2 * NODE_HANDOVER_MS,
+     * and the rest is for committing its decision. */
     LASTS_MS = 5 * NODE_HANDOVER_MS,
 };
 
@@ -13,17 +14,17 @@ struct item {
     struct kb_uuid topic_id;
     int32_t index;
     int32_t leader_epoch;
-    size_t position; /* in the request */
+    size_t position; /* the item's index in the request */
 };
 
-/* One request of the controller. */
+/* A handover request from the controller that waits for its response. */
 struct handover_wait {
     struct node_reply reply;
     uint64_t began_ms;
     bool must_succeed;
-    struct item *items; /* those that are not complete */
+    struct item *items; /* the partitions whose handover is not complete */
     size_t count;
-    protobuf_c_boolean *succeeded; /* by position */
+    protobuf_c_boolean *succeeded; /* indexed by item.position */
     size_t succeeded_count;
     LIST_ENTRY(handover_wait) entries;
 };
@@ -60,8 +61,9 @@ static void hold(struct node_partition *p, int32_t leader_epoch, uint64_t until_
         p->handover_until_ms = until_ms;
 }
 
-/* True if it is complete. The controller's image may be ahead, so that the epoch or even the
- * replica appears here only later. */
+/* Begins or continues one partition's handover, and returns whether it is complete. The
+ * controller's image may be ahead of this broker's, so the leader epoch or even the replica may
+ * appear here only later. */
 static bool advance_handover(struct node *n, struct handover_wait *w, const struct item *item)
 {
     struct node_partition *p = node_partition_find(n, &item->topic_id, item->index);
@@ -69,7 +71,8 @@ static bool advance_handover(struct node *n, struct handover_wait *w, const stru
         return false;
     if (rep_leader_epoch(p->rep) > item->leader_epoch)
         return true;
-    /* Producers must not wait for a handover that is bound to fail, or for one that has failed. */
+    /* A handover makes producers wait for the followers. So an optional one does not begin while
+     * the ISR lags, and lasts only a short time unless it succeeds. */
     if (w->must_succeed && !rep_isr_has_caught_up(p->rep, node_now(n)))
         return false;
     bool succeeded = rep_leader_epoch(p->rep) == item->leader_epoch && rep_is_handed_over(p->rep);

@@ -7,7 +7,7 @@
 #include "replication/log/dir/trash.h"
 
 enum {
-    CREATIONS_RUNNING_MAX = 1024,       /* they share their syncs */
+    CREATIONS_RUNNING_MAX = 1024,       /* many, because concurrent creations share their syncs */
     CREATIONS_BESIDE_WRITERS_MAX = 256, /* appends wait behind a shared sync */
     WRITERS_MS = 1000,
     REMOVALS_RUNNING_MAX = 4,
@@ -129,7 +129,8 @@ static void on_created(struct log *log, void *user, int result, const struct log
         return;
     }
     if (n->replicas->partitions_closed != NULL) {
-        /* It stops. A record of this creation would cover those that will never have their turn. */
+        /* The broker is stopping. Recording this creation would also cover the queued creations
+         * that will now never run. */
         node_partition_set_state(p, NODE_PARTITION_CLOSING);
         return;
     }
@@ -145,8 +146,8 @@ static void on_created(struct log *log, void *user, int result, const struct log
         node_partition_settle(p);
     } else {
         node_partition_set_state(p, NODE_PARTITION_CREATED);
-        node_partition_settle(
-            p); /* its topic may be gone, and the next one of that name waits for the place */
+        /* The topic may be gone, and the next topic of that name waits for the log's path. */
+        node_partition_settle(p);
     }
     node_creations_record(d);
 }
@@ -280,7 +281,8 @@ static void on_stray_aside(void *arg, int result)
     if (node_partition_is_offline(p))
         return;
     if (aside_must_wait(p, result)) {
-        line_done(d, &d->replicas->removals_running); /* those behind it may make room */
+        /* The removals behind this one may free space. */
+        line_done(d, &d->replicas->removals_running);
         return;
     }
     node_partition_free(p);

@@ -21,7 +21,7 @@ struct node_upkeep_handler {
 
 struct upkeep_replica *node_partition_upkeep(const struct node_partition *p);
 struct log *node_partition_mutable_log(const struct node_partition *p);
-/* It is open, and not leaving. */
+/* Whether the replica is open and not leaving this broker. */
 bool node_partition_in_service(const struct node_partition *p);
 /* A mirror's source decides its records and its log start offset. */
 bool node_partition_is_copying(const struct node_partition *p);
@@ -38,7 +38,8 @@ int64_t node_partition_replicated_offset(const struct node_partition *p);
  * Otherwise fn follows when the purge offset is durable. */
 bool node_partition_purge(struct node_partition *p, const struct log_compact_result *result,
                           log_dir_done_fn *fn, void *arg);
-/* After each swap, and at the end of a pass. result is NULL unless that is complete. */
+/* Called after each swap of compacted segments, and at the end of a pass. result is NULL unless the
+ * pass is complete. */
 void node_partition_compacted(struct node_partition *p, const struct log_compact_result *result);
 /* The records from offset on count as dirty. fn(p) follows when that is durable, maybe at once,
  * unless p is freed first. */

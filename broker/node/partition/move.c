@@ -38,11 +38,12 @@ struct node_move {
     int32_t leader_epoch;   /* the last in which the source took part */
     int32_t asked_epoch;    /* the last partition epoch in which an assignment may take effect */
     bool sealed;            /* the source was closed without an error */
-    bool has_copy;          /* it is installed, and equal to the source */
+    bool has_copy;          /* the copy is installed, and equal to the source */
     bool waited;            /* for the switch, so the copy has fallen behind again */
     bool served;            /* the successor has opened its log, so the source is stale */
     bool opened_equal;
-    uint64_t resume_ms; /* after it has yielded, when the target has been measured again */
+    /* After a yield: when the target's free space will have been measured again. */
+    uint64_t resume_ms;
     uint64_t failed_ms; /* 0: it has not, or a request was told */
 };
 
@@ -106,8 +107,9 @@ static void add_move(struct node_partition *p, struct node_dir *to)
     enter(p->move, QUEUED);
 }
 
-/* Rule 9.17. A partial copy would keep the target's space, and hold up the log's compaction and the
- * other moves. So the move begins again when the whole log fits. */
+/* Gives up a move whose target is too full (rule 9.17). A partial copy would keep the target's
+ * space, and hold up the log's compaction and the other moves. So the move begins again when the
+ * whole log fits. */
 static void yield(struct node_move *v)
 {
     struct node_partition *p = v->source;

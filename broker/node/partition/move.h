@@ -15,14 +15,15 @@ struct node_move_progress {
     const struct node_dir *from, *to;
     uint64_t size_bytes, copied_bytes;
     int64_t offset_lag; /* estimated from the bytes */
-    bool waits;         /* for room in the target (rule 9.17) */
+    bool waits;         /* the move waits for room in the target (rule 9.17) */
 };
 /* False if the replica is not moving. */
 bool node_move_progress(struct node *n, const struct kb_uuid *topic_id, int32_t index,
                         struct node_move_progress *ret);
-/* A move waits for room in this directory. */
+/* Whether a move waits for room in this directory. */
 bool node_move_waits_for(const struct node_dir *d);
-/* Its files are being copied or switched, so compaction must wait. */
+/* Whether the replica's files are being copied or switched to another directory, so that compaction
+ * must wait. */
 bool node_move_is_running(const struct node_partition *p);
 
 /* ---- for the partition layer ---- */

@@ -19,7 +19,8 @@ void node_origin_found(struct node_partition *p, const struct log_origins *found
     if (o->broker_epoch == 0 || kb_uuid_equal(&o->directory_id, &p->dir->id) ||
         log_dir_mark_get(p->dir_log, LOG_DIR_DURABLE) >= 0)
         return;
-    /* Its checkpoints stayed behind. Recovery must not take corruption for a torn tail. */
+    /* The log's checkpoints stayed in its former directory. They are restored from its origin, so
+     * that recovery does not take corruption for a torn tail. */
     log_dir_mark_set(p->dir->store, p->dir_log, LOG_DIR_DURABLE, o->end_offset);
     log_dir_mark_set(p->dir->store, p->dir_log, LOG_DIR_HIGH_WATERMARK, o->high_watermark);
 }

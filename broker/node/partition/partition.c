@@ -349,7 +349,9 @@ static void on_recovered(struct log *log, void *user, int result, const struct l
     if (found->state == LOG_MISSING) {
         p->log = log_free(log);
         node_partition_set_state(p, NODE_PARTITION_MISSING);
-        if (p->assigned) /* it left the trash without segments, and the election waits for a log */
+        /* The replica left the trash without segments, and the election waits for it to have a
+         * log. */
+        if (p->assigned)
             p->retry_ms = node_now(p->node);
     } else {
         kb_log_at_(found->state == LOG_WHOLE ? KB_LOG_DEBUG : KB_LOG_WARN, "partition",

@@ -158,7 +158,7 @@ struct node_read_op {
     bool parsed;  /* each slice of the result is in memory and holds whole batches */
     bool read_committed;
     bool from_follower;           /* an in-sync follower may serve it (KIP-392) */
-    bool only_due;                /* it obeys the topic's delivery delay */
+    bool only_due;                /* the read obeys the topic's delivery delay */
     int32_t current_leader_epoch; /* -1 = unchecked */
     int32_t last_fetched_epoch;   /* -1 = unchecked */
     void (*done)(struct node_read_op *op);

@@ -27,16 +27,16 @@ struct node_partition {
     int32_t reported_epoch;
     int64_t lone_from; /* as recovery found it; 0 for a log that this life made */
     struct log_dir_log *dir_log;
-    bool leaving;   /* its topic is gone, or the replica has moved away */
+    bool leaving;   /* the topic is gone, or the replica has moved away */
     bool hidden;    /* no lookup finds it: its directory has failed, or is no longer its own */
     bool set_aside; /* leaving: rename, do not delete */
     bool to_trash;  /* leaving: it may be restored */
     bool resetting; /* the log is being made anew after damage */
-    bool in_line;   /* its log is to be made, or to go, when its turn comes */
+    bool in_line;   /* the replica is queued for the creation or removal of its log */
     int64_t first_offset; /* of the log to be made */
     TAILQ_ENTRY(node_partition) line_entries;
     uint64_t retry_ms; /* a creation, recovery or setting aside that failed: again then */
-    bool no_space;     /* it failed on a full disk */
+    bool no_space;     /* the last such attempt failed on a full disk */
     uint64_t rep_deadline_ms;
     size_t tick_slot;
     struct node_producer_count {
@@ -65,12 +65,14 @@ struct node_partition {
     bool leading;         /* as last reported to the layers above */
     bool running;         /* effects are being carried out */
     TAILQ_HEAD(, node_pending_fx) pending_fx;
-    bool propose;                             /* rep_proposal is to be sent */
-    enum rep_report report;                   /* standing report to the controller */
-    uint64_t report_ms;                       /* not before */
-    bool hand_over;                           /* ask for another leader once */
-    int32_t handover_epoch;                   /* the controller wants to end this epoch (4.16) */
-    uint64_t handover_until_ms;               /* by then it has, or has given up; 0 = never asked */
+    bool propose;           /* rep_proposal is to be sent */
+    enum rep_report report; /* standing report to the controller */
+    uint64_t report_ms;     /* not before */
+    bool hand_over;         /* ask for another leader once */
+    /* The leader epoch that the controller wants to end (4.16). */
+    int32_t handover_epoch;
+    /* By this time the controller has ended that epoch or given up; 0 = it has never asked. */
+    uint64_t handover_until_ms;
     TAILQ_HEAD(, node_append_op) retry_waits; /* for validation or space, in order */
     struct kb_map verifications;              /* producer id -> struct node_verification */
     int64_t unstable_offset; /* of the oldest open transaction, up to a second ago */
@@ -144,10 +146,10 @@ struct node_replicas {
     size_t refused_count;              /* producers, summed over those partitions */
     bool recovered;
     bool has_copies;
-    uint64_t copies_review_ms;    /* copies.c: the next one */
+    uint64_t copies_review_ms;    /* copies.c: when the copies are next reviewed */
     bool refresh_soon;            /* node_partitions_refresh_all at the next tick */
     struct kb_buf blocked_topics; /* ids of those with a replica whose path is taken */
-    bool path_freed;              /* they are tried again at the next tick */
+    bool path_freed;              /* the blocked topics are tried again at the next tick */
     bool has_case_conflict;       /* a replica has no log, because another topic's has its path */
     struct kb_log_rate create_rate;
     struct kb_log_rate sequence_rate;
@@ -156,7 +158,7 @@ struct node_replicas {
     struct node_ticks *ticks;
     size_t partitions_leaving;
     void (*partitions_closed)(struct node *);
-    bool closed;              /* that has been called */
+    bool closed;              /* partitions_closed has been called */
     uint64_t configs_changed; /* how often the settings of all topics may have */
     struct node_proposals *proposals;
     struct node_handover_waits *handover_waits;
@@ -223,9 +225,11 @@ void node_partition_refresh(struct node_partition *p);
 /* The image has changed this partition: create, update or remove the local replica. */
 void node_partitions_reconcile(struct node *n, const struct kb_uuid *topic_id, int32_t index);
 void node_partition_create(struct node_partition *p, int64_t first_offset);
-/* Its log is corrupt and closed: rename it, then create one that begins at node_reset_offset. */
+/* Renames the replica's log, which is corrupt and closed, and then creates a log that begins at
+ * node_reset_offset. */
 void node_partition_set_aside(struct node_partition *p);
-/* Its log found no space to be recovered or set aside, or has just been restored. */
+/* Repeats the recovery or the setting aside of a log that found no space for it, or opens a log
+ * that has just been restored. */
 void node_partition_try_again(struct node_partition *p);
 /* state.c. Asserts that the transition is legal. */
 void node_partition_set_state(struct node_partition *p, enum node_partition_state next);
@@ -293,14 +297,18 @@ void node_fetcher_decline(struct node_partition *p);
 void node_fetcher_forget(struct node_partition *p);
 void node_fetcher_durable(struct node_partition *p); /* the log's durable end or generation moved */
 void node_proposals_free(struct node *n);
-/* handover.c: the replica's view.hands_over. */
+/* handover.c: whether the leader is handing the partition over. Implements the replica's
+ * view.hands_over. */
 bool node_partition_hands_over(void *partition);
-/* The replica's view.link_receiving_ms. */
+/* When the follower last reported that a large response is arriving on this link, or 0. Implements
+ * the replica's view.link_receiving_ms. */
 uint64_t node_replicate_receiving_ms(void *partition, int32_t node_id, uint64_t link);
-/* Its replica's proposal (rep_proposal) goes out with this round's others. */
+/* Schedules the replica's ISR proposal (rep_proposal), which is sent together with the others of
+ * this round. */
 void node_propose(struct node_partition *p);
 void node_report(struct node_partition *p, enum rep_report report);
-/* Its log finds no space: another leader is wanted, not more often than it may be asked for. */
+/* Asks the controller for another leader, at a limited rate, because the replica's log finds no
+ * space. */
 void node_report_disk_full(struct node_partition *p);
 void node_default_log_config(struct node *n, struct log_config *ret);
 /* The topic's settings; valid until the image changes. */

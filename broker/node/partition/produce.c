@@ -363,7 +363,8 @@ static bool check_sequence(struct node_partition *p, struct node_append_op *op)
     }
     if (b.producer_id < 0)
         return true;
-    if (node_partition_awaits_producers(p)) { /* it could take a retry for a new batch */
+    /* Without its producer state, the leader could take a retry for a new batch. */
+    if (node_partition_awaits_producers(p)) {
         refuse(p, op, KW_KAFKA_STORAGE_ERROR);
         return false;
     }
@@ -439,7 +440,7 @@ static bool check_single_writer(struct node_partition *p, struct node_append_op 
 
 static bool try_append(struct node_partition *p, struct node_append_op *op)
 {
-    if (!check_writable(p, op)) /* it may have been fenced while the batch waited */
+    if (!check_writable(p, op)) /* The leader may have been fenced while the batch waited. */
         return true;
     enum kw_error error = check_role(p, op->acks, node_now(p->node));
     if (error != KW_NONE) {
@@ -528,7 +529,7 @@ static void on_validated(void *arg, const struct node_validation *v)
         (void)kb_block_unref(op->block_);
     enum kw_error error = take_validation(op, v);
     if (error != KW_NONE) {
-        node_append_cancel(op); /* it may still wait for its transaction coordinator */
+        node_append_cancel(op); /* the append may still wait for its transaction coordinator */
         finish(op, error);
     }
     node_produce_retry(p);

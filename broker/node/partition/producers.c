@@ -26,7 +26,7 @@ struct node_producers {
     size_t coordinator_bytes;
     int crowded_logs;
     uint64_t count_ms, clean_ms, expired_ms;
-    uint64_t replayed_ms; /* no log has replayed ids to spare; look again then */
+    uint64_t replayed_ms; /* Until this time, no log is searched again for replayed ids to evict. */
     struct node_fairness fairness;
 };
 
@@ -76,8 +76,10 @@ void node_producers_remove(struct node_partition *p)
     set_count(p, (struct node_producer_count){0});
 }
 
-/* A copy checks no sequences, and its seal clears the ids. An image that is older than the log may
- * not show yet that the seal is there, and that the ids are those of local producers. */
+/* Whether the log needs producer state only for open transactions. That holds for a mirror's copy,
+ * which checks no sequences, and whose seal clears the producer ids. The epochs are compared
+ * because an image that is older than the log may not show yet that the copy is sealed, and that
+ * the ids belong to local producers. */
 static bool needs_only_transactions(const struct node_partition *p)
 {
     const struct meta_partition *m = node_partition_is_copying(p) ? node_partition_metadata(p)
@@ -171,9 +173,10 @@ static void evict_replayed_from(struct node_partition *p, size_t keep_bytes, siz
         node_producers_visit(p);
 }
 
-/* A recovery or a catch-up brings back ids that were evicted long ago, and makes them look new. But
- * live producers are among them, and retry just then. So only the largest logs lose their oldest,
- * step by step, and no log more than it could lose of idle ones. */
+/* Evicts producer ids that came from replaying a log, until keep_bytes remain. A recovery or a
+ * catch-up brings back ids that were evicted long ago, and makes them look new. But live producers
+ * are among them, and retry at just that time. So only the largest logs lose their oldest ids, step
+ * by step, and no log loses more than the eviction of idle ids could take from it. */
 static void evict_replayed(struct node *n, uint64_t keep_bytes)
 {
     const struct node_producer_stats *s = node_producers_stats(n);
@@ -280,10 +283,12 @@ static bool is_refused(struct node *n, const struct node_sender *sender, uint64_
                                           used > sixteenths(limit, REFUSE_ADDRESS_ABOVE));
 }
 
-/* Replayed ids must not keep out a producer that the previous leader would have admitted. */
+/* Evicts replayed producer ids if they would keep out a new producer, because the previous leader
+ * would have admitted it. */
 static void make_room(struct node_partition *p, const struct node_sender *sender)
 {
-    enum { SLACK_PARTS = 64 }; /* so that few admissions visit all logs */
+    /* Evicting 1/64 more than needed means that few admissions have to visit all logs. */
+    enum { SLACK_PARTS = 64 };
     struct node *n = p->node;
     struct node_producers *t = n->replicas->producers;
     uint64_t bytes_max = sixteenths(t->stats.limit_bytes, REFUSE_APPLICATION_ABOVE);

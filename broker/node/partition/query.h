@@ -19,7 +19,7 @@ enum node_partition_state {
     NODE_PARTITION_CREATED, /* made; the directory's record of creations is being written (8.2) */
     NODE_PARTITION_OPENING, /* creation or recovery under way */
     NODE_PARTITION_OPEN,
-    NODE_PARTITION_FAILED, /* its disk failed; serves nothing */
+    NODE_PARTITION_FAILED, /* the replica's disk has failed; it serves nothing */
     NODE_PARTITION_CLOSING,
 };
 
@@ -35,7 +35,7 @@ const char *node_partition_name(const struct node_partition *p); /* such as "ord
 
 /* ---- state ---- */
 
-/* Its entry in the committed image, or NULL. */
+/* The partition's entry in the committed image, or NULL. */
 const struct meta_partition *node_partition_metadata(const struct node_partition *p);
 /* The topic's settings, as last applied to this replica. */
 const struct meta_log_config *node_partition_settings(const struct node_partition *p);
@@ -48,10 +48,10 @@ struct node_partition_status {
     enum node_partition_state state;
     bool has_log;
     bool assigned;       /* this broker is a replica by the committed image */
-    bool leaving;        /* its topic is gone, or the replica has moved away */
-    bool to_trash;       /* it is leaving, and may be restored */
+    bool leaving;        /* the topic is gone, or the replica has moved away */
+    bool to_trash;       /* the replica is leaving, and may be restored */
     bool hidden;         /* no lookup finds it: its directory has failed, or is no longer its own */
-    bool no_space;       /* its log could not be created, recovered or renamed on a full disk */
+    bool no_space;       /* the log could not be created, recovered or renamed on a full disk */
     int64_t deleted_end; /* the high watermark with which it left the trash; -1: it is new */
     int64_t unstable_offset; /* of a leader's oldest open transaction, up to a second ago */
     uint64_t unstable_since_ms;
@@ -62,14 +62,15 @@ bool node_partition_lacks_space(const struct node_partition *p); /* no_space, or
 
 /* ---- leadership and replication ---- */
 
-/* It is open, and leadership_changed has reported that it leads. p may be NULL. */
+/* Whether the replica is open, and leadership_changed has reported that it leads. p may be NULL. */
 bool node_partition_leads(const struct node_partition *p);
 enum rep_state node_partition_role(const struct node_partition *p);
 int32_t node_partition_leader_epoch(const struct node_partition *p); /* -1 before the first image */
 bool node_partition_is_cut_off(const struct node_partition *p);      /* rule 3.7 */
 /* The log has space, and the ISR permits an append with acks=all. */
 bool node_partition_is_writable(const struct node_partition *p);
-/* Its corruption is not bounded to ranges, so the log must be copied again (2.8). */
+/* Whether the log has corruption that is not confined to known ranges, so that it must be copied
+ * again (2.8). */
 bool node_partition_is_damaged(const struct node_partition *p);
 void node_partition_replication(const struct node_partition *p, uint64_t now_ms,
                                 struct rep_inspect *ret);

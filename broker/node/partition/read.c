@@ -123,8 +123,8 @@ static void log_result(struct node_read_op *op, int result)
     struct node_partition *p = op->partition;
     op->records = op->log_read.records;
     op->log_read.records = (struct kb_chain){0};
-    if (p->state !=
-        NODE_PARTITION_OPEN) { /* it leaves, or begins anew: whatever was found is of before */
+    /* If the replica is leaving or being reset, the records are from its former log. */
+    if (p->state != NODE_PARTITION_OPEN) {
         kb_chain_release(&op->records);
         finish(op, KW_NOT_LEADER_OR_FOLLOWER);
         return;

@@ -146,7 +146,8 @@ uint64_t node_replicate_polled_ms(const struct node_partition *p, int32_t node_i
     return last_ms;
 }
 
-/* The link with that number, if the follower's present incarnation follows this epoch on it. */
+/* Returns the link with this number if the follower's present incarnation follows this leader epoch
+ * on it, and otherwise NULL. */
 static const struct node_link *followed_on(const struct node_partition *p, int32_t node_id,
                                            uint64_t link)
 {

@@ -21,8 +21,8 @@ struct follow {
     uint64_t sent_ms; /* of the records in flight */
     uint32_t put_off; /* answers that had no room for it, since it was last the first of one */
     bool fresh;       /* a request that was not judged yet */
-    bool refused;     /* it asks again for what was sent */
-    bool rewound;     /* its last request named an offset below what had been sent */
+    bool refused;     /* the follower asks again for records that were sent */
+    bool rewound;     /* the follower's last request named an offset below what had been sent */
     bool ready;       /* in the ready list */
     bool reading;
     bool late;      /* no response waits for that read any more */
@@ -45,7 +45,7 @@ struct session {
     struct node_link *link;
     struct follow *follows; /* uthash by key */
     TAILQ_HEAD(ready_head, follow) ready;
-    TAILQ_HEAD(, follow) delayed; /* those in HW_DELAYED */
+    TAILQ_HEAD(, follow) delayed; /* the follows in the state HW_DELAYED */
     struct kb_timer *hw_timer;
     struct node_catch_up_pace pace;
     TAILQ_HEAD(, follow) paused; /* waiting for their turn to catch up */

@@ -25,7 +25,7 @@ struct node_partition *node_partition_next_busy(const struct node *n,
 /* For tests. */
 struct node_tick_stats {
     uint64_t visits;
-    uint64_t late; /* those that found an earlier deadline, so that a touch is missing */
+    uint64_t late; /* visits that found an earlier deadline, which means that a touch is missing */
 };
 struct node_tick_stats node_tick_stats(const struct node *n);
 

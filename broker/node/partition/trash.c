@@ -101,7 +101,8 @@ static void match_image(struct node_dir *d)
     }
 }
 
-/* A compaction's temporary files do not count, but it must be able to write one. */
+/* How many bytes the trash must free in this directory. A compaction's temporary files do not count
+ * as used space, but there must be room to write one. */
 static uint64_t missing_bytes(struct node_dir *d)
 {
     const struct log_volume *v = log_dir_volume(d->store);

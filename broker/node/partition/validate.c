@@ -45,7 +45,7 @@ struct node_validation_job {
     struct node_validation v;
     struct node_validator *validator;
     struct queue *queue; /* NULL: it waits to be started */
-    bool dense;          /* it is small, but exceeds ORDINARY_RATIO_MAX */
+    bool dense;          /* the batch is small, but expands by more than ORDINARY_RATIO_MAX */
     bool started;
     bool running;
     node_validated_fn *done; /* NULL: cancelled while running */

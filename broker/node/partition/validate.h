@@ -19,7 +19,7 @@ struct node_validation {
     int level;
     /* Results; zero at first. */
     bool checked; /* verdict is filled, though a rewrite may still be due */
-    bool large;   /* it may take seconds */
+    bool large;   /* the validation may take seconds */
     struct kw_batch_verdict verdict;
     struct kb_block *rewritten; /* the caller's reference; NULL: store the input */
     uint64_t work_bytes;        /* done on the loop, as bytes that take as long to decompress */

@@ -27,7 +27,7 @@ struct node_verify_op {
     void *user;
     /* Private. */
     struct node_verification *waits_for_;
-    bool asked_; /* that request was made for this operation */
+    bool asked_; /* the request in waits_for_ was made for this operation */
     TAILQ_ENTRY(node_verify_op) entries_;
 };
 void node_verify(struct node_verify_op *op);

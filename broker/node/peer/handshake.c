@@ -51,7 +51,7 @@ static void peer_learn(struct node_peer *p, struct node_link *l, const Kvorum__P
     if (former != 0 && former != h->incarnation && !p->dead &&
         (p->closed_ms != 0 || p->fell_silent))
         node_peer_judge_dead(p, "new_incarnation");
-    if (former != h->incarnation) /* it was waiting for the former process */
+    if (former != h->incarnation) /* the grace timer was for the peer's former process */
         kb_timer_cancel(p->grace);
     p->incarnation = h->incarnation;
     p->dead = false;

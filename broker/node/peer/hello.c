@@ -183,9 +183,10 @@ static const char *identity_refusal(const struct node *n, const Kvorum__PeerHell
         return "the handshake is malformed";
     if (h->node_id == n->config.node_id)
         return "the other side has this node's own node id. Give each node its own id and address";
+    /* Links that are meant for another node must not replace the links to this one. */
     if (h->has_to_node_id && h->to_node_id != n->config.node_id)
         return "the connection was meant for another node. Check the addresses in "
-               "controller.quorum.voters"; /* its links must not take the place of those to us */
+               "controller.quorum.voters";
     if (own != NULL && other != NULL && strcmp(own, other) != 0) {
         (void)snprintf(text, NODE_HELLO_REFUSAL_SIZE,
                        "another cluster id: node %d has %.64s, node %d has %.64s",

@@ -45,7 +45,8 @@ const char *node_hello_impostor(struct node *n, const struct kb_conn *conn,
 struct meta_supported node_hello_supported(const Kvorum__PeerHello *h);
 /* Both this node's bootstrap id and the given one are known, and they differ. */
 bool node_hello_is_other_founding(const struct node *n, uint64_t founding_id);
-/* See node_peer_shun. */
+/* Whether hellos from this incarnation of the peer are refused, because node_peer_shun was called
+ * for it. */
 bool node_hello_is_shunned(const struct node *n, int32_t id, uint64_t incarnation);
 /* A recovery has made the history of h's sender from the one with this bootstrap id. */
 bool node_hello_replaces(const Kvorum__PeerHello *h, uint64_t founding_id);

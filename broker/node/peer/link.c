@@ -258,7 +258,9 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
     bool has_check = node_frame_has_check(kb_view_of(frame->data, frame->size));
     int r = node_frame_read(kb_view_of(frame->data, frame->size), &arena, &m, &payload);
     if (r == 0 && l->checks && !has_check)
-        r = -KB_ECORRUPT; /* it is there and cannot be seen: a size has changed on the way */
+        /* Every frame on this link has a check, so a missing one means that a size field was
+         * corrupted on the way. */
+        r = -KB_ECORRUPT;
     l->checks = l->checks || has_check;
     l->header_checked = false;
     if (r < 0) {
@@ -280,8 +282,9 @@ static void on_frame(struct kb_conn *conn, void *user, struct kb_block *frame)
 /* ---- closing
  * ---------------------------------------------------------------------------------------- */
 
-/* The peer has connected since our own link closed. It may be at a new address, which it can
- * register only if it does not count as dead. Once it has registered, we dial the right one. */
+/* Whether the peer has connected to this node since this node's own link to it closed. The peer may
+ * be at a new address, which it can register only if it does not count as dead. Once it has
+ * registered, this node dials the right address. */
 static bool has_returned(const struct node_peer *p)
 {
     const struct node_link *l = p->accepted[NODE_CONTROL];
@@ -558,7 +561,8 @@ static int watch_partial_frame(struct node_link *l, uint64_t now_ms)
     struct kb_view begun = kb_conn_partial_frame(l->conn, &size);
     if (begun.size > l->partial_bytes)
         l->growing_ms = now_ms;
-    /* Not at the first sight: a link that loses large packets may bring the start of a frame. */
+    /* Progress is reported only when a partial frame has grown, because a link that loses large
+     * packets may still deliver the start of a frame. */
     if (l->purpose == NODE_DATA && l->dialled && l->partial_bytes != 0 &&
         begun.size != l->partial_bytes)
         node_link_report_receiving(l);

@@ -35,7 +35,7 @@ struct node_link {
     struct meta_supported peer_supported;
     uint64_t number;
     uint64_t serial;      /* never used twice in this process life */
-    bool checks;          /* its frames have a check */
+    bool checks;          /* the peer's frames carry a check */
     bool elsewhere;       /* not dialled at the peer's first address: anybody may answer there */
     bool may_be_client;   /* accepted on the controller listener, until its first frame */
     bool shared_port;     /* through a broker's inter-broker listener (shared_port.h) */
@@ -45,20 +45,23 @@ struct node_link {
     struct node_peer_admission *admission; /* admission.c; may be NULL */
     uint64_t opened_ms;
     uint64_t hello_took_ms;
-    uint64_t heard_ms;       /* last frame */
-    uint64_t doubt_until_ms; /* its last silence may still make the peer close it */
-    uint64_t partial_bytes;  /* of the next one, at the last look ... */
-    uint64_t growing_ms;     /* ... when it had become more */
-    uint64_t receiving_ms;   /* the peer last said that a large frame is arriving; 0 = never */
-    bool header_checked;     /* of that frame */
-    bool timed_out;          /* closed by this node, because a response did not come */
-    uint64_t owed_since_ms;  /* the oldest unanswered call, or the last answer */
-    struct kb_map calls;     /* the set of unanswered request ids */
-    void *fetch_session;     /* replicate.c: what this follower asked for */
-    uint64_t polled_ms;      /* replicate.c: this follower's last FetchRequest */
-    bool disk_stalled;       /* replicate.c: this follower says so: rule 9.4 */
-    uint64_t crowded_dirs;   /* replicate.c: likewise 9.17; a bit for each of its directories in the
-                                image */
+    uint64_t heard_ms; /* last frame */
+    /* Until this time, the link's last silence may still make the peer close it. */
+    uint64_t doubt_until_ms;
+    uint64_t partial_bytes; /* of the next one, at the last look ... */
+    uint64_t growing_ms;    /* ... when it had become more */
+    /* When the peer last said that a large frame is arriving; 0 = never. */
+    uint64_t receiving_ms;
+    bool header_checked;    /* of that frame */
+    bool timed_out;         /* closed by this node, because a response did not come */
+    uint64_t owed_since_ms; /* the oldest unanswered call, or the last answer */
+    struct kb_map calls;    /* the set of unanswered request ids */
+    void *fetch_session;    /* replicate.c: what this follower asked for */
+    uint64_t polled_ms;     /* replicate.c: this follower's last FetchRequest */
+    bool disk_stalled;      /* replicate.c: this follower says so: rule 9.4 */
+    /* replicate.c: the directories that this follower reports as too full for copies (rule 9.17),
+     * with one bit for each of its directories in the image. */
+    uint64_t crowded_dirs;
     LIST_ENTRY(node_link) accepted_links;
 };
 
@@ -83,8 +86,8 @@ struct node_route {
 
 /* Whether one kind of link to a peer is reported as silent. Private to watch.c. */
 struct node_silence {
-    uint64_t excused_ms; /* when nothing was last expected from it */
-    uint64_t since_ms;   /* of the silence that is reported; 0 = none is */
+    uint64_t excused_ms; /* the last time at which nothing was expected on the link */
+    uint64_t since_ms;   /* when the reported silence began; 0 = none is reported */
 };
 
 /* Another broker, known from the configuration or from the image. */
@@ -113,12 +116,12 @@ struct node_peer {
     bool accepting;       /* TCP was accepted since the link closed, perhaps by a proxy */
     bool fell_silent;     /* the last control link that closed had been silent: no evidence */
     bool dead;            /* judged dead by 7.2; cleared by a hello */
-    bool blank;           /* its hello named no cluster */
+    bool blank;           /* the peer's hello named no cluster */
     struct kb_uuid directory;
     bool has_directory;
     struct meta_supported supported;  /* by its last hello; valid if incarnation is not 0 */
     bool wants_vote;                  /* configured as a voter, by its hello */
-    uint64_t directory_since_ms;      /* it is the one that speaks */
+    uint64_t directory_since_ms;      /* since when the peer has had this directory id */
     char refusal[256];                /* why our last hello failed, for status */
     uint64_t refusal_ms;              /* when; 0: it did not fail */
     char console_url[NODE_URL_BYTES]; /* by its last hello; may be empty */
@@ -126,7 +129,7 @@ struct node_peer {
     struct ks_key_cache *login_keys; /* admission.c; may be NULL */
     void *fetcher;                   /* fetcher.c: what we follow there */
     uint64_t lost_ms;       /* a link to it closed and nothing is decided yet (10.5); 0 = no */
-    uint64_t replaced_ms;   /* that was last decided, by fencing it; 0 = never */
+    uint64_t replaced_ms;   /* when such a loss last ended with the peer's fencing; 0 = never */
     uint64_t proof_asked;   /* liveness.c: the newest ping that asked for a sign of life … */
     uint64_t proof_link;    /* … and the serial of the link it went out on */
     uint64_t proof_heard;   /* the newest such ping that was answered */
@@ -152,7 +155,7 @@ void node_links_fail_calls(struct node *n);
 /* The peer with this id, made when host is given and it is new; NULL otherwise. Addresses are
  * updated. */
 struct node_peer *node_peer_get(struct node *n, int32_t id, const char *host, uint16_t port);
-/* The peer with this id, made without an address if it is new. */
+/* Returns the peer with this id. A new peer is created without an address. */
 struct node_peer *node_peer_add(struct node *n, int32_t id);
 /* Take the addresses in a broker's registration. */
 void node_peer_registered(struct node *n, const struct meta_broker *b);
@@ -163,7 +166,8 @@ void node_peer_add_voter(struct node *n, int32_t id, const char *host, uint16_t 
 /* This broker has refused a data link, ours or another broker's. It is dead if our control link to
  * it has closed too (rule 7.2). Ignores unknown ids. */
 void node_peer_refuses(struct node *n, int32_t id);
-/* Close all links to the peer's present process, which has another history, and open none again. */
+/* Closes all links to the peer's present process, whose metadata history differs from this node's,
+ * and refuses new links to that process. */
 void node_peer_shun(struct node_peer *p);
 /* Stop keeping a control link to this node. It may still open one to us. */
 void node_peer_drop_voter(struct node_peer *p);

@@ -11,11 +11,12 @@ enum { NODE_HOLD_MS = 400 }; /* longest delay of a response that waits for the c
 /* Our link to this leader closed and the controller may still replace it: do not name it before
  * *ret_until_ms. */
 bool node_leader_held(struct node *n, int32_t leader, uint64_t *ret_until_ms);
-/* Its process is dead by rule 7.2, and the controller has not disagreed: respond with
- * LEADER_NOT_AVAILABLE. */
+/* Whether the leader's process is dead by rule 7.2, and the controller has not disagreed. The
+ * caller then responds with LEADER_NOT_AVAILABLE. */
 bool node_leader_dead(struct node *n, int32_t leader);
-/* It was fenced within the last second, after its link had closed. Not one that fell silent:
- * clients give up what they sent to such a broker only when Metadata no longer lists it. */
+/* Whether the leader was fenced within the last second, after its link had closed. A broker that
+ * only fell silent does not count, because clients give up what they sent to it only when Metadata
+ * no longer lists it. */
 bool node_leader_just_replaced(struct node *n, int32_t leader);
 /* When the latest failover after a closed link ends: after_ms after the broker was fenced, or else
  * after the hold of node_leader_held. 0 if there was none. */
@@ -35,7 +36,7 @@ bool node_hears_peers(const struct node *n);
 bool node_peers_have_controller(struct node *n);
 /* A link to this broker closed: its leaderships are in doubt until the controller decides. */
 void node_peer_suspect(struct node *n, int32_t id);
-/* Its data link is open again. */
+/* Ends the doubt about the peer's leaderships, because its data link is open again. */
 void node_peer_clear_suspicion(struct node_peer *p);
 /* The image changed: forget the suspicion of brokers that are now fenced. */
 void node_liveness_applied(struct node *n);

@@ -72,7 +72,7 @@ void node_link_report_receiving(struct node_link *l)
 void node_links_take_ping(struct node *n, const struct node_message *msg)
 {
     const Kvorum__Ping *ping = msg->m->ping;
-    if (ping->receiving) { /* it says nothing else */
+    if (ping->receiving) { /* such a ping carries nothing else */
         msg->link->receiving_ms = node_now(n);
         return;
     }

@@ -70,7 +70,8 @@ struct node_dial_address {
 };
 /* Where the next connection of this purpose goes. p->host must be known. */
 struct node_dial_address node_route_address(const struct node_peer *p, enum node_purpose purpose);
-/* That address is neither the peer's first nor a hint that has worked. */
+/* Whether the address from node_route_address is neither the peer's first address nor a hint that
+ * has worked. */
 bool node_route_is_guess(const struct node_peer *p, enum node_purpose purpose);
 /* The peer's host or port has changed. */
 void node_route_drop_hint(struct node_peer *p);

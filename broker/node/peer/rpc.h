@@ -35,7 +35,8 @@ struct node_call {
  * sent. This node's own handler runs before the function returns. A call that is sent later in
  * node_free must be cancelled. */
 bool node_call_send(struct node *n, struct node_call call);
-/* Their callbacks will not run; the requests may still take effect. Legal inside a callback. */
+/* Cancels the handle's calls. Their callbacks will not run, but the requests may still take effect.
+ * Legal inside a callback. */
 void node_calls_cancel(struct node_calls *handle);
 /* Move their deadlines to now. */
 void node_calls_expire(struct node_calls *handle);
@@ -60,8 +61,8 @@ struct node_message_type {
     void (*serve)(struct node *n, const struct node_message *msg);
     /* The other fields are for requests. */
     Kvorum__PeerMessage__BodyCase response;
-    size_t calls_max; /* it is not sent while its link has this many unanswered requests */
-    int16_t level;    /* it is not sent below this kvorum.version */
+    size_t calls_max; /* the request is not sent while its link has this many unanswered ones */
+    int16_t level;    /* the request is not sent below this kvorum.version */
     /* Offsets of the body's fields that must match the link's hello (rule 1.4); 0 = none. */
     size_t node_id_at, incarnation_at;
 };

@@ -170,7 +170,7 @@ static void on_resolved(void *arg, const char *const *hosts, size_t count)
     s->lookup = NULL;
     if (count > 1 && !s->several) {
         s->several = true;
-        s->server->id = -1; /* it was that of whichever node responded first */
+        s->server->id = -1; /* the id belonged to whichever node responded first */
         s->claimed = false;
     }
     if (!s->several) {

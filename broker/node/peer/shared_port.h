@@ -27,7 +27,7 @@ void node_shared_port_sign(const struct node *n, int32_t peer_id, Kvorum__PeerHe
  * so, h gets that incarnation in place of the MAC. */
 bool node_shared_port_verify(const struct node *n, Kvorum__PeerHello *h);
 
-/* That broker's registered endpoint if it is a shared port, else NULL. Borrowed from the image. */
+/* The broker's registered endpoint if it is a shared port, else NULL. Borrowed from the image. */
 const struct meta_endpoint *node_shared_port_of(const struct node *n, int32_t id);
 /* Whether a shared port would admit this node now. */
 bool node_shared_port_may_dial(const struct node *n);

@@ -85,8 +85,10 @@ void quorum_addresses_recovered(struct node_quorum *q, const Kc__Record *r)
     }
 }
 
-/* A voter set keeps the addresses under which its voters were added, so it still shows a move
- * after the nodes have registered at their new ones, and after one of them has been replaced. */
+/* Whether the voters seem to have moved to other addresses, so that this node may be part of a copy
+ * of a cluster. A voter set keeps the addresses under which its voters were added, so it still
+ * shows a move after the nodes have registered at their new addresses, and after one of them has
+ * been replaced. */
 static bool has_moved(const struct node_quorum *q)
 {
     const struct quorum_addresses *a = &q->addresses;
@@ -103,7 +105,7 @@ static bool has_moved(const struct node_quorum *q)
     }
     if (KB_MUTANT("copy-forgets-its-move"))
         elsewhere = 0;
-    /* If nothing has moved, a list without any voter is only outdated. */
+    /* If no node has moved, a configured list that names no voter is only outdated. */
     return listed > 0 ? elsewhere * 2 > a->voters_count : elsewhere > 0 || !a->registered_here;
 }
 
@@ -146,9 +148,10 @@ static bool has_met(struct node *n, const struct meta_broker *b)
                                                          : 0);
 }
 
-/* The list may name a voter in another way, such as by a service that leads to it. So a voter is
- * also in place if this node has met it, and it has registered at its address in the set. Until
- * then, any entry of the list that is no voter's address may be that voter's new one. */
+/* Whether the voters run at their stored addresses. The configured list may name a voter in another
+ * way, such as by a service that leads to it. So a voter is also in place if this node has met it,
+ * and it has registered at its address in the voter set. Until then, any entry of the list that is
+ * no voter's address may be that voter's new address. */
 static bool voters_are_in_place(struct node *n)
 {
     const struct meta_voter *voters = NULL;
@@ -177,13 +180,15 @@ static bool voters_are_in_place(struct node *n)
 bool quorum_addresses_trusted(struct node_quorum *q)
 {
     struct quorum_addresses *a = &q->addresses;
-    /* An earlier voter set may have had the hosts that a copy now runs on. */
+    /* The whole stored log must be applied first, because an earlier voter set may have had the
+     * hosts that a copy of the cluster now runs on. */
     if (!a->trusted && a->decided && meta_image_last_index(q->node->image) >= a->stored_index)
         a->trusted = voters_are_in_place(q->node);
     return a->trusted;
 }
 
-/* Of any two nodes, the one that registered first dials the other, which has then met it. */
+/* A broker that registered after this node counts as current without having been met, because of
+ * any two nodes, the one that registered first dials the other. */
 bool quorum_addresses_is_current(struct node_quorum *q, const struct meta_broker *b)
 {
     const struct meta_broker *own = meta_image_broker(q->node->image, q->node->config.node_id);

@@ -7,14 +7,14 @@
 
 enum node_freshness {
     /* These say nothing about the present: they stay true on an isolated broker. */
-    NODE_IMAGE_JOINED,    /* it has all that was committed before this process started */
+    NODE_IMAGE_JOINED,    /* the image has all that was committed before this process started */
     NODE_IMAGE_CAUGHT_UP, /* JOINED, and the broker has been unfenced once */
-    /* These need a registration, and end when the controller is lost. */
+    /* The next four facts need a registration, and end when the controller is lost. */
     NODE_IMAGE_FOLLOWING,  /* a controller is known, and its records arrive and are applied */
     NODE_IMAGE_IN_SESSION, /* FOLLOWING, or without a controller for less than a session */
     NODE_IMAGE_LEASED,     /* a heartbeat of the last node_silence_ms was acknowledged */
     NODE_IMAGE_CURRENT,    /* FOLLOWING and LEASED; after a pause, only the lease shows the gap */
-    /* These can hold before the registration. */
+    /* The next two facts can hold before the registration. */
     NODE_IMAGE_LEVEL,  /* some peer is heard, and none has applied more */
     NODE_IMAGE_NEWEST, /* of the active controller, or LEVEL while a controller is known */
 };

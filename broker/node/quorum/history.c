@@ -18,7 +18,7 @@ enum {
 struct stranger {
     int32_t id;
     uint64_t until_ms;
-    bool unrejoined; /* its history is the replaced one */
+    bool unrejoined; /* the node still has the history that a recovery has replaced */
 };
 
 struct quorum_history {

@@ -39,8 +39,8 @@ struct node_identity {
     struct voter_hello hellos[NODE_VOTERS_MAX]; /* in the order of node_config.voters */
     struct node_founding_voter voters[NODE_VOTERS_MAX];
     size_t voters_count;
-    struct kb_timer *solo_delay;        /* NULL until it starts */
-    struct quorum_witnesses *witnesses; /* likewise */
+    struct kb_timer *solo_delay;        /* NULL until the delay starts */
+    struct quorum_witnesses *witnesses; /* NULL until the probes start */
     struct kb_log_rate rate;
 };
 
@@ -366,7 +366,7 @@ int node_identity_start(struct node *n, const char *founding_text)
         else
             d->founding = FOUNDING_DONE;
     }
-    if (!n->blank || n->quorum->founding_id != 0) /* it has rejoined */
+    if (!n->blank || n->quorum->founding_id != 0) /* the node has rejoined a cluster */
         d->joined = true;
     return 0;
 }

@@ -7,7 +7,8 @@
 
 /* Link to the voters and brokers of the image, as far as addresses.h allows. */
 void node_peers_update(struct node *n);
-/* A peer's hello has been accepted, which may prove its registered address. */
+/* Called when a peer's hello has been accepted, which may prove that its registered address belongs
+ * to this cluster. */
 void node_peers_met(struct node *n);
 /* Stop dialling nodes that have lost their vote or left, if the image is known to be current. */
 void node_peers_prune(struct node *n);

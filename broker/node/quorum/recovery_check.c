@@ -195,7 +195,7 @@ static const char *describe(enum finding finding, const struct node_survey_resul
 
 struct findings {
     const struct node_survey_result *example[FINDINGS]; /* NULL = none */
-    int32_t voters[RAFT_VOTERS_MAX];                    /* that run and may vote */
+    int32_t voters[RAFT_VOTERS_MAX];                    /* the voters that run and may vote */
     size_t voters_count;
 };
 

@@ -22,7 +22,7 @@ struct quorum_witnesses {
     struct kb_timer *timer;
     struct kb_log_rate rate;
     struct witness *list; /* in the order of node.config */
-    size_t unknown;       /* how many have not responded without a cluster */
+    size_t unknown;       /* witnesses that have not yet responded that they have no cluster */
 };
 
 static void report_waiting(struct witness *s, const char *why)

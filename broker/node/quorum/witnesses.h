@@ -13,7 +13,7 @@ struct quorum_witnesses;
  * cluster or stops. */
 struct quorum_witnesses *quorum_witnesses_new(struct node *n, void (*all_empty)(struct node *));
 bool quorum_witnesses_are_empty(const struct quorum_witnesses *w);
-/* Only with the node. Accepts NULL, and returns NULL. */
+/* Must be called only when the node itself is freed. Accepts NULL, and returns NULL. */
 struct quorum_witnesses *quorum_witnesses_free(struct quorum_witnesses *w);
 
 #endif

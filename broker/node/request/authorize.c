@@ -103,9 +103,10 @@ bool node_controller_may_miss_denial(const struct node_request *rq)
 
 /* ---- admission ---- */
 
-/* An old image could allow what has been revoked, and clients treat a wrong denial as fatal. So the
- * request waits, and in the end its connection is reset, which makes the client retry. franz-go
- * would not retry after an orderly close without any response. */
+/* Delays a request while the broker's ACLs may be stale. An old image could allow what has been
+ * revoked, and clients treat a wrong denial as fatal. If the wait times out, the connection is
+ * reset, which makes the client retry; franz-go would not retry after an orderly close without any
+ * response. */
 void node_request_wait_for_acls(struct node_request *rq)
 {
     struct node *n = rq->node;

@@ -43,7 +43,8 @@ struct node_request {
     struct node *node;
     struct node_client
         *client; /* NULL: the connection is gone, or the request was forwarded to us */
-    struct node_listener *listener; /* it came in on; NULL when forwarded: see listener_name */
+    /* Where the request came in; NULL if forwarded: see listener_name. */
+    struct node_listener *listener;
     const char *listener_name;
     char client_host[64];
     /* Of the connection when the request arrived. "" if forwarded without one. */
@@ -91,13 +92,14 @@ void node_request_fail(struct node_request *rq, int error, const char *text);
 bool node_request_decode(struct node_request *rq);
 /* No answer (acks=0), next request may come. */
 void node_request_done(struct node_request *rq);
-/* All records of this request have their place in the order of appends, so the next request may
- * start, in a later callback, if it is of the same API. work_bytes: as in struct node_validation.
- * may_duplicate: a retry of it would be written again, because its producer is not idempotent. */
+/* Called when all records of this request have their place in the order of appends. The
+ * connection's next request may then start, in a later callback, if it is of the same API.
+ * work_bytes is as in struct node_validation. may_duplicate means that a retry of this request
+ * would be written again, because its producer is not idempotent. */
 void node_request_admit_next(struct node_request *rq, uint64_t work_bytes, bool may_duplicate);
-/* For a request that has changed nothing and admitted no successor. True: earlier requests of its
- * connection are in progress, so it was taken over, and is dispatched again after their responses.
- */
+/* For a request that has changed nothing and admitted no successor. Returns true if earlier
+ * requests of its connection are in progress: the request is then taken over, and dispatched again
+ * after their responses. */
 bool node_request_wait_until_first(struct node_request *rq);
 /* The result borrows from rq and transactional_id, which may be null. */
 static inline struct node_sender node_request_sender(const struct node_request *rq,

@@ -3,7 +3,8 @@
 #include "broker/node/request/private.h"
 #include "proto/base/certificate.h"
 
-enum { ADMINS_MAX = 32 }; /* they use descriptors that are reserved for nodes */
+/* Limits admin connections, because they use descriptors that are reserved for nodes. */
+enum { ADMINS_MAX = 32 };
 
 bool node_controller_listener_serves(int16_t api_key)
 {

@@ -2,7 +2,7 @@
  *
  * Clients give up on an authentication error, but most retry after a disconnect. So a refusal that
  * may be due to stale credentials, missing signing keys or an unreadable keytab only closes the
- * connection. What is known before the exchange, readiness.c handles earlier. */
+ * connection. readiness.c handles the cases that are known before the exchange. */
 #include "broker/node/request/login.h"
 
 #include "broker/node/base/scram_users.h"

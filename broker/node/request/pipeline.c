@@ -118,7 +118,7 @@ static void start_queued(struct node_request *rq)
         node_request_free(rq);
         return;
     }
-    rq->received_us = kb_env_now_us(rq->node->env); /* its timeout begins now */
+    rq->received_us = kb_env_now_us(rq->node->env); /* the request's timeout begins now */
     start(rq);
 }
 

@@ -38,7 +38,7 @@ void node_pressure_report(struct node *n, enum node_limit limit, uint64_t value)
 
 struct node_client_pressure {
     char client_id[64]; /* of its last request, shortened */
-    bool unread;        /* that request arrived while earlier responses were still unsent */
+    bool unread;        /* the last request arrived while earlier responses were still unsent */
     bool held;
     uint64_t paused_until_ms;
     uint64_t left_out_us; /* 0: its last fetch left nothing out */

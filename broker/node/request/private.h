@@ -27,11 +27,13 @@ struct node_client {
     size_t requests_count;
     uint64_t produce_us; /* moving average of the time that its pipelined requests take */
     bool closing;
-    bool resets;        /* it closes with a reset, which clients take for a broker that is down */
-    bool may_be_broker; /* on a shared port, until its first frame */
-    struct node_client **spare; /* its place in node_client_table.spares; NULL if it was admitted */
-    bool muted;                 /* by a quota: no further request is read */
-    struct node_mute *mute;     /* NULL until it is throttled */
+    /* The connection closes with a reset, which clients take for a broker that is down. */
+    bool resets;
+    bool may_be_broker; /* true on a shared port, until the first frame shows who has connected */
+    /* The client's place in node_client_table.spares; NULL if it was admitted. */
+    struct node_client **spare;
+    bool muted;             /* by a quota: no further request is read */
+    struct node_mute *mute; /* NULL until it is throttled */
     char host[64];
     uint16_t port;
     char *software_name; /* these two may be NULL */
@@ -96,12 +98,13 @@ struct node_client_table {
     struct kb_log_burst kerberos_logins;
     struct node_kerberos *kerberos; /* NULL until a client logs in with it */
     struct node_address *addresses; /* of the connections that have not logged in yet */
-    struct kb_budget login_budget;  /* their frames */
+    struct kb_budget login_budget;  /* the frames of connections that have not logged in */
     /* Connections to a shared port beyond the limits. Their first frame must be a broker's. */
     struct node_client *spares[NODE_SPARE_CONNECTIONS];
     size_t next_spare; /* which one gives way when all are taken */
     bool stopped;
-    /* A stop has begun. It goes on with `finished` when no login runs, or at until_ms. */
+    /* The logins during a stop. The stop continues with `finished` when no login runs, or at
+     * until_ms. */
     struct {
         bool refused;
         void (*finished)(struct node *);

@@ -11,7 +11,8 @@ enum {
     WINDOW_SECONDS = 11,            /* Kafka's default for its quota windows */
     REQUEST_THROTTLE_MS_MAX = 1000, /* as in Kafka: a pause of the broker must not ban a client */
     REQUEST_NETWORK_US = 10, /* charged for the socket calls, which no handler's time includes */
-    FETCHES_PER_SECOND = 10, /* that a quota is divided into, so that consumers take turns */
+    /* A second's quota is divided into this many fetches, so that consumers take turns. */
+    FETCHES_PER_SECOND = 10,
     RECHECK_MS = 1000,
     LOG_INTERVAL_MS = 10000,
 };

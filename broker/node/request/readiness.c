@@ -18,11 +18,12 @@
 enum { FINISH_MS = 5000 };
 
 struct obstacle {
-    const char *why; /* NULL: there is none */
+    const char *why; /* NULL if nothing is in the way */
     uint64_t wait_ms;
 };
 
-/* The mechanism is not known yet, so only the start of the broker counts. */
+/* What keeps the broker from responding to ApiVersions. The client's SASL mechanism is not known
+ * yet, so only an unfinished start of the broker counts. */
 static struct obstacle before_api_versions(const struct node_request *rq)
 {
     const struct node_session *s = rq->client->session;
@@ -35,7 +36,8 @@ static struct obstacle before_api_versions(const struct node_request *rq)
     return (struct obstacle){waits ? NOT_JOINED : NULL, NODE_HOLD_MS};
 }
 
-/* An empty set from the provider is a decision. Only a failed or unfinished load is not. */
+/* What keeps the broker from checking a token. An empty key set from the identity provider is a
+ * valid answer, so only a failed or unfinished load of the keys is an obstacle. */
 static struct obstacle before_token(struct node_sasl_listener *l, uint64_t asked_ms)
 {
     if (l->keys_url == NULL || !ks_jwks_is_empty(l->server.tokens.keys) ||
@@ -106,7 +108,8 @@ void node_logins_finish(struct node *n, uint64_t timeout_ms, void (*finished)(st
 static struct obstacle obstacle_of(struct node_request *rq, uint64_t asked_ms)
 {
     const struct node_client_table *t = rq->node->clients;
-    /* The reset waits, because the same client may be logging in on another connection. */
+    /* During a stop, the reset is delayed, because the same client may be logging in on another
+     * connection. */
     if (t->logins.refused && begins_login(rq))
         return (struct obstacle){"this broker is stopping",
                                  t->logins.finished != NULL ? 2 * FINISH_MS : 0};
@@ -118,7 +121,8 @@ bool node_request_awaits_readiness(struct node_request *rq)
 {
     struct node *n = rq->node;
     const int16_t key = rq->header.api_key;
-    /* Kvorum's own clients retry after any disconnect, and session.c limits their early logins. */
+    /* Kvorum's own clients are exempt: they retry after any disconnect, and session.c limits their
+     * early logins. */
     if ((key != KW_API_API_VERSIONS && key != KW_API_SASL_HANDSHAKE) || rq->client == NULL ||
         node_request_is_to_controller(rq) || node_request_is_from_own_client(rq))
         return false;

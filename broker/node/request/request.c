@@ -199,7 +199,9 @@ void node_request_retry_later(struct node_request *rq)
     if (rq->forward_ == NULL)
         node_forward_start(rq);
     else
-        node_request_free(rq); /* it was forwarded to us: the sender looks for the leader */
+        /* The request was forwarded to this node, and its sender looks for the controller
+         * itself. */
+        node_request_free(rq);
 }
 
 static bool controller_is_too_old(struct node *n, const struct node_api *api)

@@ -97,7 +97,8 @@ void node_session_await_client(struct node_client *c)
     kb_timer_arm(s->deadline, s->used_ms < timeout_ms ? timeout_ms - s->used_ms : 0);
 }
 
-/* The time that a step waits in the broker is not the client's. */
+/* Stops the login's timeout, because the time that a step waits in the broker must not count
+ * against the client. */
 static void pause_deadline(struct node_client *c)
 {
     struct node_session *s = c->session;
@@ -107,7 +108,8 @@ static void pause_deadline(struct node_client *c)
     kb_timer_cancel(s->deadline);
 }
 
-/* Their own budget keeps unauthenticated connections from delaying the requests of users. */
+/* Unauthenticated connections have their own memory budget, which keeps them from delaying the
+ * requests of users. */
 static void limit_frames(struct node_client *c, uint32_t bytes_max)
 {
     struct kb_budget *budget = &c->node->clients->login_budget;

@@ -7,23 +7,25 @@
 #include "broker/node/request/private.h"
 
 enum { NODE_LOGIN_FRAME_BYTES = 8 << 10 }; /* of any request before login, except a token */
-enum { NODE_KEYS_WAIT_MS = 5000 };         /* of a login, for the signing keys of tokens */
+/* How long a login waits for the signing keys of tokens. */
+enum { NODE_KEYS_WAIT_MS = 5000 };
 
 struct node_login {
     struct ks_exchange exchange;
     struct ks_gssapi_login *kerberos; /* NULL with other mechanisms, and while a step has it */
     struct kb_buf nonce;
-    bool unknown_console; /* its node may have restarted, so the refusal is not final */
+    bool unknown_console; /* The console's node may have restarted, so the refusal is not final. */
     bool bare;            /* SaslHandshake v0: the messages have no Kafka header */
     bool early;           /* the credential was looked up before the node had the current ones */
 };
 
 struct node_session {
     struct node_sasl_listener *settings;
-    struct node_login *login;     /* from the handshake to the end of the exchange */
-    struct kb_timer *deadline;    /* of the first login; it runs only while the client must act */
-    uint64_t awaited_ms;          /* since when it runs */
-    uint64_t used_ms;             /* of the login's timeout, before that */
+    struct node_login *login; /* from the handshake to the end of the exchange */
+    /* Ends the first login after its timeout, and runs only while the client must act. */
+    struct kb_timer *deadline;
+    uint64_t awaited_ms;          /* when `deadline` was last armed */
+    uint64_t used_ms;             /* how much of the login's timeout was used before awaited_ms */
     struct node_address *address; /* counts this connection; NULL after its first login */
     unsigned early_requests;
     bool has_versions;           /* an application's ApiVersions has been served */

@@ -174,7 +174,8 @@ static bool has_client_id(const struct node_account *a, struct kw_str id)
     return a != NULL && a->names.client_id.data != NULL && kw_str_equal(a->names.client_id, id);
 }
 
-/* Those who have not logged in must not fill the table. */
+/* Counts a request for its client id. Clients that have not logged in get no entry, so that they
+ * cannot fill the table. */
 static void count_request(struct node_client *c, const struct node_request *rq)
 {
     struct kw_str id = rq->header.client_id.size > 0 ? truncated(rq->header.client_id) : KW_STR("");

@@ -7,8 +7,8 @@
 #include "proto/kafka/workarounds.h"
 
 bool node_request_needs(const struct node_request *rq, enum kw_workaround which);
-/* Whether its client id is one of the admin command, the console or a mirror, in any release.
- * Anyone can send such an id, so it must not grant access. */
+/* Whether the request's client id is that of the admin command, the console or a mirror, in any
+ * release. Anyone can send such an id, so the result must not grant access. */
 bool node_request_is_from_own_client(const struct node_request *rq);
 /* Closes the connection instead of responding, and frees the request. Unlike node_request_reject,
  * it does not blame the client. */

@@ -8,7 +8,7 @@ enum { LAG_WAIT_MS = 1000 };
 
 /* What the coordinator has said of a partition, beyond its node_share_offset. */
 struct detail {
-    int64_t finished; /* as in ShareItem */
+    int64_t finished; /* offsets above the start offset that are finished */
     bool awaits_dead_letters;
 };
 
@@ -21,9 +21,10 @@ struct node_share_admin_call {
     enum { ASK_COORDINATOR, ASK_LEADERS, AWAIT_LEADERS, FINISHED } step;
     struct node_share_offset *items; /* of the operation, or the summary */
     size_t count;
-    size_t applied, sent;   /* items */
+    size_t applied, sent;   /* numbers of items */
     struct detail *details; /* per item of a summary */
-    int64_t renewed_ms;     /* since the group's last renewal in any partition; INT64_MAX: none */
+    /* Time since the group last renewed a lock in any partition; INT64_MAX: never. */
+    int64_t renewed_ms;
     LIST_ENTRY(node_share_admin_call) entries;
     struct kw_str group;
     char group_bytes[];
@@ -53,7 +54,8 @@ void node_share_admin_cancel(struct node_share_admin_op *op)
     call_free(c);
 }
 
-/* A consumer with a long job fetches from none of its other partitions meanwhile. */
+/* Counts a lock renewal in one partition as work in all of the group's partitions, because a
+ * consumer with a long job fetches from none of its other partitions meanwhile. */
 static void count_renewals(struct node_share_admin_call *c)
 {
     for (size_t i = 0; c->details != NULL && i < c->count; i++) {
@@ -191,7 +193,7 @@ static void ask_leader(struct node_share_admin_call *c, int32_t broker_id)
     struct share_call call = {.kind = SHARE_CALL_HIGH_WATERMARKS, .broker_id = broker_id};
     struct share_items items = {0};
     if (meta_kvorum_at_least(c->node->image, META_KVORUM_V13))
-        call.group = c->group; /* asks for its locks too */
+        call.group = c->group; /* with a group, the leader also reports the group's locks */
     for (size_t i = 0; i < c->count; i++) {
         const struct meta_partition *m = meta_image_partition(c->node->image, &c->items[i].topic_id,
                                                               c->items[i].partition);

@@ -24,8 +24,9 @@ struct node_share_offset {
     /* Only in a summary. */
     int32_t leader_epoch;
     int64_t lag; /* -1: unknown, because the partition's leader did not respond */
-    /* Since the group last worked on the partition. A lock and a retry backoff count as work, and
-     * so does a renewal elsewhere, unless the partition waits for dead letters. -1: unknown. */
+    /* The time since the group last worked on the partition; -1 if unknown. A lock and a retry
+     * backoff count as work, and so does a renewal in another partition, unless this one waits to
+     * write dead letters. */
     int64_t idle_ms;
 };
 

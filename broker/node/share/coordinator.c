@@ -8,7 +8,7 @@ struct response {
     struct node_reply reply;
     enum kw_error error;
     struct share_items items;
-    uint64_t records; /* it is sent when so many are committed */
+    uint64_t records; /* the response is sent when this many records are committed */
     TAILQ_ENTRY(response) entries;
 };
 
@@ -18,7 +18,8 @@ struct coordinator {
     struct share_shard *state;
     uint64_t submitted, committed; /* records */
     bool topics_deleted;
-    bool topics_counted; /* those for which an earlier release has stored state */
+    /* The partitions of topics with state from an earlier release have been counted. */
+    bool topics_counted;
     TAILQ_HEAD(, response) responses;
 };
 
@@ -44,7 +45,9 @@ struct command {
     struct kw_str group;
     const Kvorum__ShareRequest *request;
     struct share_items *results;
-    struct kb_uuid counted_topic; /* the last one; fx is not replayed yet */
+    /* The topic that this command counted last. The state cannot tell, because fx is not replayed
+     * yet. */
+    struct kb_uuid counted_topic;
     struct coord_effects fx;
 };
 
@@ -119,7 +122,7 @@ static bool add_summary(void *arg, const struct share_stored *s)
     Kvorum__ShareItem *result = share_items_add(cmd->results, &s->key, (struct kb_view){0});
     result->leader_epoch = s->leader_epoch;
     if (share_snapshot_read(s->snapshot, &p, &leader_epoch) < 0)
-        return true; /* empty: it has no start offset yet */
+        return true; /* the share partition has no start offset yet */
     result->offset = share_partition_start(&p);
     result->finished = p.end_offset - result->offset - p.unfinished;
     if (meta_kvorum_at_least(n->image, META_KVORUM_V13)) {
@@ -294,7 +297,8 @@ static void tick(void *machine, struct coord_now now, struct coord_effects *fx)
 {
     struct coordinator *c = machine;
     (void)now;
-    /* Not only at a load of the partition: a running group may see none before the topic grows. */
+    /* The topics are also counted here, not only when a share partition is loaded, because a
+     * running group may load none before its topic grows. */
     if (must_count_topics(c)) {
         share_shard_count_topics(c->state, partitions_of, c->node->image, fx);
         c->topics_counted = true;

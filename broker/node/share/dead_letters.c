@@ -25,7 +25,7 @@ struct dead_letter_writer {
     struct kb_job job;                      /* first */
     struct node_share_partition *partition; /* referenced */
     uint64_t generation;
-    int64_t version; /* that holds the decision */
+    int64_t version; /* the version of the state that holds the decision */
     bool started;
     struct share_key target;
     struct node_read_op read;
@@ -59,7 +59,7 @@ static void report(const struct dead_letter_writer *w, const char *event, const 
 static void retry_later(struct dead_letter_writer *w, const char *why)
 {
     struct node_share_partition *sp = w->partition;
-    if (!w->read.downloading) /* that is normal, and a failure is logged by the cache */
+    if (!w->read.downloading) /* a download is normal, and the cache logs its failure */
         report(w, "dead_letter_delayed", why);
     sp->dead_letter_retry_ms = node_now(sp->group->node) + RETRY_MS;
     node_share_dead_letters_free(sp);

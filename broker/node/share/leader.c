@@ -71,7 +71,8 @@ bool node_share_is_busy(struct node_share_partition *sp)
     const struct node_partition *p = node_share_refresh(sp);
     if (sp->phase != SHARE_ACTIVE || sp->state.deadline_ms == UINT64_MAX)
         return false;
-    /* Without consumers, a backoff explains nothing about the other records. */
+    /* If the group has no consumers, one record's backoff does not explain why other records remain
+     * unread. */
     int64_t next = share_partition_next(&sp->state, &node_share_group_config(sp->group)->rules);
     return sp->group->sessions != NULL || next < 0 || next >= node_partition_high_watermark(p);
 }
@@ -165,7 +166,7 @@ static void choose_start(struct node_share_partition *sp, struct node_partition 
 /* ---- loading ---- */
 
 /* An unclean election can remove delivered records. Returns the first offset that the log has lost
- * since this epoch, or -1 if it has all that were delivered. */
+ * since this leader epoch, or -1 if it still has all delivered records. */
 static int64_t truncated_at(const struct node_share_partition *sp, const struct node_partition *p,
                             int32_t epoch)
 {
@@ -174,8 +175,9 @@ static int64_t truncated_at(const struct node_share_partition *sp, const struct 
                                                                                              : -1;
 }
 
-/* The leader epoch also rises when a follower is removed, which must not end the locks. If another
- * broker has led and loaded the state meanwhile, the coordinator fences every further write. */
+/* Keeps the share partition active in a new leader epoch. The epoch also rises when a follower is
+ * removed, which must not end the locks. If another broker has led and loaded the state meanwhile,
+ * the coordinator fences every further write. */
 static void enter_epoch(struct node_share_partition *sp, const struct node_partition *p)
 {
     if (sp->phase != SHARE_ACTIVE || truncated_at(sp, p, sp->leader_epoch) >= 0)
@@ -214,7 +216,8 @@ void node_share_load(struct node_share_partition *sp, const struct node_partitio
     node_share_sync_add(sp);
 }
 
-/* The new records at the offsets of lost ones must not count as finished. */
+/* Drops the state of offsets that the log has lost, so that the new records at those offsets do not
+ * count as finished. */
 static void check_truncation(struct node_share_partition *sp, const struct node_partition *p,
                              int32_t written_epoch)
 {

@@ -45,14 +45,16 @@ struct node_share_op {
 
     /* Private. */
     int64_t ack_version_, acquire_version_; /* 0 unless uncommitted */
-    uint64_t generation_;                   /* these two: when the read was planned */
+    /* generation_ and leader_epoch_ are those at which the read was planned. */
+    uint64_t generation_;
     int32_t leader_epoch_;
     TAILQ_ENTRY(node_share_op) entries_;
 };
 void node_share_op_begin(struct node_share_op *op);
 /* Frees acquired and records. Unless they were delivered, their locks are taken back. */
 void node_share_op_end(struct node_share_op *op, bool delivered);
-/* Its results may not be sent yet. */
+/* Whether the operation's results must still be withheld, because its state is not committed
+ * yet. */
 bool node_share_op_is_pending(const struct node_share_op *op);
 /* Fail whatever is uncommitted. The acknowledgements may still take effect. */
 void node_share_op_time_out(struct node_share_op *op);

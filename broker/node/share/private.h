@@ -39,7 +39,7 @@ struct node_share_groups {
     struct kb_timer *tick; /* armed while there are groups */
     LIST_HEAD(, node_share_admin_call) admin_calls;
     size_t dead_letter_writers;
-    bool counts_topics; /* coordinator.c: as of the last change of the metadata */
+    bool counts_topics; /* coordinator.c: counts_topics() as of the last change of the metadata */
     struct kb_log_rate dead_letter_rate;
     struct kb_log_rate write_rate;
 };
@@ -169,7 +169,8 @@ struct share_key share_item_key(const Kvorum__ShareItem *item);
 struct share_call {
     enum share_call_kind kind;
     struct kw_str group; /* may be null in a call for a partition leader */
-    int32_t broker_id;   /* that leader; the other kinds go to the group's coordinator */
+    /* The partition leader to call; other kinds go to the group's coordinator. */
+    int32_t broker_id;
     const struct share_items *items;
     struct kb_block *payload;  /* may be NULL */
     struct node_calls *handle; /* may be NULL */

@@ -96,7 +96,7 @@ void node_share_respond(struct node *n, const struct node_reply *to, enum kw_err
     node_reply_send(n, to, &m, NULL);
 }
 
-/* sp may be NULL. */
+/* Sets in *ret how long the group has been idle in this partition. sp may be NULL. */
 static void add_activity(struct node_share_partition *sp, Kvorum__ShareItem *ret)
 {
     if (sp == NULL)

@@ -30,7 +30,8 @@ void node_share_session_close(struct node_share_session *s)
 {
     struct node_share_group *g = s->group;
     struct node_share_groups *t = g->node->share_groups;
-    /* It may also hold locks in partitions that it has forgotten. */
+    /* All of the group's partitions are searched, because the session may also hold locks in
+     * partitions that it has forgotten. */
     for (struct node_share_partition *sp = g->partitions; sp != NULL; sp = sp->hh.next) {
         if (sp->phase != SHARE_ACTIVE)
             continue;

@@ -74,9 +74,9 @@ void *node_task_free(void *child);
 void node_task_complete(struct node_task *t);
 /* Cancels what it waits for, and its next step. It stays usable, and keeps its poll. */
 void node_task_cancel(struct node_task *t);
-/* It waits for nothing, and has no next step. */
+/* Whether the task waits for nothing, and has no next step. */
 bool node_task_is_idle(const struct node_task *t);
-/* It is idle, and its retry is due. */
+/* Whether the task is idle, and its retry is due. */
 bool node_task_is_ready(const struct node_task *t);
 
 /* A task has at most one next step. It runs once the task waits for nothing. */

@@ -5,9 +5,10 @@
 #include "replication/log/dir/trash.h"
 
 enum {
-    TRASH_WAIT_MS = 5000, /* for it to give way */
+    TRASH_WAIT_MS = 5000, /* how long a pass waits for the trash to free space */
     TRASH_POLL_MS = 200,
-    MEASURED_MS = 2500, /* by then the volume's free space no longer includes a removed file */
+    /* By this time, a measurement of the volume's free space reflects the removal of a file. */
+    MEASURED_MS = 2500,
 };
 
 static void next_step(struct node_cleaner *c);
@@ -30,14 +31,16 @@ void node_cleaner_free(struct node_cleaner *c)
     (void)kb_free(c);
 }
 
-/* The generation stays the same while a tail is saved, but the pass may rely on that tail. */
+/* Whether the log is still the one that the pass began with. A truncating replica ends the pass
+ * too: the log's generation stays the same while its tail is saved, but the pass may rely on that
+ * tail. */
 static bool may_continue(const struct node_cleaner *c, const struct node_partition *p)
 {
     return node_partition_is_open(p) && log_generation(log_of(p)) == c->generation &&
            !log_has_ranges(log_of(p)) && node_partition_role(p) != REP_TRUNCATING;
 }
 
-/* Lets the deletions happen that have waited for the step. */
+/* Lets retention delete the segments that it has held back during the step. */
 static void release_segments(const struct node_cleaner *c)
 {
     struct node_partition *p = node_cleaner_partition(c);
@@ -45,7 +48,8 @@ static void release_segments(const struct node_cleaner *c)
         node_retention_hold(p, false);
 }
 
-/* The volume's last measurement may still include the files of an earlier step. */
+/* Records the size of the step's temporary files. The previous size is remembered for a while,
+ * because the volume's last measurement may still include an earlier step's files. */
 static void note_temporary_files(const struct node_cleaner *c, uint64_t bytes)
 {
     struct node_cleanup_space *space = &c->owner->cleanup;
@@ -67,7 +71,7 @@ static void end(struct node_cleaner *c, const char *failure)
     c->ended(c, failure);
 }
 
-/* What a failed sync says of one file, it says of the disk (9.3). */
+/* Ends the pass. A failed sync of one file means that the whole disk has failed (9.3). */
 static void end_after_job(struct node_cleaner *c, const char *failure)
 {
     struct node_dir *d = c->owner;
@@ -88,7 +92,8 @@ static void cancel_done(struct kb_job *job, int result)
     end_after_job(c, c->failure);
 }
 
-/* Without its log, the path may be another's by now. */
+/* Ends the pass, and removes its temporary files. That is skipped if the log is gone, because its
+ * path may belong to another log by now. */
 static void cancel(struct node_cleaner *c, const char *failure)
 {
     if (c->generation == 0 || c->owner->state != NODE_DIR_ONLINE ||
@@ -140,8 +145,9 @@ static void on_purge_recorded(void *arg, int result)
         replace(c, p);
 }
 
-/* The groups before this one have already lost the records that its tombstones and markers are
- * about. So followers need to wait only for this swap. */
+/* Swaps in a compacted group of segments, after recording the tombstones and markers that it
+ * purges. The earlier groups have already lost the records that those are about, so followers need
+ * to wait only for this swap. */
 static void swap(struct node_cleaner *c, struct node_partition *p)
 {
     struct log_compact_result news = {.purged_below = c->result.purged_below,
@@ -173,7 +179,9 @@ static void barrier_done(struct kb_job *job, int result)
     submit_step((struct node_cleaner *)job);
 }
 
-/* First the replaced files go, then the trash. After that, the group may still shrink enough. */
+/* Frees space for the next group of segments: first by removing replaced files, then by waiting for
+ * the trash to shrink. After that the step is tried anyway, because the group may shrink enough to
+ * fit. */
 static void make_room(struct node_cleaner *c)
 {
     struct node_dir *d = c->owner;
@@ -235,7 +243,7 @@ static void submit_step(struct node_cleaner *c)
         interrupt(c);
         return;
     }
-    if (node_partition_upkeep(p)->trim.running) { /* it replaces the first segment */
+    if (node_partition_upkeep(p)->trim.running) { /* a running trim replaces the first segment */
         c->resume_ms = node_now(c->node);
         return;
     }

@@ -209,7 +209,8 @@ static bool is_blocked(const struct node_partition *p, const struct log_compact_
                node_partition_upkeep(p)->compaction.failed_ms + BLOCKED_RETRY_MS;
 }
 
-/* urgent: whatever its dirty ratio is. Returns the dirty bytes that a pass could clean. */
+/* Makes p the best candidate if it needs compaction most. With `urgent`, its dirty ratio may be
+ * below the minimum. Returns the dirty bytes that a pass could clean. */
 static uint64_t consider(struct node_partition *p, bool urgent, struct candidate *best)
 {
     const struct meta_log_config m = *node_partition_settings(p);
@@ -221,7 +222,8 @@ static uint64_t consider(struct node_partition *p, bool urgent, struct candidate
         node_partition_deletable_end(p, NODE_DELETE_COMPACTED) < 0 || is_paused(p))
         return 0;
     compact_config(node_partition_node(p), &m, &config);
-    /* The result must not depend on the size of the map. */
+    /* A pass that ended because its key map was full is continued whatever the dirty ratio is, so
+     * that the result does not depend on the size of the map. */
     if (node_partition_upkeep(p)->compaction.unfinished || urgent)
         config.min_cleanable_ratio = 0;
     size_t count = closed_segments(p, &segments, &end);
@@ -247,8 +249,9 @@ static bool is_compacted(const struct node_partition *p)
            log_get_config(log_of(p))->cleanup_compact;
 }
 
-/* If the live keys take half of a disk, it is full before half of the log is dirty. So a directory
- * that has more dirty bytes than room is compacted whatever the ratios are (9.18). */
+/* Chooses the log to compact next. If the live keys take half of a disk, the disk is full before
+ * half of the log is dirty. So a directory that has more dirty bytes than free space is compacted
+ * whatever the ratios are (9.18). */
 static void choose(struct node *n, struct candidate *best)
 {
     uint64_t dirty_bytes[KB_DISKS_MAX] = {0};

@@ -11,7 +11,7 @@ struct upkeep_failure {
     const char *why;
     unsigned count;
     uint64_t since_ms;
-    bool lasting; /* it is in the list of that name */
+    bool lasting; /* the failure is in the upkeep's list `lasting` */
     LIST_ENTRY(upkeep_failure) entries;
 };
 

@@ -13,10 +13,12 @@ enum upkeep_work {
     UPKEEP_WORKS_
 };
 
-/* It lives as long as its partition. Each member belongs to the file of that name. */
+/* The upkeep's state for one replica, which lives as long as the partition. Each member belongs to
+ * the source file of the same name. */
 struct upkeep_replica {
-    bool retention_has_more;                  /* the last pass may have left segments to remove */
-    bool retention_held, retention_postponed; /* see node_retention_hold */
+    bool retention_has_more; /* the last pass may have left segments to remove */
+    /* Retention is suspended for a compaction, and was due meanwhile (node_retention_hold). */
+    bool retention_held, retention_postponed;
     struct upkeep_trim {
         bool running;
         uint64_t began_ms, next_ms;
@@ -39,11 +41,12 @@ struct upkeep_replica {
     struct upkeep_savepoints {
         int64_t end_offset;           /* at the last visit */
         bool tried;                   /* a save began at that offset */
-        bool unreported;              /* the outcome of the last save */
+        bool unreported;              /* the outcome of the last save has not been reported */
         uint64_t idle_ms, overdue_ms; /* from when the log counts as such */
     } savepoints;
     struct upkeep_failure *failures[UPKEEP_WORKS_]; /* NULL after a success */
-    uint32_t scrub_round;                           /* the last one that met it */
+    /* The last scrub round that has read this replica. */
+    uint32_t scrub_round;
     struct node_repair *repair; /* NULL unless corruption is known or suspected */
 };
 
@@ -76,13 +79,14 @@ int64_t node_retention_wall_ms(const struct node_partition *p);
 bool node_retention_may_run(struct node *n);
 void node_retention_begin_round(struct node *n);
 void node_retention_configure(struct node_partition *p, const struct log_config *config);
-/* While a compaction reads p's segments, none is deleted unless the disk is full. The release
- * applies the retention that was due meanwhile. */
+/* While a compaction reads p's segments (`held`), retention deletes none of them unless the disk is
+ * full. A call with held=false applies the retention that was due meanwhile. */
 void node_retention_hold(struct node_partition *p, bool held);
-/* Removes the files of d that wait for file.delete.delay.ms, in the lane for files. */
+/* Removes now the files of d that wait for file.delete.delay.ms. The removal runs in the disk's
+ * lane for files. */
 void node_retention_purge_deleted(struct node_dir *d);
-/* The outcome of one attempt. failure is NULL after a success, or else a static text. Failures that
- * last become a notice. */
+/* Reports the outcome of one attempt at background work. failure is NULL after a success, or else a
+ * static text. Failures that persist become a notice. */
 void node_upkeep_report(struct node_partition *p, enum upkeep_work work, const char *failure);
 void node_trim_next(struct node_dir *d);
 /* p has applied its retention to whole segments. An almost full directory goes on inside one. */

@@ -8,7 +8,7 @@
 
 /* Why a replica still has a corrupt range. Of several reasons, the later value counts. */
 enum node_repair_obstacle {
-    NODE_REPAIR_NONE,         /* it has no range, or no attempt has ended since the last change */
+    NODE_REPAIR_NONE,         /* no corrupt range, or no attempt has ended since the last change */
     NODE_REPAIR_NO_COPY,      /* every other replica responded, and none has the offsets */
     NODE_REPAIR_UNREACHABLE,  /* a replica that may have them did not respond */
     NODE_REPAIR_INCOMPATIBLE, /* a replica has them, but the two logs must not be mixed (2.15) */

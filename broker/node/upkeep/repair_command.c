@@ -7,7 +7,7 @@
 enum { COMMANDS_MAX = 16 };
 
 struct node_repair_command {
-    struct node_task task; /* it polls until the other replicas have confirmed a loss */
+    struct node_task task; /* polls until the other replicas have confirmed a loss */
     struct kb_uuid topic_id;
     int32_t index;
     struct log_loss *loss; /* NULL: a search */

@@ -169,7 +169,7 @@ static void install(struct node_task *t)
     KB_ASSERT(a->next <= a->part.to);
     if (is_interrupted(a))
         return;
-    if (node_compaction_is_running(a->partition)) /* it writes the same files */
+    if (node_compaction_is_running(a->partition)) /* a compaction writes the same files */
         node_task_after(t, NODE_TICK_MS, install);
     else
         node_partition_lower_cleaner(a->partition, a->part.from, on_cleaner_lowered);

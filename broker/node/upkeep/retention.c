@@ -12,20 +12,21 @@ enum {
     ROUND_TICKS_MS = 100,      /* two ticks: a round is through in half its time */
     RETENTION_PAUSE_MS = 1000, /* between two passes over a log that has more to remove */
     FULL_PAUSE_MS = 250,       /* between two passes over all logs of a full disk */
-    FULL_LINGER_MS = 5000,     /* those passes go on after the disk takes writes again */
+    FULL_LINGER_MS = 5000,     /* how long such passes go on after the disk takes writes again */
     PURGE_PAUSE_MS = 500,      /* between two purges of a crowded disk */
     TIERED_PAUSE_MS = 200,     /* between two passes over the tiered logs */
-    BUSY_LOGS_PER_TICK = 64,   /* that start to remove segments outside a round */
+    BUSY_LOGS_PER_TICK = 64,   /* logs that may start to remove segments outside a round */
 };
 
 struct node_retention {
     struct node_task task;
-    uint64_t round_ms;                     /* the next round */
-    struct node_partition *next;           /* in this round; NULL: it is over */
-    size_t share;                          /* logs looked at in one tick */
-    uint64_t go_on_ms;                     /* with logs that have more to remove; 0: none */
-    uint64_t full_ms;                      /* the next pass over all logs, if the disk is full */
-    uint64_t purge_ms;                     /* the next one in the crowded directories */
+    uint64_t round_ms;           /* the next round */
+    struct node_partition *next; /* in this round; NULL: it is over */
+    size_t share;                /* logs looked at in one tick */
+    uint64_t go_on_ms;           /* with logs that have more to remove; 0: none */
+    uint64_t full_ms;            /* the next pass over all logs, if the disk is full */
+    /* The next purge of deleted files in the crowded directories. */
+    uint64_t purge_ms;
     uint64_t tiered_ms;                    /* the next pass over the tiered logs */
     uint64_t short_until_ms[KB_DISKS_MAX]; /* by disk */
 };
@@ -224,7 +225,8 @@ static void make_room(struct node *n, uint64_t now_ms)
     }
 }
 
-/* Copies and the trash must not give way to files that are already deleted. */
+/* Removes deleted files early from almost full directories, so that copies do not wait and the
+ * trash is not erased for space that those files hold. */
 static void purge_crowded_dirs(struct node *n, uint64_t now_ms)
 {
     n->upkeep->retention->purge_ms = now_ms + PURGE_PAUSE_MS;

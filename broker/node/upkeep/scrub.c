@@ -15,7 +15,7 @@ static const struct node_retry_policy after_checksum = {0};
 static const struct node_retry_policy after_error = {.pause_ms = PAUSE_MS_MAX};
 
 struct node_scrub {
-    struct node_task task; /* its retry counts the failures at `suspect` */
+    struct node_task task; /* task.retry counts the failed reads at `suspect` */
     struct node_wait reading;
     struct log_scrub read;
     struct node_partition *partition; /* NULL between two logs */
@@ -128,7 +128,8 @@ static void on_read(struct log_scrub *read, int result)
     s->read_bytes += read->bytes_read;
     s->total_bytes += read->bytes_read;
     s->due_ms = node_now(s->task.node) + pause_ms(s);
-    /* Other errors end in a repair, which has its own notices. */
+    /* Only a lack of resources is reported here. Other errors end in a repair, which has its own
+     * notices. */
     node_upkeep_report(s->partition, UPKEEP_SCRUB,
                        lacks_resources(result) ? kb_err_text(result) : NULL);
     if (!can_be_read(s->partition))
@@ -136,7 +137,7 @@ static void on_read(struct log_scrub *read, int result)
     else if (result < 0)
         read_failed(s, s->partition, result);
     else if (read->offset > s->suspect)
-        s->suspect = -1; /* it was read after all */
+        s->suspect = -1; /* the suspect offset could be read after all */
     if (s->due_ms <= node_now(s->task.node))
         node_task_wake(&s->task);
 }

@@ -85,7 +85,7 @@ static bool is_paused(const struct node_partition *p, uint64_t now_ms)
 }
 
 struct candidate {
-    struct log_trim trim; /* its user is the partition; NULL: none */
+    struct log_trim trim; /* trim.user is the partition; NULL if there is no candidate */
     uint64_t bytes;
 };
 
