@@ -19,7 +19,7 @@ struct api_partition_ref {
     struct kw_str topic; /* null: use topic_id. Borrowed until serve runs. */
     struct kb_uuid topic_id;
     int32_t index;
-    int32_t leader_epoch; /* that the client knows; only read with from_follower */
+    int32_t leader_epoch; /* the epoch that the client knows; only read with from_follower */
 };
 
 struct api_awaited;
@@ -44,7 +44,8 @@ void api_leader_wait_run(struct api_leader_wait *w, int32_t timeout_ms, void (*s
                          void *arg);
 
 /* Whether an error response may name m's leader. A client that is told a leader does not refresh
- * its metadata, so that must be neither a dead broker nor this one while it is isolated. */
+ * its metadata, so the named leader must be neither a dead broker nor this broker while it is
+ * isolated. */
 bool api_may_hint_leader(struct node *n, const struct meta_partition *m);
 
 /* What remains of a timeout that began when the request arrived; at least 1. */

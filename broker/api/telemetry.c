@@ -10,8 +10,9 @@
 #include "proto/kafka/compress.h"
 
 enum {
-    QUEUE_PARTS = 64,           /* of the memory limit */
-    QUEUE_BYTES_MAX = 16 << 20, /* it is sent in one request, and collectors take 20 MiB */
+    QUEUE_PARTS = 64, /* of the memory limit */
+    /* The whole queue is sent in one request, and collectors accept at most 20 MiB. */
+    QUEUE_BYTES_MAX = 16 << 20,
     INSTANCE_PARTS = 128,
     INSTANCES_MAX = 16384, /* as in Kafka */
     INSTANCE_BYTES = 128,  /* with its place in the map */
@@ -26,7 +27,7 @@ struct instance {
     int32_t subscription_id;
     bool terminated;
     bool must_ask;     /* an error has sent it back to GetTelemetrySubscriptions */
-    bool may_push;     /* it has asked since its last push */
+    bool may_push;     /* the client has asked for its subscriptions since its last push */
     uint64_t asked_ms; /* 0 = never */
     uint64_t pushed_ms;
     TAILQ_ENTRY(instance) entries;

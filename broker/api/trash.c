@@ -120,10 +120,13 @@ static void describe_partition(struct node_request *rq, const struct meta_partit
     if ((size_t)p->index < p->topic->strays_count)
         ret->stray = p->topic->strays[p->index];
     ret->has_size_bytes = e != NULL && e->state == LOG_TRASH_KEPT;
-    if (ret->has_size_bytes && is_outdated(e, p)) /* it is unknown which offsets it lacks */
+    /* An outdated copy lacks offsets, but which ones is unknown. */
+    if (ret->has_size_bytes && is_outdated(e, p))
         ret->corrupt = describe_range(rq, 0, 0);
     ret->size_bytes = e != NULL ? e->size_bytes : 0;
-    ret->has_size_bytes |= p->topic->is_tail && ret->n_eligible == 0; /* it had not diverged */
+    /* The replica's log had not diverged at the reversal, so it has no tail to keep and lacks
+     * nothing. */
+    ret->has_size_bytes |= p->topic->is_tail && ret->n_eligible == 0;
     /* The topic is not deleted, or its log is still on the way to the trash. */
     const struct node_partition *local = node_partition_find_any(rq->node, &p->topic->id, p->index);
     if (local == NULL)

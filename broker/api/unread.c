@@ -50,8 +50,10 @@ struct unread_op {
     uint64_t key;     /* of the current item's finding */
     int64_t delay_ms; /* of its topic */
     uint64_t read_bytes;
-    bool continues;    /* the current item has had a read */
-    bool is_overtaken; /* the log starts beyond its offset, and beyond a marker there */
+    bool continues; /* the current item has had a read */
+    /* The log starts more than one offset beyond the requested one, so more than a transaction
+     * marker was deleted unread. */
+    bool is_overtaken;
     bool reading, in_loop;
 };
 
@@ -126,7 +128,9 @@ static void set_result(struct unread_op *op, const struct finding *f)
             age_ms = (int64_t)(now_ms - f->found_ms);
         int64_t present_ms = f->absent_ms != 0 ? (int64_t)(now_ms - f->absent_ms) : INT64_MAX;
         wait_ms = age_ms < present_ms ? age_ms : present_ms;
-        if (op->is_overtaken) /* with a short retention, no record ever gets old */
+        /* With a short retention, unread records are deleted before they get old, so their loss
+         * counts as the longest wait. */
+        if (op->is_overtaken)
             wait_ms = INT64_MAX;
     }
     op->response.offsets[op->next] = f->found ? f->offset : -1;
@@ -210,7 +214,7 @@ static void on_read(struct node_read_op *read)
         f->absent_ms = node_now(n);
         set_result(op, f);
     } else if (f->offset <= read->offset) {
-        next_item(op); /* it stays unknown */
+        next_item(op); /* the item's result stays unknown */
     }
     node_read_release(read);
     if (!op->in_loop)

@@ -141,7 +141,7 @@ static enum ks_step accept_ticket(struct login *l, struct kb_view message, struc
     OM_uint32 minor = 0;
     struct kerb_status status = open_keytab(l->acceptor, &keys);
     if (status.major != GSS_S_COMPLETE) {
-        l->base.retriable = true; /* it may be in the middle of its replacement */
+        l->base.retriable = true; /* the keytab may be in the middle of being replaced */
         return refuse_with_cause(l, "This broker cannot use its keytab", status);
     }
     status.major = k->gss_accept_sec_context(&status.minor, &l->context, keys, &token,

@@ -22,7 +22,7 @@ bool sch_stop(struct sch_walk *w, const char *format, ...) __attribute__((format
 /* Fails with "expected WHAT, not VALUE". */
 bool sch_expected(struct sch_walk *w, const char *what, const json_t *value);
 
-/* They extend the path, and return the argument for sch_pop. */
+/* The sch_push functions extend the walk's path, and return the argument for sch_pop. */
 size_t sch_push(struct sch_walk *w, const char *name);
 size_t sch_push_index(struct sch_walk *w, size_t index);
 void sch_pop(struct sch_walk *w, size_t mark);

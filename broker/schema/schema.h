@@ -82,8 +82,8 @@ enum sch_form {
 char *sch_print(const struct sch_schema *schema, enum sch_form form);
 /* Whether the two are equal in this form. The caller compares their references. */
 bool sch_same(const struct sch_schema *a, const struct sch_schema *b, enum sch_form form);
-/* A hash of the names that a text declares, at a fraction of the cost of parsing it, or 0 for
- * unknown. Unless it is 0, a valid text has the same one as its SCH_IDENTITY form. */
+/* A hash of the names that a schema's text declares, at a fraction of the cost of parsing it, or 0
+ * for unknown. Unless the hash is 0, a valid text has the same hash as its SCH_IDENTITY form. */
 uint64_t sch_outline(enum sch_type type, struct kb_view text);
 /* Why a client may read records of this valid schema wrongly, or NULL. The schema owns it. */
 const char *sch_warning(const struct sch_schema *schema);
@@ -123,8 +123,8 @@ enum { SCH_JSON_SORTED = 1 /* also prints 1.0 as 1 */, SCH_JSON_INDENTED = 2 };
 /* Appends any value, without a NUL. Unlike jansson, it does not print 0.1 as 0.10000000000000001.
  */
 void sch_json_print(const json_t *value, unsigned flags, struct kb_buf *to);
-/* The same for a result of sch_decode. With a JSON Schema, `text` is the record without its header,
- * which has the digits that the value has rounded. Otherwise it is empty. */
+/* Prints a result of sch_decode as JSON. With a JSON Schema, `text` is the record without its
+ * header, and supplies the digits that were rounded in `value`. Otherwise `text` is empty. */
 void sch_json_print_record(const json_t *value, struct kb_view text, struct kb_buf *to);
 
 #endif

@@ -21,7 +21,7 @@ enum {
     CONFIGS_POLL_MS = 100,
     UNSTABLE_RETRY_MS = 100,
     LISTENERS_MAX = SRV_LISTENERS_MAX + SRV_HTTPS_SITES,
-    QUERY_CAS_MAX = 16, /* they travel with each query of the console */
+    QUERY_CAS_MAX = 16, /* few, because the CAs are sent with each query of the console */
 };
 
 struct listener {
@@ -36,9 +36,9 @@ struct listener {
     char *refusal;                  /* why the files are not in use; NULL if they are */
     struct srv_store_values values; /* the dynamic configs in the image */
     bool values_changed;            /* since the last load began */
-    /* They were set before this node started. The stores of its own settings may be several
-     * renewals older, so a comparison with them says nothing. Never for a controller: its values
-     * may not have been tried, and its own stores must work for it to get this far. */
+    /* The values were set before this node started. The stores in the node's own settings may be
+     * several renewals older, so a comparison with them says nothing. Never true for a controller:
+     * its values may not have been tried, and its own stores must work for it to get this far. */
     bool restoring;
 };
 

@@ -18,7 +18,8 @@ struct srv_certificates *srv_certificates_free(struct srv_certificates *c);
 /* Follows this node's dynamic configs of stores, tries new ones for it, and shows warnings and
  * refused reloads in its status. NULL ends that. */
 void srv_certificates_attach(struct srv_certificates *c, struct node *node);
-/* Whether a listener keeps its previous stores. Accepts NULL. */
+/* Whether any listener has refused new key or trust stores, and keeps its previous ones. Accepts
+ * NULL. */
 bool srv_certificates_any_refused(const struct srv_certificates *c);
 
 enum srv_https_site { SRV_HTTPS_CONSOLE, SRV_HTTPS_REGISTRY, SRV_HTTPS_SITES };

@@ -39,7 +39,7 @@ struct srv_collector {
     struct api_pushes pushes;
     size_t dropped;
     char *why;          /* of the last failure */
-    bool unavailable;   /* that failure was not about the content */
+    bool unavailable;   /* the last failure was not about the content */
     uint64_t resume_ms; /* nothing is sent before this time */
     atomic_bool done;
     atomic_bool cancelled;

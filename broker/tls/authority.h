@@ -20,7 +20,8 @@ void tls_identity_release(struct tls_identity *identity);
 /* Unencrypted PKCS8 in PEM. Erase the buffer with tls_wipe. */
 void tls_key_append_pem(const EVP_PKEY *key, struct kb_buf *to);
 
-/* Its common name is this and a random suffix, so that two CAs never have one subject. */
+/* A CA's common name is this text and a random suffix, so that two CAs never have the same
+ * subject. */
 #define TLS_CA_NAME "Kvorum CA"
 struct tls_identity tls_authority_new(int days);
 /* The successor's subject and key, signed by the CA. A server that sends it with its own
@@ -33,7 +34,7 @@ struct tls_request {
     int32_t node_id;          /* -1: a client, whose certificate no server can use */
     const char *const *hosts; /* names and IP addresses */
     size_t hosts_count;
-    int days; /* it never outlasts the CA */
+    int days; /* the validity, which is cut short where the CA's ends */
 };
 struct tls_identity tls_authority_issue(const struct tls_identity *ca,
                                         const struct tls_request *request);

@@ -14,9 +14,9 @@ struct share_fetch_item {
     struct share_key key;
     struct node_fetch_wait wait;
     struct share_acks acks;
-    bool in_session; /* it is fetched */
+    bool in_session; /* the session fetches this partition */
     bool in_request;
-    bool quiet; /* it had nothing to read, and no event since */
+    bool quiet; /* the last read found nothing, and the partition has had no event since */
     enum kw_error error;
 };
 
@@ -37,7 +37,7 @@ struct share_fetch {
     enum {
         SHARE_FETCH_READING,    /* in a round over the items */
         SHARE_FETCH_WAITING,    /* for records */
-        SHARE_FETCH_COMMITTING, /* it acquires no more */
+        SHARE_FETCH_COMMITTING, /* the request acquires no more records */
     } state;
     struct node_waiting waiting;
     uint64_t metadata_index; /* at the last round */
@@ -48,7 +48,7 @@ struct share_fetch {
         size_t done; /* items */
         size_t bytes;
         int32_t records;
-        bool all; /* it also reads the quiet ones */
+        bool all; /* the round also reads the quiet partitions */
         bool failed;
         bool more;  /* a read left records behind */
         bool stale; /* an item may have changed since it was read */

@@ -45,7 +45,8 @@ enum kw_error share_fetch_check(const struct share_fetch_item *it)
         return KW_TOPIC_AUTHORIZATION_FAILED;
     if (meta_topic_partition(t, it->key.partition) == NULL)
         return api_no_partition(n);
-    if (meta_topic_awaits_backup(t)) /* its start offset may not have been restored yet */
+    /* The share partition's start offset may not have been restored yet. */
+    if (meta_topic_awaits_backup(t))
         return KW_NOT_LEADER_OR_FOLLOWER;
     struct node_partition *p = node_partition_find(n, &t->id, it->key.partition);
     enum kw_error error = p != NULL ? node_partition_check_leader(p, -1)

@@ -54,7 +54,7 @@ static enum kw_error check_topic(struct node_request *rq, void *item)
     return api_check_topic(rq, KW_ACL_READ, by_id ? kw_str_null() : t->name, &t->topic_id);
 }
 
-/* They follow the topics of the commit in the response. */
+/* Appends the topics that the user may not read to the response, after the topics of the commit. */
 static bool add_denied(struct node_request *rq, const struct api_denied *denied,
                        struct kw_txn_offset_commit_response *response)
 {

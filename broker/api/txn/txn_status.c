@@ -38,7 +38,8 @@ static bool is_overdue_at_coordinator(const struct node_partition *p,
     return true;
 }
 
-/* Its transactions belong to the source's coordinators, and the seal aborts those that remain. */
+/* Whether the partition is a mirror's copy. The transactions in a copy belong to the source's
+ * coordinators, and sealing the copy aborts those that remain open. */
 static bool is_mirrored(const struct node_partition *p)
 {
     const struct meta_topic *t = meta_image_topic(node_partition_node(p)->image,

@@ -35,7 +35,7 @@ struct avro_type {
     char *full_name;               /* of the kind, if the type has no name */
     const char *name;              /* the last part of full_name */
     char *space;                   /* NULL if the type has no name */
-    json_t *aliases;               /* its keys are full names */
+    json_t *aliases;               /* an object whose keys are the aliases' full names */
     size_t document;               /* 0, or the number of the reference that defines it */
     const struct avro_type *items; /* of an array or a map */
     struct avro_member *members;

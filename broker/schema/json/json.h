@@ -32,7 +32,7 @@ enum {
 /* A keyword that bounds a number or a size. */
 struct js_limit {
     const char *keyword;
-    const char *exclusive; /* its sibling for an open bound, or NULL */
+    const char *exclusive; /* the keyword for the same bound as an exclusive one, or NULL */
     const char *rule;
     unsigned types;
     int sign; /* 1 for a maximum, -1 for a minimum */
@@ -63,7 +63,7 @@ extern const char *const sch_js_dependencies[]; /* ends with NULL */
 json_t *sch_js_follow(struct sch_walk *w, const struct js_schema *s, json_t *node);
 /* A new text that is the same for equal values. */
 char *sch_js_key(struct sch_walk *w, const json_t *value);
-/* It stops the walk if the pattern is invalid or too slow. */
+/* Whether the text matches the pattern. Stops the walk if the pattern is invalid or too slow. */
 bool sch_js_matches(struct sch_walk *w, struct kb_view pattern, struct kb_view text);
 /* A new array of the nodes that apply to an object's property. It is never empty. */
 json_t *sch_js_property(struct sch_walk *w, const json_t *node, const char *name);

@@ -95,7 +95,7 @@ struct visited {
     json_t *node;
     struct scope scope;
     bool is_alias;
-    bool is_definition; /* it counts only if a $ref leads to it */
+    bool is_definition; /* a definition counts only if a $ref leads to it */
     bool is_used;
     size_t end; /* the index after the nodes within it */
 };
@@ -352,7 +352,8 @@ static void resolve(struct parser *p, struct visited from)
     if (from.is_alias)
         (void)kb_map_put(&p->s->aliases, (uintptr_t)from.node, target);
     size_t mark = sch_push(p->w, ref);
-    (void)visit(p, target, from.scope); /* it may be under an unknown keyword */
+    /* The target may be under an unknown keyword, which no other visit reaches. */
+    (void)visit(p, target, from.scope);
     sch_pop(p->w, mark);
 }
 

@@ -294,7 +294,8 @@ bool Loader::load_import(const std::string &path)
     std::string text = builtin(path);
     if (!text.empty())
         return load(path, kb_view_str(text.c_str())) != nullptr;
-    /* It may define only options. check_defined finds the types that are missing. */
+    /* A missing import is tolerated here, because the file may define only options. check_defined
+     * finds the types that are missing. */
     started.erase(path);
     missing_import = path;
     return true;
@@ -398,18 +399,19 @@ const char *warning(const void *schema)
     return text.empty() ? nullptr : text.c_str();
 }
 
-/* Adds up the names of fields and enum values. A map<> leaves out its "key" and "value". */
+/* Implements sch_outline: adds up hashes of the names of fields and enum values. The implicit "key"
+ * and "value" of a map<> are left out. */
 uint64_t outline(kb_view text)
 {
     if (std::count(text.data, text.data + text.size, ';') == 0)
-        return 0; /* it may be a descriptor */
+        return 0; /* a text without a statement may be an encoded descriptor */
     const std::string lines = with_line_feeds(text);
     ErrorSink ignored;
     pb::io::ArrayInputStream stream(lines.data(), (int)lines.size());
     pb::io::Tokenizer tokens(&stream, &ignored);
     enum { START, OPTION, DECLARATION, REST } state = START; /* of the statement */
     uint64_t sum = 1;
-    int braces = 0; /* within an option's value */
+    int braces = 0; /* the depth of braces within an option's value */
     while (tokens.Next()) {
         const std::string_view token = tokens.current().text;
         const std::string_view before = tokens.previous().text;

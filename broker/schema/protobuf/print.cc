@@ -155,7 +155,7 @@ void Printer::line(const string &text)
     out.append(indent, ' ').append(text) += '\n';
 }
 
-/* Their order has no meaning. */
+/* Prints lines whose order has no meaning, so the normalized form sorts them. */
 void Printer::lines(Texts texts)
 {
     if (normalize)

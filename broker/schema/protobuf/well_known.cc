@@ -18,7 +18,7 @@ bool is(const pb::Descriptor *type, const char *name)
     return type->name() == name && type->file()->package() == "google.protobuf";
 }
 
-/* Its JSON is that of its only field. */
+/* Whether the type is a well-known wrapper, whose JSON form is that of its only field. */
 bool is_wrapper(const pb::Descriptor *type)
 {
     static const char names[][12] = {"DoubleValue", "FloatValue",  "Int64Value", "UInt64Value",

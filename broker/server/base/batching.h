@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* It starts zeroed. */
+/* Zero-initialise before the first use. */
 struct srv_batching {
     bool on;
     uint64_t frames;

@@ -16,7 +16,7 @@ struct member {
     size_t group;
     pthread_t id;
     clockid_t clock;
-    uint64_t sampled_us; /* its CPU time at the last sample */
+    uint64_t sampled_us; /* the thread's CPU time at the last sample */
     uint32_t percent;    /* between the last two */
     void *(*fn)(void *);
     void *arg;

@@ -14,7 +14,8 @@ int srv_thread_start(const char *name, void *(*fn)(void *), void *arg, pthread_t
 /* Calls fn on this thread, which counts as the state thread meanwhile. */
 void srv_thread_run_state(void *(*fn)(void *), void *arg);
 
-/* A condition whose timed waits do not depend on the wall clock, and a deadline for such a wait. */
+/* srv_cond_init makes a condition whose timed waits do not depend on the wall clock, and
+ * srv_cond_deadline computes a deadline for such a wait. */
 void srv_cond_init(pthread_cond_t *cond);
 struct timespec srv_cond_deadline(uint64_t after_us);
 

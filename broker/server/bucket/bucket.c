@@ -35,13 +35,14 @@ struct worker {
     struct pool *pool;
     enum { NEVER_STARTED, BUSY, IDLE, ENDED } state; /* under the lock */
     pthread_cond_t wake;
-    pthread_t thread; /* the loop's; joinable unless NEVER_STARTED */
+    pthread_t thread; /* used only by the event loop; joinable unless NEVER_STARTED */
 };
 
 struct pool {
     struct srv_bucket *bucket;
-    struct request_list queue;   /* under the lock; a thread is free for each */
-    struct request_list waiting; /* for admission; the loop's, like the next two */
+    struct request_list queue; /* under the lock; a thread is free for each */
+    /* Requests that wait for admission. Only the event loop uses this member and the next two. */
+    struct request_list waiting;
     struct request *admitted[CLIENT_THREADS];
     size_t admitted_count, admitted_max;
     struct worker workers[CLIENT_THREADS];
@@ -139,8 +140,9 @@ static void abandon(struct srv_bucket *b, struct request *r)
 
 /* ---- threads ---- */
 
-/* Under the lock. NULL after a halt, or if no request came for the idle time. A pool's first worker
- * waits without a limit, so that single requests need no new thread. */
+/* Waits for a request; the caller holds the lock. Returns NULL after a halt, or if no request came
+ * within the idle time. A pool's first worker waits without a limit, so that single requests need
+ * no new thread. */
 static struct request *await_request(struct worker *w)
 {
     struct pool *p = w->pool;
@@ -185,11 +187,13 @@ static void *work(void *arg)
     struct worker *w = arg;
     struct pool *p = w->pool;
     struct srv_bucket *b = p->bucket;
-    /* No client waits for an upload, so its digest yields the CPU. On Linux this is per thread. */
+    /* No client waits for an upload, so the threads that compute its digest get a lower CPU
+     * priority. On Linux, setpriority affects only the calling thread. */
     if (p == &b->pools[POOL_WRITES])
         (void)setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + WRITE_NICENESS);
     (void)pthread_mutex_lock(&b->lock);
-    /* A request that came while the session closed may count on this thread. */
+    /* The queue is checked again, because a request that arrived while the session closed may rely
+     * on this thread. */
     while (!b->halted && !TAILQ_EMPTY(&p->queue)) {
         (void)pthread_mutex_unlock(&b->lock);
         serve(w);
@@ -201,8 +205,9 @@ static void *work(void *arg)
     return NULL;
 }
 
-/* Under the lock: provides a thread for a request that was just queued. It prefers the first
- * workers, so that those of a burst stay idle and end. False if the pool has no thread at all. */
+/* Provides a thread for a request that was just queued; the caller holds the lock. The first
+ * workers are preferred, so that the extra workers of a burst stay idle and end. Returns false if
+ * the pool has no thread at all. */
 static bool call_worker(struct pool *p)
 {
     struct worker *vacant = NULL;
@@ -218,7 +223,8 @@ static bool call_worker(struct pool *p)
         else if (vacant == NULL)
             vacant = w;
     }
-    if (busy_count >= p->admitted_count) /* one of them has no request, and looks at the queue */
+    /* With this many busy workers, one has no request and will look at the queue. */
+    if (busy_count >= p->admitted_count)
         return true;
     KB_ASSERT(vacant != NULL);
     if (vacant->state == ENDED)

@@ -9,11 +9,12 @@
  * called on the loop. */
 struct srv_bucket;
 
-/* What all its threads need together: libcurl holds a socket and a pair for wake-ups in each. */
+/* The file descriptors that all of a bucket's threads need together: in each thread, libcurl holds
+ * a socket and a pair for wake-ups. */
 enum { SRV_BUCKET_DESCRIPTORS = 192 };
 
-/* Takes the setting. env, whose timers and files it uses, and the mailbox are borrowed. With fewer
- * descriptors than SRV_BUCKET_DESCRIPTORS, it runs fewer threads. */
+/* Takes ownership of the setting. Borrows the mailbox and env, whose timers and files the bucket
+ * uses. With fewer descriptors than SRV_BUCKET_DESCRIPTORS, the bucket runs fewer threads. */
 struct srv_bucket *srv_bucket_new(struct srv_bucket_setting *setting, struct kb_env *env,
                                   struct srv_mailbox *mailbox, size_t descriptors);
 struct kb_bucket *srv_bucket_base(struct srv_bucket *b);

@@ -19,7 +19,7 @@ struct session {
     struct kb_buf buffer; /* grows to the largest step; lists and deletes need none */
 };
 
-/* How many of these bytes to copy next. The buffer then has room for them. */
+/* Returns how many of the `rest` bytes to copy next, and makes room for them in the buffer. */
 static size_t prepare_step(struct session *s, uint64_t rest)
 {
     size_t step = rest < SRV_TRANSFER_BUFFER_BYTES ? (size_t)rest : SRV_TRANSFER_BUFFER_BYTES;

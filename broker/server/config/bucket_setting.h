@@ -17,7 +17,7 @@ enum srv_aws_source {
     SRV_AWS_FIXED,
     SRV_AWS_KEY_FILE, /* in the format of Aiven's plug-in */
     SRV_AWS_PROFILE,
-    SRV_AWS_WEB_IDENTITY, /* it assumes the last of the roles */
+    SRV_AWS_WEB_IDENTITY, /* the web identity assumes the last of the roles */
     SRV_AWS_CONTAINER,
     SRV_AWS_INSTANCE,
 };
@@ -53,7 +53,7 @@ struct srv_bucket_setting {
 
     const char *directory;
     const char *record_path; /* a local file that says which directory has held objects, or NULL */
-    bool check_only;         /* that file is not written */
+    bool check_only;         /* the file at record_path is only read, never written */
 
     const char *s3_name;
     const char *region;

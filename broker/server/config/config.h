@@ -44,7 +44,7 @@ struct srv_config_value {
 struct srv_other_setting {
     char *key;
     struct srv_config_value value;
-    bool used; /* it was looked up for a listener */
+    bool used; /* a listener has looked this setting up */
 };
 
 struct srv_listener_setting {

@@ -4,7 +4,7 @@
 #include "broker/server/config/config_keys.h"
 #include "broker/server/config/config_steps.h"
 
-/* They store ACLs in different places, but decide alike. */
+/* Kafka's authorizers store ACLs in different places, but all make the same decisions. */
 #define KAFKA_AUTHORIZERS                                                                          \
     "org.apache.kafka.metadata.authorizer.StandardAuthorizer|"                                     \
     "kafka.security.authorizer.AclAuthorizer|kafka.security.auth.SimpleAclAuthorizer"

@@ -15,8 +15,8 @@
 #define KMS_KEY "kvorum.bucket.sse.kms.key.id"
 
 enum { PREFIX_BYTES_MAX = 256 };
-/* A new thread for S3 needs about 35 ms to read the CA certificates, so it stays for as long as
- * libcurl would reuse its connection. */
+/* How long an idle bucket thread stays. A new thread for S3 needs about 35 ms to read the CA
+ * certificates, so it stays for as long as libcurl would reuse its connection. */
 enum { DIRECTORY_IDLE_MS = 10000, S3_IDLE_MS = 120000 };
 
 struct srv_bucket_setting *srv_bucket_setting_free(struct srv_bucket_setting *s)

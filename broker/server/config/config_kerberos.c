@@ -86,7 +86,8 @@ static char *create_acceptor(const struct srv_sasl_scope *s, const struct ks_jaa
     if (rules == NULL)
         return why;
     s->listener->kerberos = kerb_acceptor_new(&settings, rules, &why);
-    if (s->listener->kerberos != NULL && kerb_rules_warning(rules) != NULL) /* it owns the rules */
+    /* The acceptor owns the rules, which are valid only if it was created. */
+    if (s->listener->kerberos != NULL && kerb_rules_warning(rules) != NULL)
         srv_config_notice(s->config, "listener %s: %s", s->listener->name,
                           kerb_rules_warning(rules));
     return why;

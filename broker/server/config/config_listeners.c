@@ -310,7 +310,7 @@ static void finish_advertised(struct srv_config *c)
         if (old_keys && !l->controller) {
             apply_old_keys(c, "advertised.host.name", "advertised.port", &l->advertised_host,
                            &l->advertised_port);
-            old_keys = false; /* they describe one listener */
+            old_keys = false; /* the old keys describe only one listener */
         }
         if (!srv_is_wildcard(l->advertised_host))
             continue;

@@ -154,7 +154,8 @@ static void load_mounted_file(struct srv_config *c, const char *bitnami_director
                              "choose one with --config",
                              used, paths[i]);
     }
-    /* Where `kvorum install` puts it. It is no rival of the others, which earlier releases read. */
+    /* `kvorum install` writes this file. It is only a fallback, and does not conflict with the
+     * paths above, because earlier releases read only those. */
     if (used == NULL && is_provided(c, "/etc/kvorum/server.properties"))
         used = "/etc/kvorum/server.properties";
     if (c->file == NULL && used != NULL)

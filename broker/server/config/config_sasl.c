@@ -176,7 +176,7 @@ static void finish_initial_user(struct srv_config *c)
     } else if (srv_config_has(c, INITIAL_USER)) {
         char *password = srv_config_read_secret(c, INITIAL_PASSWORD,
                                                 srv_config_text(c, INITIAL_PASSWORD));
-        /* It is stored only once, so an unseen space would lock the operator out. */
+        /* The password is stored only once, so an unnoticed space would lock the operator out. */
         if (password != NULL && strchr(" \t", password[strlen(password) - 1]) != NULL)
             srv_config_error(c, INITIAL_PASSWORD ": the password ends with white space. Remove it");
         else if (password != NULL)

@@ -9,7 +9,8 @@
  * Its first line is the checksum of blank_crc.h. */
 
 #define SRV_INITIAL_USERS_FILE "kvorum.initial-users"
-enum { SRV_INITIAL_CREDENTIALS_MAX = 10000 }; /* they must fit one batch of the metadata log */
+/* The credentials must fit into one batch of the metadata log. */
+enum { SRV_INITIAL_CREDENTIALS_MAX = 10000 };
 
 /* Parses MECHANISM=[name=…,…]. Returns NULL, or a static sentence that quotes nothing of text. It
  * takes milliseconds if text has a password. */

@@ -132,7 +132,8 @@ char *srv_local_address(const char *root, char *const *environment, char **ret_n
 char *srv_local_other_default(const char *root, char *const *environment)
 {
     char *note = NULL;
-    /* Elsewhere, KAFKA_PORT and the like belong to an application, and may name another cluster. */
+    /* Outside a container, KAFKA_PORT and the like belong to an application, and may name another
+     * cluster. */
     if (!srv_config_in_container(environment))
         return NULL;
     char *address = find_address(root, environment, address_unless_default, &note);

@@ -8,8 +8,8 @@
  * or NULL if no setting determines the address. *ret_note is a new sentence on the packaged
  * configuration, or NULL if there is none. */
 char *srv_local_address(const char *root, char *const *environment, char **ret_note);
-/* The same, but NULL outside a container, or if that broker has a client listener at
- * localhost:9092. */
+/* Like srv_local_address, but returns NULL outside a container, or if the broker has a client
+ * listener at localhost:9092. */
 char *srv_local_other_default(const char *root, char *const *environment);
 
 /* The first error in the syntax or in a single value of this file, as a new string, or NULL. It

@@ -26,7 +26,7 @@ void srv_sasl_finish_kerberos(const struct srv_sasl_scope *s, const char *protoc
 struct srv_jaas {
     struct ks_jaas parsed;
     char *section;
-    char *where; /* its key or file, for messages */
+    char *where; /* the config key or file that it came from, for messages */
     char *error; /* NULL, or why it cannot be read */
 };
 /* Reports nothing. Release *ret in every case. */

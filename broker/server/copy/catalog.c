@@ -222,8 +222,9 @@ static bool read_pins(struct copy *c, struct meta_backup_key key, struct tier_pi
     return bytes.data != NULL && tier_pins_merge(ret, bytes, name_of(c, key)) == 0;
 }
 
-/* A checkpoint has the format of pins, and the attempt 0 in its name. It counts only until a copy
- * of that backup or a later one is finished, so that later runs read the objects in turn. */
+/* Loads the checkpoint of an unfinished copy, which lists the objects that were verified. A
+ * checkpoint has the format of pins, and the attempt 0 in its name. It counts only until a copy of
+ * that backup or a later one is finished, so that later runs read the objects again in turn. */
 static void resume(struct copy *c, const struct catalog *all, uint64_t newest_sequence)
 {
     const struct meta_backup_key own = {
@@ -246,7 +247,8 @@ static void resume(struct copy *c, const struct catalog *all, uint64_t newest_se
         (void)read_pins(c, latest, &c->checkpoint.pins);
 }
 
-/* Empties those that have the lost object, or the next run would skip it and succeed. */
+/* Empties the checkpoints that list the lost object. Otherwise the next run would skip that object
+ * and succeed. */
 static void revoke_checkpoints(struct copy *c, const struct catalog *all)
 {
     for (size_t i = 0; i < all->checkpoints_count; i++) {

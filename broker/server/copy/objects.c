@@ -12,7 +12,8 @@
 #include "replication/tier/placeholder.h"
 
 enum { JOBS_MAX = 16, JOBS_BYTES = 192 << 20, OBJECT_BYTES_MAX = 1 << 30, ATTEMPTS_MAX = 3 };
-/* Between two checkpoints, it verifies at least so much, and so many times a checkpoint's size. */
+/* Between two checkpoints, a copy verifies at least CHECKPOINT_BYTES, and at least
+ * CHECKPOINT_FACTOR times the size of a checkpoint. */
 enum { CHECKPOINT_BYTES = 8 << 20, CHECKPOINT_FACTOR = 100 };
 
 /* A key, or a cluster's folder. */

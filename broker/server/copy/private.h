@@ -13,10 +13,10 @@
  * they start nothing and return empty results. */
 
 struct copy_place {
-    struct kb_bucket repeating; /* first */
+    struct kb_bucket repeating; /* retries failed calls; must be the first member */
     struct copy *copy;
     struct srv_bucket *bucket;
-    struct kb_env env; /* has only the repeating bucket */
+    struct kb_env env; /* has only the bucket `repeating` */
     bool has_served;
 };
 
@@ -32,7 +32,7 @@ struct copy {
     void *arg;
     uint64_t progress_us;
     uint64_t served_us;                 /* when a call last succeeded */
-    char obstacle[KB_BUCKET_WHY_BYTES]; /* why the last one is being repeated, or "" */
+    char obstacle[KB_BUCKET_WHY_BYTES]; /* why the last call is being repeated, or "" */
 
     Kvorum__BackupSummary *summary;
     struct tier_pins verified; /* by earlier copies */
@@ -42,10 +42,10 @@ struct copy {
     bool found_decay; /* one of them was bad */
     /* What unfinished copies have verified at the destination. */
     struct {
-        const char *name;       /* under which this run stores it; NULL: it does not */
+        const char *name;       /* the name under which this run stores the checkpoint, or NULL */
         struct tier_pins pins;  /* sorted */
-        struct tier_pins added; /* since it was stored */
-        uint64_t added_bytes;   /* of those objects */
+        struct tier_pins added; /* objects verified since the checkpoint was stored */
+        uint64_t added_bytes;   /* the size of the objects in `added` */
         bool storing;
     } checkpoint;
     struct {
@@ -68,7 +68,8 @@ void copy_round(struct copy *c);
 
 /* ---- retry.c ---- */
 
-/* Takes the setting. Calls through p->env must end before the copy does. */
+/* Opens the bucket of one side of a copy, and takes ownership of the setting. Calls through p->env
+ * must end before the copy does. */
 void copy_place_open(struct copy *c, struct copy_place *p, struct srv_bucket_setting *setting);
 
 /* ---- catalog.c ---- */

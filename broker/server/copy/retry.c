@@ -1,5 +1,6 @@
-/* A place's bucket, as the rest of the copy sees it. It repeats failed calls, and reports a failure
- * only if waiting cannot help or the whole copy has made no progress for a while. */
+/* Wraps the source or destination bucket of a backup copy. The wrapper repeats failed calls, and
+ * reports a failure only if waiting cannot help or the whole copy has made no progress for a
+ * while. */
 #include <stdio.h>
 
 #include "broker/server/base/timer.h"
@@ -8,13 +9,14 @@
 enum { PAUSE_MS = 1000, PATIENCE_US = 90 * 1000 * 1000 };
 
 struct repeated_call {
-    struct kb_bucket_call base; /* first */
+    struct kb_bucket_call base; /* must be the first member */
     struct copy_place *place;
     struct kb_timer *timer;
-    uint64_t failed_us; /* when it first failed; 0 before */
+    uint64_t failed_us; /* when the call first failed; 0 before that */
 };
 
-/* A bucket that has gone missing may be mounted again. One that never was there is a mistake. */
+/* A bucket that has gone missing may be mounted again, so the call is repeated. A bucket that has
+ * never responded is taken for a mistake in the request. */
 static bool is_worth_repeating(const struct repeated_call *call, enum kb_bucket_status status)
 {
     const struct copy *c = call->place->copy;
@@ -72,7 +74,8 @@ static struct kb_bucket_call *start(const struct kb_bucket_call *base)
 
 void copy_place_open(struct copy *c, struct copy_place *p, struct srv_bucket_setting *setting)
 {
-    static const struct kb_bucket_ops ops = {.start = start}; /* a copy cancels no call */
+    /* No cancel operation is needed, because a copy never cancels a call. */
+    static const struct kb_bucket_ops ops = {.start = start};
     p->copy = c;
     p->bucket = srv_bucket_new(setting, srv_env_base(c->env), srv_env_mailbox(c->env),
                                SRV_BUCKET_DESCRIPTORS);

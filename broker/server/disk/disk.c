@@ -25,7 +25,7 @@ struct srv_disk {
     struct srv_disk_options options;
     struct srv_mailbox *mailbox;
     struct device *devices; /* options.disks of them */
-    struct srv_workers cpu; /* its jobs count as those of disk 0 */
+    struct srv_workers cpu; /* the CPU workers' jobs count as jobs of disk 0 */
     bool halted;
 };
 

@@ -20,7 +20,8 @@
 #define ROUND_BYTES_MAX ((uint64_t)16 * 1024 * 1024)
 /* Less than this is not worth waking another thread for. */
 #define THREAD_BYTES_MIN ((uint64_t)128 * 1024)
-/* Then the oldest job runs, so that checkpoints and deletions go on under any load. */
+/* After this many hurried jobs in a row, the oldest job runs, so that checkpoints and deletions go
+ * on under any load. */
 enum { HURRIED_IN_A_ROW_MAX = 8 };
 
 /* A write of the round in work. Once "written" of an unsynced write is posted its owner may free
@@ -36,12 +37,12 @@ struct srv_lane_item {
     bool sync;
     bool direct;
 };
-#define SETTLED SIZE_MAX /* it has the result of its sync */
+#define SETTLED SIZE_MAX /* an item's `dirty` once it has the result of its sync */
 /* A file of the round in work. */
 struct srv_lane_dirty {
     struct srv_file *file;
     struct srv_open *open;
-    struct srv_lane_item *items; /* its writes, until they are done */
+    struct srv_lane_item *items; /* the file's writes, until they are done */
     size_t count;
     uint64_t size_bytes;
     int result; /* of the sync */
@@ -104,7 +105,8 @@ void srv_lane_submit(struct srv_lane *l)
         (void)pthread_cond_signal(&l->filled);
 }
 
-/* The entry of a job that has just ended may have the same address, so all matches are marked. */
+/* Marks the job's entry as hurried. All matches are marked, because the entry of a job that has
+ * just ended may have the same address. */
 static void mark_hurried(struct srv_lane_queue *q, size_t from, const struct kb_job *job)
 {
     for (size_t i = from; i < q->count; i++) {
@@ -497,8 +499,8 @@ static void run_job(struct srv_lane *l, struct kb_job *job)
     srv_mailbox_post(l->completions->mailbox, &post, 1);
 }
 
-/* Jobs in any order come first: they cut no round in two, and who waits for them is soon served.
- * The others move up. */
+/* Runs the jobs that are marked any_order before the rest of the queue. They then do not split a
+ * round of writes, and their callers are served soon. The other entries move up. */
 static void run_ahead(struct srv_lane *l)
 {
     size_t n_ahead = 0;
@@ -528,7 +530,8 @@ static void run_ahead(struct srv_lane *l)
     }
 }
 
-/* Removes the first hurried entry at or behind from. */
+/* Removes the first hurried entry at index `from` or later, and returns it in *ret. False if there
+ * is none. */
 static bool take_hurried(struct srv_lane_queue *q, size_t from, struct srv_lane_entry *ret)
 {
     for (size_t i = from; i < q->count; i++) {
@@ -542,7 +545,8 @@ static bool take_hurried(struct srv_lane_queue *q, size_t from, struct srv_lane_
     return false;
 }
 
-/* Puts the first hurried job at this position of the active queue, whose entries may move. */
+/* Moves the first hurried job to this position of the active queue. Pointers to the queue's entries
+ * become invalid. */
 static void advance_hurried(struct srv_lane *l, size_t position)
 {
     struct srv_lane_queue *q = &l->active;

@@ -14,7 +14,7 @@ struct srv_sync_file {
 int srv_sync_fd(int fd);
 /* Starts to write the file's dirty pages. It leaves write errors for the sync to report. */
 void srv_sync_start(int fd);
-/* Waits for the pages that are being written. An error counts as a failed sync. */
+/* Waits for the file's pages that are being written back. An error counts as a failed sync. */
 int srv_sync_wait(int fd);
 /* Sync count files; each gets its result. */
 void srv_sync_files(struct srv_sync_file *files, size_t count);

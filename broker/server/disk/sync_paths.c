@@ -10,12 +10,16 @@
 #include "broker/server/disk/volume_private.h"
 #include "proto/base/err.h"
 
-enum { PATHS_MIN = 128 }; /* no append waits for that many */
+/* Fewer paths are synced one by one. A batch of this size comes from creating many logs, so no
+ * append is waiting for it. */
+enum { PATHS_MIN = 128 };
 
 struct syncs {
     const struct kb_fs_path *paths;
-    atomic_int error;      /* of a sync */
-    atomic_bool left_over; /* a path needs the caller's way of syncing and its errors */
+    atomic_int error; /* the error of a failed sync, or 0 */
+    /* A path was not synced here, so the caller must sync the paths one by one and report their
+     * errors. */
+    atomic_bool left_over;
 };
 
 static void sync_path(void *arg, size_t index, unsigned thread)

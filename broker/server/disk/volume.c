@@ -61,7 +61,8 @@ static int write_result(const char *path)
     return written ? 0 : -KB_EIO;
 }
 
-/* syncfs covers one file system, and a partition may be a link to another. */
+/* Whether all paths are on one file system. syncfs covers only one, and a partition's directory may
+ * be a link to another. */
 static bool share_a_volume(const struct kb_fs_path *paths, size_t count)
 {
     dev_t first = 0;
@@ -82,9 +83,9 @@ int srv_volume_sync(const struct kb_fs_path *paths, size_t count)
     int fd = open(paths[0].path, O_RDWR | O_CLOEXEC);
     if (fd < 0)
         return -KB_EUNSUPPORTED;
-    /* An error of syncfs may be that of another program's file, so each path must tell its own. The
-     * second sync flushes the disk's cache once more: ext4 without a journal writes some metadata
-     * after its own flush. */
+    /* An error of syncfs may come from another program's file, so the caller must then sync each
+     * path to learn its own result. The second sync flushes the disk's cache once more, because
+     * ext4 without a journal writes some metadata after its own flush. */
     int r = syncfs(fd) < 0 ? -KB_EUNSUPPORTED : srv_sync_fd(fd);
     (void)close(fd);
     for (size_t i = 0; i < count && r == 0; i++) {

@@ -6,9 +6,9 @@
 #include "proto/base/env.h"
 
 /* Makes many new files and directories durable with one syncfs. No append to an existing log waits
- * for it. 0, an error, or -KB_EUNSUPPORTED if they have to be synced one by one: they are few or
- * on several volumes, syncfs cannot be trusted here or has failed, or it would wait for much other
- * data. */
+ * for that call. Returns 0, an error, or -KB_EUNSUPPORTED if the paths have to be synced one by
+ * one: they are few or on several volumes, syncfs cannot be trusted here or has failed, or it would
+ * wait for much other data. */
 int srv_volume_sync(const struct kb_fs_path *paths, size_t count);
 /* Implements kb_fs_reclaim for the directory at path. */
 void srv_volume_reclaim(const char *path);

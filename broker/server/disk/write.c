@@ -7,10 +7,11 @@
 #include "broker/server/disk/sync.h"
 #include "proto/base/err.h"
 
-/* A step ends with a page, so that the next one does not dirty that page again. */
+/* A large write is made in steps. Each step ends at a page boundary, so that the next one does not
+ * dirty the same page again. */
 enum { STEP_BYTES = 512 << 10, PAGE_BYTES_MAX = 64 << 10 };
 
-/* pwritev of at most bytes_max. */
+/* Calls pwritev for at most bytes_max bytes of iov. */
 static ssize_t write_some(int fd, struct iovec *iov, size_t count, uint64_t position,
                           size_t bytes_max)
 {

@@ -254,8 +254,9 @@ static void step_one(struct srv_conn *c)
         srv_conn_flush(c);
 }
 
-/* Those that are ready now. Clients that do not fit this slice come first in the next; one always
- * does, or they would wait for ever where what comes before them takes all the time. */
+/* Serves the connections of this priority that are ready now. Clients that do not fit into this
+ * time slice come first in the next. At least one is always served, or clients would wait for ever
+ * if the work before them takes the whole slice. */
 static bool step_ready(struct srv_net *net, enum srv_priority priority)
 {
     struct srv_conn_list ready = TAILQ_HEAD_INITIALIZER(ready);

@@ -40,16 +40,17 @@ struct address {
 
 struct srv_handshake {
     struct srv_handshakes *pool;
-    struct srv_conn *conn; /* NULL if it closed while a worker had it; stream.fd is ours then */
+    /* NULL if the connection closed during a worker's step; the handshake then owns stream.fd. */
+    struct srv_conn *conn;
     const struct srv_transport *transport;
-    struct srv_stream stream;      /* the worker's during a step */
+    struct srv_stream stream;      /* owned by the worker during a step */
     struct srv_listener *listener; /* NULL for an outgoing connection */
     struct address *address;
     uint16_t port;
     enum phase phase;
     struct event *event;
-    uint64_t phase_ms;         /* when it entered its phase */
-    uint64_t spent_ms[PHASES]; /* in each phase, before that */
+    uint64_t phase_ms;         /* when the handshake entered its phase */
+    uint64_t spent_ms[PHASES]; /* time spent in each phase before phase_ms */
     TAILQ_ENTRY(srv_handshake) phase_link;
     TAILQ_ENTRY(srv_handshake) work_link;
 };
@@ -175,8 +176,10 @@ static bool socket_has(const struct srv_handshake *h, short events)
     return poll(&(struct pollfd){h->stream.fd, events}, 1, 0) > 0;
 }
 
-/* A client cannot finish without a response to its first bytes. It may after the later ones. One
- * that has just arrived is not checked, so that a wrong protocol is still logged or accepted. */
+/* Drops a queued handshake whose client has closed its side, because a client cannot finish without
+ * a response to its first bytes. That does not hold in later phases, where a client may send its
+ * last bytes and close. A handshake that has just arrived is not checked, so that a wrong protocol
+ * is still logged or accepted. */
 static bool drop_if_abandoned(struct srv_handshake *h, uint64_t now)
 {
     KB_ASSERT(h->phase == QUEUED);
@@ -194,7 +197,8 @@ static void admit(struct srv_handshake *h)
         compute(h);
 }
 
-/* One address gets at most half of the slots, and half of the workers' queue. */
+/* Admits queued handshakes, the newest first. One address gets at most half of the slots, and half
+ * of the workers' queue. */
 static void admit_queued(void *arg)
 {
     struct srv_handshakes *pool = arg;
@@ -298,8 +302,9 @@ static void *work(void *arg)
 
 /* ---- deadlines ---- */
 
-/* Whether a queued handshake lacks a slot, of all or of this address. The workers' queue is short,
- * so other clients cause that, and not a shortage of CPU. */
+/* Whether a queued handshake lacks a slot, in the whole pool or within this address's half. The
+ * workers' queue is short, so the cause is other clients that hold slots, and not a shortage of
+ * CPU. */
 static bool is_contended(const struct srv_handshake *h)
 {
     const struct srv_handshakes *pool = h->pool;
@@ -309,7 +314,8 @@ static bool is_contended(const struct srv_handshake *h)
            (own[QUEUED] > 0 && 2 * slots_used(own) >= slots);
 }
 
-/* Thousands that stall would otherwise keep all slots taken for minutes, one after the other. */
+/* A handshake that gets no slot times out in the queue. Otherwise thousands that stall would take
+ * the slots one after the other, and keep them full for minutes. */
 static void check_queued(struct srv_handshake *h, uint64_t now)
 {
     if (!drop_if_abandoned(h, now) && is_contended(h) &&
@@ -317,7 +323,8 @@ static void check_queued(struct srv_handshake *h, uint64_t now)
         fail(h, &h->pool->limit_rate, "it got no slot within kvorum.ssl.handshake.timeout.ms");
 }
 
-/* Only the time in which the other side had to act counts, not that in the broker's queues. */
+/* Fails a handshake that has timed out. Only the time in which the other side had to act counts,
+ * not the time in the broker's queues. */
 static void check_deadline(struct srv_handshake *h, uint64_t now)
 {
     struct srv_handshakes *pool = h->pool;
@@ -328,7 +335,7 @@ static void check_deadline(struct srv_handshake *h, uint64_t now)
         why = "it took longer than kvorum.ssl.handshake.timeout.ms";
     else if (h->phase == WAITING && is_contended(h) && waited_ms >= CONTENDED_LIMIT_MS)
         why = "it stalled while other handshakes were waiting";
-    /* The loop may not have seen the socket's event yet. */
+    /* The socket is polled first, because the loop may not have seen its event yet. */
     if (why != NULL && !socket_has(h, event_get_events(h->event) & EV_READ ? POLLIN : POLLOUT))
         fail(h, &pool->limit_rate, why);
 }

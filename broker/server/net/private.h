@@ -30,7 +30,7 @@ struct srv_net {
     size_t rest_bytes_max;           /* above it no more is read than the frame in work */
     struct kb_buf spare;             /* see srv_stream */
     struct srv_net_threads *threads; /* NULL if there are none */
-    bool of_carriers;                /* it belongs to a network thread */
+    bool of_carriers;                /* this srv_net belongs to a network thread */
     struct srv_conn_list conns;
     struct srv_conn_list blocked[SRV_FRAME_CLASSES]; /* in the order of their refusals */
     struct srv_conn_list ready[SRV_PRIORITIES];      /* have input to look at, or output to send */
@@ -108,7 +108,7 @@ struct srv_conn {
     const struct kb_file *warm_file; /* what it fetched last without keeping it: only compared */
     uint64_t warm_from, warm_to;
     bool ending; /* close_after_send was called */
-    bool resets; /* the socket ends with a reset */
+    bool resets; /* the socket is closed with a TCP reset */
     struct srv_cold *cold;
     /* Without sendfile: the next bytes of the file range at out_head. Charged until all are sent.
      */
@@ -231,7 +231,7 @@ struct kb_block *srv_proxy_frame_buffer(struct srv_conn *c, struct kb_budget *bu
 uint32_t srv_proxy_frame_bytes(const struct srv_conn *c);
 /* The last part of srv_conn_fail. */
 void srv_proxy_close(struct srv_conn *c);
-/* Its thread has ended. */
+/* Closes the connection after its network thread has ended. */
 void srv_proxy_abandon(struct srv_conn *c);
 
 /* carrier.c. Sets c->frame to a borrowed block, or returns false and pauses until it gets one. */

@@ -25,7 +25,7 @@ struct srv_orders {
     bool leave; /* if the connection is at rest, another thread is to carry out these orders */
     bool close_after_send;
     bool close;
-    bool resets; /* with close */
+    bool resets; /* with `close`: end with a TCP reset */
 };
 
 /* From the carrier to the proxy. */

@@ -182,7 +182,8 @@ static ssize_t tls_write(struct srv_stream *stream, const struct iovec *iov, int
     struct session *s = stream->state;
     struct cursor c = {iov, count, 0};
     advance(&c, s->unreported);
-    KB_ASSERT(c.count > 0 || c.position == 0); /* they were all offered again */
+    /* The caller must have offered all unreported bytes again. */
+    KB_ASSERT(c.count > 0 || c.position == 0);
     s->receives_left = 0;
     ssize_t r = send_backlog(s);
     for (int i = 0; r == 0 && c.count > 0 && i < SENDS_PER_WRITE; i++)

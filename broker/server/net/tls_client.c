@@ -6,7 +6,7 @@
 struct tls_client {
     struct srv_tls tls;
     struct kb_tls base;
-    size_t refs; /* its owner's, and those of connections and handshakes */
+    size_t refs; /* the owner's reference, and those of connections and handshakes */
 };
 
 static struct tls_client *client_of(const struct kb_tls *tls)
