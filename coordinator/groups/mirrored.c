@@ -196,7 +196,8 @@ bool group_mirror_release(struct group *g, struct kw_str topic, const struct gro
 {
     if (o->leader_epoch != GROUP_EPOCH_MIRRORED || is_mirrored(g->shard, &o->topic_id))
         return false;
-    /* It was written when it last changed, which may be longer ago than the retention time. */
+    /* The release renews the commit time, because the offset was written when it last changed,
+     * which may be longer ago than the retention time. */
     struct group_offset released = *o;
     released.leader_epoch = GROUP_EPOCH_RELEASED;
     released.commit_wall_ms = now.wall_ms;

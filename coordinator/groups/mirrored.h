@@ -15,7 +15,8 @@ struct group_mirrored_offset {
 
 struct group_mirrored {
     struct kw_str id;
-    bool share; /* it only has to exist: its start offsets belong to another coordinator */
+    /* A share group only has to exist, because its start offsets belong to another coordinator. */
+    bool share;
     /* From a backup: the group may be in use here, and only offsets that a client has committed
      * for these very topics are left alone. NON_EMPTY_GROUP then means another type of group. */
     bool restored;
@@ -35,7 +36,8 @@ void group_shard_mirror(struct group_shard *s, struct coord_now now, struct grou
 struct group_listing {
     uint32_t *hashes; /* CRC-32C of each id; the call sorts them */
     size_t count;
-    bool (*copies)(void *arg, const struct kb_uuid *topic_id); /* that mirror writes the topic */
+    /* Whether the mirror writes the topic. */
+    bool (*copies)(void *arg, const struct kb_uuid *topic_id);
     void *arg;
     /* The retention of an unused share group has ended. Another coordinator has its state, so the
      * caller deletes it, in a later event. */

@@ -46,8 +46,8 @@ bool meta_mirror_copies_config(enum meta_topic_key key)
     }
 }
 
-/* A mirror from before kvorum.version 13 has only its last lag, and a reversed one began with its
- * records. */
+/* caught_up alone does not decide: a mirror from before kvorum.version 13 has recorded only its
+ * last lag, and a reversed mirror began with its records in place. */
 bool meta_partition_is_first_copy(const struct meta_partition *p)
 {
     const struct meta_mirrored_partition *s = p != NULL ? meta_mirrored_partition(p) : NULL;

@@ -36,7 +36,8 @@ struct meta_mirrored_partition {
     int64_t lag_records;
     int64_t source_ms;
     int64_t complete_as_of_ms; /* at first, when the partition was created */
-    bool caught_up;            /* once, as reported from kvorum.version 13 on */
+    /* The copy has caught up at least once; reported from kvorum.version 13 on. */
+    bool caught_up;
     /* The leader epoch that began when copying stopped; -1 before. The mirror wrote only in lower
      * epochs, and the seal and clients write only from it on. */
     int32_t seal_epoch;
@@ -45,7 +46,8 @@ struct meta_mirrored_partition {
     int64_t copied_end, stable_end;
     struct meta_rewind rewind;
 };
-/* Some committed offsets of a mirror's source, in brief. A later commit changes it. */
+/* A fingerprint of a set of committed offsets on a mirror's source. A later commit changes the
+ * fingerprint. */
 struct meta_commits {
     bool known;
     uint64_t count, sum;
@@ -60,7 +62,7 @@ struct meta_mirrored {
     enum meta_mirrored_state state;
     bool failed_over;
     int64_t state_ms;
-    struct meta_commits commits; /* of all groups for this topic, when it was promoted */
+    struct meta_commits commits; /* all groups' commits for this topic at its promotion */
     bool skips_deleted; /* records that the source deletes before they are copied cause no halt */
     /* Until that time, the source compacted with this lower delete.retention.ms. 0 = never. */
     int64_t former_delete_retention_ms, former_until_ms;
@@ -71,7 +73,8 @@ struct meta_mirrored {
 
 /* Live topics with meta_topic.mirrored. While it is 0, no partition needs any check below. */
 size_t meta_mirrored_topics_count(const struct meta_image *image);
-/* Its records, partitions and configs come from a source, though maybe not at this moment. */
+/* Whether the topic's records, partitions and configs come from a source, even if nothing is being
+ * copied at this moment. */
 static inline bool meta_topic_is_copying(const struct meta_topic *t)
 {
     return t->mirrored != NULL && t->mirrored->state < META_MIRRORED_SEALING;
@@ -91,14 +94,16 @@ static inline bool meta_topic_is_from_backup(const struct meta_topic *t)
 {
     return t != NULL && t->mirrored != NULL && t->mirrored->mirror_name[0] == '\0';
 }
-/* It may still lack records, so clients can neither read nor write it. t may be NULL. */
+/* Whether a restore is still filling the topic, so that clients can neither read nor write it. t
+ * may be NULL. */
 static inline bool meta_topic_awaits_backup(const struct meta_topic *t)
 {
     return meta_topic_is_from_backup(t) && meta_topic_is_copying(t);
 }
 /* NULL if no mirror has ever written to the partition. */
 const struct meta_mirrored_partition *meta_mirrored_partition(const struct meta_partition *p);
-/* A restore writes it, or a mirror that has never caught up (rule 9.17). p may be NULL. */
+/* Whether p is being filled by a restore, or by a mirror that has never caught up (rule 9.17). p
+ * may be NULL. */
 bool meta_partition_is_first_copy(const struct meta_partition *p);
 /* The source decides this topic config, and clients cannot change it on a copy. */
 bool meta_mirror_copies_config(enum meta_topic_key key);

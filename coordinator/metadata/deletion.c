@@ -163,7 +163,7 @@ struct file_range {
     int64_t lowest, highest; /* META_KEEP_ALL and 0 without a file */
     size_t count;
     bool complete; /* no node's file is unknown */
-    bool edited;   /* an edit has put one of them there */
+    bool edited;   /* an operator's edit has lowered one of the values */
 };
 
 static struct file_range range_of(const struct meta_image *image, struct meta_deletion *next,
@@ -187,7 +187,8 @@ static struct file_range range_of(const struct meta_image *image, struct meta_de
     return range;
 }
 
-/* Rule 19.6. The cluster's value falls only if the files are equal, and one was edited. */
+/* Returns the cluster's default for one key, given its values in the nodes' config files (rule
+ * 19.6). The default falls only if all files are equal, and one of them was edited. */
 static int64_t decide(const struct meta_image *image, int64_t recorded, struct file_range files)
 {
     if (files.count == 0 || !files.complete)
@@ -203,7 +204,8 @@ static int64_t decide(const struct meta_image *image, int64_t recorded, struct f
     return least > recorded ? least : recorded;
 }
 
-/* A node with a new directory may be another machine, so its other value is no edit. */
+/* Returns the bits of the keys that an operator has edited in this node's config file. A node with
+ * a new data directory may be another machine, so its different value does not count as an edit. */
 static uint32_t edits_of(const struct meta_broker *b, const struct meta_deletion_file *old,
                          const struct meta_deletion_defaults *heard)
 {
@@ -271,7 +273,8 @@ void meta_controller_record_defaults(struct meta_controller *c, meta_file_fn *fi
         /* The first record must keep what any file keeps, also that of a node that is down. */
         ready &= old != NULL || (files.complete && files.count > 0);
         int64_t value = decide(image, recorded, files);
-        /* From this record on, the cluster's value must protect what the other files did. */
+        /* From this record on, nodes ignore each other's config files, so the cluster's value must
+         * protect what those files did. */
         if (converts && value < files.highest && !KB_MUTANT("defaults-upgrade-drops-files"))
             value = files.highest;
         next->cluster.values[key] = value;

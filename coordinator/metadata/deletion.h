@@ -35,8 +35,8 @@ bool meta_deletion_key_concerns(const struct meta_image *image, const struct met
 /* These two borrow from the image, and return NULL until the controller has recorded the values. */
 const struct meta_deletion_defaults *meta_cluster_defaults(const struct meta_image *image);
 const struct meta_deletion_defaults *meta_file_defaults(const struct meta_image *image, int32_t id);
-/* Whether a node may ignore the other nodes' files. Until then, they may protect records that the
- * cluster's values do not (rule 19.7). */
+/* Whether a node may ignore the other nodes' config files. Until that is so, those files may
+ * protect records that the cluster's values do not (rule 19.7). */
 bool meta_own_file_suffices(const struct meta_image *image);
 
 /* The file of the node's registered incarnation, or NULL if the caller has not heard it. */

@@ -14,7 +14,7 @@ struct meta_deletion {
         struct kb_uuid directory; /* one of the node's, to tell an edit from a replaced node */
         struct meta_deletion_defaults defaults;
         uint32_t edited; /* bits of the keys that an edit has put below the cluster's value */
-    } files[];           /* of registered nodes, by id */
+    } files[];           /* the config files of the registered nodes, sorted by node id */
 };
 
 /* 0, or -KB_ECORRUPT and nothing has changed. */

@@ -107,7 +107,8 @@ void meta_links_returned(struct meta_session *s, uint64_t now_ms)
     pause_leaderships(s, now_ms, 0);
 }
 
-/* One crash is no loop, so it does not count as a loss. */
+/* A single crash is not a crash loop, so the broker's leaderships are paused only after a second
+ * crash within RELAPSE_MS. */
 void meta_links_restarted(struct meta_session *s, uint64_t now_ms, bool crashed)
 {
     if (!crashed)

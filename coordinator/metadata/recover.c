@@ -79,7 +79,7 @@ static void recover_voters(struct meta_image *image, const struct meta_voter *vo
 {
     struct meta_voter *only = kb_new(struct meta_voter);
     *only = *voter;
-    only->host = kb_strdup(voter->host); /* it may be that of an old voter */
+    only->host = kb_strdup(voter->host); /* voter->host may belong to an old voter, freed below */
     meta_voters_release(image->voters, image->voters_count);
     meta_voters_release(image->retired, image->retired_count);
     image->voters = only;

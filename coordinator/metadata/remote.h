@@ -54,7 +54,7 @@ static inline bool meta_tier_is_stale(const struct meta_partition *p)
 
 /* A broker lists these among its features when it registers, since controllers of every
  * kvorum.version record those. They have no levels. */
-#define META_ABILITY_BUCKET "kvorum.bucket"   /* it has a bucket */
+#define META_ABILITY_BUCKET "kvorum.bucket"   /* the broker has a bucket */
 #define META_ABILITY_TIERING "kvorum.tiering" /* and remote.log.storage.system.enable=true */
 
 #endif

@@ -66,9 +66,10 @@ int16_t meta_controller_restore(struct meta_controller *c, const struct meta_tra
 struct meta_stray_source {
     int32_t partition;
     int32_t broker_id;
-    int32_t last_epoch;       /* -1: none */
-    const char *name;         /* of its directory */
-    struct kb_uuid directory; /* that holds it; zero if the broker has only one */
+    int32_t last_epoch; /* -1: none */
+    const char *name;   /* of its directory */
+    /* The log directory that holds the log; zero if the broker has only one. */
+    struct kb_uuid directory;
 };
 /* Creates a topic whose partitions start as these stray logs, at most one for each. Succeeds
  * without records if the topic has been made of the same logs already. */

@@ -195,7 +195,8 @@ static bool check_new_version(const struct reg_shard *s, const struct reg_comman
 }
 
 /* The new version serves the id from now on, so the subject's soft-deleted versions with that id
- * are garbage. Those whose tombstones do not fit into its batch stay until the next time. */
+ * are removed. Versions whose tombstones do not fit into the new version's batch stay until the
+ * next registration. */
 static void remove_superseded(const struct reg_shard *s, const struct reg_command *c,
                               const Kvorum__RegistrySchema *m, size_t batch_bytes)
 {

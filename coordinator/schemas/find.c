@@ -6,7 +6,7 @@
 
 enum {
     PAGE_BYTES = 1 << 20,       /* of the arena; a response ends with the schema that passes it */
-    TAIL_BYTES = 256 << 10,     /* of a page that ends at before_version */
+    TAIL_BYTES = 256 << 10,     /* the size of a page that ends at before_version */
     PROBLEMS_MAX = 1000,        /* of a survey */
     DEPTH_MAX = 1000,           /* of references. Other registries have no limit */
     HASHED_BYTES_MAX = 4 << 20, /* by one request, because it holds up the state thread */
@@ -257,7 +257,7 @@ static const char *collect(struct walk *w, struct reg_list list, const Kvorum__R
     return denied;
 }
 
-/* The subject's versions that have the rarest of the query's references. */
+/* Narrows the list to the subject's versions that have the rarest of the query's references. */
 static struct reg_list with_rarest_reference(const struct reg_shard *s,
                                              const Kvorum__RegistryFind *q, struct reg_list list)
 {
@@ -273,7 +273,7 @@ static struct reg_list with_rarest_reference(const struct reg_shard *s,
     return list;
 }
 
-/* The page of a subject's list that ends at before_version. */
+/* Returns the page of a subject's versions that ends just below before_version. */
 static struct reg_list tail_of(const struct reg_command *c, const Kvorum__RegistryFind *q,
                                struct reg_list list)
 {
@@ -364,7 +364,8 @@ static void find_by_guid(const struct reg_shard *s, const struct reg_command *c)
         (void)reg_refuse(c, KC_REGISTRY_NO_SCHEMA, "Schema not found");
 }
 
-/* Readers of keys that only look like ids would otherwise ask for thousands, one by one. */
+/* Adds to the response the range of unused ids around `id`. A reader of keys that only look like
+ * schema ids would otherwise ask for thousands of ids, one by one. */
 static void respond_unused_ids(const struct reg_shard *s, const struct reg_command *c, int32_t id)
 {
     Kvorum__RegistryResponse *r = c->response;

@@ -19,7 +19,8 @@ struct reg_key {
 };
 
 struct reg_version {
-    /* It owns all that it points to, except that a shard's versions share equal texts. */
+    /* The version owns all that `schema` points to, except that the versions of a shard share equal
+     * texts. */
     Kvorum__RegistrySchema schema;
     uint64_t text_hash;
     size_t text_bytes;
@@ -42,7 +43,7 @@ struct reg_setting {
     struct reg_key *keys;
 };
 
-/* It exists while it has a version or a setting. */
+/* A subject exists while it has a version or a setting. */
 struct reg_subject {
     char *name; /* NULL for the global settings */
     struct reg_setting settings[REG_SETTING_KINDS];
@@ -65,7 +66,7 @@ struct reg_shard {
 size_t reg_list_position(struct reg_list list, const char *subject, int64_t version);
 struct reg_list reg_list_of_subject(struct reg_list list, const char *subject);
 struct reg_list reg_with_id(const struct reg_shard *s, int32_t id);
-/* Those whose text has the same hash. */
+/* The versions whose text has the same hash as that of v. */
 struct reg_list reg_with_text(const struct reg_shard *s, const struct reg_version *v);
 struct reg_list reg_referrers(const struct reg_shard *s, const char *subject, int32_t version);
 /* version may be KC_REGISTRY_LATEST. NULL if there is none. */
@@ -78,7 +79,7 @@ struct reg_version *reg_version_new(const Kvorum__RegistrySchema *schema);
 struct reg_version *reg_version_free(struct reg_version *v);
 size_t reg_contents_bytes(const Kvorum__RegistrySchema *schema);
 bool reg_contents_equal(const Kvorum__RegistrySchema *a, const Kvorum__RegistrySchema *b);
-/* Without its text. */
+/* The memory that a version uses, without its text. */
 size_t reg_version_memory(const struct reg_version *v);
 /* Another version whose text equals that of v, or NULL. */
 struct reg_version *reg_text_sharer(const struct reg_shard *s, const struct reg_version *v);

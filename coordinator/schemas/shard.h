@@ -39,10 +39,11 @@ struct reg_stats {
 const struct reg_stats *reg_shard_stats(const struct reg_shard *s);
 
 struct reg_usage {
-    const char *subject; /* valid until the next replay; NULL if there are no more */
-    size_t bytes;        /* with its part of the texts that it shares */
+    const char *subject; /* valid until the next replay; NULL after the last subject */
+    size_t bytes;        /* includes the subject's part of the texts that it shares */
 };
-/* Fills the list with the largest subjects, in that order. It visits every version. */
+/* Fills the list with the `count` subjects that use the most memory, the largest first. Visits
+ * every version in the shard. */
 void reg_shard_largest(const struct reg_shard *s, struct reg_usage *list, size_t count);
 
 enum { REG_LIMIT_BYTES = 1 }; /* in coord_effects.limit */
@@ -69,7 +70,7 @@ struct reg_command {
 enum reg_outcome {
     REG_DONE,
     REG_NEEDS_RESERVED_ID,
-    REG_NEEDS_RECORDED_ID, /* it must reach the id of the request */
+    REG_NEEDS_RECORDED_ID, /* the recorded id must first reach the id of the request */
 };
 enum reg_outcome reg_shard_run(const struct reg_shard *s, const struct reg_command *c);
 

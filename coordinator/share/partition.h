@@ -102,7 +102,7 @@ struct share_acks {
 };
 /* Whether the batches ascend and have valid types. */
 bool share_acks_are_valid(const struct share_acks *a);
-/* The types in valid batches, as a mask of 1 << type. */
+/* Returns the acknowledgement types in the batches, which must be valid, as a mask of 1 << type. */
 unsigned share_acks_types(const struct share_acks *a);
 /* Apply all of the valid batches or none. KW_NONE, or INVALID_RECORD_STATE or INVALID_REQUEST with
  * a static text. Offsets below the start offset are ignored. */

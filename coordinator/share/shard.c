@@ -17,14 +17,14 @@
 
 enum {
     KEY_STATE = 1000, /* apart from Kafka's record types, whose formats differ */
-    WHOLE_TOPIC = -1, /* as a partition */
+    WHOLE_TOPIC = -1, /* the partition number of the record that counts a topic's partitions */
     VALUE_STATE = 0,
     VALUE_PARTITIONS = 1,
     TABLE_BYTES = sizeof(UT_hash_table) + HASH_INITIAL_NUM_BUCKETS * sizeof(UT_hash_bucket),
 };
 
-/* What share_snapshot_write makes of offset 0 without a leader epoch. The leader goes on from there
- * to the log start offset. */
+/* The snapshot that share_snapshot_write produces for offset 0 without a leader epoch. The
+ * partition leader advances from there to the log start offset. */
 static const uint8_t FROM_START[] = {1, 0};
 
 struct entry {

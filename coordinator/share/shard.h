@@ -22,7 +22,7 @@ struct share_stored {
     int64_t state_epoch;     /* new with each load and reset; never used twice */
     int64_t version;         /* of the snapshot, within the state epoch */
     struct kb_view snapshot; /* empty until the start offset is chosen */
-    uint64_t replayed_ms;    /* when its last record was replayed; not stored */
+    uint64_t replayed_ms;    /* when the state's last record was replayed; not stored */
 };
 
 struct share_shard;
@@ -30,7 +30,8 @@ struct share_shard;
  * in families. */
 struct share_shard *share_shard_new(struct kb_budget *memory, struct coord_holdings *families);
 struct share_shard *share_shard_free(struct share_shard *s);
-/* 0, 1 for a record of an unknown version, or -KB_ECORRUPT. now_ms is monotonic. */
+/* Applies one record. Returns 0, 1 for a record of an unknown version, or -KB_ECORRUPT. now_ms is
+ * monotonic. */
 int share_shard_replay(struct share_shard *s, struct kb_view key, struct kb_view value,
                        uint64_t now_ms);
 /* Call after the log is replayed, before the first command. */
@@ -63,12 +64,14 @@ void share_shard_delete(struct share_shard *s, struct kw_str group,
 /* The present number of a topic's partitions; 0 if it is not known. */
 typedef int32_t share_partitions_fn(const void *arg, const struct kb_uuid *topic_id);
 
-/* Record the number of a topic's partitions, unless the group has one. Call it when the group gets
- * state for the topic. Higher partitions then count as added. Both need kvorum.version 13. */
+/* Record the number of a topic's partitions, unless the group has recorded it already. Call this
+ * when the group gets state for the topic. Partitions with higher numbers then count as added
+ * later. This function and the next need kvorum.version 13. */
 void share_shard_count_topic(struct share_shard *s, struct kw_str group,
                              const struct kb_uuid *topic_id, int32_t partitions,
                              struct coord_effects *fx);
-/* The same for all state in the shard, which an earlier release may have written. */
+/* Like share_shard_count_topic for every group and topic in the shard, whose state an earlier
+ * release may have written. */
 void share_shard_count_topics(struct share_shard *s, share_partitions_fn *partitions,
                               const void *arg, struct coord_effects *fx);
 

@@ -11,8 +11,8 @@ enum txn_phase {
     TXN_IDLE,
     TXN_OPEN,
     TXN_PREPARING, /* the commit of its Prepare record */
-    TXN_MARKING,   /* its markers */
-    TXN_MARKED,    /* its Complete record, which is delayed to share a batch with the next one */
+    TXN_MARKING,   /* the transaction's markers */
+    TXN_MARKED,    /* the Complete record, which is delayed to share a batch with the next one */
     TXN_PHASE_COUNT_
 };
 

@@ -135,7 +135,7 @@ struct txn_result {
     enum kw_error error;
     struct txn_producer producer; /* TXN_INIT and TXN_END: the identity to continue with */
     uint64_t sequence;            /* of the record that the response depends on */
-    bool after_markers;           /* it also depends on that record's markers */
+    bool after_markers;           /* the response also depends on that record's markers */
 };
 
 /* The error for partition i of a command. */

@@ -19,7 +19,7 @@ struct consumer_list {
 struct consumer_problem_topic {
     uint32_t first; /* the number of its partition 0 */
     uint32_t partitions;
-    struct consumer_list cohorts; /* its subscribers; not empty */
+    struct consumer_list cohorts; /* the topic's subscribers; not empty */
 };
 
 struct consumer_problem {

@@ -70,7 +70,7 @@ static void admit(struct join *j)
 {
     struct consumer_member *m = consumer_put_member(&j->cmd, j->member_id, &j->info);
     if (m->current.epoch <= 0)
-        consumer_set_release(&j->owned); /* it has got nothing from this group yet */
+        consumer_set_release(&j->owned); /* the member has received nothing from this group yet */
     j->cmd.c->next_assignment_ms = 0;    /* a second join would interrupt an eager consumer again */
     (void)consumer_update_target(&j->cmd);
     (void)consumer_reconcile(&j->cmd, m, m->current.epoch, &j->owned);

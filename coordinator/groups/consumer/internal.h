@@ -35,7 +35,7 @@ struct consumer_pattern {
     UT_hash_handle hh;
     struct kw_str text;
     size_t users;  /* subscriptions */
-    bool resolved; /* it has a record */
+    bool resolved; /* the topics that match have been stored in a record */
     struct consumer_names topics;
     /* Live. */
     uint64_t topics_version; /* at the start of the last scan */
@@ -69,8 +69,9 @@ struct consumer_member {
     /* Live. */
     uint64_t session_deadline_ms;
     uint64_t rebalance_deadline_ms; /* to revoke, or to join or sync if classic; UINT64_MAX: none */
-    uint64_t starting_until_ms;     /* it has not acknowledged its new partitions yet */
-    bool acknowledged;              /* for consumer_current_is_news */
+    /* Until then, the member has time to apply its new partitions before any are revoked. */
+    uint64_t starting_until_ms;
+    bool acknowledged; /* the state that consumer_current_is_news keeps */
     struct group_committer committer;
     uint32_t roles_hash; /* of its last heartbeat */
 };

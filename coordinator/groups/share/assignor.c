@@ -6,7 +6,7 @@
 /* Of the other subscribers of a topic. */
 struct peers {
     uint32_t count;
-    uint32_t before; /* those with a lower id */
+    uint32_t before; /* the subscribers with a lower id */
 };
 
 /* Returns those with the same subscription as m, who are usually all. The rest count in by_topic.

@@ -30,7 +30,7 @@ enum kw_error group_share_prepare(struct group_shard *s, struct coord_now now,
  * otherwise NON_EMPTY_GROUP. Creates the group if needed. Part of group_shard_mirror. */
 enum kw_error group_share_mirror(struct group_shard *s, struct kw_str group_id,
                                  struct coord_effects *fx);
-/* It is a share group, and has never had a member. */
+/* Whether the group is a share group that has never had a member. */
 bool group_share_is_unused(struct group_shard *s, struct kw_str group_id);
 /* Takes any group. True if it is an unused share group that no mirror's source has listed for the
  * retention of offsets. That then begins again. Part of group_shard_follow_listing. */

@@ -196,7 +196,7 @@ static enum kw_error check_topology(struct streams_heartbeat *h, struct kb_view 
         return KW_STREAMS_INVALID_TOPOLOGY;
     (void)streams_topology_free(t);
     if (own != NULL && epoch < own->epoch)
-        return KW_NONE; /* it gets the status STALE_TOPOLOGY */
+        return KW_NONE; /* the member gets the status STALE_TOPOLOGY */
     if (own != NULL && sg->members != NULL)
         return refuse(h, KW_INVALID_REQUEST,
                       "The topology differs from that of the group's members. Stop all instances, "

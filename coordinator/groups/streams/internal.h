@@ -48,7 +48,7 @@ struct streams_member {
     uint64_t session_deadline_ms;
     uint64_t rebalance_deadline_ms; /* to revoke; UINT64_MAX: none */
     uint64_t starting_until_ms;     /* for consumer_route_step */
-    bool acknowledged;              /* for consumer_current_is_news */
+    bool acknowledged;              /* the state that consumer_current_is_news keeps */
     struct streams_offsets offsets, end_offsets;
     struct group_committer committer;
 };

@@ -94,7 +94,8 @@ static void add_statuses(struct streams_heartbeat *h, const struct streams_membe
                    kb_arena_printf(h->arena,
                                    "The member's topology epoch is %d, and the group's %d.",
                                    m->info.topology_epoch, t->epoch));
-    /* This keeps the client in its state REBALANCING, so one that has tasks does not get it. */
+    /* The status ASSIGNMENT_DELAYED keeps a client in its state REBALANCING, so a member that has
+     * tasks does not get it. */
     if (assignment_is_delayed(h) && m->current.assigned.count == 0)
         add_status(h, STREAMS_ASSIGNMENT_DELAYED,
                    "The group waits for more members before it assigns tasks.");

@@ -39,7 +39,7 @@ struct streams_subtopology {
     int32_t inputs_count;
     /* Set by streams_topology_resolve. */
     int32_t tasks;
-    uint32_t first_task; /* its position among the tasks of all subtopologies */
+    uint32_t first_task; /* the position of this subtopology's first task among all tasks */
 };
 
 struct streams_topology {
@@ -67,7 +67,7 @@ void streams_topology_encode(const struct kw_streams_group_heartbeat_request_top
 struct streams_topology *streams_topology_new(struct kb_view encoded, const char **ret_why);
 /* Accepts NULL; returns NULL. */
 struct streams_topology *streams_topology_free(struct streams_topology *t);
-/* Its heap use; 0 for NULL. */
+/* The heap memory that the topology uses; 0 for NULL. */
 size_t streams_topology_bytes(const struct streams_topology *t);
 
 /* A hash of the id that stands in for a topic id in sets of tasks. Its first byte is 0. */

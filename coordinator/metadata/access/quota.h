@@ -15,7 +15,8 @@ enum meta_quota_kind {
     META_QUOTA_CONNECTION, /* new connections per second; the only one of an address */
     META_QUOTA_KINDS
 };
-enum { META_THROTTLE_KINDS = META_QUOTA_CONNECTION }; /* those before it delay requests */
+/* The quota kinds before META_QUOTA_CONNECTION delay requests. */
+enum { META_THROTTLE_KINDS = META_QUOTA_CONNECTION };
 enum { META_QUOTAS_MAX = 50000, META_QUOTA_NAME_BYTES_MAX = 1024 };
 
 /* "producer_byte_rate" and so on. */

@@ -27,9 +27,9 @@ enum {
  */
 enum meta_backup_state {
     META_BACKUP_RUNNING = 1,
-    META_BACKUP_WRITTEN,  /* it is whole, but its summary may not be in the bucket yet */
-    META_BACKUP_DONE,     /* it can be restored */
-    META_BACKUP_REMOVING, /* its summary may still be in the bucket */
+    META_BACKUP_WRITTEN,  /* all is saved, but the summary may not be in the bucket yet */
+    META_BACKUP_DONE,     /* the backup can be restored */
+    META_BACKUP_REMOVING, /* the backup's summary may still be in the bucket */
     META_BACKUP_REMOVED,  /* only in records */
     META_BACKUP_FAILED,   /* the image keeps only the latest such backup */
 };
@@ -40,8 +40,8 @@ struct meta_backup_totals {
     uint32_t topics, partitions, groups;
     uint32_t missing; /* partitions; above 0, the backup is incomplete */
     uint64_t data_bytes, uploaded_bytes, index_bytes;
-    /* Partitions that lost their oldest records before they were saved; of those, the ones that
-     * lost all. Both are 0 below kvorum.version 13. */
+    /* `shortened` counts the partitions that lost their oldest records before they were saved, and
+     * `emptied` those of them that lost all records. Both are 0 below kvorum.version 13. */
     uint32_t shortened, emptied;
 };
 struct meta_backup {
@@ -59,7 +59,8 @@ struct meta_backup {
 size_t meta_image_backups(const struct meta_image *image, const struct meta_backup **ret);
 /* The last sequence number that was used; 0 = none. */
 uint64_t meta_backup_last_sequence(const struct meta_image *image);
-/* It lacked nothing when it was made, and no object of it is known to be missing or corrupt. */
+/* Whether the backup lacked nothing when it was made, and none of its objects is known to be
+ * missing or corrupt. */
 bool meta_backup_is_complete(const struct meta_image *image, const struct meta_backup *b);
 /* Each of these four returns NULL if there is none. */
 const struct meta_backup *meta_backup_find(const struct meta_image *image, uint64_t sequence);

@@ -48,7 +48,8 @@ struct meta_restore_problem {
 };
 struct meta_restore_partition {
     uint64_t size_bytes, done_bytes; /* to download */
-    int32_t complete_epoch;          /* its leader had all records committed; -1 = none has */
+    /* The leader epoch whose leader reported all records as committed; -1 = none has. */
+    int32_t complete_epoch;
     struct meta_restore_problem problem;
 };
 struct meta_restore_topic {
@@ -94,7 +95,7 @@ struct meta_restore_totals meta_restore_totals(const struct meta_image *image,
 /* NULL unless its topic awaits records from the running restore. Accepts NULL. */
 const struct meta_restore_partition *meta_restore_partition(const struct meta_image *image,
                                                             const struct meta_partition *p);
-/* Its present leader has reported that all its records are committed. */
+/* Whether the partition's present leader has reported that all restored records are committed. */
 bool meta_restore_is_complete(const struct meta_image *image, const struct meta_partition *p);
 /* The controller would seal a topic or end the restore, if asked to advance. */
 bool meta_restore_can_advance(const struct meta_image *image);

@@ -17,7 +17,7 @@ struct meta_restores {
 
 /* The position of the first topic whose id is not below this one. */
 size_t meta_restore_lower_bound(const struct meta_restore *r, const struct kb_uuid *id);
-/* Its topic awaits records, and every partition is complete. */
+/* Whether the topic still awaits records from the backup, and every partition is complete. */
 bool meta_restore_can_seal(const struct meta_image *image, const struct meta_restore_topic *t);
 
 /* ---- restore_apply.c ---- */

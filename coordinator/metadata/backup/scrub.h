@@ -35,7 +35,8 @@ struct meta_scrub_entry {
     bool corrupt;                     /* otherwise it is missing */
     enum meta_finding_tier tier;
     uint64_t first_backup, last_backup; /* the sequence numbers of those that need it; 0: none */
-    uint64_t compared_backup;           /* that is known of the backups up to this one */
+    /* The newest backup that has been checked for needing the object. */
+    uint64_t compared_backup;
 };
 
 enum meta_scrub_phase {
@@ -51,7 +52,7 @@ struct meta_scrub_cursor {
     uint32_t topic;
     uint32_t partition;
     int64_t offset;
-    int64_t end_offset;              /* of the partition, when the pass reached it */
+    int64_t end_offset;              /* the partition's end offset when the pass reached it */
     int64_t started_ms, finished_ms; /* wall clock, of the last pass that did so; 0: none */
 };
 
@@ -82,11 +83,11 @@ const struct meta_topic *meta_scrub_topic(const struct meta_image *image, const 
 const struct meta_tier *meta_scrub_tier(const struct meta_image *image, const struct kb_uuid *id,
                                         int32_t partition);
 
-/* Its tiered partition still needs it, or may. */
+/* Whether the tiered partition still needs the missing or corrupt object, or may need it. */
 bool meta_finding_is_in_tier(const struct meta_image *image, const struct meta_scrub_entry *f);
 /* A backup that is done needs it. */
 bool meta_finding_is_in_backup(const struct meta_image *image, const struct meta_scrub_entry *f);
-/* It is known which of the backups that are done need each finding. */
+/* Whether it is known, for each finding, which of the finished backups need its object. */
 bool meta_findings_are_compared(const struct meta_image *image);
 /* The findings that a restore of this backup would meet. Above 0, the backup is *damaged*. */
 uint32_t meta_backup_damage(const struct meta_image *image, uint64_t sequence);

@@ -9,7 +9,8 @@
 
 /* The only folder in which this cluster writes. */
 uint64_t meta_bucket_folder(const struct meta_image *image);
-/* Its last folder in a history. Each quorum recovery begins a history, and the first is 0. */
+/* The cluster's last folder in the given history. Each quorum recovery begins a history, and the
+ * first is 0. */
 uint64_t meta_history_folder(const struct meta_image *image, size_t history);
 
 struct meta_folder_marker {

@@ -8,7 +8,7 @@
 
 enum { META_STORE_KEYS = 11 };
 
-/* Its name has no prefix: "ssl.keystore.location". */
+/* Returns the key at this index. The key's name has no listener prefix: "ssl.keystore.location". */
 const struct meta_key *meta_store_key(int index);
 /* The index of a config's key, or -1 if it is no such config. Unless listener is NULL, the config
  * must be one of that listener, whose name may be in any case. */

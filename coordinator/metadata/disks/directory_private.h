@@ -9,8 +9,8 @@
 
 /* ---- directory_spread.c ---- */
 
-/* How many replicas each directory has, with those that one command has added. Set only the
- * controller to start; its image must not change meanwhile. */
+/* Counts the replicas in each directory, including those that the running command has added. To
+ * start, set only `controller`, whose image must not change while the struct is in use. */
 struct meta_spread {
     const struct meta_controller *controller;
     bool counted;

@@ -1,4 +1,4 @@
-/* Which of its broker's directories gets a new replica (rule 9.11). */
+/* Chooses which of a broker's log directories gets a new replica (rule 9.11). */
 #include <string.h>
 
 #include "coordinator/metadata/controller_private.h"

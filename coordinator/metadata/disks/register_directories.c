@@ -8,7 +8,8 @@
 #include "proto/cluster/unpack.h"
 #include "proto/kafka/error.h"
 
-/* Its only log directory also holds its metadata log, as in every release. */
+/* Whether the broker has only one log directory, which also holds its metadata log. Every release
+ * supports that layout. */
 static bool is_plain(const struct meta_register_request *req)
 {
     return req->directories_count == 0 ||

@@ -11,9 +11,9 @@ struct meta_arrival {
     bool is_new;                                /* not on record */
     bool rolled_back;                           /* rule 8.4 */
     bool unclean; /* weak logs may have lost what was acknowledged (4.4) */
-    bool emptied; /* it is no longer listed, and no replica is known to stay in it */
+    bool emptied; /* the directory is no longer listed, and no replica is known to stay in it */
 };
-/* It borrows from the request and the image. */
+/* The directories of a registering broker. The struct borrows from the request and the image. */
 struct meta_arrivals {
     const struct meta_register_request *req;
     struct meta_directory_report only;  /* made up for a request without a list */

@@ -37,7 +37,7 @@ static bool lags(const struct meta_plan *plan, const struct disk *d, uint64_t wa
     const struct meta_controller *c = plan->c;
     size_t others = 0;
     size_t faster = 0;
-    if (d->slow) /* it must be well below the limits to return */
+    if (d->slow) /* a slow disk must be well below the limits to count as normal again */
         wait_us *= 2;
     if (wait_us <= (uint64_t)c->config.slow_disk.wait_ms * 1000)
         return false;
@@ -94,7 +94,7 @@ static bool is_found_slow(const struct meta_plan *plan, const struct disk *d,
     w->sampled_ms = now_ms;
     if (!lags(plan, d, sample->wait_us))
         return false;
-    if (w->lag.since_ms == 0) { /* it began somewhere after the previous heartbeat */
+    if (w->lag.since_ms == 0) { /* The lag began at some time after the previous heartbeat. */
         w->lag.since_ms = w->heard_ms != 0 ? w->heard_ms : now_ms;
         w->lag.bytes = w->lag.samples = 0;
     }

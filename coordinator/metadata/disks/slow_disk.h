@@ -13,8 +13,8 @@ struct meta_slow_disk_config {
 
 /* A broker's appends since its previous heartbeat. */
 struct meta_disk_sample {
-    uint64_t wait_us; /* their mean, or the age of an unfinished one if higher; 0 = none */
-    uint64_t bytes;   /* that became durable */
+    uint64_t wait_us; /* the mean wait, or the age of an unfinished append if higher; 0 = none */
+    uint64_t bytes;   /* bytes that became durable */
 };
 
 /* Whether p's ISR does without slow disks: it has two other fit members, and the minimum. */

@@ -12,9 +12,9 @@ enum {
     META_MIRRORS_MAX = 64,
     META_MIRROR_NAME_MAX = 64,
     META_MIRROR_TEXT_MAX = 8192,      /* the source's addresses, and each regular expression */
-    META_MIRROR_TOPICS_MAX = 100000,  /* of one mirror, with those whose copy was deleted */
-    META_MIRROR_GROUPS_MAX = 100000,  /* that one mirror hands over */
-    META_MIRROR_HANDOVERS_MAX = 1000, /* of one promote */
+    META_MIRROR_TOPICS_MAX = 100000,  /* in one mirror, including deleted copies */
+    META_MIRROR_GROUPS_MAX = 100000,  /* groups that one mirror hands over */
+    META_MIRROR_HANDOVERS_MAX = 1000, /* groups in one `promote` */
     META_MIRROR_STOP_PARTITIONS_MAX = 50000, /* of one promote or failover, which is one batch */
     META_MIRROR_EPOCHS_MAX = 16,             /* source epochs that a partition remembers */
     META_MIRROR_REASON_MAX = 32,
@@ -49,7 +49,7 @@ struct meta_mirror {
     int64_t start_ms;
     bool follows_deletions;
     bool acls;
-    bool narrow_acls; /* they are copied no wider than the selection */
+    bool narrow_acls; /* ACLs are copied no wider than the selection */
     bool paused;
     bool forced; /* the last `promote` does not wait for what is skipped or halted */
     enum meta_mirror_phase phase;
@@ -83,15 +83,16 @@ size_t meta_mirror_absent(const struct meta_mirror *m, const struct meta_mirror_
 bool meta_mirror_excludes(const struct meta_mirror *m, const char *topic,
                           const struct kb_uuid *source_id);
 
-/* A group that `promote` has named (rule 14.16). */
+/* A consumer group that `promote` has named for a handover (rule 14.16). */
 struct meta_mirror_group {
     struct kw_str id;
     bool waits;
-    struct meta_commits commits; /* all of its offsets at its last handover, if it has had one */
+    struct meta_commits commits; /* the group's offsets at its last handover, if it has had one */
 };
-/* By id. */
+/* Sets *ret to the mirror's groups, sorted by id and borrowed from the image, and returns their
+ * number. */
 size_t meta_mirror_groups(const struct meta_mirror *m, const struct meta_mirror_group **ret);
-/* NULL if there is none. */
+/* Returns the mirror's group with this id, or NULL. */
 const struct meta_mirror_group *meta_mirror_group_find(const struct meta_mirror *m,
                                                        struct kw_str id);
 
@@ -103,8 +104,8 @@ const struct kw_acl *meta_mirror_acl_at(const struct meta_mirror *m, size_t i);
 
 /* The operator chose not to copy the records below this offset. 0 for most partitions. */
 int64_t meta_mirror_start_offset(const struct meta_partition *p);
-/* m has made t writable, and its source should have got nothing for it since. That is not so after
- * a failover or a reversal. t may be NULL. */
+/* Whether m has made t writable by a promotion, after which the source should have received nothing
+ * for t. False after a failover or a reversal. t may be NULL. */
 bool meta_mirror_has_promoted(const struct meta_mirror *m, const struct meta_topic *t);
 /* The copy is not being promoted, and all of it has halted as `deleted` or `recreated`. */
 bool meta_mirror_is_orphan(const struct meta_topic *t);

@@ -37,7 +37,7 @@ struct meta_verdict meta_mirror_stop(struct meta_mirror_command *k,
 
 /* ---- mirror_groups.c ---- */
 
-/* Of the groups that a `promote` names. */
+/* Begins the handovers of the groups that a `promote` names. */
 struct meta_verdict meta_mirror_begin_handovers(struct meta_mirror_command *k,
                                                 const Kvorum__MirrorRequest__Selection *req);
 void meta_mirror_cancel_handovers(struct meta_mirror_command *k);
@@ -56,7 +56,8 @@ void meta_mirror_note_retention(struct meta_mirror_command *k, const struct meta
 
 /* ---- mirror_alter.c ---- */
 
-/* It has no control characters, and at most META_MIRROR_TEXT_MAX bytes. */
+/* Whether the text has no control characters, and at most META_MIRROR_TEXT_MAX bytes. With `ascii`,
+ * other characters than ASCII are refused too. */
 bool meta_mirror_text_is_plain(const char *text, bool ascii);
 /* Sets the exclusions, start and deletions that s has, and checks all filters. m borrows from s. */
 struct meta_verdict meta_mirror_take_options(struct meta_mirror_command *k,
@@ -66,7 +67,8 @@ struct meta_verdict meta_mirror_take_options(struct meta_mirror_command *k,
 struct meta_verdict meta_mirror_take_changes(struct meta_mirror_command *k,
                                              const Kvorum__MirrorSettings *s,
                                              struct meta_mirror *m);
-/* It ignores the start, which does not last. */
+/* Whether two mirrors have the same options. The start time is ignored, because it is cleared once
+ * the mirror has started. */
 bool meta_mirror_same_options(const struct meta_mirror *a, const struct meta_mirror *b);
 /* The update's source_brokers and started. */
 struct meta_verdict meta_mirror_take_findings(struct meta_mirror_command *k,

@@ -135,7 +135,7 @@ struct meta_verdict meta_mirror_take_changes(struct meta_mirror_command *k,
                            m->name, m->source_cluster_id);
     if (s->source != NULL && !same_text(s->source, m->source)) {
         m->source = s->source;
-        m->source_brokers = NULL; /* they may belong to another listener */
+        m->source_brokers = NULL; /* the known brokers may belong to another listener */
     }
     if (s->acls) {
         m->acls = true;

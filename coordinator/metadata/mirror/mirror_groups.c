@@ -1,4 +1,5 @@
-/* Groups that a mirror hands over while their topics stay copies (rule 14.16). */
+/* The consumer groups that a mirror hands over to this cluster while their topics are still being
+ * copied (rule 14.16). */
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
 #include "proto/base/mem.h"
@@ -105,7 +106,8 @@ static bool is_waiting(const struct meta_mirror_group *g)
     return g != NULL && g->waits;
 }
 
-/* One batch must be able to cancel or finish all that wait. */
+/* The waiting handovers are limited in number and size, because one batch of records must be able
+ * to cancel or finish them all. */
 struct meta_verdict meta_mirror_begin_handovers(struct meta_mirror_command *k,
                                                 const Kvorum__MirrorRequest__Selection *req)
 {
@@ -166,7 +168,7 @@ struct meta_verdict meta_mirror_finish_handovers(struct meta_mirror_command *k,
         const Kvorum__MirrorHandover *h = update->handovers[i];
         const struct meta_mirror_group *g = meta_mirror_group_find(k->mirror, id_of(&h->group));
         if (!is_waiting(g))
-            continue; /* a repeat */
+            continue; /* the handover is finished already */
         meta_mirror_emit_group(
             k->mirror,
             (struct meta_mirror_group){g->id, false, {true, h->commits_count, h->commits_sum}},

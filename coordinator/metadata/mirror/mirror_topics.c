@@ -375,7 +375,8 @@ void meta_mirror_update_topics(struct meta_mirror_command *k,
         grow_collected(&u);
         return;
     }
-    /* Their placement would not count the new topics' replicas against the brokers' limit. */
+    /* New partitions of existing topics wait for a later update, because their placement would not
+     * count the new topics' replicas against the brokers' limit. */
     for (int32_t i = 0; i < u.growths.topics_count; i++)
         verdicts[u.growth_items[i]] = meta_mirror_later();
 }
