@@ -26,7 +26,7 @@ enum {
     UNREAD_MS = 1000,     /* with other responses than records */
     STALLED_MS = 2000,    /* if it never began to read, while others wait */
     SLOW_MS = 10000,      /* any consumer */
-    ABANDONED_MS = 60000, /* it has given up its request by then */
+    ABANDONED_MS = 60000, /* the client has given up its request by then */
     BURST_MS = 500,       /* meanwhile, only the kernel's buffers may have taken the output */
 };
 

@@ -42,7 +42,7 @@ struct kb_flow {
     struct kb_budget waiting;  /* fetches that wait for records */
     /* Private. */
     struct kb_budget responses_;            /* decoded requests and unsent responses */
-    LIST_HEAD(, kb_flow_account) accounts_; /* those with output */
+    LIST_HEAD(, kb_flow_account) accounts_; /* the accounts that have output */
     uint64_t now_ms_;                       /* of the last kb_flow_tick */
     uint64_t refused_ms_;                   /* since when every grant has been refused */
 };

@@ -1,7 +1,7 @@
 #ifndef KB_MINMAX_H
 #define KB_MINMAX_H
 
-/* For sizes, counts and times, which are never negative. */
+/* Minimum and maximum of sizes, counts and times, which are never negative. */
 
 #include <stdint.h>
 

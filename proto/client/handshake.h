@@ -26,7 +26,7 @@ enum kcl_step {
     KCL_READY,
     KCL_RECONNECT,       /* the settings had no mechanism, and now have the broker's best one */
     KCL_NO_VERSIONS,     /* see error */
-    KCL_CONTROLLER,      /* it is a controller's listener */
+    KCL_CONTROLLER,      /* the address is a controller's listener */
     KCL_NO_SASL,         /* see error */
     KCL_WRONG_MECHANISM, /* see offered */
     KCL_REFUSED,         /* see error and error_message */
@@ -47,7 +47,7 @@ struct kcl_handshake {
     } request;
     struct kb_buf message; /* the next one of the mechanism */
 
-    /* These are borrowed from the last response. */
+    /* The following members are borrowed from the last response. */
     int16_t error;
     struct kw_str error_message;
     struct kb_view reply;
@@ -63,7 +63,7 @@ struct kcl_handshake {
     } versions_[KCL_API_KEYS];
 };
 
-/* It must not be running. */
+/* Starts a handshake and returns its first step. h must not be running one already. */
 enum kcl_step kcl_handshake_start(struct kcl_handshake *h, const struct kcl_options *options);
 enum kcl_step kcl_handshake_take(struct kcl_handshake *h, const void *response, uint64_t now_ms);
 /* With KS_CONTINUE, the caller has filled `message`. With KS_REFUSED, it has set client.why. */

@@ -5,7 +5,7 @@
 
 #include <stdbool.h>
 
-/* Those that are supported. One '*' stands for any text. The list ends with NULL. */
+/* The supported client settings. One '*' stands for any text. The list ends with NULL. */
 extern const char *const kcl_keys[];
 
 /* librdkafka's name for a key. It applies only if neither that key nor its rival is set. */

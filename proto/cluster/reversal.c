@@ -181,7 +181,8 @@ static void count_offsets(const struct kc_topic_logs *source, const struct kc_to
                 if (other->start <= other->start_offset)
                     add(&plan->before_start, lower(other->start_offset, log->end) - log->start);
                 else
-                    start = higher(start, other->start); /* it will follow that deletion */
+                    /* The source will follow the deletion on the copy. */
+                    start = higher(start, other->start);
                 plan->cuts_transaction |= i < plan->rewind.n_partitions && log->end > common &&
                                           other->stable_end < plan->common_ends[i];
             }
@@ -225,7 +226,8 @@ struct kc_reversal kc_reversal_plan(struct kb_arena *arena, const struct kc_topi
         plan.common_ends[i] = common_end(source->partitions[i].leader, log);
         plan.replaced = plan_partition(arena, &source->partitions[i], log, plan.common_ends[i],
                                        &items[i]);
-        if (plan.common_ends[i] < log->copied_end) /* it has lost records of an unknown age */
+        /* The source has lost records of an unknown age. */
+        if (plan.common_ends[i] < log->copied_end)
             r->complete_as_of_ms = 0;
     }
     for (size_t i = 0; i < count && plan.replaced == NULL; i++) {

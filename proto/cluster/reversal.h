@@ -14,7 +14,7 @@ struct kc_topic_logs {
     const Kvorum__MirrorTopicLogs *topic; /* of the newest metadata; NULL: no usable response */
     struct kc_partition_logs {
         const Kvorum__MirrorLog *leader; /* NULL: it has not responded */
-        uint32_t replicas;               /* that have */
+        uint32_t replicas;               /* the replicas that have responded */
         int64_t compacted_below;
     } * partitions;
     bool complete; /* every leader has responded, or the topic does not exist */
@@ -28,7 +28,7 @@ struct kc_reversal {
     Kvorum__MirrorRewind rewind;
     const char *replaced;           /* why nothing can be kept, as a static text; or NULL */
     int64_t kept, trashed, missing; /* offsets */
-    int64_t before_start;           /* those that the copy's start position has left out */
+    int64_t before_start;           /* offsets that the copy's start position has left out */
     int64_t *common_ends;           /* for each of rewind.partitions; its offset may be lower */
     bool cuts_transaction;          /* a tail may commit records that the copy has aborted */
 };

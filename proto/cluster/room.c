@@ -13,7 +13,8 @@ bool kc_directory_is_lighter(const struct kc_directory_load *a, const struct kc_
         return a->own_replicas < b->own_replicas;
     if (a->replicas > b->replicas + 1 || b->replicas > a->replicas + 1)
         return a->replicas < b->replicas;
-    /* A follower leaves the directory with fewer leaders to the next replica, which may lead. */
+    /* A replica that will follow takes the directory with more leaders, which leaves the other
+     * directory to a replica that leads. */
     if (a->own_leaders != b->own_leaders)
         return preferred_leader == (a->own_leaders < b->own_leaders);
     if (a->replicas != b->replicas)
@@ -92,7 +93,7 @@ int64_t kc_room_left(struct kc_room room, size_t directory, enum kc_space_class 
 
 int64_t kc_room_spread(struct kc_room room, enum kc_space_class class)
 {
-    int64_t least = INT64_MAX; /* for one directory */
+    int64_t least = INT64_MAX; /* the least room in any one directory */
     int64_t preferred = 0;
     for (size_t i = 0; i < room.count; i++) {
         int64_t left = kc_room_left(room, i, class);

@@ -4,8 +4,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Who may take the last free space of a volume (rule 9.7). Each class stops at a higher floor than
- * the one before it. */
+/* The classes of writes that compete for the last free space of a volume (rule 9.7). Each class
+ * must leave more space free, its floor, than the one before it. */
 enum kc_space_class {
     KC_SPACE_CLEANUP, /* a temporary file that frees more than it takes */
     KC_SPACE_RECORD,
@@ -14,7 +14,7 @@ enum kc_space_class {
     KC_SPACE_OPTIONAL, /* what can do without the space: balancing, and replaced segments */
 };
 
-enum { KC_SPACE_WARNING_PERCENT = 15 }; /* free */
+enum { KC_SPACE_WARNING_PERCENT = 15 }; /* the free space below which a volume is almost full */
 
 /* The free bytes that a class must leave. margin_bytes is the volume's margin. */
 static inline uint64_t kc_space_floor(enum kc_space_class class, uint64_t total_bytes,
@@ -22,8 +22,9 @@ static inline uint64_t kc_space_floor(enum kc_space_class class, uint64_t total_
 {
     static const struct {
         uint8_t half_margins;
-        uint8_t percent, gib_max; /* of the volume, in addition */
-        uint8_t least_percent;    /* of the volume, in all */
+        /* Added to the margins: a percentage of the volume, up to gib_max GiB. */
+        uint8_t percent, gib_max;
+        uint8_t least_percent; /* the floor is at least this percentage of the volume */
     } floors[] = {
         [KC_SPACE_CLEANUP] = {1, 0, 0, 0},
         [KC_SPACE_RECORD] = {2, 0, 0, 0},
@@ -45,8 +46,8 @@ static inline bool kc_volume_is_almost_full(uint64_t free_bytes, uint64_t total_
     return (double)free_bytes < (double)total_bytes * KC_SPACE_WARNING_PERCENT / 100;
 }
 
-/* The free space that a compaction needs to copy this many bytes, or a trim that an operator has
- * ordered. The rest is for the producers meanwhile. */
+/* The free space that a compaction, or a trim that an operator has ordered, needs to copy this many
+ * bytes. The extra quarter is for what producers write meanwhile. */
 static inline uint64_t kc_rewrite_room(uint64_t copy_bytes)
 {
     return copy_bytes + copy_bytes / 4;

@@ -4,7 +4,8 @@
 /* A StatusResponse with so many notices of one severity may have omitted further ones. */
 enum { KC_STATUS_NOTICES_MAX = 64 };
 
-/* Begins the key of a notice about background work that keeps failing. The work's name follows. */
+/* The prefix of the key of a notice about background work that keeps failing. The work's name
+ * follows it. */
 #define KC_NOTICE_FAILING "failing:"
 
 #endif

@@ -77,7 +77,7 @@ struct pieces {
 struct piece {
     struct kw_str text;
     struct kw_str format;
-    char separator; /* that follows it; '\0' after the last */
+    char separator; /* the character after the piece; '\0' after the last */
 };
 
 __attribute__((format(printf, 1, 0))) static struct pieces pieces_of(const char *format,

@@ -19,8 +19,8 @@ const char *kw_client_class_name(enum kw_client_class client);
 
 /* The class of a connection that is still unknown, after this request. */
 enum kw_client_class kw_client_of_request(int16_t api_key, int16_t api_version);
-/* The class that an ApiVersions request of this version suggests. It holds for that request only.
- */
+/* Guesses the kind of client from the version of its ApiVersions request. The guess holds for that
+ * request only. */
 enum kw_client_class kw_client_of_api_versions(int16_t api_version);
 /* The class of a connection that has named its software in ApiVersions. */
 enum kw_client_class kw_client_of_software(const char *name);

@@ -118,7 +118,8 @@ static bool is_word_character(uint8_t ch)
 static void read_word(struct parser *p)
 {
     while (is_word_character(peek(p))) {
-        /* They would silently become part of a name or password. */
+        /* Typographic characters are refused, because they would silently become part of a name or
+         * password. */
         if (ks_skip_prefix(&p->rest, "\xe2\x80") || ks_skip_prefix(&p->rest, "\xc2\xa0"))
             fail(p, "there is a typographic quote, dash or space. Use the ASCII character");
         uint8_t ch = take(p);
