@@ -8,7 +8,8 @@
 struct log_retention {
     int64_t ms, bytes; /* -1: no limit */
     int64_t bound;     /* no record at or above it is removed */
-    bool uploaded;     /* they stay readable, so future timestamps need not keep them here */
+    /* The segments stay readable in the bucket, so future timestamps need not keep them here. */
+    bool uploaded;
 };
 /* What log_clean_by_retention applies. */
 struct log_retention log_own_retention(const struct log *log, int64_t bound);
@@ -26,10 +27,12 @@ static inline int64_t log_tiered_age_ms(int64_t by_timestamps_ms, int64_t by_clo
     return by_clock_ms >= TRUSTED_AFTER_MS && by_timestamps_ms > by_clock_ms ? by_timestamps_ms
                                                                              : by_clock_ms;
 }
-/* While they are held, retention, trims and a rising start offset delete no segment. The caller
- * repeats the first two; the release catches up with the third. */
+/* While the segments are held, retention, trims and a rising start offset delete none of them.
+ * After the release, the caller must repeat retention and trims; the log itself catches up with the
+ * start offset. */
 void log_hold_segments(struct log *log, bool held);
-/* Why a deleted segment's file could not be removed; 0 once another attempt has succeeded. */
+/* The error with which the file of a deleted segment could not be removed; 0 once another attempt
+ * has succeeded. */
 int log_removal_error(const struct log *log);
 /* An expired segment is being read to verify its age. A later pass deletes it. */
 bool log_is_checking_age(const struct log *log);

@@ -12,14 +12,14 @@ enum {
 };
 
 struct staged_file {
-    char *path; /* its new bytes are in path.tmp */
-    bool first; /* must be durable before the others get their names */
+    char *path; /* the file's new bytes are in path.tmp */
+    bool first; /* must be durable before the other files are renamed */
 };
 
 struct log_closing {
     struct log_job j;
-    struct log_seal seal; /* without a directory: nothing is written */
-    int failure;          /* of the log, before */
+    struct log_seal seal; /* if seal.dir is NULL, nothing is written */
+    int failure;          /* the log's failure from before the close, or 0 */
     bool has_reservation;
     bool directory_dirty;
     struct staged_file files[FILES_MAX];
@@ -30,7 +30,7 @@ struct log_closing {
 
 /* ---- in the job ---- */
 
-/* What the next sync covers. It owns the strings. */
+/* The paths that the next sync covers. The struct owns the strings. */
 struct dirty {
     struct kb_fs_path *paths;
     size_t count, capacity;
@@ -43,7 +43,7 @@ static void dirty_add(struct dirty *d, char *path, enum kb_fs_type type)
     d->paths[d->count++].type = type;
 }
 
-/* Leaves it empty. */
+/* Syncs all paths in d, and empties it. */
 static int dirty_sync(struct kb_fs *fs, struct dirty *d)
 {
     int r = d->count > 0 ? kb_fs_sync_all(fs, d->paths, d->count) : 0;
@@ -54,7 +54,8 @@ static int dirty_sync(struct kb_fs *fs, struct dirty *d)
     return r;
 }
 
-/* Gives back what was reserved behind the segment, also by a process that has crashed. */
+/* Frees the space that was preallocated behind the segment's end, also if a process that has since
+ * crashed allocated it. */
 static int end_segment(struct kb_fs *fs, const struct log_closing *c, const char *path)
 {
     struct kb_fs_stat st;
@@ -63,7 +64,7 @@ static int end_segment(struct kb_fs *fs, const struct log_closing *c, const char
     if (r == 0 && st.type != KB_FS_FILE)
         r = -KB_ENOENT;
     if (r == 0 && st.size != c->seal.size_bytes)
-        r = -KB_EIO; /* somebody else wrote here, or the disk lies */
+        r = -KB_EIO; /* another process has written here, or the disk has lost data */
     if (r < 0 || (!c->has_reservation && st.allocated_bytes < st.size + BLOCK_BYTES))
         return r;
     r = kb_fs_open(fs, path, KB_FS_WRITE, &fd);
@@ -80,7 +81,8 @@ static int prepare_segment(struct kb_fs *fs, struct log_closing *c, struct dirty
     int r = path != NULL ? end_segment(fs, c, path) : c->failure;
     bool is_owed = r == 0 && path != NULL && s->debt.segment != NULL &&
                    strcmp(s->debt.segment, path) == 0;
-    /* Also for a corrupt log: once it is renamed as stray, no replay finds it. */
+    /* The segment that relies on the journal is synced even if the log is corrupt, because no
+     * replay finds a log that has been renamed as stray. */
     int synced = is_owed ? 0 : log_journal_debt_sync(fs, &s->debt);
     if (r == 0 && (is_owed || s->sync))
         dirty_add(segments, path, KB_FS_FILE);
@@ -98,7 +100,7 @@ static bool has_bytes(struct kb_fs *fs, const char *path, const struct kb_buf *b
     return equal;
 }
 
-/* Takes the path. */
+/* Writes the bytes to path.tmp, unless the file has them already. Takes ownership of the path. */
 static void stage(struct kb_fs *fs, struct log_closing *c, char *path, const struct kb_buf *bytes,
                   bool first)
 {
@@ -125,11 +127,12 @@ static void stage_files(struct kb_fs *fs, struct log_closing *c, struct dirty *f
     char *copy = kb_asprintf("%s/" LOG_FILE_EPOCHS_COPY, s->dir);
     log_epochs_format(&s->epochs, &epochs);
     c->result = kb_fs_stat(fs, copy, &st);
-    if (st.type == KB_FS_FILE) /* it must never be the older one */
+    if (st.type == KB_FS_FILE) /* the copy must never be older than the epochs file */
         stage(fs, c, copy, &epochs, true);
     else
         (void)kb_free(copy);
-    if (s->aborted.size != 0) /* the snapshot refers to it */
+    /* The producer snapshot refers to the index of aborted transactions. */
+    if (s->aborted.size != 0)
         stage(fs, c, kb_asprintf("%s/" LOG_FILE_ABORTED, s->dir), &s->aborted, true);
     stage(fs, c, log_segment_path(s->dir, s->base_offset, ".index"), &s->offsets, false);
     stage(fs, c, log_segment_path(s->dir, s->base_offset, ".timeindex"), &s->times, false);
@@ -141,7 +144,8 @@ static void stage_files(struct kb_fs *fs, struct log_closing *c, struct dirty *f
         dirty_add(files, kb_asprintf("%s.tmp", c->files[i].path), KB_FS_FILE);
 }
 
-/* Renames the staged files of one round, or removes them after a failure. True if any has moved. */
+/* Renames the staged files whose `first` matches, or removes them after a failure. Returns whether
+ * any file was renamed. */
 static bool install(struct kb_fs *fs, struct log_closing *c, bool first)
 {
     bool moved = false;
@@ -159,7 +163,8 @@ static bool install(struct kb_fs *fs, struct log_closing *c, bool first)
     return moved && c->result == 0;
 }
 
-/* Snapshots that neither start a segment nor end the log served former clean stops. */
+/* Removes the producer snapshots that are neither at the start of a segment nor at the end of the
+ * log. Earlier clean stops have left those behind. */
 static int remove_old_snapshots(struct kb_fs *fs, struct log_closing *c)
 {
     const struct log_seal *s = &c->seal;
@@ -200,7 +205,7 @@ static void fail_all(struct log_closing **batch, size_t count, int result)
 }
 
 /* A failed sync is final (rule 9.3). Linux reports a write error only once, so the journal and
- * these syncs must know of each other's. */
+ * these syncs must share their errors. */
 static void sync_segments(struct kb_fs *fs, struct log_closing **batch, size_t count,
                           struct dirty *segments)
 {
@@ -256,7 +261,8 @@ static int batch_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct log_closer *closer = (struct log_closer *)job;
     close_batch(fs, closer->batch, closer->count);
-    /* A batch needs space for the old and the new files of all its logs. */
+    /* A batch needs space for the old and the new files of all its logs, so a log that found no
+     * space is tried again alone. */
     for (size_t i = 0; closer->count > 1 && i < closer->count; i++) {
         if (closer->batch[i]->result == -KB_ENOSPC)
             close_batch(fs, &closer->batch[i], 1);
@@ -316,8 +322,8 @@ static void close_end(void *arg)
         log_step_done(log, log->close_result);
 }
 
-/* Who closes frees the log: first the reads that other threads have in hand must be back. None
- * begins any more. */
+/* The caller of the close frees the log, so its callback waits until the reads on other threads
+ * have returned. No new read begins. */
 static void close_finish(struct log *log, struct log_job *j, int result)
 {
     log->phase = LOG_CLOSED;
@@ -338,7 +344,8 @@ static void close_begin(struct log *log, struct log_step *step)
         log_seal_take(log, &c->seal, log->durable < log->end);
         c->has_reservation = log->allocated_bytes > c->seal.size_bytes;
     }
-    c->directory_dirty = log->files_changed; /* a start after a clean close syncs no directory */
+    /* The directory must be synced now, because a start after a clean close syncs none. */
+    c->directory_dirty = log->files_changed;
     if (log->closer == NULL) {
         log_job_lane(log, &c->j, close_alone, close_finish, close_release);
         return;

@@ -38,7 +38,7 @@ struct log_copy {
     struct log_dir *target;
     struct log_volume_limits limits;
     enum kc_space_class class;
-    bool yielded; /* written by the job */
+    bool yielded; /* set by the job if the target has no space for a copy */
     unsigned source_disk, target_disk;
     char *topic;
     int32_t partition;
@@ -301,7 +301,7 @@ static int read_run(struct kb_job *job, struct kb_fs *fs)
 static void read_done(struct kb_job *job, int result)
 {
     struct log_copy *c = (struct log_copy *)job;
-    if (result == -KB_ENOENT && !c->pass.last) { /* it was removed or truncated meanwhile */
+    if (result == -KB_ENOENT && !c->pass.last) { /* the file was removed or truncated meanwhile */
         c->pass.position++;
         c->piece = kb_free(c->piece);
         result = 0;
@@ -370,7 +370,8 @@ void log_copy_step(struct log_copy *c, const struct log *log, size_t max_bytes)
     KB_ASSERT(c->status.error == 0);
     KB_ASSERT(c->status.state < LOG_COPY_COMPLETE);
     KB_ASSERT(max_bytes > 0);
-    /* A closed log serves nobody until its copy is complete. */
+    /* The copy of a closed log may take the space of records, because that log serves nobody until
+     * its copy is complete. */
     c->class = log->phase == LOG_CLOSED ? KC_SPACE_RECORD : KC_SPACE_COPY;
     if (c->piece != NULL) {
         submit(c, c->target_disk, write_run, write_done);

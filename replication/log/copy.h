@@ -18,7 +18,7 @@ enum log_copy_state {
     LOG_COPY_BEHIND,
     LOG_COPY_CAUGHT_UP, /* little is left, so the log may be closed */
     LOG_COPY_COMPLETE,
-    LOG_COPY_INSTALLED, /* it has the log's name and checkpoints, durably */
+    LOG_COPY_INSTALLED, /* the copy durably has the log's name and checkpoints */
 };
 
 struct log_copy_status {
@@ -26,7 +26,8 @@ struct log_copy_status {
     bool busy; /* of the functions below, only log_copy_status is legal */
     int error; /* final; -KB_ECORRUPT: the copy differs from the log */
     bool error_in_target;
-    bool yielded;        /* with -KB_ENOSPC: the rest of the target's space is for records (9.17) */
+    /* With -KB_ENOSPC: the target's remaining space is reserved for records (9.17). */
+    bool yielded;
     uint64_t size_bytes; /* of the copied segments */
     uint64_t io_bytes;   /* all that it has written */
 };

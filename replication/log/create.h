@@ -11,7 +11,8 @@
  * while a batch runs form the next one. Owned by the state loop. */
 
 struct log_creation {
-    /* Its done is called in any case. Its run takes over if the directory exists already. */
+    /* The job's `done` is called in any case. The job's `run` takes over if the directory exists
+     * already. */
     struct kb_job *job;
     unsigned disk;   /* the same for all of one creator */
     const char *dir; /* borrowed */

@@ -13,7 +13,7 @@ struct txn {
     int32_t coordinator_epoch;
     int64_t marker_offset; /* -1: any free offset ... */
     int64_t marker_below;  /* ... and it ended below this one, which may lie after the range */
-    bool awaits_marker;    /* it committed, but maybe after the range */
+    bool awaits_marker;    /* the transaction committed, but maybe after the range */
 };
 
 struct loss {
@@ -103,7 +103,7 @@ static void add_open_txn(struct loss *l, const struct log_producer_info *info)
             continue;
         }
         if (a->marker_offset < l->range.to)
-            return; /* it is listed already */
+            return; /* the transaction is listed already */
         goes_on = true;
     }
     /* The earlier range is given up first, and may end this transaction. */

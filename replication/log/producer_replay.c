@@ -107,7 +107,8 @@ static void replay_finish(struct log *log, struct log_job *j, int result)
 {
     struct replay_job *p = (struct replay_job *)j;
     const struct log_ranges *met = &p->replay.met;
-    if (p->view.generation != log->generation) { /* that truncation replays again */
+    /* The log was truncated meanwhile, and the truncation starts its own replay. */
+    if (p->view.generation != log->generation) {
         p->done(log, 0);
         return;
     }

@@ -327,7 +327,7 @@ static int split_rest(struct rewrite *w, const struct log_scan *whole, struct lo
     struct log_resume resume;
     scan.position = w->replaced.position;
     if (w->padded && scan.position > w->in->range.position)
-        scan.position--; /* that batch may directly follow the head */
+        scan.position--; /* the next batch may directly follow the head */
     scan.limit = log_range_end_position(rest);
     scan.next_offset = rest->from - 1;
     scan.fills_unreadable = true;

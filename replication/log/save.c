@@ -12,7 +12,7 @@ enum { PRODUCER_BYTES = 150, SKIPPED = 1 };
 struct save {
     char *dir;
     struct log_volume_limits limits;
-    int obstacle; /* with SKIPPED */
+    int obstacle; /* with SKIPPED: the error that prevented the save */
     struct log_saved end;
     struct log_savepoint point;
     struct kb_buf aborted;

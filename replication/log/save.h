@@ -13,7 +13,7 @@ struct log_save_status {
     uint64_t unsaved_bytes; /* of the active segment */
     uint64_t cost_bytes;    /* about what a save writes */
     uint64_t duration_ms;   /* how long the last one took to write */
-    int error;              /* why it wrote nothing, or 0 */
+    int error;              /* why the last save wrote nothing, or 0 */
     bool running;
     bool possible;
 };

@@ -3,8 +3,8 @@
 
 #include "replication/log/impl.h"
 
-/* What a roll or a close leaves on disk about the segment that ends. It owns all its members, so a
- * job may use it. */
+/* The data that a roll or a close writes to disk about the segment that ends. The struct owns all
+ * its members, so a disk job may use it. */
 struct log_seal {
     char *dir;
     int64_t base_offset;
@@ -16,7 +16,7 @@ struct log_seal {
     struct log_epochs epochs;
     struct kb_buf aborted;
     bool has_snapshot;
-    struct kb_buf snapshot; /* producers at end_offset */
+    struct kb_buf snapshot; /* the producer state at end_offset */
 };
 
 /* Fills a zeroed seal, except for its debt. No append may be under way. */

@@ -7,8 +7,11 @@ enum {
     /* A firewall's reset can reach the peers and not the leader. Then the only sign is that no
      * follower copies. A false alarm merely makes acks=1 wait for the first of them. */
     ALONE_MAX_MS = 50,
-    RECEIVING_MS = 250, /* a follower repeats that at each of its ticks, but packets get lost */
-    RECHECK_MS = 20,    /* heartbeats are not events of a replica */
+    /* How long a follower's report of an arriving response counts. The follower repeats the report
+     * at each of its ticks, but packets get lost. */
+    RECEIVING_MS = 250,
+    /* The controller's heartbeats raise no event in a replica, so they are polled. */
+    RECHECK_MS = 20,
 };
 
 bool rep_controller_confirms(const struct rep *r, uint64_t now_ms)
@@ -32,7 +35,9 @@ static bool is_fault_of_only_follower(const struct rep *r)
            r->view.controller_heard_ms(r->view.arg) > r->alone_since_ms + ALONE_MAX_MS;
 }
 
-/* Its turn comes after another partition's large response. Such a follower reports no dead link. */
+/* Whether an in-sync follower is receiving a large response. Such a follower copies nothing of this
+ * partition only because another partition's response comes first, so its silence is no sign of a
+ * dead link. */
 static bool has_receiving_follower(const struct rep *r, uint64_t now_ms)
 {
     for (size_t i = 0; i < r->n_peers && r->view.link_receiving_ms != NULL; i++) {
@@ -51,7 +56,9 @@ static bool hands_over(const struct rep *r)
     return r->view.hands_over != NULL && r->view.hands_over(r->view.arg);
 }
 
-/* This broker may have led the previous epoch too, and acknowledged all that it had then. */
+/* Whether the follower may lack a record that this leader has acknowledged. The whole log before
+ * the epoch's start counts, because this broker may have led the previous epoch too, and
+ * acknowledged all that it had then. */
 static bool may_lack_acknowledged(const struct rep *r, const struct rep_peer *p)
 {
     return rep_max(p->checked, r->hw) < rep_max(r->acknowledged, r->epoch_start);

@@ -6,7 +6,7 @@
 #include "replication/tier/private.h"
 
 struct tier_builder {
-    struct tier_footer footer; /* its end_offset is that of the batches so far */
+    struct tier_footer footer; /* footer.end_offset is the end of the batches so far */
     size_t chunk_capacity;
     struct tier_entry entry;
     struct log_epochs log_epochs;

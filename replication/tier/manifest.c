@@ -73,7 +73,7 @@ size_t tier_manifest_find(const struct tier_manifest *m, int64_t offset)
 
 void tier_manifest_append(struct tier_manifest *m, const struct tier_entry *entry)
 {
-    const struct tier_entry copy = *entry; /* it may lie in an array that moves */
+    const struct tier_entry copy = *entry; /* entry may point into the array, which can move */
     KB_ASSERT(copy.start_offset < copy.end_offset);
     KB_ASSERT(m->count == 0 || m->entries[m->count - 1].end_offset == copy.start_offset);
     splice_entries(m, m->count, 0, &copy, 1);

@@ -175,7 +175,8 @@ int compact_keys_enter(struct compact *c, const struct log_head *h)
         if (slot->offset >= h->base_offset) {
             kb_array_reserve(k->deltas, k->delta_count, k->delta_capacity);
             k->deltas[k->delta_count++] = (uint32_t)(slot->offset - h->base_offset);
-        } else if (slot->offset >= c->skipped_below) { /* no batch had it */
+        } else if (slot->offset >= c->skipped_below) {
+            /* A surviving offset lies in no batch of the log. */
             return -KB_ECORRUPT;
         }
         r = compact_sort_pop(k->survivors);

@@ -3,7 +3,8 @@
 #include "proto/base/mem.h"
 #include "replication/log/compact/compact_internal.h"
 
-enum { SPILL_BYTES_PER_RECORD = 64 }; /* both sorts, and one more merge of each */
+/* The temporary file space per record: for both sorts, and one more merge of each. */
+enum { SPILL_BYTES_PER_RECORD = 64 };
 
 struct log_compact_pass {
     struct compact compact;
@@ -45,8 +46,8 @@ static bool has_group(const struct log_compact_pass *pass)
            c->in->segments[pass->next].base_offset < c->map_end;
 }
 
-/* Segments become one as far as their size allows, and offsets relative to the first base fit in an
- * index entry. */
+/* Chooses the next segments that are merged into one: as many as the segment size allows, and as
+ * long as their offsets relative to the first base offset fit into an index entry. */
 static struct log_compact_group next_group(const struct log_compact_pass *pass)
 {
     const struct log_compact_input *in = pass->compact.in;
@@ -136,7 +137,8 @@ static int clean_group(struct log_compact_pass *pass, enum kc_space_class class)
     return LOG_COMPACT_SWAP;
 }
 
-/* One map's worth of keys needs less space, and may free some. */
+/* Whether a pass that found no space for its temporary sort files can start again with only the
+ * keys that fit into the map. That needs less space, and may free some. */
 static bool can_restart_without_spill(const struct log_compact_pass *pass)
 {
     const struct compact *c = &pass->compact;

@@ -135,7 +135,8 @@ static void sort_slots(enum compact_order order, struct compact_slot *slots, siz
     }
 }
 
-/* It also fails for an intact block from another place, or from an earlier compaction. */
+/* The checksum also covers the block's position and a seed of this compaction, so that it fails for
+ * an intact block from another place or an earlier compaction. */
 static uint32_t block_crc(const struct compact_sort *s, uint64_t position, const uint8_t *data,
                           size_t size)
 {

@@ -19,7 +19,8 @@ enum compact_order {
 
 /* A compaction has at most one sort of each order. */
 struct compact_sort *compact_sort_new(struct compact *c, enum compact_order order);
-/* Removes the file inside a job; result->disk_failed tells if that failed. */
+/* Frees the sort, and removes its file if called inside a disk job. result->disk_failed tells
+ * whether the removal failed. Accepts NULL, and returns NULL. */
 struct compact_sort *compact_sort_free(struct compact_sort *s);
 /* Closes the file of a finished sort until it is read again. Accepts NULL. */
 void compact_sort_close(struct compact_sort *s);

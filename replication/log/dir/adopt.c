@@ -84,8 +84,8 @@ static int marks_run(struct dir_op *op, struct kb_fs *fs)
     }
     if (r < 0)
         return r;
-    /* It was synced when it was closed. Recovery must not take corruption for a torn tail and
-     * truncate the records behind it. */
+    /* The log was synced when it was closed, so all of it is marked as durable. Recovery must not
+     * take corruption for a torn tail and truncate the records behind it. */
     a->aside.marks[LOG_DIR_DURABLE] = facts.end_offset;
     return 0;
 }
@@ -151,7 +151,7 @@ static int move_run(struct dir_op *op, struct kb_fs *fs)
     int r = a->from_trash ? 0 : prepare_stray(fs, op->path);
     if (r == 0)
         r = set_topic_id(fs, op->path, a);
-    if (r == 0) /* it may have been brought from another directory */
+    if (r == 0) /* the log may have been brought from another directory */
         r = log_origin_remove(fs, op->path);
     if (r == 0 && a->has_fence && !KB_MUTANT("restore-without-journal-fence"))
         r = log_journal_debt_fence(fs, &debt, op->path);
@@ -168,7 +168,8 @@ static int move_run(struct dir_op *op, struct kb_fs *fs)
     char *file = dir_join(op->to, LOG_FILE_SET_ASIDE);
     r = kb_fs_unlink(fs, file);
     (void)kb_free(file);
-    return r == -KB_ENOENT || r == -KB_ENOSPC ? 0 : r; /* it is written again before it is read */
+    /* A file that remains is harmless, because it is written again before it is next read. */
+    return r == -KB_ENOENT || r == -KB_ENOSPC ? 0 : r;
 }
 
 static void move_settle(struct dir_op *op, int result)

@@ -182,7 +182,9 @@ static void use_copy(struct log_dir *dir, const struct dir_start *s,
     int64_t marks[LOG_DIR_MARK_COUNT_];
     memcpy(marks, log->marks, sizeof(marks));
     dir_marks_merge(marks, copy);
-    if (own && log->marks[LOG_DIR_START] >= 0) /* it is not older, and a reset lowers the start */
+    /* The directory's checkpoint wins, because it is not older than the log's own copy, and a reset
+     * can lower the start offset. */
+    if (own && log->marks[LOG_DIR_START] >= 0)
         marks[LOG_DIR_START] = log->marks[LOG_DIR_START];
     bool stale = copy->start != marks[LOG_DIR_START] || copy->purged != marks[LOG_DIR_PURGED] ||
                  copy->cleaner < log->marks[LOG_DIR_CLEANER];

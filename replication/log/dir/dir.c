@@ -261,8 +261,9 @@ static void meta_raised(void *arg, int result)
     allow_formats(dir);
 }
 
-/* Both files, because the first release repairs or ignores either one alone, and the offline
- * commands of later ones take a kvorum.state that they cannot parse for a lost one. */
+/* The version is raised in both kvorum.state and meta.properties. The first release repairs or
+ * ignores either file alone, and the offline commands of later releases take a kvorum.state that
+ * they cannot parse for a lost one. */
 static void state_raised(void *arg, int result)
 {
     if (result == 0)
@@ -355,7 +356,8 @@ static void take_found(struct log_dir *dir, const struct dir_start *s, struct lo
 {
     dir->meta = s->meta;
     dir->state = s->state;
-    /* A lost kvorum.state has version 0, so the next raise writes it again. */
+    /* The lower version counts. A lost kvorum.state has version 0, so the next raise writes that
+     * file again. */
     dir->durable_version = s->meta.version < s->state.meta.version ? s->meta.version
                                                                    : s->state.meta.version;
     dir->ignores_case = s->ignores_case;

@@ -116,7 +116,8 @@ static bool meta_is_ours(struct dir_start *s, struct kb_fs *fs)
                 dir_meta_parse(kb_view_of(text.data, text.size), &meta) == 0;
     if (same) {
         dir_meta_format(&meta, &ours);
-        if (meta.version > LOG_DIR_V1 && text.size < ours.size) /* the line is optional */
+        /* The last line, DIR_META_KAFKA_VERSION, is optional. */
+        if (meta.version > LOG_DIR_V1 && text.size < ours.size)
             ours.size -= strlen(DIR_META_KAFKA_VERSION);
         same = kb_view_equal(kb_view_of(text.data, text.size), kb_view_of(ours.data, ours.size));
     }
@@ -167,7 +168,8 @@ static int read_version(struct kb_fs *fs, const char *path, const struct dir_for
 static bool is_bit_flip(const struct dir_start *s, struct kb_fs *fs, const char *path,
                         const struct dir_format *f, int version)
 {
-    /* Its checksum is the copy in kvorum.state, whose version rises together with its own. */
+    /* meta.properties has no checksum. It is compared with the copy in kvorum.state, whose version
+     * rises together with its own. */
     if (strcmp(f->name, DIR_FILE_META) == 0)
         return s->state.meta.node_id >= 0 &&
                dir_format_is_one_bit_off(f, version, (int)s->state.meta.version);

@@ -28,9 +28,11 @@ bool dir_is_metadata_log(const char *topic);
 
 /* The state of a log's log-offsets (copies.c). */
 struct dir_copy {
-    uint64_t due[LOG_DIR_MARK_COUNT_]; /* it follows this change of that checkpoint; 0: none */
-    uint64_t queued;                   /* its change among the copies; 0: not in the queue */
-    uint64_t gone;                     /* by this change no write for a former log is under way */
+    /* The change of each checkpoint after which the copy is written; 0: none. */
+    uint64_t due[LOG_DIR_MARK_COUNT_];
+    /* The copy's change number in the queue; 0: not in the queue. */
+    uint64_t queued;
+    uint64_t gone; /* by this change no write for a former log is under way */
     bool exists, unsynced;
     TAILQ_ENTRY(log_dir_log) link;
 };

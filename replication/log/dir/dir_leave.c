@@ -15,7 +15,7 @@ static int move_run(struct dir_op *op, struct kb_fs *fs)
 {
     int r = kb_fs_rename(fs, op->path, op->to);
     if (r == -KB_ENOENT)
-        return 0; /* it never was on this disk */
+        return 0; /* the log never was on this disk */
     return r < 0 ? r : kb_fs_sync_dir(fs, op->parent);
 }
 
@@ -56,7 +56,8 @@ static int aside_run(struct dir_op *op, struct kb_fs *fs)
     return r;
 }
 
-/* Its marks stay while it has its name: without them a start would take damage for a torn tail. */
+/* The log's checkpoints stay for as long as its directory has its name, because without them a
+ * start would take corruption for a torn tail. */
 static void aside_settle(struct dir_op *op, int result)
 {
     if (result != -KB_ENOSPC)
@@ -168,7 +169,7 @@ static int delete_run(struct dir_op *op, struct kb_fs *fs)
         return op->result;
     for (struct dir_op *o = op; o != NULL; o = o->result == 0 ? o->next_deletion : NULL) {
         int r = kb_fs_rename(fs, o->path, o->to);
-        o->result = r == -KB_ENOENT ? 0 : r; /* it never was on this disk */
+        o->result = r == -KB_ENOENT ? 0 : r; /* ENOENT: the log never was on this disk */
         o->ran_early = true;
         renamed |= r == 0;
         count++;

@@ -94,10 +94,11 @@ struct log_dir {
     struct dir_meta meta;
     struct dir_state state;
     struct log_journal *journal;
-    enum log_dir_version durable_version; /* in both files */
-    uint64_t raise_retry_ms;              /* no attempt to raise it before then */
-    int failed;                           /* first final error */
-    struct log_dir_log *logs;             /* uthash by name */
+    /* The version that kvorum.state and meta.properties both have. */
+    enum log_dir_version durable_version;
+    uint64_t raise_retry_ms;  /* no attempt to raise the version before then */
+    int failed;               /* first final error */
+    struct log_dir_log *logs; /* uthash by name */
     struct dir_checkpoint checkpoints[LOG_DIR_MARK_COUNT_];
     struct dir_copies copies;
     uint64_t last_checkpoint_ms;

@@ -39,7 +39,7 @@ int dir_log_remove(struct kb_fs *fs, const char *path)
     if (r < 0)
         return r;
     r = kb_fs_rmdir(fs, path);
-    if (r == -KB_ENOENT) /* it can be listed but is no directory: a symbolic link */
+    if (r == -KB_ENOENT) /* a path that can be listed but is no directory is a symbolic link */
         return kb_fs_unlink(fs, path);
     if (r != -KB_EEXIST)
         return r;

@@ -18,7 +18,8 @@ void dir_space_adopt(struct log_dir *dir, const struct log_volume_check *check)
     s->volume.total_bytes = check->total_bytes;
     s->volume.free_bytes = check->free_bytes;
     s->volume.full = check->full;
-    /* A refusal may be newer than the measurement. */
+    /* A copy may have been refused space since the measurement began, so a flag that was set
+     * meanwhile stays. */
     s->volume.crowded = check->crowded || (s->volume.crowded && !check->was_crowded);
     s->reserve_present = check->reserve_present;
     s->checked_ms = kb_env_now_ms(dir->env);

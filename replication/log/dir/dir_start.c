@@ -180,7 +180,8 @@ static int repair_meta(struct dir_start *s, struct kb_fs *fs)
     return r < 0 ? dir_start_fail(s, r, "meta.properties cannot be repaired") : 0;
 }
 
-/* The copy is written first, so a cluster id or a version that only it has was being written. */
+/* The copy in kvorum.state is written first. So a cluster id or a version that only the copy has is
+ * an interrupted write, and not a contradiction. */
 static bool meta_contradicts(const struct dir_meta *m, const struct dir_meta *copy)
 {
     if (KB_MUTANT("meta-copy-ignored"))
@@ -370,7 +371,7 @@ static int replay_journal(struct dir_start *s, struct kb_fs *fs)
     char **names = kb_new_array(char *, s->log_count);
     size_t count = 0;
     for (size_t i = 0; i < s->log_count; i++)
-        if (!dir_is_metadata_log(s->logs[i].topic)) /* it has no entries */
+        if (!dir_is_metadata_log(s->logs[i].topic)) /* the metadata log has no journal entries */
             names[count++] = kb_asprintf("%s-%d", s->logs[i].topic, s->logs[i].partition);
     int r = log_journal_replay(fs, s->path, names, count);
     if (r == -KB_ENOSPC) { /* a power loss can undo the space reservations of segments */

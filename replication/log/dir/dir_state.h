@@ -14,7 +14,7 @@ struct dir_state_found {
      * log had records (8.2), the directory was rolled back, and the machine has restarted. */
     struct dir_state state;
     bool lost;     /* missing beside meta.properties, corrupt, or another directory's */
-    bool outdated; /* it has an earlier broker epoch than the copy */
+    bool outdated; /* kvorum.state has an earlier broker epoch than its copy */
     bool copy_corrupt;
     bool copy_current; /* so the last incarnation was of a release that writes the copy */
 };

@@ -9,7 +9,7 @@
 struct log_staging {
     char *parent; /* the data directory */
     char *path;   /* to create and fill */
-    char *stray;  /* its final path */
+    char *stray;  /* the final path of the stray log */
 };
 
 /* For the log at this path. random makes the names unique. */

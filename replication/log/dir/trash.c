@@ -161,7 +161,7 @@ static int put_run(struct dir_op *op, struct kb_fs *fs)
 {
     int r = dir_aside_save(fs, op->path, &op->data);
     if (r < 0)
-        return r == -KB_ENOENT ? 0 : r; /* it never was on this disk */
+        return r == -KB_ENOENT ? 0 : r; /* ENOENT: the log never was on this disk */
     r = kb_fs_rename(fs, op->to, op->spare);
     if (r == 0 || r == -KB_ENOENT)
         r = kb_fs_rename(fs, op->path, op->to);
@@ -171,7 +171,7 @@ static int put_run(struct dir_op *op, struct kb_fs *fs)
     return r;
 }
 
-/* Its marks stay in the checkpoints while it has its name. */
+/* The log's entries stay in the checkpoints for as long as its directory has its name. */
 static void put_settle(struct dir_op *op, int result)
 {
     if (result == -KB_ENOSPC)

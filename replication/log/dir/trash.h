@@ -11,7 +11,7 @@ enum log_trash_state {
     LOG_TRASH_KEPT,
     LOG_TRASH_ADOPTING,
     LOG_TRASH_ERASING,
-    LOG_TRASH_RELEASING, /* it becomes a stray log */
+    LOG_TRASH_RELEASING, /* the entry is becoming a stray log */
 };
 
 /* Owned by the directory, and valid until the current event ends. */
@@ -20,7 +20,7 @@ struct log_trash_entry {
     int32_t partition;
     enum log_trash_state state;
     uint64_t size_bytes;
-    int32_t found_epoch; /* its last leader epoch, if the start has found it; or -1 */
+    int32_t found_epoch; /* the log's last leader epoch, if the start has found it; or -1 */
     char *name;          /* of its directory */
 };
 

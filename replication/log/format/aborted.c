@@ -74,7 +74,9 @@ void log_aborted_remove(struct log_aborted *a, const int64_t *markers, size_t co
             a->entries[kept++] = a->entries[i];
     }
     a->count = kept;
-    a->has_file = true; /* it may list what an index rebuilt from the batches does not */
+    /* The file is kept, because it may list transactions that an index rebuilt from the batches
+     * does not. */
+    a->has_file = true;
 }
 
 static int compare_first(const void *a, const void *b)

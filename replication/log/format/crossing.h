@@ -22,7 +22,7 @@ struct log_crossing {
     struct log_ranges *met;       /* each range is added; may be NULL */
     struct log_replay_gaps *gaps; /* log_rebuild_across adds to it; may be NULL */
     bool ends_in_range;           /* no batch was read after the last range */
-    bool end_unproved;            /* its bytes may hold batches above end_offset */
+    bool end_unproved;            /* the last range's bytes may hold batches above end_offset */
 };
 
 /* As log_scan_run. Corruption that cannot be bounded stops the scan as it would there: the epochs
@@ -37,7 +37,7 @@ int log_rebuild_across(struct kb_fs *fs, struct kb_fd *fd, struct log_rebuild *b
 struct log_resume {
     struct log_range range;
     int32_t epoch;     /* of the batch after it; -1: there is none */
-    bool single_batch; /* its stated length or its CRC shows that the range is one batch */
+    bool single_batch; /* the batch's stated length or its CRC shows that the range is one batch */
 };
 /* 0, or an error of the file calls. */
 int log_resume_find(struct kb_fs *fs, struct kb_fd *fd, const struct log_scan *s,

@@ -4,7 +4,8 @@
 
 enum { CRC_AT = 17, SEQUENCE_AT = 53 };
 
-/* It has no timestamp, so that retention and lookups by time see only the source's. */
+/* The seal has no timestamp, so that retention and lookups by time see only the source's
+ * timestamps. */
 struct kb_block *log_seal_new(void)
 {
     struct kb_block *b = kw_batch_new_marker(KW_CONTROL_COMMIT, 0, LOG_SEAL_PRODUCER_ID, 0, -1);

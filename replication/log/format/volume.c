@@ -9,7 +9,7 @@
 enum {
     RESERVES_PER_VOLUME_MIN = 4, /* or a small volume would have no space for records */
     MARGINS_PER_RESERVE = 4,
-    RESUME_DIVISOR = 20, /* copies resume this part of their floor above it */
+    RESUME_DIVISOR = 20, /* Waiting copies resume when the free space is 1/20 above their floor. */
     ZEROS_BYTES = 64 << 10,
 };
 
@@ -82,7 +82,8 @@ static uint64_t floor_of(const struct measurement *m, enum kc_space_class class)
            (owes_reserve ? m->reserve_bytes : 0);
 }
 
-/* There is no floor without a reserve, or on a network file system that reports no size. */
+/* Whether the class may take this many bytes. Records have no floor without a reserve file, and the
+ * other classes have none on a network file system that reports no size. */
 static bool fits(const struct measurement *m, enum kc_space_class class, uint64_t bytes)
 {
     bool has_floor = class > KC_SPACE_RECORD ? m->total_bytes != 0 : m->reserve_bytes != 0;

@@ -27,21 +27,25 @@ struct log_volume {
     struct log_volume_limits limits;
     uint64_t total_bytes;
     uint64_t free_bytes;
-    bool full;    /* appends and new logs are refused; a log that finds no space sets it too */
-    bool crowded; /* copies wait (rule 9.17); one that is refused space sets it too */
+    bool full; /* appends and new logs are refused; a log that finds no space sets it too */
+    /* Copies wait for space (rule 9.17). A copy that is refused space sets this too. */
+    bool crowded;
 };
 uint64_t log_volume_margin(const struct log_volume *v);
 /* The free bytes that the class must leave while the reserve file exists. */
 uint64_t log_volume_floor(const struct log_volume *v, enum kc_space_class class);
-/* What the class could take at the last measurement. UINT64_MAX if the volume reports no size. */
+/* The bytes that the class could take at the last measurement. UINT64_MAX if the volume reports no
+ * size. */
 uint64_t log_volume_room(const struct log_volume *v, enum kc_space_class class);
 
 /* The functions below run inside jobs. They return 0, -KB_ENOSPC or another file error. */
 
-/* May the class take this many bytes? Only a cleanup may use the space of a released reserve. */
+/* Returns 0 if the class may take this many bytes, and otherwise a negative error. Only a cleanup
+ * may use the space of a released reserve. */
 int log_volume_admit(struct kb_fs *fs, const struct log_volume_limits *limits,
                      enum kc_space_class class, uint64_t bytes);
-/* Admits a cleanup, and releases the reserve if it fits only then. */
+/* Like log_volume_admit for a cleanup, but releases the reserve file if the bytes fit only without
+ * it. */
 int log_volume_borrow(struct kb_fs *fs, const struct log_volume_limits *limits, uint64_t bytes);
 /* Remove the reserve file. 0 also if it was missing. */
 int log_volume_release(struct kb_fs *fs, const struct log_volume_limits *limits);

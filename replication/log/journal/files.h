@@ -9,8 +9,9 @@
 
 /* The path of a file of entries; the caller frees it. */
 char *log_journal_file_path(const char *root, size_t index);
-/* Creates it durably, filled with zeros. -KB_ENOSPC also if the volume has little free space.
- * gently: it writes in small pieces, so that no append waits behind the whole file. */
+/* Creates a journal file durably, filled with zeros. Returns -KB_ENOSPC also if the volume has
+ * little free space. With `gently`, the file is written in small pieces, so that no append waits
+ * behind the whole of it. */
 int log_journal_file_create(struct kb_fs *fs, const char *root, size_t index, size_t size_bytes,
                             bool gently);
 /* Removes the whole journal. Its entries must not be needed any more. */
@@ -24,7 +25,7 @@ int log_journal_point_load(struct kb_fs *fs, const char *dir, const char *name,
 
 /* Syncs a segment unless it is gone. Never -KB_ENOSPC: a failed sync is final (rule 9.3). */
 int log_journal_sync_path(struct kb_fs *fs, const char *path);
-/* The same with kb_fs_write_back. */
+/* Like log_journal_sync_path, but calls kb_fs_write_back instead of syncing. */
 int log_journal_write_back_path(struct kb_fs *fs, const char *path);
 
 /* A lost or older point would bring void entries back, so each has a copy.

@@ -15,7 +15,7 @@ enum {
     ENTRY_BYTES_MAX = 128 << 10, /* above it, a second copy costs more than a sync */
     LOGS_PER_FILE = 16, /* each log costs a checkpoint one sync, so more logs wait longer */
     GROUP_MIN = 8,  /* a checkpoint syncs this many segments together, or more if they are due */
-    GROUP_MAX = 32, /* rolls and truncations get their turn in between */
+    GROUP_MAX = 32, /* segments per job, so that rolls and truncations get their turn in between */
     /* If the logs fill slowly, the disk has time for more and smaller syncs. */
     SLOW_LOGS_PER_FILE = 64,
     SLOW_MS = 2000,
@@ -55,8 +55,8 @@ struct checkpoint {
     bool last;
     char **segments; /* still to be synced */
     size_t count;
-    size_t written; /* of those, counted from the end: written back */
-    size_t due;     /* the same, after the running job */
+    size_t written; /* how many of `segments`, counted from the end, are written back */
+    size_t due;     /* how many will be written back after the running job */
     size_t total;
     uint64_t began_ms;  /* or when an empty journal got its first entry */
     uint64_t spread_ms; /* the time over which the syncs are due */
@@ -208,7 +208,8 @@ static void barrier_done(struct kb_job *job, int result)
         checkpoint_step(j, KB_LANE_FILES, advance_run, advance_done);
 }
 
-/* During a shutdown, no append waits behind these syncs. */
+/* Syncs all of the checkpoint's segments with one call. That is only done during a shutdown, when
+ * no append waits behind the syncs. */
 static void sync_together(struct log_journal *j, struct kb_fs *fs)
 {
     struct checkpoint *c = &j->checkpoint;
@@ -224,9 +225,9 @@ static void sync_together(struct log_journal *j, struct kb_fs *fs)
         (void)kb_free(c->segments[--c->count]);
 }
 
-/* A sync commits the file system, which occupies the disk for several round trips. So segments are
- * only written back as they fall due. Once a group is due, it is written back again and synced, and
- * the first commit covers all of it. */
+/* A sync commits the file system's own journal, which occupies the disk for several round trips. So
+ * segments are only written back as they fall due. Once a group of them is due, the group is
+ * written back again and synced, and the first commit covers all of it. */
 static int sync_run(struct kb_job *job, struct kb_fs *fs)
 {
     struct log_journal *j = journal_of(job);
@@ -247,8 +248,9 @@ static int sync_run(struct kb_job *job, struct kb_fs *fs)
     return j->sync_error;
 }
 
-/* Acknowledgements wait behind a burst of segment syncs. So a checkpoint writes the bytes only a
- * little faster than they came, unless the journal is idle or fills more quickly now. */
+/* Whether the checkpoint spreads its syncs over time, because acknowledgements would wait behind a
+ * burst of them. A checkpoint then writes the bytes only a little faster than they came. That ends
+ * if the journal is idle or now fills more quickly. */
 static bool is_spread(const struct log_journal *j)
 {
     const struct checkpoint *c = &j->checkpoint;

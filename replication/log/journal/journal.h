@@ -28,8 +28,8 @@ struct log_journal *log_journal_new(struct kb_env *env, const struct log_journal
 void log_journal_enable(struct log_journal *j);
 /* From kvorum.version 9: earlier releases would not remove the copies. j may be NULL. */
 void log_journal_copy_fences(struct log_journal *j);
-/* Lets appends go on while a roll syncs. Releases before 0.8.0 would not replay all of their
- * entries, so the directory's version must keep them out. j may be NULL. */
+/* Lets appends go on while a roll syncs. Releases before 0.8.0 would not replay all entries of such
+ * appends, so the directory's version must keep those releases from opening it. j may be NULL. */
 void log_journal_overlap_rolls(struct log_journal *j);
 bool log_journal_overlaps_rolls(const struct log_journal *j);
 /* Call when all logs are closed. Checkpoints and removes the journal, or leaves it for the next
@@ -52,7 +52,7 @@ void log_journal_synced(struct log_journal *j, struct log_backlog *b, uint64_t s
 
 /* Of the appends that those two were told of, since the start. j may be NULL. */
 struct log_append_totals {
-    uint64_t appends, bytes, wait_us; /* that have ended */
+    uint64_t appends, bytes, wait_us; /* sums over the appends that have ended */
     uint64_t waiting;
 };
 struct log_append_totals log_journal_totals(const struct log_journal *j);

@@ -33,7 +33,7 @@ void log_saturation_note(struct log_saturation *s, uint64_t now_us, uint64_t wai
 /* The journal has finished a checkpoint. */
 void log_saturation_checkpointed(struct log_saturation *s);
 bool log_saturation_holds(const struct log_saturation *s, uint64_t now_us);
-/* No append has become durable for two seconds. */
+/* Whether no append has become durable for two seconds. */
 bool log_saturation_is_idle(const struct log_saturation *s, uint64_t now_us);
 
 #endif
