@@ -46,7 +46,7 @@ tls:
 auth:
   # SCRAM logins and ACLs. Needs TLS. Fixed at installation.
   enabled: false
-  adminSecret: "" # its key "password" is that of the super user "admin"
+  adminSecret: "" # a Secret whose key "password" has the password of the super user "admin"
   superUsers: [] # the names of further super users, or Role:NAME
   users: []
   # - name: shop
@@ -133,7 +133,7 @@ metrics:
 
 # What is checked before a release changes anything.
 checks:
-  secrets: true # they exist. Turn it off if the same release creates a Secret or ConfigMap that the nodes use.
+  secrets: true # the Secrets and ConfigMaps exist. Turn this off if the same release creates one that the nodes use.
   settings: true # a Job loads the settings and certificates, and lists the bucket
   cluster: true # a Job refuses to remove nodes that are in use, and applies updates.requireHealthy
   timeoutSeconds: 280 # of each Job, including the pull of its image

@@ -3,7 +3,7 @@ import type { IHeaders, KafkaMessage } from 'kafkajs';
 
 export interface RetryPolicy {
   attempts: number;
-  /** Its kvorum.delivery.delay.ms is the time between two attempts. */
+  /** The retry topic's kvorum.delivery.delay.ms is the time between two attempts. */
   retryTopic: string;
   deadLetterTopic: string;
 }
