@@ -46,7 +46,7 @@ struct sim_bucket {
     LIST_HEAD(, change) changes;
     sim_bucket_witness_fn *witness;
     void *witness_arg;
-    uint64_t busy_until_us; /* with earlier puts */
+    uint64_t busy_until_us; /* until when earlier puts use the bucket's rate */
 };
 
 /* ---- objects ---- */
@@ -135,7 +135,8 @@ static uint64_t delay_us(struct sim_bucket *b, const struct sim_host *h)
            (uint64_t)h->bucket_distance_ms * 1000;
 }
 
-/* Puts are served in the order of their arrival. */
+/* The time until a put has been transferred at the bucket's rate. Puts are served in the order of
+ * their arrival. */
 static uint64_t transfer_us(struct sim_bucket *b, const struct call *c)
 {
     uint64_t now_us = sim_world_now_us(b->world);

@@ -16,7 +16,8 @@ struct sim_bucket *sim_world_bucket(struct sim_world *w);
 void sim_host_set_bucket(struct sim_host *h, bool configured);
 /* While it is cut off, the host's calls fail with KB_BUCKET_UNREACHABLE. */
 void sim_host_cut_bucket(struct sim_host *h, bool cut);
-/* The host's calls take so much longer each way. A heal leaves that. */
+/* Delays the host's calls to the bucket by delay_ms each way. sim_bucket_heal does not undo
+ * that. */
 void sim_host_set_bucket_distance(struct sim_host *h, uint32_t delay_ms);
 
 struct sim_bucket_settings {

@@ -26,7 +26,7 @@ struct sim_kafkajs_options {
 struct sim_kafkajs *sim_kafkajs_new(struct kb_env *env, const struct sim_kafkajs_options *options);
 /* Open records become SIM_INFO. NULL accepted; returns NULL. */
 struct sim_kafkajs *sim_kafkajs_free(struct sim_kafkajs *k);
-/* It finishes the send in progress, and starts no more by itself. */
+/* Makes the producer finish the send in progress, and start no more by itself. */
 void sim_kafkajs_stop(struct sim_kafkajs *k);
 bool sim_kafkajs_is_idle(const struct sim_kafkajs *k);
 /* One send with a record for every partition. The producer must be idle. */

@@ -1,5 +1,6 @@
-/* The kind of run that a seed has. Any 100 consecutive seeds include every kind. Only the
- * billions from 30,000,000,000 on have one kind each, for long runs of it. */
+/* The kind of run that a seed has. Any 100 consecutive seeds include every kind. The exception is
+ * the seeds from 30,000,000,000 on, where each billion has a single kind, for long runs of that
+ * kind. */
 #ifndef SIM_KIND_H
 #define SIM_KIND_H
 

@@ -25,7 +25,7 @@ struct sim_entry {
     uint32_t batch_sum; /* of its batch's bytes, without epoch, CRC and check digit */
     uint32_t serial;    /* 0 for a marker */
     int32_t batch_records;
-    int32_t key; /* its first byte; -1 none */
+    int32_t key; /* the key's first byte; -1 none */
     enum sim_entry_kind kind;
     enum sim_entry_outcome outcome;
 };
@@ -47,7 +47,8 @@ static inline bool sim_entry_is_marker(const struct sim_entry *e)
     return e->kind == SIM_ENTRY_COMMIT || e->kind == SIM_ENTRY_ABORT;
 }
 
-/* Its offset is above all others. A marker ends its producer's open records. */
+/* Appends an entry, whose offset must be above all others. A marker ends its producer's open
+ * records. */
 void sim_ledger_add(struct sim_ledger *l, const struct sim_entry *e);
 void sim_ledger_release(struct sim_ledger *l);
 /* The index of the first entry at or above this offset; count if there is none. */

@@ -11,13 +11,12 @@ enum {
     MOVES_EVERY = 5, /* seeds */
     REPLICAS = 3,
     TIMEOUT_MS = 1000,
-    QUIET_MS = 2000,   /* a request without a response may still take effect */
-    CROWDED_EVERY = 3, /* seeds */
+    QUIET_MS = 2000,   /* how long a request without a response may still take effect */
+    CROWDED_EVERY = 3, /* one seed in this many has a crowded disk */
     CROWDED_MS = 4000,
 };
-#define CROWDING_BYTES                                                                             \
-    (UINT64_C(1) << 45) /* even an endless disk is below the floor for copies                      \
-                         */
+/* With this many bytes, even an endless disk is below the floor for copies. */
+#define CROWDING_BYTES (UINT64_C(1) << 45)
 
 struct sim_mover {
     struct sim_cluster *cluster;
@@ -26,7 +25,8 @@ struct sim_mover {
     struct sim_client *client;
     struct kb_timer *tick;
     struct kb_prng prng;
-    struct sim_disk *crowded; /* at times, so that added replicas wait (rule 9.17); may be NULL */
+    /* A disk that is almost full at times, so that added replicas wait (rule 9.17); may be NULL. */
+    struct sim_disk *crowded;
     bool healing;
     uint64_t busy_ms; /* when something was last left to restore */
     uint64_t choice;  /* of the last partition */

@@ -14,7 +14,7 @@ struct sim_mover *sim_mover_new(struct sim_world *world, struct sim_cluster *clu
 struct sim_mover *sim_mover_free(struct sim_mover *m);
 /* From now on it lifts the throttles and brings every partition back to three replicas. */
 void sim_mover_heal(struct sim_mover *m);
-/* That is done, and the replica checker knows the final assignment. */
+/* Whether the healing is done, and the replica checker knows the final assignment. */
 bool sim_mover_settled(const struct sim_mover *m);
 /* P21: only replicas still have a log directory. */
 void sim_mover_check(const struct sim_mover *m, struct sim_checks *checks);

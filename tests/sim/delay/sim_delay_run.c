@@ -37,7 +37,7 @@ struct client {
     int64_t offset, session_offset;
 };
 
-/* Its value is the time at which it was sent. */
+/* A record's value is the time at which it was sent. */
 struct record {
     int64_t sent_ms, acked_ms; /* 0: not known */
 };

@@ -17,7 +17,7 @@ struct sim_dirs_check *sim_dirs_check_free(struct sim_dirs_check *c);
 
 /* After each event of a running node. */
 void sim_dirs_check_step(struct sim_dirs_check *c, uint32_t node);
-/* Its process has ended. */
+/* Call when the node's process has ended. */
 void sim_dirs_check_down(struct sim_dirs_check *c, uint32_t node);
 /* The cluster is at rest. */
 void sim_dirs_check_copies(struct sim_dirs_check *c);

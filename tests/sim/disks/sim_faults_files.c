@@ -161,7 +161,7 @@ static bool apply(struct episode *e, enum damage damage, const char *path, struc
         return false;
     if (damage == TRUNCATED)
         bytes->size = sim_faults_draw(e->faults, 0, bytes->size - 1);
-    (void)sim_disk_remove(disk, path); /* it may be a hard link */
+    (void)sim_disk_remove(disk, path); /* the path may be a hard link */
     if (damage != DELETED)
         sim_disk_put(damage == MOVED ? other : disk, path, bytes->data, bytes->size);
     return true;
@@ -255,5 +255,5 @@ void sim_faults_files_end(struct episode *e)
             visit_partitions(e, &root, damage_one);
     }
     e->old_files = old_files_free(e->old_files);
-    sim_cluster_restart(c, e->node, SIM_RESTART_KILL); /* it may still be stopping */
+    sim_cluster_restart(c, e->node, SIM_RESTART_KILL); /* the node may still be stopping */
 }

@@ -20,7 +20,7 @@ void sim_faults_choose_disk(struct episode *e)
     /* Other seeds have the faults of disk 0, so it is drawn half as often. */
     e->disk = (uint32_t)sim_faults_draw(e->faults, 1, 2 * sim_host_disks(host) - 1) / 2;
     if (sim_probe_directory(sim_host_disk_at(host, e->disk), id) == 0)
-        e->disk = 0; /* it is not in use yet */
+        e->disk = 0; /* the drawn disk is not in use yet */
 }
 
 /* Another directory for partitions must remain. Only a broker that has run with the disk can miss

@@ -18,7 +18,7 @@ enum {
     EVERY_SEEDS = 4,
     ALMOST_FULL_SEEDS = 8,
     EARLY_BYTES = 200 << 10,   /* in one segment of an almost full disk */
-    RESERVE_BYTES = 256 << 10, /* its margin holds the metadata of this phase */
+    RESERVE_BYTES = 256 << 10, /* the reserve's margin holds the metadata of this phase */
     ROOM_BYTES = 800 << 10,    /* of each disk before the fill, at least */
     ROOM_SPREAD_BYTES = 100 << 10,
     VALUE_BYTES_MAX = 24 << 10,

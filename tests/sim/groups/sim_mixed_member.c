@@ -138,7 +138,8 @@ static void on_heartbeat(void *arg, const void *response)
         error = KW_UNKNOWN_MEMBER_ID;
     }
     if (r != NULL && r->assignment != NULL && draw(m, LATE_EVERY) == 0) {
-        /* As librdkafka after one interval: it has given up, and sends the same request again. */
+        /* The response is dropped. Like librdkafka after one heartbeat interval, the member has
+         * given up, and sends the same request again. */
         m->busy = false;
         m->send_owned |= m->sent_owned;
         return;

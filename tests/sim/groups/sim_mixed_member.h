@@ -44,7 +44,7 @@ struct sim_mixed_member {
     uint64_t revoke_ms; /* when it gives up what is not assigned or, if classic, joins; 0: never */
     bool busy, leaving, gone;
     bool send_all, send_owned; /* in the next heartbeat */
-    bool sent_owned;           /* in the latest one */
+    bool sent_owned;           /* the latest heartbeat had the owned partitions */
     bool leads;
     uint64_t handed_out; /* as the classic leader */
 };

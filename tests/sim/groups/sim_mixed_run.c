@@ -102,7 +102,8 @@ static void tick_slot(struct sim_mixed *x, uint32_t slot)
     }
     if (trouble == 1) {
         m->paused_ms = now_ms + draw(x, ABSENCE_MS_MAX);
-        m->heartbeat_ms = m->paused_ms + SIM_MIXED_HEARTBEAT_MS; /* it wakes up and commits */
+        /* The member commits before its first heartbeat after the pause. */
+        m->heartbeat_ms = m->paused_ms + SIM_MIXED_HEARTBEAT_MS;
     } else if (trouble < 4) {
         m->leaving = true;
     }

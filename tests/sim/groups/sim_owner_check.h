@@ -23,7 +23,7 @@ struct sim_owner_check {
     uint64_t now; /* counts events */
     uint64_t accepted;
     struct {
-        uint64_t tenure; /* its `confirmed` */
+        uint64_t tenure; /* the `confirmed` of the tenure that sent the commit */
         uint64_t sent;
     } latest[SIM_OWNER_PARTITIONS]; /* of the accepted commits, the one that was sent last */
 };

@@ -89,7 +89,8 @@ static void send_batch(struct sim_share_producer *p)
         p->first_record = p->next_record;
     }
     p->partition = sim_share_draw(p->x, 0, SIM_SHARE_PARTITIONS - 1);
-    if (sim_client_partition(p->client, p->partition)->replica_count == 0) { /* not added yet */
+    /* The partition is not added yet. */
+    if (sim_client_partition(p->client, p->partition)->replica_count == 0) {
         sim_client_refresh(p->client);
         p->partition = 0;
     }

@@ -31,7 +31,8 @@ struct sim_shares {
     struct kb_timer *timer;
     struct sim_client *admin;
     bool asking, read_committed;
-    /* The queue lacks its last partition until the group has accepted so many records; 0 = no. */
+    /* The queue lacks its last partition until the group has accepted this many records; 0 = it has
+     * all from the start. */
     uint32_t grows_after;
     bool finds_added; /* the group got its state at a level that counts partitions */
     struct sim_share_producer *producer; /* NULL until everything is set up */
@@ -51,8 +52,9 @@ bool sim_shares_wanted(uint64_t seed)
 void sim_shares_configure(struct node_config *config)
 {
     config->share_session_ms = SIM_SHARE_SESSION_MS;
-    /* A replaced coordinator may still respond for a broker's session, while its successor's
-     * session for that member already runs. Members rely only on the rest. */
+    /* A replaced coordinator may still respond for as long as a broker's session lasts, while its
+     * successor's session for that member already runs. The broker's session is added, so that
+     * members can rely on the rest. */
     if (config->times.broker_session > SIM_SHORT_SESSION_MS)
         config->share_session_ms += config->times.broker_session;
     config->share_heartbeat_ms = SIM_SHARE_HEARTBEAT_MS;
@@ -203,7 +205,8 @@ bool sim_shares_prepare(struct sim_shares *s)
     return s == NULL || !is_finalized(s) || set_up(s);
 }
 
-/* The group gets Kafka's default first, so that only an added partition is read from its start. */
+/* Adds the queue's last partition. The group first gets Kafka's default start, the latest offset,
+ * so that only an added partition is read from its beginning. */
 static void grow(struct sim_shares *s)
 {
     struct kw_create_partitions_request_topic topic = {

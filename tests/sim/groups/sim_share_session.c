@@ -194,7 +194,7 @@ static void on_acknowledged(void *arg, const void *response)
                       rs->responses[t].partitions[i].error_code);
     }
     if (s->epoch == 0)
-        restart(s); /* it was closed */
+        restart(s); /* the session was closed */
 }
 
 /* ---- requests ---- */

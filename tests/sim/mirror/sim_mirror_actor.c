@@ -70,7 +70,7 @@ void sim_mirror_actor_rest(struct sim_mirror_actor *a, bool succeeded, uint64_t 
     if (succeeded)
         return;
     a->next_ms += RETRY_MS / 2;
-    sim_client_refresh(a->client); /* it may not know the broker's address */
+    sim_client_refresh(a->client); /* the client may not know the broker's address */
 }
 
 int32_t sim_mirror_actor_coordinator(struct sim_mirror_actor *a, bool transactions)

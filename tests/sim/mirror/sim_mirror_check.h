@@ -15,7 +15,7 @@ enum sim_mirror_partition {
     SIM_MIRROR_EVENTS,
     SIM_MIRROR_ADDED,   /* the second partition of that topic */
     SIM_MIRROR_KEYED,   /* compacted */
-    SIM_MIRROR_TRIMMED, /* its log start offset rises */
+    SIM_MIRROR_TRIMMED, /* a topic whose log start offset rises */
     SIM_MIRROR_LATE,    /* created during the run, and perhaps truncated or created again */
     SIM_MIRROR_PARTITIONS,
 };
@@ -26,9 +26,9 @@ struct sim_origin {
     struct sim_ledger ledger;
     uint32_t partition;
     struct kb_uuid topic_id;
-    int32_t first_epoch; /* its leader epochs begin here */
+    int32_t first_epoch; /* the origin's leader epochs begin here */
     bool replaced;       /* by a later one, or deleted */
-    int64_t promised;    /* its end when `promote` was first requested; -1 before */
+    int64_t promised;    /* the origin's end when `promote` was first requested; -1 before */
 };
 
 struct sim_copy {
@@ -77,7 +77,7 @@ void sim_mirror_check_copy_start(struct sim_mirror_check *c, struct sim_copy *co
 void sim_mirror_check_halted(struct sim_mirror_check *c, const struct sim_copy *copy,
                              const char *reason);
 void sim_mirror_check_writable(struct sim_mirror_check *c, struct sim_copy *copy, bool failed_over);
-/* It agrees with the source as that is now, up to its own end. */
+/* Whether the copy agrees, up to its own end, with the source as that is now. */
 bool sim_mirror_is_current(const struct sim_mirror_check *c, const struct sim_copy *copy);
 /* ... and lacks nothing below this offset that it needs. */
 bool sim_mirror_has_copied(const struct sim_mirror_check *c, const struct sim_copy *copy,

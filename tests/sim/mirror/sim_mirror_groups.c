@@ -11,12 +11,12 @@ enum { BEHIND_MAX = 20, EARLY_MS_MAX = 14000 };
 
 static const char *const names[GROUPS] = {"moved", "early", SIM_HANDED_GROUP};
 
-/* Its index is its metadata. */
+/* A commit at the source. Its index in the list is sent as its metadata. */
 struct commit {
     uint32_t group, partition;
     struct kb_uuid topic_id;
     int64_t offset;
-    bool outdated; /* it was acknowledged, and so was a later one before `promote` */
+    bool outdated; /* the commit was acknowledged, and so was a later one before `promote` */
     bool acked;
     int64_t ends[SIM_MIRROR_PARTITIONS]; /* of the source before it: its results may be there */
 };
@@ -41,10 +41,13 @@ struct sim_mirror_groups {
     const struct sim_copy *first[SIM_MIRROR_PARTITIONS]; /* before any `recopy` */
     /* The source had acknowledged a commit there before `promote`. */
     const struct sim_origin *owed[SIM_MIRROR_PARTITIONS];
-    uint64_t stop_ms;                                            /* of "handed" at the source */
-    const struct sim_origin *handed_owed[SIM_MIRROR_PARTITIONS]; /* likewise, of "handed" */
+    /* When the group "handed" stops at the source. */
+    uint64_t stop_ms;
+    /* Like `owed`, for the group "handed". */
+    const struct sim_origin *handed_owed[SIM_MIRROR_PARTITIONS];
     bool is_handed;
-    const struct sim_copy *handed[SIM_MIRROR_PARTITIONS]; /* that were copying at its handover */
+    /* The copies that were running at that group's handover. */
+    const struct sim_copy *handed[SIM_MIRROR_PARTITIONS];
     uint32_t handed_fetches;
 };
 
@@ -187,7 +190,8 @@ static void check_copied(struct member *b,
     const struct commit *c = commit_of(b, p->metadata);
     const struct sim_origin *owed = b->all->owed[b->partition];
     int64_t offset = p->committed_offset, end = b->copy->copied_end;
-    bool is_at_start = offset <= b->copy->ledger.start; /* it skips nothing */
+    /* An offset at the log start skips nothing. */
+    bool is_at_start = offset <= b->copy->ledger.start;
     const struct sim_origin *now = sim_mirror_current(b->actor.mirror->check, b->partition);
     bool is_exempt = b->group == HANDED && b->actor.mirror->hands_over;
     if (c != NULL && !is_at_start && now != NULL && now->promised < 0 && !is_exempt)

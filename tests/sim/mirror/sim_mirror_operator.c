@@ -16,13 +16,13 @@ struct sim_mirror_operator {
     uint64_t whim_ms;
     uint64_t created_index; /* of an image with the mirror; 0 before */
     enum plan plan;
-    const char *first_topic; /* it is switched before the others; NULL: all at once */
+    const char *first_topic; /* the topic to switch before the others; NULL: all at once */
     bool first_fails_over;
     bool asked[2];    /* to switch the others, and the first topic */
     uint64_t stop_ms; /* the source's clients stop then; 0: before the promotion */
     bool forces;      /* since the promotion has refused to skip a group that is used here */
     bool done;
-    const struct sim_copy *resumed[SIM_MIRROR_PARTITIONS]; /* its halt got a `resume` */
+    const struct sim_copy *resumed[SIM_MIRROR_PARTITIONS]; /* the copy whose halt got a `resume` */
     const struct sim_copy *verified;                       /* of the request */
 };
 
@@ -107,7 +107,7 @@ static void switch_over(struct sim_mirror_operator *o, const char *topic, bool f
                               : KVORUM__MIRROR_REQUEST__ACTION_PROMOTE;
     rq.promote = &selection; /* or failover */
     if (topic == NULL && !o->asked[true])
-        o->first_topic = NULL; /* it had no copy yet */
+        o->first_topic = NULL; /* the first topic had no copy yet */
     if (!o->asked[topic != NULL] && !failover)
         promise(o, topic != NULL);
     o->asked[topic != NULL] = true;
@@ -242,7 +242,8 @@ static bool restore_speed(struct sim_mirror_operator *o, const struct meta_mirro
     return o->actor.asking;
 }
 
-/* Returns whether a command was needed. Each `resume` cancels a handover that waits. */
+/* Requests the handover of SIM_HANDED_GROUP, and returns whether a command was needed. The request
+ * may have to be repeated, because each `resume` cancels a handover that waits. */
 static bool hand_over(struct sim_mirror_operator *o, const struct meta_mirror *mirror)
 {
     Kvorum__MirrorRequest rq = KVORUM__MIRROR_REQUEST__INIT;

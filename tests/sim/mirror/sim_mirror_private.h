@@ -39,7 +39,7 @@ struct sim_mirror {
     /* Set by the groups. */
     bool hands_over; /* SIM_HANDED_GROUP has stopped at the source */
     /* Set by the operator. */
-    bool source_stopped; /* its clients are to stop */
+    bool source_stopped; /* the source's clients are to stop */
 };
 
 /* A client with one request at a time. */
@@ -109,7 +109,8 @@ const struct node *sim_mirror_running_node(const struct sim_mirror_side *side, u
 /* False unless it is a partition of the run whose log is open, intact and not being truncated. */
 bool sim_mirror_replica_look(const struct sim_mirror_side *side, uint32_t node,
                              const struct node_partition *p, struct sim_mirror_replica *ret);
-/* Its first batch from this offset on, if that is committed. log caches what its disk holds. */
+/* Finds the replica's first batch from this offset on, if that is committed. `log` caches what the
+ * replica's disk holds. */
 bool sim_mirror_replica_batch(const struct sim_mirror_replica *r, struct sim_log *log, int64_t from,
                               struct kw_batch *ret);
 /* A leader epoch of the log that it has. */
@@ -148,7 +149,7 @@ void sim_mirror_writers_check(const struct sim_mirror_writers *ws);
 struct sim_mirror_readers *sim_mirror_readers_new(struct sim_mirror *m);
 void sim_mirror_readers_free(struct sim_mirror_readers *rs);
 void sim_mirror_readers_tick(struct sim_mirror_readers *rs);
-/* They read everything again, and no longer seek. */
+/* Makes the readers read everything again, without further seeks. */
 void sim_mirror_readers_rewind(struct sim_mirror_readers *rs);
 bool sim_mirror_readers_are_at_end(const struct sim_mirror_readers *rs);
 uint64_t sim_mirror_readers_count(const struct sim_mirror_readers *rs);
@@ -158,7 +159,7 @@ uint64_t sim_mirror_readers_count(const struct sim_mirror_readers *rs);
 struct sim_mirror_groups *sim_mirror_groups_new(struct sim_mirror *m);
 void sim_mirror_groups_free(struct sim_mirror_groups *gs);
 void sim_mirror_groups_tick(struct sim_mirror_groups *gs);
-/* The image has the handover of SIM_HANDED_GROUP. */
+/* Whether the image has the handover of SIM_HANDED_GROUP. */
 bool sim_mirror_is_handed_over(const struct sim_mirror *m);
 /* The moved group has fetched its offsets of these partitions after the switch, and committed. */
 bool sim_mirror_groups_have_moved(const struct sim_mirror_groups *gs, uint32_t partitions);

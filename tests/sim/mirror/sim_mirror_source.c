@@ -20,8 +20,8 @@ enum step {
     STEP_CREATE,
     STEP_WAIT,
     STEP_DELETE,
-    STEP_ALONE, /* its follower is down */
-    STEP_ELECT, /* its leader is down, and the follower is back */
+    STEP_ALONE, /* the partition's follower is down */
+    STEP_ELECT, /* the leader is down, and the follower is back */
     STEP_SETTLED,
 };
 
@@ -29,7 +29,7 @@ struct sim_mirror_source {
     struct sim_mirror_actor actor;
     enum step step;
     const struct sim_origin *upset; /* the one that is to be replaced */
-    int64_t alone_from;             /* its end when the follower went down */
+    int64_t alone_from;             /* the partition's end when the follower went down */
     uint32_t held;                  /* the node that is kept down */
     uint64_t step_ms, grow_ms, trim_ms;
 };

@@ -19,8 +19,8 @@ enum { NODES_MAX = 6, RESTARTS = 6, STEP_MS = 200, LIMIT_MS = 40000 };
 struct member {
     struct sim_solo solo;
     char host[16];
-    bool left_out;              /* of the copy */
-    uint16_t listed[NODES_MAX]; /* the port of each voter in its settings */
+    bool left_out;              /* the node is not part of the copy */
+    uint16_t listed[NODES_MAX]; /* each voter's port in this node's settings */
 };
 
 struct site {
@@ -29,7 +29,7 @@ struct site {
     struct member members[NODES_MAX];
     const char *bootstrap[NODES_MAX];
     struct sim_client *client;
-    uint32_t topics; /* it has created NAME-1 and so on */
+    uint32_t topics; /* the number of topics created so far: NAME-1 and so on */
 };
 
 struct run {
@@ -38,8 +38,8 @@ struct run {
     struct kb_prng prng;
     struct site original, copy;
     uint32_t nodes, voters;
-    bool separate;   /* the voters are no brokers */
-    bool by_address; /* controller.quorum.bootstrap.servers */
+    bool separate;   /* the voters are not brokers */
+    bool by_address; /* the nodes use controller.quorum.bootstrap.servers */
 };
 
 static uint32_t below(struct run *r, uint32_t count)
@@ -100,7 +100,7 @@ static bool is_broker(const struct site *s, uint32_t index)
     return !s->members[index].left_out && (!s->run->separate || index >= s->run->voters);
 }
 
-/* It has the newest topic, and can replicate from every other broker. */
+/* Whether the node has the newest topic, and can replicate from every other broker. */
 static bool node_works(const struct site *s, uint32_t index, const char *topic)
 {
     struct node *n = s->members[index].solo.node;
@@ -158,7 +158,8 @@ static bool move_at_once(struct site *s)
     return settle(s);
 }
 
-/* A node gets its own new entry at once, and the others' when it next restarts. */
+/* Moves the nodes to new addresses one at a time. A node's settings get its own new address at
+ * once, and those of the others when it next restarts. */
 static bool move_node_by_node(struct site *s)
 {
     struct run *r = s->run;
@@ -173,7 +174,8 @@ static bool move_node_by_node(struct site *s)
     return ok;
 }
 
-/* The others could not learn the new address of an only voter. */
+/* A cluster with one voter can only move at once, because the other nodes could not learn that
+ * voter's new address. */
 static bool maybe_move(struct site *s)
 {
     uint32_t kind = below(s->run, 3);
@@ -203,7 +205,8 @@ static void on_frame(void *arg, const struct sim_frame *frame)
                   sim_host_name(frame->from), sim_host_name(frame->to));
 }
 
-/* Of stopped or running nodes. Most voters keep their data, and one broker at least is there. */
+/* Copies the disks of the nodes, which may be stopped or running. Most voters keep their data in
+ * the copy, and it has at least one broker. */
 static void copy_disks(struct run *r)
 {
     uint32_t odd_voter = r->voters > 1 && below(r, 2) == 0 ? below(r, r->voters) : NODES_MAX;
@@ -226,7 +229,7 @@ static bool run_side_by_side(struct run *r)
 {
     struct site *sites[] = {&r->original, &r->copy};
     if (below(r, 2) == 0)
-        kill_node(&r->original, below(r, r->nodes)); /* its place is free */
+        kill_node(&r->original, below(r, r->nodes)); /* the node's place is free */
     uint32_t first = below(r, 2);
     bool ok = settle(sites[first]) && settle(sites[1 - first]);
     for (int round = 0; ok && round < RESTARTS; round++) {

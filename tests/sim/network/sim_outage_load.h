@@ -30,7 +30,7 @@ void sim_outage_load_tick(struct sim_outage_load *l);
 const struct meta_partition *sim_outage_partition(const struct sim_outage_load *l, int32_t index);
 /* The size of each record's value from now on; 0 stops the writers. */
 void sim_outage_load_write(struct sim_outage_load *l, uint32_t bytes);
-/* Whether the writers with acks=1 send each record as soon as the last one is answered. */
+/* Sets whether the writers with acks=1 send each record as soon as the last one is answered. */
 void sim_outage_load_hurry(struct sim_outage_load *l, bool hurries);
 /* An operator's requests. Their results show in sim_outage_partition. */
 void sim_outage_load_reassign(struct sim_outage_load *l, int32_t index, int32_t *replicas,

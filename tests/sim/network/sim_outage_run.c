@@ -33,8 +33,8 @@ struct run {
     uint32_t nodes;
     uint32_t victim, other; /* two brokers, as node indexes */
     int32_t epochs[SIM_OUTAGE_PARTITIONS];
-    uint32_t fenced;   /* the nodes that have been, as a mask */
-    int32_t preferred; /* by the last reassignment */
+    uint32_t fenced;   /* a mask of the nodes that have been fenced */
+    int32_t preferred; /* the preferred leader after the last reassignment */
     int64_t began_ms;
     const char *fault;
 };
@@ -203,7 +203,8 @@ static void short_outage(struct run *r)
               r->fault, (unsigned long long)counts.refused);
 }
 
-/* As on one host. With five nodes, two brokers are idle and notice nothing. */
+/* Stalls all disks together, as on one host. With five nodes, two brokers are idle and notice
+ * nothing. */
 static void shared_stall(struct run *r)
 {
     uint32_t stall_ms = draw(r, 3200, 6000);
@@ -369,7 +370,8 @@ static void reassign(struct run *r, int32_t *replicas, int32_t count)
     (void)await(r, is_reassigned, "the reassignment is complete");
 }
 
-/* Half the time the successor is behind when the move is decided, by less than a move waits. */
+/* In half of the runs, the next leader is behind when the move is decided, by less than the time
+ * that a handover waits. */
 static void delay_successor(struct run *r)
 {
     if (draw(r, 0, 1) == 0)
@@ -439,9 +441,9 @@ static void write_burst(struct run *r, int64_t duration_ms)
     sim_outage_load_write(r->load, SMALL_BYTES);
 }
 
-/* A broker restarts, and needs seconds to copy what it missed. Its partition may have only one
- * other replica and be below its minimum. Then that leader may stop as soon as the ISR is full. Or
- * more bursts come while the leadership is due to return. */
+/* A broker restarts, and needs seconds to copy what it missed. In one variant, its partition has
+ * only one other replica and is below its minimum, and that leader may stop as soon as the ISR is
+ * full. In another, more bursts of records come while the leadership is due to return. */
 static void move_with_backlog(struct run *r)
 {
     static const char *const names[] = {"return with a backlog", "return below the minimum",

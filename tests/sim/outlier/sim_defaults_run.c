@@ -29,13 +29,13 @@ enum {
 /* The sets of nodes are masks. */
 struct run {
     struct sim_aging a;
-    int16_t level, level_max; /* of kvorum.version */
+    int16_t level, level_max; /* levels of kvorum.version */
     int64_t file_ms[NODES];
     int64_t promised_ms[NODES]; /* the shorter of its old and new file, while it is edited */
-    int64_t cluster_ms;         /* 0 at level 10 */
+    int64_t cluster_ms;         /* the cluster's default retention; 0 at level 10 */
     uint32_t voters, members, down;
     uint32_t settled;  /* the members whose files all have heard */
-    uint32_t edited;   /* to less than cluster_ms */
+    uint32_t edited;   /* the nodes whose files were edited to less than cluster_ms */
     uint32_t replicas; /* during a move, the old and the new ones */
     uint32_t target;
     int64_t awaited_start;
@@ -83,7 +83,8 @@ static int64_t kept_on_ms(const struct run *r, uint32_t node)
     return ms;
 }
 
-/* Any replica may lead, and the others then follow its deletions. */
+/* The shortest retention among the replicas, because any replica may lead, and the others then
+ * follow its deletions. */
 static int64_t kept_ms(const struct run *r)
 {
     int64_t ms = FOREVER;
@@ -290,7 +291,8 @@ static bool retire(struct run *r, uint32_t leaving)
     return settle(r);
 }
 
-/* The brokers with the longest file go, so that those that remain may agree on a shorter one. */
+/* Removes the brokers whose files have the longest retention, so that the remaining ones may agree
+ * on a shorter one. */
 static bool remove_longest(struct run *r)
 {
     uint32_t leaving = 0;
@@ -322,7 +324,8 @@ static bool edit(struct run *r, uint32_t nodes)
     return true;
 }
 
-/* A dead or replaced node does not get the new file. */
+/* Edits the files of all nodes but one broker, which is then retired, as a dead or replaced node
+ * would not get the new file. */
 static bool edit_and_retire(struct run *r)
 {
     uint32_t brokers = r->members & ~r->voters;
@@ -367,7 +370,8 @@ static bool stop_others(struct run *r)
         if (has(spared, i))
             sim_cluster_restart(r->a.cluster, i, SIM_RESTART_STOP);
     }
-    bool waits = r->level == META_KVORUM_V10 && r->down != 0; /* for the other brokers' files */
+    /* Deletion waits for the other brokers' files. */
+    bool waits = r->level == META_KVORUM_V10 && r->down != 0;
     if (waits)
         sim_aging_run_for(&r->a, LONG_MS);
     bool passed = waits || see_retention(r);

@@ -84,7 +84,7 @@ static void on_acked(struct sim_aging *a, uint32_t node, int64_t offset, int64_t
     sim_check(&a->checks, SIM_CHECK_P16, node == r->outlier && r->unheard_ms + 100 >= a->sending_ms,
               "node%u gives offset %lld an append time that is %lld ms off", node + 1,
               (long long)offset, (long long)(append_ms - a->sending_ms));
-    if (early_ms > 0) /* it ages from that time */
+    if (early_ms > 0) /* the record ages from its append time */
         a->sent_ms[offset] = append_ms;
 }
 

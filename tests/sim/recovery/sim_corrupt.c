@@ -43,7 +43,7 @@ struct flip {
     uint32_t topic;
     int64_t first, last;
     uint32_t nodes; /* as a mask */
-    bool doomed;    /* its last copy may be corrupted too */
+    bool doomed;    /* the batch's last copy may be corrupted too */
     bool header;    /* a flip hit its header */
 };
 
@@ -56,7 +56,8 @@ struct sim_corrupt {
     uint64_t flipped, accepted;
     uint32_t victim; /* killed by this workload, and about to start again */
     bool healed, ended;
-    uint64_t since_us[SIM_CLUSTER_NODES_MAX][TOPIC_COUNT]; /* it has had a range; 0: it has none */
+    /* Since when each replica has had a corrupt range; 0: it has none. */
+    uint64_t since_us[SIM_CLUSTER_NODES_MAX][TOPIC_COUNT];
 };
 
 /* Repair needs the newest feature level. Moves and membership changes remove intact copies. */

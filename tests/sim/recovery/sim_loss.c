@@ -12,7 +12,7 @@ enum { OFFSETS_MAX = 8192, READ_LIMIT_MS = 20000, STEP_MS = 100, RECORD_BYTES_MA
 
 struct offset {
     bool owed;     /* acknowledged, and no other record has its key */
-    bool doomed;   /* its last copy may be corrupted */
+    bool doomed;   /* the record's last copy may be corrupted */
     bool accepted; /* the operator has begun to give it up */
 };
 

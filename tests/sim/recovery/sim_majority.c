@@ -24,8 +24,8 @@ struct sim_majority {
     struct sim_majority_options o;
     struct kb_prng prng;
     uint32_t all, voters;
-    uint32_t destroyed; /* they return with empty disks */
-    uint32_t removed;   /* they return later with their disks */
+    uint32_t destroyed; /* nodes that return with empty disks */
+    uint32_t removed;   /* nodes that return later with their disks */
     uint32_t survivor;  /* not a mask */
     bool hasty;         /* the operator elects while faults go on */
     bool faulty;        /* faults go on */
@@ -292,12 +292,12 @@ static bool recover(struct sim_majority *m)
 
 static bool rejoin(struct sim_majority *m, uint32_t node, bool candidate)
 {
-    if (one_in(m, 2)) { /* it returns by itself first */
+    if (one_in(m, 2)) { /* the node first returns without the command */
         bring_up(m, 1U << node);
         run_for(m, draw(m, 0, 1000));
     }
     stop_old_nodes(m); /* the command refuses while they have a leader */
-    /* It also needs a recovered node, which may have exited late after a disk fault. */
+    /* The command also needs a recovered node, which may have exited late after a disk fault. */
     if (!sim_cluster_is_running(m->o.cluster, m->survivor) &&
         !await(m, new_nodes_run, "the recovered nodes do not run again"))
         return false;

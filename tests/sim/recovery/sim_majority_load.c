@@ -193,7 +193,7 @@ static void on_record(void *arg, uint32_t partition, int64_t offset, struct kb_v
     sim_history_read(((struct sim_majority_load *)arg)->history, 1, partition, offset, value);
 }
 
-/* It reads what this history writes. sim_survivor_check covers the older records. */
+/* The consumer reads only what this history writes. sim_survivor_check covers the older records. */
 static void start_consumer(struct sim_majority_load *l)
 {
     struct sim_consumer_options o = {.client = l->o.client,

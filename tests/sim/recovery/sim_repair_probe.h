@@ -27,6 +27,6 @@ void sim_repair_accept_start(struct sim_repair_accept *a, struct sim_cluster *cl
  */
 void sim_repair_accept_tails(struct sim_repair_accept *a, struct sim_cluster *cluster);
 bool sim_repair_accept_is_running(const struct sim_repair_accept *a);
-uint64_t sim_repair_accept_count(const struct sim_repair_accept *a); /* that succeeded */
+uint64_t sim_repair_accept_count(const struct sim_repair_accept *a); /* successful commands */
 
 #endif

@@ -238,7 +238,7 @@ static bool is_obsolete(const struct sim_survivor_check *c, const struct sim_rec
     if (was_truncated(o, r))
         return false;
     if (r->marker != 0 && was_truncated(o, &log->records[r->marker]))
-        return true; /* its transaction was open again, and may have been aborted */
+        return true; /* the record's transaction was open again, and may have been aborted */
     bool replaced = is_replaced(&c->after, log, o, r);
     for (uint32_t node = 0; node < SIM_CLUSTER_NODES_MAX; node++)
         replaced |= is_replaced(&c->before[node], log, o, r); /* by a tombstone that has expired */

@@ -41,7 +41,7 @@ const struct meta_image *sim_trash_newest_image(const struct sim_cluster *cluste
 /* The directories TOPIC-N.ID-trash of one disk. */
 struct tally {
     const struct meta_image *image;
-    size_t deleted; /* their topic is in the image's trash */
+    size_t deleted; /* directories whose topic is in the image's trash */
     size_t others;
 };
 

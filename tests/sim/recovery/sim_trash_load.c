@@ -21,7 +21,7 @@ enum {
 struct record {
     int64_t offset;   /* as acknowledged; -1: it was not */
     int64_t read_at;  /* by the final reader; -1: not */
-    bool may_be_read; /* it is no part of a transaction, or that was asked to commit */
+    bool may_be_read; /* the record is in no transaction, or in one that was asked to commit */
     bool must_be_read;
 };
 
@@ -51,8 +51,10 @@ struct sim_trash_load {
         int64_t producer_id;
         int16_t epoch;
         int32_t sequence;
-        size_t first;              /* serial number of its first record */
-        size_t done_from, done_to; /* those of the last committed one, until its markers are in */
+        size_t first; /* serial number of its first record */
+        /* The serial numbers of the last committed transaction's records, until its markers are
+         * written. */
+        size_t done_from, done_to;
         bool commits;
     } txn;
     struct {

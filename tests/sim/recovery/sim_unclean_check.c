@@ -211,7 +211,7 @@ static void read_dir(struct contents *k, const char *dir)
         uint32_t key = 0;
         if (!read_key(k->disk, dir, b, &key))
             continue;
-        if (r == NULL) { /* it was written and truncated between two looks */
+        if (r == NULL) { /* the batch was written and truncated between two looks */
             r = kb_new(struct record);
             *r = (struct record){.offset = b->first, .epoch = b->epoch, .key = key};
             (void)kb_map_put(&k->check->records, id_of(b->epoch, b->first), r);

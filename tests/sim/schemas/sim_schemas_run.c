@@ -366,7 +366,8 @@ static void run_stages(struct run *r, struct sim_faults **ret_faults)
     if (!restart_all(r))
         return;
     run_for(r, CALL_MS);
-    if (sim_cluster_seed(r->cluster) % 4 == 0 && !erase_topic(r)) /* it has only inherited ids */
+    /* At this point, the topic has only inherited ids. */
+    if (sim_cluster_seed(r->cluster) % 4 == 0 && !erase_topic(r))
         return;
     if (endure_faults(r, ret_faults))
         (void)erase_topic(r);

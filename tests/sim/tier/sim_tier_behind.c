@@ -17,16 +17,17 @@ enum {
 struct sim_tier_behind {
     struct sim_tier *tier;
     const struct sim_tier_watch *watch;
-    /* Of the partitions that never expire: below these offsets, all was due at each sample. */
+    /* Samples of the partitions that never expire. At each sample's time, all records below
+     * due_ends were due for upload. */
     struct sample {
         uint64_t ms;
         int64_t due_ends[SIM_MIRROR_ADDED + 1];
     } samples[SAMPLES_MAX];
     size_t samples_count;
-    uint64_t backup, backup_ms; /* the last one that began, and when */
+    uint64_t backup, backup_ms; /* the last backup that began, and when */
     bool noted, judged;
-    int64_t start; /* of the topic "trimmed" just after that; -1: it was empty */
-    /* When the bucket's rate recovered. */
+    int64_t start; /* the start of the topic "trimmed" just after that backup began; -1: empty */
+    /* The due offsets at the time when the bucket's rate recovered. */
     int64_t due_ends[SIM_MIRROR_ADDED + 1];
 };
 

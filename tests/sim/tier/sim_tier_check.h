@@ -11,16 +11,16 @@
 
 /* The committed log of a partition. A new topic id or an unclean election begins another one. */
 struct sim_tier_log {
-    struct sim_ledger ledger; /* its `start` is the highest local start of any replica */
+    struct sim_ledger ledger; /* ledger.start is the highest local start of any replica */
     uint32_t partition;
     struct kb_uuid topic_id;
-    int32_t first_epoch; /* its leader epochs begin here */
+    int32_t first_epoch; /* the log's leader epochs begin here */
     bool begun;          /* false until the winner of that election leads */
     bool compacted;
     int64_t retention_ms; /* 0: unlimited */
     int64_t gone;         /* records below it may be deleted; read it with sim_tier_gone */
     int64_t verified_end; /* the tier's objects below it have been compared */
-    int64_t backup_end;   /* its end when the last backup began */
+    int64_t backup_end;   /* the log's end when the last backup began */
 };
 
 /* The first offset that DeleteRecords, retention and compaction must have kept at this time. */
@@ -49,8 +49,8 @@ void sim_tier_check_gap(struct sim_checks *checks, enum sim_check_id id,
  * to `names`, which may be NULL. The caller releases *ret, which is empty after a violation. */
 void sim_tier_list(struct sim_checks *checks, enum sim_check_id id, const struct sim_bucket *bucket,
                    const char *manifest, struct tier_pins *names, struct tier_manifest *ret);
-/* Those of the listed objects that end above this offset must equal the log. With P45, they must
- * also have no open transaction. */
+/* Checks that the listed objects that end above the offset `above` equal the log. With P45, they
+ * must also have no open transaction. */
 void sim_tier_check_objects(struct sim_checks *checks, enum sim_check_id id,
                             const struct sim_bucket *bucket, struct sim_tier_log *log,
                             const struct tier_manifest *objects, int64_t above);

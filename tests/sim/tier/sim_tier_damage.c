@@ -10,7 +10,7 @@ enum { FAULTS_MAX = 16 };
 struct fault {
     char key[TIER_NAME_SIZE];
     uint32_t partition;
-    uint64_t last_backup; /* that had begun */
+    uint64_t last_backup; /* the last backup that had begun at the fault */
     bool is_put_back;
 };
 

@@ -53,7 +53,7 @@ static void commit(struct sim_tier_group *g, int32_t coordinator)
     sim_mirror_actor_call(&g->actor, coordinator, KW_API_OFFSET_COMMIT, &rq, on_committed);
 }
 
-/* It had committed before the first backup began. */
+/* Checks a restored offset. The group had committed one before the first backup began. */
 static void on_fetched(void *arg, const void *response)
 {
     struct sim_tier_group *g = arg;

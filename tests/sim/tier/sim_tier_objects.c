@@ -221,7 +221,7 @@ static bool is_undecided(const struct sim_tier_objects *o, const char *key)
 {
     struct tier_name name;
     if (tier_marker_parse(key, &(struct meta_folder_marker){0}) == 0)
-        return true; /* it holds no records, and goes with the next claim */
+        return true; /* a marker holds no records, and goes with the next claim */
     if (tier_name_parse(key, &name) < 0 || name.area != TIER_AREA_TIER)
         return false;
     for (uint32_t p = 0; p < SIM_MIRROR_PARTITIONS; p++) {

@@ -21,7 +21,7 @@ struct sim_tier_operator {
     struct sim_mirror_actor actor; /* first */
     const struct sim_tier_watch *watch;
     bool upsets;
-    bool deletes; /* it wants the topic "late" to be gone */
+    bool deletes; /* the operator wants the topic "late" to be gone */
     enum step step;
     uint32_t held; /* the node that is kept down */
     uint64_t late_ms, trim_ms, backup_ms;
@@ -226,7 +226,8 @@ static void tick_late(struct sim_tier_operator *o, const struct meta_image *imag
 
 /* ---- backups ---- */
 
-/* It removes any backup but the last one that is done, which a late request must not hit. */
+/* Creates or removes a backup. Any backup may be removed but the last one that is done, which a
+ * late request must not hit. */
 static void back_up(struct sim_tier_operator *o, const struct meta_image *image)
 {
     struct sim_mirror *m = o->actor.mirror;

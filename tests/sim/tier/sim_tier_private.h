@@ -35,7 +35,8 @@ struct sim_tier_backup {
     uint64_t sequence, attempt;
     bool retained; /* written, and not being removed */
     struct sim_tier_range ranges[SIM_MIRROR_PARTITIONS];
-    int64_t initial_starts[SIM_MIRROR_PARTITIONS];            /* as its index has them, or -1 */
+    /* As the backup's index has them, or -1. */
+    int64_t initial_starts[SIM_MIRROR_PARTITIONS];
     char manifests[SIM_MIRROR_PARTITIONS][2][TIER_NAME_SIZE]; /* "": none */
 };
 
@@ -103,23 +104,25 @@ bool sim_tier_damage_has_healed(const struct sim_tier_damage *d);
 
 /* ---- sim_tier_behind.c: a bucket that is slower than the producers ---- */
 
-/* Slows the bucket down. Free it with kb_free. */
+/* Slows the bucket down, and returns the state of the checks. Free it with kb_free. */
 struct sim_tier_behind *sim_tier_behind_new(struct sim_tier *t, const struct sim_tier_watch *w);
 /* Checks the lags and the backups, as long as only the bucket has had faults. */
 void sim_tier_behind_tick(struct sim_tier_behind *b);
-/* Lifts the limit on the rate. The distances stay. */
+/* Lifts the limit on the bucket's rate. The brokers' delays stay. */
 void sim_tier_behind_recover(struct sim_tier_behind *b);
-/* The backlog of that moment is uploaded, and the first backup has left the bucket. */
+/* Whether the backlog from the time of sim_tier_behind_recover is uploaded, and the first backup
+ * has left the bucket. */
 bool sim_tier_behind_has_caught_up(const struct sim_tier_behind *b);
 
 /* ---- sim_tier_readers.c: a consumer of each isolation level ---- */
 
-/* They read the source's topics, or those that t->restored becomes on this side. */
+/* The readers read the source's topics or, with `restored`, the topics that t->restored becomes on
+ * this side. */
 struct sim_tier_readers *sim_tier_readers_new(struct sim_tier *t, const struct sim_tier_watch *w,
                                               struct sim_mirror_side *side, bool restored);
 void sim_tier_readers_free(struct sim_tier_readers *rs);
 void sim_tier_readers_tick(struct sim_tier_readers *rs);
-/* They read everything again, and no longer seek. */
+/* Makes the readers read everything again, without further seeks. */
 void sim_tier_readers_rewind(struct sim_tier_readers *rs);
 bool sim_tier_readers_are_at_end(const struct sim_tier_readers *rs);
 /* Responses with records; with `remote`, only those from below a local start. */
@@ -135,7 +138,8 @@ struct sim_tier_group *sim_tier_group_new(struct sim_tier *t, const struct sim_t
                                           struct sim_mirror_side *side, bool restored);
 void sim_tier_group_free(struct sim_tier_group *g);
 void sim_tier_group_tick(struct sim_tier_group *g);
-/* It has committed an offset for each of its partitions, or has fetched each restored one. */
+/* Whether the group has committed an offset for each of its partitions, or has fetched each
+ * restored one. */
 bool sim_tier_group_is_through(const struct sim_tier_group *g);
 
 /* ---- sim_tier_brokers.c: a mixed run wipes a node, moves replicas and retires a broker ---- */

@@ -45,7 +45,7 @@ struct run {
     struct sim_tier_behind *behind; /* only in a run of that kind */
     struct sim_tier_readers *readers, *restored_readers;
     struct sim_tier_group *group, *restored_group;
-    struct sim_mirror_actor restorer; /* its side is NULL before the restore */
+    struct sim_mirror_actor restorer; /* restorer.side is NULL before the restore */
     struct sim_tier_brokers *brokers; /* these two only in a mixed run */
     struct sim_tier_standby *standby;
     struct sim_faults *faults[ROUNDS];
@@ -81,7 +81,9 @@ static void disturb_bucket(struct run *run)
     uint64_t kind = sim_mirror_draw(m, 0, 6);
     heal_bucket(run);
     run->bucket_ms = sim_mirror_now_ms(m) + sim_mirror_draw(m, 100, 1500);
-    if (run->t.behind && !run->t.had_faults && kind < 2) /* so that outages are the exception */
+    /* A healthy phase lasts longer in a run with a slow bucket, so that outages are the
+     * exception. */
+    if (run->t.behind && !run->t.had_faults && kind < 2)
         run->bucket_ms += sim_mirror_draw(m, 2000, 6000);
     sim_world_note(m->world, "the bucket is %s", names[kind]);
     if (kind == 2) {
@@ -416,7 +418,8 @@ static void set_interval(struct run *run, uint64_t interval_ms)
     }
 }
 
-/* The schedule and the outages go on while the backlog and the garbage are awaited. */
+/* Runs the phase with a slow bucket. Scheduled backups and outages go on while it waits for the
+ * backlog to be uploaded and the garbage to be removed. */
 static bool fall_behind(struct run *run)
 {
     run->behind = sim_tier_behind_new(&run->t, run->watch);

@@ -22,7 +22,7 @@ void sim_tier_standby_take(struct sim_tier *t, struct sim_tier_log *log)
         return;
     struct sim_origin *o = sim_mirror_origin(check, log->partition, &log->topic_id,
                                              log->first_epoch);
-    if (o->first_epoch != log->first_epoch) { /* it is back from the trash */
+    if (o->first_epoch != log->first_epoch) { /* the topic is back from the trash */
         sim_mirror_check_diverged(check, log->partition, log->first_epoch);
         o = sim_mirror_current(check, log->partition);
     }
@@ -41,7 +41,7 @@ static void follow_deletions(struct sim_tier_standby *s)
         struct sim_tier_log ahead = *log; /* the other checkers keep the present time */
         trimmed->ledger.start = sim_tier_gone(&ahead, sim_world_wall_ms(m->world) + NEXT_TICK_MS);
     }
-    if (late != NULL) /* its source keeps going to the trash, so it may halt */
+    if (late != NULL) /* the source topic keeps going to the trash, so its copy may halt */
         late->doubted = true;
 }
 

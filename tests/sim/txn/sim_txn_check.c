@@ -27,7 +27,7 @@ void sim_txn_check_initialized(struct sim_txn_check *c, int64_t producer_id, int
 {
     struct txn_id *id = sim_txn_id_of(c, producer_id);
     if (id == NULL)
-        return; /* it expired while the response was on its way */
+        return; /* the id expired while the response was on its way */
     sim_check(c->checks, SIM_CHECK_T5, epoch <= id->epoch && epoch != id->initialized_epoch,
               "%s is given epoch %d; %d is committed and %d was given before", id->name, epoch,
               id->epoch, id->initialized_epoch);

@@ -20,14 +20,14 @@ struct sim_txn_producer *sim_txn_producer_new(struct kb_env *env,
 /* Like a crash: an open transaction stays open. NULL accepted; returns NULL. */
 struct sim_txn_producer *sim_txn_producer_free(struct sim_txn_producer *p);
 
-/* It sends nothing for this long. */
+/* Makes the producer send nothing for this long. */
 void sim_txn_producer_pause(struct sim_txn_producer *p, uint64_t ms);
-/* It no longer idles between requests. */
+/* Makes the producer stop idling between requests. */
 void sim_txn_producer_hurry(struct sim_txn_producer *p);
-/* It stops before its next EndTxn, with all writes acknowledged. */
+/* Makes the producer stop before its next EndTxn, with all writes acknowledged. */
 void sim_txn_producer_hold(struct sim_txn_producer *p);
 bool sim_txn_producer_is_holding(const struct sim_txn_producer *p);
-/* It has stopped for good. */
+/* Whether the producer was fenced, and so has stopped for good. */
 bool sim_txn_producer_is_fenced(const struct sim_txn_producer *p);
 
 #endif

@@ -297,7 +297,7 @@ static bool drain(struct sim_txns *t)
         keep_replica_away(t);
     for (uint32_t slot = 0; slot < COPIER; slot++)
         retire(&t->slots[slot]);
-    sim_world_run_for(t->world, TICK_MS); /* their last requests arrive */
+    sim_world_run_for(t->world, TICK_MS); /* until the retired producers' last requests arrive */
     return await(t, all_ended, TIMEOUT_MS_MAX + OVERDUE_MS, SIM_CHECK_T7,
                  "an abandoned transaction does not end") &&
            await(t, is_replicated, LIMIT_MS, SIM_CHECK_LIVE, "transactions are not replicated") &&
