@@ -364,7 +364,8 @@ START_TEST(nearest__serves_committed_records_while_in_sync)
     for (int32_t id = 1; id <= 3; id++)
         call_node(&s, id)->config.rack = kb_strdup(id == 3 ? "far" : "near");
     scenario_until(&s, create_orders, WAIT_MS, "the topic is created");
-    sim_client_refresh(s.client); /* it may have met the cluster before broker 1 was unfenced */
+    /* The client may have met the cluster before broker 1 was unfenced. */
+    sim_client_refresh(s.client);
     scenario_run_for(&s, 500);
     move("orders", "1");
     move("orders", "123");

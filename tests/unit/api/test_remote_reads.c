@@ -137,7 +137,7 @@ static void on_fetched(void *arg, const void *response)
     check_aborted(p, from, c->offset);
 }
 
-/* It allows no wait, so only remote.fetch.max.wait.ms holds it. */
+/* The fetch allows no wait, so only remote.fetch.max.wait.ms holds it. */
 static void send_fetch(struct consumer *c)
 {
     struct sim_client *client = c->client != NULL ? c->client : s.client;

@@ -65,7 +65,8 @@ START_TEST(stable_group__writes_nothing_and_slows_down)
 }
 END_TEST
 
-/* A new member gets its partitions in two steps of one epoch, so its epoch shows no loss. */
+/* A new member gets its partitions in two steps of one epoch, so its epoch does not show that a
+ * response was lost. */
 START_TEST(assignment__is_repeated_until_it_is_acknowledged)
 {
     struct world *w = world_new();
@@ -73,7 +74,7 @@ START_TEST(assignment__is_repeated_until_it_is_acknowledged)
     struct member b = {.id = "b"};
     members_settle(w, &a, 1);
     ck_assert_int_eq(member_beat(w, &b), KW_NONE);
-    for (int repeats = 0; repeats < 3; repeats++) { /* a revocation */
+    for (int repeats = 0; repeats < 3; repeats++) { /* a revocation is repeated too */
         ck_assert_int_eq(short_beat(w, &a), KW_NONE);
         ck_assert_ptr_nonnull(w->last.assignment);
     }

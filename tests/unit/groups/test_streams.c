@@ -65,7 +65,7 @@ START_TEST(task__moves_only_after_its_owner_lets_go)
     ck_assert_int_eq(thread_beat(a, &t[0]), KW_NONE);
     ck_assert_int_eq(short_beat(a, &t[1]), KW_NONE);
     ck_assert_uint_eq(t[1].assigned, 0xc000c);
-    t[1].assigned = 0; /* that response was lost */
+    t[1].assigned = 0; /* as if that response was lost */
     ck_assert_int_eq(short_beat(a, &t[1]), KW_NONE);
     ck_assert_uint_eq(t[1].assigned, 0xc000c);
     ck_assert_str_eq(world_state(a->w), "streams Stable");
@@ -521,7 +521,8 @@ static void random_step(struct app *a, struct thread *t, struct kb_prng *prng)
         ck_assert_int_eq(thread_beat(a, t), KW_NONE);
         if (choice == 10 && before.epoch > 0)
             *t = before; /* the response is lost */
-        /* It starts new tasks at once, and changes roles when it gives up the old ones. */
+        /* The client starts new tasks at once, and changes a task's role when it gives up the old
+         * role. */
         t->owned |= t->assigned & ~(t->owned << 32 | t->owned >> 32);
     }
 }

@@ -130,7 +130,7 @@ static enum kw_error spoil(struct app *a, int how)
     case 4:
         s[0].repartition_sink_topics_count = 0;
         break;
-    case 5: /* it is only written by its own reader */
+    case 5: /* a repartition topic that only its own reader writes */
         s[1].repartition_sink_topics = s[0].repartition_sink_topics;
         s[1].repartition_sink_topics_count = 1;
         s[0].repartition_sink_topics_count = 0;

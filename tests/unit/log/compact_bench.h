@@ -140,7 +140,7 @@ static inline int swap_last(struct kb_fs *fs, const struct log_compact_input *in
     return r;
 }
 
-/* The rest of a pass as a node runs it: each group is swapped before the next is written. */
+/* Runs the rest of a pass as a node does: each group is swapped in before the next is written. */
 static inline int run_and_swap(struct kb_fs *fs, struct log_compact_pass *pass,
                                const struct log_compact_input *in,
                                const struct log_compact_result *result)

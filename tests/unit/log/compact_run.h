@@ -3,7 +3,7 @@
 
 #include "replication/log/compact/compact.h"
 
-/* All steps of a pass, without its swaps. After an error, *ret needs no release. */
+/* Runs all steps of a pass, without its swaps. After an error, *ret needs no release. */
 static inline int compact_run_all(struct kb_fs *fs, const struct log_compact_input *in,
                                   struct log_compact_result *ret)
 {

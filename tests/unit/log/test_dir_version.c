@@ -16,7 +16,8 @@ static void expect_version(struct life *l, const char *line)
 static void raise_version(struct life *l, enum log_dir_version version)
 {
     log_dir_raise_version(l->dir, version);
-    for (int write = 0; write < 2; write++) { /* each of these queues behind one of its two */
+    /* Raising the version takes two writes, and each of these calls queues behind one of them. */
+    for (int write = 0; write < 2; write++) {
         struct answer a = {0};
         log_dir_set_creations(l->dir, 1, on_done, &a);
         ck_assert(wait_for(l, &a));
@@ -46,7 +47,7 @@ START_TEST(version__rises_only_on_request_and_never_falls)
     expect_version(&l, "version=3\n");
     sim_disk_put(disk, ROOT "/kvorum.state", "", 0);
     ck_assert(life_open(&l));
-    raise_version(&l, LOG_DIR_V2); /* while the metadata is replayed */
+    raise_version(&l, LOG_DIR_V2); /* as happens while the metadata is replayed */
     expect_version(&l, "version=3\n");
     life_release(&l);
 }

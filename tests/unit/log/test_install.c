@@ -513,7 +513,7 @@ START_TEST(install__rebuilds_producer_state_that_lacked_the_range)
     ck_assert(log_producers_are_incomplete(l.log));
     lw_close(&l);
     lw_open(&l, true, l.batches[RK_BATCHES - 1].last_offset + 1);
-    ck_assert_int_eq(rk_find(&l, 0), 0); /* it rolls */
+    ck_assert_int_eq(rk_find(&l, 0), 0); /* the log rolls */
     rk_reopen(&l, LOG_WHOLE);
     ck_assert(log_producers_are_incomplete(l.log));
     ck_assert_int_eq(rk_install(&l, RK_BATCHES - 2, RK_BATCHES - 1), 0);

@@ -288,7 +288,8 @@ START_TEST(loss__on_both_sides_of_a_repaired_batch_keeps_the_outcomes)
 }
 END_TEST
 
-/* Its first batch is lost, so a replay finds another first offset than the producer state has. */
+/* The transaction's first batch is lost, so a replay finds another first offset than the producer
+ * state has. */
 START_TEST(loss__a_second_range_does_not_end_an_open_transaction)
 {
     static struct model m;
@@ -375,7 +376,7 @@ START_TEST(loss__incomplete_state_does_not_overwrite_the_aborted_index)
         ck_assert_int_eq(sim_disk_read(disk, LW_DIR "/aborted-transactions", &before), 0);
         lw_open(&m.l, false, OFFSETS);
         ck_assert(log_producers_are_incomplete(m.l.log));
-        ck_assert_int_eq(rk_find(&m.l, 0), 0); /* it rolls */
+        ck_assert_int_eq(rk_find(&m.l, 0), 0); /* the log rolls */
         ck_assert_int_eq(sim_disk_view(disk, LW_DIR "/aborted-transactions", false, &after), 0);
         ck_assert(kb_view_equal(after, kb_view_of(before.data, before.size)));
         reopen(&m);

@@ -252,7 +252,7 @@ START_TEST(append__stops_before_a_bad_batch)
         {1, 62, 0xff, LOG_MIRROR_CORRUPT, 2}, /* under the CRC */
         {1, 8, 0x80, LOG_MIRROR_CORRUPT, 2},  /* a negative length */
         {0, 9, 0x01, LOG_MIRROR_CORRUPT, 0},  /* the first batch seems partial */
-        {1, 7, 1, LOG_MIRROR_CORRUPT, 2},     /* it overlaps the first */
+        {1, 7, 1, LOG_MIRROR_CORRUPT, 2},     /* overlaps the first batch */
         {1, 7, 9, LOG_MIRROR_CORRUPT, 2},     /* the third contradicts its gap */
         {2, 6, 1, LOG_MIRROR_CORRUPT, 4},     /* above the source's high watermark */
         {1, 16, 1, LOG_MIRROR_OLD_FORMAT, 2}, /* the magic byte */
@@ -608,7 +608,7 @@ START_TEST(seal__outlives_compaction_and_parts_the_transactions_of_one_id)
     }
     ck_assert_int_eq(records_at(0), 1);
     ck_assert_int_eq(records_at(first), 0);     /* aborted by the seal */
-    ck_assert_int_eq(records_at(first + 1), 0); /* its marker is purged */
+    ck_assert_int_eq(records_at(first + 1), 0); /* the marker is purged */
     ck_assert_int_eq(records_at(first + 2), 1); /* the seal */
     ck_assert_int_eq(records_at(first + 3), 1);
     lw_close(&l);

@@ -197,7 +197,7 @@ static void other_done(struct kb_job *job, int result)
     ++*((struct other_job *)job)->ended;
 }
 
-/* Neither the roll itself, nor a savepoint that it must follow. */
+/* Other logs' jobs delay neither the roll itself, nor a savepoint that the roll must follow. */
 START_TEST(roll__waits_for_no_jobs_of_other_logs)
 {
     for (int saves = 0; saves < 2; saves++) {

@@ -129,7 +129,7 @@ START_TEST(empty_cluster__follows_its_longest_file)
 START_TEST(node__that_is_replaced_is_no_edit)
 {
     struct toy *t = cluster_at(META_KVORUM_V11, 3, WEEK);
-    start(t, 1, HOUR, false); /* level 11 does not remember it */
+    start(t, 1, HOUR, false); /* level 11 does not record the edit */
     toy_finalize(t, META_KVORUM_V12);
     start(t, 2, 2L * HOUR, false);
     start(t, 2, HOUR, true);

@@ -211,7 +211,7 @@ static void restart(int32_t id, bool unclean, uint64_t down_ms)
     ck_assert_int_eq(join_all(1), KW_NONE);
 }
 
-/* Clients cache the old address of a new pod. */
+/* The delay matters because clients cache the old address of a new pod. */
 START_TEST(leader__returns_no_sooner_than_the_delay_after_its_registration)
 {
     start_with_delay(30000);

@@ -223,7 +223,7 @@ START_TEST(enable__needs_the_level_and_every_broker)
     join(3);
     ck_assert_int_eq(toy_set_config(t, "a", ENABLE, " TRUE"), KW_NONE);
     ck_assert(meta_topic_is_tiered(meta_image_topic(t->committed, "a")));
-    toy_join(t, 4); /* it does not lock the topic's other configs */
+    toy_join(t, 4); /* a broker without tiering does not lock the topic's other configs */
     ck_assert_int_eq(toy_set_config(t, "a", "retention.ms", "5"), KW_NONE);
     t = toy_free(t);
 }

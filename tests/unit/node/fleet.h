@@ -19,7 +19,7 @@ struct fleet_node {
     const char *advertised;  /* host of the controller listener; NULL = its own */
     const char *service;     /* the name of the only entry in servers; NULL = that of its node */
     const char *client_host; /* advertised for the client listener; NULL = its own */
-    bool shares_port;        /* it has no controller listener */
+    bool shares_port;        /* the node has no controller listener */
     const char *password;    /* of its SASL login to other nodes; NULL = it has none */
     int16_t level_max;
     bool broker_only;

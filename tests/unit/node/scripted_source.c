@@ -105,7 +105,7 @@ static void respond(struct scripted_client *c, const void *response)
     kb_buf_release(&frame);
 }
 
-/* Those of Kafka 2.8, but for Fetch. */
+/* Responds with the API versions of Kafka 2.8, except for Fetch. */
 static void serve_versions(struct scripted_client *c)
 {
     enum { OWN_APIS = 5 };
@@ -192,7 +192,7 @@ static int16_t fetch_error(const struct scripted_client *c, const struct kw_fetc
     return p->fetch_offset < s->start || beyond ? KW_OFFSET_OUT_OF_RANGE : KW_NONE;
 }
 
-/* Of a batch that does not fit: at least one byte. */
+/* How much to send of a batch that does not fit: at least one byte, and never all of it. */
 static size_t cut_size(size_t size, size_t used, size_t limit)
 {
     size_t room = limit > used ? limit - used : 1;

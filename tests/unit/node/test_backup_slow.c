@@ -4,7 +4,7 @@
 #include "broker/node/partition/remote.h"
 #include "tests/unit/node/backup_kit.h"
 
-/* Each record becomes an object. */
+/* Writes records that are so large that each becomes an object. */
 static void fill_objects(const char *topic, int count)
 {
     kit_fill(topic, count, kit_repeat(1000, "v"));
@@ -30,7 +30,8 @@ static void restart_with(struct node_backup_config schedule)
 
 /* ---- outages ---- */
 
-/* Eight partitions of one broker take two minutes each. */
+/* Makes a backup during which the bucket has an outage. Eight partitions of one broker take two
+ * minutes each. */
 static void back_up_through_outage(uint64_t outage_ms)
 {
     kit_begin(1);
@@ -53,7 +54,8 @@ static void back_up_through_outage(uint64_t outage_ms)
     kit_end();
 }
 
-/* Its length decides which partitions have failed last. */
+/* Several lengths are tried, because an outage's length decides which partitions have failed
+ * last. */
 START_TEST(outage__that_is_short_fails_no_long_backup)
 {
     for (uint64_t ms = 2000; ms <= 4000; ms += 500)
@@ -138,7 +140,8 @@ static uint64_t last_sequence(void)
     return meta_backup_last_sequence(fleet_node(TARGET)->image);
 }
 
-/* With 120, reading all pins takes several intervals. Returns the requests per removed backup. */
+/* Runs scheduled backups, and returns the bucket requests per removed backup. With keep = 120,
+ * reading all pins takes several intervals. */
 static uint64_t run_schedule(uint32_t keep)
 {
     enum { REMOVALS = 60 };
@@ -281,7 +284,7 @@ START_TEST(lag__is_the_age_of_the_oldest_due_segment)
         ck_assert_uint_gt(age_ms, 30000);
         ck_assert_uint_le(lag_ms("history"), age_ms + 100);
         ck_assert_uint_ge(lag_ms("history"), age_ms - 1500);
-        fleet_kill("3"); /* the next leader knows it too */
+        fleet_kill("3"); /* the next leader must report the lag too */
         TWO_UNTIL(kit_leader("history") != NULL)
         fleet_run_for(1000);
     }
@@ -331,7 +334,7 @@ START_TEST(backlog__is_not_uploaded_again_by_each_backup)
 }
 END_TEST
 
-/* In a minute, with the topics of the given brokers. */
+/* Returns the distant broker's uploads in one minute, while the given brokers each have a topic. */
 static uint64_t uploads_of_distant_broker(const char *brokers)
 {
     kit_begin(12);

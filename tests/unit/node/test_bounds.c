@@ -189,7 +189,7 @@ START_TEST(connections__of_one_address_give_way_to_another)
 }
 END_TEST
 
-/* Returns the id that follows the last one. */
+/* Floods the broker with producers and waits until they are idle. Returns the next unused id. */
 static int64_t write_until_ids_are_idle(struct scenario *s)
 {
     int64_t next = flood(s);

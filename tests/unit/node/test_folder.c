@@ -148,7 +148,7 @@ START_TEST(new_folder__leaves_a_newer_folder_as_it_is)
     meta_folder_leave(image(), 7, &result);
     tiered_submit(&result);
     tiered_until(all_report(NULL) && tiered_record()->end_offset == 6);
-    tiered_expect_tidy(old - 1); /* it still refers to the first object */
+    tiered_expect_tidy(old - 1); /* the manifest still refers to the first object */
     tiered_set("retention.ms", "1");
     tiered_until(tiered_record()->manifest == NULL);
     fleet_run_for(10000);

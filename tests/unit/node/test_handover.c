@@ -1,5 +1,5 @@
-/* Planned moves of a leader whose acks=1 record one follower lacks (rule 4.16). The simulator's
- * outages play them under load. */
+/* Planned changes of leader while one follower lacks a record that was acknowledged with acks=1
+ * (rule 4.16). The simulator's outage runs test the same under load. */
 #include "broker/node/base/state.h"
 #include "tests/unit/node/scenario.h"
 
@@ -154,7 +154,7 @@ START_TEST(failover__does_not_wait_for_a_handover)
 }
 END_TEST
 
-/* How long a record with acks=1 takes. */
+/* Returns how long a write with acks=1 takes. */
 static uint64_t write_ms(void)
 {
     bool acknowledged = false;
@@ -165,7 +165,7 @@ static uint64_t write_ms(void)
     return (uint64_t)(sim_world_wall_ms(s.world) - began_ms);
 }
 
-/* The successor gets the leader's records late, and so stays in the ISR. */
+/* Delays the link, so that the successor gets the leader's records late but stays in the ISR. */
 static void lag_by(uint32_t lag_ms)
 {
     struct sim_link_settings *link = sim_net_link(host_of(leader), host_of(successor));
@@ -194,7 +194,7 @@ START_TEST(return__is_not_forced_and_its_retries_hold_up_no_write)
 }
 END_TEST
 
-/* Every run from start(0) is the same. */
+/* Returns when the leadership moves after start(0). Every run from start(0) is the same. */
 static uint64_t return_after_ms(void)
 {
     start(0);

@@ -176,7 +176,7 @@ START_TEST(cluster__grows_and_outlives_its_first_nodes)
         const struct node_peer *gone = node_peer_find(fleet_node(4), 1);
         ck_assert(gone == NULL || (!gone->voter && gone->host == NULL));
 
-        wipe("5"); /* it lists no living node, but the others dial it */
+        wipe("5"); /* node 5 lists no living node, but the others dial it */
         start("5");
         fleet_expect_cluster("345");
         wipe("2");
@@ -218,7 +218,7 @@ START_TEST(wiped_founder__joins_instead_of_bootstrapping)
         ck_assert_str_eq(voters(), "1234");
         OK(demote(4));
         OK(demote(1));
-        fleet_run_for(5000); /* this is not half of a replacement */
+        fleet_run_for(5000); /* a demotion must not be taken for half of a replacement */
         ck_assert_str_eq(voters(), "23");
         fleet_end();
     }

@@ -499,7 +499,8 @@ START_TEST(pace__leaves_the_disk_to_clients_however_slowly_they_write)
 }
 END_TEST
 
-/* Of a backlog in batches of this size. The copy must not download much more than it keeps. */
+/* Returns the time to copy a backlog in batches of this size. The copy must not download much more
+ * than it keeps. */
 static uint64_t copy_over_link_ms(uint32_t bytes_per_s, uint32_t round_trip_ms, int batches,
                                   size_t batch_bytes)
 {

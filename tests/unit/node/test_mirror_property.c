@@ -131,7 +131,8 @@ static void back_up(void)
     restart_source();
 }
 
-/* This truncates the tails of its logs, and its leader epochs go back too. */
+/* Restores the source from its backup, which truncates the tails of its logs and lowers its leader
+ * epochs. */
 static void restore(void)
 {
     fleet_kill("5");

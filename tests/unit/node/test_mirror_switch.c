@@ -12,7 +12,7 @@ static void begin(uint64_t seed)
     TWO_UNTIL(two_offset(TARGET, "g", "orders") == 4)
 }
 
-/* One of the two is NULL. */
+/* Promotes a topic or hands over a group. The other argument is NULL. */
 static void promote(const char *topic, const char *group)
 {
     Kvorum__MirrorRequest__Selection s = KVORUM__MIRROR_REQUEST__SELECTION__INIT;

@@ -172,7 +172,7 @@ START_TEST(recover__prefers_an_observer_with_newer_metadata)
     fleet_expect_cluster("234");
     fleet_kill("23");
     fleet_run_for(SETTLE_MS);
-    fleet[1].servers = "1234"; /* its own metadata does not know node 4 */
+    fleet[1].servers = "1234"; /* node 1's own metadata does not know node 4 */
     fleet[1].by_id = true;
     expect(1, NODE_RECOVER, NODE_RECOVERY_REFUSED, "node 4 has newer metadata");
     expect(4, NODE_RECOVER, NODE_RECOVERY_REFUSED, "process.roles=broker,controller");
@@ -415,7 +415,7 @@ START_TEST(recover__starts_from_a_snapshot_and_can_happen_twice)
     fleet_start("2");
     fleet_expect_cluster("2");
     succeed(1, NODE_REJOIN);
-    succeed(3, NODE_REJOIN); /* it has missed both */
+    succeed(3, NODE_REJOIN); /* node 3 has missed both recoveries */
     fleet_start("13");
     fleet_expect_cluster("213");
     ck_assert_uint_eq(recoveries(3), 2);
@@ -517,7 +517,8 @@ START_TEST(empty_nodes__follow_the_survivor_without_a_restart)
 }
 END_TEST
 
-/* Their configuration does not list it, and at this level no command can change the voters. */
+/* The empty nodes' configuration does not list the observer, and at this level no command can
+ * change the voters. */
 START_TEST(empty_nodes__find_a_recovered_observer_at_the_first_level)
 {
     fleet_begin(12);

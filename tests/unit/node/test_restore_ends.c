@@ -96,7 +96,7 @@ static const struct node_partition *table(void)
     return node_partition_find(fleet_node(SOURCE), &kit_topic(SOURCE, "table")->id, 0);
 }
 
-/* Until the leader has compacted all of these records. */
+/* Writes the keys, and waits until the leader has compacted all of these records. */
 static void write_and_compact(const char *const *keys, const char *value)
 {
     for (; *keys != NULL; keys++)
@@ -138,8 +138,8 @@ START_TEST(until__is_incomplete_if_compaction_removed_earlier_values)
 }
 END_TEST
 
-/* Compaction stops at the second transaction, before the time. But it has kept only the first
- * one's value, which the restore aborts. */
+/* Compaction stops at the second transaction, before the restore's time. But it has kept only the
+ * first transaction's value, which the restore aborts. */
 START_TEST(until__is_incomplete_if_an_open_transaction_replaced_a_value)
 {
     begin_table(11);
@@ -184,7 +184,8 @@ START_TEST(until__does_not_warn_of_transactions_long_after_the_last_compaction)
 }
 END_TEST
 
-/* Compaction passes the time without removing anything, or removes values only before it. */
+/* Compaction passes the restore's time without removing anything, or removes values only before
+ * that time. */
 START_TEST(until__does_not_warn_if_compaction_removed_no_value_of_that_time)
 {
     for (int passes = 0; passes < 2; passes++) {

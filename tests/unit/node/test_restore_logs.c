@@ -80,7 +80,7 @@ START_TEST(transactions__stay_aborted_in_and_above_inherited_objects)
     struct two_producer open = two_producer(SOURCE, "open");
     TWO_UNTIL(strstr(two_read_committed(SOURCE, "ledger"), "committed=2") != NULL)
     two_write(SOURCE, "ledger", "aborted", "late", &late);
-    (void)kit_backup(SOURCE); /* its object has that record, and does not know the outcome */
+    (void)kit_backup(SOURCE); /* the backup's object has that record, but not the outcome */
     two_end_txn(&late, false);
     fleet_run_for(500);
     two_write(SOURCE, "ledger", "plain", "1", NULL);

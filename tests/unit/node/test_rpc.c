@@ -139,7 +139,7 @@ START_TEST(limit__counts_cancelled_calls_until_their_responses)
         node_calls_cancel(&c.calls);
     const struct node_link *l = node_peer_find(c.node, PEER)->dialled[NODE_DATA];
     ck_assert_uint_eq(l->calls.count, NODE_PEER_RPCS_MAX / 4);
-    ck_assert(call(&c, PEER)); /* its limit is higher */
+    ck_assert(call(&c, PEER)); /* this kind of request has a higher limit */
     expect_after(&c, 500, 1, 1);
     ck_assert(send_message(&c, PEER, &m));
     expect_after(&c, 500, 2, 1);

@@ -123,7 +123,7 @@ START_TEST(slow_disk__stays_as_the_second_copy_but_does_not_lead)
     start(&s, 3);
     scenario_set_config(&s, "orders", "min.insync.replicas", "1");
     uint32_t slow = (uint32_t)scenario_leader(&s) - 1;
-    uint32_t down = scenario_bystander(&s); /* a new controller would need longer to judge */
+    uint32_t down = scenario_bystander(&s); /* not the controller: a new one would take longer */
     uint32_t fit = 3 - slow - down;
     sim_env_power_cut(sim_cluster_env(s.cluster, down));
     (void)produce_small(&s, 3000);

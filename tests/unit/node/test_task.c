@@ -347,7 +347,7 @@ static void on_purged(struct node_task *t, const struct node_purge_result *r)
     seen.purge.key = r->why != NULL ? kb_arena_printf(&t->arena, "%s", r->key) : NULL;
 }
 
-/* It gets as far as a/11. */
+/* Begins a purge that gets as far as the key a/11. */
 static void begin_purge(const struct node_retry_policy *policy)
 {
     char key[16];

@@ -202,7 +202,7 @@ START_TEST(scrub__keeps_to_its_budget_and_continues_after_restarts)
         ck_assert_int_lt(lives, 8);
         uint64_t gets = sim_bucket_counts(tiered_bucket)->calls[KB_BUCKET_GET];
         restart_with(4, 0);
-        fleet_run_for(6000 + 15000); /* it first waits for a running owner of the folder */
+        fleet_run_for(6000 + 15000); /* the broker first waits for a running owner of the folder */
         ck_assert_uint_lt(sim_bucket_counts(tiered_bucket)->calls[KB_BUCKET_GET] - gets, 130);
     }
     tiered_until(sim_bucket_find(tiered_bucket, last.name) == NULL);
@@ -242,7 +242,7 @@ START_TEST(keep__spares_the_last_backup_without_the_lost_object)
     sim_bucket_damage(tiered_bucket, bad.name, SIM_OBJECT_CORRUPT);
     tiered_until(is_done(5));
     tiered_until(!is_done(3));
-    ck_assert(is_done(2)); /* it is damaged, but the later ones are incomplete */
+    ck_assert(is_done(2)); /* backup 2 is damaged, but the later ones are incomplete */
     ck_assert_uint_eq(meta_backup_last_done(tiered_controller()->image, true)->sequence, 1);
     sim_bucket_damage(tiered_bucket, bad.name, SIM_OBJECT_INTACT);
     tiered_until(!is_done(1));

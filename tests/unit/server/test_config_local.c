@@ -64,7 +64,7 @@ START_TEST(address__is_that_of_the_package_if_nothing_else_is_configured)
     check_address("", PACKAGED "|etc/default/kvorum=KAFKA_LISTENERS=\"A://:7\"", "127.0.0.1:7");
     check_address("KAFKA_LISTENERS=A://:4", PACKAGED, "127.0.0.1:4");
     check_address("KAFKA_NODE_ID=4", PACKAGED, NULL);
-    check_address(CONTAINER, PACKAGED, "127.0.0.1:6"); /* as Compose has it after kvorum init */
+    check_address(CONTAINER, PACKAGED, "127.0.0.1:6"); /* as in a Compose setup after kvorum init */
 }
 END_TEST
 

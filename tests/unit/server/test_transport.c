@@ -213,7 +213,7 @@ static void finish(void)
 
 /* ---- input ---- */
 
-/* They fit in one record, so the socket is empty after the first read. */
+/* The frames fit into one TLS record, so the socket is empty after the first read. */
 static void send_frames(void)
 {
     uint8_t frames[FRAMES][4 + FRAME_BYTES];

@@ -7,7 +7,7 @@ enum { TYPES_MAX = 16, PARTITIONS_MAX = 8 };
 struct producer admin;
 static struct kb_uuid orders_id;
 static struct kb_buf text;
-static int64_t idle_times_ms[PARTITIONS_MAX]; /* of the last summary */
+static int64_t idle_times_ms[PARTITIONS_MAX]; /* from the last summary */
 
 void create_topic(const char *name, int32_t leader, int32_t replicas)
 {

@@ -14,20 +14,21 @@ enum { COORDINATOR = 4, LEADER = 5, SETTLE_MS = 500, LOCK_MS = 3000 };
 extern struct producer admin;
 /* Both topics get this many replicas. The group starts at the earliest offset. */
 void queue_begin(int32_t replicas);
-/* The same with nodes that support no higher kvorum.version. */
+/* Like queue_begin, with nodes that support no kvorum.version above `level`. */
 void queue_begin_at(int32_t replicas, int16_t level);
 void queue_end(void);
 void create_topic(const char *name, int32_t leader, int32_t replicas);
 void configure(enum meta_resource type, const char *name, const char *key, const char *value);
 /* One batch, with one record for each letter. */
 void produce(const char *values);
-/* The same for another partition, which has the leader of the first. */
+/* Like produce, for another partition, which must have the same leader as the first. */
 void produce_to(int32_t index, const char *values);
 /* The values and header values of a topic's records, as "value|header|...;". */
 const char *topic_text(const char *name);
 /* Runs on node 1. Returns "start+lag" of each partition in a summary, "none", or the error. */
 const char *administer(enum node_share_admin_kind kind, int64_t start_offset);
-/* From a new summary, in which all partitions up to this one must be. */
+/* Returns a partition's idle time from a new summary, which must list all partitions up to this
+ * one. */
 int64_t idle_ms(int32_t partition);
 
 /* Never retries. Results are text: errors ("ack:" before that of an acknowledgement), then the

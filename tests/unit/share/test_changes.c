@@ -37,7 +37,7 @@ static void stop(struct consumer *c)
     sim_client_set_timeout(c->client, 50);
     c->request.min_bytes = 1 << 20;
     ck_assert_str_eq(fetch(c), "closed");
-    fleet_run_for(SETTLE_MS); /* the broker notices that when the fetch ends */
+    fleet_run_for(SETTLE_MS); /* the broker notices the closed connection when the fetch ends */
 }
 
 /* ---- added partitions ---- */
@@ -131,7 +131,7 @@ END_TEST
 
 /* ---- locks ---- */
 
-/* replicas: their ids, such as "52". */
+/* Reassigns the partition. `replicas` has the brokers' ids, such as "52". */
 static void reassign(const char *replicas)
 {
     int32_t ids[FLEET_MAX];
@@ -171,7 +171,7 @@ START_TEST(locks__stay_while_followers_move)
     produce("de");
     ck_assert_str_eq(fetch(&bob), "3-4:1");
     ck_assert_str_eq(acknowledge(&bob, 3, "aa"), "");
-    fleet_kill("5"); /* its successor must not take the accepted records for truncated */
+    fleet_kill("5"); /* the next leader must not take the accepted records for truncated */
     fleet_run_for(FAILOVER_MS);
     consumer_reopen(&bob);
     ck_assert_str_eq(fetch(&bob), "2-2:2");

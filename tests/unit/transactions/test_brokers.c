@@ -187,7 +187,7 @@ START_TEST(late_end__does_not_end_the_next_transaction)
     struct producer p = producer_new(false);
     p.identity = old.identity;
     write_one(&p);
-    sim_client_set_timeout(old.client, 50); /* it gives up the connection */
+    sim_client_set_timeout(old.client, 50); /* the old producer gives up its connection */
     ck_assert_int_eq(producer_end(&old, false), CLOSED);
     fleet_run_for(1000);
     ck_assert(is_in_state(&p, "Ongoing"));
@@ -473,7 +473,8 @@ START_TEST(aborted_transactions__are_counted_and_reported)
     ck_assert_uint_ge(bytes, ABORTS * sizeof(struct log_aborted_txn));
     ck_assert_uint_le(bytes, ABORTS * sizeof(struct log_aborted_txn) * 2);
     ck_assert(!warns_of_aborted(leader));
-    leader->config.memory_max_bytes = bytes * 9; /* they now take over a tenth */
+    /* The aborted transactions now take over a tenth. */
+    leader->config.memory_max_bytes = bytes * 9;
     fleet_run_for(2000);
     ck_assert(warns_of_aborted(leader));
     end();
