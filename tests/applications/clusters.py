@@ -15,9 +15,8 @@ APACHE_KAFKA = ROOT / "tests/ecosystem/apache-kafka"
 
 
 def add_proxies(cluster, settings):
-    """Clients get a listener that advertises a proxy. Each proxy connects from its own address. Returns their bootstrap servers.
-
-    Each broker's `proxy` is its Proxy."""
+    """Gives clients a listener that advertises a proxy, and returns their bootstrap servers. Each proxy connects from its own address. Each
+    broker's `proxy` attribute is its Proxy."""
     addresses = []
     for broker in cluster.brokers:
         [port] = free_ports(1)
@@ -41,14 +40,16 @@ def kafka_environment():
 
 
 def new_kafka(bench, settings, places=None):
-    """Always on combined nodes without TLS. More work for JVMs on a small machine would cause timeouts, which would excuse Kvorum's."""
+    """Kafka always runs on combined nodes without TLS. More work for JVMs on a small machine would cause timeouts, which would then excuse
+    the same timeouts on Kvorum."""
     cluster = Cluster(str(APACHE_KAFKA), 3, settings, bench.keep, lambda _: kafka_environment(), places)
     bench.clusters.append(cluster)
     return cluster
 
 
 def new_generated(bench, settings, on_kafka=False):
-    """Kafka gets the same files, and what it needs beyond them: the stores' type, and a login for each node."""
+    """A cluster from the files of `kvorum init`. Kafka gets the same files, and what it needs beyond them: the stores' type, and a login
+    for each node."""
     more = {"ssl.keystore.type": "PEM", "ssl.truststore.type": "PEM", "listener.name.controller.ssl.client.auth": "required",
             "inter.broker.listener.name": "CLIENT", "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-512",
             "super.users": "User:admin;" + ";".join(f"User:CN=kvorum-{n}" for n in operations.NODES)} if on_kafka else {}

@@ -9,7 +9,7 @@ def pytest_addoption(parser):
 
 @pytest.fixture
 def new_hosts(bench):
-    """new_hosts(count) returns the places of so many nodes, each in a network namespace."""
+    """new_hosts(count) returns places for that many nodes, each in its own network namespace."""
     def create(count):
         need("need_packages iproute2 iptables util-linux")
         bench.others.append(network := Network(count))

@@ -92,7 +92,7 @@ def restarts(fleet):
         for node in [coordinator, *(node for node in fleet.cluster.nodes if node is not coordinator)]:
             node.kill(signal.SIGTERM)
             node.start()
-            time.sleep(0 if node in fleet.cluster.brokers else 2)  # the next line waits only for brokers
+            time.sleep(0 if node in fleet.cluster.brokers else 2)  # the next line waits only for brokers, so a controller gets a fixed time to start
             operations.wait_for_preferred_leaders(fleet.cluster)
 
 

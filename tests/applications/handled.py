@@ -4,7 +4,7 @@ from collections import Counter
 
 
 class Handled:
-    """A listener of the group's members. A record is (partition, offset)."""
+    """Listens to a group's members, and notes the records that they handle. A record is (partition, offset)."""
 
     def __init__(self):
         self.times, self.repeats, self.errors = {}, Counter(), []
@@ -21,7 +21,8 @@ class Handled:
         return sorted(record for record in records if record not in self.times)
 
     def outcome(self, written):
-        """Of a step, as in recording.py. `written` has the time of each of its records."""
+        """Returns the outcome of a step, in the format of recording.py. `written` has the time at which each of the step's records was
+        written."""
         found = {"seconds": round(max([0, *(self.times[record] - at for record, at in written.items() if record in self.times)]), 1)}
         if missing := self.missing(written):
             found["lost"] = f"{len(missing)} of {len(written)} records, from {missing[0]} on"

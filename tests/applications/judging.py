@@ -1,4 +1,4 @@
-"""Which differences from Kafka's outcomes fail a test."""
+"""Decides which differences from Kafka's outcomes fail a test."""
 import os
 
 import pytest
@@ -10,9 +10,9 @@ WITH_ACKS_1 = ("sarama.default", "aiokafka.default")
 
 
 def breaks_a_promise(outcomes, step, name, kind):
-    """No bad luck explains these, unless the application was told of an error or did not ask for safety.
-
-    A group without commits skips records whenever it joins again, which a client also does after a timeout of its own."""
+    """Whether an outcome is a fault that bad luck cannot explain. Such an outcome is excused only if the application was told of an error
+    or did not ask for safety. A group without commits skips records whenever it joins again, which a client also does after a timeout of
+    its own."""
     if kind == "lost" and name.endswith(UNCOMMITTED_MODES):
         return False
     was_told = any("error" in found.get(name, ()) for found in outcomes.values())
@@ -20,7 +20,8 @@ def breaks_a_promise(outcomes, step, name, kind):
 
 
 def judge(bench, note, attempt, expected, names):
-    """Clients have races of their own, which a few runs on Kafka may have missed. So other differences must appear in every attempt."""
+    """Clients have races of their own, which a few runs on Kafka may have missed. So a difference that breaks no guarantee fails the test
+    only if it appears in every attempt."""
     lasting = None
     for number in range(1, ATTEMPTS + 1):
         outcomes = attempt(names, number)

@@ -35,7 +35,7 @@ def advised_settings(library):
 
 
 def tls_files(cluster):
-    """For Library; None without TLS."""
+    """Returns the TLS files that a Library needs, or None if the cluster has no TLS."""
     credentials = cluster.credentials
     return credentials.authority and {"ca": str(credentials.authority), "store": f"{credentials.certificate('app')}.store"}
 

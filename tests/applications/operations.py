@@ -93,7 +93,8 @@ def stable_members(cluster, group):
 
 
 def wait_for_preferred_leaders(cluster, ask=NODES):
-    """Waits until every broker of `ask` sees all replicas in sync, and elects the preferred ones: Kafka would take five minutes."""
+    """Waits until every broker of `ask` sees all replicas in sync, and elects the preferred leaders. Kafka would take five minutes to do
+    that by itself."""
     def is_settled(node):
         with contextlib.suppress(OSError, wire.Closed), cluster.broker(node).connect(user="admin") as client:
             found = client.request("Metadata", 12, topics=None)

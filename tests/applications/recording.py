@@ -4,7 +4,7 @@ from pathlib import Path
 from statistics import median
 
 FOLDER = Path(__file__).parent / "kafka"
-# This only tells a stall from a busy machine. tests/bench measures the times.
+# The slack is wide, because it only has to tell a stall from a busy machine. tests/bench measures the times.
 SLACK_S = 20
 
 
@@ -60,5 +60,5 @@ def differences(outcomes, expected):
 
 
 def side_by_side(outcomes, expected):
-    """A line for each outcome, with Kafka's."""
+    """Returns a line for each outcome, with Kafka's outcome beside it."""
     return "".join(f"\n  {step}: {name}: {outcome} (Kafka: {expected[step][name]})" for step, found in outcomes.items() for name, outcome in found.items())

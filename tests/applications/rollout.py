@@ -12,7 +12,7 @@ from load import poll
 from operations import VICTIM
 
 PARTITIONS, MEMBERS, STALL_S = 6, 3, 2.5
-# The words of the command that starts a member.
+# For each kind of group, the words of the command that starts a member.
 KINDS = {"kafkajs.classic": "consumer default", "librdkafka.classic": "consumer default", "librdkafka.kip-848": "consumer kip-848",
          "franz-go.classic": "consumer default", "franz-go.kip-848": "consumer kip-848",
          "java.classic": "consumer default", "java.kip-848": "consumer kip-848", "java.share": "consumer share",
@@ -32,7 +32,7 @@ class Reads:
 
     def on_record(self, member, _topic, partition, _offset, value):
         group, key = member.partition("/")[0], (partition, int(value))
-        # A killed member had no chance to commit.
+        # A record of a killed member is no repeat, because that member had no chance to commit.
         self.repeats[group] += key in self.times[group] and self.readers[group, key] not in self.killed
         self.times[group].setdefault(key, time.monotonic())
         self.readers[group, key] = member
@@ -72,7 +72,7 @@ class Writer(threading.Thread):
 
 
 def prepare(bench, cluster):
-    """Returns the writer, which has not started yet."""
+    """Creates the topics, and returns a Writer that has not started yet."""
     operations.create_topics(cluster, {"orders": PARTITIONS})
     operations.coordinator(cluster, "creates-the-topic")
     operations.wait_for_preferred_leaders(cluster)
@@ -99,7 +99,7 @@ class Deployment:
         self.outcomes, self.judged, self.instances = {}, 0, 0
 
     def new_group(self, name):
-        """It starts at the first record, as Streams does by default."""
+        """Creates a group that starts at the first record, as Streams does by default."""
         if KINDS[name].startswith("consumer") and name != "java.share":
             return operations.new_group(self.cluster, name, {"orders": PARTITIONS})
         group = operations.name_on_victim(self.cluster, name)
@@ -110,7 +110,7 @@ class Deployment:
         return group
 
     def load(self):
-        """A new instance of each service, without members. Returns the program of each member."""
+        """Starts a new instance of each service, without members. Returns the program of each member."""
         self.instances += 1
         programs = {library: Library(library, self.bootstrap, f"{self.cluster.dir}/{library}-{self.instances}.log")
                     for library in {name.split(".")[0] for name in self.groups}}
@@ -172,7 +172,7 @@ class Deployment:
             time.sleep(5)
             self.close(old)
             time.sleep(2)
-            self.catch_up()  # classic Streams does not leave its group, and chance would decide how its sessions add up
+            self.catch_up()  # Classic Streams does not leave its group, so without this wait, chance would decide how its session timeouts add up.
         self.step("replaced one by one")
 
         proxy, instance = self.cluster.broker(VICTIM).proxy, self.load()

@@ -122,11 +122,12 @@ def test_no_worse_than_kafka(bench, note, pytestconfig, scenario, settings):
         return
     expected = recording.expectations(name)
     if scenario is events.outages:
-        # Its commit times out within 5 s if the coordinator is away. On Kafka it has nothing to commit, because all partitions wait.
+        # kafka-go's commit times out within 5 s if the coordinator is away. On Kafka it has nothing to commit, because all partitions wait.
         for step in ("cut from the others", "host offline"):
             expected[step]["kafka-go.default"] |= {"crash": "", "repeat": ""}
     if scenario is events.kill:
-        # It handles records until it notices the loss, and cannot commit them. On Kafka it gets none, because all partitions wait.
+        # kafka-go handles records until it notices the loss of its coordinator, and cannot commit them. On Kafka it gets no records,
+        # because all partitions wait.
         expected["coordinator killed"]["kafka-go.default"] |= {"crash": "", "repeat": ""}
     if scenario in (events.kill, events.proxies):
         expect_quick_failover(expected["coordinator killed"])
@@ -162,7 +163,7 @@ def test_on_the_generated_cluster(bench, note, pytestconfig, scenario):
     for outcomes in list(expected.values())[1:]:
         for app, outcome in outcomes.items():
             outcome["repeat"] = "what it had not committed before the kill"
-            if "error" in outcome:  # Kafka took too long for its records, so the times of its library count
+            if "error" in outcome:  # Kafka took too long for this application's records, so its library's other times count
                 outcome["seconds"] = max(found["seconds"] for other, found in outcomes.items() if other.split(".")[0] == app.split(".")[0])
 
     def attempt(names, number):
@@ -179,7 +180,7 @@ def test_restarts_of_the_generated_cluster(bench, note):
     judge(bench, note, attempt, expected, EVERYONE)
 
 
-@pytest.mark.long  # its short timeouts need a machine that is not overloaded
+@pytest.mark.long  # the test's short timeouts need a machine that is not overloaded
 @pytest.mark.parametrize("fault", ["frozen", "unreachable"])
 def test_lost_machine(bench, note, fault):
     """Calls may fail meanwhile. A transactional kafkajs producer is left out, because one commit that times out disables it.

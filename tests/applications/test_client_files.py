@@ -17,7 +17,7 @@ from pki import Authority
 from programs import BUILD, kvorum
 
 CONNECT = "const admin = new Kafka(settings).admin(); admin.connect().then(() => admin.listTopics()).then(() => process.exit());"
-PROGRAMS = {  # the package's type, and the program's first lines
+PROGRAMS = {  # for each kind of project: the package's type, and the program's first lines
     "commonjs": ['const { Kafka } = require("kafkajs"); const settings = require("./kafkajs.js");',
                  'const { Kafka } = require("kafkajs"); const settings = require("./kafkajs.cjs");'],
     "module": ['import { Kafka } from "kafkajs"; import settings from "./kafkajs.cjs";']}

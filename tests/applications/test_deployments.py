@@ -73,7 +73,7 @@ def test_members_start_while_their_coordinator_stalls(bench, note, library):
 
 
 def test_a_member_that_dies_in_its_join_stops_only_its_own_partitions(bench):
-    """Its session outlasts the test, and so does the time for which a rebalance waits for it."""
+    """The dead member's session outlasts the test, and so does the time for which a rebalance waits for that member."""
     cluster, writer = start(bench)
     group, reads = operations.new_group(cluster, "g", {"orders": PARTITIONS}), Reads()
     program = Library("librdkafka", cluster.bootstrap(), f"{cluster.dir}/librdkafka.log")

@@ -18,7 +18,7 @@ from libraries import Library, tls_files
 from load import poll
 
 TOPIC, QUEUE = "jobs", "java.worker"
-# The words of the command that starts a member, and the number of members.
+# For each kind of group, the words of the command that starts a member, and the number of members.
 KINDS = {QUEUE: ("consumer worker", 6), "java.classic": ("consumer default", 1), "java.kip-848": ("consumer kip-848", 1),
          "java.kip-1071": ("streams kip-1071", 1)}
 JOB_S, LOCK_S, PATIENCE_S = 3, 30, 120
@@ -56,7 +56,7 @@ class Queue:
         return records
 
     def wait_until_read(self, partitions):
-        """Writes until every group has handled one of these records in each partition. A group may skip the first ones."""
+        """Writes probe records until every group has handled one of them in each partition. A group may skip the first probes."""
         probes = {partition: [] for partition in partitions}
 
         def are_read():
@@ -73,7 +73,7 @@ class Queue:
         return self.partitions - 1
 
     def reassign(self, ranks):
-        """Each partition keeps those of its three replicas. Its leader has rank 0."""
+        """Reassigns each partition to the replicas with these ranks among its original three. The original leader has rank 0."""
         operations.ask(self.cluster, "AlterPartitionReassignments", 0, timeout_ms=60000, topics=[{"name": TOPIC, "partitions": [
             {"partition_index": p, "replicas": [operations.replicas(p)[rank] for rank in ranks]} for p in range(self.partitions)]}])
         time.sleep(JOB_S)
@@ -81,7 +81,7 @@ class Queue:
 
     @contextlib.contextmanager
     def traffic(self):
-        """One job a second keeps half of the workers busy."""
+        """Writes one job a second, which keeps half of the workers busy."""
         def run():
             for partition in itertools.cycle(range(self.partitions)):
                 if stop.wait(1):
@@ -98,9 +98,9 @@ class Queue:
             writer.result()
 
     def end_step(self, title):
-        """A job may have to wait for a lock to expire. The other groups read in order, so they have passed what they skip.
-
-        No job runs afterwards, or stopping its worker would repeat it."""
+        """Waits until the step's records are handled, for which a job may have to wait for a lock to expire. The other groups read in
+        order, so by then they have passed any record that they skip. No job runs afterwards, because stopping its worker would repeat the
+        job."""
         if QUEUE in self.groups:
             poll(lambda: not self.groups[QUEUE].missing(self.written), LOCK_S + 15, 0.5)
         time.sleep(JOB_S + 2)
@@ -122,7 +122,7 @@ class Queue:
         self.wait_until_read([0, added])
         self.end_step("added while stopped")
 
-        self.retire({"java.classic"})  # it would take five minutes to find the partition
+        self.retire({"java.classic"})  # a classic group would take five minutes to find the partition
         self.write(added := self.add_partition(), 5)
         self.wait_until_read([added])
         self.end_step("added while running")

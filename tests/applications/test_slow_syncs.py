@@ -13,8 +13,8 @@ from load import poll, wait_until
 from programs import BUILD
 
 SYNC_MS, SECONDS, PATIENCE_S = 4, 15, 120
-# Records a second, and the size of a backlog. With one sync for each commit, a heartbeat would wait for longer than a session.
-# sarama can only wait for its commits, so its load is what such a client sustains.
+# For each application, the records per second and the size of a backlog. With one sync for each commit, a heartbeat would wait for longer
+# than a session. sarama can only commit synchronously, so its load is what such a client sustains.
 LOADS = {"java.each": (300, 12000), "librdkafka.each": (300, 12000), "kafkajs.each": (300, 12000), "sarama.each": (30, 500)}
 
 
@@ -28,7 +28,7 @@ def slow_down_syncs(cluster):
 
 
 class Committer:
-    """One consumer of a topic with one partition, which has its name."""
+    """One consumer of a topic that has one partition and is named after the consumer."""
 
     def __init__(self, bench, cluster, name):
         self.cluster, self.name, self.handled, self.written, self.end = cluster, name, Handled(), {}, 0
@@ -50,7 +50,7 @@ class Committer:
         return found["topics"][0]["partitions"][0]["committed_offset"] == self.end
 
     def outcome(self, committed_s):
-        """Its seconds are those from the last write until all is committed."""
+        """Returns the step's outcome, whose "seconds" are the time from the last write until all offsets are committed."""
         found, self.written = self.handled.outcome(self.written), {}
         if (members := operations.stable_members(self.cluster, self.group)) != self.members:
             found["expired"], self.members = "it has lost its partition", members
@@ -78,7 +78,7 @@ def play(bench, cluster, names):
             committer.write(LOADS[committer.name][0])
         time.sleep(max(0, began + second - time.monotonic()))
     outcomes = {"start": end_step(committers), "backlog": {}}
-    for committer in committers:  # one at a time, or the cores would be the limit
+    for committer in committers:  # one at a time, or the machine's cores would be the bottleneck
         committer.write(LOADS[committer.name][1])
         outcomes["backlog"] |= end_step([committer])
     return outcomes

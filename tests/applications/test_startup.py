@@ -31,7 +31,7 @@ def test_the_first_bootstrap_broker_has_not_joined(bench, new_hosts, kind):
     operations.create_topics(cluster, {"orders": 3})
     first = cluster.broker(1)
     first.kill()
-    # It now looks for the other voters at a port that is closed, and they cannot find it either.
+    # The broker now looks for the other voters at a closed port, and they cannot find it either.
     config = Path(first.config)
     text = config.read_text()
     for node in cluster.brokers:
@@ -64,6 +64,6 @@ def test_only_the_admin_command_logs_in_without_a_quorum(bench, new_hosts):
             client.send_request(Request(api, 1, **fields))
             with socket.socket(fileno=os.dup(client.socket.fileno())) as raw, pytest.raises(ConnectionResetError):
                 raw.settimeout(60)
-                while raw.recv(4096):  # session tickets
+                while raw.recv(4096):  # skips TLS session tickets
                     pass
     assert node.read_log().count("event=login_failed") == 1

@@ -52,11 +52,11 @@ def test_a_stop_finishes_logins_and_waits_only_briefly_for_a_stalled_one(bench, 
     assert "not safe to stop" in kvorum("node", "can-stop", "2", *login).stdout
     assert late.closed(30)
     assert node.process.wait(30) == 0
-    assert "event=login_failed" not in node.read_log()  # it has not waited for the stalled login's own timeout
+    assert "event=login_failed" not in node.read_log()  # the broker has not waited for the stalled login's own timeout
 
 
 class Readers:
-    """Each consumer has its own group."""
+    """Collects the values and errors of consumers that each have their own group."""
 
     def __init__(self):
         self.values, self.errors = collections.defaultdict(set), []

@@ -17,7 +17,7 @@ SETTINGS = {"listener.name.login.sasl.enabled.mechanisms": "SCRAM-SHA-512",
 
 
 def schemas():
-    """(subject, version, type, text). An id is the position in this list, from 1."""
+    """Returns (subject, version, type, text) for each schema. A schema's id is its position in this list, from 1."""
     return [*((f"orders-{n}-value", 1, "AVRO", fleets.avro_schema(f"orders-{n}")) for n in range(fleets.AVRO_TOPICS)),
             ("young-value", 1, "PROTOBUF", fleets.event(VERSIONS + 1).source()),
             *(("old-value", n, "PROTOBUF", fleets.event(n).source()) for n in range(1, VERSIONS + 1))]
@@ -39,7 +39,7 @@ def new_registry(bench, users):
 
 
 def cpu_of_start(registry, ids, **arguments):
-    """Of the brokers and their query processes."""
+    """Measures the CPU time that the brokers and their query processes use while the pods start."""
     for broker in registry.cluster.brokers:
         broker.kill()
         registry.configure(broker, SETTINGS)

@@ -67,7 +67,7 @@ def measure(system, topic, **flags):
         report = client.report()
         report["cpu_us"] = (system.cpu_seconds() - brokers) * 1e6 / report["records"]
         report["client_cpu_us"] = (machine.cpu_seconds(client.process.pid) - own) * 1e6 / report["records"]
-        if "group" in flags:  # its members are leaving
+        if "group" in flags:  # the group's members are leaving
             client.process.wait(PATIENCE)
     topic.check()
     return report

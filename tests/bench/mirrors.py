@@ -65,9 +65,8 @@ class Copy(Topic):
 
 
 class MirrorMaker:
-    """Its source connector in a standalone worker, so that one warm JVM can copy the same topic again and again.
-
-    It is tuned for speed: large batches, no transactions and no offset translation."""
+    """MirrorMaker's source connector in a standalone worker, so that one warm JVM can copy the same topic again and again. The connector is
+    tuned for speed: large batches, no transactions and no offset translation."""
 
     def __init__(self, who, source):
         self.who, self.source, (self.port,) = who, source, free_ports(1)

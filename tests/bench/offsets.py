@@ -12,7 +12,7 @@ IN_FLIGHT = 200
 
 
 class Committer:
-    """Packs its requests by hand, so that the broker is the limit."""
+    """Commits offsets with hand-packed requests, so that the broker is the bottleneck and not the client."""
 
     def __init__(self, topic: Topic) -> None:
         self.topic, self.group, self.sent, self.completed = topic, f"group{next(numbers)}", 0, 0
@@ -40,7 +40,7 @@ class Committer:
             self.completed += 1
 
     def rate(self, seconds: float, in_flight: int) -> float:
-        """Completed commits a second."""
+        """Returns the completed commits per second."""
         began, before = time.monotonic(), self.sent
         while time.monotonic() < began + seconds:
             self.send()

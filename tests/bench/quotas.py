@@ -7,7 +7,7 @@ BURST_S = 11
 
 
 def run(who, sizes):
-    """A client gets the allowance of 11 s at once. The rest of each direction takes about 10 s."""
+    """A client may use 11 s worth of its quota in one burst. After that, each direction runs for about 10 s at the quota."""
     quota = 5_000_000
     limited = int(5 * sizes.seconds * quota)
     volume = limited + BURST_S * quota

@@ -23,7 +23,7 @@ CGROUPS = Path("/sys/fs/cgroup")
 
 @contextlib.contextmanager
 def cpu_limit(percent: float) -> Iterator[list[str]]:
-    """A command that runs its arguments within that share of one core."""
+    """Yields a command prefix that runs its arguments within this percentage of one core."""
     unified = (CGROUPS / "cgroup.controllers").exists()
     group = (CGROUPS if unified else CGROUPS / "cpu") / f"kvorum-bench-{os.getpid()}-{time.monotonic_ns()}"
     group.mkdir()
@@ -49,7 +49,7 @@ class Producers:
             self.written.add(line)
 
     def watch(self) -> list[int]:
-        """How many have written since now, after each second, until all have."""
+        """Returns, for each second from now, how many producers have written, until all have."""
         self.written, counts = set(), [0]
         while counts[-1] < CLIENTS and len(counts) <= WATCH_S:
             time.sleep(1)

@@ -4,7 +4,7 @@ import functools
 from network import Network, run
 
 ROUND_TRIP_MS = 60
-KEY = "# ms between the brokers"  # selects this network, and is a comment to the brokers
+KEY = "# ms between the brokers"  # a settings key that selects this network; the brokers read it as a comment
 SETTINGS = {KEY: ROUND_TRIP_MS}
 
 

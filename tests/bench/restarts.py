@@ -19,7 +19,7 @@ from load import expect, wait_until
 from topics import PATIENCE, Topic, numbers
 
 Sample = dict[str, float]
-ACKS_1 = {"sarama": {}, "aiokafka": {}, "librdkafka": {"acks": "1"}}  # by library: what it needs besides its defaults
+ACKS_1 = {"sarama": {}, "aiokafka": {}, "librdkafka": {"acks": "1"}}  # for each library, the settings that it needs for acks=1
 PARTITIONS = 6
 STOPS_PER_ROUND = 3
 REPLICAS, BUSY = 3000, 300
@@ -31,7 +31,7 @@ def leader_of(cluster: Any, node: int, topic: str, partition: int) -> int:
 
 
 class Writer:
-    """Sends one record at a time. After an error it tries the next broker at once, so no client's backoff is in its times."""
+    """Sends one record at a time. After an error the writer tries the next broker at once, so its times include no client's backoff."""
 
     def __init__(self, cluster: Any, topic: str, partitions: int, acks: int, pause_s: float) -> None:
         self.cluster, self.topic, self.acks, self.pause_s = cluster, topic, acks, pause_s
@@ -117,7 +117,7 @@ def stored_values(cluster: Any, topic: str) -> set[int]:
 
 
 def lost_records(who: Any, sizes: Any) -> Iterator[Sample]:
-    """One sample for all rolling restarts, because the clients run through them."""
+    """Yields one sample for all rolling restarts together, because the clients keep running through them."""
     cluster = who.system.cluster
     topics = {name: f"{name}{next(numbers)}" for name in ACKS_1}
     operations.wait_for_preferred_leaders(cluster)
@@ -137,13 +137,13 @@ def lost_records(who: Any, sizes: Any) -> Iterator[Sample]:
             time.sleep(0.01)
         restarts.result()
         acknowledged = {name: {number for number, send in enumerate(sent) if not send.result(PATIENCE)} for name, sent in sends.items()}
-    time.sleep(1)  # until the high watermarks have passed the last ones
+    time.sleep(1)  # until the high watermarks have passed the last records
     yield ({name: len(numbers_ - stored_values(cluster, topics[name])) for name, numbers_ in acknowledged.items()} |
            {"acknowledged": sum(map(len, acknowledged.values()))})
 
 
 def kafkajs_stops(who: Any, sizes: Any) -> Iterator[Sample]:
-    """One sample. Broker 3 coordinates the group, and the other two restart in turn."""
+    """Yields one sample. Broker 3 coordinates the group, and the other two restart in turn."""
     cluster, topic = who.system.cluster, f"stops{next(numbers)}"
     operations.wait_for_preferred_leaders(cluster)
     operations.create_topics(cluster, {topic: PARTITIONS})
@@ -155,7 +155,7 @@ def kafkajs_stops(who: Any, sizes: Any) -> Iterator[Sample]:
         wait_until("the consumer", lambda: len(group.handled) > 10 * PARTITIONS, PATIENCE)
         late_s = []
         for stop in range(STOPS_PER_ROUND * sizes.kills):
-            time.sleep(random.uniform(0, 2))  # the stop meets the client's timers at any phase
+            time.sleep(random.uniform(0, 2))  # so that the stop can meet the client's timers at any phase
             first = len(writer.times)
             restart(who, stop % 2 + 1)
             time.sleep(1)

@@ -32,7 +32,7 @@ def topic_cycles(who: Contestant, sizes: Any) -> Samples:
     empty = cycle_ms(who, sizes.seconds)
     with Topic(who, sizes.count) as topic:
         light.fill(topic, 0)
-        time.sleep(2 * sizes.seconds)  # their first checkpoints
+        time.sleep(2 * sizes.seconds)  # until the new logs' first checkpoints are written
         full = cycle_ms(who, sizes.seconds)
         start = time.monotonic()
     yield {"times": full / empty, "empty_ms": empty, "full_ms": full, "delete_seconds": time.monotonic() - start}
@@ -43,7 +43,7 @@ def state_thread_read_bytes(pid: int) -> int:
 
 
 def catch_up_reads(who: Contestant, sizes: Any, kilobytes: int) -> Samples:
-    """It needs network threads, because the kernel also counts what sendfile reads."""
+    """This measurement needs network threads, because the kernel also counts what sendfile reads."""
     pid = who.system.cluster.broker(1).process.pid
     with Topic(who, 12) as topic:
         light.fill(topic, sizes.bytes, **light.BATCHES | {"burst": kilobytes, "batch": 1024 * kilobytes + 128})

@@ -54,7 +54,7 @@ def measure(who: Contestant, sizes: Any, load: Workload, meanwhile: Callable[[To
         client.lap()
         figures = meanwhile(topic)
         report = client.finish()
-        client.process.wait(PATIENCE)  # its member is leaving
+        client.process.wait(PATIENCE)  # the client's group member is leaving
     return report | figures | {"tail": report["p99_ms"] / report["p50_ms"]}
 
 

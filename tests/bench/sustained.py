@@ -44,7 +44,7 @@ def limit_run(sizes, shape, **flags):
             os.symlink(stack.enter_context(tempfile.TemporaryDirectory(dir=volume.path)), f"{top}/{number}")
         flags |= {"volumes": 1, "ms": int(sizes.sustained_seconds * 1000), "records": record_count(sizes, shape)}
         with subprocess.Popen([machine.tool("limit"), top, *(f"{k}={v}" for k, v in flags.items())], stdout=subprocess.PIPE, bufsize=0) as process:
-            process.stdout.readline()  # its files are ready
+            process.stdout.readline()  # the tool prints a line when its files are ready
             meter = Meter()
             report = json.loads(process.communicate(timeout=PATIENCE)[0])
         return report | meter.finish(report["records"] * shape["size"])

@@ -98,14 +98,15 @@ def java(who, sizes):
 
 
 def long_produce(who, sizes, partitions, shape):
-    """Long rounds of single records. Batches would fill tens of gigabytes, so their long rounds use the cloud volumes."""
+    """Measures long rounds of single records. Batches would fill tens of gigabytes, so the long rounds with batches use the cloud
+    volumes."""
     longer = sizes.sustained_seconds / sizes.seconds
     return produce(who, replace(sizes, rounds=sizes.sustained_rounds, seconds=sizes.sustained_seconds,
                                 bytes=int(sizes.bytes * longer)), partitions, shape)
 
 
 def rehearse(who, sizes, run):
-    """Repeats a scenario in short rounds until three in a row gain under 5 %. After `warm`, Kafka still gains in that way."""
+    """Repeats a scenario in short rounds until three in a row improve by under 5 %. Kafka's JVM keeps getting faster even after `warm`."""
     short = replace(sizes, rounds=1, sustained_rounds=1, sustained_seconds=min(sizes.sustained_seconds, 2 * sizes.seconds))
     start, rates, flat = time.monotonic(), [], 0
     while flat < 3 and time.monotonic() - start < sizes.warm_seconds / 2:

@@ -10,7 +10,7 @@ from load import Failure, wait_until
 
 PATIENCE = 300  # seconds
 CREATE_PARTITIONS, INCREMENTAL_ALTER_CONFIGS, TOPIC_RESOURCE, GROUP_RESOURCE = 37, 44, 2, 32
-KAFKA_PARTITIONS_AT_ONCE = 9000  # its controller refuses a request that needs over 10,000 records
+KAFKA_PARTITIONS_AT_ONCE = 9000  # Kafka's controller refuses a request that needs over 10,000 records
 numbers = itertools.count()
 
 
@@ -72,7 +72,7 @@ class Topic:
         return all(len(p["isr"]) == len(p["replicas"]) for p in self.metadata().values())
 
     def end_offsets(self):
-        """Those of all partitions, or None while one is unavailable."""
+        """Returns the end offsets of all partitions, or None while one is unavailable."""
         led, found = {}, []
         for index, partition in self.metadata().items():
             led.setdefault(partition["leader"], []).append(struct.pack(">iq", index, -1))

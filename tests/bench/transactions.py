@@ -16,7 +16,7 @@ def commit(who, sizes, clients):
         def run(seconds):
             return light.measure(who.system, topic, mode="transact", size=200, clients=min(clients, sizes.count),
                                  seconds=seconds)
-        # This creates __transaction_state. Kafka's general warm-up has no transactions, so it gets more time.
+        # The first run creates __transaction_state. Kafka's general warm-up has no transactions, so Kafka gets more time.
         run(sizes.warm_seconds / 4 if who.kind == "kafka" and clients > 1 else sizes.seconds)
         for _ in range(sizes.rounds):
             if who.kind.startswith("kafka"):  # both Kafka contestants use the same coordinator log

@@ -15,7 +15,7 @@ BATCH = wire.batch([b"x" * BATCH_BYTES])
 
 
 class Behind:
-    """Broker 2 is the preferred leader and is down. Broker 1 leads alone."""
+    """A partition whose preferred leader, broker 2, is down, so that broker 1 leads alone."""
 
     def __init__(self, bench, backlog_s, round_trip_ms=0):
         self.stage = bench.stage(network_cuts=True, start=False, round_trip_ms=round_trip_ms)
@@ -44,12 +44,13 @@ class Behind:
         return error == wire.NONE
 
     def expect_no_loss(self):
-        """A leader that lacked acknowledged records would give their offsets to the next ones."""
+        """Checks that no offset was acknowledged twice. A leader that lacked acknowledged records would give their offsets to the next
+        records."""
         wait_until("a write at the new leader", self.write)
         assert self.offsets == sorted(set(self.offsets))
 
     def write_until(self, what, condition, share_of_link):
-        """Returns how long it took."""
+        """Writes until the condition holds, and returns how long that took."""
         began, before = time.monotonic(), len(self.offsets)
         while not condition():
             assert time.monotonic() < began + 90, f"waited in vain for {what}"

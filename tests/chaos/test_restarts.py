@@ -33,7 +33,7 @@ def test_a_rolling_restart_loses_no_record_of_acks_1(bench, pytestconfig, monkey
 
 
 def test_a_stop_syncs_only_what_has_changed(bench, note):
-    """A follower's logs get no new epoch at a start."""
+    """The follower is the broker to watch, because its logs get no new leader epoch at a start."""
     partitions, busy = 100, 5
     stage = bench.stage(shim=True, start=False)
     bench.start(stage.cluster)
@@ -59,7 +59,7 @@ def test_a_stop_syncs_only_what_has_changed(bench, note):
 
 @pytest.mark.layouts(LAYOUTS)
 def test_a_stall_of_the_common_disk_moves_no_leader(bench):
-    """Separate controllers keep their own disk."""
+    """Only the brokers share the disk. Separate controllers keep their own."""
     volume, cluster = bench.volume("common", 1024), bench.cluster()
     for broker in cluster.brokers:
         broker.dir = os.path.join(volume.path, str(broker.id))
@@ -124,7 +124,7 @@ def test_a_burst_on_slow_links_does_not_delay_acks_1_of_other_topics(bench, note
         burst.join()
     waits_ms.sort()
     note(f"acks=1 took {waits_ms[20]:.0f} ms in the median, and at most {waits_ms[-1]:.0f} ms")
-    assert waits_ms[-1] < 2000  # the followers need longer for a large response
+    assert waits_ms[-1] < 2000  # the followers need longer than this for a large response
 
 
 def test_a_killed_controller_behind_a_proxy_is_replaced_before_its_session_ends(bench, note):

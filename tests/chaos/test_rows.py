@@ -9,7 +9,7 @@ from plugin.selection import PART, TURN, layouts_for
 ROWS = rows_process.rows.all | rows_network.rows.all | rows_disk.rows.all | rows_state.rows.all
 SHORT_RUN = {6: 1, 20: 1, 25: 1, 39: 2}  # the rows that run by default, and their rounds
 SMOKE = (6, 25)
-TIMED = (1, 2, 3, 12, 16, 20)  # these have limits in milliseconds
+TIMED = (1, 2, 3, 12, 16, 20)  # these rows have limits in milliseconds
 OTHER_BUILD, SOAK = 53, 54
 
 

@@ -19,7 +19,7 @@ COMBINED = {"process.roles": "broker,controller"}
 
 
 def values(prod, key):
-    """By host, and None for one that lacks the key."""
+    """Returns the key's value for each host, or None for a host that lacks the key."""
     texts = {path.parent.name: path.read_text() for path in prod.glob("hosts/*/server.properties")}
     return {host: (re.findall(rf"^{key}=(.*)", text, re.MULTILINE) or [None])[-1] for host, text in texts.items()}
 
@@ -180,7 +180,7 @@ def test_a_new_list_reaches_a_file_that_was_edited_on_the_host(run, tmp_path):
 
 
 def test_the_files_of_the_previous_release_are_repaired(run, tmp_path):
-    """It listed the first hosts for ever, gave added ones no first users, and called every cluster kvorum."""
+    """The previous release listed the first hosts for ever, gave added hosts no first users, and called every cluster kvorum."""
     prod = tmp_path / "prod"
     run("init a b c --dir prod")
     run("init --add d --dir prod")
@@ -283,7 +283,7 @@ def test_votes_follow_the_nodes(new_shell):
     sh.out(advised(advice, "topic alter") + " --yes --timeout 60s")
     assert quorum(cluster) == [1, 2, 3]
 
-    # A plain broker cannot vote, and the lost voter's zone keeps its vote.
+    # A node without the controller role cannot vote, and the lost voter's successor must come from the same zone.
     for settings in {"process.roles": "broker", "broker.rack": "b"}, {"broker.rack": "a"}, {"broker.rack": "b"}:
         join(cluster, **settings)
     wait_until("six nodes", lambda: is_healthy(cluster, 6))
@@ -298,7 +298,7 @@ def test_votes_follow_the_nodes(new_shell):
     [lists] = [check for check in json.loads(sh.run("kvorum doctor -o json --timeout 60s")[1])["checks"] if check["check"] == "lists"]
     assert lists["result"] == "warning" and "names a node that has left, on nodes 3, 4, 5, 6" in str(lists)
 
-    # One successor for two voters would leave an even number.
+    # One successor for two removed voters would leave an even number of voters.
     assert "add_voter" not in str(admin(cluster, "node remove 1 3 --dry-run")["steps"])
     with Command(cluster, "node remove 1") as command:
         command.until("stop_node")

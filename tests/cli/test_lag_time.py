@@ -222,7 +222,7 @@ def test_a_group_sets_its_own_threshold(bench):
     wait_until("its own threshold", stuck, accept={"eager"}.__eq__)
     assert stuck("--stuck-after", "1ms") == {"service", "eager", "console-consumer-ours"}
 
-    # No record gets old, because they are deleted first.
+    # No record gets old, because retention deletes the records first.
     produce(cluster, "fresh", [int(time.time() * 1000)] * 3)
     admin("group", "reset", "overtaken", "--topic", "fresh", "--to-offset", "0", "--yes")
     time.sleep(2)

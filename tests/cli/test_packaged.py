@@ -33,7 +33,7 @@ def test_commands_read_the_packaged_configuration(new_shell, tmp_path):
     assert "healthy: node 1" in text and both in text, text
     assert kvorum("health", "--local", "--quiet") == ""
     node.kill()
-    text = kvorum("quorum", "recover", "--dry-run", code=1)  # it needs no recovery
+    text = kvorum("quorum", "recover", "--dry-run", code=1)  # the cluster needs no recovery
     assert both in text, text
 
     packaged.unlink()
@@ -41,7 +41,7 @@ def test_commands_read_the_packaged_configuration(new_shell, tmp_path):
 
 
 def test_a_container_finds_its_own_broker_and_settings(bench, tmp_path):
-    """In a network of its own, where nothing listens on 9092."""
+    """The test runs in its own network namespace, where nothing listens on 9092."""
     (tmp_path / "etc/kvorum").mkdir(parents=True)
     (tmp_path / "etc/hosts").write_text("127.0.0.1 localhost\n")
     (tmp_path / "etc/kvorum/server.properties").write_text(

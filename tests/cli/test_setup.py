@@ -296,7 +296,8 @@ def test_kafkas_tools_get_each_ca_on_a_line_of_its_own(run, tmp_path):
 
 @pytest.mark.parametrize("path_length", [None, 1])
 def test_the_root_of_an_intermediate_ca_leaves_with_it(run, tmp_path, path_length):
-    """Otherwise a leaked key of that CA would stay valid. With a path length of 1, it cannot sign the new CA."""
+    """If the root stayed, a leaked key of the intermediate CA would stay valid. With a path length of 1, that CA cannot sign the new
+    one."""
     root, for_clients = Authority(tmp_path, "CN=Root", path_length=path_length), Authority(tmp_path, "CN=For clients")
     init_with(run, tmp_path / "prod", Authority(tmp_path, "CN=Issuer", root), root, for_clients)
     assert ("cannot sign the new one" in run("cert renew --new-ca --dir prod")) == (path_length == 1)

@@ -47,7 +47,7 @@ def client(name, logs, bench):
 
 @pytest.fixture
 def cluster(new_cluster, logs):
-    for helper in "kcat", "librdkafka", "java":  # they read metadata, create topics and check the stored files
+    for helper in "kcat", "librdkafka", "java":  # these clients read metadata, create topics and check the stored files
         contract.Client(helper, logs).setup()
     yield new_cluster(3, {"kvorum.stop.timeout.ms": 600000})
     contract.kill_programs()

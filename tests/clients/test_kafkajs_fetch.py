@@ -111,7 +111,7 @@ def test_a_batch_above_the_read_memory_beside_a_stalled_consumer(brokers, logs):
     brokers.start()
     admin_of(brokers)("health", "--wait")
     with stalled_consumer(brokers), brokers.broker(1).connect() as leader:
-        for _, producer, epoch in [leader.init_producer_id() for _ in range(700)]:  # their ids shrink the read memory
+        for _, producer, epoch in [leader.init_producer_id() for _ in range(700)]:  # producer ids shrink the memory for reads
             for partition in range(40):
                 leader.send_produce("wide", partition, wire.batch([b""], (producer, epoch, 0)), acks=0)
         wait_until("all batches", lambda: leader.end_offset("wide", 39), accept=(0, 701).__eq__)

@@ -30,7 +30,8 @@ int fallocate64(int fd, int mode, off64_t offset, off64_t len)
     return (int)syscall(SYS_fallocate, fd, has_quirk("fallocate") ? 0 : mode, offset, len);
 }
 
-/* Another program's file on the volume has failed to sync. */
+/* With the quirk "foreign-error", syncfs acts as if another program's file on the volume had failed
+ * to sync. */
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc's are reserved */
 int syncfs(int fd)
 {

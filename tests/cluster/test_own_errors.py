@@ -9,7 +9,7 @@ from load import wait_until
 from mirrors import admin_of
 from test_volumes import SMALL, start_with_quirk
 
-PARTITIONS = 300  # so many are synced together
+PARTITIONS = 300  # enough that the logs are synced together
 
 
 def create(client, topic, partitions=PARTITIONS):
@@ -35,7 +35,7 @@ def test_a_clean_stop_syncs_a_partition_that_is_linked_to_another_volume(bench):
     assert cluster.stop(60)
     link = Path(broker.dir, "orders-150")
     link.symlink_to(shutil.move(link, second.path))
-    with second.frozen():  # makes the move durable
+    with second.frozen():  # freezing the file system makes the move durable
         pass
     bench.start(cluster)
     with broker.connect(60) as client:
@@ -79,4 +79,4 @@ def test_the_bucket_has_its_share_of_the_descriptors(bench, tmp_path):
     with cluster.broker(1).connect(60) as client:
         create(client, "orders", 520)
         write(client, "orders", 520)
-        assert 200 < len(open_files(cluster.broker(1))) <= 512 - 192 + 8  # jobs and locks have a few of their own
+        assert 200 < len(open_files(cluster.broker(1))) <= 512 - 192 + 8  # jobs and locks have a few descriptors of their own

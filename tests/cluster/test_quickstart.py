@@ -17,7 +17,7 @@ def quickstart(*args, wrap=(), **env):
 
 
 def test_loses_nothing_and_keeps_client_logs_off_the_terminal(note):
-    # It runs ninja, so it needs the lock that other suites take to build.
+    # The quickstart runs ninja, so it needs the lock that other suites take to build.
     result = quickstart("--rounds", os.environ.get("ROUNDS", "3"), wrap=["flock", "--close", BUILD])
     note(result.stdout)
     assert (result.returncode, result.stderr) == (0, "")

@@ -91,7 +91,7 @@ class Story:
         with Command(self.cluster, f"node remove 1 2 {SLOW}") as killed:
             killed.until_copying()
             self.crash(self.controller())
-        self.cluster.broker(2).kill()  # it never returns
+        self.cluster.broker(2).kill()  # broker 2 never returns
         self.kills += 1
         wait_until("new leaders", lambda: admin(self.cluster, "status")["verdict"] == "degraded")
         with Command(self.cluster, f"node remove 1 2 {FAST}") as second:
@@ -103,7 +103,7 @@ class Story:
         self.settle(3)
 
     def check(self):
-        # Their configuration still names the retired nodes.
+        # The configuration of the remaining nodes still names the retired ones.
         for node in self.cluster.brokers[2:]:
             node.kill()
         for node in self.cluster.brokers[2:]:

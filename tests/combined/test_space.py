@@ -25,10 +25,10 @@ class Story:
         self.outcomes = []
 
     def prepare(self, big):
-        """The topic with one replica would not survive the loss of a disk."""
+        """The topic `big` is optional, because with its one replica it would not survive the loss of a disk."""
         if big and not self.has_big:
             for volume in self.site.all_volumes():
-                fill_to(volume, 0)  # these records have no retention to bound them
+                fill_to(volume, 0)  # makes room, because these records have no retention to bound them
             self.site.load("big", BIG, 1, 8)
         elif self.has_big and not big:
             self.site.erase("big")

@@ -129,7 +129,7 @@ def against_consume(args: argparse.Namespace) -> bool:
 
 
 def fill_keyed(cluster: ServedCluster, kind: str, blocks: int) -> None:
-    """Half of the keys have 9 digits, so they start like the id of a registered schema. The others have 12."""
+    """Half of the keys are numbers with 9 digits, whose first bytes look like the id of a registered schema. The others have 12 digits."""
     rng, producer = random.Random(1), cluster.producer({"linger.ms": 50})
     cluster.admin("topic", "create", kind, "-p", 6, "-r", 1)
     for _ in range(blocks):

@@ -7,7 +7,7 @@ def pytest_addoption(parser):
 
 
 def pytest_itemcollected(item):
-    if "browser" in item.fixturenames:  # those of a file take their turn together, because they share a cluster
+    if "browser" in item.fixturenames:  # the tests of a file take their turn together, because they share a cluster
         item.add_marker(pytest.mark.listed_as(f"browser:{item.path.name}"))
 
 

@@ -152,7 +152,7 @@ class OktaCustom(Mock):
 
 
 class Strict(OktaCustom):
-    """It follows OpenID Connect Core, 11, to the letter."""
+    """A provider that follows section 11 of OpenID Connect Core to the letter: a refresh token needs prompt=consent."""
 
     def renews(self, asked):
         return super().renews(asked) and asked.get("prompt") == "consent"

@@ -145,7 +145,7 @@ def test_a_total_outage_raises_one_critical_alert(evaluate, values, minutes):
 
 
 def test_the_alert_of_a_dead_consumer_lasts_and_names_its_record(tmp_path):
-    """It has no members. After two hours, retention deletes the record at which it stands."""
+    """The group has no members. After two hours, retention deletes the record at which it stands."""
     need("need_packages_without_service prometheus")
     labels = {"env": "prod", "consumergroup": 'the "shop"', "topic": "orders"}
     stuck = "kvorum_consumergroup_stuck_seconds{" + ",".join(f"{key}={json.dumps(value)}" for key, value in labels.items()) + ',partition="3",offset="%d"}'

@@ -38,7 +38,7 @@ def expect_pages_without_quorum(page, c, url, dead):
     page.goto(f"{url}/#/brokers?name={dead}")
     expect(cells(page, "Replicas", 4)).to_have_text(["Offline"] * 6)
     expect(page.locator(".tiles")).to_contain_text("Replicas in sync0 / 6")
-    # A node that has been cut off for a moment stops naming leaders to clients.
+    # The test waits, because a node stops naming leaders to clients only after it has been cut off for a moment.
     listed = wait_for(lambda: (t := c.report("topic", "ls")["topics"][0])["leaderless"] == 6 and t, "the last leaders to go")
     assert listed["under_replicated"] == counts["under_replicated"] == 6
     page.goto(f"{url}/#/topics")

@@ -38,7 +38,7 @@ def preview(page, cluster, group, fields):
 
 
 class Sweep:
-    """Clicks one control of each kind and place. The rows of a table repeat theirs."""
+    """Clicks one control of each kind and place. The rows of a table repeat their controls, so one row is enough."""
 
     CONTROLS = """(root) => [...root.querySelectorAll("button, input[type=checkbox], select, a[href^='#']")].map((e) => {
         const cell = e.closest("td"), text = (e.closest("label")?.firstElementChild?.textContent || e.closest("label")?.textContent || e.textContent).trim();
@@ -59,7 +59,7 @@ class Sweep:
         if control.evaluate("e => e.localName") != "select":
             control.click()
             return
-        for option in reversed(range(control.locator("option").count())):  # which ends with the first
+        for option in reversed(range(control.locator("option").count())):  # in reverse, so that the first option is selected at the end
             control.select_option(index=option)
             self.settle()
 
@@ -177,7 +177,7 @@ def test_a_default_that_deletes_records_needs_consent(page, writable):
     expect(dialog.get_by_role("button", name="Save")).to_be_disabled()
     assert 'command="config set"' not in writable.log()
 
-    submit(fill(dialog, {"New value": "1 week"}), "Save")  # which is harmless, and takes one click
+    submit(fill(dialog, {"New value": "1 week"}), "Save")  # a harmless change, which takes one click
     expect(dialog.locator(".notice.good")).to_contain_text("Saved")
     expect(dialog.locator(".notice.warn")).to_contain_text("Broker 2 has its own log.retention.ms")
 
@@ -186,7 +186,7 @@ def test_a_secret_stays_out_of_urls(page, writable):
     urls = []
     page.on("request", lambda request: urls.append(request.url))
 
-    def offer_the_key(route):  # which a broker does only with a TLS listener
+    def offer_the_key(route):  # a broker offers this key only with a TLS listener
         body = route.fetch().json()
         route.fulfill(json={"configs": [c | {"read_only": False} for c in body["configs"] if c["name"] == "ssl.key.password"]})
     page.route("**/api/v1/configs*", offer_the_key)

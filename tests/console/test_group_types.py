@@ -93,7 +93,7 @@ def test_the_page_of_a_streams_group(node, page):
         wait_for(lambda: client.request("StreamsGroupHeartbeat", **join)["active_tasks"], "a task")
     page.goto(f"{node.url()}/#/topics?name=jobs&tab=consumers")
     cells = page.get_by_role("row", name="app streams").locator("td")
-    expect(cells.last).to_have_text("–")  # it has committed nothing
+    expect(cells.last).to_have_text("–")  # the group has committed nothing
     cells.get_by_role("link").click()
     expect(page.locator(".tiles")).to_contain_text("Total lag–")
     expect(page.get_by_role("region", name="Tasks").locator("td")).to_have_text(["m", MARKUP, f"{MARKUP}:80", "0_0", ""])

@@ -63,7 +63,7 @@ def query(cluster, tmp_path_factory):
 @pytest.mark.parametrize("node", [1, 2, 3])
 def test_promtool_accepts_the_metrics(cluster, node):
     result = promtool("check", "metrics", text=cluster.get("/metrics", node=node).text)
-    assert result.returncode == 3  # it parsed them and has style notes
+    assert result.returncode == 3  # promtool has parsed the metrics, and has only notes on style
     assert [line for line in result.stderr.splitlines() if not STYLE_NOTE.fullmatch(line)] == []
 
 
@@ -101,7 +101,7 @@ def test_the_rules_use_existing_metrics(cluster, query):
     cluster.commit("retrying", "retry", 0)
     cluster.commit("nightly", "orders", 0)
     cluster.admin("config", "set", "group", "nightly", "kvorum.stuck.after.ms=-1")
-    for name in set(NAME.findall((MONITORING / "rules.yml").read_text())) - {EXPIRY, "kvorum_certificate_refused"}:  # these need TLS
+    for name in set(NAME.findall((MONITORING / "rules.yml").read_text())) - {EXPIRY, "kvorum_certificate_refused"}:  # these two need TLS
         if name == "kvorum_consumergroup_stuck_seconds":  # Prometheus would see it only after five minutes
             wait_for(lambda n=name: any(f"\n{n}{{" in cluster.get("/metrics", node=b.id, stuck_after="1ms").text for b in cluster.brokers), name)
         else:

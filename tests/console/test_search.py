@@ -235,7 +235,7 @@ def clipboard(page, button):
 def test_a_link_opens_its_record(page, shop):
     page.goto(f"{shop.url()}/#/topics?name=orders&text=order+64")
     page.locator(".expand").click()
-    link = f"{shop.url()}/#{clipboard(page, 'Copy link').split('#')[1]}"  # it names another node while this one stalls
+    link = f"{shop.url()}/#{clipboard(page, 'Copy link').split('#')[1]}"  # the link may name another node while this one stalls
     page.get_by_role("link", name="21", exact=True).click()
     expect(page).to_have_url(link)
     page.goto(link.replace(shop.url(), shop.url(2)))

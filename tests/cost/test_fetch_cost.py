@@ -13,7 +13,7 @@ PASSES, RECORDS = 3, 10
 
 
 class Topic:
-    """Its first partition gets the records."""
+    """A wide topic whose first partition gets the records."""
 
     def __init__(self, broker):
         self.producer, self.consumer = broker.connect(300), broker.connect(300)
@@ -63,7 +63,7 @@ def wake_up_without_session(topic, count, take):
 
 def test_fetch_instructions(bench, note):
     def wrap(broker):
-        # A fetch runs in its handler and whenever its wait ends. Ticks and Produce requests would hide a difference.
+        # Only the fetch's handler and its wake-ups are counted. Ticks and Produce requests would hide a difference.
         return ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no", f"--callgrind-out-file={broker.dir}.out",
                 f"--vgdb-prefix={broker.dir}.vgdb", *(f"--toggle-collect={name}" for name in ("api_fetch", "on_hold"))]
 

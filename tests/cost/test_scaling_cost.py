@@ -72,7 +72,7 @@ def test_bytes_that_the_state_thread_reads_in_a_catch_up(bench, note):
     for offset in range(140):
         assert connection.produce("t", 0, batch) == (wire.NONE, offset)
     large = wire.batch([bytes(1_000_000)])
-    for _ in range(24):  # they push the others out of the broker's cache
+    for _ in range(24):  # large batches push the earlier ones out of the broker's cache
         assert connection.produce("t", 0, large)[0] == wire.NONE
     ratio = min(fetch() for _ in range(3))
     note(f"{ratio:.3f}")

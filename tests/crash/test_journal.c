@@ -33,7 +33,9 @@ static void append(struct store *s, int32_t epoch, int count, size_t value_size)
     store_settle(s);
 }
 
-static int *dir_failure; /* where a test expects one; otherwise a failure ends the test */
+/* Where a test that expects a failure of the directory gets it. If NULL, a failure ends the
+ * test. */
+static int *dir_failure;
 
 static void on_dir_failed(void *arg, int result, const char *what)
 {
@@ -95,7 +97,7 @@ START_TEST(append__survives_checkpoints_reuse_and_shutdown)
         append(&s, 1, 2, VALUE);
         lw_run(&s.lw, 50);
     }
-    ck_assert_uint_gt(kb_get_be64(file(&s, FIRST_FILE).data + 8), 0); /* it was reused */
+    ck_assert_uint_gt(kb_get_be64(file(&s, FIRST_FILE).data + 8), 0); /* the file was reused */
     store_checkpoint(&s);
     store_append(&s, 1, 1, 400); /* too large for an entry */
     append(&s, 1, 1, VALUE);
@@ -203,7 +205,7 @@ static uint64_t start_sequence(struct store *s)
     return kb_get_be64(file(s, START_POINT).data + 8);
 }
 
-/* Returns when the first checkpoint has just begun. The last append was that long before. */
+/* Returns when the first checkpoint has just begun, idle_ms after the last append. */
 static void begin_checkpoint(struct store *s, struct log *logs[LOGS], uint64_t idle_ms)
 {
     begin(s, LARGE_FILE);
@@ -239,7 +241,7 @@ START_TEST(checkpoint__pauses_unless_the_journal_is_idle_or_fills_quickly)
 }
 END_TEST
 
-/* The sync that would follow succeeds, although the kernel has dropped the pages. */
+/* A sync after a failed write-back would succeed, although the kernel has dropped the pages. */
 START_TEST(checkpoint__keeps_the_journal_if_a_write_back_fails)
 {
     struct store s;

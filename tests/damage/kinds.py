@@ -15,7 +15,7 @@ class Kind:
     digit: Callable | None = None  # bytes to bytes; None if it has no number
     moment: str = "stopped"
     older: str | None = ""  # the path of its predecessor, if that is another one; None if it has only one version
-    beside: str = ""  # it is on the disk of this topic
+    beside: str = ""  # the file is on the disk of this topic
     empty: bool = False  # a folder, or a file without content
     only_copy: bool = False  # a cluster of one node may refuse
     refusable: tuple = ()  # the damages that any cluster may refuse

@@ -261,7 +261,7 @@ def segment_ends(d):
 
 
 def fetched_batches(d, partition):
-    """All that Kafka has served of this partition since its topic was created."""
+    """Yields all batches that Kafka has served of this partition since its topic was created."""
     for entry in reversed([e for e in d.history if e["subject"] == d.entry["subject"]]):
         if entry["api"] == "first epoch":
             return
@@ -354,7 +354,7 @@ def next_sequence(d):
 
 @rule
 def superseded_offset(d):
-    """Each open transaction's offset for this partition must precede one that has taken effect."""
+    """Whether the difference arises because each open transaction's offset for this partition precedes one that has taken effect."""
     if not is_error(d, "OffsetFetch", [UNSTABLE_OFFSET_COMMIT], [0]):
         return False
     [topic] = [struct for struct in structs(d.entry["response"]) if any(p is d.parents[0] for p in struct.get("partitions", []))]

@@ -85,7 +85,7 @@ def play_phase(player, steps):
 
 
 def play(target, scripts):
-    """Their transcripts."""
+    """Plays the scripts on the target, and returns their transcripts."""
     (events,) = {tuple(tuple(step) for step in script["steps"] if is_event(step)) for script in scripts}
     target.reset()
     players = [Player(target, script["software"]) for script in scripts]

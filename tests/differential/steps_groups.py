@@ -164,7 +164,7 @@ def join_classic(play, dice):
     group, member = pick_member(play, dice, classic=True)
     if member:
         if member.instance and dice.random() < 0.5:
-            member.id = ""  # it has restarted
+            member.id = ""  # the member has restarted
         group.members[member.slot] = member
         rebalance(play, dice, group, member)
 

@@ -195,7 +195,7 @@ def compact(play, dice):
     play.settle(topic)
     configure(play, topic, {"segment.ms": "1"})
     append(play, topic, b"roll")
-    for index in range(len(topic.partitions)):  # from this, accepted.py knows where the leader epochs end
+    for index in range(len(topic.partitions)):  # from these responses, accepted.py learns where the leader epochs end
         read_whole_log(play, topic, index)
     play.settle(topic)
     configure(play, topic, {"segment.ms": str(YEAR_MS), "min.compaction.lag.ms": "0"})

@@ -51,7 +51,7 @@ def has_test(row):
 
 
 def defaults_without_a_row(known):
-    """The reference gives Kafka's default beside each one that differs."""
+    """Finds the defaults that differ from Kafka's but have no row. The reference gives Kafka's default beside each one that differs."""
     patterns = [key for row in known if row.heading == "Defaults" for key in re.findall("`(.+?)`", row.text)]
     keys = set(re.findall(r"(?m)^\| `([^`]+)` \|[^|]*\|[^|]*\(Kafka: ", (ROOT / REFERENCE).read_text()))
     assert keys, f"{REFERENCE} has changed its format"

@@ -18,7 +18,7 @@ from shrink import shrink
 
 HERE = Path(__file__).resolve().parent
 RECORDING = HERE / "kafka-4.4.json.xz"
-# These have found faults, or show rows that name the comparison as their test.
+# These seeds have found faults, or show rows that name the comparison as their test.
 RECORDED_SEEDS = (1012, 1025, 1043, 1046, 1061, 1079, 1082, 1087, 1110, 1124, 1135, 1162, 1228, 2063)
 PLAYERS = ("batches", "player", "probes", "scripts", "steps_groups", "steps_producers", "steps_topics", "targets")
 AT_ONCE = 100

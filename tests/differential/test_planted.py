@@ -1,4 +1,4 @@
-"""The rules of accepted.py do not accept wrong responses. Each is planted in a copy of Kafka's own."""
+"""The rules of accepted.py do not accept wrong responses. Each wrong response is planted in a copy of Kafka's own."""
 import copy
 
 import accepted
@@ -23,7 +23,7 @@ def end_epoch_at_zero(entry, history):
 
 
 def store_twice(entry, history):
-    """A retry that no abort precedes."""
+    """Plants a duplicate: a retried batch is stored again although no abort precedes it."""
     for earlier in reversed(history if entry["api"] == "Produce" and accepted.succeeded(entry) else []):
         if earlier["api"] == "EndTxn" and not earlier["request"]["committed"]:
             break
@@ -47,7 +47,7 @@ def transcripts():
 
 @pytest.mark.parametrize("name", PLANTS)
 def test_a_planted_response_is_caught(transcripts, note, name):
-    """A few remain that the accepted difference could explain, so the rules must catch nine in ten."""
+    """An accepted difference could explain a few of the planted responses, so the rules need to catch only nine in ten."""
     planted = caught = 0
     for transcript in transcripts:
         for position, entry in enumerate(transcript):
@@ -57,7 +57,7 @@ def test_a_planted_response_is_caught(transcripts, note, name):
             ours = entry | {"response": copy.deepcopy(entry["response"])}
             if PLANTS[name](ours, history):
                 found = [verdict.Difference(*d, entry, ours, history) for d in verdict.unequal(entry["response"], ours["response"])]
-                if accepted.fenced_init(found[0]):  # the comparison ends at the first difference after that
+                if accepted.fenced_init(found[0]):  # after a fenced InitProducerId, the comparison ends at the first difference
                     continue
                 planted += 1
                 caught += any(accepted.row_for(difference)[0] is None for difference in found)

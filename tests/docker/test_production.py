@@ -252,7 +252,7 @@ def test_the_way_to_production(kind, tmp_path):
         assert all(host.log().count("event=started") == 1 for host in cluster.hosts)
         keeps_its_secrets(cluster)
 
-        cluster.start_clients("new-app", "later", "java")  # it has only the new CA, whereas the others still have the old one
+        cluster.start_clients("new-app", "later", "java")  # this client has only the new CA; the others still have the old one
         for host in cluster.hosts[:2]:
             cluster.kill_and_restart(host)
 

@@ -79,7 +79,7 @@ def check_cluster(file):
         compose.must("stop", "-t", "60")
         for name in clients.names:
             assert inspect(name)["State"]["ExitCode"] == 0, "SIGTERM did not reach the broker"
-        # This deletes the anonymous volumes too: only data in the setup's own volumes survives.
+        # `rm -v` deletes the anonymous volumes too, so only data in the setup's own volumes survives.
         output("docker", "rm", "-v", *clients.names)
         compose.must("down")
         clients = Clients(compose, spec)

@@ -125,7 +125,9 @@ static void run_step(struct scripted_source *s, struct kb_view *in, bool one_gro
     check.acls = true;
     (void)node_mirror_check(s->solo.node, &check,
                             (struct mirror_check_caller){may_describe, on_done, &step});
-    if (one_group) /* it asks in that version, and the source has one response for each API */
+    /* The inventory asks for offsets in the version for one group, and the scripted source has only
+     * one response for each API. */
+    if (one_group)
         (void)node_mirror_inventory(
             s->solo.node, &(Kvorum__MirrorInventoryRequest){.name = check.name},
             (struct mirror_inventory_caller){may_describe, on_inventory, &step});

@@ -6,7 +6,8 @@ from load import expect, wait_until
 
 
 def without_space_warning(status):
-    """For the JSON of `status` from nodes that share the test machine's disk, which may be almost full. Empty input stays empty."""
+    """Removes the warnings about full disks from the JSON of `status`, because the nodes share the test machine's disk, which may be almost
+    full. Empty input stays empty."""
     return status and status | {"warnings": [text for text in status["warnings"] if "% full" not in text]}
 
 
@@ -27,7 +28,7 @@ class Admin:
         return done
 
     def __call__(self, *words, lines=(), code=0):
-        """Its stdout, or stderr if it is expected to fail."""
+        """Runs the command, and returns its stdout, or its stderr if it is expected to fail."""
         done = self.run(*words, lines=lines, code=code)
         return done.stderr if code else done.stdout
 

@@ -41,7 +41,7 @@ class Applier:
         return self.run("apply", self.write(content), "--check", code=code)
 
     def refusal(self, content, *flags, code=1):
-        """Its stderr. Nothing may have changed."""
+        """Applies a file that must be refused without any change, and returns the command's stderr."""
         before = self.state()
         text = self(content, *flags, code=code).stderr
         assert self.state() == before

@@ -29,7 +29,7 @@ def kill_together(nodes):
 
 @contextlib.contextmanager
 def paused(nodes):
-    """They resume one by one, so the first finds no new message from the others."""
+    """Pauses the nodes. They resume one by one, so that the first finds no new message from the others."""
     for node in nodes:
         node.process.send_signal(signal.SIGSTOP)
     try:
@@ -41,7 +41,7 @@ def paused(nodes):
 
 
 def writes_log(pid: int) -> bool:
-    """Whether the process's log thread is runnable or waits for the disk. It sleeps once it has written every line."""
+    """Whether the process's log thread is runnable or waits for the disk. That thread sleeps once it has written every line."""
     for stat in Path(f"/proc/{pid}/task").glob("*/stat"):
         with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
             if stat.read_text().split()[1:3] in (["(kv-log)", "R"], ["(kv-log)", "D"]):
@@ -89,7 +89,7 @@ class Broker:
 
     def connect(self, timeout=15, user="app"):
         """A schema_client.Client that is logged in as the layout requires."""
-        # It parses every schema, which most scripts do not need.
+        # The import is late because it parses every schema, which most scripts do not need.
         from schema_client import Client
         return Client(self.port, host=self.host, timeout=timeout, **self.cluster.credentials.codec(user))
 
@@ -102,7 +102,8 @@ class Broker:
         self.process.wait()
 
     def read_log(self, errors: str = "strict") -> str:
-        """The log of all its runs. A thread of its own writes the lines, so a response can arrive before its line: this waits for that thread."""
+        """Returns the log of all of the node's runs. A separate thread writes the log, so a response can arrive before its line; this
+        method waits for that thread."""
         deadline = time.monotonic() + LOG_WAIT_S
         while self.alive() and writes_log(self.process.pid):
             assert time.monotonic() < deadline, f"node {self.id} has not finished writing its log in {LOG_WAIT_S} s"

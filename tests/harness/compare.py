@@ -24,7 +24,7 @@ Partition = tuple[str, int]
 
 class Record(NamedTuple):
     offset: int
-    timestamp: tuple[int, int]  # its type and value
+    timestamp: tuple[int, int]  # the timestamp's type and value
     key: bytes | None
     value: bytes | None
     headers: list[tuple[str, bytes | None]] | None
@@ -74,7 +74,7 @@ def bounds(cluster: Cluster, partition: Partition) -> tuple[int, int]:
 
 
 def batches(cluster: Cluster, partition: Partition) -> list[Batch]:
-    """Those that begin at or above the log start offset, except a copy's fillers and its seal."""
+    """Returns the batches that begin at or above the log start offset, except a copy's fillers and its seal."""
     start, end = bounds(cluster, partition)
     found, offset = [], start
     while offset < end:

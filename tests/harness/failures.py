@@ -64,8 +64,8 @@ def of_meson(build: Path, suite: str) -> Iterator[Failure]:
 
 
 def of_output(suite: str, text: str, whole: str) -> Iterator[Failure]:
-    """The failures in a suite's output. `whole` is the command that repeats the suite."""
-    # Only its script sets the options of a suite that a release adds.
+    """Yields the failures in a suite's output. `whole` is the command that repeats the suite."""
+    # A suite that only a release check runs is repeated as a whole, because only its script sets its options.
     on_demand = suite in os.environ.get("ON_DEMAND", "").split()
     for test, error, command in re.findall(r"(?m)^failed: (.*?): (.*)(?:\nto repeat: (.*))?", text):
         yield Failure(test, error, whole if on_demand or not command else command)
@@ -105,7 +105,8 @@ def of_suite(suite: str, count: int, results: Path) -> list[Failure]:
 
 
 def report(by_suite: dict[str, list[Failure]]) -> list[str]:
-    """Two lines for each failure, or else one. If even those are too many, every suite keeps a share of the last LINES_MAX."""
+    """Returns two lines for each failure, or one if two would not fit. If even those are too many, every suite keeps a share of the last
+    LINES_MAX lines."""
     failures = [(turn, suite, failure) for suite, own in by_suite.items() for turn, failure in enumerate(own)]
     between = "\n    " if 2 * len(failures) <= LINES_MAX else "    "
 

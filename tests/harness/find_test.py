@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-MESON = "kvorum:"  # the prefix with which meson, too, names one of its tests
+MESON = "kvorum:"  # the prefix of a test's name in meson
 
 
 class NotOneTest(Exception):
@@ -22,7 +22,7 @@ class NotOneTest(Exception):
 
 @dataclass(frozen=True)
 class Run:
-    address: str  # the arguments of tests/one that mean only this
+    address: str  # the arguments of tests/one that select only this run
     command: list[str]
     target: str = ""  # for ninja; empty if a suite's script builds what it needs
     directory: str = "."
@@ -32,7 +32,7 @@ class Run:
 @dataclass(frozen=True)
 class MesonTest:
     name: str
-    sources: list[str]  # of its program, from the root
+    sources: list[str]  # the sources of the test's program, as paths from the root
     run: Run
 
     def file(self) -> str | None:
@@ -96,7 +96,7 @@ def with_case(tests: list[MesonTest], case: str) -> list[Run]:
 
 
 def by_path(tests: list[MesonTest], word: str, case: str, directory: Path) -> list[Run]:
-    """A file or a folder, also as tests/evidence.md abbreviates it: raft/x.txt, replica/acks or crash/log."""
+    """Finds the runs of a file or a folder, also as tests/evidence.md abbreviates it: raft/x.txt, replica/acks or crash/log."""
     name, separator, node = word.partition("::")
     folder, _, stem = name.rpartition("/")
     short = [f"tests/transcript/{name}", f"tests/unit/{folder}/test_{stem}.c", f"tests/{folder}/test_{stem}.c", f"tests/{name}"]
@@ -135,7 +135,7 @@ def by_name(tests: list[MesonTest], name: str, case: str) -> list[Run]:
 def find(build: Path, words: list[str], directory: Path = ROOT) -> list[Run]:
     """The runs that the arguments mean. Only a path can mean several: a folder, or a program that meson runs in two ways."""
     if len(words) == 1 and "::" not in words[0]:
-        words = words[0].split()  # as the evidence quotes them
+        words = words[0].split()  # the evidence quotes a file and its test as one word
     if len(words) not in (1, 2):
         raise NotOneTest("Name one test. tests/one without arguments shows how.")
     name, case = [*words, ""][:2]

@@ -16,12 +16,13 @@ def avro_schema(topic):
 
 
 def event(version):
-    """Each version has a new field, and has lost its oldest one."""
+    """Returns this version of the Event schema. Each version adds a field, and drops the oldest one."""
     return ProtoFile("Event", range(version, version + 250))
 
 
 def start(configs, pods, addresses, topic, version=None):
-    """Each pod serializes a record for five Avro topics with this prefix, or with a version for one Protobuf topic. Returns each pod's ids."""
+    """Starts the pods, and returns each pod's schema ids. Each pod serializes a record for five Avro topics with this prefix or, if
+    `version` is given, for one Protobuf topic."""
     from confluent_kafka.schema_registry import SchemaRegistryClient
     from confluent_kafka.schema_registry.avro import AvroSerializer
     from confluent_kafka.schema_registry.protobuf import ProtobufSerializer
@@ -39,7 +40,7 @@ def start(configs, pods, addresses, topic, version=None):
             together.wait(300)
             return [int.from_bytes(serialize(value, SerializationContext(name, MessageField.VALUE))[1:5], "big") for name, serialize, value in work]
 
-    # The client has no setting for its own address.
+    # The client has no setting for its source address, so the function that connects is replaced.
     socket.create_connection = lambda address, timeout=None, source_address=None: connect(address, timeout, (pod.address, 0))
     try:
         with ThreadPoolExecutor(pods) as pool:

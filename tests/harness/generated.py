@@ -19,7 +19,7 @@ acls:
 
 
 class GeneratedCredentials:
-    """As layouts.Credentials."""
+    """The credentials of a generated cluster, with the interface of layouts.Credentials."""
 
     def __init__(self, prod):
         self.prod = prod
@@ -33,12 +33,13 @@ class GeneratedCredentials:
 
     def codec(self, user="app"):
         context = ssl.create_default_context(cafile=self.prod / "ca.pem")
-        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # as the admin command, so that only the clients under test need a root
+        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # as the admin command does, so that only the clients under test need a root CA
         return {"tls": context, "mechanism": "SCRAM-SHA-512", "user": user, "password": self.password(user)}
 
 
 class GeneratedCluster(Cluster):
-    """The generated files differ only in their paths, and in `settings`. `own_ca` has the files ca.key and ca.pem, by name."""
+    """A cluster whose files differ from the generated ones only in their paths, and in `settings`. `own_ca` has the contents of ca.key and
+    ca.pem, by name."""
 
     def __init__(self, binary, places, settings=None, keep=False, own_ca=None, command=None):
         """`command` is the admin command, if `binary` has none."""

@@ -18,7 +18,7 @@ SUBNET = "10.88.0"
 BUCKET = "/mnt/shared/kvorum"
 NODE_USER, OPERATOR = 10001, 1000
 NAMESPACES = ["--net", "--mount", "--uts", "--pid"]
-# It runs the unit's command as the unit's user.
+# A stand-in for systemctl, which runs the unit's command as the unit's user.
 SYSTEMCTL = """#!/bin/sh -e
 node() { pgrep -r D,R,S -f '^kvorum server'; }
 case "$*" in
@@ -68,7 +68,7 @@ class Machine:
 
 
 class Host(Machine):
-    """It has the package's files, user and unit."""
+    """A machine with the package's files, user and unit."""
 
     start = "kvorum install"  # what the manual's command for it contains
 
@@ -88,7 +88,7 @@ class Host(Machine):
         self.provide()
 
     def mount_data(self) -> None:
-        """A volume of its own, in a sparse file. Otherwise, the node would report how full the test machine's disk is."""
+        """Gives the host its own volume, in a sparse file. Otherwise, the node would report how full the test machine's disk is."""
         self.sh("truncate -s 4G lib.img; mkfs.ext4 -q -E nodiscard,assume_storage_prezeroed=1 lib.img; mount -o loop lib.img /var/lib")
 
     def provide(self) -> None:
@@ -114,12 +114,12 @@ class Host(Machine):
 
 
 class DockerHost(Host):
-    """It has its own dockerd, with the image."""
+    """A host with its own dockerd, which has the image."""
 
     start = "docker compose"
 
     def mount_data(self) -> None:
-        """A directory, so that the test can read the installed files."""
+        """Uses a directory instead of a volume, so that the test can read the installed files."""
         self.sh("mkdir lib; mount --bind lib /var/lib")
 
     def provide(self) -> None:

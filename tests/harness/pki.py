@@ -53,14 +53,14 @@ class Identity:
 
 
 class Authority(Identity):
-    """Its cert file is the trust store."""
+    """A CA, whose cert file serves as the trust store."""
 
     def __init__(self, parent, subject="CN=Test CA", issuer=None, days=3650, key=None, path_length=None, extensions=()):
         super().__init__(parent, issuer, subject, [x509.BasicConstraints(ca=True, path_length=path_length), *extensions], days, key)
 
     @classmethod
     def with_key_id(cls, parent):
-        """As cert-manager makes them. A client can then tell two authorities of one name apart."""
+        """Returns a CA with a subject key identifier, as cert-manager makes them. A client can then tell two CAs of one name apart."""
         key = ec.generate_private_key(ec.SECP256R1())
         return cls(parent, key=key, extensions=[x509.SubjectKeyIdentifier.from_public_key(key.public_key())])
 

@@ -29,7 +29,7 @@ def percent_full(volume: Volume) -> float:
 
 
 def fill_to(volume: Volume, percent: float) -> None:
-    """Resizes the ballast. With 0 it is gone, as if the volume had been enlarged."""
+    """Resizes the ballast file until the volume is this full. With 0 the ballast is gone, as if the volume had been enlarged."""
     with open(volume.ballast, "ab") as ballast:
         s = os.statvfs(volume.path)
         size = max(0, ballast.tell() + int((percent - percent_full(volume)) / 100 * s.f_blocks * s.f_frsize))
@@ -42,7 +42,7 @@ def fill_to(volume: Volume, percent: float) -> None:
 
 class SmallDisks:
     def __init__(self, bench: Bench, sizes_mb: Sequence[Sequence[int]], settings: Mapping[str, object] | None = None) -> None:
-        """sizes_mb has the volumes of each broker."""
+        """sizes_mb has, for each broker, the sizes of its volumes."""
         self.bench = bench
         self.cluster = bench.cluster(min(len(sizes_mb), VOTERS))
         bucket = Path(self.cluster.dir, "bucket")
@@ -91,13 +91,13 @@ class SmallDisks:
         wait_until(f"{topic} is erased", lambda: not any(any(Path(v.path).rglob(f"{topic}-*")) for v in self.all_volumes()))
 
     def fill(self, percents: Mapping[Volume, float]) -> None:
-        """Returns when the brokers and the controller have measured the volumes again."""
+        """Fills each volume to its percentage, and returns when the brokers and the controller have measured the volumes again."""
         for volume, percent in percents.items():
             fill_to(volume, percent)
         threading.Event().wait(2.5)
 
     def reassign(self, topic: str, targets: Mapping[int, Sequence[int]]) -> None:
-        """As Kafka's tools do, without an estimate."""
+        """Reassigns partitions as Kafka's tools do, without an estimate of the space."""
         ask(self.cluster, "AlterPartitionReassignments", 0, timeout_ms=30000, topics=[
             {"name": topic, "partitions": [{"partition_index": index, "replicas": list(ids)} for index, ids in targets.items()]}])
 
@@ -106,7 +106,7 @@ class SmallDisks:
         return sum(len(topic["partitions"]) for topic in topics)
 
     def status(self) -> str:
-        """The problems and warnings."""
+        """Returns the problems and warnings of `kvorum status`."""
         status = self.admin.json("status", code=None)
         return "\n".join(status.get("problems", []) + status.get("warnings", []))
 
@@ -125,17 +125,18 @@ class SmallDisks:
             expect(not found, "node %d: %s", broker.id, found[:1])
 
     def checked(self, probe: Callable[[], Any]) -> Callable[[], Any]:
-        """For a wait that must end as soon as a disk is full."""
+        """Wraps the probe of a wait, so that the wait fails as soon as a disk is full."""
         def check() -> Any:
             self.expect_never("disk_full")
             return probe()
         return check
 
     def follow(self, line: str) -> tuple[str, str]:
-        """Runs a command until it is "done", "refused" or "waiting" for space. Also returns its stderr, or for the last what status says.
-        A wait counts once both the command's progress and status show it, because a short one ends by itself."""
+        """Runs a command until it is "done", "refused" or "waiting" for space. Returns that word with the command's stderr, or for
+        "waiting" with the output of status. A wait counts once both the command's progress and status show it, because a short one ends by
+        itself."""
         with Command(self.cluster, line) as command:
-            waits, status = line.startswith("backup"), ""  # a restore's progress is text
+            waits, status = line.startswith("backup"), ""  # a restore's progress is only text, so status alone shows its wait
 
             def outcome() -> str | None:
                 nonlocal waits, status
@@ -177,7 +178,7 @@ class LiveWrites:
         self.thread.join()
 
     def finish(self) -> int:
-        """No write has failed or found a disk full. Returns their number."""
+        """Checks that no write has failed or found a disk full, and returns the number of writes."""
         self.remove()
         self.site.expect_never("disk_full", "compaction_failed")
         self.writer.flush()

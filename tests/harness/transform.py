@@ -59,7 +59,7 @@ def transform(bootstrap, source, target, name):
     batch = []
 
     def on_revoke(_, partitions):
-        """Their next owner reads again from the committed offsets."""
+        """Drops the records of revoked partitions, because their next owner reads again from the committed offsets."""
         revoked = {p.partition for p in partitions}
         batch[:] = [m for m in batch if m.partition() not in revoked]
     consumer.subscribe([source], on_revoke=on_revoke)

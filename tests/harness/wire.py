@@ -197,7 +197,7 @@ class Connection:
         return bytes(data)
 
     def receive(self, later=0):
-        """`later` requests have been sent after the one that this response is for."""
+        """Receives a response. `later` is the number of requests that were sent after the one that it answers."""
         size = struct.unpack(">i", self.receive_exactly(4))[0]
         reader = Reader(self.receive_exactly(size))
         number = reader.take(">i")

@@ -56,7 +56,7 @@ EVERYTHING = RELEASED_VALUES | {
 
 
 def released_chart(directory, commit="23c87794"):
-    """By default chart 0.5.0, from the Git history."""
+    """Extracts a released chart from the Git history, by default that of 0.5.0."""
     archive = subprocess.check_output(["git", "-C", ROOT, "archive", f"{commit}:deploy/helm"])
     subprocess.run(["tar", "-xC", directory], input=archive, check=True)
     return directory / "kvorum"
@@ -68,7 +68,7 @@ def expand(text, variables):
 
 
 def variables_of(container, **fields):
-    """Its environment in the namespace "default". Variables from other objects keep their source as their value."""
+    """Returns the container's environment in the namespace "default". Variables from other objects keep their source as their value."""
     variables = {"NODES_NAMESPACE": "default"} | fields
     for item in container["env"]:
         variables.setdefault(item["name"], item.get("valueFrom") or expand(item["value"], variables))

@@ -38,7 +38,7 @@ def kubernetes():
 
 
 def release(kubernetes, directory, ordinal, commit):
-    """Its chart and image."""
+    """Returns the chart and the image of an earlier release."""
     binary = need(f'. tests/upgrade/release.sh; release_binary "${ordinal}_RELEASE" plain "${{KVORUM_{ordinal}_RELEASE_BINARY:-}}"')
     kubernetes.add_image(binary, f"kvorum:{commit}")
     return released_chart(directory, commit), f"kvorum:{commit}"

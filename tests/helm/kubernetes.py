@@ -78,12 +78,12 @@ class Kubernetes(Api):
             self.cordon(node, False)
 
     def on_node(self, node):
-        """The prefix of a command in that node's network, from which the addresses of Services work."""
+        """Returns a command prefix that enters this node's network, from which the addresses of Services work."""
         return ["nsenter", f"--net={(self.dir / 'network').readlink().parents[1]}/root/run/netns/{node}"]
 
     @contextlib.contextmanager
     def unplugged(self, node):
-        """All its packets are lost."""
+        """Drops all of the node's packets while the context lasts."""
         link = ["nsenter", f"--net={self.dir}/network", "ip", "link", "set", node]
         subprocess.run([*link, "nomaster"], check=True)
         try:

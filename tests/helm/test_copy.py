@@ -37,7 +37,7 @@ def test_a_copy_in_another_namespace_stays_apart(cluster, note):
     load = cluster.start_load()
     copy.kubectl("apply", "-f", "-", stdin=manifest)
     copy.wait("the copy's pods", lambda: sum("podIP" in pod["status"] for pod in copy.namespace.all("pods").values()) == 3)
-    cluster.apply(podLabels={"restarted": "yes"})  # each node's place is free for a moment
+    cluster.apply(podLabels={"restarted": "yes"})  # a rolling restart, during which each node's place is free for a moment
     copy.wait_for_rollout()
     copy.kvorum("produce", "kept", stdin="copy\n")
     cluster.kvorum("produce", "kept", stdin="original\n")

@@ -74,7 +74,7 @@ def test_dns_outage(cluster, note):
     with cluster.kubernetes.dns_outage():
         assert "Nothing was changed" in cluster.release.refusal(podLabels={"new": "yes"})
         wait_for_writes(cluster, load)
-        exhaust_memory(cluster, "kvorum-1")  # it keeps its address, so the others find it
+        exhaust_memory(cluster, "kvorum-1")  # the pod keeps its address, so the others find it
 
         # A new pod finds nobody, and so no second one may stop.
         first = cluster.namespace.call("DELETE", "pods/kvorum-0", {"gracePeriodSeconds": 1})

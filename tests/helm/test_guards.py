@@ -51,7 +51,7 @@ class Pod:
         env = env | {"PATH": f"{Path(KVORUM).parent}:{os.defpath}", "KVORUM_BOOTSTRAP": f"kvorum.{DOMAIN}:{self.port}", "HOME": str(self.dir),
                      "AWS_EC2_METADATA_DISABLED": "true"}
         mount = 'mount --bind resolv.conf /etc/resolv.conf; mount --bind hosts /etc/hosts; exec "$@"'
-        network = ["--net"] if "check-settings" in command else []  # it must reach no bucket
+        network = ["--net"] if "check-settings" in command else []  # the check must reach no bucket
         done = subprocess.run(["unshare", *network, "--pid", "--kill-child", "--mount-proc", "bash", "-ec", mount, "pod", *command], env=env, cwd=self.dir,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=200, check=False)
         return done.returncode, done.stdout
@@ -88,7 +88,7 @@ def pod(tmp_path):
 
 @pytest.fixture
 def nodes(new_cluster, pod):
-    """Their ids are 1 to 3, so a release needs four replicas for them."""
+    """A cluster with the node ids 1 to 3. Pods count from 0, so a release needs four replicas to cover them."""
     cluster = new_cluster(3)
     pod.port = cluster.broker(1).port
     assert kvorum("topic", "create", "orders", "-r", 3, "--timeout=60s", *cluster.admin_flags()).returncode == 0

@@ -13,7 +13,7 @@ REFUSES = "keeps its previous certificates"
 
 
 def update(cluster, path, change):
-    """A change of a pod makes its kubelet update the volumes now, and not within a minute."""
+    """Applies the change, and then touches each pod, so that its kubelet updates the volumes now and not within a minute."""
     cluster.namespace.call("PATCH", path, change)
     for name in BROKERS:
         cluster.namespace.call("PATCH", f"pods/{name}", {"metadata": {"annotations": {"touched": str(time.time())}}})

@@ -108,7 +108,7 @@ def test_upgrade_from_the_last_release_with_its_values_and_rollback(last_release
     assert before < settings()
     cluster.kvorum("status", "-b", f"kvorum-bootstrap.{cluster.namespace.name}.svc.cluster.local:9092")
 
-    cluster.namespace.call("DELETE", "secrets/kvorum-certificate")  # the manual's renewal
+    cluster.namespace.call("DELETE", "secrets/kvorum-certificate")  # as the manual says for a renewal
     helm("upgrade", "kvorum", CHART, "--reuse-values")
     assert cluster.namespace.secret("kvorum-certificate")["ca.crt"] == ca
 
@@ -241,7 +241,7 @@ def test_scaling_keeps_the_quorum_and_the_data(cluster, note):
     load = cluster.start_load()
     cluster.apply(replicas=4)
     assert cluster.voters() == [0, 1, 2]
-    assert "First run: kvorum node drain 3" in cluster.release.refusal(replicas=3)  # it could get a replica at any moment
+    assert "First run: kvorum node drain 3" in cluster.release.refusal(replicas=3)  # node 3 could get a replica at any moment
     cluster.kvorum("rebalance", "--yes")
     assert "First run: kvorum node drain 3" in cluster.release.refusal(replicas=3)
     status, text = cluster.release.helm("rollback", "kvorum", "2")

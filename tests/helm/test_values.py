@@ -188,7 +188,7 @@ def test_no_job_waits_forever_or_for_an_object_of_its_release():
         sources = [volume.get("secret") or volume["configMap"] for volume in spec["volumes"]]
         sources += [item["valueFrom"]["secretKeyRef"] for item in spec["containers"][0]["env"] if "secretKeyRef" in item.get("valueFrom", {})]
         assert all(source["optional"] for source in sources) and "serviceAccountName" not in spec
-    assert str(pod(objects)).count("optional") == 1  # the list of the other nodes
+    assert str(pod(objects)).count("optional") == 1  # the only optional source is the list of the other nodes
     assert len(pod_specs(render({"checks": {"settings": False, "cluster": False}}))) == 1
 
 

@@ -4,7 +4,7 @@ const { Kafka } = require('kafkajs');
 
 async function main() {
   const topic = 'shop-kafkajs';
-  console.info = console.error; // kafkajs logs there
+  console.info = console.error; // kafkajs logs with console.info, and stdout is for the results
   const kafka = new Kafka(require(`${process.cwd()}/kafkajs.js`));
   const producer = kafka.producer();
   const consumer = kafka.consumer({ groupId: topic });

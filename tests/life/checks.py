@@ -24,7 +24,7 @@ from procedures import node_id
 from programs import ROOT
 
 RULES = [rule for group in yaml.safe_load((ROOT / "deploy/monitoring/rules.yml").read_text())["groups"] for rule in group["rules"] if "alert" in rule]
-# These count the events of the last minutes, and the test has a year's failures in that time.
+# These alerts count the events of the last minutes, and the test packs a year's failures into that time.
 OF_THE_PAST = {rule["alert"] for rule in RULES if re.search(r"increase\(|rate\(|avg_over_time", rule["expr"])}
 
 
@@ -47,7 +47,8 @@ def stores(host: Host, ages: list[int]) -> bool:
 
 
 def records(e: Estate, rng: random.Random) -> None:
-    """Expired records leave every disk whose own file says so, whatever the other files say. All others stay."""
+    """Checks that expired records leave every broker whose own config file says so, whatever the other files say, and that all other
+    records stay."""
     expired = [age for age in AGES_H if age > e.retention_h]
     write_aged_records(e, max(set(AGES_H) - set(expired)), min(expired))
     for host in e.hosts:
@@ -77,7 +78,7 @@ def findings(e: Estate) -> dict[str, str]:
 
 
 def reports(e: Estate, rng: random.Random) -> None:
-    """Nothing is wrong, except that a single host is no production cluster."""
+    """Checks that nothing is reported as wrong, except that a single host is no production cluster."""
     def summary() -> tuple[str, int, list[str]]:
         status = e.ask("status")
         return status["verdict"], len(status["node_list"]), status["problems"] + status["warnings"]
@@ -128,7 +129,8 @@ def rehearse(e: Estate, directory: Path) -> None:
 
 
 def files(e: Estate, rng: random.Random) -> None:
-    """They would work for a restore. The rehearsal is repeated only when more than a retention or a certificate has changed."""
+    """Checks that the hosts' folders would work for a restore. The rehearsal is repeated only when more than a retention or a certificate
+    has changed."""
     folders = {path: re.sub(b"log.retention.*\n", b"", path.read_bytes()) for path in e.prod.glob("hosts/*/*") if path.name != "node.pem"}
     if folders != e.rehearsed:
         rehearse(e, e.operator.home.parent / f"rehearsal-{time.time_ns()}")

@@ -19,7 +19,7 @@ SETUP, RESTART = "Setting up a cluster", "Changing settings, and restarting"
 LOGIN = "--profile prod --timeout 60s"
 PASSWORD = "only-for-tests"
 PATIENCE_S = 120
-AGES_H = (12, 100, 400, 2000)  # of the records in the topics aged-N, around the retention times
+AGES_H = (12, 100, 400, 2000)  # ages of the records in the topics aged-N, on both sides of the retention times
 RETENTIONS_H = (24, 168, 720)
 PARTITIONS = 3
 COMMANDS = {"kafkajs": f"env NODE_PATH={BUILD}/clients/kafkajs/node_modules node {ROOT}/tests/life/application.js",
@@ -36,7 +36,7 @@ def wait(what: str | Callable[[], str], condition: Callable[[], object]) -> None
 
 
 def install(host: Host, prod: Path) -> None:
-    """Step 2 of the setup."""
+    """Installs the host's folder, as in step 2 of the manual's setup."""
     host.env["KAFKA_LOG_RETENTION_CHECK_INTERVAL_MS"] = "500"  # instead of 5 minutes
     host.env["KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS"] = "6"  # instead of 50, which would be most of the test's work
     host.receive(prod / "hosts" / host.name)
@@ -59,7 +59,7 @@ class Application:
         self.deployments, self.pid = 0, ""
 
     def deploy(self) -> None:
-        """With the present client settings."""
+        """Starts the application with the present client settings."""
         self.deployments += 1
         shutil.copytree(self.operator.home / "prod/client", self.home, dirs_exist_ok=True)
         self.pid = self.operator.sh(f"cd {self.home}; KAFKA_USER=shop KAFKA_PASSWORD={PASSWORD} setsid {COMMANDS[self.library]} "
@@ -75,7 +75,7 @@ class Application:
         return set(re.findall(rf"^{verb} (.*)\n", self.output.read_text() if self.output.exists() else "", re.MULTILINE))
 
     def continues(self) -> None:
-        """It writes to every partition, and its consumer gets all that was acknowledged."""
+        """Checks that the application writes to every partition, and that its consumer gets all that was acknowledged."""
         goal = len(self.values("acked")) + 2 * PARTITIONS
         wait(lambda: f"{self.library} to write: {self.errors.read_text()[-1500:]}", lambda: len(self.values("acked")) >= goal)
         acked = self.values("acked")
@@ -94,7 +94,7 @@ class Estate:
         self.aged: dict[int, set[str]] = {age: set() for age in AGES_H}
 
     def type(self, command: str) -> subprocess.CompletedProcess:
-        """On the operator's machine. It confirms the plan, and stops a node when it is asked to."""
+        """Runs a command on the operator's machine. Confirms its plan, and stops a node when the command asks for that."""
         words = shlex.split(command)
         if words[0] == "kvorum" and words[1] not in ("init", "cert", "profile"):
             command += " --profile prod" * {"--profile", "--command-config"}.isdisjoint(words) + " --timeout 60s" * ("--timeout" not in words)
@@ -128,7 +128,7 @@ class Estate:
             install(host, self.prod)
 
     def issue(self, *hosts: Host) -> None:
-        """Certificates from the company's CA."""
+        """Issues certificates for the hosts from the company's CA."""
         for host in hosts if self.company else ():
             identity = self.company.issue(f"CN={host.name}", [host.name, f"kvorum:node:{host.name.removeprefix('kafka')}"])
             path = self.prod / f"hosts/{host.name}/node.pem"
@@ -136,7 +136,7 @@ class Estate:
             path.chmod(0o600)
 
     def use_company_ca(self) -> None:
-        """As "Your own CA" says."""
+        """Changes to the company's CA, as the manual's section "Your own CA" says."""
         self.company = Authority(self.operator.home, "CN=Company CA")
         trust, admin = self.company.cert.read_text(), self.prod / "admin.properties"
         for path in self.prod.rglob("ca.pem"):
@@ -153,7 +153,7 @@ class Estate:
         self.wait_healthy()
 
     def alerts(self) -> set[str]:
-        """Pending ones too, so that the test need not wait for minutes."""
+        """Returns the names of the alerts, including pending ones, so that the test need not wait for minutes."""
         text = self.operator.run("curl -sf localhost:9090/api/v1/query?query=ALERTS").stdout
         return {found["metric"]["alertname"] for found in json.loads(text)["data"]["result"]} if text else {"Prometheus is down"}
 

@@ -66,7 +66,8 @@ def take_hosts(e: Estate, count: int) -> tuple[Host, ...]:
 
 
 def by_the_manual(e: Estate, heading: str, names: dict[str, str], new: tuple[Host, ...] = ()) -> None:
-    """The advice leads through exactly the manual's commands, and through one more for the topics of a cluster that grows."""
+    """Follows a command's advice, and checks that it leads through exactly the manual's commands. A cluster that grows may need one more
+    command for its topics."""
     first, second = [re.sub("|".join(names), lambda found: names[found[0]], command) for command in MANUAL[heading] if "health" not in command]
     typed = follow(e, first, new)
     assert typed[1].split(" --")[0] == second.split(" --")[0] and len(typed) <= 2 + (len(new) == 2), typed
@@ -80,7 +81,7 @@ def redeploy_if_needed(e: Estate) -> None:
 
 
 def lose(host: Host, rng: random.Random) -> None:
-    """Its connections close. Otherwise kafkajs waits for minutes with its default settings, as clients.md says."""
+    """Kills the host so that its connections close. Otherwise kafkajs waits for minutes with its default settings, as clients.md says."""
     host.kill()
     if rng.random() < 0.5:
         host.sh("while ss -Htn | grep -q ESTAB; do sleep 0.1; done; ip link set eth0 down")
@@ -120,7 +121,7 @@ def replace_by_the_manual(e: Estate, rng: random.Random) -> None:
 
 
 def replace_by_advice(e: Estate, rng: random.Random) -> None:
-    """By an operator who knows only how to add a host."""
+    """Replaces a host as an operator would who knows only how to add one, and follows the commands' advice."""
     old = rng.choice(e.hosts)
     lose(old, rng)
     e.hosts.remove(old)
@@ -164,7 +165,7 @@ def restart_behind(e: Estate, rng: random.Random) -> None:
 
 
 def change_retention(e: Estate, rng: random.Random, step: int) -> None:
-    """In the folders, or on the hosts. Then a host that comes later lacks it."""
+    """Changes the retention in the folders, or directly on the hosts. In the second case, a host that is added later lacks the change."""
     hours = RETENTIONS_H[RETENTIONS_H.index(e.retention_h) + step]
     edited = [(host.installed() / "server.properties").read_bytes() != (e.prod / f"hosts/{host.name}/server.properties").read_bytes() for host in e.hosts]
     on_hosts = any(edited) or rng.random() < 0.4
@@ -204,7 +205,7 @@ def change_password(e: Estate, rng: random.Random) -> None:
 
 
 def put_binary(e: Estate, path: str | Path) -> None:
-    """On all machines at once, as a package does: running nodes keep the old one."""
+    """Replaces the binary on all machines at once, as a package does: running nodes keep the old one."""
     programs = e.operator.home.parent / "bin"
     shutil.copy(path, programs / "next")
     (programs / "next").replace(programs / "kvorum")

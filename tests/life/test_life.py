@@ -21,7 +21,8 @@ NEW_HOSTS = {p.grow: 2, p.add: 1, p.replace_by_the_manual: 1, p.replace_by_advic
 
 
 def plan(rng, hosts, length, upgrades, falls_behind):
-    """The previous release runs only procedures that it supports. Finalizing comes at any later time."""
+    """Draws the order of the procedures. The previous release runs only procedures that it supports, and finalizing comes at any time after
+    the upgrade."""
     steps, retention = [], RETENTIONS_H.index(168)
     if upgrades:
         steps = [*rng.sample([p.renew, p.restart, *[p.replace_under_its_name] * (hosts > 1)], rng.randint(0, 1)), p.upgrade]

@@ -15,7 +15,7 @@ ORDER = {
     "broker/http": ["registry", "query", "listener", "."],
     "replication/log": ["format", "journal", "dir", "compact", "."],
 }
-# Their sub-folders sort features and are no layers. The features share the private headers.
+# The sub-folders of these folders group code by feature, and are not layers. The features share the private headers.
 BY_FEATURE = ("coordinator/metadata/", "broker/api/", "broker/cli/cmd/")
 # The console runs commands, and shows configs as `kvorum config` does. All else that it shares with them is in broker/admin.
 CONSOLE_COMMANDS = ("broker/cli/command.", "broker/cli/cmd/configs.")

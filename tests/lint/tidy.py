@@ -12,9 +12,9 @@ import new_code
 from compile_commands import compile_commands
 
 ANALYZED_CHANGED, ANALYZED_OTHERS = 10, 3
-UNCHANGED_IN_TURN = 200  # a finding in one of those can only come from a header
+UNCHANGED_IN_TURN = 200  # unchanged files per run; a finding in one of them can only come from a header
 FILES_PER_RUN = 25  # starting clang-tidy and reading the compilation database take half as long as checking a file
-ONLY_FOR_CPP = ["-bugprone-dangling-handle", "-bugprone-sizeof-container"]  # they look for library classes, which is slow also in C
+ONLY_FOR_CPP = ["-bugprone-dangling-handle", "-bugprone-sizeof-container"]  # these checks look for C++ library classes, which is slow in C files too
 
 
 def analyzed_files(paths):

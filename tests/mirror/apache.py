@@ -34,7 +34,7 @@ def settings(nodes: int) -> dict[str, object]:
 
 
 def new_kafka(bench: Bench, version: str, nodes: int) -> Cluster:
-    """It is not started yet."""
+    """Returns a cluster of Apache Kafka that is not started yet."""
     environment = ["env", f"APACHE_JARS={jars(version)}"]
     cluster = Cluster(str(ECOSYSTEM / "apache-kafka"), nodes, settings(nodes), bench.keep, lambda _: environment)
     bench.clusters.append(cluster)

@@ -49,12 +49,12 @@ def target(new_cluster) -> Cluster:
 
 @pytest.fixture
 def mirror(source, target) -> Mirror:
-    """It is not created yet."""
+    """A mirror from the source to the target that is not created yet."""
     return Mirror(target, source.bootstrap())
 
 
 @pytest.fixture
 def link() -> Iterator[Link]:
-    """40 ms and 2 MB/s."""
+    """A link with a round trip of 40 ms and a rate of 2 MB/s."""
     with contextlib.closing(Link(2e6)) as way:
         yield way

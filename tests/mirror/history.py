@@ -12,7 +12,7 @@ RECORD_BYTES = 1000
 
 
 def write(cluster: Cluster, topic: str, size_bytes: int, partitions: int = 1, batch_bytes: int = 16384) -> None:
-    """By default, the batches have the size of the Java client's."""
+    """Writes about size_bytes to the topic. By default, the batches have the Java client's size."""
     producer, errors = Producer(client_settings(cluster) | {"batch.size": batch_bytes, "enable.idempotence": True}), []
     value, run = os.urandom(RECORD_BYTES), max(64, batch_bytes // RECORD_BYTES)
     for i in range(size_bytes // RECORD_BYTES):
@@ -23,7 +23,7 @@ def write(cluster: Cluster, topic: str, size_bytes: int, partitions: int = 1, ba
 
 
 def commit_all(cluster: Cluster, offsets: Mapping[str, tuple[str, list[int]]]) -> None:
-    """For each group, a topic and the offsets of its partitions."""
+    """Commits offsets. `offsets` has, for each group, a topic and the offsets of its partitions."""
     by_broker = defaultdict(list)
     for found in ask(cluster, "FindCoordinator", 4, coordinator_keys=list(offsets))["coordinators"]:
         by_broker[found["node_id"]].append(found["key"])

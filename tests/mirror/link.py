@@ -1,4 +1,4 @@
-"""A slow, long way to a source. All connections share its rate, and take turns on it."""
+"""A proxy that simulates a slow, distant link to a source. All connections share its rate, and take turns on it."""
 import asyncio
 import contextlib
 import threading

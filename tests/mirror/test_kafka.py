@@ -223,6 +223,6 @@ def test_brokers_are_killed_on_both_sides(bench, new_cluster, cleanup, version):
     apache.wait_in_sync(source)
     grow(source, traffic)
     mirror.admin.controller().kill()
-    kill_leader(source, ORDERS[0])  # it stays down, so that the switch is made without it
+    kill_leader(source, ORDERS[0])  # the leader stays down, so that the switch is made without it
     progress()
     switch(mirror, source, traffic, has_share_groups=version != "3.9")

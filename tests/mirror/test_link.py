@@ -29,7 +29,7 @@ def topic_of(status, name):
 
 
 def add_backlog(source, mirror, size_bytes, partitions, batch_bytes=16384):
-    """The mirror was created with --exclude-topics backlog."""
+    """Fills the topic `backlog` and adds it to the mirror, which must have been created with --exclude-topics backlog."""
     admin_of(source)("topic", "create", "backlog", "-p", str(partitions))
     history.write(source, "backlog", size_bytes, partitions, batch_bytes)
     mirror("alter", "--exclude-topics", "", "--yes")
@@ -125,7 +125,7 @@ def test_a_switch_reads_no_history_and_verify_batches_its_groups(source, mirror,
     history.commit_all(source, {f"group-{i}": ("orders", [i]) for i in range(2000)})
     mirror.create()
     mirror.wait("the groups are copied", lambda s: s["copied_groups"] == 2000 and s["lag_records"] == 0)
-    assert "groups with the source's offsets: 2000" in mirror.admin("mirror", "verify", "old")  # within 30 s
+    assert "groups with the source's offsets: 2000" in mirror.admin("mirror", "verify", "old")  # within the default timeout of 30 s
     mirror("promote", "--yes")
     before = link.carried
     assert "No records were compared" in mirror("verify", "--quick")

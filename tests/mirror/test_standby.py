@@ -130,7 +130,7 @@ def test_a_secured_pair_keeps_its_configs_and_a_stopped_replica_follows(new_clus
     stopped = source.broker(describe(source, "orders")["partitions"][1]["leader"])
     stopped.kill()
     with ThreadPoolExecutor(1) as pool:
-        reversal = pool.submit(reverse, mirror, source)  # it waits until `strict` can be copied
+        reversal = pool.submit(reverse, mirror, source)  # the reversal waits until `strict` can be copied
         back.wait("the logs are truncated", lambda s: s["state"] != "reversing")
         stopped.start()
         assert reversal.result() == {"orders": ("truncate", 5), "strict": ("keep", 0)}

@@ -51,7 +51,7 @@ def test_a_copy_is_tiered_like_its_source(new_tiered):
     wait_remote(source, 300)
     wait_remote(target, 300)
     leader = target.broker(partition(target)["leader"])
-    leader.kill()  # its successor has no record on its disk
+    leader.kill()  # the next leader has no record on its disk
     leader.start()
     fill(source, "orders", range(300, 400))
     wait_remote(target, 400)

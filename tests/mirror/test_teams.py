@@ -19,9 +19,8 @@ MB = 1000000
 
 
 class Team:
-    """Its producer numbers the records of one topic, and its consumer reads one. Both have librdkafka's defaults.
-
-    Without `produces`, it writes each record that it has read to `results`."""
+    """A producer that numbers the records of one topic, and a consumer that reads a topic. Both have librdkafka's defaults. Without
+    `produces`, the team writes each record that it has read to `results`."""
 
     def __init__(self, group, reads, produces=None, results=None):
         self.group, self.reads, self.produces, self.results = group, reads, produces, results
@@ -79,7 +78,7 @@ class Migration:
         return procedure
 
     def verify(self, page):
-        """The backlog holds back the groups' offsets."""
+        """Runs the manual's verification, while the backlog holds back the groups' offsets."""
         carried, copied = self.link.carried, self.mirror.status()["copied_bytes"]
         out = page.run("verify", code=None, timeout="120s").out
         table = [line.split() for line in out.splitlines() if line.split()[0] in page.names["orders|invoices"].split("|")]
@@ -88,7 +87,7 @@ class Migration:
         self.verify_copied += self.mirror.status()["copied_bytes"] - copied
 
     def switch(self, team, page):
-        """Returns for how many seconds the team has processed nothing."""
+        """Switches the team to the target, and returns for how many seconds it has processed nothing."""
         assert self.mirror.status()["lag_bytes"] > 20 * MB, "the backlog does not fill the link"
         began = time.monotonic()
         team.stop()
@@ -116,7 +115,7 @@ def lived_in(source, topics, groups, history_bytes, backlog_bytes):
         history.write(source, topic, 200000, 3)
     history.write(source, "orders", 10 * history_bytes, 3)
     history.write(source, "payments", history_bytes, 3)
-    history.write(source, "backlog", backlog_bytes, 12, 1000000)  # librdkafka's default
+    history.write(source, "backlog", backlog_bytes, 12, 1000000)  # librdkafka's default batch size
     ends = {topic: (topic, [bounds(source, (topic, i))[1] for i in range(3)]) for topic in ("orders", "payments")}
     history.commit_all(source, {f"old-{i}": (old[i % len(old)], [0, 0, 0]) for i in range(groups - 3)} | {
         "shop": ends["orders"], "reporting": ends["orders"], "bank": ends["payments"]})

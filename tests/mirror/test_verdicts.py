@@ -40,7 +40,7 @@ def test_a_halted_copy_is_not_equal_and_needs_force(halted, source, target):
     commit(source, "billing", "users", 11)
     assert "not copied: an unknown number" in halted("promote", "--yes", "--force")
     assert [t["state"] for t in halted.status()["topics"]] == ["failed_over", "promoted"]
-    assert committed(target, "billing") == [4]    # its results may be in `orders`
+    assert committed(target, "billing") == [4]    # the later commit is not copied: its results may be in the lost part of `orders`
 
 
 def test_the_lag_of_a_halted_copy_is_unknown(halted):

@@ -6,7 +6,7 @@ import wire
 from load import wait_until
 from schema_codec import Request
 
-PARTITIONS = 12  # that each group commits
+PARTITIONS = 12  # partitions that each group commits
 WINDOW = 50  # requests in flight
 
 
@@ -26,7 +26,7 @@ def commit_request(group, topic, offset, partitions=PARTITIONS):
 
 
 def coordinators(cluster, groups):
-    """{node id: its groups}"""
+    """Returns a dict from each node id to the groups that the node coordinates."""
     def find(some):
         found = client.request("FindCoordinator", 4, coordinator_keys=some)["coordinators"]
         return all(each["error_code"] == wire.NONE for each in found) and found
@@ -55,12 +55,12 @@ def add_finished_groups(cluster, topic, count, partitions=PARTITIONS):
 
 
 def add_commits(cluster, topic, count):
-    """Of 25 services, which lengthen the coordinators' logs."""
+    """Adds offset commits of 25 services, which lengthen the coordinators' logs."""
     commit(cluster, topic, [f"service-{number}" for number in range(25)], [0] * (count // 25))
 
 
 def add_producers(cluster, topic, count):
-    """Each writes one record to partition 0. With small segments, that makes many."""
+    """Adds producers that each write one record to partition 0. With a small segment size, that makes many segments."""
     with cluster.brokers[0].connect(60) as client:
         leader = client.metadata(topic)["partitions"][0]["leader"]
     with cluster.broker(leader).connect(60) as client:

@@ -1,5 +1,6 @@
-/* Preloaded into a process, it fails the allocation whose number is in FAILING_ALLOCATION. With 0,
- * it writes the number of allocations to the file ALLOCATIONS_FILE at the exit. */
+/* A library to preload. It fails the allocation whose number is in FAILING_ALLOCATION. If that is
+ * 0, it instead writes the number of allocations to the file ALLOCATIONS_FILE when the process
+ * exits. */
 #include <errno.h>
 #include <stdatomic.h>
 #include <stdbool.h>

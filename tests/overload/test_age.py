@@ -38,7 +38,7 @@ def get(broker, path):
 
 
 def scrape(broker):
-    """promtool's status 3 is for advice on style."""
+    """Returns the broker's metrics, checked by promtool. promtool's exit status 3 only means advice on style."""
     text = get(broker, "/metrics")
     done = subprocess.run(["promtool", "check", "metrics"], input=text, capture_output=True, text=True, check=False)
     assert done.returncode in (0, 3), done.stderr[-500:]
@@ -52,7 +52,7 @@ def seconds(action):
 
 
 def add_member(cluster, group):
-    """It has an assignment, and a session that outlasts the test."""
+    """Adds a member with an assignment, and with a session that outlasts the test."""
     [node] = aging.coordinators(cluster, [group])
     with cluster.broker(node).connect(60) as client:
         joined = client.request("JoinGroup", 2, group_id=group, session_timeout_ms=1800000, rebalance_timeout_ms=60000, member_id="",

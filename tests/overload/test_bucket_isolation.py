@@ -87,6 +87,6 @@ def test_crawling_timeout(bucket, new_cluster):
             ask_all(client, 4)
             return admin_of(cluster)("status", code=None)
         wait_until("status names the partition", status, 45, 0.5, accept=lambda text: "Consumers of slow-" in text and "8 kB/s" in text)
-        bucket.crawls = lambda key, first: False  # those in progress still crawl
+        bucket.crawls = lambda key, first: False  # downloads in progress still crawl
         for p in range(4):
             read_cold(client, "slow", p)

@@ -102,7 +102,7 @@ def check_new_groups(cluster, prefix):
 
 
 class Committer(Innocent):
-    """It also commits offsets, in a new group for each window."""
+    """A well-behaved client that also commits offsets, in a new group for each window."""
 
     def p99_ms(self):
         times = []
@@ -218,7 +218,7 @@ def test_unused_member_ids(new_cluster):
 
 
 def test_throw_away_share_groups(bench, new_cluster):
-    """Their delivery state never expires."""
+    """The delivery state of abandoned share groups never expires."""
     cluster = new_cluster(1, {**SMALL, "share.coordinator.state.topic.num.partitions": 1})
     topics = [{"topic_name": "t", "partitions": [{"partition_index": p} for p in range(50)]}]
     with cluster.broker(1).connect(120) as c:

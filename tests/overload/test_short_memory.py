@@ -21,7 +21,7 @@ MORE_QUERIES = {"/health": {}} | {f"/api/v1/{name}": {} for name in (
         "broker": {"id": "1"}, "configs": {"kind": "topic", "name": "orders"}, "search": ORDERS | {"text": "x"}, "subject": {"name": "orders-value"},
         "schema": {"id": "1"}, "group": {"name": f"report-{uuid.UUID(int=0)}"},
         "plan": {"change": json.dumps({"command": "topic rm", "operands": ["orders"]})}}.items()}
-SAMPLES = 150  # of each query's allocations, unless the run is long
+SAMPLES = 150  # how many of each query's allocations are failed, unless the run is long
 
 
 def shape_of(value):
@@ -31,7 +31,7 @@ def shape_of(value):
 
 
 def contents(path, body):
-    """What does not change from one query to the next."""
+    """Returns the part of a response that does not change from one query to the next."""
     if path != "/metrics":
         return shape_of(json.loads(body))
     assert body.endswith("\n")

@@ -114,7 +114,7 @@ def test_paused_consumers(new_cluster, tmp_path, long, kind):
 @pytest.mark.smoke
 @pytest.mark.layouts(["combined-plaintext"])
 def test_stalled_share_consumers_leave_room_for_the_next(new_cluster):
-    """Their first batches alone exceed the response memory."""
+    """The first batches of the stalled consumers alone exceed the response memory."""
     broker = new_cluster(1, {"kvorum.memory.max.bytes": LIMIT} | SHARE_GROUPS).broker(1)
     with ExitStack() as stack:
         c, *connections = (stack.enter_context(broker.connect(120)) for _ in range(81))
@@ -133,7 +133,7 @@ def test_stalled_share_consumers_leave_room_for_the_next(new_cluster):
 @pytest.mark.smoke
 @pytest.mark.layouts(["separate-mtls", "combined-plaintext"])
 def test_stalled_tiered_consumers_give_way_to_one_that_reads(new_cluster, tmp_path):
-    """Their batches exceed the response memory. The simulator checks how soon they give way (P54)."""
+    """The batches of the stalled consumers exceed the response memory. The simulator checks how soon they give way (P54)."""
     broker = new_cluster(1, {"kvorum.memory.max.bytes": LIMIT, "remote.log.storage.system.enable": "true", "kvorum.bucket.dir": tmp_path,
                              "log.retention.check.interval.ms": 50, "remote.log.manager.task.interval.ms": 50}).broker(1)
     with ExitStack() as stack:

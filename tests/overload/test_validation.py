@@ -40,7 +40,7 @@ def test_recompression_keeps_the_memory_bound(new_cluster, note):
 
 
 def test_a_compressible_batch_passes_large_ones(new_cluster):
-    """Its producer has sent 5 KB that hold 300 KB, and the large batches take turns on one thread."""
+    """The compressible batch has 5 KB that expand to 300 KB, and the large batches take turns on one thread."""
     broker = new_cluster(1, THREADS).broker(1)
     with ExitStack() as stack:
         c = stack.enter_context(broker.connect(300))

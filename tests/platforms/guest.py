@@ -98,7 +98,8 @@ class Writer(threading.Thread):
 
 
 def fill(path):
-    """In one process: the node may release its reserve meanwhile, and a command for each 4 KiB of that would take half an hour."""
+    """Fills the disk from one process. The node may release its reserve meanwhile, and a command for each 4 KiB of that would take half an
+    hour."""
     with open(path, "wb") as file:
         for size in 256 << 20, 16 << 20, 1 << 20, 64 << 10, 4 << 10:
             try:

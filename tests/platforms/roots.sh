@@ -11,7 +11,7 @@ make_root() {
     [ ! -d "$dir" ] || return 0
     debootstrap --variant=minbase --include=sudo "$1" "$dir" "${DEBIAN_MIRROR:-http://deb.debian.org/debian}" >"$dir.log" 2>&1 ||
         { tail -20 "$dir.log"; return 1; }
-    # It reaches the package mirrors as this machine does.
+    # The new root reaches the package mirrors as this machine does.
     cp /etc/hosts "$dir/etc"
     [ ! -d /usr/local/share/ca-certificates ] || cp -r /usr/local/share/ca-certificates "$dir/usr/local/share"
     git clone --quiet --no-hardlinks "$root" "$dir/kvorum"

@@ -39,7 +39,8 @@ class Stage:
         self.wait_recorded()
 
     def wait_recorded(self):
-        """The controller records a broker's file a moment after the broker is ready. The file of a broker that stops before that stays unknown."""
+        """Waits until the controller has recorded each broker's config file, which it does a moment after the broker is ready. The file of
+        a broker that stops before that stays unknown."""
         def recorded(broker):
             logs = sorted(Path(broker.dir, "__cluster_metadata-0").glob("*.log"))
             dump = subprocess.run([self.cluster.binary, "log", "dump", "--deep", *logs], capture_output=True, text=True, check=False).stdout
@@ -73,7 +74,7 @@ class Stage:
             {"name": topic, "partitions": [{"partition_index": 0, "timestamp": -2}]}])["topics"][0]["partitions"][0]["offset"]
 
     def see_expiry(self, topic, age=0):
-        """It also shows that retention has run."""
+        """Writes a record and waits until it expires, which also shows that retention has run."""
         offset = self.write(topic, age)
         wait_until(f"a record of {topic} expires", lambda: self.start_of(topic) > offset, 30)
 
@@ -343,7 +344,7 @@ def test_a_corrected_clock_fences_no_transaction(bench):
     producer = Transactions(stage.cluster, "kept", name)
     producer.write("open")
     stage.restart_last(clock=2 * HOUR)
-    stage.coordinator(TRANSACTION, name)  # it has started
+    stage.coordinator(TRANSACTION, name)  # waits until the coordinator has started
     stage.set_clocks(0)
     wait_until("it coordinates again", lambda: stage.coordinator(TRANSACTION, name) == stage.last.id)
     stage.see_expiry("old", age=8 * DAY)
@@ -387,7 +388,7 @@ def test_topics_show_the_defaults_that_apply(bench):
     stage.see_expiry("old")
     assert stage.start_of("weekly") == 0
     stage.restart_last(settings={"log.cleanup.policy": "compact"})
-    assert described() == wanted | {"cleanup.policy": ""}  # its file forbids deleting, and the others' compacting
+    assert described() == wanted | {"cleanup.policy": ""}  # this broker's file forbids deleting, and the other files forbid compacting
 
 
 def test_a_restore_compares_with_the_shortest_defaults(bench, tmp_path):
@@ -399,7 +400,7 @@ def test_a_restore_compares_with_the_shortest_defaults(bench, tmp_path):
     assert source.cluster.stop()
     target = Stage(bench, settings=bucket)
     target.create("old")  # from now on, one file does not change the cluster's default
-    target.last = target.cluster.broker(1)  # it carries out the restore
+    target.last = target.cluster.broker(1)  # broker 1 carries out the restore
     target.restart_last(settings=bucket | {"log.retention.ms": -1})
     target.wait_status("log.retention.ms differs")
     target.admin("backup", "restore", "--latest", "--skip-existing", "--yes")

@@ -62,7 +62,7 @@ class Table:
 
 @pytest.mark.parametrize("start_percent", [0, 92])
 def test_live_keys_of_half_a_disk_stay_compacted(bench, rng, note, start_percent):
-    """The delete delay is the default, and the keys do not fit into the map. The producer is slower than the cleaner."""
+    """file.delete.delay.ms has its default, and the keys do not fit into the cleaner's map. The producer is slower than the cleaner."""
     site = SmallDisks(bench, [[72]], {"log.cleaner.dedupe.buffer.size": MB})
     volume = site.volumes[1][0]
     site.load("deleted", 1, 1, 0.5)
@@ -182,7 +182,7 @@ def test_a_reassignment_waits_keeps_the_trash_and_is_cancelled(bench, rng):
     site.reassign("big", {index: [1] for index in range(4)})
     wait_until("the moves have ended", lambda: not site.moving())
     site.write("big", 4, 20)
-    live.remove()  # what it writes would displace the trash
+    live.remove()  # further live writes would displace the trash
     site.fill({site.volumes[3][0]: 70})
     site.reassign("big", {index: [1, 3] for index in range(4)})
     text = site.wait_status("a reassignment waits for space")
@@ -262,7 +262,7 @@ def test_rebalance_leaves_a_smaller_disk_below_the_warning(bench):
 def test_one_of_four_brokers_at_65_percent_is_drained_with_a_warning(bench):
     site = SmallDisks(bench, [[100]] * 4)
     site.load("big", 48, 1, 4.5)
-    assert site.cluster.stop()  # frees what the logs have reserved ahead
+    assert site.cluster.stop()  # a stop frees the space that the logs have preallocated
     bench.start(site.cluster)
     site.fill(dict.fromkeys(site.all_volumes(), 65))
     assert all(percent_full(volume) > 64.9 for volume in site.all_volumes())

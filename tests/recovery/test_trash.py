@@ -83,7 +83,7 @@ def test_a_deleted_topic_returns_after_a_restart_of_all_nodes(new_cluster):
     assert admin.json("topic", "ls")["topics"] == []
     assert "restored" in steps.run("topic restore").out
     steps.run_rest()
-    assert admin.json("topic", "restore", "orders", "--yes")["status"] == "restored"  # it can be repeated
+    assert admin.json("topic", "restore", "orders", "--yes")["status"] == "restored"  # the command can be repeated
 
     wait_healthy(admin)
     assert records(admin, "orders") == before
@@ -115,7 +115,7 @@ def test_a_new_topic_has_taken_the_name_and_a_broker_is_down(new_cluster):
     assert group_reads(admin, "old") == values(20, 5)
     assert group_reads(admin, "orders") == []
 
-    cluster.broker(3).start()  # its logs still have the old name
+    cluster.broker(3).start()  # broker 3's logs still have the old name
     wait_healthy(admin)
     assert len(directories(cluster, "old-?")) == len(directories(cluster, "orders-?")) == 6
     assert directories(cluster, "*-trash") + directories(cluster, "*-stray") == []
@@ -161,7 +161,7 @@ def test_transactions_and_share_groups_continue(new_cluster):
     producer.end(commit=False)
     wait_until("the abort is complete", lambda: "CompleteAbort" in admin("txn", "describe", "billing"))
     admin("topic", "restore", "orders", "--yes")
-    producer.write("later")  # its marker must not commit the aborted record too
+    producer.write("later")  # this transaction's marker must not commit the aborted record too
     producer.end(commit=True)
     admin.wait_committed("orders", ["plain", "committed", "later"])
     assert queue.start_offset() == 1
@@ -210,7 +210,7 @@ def test_stray_logs_become_a_topic(new_cluster):
     assert spare.name in steps.run("stray restore", flags="--dry-run").out
     assert spare.exists()
     steps.run("stray restore")
-    steps.run("stray restore")  # it can be repeated
+    steps.run("stray restore")  # the command can be repeated
     assert len(steps.run("consume").out.splitlines()) == 300
     wait_healthy(admin)
     assert records(admin, "orders-recovered") == before

@@ -26,7 +26,7 @@ class Writer:
 
     def write(self, keytype, subject, value, behind=0, **more):
         key = {"keytype": keytype, "subject": subject, **more, "magic": int(keytype == "SCHEMA")}
-        if self.kind == "karapace":  # its earlier order of members, which it keeps for an existing topic
+        if self.kind == "karapace":  # Karapace's earlier order of members, which it keeps for an existing topic
             key["keytype"] = key.pop("keytype")
         elif subject is None:
             del key["subject"]

@@ -18,7 +18,7 @@ PAYMENT = 'syntax = "proto3"; import "money.proto"; message Payment { Money sum 
 
 
 def connections(registry):
-    """Each query process opens at least one to the broker that has started it."""
+    """Returns the connections that broker 1 has accepted. Each query process opens at least one to the broker that started it."""
     [node] = (node for node in registry.admin.json("status")["node_list"] if node["node_id"] == 1)
     return node["counters"]["connections_accepted"]
 
@@ -120,7 +120,7 @@ def test_wrong_passwords_leave_room_for_others(new_registry):
 @pytest.mark.layouts(["separate-mtls"])
 @pytest.mark.parametrize("addresses", [1, 80])
 def test_a_known_login_overtakes_wrong_passwords(new_registry, addresses):
-    """Behind a proxy, all have one address. Three refusals end each second."""
+    """Behind a proxy, all clients have the same address. Only three refused logins end each second."""
     r = new_registry(1, {"connection.failed.authentication.delay.ms": 1000})
     schema_id, stop, refusals = r.register("orders-value", record("a")), threading.Event(), []
 

@@ -73,7 +73,7 @@ def test_an_id_needs_no_process_and_has_the_acls_of_its_address(new_registry):
         return [r.call("GET", target, node=node, user=user, source=f"127.0.0.{n}").status for n in range(4, 8)]
 
     def starts_no_process(node, target, status):
-        """It may while a login is renewed."""
+        """Whether the requests start no query process. They may start one while a login is renewed."""
         before = children(r, node)
         assert statuses(node, "admin", target) == [status] * 4
         return children(r, node) <= before

@@ -30,7 +30,7 @@ def sasl_settings(directory, signer):
 
 
 class Refused(Exception):
-    """Its arguments are the error code and the message."""
+    """A refused login. The arguments are the error code and the message."""
 
 
 class Login:

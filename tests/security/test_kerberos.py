@@ -53,7 +53,7 @@ def start(create, settings, nodes=1, protocol="SASL_PLAINTEXT"):
 
 @pytest.fixture(scope="module")
 def broker(new_module_cluster, kdc):
-    """Its own account has a super user's tickets, which must be of no use to others."""
+    """A broker whose own account has a super user's tickets, which must be of no use to others."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("KRB5CCNAME", str(shutil.copy(kdc.kinit(ADMIN), kdc.dir / "broker.tickets")))
         return start(new_module_cluster, ACLS | {
@@ -302,7 +302,7 @@ def test_admin_command_with_java_properties(broker, kdc, tmp_path):
     (tmp_path / "jaas").write_text(f"KafkaClient {{ {kdc.jaas(ADMIN)} }};")
     for settings, code, message in [
         ({jaas: kdc.jaas(ADMIN), "sasl.mechanism": "GSSAPI", service: "kafka"}, 0, ""),
-        ({jaas: kdc.jaas(ADMIN)[:-1] + " useTicketCache=true;"}, 0, ""),  # it has another user's tickets
+        ({jaas: kdc.jaas(ADMIN)[:-1] + " useTicketCache=true;"}, 0, ""),  # the ticket cache has another user's tickets
         ({jaas: f'{MODULE} required useTicketCache=true ticketCache="{kdc.kinit(ADMIN)}";'}, 0, ""),
         ({service: "kafka"}, 0, ""),  # KafkaClient
         ({jaas: kdc.jaas(ADMIN), service: "nothing"}, UNAUTHORIZED, "for nothing/localhost"),

@@ -142,7 +142,7 @@ def client_hello(pki):
 
 
 def stall(stack, pki, port, sources):
-    """Connections that send nothing, part of a ClientHello, all of it, or part of the largest one allowed."""
+    """Yields connections that send nothing, part of a ClientHello, all of it, or part of the largest one allowed."""
     hello = client_hello(pki)
     starts = [b"", hello[:50], hello, b"\x16\x03\x01\x40\x00\x01\x02\x00\x00" + bytes(16380)]
     for i, source in enumerate(sources):
@@ -165,7 +165,7 @@ def test_2000_stalled_handshakes_cause_no_election_and_fit_the_memory_limit(new_
         stalled = list(stall(stack, pki, controller.controller_port, sources[:200]))
         for connection in stall(stack, pki, controller.port, sources):
             stalled.append(connection)
-            if len(stalled) % 100 == 0:  # this also keeps the listen backlog from overflowing
+            if len(stalled) % 100 == 0:  # the request also keeps the listen backlog from overflowing
                 assert client.api_versions()[0] == 0
         assert client.create_topic("t", timeout_ms=50000)[0] == 0
         for connection in stalled:
@@ -197,7 +197,7 @@ def test_one_address_cannot_lock_out_others(new_cluster, pki):
 
 
 def test_a_long_queue_of_handshakes_expires_nobody_and_skips_those_who_left(new_cluster, pki):
-    """A large key makes each handshake slow. Those who leave come first, so they are the last to be admitted."""
+    """A large key makes each handshake slow. The clients that leave connect first, so they are the last to be admitted."""
     store = pki.node(1, key=rsa.generate_private_key(65537, 4096)).pem
     cluster = new_cluster(settings={"ssl.keystore.location": store, "kvorum.ssl.handshake.timeout.ms": 300, "num.network.threads": 1})
     broker, hello = cluster.broker(1), client_hello(pki)

@@ -26,11 +26,11 @@ SHORT_LIVES = {
     "remote.log.manager.task.interval.ms": 5000, "kvorum.bucket.scrub.interval.ms": 300000}
 # Each internal partition gets enough writes to roll, and the reserve does not hide growth.
 SMALL = {"offsets.topic.num.partitions": 5, "transaction.state.log.num.partitions": 5, "kvorum.reserve.bytes": 1 << 20}
-# A broker caches its newest batches in 7 % of this. That must be well below the 3 MB that retention keeps of one leader's batches.
-# Otherwise the cache reaches its peak by chance, whenever the broker leads more or retention waits.
+# A broker caches its newest batches in 7 % of this memory. The cache must be well below the 3 MB that retention keeps of one leader's
+# batches. Otherwise it reaches its peak by chance, whenever the broker leads more or retention waits.
 FULL_CACHE = {"kvorum.memory.max.bytes": 24 << 20}
-# glibc then fills each allocation, so it counts as resident at once. Otherwise the pages of an old buffer look like growth when they
-# are first used, and a leak of unused pages does not show.
+# With MALLOC_PERTURB_, glibc fills each allocation, so that it counts as resident at once. Otherwise the pages of an old buffer look like
+# growth when they are first used, and a leak of unused pages does not show.
 TOUCH_AT_ONCE = ["env", "MALLOC_PERTURB_=165"]
 
 
@@ -90,7 +90,7 @@ class Operator:
         fault(host, peers)
         time.sleep(seconds)
         self.network.heal(must_drop=False)
-        if seconds == OUTAGES_S[-1] and kind != "packet loss":  # it makes no broker unreachable
+        if seconds == OUTAGES_S[-1] and kind != "packet loss":  # packet loss makes no broker unreachable
             self.long_outages.append((began, time.time()))
         self.done["network faults"] += 1
         self.done["dropped packets"] = self.network.dropped

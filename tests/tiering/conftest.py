@@ -39,7 +39,7 @@ def server(request, tmp_path) -> Iterator[s3.Server]:
 def cloud(tmp_path) -> Iterator[aws.Cloud]:
     """Moves the test into a network that has only loopback, so name it before fixtures that start a server."""
     for kind in {"minio", *SERVERS}:
-        s3.program(kind)  # it may have to be installed
+        s3.program(kind)  # the program may have to be installed
     with aws.only_loopback(str(tmp_path)), contextlib.closing(aws.Cloud()) as servers:
         yield servers
 

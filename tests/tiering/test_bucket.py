@@ -96,7 +96,7 @@ def test_a_thread_that_cannot_start_is_not_blamed_on_the_bucket(tmp_path: Path) 
         admin = Admin(KVORUM, cluster.brokers)
         wait_for_status(cluster, ": OK last backup")
         shim.arm(disk.THREAD, disk.EIO, times=disk.ALWAYS)
-        done = admin.run("backup", "create", code=None, timeout="3s")  # it needs the first thread for writes
+        done = admin.run("backup", "create", code=None, timeout="3s")  # a backup needs the first thread for writes
         assert done.returncode != 0 and "cannot start a thread" in done.stdout + done.stderr, done
         shim.disarm()
         admin("backup", "create")

@@ -129,7 +129,7 @@ def test_a_destination_that_fails_gets_no_backup(cloud, remote, new_cluster, buc
 
 
 def large_backup(new_cluster, bucket):
-    """48 objects of almost a megabyte."""
+    """Makes a backup with 48 objects of almost a megabyte."""
     cluster = new_cluster(bucket)
     admin = admin_of(cluster)
     admin("topic", "create", "large", "-p", "1")
@@ -151,7 +151,7 @@ def test_a_copy_outlasts_an_outage(cloud, remote, new_cluster, bucket):
     assert all((bucket / key).read_bytes() == data for key, data in cloud.objects.items())
 
 
-@pytest.mark.long  # it waits for 90 s
+@pytest.mark.long  # the test waits for 90 s
 def test_a_copy_gives_up_without_progress(cloud, remote, new_cluster, bucket):
     assert stock(new_cluster(bucket)).stop()
     cloud.hook = lambda r: error(503, "SlowDown") if r.method == "PUT" else None
@@ -161,7 +161,7 @@ def test_a_copy_gives_up_without_progress(cloud, remote, new_cluster, bucket):
 
 
 def copy_partly(cloud, bucket, remote):
-    """Returns the keys of the objects that have arrived, in their order."""
+    """Makes a copy fail midway, and returns the keys of the objects that have arrived, in their order."""
     puts = itertools.count()
     cloud.hook = lambda r: error(403, "AccessDenied") if r.method == "PUT" and r.key.endswith(".object") and next(puts) >= 44 else None
     assert "destination" in copy(bucket, remote, code=1)["error"]
@@ -228,7 +228,7 @@ def test_a_copy_reads_what_it_reuses(new_cluster, bucket, vault):
     assert objects(vault) == intact and "--full" in report["warnings"][0]
 
 
-@pytest.mark.long  # it writes about 1 GB
+@pytest.mark.long  # the test writes about 1 GB
 def test_large_copies_read_in_turn(new_cluster, bucket, vault):
     admin = admin_of(new_cluster(bucket))
     admin("topic", "create", "large", "-p", "32")

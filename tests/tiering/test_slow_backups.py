@@ -19,7 +19,7 @@ def test_a_group_that_a_deletion_passed_reads_all_restored_records(cloud, new_cl
     fill(cluster, "orders", range(270, 300))
     commit(cluster, "billing", "orders", 30)
     commit(cluster, "audit", "orders", 280)
-    # The first batch of an object begins with its offset.
+    # Only the object that starts at offset 0 is refused. An object's first eight bytes are its first batch's offset.
     cloud.hook = lambda r: error(503, "SlowDown") if r.key.endswith(".object") and r.body[:8] == bytes(8) else None
     creation = ThreadPoolExecutor().submit(admin.run, "backup", "create", timeout="60s")
     wait_until("the backup waits", lambda: (admin.json("backup", "status")["progress"] or {}).get("obstacle"))

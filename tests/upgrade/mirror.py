@@ -23,7 +23,7 @@ def expect_refused(admin, source):
 
 
 def copy(admin, source):
-    """It ends with `failover`, because `promote` would wait 5 s for the source to stay unchanged."""
+    """Copies a topic with a mirror, which ends with `failover` because `promote` would wait 5 s for the source to stay unchanged."""
     wait_until("every broker knows the level", lambda: all(
         Admin(admin.binary, [broker]).run("mirror", "ls", code=None).returncode == 0 for broker in admin.brokers))
     admin("mirror", "create", "old", "--source", source.bootstrap(), "--yes")

@@ -44,7 +44,7 @@ def start_on_finalized_directories(bench, old):
         after, said = fingerprint(paths), broker.read_log()[logged:]
         changed = [str(path) for path in before | after if before.get(path) != after.get(path)]
         assert not changed, changed
-        assert "version" in said or broker is last, said  # the first two releases refuse a second directory as such
+        assert "version" in said or broker is last, said  # the first two releases refuse any second directory
         broker.binary = bench.binary
     bench.start(cluster)
     assert sorted(admin.read("kept")) == sorted(written)

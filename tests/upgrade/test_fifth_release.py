@@ -47,7 +47,7 @@ def start_of(cluster, topic):
 def expect_kept(cluster):
     offset = write_old_record(cluster, "timed")
     wait_until("a topic's own retention applies", lambda: start_of(cluster, "timed") > offset)
-    time.sleep(1)  # for a retention check of its own leader
+    time.sleep(1)  # until the topic's leader has run a retention check
     assert start_of(cluster, "kept") == 0
 
 

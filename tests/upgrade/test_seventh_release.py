@@ -28,7 +28,8 @@ def test_default_retention_goes_on(bench, old):
 
 
 def mixed_registry(bench, old):
-    """Returns it, and the options of a request to an upgraded broker. The release has the only replica of _schemas."""
+    """Returns a registry on brokers of both releases, and the options of a request to an upgraded broker. A broker of the old release has
+    the only replica of _schemas."""
     registry = Registry(bench, 3)
     for broker in registry.cluster.brokers:
         start(broker, old)
@@ -42,7 +43,7 @@ def mixed_registry(bench, old):
 
 
 def test_the_registry_works_with_a_leader_of_the_release(bench, old):
-    """That leader ignores the fields that select a page and its dependencies."""
+    """A leader of the old release ignores the fields that select a page and its dependencies."""
     def source(version):
         return body_of(ProtoFile("Event", range(version, version + 250), (money,)).source(), "PROTOBUF",
                        references=[{"name": money.path, "subject": "money", "version": 1 + version % 2}])
@@ -65,7 +66,7 @@ def test_the_registry_works_with_a_leader_of_the_release(bench, old):
 
 
 def test_a_deleted_schema_stays_deleted_with_a_leader_of_the_release(bench, old):
-    """After a compaction and a restart, that leader reports the subject's last change before the deletion."""
+    """After a compaction and a restart, a leader of the old release reports the subject's last change before the deletion."""
     registry, node = mixed_registry(bench, old)
     leader, levels = registry.leader(), itertools.cycle(["NONE", "FULL"])
     for schema in record("a"), record("a", "b"):
@@ -86,7 +87,7 @@ def test_a_deleted_schema_stays_deleted_with_a_leader_of_the_release(bench, old)
 
 
 def test_backups_name_deletions_only_after_finalizing(bench, old):
-    """A restore raises a group's offset even if the release has made the backup."""
+    """A restore raises a group's offset even if the old release has made the backup."""
     def backup_with_deletion(topic):
         admin("topic", "create", topic, "-p", "1")
         admin("produce", topic, lines=["x" * 100000] * 60)

@@ -77,7 +77,8 @@ public class Application {
         say("record " + name + " " + r.topic() + " " + r.partition() + " " + r.offset() + " " + r.value());
     }
 
-    /** Each job takes long, and is reported when it starts. A poll returns a renewed record again. */
+    /** Returns a handler whose jobs take long, and are reported when they start. A poll returns a record again if its
+     * lock was renewed. */
     static Consumer<ConsumerRecord<String, String>> worker(String name, KafkaShareConsumer<String, String> consumer) {
         var ends = new HashMap<List<Object>, Instant>();
         return r -> {

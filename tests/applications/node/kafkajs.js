@@ -1,7 +1,7 @@
 import { Kafka } from 'kafkajs';
 import { kafkajsOptions, nested, reportCrashes, reportRecord, say, serve, startConsumer, startProducer } from './common.js';
 
-// The handler does not wait for its commit.
+// A consumer that commits after each record, without waiting for the commit.
 const committingEach = (name, consumer) => ({
     autoCommit: false,
     async eachMessage(payload) {

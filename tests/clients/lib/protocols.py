@@ -2,7 +2,7 @@
 from contract import require, wait_for, wait_type
 from lib import plain, view
 
-CLIENTS = ("confluent-kafka", "franzgo", "java")  # those that read GROUP_PROTOCOL
+CLIENTS = ("confluent-kafka", "franzgo", "java")  # the clients that read GROUP_PROTOCOL
 
 
 def migrate(cluster, client):

@@ -8,7 +8,7 @@ from contract import END_S, require, wait_for
 
 WAIT_S = 90
 DELETED, PLAIN = 2, 5
-SEAL = PLAIN + 2  # its offset, after a transaction's record and marker
+SEAL = PLAIN + 2  # the seal's offset, after a transaction's record and marker
 
 
 def topic_of(client):

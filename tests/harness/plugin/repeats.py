@@ -9,7 +9,8 @@ from load import Timeout
 
 TIMED_OUT = "timed out"  # the outcome of such a first attempt
 SECOND_ATTEMPT = pytest.StashKey[bool]()
-# Their faults are random, or their sanitizers report only at the end, so a second attempt could hide what the first has found.
+# These suites are never repeated. Their faults are random, or their sanitizers report only at the end, so a second attempt could hide what
+# the first has found.
 NEVER = ("applications", "chaos", "combined", "damage", "server")
 # A wait for data is a check: if it times out, something may be lost or wrong.
 DATA = re.compile(r"record|offset|message|value|commit|cop(y|ied)|equal|consum|deliver|\bread\b|\blag\b|result|verdict|verif", re.IGNORECASE)

@@ -124,4 +124,4 @@ def pytest_testnodedown(node):
 @pytest.hookimpl(tryfirst=True)
 def pytest_sessionfinish(session):
     if PART in LANDING_PARTS and session.exitstatus == pytest.ExitCode.NO_TESTS_COLLECTED:
-        session.exitstatus = pytest.ExitCode.OK  # it is not this suite's turn
+        session.exitstatus = pytest.ExitCode.OK  # no test of this suite has its turn in this run

@@ -36,7 +36,7 @@ async function confluent(type, name, value) {
   return [bytes, await new sr[`${kind}Deserializer`](client(), sr.SerdeType.VALUE, {}).deserialize(name, bytes)];
 }
 
-// This one takes one URL, and reports a failed connection as status 400.
+// The SchemaRegistry client takes only one URL, and reports a failed connection as status 400.
 let turn = 0;
 async function onAnyBroker(request) {
   for (;;) {
