@@ -1,5 +1,6 @@
 /* When acks=1 succeeds (3.9). A leader that has been replaced truncates what it alone has, and it
  * learns of that last. So it acknowledges alone only while nothing suggests a successor. */
+#include "proto/base/minmax.h"
 #include "proto/base/mutant.h"
 #include "replication/replica/internal.h"
 
@@ -35,16 +36,21 @@ static bool is_fault_of_only_follower(const struct rep *r)
            r->view.controller_heard_ms(r->view.arg) > r->alone_since_ms + ALONE_MAX_MS;
 }
 
+static uint64_t receiving_ms(const struct rep *r, const struct rep_peer *p)
+{
+    return r->view.link_receiving_ms != NULL
+               ? r->view.link_receiving_ms(r->view.arg, p->meta.node_id, p->link)
+               : 0;
+}
+
 /* Whether an in-sync follower is receiving a large response. Such a follower copies nothing of this
  * partition only because another partition's response comes first, so its silence is no sign of a
  * dead link. */
 static bool has_receiving_follower(const struct rep *r, uint64_t now_ms)
 {
-    for (size_t i = 0; i < r->n_peers && r->view.link_receiving_ms != NULL; i++) {
+    for (size_t i = 0; i < r->n_peers; i++) {
         const struct rep_peer *p = &r->peers[i];
-        uint64_t at_ms = p->meta.in_isr && !rep_peer_is_self(r, p)
-                             ? r->view.link_receiving_ms(r->view.arg, p->meta.node_id, p->link)
-                             : 0;
+        uint64_t at_ms = p->meta.in_isr && !rep_peer_is_self(r, p) ? receiving_ms(r, p) : 0;
         if (at_ms != 0 && rep_elapsed_ms(now_ms, at_ms) <= RECEIVING_MS)
             return true;
     }
@@ -69,15 +75,29 @@ bool rep_holds_handover_up(const struct rep *r, const struct rep_peer *p)
     return hands_over(r) && may_lack_acknowledged(r, p);
 }
 
+static bool is_awaited(const struct rep *r, const struct rep_peer *p)
+{
+    return !rep_peer_is_self(r, p) && (p->meta.in_isr || p->joining) && may_lack_acknowledged(r, p);
+}
+
 bool rep_is_handed_over(const struct rep *r)
 {
     for (size_t i = 0; i < r->n_peers && !KB_MUTANT("outage-handover-does-not-wait"); i++) {
-        const struct rep_peer *p = &r->peers[i];
-        if (!rep_peer_is_self(r, p) && (p->meta.in_isr || p->joining) &&
-            may_lack_acknowledged(r, p))
+        if (is_awaited(r, &r->peers[i]))
             return false;
     }
     return r->state == REP_LEADER;
+}
+
+uint64_t rep_handover_advanced_ms(const struct rep *r)
+{
+    uint64_t at_ms = 0;
+    for (size_t i = 0; i < r->n_peers; i++) {
+        const struct rep_peer *p = &r->peers[i];
+        if (is_awaited(r, p))
+            at_ms = kb_max(at_ms, kb_max(p->moved_ms, receiving_ms(r, p)));
+    }
+    return at_ms;
 }
 
 void rep_acks_review(struct rep *r, uint64_t now_ms, struct rep_effects *fx)

@@ -280,6 +280,9 @@ enum rep_append_done rep_append_done(const struct rep *r, int32_t leader_epoch, 
 /* Whether this replica leads, and its maximal ISR has every record that was acknowledged (4.16).
  * That stays true in this epoch for as long as view.hands_over does. */
 bool rep_is_handed_over(const struct rep *r);
+/* When a member that still lacks such a record last copied anything from this broker, also of
+ * another partition. 0 if there is no such member, or it has copied nothing. */
+uint64_t rep_handover_advanced_ms(const struct rep *r);
 /* Whether this replica leads, and its maximal ISR lags so little that a handover can succeed. */
 bool rep_isr_has_caught_up(const struct rep *r, uint64_t now_ms);
 

@@ -4,6 +4,7 @@
 #include "broker/node/upkeep/upkeep.h"
 
 #define STOP_TIMEOUT_MS 3000
+#define DEFAULT_STOP_TIMEOUT_MS 15000 /* the leaders' half of kvorum.stop.timeout.ms */
 
 /* ---- nodes ---- */
 
@@ -339,7 +340,8 @@ bool sim_cluster_stop(struct sim_cluster *c, uint32_t i)
         return false;
     sim_world_note(c->world, "stop %s", sim_host_name(m->host));
     m->stopping = true;
-    node_stop(m->node, STOP_TIMEOUT_MS, on_stopped, m);
+    node_stop(m->node, c->options.default_timeouts ? DEFAULT_STOP_TIMEOUT_MS : STOP_TIMEOUT_MS,
+              on_stopped, m);
     return true;
 }
 

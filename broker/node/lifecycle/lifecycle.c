@@ -41,6 +41,7 @@ struct node_lifecycle {
     uint64_t stuck_since_ms; /* peers have been beyond it since then; 0 = they are not */
     uint64_t beat_sent_ms;
     bool want_stop;
+    uint64_t handover_began_ms;
     uint64_t handover_until_ms; /* a stop waits until then for the followers to catch up (4.16) */
     uint64_t stop_deadline_ms;
     uint64_t may_stop_ms; /* the controller has moved what it could; 0 = not yet */
@@ -601,8 +602,9 @@ static bool majority_linked(struct node *n)
 static void stop_when_handed_over(struct node *n, uint64_t now_ms)
 {
     struct node_lifecycle *y = n->lifecycle;
-    if (y->want_stop ||
-        (now_ms + NODE_TICK_MS < y->handover_until_ms && !node_handover_is_complete(n)))
+    uint64_t next_tick_ms = now_ms + NODE_TICK_MS;
+    if (y->want_stop || (next_tick_ms < y->handover_until_ms &&
+                         node_handover_is_awaited(n, y->handover_began_ms, next_tick_ms)))
         return;
     y->want_stop = true;
     node_calls_cancel(&y->heartbeat);
@@ -661,8 +663,8 @@ void node_lifecycle_stop(struct node *n, uint64_t timeout_ms, void (*done)(struc
     struct node_lifecycle *y = n->lifecycle;
     y->stopped = done;
     y->stop_deadline_ms = node_now(n) + timeout_ms;
-    uint64_t handover_ms = timeout_ms / 2 < NODE_HANDOVER_MS ? timeout_ms / 2 : NODE_HANDOVER_MS;
-    y->handover_until_ms = node_now(n) + handover_ms;
+    y->handover_began_ms = node_now(n);
+    y->handover_until_ms = node_now(n) + timeout_ms / 2;
     /* Between two controllers it is worth waiting for the next, if there can be one. */
     if (n->broker_epoch == 0 || (!y->registered && (!leads_any(n) || !majority_linked(n)))) {
         y->want_stop = true;

@@ -2,6 +2,7 @@
 
 #include "broker/node/base/timeouts.h"
 #include "broker/node/partition/private.h"
+#include "proto/base/minmax.h"
 
 enum {
     CHECK_MS = 5,
@@ -42,15 +43,17 @@ bool node_partition_hands_over(void *partition)
             node_now(p->node) < p->handover_until_ms);
 }
 
-bool node_handover_is_complete(const struct node *n)
+bool node_handover_is_awaited(const struct node *n, uint64_t began_ms, uint64_t now_ms)
 {
     KB_ASSERT(n->state == NODE_STOPPING);
     for (const struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
-        if (p->state == NODE_PARTITION_OPEN && rep_is_leader(p->rep) && !rep_is_handed_over(p->rep))
-            return false;
+        if (p->state == NODE_PARTITION_OPEN && rep_is_leader(p->rep) &&
+            !rep_is_handed_over(p->rep) &&
+            now_ms < kb_max(began_ms, rep_handover_advanced_ms(p->rep)) + NODE_HANDOVER_MS)
+            return true;
     }
-    return true;
+    return false;
 }
 
 static void hold(struct node_partition *p, int32_t leader_epoch, uint64_t until_ms)

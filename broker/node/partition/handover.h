@@ -10,9 +10,9 @@
 /* Begins the handovers that the controller asks for, and responds when they are complete or the
  * time is over. */
 void node_handover_serve(struct node *n, const struct node_message *msg);
-/* For a stopping broker: whether, in every partition that it leads, the followers have every
- * acknowledged record. */
-bool node_handover_is_complete(const struct node *n);
+/* Whether a broker whose stop began at began_ms should still wait at now_ms: a follower lacks
+ * acknowledged records, and has not been without progress for NODE_HANDOVER_MS since then. */
+bool node_handover_is_awaited(const struct node *n, uint64_t began_ms, uint64_t now_ms);
 /* Frees the handover requests that still wait, without responding to them. */
 void node_handover_waits_free(struct node *n);
 

@@ -3,7 +3,7 @@
 #include "broker/node/base/state.h"
 #include "tests/unit/node/scenario.h"
 
-enum { WAIT_MS = 1000, COMMIT_MS = 100 };
+enum { WAIT_MS = 1000, COMMIT_MS = 100, STOP_MS = 3000 /* in the simulator */ };
 
 static struct scenario s;
 static int32_t leader, successor;
@@ -165,6 +165,41 @@ static uint64_t write_ms(void)
     return (uint64_t)(sim_world_wall_ms(s.world) - began_ms);
 }
 
+/* The leader stops when it has acknowledged a record of 300 KB, which the successor gets slowly. */
+static void stop_on_slow_link(uint32_t bytes_per_s)
+{
+    static char value[300000];
+    bool acknowledged = false;
+    memset(value, 'v', sizeof(value) - 1);
+    start(0);
+    sim_net_link(host_of(leader), host_of(successor))->bytes_per_s = bytes_per_s;
+    scenario_send(&s, leader,
+                  &(struct scenario_record){.value = value, .producer_id = -1, .acks = 1},
+                  on_produced, &acknowledged);
+    ck_assert(sim_world_run_until_flag(s.world, &acknowledged, 100));
+    move(0);
+}
+
+START_TEST(stop__waits_for_a_follower_that_keeps_copying)
+{
+    stop_on_slow_link(240000);
+    ck_assert(sim_world_run_until(s.world, leader_has_moved, NULL, 2 * WAIT_MS));
+    ck_assert_int_eq(partition()->leader, successor);
+    scenario_run_for(&s, 500);
+    ck_assert_int_eq(scenario_produce(&s, "next"), KW_NONE);
+    ck_assert_int_eq(s.base_offset, 2);
+    scenario_end(&s);
+}
+END_TEST
+
+START_TEST(stop__moves_its_leaders_in_time_although_a_follower_still_copies)
+{
+    stop_on_slow_link(20000);
+    ck_assert(sim_world_run_until(s.world, leader_has_moved, NULL, STOP_MS / 2 + COMMIT_MS));
+    scenario_end(&s);
+}
+END_TEST
+
 /* Delays the link, so that the successor gets the leader's records late but stays in the ISR. */
 static void lag_by(uint32_t lag_ms)
 {
@@ -245,4 +280,6 @@ UNIT_MAIN("node_handover", return__is_not_forced_and_its_retries_hold_up_no_writ
           election__does_not_wait_for_the_delay_of_a_failed_return,
           move__waits_until_the_successor_has_the_record,
           move__waits_at_most_a_second_for_a_follower, move__waits_at_most_a_second_for_its_leader,
+          stop__waits_for_a_follower_that_keeps_copying,
+          stop__moves_its_leaders_in_time_although_a_follower_still_copies,
           failover__does_not_wait_for_a_handover)
