@@ -1,6 +1,7 @@
-"""A follower returns to a partition that is below its minimum, and has much to copy over a slow link."""
+"""A follower returns, and has much to copy over a slow link."""
 import signal
 import time
+from pathlib import Path
 
 import network
 import pytest
@@ -12,6 +13,11 @@ TOPIC = "orders"
 LINK_BYTES_PER_S = 2_000_000
 BATCH_BYTES = 50_000
 BATCH = wire.batch([b"x" * BATCH_BYTES])
+
+
+def slow_down_broker_2(stage):
+    network.run(["tc", "-n", stage.network.hub, "qdisc", "add", "dev", "node2", "root",
+                 "tbf", "rate", f"{8 * LINK_BYTES_PER_S}bit", "burst", "64kb", "latency", "50ms"])
 
 
 class Behind:
@@ -29,8 +35,7 @@ class Behind:
         wait_until("broker 1 leads", lambda: self.partition()["leader"] == 1)
         while len(self.offsets) < backlog_s * LINK_BYTES_PER_S // BATCH_BYTES:
             self.write()
-        network.run(["tc", "-n", self.stage.network.hub, "qdisc", "add", "dev", "node2", "root",
-                     "tbf", "rate", f"{8 * LINK_BYTES_PER_S}bit", "burst", "64kb", "latency", "50ms"])
+        slow_down_broker_2(self.stage)
 
     def partition(self):
         return self.witness.metadata(TOPIC)["partitions"][0]
@@ -87,3 +92,39 @@ def test_it_joins_on_a_saturated_link(bench, note):
     behind = Behind(bench, 3)
     behind.cluster.broker(2).start()
     note(f"it joined after {behind.write_until('a full ISR', lambda: len(behind.partition()['isr']) == 2, 1):.1f} s")
+
+
+def received_bytes(broker):
+    lines = Path(f"/proc/{broker.process.pid}/net/dev").read_text().splitlines()[2:]
+    return sum(int(line.split()[1]) for line in lines)
+
+
+def test_live_writes_wait_for_little_of_another_topics_backlog(bench, note):
+    partitions, batches = 16, 40
+    stage = bench.stage(network_cuts=True, start=False)
+    cluster = stage.cluster
+    bench.start(cluster)
+    client = cluster.broker(1).connect(60)
+
+    def in_sync(topic):
+        return all(len(p["isr"]) == 2 for p in client.metadata(topic)["partitions"].values())
+    for topic, count in ((TOPIC, partitions), ("live", 1)):
+        assert client.create_topic(topic, assignments=[[1, 2]] * count, configs={"min.insync.replicas": "1"})[0] == wire.NONE
+        wait_until("a full ISR", lambda topic=topic: in_sync(topic))
+    cluster.broker(2).kill(signal.SIGTERM)
+    for number in range(partitions * batches):
+        assert client.produce(TOPIC, number % partitions, BATCH, acks=1, timeout_ms=30000)[0] == wire.NONE
+    slow_down_broker_2(stage)
+    cluster.broker(2).start()
+    wait_until("the live topic's ISR", lambda: in_sync("live"), 60)
+    began, passed, took = time.monotonic(), [], []
+    while not in_sync(TOPIC):
+        assert time.monotonic() < began + 120, "the copy does not end"
+        before, sent = received_bytes(cluster.broker(2)), time.monotonic()
+        assert client.produce("live", 0, wire.batch([b"x"]), acks=-1, timeout_ms=60000)[0] == wire.NONE
+        passed.append(received_bytes(cluster.broker(2)) - before)
+        took.append(time.monotonic() - sent)
+        time.sleep(0.005)
+    note(f"{len(took)} writes in {time.monotonic() - began:.1f} s; the first took {took[0]:.2f} s, and the others up to {max(took[1:], default=0):.2f} s")
+    assert len(passed) > 20  # the first waits for what was on the link before
+    assert max(passed[1:]) < LINK_BYTES_PER_S

@@ -2,40 +2,64 @@
 #define NODE_CATCH_UP_H
 
 /* Paces what a leader sends to a follower that lacks committed records. At full speed those
- * records fill the follower's disk queue, and the partitions where it is in sync wait behind them.
- * So while such partitions are written, the leader sends one read at a time, and after the follower
- * has stored it, pauses for a multiple of the time that took.
+ * records fill the link and the follower's disk queue, and the partitions where it is in sync wait
+ * behind them. So while such partitions are written, the leader sends the backlog in turns. A turn
+ * has what the link carries in a moment: one read, or several small backlogs. After the follower
+ * has stored it, the leader pauses for a multiple of the time that took.
  *
  * The structs start zeroed and own nothing. Times are monotonic ms. */
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 /* One partition of one follower. */
 struct node_catch_up {
-    bool behind;         /* the last read ended below the high watermark */
+    bool behind;         /* it has a backlog, and no read has reached the high watermark since */
     int64_t from_offset; /* the follower's position when it fell behind */
     int64_t from_hw;
-    int64_t end_offset; /* of the last read */
+    uint64_t backlog_bytes; /* as last estimated */
+    int64_t end_offset;     /* of the last read; INT64_MAX while a paced one has sent nothing */
+    bool was_backlog;       /* the last read began below the high watermark */
 };
 
 /* All partitions of one follower. */
 struct node_catch_up_pace {
+    uint64_t awaited_ms;                 /* when it last lacked uncommitted records */
     uint64_t live_until_ms;              /* producers are waiting for this follower until then */
-    const struct node_catch_up *sending; /* whose read is not stored yet; only compared */
-    uint64_t sent_ms;
-    uint64_t resume_ms; /* when the next paced read may begin */
+    const struct node_catch_up *sending; /* the turn's last read, until stored; only compared */
+    uint64_t sent_ms;                    /* when the turn began */
+    uint64_t resume_ms;                  /* when the next one may begin */
+    uint64_t link_ms;                    /* how long the last read of a backlog took to arrive */
+    size_t turn_bytes;                   /* 0: not measured yet */
+    size_t left_bytes, sent_bytes;       /* of this turn */
 };
 
-/* Whether a read from offset must wait for resume_ms. Never while the follower copies at less than
- * twice the rate of the partition's producers, so pacing cannot keep it out of the ISR. */
+struct node_catch_up_arrival {
+    uint64_t sent_ms, now_ms;
+    uint64_t round_trip_ms; /* the shortest time between those two, plus 1 */
+    size_t bytes_max;       /* of any read */
+};
+
+/* Before a read: about so many bytes lie between offset and the high watermark. */
+void node_catch_up_lacks(struct node_catch_up *c, int64_t offset, int64_t hw, uint64_t bytes);
+/* The follower lacks uncommitted records of a partition, whether or not they can be sent yet. */
+void node_catch_up_awaited(struct node_catch_up_pace *pace, uint64_t now_ms);
+/* Whether a read from offset needs a turn. Once the backlog has grown by an eighth, it needs none
+ * while the follower copies at less than twice the rate of the partition's producers. So pacing
+ * cannot keep the follower out of the ISR. */
 bool node_catch_up_is_paced(const struct node_catch_up_pace *pace, const struct node_catch_up *c,
                             int64_t offset, int64_t hw, uint64_t now_ms);
-/* A paced read begins. */
-void node_catch_up_begin(struct node_catch_up_pace *pace, struct node_catch_up *c, uint64_t now_ms);
+size_t node_catch_up_turn_bytes(const struct node_catch_up_pace *pace);
+/* Begins a paced read, and returns the most bytes that it may have. 0: wait for resume_ms. */
+size_t node_catch_up_begin(struct node_catch_up_pace *pace, struct node_catch_up *c,
+                           uint64_t now_ms);
 /* The records from offset up to end_offset were sent, paced or not. */
 void node_catch_up_sent(struct node_catch_up_pace *pace, struct node_catch_up *c, int64_t offset,
-                        int64_t end_offset, int64_t hw, uint64_t now_ms);
+                        int64_t end_offset, size_t size_bytes, int64_t hw);
+/* The follower has received them. */
+void node_catch_up_arrived(struct node_catch_up_pace *pace, const struct node_catch_up *c,
+                           struct node_catch_up_arrival a);
 /* The follower has stored everything below offset. True if that changed resume_ms. */
 bool node_catch_up_stored(struct node_catch_up_pace *pace, const struct node_catch_up *c,
                           int64_t offset, uint64_t now_ms);

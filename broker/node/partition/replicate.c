@@ -73,10 +73,8 @@ static void take_partition(struct session *s, const Kvorum__FetchPartition *q)
             LIST_INSERT_HEAD(&f->partition->follows, f, of_partition);
     }
     node_follow_cancel_read(f);
-    uint64_t took_ms = node_now(n) - f->sent_ms + 1;
-    if (f->in_flight && f->position == q->fetch_offset &&
-        (s->round_trip_ms == 0 || took_ms < s->round_trip_ms))
-        s->round_trip_ms = took_ms;
+    if (f->in_flight && f->position == q->fetch_offset)
+        node_follow_arrived(f);
     f->rewound = f->position > q->fetch_offset;
     f->refused = f->rewound && f->fetch.offset == q->fetch_offset &&
                  f->fetch.leader_epoch == q->leader_epoch;
@@ -100,6 +98,7 @@ static void take_partition(struct session *s, const Kvorum__FetchPartition *q)
     f->max_bytes = q->has_max_bytes ? q->max_bytes : SIZE_MAX;
     f->fresh = true;
     f->in_flight = false;
+    node_follow_stored(f);
     node_follow_ready(f);
 }
 

@@ -1,6 +1,7 @@
 /* Decides when a follower's long poll gets its response, and builds it. */
 #include "broker/node/partition/replicate_private.h"
 
+#include "proto/base/minmax.h"
 #include "proto/base/mutant.h"
 #include "replication/log/cache.h"
 
@@ -104,28 +105,43 @@ static void set_paused(struct follow *f, bool paused)
 static void on_pace_timer(void *arg)
 {
     struct session *s = arg;
-    struct follow *f = TAILQ_FIRST(&s->paused);
-    if (f != NULL && node_now(s->link->node) >= s->pace.resume_ms) {
+    struct follow *f = NULL;
+    uint64_t bytes = 0;
+    while (node_now(s->link->node) >= s->pace.resume_ms &&
+           bytes < node_catch_up_turn_bytes(&s->pace) && (f = TAILQ_FIRST(&s->paused)) != NULL) {
+        bytes += f->catch_up.backlog_bytes;
         set_paused(f, false);
         node_follow_ready(f);
-        node_replicate_respond(s);
     }
+    node_replicate_respond(s);
     pace_arm(s);
 }
 
-/* False if the read must wait. A partition that refuses writes for lack of replicas never does. */
-static bool take_turn(struct follow *f, int64_t hw)
+/* By the log's average record. */
+static uint64_t backlog_bytes(const struct follow *f, int64_t hw)
+{
+    const struct log *log = f->partition->log;
+    int64_t records = log_end_offset(log) - log_start_offset(log);
+    if (f->fetch.offset >= hw || records <= 0)
+        return 0;
+    return (uint64_t)((double)log_size_bytes(log) / (double)records *
+                      (double)kb_min((uint64_t)(hw - f->fetch.offset), (uint64_t)records));
+}
+
+/* How many bytes the pacing allows; 0 if the read must wait. A partition that refuses writes for
+ * lack of replicas is never paced. */
+static size_t take_turn(struct follow *f, int64_t hw)
 {
     struct session *s = f->session;
+    node_catch_up_lacks(&f->catch_up, f->fetch.offset, hw, backlog_bytes(f, hw));
     if (!f->catch_up.behind)
-        return true;
+        return SIZE_MAX;
     uint64_t now_ms = node_now(s->link->node);
     bool paced = node_catch_up_is_paced(&s->pace, &f->catch_up, f->fetch.offset, hw, now_ms) &&
                  rep_check_append(f->partition->rep, -1, now_ms) == REP_APPEND_OK;
-    set_paused(f, paced && now_ms < s->pace.resume_ms);
-    if (paced && !f->paused)
-        node_catch_up_begin(&s->pace, &f->catch_up, now_ms);
-    return !f->paused;
+    size_t allowed = paced ? node_catch_up_begin(&s->pace, &f->catch_up, now_ms) : SIZE_MAX;
+    set_paused(f, allowed == 0);
+    return allowed;
 }
 
 /* A partition has one read in flight, so that must grow with the link's round trip. It leaves a
@@ -151,10 +167,20 @@ static size_t read_allowance(struct follow *f, int64_t hw)
                                            &f->ticket);
     if (allowed > f->max_bytes)
         allowed = f->max_bytes;
-    if (allowed == SIZE_MAX && !take_turn(f, hw))
-        return 0;
-    size_t window = window_bytes(f->session);
-    return allowed < window ? allowed : window;
+    if (allowed == SIZE_MAX)
+        allowed = take_turn(f, hw);
+    return kb_min(allowed, window_bytes(f->session));
+}
+
+void node_follow_arrived(struct follow *f)
+{
+    struct session *s = f->session;
+    uint64_t now_ms = node_now(s->link->node);
+    if (s->round_trip_ms == 0 || now_ms - f->sent_ms + 1 < s->round_trip_ms)
+        s->round_trip_ms = now_ms - f->sent_ms + 1;
+    node_catch_up_arrived(
+        &s->pace, &f->catch_up,
+        (struct node_catch_up_arrival){f->sent_ms, now_ms, s->round_trip_ms, window_bytes(s)});
 }
 
 void node_follow_stored(struct follow *f)
@@ -349,8 +375,10 @@ static void take_records(struct follow *f, const struct rep_fetch_answer *a)
         f->sent_ms = node_now(s->link->node);
         node_throttle_charge(&f->ticket, (size_t)f->read.records.size,
                              f->position >= a->high_watermark);
-        node_catch_up_sent(&s->pace, &f->catch_up, f->fetch.offset, f->position, a->high_watermark,
-                           node_now(s->link->node));
+        node_catch_up_sent(&s->pace, &f->catch_up, f->fetch.offset, f->position,
+                           (size_t)f->read.records.size, a->high_watermark);
+        if (f->position > a->high_watermark)
+            node_catch_up_awaited(&s->pace, f->sent_ms);
     }
     f->item = item;
     f->next_served = s->served;
@@ -396,6 +424,8 @@ static bool read_for(struct follow *f, const struct rep_fetch_answer *a)
     size_t taken = (size_t)s->payload.size + s->reads_bytes;
     size_t left = taken < s->max_bytes ? s->max_bytes - taken : 0;
     int64_t from = f->fetch.offset;
+    if (from >= a->high_watermark) /* before it is put off, or pacing would never make room */
+        node_catch_up_awaited(&s->pace, node_now(p->node));
     if (left == 0 && taken > 0) {
         put_off(f);
         return true;
