@@ -200,6 +200,42 @@ START_TEST(append__many_logs_share_one_sync)
 }
 END_TEST
 
+enum { GROWING_FILE = 64 << 10 };
+
+static void count_files_of_zeros(void *arg, const struct sim_disk_change *change)
+{
+    *(int *)arg += change->kind == SIM_CHANGE_WRITE && change->size == GROWING_FILE;
+}
+
+static bool third_file_has_entries(struct store *s)
+{
+    struct kb_view third = file(s, START_POINT ".2");
+    return third.size == GROWING_FILE && kb_get_be64(third.data) != 0;
+}
+
+START_TEST(growth__in_large_rounds_writes_zeros_only_if_it_cannot_allocate)
+{
+    for (int can_allocate = 0; can_allocate <= 1; can_allocate++) {
+        struct store s;
+        int zeroed = 1;
+        int64_t end = 1;
+        begin(&s, GROWING_FILE);
+        sim_disk_settings(disk(&s))->no_allocate = !can_allocate;
+        sim_disk_settings(disk(&s))->sync_delay_us = 5000; /* so that checkpoints fall behind */
+        sim_disk_set_witness(disk(&s), count_files_of_zeros, &zeroed);
+        for (; !third_file_has_entries(&s); end += 12) {
+            ck_assert_int_lt(end, 400);
+            for (int i = 0; i < 12; i++)
+                store_append(&s, 1, 1, GROWING_FILE / 16);
+            lw_run(&s.lw, 10);
+        }
+        ck_assert(can_allocate ? zeroed == 2 : zeroed >= 3);
+        store_settle(&s);
+        expect_whole_after_power_loss(&s, end);
+    }
+}
+END_TEST
+
 static uint64_t start_sequence(struct store *s)
 {
     return kb_get_be64(file(s, START_POINT).data + 8);
@@ -694,6 +730,7 @@ CRASH_MAIN("crash_journal", roll__holds_up_no_append,
            append__survives_checkpoints_reuse_and_shutdown,
            truncate__voids_entries_also_across_a_roll, replay__does_not_follow_an_older_start_point,
            append__many_logs_share_one_sync,
+           growth__in_large_rounds_writes_zeros_only_if_it_cannot_allocate,
            checkpoint__pauses_unless_the_journal_is_idle_or_fills_quickly,
            checkpoint__keeps_the_journal_if_a_write_back_fails,
            checkpoint__is_repeated_if_a_file_has_filled_meanwhile,

@@ -14,30 +14,41 @@ char *log_journal_file_path(const char *root, size_t index)
     return kb_asprintf("%s/" LOG_JOURNAL_FILE ".%zu", root, index);
 }
 
-/* Overwriting written blocks changes no metadata, so a sync needs no file system commit. Blocks
- * that are only allocated would need one. */
-static int write_zeros(struct kb_fs *fs, const char *path, size_t size_bytes, bool gently)
+static int write_zeros(struct kb_fs *fs, struct kb_fd *fd, size_t size_bytes, bool gently)
 {
-    struct kb_fd *fd = NULL;
     size_t step = size_bytes < ZERO_BYTES ? size_bytes : ZERO_BYTES;
     uint8_t *zeros = kb_alloc(step);
-    int r = kb_fs_open(fs, path, KB_FS_WRITE | KB_FS_CREATE | KB_FS_TRUNCATE, &fd);
+    int r = 0;
     for (size_t at = 0; at < size_bytes && r == 0; at += step) {
         r = kb_fs_pwrite(fs, fd, zeros, step, at);
         if (r == 0 && gently)
             r = kb_fs_write_back(fs, fd);
     }
+    (void)kb_free(zeros);
+    return r;
+}
+
+static int create(struct kb_fs *fs, const char *path, size_t size_bytes, enum log_journal_fill fill)
+{
+    struct kb_fd *fd = NULL;
+    int r = kb_fs_open(fs, path, KB_FS_WRITE | KB_FS_CREATE | KB_FS_TRUNCATE, &fd);
+    if (r < 0)
+        return r;
+    r = fill == LOG_JOURNAL_ALLOCATED ? kb_fs_allocate(fs, fd, 0, size_bytes) : -KB_EUNSUPPORTED;
+    if (r == 0)
+        r = kb_fs_truncate(fs, fd, size_bytes);
+    else if (r == -KB_EUNSUPPORTED)
+        r = write_zeros(fs, fd, size_bytes, fill == LOG_JOURNAL_ZEROS_GENTLY);
     if (r == 0)
         r = kb_fs_sync(fs, fd);
     if (r == 0)
         kb_fs_drop_cache(fs, fd);
     (void)kb_fs_close(fs, fd);
-    (void)kb_free(zeros);
     return r;
 }
 
 int log_journal_file_create(struct kb_fs *fs, const char *root, size_t index, size_t size_bytes,
-                            bool gently)
+                            enum log_journal_fill fill)
 {
     uint64_t free_bytes = 0;
     int r = kb_fs_free_bytes(fs, root, &free_bytes);
@@ -46,7 +57,7 @@ int log_journal_file_create(struct kb_fs *fs, const char *root, size_t index, si
     if (free_bytes / FREE_FACTOR < (index + 1) * size_bytes)
         return -KB_ENOSPC;
     char *path = log_journal_file_path(root, index);
-    r = write_zeros(fs, path, size_bytes, gently);
+    r = create(fs, path, size_bytes, fill);
     if (r == -KB_ENOSPC && kb_fs_unlink(fs, path) == -KB_EIO)
         r = -KB_EIO;
     (void)kb_free(path);

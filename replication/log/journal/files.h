@@ -9,11 +9,15 @@
 
 /* The path of a file of entries; the caller frees it. */
 char *log_journal_file_path(const char *root, size_t index);
-/* Creates a journal file durably, filled with zeros. Returns -KB_ENOSPC also if the volume has
- * little free space. With `gently`, the file is written in small pieces, so that no append waits
- * behind the whole of it. */
+/* How a new file gets its blocks. A reader finds zeros in each case. */
+enum log_journal_fill {
+    LOG_JOURNAL_ZEROS,        /* written, so that a sync of entries changes no metadata */
+    LOG_JOURNAL_ZEROS_GENTLY, /* in small pieces, so that no append waits behind the whole file */
+    LOG_JOURNAL_ALLOCATED,    /* not written, if the file system can allocate them */
+};
+/* Creates a journal file durably. Returns -KB_ENOSPC also if the volume has little free space. */
 int log_journal_file_create(struct kb_fs *fs, const char *root, size_t index, size_t size_bytes,
-                            bool gently);
+                            enum log_journal_fill fill);
 /* Removes the whole journal. Its entries must not be needed any more. */
 int log_journal_remove(struct kb_fs *fs, const char *root);
 

@@ -21,6 +21,8 @@ enum {
     SLOW_MS = 2000,
     PAUSE_MS_MAX = 100,    /* between two syncs of a checkpoint */
     SLOW_QUARTER_MS = 200, /* if a file fills this slowly, the next is not needed at once */
+    USUAL_FILES = 2,       /* a light load uses no others, because the first free one is next */
+    LARGE_ROUNDS_PER_FILE = 32,
     NO_SPACE_MS = 2000,
     /* A segment sync writes about 10 KB besides its data. 32 KiB with files of the full size. */
     BACKLOGS_PER_FILE = 256,
@@ -79,8 +81,9 @@ struct log_journal {
     struct log_saturation saturation;
     struct log_append_totals totals;
     struct task grow;
-    uint64_t file_began_ms; /* of the current file */
-    bool grows_gently;
+    uint64_t file_began_ms;     /* of the current file */
+    enum log_journal_fill fill; /* of the file that is being created */
+    uint64_t waiting_bytes;     /* of the appends that are not durable yet */
     struct checkpoint checkpoint;
     struct kb_timer *interval;
     struct kb_timer *no_growth, *paused; /* in force while armed */
@@ -336,7 +339,7 @@ static int grow_run(struct kb_job *job, struct kb_fs *fs)
 {
     const struct log_journal *j = journal_of(job);
     int r = log_journal_file_create(fs, j->options.root, j->file_count, j->options.file_bytes,
-                                    j->grows_gently);
+                                    j->fill);
     if (r == 0 && j->file_count == 0)
         r = save_start(j, fs, 0);
     return r;
@@ -355,13 +358,25 @@ static void grow_done(struct kb_job *job, int result)
     task_end(&j->grow, result);
 }
 
+/* A sync of blocks that are only allocated also commits the file system, which costs about 20 KB
+ * and two more disk latencies. While rounds are large, that is far less than a file of zeros. */
+static enum log_journal_fill choose_fill(const struct log_journal *j)
+{
+    if (j->file_count >= USUAL_FILES &&
+        j->waiting_bytes >= j->options.file_bytes / LARGE_ROUNDS_PER_FILE)
+        return LOG_JOURNAL_ALLOCATED;
+    return j->position < j->options.file_bytes / 2 &&
+                   kb_env_now_ms(j->env) >= j->file_began_ms + SLOW_QUARTER_MS
+               ? LOG_JOURNAL_ZEROS_GENTLY
+               : LOG_JOURNAL_ZEROS;
+}
+
 static void grow(struct log_journal *j)
 {
     if (j->grow.running || j->file_count == LOG_JOURNAL_FILES_MAX || kb_timer_armed(j->no_growth))
         return;
     j->grow.running = true;
-    j->grows_gently = j->position < j->options.file_bytes / 2 &&
-                      kb_env_now_ms(j->env) >= j->file_began_ms + SLOW_QUARTER_MS;
+    j->fill = choose_fill(j);
     j->grow.job = (struct kb_job){.run = grow_run, .done = grow_done};
     kb_disk_job(j->env, j->options.disk, &j->grow.job);
 }
@@ -412,6 +427,7 @@ bool log_journal_queued(struct log_journal *j, struct log_backlog *b, uint64_t s
                         uint64_t now_us)
 {
     b->bytes += size;
+    j->waiting_bytes += size;
     j->totals.waiting++;
     if (b->bytes > j->options.file_bytes / BACKLOGS_PER_FILE)
         b->large_us = now_us;
@@ -426,6 +442,7 @@ void log_journal_synced(struct log_journal *j, struct log_backlog *b, uint64_t s
     uint64_t now_us = kb_env_now_us(j->env);
     KB_ASSERT(b->bytes >= size);
     b->bytes -= size;
+    j->waiting_bytes -= size;
     log_saturation_note(&j->saturation, now_us, now_us - queued_us, size);
     if (j->options.group != NULL && log_saturation_holds(&j->saturation, now_us))
         j->options.group->until_us = now_us + SHARED_VERDICT_US;
