@@ -78,7 +78,7 @@ def test_verify_fails_if_a_group_has_lost_offsets_since_its_handover(target, cop
     copied("promote", "--groups", "billing", "--yes")
     commit(target, "billing", "orders", 60)
     copied("verify", "--topics", "orders")
-    copied("recopy", "orders", "--yes")
+    assert "group billing has been handed over" in copied("recopy", "orders", "--yes")
     copied.wait_copied({"orders": 100})
     assert "is 40 on the source, and none here" in copied("verify", "--topics", "orders", "--quick", code=1)
     copied.admin("group", "reset", "billing", "--topic", "orders", "--to-offset", "60", "--yes")

@@ -3,10 +3,14 @@
 #include "broker/node/base/defaults.h"
 #include "broker/features/mirror/sync_configs.h"
 #include "broker/features/mirror/sync_private.h"
+#include "proto/base/minmax.h"
 
 enum {
     TOPICS_PER_STEP = 200,
-    REFRESHED_PER_POLL = 1000, /* topics whose configs are read although nothing else changed */
+    /* Configs are the largest part of a poll's traffic and seldom change, so topics take turns. */
+    POLLS_PER_REFRESH = 10,
+    REFRESHED_MIN = 50,
+    REFRESHED_MAX = 1000,
 };
 
 static void skip(struct sync_poll *p, const struct sync_topic *topic, const char *reason)
@@ -223,8 +227,11 @@ void sync_copy_topics(struct sync_poll *p)
 {
     size_t first = p->poller->configs_cursor < p->survey.topics_count ? p->poller->configs_cursor
                                                                       : 0;
+    size_t refreshed = kb_min(kb_max(p->survey.topics_count / POLLS_PER_REFRESH + 1, REFRESHED_MIN),
+                              REFRESHED_MAX);
     /* The last poll before a switch refreshes no configs, because applications wait for it. */
-    size_t refreshed = p->last_copy ? 0 : REFRESHED_PER_POLL;
+    if (p->last_copy)
+        refreshed = 0;
     p->poller->configs_cursor = first + refreshed;
     p->next = 0;
     read_starts(p);

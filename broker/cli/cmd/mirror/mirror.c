@@ -149,6 +149,18 @@ static void warn_of_source(const struct cli_mirror_run *run, const Kvorum__Mirro
                   KW_COMMAND("kvorum mirror status %s", run->name));
 }
 
+/* The source's offsets of such a group are out of date, so the mirror does not copy them again. */
+static void warn_of_handovers(struct cli_mirror_run *run, const char *topic)
+{
+    for (size_t i = 0; i < run->mirror->n_groups; i++) {
+        const Kvorum__MirrorStatus__Group *g = run->mirror->groups[i];
+        if (g->promoted)
+            cli_error("warning: group %s has been handed over. If it reads %s, it loses those "
+                      "offsets: note them first, and set them again with kvorum group reset",
+                      cli_mirror_text(run, cli_bytes_str(g->name)), topic);
+    }
+}
+
 static int recopy(struct cli_mirror_run *run)
 {
     const Kvorum__MirrorStatus *m = run->mirror;
@@ -173,8 +185,10 @@ static int recopy(struct cli_mirror_run *run)
     if (!run->args->json)
         cli_say(run->args, "%s", recopy_plan(run, t));
     (void)fflush(run->args->out);
-    if (t != NULL)
+    if (t != NULL) {
         warn_of_source(run, t);
+        warn_of_handovers(run, topic);
+    }
     if (run->args->dry_run)
         return cli_mirror_report(run, "planned", "is not changed.");
     change.topic = kc_str(topic);
