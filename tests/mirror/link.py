@@ -1,5 +1,6 @@
 """A proxy that simulates a slow, distant link to a source. All connections share its rate, and take turns on it."""
 import asyncio
+import collections
 import contextlib
 import threading
 import time
@@ -9,11 +10,40 @@ from brokers import Broker, free_ports
 CHUNK_BYTES = 8192
 
 
+class Exchange:
+    """Divides the responses on one connection among the API keys of their requests."""
+
+    def __init__(self, carried_by_api: collections.Counter[int]) -> None:
+        self.carried_by_api, self.keys = carried_by_api, collections.deque[int]()
+        self.requests, self.size, self.left = b"", b"", 0
+
+    def asked(self, data: bytes) -> None:
+        self.requests += data
+        while len(self.requests) >= (end := 4 + int.from_bytes(self.requests[:4])):
+            self.keys.append(int.from_bytes(self.requests[4:6]))
+            self.requests = self.requests[end:]
+
+    def answered(self, data: bytes) -> None:
+        while data:
+            count = min(len(data), self.left or 4 - len(self.size))
+            self.carried_by_api[self.keys[0]] += count
+            if self.left == count:
+                self.keys.popleft()
+            if self.left:
+                self.left -= count
+            elif len(size := self.size + data[:count]) == 4:
+                self.size, self.left = b"", int.from_bytes(size)
+            else:
+                self.size = size
+            data = data[count:]
+
+
 class Link:
-    """`rate` is in bytes per second from the source, and may change. `carried` counts those bytes."""
+    """`rate` is in bytes per second from the source, and may change. `carried` counts those bytes, and `carried_by_api` divides them."""
 
     def __init__(self, rate: float, round_trip_s: float = 0.04) -> None:
         self.rate, self.delay_s, self.carried, self.free_at = rate, round_trip_s / 2, 0, 0.0
+        self.carried_by_api = collections.Counter[int]()
         self.addresses: list[str] = []
         self.servers: list[asyncio.Server] = []
         self.loop = asyncio.new_event_loop()
@@ -39,9 +69,10 @@ class Link:
         with contextlib.suppress(OSError), contextlib.closing(writer):
             far_reader, far_writer = await asyncio.open_connection(host, port)
             with contextlib.closing(far_writer):
-                await asyncio.gather(self.carry(reader, far_writer, False), self.carry(far_reader, writer, True))
+                exchange = Exchange(self.carried_by_api)
+                await asyncio.gather(self.carry(reader, far_writer, exchange, False), self.carry(far_reader, writer, exchange, True))
 
-    async def carry(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, is_limited: bool) -> None:
+    async def carry(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, exchange: Exchange, is_limited: bool) -> None:
         line: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue()
 
         async def deliver() -> None:
@@ -55,6 +86,7 @@ class Link:
         delivery = asyncio.create_task(deliver())
         with contextlib.suppress(OSError):
             while not writer.is_closing() and (data := await reader.read(max(CHUNK_BYTES, int(self.rate / 250)))):
+                (exchange.answered if is_limited else exchange.asked)(data)
                 if is_limited:
                     self.carried += len(data)
                     self.free_at = max(self.free_at, time.monotonic()) + len(data) / self.rate

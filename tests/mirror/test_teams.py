@@ -1,15 +1,17 @@
 """Three teams leave Apache Kafka one after another, by the manual, while a backlog fills the link."""
+import collections
 import contextlib
 import itertools
 import threading
 import time
+from concurrent import futures
 
 import apache
 import history
 import pytest
 from compare import PATIENCE_S, ask, bounds
-from confluent_kafka import Consumer, Producer
 from conftest import SMALL
+from libraries import Library, tls_files
 from load import wait_until
 from manual import steps
 from mirrors import Mirror
@@ -19,42 +21,55 @@ MB = 1000000
 
 
 class Team:
-    """A producer that numbers the records of one topic, and a consumer that reads a topic. Both have librdkafka's defaults. Without
-    `produces`, the team writes each record that it has read to `results`."""
+    """One process of a client library, with its defaults. Its producer numbers the records of one topic, and its consumer reads one.
 
-    def __init__(self, group, reads, produces=None, results=None):
-        self.group, self.reads, self.produces, self.results = group, reads, produces, results
-        self.numbers, self.acknowledged, self.processed, self.errors = itertools.count(), [], [], []
-        self.producing, self.stopping, self.thread = threading.Event(), threading.Event(), None
+    Without `produces`, the team writes each record that it has read to `results`."""
+
+    def __init__(self, library, log, group, reads, produces=None, results=None):
+        self.library, self.log, self.group, self.reads, self.produces, self.results = library, log, group, reads, produces, results
+        self.numbers, self.acknowledged, self.processed, self.errors, self.sends = itertools.count(), [], [], [], []
+        self.producing, self.stopping, self.thread, self.process = threading.Event(), threading.Event(), None, None
 
     def start(self, cluster, produces=True):
         self.stopping.clear()
-        (self.producing.set if produces else self.producing.clear)()
-        self.thread = threading.Thread(target=self.run, args=(cluster.bootstrap(),))
+        (self.producing.set if produces and self.produces else self.producing.clear)()
+        self.process = Library(self.library, cluster.bootstrap(), self.log, tls_files(cluster))
+        self.process.listeners["reader"] = self
+        self.call("writer", "producer", "default")
+        self.thread = threading.Thread(target=self.produce)
         self.thread.start()
+        self.call("reader", "consumer", "default", self.group, self.reads)
 
-    def delivered(self, error, message):
-        self.errors.append(error) if error else self.acknowledged.append(message.value())
+    def call(self, *words):
+        assert self.process.ask(*words).result(PATIENCE_S) is None
 
-    def run(self, address):
-        producer = Producer({"bootstrap.servers": address})
-        with contextlib.closing(Consumer({"bootstrap.servers": address, "group.id": self.group})) as consumer:
-            consumer.subscribe([self.reads])
-            while not self.stopping.is_set():
-                if self.produces and self.producing.is_set():
-                    producer.produce(self.produces, b"%d" % next(self.numbers), on_delivery=self.delivered)
-                producer.poll(0)
-                for message in consumer.consume(100, 0.05):
-                    self.errors.append(message.error()) if message.error() else self.processed.append(message.value())
-                    if self.results:
-                        producer.produce(self.results, message.value(), on_delivery=self.delivered)
-            if producer.flush(PATIENCE_S):
-                self.errors.append("records were not delivered")
+    def send(self, topic, value):
+        self.sends.append(self.process.ask("writer", "send", f"{topic}:-1:{value}"))
+        self.sends[-1].add_done_callback(lambda sent: self.errors.append(sent.result()) if sent.result() else self.acknowledged.append(value))
+
+    def produce(self):
+        while not self.stopping.wait(0.05):
+            if self.producing.is_set():
+                self.send(self.produces, str(next(self.numbers)))
+                futures.wait(self.sends[-1:], PATIENCE_S)
+
+    def on_record(self, _member, _topic, _partition, _offset, value):
+        self.processed.append(value)
+        if self.results:
+            self.send(self.results, value)
+
+    def on_error(self, text):
+        self.errors.append(text)
 
     def stop(self):
         self.stopping.set()
-        if self.thread:
-            self.thread.join()
+        if self.process:
+            with contextlib.ExitStack() as stack:
+                stack.callback(setattr, self, "process", None)
+                stack.callback(self.process.remove)
+                self.thread.join()
+                self.call("reader", "close")
+                assert not futures.wait(self.sends, PATIENCE_S).not_done
 
     def wait_working(self):
         count = len(self.processed)
@@ -62,15 +77,13 @@ class Team:
 
     def drain(self, producer):
         producer.producing.clear()
-        count = next(producer.numbers)
-        producer.numbers = itertools.count(count)
-        wait_until(f"{self.group} has read everything", lambda: len(set(self.processed)) == len(producer.acknowledged) >= count, PATIENCE_S)
+        wait_until(f"{self.group} has read everything", lambda: len(set(self.processed)) == len(producer.sends), PATIENCE_S)
 
 
 class Migration:
     def __init__(self, source, mirror, link):
         self.source, self.mirror, self.link, self.target = source, mirror, link, mirror.target
-        self.verify_carried = self.verify_copied = 0
+        self.verify_carried, self.verify_copied = collections.Counter(), 0
 
     def page(self, heading, names):
         procedure = steps(heading, self.target, self.source)
@@ -79,11 +92,11 @@ class Migration:
 
     def verify(self, page):
         """Runs the manual's verification, while the backlog holds back the groups' offsets."""
-        carried, copied = self.link.carried, self.mirror.status()["copied_bytes"]
+        carried, copied = self.link.carried_by_api.copy(), self.mirror.status()["copied_bytes"]
         out = page.run("verify", code=None, timeout="120s").out
         table = [line.split() for line in out.splitlines() if line.split()[0] in page.names["orders|invoices"].split("|")]
         assert [row[1] for row in table] == ["equal"], out
-        self.verify_carried += self.link.carried - carried
+        self.verify_carried += self.link.carried_by_api - carried
         self.verify_copied += self.mirror.status()["copied_bytes"] - copied
 
     def switch(self, team, page):
@@ -97,7 +110,8 @@ class Migration:
             times.append(time.monotonic())
         team.start(self.target)
         team.wait_working()
-        return {"stopped_s": round(time.monotonic() - began, 1), "promote_s": round(times[1] - times[0], 1), "verify_s": round(times[2] - times[1], 1)}
+        return {name: round(end - start, 1) for name, start, end in (
+            ("stopped_s", began, time.monotonic()), ("close_s", began, times[0]), ("promote_s", *times[:2]), ("verify_s", *times[1:]))}
 
     def prepare(self, topic):
         page = self.page("One team at a time", {"orders|invoices": topic})
@@ -123,16 +137,17 @@ def lived_in(source, topics, groups, history_bytes, backlog_bytes):
 
 @pytest.mark.parametrize(("topics", "groups", "history_bytes"), [
     pytest.param(20, 100, MB // 4, id="small"), pytest.param(200, 2000, 2 * MB, id="full", marks=pytest.mark.long)])
-def test_three_teams_move_one_after_another(bench, new_cluster, link, note, request, topics, groups, history_bytes):
+def test_three_teams_move_one_after_another(bench, new_cluster, link, note, request, tmp_path, topics, groups, history_bytes):
     source = apache.new_kafka(bench, "4.4", 3)
     for broker in source.brokers:
         broker.write_config(apache.settings(3) | link.settings(broker) | {"offsets.topic.num.partitions": None})
     source.start()
-    target = new_cluster(3, dict.fromkeys(SMALL.keys() - {"kvorum.reserve.bytes"}), "separate-plaintext")
+    target = new_cluster(3, dict.fromkeys(SMALL.keys() - {"kvorum.reserve.bytes"}), "separate-mtls")
     apache.wait_in_sync(source)
     lived_in(source, topics, groups, history_bytes, 500 * MB)
-    shop, bank = Team("shop", "orders", produces="orders"), Team("bank", "payments", produces="payments")
-    reporting = Team("reporting", "orders", results="reports")
+    shop = Team("kafkajs", tmp_path / "shop.log", "shop", "orders", produces="orders")
+    bank = Team("kafkajs", tmp_path / "bank.log", "bank", "payments", produces="payments")
+    reporting = Team("librdkafka", tmp_path / "reporting.log", "reporting", "orders", results="reports")
     for team in shop, bank, reporting:
         request.addfinalizer(team.stop)
         team.start(source)
@@ -162,8 +177,10 @@ def test_three_teams_move_one_after_another(bench, new_cluster, link, note, requ
     mirror.wait("it is copied again", lambda s: any(t["name"] == "payments" and t["size_bytes"] > history_bytes for t in s["topics"]))
     small = migration.switch(bank, migration.prepare("payments"))
     note(f"a team: {small}; with ten times the history: {large}; ratio {large['stopped_s'] / small['stopped_s']:.2f}")
-    moved = (link.carried - migration.verify_carried) / (mirror.status()["copied_bytes"] - migration.verify_copied)
-    note(f"bytes on the link for each copied byte, outside the full verify: {moved:.2f}")
+    carried, copied = link.carried_by_api - migration.verify_carried, mirror.status()["copied_bytes"] - migration.verify_copied
+    moved = carried.total() / copied
+    shares = {key: round(size / copied, 2) for key, size in carried.most_common()}
+    note(f"bytes on the link for each of {copied} copied bytes, outside the full verify: {moved:.2f}; by API key: {shares}")
     assert moved <= 1.3
 
     link.rate = 200 * MB
@@ -174,4 +191,4 @@ def test_three_teams_move_one_after_another(bench, new_cluster, link, note, requ
         consumer.drain(producer)
         consumer.stop()
         assert (sorted(consumer.processed), consumer.errors) == (sorted(producer.acknowledged), [])
-    assert sorted(mirror.admin.read("reports")) == sorted(value.decode() for value in shop.acknowledged)
+    assert sorted(mirror.admin.read("reports")) == sorted(shop.acknowledged)

@@ -1,4 +1,4 @@
-"""The process of one client library, which runs any number of producers and consumers on command. README.md has the protocol."""
+"""The process of one client library, which runs any number of producers and consumers on command. applications/README.md has the protocol."""
 import contextlib
 import itertools
 import json
