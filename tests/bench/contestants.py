@@ -40,7 +40,7 @@ class Kvorum:
         self.down()
         self.settings = settings
         nodes = 1 if ONE_NODE.items() <= settings.items() else 3
-        places = regions.places(settings[regions.KEY]) if regions.KEY in settings else None
+        places = regions.network_of(settings[regions.KEY]).places() if regions.KEY in settings else None
         self.cluster = Cluster(self.binary, nodes, keep=bool(os.environ.get("KEEP")), places=places)
         for broker, volume in zip(self.cluster.brokers, cloud.volumes() if self.on_volumes() else [], strict=False):
             broker.dir = tempfile.mkdtemp(dir=volume.path)

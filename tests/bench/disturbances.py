@@ -7,9 +7,13 @@ import time
 
 import light
 import machine
+import regions
 from load import Failure
 from throughput import limit_run
 from topics import Topic
+
+LINK_MB_S, LINK_BACKLOG_BYTES = 10, 360_000_000
+LIVE = light.SINGLE | {"rate": 200, "window": 20_000}  # the window holds 100 s, so a stall does not slow the schedule
 
 
 def under_load(topic, work, prepare=None, **flags):
@@ -131,6 +135,29 @@ def catch_up(who, sizes):
             return compared(under_load(topic, lambda: missed.wait("catch-up", missed.in_sync), start), calm)
     for _ in range(sizes.rounds):
         yield run()
+
+
+def catch_up_on_a_link(who, sizes):
+    """The live topic needs almost no copy, so the returning broker is soon in its ISR, and its producer then waits for that broker."""
+    broker = who.system.cluster.broker(3)
+    for _ in range(sizes.rounds):
+        with Topic(who, 1, replicas=[1, 2, 3]) as live, Topic(who, 12, replicas=[1, 2, 3]) as missed:
+            light.fill(missed, 0)
+            calm = light.measure(who.system, live, seconds=sizes.seconds, records=1_000_000, **LIVE)
+            broker.kill(signal.SIGTERM)
+            light.fill(missed, min(sizes.bytes, LINK_BACKLOG_BYTES), batch=16384, **light.BATCHES)
+            machine.settle(sizes.bytes)
+            with regions.limited(regions.network_of(0), broker.id, LINK_MB_S), light.Client(live, records=1_000_000, **LIVE) as client:
+                who.system.start(broker)
+                began = time.monotonic()
+                live.wait("a full ISR", live.in_sync)
+                time.sleep(2)
+                first = client.lap()
+                missed.wait("catch-up", missed.in_sync)
+                copy_s = time.monotonic() - began
+                time.sleep(0.1)  # the copy may have ended in the first lap, and the last one needs a record
+                report = client.finish()
+        yield report | {"first_ms": first.get("max_ms", 0), "calm_ms": calm["p50_ms"], "copy_s": copy_s}
 
 
 def failover(who, sizes):

@@ -92,7 +92,7 @@ def play(scenario, players, args, context):
         if started and who.kind.startswith("kafka") and scenario.name not in ("failover", "tls-failover", "restart"):
             with cloud.unlimited() if who.system.on_volumes() else contextlib.nullcontext():
                 context["warm_up"] = scenario.warm(who, args.sizes)
-        if who.kind == "kafka" and scenario.group in ("table", "long", "volumes") and scenario.rows[0].metric in ("rate", "bandwidth"):
+        if who.kind == "kafka" and scenario.group in ("table", "long", "volumes") and scenario.rows[0].metric in ("rate", "disk_rate"):
             rehearsal.update(throughput.rehearse(who, args.sizes, scenario.run))
 
     def step(who):

@@ -7,6 +7,7 @@ from scenarios import GROUPS, MANUAL, RSS, SCENARIOS
 
 BEGIN, END = "<!-- begin benchmark results -->", "<!-- end benchmark results -->"
 SECTIONS = {"long": "One shared disk, long rounds", "volumes": "A cloud volume for each broker"}
+COLUMNS = {"kvorum": "Kvorum", "kafka": "Kafka", "kafka-flush": "Kafka with `flush.messages=1`", "limit": "Bare I/O"}
 
 
 def number(value):
@@ -122,11 +123,11 @@ def summary(results):
         row = next(row for row in [*scenario.rows, RSS] if row.metric == metric)
         if (section := SECTIONS.get(scenario.group, "One shared disk, short rounds")) != last:
             last = section
-            lines.append([f"**{section}**", "", "", "", ""])
+            lines.append([f"**{section}**", "", *[""] * len(COLUMNS)])
         lines.append([scenario.title if name != previous else "", row.unit + " (lower is better)" * row.lower_is_better,
-                      *(number(median(figures[who])) if who in figures else "" for who in ("kvorum", "kafka", "limit"))])
+                      *(number(median(figures[who])) if who in figures else "" for who in COLUMNS)])
         previous = name
-    head = [["Scenario", "Unit", "Kvorum", "Kafka", "Bare I/O"], ["---", "---", "--:", "--:", "--:"]]
+    head = [["Scenario", "Unit", *COLUMNS.values()], ["---", "---", *["--:"] * len(COLUMNS)]]
     return "".join(f"| {' | '.join(line)} |\n" for line in head + lines)
 
 

@@ -30,6 +30,7 @@ import tiering
 import tls
 import transactions
 import two_volumes
+import writes
 from contestants import ONE_NODE
 from light import BATCHES, LARGE, PACED, SINGLE
 
@@ -74,7 +75,7 @@ def isolation(name, title, run, reference="the calm rate", **options):
 
 def on_volumes(name, title, partitions, shape, *rows):
     return Scenario(f"volume-{name}", "volumes", title, partial(sustained.produce, partitions=partitions, shape=shape),
-                    rows or VOLUME_ROWS, ("kvorum", "kafka", "limit"), cloud.SETTINGS)
+                    rows or VOLUME_ROWS, ("kvorum", "kafka", "kafka-flush", "limit"), cloud.SETTINGS)
 
 
 def on_two_volumes(name: str, title: str, shape: dict[str, int]) -> Scenario:
@@ -97,7 +98,8 @@ def steady_scenarios(on_cloud: bool) -> list[Scenario]:
     return [scenario("keyed", "Keyed records on 288 partitions", partial(calm, load=steady.KEYED), rows, "limit"),
             scenario("many", "50 producers", partial(calm, load=steady.MANY), rows, "limit"),
             scenario("retention", "At the retention limit", steady.retention,
-                     [*STEADY_ROWS, Row("unrolled_p99_ms", "p99 ms without rolls", True), Row("times", "times that p99", True), *costs]),
+                     [*STEADY_ROWS, Row("unrolled_p99_ms", "p99 ms without rolls", True), Row("times", "times that p99", True), STALL,
+                      Row("unrolled_max_ms", "the same without rolls", True), *costs]),
             scenario("backlog", "Beside a cold backlog", steady.backlog, [*STEADY_ROWS, Row("drain_mb_s", "drained, MB/s")]),
             scenario("restart", "A rolling restart", steady.rolling_restart,
                      [Row("handler_max_ms", "longest time to the handler, ms", True), STALL, *STEADY_ROWS])]
@@ -161,7 +163,8 @@ p99 = partial(Row, "p99_ms", "p99 ms", True)
 STALL = Row("max_ms", "longest wait, ms", True)
 RSS = Row("rss_mb", "peak RSS, MB", True)
 STEADY_ROWS = [p99(), p50(), Row("handler_p99_ms", "p99 ms to the handler", True)]
-VOLUME_ROWS = [Row("bandwidth", "share of the bandwidth"), Row("amplification", "bytes written per byte", True),
+VOLUME_ROWS = [Row("disk_rate", "records/s on disk"), Row("rate", "records/s acknowledged"),
+               Row("bandwidth", "share of the bandwidth"), Row("amplification", "bytes written per byte", True),
                Row("writes_per_mb", "writes per MB", True), Row("state_cpu_s", "state thread's CPU s/GB", True), cpu()]
 PRODUCTION_ROWS = [Row("cpu_s", "CPU s/GB", True), Row("mb_s", "compressed MB/s"), Row("ratio", "compression ratio"),
                    Row("state_share", "state thread's share of the CPU", True), Row("state_cpu_s", "state thread's CPU s/GB", True),
@@ -186,7 +189,8 @@ SCENARIOS = [
     commits(1, "1 producer, transactions of one 200 B record"),
     table("partitions-1000", "16 KB batches, 1,000 partitions", produce(1000, BATCHES), rate(), cpu()),
     Scenario("long-clients", "long", "100 clients, one 200 B record in flight each",
-             partial(throughput.long_produce, partitions=12, shape=SINGLE | {"clients": 100}), [rate(), cpu()], ("kvorum", "kafka", "limit")),
+             partial(throughput.long_produce, partitions=12, shape=SINGLE | {"clients": 100}), [rate(), cpu()],
+             ("kvorum", "kafka", "kafka-flush", "limit")),
     rest("end-to-end", "End-to-end latency at 10 MB/s", produce(12, PACED, mode="end-to-end"), p50(), p99()),
     rest("lz4", "lz4, 12 partitions", produce(12, BATCHES, codec="lz4")),
     rest("zstd", "zstd, 12 partitions", produce(12, BATCHES, codec="zstd")),
@@ -290,6 +294,10 @@ SCENARIOS = [
             settings={regions.KEY: 10}),
     planned("kafkajs-stops", "A kafkajs consumer in clean restarts", restarts.kafkajs_stops,
             [Row("max_s", "s for the latest record", True), Row("late", "restarts with a record over 1 s late", True), Row("stops", "restarts")]),
+    Scenario("catch-up-link", "isolation", "Writes while a broker catches up over a link of 10 MB/s", disturbances.catch_up_on_a_link,
+             [Row("max_ms", "longest wait after the first 2 s, ms", True), Row("first_ms", "longest wait before that, ms", True), p50(),
+              Row("calm_ms", "p50 ms without the copy", True), Row("copy_s", "s for the copy", True)],
+             settings={regions.KEY: 0, "auto.leader.rebalance.enable": "false"}, warm=lambda *_: None),
     planned("restart-3000", "A rolling restart with 3,000 replicas on each cloud volume", restarts.many_replicas,
             [Row("stop_s", "s for the slowest stop", True), Row("seconds", "s in all", True)], settings=cloud.SETTINGS),
     *steady_scenarios(on_cloud=True),
@@ -297,8 +305,13 @@ SCENARIOS = [
     on_volumes("12", "16 KB batches, 12 partitions", 12, BATCHES),
     on_volumes("100", "16 KB batches, 100 partitions", 100, BATCHES),
     on_volumes("1000", "16 KB batches, 1,000 partitions", 1000, BATCHES),
+    Scenario("volume-writes", "volumes", "What a broker writes for 16 KB batches to 1,000 partitions",
+             partial(sustained.produce, partitions=1000, shape=BATCHES, new_meter=writes.Meter),
+             [*VOLUME_ROWS[2:4], *(Row(kind, f"bytes per byte {where}", True) for kind, where in writes.KINDS.items())], ("kvorum",), cloud.SETTINGS),
     on_volumes("large", "1 MB batches, 1 partition", 1, LARGE),
     on_volumes("latency", "Produce latency at a third of the bandwidth", 12, PACED, p50(), p99()),
+    Scenario("volume-client", "volumes", "1 client that waits for each write", sustained.awaited_writes, [p50(), p99(), rate()],
+             ("kvorum", "kafka", "kafka-flush"), cloud.SETTINGS),
     on_two_volumes("12", "16 KB batches", two_volumes.BATCHES),
     on_two_volumes("large", "1 MB batches", LARGE | {"window": 24}),
     Scenario("volume-commits", "volumes", "Offset commits on one connection", offsets.run,
@@ -312,8 +325,11 @@ GROUPS = {"volumes": "Cloud volumes", "table": "Throughput and latency", "long":
           "steady": "Steady, keyed load", "lateness": "From send to handler during a failover",
           "restarts": "Planned restarts"}
 # The table of the manual: scenario and metric.
-MANUAL = [("volume-1", "bandwidth"), ("volume-12", "bandwidth"), ("volume-12", "amplification"), ("volume-12", "cpu_us"),
-          ("volume-100", "bandwidth"), ("volume-1000", "bandwidth"), ("volume-large", "bandwidth"), ("volume-large", "cpu_us"),
+MANUAL = [("volume-1", "disk_rate"), ("volume-1", "rate"),
+          ("volume-12", "disk_rate"), ("volume-12", "rate"), ("volume-12", "amplification"), ("volume-12", "cpu_us"),
+          ("volume-100", "disk_rate"), ("volume-100", "rate"),
+          ("volume-1000", "disk_rate"), ("volume-1000", "rate"), ("volume-1000", "amplification"),
+          ("volume-large", "disk_rate"), ("volume-large", "rate"), ("volume-large", "cpu_us"), ("volume-client", "p50_ms"),
           ("volume-latency", "p50_ms"), ("volume-latency", "p99_ms"), ("volume-slow", "share"),
           ("long-clients", "rate"), ("long-clients", "cpu_us"), ("clients-1", "rate"), ("partitions-1", "rate"),
           ("partitions-12", "rate"), ("partitions-1000", "rate"), ("large", "rate"), ("large", "rss_mb"), ("latency", "p50_ms"),

@@ -28,7 +28,8 @@ class Meter:
         cloud.sync(self.used)
         seconds = time.monotonic() - self.start
         writes, size = (after - before for before, after in zip(self.before, cloud.written(self.used), strict=True))
-        return {"bandwidth": stored / seconds / 1e6 / cloud.MB_S, "amplification": size / stored, "writes_per_mb": writes * 1e6 / stored}
+        return {"disk_rate": stored / seconds / light.BATCHES["size"], "bandwidth": stored / seconds / 1e6 / cloud.MB_S,
+                "amplification": size / stored, "writes_per_mb": writes * 1e6 / stored}
 
 
 def record_count(sizes, shape):
@@ -61,22 +62,22 @@ def limit_produce(sizes, partitions, shape):
         yield limit_run(sizes, shape, **flags)
 
 
-def produce(who, sizes, partitions, shape):
+def produce(who, sizes, partitions, shape, new_meter=Meter):
     partitions = min(partitions, sizes.count)
     if who.kind == "limit":
         yield from limit_produce(sizes, partitions, shape)
         return
     for _ in range(sizes.sustained_rounds):
-        yield produce_once(who, sizes, partitions, shape)
+        yield produce_once(who, sizes, partitions, shape, new_meter=new_meter)
 
 
-def produce_once(who, sizes, partitions, shape, used=None):
+def produce_once(who, sizes, partitions, shape, used=None, new_meter=Meter):
     records = record_count(sizes, shape) * len(used or cloud.volumes()) // len(cloud.volumes())
     with Topic(who, partitions) as topic:
         light.fill(topic, 0)
         cloud.settle(used)
         with light.Client(topic, seconds=sizes.sustained_seconds, records=records, **shape) as client:
-            meter, cpu, state_cpu = Meter(used), who.system.cpu_seconds(), who.system.state_thread_seconds()
+            meter, cpu, state_cpu = new_meter(used), who.system.cpu_seconds(), who.system.state_thread_seconds()
             report = client.report()
             stored = report["records"] * shape["size"]
             report |= meter.finish(stored)
@@ -84,6 +85,14 @@ def produce_once(who, sizes, partitions, shape, used=None):
             if who.kind == "kvorum":
                 report["state_cpu_s"] = (who.system.state_thread_seconds() - state_cpu) * 1e9 / stored
     return report
+
+
+def awaited_writes(who, sizes):
+    """Such a client leaves the volume almost idle, so short rounds suffice."""
+    with Topic(who, 1) as topic:
+        for _ in range(sizes.rounds):
+            cloud.settle()
+            yield light.measure(who.system, topic, seconds=2 * sizes.seconds, records=sizes.bytes // 1000, **light.SINGLE)
 
 
 def has_slowed(volume):
