@@ -13,8 +13,8 @@ import machine
 import sustained
 
 SECTOR = 512
-KINDS = {"segments": "in segments", "journal": "in journal entries", "growth": "of zeros for new journal files",
-         "file_system_log": "in the file system's log", "metadata": "of the file system's metadata", "others": "in other files"}
+KINDS = {"segments": "in segments", "journal": "in the journal", "file_system_log": "in the file system's log",
+         "metadata": "of the file system's metadata", "others": "in other files"}
 REQUEST = re.compile(r"block_bio_queue: \S+ F?W(\w*) (\d+) \+ (\d+) .*\[(.*)\]$", re.MULTILINE)
 
 
@@ -34,9 +34,9 @@ def traced(volume: cloud.Volume) -> Iterator[Path]:
         yield instance / "trace"
 
 
-def extents(files: list[Path], kind: str) -> list[tuple[int, int, str]]:
-    """The first and last sector of each."""
-    table = machine.output("filefrag", "-e", f"-b{SECTOR}", *files) if files else ""
+def extents(top: Path, pattern: str, kind: str) -> list[tuple[int, int, str]]:
+    """The first and last sector of each extent of the matching files."""
+    table = machine.output("filefrag", "-e", f"-b{SECTOR}", *top.rglob(pattern))
     return [(int(first), int(last), kind) for first, last in re.findall(r"^ *\d+: *\d+\.\. *\d+: *(\d+)\.\. *(\d+):", table, re.MULTILINE)]
 
 
@@ -45,20 +45,14 @@ class Meter(sustained.Meter):
 
     def __init__(self, used: list[cloud.Volume] | None = None) -> None:
         self.volume, self.stack = cloud.volumes()[0], contextlib.ExitStack()
-        self.trace, self.journal_bytes = self.stack.enter_context(traced(self.volume)), self.journal_size()
+        self.trace = self.stack.enter_context(traced(self.volume))
         super().__init__(used)
-
-    def journal(self) -> list[Path]:
-        return list(self.volume.path.glob("**/kvorum.journal.[0-9]*"))
-
-    def journal_size(self) -> int:
-        return sum(path.stat().st_size for path in self.journal())
 
     def finish(self, stored: int) -> dict[str, float]:
         with self.stack:
             report: dict[str, float] = super().finish(stored)
             requests = REQUEST.findall(self.trace.read_text())
-        known = sorted(extents(self.journal(), "journal") + extents(list(self.volume.path.glob("**/*.log")), "segments"))
+        known = sorted(extents(self.volume.path, "kvorum.journal.[0-9]*", "journal") + extents(self.volume.path, "*.log", "segments"))
         sizes = collections.Counter[str]()
         for flags, sector, count, thread in requests:
             _, last, kind = known[max(bisect.bisect_right(known, int(sector), key=lambda extent: extent[0]) - 1, 0)]
@@ -69,6 +63,4 @@ class Meter(sustained.Meter):
             elif not known[0][0] <= int(sector) <= last:
                 kind = "others"
             sizes[kind] += int(count) * SECTOR
-        sizes["growth"] = self.journal_size() - self.journal_bytes
-        sizes["journal"] -= sizes["growth"]
         return report | {kind: sizes[kind] / stored for kind in KINDS}
