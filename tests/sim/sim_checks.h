@@ -169,10 +169,10 @@ struct sim_check {
 /* A committed record that changes a partition's leader. */
 struct sim_election {
     const uint8_t *topic_id;
-    int32_t leader;    /* -1 = none */
-    bool unclean;      /* it was in neither ISR nor ELR */
-    uint32_t unfenced; /* bit n stands for node id n */
-    int32_t level;     /* of kvorum.version */
+    int32_t leader; /* -1 = none */
+    bool unclean;   /* it was in neither ISR nor ELR */
+    uint32_t live;  /* bit n: node id n is unfenced, and its replica's directory is not offline */
+    int32_t level;  /* of kvorum.version */
 };
 struct sim_checks {
     /* Returns whether that partition may have unclean elections. May be NULL. */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "proto/base/arena.h"
+#include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "proto/cluster/metadata.pb-c.h"
 #include "proto/cluster/unpack.h"
@@ -12,6 +13,7 @@
 #include "tests/sim/sim_return_check.h"
 
 #define NODES_MAX 16
+#define OFFLINE_MAX 8 /* directories of one broker */
 
 /* Node ids of a partition's sets fit a bit mask: the simulator's ids are small. */
 struct partition {
@@ -32,7 +34,9 @@ struct partition {
 struct broker {
     bool known, removed, fenced, stopping;
     uint64_t incarnation, epoch;
-    int32_t level_max; /* of kvorum.version */
+    int32_t level_max;                /* of kvorum.version */
+    uint8_t offline[OFFLINE_MAX][16]; /* directories, until the next registration (rule 9.12) */
+    size_t offline_count;
 };
 
 /* A topic id, for ever: from the first to before the second index; the second is 0 for one that is
@@ -125,6 +129,15 @@ static void check_state(struct sim_metadata_check *c, const struct partition *p)
               p->leader, p->isr);
 }
 
+static bool is_live(const struct broker *b, const uint8_t directory[16])
+{
+    for (size_t i = 0; i < b->offline_count; i++) {
+        if (memcmp(b->offline[i], directory, 16) == 0)
+            return false;
+    }
+    return b->known && !b->fenced;
+}
+
 /* Returns whether a workload allows this partition unclean elections. */
 static bool tell_election(const struct sim_metadata_check *c, const struct partition *from,
                           const struct partition *to)
@@ -133,8 +146,8 @@ static bool tell_election(const struct sim_metadata_check *c, const struct parti
                              .leader = to->leader,
                              .unclean = (bit_of(to->leader) & ~from->isr & ~from->elr) != 0,
                              .level = c->level};
-    for (int32_t id = 0; id < 32; id++)
-        e.unfenced |= c->brokers[id].known && !c->brokers[id].fenced ? bit_of(id) : 0;
+    for (int32_t id = 0; id < NODES_MAX; id++)
+        e.live |= is_live(&c->brokers[id], to->directories[id]) ? bit_of(id) : 0;
     return c->checks->on_election != NULL && c->checks->on_election(c->checks->on_election_arg, &e);
 }
 
@@ -294,6 +307,12 @@ static struct broker *broker_of(struct sim_metadata_check *c, int32_t id)
     return ok ? &c->brokers[id] : NULL;
 }
 
+static void note_offline(struct broker *b, const ProtobufCBinaryData *directory)
+{
+    KB_ASSERT(directory->len == 16 && b->offline_count < OFFLINE_MAX);
+    memcpy(b->offline[b->offline_count++], directory->data, 16);
+}
+
 /* A process's registration, or the same process with other addresses. */
 static void take_broker(struct sim_metadata_check *c, int64_t index, const Kc__BrokerRecord *r)
 {
@@ -321,6 +340,10 @@ static void take_broker(struct sim_metadata_check *c, int64_t index, const Kc__B
                          .stopping = r->stopping,
                          .incarnation = r->incarnation,
                          .epoch = epoch};
+    for (size_t i = 0; i < r->n_directories && i < r->n_directory_ids; i++) {
+        if (r->directories[i]->failed)
+            note_offline(b, &r->directory_ids[i]);
+    }
     sim_return_check_registered(c->returns, r);
 }
 
@@ -334,8 +357,10 @@ static void take_broker_change(struct sim_metadata_check *c, const Kc__BrokerCha
         return;
     if (b->fenced && r->has_fenced && !r->fenced)
         sim_return_check_unfenced(c->returns, r->broker_id, b->epoch);
-    if (r->directory != NULL && r->directory->failed && r->directory->id.len == 16)
+    if (r->directory != NULL && r->directory->failed && r->directory->id.len == 16) {
+        note_offline(b, &r->directory->id);
         sim_return_check_failed(c->returns, r->broker_id, r->directory->id.data);
+    }
     b->fenced = r->has_fenced ? r->fenced : b->fenced;
     b->stopping = r->has_stopping ? r->stopping : b->stopping;
 }

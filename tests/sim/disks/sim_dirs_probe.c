@@ -35,11 +35,6 @@ static const struct node_dir *dir_on(const struct node *n, uint32_t disk)
     return NULL;
 }
 
-bool sim_dirs_is_listed(const struct node *n, uint32_t disk)
-{
-    return dir_on(n, disk) != NULL;
-}
-
 bool sim_dirs_is_failed(const struct node *n, uint32_t disk)
 {
     const struct node_dir *d = dir_on(n, disk);

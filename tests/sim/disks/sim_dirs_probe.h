@@ -11,7 +11,6 @@ uint32_t sim_dirs_disk_of(const struct node_partition *p);
 int32_t sim_dirs_open_disk(const struct node *n, const char *name);
 /* The broker has taken the directory on this disk offline. */
 bool sim_dirs_is_failed(const struct node *n, uint32_t disk);
-bool sim_dirs_is_listed(const struct node *n, uint32_t disk); /* in log.dirs */
 bool sim_dirs_is_full(const struct node *n, uint32_t disk);
 bool sim_dirs_any_full(const struct node *n);
 

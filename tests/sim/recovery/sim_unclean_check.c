@@ -6,7 +6,6 @@
 #include "proto/base/map.h"
 #include "proto/base/mem.h"
 #include "tests/sim/disks/sim_cluster_disks.h"
-#include "tests/sim/disks/sim_dirs_probe.h"
 #include "tests/sim/sim_logs.h"
 #include "tests/sim/disks/sim_mounts.h"
 #include "tests/sim/sim_probe.h"
@@ -153,19 +152,7 @@ static uint64_t rank_of(const struct sim_unclean_check *c, uint32_t node)
     return rank;
 }
 
-/* Such a replica counts as dead, although its broker is unfenced (rule 9.12). */
-static bool is_offline(const struct sim_unclean_check *c, uint32_t node)
-{
-    struct sim_host *host = sim_cluster_host(c->cluster, node);
-    const struct node *n = sim_cluster_node(c->cluster, node);
-    for (uint32_t number = 0; n != NULL && number < sim_host_disks(host); number++) {
-        if (sim_host_disk_at(host, number) == disk_of(c, node))
-            return sim_dirs_is_failed(n, number) || !sim_dirs_is_listed(n, number);
-    }
-    return false;
-}
-
-/* An unfenced replica has responded, or the controller has waited for it. Its log cannot have
+/* A live replica has responded, or the controller has waited for it. Its log cannot have
  * changed since, because the partition had no leader. */
 void sim_unclean_check_record(struct sim_unclean_check *c, const struct sim_election *e)
 {
@@ -179,8 +166,7 @@ void sim_unclean_check_record(struct sim_unclean_check *c, const struct sim_elec
     if (e->level < SURVEY_LEVEL || waited_us >= SURVEY_WAIT_US || !is_judged(c, winner))
         return;
     for (uint32_t i = 0; i < sim_cluster_nodes(c->cluster); i++) {
-        if (i == winner || !is_judged(c, i) || (e->unfenced >> (i + 1) & 1) == 0 ||
-            is_offline(c, i))
+        if (i == winner || !is_judged(c, i) || (e->live >> (i + 1) & 1) == 0)
             continue;
         uint64_t won = rank_of(c, winner);
         uint64_t other = rank_of(c, i);

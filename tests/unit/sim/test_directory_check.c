@@ -17,6 +17,8 @@ struct fixture {
     struct sim_metadata_check *check;
     int64_t index;
     int32_t partition_epoch;
+    int32_t leader; /* of the next record; 0 = none */
+    uint32_t live;  /* at the last election */
 };
 
 static void commit(struct fixture *f, const Kc__Record *record)
@@ -49,6 +51,13 @@ static void assign(struct fixture *f, int directory, bool eligible)
     p.n_replicas = p.n_directory_ids = 2;
     p.n_elr = eligible ? 2 : 1;
     p.directory_ids = assigned;
+    if (f->leader != 0) {
+        p.has_leader = p.has_leader_epoch = true;
+        p.leader = p.leader_epoch = f->leader;
+        p.isr = &f->leader;
+        p.n_isr = 1;
+        p.n_elr = 0;
+    }
     record.kind_case = KC__RECORD__KIND_PARTITION;
     record.partition = &p;
     commit(f, &record);
@@ -127,5 +136,41 @@ START_TEST(rollback__counts_only_for_the_replicas_of_that_directory)
 }
 END_TEST
 
+static bool note_live(void *arg, const struct sim_election *e)
+{
+    ((struct fixture *)arg)->live = e->live;
+    return true;
+}
+
+/* The controller knows only the records, whatever has happened to the broker's process since. */
+START_TEST(election__counts_a_replica_as_live_unless_its_directory_is_recorded_as_offline)
+{
+    for (int failed = A; failed <= B; failed++) {
+        Kc__BrokerDirectory directory = KC__BROKER_DIRECTORY__INIT;
+        Kc__BrokerChangeRecord change = KC__BROKER_CHANGE_RECORD__INIT;
+        Kc__Record record = KC__RECORD__INIT;
+        struct fixture f;
+        setup(&f);
+        f.checks.on_election = note_live;
+        f.checks.on_election_arg = &f;
+        directory.has_id = directory.has_failed = directory.failed = true;
+        directory.id = directories[failed];
+        change.has_broker_id = change.has_broker_epoch = true;
+        change.broker_id = 2;
+        change.broker_epoch = FIRST_EPOCH;
+        change.directory = &directory;
+        record.kind_case = KC__RECORD__KIND_BROKER_CHANGE;
+        record.broker_change = &change;
+        commit(&f, &record);
+        f.leader = 2;
+        f.live = UINT32_MAX;
+        assign(&f, B, false);
+        ck_assert_uint_eq(f.live, failed == A ? 1U << 2 : 0);
+        finish(&f, SIM_CHECK_P25, false);
+    }
+}
+END_TEST
+
 UNIT_MAIN("sim_directory_check", move__must_end_the_eligibility,
+          election__counts_a_replica_as_live_unless_its_directory_is_recorded_as_offline,
           rollback__counts_only_for_the_replicas_of_that_directory)
