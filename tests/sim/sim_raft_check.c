@@ -42,9 +42,10 @@ struct voter {
     int32_t voted_for;
     uint64_t lost_term; /* the same, when it was damaged on the disk */
     int32_t lost_for;
-    bool vote_lost;  /* and no leader has brought it up since */
-    bool was_barred; /* since then */
-    bool cut_off;    /* as its process knew at its last event */
+    bool vote_lost;         /* and no leader has brought it up since */
+    bool was_barred;        /* since then */
+    bool cut_off;           /* as its process knew at its last event */
+    uint64_t transfer_term; /* the last term in which a leader asked the voter to stand */
     uint64_t leads_since_us;
     uint64_t step_us;     /* of its last event */
     uint64_t outdated_us; /* it ran so long as leader beside one of a later term */
@@ -324,13 +325,12 @@ static bool steady_between(const struct sim_raft_check *c, uint32_t from, uint32
 }
 
 /* R13: no leader that a majority, itself included, hears and is heard by is displaced, unless it
- * asked for that. Whether it did is told by the candidate of this term that the voter was until
- * now: a leader does not know it any more. */
+ * asked for that. The checker remembers the request, because the candidate forgets it when it wins,
+ * and also when its round ends before a slow disk's vote elects it in that term (rule 5.3). */
 static void check_displaced(struct sim_raft_check *c, uint32_t voter,
-                            const struct sim_raft_view *before, const struct sim_raft_view *view,
-                            uint64_t now_us)
+                            const struct sim_raft_view *view, uint64_t now_us)
 {
-    bool asked_for = before != NULL && before->term == view->term && before->transferred;
+    bool asked_for = c->voters[voter].transfer_term == view->term;
     for (uint32_t old = 0; old < c->options.voter_count; old++) {
         const struct voter *v = &c->voters[old];
         uint32_t steady = 1;
@@ -388,10 +388,12 @@ static void check_network(struct sim_raft_check *c, uint32_t voter,
     c->voters[voter].step_us = now_us;
     if (before != NULL && view->candidacies > before->candidacies)
         check_candidacy(c, voter, view, now_us);
+    if (view->transferred)
+        c->voters[voter].transfer_term = view->term;
     if (!view->leader || was_leader)
         return;
     c->voters[voter].leads_since_us = now_us;
-    check_displaced(c, voter, before, view, now_us);
+    check_displaced(c, voter, view, now_us);
 }
 
 /* ---- leaders ---- */

@@ -472,11 +472,13 @@ START_TEST(raft_check__names_who_displaces_a_leader)
 }
 END_TEST
 
-/* Who is elected has forgotten that the leader asked it to stand, as the product does: the
- * candidate tells it, and tells it of its own term only. */
+/* A candidate forgets that the leader asked it to stand when it wins, or when its round ends and
+ * the votes are still to come. The request covers only the candidate's own term. */
 START_TEST(raft_check__lets_a_leader_hand_over)
 {
-    for (uint64_t term = 2; term <= 3; term++) {
+    for (int i = 0; i < 4; i++) {
+        uint64_t term = 2 + i % 2;
+        bool votes_are_late = i >= 2;
         struct fixture f;
         setup(&f);
         elect(&f, 0, 1);
@@ -486,6 +488,8 @@ START_TEST(raft_check__lets_a_leader_hand_over)
         f.views[1].transferred = true;
         stand(&f, 1);
         f.views[1].transferred = false;
+        if (votes_are_late)
+            step(&f, 1);
         elect(&f, 1, term);
         expect(&f, term == 2 ? -1 : SIM_CHECK_R13);
     }
