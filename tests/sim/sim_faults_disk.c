@@ -358,8 +358,7 @@ static bool all_well(struct episode *e)
         return false;
     for (uint32_t i = 0; i < sim_cluster_nodes(c); i++) {
         sim_cluster_start(c, i); /* one whose disk had failed may be down */
-        if (!sim_cluster_is_member(c, i) ||
-            (sim_cluster_has_several_disks(c) && !sim_cluster_disks_work(c, i)))
+        if (!sim_cluster_is_member(c, i) || !sim_cluster_disks_work(c, i))
             return false;
         if (sim_cluster_commit_index(c, i) > committed)
             committed = sim_cluster_commit_index(c, i);

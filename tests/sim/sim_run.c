@@ -160,10 +160,7 @@ static bool isrs_full(struct run *run)
 static bool nodes_running(struct run *run)
 {
     for (uint32_t i = 0; i < sim_cluster_nodes(run->cluster); i++) {
-        /* An only disk is never offline. A start may survive a failed read of its first survey. */
-        if (!sim_cluster_is_member(run->cluster, i) ||
-            (sim_cluster_has_several_disks(run->cluster) &&
-             !sim_cluster_disks_work(run->cluster, i)))
+        if (!sim_cluster_is_member(run->cluster, i) || !sim_cluster_disks_work(run->cluster, i))
             return false;
     }
     return true;

@@ -120,7 +120,7 @@ bool sim_cluster_disk_works(const struct sim_cluster *c, uint32_t i, uint32_t di
 bool sim_cluster_disks_work(const struct sim_cluster *c, uint32_t i)
 {
     const struct member *m = &c->members[i];
-    for (uint32_t d = 0; d < sim_host_disks(m->host); d++) {
+    for (uint32_t d = 0; sim_cluster_has_several_disks(c) && d < sim_host_disks(m->host); d++) {
         if (m->disks.now[d] != SIM_DISK_SPARE && !sim_cluster_disk_works(c, i, d))
             return false;
     }
