@@ -11,6 +11,8 @@
 
 #define SIM_IN_FLIGHT_MAX 5
 #define SIM_QUEUED_MAX 8 /* batches per partition before the producer waits */
+/* A leader recognizes a retry of this many last batches of a producer; Kafka's recognizes five. */
+#define SIM_RETRY_WINDOW 10
 #define SIM_RETRY_MS 40
 #define SIM_PRODUCE_TIMEOUT_MS 1500
 
@@ -19,6 +21,7 @@ struct batch {
     struct sim_producer *producer;
     uint32_t partition;
     uint64_t first_id;
+    uint32_t number; /* among the partition's batches */
     uint32_t count;
     int32_t sequence; /* -1 until sent first */
     struct kb_block *bytes;
@@ -29,7 +32,7 @@ TAILQ_HEAD(batch_list, batch);
 
 struct lane {
     struct batch_list batches; /* not acknowledged, in order */
-    uint32_t queued, in_flight;
+    uint32_t made, queued, in_flight;
     uint32_t order;
     int32_t sequence;
     int16_t epoch;  /* of what is sent */
@@ -301,6 +304,14 @@ static void batch_send(struct sim_producer *p, struct batch *b, int32_t leader)
     p->lanes[b->partition].in_flight++;
 }
 
+/* A stored batch may time out in several rounds while later ones succeed. Sending b would then make
+ * the leader forget the oldest batch, and refuse its retry as Kafka does. */
+static bool is_beyond_window(const struct sim_producer *p, const struct batch *b)
+{
+    const struct batch *oldest = TAILQ_FIRST(&p->lanes[b->partition].batches);
+    return p->options.idempotent && b->number - oldest->number >= SIM_RETRY_WINDOW;
+}
+
 static void lane_send(struct sim_producer *p, uint32_t partition)
 {
     struct lane *lane = &p->lanes[partition];
@@ -322,7 +333,7 @@ static void lane_send(struct sim_producer *p, uint32_t partition)
         begin_anew(p, lane);
     for (b = TAILQ_FIRST(&lane->batches); b != NULL; b = next) {
         next = TAILQ_NEXT(b, link);
-        if (lane->in_flight >= SIM_IN_FLIGHT_MAX)
+        if (lane->in_flight >= SIM_IN_FLIGHT_MAX || is_beyond_window(p, b))
             break;
         if (!b->in_flight)
             batch_send(p, b, view->leader);
@@ -357,6 +368,7 @@ static void make_batch(struct sim_producer *p, uint32_t partition, uint32_t coun
     struct batch *b = kb_new(struct batch);
     b->producer = p;
     b->partition = partition;
+    b->number = lane->made++;
     b->count = count;
     b->sequence = -1;
     for (uint32_t i = 0; i < count; i++) {

@@ -13,8 +13,8 @@
 #include "tests/sim/sim_producer.h"
 #include "tests/unit/unit.h"
 
-enum { PARTITIONS = 2, BATCHES_MAX = 2000 };
-enum bug { BUG_NONE, BUG_LOSES, BUG_DUPLICATES, BUG_SHOWS_FUTURE, BUG_SKIPS };
+enum { PARTITIONS = 2, BATCHES_MAX = 2000, RETRY_WINDOW = 10, SLOW_BATCH = 20 };
+enum bug { BUG_NONE, BUG_LOSES, BUG_DUPLICATES, BUG_SHOWS_FUTURE, BUG_SKIPS, BUG_TIMES_OUT };
 
 struct stored {
     struct kb_block *bytes;
@@ -32,7 +32,7 @@ struct fake {
     struct kb_uuid topic_id;
     int64_t producer_ids;
     enum bug bug;
-    uint32_t calls;
+    uint32_t calls, timeouts;
 };
 
 static const struct kw_message *find_message(int16_t key, enum kw_message_kind kind)
@@ -75,6 +75,16 @@ static void append(struct fake *f, int32_t p, struct kw_bytes records, int64_t *
     kw_batch_set_offset(s->bytes->data, *ret_base, 0);
 }
 
+/* One stored batch times out 20 times, and only the last ten batches are recognized. */
+static enum kw_error time_out(struct fake *f, int32_t p, int64_t base)
+{
+    if (f->count[p] <= SLOW_BATCH || f->log[p][SLOW_BATCH].base != base)
+        return KW_NONE;
+    if (f->count[p] > SLOW_BATCH + RETRY_WINDOW)
+        return KW_OUT_OF_ORDER_SEQUENCE_NUMBER;
+    return f->timeouts++ < 20 ? KW_REQUEST_TIMED_OUT : KW_NONE;
+}
+
 static void handle_produce(struct fake *f, struct kb_arena *a, const struct kw_produce_request *rq,
                            struct kw_produce_response *rs)
 {
@@ -89,6 +99,8 @@ static void handle_produce(struct fake *f, struct kb_arena *a, const struct kw_p
                                                 .log_start_offset = 0,
                                                 .current_leader = {-1, -1}};
     append(f, p->index, t->partition_data[0].records, &p->base_offset);
+    if (f->bug == BUG_TIMES_OUT && p->index == 0)
+        p->error_code = time_out(f, p->index, p->base_offset);
     rs->responses[0].partition_responses = p;
     rs->responses[0].partition_responses_count = 1;
 }
@@ -325,6 +337,16 @@ START_TEST(clients__get_everything_through_resets)
 }
 END_TEST
 
+START_TEST(producer__keeps_a_retried_batch_among_the_last_ten)
+{
+    struct run run = run_clients(5, BUG_TIMES_OUT, -1, true);
+    expect_clean(&run);
+    ck_assert_uint_gt(run.acked, 200);
+    ck_assert_uint_eq(run.acked, run.read);
+    run_end(&run);
+}
+END_TEST
+
 START_TEST(checks__notice_each_bug)
 {
     static const struct {
@@ -342,4 +364,5 @@ START_TEST(checks__notice_each_bug)
 }
 END_TEST
 
-UNIT_MAIN("sim_clients", clients__get_everything_through_resets, checks__notice_each_bug)
+UNIT_MAIN("sim_clients", clients__get_everything_through_resets,
+          producer__keeps_a_retried_batch_among_the_last_ten, checks__notice_each_bug)
