@@ -2,6 +2,7 @@
 
 #include "broker/node/base/agreement.h"
 #include "broker/node/upkeep/upkeep.h"
+#include "coordinator/metadata/features.h"
 
 #define STOP_TIMEOUT_MS 3000
 #define DEFAULT_STOP_TIMEOUT_MS 15000 /* the leaders' half of kvorum.stop.timeout.ms */
@@ -191,6 +192,12 @@ static void check_recovery(struct sim_cluster *c, struct member *m)
 uint32_t sim_cluster_clock_victim(const struct sim_cluster *c, uint32_t i)
 {
     return c->options.right_clocks ? (uint32_t)(sim_cluster_seed(c) % c->options.nodes) : i;
+}
+
+bool sim_cluster_clock_may_lag(const struct sim_cluster *c)
+{
+    int32_t level = sim_metadata_check_level(sim_raft_check_metadata(c->raft));
+    return !c->options.right_clocks || level >= META_KVORUM_V10;
 }
 
 static bool compares_clocks(const struct sim_cluster *c, uint32_t i)

@@ -68,6 +68,10 @@ uint64_t sim_cluster_seed(const struct sim_cluster *c);
 /* Whose clock a fault that has drawn node i may change. With right_clocks it is always the same
  * node, because a majority's time counts as right (rule 19.2). */
 uint32_t sim_cluster_clock_victim(const struct sim_cluster *c, uint32_t i);
+/* Whether a fault may set a clock back. Below level 10, nodes may run that compare no clocks
+ * (rule 19.1). As in Kafka, nothing then overrules a coordinator's clock that is behind, and the
+ * offsets that it stores expire early. */
+bool sim_cluster_clock_may_lag(const struct sim_cluster *c);
 /* If the node or all its peers run a release before level 10, nobody confirms the new time (rule
  * 19.3). A workload that expects expiry then restarts the node, as status advises. */
 void sim_cluster_correct_clock(struct sim_cluster *c, uint32_t i);

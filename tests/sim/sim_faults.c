@@ -135,6 +135,8 @@ static void jump_clock(struct episode *e)
 {
     int64_t skew_ms = (int64_t)sim_faults_draw(e->faults, 0, 7200000) - 3600000;
     e->node = sim_cluster_clock_victim(e->faults->cluster, e->node);
+    if (skew_ms < 0 && !sim_cluster_clock_may_lag(e->faults->cluster))
+        skew_ms = -skew_ms;
     sim_host_set_clock_skew(sim_episode_host(e, e->node),
                             skew_ms % 3 == 0 ? skew_ms / 60 : skew_ms);
 }
