@@ -26,7 +26,9 @@ QUICK_CLIENT = {"socket.timeout.ms": 500, "fetch.wait.max.ms": 100, "topic.metad
 TIMED_CLIENT = {**QUICK_CLIENT, "socket.timeout.ms": 300}
 # Where brokers lose each other and the client reaches all of them, every answer comes. It may come from a broker that is cut off
 # and knows no newer leader than itself; the client asks again, another one by chance, and this is how soon.
-ATTACHED_CLIENT = {"topic.metadata.refresh.interval.ms": 200, "topic.metadata.refresh.fast.interval.ms": 50}
+# The interval must not divide a second. A group's leader on librdkafka 2.0.2 joins again if periodic metadata arrives while it
+# assigns, and joins once a second, so the same coincidence would end every attempt.
+ATTACHED_CLIENT = {"topic.metadata.refresh.interval.ms": 180, "topic.metadata.refresh.fast.interval.ms": 50}
 # Where all brokers go at once, or the same ones, again and again: librdkafka would come back only after ten seconds.
 # And its question for a coordinator may lie unsent until it times out (README.md).
 RETURNING_CLIENT = {"reconnect.backoff.max.ms": 500, "socket.timeout.ms": 10000}

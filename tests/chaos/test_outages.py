@@ -58,6 +58,8 @@ class Zones:
 
     def accepts(self, partition, witness, size=10, timeout_ms=300):
         leader = self.leaders(witness)[partition]
+        if leader > 0 and not self.cluster.broker(leader).alive():
+            return False  # the witness has not noticed the kill yet
         batch = wire.batch([b"x" * size])
         return leader > 0 and self.ask(leader, lambda client: client.produce(TOPIC, partition, batch, timeout_ms=timeout_ms))[0] == wire.NONE
 
