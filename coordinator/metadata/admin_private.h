@@ -132,7 +132,8 @@ void meta_emit_new_partition(struct meta_controller *c, struct meta_placer *plac
 
 /* A topic config by name; NULL for a name or value that is none. *value becomes the one to keep. */
 struct meta_verdict meta_check_config(struct kb_arena *arena, const char *name, const char **value);
-/* Refuse a change that needs a higher kvorum.version: this one, or that of a topic's configs. */
+/* Refuse a change that needs a higher kvorum.version: this one, or that of a new topic's configs,
+ * which have passed meta_check_config. */
 struct meta_verdict meta_need_level(const struct meta_image *image, struct kb_arena *arena,
                                     int16_t level);
 struct meta_verdict meta_check_topic_level(const struct meta_image *image, struct kb_arena *arena,

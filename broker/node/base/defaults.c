@@ -6,6 +6,7 @@
 #include "broker/node/base/image.h"
 #include "broker/node/base/notices.h"
 #include "coordinator/metadata/config/dynamic_config.h"
+#include "coordinator/metadata/config/settings.h"
 #include "coordinator/metadata/features.h"
 #include "proto/base/log.h"
 #include "proto/base/mutant.h"
@@ -358,7 +359,7 @@ static bool report_key(struct node *n, const struct meta_broker *self, enum meta
     }
     print_value(&d->own, key, own);
     print_value(&d->applied, key, applied);
-    const bool is_dynamic = meta_kvorum_at_least(n->image, meta_broker_key_level(name));
+    const bool is_dynamic = meta_kvorum_at_least(n->image, meta_setting(name).level);
     if (node_notice_set(n, name, NODE_NOTICE_WARNING,
                         "it keeps more than its file says: %s is %s instead of %s, because of "
                         "another or an earlier file. If this file is wrong, correct it. To apply "

@@ -33,19 +33,27 @@ static json_t *description(const struct meta_key *key)
                         doc != NULL ? " " : "", doc != NULL ? doc : "");
 }
 
-static json_t *broker_entry(struct meta_key key)
+static json_t *dynamic_level(const struct meta_key *key)
 {
-    return json_pack("{s:s, s:s, s:o, s:s, s:o, s:s?, s:s?}", "kind", "broker", "name",
-                     key.info.name, "documentation", description(&key), "type",
-                     types[key.info.type], "values", valid_values(&key), "default",
-                     key.info.default_value, "kafka_default", key.kafka_default);
+    return key->level != 0 ? json_sprintf("%d", key->level) : json_null();
 }
 
-static json_t *dynamic_entry(const char *kind, const struct meta_topic_key_info *key)
+static json_t *broker_entry(struct meta_key key)
 {
-    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?}", "kind", kind, "name", key->name,
-                     "documentation", key->doc, "type", types[key->type], "default",
-                     key->default_value, "broker_key", key->broker_name);
+    return json_pack("{s:s, s:s, s:o, s:s, s:o, s:s?, s:s?, s:o}", "kind", "broker", "name",
+                     key.info.name, "documentation", description(&key), "type",
+                     types[key.info.type], "values", valid_values(&key), "default",
+                     key.info.default_value, "kafka_default", key.kafka_default, "dynamic_level",
+                     dynamic_level(&key));
+}
+
+static json_t *dynamic_entry(const char *kind, const struct meta_key *key)
+{
+    const struct meta_topic_key_info *info = &key->info;
+    return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?, s:o}", "kind", kind, "name", info->name,
+                     "documentation", info->doc, "type", types[info->type], "default",
+                     info->default_value, "broker_key", info->broker_name, "dynamic_level",
+                     dynamic_level(key));
 }
 
 static json_t *refused_if(const struct srv_refused_key *key)
@@ -71,10 +79,10 @@ json_t *srv_key_catalog(void)
         (void)json_array_append_new(list, broker_entry(meta_setting_at(i)));
     for (int i = 0; i < META_TOPIC_KEY_COUNT_; i++)
         (void)json_array_append_new(
-            list, dynamic_entry("topic", meta_topic_key_info((enum meta_topic_key)i)));
+            list, dynamic_entry("topic", meta_topic_key_def((enum meta_topic_key)i)));
     const struct meta_key *group = meta_group_keys(&count);
     for (size_t i = 0; i < count; i++)
-        (void)json_array_append_new(list, dynamic_entry("group", &group[i].info));
+        (void)json_array_append_new(list, dynamic_entry("group", &group[i]));
     const struct srv_refused_key *refused = srv_refused_keys(&count);
     for (size_t i = 0; i < count; i++)
         (void)json_array_append_new(list,

@@ -11,6 +11,7 @@
  *   documentation  the meaning, the remedy (refused) or the reason (ignored)
  *   type, values, default, kafka_default
  *   broker_key     of a topic or group key: the broker key that sets its default
+ *   dynamic_level  of a key that can change at run time: the kvorum.version that a change needs
  *   refused_if     of a refused key: when it stops the start */
 json_t *srv_key_catalog(void);
 

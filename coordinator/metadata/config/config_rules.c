@@ -8,6 +8,7 @@
 #include "coordinator/metadata/extension.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/config/store_configs.h"
+#include "proto/base/assert.h"
 
 struct meta_verdict meta_need_level(const struct meta_image *image, struct kb_arena *arena,
                                     int16_t level)
@@ -25,14 +26,29 @@ static struct meta_verdict need_level(const struct meta_config_target *t, int16_
     return meta_need_level(t->c->image, t->arena, level);
 }
 
+static struct meta_verdict check_key_level(const struct meta_image *image, struct kb_arena *arena,
+                                           const struct meta_key *k, const char *name)
+{
+    KB_ASSERT(k->level >= META_KVORUM_V1);
+    if (meta_kvorum_at_least(image, k->level))
+        return meta_fine();
+    return meta_refuse(
+        arena, KW_UNSUPPORTED_VERSION,
+        "%.128s needs kvorum.version %d: upgrade every node, then run kvorum feature upgrade", name,
+        k->level);
+}
+
 struct meta_verdict meta_check_topic_level(const struct meta_image *image, struct kb_arena *arena,
                                            const struct meta_configs *configs)
 {
-    if (meta_configs_get(configs, meta_topic_key_info(META_DELIVERY_DELAY_MS)->name) != NULL)
-        return meta_need_level(image, arena, META_KVORUM_V9);
-    return meta_configs_get(configs, META_INTERNAL_SEGMENT_BYTES) != NULL
-               ? meta_need_level(image, arena, META_KVORUM_V8)
-               : meta_fine();
+    struct meta_verdict v = meta_fine();
+    for (size_t i = 0; i < configs->count && v.error == KW_NONE; i++) {
+        const char *name = configs->entries[i].name;
+        const struct meta_key *k = meta_key_find(META_RESOURCE_TOPIC, name);
+        KB_ASSERT(k != NULL);
+        v = check_key_level(image, arena, k, name);
+    }
+    return v;
 }
 
 static struct meta_verdict find_topic(struct meta_config_target *t, struct kw_str name)
@@ -142,16 +158,6 @@ static void read_setting(const struct meta_controller *c, const char *name, int6
         (void)meta_parse_long(text, value);
 }
 
-int16_t meta_broker_key_level(const char *name)
-{
-    if (strcmp(name, "offsets.retention.minutes") == 0 || strcmp(name, "kvorum.backup.keep") == 0 ||
-        strcmp(name, "transactional.id.expiration.ms") == 0)
-        return META_KVORUM_V12;
-    bool newer = strcmp(name, META_PER_IP) == 0 || strcmp(name, META_PER_IP_OVERRIDES) == 0 ||
-                 meta_store_key_find(name, NULL) >= 0;
-    return newer ? META_KVORUM_V8 : META_KVORUM_V3;
-}
-
 static struct meta_verdict check_for_broker(const struct meta_config_target *t,
                                             const struct meta_key *k, const char *name,
                                             const char **value)
@@ -171,8 +177,6 @@ static struct meta_verdict check_for_broker(const struct meta_config_target *t,
     struct meta_verdict v = check_value(t->arena, k, value);
     if (v.error == KW_INVALID_CONFIG) /* Kafka's code for a bad broker config */
         v.error = KW_INVALID_REQUEST;
-    if (v.error == KW_NONE && topic_key < 0)
-        return need_level(t, meta_broker_key_level(name));
     /* The only default whose range in Kafka differs from that of the topic config. */
     if (topic_key != META_RETENTION_MS || *value == NULL || !meta_parse_long(*value, &ms))
         return v;
@@ -208,24 +212,15 @@ struct meta_verdict meta_config_check_one(const struct meta_config_target *t, co
                            t->type == META_RESOURCE_TOPIC ? "topic" : "group", name);
     if (*value == NULL)
         return meta_refuse(t->arena, KW_INVALID_REQUEST, "Null value not supported for : %s", name);
-    /* After a rollback, an older release could not remove the key. */
-    if (strstr(name, "streams.") != NULL && !meta_kvorum_at_least(t->c->image, META_KVORUM_V8))
-        return meta_refuse(t->arena, KW_UNSUPPORTED_VERSION,
-                           "%s needs kvorum.version 8: upgrade every node, then run kvorum feature "
-                           "upgrade",
-                           name);
-    if (strcmp(name, "kvorum.share.retry.backoff.ms") == 0 &&
-        !meta_kvorum_at_least(t->c->image, META_KVORUM_V9))
-        return need_level(t, META_KVORUM_V9);
-    if (strcmp(name, "kvorum.stuck.after.ms") == 0 &&
-        !meta_kvorum_at_least(t->c->image, META_KVORUM_V12))
-        return need_level(t, META_KVORUM_V12);
+    struct meta_verdict v = check_key_level(t->c->image, t->arena, k, name);
+    if (v.error != KW_NONE)
+        return v;
     if (t->type == META_RESOURCE_BROKER)
         return check_for_broker(t, k, name, value);
     struct meta_key bounded = *k;
     read_setting(t->c, k->min_name, &bounded.min);
     read_setting(t->c, k->max_name, &bounded.max);
-    struct meta_verdict v = check_value(t->arena, &bounded, value);
+    v = check_value(t->arena, &bounded, value);
     if (v.error == KW_INVALID_CONFIG && t->type == META_RESOURCE_CLIENT_METRICS &&
         k->info.type == META_TYPE_INT)
         v.error = KW_INVALID_REQUEST; /* Kafka's code for a bad interval */
@@ -345,8 +340,6 @@ struct meta_verdict meta_config_check_all(const struct meta_config_target *t,
         return meta_refuse(t->arena, KW_INVALID_CONFIG, "%s", why);
     if (t->type == META_RESOURCE_BROKER)
         return check_address_limits(t, next);
-    struct meta_verdict v = meta_check_topic_level(t->c->image, t->arena, next);
-    if (v.error == KW_NONE)
-        v = check_lower_delay(t, next);
+    struct meta_verdict v = check_lower_delay(t, next);
     return v.error != KW_NONE ? v : meta_extensions_check_configs(t->c, t->arena, t->name, next);
 }

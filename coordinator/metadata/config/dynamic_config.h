@@ -22,9 +22,6 @@ const char *meta_broker_config(const struct meta_image *image, int32_t broker_id
 int64_t meta_broker_config_long(const struct meta_image *image, int32_t broker_id, const char *key,
                                 int64_t fallback);
 
-/* The kvorum.version from which this dynamic key can be set. Older brokers would ignore it. */
-int16_t meta_broker_key_level(const char *name);
-
 /* The groups that have configs, in name order. */
 size_t meta_configured_groups_count(const struct meta_image *image);
 const char *meta_configured_group_at(const struct meta_image *image, size_t i);

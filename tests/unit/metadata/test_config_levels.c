@@ -143,7 +143,7 @@ static int16_t try_create(struct toy *t, const char *key)
     return response.topics[0].error_code;
 }
 
-static void try_keys(struct toy *t, const struct released *row, int16_t level)
+static void try_keys(struct toy *t, const struct released *row, int level)
 {
     const int16_t expected = level >= row->level ? KW_NONE : KW_UNSUPPORTED_VERSION;
     char name[NAME_SIZE];
@@ -162,9 +162,9 @@ START_TEST(released_keys__keep_their_levels)
 {
     struct toy *t = toy_up(3);
     (void)toy_topic(t, "a", "1,2,3", NULL);
-    for (int16_t level = META_KVORUM_V1; level <= META_KVORUM_LATEST; level++) {
+    for (int level = META_KVORUM_V1; level <= META_KVORUM_LATEST; level++) {
         if (level > META_KVORUM_V1)
-            toy_finalize(t, level);
+            toy_finalize(t, (int16_t)level);
         for (const struct released *row = released; row < released_end; row++)
             try_keys(t, row, level);
     }
@@ -192,6 +192,8 @@ static void expect_listed(enum meta_resource type, const char *name)
         return; /* a setting that needs a restart */
     ck_assert_msg(listed_level(type, name) != 0,
                   "Give %s the level of the next release, and add it to released[]", name);
+    ck_assert_msg(k->level == listed_level(type, name), "%s has level %d in its row", name,
+                  k->level);
 }
 
 static void expect_table_listed(enum meta_resource type, const struct meta_key *(*table)(size_t *))
