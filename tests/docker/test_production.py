@@ -1,4 +1,4 @@
-"""deploy/docs/production.md, by its own commands: from empty hosts to a secured cluster, and through a year of its life."""
+"""deploy/docs/production.md and maintenance.md, by their own commands: from empty hosts to a secured cluster, and through a year of its life."""
 import contextlib
 import json
 import os
@@ -21,7 +21,7 @@ from programs import BUILD, ROOT
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="hosts with their own users need root")
 
-MANUAL = read_page(ROOT / "deploy/docs/production.md")
+MANUAL = read_page(ROOT / "deploy/docs/production.md") | read_page(ROOT / "deploy/docs/maintenance.md")
 SETUP = "Setting up a cluster"
 SHOP_PASSWORD = "only-for-tests"
 PATIENT = "--profile prod --timeout 60s"

@@ -14,7 +14,7 @@ from page import read_page
 from pki import Authority
 from programs import BUILD, ROOT
 
-MANUAL = read_page(ROOT / "deploy/docs/production.md")
+MANUAL = read_page(ROOT / "deploy/docs/production.md") | read_page(ROOT / "deploy/docs/maintenance.md")
 SETUP, RESTART = "Setting up a cluster", "Changing settings, and restarting"
 LOGIN = "--profile prod --timeout 60s"
 PASSWORD = "only-for-tests"

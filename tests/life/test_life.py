@@ -83,7 +83,7 @@ def test_a_lost_directory_is_replaced(tmp_path):
     need_node()
     heading = "If `prod` is lost"
     forget, init, keep_old_ca, new_ca, renew, drop_old_ca, set_password, apply = MANUAL[heading]
-    page = (ROOT / "deploy/docs/production.md").read_text()
+    page = (ROOT / "deploy/docs/maintenance.md").read_text()
     with site(tmp_path, Host, 3) as (operator, machines):
         e = Estate(operator, machines)
         e.set_up(3)
