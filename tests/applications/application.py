@@ -13,6 +13,8 @@ from libraries import UNCOMMITTED_MODES
 PARTITIONS = 3
 ANY = -1  # the client chooses the partition
 DENIAL = re.compile("authenticat|authoriz", re.IGNORECASE)
+# kafka-go closes the connection to a coordinator that is gone, and then retries its commit on that connection.
+KAFKA_GO_LOST_COMMIT = re.compile(r"commit: (\w+ tcp \S+ )?use of closed network connection")
 
 
 class CallError(Exception):
@@ -72,7 +74,8 @@ class Application:
         self.account.handled.setdefault(value, time.monotonic())
 
     def on_error(self, text):
-        self.add_problem("crash", text)
+        is_lost_commit = self.library.name == "kafka-go" and KAFKA_GO_LOST_COMMIT.fullmatch(text)
+        self.add_problem("lost commit" if is_lost_commit else "crash", text)
 
     def add_problem(self, kind, text):
         self.account.problems.setdefault(kind, text)

@@ -24,6 +24,8 @@ def expectations(scenario):
             # The modes of a library differ only in their producers, so it is chance which of the consumers was hit.
             for other in (found[other] for other in found if consumer_of(other) == consumer_of(name)):
                 outcome.update({kind: other[kind] for kind in ("repeat", "crash") if kind in other})
+            if "crash" in outcome:  # a recorded error of a consumer allows any other
+                outcome.setdefault("lost commit", outcome["crash"])
             if "error" in outcome:  # the records that failed have no time
                 outcome["seconds"] = max(outcome["seconds"], median(other["seconds"] for other in found.values()))
     return steps

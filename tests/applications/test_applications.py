@@ -124,11 +124,11 @@ def test_no_worse_than_kafka(bench, note, pytestconfig, scenario, settings):
     if scenario is events.outages:
         # kafka-go's commit times out within 5 s if the coordinator is away. On Kafka it has nothing to commit, because all partitions wait.
         for step in ("cut from the others", "host offline"):
-            expected[step]["kafka-go.default"] |= {"crash": "", "repeat": ""}
+            expected[step]["kafka-go.default"] |= {"lost commit": "", "repeat": ""}
     if scenario is events.kill:
         # kafka-go handles records until it notices the loss of its coordinator, and cannot commit them. On Kafka it gets no records,
         # because all partitions wait.
-        expected["coordinator killed"]["kafka-go.default"] |= {"crash": "", "repeat": ""}
+        expected["coordinator killed"]["kafka-go.default"] |= {"lost commit": "", "repeat": ""}
     if scenario in (events.kill, events.proxies):
         expect_quick_failover(expected["coordinator killed"])
 

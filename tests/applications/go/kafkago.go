@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"log"
 	"math/rand"
 	"time"
@@ -84,7 +85,9 @@ func (c *kafkaGoConsumer) poll(ctx context.Context) {
 		if err == nil {
 			say("record", c.name, m.Topic, m.Partition, m.Offset, string(m.Value))
 			if !c.manual {
-				err = c.reader.CommitMessages(context.Background(), m)
+				if err = c.reader.CommitMessages(context.Background(), m); err != nil {
+					err = fmt.Errorf("commit: %w", err)
+				}
 			}
 		}
 		if err != nil && ctx.Err() == nil {
