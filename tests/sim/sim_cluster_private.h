@@ -52,8 +52,10 @@ struct member {
     bool replaced;        /* its disk was */
     bool files_removed;   /* since its disk was last replaced */
     bool files_damaged;   /* so a log cannot be recovered apart from its data directory */
-    size_t damaged;       /* of its replicas, in their own view, at the last look */
-    uint64_t found;       /* replicas that were found damaged once the faults were over */
+    /* Its committed broker epoch when a disk was rolled back, or 0. */
+    uint64_t rolled_back_epoch;
+    size_t damaged;               /* of its replicas, in their own view, at the last look */
+    uint64_t found;               /* replicas that were found damaged once the faults were over */
     struct sim_replicas replicas; /* at the last look */
     struct led led[LED_MAX];
     uint8_t watched_disk[LED_MAX]; /* of the replica that the checkers follow, plus one; 0 none */

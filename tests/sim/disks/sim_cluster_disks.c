@@ -188,6 +188,17 @@ void sim_cluster_restart(struct sim_cluster *c, uint32_t i, enum sim_restart how
         sim_cluster_kill(c, i, how == SIM_RESTART_POWER);
 }
 
+static uint64_t committed_epoch(const struct sim_cluster *c, uint32_t i)
+{
+    return sim_metadata_check_broker_epoch(sim_cluster_metadata(c), (int32_t)i + 1, NULL);
+}
+
+bool sim_cluster_rollback_is_unreported(const struct sim_cluster *c, uint32_t i)
+{
+    uint64_t epoch = c->members[i].rolled_back_epoch;
+    return epoch != 0 && epoch == committed_epoch(c, i);
+}
+
 void sim_cluster_replace_one_disk(struct sim_cluster *c, uint32_t i, uint32_t disk,
                                   const struct sim_disk_copy *copy)
 {
@@ -210,6 +221,7 @@ void sim_cluster_replace_one_disk(struct sim_cluster *c, uint32_t i, uint32_t di
         sim_raft_check_replaced(c->raft, i);
     sim_replica_check_replaced(c->replicas, i);
     m->replaced = true;
+    m->rolled_back_epoch = copy != NULL ? committed_epoch(c, i) : 0;
     m->files_removed = false;
 }
 

@@ -34,6 +34,8 @@ bool sim_cluster_disk_works(const struct sim_cluster *c, uint32_t i, uint32_t di
  * with one disk per node, because that disk is never offline, and a start repeats a read that has
  * failed in its first survey. */
 bool sim_cluster_disks_work(const struct sim_cluster *c, uint32_t i);
+/* A disk was rolled back, and no registration of the node has been committed since. */
+bool sim_cluster_rollback_is_unreported(const struct sim_cluster *c, uint32_t i);
 
 enum sim_restart { SIM_RESTART_KILL, SIM_RESTART_POWER, SIM_RESTART_STOP };
 /* Ends the node in this way and starts it as soon as it is down. */

@@ -78,15 +78,12 @@ static bool has_copy(void *arg, const struct sim_directory_move *move)
     struct sim_disk *to = sound_disk(host, move->to);
     struct sim_dir log;
     struct sim_dir copy;
-    if (to == NULL)
+    /* A move may commit after its broker has died, and has got an older copy of either disk. The
+     * next registration reports the rollback, and R16 checks the replica's eligibility then. */
+    if (to == NULL || sim_cluster_rollback_is_unreported(c->cluster, (uint32_t)move->id - 1))
         return true;
     if (!find_log(to, move, true, &copy))
         return false;
-    /* A move may commit after its broker has died, and has got an older copy of the old disk. */
-    uint32_t node = (uint32_t)move->id - 1;
-    if (sim_cluster_disk_was_replaced(c->cluster, node) &&
-        !sim_cluster_is_running(c->cluster, node))
-        return true;
     bool has_log = from != NULL && find_log(from, move, false, &log);
     for (size_t i = 0; has_log && i < sim_dir_count(&log); i++) {
         struct sim_dir_entry file = sim_dir_at(&log, i);
