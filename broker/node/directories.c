@@ -190,8 +190,10 @@ static void on_open(void *arg, struct log_dir *store, int result, const char *re
         return;
     }
     d->store = log_dir_free(store);
-    /* These three say nothing against the disk, and the operator must decide. */
-    bool refused = result == -KB_EBUSY || result == -KB_EINVAL || result == -KB_EUNSUPPORTED;
+    /* The following errors do not mean that the disk has failed, so the start ends and the operator
+     * must decide. */
+    bool refused = result == -KB_EBUSY || result == -KB_EINVAL || result == -KB_EFOREIGN ||
+                   result == -KB_EUNSUPPORTED;
     if (refused || !slot_of(d)->known || !node_dir_take_offline(d, reason))
         end_start(all, result, kb_strdup(reason));
     else

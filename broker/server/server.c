@@ -253,7 +253,7 @@ static bool is_refusal(int result)
 {
     return result == -KB_EADDRINUSE || result == -KB_EINVAL || result == -KB_EBUSY ||
            result == -KB_EPERM || result == -KB_ENOENT || result == -KB_EEXIST ||
-           result == -KB_EUNSUPPORTED;
+           result == -KB_EUNSUPPORTED || result == -KB_EFOREIGN;
 }
 
 static void explain(const struct process *p, int result, const char *reason)
@@ -270,7 +270,7 @@ static void explain(const struct process *p, int result, const char *reason)
                       "kvorum server: %s. This process is user %d, group %d: give them the right "
                       "to write there (chown), or change log.dirs=.\n",
                       reason, (int)geteuid(), (int)getegid());
-    else if (p->config->container && strstr(reason, "so that no data is mixed") != NULL)
+    else if (result == -KB_EFOREIGN && p->config->container)
         (void)fprintf(stderr,
                       "kvorum server: %s Compose gives a new container the anonymous volume of the "
                       "old one. To delete its data: docker compose up -V\n",

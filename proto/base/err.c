@@ -25,6 +25,7 @@ static const struct {
     [KB_EUNSUPPORTED] = {"KB_EUNSUPPORTED", "not supported"},
     [KB_ECRASHED] = {"KB_ECRASHED", "simulated crash"},
     [KB_ELIMIT] = {"KB_ELIMIT", "budget exhausted"},
+    [KB_EFOREIGN] = {"KB_EFOREIGN", "belongs to another node or cluster"},
 };
 
 static int index_of(int err)

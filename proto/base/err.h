@@ -23,6 +23,7 @@ enum kb_err {
     KB_EUNSUPPORTED, /* a version or feature this build does not speak */
     KB_ECRASHED,     /* simulated crash: the node is gone, unwind without effects */
     KB_ELIMIT,       /* a budget or count is exhausted */
+    KB_EFOREIGN,     /* a data directory belongs to another node or cluster */
     KB_ERR_MAX_
 };
 

@@ -94,7 +94,8 @@ typedef void log_dir_open_fn(void *arg, struct log_dir *dir, int result, const c
  * and remove what deletions left behind: one job. Then fn, once. result 0 with found, or negative
  * with a sentence for people in reason (dir is dead then: free it, also from inside fn):
  *   -KB_EBUSY    another broker holds the lock
- *   -KB_EINVAL   node id or cluster id differ from the configured ones
+ *   -KB_EFOREIGN node id or cluster id differ from the configured ones
+ *   -KB_EINVAL   kvorum.state is older than its copy, or the journal is incomplete
  *   -KB_ECORRUPT meta.properties is damaged, or missing beside logs
  *   -KB_EEXIST   the directory is another program's, or holds a folder that must be moved out
  *   -KB_EUNSUPPORTED a file in it, or in one of its logs, has a newer format */

@@ -206,7 +206,7 @@ static int check_meta(struct dir_start *s)
                                 "that no data is mixed. Use that id, or this node's own data "
                                 "directory.",
                                 s->path, s->meta.node_id, s->node_id);
-        return -KB_EINVAL;
+        return -KB_EFOREIGN;
     }
     if (s->meta.cluster_id[0] != '\0' && s->cluster_id != NULL && s->cluster_id[0] != '\0' &&
         strcmp(s->meta.cluster_id, s->cluster_id) != 0) {
@@ -214,7 +214,7 @@ static int check_meta(struct dir_start *s)
                                 "Refusing to start so that no data is mixed. Use the old id, or an "
                                 "empty data directory.",
                                 s->path, s->meta.cluster_id, s->cluster_id);
-        return -KB_EINVAL;
+        return -KB_EFOREIGN;
     }
     return 0;
 }

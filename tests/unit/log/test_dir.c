@@ -182,13 +182,13 @@ START_TEST(open__refuses_what_is_not_its_own)
 
     l.options.node_id = 2;
     ck_assert(life_open(&l));
-    ck_assert_int_eq(l.result, -KB_EINVAL);
+    ck_assert_int_eq(l.result, -KB_EFOREIGN);
     ck_assert_ptr_nonnull(strstr(l.reason, "node 1"));
     life_end(&l, true);
     l.options.node_id = 1;
     l.options.cluster_id = "cluster-two";
     ck_assert(life_open(&l));
-    ck_assert_int_eq(l.result, -KB_EINVAL);
+    ck_assert_int_eq(l.result, -KB_EFOREIGN);
     ck_assert_ptr_nonnull(strstr(l.reason, "cluster-one"));
     life_end(&l, true);
     l.options.cluster_id = "cluster-one";

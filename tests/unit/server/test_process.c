@@ -50,7 +50,7 @@ static void on_timer(void *arg)
     else if (strcmp(s->mode, "unresolved") == 0)
         s->started(s->arg, -KB_EUNREACHABLE, "cannot listen on h:9");
     else if (strcmp(s->mode, "foreign") == 0)
-        s->started(s->arg, -KB_EINVAL, "d belongs to cluster x.");
+        s->started(s->arg, -KB_EFOREIGN, "d belongs to cluster x.");
     else if (strcmp(s->mode, "forbidden") == 0)
         s->started(s->arg, -KB_EPERM, "d: not permitted");
     else if (strcmp(s->mode, "broken") == 0)
