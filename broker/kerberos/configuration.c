@@ -9,7 +9,7 @@
 
 enum { DEPTH_MAX = 3 };
 
-/* These return NULL or a new error message. */
+/* The following checks return NULL or a new error message. */
 static char *check_includes(const char *path, int depth);
 
 static char *check_directory(const char *path, int depth)

@@ -27,7 +27,8 @@ size_t sch_push(struct sch_walk *w, const char *name);
 size_t sch_push_index(struct sch_walk *w, size_t index);
 void sch_pop(struct sch_walk *w, size_t mark);
 
-/* These charge a limit, and return false once the walk has stopped. */
+/* The following functions count work against a limit, and return false once the walk has
+ * stopped. */
 bool sch_step(struct sch_walk *w, size_t bytes); /* one step, and one more for each 16 bytes */
 bool sch_count_element(struct sch_walk *w, size_t name_bytes);
 bool sch_descend(struct sch_walk *w); /* after true, the caller decrements `depth` */

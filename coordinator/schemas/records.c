@@ -183,7 +183,8 @@ static void note_id(struct reg_shard *s, int64_t id)
         s->stats.highest_id = (int32_t)id;
 }
 
-/* Its writer may have given the id although jansson refuses the value, as for a lone surrogate. */
+/* Notes the id of a value that jansson refuses, as it does for a lone surrogate, because the
+ * record's writer may have given that id out. */
 static void note_id_of_unreadable(struct reg_shard *s, struct kb_view value)
 {
     static const char name[] = "\"id\":";

@@ -16,7 +16,8 @@
 #define KC_LEVEL_REVERSAL 9
 #define KC_LEVEL_ROLES 9
 #define KC_LEVEL_GROUP_HANDOVER 13
-/* These store nothing, so a node needs to support the level, but it need not be finalized. */
+/* The following features store nothing, so a node needs to support the level, but the level need
+ * not be finalized. */
 #define KC_LEVEL_CLIENT_USAGE 11
 #define KC_LEVEL_UNREAD_RECORDS 11
 

@@ -12,7 +12,7 @@
 /* The replicas in one directory. */
 struct kc_directory_load {
     size_t replicas, leaders;
-    size_t own_replicas, own_leaders; /* those of the topic that is being placed */
+    size_t own_replicas, own_leaders; /* the counts for the topic that is being placed */
 };
 /* Whether directory a rather than b should get a new replica, if both have room for it. */
 bool kc_directory_is_lighter(const struct kc_directory_load *a, const struct kc_directory_load *b,

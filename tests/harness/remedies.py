@@ -3,7 +3,7 @@ import re
 
 from page import run_in_cluster
 
-# These only show something.
+# The commands that only show something.
 READ_ONLY = {"acl check", "backup ls", "backup status", "backup verify", "client ls", "config explain", "consume", "dir ls", "events",
              "group describe", "group ls", "health", "log dump", "mirror status", "node can-stop", "quorum status", "status", "stray ls", "top",
              "schema verify", "topic describe", "topic ls", "trash ls", "txn describe", "txn find-hanging", "txn ls"}

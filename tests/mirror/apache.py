@@ -12,7 +12,7 @@ from load import wait_until
 HERE = Path(__file__).resolve().parent
 ECOSYSTEM = HERE.parent / "ecosystem"
 START_S = 300
-# These differ from Kvorum's defaults, so a copy must get them as topic configs.
+# Settings that differ from Kvorum's defaults, so a copy must get them as topic configs.
 DEFAULTS = {"log.retention.hours": 1000, "message.max.bytes": 3000000, "log.cleaner.delete.retention.ms": 123456789}
 
 

@@ -11,7 +11,8 @@
 int cli_share_group_reset(struct cli_client *c, struct kb_arena *arena, struct cli_group *g,
                           const int64_t *offsets, int16_t *ret_errors, struct cli_request *r);
 
-/* These take one group of a response. They leave g->about NULL if it is not of their type. */
+/* Each of the following functions takes one group of a response, and leaves g->about NULL if the
+ * group is not of its type. */
 int cli_classic_group_take(struct kb_arena *arena, struct cli_group *g,
                            const struct kw_describe_groups_response_group *from);
 int cli_consumer_group_take(struct kb_arena *arena, struct cli_group *g,

@@ -5,7 +5,7 @@
 
 #include "broker/cli/apply/document.h"
 
-/* These return false with the first error, and the state must then not be used. */
+/* The following functions return false at the first error, and the state must then not be used. */
 
 /* Adds the items of the file s->path. */
 bool apply_file_parse(struct kb_view text, struct apply_state *s, struct apply_error *e);

@@ -59,7 +59,7 @@ static bool check_keys(struct reader *r, const struct apply_node *map, const cha
     return true;
 }
 
-/* This and the next two leave *ret alone if the node is missing. */
+/* take_text and the next two functions leave *ret alone if the node is missing. */
 static bool take_text(struct reader *r, const struct apply_node *n, const char **ret)
 {
     if (n == NULL)

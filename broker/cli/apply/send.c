@@ -179,7 +179,7 @@ static struct kw_alter_client_quotas_request_entry quota_entry(struct kb_arena *
     return e;
 }
 
-/* This and the next two get one change at a time. */
+/* alter_quotas and the next two functions get one change at a time. */
 static int alter_quotas(struct batch *b)
 {
     struct kw_alter_client_quotas_request_entry entry = quota_entry(&b->arena, b->changes[0]);

@@ -66,7 +66,8 @@ struct apply_state {
 
 void apply_state_init(struct apply_state *s);
 void apply_state_release(struct apply_state *s);
-/* These copy the texts. The result is valid until the next item of its kind is added. */
+/* The apply_add functions copy the texts. The result is valid until the next item of its kind is
+ * added. */
 struct apply_item *apply_add(struct apply_state *s, enum apply_kind kind, struct kw_str name,
                              unsigned line);
 struct apply_item *apply_add_quota(struct apply_state *s, const struct kw_str entity[APPLY_PARTS],

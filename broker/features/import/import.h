@@ -54,8 +54,9 @@ void import_read_space(struct node_task *t, struct import_space *ret);
 bool import_ensure_offsets_topic(struct node *n);
 bool import_ensure_share_topic(struct node *n);
 
-/* These build a request in an arena that does not refuse. It borrows the ids and the metadata. An
- * offset belongs to the last group. All groups of a request must have the same shard. */
+/* The following functions build a request in an arena that does not refuse. The request borrows the
+ * ids and the metadata. An offset belongs to the last group. All groups of a request must have the
+ * same shard. */
 void import_add_group(Kvorum__MirrorPeerRequest *q, struct kb_arena *arena, struct kw_str id,
                       bool share);
 struct import_offset {

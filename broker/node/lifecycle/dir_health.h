@@ -28,7 +28,8 @@ bool node_dir_health_any_full(const struct node *n);
 void node_dir_epochs_write(struct node *n, void (*fn)(struct node *n));
 bool node_dir_epochs_durable(const struct node *n);
 
-/* These fill in the fields about disks. The messages borrow from the node and the arena. */
+/* The following functions fill in a request's fields about disks. The messages borrow from the node
+ * and the arena. */
 void node_dirs_describe(struct node *n, struct kb_arena *arena, Kvorum__RegisterRequest *q);
 void node_dirs_describe_health(struct node *n, struct kb_arena *arena, Kvorum__HeartbeatRequest *q);
 /* Shows the controller's verdicts on slow disks, and acts on them. */

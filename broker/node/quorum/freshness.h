@@ -6,7 +6,7 @@
 #include "broker/node/base/state.h"
 
 enum node_freshness {
-    /* These say nothing about the present: they stay true on an isolated broker. */
+    /* The first two facts say nothing about the present: they stay true on an isolated broker. */
     NODE_IMAGE_JOINED,    /* the image has all that was committed before this process started */
     NODE_IMAGE_CAUGHT_UP, /* JOINED, and the broker has been unfenced once */
     /* The next four facts need a registration, and end when the controller is lost. */

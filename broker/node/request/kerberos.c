@@ -9,7 +9,7 @@ struct node_kerberos {
     TAILQ_HEAD(, node_kerberos_step) waiting;
     struct node_kerberos_step *running; /* NULL also once it is cancelled */
 
-    /* These belong to the job. login is NULL while none runs. */
+    /* The following members belong to the job. login is NULL while no job runs. */
     struct ks_gssapi_login *login;
     struct kb_buf message;
     struct kb_buf reply;

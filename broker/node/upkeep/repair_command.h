@@ -14,8 +14,8 @@ typedef void node_repair_command_fn(void *arg, int result, const struct log_loss
 /* Is the log open, with a known end? The functions below need that. */
 bool node_repair_command_can_run(const struct node_partition *p);
 
-/* These start a command, which frees itself after fn. NULL, and fn is not called: too many commands
- * are running. */
+/* The following functions start a command, which frees itself after fn. If too many commands are
+ * running, they return NULL and do not call fn. */
 
 /* Read the whole log; or, with salvage, search its known ranges for intact batches. */
 struct node_repair_command *node_repair_search(struct node_partition *p, bool salvage,

@@ -32,7 +32,7 @@ struct group_share *group_share_of(const struct group *g);
 struct group_share_member *group_share_member(const struct group *g, struct kw_str id);
 size_t group_share_member_bytes(const struct group_share_member *m);
 uint64_t group_share_hash(const struct kw_str *names, int32_t count);
-/* These find or create. Values are copied. */
+/* The following functions find an object or create it. Values are copied. */
 struct group *group_share_add(struct group_shard *s, struct kw_str id);
 void group_share_set_metadata(struct group *g, struct kw_str member_id,
                               const struct kw_share_group_member_metadata_value *v);

@@ -48,7 +48,8 @@ const struct meta_quota *meta_quota_resolve(const struct meta_image *image,
                                             enum meta_quota_kind kind, struct kw_str user,
                                             struct kw_str client_id);
 
-/* These return 0 or -KB_ENOMEM. The description borrows from the image, the others from req. */
+/* The following functions return 0 or -KB_ENOMEM. The description borrows from the image, and the
+ * other responses from req. */
 int meta_describe_quotas(const struct meta_image *image,
                          const struct kw_describe_client_quotas_request *req,
                          struct kb_arena *arena, struct kw_describe_client_quotas_response *ret);

@@ -85,7 +85,8 @@ struct log_journal_debt log_journal_debt(struct log_journal *j, const char *dir)
 /* Only the fence, for entries whose segments are synced. `sequence` is that of an earlier debt, and
  * no fence of the log may be higher. j may be NULL. */
 struct log_journal_debt log_journal_debt_below(const struct log_journal *j, uint64_t sequence);
-/* These sync a segment, so that no checkpoint passes a failure. Only in a job on KB_LANE_FILES. */
+/* The following functions sync a segment and record a failure, so that no checkpoint passes it.
+ * Call them only in a job on KB_LANE_FILES. */
 int log_journal_segment_sync(struct kb_fs *fs, struct log_journal *j, const char *path);
 int log_journal_debt_sync(struct kb_fs *fs, const struct log_journal_debt *debt);
 /* Voids the entries, before the positions that they name get other contents. In any job. */

@@ -23,7 +23,7 @@ struct direct_conn *direct_open(const char *host, uint16_t port);
 void direct_close(struct direct_conn *c);
 /* In the newest version, with the client id "test". */
 void direct_send(struct direct_conn *c, int16_t api_key, const void *request);
-/* These return the response, or NULL if the connection closes. */
+/* The following functions return the response, or NULL if the connection closes. */
 void *direct_wait(struct direct_conn *c);
 void *direct_call(struct direct_conn *c, int16_t api_key, const void *request);
 

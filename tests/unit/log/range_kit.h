@@ -20,7 +20,7 @@ struct rk_place rk_place(const struct lw *l, size_t batch);
 void rk_flip(struct lw *l, const struct rk_place *place, size_t byte);
 void rk_zero(struct lw *l, const struct rk_place *place, size_t size);
 
-/* These wait for the result. */
+/* The following functions wait for the result. */
 int rk_find(struct lw *l, uint32_t flags);
 /* Install batches [first, end) of the model. */
 int rk_install(struct lw *l, size_t first, size_t end);

@@ -35,9 +35,9 @@ void fleet_end(void);
 void fleet_start(const char *ids);
 void fleet_kill(const char *ids);
 void fleet_run_for(uint64_t ms);
-/* These nodes come to run, all in one cluster. */
+/* Asserts that the given nodes come to run, all in one cluster. */
 void fleet_expect_cluster(const char *ids);
-/* These nodes still belong to no cluster after FLEET_WAIT_MS. */
+/* Asserts that the given nodes still belong to no cluster after FLEET_WAIT_MS. */
 void fleet_expect_waiting(const char *ids);
 /* Some node has logged a warning or an error with this text. */
 bool fleet_logged(const char *text);

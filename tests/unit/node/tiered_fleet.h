@@ -26,7 +26,7 @@ void tiered_begin_at(uint64_t seed, int16_t level_max);
         fleet_run_for(20);                                                                         \
     }
 
-/* These wait until there is one. */
+/* The following functions wait until there is a node with the role that they return. */
 struct node *tiered_controller(void);
 struct node_partition *tiered_leader(void);
 /* Commits a command of that controller. */

@@ -3,7 +3,7 @@
 
 #include "broker/admin/util/util.h"
 
-/* These print their errors and return the exit code. */
+/* The following functions print their errors and return the exit code. */
 
 int cli_client_ls(const struct cli_args *args);
 int cli_client_disconnect(const struct cli_args *args);

@@ -7,7 +7,7 @@
 
 /* Whether a row has an unread record of a known age. */
 bool cli_group_has_age(const struct cli_group *g);
-/* These add members to the object of a partition or of a group. */
+/* The following functions add members to the JSON object of a partition or of a group. */
 void cli_stuck_describe_row(const struct cli_group_row *row, json_t *object);
 void cli_stuck_describe_group(const struct cli_group *g, json_t *object);
 /* The first few stuck partitions, with their members, and the command that prints the records. */

@@ -71,7 +71,7 @@ struct cli_repair_replica *cli_repair_next_loss(const struct cli_repair *r,
 
 /* ---- repair_print.c ---- */
 
-/* These print nothing with -o json. */
+/* The following functions print nothing with -o json. */
 void cli_repair_print_plan(const struct cli_repair *r);
 void cli_repair_print_accepted(const struct cli_repair *r);
 void cli_repair_print_given_up(const struct cli_repair *r);
