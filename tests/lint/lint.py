@@ -278,7 +278,8 @@ def main():
              ("variables", variables(build)), ("headers", headers(build)), ("sizes", sizes()), ("format", formatted()),
              ("system", system_headers(build)), ("policy", policy()), ("names", names()), ("requests", requests()),
              ("unfinished", unfinished()), ("includes", sublayers.check_includes(files(".c", ".cc", ".h", ".hh"))),
-             ("calls", sublayers.check_calls(build)), ("ruff", new_code.ruff()), ("mypy", new_code.mypy(build)),
+             ("calls", sublayers.check_calls(build)), ("comments", new_code.comments()),
+             ("ruff", new_code.ruff()), ("mypy", new_code.mypy(build)),
              ("shellcheck", new_code.shellcheck()), ("links", references.check_links(files(""))),
              ("citations", references.check_citations(files(""))), ("reach", reach.check(build, files(""))),
              ("differences", differences.check()), ("map", reach.check_map())]

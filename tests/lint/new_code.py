@@ -1,6 +1,7 @@
 """The usual linter of each language, for the files that were added after the first release."""
 import functools
 import os
+import re
 import subprocess
 import sys
 
@@ -9,6 +10,7 @@ from needs import PRELUDE
 
 FIRST_RELEASE = "e1ff2496"
 NAMED = os.environ.get("LINT_FILES", "").split()  # if there are any, only these are checked
+OPENING_PRONOUN = re.compile(r'(?:^|\s)(/\*+|"""|//|#) ?(it|its|that|they|their|those)(?![\w-])', re.IGNORECASE)
 
 
 class NoHistory(Exception):
@@ -48,6 +50,18 @@ def findings(command, paths):
     result = subprocess.run([*command, *paths], capture_output=True, text=True, check=False)
     if result.returncode != 0:
         yield from (result.stdout + result.stderr).splitlines() or [f"exit status {result.returncode}"]
+
+
+def comments():
+    """A comment names its subject, instead of beginning with a pronoun."""
+    for path in new_files(".c", ".cc", ".h", ".hh", ".proto", ".py", ".sh"):
+        with open(path, encoding="utf-8") as f:
+            lines = f.read().splitlines()
+        for number, (previous, line) in enumerate(zip(["", *lines], lines, strict=False), 1):
+            found = OPENING_PRONOUN.search(line)
+            continues = found and found[1] in ("//", "#") and all(text.lstrip().startswith(found[1]) for text in (previous, line))
+            if found and not continues:
+                yield f'{path}:{number}: name the subject instead of beginning the comment with "{found[2]}"'
 
 
 def ruff():
