@@ -65,7 +65,7 @@ static void report_limits(const Kvorum__StatusResponse *s, bool problems, json_t
     }
 }
 
-/* Leaves out the notice with the key `except`. */
+/* Adds a node's notices to the list, except the one with the key `except`. */
 static void report_notices(const Kvorum__StatusResponse *s, bool problems, const char *except,
                            json_t *list)
 {

@@ -29,7 +29,8 @@ struct cli_local {
     bool (*ignores)(int8_t resource_type, const char *key);
     char *(*settings_error)(const char *path); /* as described for srv_local_settings_error */
     char *(*other_default)(void);              /* as described for srv_local_other_default */
-    const char *(*parse_credential)(const char *text, struct ks_credential *ret); /* static */
+    /* Returns NULL, or a static error message. */
+    const char *(*parse_credential)(const char *text, struct ks_credential *ret);
 };
 /* local must outlive all commands. Without it there is no address and no key. */
 void cli_local_set(const struct cli_local *local);

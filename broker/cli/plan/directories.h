@@ -16,7 +16,7 @@ struct plan_directory {
     int64_t reserved_bytes;
     /* Directories with the same id share their free space; 0 = a volume of its own. */
     int64_t volume_id;
-    int64_t total_bytes; /* of its volume; 0 or less = unknown */
+    int64_t total_bytes; /* the size of the directory's volume; 0 or less = unknown */
 };
 
 struct plan_replica {

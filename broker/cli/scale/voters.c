@@ -1,5 +1,5 @@
-/* kvorum quorum add and remove, and the votes in the plans of other commands. Raft changes one
- * voter at a time. */
+/* Implements kvorum quorum add and remove, and the changes of voters in the plans of other
+ * commands. Raft changes one voter at a time. */
 #include <sys/param.h>
 
 #include "broker/admin/report/weakness.h"

@@ -326,7 +326,7 @@ static void add_host(struct init *x, size_t index)
     (void)kb_free(folder);
 }
 
-/* Folders that lack the first users get those of the newest host that has them. */
+/* Folders that lack the file first-users get that of the newest host that has one. */
 static bool choose_first_users(struct init *x)
 {
     const struct setup_cluster *s = &x->cluster;

@@ -177,7 +177,7 @@ struct mirror_link {
     uint64_t took_ms; /* how long the last fetch took if it had records; else 0 */
     struct kb_timer *hold_timer;
 
-    /* fetch_pace.c */
+    /* The following members belong to fetch_pace.c. */
     struct mirror_window window;
     uint64_t batch_bytes; /* about the largest batch in the last responses */
     uint64_t not_before_ms;

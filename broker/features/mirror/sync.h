@@ -46,7 +46,7 @@ struct mirror_sync_report {
     /* Groups whose handover waits; with used_here, for an operator. */
     struct mirror_notes waiting_groups;
     struct mirror_promoted_report promoted;
-    struct kb_map sizes; /* see mirror_source_bytes */
+    struct kb_map sizes; /* the sizes of the source's partitions, for mirror_source_bytes */
 };
 /* NULL unless this broker polls for the mirror. Valid until the next event. */
 const struct mirror_sync_report *node_mirror_sync_report(const struct node *n, uint64_t mirror_id);

@@ -64,7 +64,7 @@ struct sync_group {
     bool active; /* the group has members */
     /* Set by sync_read_group_offsets. */
     bool is_read;
-    struct sync_group_offset *offsets; /* at the source, for the survey's topics */
+    struct sync_group_offset *offsets; /* the source's offsets for the survey's topics */
     size_t offsets_count;
     struct meta_commits commits; /* covers all topics; unknown if an offset could not be read */
     enum kw_error error;

@@ -30,7 +30,8 @@ struct tier_folder_listing {
 };
 /* Empties it. Call this before the first request. */
 void tier_folder_listing_begin(struct tier_folder_listing *l, const struct meta_image *image);
-/* Call it after each change of the image, until the listing has been compared. */
+/* Records newly committed markers. Call it after each change of the image, until the listing has
+ * been compared. */
 void tier_folder_listing_follow(struct tier_folder_listing *l, const struct meta_image *image);
 void tier_folder_listing_add(struct tier_folder_listing *l, const char *key);
 void tier_folder_listing_release(struct tier_folder_listing *l);

@@ -41,7 +41,7 @@ struct http_registry_basis {
     const char *constant; /* the body itself; static */
     int32_t id;
     const char *subject; /* in the arena; stands for the subject's versions and settings */
-    int32_t version;     /* with a subject: the one that the caller must be allowed to read */
+    int32_t version;     /* with a subject: the version that the caller must be allowed to read */
 };
 struct http_registry_basis http_registry_basis(const struct http_registry_request *request,
                                                struct kb_arena *arena);

@@ -15,7 +15,8 @@ enum {
 
 struct node_stalls {
     struct node *node;
-    struct kb_map stalled_ms; /* broker id -> when it last reported a stall of TOGETHER_MS */
+    /* Maps a broker id to when that broker last reported a stall of at least TOGETHER_MS. */
+    struct kb_map stalled_ms;
     struct kb_timer *probe_timer;
     uint64_t probing_ms; /* when the probing write under way began; 0 = none is */
     uint64_t probed_ms;  /* when the last committed probing write began */

@@ -14,7 +14,7 @@ struct node_disk_speed {
     struct log_append_totals reported;
     uint64_t wait_us;     /* of the latest sample with appends */
     uint64_t transfer_ms; /* the Raft leadership is not handed over again before */
-    uint64_t tick_ms;     /* of the latest tick */
+    uint64_t tick_ms;     /* when the latest tick ran */
     uint64_t late_ms;     /* the most that a tick was late since the latest sample */
     bool slow;            /* as last shown */
 };

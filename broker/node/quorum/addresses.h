@@ -15,7 +15,7 @@
 
 struct node_quorum;
 
-/* Zero-initialise to start. Only addresses.c writes it. */
+/* Zero-initialise to start. Only addresses.c writes the struct. */
 struct quorum_addresses {
     /* What the start has found in the snapshot and the log, committed or not. */
     struct node_voter_config voters[RAFT_VOTERS_MAX]; /* the newest set; owns the hosts */

@@ -22,7 +22,7 @@ struct node_share_admin_call {
     struct node_share_offset *items; /* of the operation, or the summary */
     size_t count;
     size_t applied, sent;   /* numbers of items */
-    struct detail *details; /* per item of a summary */
+    struct detail *details; /* one for each item of a summary */
     /* Time since the group last renewed a lock in any partition; INT64_MAX: never. */
     int64_t renewed_ms;
     LIST_ENTRY(node_share_admin_call) entries;

@@ -15,7 +15,8 @@ enum { BLOCKED_RETRY_MS = 600000 };
 struct node_compaction {
     struct node_task task;
     uint64_t due_ms;
-    LIST_HEAD(, node_cleaner) cleaners; /* all but the first are in failed directories */
+    /* Running passes. All but the first are stuck in failed directories. */
+    LIST_HEAD(, node_cleaner) cleaners;
     struct node_partition_key *paused;
     size_t paused_count, paused_capacity;
 };

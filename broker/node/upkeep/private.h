@@ -58,7 +58,8 @@ struct node_upkeep {
     struct node_savepoints *savepoints;
     struct node_scrub *scrub;
     struct node_repairs *repairs;
-    LIST_HEAD(, upkeep_failure) lasting[UPKEEP_WORKS_]; /* failures.c */
+    /* failures.c: the failures that persist, by kind of work. */
+    LIST_HEAD(, upkeep_failure) lasting[UPKEEP_WORKS_];
     uint64_t early_trim_ms[KB_DISKS_MAX]; /* by disk: when node_trim_early looks again */
     bool trim_wanted[KB_DISKS_MAX];       /* by disk: one of its logs may have trim.wanted */
 };

@@ -49,7 +49,7 @@ struct srv_bucket_setting {
     const char *name;   /* for people */
     const char *prefix; /* of every key; may be empty */
     uint32_t timeout_ms;
-    uint32_t idle_ms; /* after which an idle thread ends, and closes its connection */
+    uint32_t idle_ms; /* the idle time after which a thread ends, and closes its connection */
 
     const char *directory;
     const char *record_path; /* a local file that says which directory has held objects, or NULL */

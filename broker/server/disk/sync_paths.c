@@ -10,8 +10,8 @@
 #include "broker/server/disk/volume_private.h"
 #include "proto/base/err.h"
 
-/* Fewer paths are synced one by one. A batch of this size comes from creating many logs, so no
- * append is waiting for it. */
+/* Fewer paths are synced one by one. Only bulk work, such as creating or closing many logs, syncs
+ * this many, so no append is waiting for such a batch. */
 enum { PATHS_MIN = 128 };
 
 struct syncs {

@@ -27,7 +27,7 @@ struct log_volume {
     struct log_volume_limits limits;
     uint64_t total_bytes;
     uint64_t free_bytes;
-    bool full; /* appends and new logs are refused; a log that finds no space sets it too */
+    bool full; /* Appends and new logs are refused. A log that finds no space sets this too. */
     /* Copies wait for space (rule 9.17). A copy that is refused space sets this too. */
     bool crowded;
 };
