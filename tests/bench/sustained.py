@@ -88,7 +88,7 @@ def produce_once(who, sizes, partitions, shape, used=None, new_meter=Meter):
 
 
 def awaited_writes(who, sizes):
-    """Such a client leaves the volume almost idle, so short rounds suffice."""
+    """A client that waits for each write leaves the volume almost idle, so short rounds suffice."""
     with Topic(who, 1) as topic:
         for _ in range(sizes.rounds):
             cloud.settle()

@@ -1,4 +1,4 @@
-"""Divides the bytes that the first cloud volume takes by kind, from the kernel's trace of block requests. It needs root."""
+"""Breaks down the bytes written to the first cloud volume by their kind, from the kernel's trace of block requests. Needs root."""
 import bisect
 import collections
 import contextlib

@@ -126,5 +126,5 @@ def test_live_writes_wait_for_little_of_another_topics_backlog(bench, note):
         took.append(time.monotonic() - sent)
         time.sleep(0.005)
     note(f"{len(took)} writes in {time.monotonic() - began:.1f} s; the first took {took[0]:.2f} s, and the others up to {max(took[1:], default=0):.2f} s")
-    assert len(passed) > 20  # the first waits for what was on the link before
+    assert len(passed) > 20  # the first write waits for what was on the link before
     assert max(passed[1:]) < LINK_BYTES_PER_S

@@ -6,14 +6,15 @@
 enum {
     LIVE_MS = 100,
     PAUSE_FACTOR = 2,
-    CYCLE_MAX_MS = 200, /* a turn and its pause */
-    TURN_MS = 150,      /* for which a turn occupies the link */
+    CYCLE_MAX_MS = 200, /* the longest time for a turn and its pause together */
+    TURN_MS = 150,      /* how long a turn should occupy the link */
     TURN_BYTES_MIN = 16 << 10,
     TURN_BYTES_FIRST = 128 << 10,
     GROWTH_DIVISOR = 8,
 };
 
-/* Nothing is heard of the follower while a response crosses the link. */
+/* Extends least_ms by the link's delay, because nothing is heard of the follower while a response
+ * crosses the link. */
 static uint64_t patience_ms(const struct node_catch_up_pace *pace, uint64_t least_ms)
 {
     return least_ms + 2 * pace->link_ms;
@@ -58,11 +59,13 @@ size_t node_catch_up_turn_bytes(const struct node_catch_up_pace *pace)
 size_t node_catch_up_begin(struct node_catch_up_pace *pace, struct node_catch_up *c,
                            uint64_t now_ms)
 {
-    /* Its batch did not fit behind others, so it comes first in the next response. */
+    /* A read whose batch did not fit behind others is repeated at once, and comes first in the next
+     * response. */
     bool retries = pace->sending == c && c->end_offset == INT64_MAX;
     if (now_ms >= pace->resume_ms || retries) {
         pace->sent_ms = now_ms;
-        pace->resume_ms = now_ms + patience_ms(pace, CYCLE_MAX_MS); /* if it is never reported */
+        /* The deadline applies if the follower never reports the turn as stored. */
+        pace->resume_ms = now_ms + patience_ms(pace, CYCLE_MAX_MS);
         pace->left_bytes = node_catch_up_turn_bytes(pace);
         pace->sent_bytes = 0;
     } else if (now_ms != pace->sent_ms || c->backlog_bytes >= pace->left_bytes) {
@@ -104,7 +107,8 @@ void node_catch_up_arrived(struct node_catch_up_pace *pace, const struct node_ca
     KB_ASSERT(a.sent_ms + a.round_trip_ms <= a.now_ms + 1);
     if (c->was_backlog)
         pace->link_ms = a.now_ms - a.sent_ms;
-    if (a.sent_ms <= pace->awaited_ms) /* producers have waited for it, however long it took */
+    /* Producers have waited for this read, however long it took, so they count as still waiting. */
+    if (a.sent_ms <= pace->awaited_ms)
         pace->live_until_ms = a.now_ms + patience_ms(pace, LIVE_MS);
     if (pace->sending == c)
         fit_turn(pace, a);

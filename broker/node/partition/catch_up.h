@@ -15,33 +15,37 @@
 
 /* One partition of one follower. */
 struct node_catch_up {
-    bool behind;         /* it has a backlog, and no read has reached the high watermark since */
+    /* The follower has a backlog, and no read has reached the high watermark since. */
+    bool behind;
     int64_t from_offset; /* the follower's position when it fell behind */
     int64_t from_hw;
     uint64_t backlog_bytes; /* as last estimated */
-    int64_t end_offset;     /* of the last read; INT64_MAX while a paced one has sent nothing */
-    bool was_backlog;       /* the last read began below the high watermark */
+    /* Where the last read ended; INT64_MAX while a paced one has sent nothing. */
+    int64_t end_offset;
+    bool was_backlog; /* the last read began below the high watermark */
 };
 
 /* All partitions of one follower. */
 struct node_catch_up_pace {
-    uint64_t awaited_ms;                 /* when it last lacked uncommitted records */
-    uint64_t live_until_ms;              /* producers are waiting for this follower until then */
-    const struct node_catch_up *sending; /* the turn's last read, until stored; only compared */
-    uint64_t sent_ms;                    /* when the turn began */
-    uint64_t resume_ms;                  /* when the next one may begin */
-    uint64_t link_ms;                    /* how long the last read of a backlog took to arrive */
-    size_t turn_bytes;                   /* 0: not measured yet */
-    size_t left_bytes, sent_bytes;       /* of this turn */
+    uint64_t awaited_ms;    /* when the follower last lacked uncommitted records */
+    uint64_t live_until_ms; /* producers are waiting for this follower until then */
+    /* The partition of the turn's last read, until the follower has stored it. The pointer is only
+     * compared. */
+    const struct node_catch_up *sending;
+    uint64_t sent_ms;              /* when the turn began */
+    uint64_t resume_ms;            /* when the next turn may begin */
+    uint64_t link_ms;              /* how long the last read of a backlog took to arrive */
+    size_t turn_bytes;             /* 0: not measured yet */
+    size_t left_bytes, sent_bytes; /* of this turn */
 };
 
 struct node_catch_up_arrival {
     uint64_t sent_ms, now_ms;
-    uint64_t round_trip_ms; /* the shortest time between those two, plus 1 */
-    size_t bytes_max;       /* of any read */
+    uint64_t round_trip_ms; /* the least now_ms - sent_ms so far, plus 1 */
+    size_t bytes_max;       /* the size limit of any read */
 };
 
-/* Before a read: about so many bytes lie between offset and the high watermark. */
+/* Call before a read, with an estimate of the bytes between offset and the high watermark. */
 void node_catch_up_lacks(struct node_catch_up *c, int64_t offset, int64_t hw, uint64_t bytes);
 /* The follower lacks uncommitted records of a partition, whether or not they can be sent yet. */
 void node_catch_up_awaited(struct node_catch_up_pace *pace, uint64_t now_ms);
@@ -57,7 +61,7 @@ size_t node_catch_up_begin(struct node_catch_up_pace *pace, struct node_catch_up
 /* The records from offset up to end_offset were sent, paced or not. */
 void node_catch_up_sent(struct node_catch_up_pace *pace, struct node_catch_up *c, int64_t offset,
                         int64_t end_offset, size_t size_bytes, int64_t hw);
-/* The follower has received them. */
+/* Call when the follower has received the records that were last sent. */
 void node_catch_up_arrived(struct node_catch_up_pace *pace, const struct node_catch_up *c,
                            struct node_catch_up_arrival a);
 /* The follower has stored everything below offset. True if that changed resume_ms. */

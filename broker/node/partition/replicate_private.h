@@ -79,7 +79,8 @@ struct session *node_replicate_session(struct node_link *l);
 void node_replicate_respond(struct session *s);
 /* The next response considers this partition. */
 void node_follow_ready(struct follow *f);
-/* The follower asks for what follows the last read. */
+/* Call when the follower asks for the records after the last read, which shows that the read has
+ * arrived. */
 void node_follow_arrived(struct follow *f);
 /* The follower has reported new ends of its log. */
 void node_follow_stored(struct follow *f);

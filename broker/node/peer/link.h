@@ -48,11 +48,11 @@ struct node_link {
     uint64_t heard_ms; /* last frame */
     /* Until this time, the link's last silence may still make the peer close it. */
     uint64_t doubt_until_ms;
-    uint64_t partial_bytes; /* of the next one, at the last look ... */
-    uint64_t growing_ms;    /* ... when it had become more */
+    uint64_t partial_bytes; /* the size of the partly received frame at the last look */
+    uint64_t growing_ms;    /* when that size last grew */
     /* When the peer last said that a large frame is arriving; 0 = never. */
     uint64_t receiving_ms;
-    bool header_checked;    /* of that frame */
+    bool header_checked;    /* the partly received frame's header has been checked */
     bool timed_out;         /* closed by this node, because a response did not come */
     uint64_t owed_since_ms; /* the oldest unanswered call, or the last answer */
     struct kb_map calls;    /* the set of unanswered request ids */

@@ -81,8 +81,8 @@ struct log_journal {
     struct log_saturation saturation;
     struct log_append_totals totals;
     struct task grow;
-    uint64_t file_began_ms;     /* of the current file */
-    enum log_journal_fill fill; /* of the file that is being created */
+    uint64_t file_began_ms;     /* when the current file was begun */
+    enum log_journal_fill fill; /* for the file that is being created */
     uint64_t waiting_bytes;     /* of the appends that are not durable yet */
     struct checkpoint checkpoint;
     struct kb_timer *interval;

@@ -124,7 +124,8 @@ START_TEST(catch_up__gives_small_backlogs_one_turn_together)
         ck_assert(node_catch_up_is_paced(&pace, &c[i], 0, 40, 1000));
         ck_assert_int_eq(node_catch_up_begin(&pace, &c[i], 1000) >= 40000, i < 3);
     }
-    ck_assert_uint_gt(node_catch_up_begin(&pace, &c[2], 1001), 0); /* it had sent nothing */
+    /* The earlier read of this partition sent nothing. */
+    ck_assert_uint_gt(node_catch_up_begin(&pace, &c[2], 1001), 0);
     ck_assert_uint_eq(node_catch_up_begin(&pace, &c[3], 1002), 0);
 }
 END_TEST

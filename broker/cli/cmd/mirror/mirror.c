@@ -149,7 +149,8 @@ static void warn_of_source(const struct cli_mirror_run *run, const Kvorum__Mirro
                   KW_COMMAND("kvorum mirror status %s", run->name));
 }
 
-/* The source's offsets of such a group are out of date, so the mirror does not copy them again. */
+/* Warns of the groups that have been handed over. The source's offsets of such a group are out of
+ * date, so the mirror does not copy them again. */
 static void warn_of_handovers(struct cli_mirror_run *run, const char *topic)
 {
     for (size_t i = 0; i < run->mirror->n_groups; i++) {
