@@ -218,6 +218,10 @@ void sim_loss_operate(struct sim_loss *l)
         if (sim_repair_probe_range(sim_cluster_node(l->o.cluster, i), SIM_LOSS_TOPIC, &range) &&
             range.no_copy && !is_given_up(l, range.from))
             give_up(l, i, &range);
+        /* The topic has no tombstones, but a replica whose log-offsets was torn by a power loss
+         * must assume that compaction has purged some. */
+        else if (l->compacted && sim_cluster_heal(l->o.cluster)->healed_us != 0)
+            sim_repair_force_if_stuck(l->o.cluster, i, SIM_LOSS_TOPIC);
     }
 }
 

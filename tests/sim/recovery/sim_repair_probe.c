@@ -34,6 +34,42 @@ bool sim_repair_probe_has(struct node *n, const char *topic, int64_t offset)
            offset < node_partition_log_end(p) && !log_range_at(node_partition_log(p), offset, NULL);
 }
 
+static struct node_partition *open_replica(struct sim_cluster *cluster, uint32_t node,
+                                           const char *topic)
+{
+    struct node_partition *p = node_partition_find_named(sim_cluster_node(cluster, node),
+                                                         kw_str_of(topic), 0);
+    return node_partition_is_open(p) ? p : NULL;
+}
+
+/* A replica that is not open yet may turn out to be intact. */
+static bool is_whole_isr_corrupt(struct sim_cluster *cluster, const struct node_partition *of,
+                                 const char *topic)
+{
+    const struct meta_partition *m = node_partition_metadata(of);
+    for (size_t i = 0; m != NULL && i < m->isr_count; i++) {
+        const struct node_partition *p = open_replica(cluster, (uint32_t)m->isr[i] - 1, topic);
+        if (p == NULL || !log_has_ranges(node_partition_log(p)))
+            return false;
+    }
+    return m != NULL && m->isr_count > 0;
+}
+
+void sim_repair_force_if_stuck(struct sim_cluster *cluster, uint32_t node, const char *topic)
+{
+    struct node_partition *p = open_replica(cluster, node, topic);
+    struct log_range range;
+    if (p == NULL || node_repair_obstacle(p) != NODE_REPAIR_INCOMPATIBLE ||
+        !node_partition_corrupt_range(p, 0, &range) || !is_whole_isr_corrupt(cluster, p, topic))
+        return;
+    for (uint32_t i = 0; i < sim_cluster_nodes(cluster); i++) {
+        if (sim_repair_probe_has(sim_cluster_node(cluster, i), topic, range.from)) {
+            node_repair_force(p, (int32_t)i + 1);
+            return;
+        }
+    }
+}
+
 struct sim_repair_accept *sim_repair_accept_new(void)
 {
     return kb_new(struct sim_repair_accept);

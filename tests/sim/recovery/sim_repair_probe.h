@@ -15,6 +15,10 @@ bool sim_repair_probe_range(struct node *n, const char *topic, struct sim_range_
 /* Whether the replica has this offset outside its ranges. n may be NULL. */
 bool sim_repair_probe_has(struct node *n, const char *topic, int64_t offset);
 
+/* Does `log repair --from` for the node's replica, if rule 2.15 forbids its repair and every ISR
+ * member is corrupt, so that only an operator can help. All nodes must be running. */
+void sim_repair_force_if_stuck(struct sim_cluster *cluster, uint32_t node, const char *topic);
+
 /* One acceptance at a time. Free it only after the nodes. */
 struct sim_repair_accept;
 struct sim_repair_accept *sim_repair_accept_new(void);
