@@ -437,11 +437,16 @@ struct asked {
     const struct node *node;
     const char *topic;
     int32_t index;
+    bool files_damaged;
 };
 
+/* A batch's CRC does not cover its epoch. So a broker that finds an older epoch file may have to
+ * take the last batch for corrupt, and then serves nothing of it (replication/log/OFFSETS.md). */
 static int32_t epoch_at(void *arg, int64_t offset)
 {
     const struct asked *a = arg;
+    if (a->files_damaged && sim_probe_is_corrupt_at(a->node, a->topic, a->index, offset))
+        return -1;
     return sim_probe_epoch_at(a->node, a->topic, a->index, offset);
 }
 
@@ -453,6 +458,7 @@ static void compare_epochs(struct sim_cluster *c, uint32_t partition)
     asked.topic = c->options.topics->topic[topic].name;
     for (uint32_t i = 0; i < c->options.nodes; i++) {
         asked.node = c->members[i].node;
+        asked.files_damaged = c->members[i].files_damaged;
         if (c->members[i].env != NULL && !sim_env_is_down(c->members[i].env) &&
             !sim_member_has_deleted(&c->members[i], partition))
             sim_replica_check_epochs(c->replicas, i, partition, epoch_at, &asked);

@@ -10,6 +10,7 @@
 #include "coordinator/raft/core.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mem.h"
+#include "replication/log/ranges.h"
 #include "replication/log/dir/dir_text.h"
 #include "replication/log/impl.h"
 #include "replication/replica/internal.h"
@@ -314,6 +315,13 @@ int32_t sim_probe_epoch_at(const struct node *n, const char *topic, int32_t part
         offset >= node_partition_log_end(p))
         return -1;
     return log_epoch_at(node_partition_log(p), offset);
+}
+
+bool sim_probe_is_corrupt_at(const struct node *n, const char *topic, int32_t partition,
+                             int64_t offset)
+{
+    const struct node_partition *p = find_open(n, topic, partition);
+    return p != NULL && log_range_at(node_partition_log(p), offset, NULL);
 }
 
 bool sim_probe_producers_differ(const struct node *a, const struct node *b, const char *topic,

@@ -76,6 +76,9 @@ bool sim_probe_start(const struct node *n, const char *topic, int32_t partition,
 /* The epoch its log knows of an offset; -1 when it has no such open log, or not the offset. */
 int32_t sim_probe_epoch_at(const struct node *n, const char *topic, int32_t partition,
                            int64_t offset);
+/* The node has this offset in a corrupt range. */
+bool sim_probe_is_corrupt_at(const struct node *n, const char *topic, int32_t partition,
+                             int64_t offset);
 /* An idempotent producer as two replicas of a partition know it. */
 struct sim_producer_pair {
     int64_t id;
