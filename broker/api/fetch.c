@@ -346,7 +346,7 @@ static void round_over(struct fetch_op *op)
         enough = false;
     }
     if (enough || op->answer_now || s->count == 0 || s->dropped ||
-        node_now(rq->node) >= deadline_ms || rq->node->state == NODE_STOPPING ||
+        node_now(rq->node) >= deadline_ms || node_is_leaving(rq->node) ||
         !node_waiting_admit(&op->waiting, rq, s->charged_bytes, deadline_ms))
         answer(op);
     else

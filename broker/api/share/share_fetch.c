@@ -145,7 +145,7 @@ static void end_round(struct share_fetch *f)
     const struct share_fetch_round *r = &f->round;
     struct node *n = f->rq->node;
     uint64_t now_ms = node_now(n);
-    bool over = r->failed || now_ms >= f->deadline_ms || n->state == NODE_STOPPING;
+    bool over = r->failed || now_ms >= f->deadline_ms || node_is_leaving(n);
     bool found = f->measuring ? r->more || r->bytes >= (size_t)f->req.min_bytes : r->records > 0;
     if (!over && !found && !node_waiting_admit(&f->waiting, f->rq, 0, f->deadline_ms)) {
         f->deadline_ms = now_ms;

@@ -100,7 +100,7 @@ struct node {
     /* Written by base/. */
     enum node_state state;
     uint64_t tick_ms;             /* last tick, to see standstills (rule 7.3) */
-    uint64_t still_ms;            /* when the last one was seen; 0 none */
+    uint64_t still_ms;            /* when a tick last found a standstill; 0 = never */
     uint64_t paused_ms;           /* read by node_paused_ms */
     uint64_t resumed_ms;          /* read by node_resumed_ms */
     uint64_t last_pause_ms;       /* the length of the longest recent pause, ... */
@@ -125,6 +125,7 @@ struct node {
     /* When the last heartbeat was sent that the controller acknowledged as unfenced (rule 3.7). */
     uint64_t heartbeat_ms;
     uint64_t looked_dead_ms; /* private to timeouts.c */
+    bool awaits_followers;   /* a stop has begun, and waits for the followers (rule 4.16) */
 
     /* Accounting, by any layer. */
     struct kb_flow flow;                /* the memory of clients */
@@ -188,6 +189,12 @@ uint64_t node_resumed_ms(struct node *n, uint64_t now_ms);
 static inline struct log_dir *node_metadata_store(const struct node *n)
 {
     return n->dirs[0].store;
+}
+/* Whether a stop is moving the leaders away, so that a fetch should not wait here. Before that, an
+ * immediate response would only make the consumer ask this broker again. */
+static inline bool node_is_leaving(const struct node *n)
+{
+    return n->state == NODE_STOPPING && !n->awaits_followers;
 }
 static inline uint64_t node_now(struct node *n)
 {

@@ -295,6 +295,7 @@ static void stop_finish(struct node *n)
     if (fn == NULL)
         return;
     y->stopped = NULL;
+    n->awaits_followers = false;
     node_quorum_transfer(n);
     fn(n);
 }
@@ -603,8 +604,11 @@ static void stop_when_handed_over(struct node *n, uint64_t now_ms)
 {
     struct node_lifecycle *y = n->lifecycle;
     uint64_t next_tick_ms = now_ms + NODE_TICK_MS;
-    if (y->want_stop || (next_tick_ms < y->handover_until_ms &&
-                         node_handover_is_awaited(n, y->handover_began_ms, next_tick_ms)))
+    if (y->want_stop)
+        return;
+    n->awaits_followers = next_tick_ms < y->handover_until_ms &&
+                          node_handover_is_awaited(n, y->handover_began_ms, next_tick_ms);
+    if (n->awaits_followers)
         return;
     y->want_stop = true;
     node_calls_cancel(&y->heartbeat);

@@ -192,6 +192,36 @@ START_TEST(stop__waits_for_a_follower_that_keeps_copying)
 }
 END_TEST
 
+static void on_fetched(void *arg, const void *response)
+{
+    *(bool *)arg = true;
+}
+
+START_TEST(stop__lets_a_fetch_wait_while_it_awaits_a_follower)
+{
+    bool fetched = false;
+    stop_on_slow_link(20000);
+    struct kw_fetch_request_partition p = {.current_leader_epoch = -1,
+                                           .fetch_offset = 1,
+                                           .last_fetched_epoch = -1,
+                                           .partition_max_bytes = 1000};
+    struct kw_fetch_request_topic topic = {.topic = KW_STR("orders"),
+                                           .topic_id = partition()->topic->id,
+                                           .partitions = &p,
+                                           .partitions_count = 1};
+    struct kw_fetch_request rq;
+    kw_fetch_request_init(&rq);
+    rq.max_wait_ms = 500;
+    rq.min_bytes = 1;
+    rq.topics = &topic;
+    rq.topics_count = 1;
+    scenario_ask(&s, leader, KW_API_FETCH, &rq, on_fetched, &fetched);
+    ck_assert(!sim_world_run_until_flag(s.world, &fetched, 400));
+    ck_assert(sim_world_run_until_flag(s.world, &fetched, 200));
+    scenario_end(&s);
+}
+END_TEST
+
 START_TEST(stop__moves_its_leaders_in_time_although_a_follower_still_copies)
 {
     stop_on_slow_link(20000);
@@ -281,5 +311,6 @@ UNIT_MAIN("node_handover", return__is_not_forced_and_its_retries_hold_up_no_writ
           move__waits_until_the_successor_has_the_record,
           move__waits_at_most_a_second_for_a_follower, move__waits_at_most_a_second_for_its_leader,
           stop__waits_for_a_follower_that_keeps_copying,
+          stop__lets_a_fetch_wait_while_it_awaits_a_follower,
           stop__moves_its_leaders_in_time_although_a_follower_still_copies,
           failover__does_not_wait_for_a_handover)
