@@ -1,5 +1,6 @@
 """Switching a part of a mirror: handovers of groups, and what reaches the source afterwards."""
 import json
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import history
@@ -123,6 +124,27 @@ def test_a_hidden_topic_is_not_checked(new_cluster, target):
     assert "not checked since its promotion: orders" in mirror("promote", "--topics", "orders")
     assert "it was promoted, and is not checked" in mirror("verify", "--quick")
     assert "orders-0 is not verified" in mirror("verify", "--quick", "--topics", "orders", code=1)
+
+
+def test_a_skipped_topic_stays_reported_while_topics_take_turns(new_cluster, target):
+    source = new_cluster(1, None, "separate-mtls")
+    admin_of(source)("topic", "create", "orders", *(f"old-{i}" for i in range(160)), "-p", "1")
+    admin_of(source)("acl", "allow", "User:mirror", "read,describe-configs", "topic:*")
+    admin_of(source)("acl", "allow", "User:mirror", "describe,describe-configs", "group:*", "cluster")
+    for _ in range(10):
+        fill(source, "orders", range(20000))
+    commit(source, "billing", "orders", 200000)
+    mirror = Mirror(target, source.bootstrap())
+    mirror.write_secrets(source.credentials.java("mirror"))
+    mirror.create("--throttle", "10K")
+    mirror.wait("the backlog holds back the offsets", lambda s: s["offsets_wait_for"] and len(s["topics"]) == 161)
+    admin_of(source)("acl", "deny", "User:mirror", "describe-configs", "topic:old-7")
+    mirror.wait("the topic is skipped", lambda s: s["skipped_topics"])
+    for _ in range(20):
+        status = mirror.status()
+        assert status["offsets_wait_for"]
+        assert [topic["name"] for topic in status["skipped_topics"]] == ["old-7"]
+        time.sleep(0.1)
 
 
 def test_a_consumer_moves_before_its_producer(source, target, copied):

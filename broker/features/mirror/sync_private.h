@@ -91,6 +91,8 @@ void sync_wait_for(struct sync_poll *p, const char *topic, const char *format, .
 void sync_wait_unless_forced(struct sync_poll *p, const char *topic, const char *reason,
                              bool lasting);
 void sync_notes_release(struct mirror_notes *notes);
+/* Whether the last poll reported the topic as skipped, or may have among too many to name. */
+bool sync_was_skipped(const struct sync_poll *p, const struct sync_topic *topic);
 /* Frees the map's values, and leaves it empty. */
 void sync_map_release(struct kb_map *map);
 /* Send p->update to the controller. fn gets p and the result before the task's next step. */

@@ -259,17 +259,6 @@ static void judge_topic(struct sync_poll *p, const struct meta_topic *copy)
         judge_offsets(p, topic, copy);
 }
 
-/* The last poll could not create its copy. */
-static bool was_skipped(const struct sync_poll *p, const struct sync_topic *topic)
-{
-    const struct mirror_notes *notes = &p->poller->report.skipped_topics;
-    for (size_t i = 0; i < notes->count; i++) {
-        if (kw_str_is(notes->items[i].name, topic->name))
-            return true;
-    }
-    return notes->total > notes->count;
-}
-
 enum sync_verdict sync_judge_promotion(struct sync_poll *p)
 {
     const struct meta_image *image = p->task.node->image;
@@ -284,7 +273,7 @@ enum sync_verdict sync_judge_promotion(struct sync_poll *p)
         if (topic->skipped != NULL && !KB_MUTANT("mirror-promote-ignores-clashes"))
             sync_wait_unless_forced(p, topic->name, topic->skipped, true);
         else if (topic->role == SYNC_TOPIC_NEW &&
-                 !(sync_mirror(p)->forced && was_skipped(p, topic)))
+                 !(sync_mirror(p)->forced && sync_was_skipped(p, topic)))
             sync_wait_for(
                 p, topic->name,
                 "it has no copy yet. To switch without it, promote the others with --topics");

@@ -7,10 +7,10 @@
 
 enum {
     TOPICS_PER_STEP = 200,
-    /* Configs are the largest part of a poll's traffic and seldom change, so topics take turns. */
-    POLLS_PER_REFRESH = 10,
-    REFRESHED_MIN = 50,
-    REFRESHED_MAX = 1000,
+    REFRESHED_PER_POLL = 1000, /* topics whose configs are read although nothing else changed */
+    /* Configs are the largest part of a poll's traffic, which delays a copy that is behind. */
+    REFRESHED_WHILE_BEHIND = 50,
+    POLLS_WHILE_BEHIND = 4, /* in which each topic still has its turn */
 };
 
 static void skip(struct sync_poll *p, const struct sync_topic *topic, const char *reason)
@@ -18,6 +18,16 @@ static void skip(struct sync_poll *p, const struct sync_topic *topic, const char
     sync_note(&p->report.skipped_topics, kw_str_of(topic->name), reason, false);
     if (topic->promoting)
         sync_wait_unless_forced(p, topic->name, reason, false);
+}
+
+bool sync_was_skipped(const struct sync_poll *p, const struct sync_topic *topic)
+{
+    const struct mirror_notes *notes = &p->poller->report.skipped_topics;
+    for (size_t i = 0; i < notes->count; i++) {
+        if (kw_str_is(notes->items[i].name, topic->name))
+            return true;
+    }
+    return notes->total > notes->count;
 }
 
 static Kvorum__MirrorTopicUpdate *add_update(struct sync_poll *p, const struct sync_topic *topic)
@@ -207,7 +217,7 @@ static bool needs_update(struct sync_poll *p, const struct sync_topic *topic, bo
     if (copy == NULL)
         return topic->role == SYNC_TOPIC_NEW;
     return copy->mirrored->halt.reason == NULL &&
-           (refresh || topic->promoting || has_changed(topic, copy));
+           (refresh || topic->promoting || has_changed(topic, copy) || sync_was_skipped(p, topic));
 }
 
 /* In this order, so that a record that arrives in between is copied. */
@@ -223,15 +233,21 @@ static void read_starts(struct sync_poll *p)
     sync_read_offsets(&p->task, s, SYNC_AT_TIME);
 }
 
+static size_t refreshed_count(const struct sync_poll *p)
+{
+    size_t share = p->survey.topics_count / POLLS_WHILE_BEHIND + 1;
+    if (p->last_copy) /* applications wait for the last poll before a switch */
+        return 0;
+    if (p->poller->report.offsets_held.count == 0)
+        return REFRESHED_PER_POLL;
+    return kb_min(kb_max(share, REFRESHED_WHILE_BEHIND), REFRESHED_PER_POLL);
+}
+
 void sync_copy_topics(struct sync_poll *p)
 {
     size_t first = p->poller->configs_cursor < p->survey.topics_count ? p->poller->configs_cursor
                                                                       : 0;
-    size_t refreshed = kb_min(kb_max(p->survey.topics_count / POLLS_PER_REFRESH + 1, REFRESHED_MIN),
-                              REFRESHED_MAX);
-    /* The last poll before a switch refreshes no configs, because applications wait for it. */
-    if (p->last_copy)
-        refreshed = 0;
+    size_t refreshed = refreshed_count(p);
     p->poller->configs_cursor = first + refreshed;
     p->next = 0;
     read_starts(p);
