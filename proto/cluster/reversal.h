@@ -14,7 +14,7 @@ struct kc_topic_logs {
     const Kvorum__MirrorTopicLogs *topic; /* of the newest metadata; NULL: no usable response */
     struct kc_partition_logs {
         const Kvorum__MirrorLog *leader; /* NULL: it has not responded */
-        uint32_t replicas;               /* the replicas that have responded */
+        uint32_t replicas;               /* how many replicas have responded */
         int64_t compacted_below;
     } * partitions;
     bool complete; /* every leader has responded, or the topic does not exist */

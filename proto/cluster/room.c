@@ -93,7 +93,7 @@ int64_t kc_room_left(struct kc_room room, size_t directory, enum kc_space_class 
 
 int64_t kc_room_spread(struct kc_room room, enum kc_space_class class)
 {
-    int64_t least = INT64_MAX; /* the least room in any one directory */
+    int64_t least = INT64_MAX; /* the smallest share that a preferred directory has of a volume */
     int64_t preferred = 0;
     for (size_t i = 0; i < room.count; i++) {
         int64_t left = kc_room_left(room, i, class);

@@ -3,8 +3,8 @@
 
 #include "replication/log/impl.h"
 
-/* The data that a roll or a close writes to disk about the segment that ends. The struct owns all
- * its members, so a disk job may use it. */
+/* The data that a roll or a close writes to disk about the segment that ends. A disk job may use
+ * the struct, because it owns its members. Only debt.sync_error points into the journal. */
 struct log_seal {
     char *dir;
     int64_t base_offset;

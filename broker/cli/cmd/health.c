@@ -53,7 +53,7 @@ static int health_local(const struct cli_args *args, const Kvorum__StatusRespons
         (void)json_array_append_new(
             why, json_string(s->has_replicas_catching_up
                                  ? "some of its replicas are not back in their ISRs"
-                                 : "--in-sync needs a broker of release 0.3 or later"));
+                                 : "--in-sync needs a broker of release 0.5.0 or later"));
     }
     if (args->json && !args->quiet) {
         cli_json_print(args, json_pack("{s:b, s:i, s:s, s:O}", "healthy", healthy, "node_id",

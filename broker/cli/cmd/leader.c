@@ -39,7 +39,7 @@ static bool needs_election(const struct cli_args *args,
     return p->leader_id < 0 && is_replica;
 }
 
-/* Lists the leaderless partitions in the request by name, because controllers before 0.4.0 refuse
+/* Lists the leaderless partitions in the request by name, because controllers before 0.5.0 refuse
  * an unclean election of all partitions. */
 static void choose_leaderless(const struct cli_client *c, struct kb_arena *arena,
                               struct kw_elect_leaders_request *request)

@@ -16,7 +16,7 @@ void node_truncation_free(struct node_partition *p);
 bool node_reset_in_progress(const struct node_partition *p);
 /* The first offset of the log that the reset in progress creates. */
 int64_t node_reset_offset(const struct node_partition *p);
-/* The leader's producer state below that offset, or an empty view. p owns the bytes. */
+/* The leader's producer state below node_reset_offset, or an empty view. p owns the bytes. */
 struct kb_view node_reset_producers(const struct node_partition *p);
 void node_reset_forget_producers(struct node_partition *p);
 

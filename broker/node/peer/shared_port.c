@@ -83,7 +83,7 @@ static const char *refusal(const struct node *n, Kvorum__PeerHello *h)
     if (!node_shared_port_verify(n, h))
         return "no such process is registered with the controller";
     if (restricts_clients && !node_incarnation_is_secret(meta_image_broker(n->image, h->node_id)))
-        return "a secured listener admits brokers from release 0.3 on; upgrade that broker";
+        return "a secured listener admits no broker of the first release; upgrade that broker";
     return NULL;
 }
 

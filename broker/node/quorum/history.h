@@ -14,7 +14,8 @@ void node_history_start(struct node *n, const struct quorum_recovery_record *rec
 void node_history_describe(struct node *n, Kvorum__PeerHello *h);
 /* From a peer that was admitted to a link, unless this node is bootstrapping a cluster. */
 void node_history_hello(struct node *n, const Kvorum__PeerHello *h);
-/* From an authenticated node, of whose history and this node's one has replaced the other. */
+/* Handles the hello of an authenticated node when a quorum recovery has replaced either its
+ * metadata history or this node's. */
 void node_history_crossed(struct node *n, const Kvorum__PeerHello *h);
 /* How many nodes were lately refused because they have not rejoined. */
 size_t node_history_unrejoined_count(const struct node *n);

@@ -76,8 +76,8 @@ static void on_early_done(struct log *log, void *user, int result)
         report_no_room(p);
 }
 
-/* Full brokers may free their space in turn, when each one's return advances the high watermark of
- * the next. A pause at each of them would add up. */
+/* The pause is skipped once more records may be deleted. Full brokers free their space one after
+ * another, as each one's return advances the next one's high watermark, and pauses would add up. */
 static bool is_paused(const struct node_partition *p, uint64_t now_ms)
 {
     const struct upkeep_trim *t = &node_partition_upkeep(p)->trim;

@@ -71,7 +71,7 @@ struct consumer_member {
     uint64_t rebalance_deadline_ms; /* to revoke, or to join or sync if classic; UINT64_MAX: none */
     /* Until then, the member has time to apply its new partitions before any are revoked. */
     uint64_t starting_until_ms;
-    bool acknowledged; /* the state that consumer_current_is_news keeps */
+    bool acknowledged; /* the member has reported that it owns its current assignment */
     struct group_committer committer;
     uint32_t roles_hash; /* of its last heartbeat */
 };
