@@ -7,7 +7,7 @@ from scenarios import GROUPS, MANUAL, RSS, SCENARIOS
 
 BEGIN, END = "<!-- begin benchmark results -->", "<!-- end benchmark results -->"
 SECTIONS = {"long": "One shared disk, long rounds", "volumes": "A cloud volume for each broker"}
-COLUMNS = {"kvorum": "Kvorum", "kafka": "Kafka", "kafka-flush": "Kafka with `flush.messages=1`", "limit": "Bare I/O"}
+COLUMNS = {"kvorum": "Kvorum", "kafka": "Kafka", "kafka-flush": "Kafka with `flush.messages=1`"}
 
 
 def number(value):

@@ -325,8 +325,7 @@ GROUPS = {"volumes": "Cloud volumes", "table": "Throughput and latency", "long":
           "steady": "Steady, keyed load", "lateness": "From send to handler during a failover",
           "restarts": "Planned restarts"}
 # The table of the manual: scenario and metric.
-MANUAL = [("volume-1", "disk_rate"), ("volume-1", "rate"),
-          ("volume-12", "disk_rate"), ("volume-12", "rate"), ("volume-12", "amplification"), ("volume-12", "cpu_us"),
+MANUAL = [("volume-1", "disk_rate"), ("volume-12", "disk_rate"), ("volume-12", "rate"), ("volume-12", "amplification"), ("volume-12", "cpu_us"),
           ("volume-100", "disk_rate"), ("volume-100", "rate"),
           ("volume-1000", "disk_rate"), ("volume-1000", "rate"), ("volume-1000", "amplification"),
           ("volume-large", "disk_rate"), ("volume-large", "rate"), ("volume-large", "cpu_us"), ("volume-client", "p50_ms"),
