@@ -183,7 +183,7 @@ static void stop_on_slow_link(uint32_t bytes_per_s)
 START_TEST(stop__waits_for_a_follower_that_keeps_copying)
 {
     stop_on_slow_link(240000);
-    ck_assert(sim_world_run_until(s.world, leader_has_moved, NULL, 2 * WAIT_MS));
+    ck_assert(sim_world_run_until(s.world, leader_has_moved, NULL, 2ULL * WAIT_MS));
     ck_assert_int_eq(partition()->leader, successor);
     scenario_run_for(&s, 500);
     ck_assert_int_eq(scenario_produce(&s, "next"), KW_NONE);
