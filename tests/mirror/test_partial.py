@@ -10,6 +10,7 @@ from data import commit, committed, delete_records, ends, fill, values
 from load import wait_until
 from manual import steps
 from mirrors import Mirror, admin_of
+from traffic import create_topics
 
 
 @pytest.fixture
@@ -127,8 +128,8 @@ def test_a_hidden_topic_is_not_checked(new_cluster, target):
 
 
 def test_a_skipped_topic_stays_reported_while_topics_take_turns(new_cluster, target):
-    source = new_cluster(1, None, "separate-mtls")
-    admin_of(source)("topic", "create", "orders", *(f"old-{i}" for i in range(160)), "-p", "1")
+    source = new_cluster(1, {"offsets.topic.replication.factor": 1, "min.insync.replicas": 1}, "separate-mtls")
+    create_topics(source, dict.fromkeys(["orders", *(f"old-{i}" for i in range(160))], (1, {})))
     admin_of(source)("acl", "allow", "User:mirror", "read,describe-configs", "topic:*")
     admin_of(source)("acl", "allow", "User:mirror", "describe,describe-configs", "group:*", "cluster")
     for _ in range(10):
