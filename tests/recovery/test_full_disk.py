@@ -55,6 +55,13 @@ class Site:
             with contextlib.suppress(FileNotFoundError):  # a broker has just removed the segment
                 return [sum(f.stat().st_size for f in Path(v.path).glob("orders-*/*.log")) for v in self.volumes.values()]
 
+    def fill_almost(self):
+        """Another program leaves 11 % of each volume free."""
+        for volume in self.volumes.values():
+            usage = os.statvfs(volume.path)
+            with open(Path(volume.path, "lost+found", "other-program"), "wb") as file:
+                os.posix_fallocate(file.fileno(), 0, int(usage.f_bavail - 0.11 * usage.f_blocks) * usage.f_frsize)
+
     def have_reserves(self):
         return all(Path(v.path, "kvorum.reserve").exists() for v in self.volumes.values())
 
@@ -108,10 +115,7 @@ def test_the_advice_for_an_almost_full_disk_frees_what_its_plan_says(bench):
     site.admin("perf", "orders", "-n", "1800", "--size", "10000", "--rate", "0", "-q")
     early = site.admin.json("topic", "trim", "orders", "--before-offset", "-50", "--dry-run")
     assert early["freed_bytes"] == 0 and early["freed_later_bytes"] > 30e6, "a disk with space frees whole segments"
-    for volume in site.volumes.values():
-        usage = os.statvfs(volume.path)
-        with open(Path(volume.path, "lost+found", "other-program"), "wb") as file:
-            os.posix_fallocate(file.fileno(), 0, int(usage.f_bavail - 0.11 * usage.f_blocks) * usage.f_frsize)
+    site.fill_almost()
 
     def expect_freed(*words):
         wait_until("status warns", lambda: site.run("status").stdout.count("% full") >= 3)
@@ -137,13 +141,26 @@ def test_the_advice_for_an_almost_full_disk_frees_what_its_plan_says(bench):
     assert sorted(site.admin("consume", "orders", "-e", "-f", r"%p %o %v\n").splitlines()) == sorted(kept)
 
 
+@pytest.mark.parametrize("layout", ["separate-mtls"])
+@pytest.mark.parametrize("change", [("config", "set", "topic", "orders", "retention.bytes=2000000"),
+                                    ("topic", "trim", "orders", "--before-offset", "-200")], ids=["retention", "trim"])
+def test_a_change_frees_space_if_the_disk_becomes_almost_full_after_it(bench, change):
+    """A broker measures its volume once a second, so it can apply a change before it sees what the plan saw."""
+    site = Site(bench, 3, "ext4", size_mb=300, partitions=2)
+    site.admin("perf", "orders", "-n", "1000", "--size", "10000", "--rate", "0", "-q")
+    before = site.stored_bytes()
+    site.admin(*change, "--yes")
+    time.sleep(2)
+    assert site.stored_bytes() == before, "a disk with space frees only whole segments"
+    site.fill_almost()
+    wait_until("every broker has freed the space", site.stored_bytes, DEADLINE_S, accept=lambda sizes: max(sizes) < 0.6 * min(before))
+    assert site.admin("consume", "orders", "-O", "-190", "-e", "-f", r"%p\n").count("\n") == 380
+
+
 def test_a_plan_promises_no_space_if_the_rest_of_the_segment_cannot_be_copied(bench):
     site = Site(bench, 1, "ext4", size_mb=300, partitions=1)
     site.admin("perf", "orders", "-n", "10000", "--size", "10000", "--rate", "0", "-q")
-    (volume,) = site.volumes.values()
-    usage = os.statvfs(volume.path)
-    with open(Path(volume.path, "lost+found", "other-program"), "wb") as file:
-        os.posix_fallocate(file.fileno(), 0, int(usage.f_bavail - 0.11 * usage.f_blocks) * usage.f_frsize)
+    site.fill_almost()
     wait_until("status warns", lambda: "% full" in site.run("status").stdout)
     before = sum(site.stored_bytes())
     half = "topic", "trim", "orders", "--before-offset", "5000"

@@ -156,10 +156,13 @@ void node_trim_after_retention(struct node_partition *p)
     }
 }
 
-static void note_deletion(struct node_partition *p)
+/* Asks for a trim after a shorter retention or a deletion. The volume is measured only once a
+ * second, so the change can come first even if the operator's plan saw an almost full disk. */
+static void note_changes(struct node_partition *p)
 {
     struct upkeep_trim *t = &node_partition_upkeep(p)->trim;
     int64_t start = log_start_offset(log_of(p));
+    t->wanted |= t->ordered && t->expires;
     if (start == t->start || start <= log_segment_info(log_of(p), 0).base_offset)
         return;
     (void)node_notice_clear(node_partition_node(p), NOTICE_KEY); /* the trim sets it again */
@@ -202,7 +205,7 @@ void node_trim_early(struct node_dir *d)
             continue;
         if (!t->running && may_trim(p)) {
             if (almost_full)
-                note_deletion(p);
+                note_changes(p);
             if (t->wanted && !consider_early(p, &best))
                 t->wanted = t->ordered = false;
         }
