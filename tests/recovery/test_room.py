@@ -153,6 +153,8 @@ def test_new_replicas_avoid_an_almost_full_disk(bench, rng):
     site.fill({volumes[0]: 86 for volumes in site.volumes.values()})
     assert site.follow("topic alter big -r 3")[0] == "done"
     live.finish()
+    for topic in ("live", "table"):  # retention and compaction could take a disk below 85 % again
+        site.erase(topic)
     site.fill(dict.fromkeys(site.all_volumes(), 86))
     site.create("new", 6, 3)
     partitions = describe(site.cluster, "new")["partitions"]
