@@ -307,6 +307,25 @@ def test_a_restore_is_judged_by_the_tightest_broker(bench):
     assert site.follow(RESTORE)[0] == "done"
 
 
+def wait_for_restore_to_name(site, node):
+    wait_until(f"the restore waits for node {node}", site.checked(lambda: site.admin("backup", "status")), 30, pause=0.2,
+               accept=lambda text: f"a disk of node {node} is almost full" in text)
+
+
+def test_a_restore_names_the_next_disk_when_one_has_space_again(bench):
+    """The restore makes no progress in between, so only the reason for its wait changes."""
+    site = SmallDisks(bench, [[300]] * 4)
+    site.load("orders", 1, 3, 80)
+    site.admin("backup", "create")
+    site.fill(dict.fromkeys(site.all_volumes(), 75))
+    assert site.follow(RESTORE)[0] == "waiting"
+    site.fill(dict.fromkeys(site.all_volumes(), 90))
+    for node in describe(site.cluster, "orders-old")["partitions"][0]["replicas"]:
+        wait_for_restore_to_name(site, node)
+        fill_to(site.volumes[node][0], 0)
+    wait_until("the restore is complete", lambda: ends(site.cluster, "orders-old")["orders-old"] == 80 * 16)
+
+
 def test_a_restore_waits_for_the_disk_of_a_follower_and_is_cancelled(bench, rng):
     """With fewer replicas than brokers, the plan can only warn."""
     site = SmallDisks(bench, [[300]] * 4)
@@ -318,7 +337,7 @@ def test_a_restore_waits_for_the_disk_of_a_follower_and_is_cancelled(bench, rng)
     partition = describe(site.cluster, "orders-old")["partitions"][0]
     site.fill({site.volumes[node][0]: 0 for node in partition["replicas"][:2]})
     time.sleep(3)
-    assert f"a disk of node {partition['replicas'][2]} is almost full" in site.admin("backup", "status")
+    wait_for_restore_to_name(site, partition["replicas"][2])
     assert len(describe(site.cluster, "orders-old")["partitions"][0]["isr"]) == 3
     type_advice(site, site.wait_status("a restore waits for space"), "backup restore --cancel", "--yes")
     wait_until("nothing waits", lambda: "waits for space" not in site.status())

@@ -327,8 +327,9 @@ static bool describe(struct restore_download *d, const struct node_partition *p,
 {
     const struct meta_restore_partition *recorded =
         meta_restore_partition(node_partition_node(p)->image, metadata_of(d));
-    struct meta_restore_problem problem =
-        restore_problem_of(d->all->index != NULL ? &d->attempts : &d->all->load_attempts);
+    const struct restore_attempts *attempts = d->all->index != NULL ? &d->attempts
+                                                                    : &d->all->load_attempts;
+    struct meta_restore_problem problem = restore_problem_of(attempts);
     kvorum__restore_progress__init(ret);
     ret->has_topic_id = ret->has_partition = ret->has_leader_epoch = ret->has_done_bytes = true;
     ret->topic_id = kc_uuid_field(&d->topic_id);
@@ -344,7 +345,7 @@ static bool describe(struct restore_download *d, const struct node_partition *p,
     ret->problem = problem.text;
     ret->has_lasting = ret->lasting = problem.lasting;
     return progress && (ret->done_bytes != recorded->done_bytes ||
-                        restore_problem_is_news(problem, recorded->problem, problem.lasting));
+                        restore_problem_is_news(attempts, recorded->problem));
 }
 
 static void on_reported(void *arg, int32_t error, struct kb_view response)

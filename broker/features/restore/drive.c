@@ -236,9 +236,9 @@ static void next_step(struct node_task *t)
     if (r == NULL || r->phase == META_RESTORE_RECORDS)
         return;
     const Kvorum__BackupIndex *index = restore_index(d->all);
-    struct meta_restore_problem problem =
-        restore_problem_of(index != NULL ? &d->attempts : &d->all->load_attempts);
-    if (problem.text != NULL && restore_problem_is_news(problem, r->problem, true))
+    const struct restore_attempts *attempts = index != NULL ? &d->attempts : &d->all->load_attempts;
+    struct meta_restore_problem problem = restore_problem_of(attempts);
+    if (problem.text != NULL && restore_problem_is_news(attempts, r->problem))
         send_problem(d, problem);
     else if (index != NULL && node_retry_is_due(t->node, &d->attempts.retry) &&
              (!follows_topics(r) || restore_check_inherited(d)))

@@ -20,6 +20,7 @@ enum {
 struct restore_attempts {
     struct node_retry retry;
     unsigned lasting_failures; /* the last so many were a missing or corrupt object */
+    unsigned changed_texts;    /* the last so many each had another text than the one before */
 };
 
 /* Lives as long as one restore runs. */
@@ -57,10 +58,10 @@ void restore_failed(struct node *n, struct restore_attempts *t, bool lasting, co
                     ...) __attribute__((format(printf, 4, 5)));
 /* What the operator is to see. The text is borrowed. */
 struct meta_restore_problem restore_problem_of(const struct restore_attempts *t);
-/* Whether the metadata needs the problem. Texts may differ in each attempt, so only a change of
- * kind counts unless `texts` is set. */
-bool restore_problem_is_news(struct meta_restore_problem now, struct meta_restore_problem recorded,
-                             bool texts);
+/* Whether the metadata needs the present problem. A bucket's error may differ in each attempt,
+ * so a text that keeps changing counts only if the problem is lasting. */
+bool restore_problem_is_news(const struct restore_attempts *t,
+                             struct meta_restore_problem recorded);
 
 /* ---- download.c ---- */
 

@@ -25,6 +25,8 @@ void restore_failed(struct node *n, struct restore_attempts *t, bool lasting, co
     }
     if (t->retry.failures == 0)
         t->lasting_failures = 0;
+    bool changed = t->retry.error != NULL && strcmp(text, t->retry.error) != 0;
+    t->changed_texts = changed ? t->changed_texts + 1 : 0;
     t->lasting_failures = lasting ? t->lasting_failures + 1 : 0;
     (void)node_retry_failed(n, &t->retry, &retry_policy, "%s", text);
 }
@@ -37,12 +39,14 @@ struct meta_restore_problem restore_problem_of(const struct restore_attempts *t)
                                          t->lasting_failures >= RESTORE_FAILURES_SHOWN};
 }
 
-bool restore_problem_is_news(struct meta_restore_problem now, struct meta_restore_problem recorded,
-                             bool texts)
+bool restore_problem_is_news(const struct restore_attempts *t, struct meta_restore_problem recorded)
 {
+    struct meta_restore_problem now = restore_problem_of(t);
     if (now.text == NULL || recorded.text == NULL)
         return now.text != recorded.text;
-    return now.lasting != recorded.lasting || (texts && strcmp(now.text, recorded.text) != 0);
+    bool keeps_changing = !now.lasting && t->changed_texts > 1;
+    return now.lasting != recorded.lasting ||
+           (!keeps_changing && strcmp(now.text, recorded.text) != 0);
 }
 
 /* ---- the index ---- */

@@ -1,6 +1,7 @@
 /* One cluster backs up to a bucket, and the other restores from it, or the first one does. */
 #include <stdio.h>
 
+#include "broker/features/restore/private.h"
 #include "broker/node/coord/group.h"
 #include "broker/node/partition/remote.h"
 #include "coordinator/metadata/config/dynamic_config.h"
@@ -468,6 +469,30 @@ START_TEST(restore__names_a_corrupt_object_and_waits_for_it)
 }
 END_TEST
 
+START_TEST(problem__is_recorded_when_it_changes_but_not_in_every_attempt)
+{
+    static const struct {
+        const char *text;
+        bool is_news;
+    } attempts[] = {
+        {"disk 1", false},    {"disk 1", false},    {"disk 1", true},    {"disk 1", false},
+        {"disk 2", true},     {"disk 2", false},    {"request 1", true}, {"request 2", false},
+        {"request 3", false}, {"request 4", false}, {"disk 3", false},   {"disk 3", true},
+    };
+    struct restore_attempts t = {0};
+    struct meta_restore_problem recorded = {0};
+    kit_begin(6, "");
+    for (size_t i = 0; i < sizeof(attempts) / sizeof(attempts[0]); i++) {
+        restore_failed(fleet_node(TARGET), &t, false, "%s", attempts[i].text);
+        ck_assert_msg(restore_problem_is_news(&t, recorded) == attempts[i].is_news, "%zu", i);
+        if (attempts[i].is_news)
+            recorded.text = (char *)attempts[i].text;
+    }
+    node_retry_reset(fleet_node(TARGET), &t.retry);
+    two_end();
+}
+END_TEST
+
 START_TEST(cancel__deletes_only_incomplete_topics)
 {
     kit_begin(7, "");
@@ -592,7 +617,8 @@ UNIT_MAIN("restore", restore__brings_back_a_whole_cluster, restore__does_not_loc
           partition__is_complete_only_once_committed_and_under_that_leader,
           topic__comes_back_beside_the_original_or_in_its_place,
           restore__survives_crashes_and_a_faulty_bucket,
-          restore__names_a_corrupt_object_and_waits_for_it, cancel__deletes_only_incomplete_topics,
-          tiered__history_is_inherited_and_never_changed,
+          restore__names_a_corrupt_object_and_waits_for_it,
+          problem__is_recorded_when_it_changes_but_not_in_every_attempt,
+          cancel__deletes_only_incomplete_topics, tiered__history_is_inherited_and_never_changed,
           tiered__history_goes_to_the_disks_without_tiering,
           tiered__copy_in_the_same_cluster_outlives_the_original)
