@@ -158,6 +158,16 @@ static const struct commit *commit_of(const struct member *b, struct kw_str meta
                : NULL;
 }
 
+/* An added partition that has no copy yet is given up with the failover of its topic. */
+static bool has_ended(const struct sim_mirror *m, uint32_t partition)
+{
+    const struct sim_copy *copy = sim_mirror_copy_now(m, partition);
+    if (copy != NULL || partition != SIM_MIRROR_ADDED)
+        return copy != NULL && copy->seal_epoch >= 0;
+    const struct sim_copy *first = sim_mirror_copy_now(m, SIM_MIRROR_EVENTS);
+    return first != NULL && first->failed_over;
+}
+
 /* A failover at this moment would keep all that the source had before the commit, unless the source
  * has lost it or the operator has given it up. */
 static void check_results(struct member *b, const struct commit *c)
@@ -166,7 +176,7 @@ static void check_results(struct member *b, const struct commit *c)
     for (uint32_t p = 0; p < SIM_MIRROR_PARTITIONS; p++) {
         const struct sim_copy *copy = sim_mirror_copy_now(m, p);
         if ((p == SIM_MIRROR_LATE && m->upset != SIM_UPSET_NONE) || copy != b->all->first[p] ||
-            (copy != NULL && copy->seal_epoch >= 0))
+            has_ended(m, p))
             continue;
         int64_t stable = 0;
         if (copy != NULL) {
