@@ -10,8 +10,8 @@
 
 /* A partition log as it lies on a simulated disk, read without the broker's code: the batches of
  * its *.log files in order. Kept up to date cheaply: what was read before is not read again while
- * the last batch read is still where it was, and nothing at all while the directory stays as it is.
- * A log is refreshed from one directory of one disk. */
+ * the last batch read is still where it was and the earlier segments keep their size, and nothing
+ * at all while the directory stays as it is. A log is refreshed from one directory of one disk. */
 
 struct sim_log_batch {
     int64_t first, last; /* offsets */
@@ -35,6 +35,7 @@ struct sim_log {
     int64_t snapshot; /* offset up to which a *.checkpoint file stands for the log; -1 none */
     int64_t base;     /* of the newest segment; 0 none */
     int64_t first_base, last_base; /* of the first and the last segment; -1 none */
+    uint64_t earlier_bytes;        /* of the segments before that of the last batch */
     struct sim_dir_stamp stamp;    /* of the directory when it was read */
 };
 

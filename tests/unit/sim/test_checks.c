@@ -668,6 +668,31 @@ START_TEST(replica_check__accepts_equal_replicas_and_names_the_rest)
 }
 END_TEST
 
+START_TEST(replica_check__sees_an_earlier_segment_grow)
+{ /* a power loss takes the end of a rolled segment, and the journal's replay puts it back */
+    struct fixture f;
+    setup(&f);
+    struct sim_replica_check *c = replicas_new(&f);
+    struct kb_block *batches[3];
+    for (int i = 0; i < 3; i++) {
+        batches[i] = data_batch(i, 1, "one", -1, -1);
+        put_data(&f, 0, batches[i]);
+    }
+    put_data(&f, 1, batches[0]);
+    sim_disk_put(f.disks[1], "data/t-0/00000000000000000002.log", batches[2]->data,
+                 batches[2]->size);
+    sim_replica_check_compare(c, 0, (int64_t[]){3, 3, 0});
+    ck_assert_uint_eq(f.checks.check[SIM_CHECK_P3].failures, 1);
+    put_data(&f, 1, batches[1]);
+    sim_replica_check_compare(c, 0, (int64_t[]){3, 3, 0});
+    ck_assert_uint_eq(f.checks.check[SIM_CHECK_P3].failures, 1);
+    (void)sim_replica_check_free(c);
+    for (int i = 0; i < 3; i++)
+        (void)kb_block_unref(batches[i]);
+    end(&f);
+}
+END_TEST
+
 START_TEST(replica_check__remembers_what_was_committed)
 { /* the others have deleted it by the time a third one takes its own record for it */
     struct fixture f;
@@ -871,7 +896,7 @@ UNIT_MAIN("sim_checks", replica_check__looks_at_those_who_hold_the_partition,
           metadata_check__names_illegal_moves,
           replica_check__accepts_equal_replicas_and_names_the_rest,
           replica_check__names_one_epoch_and_offset_with_two_values,
-          replica_check__remembers_what_was_committed,
+          replica_check__sees_an_earlier_segment_grow, replica_check__remembers_what_was_committed,
           replica_check__knows_replicas_that_are_copied_anew,
           replica_check__names_members_that_lack_what_is_committed,
           replica_check__names_who_reports_what_is_not_durable,
