@@ -12,6 +12,7 @@ from plugin.repeats import TIMED_OUT
 from plugin.selection import COUNTS, id_of
 
 SUMMARY = pytest.StashKey[dict]()  # in config.stash: a suite's own keys for --json
+CPU_BEFORE = pytest.StashKey[float]()  # in item.stash
 
 
 def pytest_addoption(parser):
@@ -23,9 +24,21 @@ def pytest_configure(config):
         config.pluginmanager.register(Results(config))
 
 
+def cpu_seconds():
+    """Of this process, and of those that it has started and waited for."""
+    return sum(os.times()[:4])
+
+
 @pytest.hookimpl(tryfirst=True)
-def pytest_runtest_makereport(item):
-    """Only plain values can be sent from a worker to the main process."""
+def pytest_runtest_protocol(item):
+    item.stash[CPU_BEFORE] = cpu_seconds()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_makereport(item, call):
+    if call.when == "teardown":
+        item.user_properties.append(("cpu_seconds", round(cpu_seconds() - item.stash[CPU_BEFORE], 1)))
+    # Only plain values can be sent from a worker to the main process.
     item.user_properties[:] = map(tuple, json.loads(json.dumps(item.user_properties, default=str)))
 
 
