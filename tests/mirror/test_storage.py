@@ -65,23 +65,26 @@ def test_a_copy_is_tiered_like_its_source(new_tiered):
     assert len(found) == 260 and found[:250] == records(source, "orders")
 
 
-@pytest.mark.long
-def test_the_history_is_larger_than_the_disk(bench, new_tiered):
-    source, target = new_tiered(), new_tiered()
-    target.stop()
-    broker = target.broker(1)
-    broker.dir = bench.volume("standby", 64).path
-    broker.write_config(bench.settings(tiering(target.dir) | {"kvorum.reserve.bytes": 1 << 20}))
-    bench.start(target)
+@pytest.mark.parametrize(("nodes", "layout"), [(1, "combined-plaintext"), pytest.param(3, "separate-mtls", marks=pytest.mark.long)])
+def test_the_history_is_larger_than_the_disk(bench, new_cluster, new_tiered, tmp_path, nodes, layout):
+    """Only the last broker has a small disk. Of three, it follows the others in some partitions."""
+    def settings(node):
+        if node.id == nodes:
+            node.dir = bench.volume("standby", 64).path
+        return bucket
+    bucket = tiering(tmp_path) | {"kvorum.reserve.bytes": 1 << 20}
+    source, target = new_tiered(), new_cluster(nodes, settings, layout)
     admin_of(source)("topic", "create", "orders", "-c", "remote.storage.enable=true", "-c", "local.retention.ms=3600000")
     batch = wire.batch([b"x" * 500_000])
     with source.broker(1).connect() as client:
-        for _ in range(300):
-            wait_until("a batch is written", lambda: client.produce("orders", 0, batch)[0] == 0)
+        for i in range(300):
+            wait_until("a batch is written", lambda i=i: client.produce("orders", i % nodes, batch)[0] == 0)
     mirror = Mirror(target, source.bootstrap())
     mirror.create("--force")  # the source's local part does not fit either
     mirror.wait_copied({"orders": 300})
     mirror("verify")
+    assert "event=copies_wait" in target.broker(nodes).read_log()
+    assert "event=disk_full" not in target.broker(nodes).read_log()
 
 
 def test_a_lost_object_is_copied_again(new_tiered, tmp_path):

@@ -1,6 +1,7 @@
 /* What is due for upload, and what total retention deletes. Nothing here changes anything. */
 #include "broker/features/tier/task_private.h"
 
+#include "broker/node/partition/copies.h"
 #include "broker/node/partition/deletable.h"
 #include "broker/features/import/append.h"
 #include "broker/node/partition/partition.h"
@@ -103,9 +104,9 @@ struct tier_due tier_due_upload(const struct node_partition *p, const struct met
         due.to = s.next_offset > from ? s.next_offset : from;
         due.bytes = bytes;
     }
-    /* A full disk needs the space, and its log can neither roll nor grow. */
-    if (node_partition_dir(p)->full && !node_partition_settings(p)->copy_disabled &&
-        stable > due.to) {
+    /* A log that waits for space does not grow, so its segment would never close. */
+    bool waits = node_partition_dir(p)->full || node_first_copy_waits_for(p) >= 0;
+    if (waits && !node_partition_settings(p)->copy_disabled && stable > due.to) {
         due.to = stable;
         due.bytes = due.pending_bytes;
     }

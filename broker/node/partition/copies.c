@@ -41,10 +41,8 @@ uint64_t node_directory_bit(const struct node *n, int32_t broker_id, const struc
     return d != NULL && d - b->directories < 64 ? UINT64_C(1) << (d - b->directories) : 0;
 }
 
-int32_t node_first_copy_waits_for(const struct node_partition *p)
+int32_t node_crowded_replica(const struct node_partition *p)
 {
-    if (!node_is_first_copy(p))
-        return -1;
     if (p->dir->state == NODE_DIR_ONLINE && log_dir_volume(p->dir->store)->crowded)
         return p->node->config.node_id;
     const struct meta_partition *m = node_partition_metadata(p);
@@ -53,6 +51,11 @@ int32_t node_first_copy_waits_for(const struct node_partition *p)
             return m->replicas[i];
     }
     return -1;
+}
+
+int32_t node_first_copy_waits_for(const struct node_partition *p)
+{
+    return node_is_first_copy(p) ? node_crowded_replica(p) : -1;
 }
 
 static bool is_being_added(const struct node_partition *p)

@@ -1,6 +1,7 @@
 /* Removes the records of a tiered partition from the disk once they are in the bucket. */
 #include "broker/node/partition/local_retention.h"
 
+#include "broker/node/partition/copies.h"
 #include "broker/node/partition/deletable.h"
 #include "broker/node/partition/log_start.h"
 #include "broker/node/partition/private.h"
@@ -70,6 +71,15 @@ static int64_t forced_start(const struct node_partition *p, int64_t uploaded)
     return -1;
 }
 
+/* First copies stop before a disk is full, so they would wait for ever for the space that a full
+ * disk frees. A mirror's uploaded records therefore go as soon as one of their disks is crowded. */
+static int64_t crowded_start(const struct node_partition *p, int64_t uploaded)
+{
+    bool makes_room = rep_is_leader(p->rep) && node_partition_is_copying(p) &&
+                      node_crowded_replica(p) >= 0;
+    return makes_room && uploaded <= rep_durable_end(p->rep) ? uploaded : -1;
+}
+
 static int64_t removable_end(struct node_partition *p, int64_t wanted, bool urgent)
 {
     if (wanted <= log_start_offset(p->log))
@@ -98,6 +108,7 @@ int node_local_retention(struct node_partition *p)
         raise_start(p, node_partition_log_start(p));
     int64_t deleted = log_start_offset(p->log);
     raise_start(p, removable_end(p, forced_start(p, limits.bound), true));
+    raise_start(p, removable_end(p, crowded_start(p, limits.bound), false));
     roll_if_due(p, wall_ms, limits);
     int64_t wanted = log_retention_end(p->log, wall_ms, limits);
     int64_t removable = removable_end(p, wanted, false);
