@@ -135,12 +135,12 @@ def lived_in(source, topics, groups, history_bytes, backlog_bytes):
         "shop": ends["orders"], "reporting": ends["orders"], "bank": ends["payments"]})
 
 
-@pytest.mark.parametrize(("topics", "groups", "history_bytes"), [
-    pytest.param(20, 100, MB // 4, id="small"), pytest.param(200, 2000, 2 * MB, id="full", marks=pytest.mark.long)])
-def test_three_teams_move_one_after_another(bench, new_cluster, link, note, request, tmp_path, topics, groups, history_bytes):
-    source = apache.new_kafka(bench, "4.4", 3)
+@pytest.mark.parametrize(("brokers", "topics", "groups", "history_bytes"), [
+    pytest.param(1, 20, 100, MB // 4, id="small"), pytest.param(3, 200, 2000, 2 * MB, id="full", marks=pytest.mark.long)])
+def test_three_teams_move_one_after_another(bench, new_cluster, link, note, request, tmp_path, brokers, topics, groups, history_bytes):
+    source = apache.new_kafka(bench, "4.4", brokers)
     for broker in source.brokers:
-        broker.write_config(apache.settings(3) | link.settings(broker) | {"offsets.topic.num.partitions": None})
+        broker.write_config(apache.settings(brokers) | link.settings(broker) | {"offsets.topic.num.partitions": None})
     source.start()
     target = new_cluster(3, dict.fromkeys(SMALL.keys() - {"kvorum.reserve.bytes"}), "separate-mtls")
     apache.wait_in_sync(source)

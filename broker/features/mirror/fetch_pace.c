@@ -48,19 +48,17 @@ int32_t mirror_pace_bytes(const struct mirror_link *l)
     bool is_slow = bytes <= 2 * l->batch_bytes && bytes < MIRROR_WINDOW_BYTES_MAX;
     if (f->share.bytes > 0)
         bytes = kb_min(bytes, f->share.bytes / THROTTLED_FETCHES_PER_SECOND / f->links_count);
+    uint64_t most = clients_are_busy(f->node) ? YIELD_FETCH_BYTES / links : MIRROR_WINDOW_BYTES_MAX;
+    most = kb_max(most, YIELD_FETCH_BYTES_MIN);
+    most = kb_min(most, f->node->flow.requests.limit_bytes / BUDGET_PARTS / links);
     /* A fetch asks either for less than one batch, which the source returns whole with nothing cut
      * off behind it, or for several batches. The small limit still lets a partition with small
      * batches get many of them in its turn. */
-    if (is_slow || bytes <= l->batch_bytes)
+    if (is_slow || kb_min(bytes, most) <= l->batch_bytes)
         bytes = kb_min(bytes, l->batch_bytes / BATCHES_MIN);
     else
         bytes = kb_max(bytes, BATCHES_MIN * l->batch_bytes);
-    bytes = kb_min(bytes, f->node->flow.requests.limit_bytes / BUDGET_PARTS / links);
-    uint64_t most = clients_are_busy(f->node) ? YIELD_FETCH_BYTES / links : MIRROR_WINDOW_BYTES_MAX;
-    if (most < YIELD_FETCH_BYTES_MIN)
-        most = YIELD_FETCH_BYTES_MIN;
-    if (bytes > most)
-        bytes = most;
+    bytes = kb_min(bytes, most);
     return bytes > FETCH_BYTES_MIN ? (int32_t)bytes : FETCH_BYTES_MIN;
 }
 
