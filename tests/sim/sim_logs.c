@@ -124,24 +124,6 @@ static void read_entry(struct reading *r, const struct sim_dir_entry *e)
         read_segment(r, e->name, e->bytes, order == 0 ? r->from_position : 0);
 }
 
-/* The oldest segments may have gone: their batches do, too. Left is the last batch at least. */
-static void drop_gone(struct sim_log *l, const struct sim_dir *dir)
-{
-    const char *last = l->batches[l->count - 1].segment;
-    struct kb_view v;
-    size_t gone = 0;
-    while (strcmp(l->batches[gone].segment, last) != 0 &&
-           !sim_dir_view(dir, l->batches[gone].segment, &v)) {
-        const char *segment = l->batches[gone].segment;
-        while (strcmp(l->batches[gone].segment, segment) == 0)
-            gone++;
-    }
-    if (gone == 0)
-        return;
-    l->count -= gone;
-    memmove(l->batches, l->batches + gone, l->count * sizeof(l->batches[0]));
-}
-
 /* BASE.trim after BASE.log says that this segment replaces the earlier ones. Returns the base, or
  * 0. *ret_first is the first segment that counts and has bytes, or NULL. */
 static int64_t find_front(const struct sim_dir *dir, const char **ret_first)
@@ -188,9 +170,7 @@ static void read_log(struct sim_log *l, const struct sim_dir *dir)
         struct kb_view bytes = batch_bytes(&last, dir);
         /* After a power loss, the journal's replay may complete a segment that is not the last. */
         bool same = bytes.size > 0 && batch_crc(bytes.data, bytes.size) == last.crc &&
-                    earlier_bytes(l, dir) <= l->earlier_bytes;
-        if (same)
-            drop_gone(l, dir);
+                    earlier_bytes(l, dir) == l->earlier_bytes;
         if (same && first != NULL && strcmp(first, l->batches[0].segment) == 0) {
             l->fresh = l->count;
             r.from_segment = last.segment;

@@ -311,7 +311,7 @@ static void adjust(void *arg, uint32_t node, struct node_config *config)
         s->adjust(node, config);
 }
 
-static void begin(struct scenario *s, uint64_t seed, uint32_t nodes, uint32_t disks)
+static void begin(struct scenario *s, uint64_t seed, uint32_t nodes, uint32_t disks, bool compacted)
 {
     struct sim_cluster_options o = {.checks = &s->checks, .topics = &s->topics, .nodes = nodes};
     *s = (struct scenario){.bootstrap = {"node1", "node2", "node3"}, .nodes = nodes};
@@ -322,6 +322,7 @@ static void begin(struct scenario *s, uint64_t seed, uint32_t nodes, uint32_t di
     else
         kb_log_set_sink(no_line, NULL, KB_LOG_ERROR);
     o.disks.count = disks;
+    o.compacted = compacted;
     o.adjust = adjust;
     o.adjust_arg = s;
     o.apis = api_table(&o.apis_count);
@@ -333,7 +334,7 @@ static void begin(struct scenario *s, uint64_t seed, uint32_t nodes, uint32_t di
 
 void scenario_begin(struct scenario *s, uint64_t seed, uint32_t nodes)
 {
-    begin(s, seed, nodes, 0);
+    begin(s, seed, nodes, 0, false);
 }
 
 void scenario_start_nodes(struct scenario *s, uint64_t seed, uint32_t nodes)
@@ -341,15 +342,26 @@ void scenario_start_nodes(struct scenario *s, uint64_t seed, uint32_t nodes)
     scenario_start_disks(s, seed, nodes, 0);
 }
 
-void scenario_start_disks(struct scenario *s, uint64_t seed, uint32_t nodes, uint32_t disks)
+static void await_topic(struct scenario *s)
 {
-    begin(s, seed, nodes, disks);
     scenario_until(s, scenario_all_running, START_LIMIT_MS, "the brokers run");
     scenario_until(s, created, START_LIMIT_MS, "the topic is made");
     scenario_until(s, scenario_isr_full, START_LIMIT_MS, "its replicas are in sync");
     /* The second client learns where the brokers are. */
     sim_client_refresh(s->second);
     scenario_run_for(s, 500);
+}
+
+void scenario_start_disks(struct scenario *s, uint64_t seed, uint32_t nodes, uint32_t disks)
+{
+    begin(s, seed, nodes, disks, false);
+    await_topic(s);
+}
+
+void scenario_start_compacted(struct scenario *s, uint64_t seed)
+{
+    begin(s, seed, 3, 0, true);
+    await_topic(s);
 }
 
 void scenario_end(struct scenario *s)

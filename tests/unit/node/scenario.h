@@ -35,6 +35,8 @@ void scenario_start(struct scenario *s, uint64_t seed);
 void scenario_start_nodes(struct scenario *s, uint64_t seed, uint32_t nodes);
 /* The same with several disks in each. */
 void scenario_start_disks(struct scenario *s, uint64_t seed, uint32_t nodes, uint32_t disks);
+/* Like scenario_start, but tells the checkers that the test will have "orders" compacted. */
+void scenario_start_compacted(struct scenario *s, uint64_t seed);
 /* Its nodes have just been started on empty disks; nothing is awaited. */
 void scenario_begin(struct scenario *s, uint64_t seed, uint32_t nodes);
 /* Also requires that no checker complained. */

@@ -602,7 +602,7 @@ static void set_housekeeping(struct scenario *s, uint32_t node, bool on)
 
 static void start_compacted(struct scenario *s, uint64_t seed)
 {
-    scenario_start(s, seed);
+    scenario_start_compacted(s, seed);
     victim = scenario_bystander(s);
     scenario_set_config(s, "orders", "segment.ms", "500");
     scenario_set_config(s, "orders", "cleanup.policy", "compact");

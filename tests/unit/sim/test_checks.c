@@ -7,6 +7,7 @@
 #include "tests/sim/sim_replica_check.h"
 #include "tests/sim/sim_metadata_check.h"
 #include "tests/sim/sim_env.h"
+#include "tests/unit/sim/data_batch.h"
 #include "tests/unit/sim/expect.h"
 
 #define LOG_PATH "data/__cluster_metadata-0/00000000000000000001.log"
@@ -585,23 +586,6 @@ static void dir_of(void *arg, uint32_t partition, char *text)
 static void raw_record(void *arg, uint32_t partition, int64_t offset, struct kb_view value)
 {
     (*(int *)arg)++;
-}
-
-static struct kb_block *data_batch(int64_t offset, int32_t epoch, const char *text, int64_t pid,
-                                   int32_t sequence)
-{
-    struct kw_batch_builder b;
-    struct kb_block *block = NULL;
-    kw_batch_builder_init(&b);
-    b.base_offset = offset;
-    b.leader_epoch = epoch;
-    b.producer_id = pid;
-    b.producer_epoch = pid >= 0 ? 0 : -1;
-    b.base_sequence = sequence;
-    (void)kw_batch_builder_add(&b, 1, kw_bytes_of(NULL, 0), kw_bytes_of(text, strlen(text)));
-    ck_assert_int_eq(kw_batch_builder_finish(&b, &block), 0);
-    kw_batch_builder_release(&b);
-    return block;
 }
 
 static void put_data(struct fixture *f, int node, struct kb_block *b)
