@@ -136,7 +136,8 @@ def lived_in(source, topics, groups, history_bytes, backlog_bytes):
 
 
 @pytest.mark.parametrize(("brokers", "topics", "groups", "history_bytes"), [
-    pytest.param(1, 20, 100, MB // 4, id="small"), pytest.param(3, 200, 2000, 2 * MB, id="full", marks=pytest.mark.long)])
+    pytest.param(3, 20, 100, MB // 4, id="small"), pytest.param(1, 20, 100, MB // 4, id="one-broker", marks=pytest.mark.long),
+    pytest.param(3, 200, 2000, 2 * MB, id="full", marks=pytest.mark.long)])
 def test_three_teams_move_one_after_another(bench, new_cluster, link, note, request, tmp_path, brokers, topics, groups, history_bytes):
     source = apache.new_kafka(bench, "4.4", brokers)
     for broker in source.brokers:
