@@ -2,8 +2,9 @@ project('kvorum', 'c', 'cpp',
   version: '0.10.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
-  default_options: ['c_std=gnu11', 'warning_level=3', 'buildtype=debugoptimized',
-                    'b_ndebug=false', 'b_pch=false', 'cpp_std=gnu++17', 'cpp_eh=none'])
+  # gnu2x is C23 under the name that Debian 12's Meson knows.
+  default_options: ['c_std=gnu2x', 'warning_level=3', 'buildtype=debugoptimized',
+                    'b_ndebug=false', 'b_pch=false', 'cpp_eh=none'])
 
 if host_machine.endian() != 'little' or host_machine.system() != 'linux'
   error('kvorum runs on little-endian Linux')
@@ -12,6 +13,10 @@ endif
 # Only the users of RE2 and libprotobuf are C++, but that makes the C++ compiler link the programs.
 languages = ['c', 'cpp']
 cc = meson.get_compiler('c')
+# The packaged cross compilers for arm64 are older than the native ones.
+oldest = {'gcc': meson.is_cross_build() ? '14' : '16', 'clang': '22'}.get(cc.get_id(), '0')
+assert(cc.version().version_compare('>=' + oldest),
+  'Kvorum needs @0@ @1@ or later. To install it, run: PATH=$(deploy/tools):$PATH'.format(cc.get_id(), oldest))
 add_project_arguments(cc.get_supported_arguments([
   '-D_GNU_SOURCE', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla',
   '-Wpointer-arith', '-Wwrite-strings', '-Wformat=2', '-Wno-format-nonliteral', '-Wundef',
@@ -19,6 +24,7 @@ add_project_arguments(cc.get_supported_arguments([
   '-Wno-pedantic', '-fno-strict-aliasing', '-fno-omit-frame-pointer',
   '-DHASH_FUNCTION=HASH_FNV', # uthash's default does not build without warnings under clang
 ]), language: 'c')
+add_project_arguments('-std=gnu++23', language: 'cpp') # Debian 12's Meson has no cpp_std for it
 if get_option('b_sanitize') != 'none'
   # The checks they insert make gcc see null formats that cannot be.
   add_project_arguments(cc.get_supported_arguments(['-Wno-format-truncation',
@@ -29,7 +35,7 @@ if get_option('b_sanitize').contains('undefined')
   add_project_arguments('-fno-sanitize-recover=undefined', language: languages)
 endif
 if get_option('fuzz')
-  assert(meson.get_compiler('cpp').get_id() == 'clang', 'fuzzing needs CC=clang CXX=clang++')
+  assert(meson.get_compiler('cpp').get_id() == 'clang', 'fuzzing needs CC=clang-22 CXX=clang++-22')
   add_project_arguments('-fsanitize=fuzzer-no-link',
     '-fsanitize-coverage-ignorelist=' + meson.project_source_root() / 'tests/fuzz/not-covered.txt',
     language: languages)
@@ -65,7 +71,7 @@ if cc.get_linker_id() == 'ld.mold'
   add_project_link_arguments('-Wl,--no-threads,--no-fork', language: languages)
 endif
 
-python = find_program('python3')
+python = find_program('python3', version: '>=3.15')
 root_inc = include_directories('.')
 threads_dep = dependency('threads')
 if not cc.has_function('getaddrinfo_a') # before glibc 2.34

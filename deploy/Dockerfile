@@ -3,13 +3,19 @@
 #   docker build -f deploy/Dockerfile -t kvorum:compat --target compat .   plus a shell and Kafka's tools
 FROM debian:bookworm-slim AS build
 RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-        ca-certificates gcc g++ libc6-dev meson ninja-build pkg-config python3 libevent-dev \
+        ca-certificates binutils libc6-dev meson ninja-build pkg-config python3-venv libevent-dev \
         protobuf-compiler protobuf-c-compiler libprotobuf-c-dev libssl-dev libzstd-dev liblz4-dev \
         zlib1g-dev libsnappy-dev libjansson-dev libsmartcols-dev libpcre2-dev libre2-dev uthash-dev \
         libcurl4-openssl-dev libexpat1-dev libkrb5-dev libprotobuf-dev libprotoc-dev libyaml-dev \
         busybox netcat-openbsd && \
     rm -rf /var/lib/apt/lists/*
 WORKDIR /src
+COPY .python-version ./
+COPY deploy/tools deploy/
+COPY tests/lib.sh tests/
+COPY tests/conda tests/conda
+RUN deploy/tools
+ENV PATH=/src/build-tools/bin:$PATH
 COPY meson.build meson_options.txt ./
 COPY proto proto
 COPY replication replication

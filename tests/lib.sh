@@ -7,6 +7,10 @@ export PYTHONPATH=$root/tests/harness:$root/proto/kafka
 # Many images forbid Python to cache its bytecode. Each worker of each suite would then compile pytest and the harness again.
 export PYTHONPYCACHEPREFIX=$root/build-bytecode
 unset PYTHONDONTWRITEBYTECODE
+# Compilers and interpreters that are missing or too old on this system are installed here.
+TOOLS=${KVORUM_TOOLS:-$root/build-tools}
+[[ :$PATH: == *":$TOOLS/bin:"* ]] || PATH=$TOOLS/bin:$PATH
+CLANG=22
 
 # locked PATH COMMAND…: run the command while no other suite has the lock on that file or directory, which must exist.
 locked() {
@@ -44,12 +48,72 @@ need_packages_without_service() {
     done
 }
 
+# is_at_least VERSION COMMAND…: whether the first version number that the command prints is this one or a later one.
+is_at_least() {
+    local found
+    [[ $("${@:2}" 2>&1) =~ [0-9]+(\.[0-9]+)+ ]] || return 1
+    found=${BASH_REMATCH[0]}
+    printf '%s\n' "$1" "$found" | sort --version-sort --check=quiet
+}
+
+# add_tool NAME PROGRAM [OPTION…]: put the program on PATH under this name.
+add_tool() {
+    mkdir -p "$TOOLS/bin"
+    printf '#!/usr/bin/env bash\nexec %s"$@"\n' "$(printf '%q ' "${@:2}")" >"$TOOLS/bin/.$1.$$"
+    chmod +x "$TOOLS/bin/.$1.$$"
+    mv "$TOOLS/bin/.$1.$$" "$TOOLS/bin/$1"
+    hash -r
+}
+
+# GCC 16, with the system's headers and libraries. Debian does not have it yet.
+need_gcc() {
+    local cpu platform prefix
+    ! is_at_least 16 gcc -dumpfullversion || return 0
+    cpu=$(uname -m) platform=linux-${cpu/x86_64/64} prefix=$TOOLS/gcc/bin/$cpu-conda-linux-gnu
+    echo "installing: GCC 16" >&2
+    "$root/tests/conda/install" "$TOOLS/gcc" "gxx_impl_$platform=16" || return
+    forget_conda_libraries "$TOOLS/gcc"
+    add_tool gcc-ar "$prefix-gcc-ar"
+    # The system's libstdc++ is older than the compiler's, and so may be that of a machine that gets the binary.
+    add_tool c++ "$prefix-g++" --sysroot=/ -static-libstdc++
+    add_tool g++ "$TOOLS/bin/c++"
+    add_tool cc "$prefix-gcc" --sysroot=/
+    add_tool gcc "$TOOLS/bin/cc"
+}
+
+# forget_conda_libraries PREFIX: otherwise a binary would link the compiler's own zstd and zlib, and search this directory on every server.
+forget_conda_libraries() {
+    rm -f "$1"/lib/lib{zstd,z}.so
+    find "$1/lib/gcc" -name '*specs' -exec sed -i 's/%{!static:-rpath [^}]*}//' {} +
+}
+
+need_python3() {
+    ! is_at_least "$(<"$root/.python-version")" python3 --version || return 0
+    echo "installing: Python $(<"$root/.python-version")" >&2
+    "$root/tests/conda/install" "$TOOLS/python" "python=$(<"$root/.python-version")" || return
+    add_tool python3 "$TOOLS/python/bin/python3"
+}
+
+need_java() {
+    local program maven=3.10.3
+    if ! is_at_least 25 javac --version; then
+        "$root/tests/conda/install" "$TOOLS/java" openjdk=25 || return
+        for program in java keytool jar javac; do add_tool "$program" "$TOOLS/java/lib/jvm/bin/$program"; done
+    fi
+    ! is_at_least 3.10 mvn --version || return 0
+    need_packages ca-certificates curl
+    mkdir -p "$TOOLS"
+    curl -fsS "https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/$maven/apache-maven-$maven-bin.tar.gz" |
+        locked "$TOOLS" tar -xz --skip-old-files -C "$TOOLS" || return
+    add_tool mvn "$TOOLS/apache-maven-$maven/bin/mvn"
+}
+
 # The binary names its commit. If a later suite installed git, the binary would be linked again while tests use it.
 need_build_packages() {
-    need_packages ca-certificates git gcc g++ libc6-dev meson ninja-build pkg-config python3 libevent-dev protobuf-compiler \
+    need_packages ca-certificates git binutils libc6-dev meson ninja-build pkg-config libevent-dev protobuf-compiler \
         protobuf-c-compiler libprotobuf-c-dev libssl-dev check libzstd-dev liblz4-dev zlib1g-dev libsnappy-dev \
         libjansson-dev libsmartcols-dev libyaml-dev libpcre2-dev libre2-dev uthash-dev librdkafka-dev libcurl4-openssl-dev libexpat1-dev \
-        libkrb5-dev libprotobuf-dev libprotoc-dev
+        libkrb5-dev libprotobuf-dev libprotoc-dev && need_gcc && need_python3
 }
 
 # A number that is another one for each commit: it selects the seeds and layouts. 0 without git.
@@ -84,8 +148,8 @@ need_build() {
 
 # $BUILD-asan: clang with ASan and UBSan.
 need_asan_build() {
-    need_packages clang libclang-rt-dev llvm
-    CC=clang CXX=clang++ build_in "$BUILD-asan" \
+    need_packages "clang-$CLANG" "libclang-rt-$CLANG-dev" "llvm-$CLANG"
+    CC=clang-$CLANG CXX=clang++-$CLANG build_in "$BUILD-asan" \
         "-Db_sanitize=address,undefined -Db_lundef=false -Dfuzz=true -Dline_counts=true -Doptimization=0 -Ddebug=false -Dc_args=-g1" "$@"
 }
 
@@ -122,16 +186,16 @@ configure_and_build() {
     return 1
 }
 
-# need_venv DIRECTORY REQUIREMENTS: a virtual environment of Debian's Python with these packages. It is made again when they change.
+# need_venv DIRECTORY REQUIREMENTS [PYTHON]: a virtual environment with these packages. It is made again when they change.
 need_venv() {
     local dir=$1 requirements=$2
     cmp -s "$requirements" "$dir/requirements.txt" && return 0
-    need_packages python3 python3-venv ca-certificates
+    [ -n "${3:-}" ] || need_python3
     mkdir -p "$dir"
     (
         flock 9
         cmp -s "$requirements" "$dir/requirements.txt" && exit
-        /usr/bin/python3 -m venv --clear "$dir" &&
+        "${3:-python3}" -m venv --clear "$dir" &&
             "$dir/bin/python" -m pip install --quiet --no-compile --disable-pip-version-check -r "$requirements" &&
             cp "$requirements" "$dir/requirements.txt"
     ) 9<"$dir" >&2
@@ -145,7 +209,7 @@ need_python() {
 
 # need_jars POM DIRECTORY [OPTION…]: the POM's dependencies in DIRECTORY/libs. They are copied again when it changes.
 need_jars() {
-    need_packages ca-certificates default-jdk-headless maven
+    need_java
     mkdir -p "$2" "$HOME/.m2"
     # One lock for all folders, because Maven does not lock its own downloads.
     cmp -s "$1" "$2/pom.xml" || locked "$HOME/.m2" copy_jars "$@" >&2

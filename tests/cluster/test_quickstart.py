@@ -3,6 +3,7 @@
 import os
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -28,8 +29,9 @@ def test_loses_nothing_and_keeps_client_logs_off_the_terminal(note):
 @pytest.mark.smoke
 def test_without_apt_names_exactly_what_is_missing(tmp_path):
     # One folder serves as PATH and as pkg-config's search path.
-    for program in ("bash", "c++", "cat", "cc", "dirname", "meson", "pkg-config", "protoc-c", "python3"):
+    for program in ("bash", "c++", "cat", "cc", "dirname", "meson", "pkg-config", "protoc-c", "sort"):
         (tmp_path / program).symlink_to(shutil.which(program))
+    (tmp_path / "python3").symlink_to(sys.executable)
     search_path = subprocess.check_output(["pkg-config", "--variable=pc_path", "pkg-config"], text=True)
     for folder in search_path.strip().split(":"):
         for file in Path(folder).glob("*.pc"):

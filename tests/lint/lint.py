@@ -209,7 +209,7 @@ def headers(build):
         with tempfile.NamedTemporaryFile("w", suffix=".c") as f:
             f.write('#include "%s"\n' % path)
             f.flush()
-            r = subprocess.run(["cc", "-std=gnu11", "-D_GNU_SOURCE", "-fsyntax-only", *includes, f.name],
+            r = subprocess.run(["cc", "-std=gnu23", "-D_GNU_SOURCE", "-fsyntax-only", *includes, f.name],
                                capture_output=True, text=True)
         return None if r.returncode == 0 else "%s: %s" % (path, r.stderr.split("\n")[0])
 

@@ -40,7 +40,7 @@ def check_files(database, paths, analyze):
     left_out = [] if analyze else ["-clang-analyzer-*"]
     if all(path.endswith(".c") for path in paths):
         left_out += ONLY_FOR_CPP
-    r = subprocess.run(["clang-tidy", "-p", database, "--quiet", "--extra-arg=-Wno-unknown-warning-option",
+    r = subprocess.run([f"clang-tidy-{os.environ['CLANG']}", "-p", database, "--quiet", "--extra-arg=-Wno-unknown-warning-option",
                         "--checks=" + ",".join(left_out), *paths], capture_output=True, text=True, check=False)
     found = [line.replace(os.getcwd() + "/", "") for line in r.stdout.split("\n") if re.search(r": (error|warning): ", line)]
     # One that cannot run has not found the files good.

@@ -17,7 +17,7 @@ VOTERS = {"node.id": 1, "controller.quorum.voters": "1@localhost:1,2@localhost:2
 @pytest.fixture(scope="module")
 def node(pki):
     """Issued by an intermediate CA, so that clients need the chain."""
-    need("need_packages default-jdk-headless")
+    need("need_java")
     identity = Authority(pki.dir, "CN=Intermediate", pki).node(1)
     identity.pkcs12()
     keytool = f"keytool -J-XX:TieredStopAtLevel=1 -J-XX:+UseSerialGC -noprompt -storepass {PASSWORD}"

@@ -57,7 +57,7 @@ def w(pki):
         stores |= {f"expired.{kind}": key + f" {w.expired.cert}" * 7, f"crossed.{kind}": crossed + f" {pki.cert}" * 7,
                    f"two.{kind}": f"{key} RSA,{PASSWORD},{w.rsa.pem}"}
     lines = "\n".join(f"{name} {'JKS' if name.endswith('jks') else 'PKCS12'} {PASSWORD} {entries}" for name, entries in stores.items())
-    need("need_packages default-jdk-headless")
+    need("need_java")
     subprocess.run(["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", Path(__file__).with_name("Stores.java")],
                    input=lines, text=True, cwd=w.dir, check=True)
     export = f"pkcs12 -export -passout pass:{PASSWORD}"

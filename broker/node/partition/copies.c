@@ -46,7 +46,7 @@ int32_t node_crowded_replica(const struct node_partition *p)
     if (p->dir->state == NODE_DIR_ONLINE && log_dir_volume(p->dir->store)->crowded)
         return p->node->config.node_id;
     const struct meta_partition *m = node_partition_metadata(p);
-    for (size_t i = 0; i < m->replicas_count; i++) {
+    for (size_t i = 0; m != NULL && i < m->replicas_count; i++) {
         if (is_crowded_at(p->node, m, m->replicas[i]))
             return m->replicas[i];
     }

@@ -14,8 +14,7 @@ int32_t node_first_copy_waits_for(const struct node_partition *p);
 
 /* ---- for the partition layer ---- */
 
-/* On the leader: returns a node whose replica of p is in a crowded directory, or -1. The image must
- * have the partition. */
+/* On the leader: returns a node whose replica of p is in a crowded directory, or -1. */
 int32_t node_crowded_replica(const struct node_partition *p);
 /* Whether a reassignment adds this replica and no producer waits for it: the replica is outside the
  * ISR, and its log ends below its leader's high watermark. */
