@@ -180,6 +180,8 @@ struct sim_checks {
     void *on_election_arg;
     struct sim_check check[SIM_CHECK_MAX_];
     bool unclean_asked; /* somebody asks for unclean elections by name */
+    /* The operator is asking for an unclean election in every partition that has no leader. */
+    bool electing_all;
     /* Told of each failure; NULL = nobody. */
     void (*on_failure)(void *arg, enum sim_check_id id, const char *text);
     void *arg;

@@ -172,7 +172,7 @@ static void check_move(struct sim_metadata_check *c, const struct partition *fro
     bool legal = (from->isr & bit_of(to->leader)) != 0 ||
                  ((from->elr & bit_of(to->leader)) != 0 && (to->isr & from->isr) == 0) ||
                  (from->deletions.count > 0 && (from->isr | from->elr) == 0) || from->unelected ||
-                 c->checks->unclean_asked;
+                 c->checks->unclean_asked || (c->checks->electing_all && from->leader < 0);
     sim_check(c->checks, SIM_CHECK_R16, legal,
               "partition %d epoch %d: %d is elected out of ISR %x and ELR %x", to->index,
               to->leader_epoch, to->leader, from->isr, from->elr);

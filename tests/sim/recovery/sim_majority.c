@@ -366,6 +366,8 @@ static bool elect(struct sim_majority *m)
     const struct kw_elect_leaders_request rq = {
         .election_type = 1, .topic_partitions_count = -1, .timeout_ms = 2500};
     bool led = sim_metadata_check_unelected(sim_cluster_metadata(m->o.cluster)) == 0;
+    /* A broker repeats a request that has no response, so that one may still elect leaders. */
+    m->o.checks->electing_all = !led || m->waiting;
     if (!led)
         ask(m, KW_API_ELECT_LEADERS, &rq);
     for (uint32_t p = 0; p < sim_cluster_partitions(m->o.cluster); p++)
@@ -442,7 +444,7 @@ static bool resume_service(struct sim_majority *m)
         run_for(m, 500);
     }
     sim_faults_heal(m->faults);
-    m->faulty = false;
+    m->faulty = m->o.checks->electing_all = false;
     return await(m, new_nodes_run, "the nodes do not run after the faults");
 }
 

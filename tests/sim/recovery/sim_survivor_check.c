@@ -27,6 +27,9 @@ struct sim_survivor_check {
     struct start *starts;
     size_t starts_count, starts_capacity;
     struct sim_record_logs before[SIM_CLUSTER_NODES_MAX], after;
+    /* Each node's logs once it has opened them. The journal's replay may add records that were not
+     * durable, and so are not in `before`. */
+    struct sim_record_logs opened[SIM_CLUSTER_NODES_MAX];
     bool candidate[SIM_CLUSTER_NODES_MAX];
     struct kb_map acknowledged; /* a set, by record_key */
 };
@@ -74,8 +77,10 @@ struct sim_survivor_check *sim_survivor_check_free(struct sim_survivor_check *c)
 {
     if (c == NULL)
         return NULL;
-    for (uint32_t i = 0; i < SIM_CLUSTER_NODES_MAX; i++)
+    for (uint32_t i = 0; i < SIM_CLUSTER_NODES_MAX; i++) {
         sim_record_logs_release(&c->before[i]);
+        sim_record_logs_release(&c->opened[i]);
+    }
     sim_record_logs_release(&c->after);
     kb_map_release(&c->acknowledged);
     (void)kb_free(c->starts);
@@ -125,16 +130,22 @@ void sim_survivor_check_disk(struct sim_survivor_check *c, uint32_t node, bool c
 void sim_survivor_check_waiting(struct sim_survivor_check *c, uint32_t node)
 {
     const struct sim_record_logs *all = &c->before[node];
+    bool has_opened = false;
     for (size_t i = 0; i < all->count; i++) {
         struct sim_record_log *log = &all->logs[i];
         const struct node_partition *p = open_replica(c, (int32_t)node + 1, &log->topic_id,
                                                       log->index);
         if (p == NULL || log->stray)
             continue;
+        has_opened |= log->start < 0;
         if (log->start < 0)
             log->start = log_start_offset(node_partition_log(p));
         sim_check(c->checks, SIM_CHECK_P27, log_start_offset(node_partition_log(p)) == log->start,
                   "node %u deletes records of %s before the election", node + 1, log->name);
+    }
+    if (has_opened) {
+        sim_record_logs_release(&c->opened[node]);
+        read_disks(c, &c->opened[node], node, false);
     }
 }
 
@@ -240,8 +251,9 @@ static bool is_obsolete(const struct sim_survivor_check *c, const struct sim_rec
     if (r->marker != 0 && was_truncated(o, &log->records[r->marker]))
         return true; /* the record's transaction was open again, and may have been aborted */
     bool replaced = is_replaced(&c->after, log, o, r);
-    for (uint32_t node = 0; node < SIM_CLUSTER_NODES_MAX; node++)
-        replaced |= is_replaced(&c->before[node], log, o, r); /* by a tombstone that has expired */
+    for (uint32_t node = 0; node < SIM_CLUSTER_NODES_MAX; node++) /* by an expired tombstone */
+        replaced |= is_replaced(&c->before[node], log, o, r) ||
+                    is_replaced(&c->opened[node], log, o, r);
     return replaced ||
            meta_topic_name_internal(node_partition_topic(o->leader)); /* coordinators delete keys */
 }
