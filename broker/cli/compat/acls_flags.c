@@ -129,9 +129,9 @@ static bool read_pattern(struct translation *t)
                                         [KW_ACL_PREFIXED] = "prefixed"};
     const char *name = compat_value(t->line, "resource-pattern-type");
     bool adds = t->line->action == COMPAT_ACLS_ADD;
-    for (t->pattern = adds ? KW_ACL_LITERAL : KW_ACL_ANY; t->pattern <= KW_ACL_PREFIXED;
-         t->pattern++) {
-        if (strcasecmp(name != NULL ? name : "literal", names[t->pattern]) == 0)
+    for (int pattern = adds ? KW_ACL_LITERAL : KW_ACL_ANY; pattern <= KW_ACL_PREFIXED; pattern++) {
+        t->pattern = (int8_t)pattern;
+        if (strcasecmp(name != NULL ? name : "literal", names[pattern]) == 0)
             return true;
     }
     cli_error("--resource-pattern-type: \"%s\" is not %s", name,
