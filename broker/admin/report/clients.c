@@ -57,13 +57,13 @@ static size_t find_part(const char *word, size_t size)
     return p;
 }
 
-bool cli_client_query_select(struct cli_client_query *q, const char *operand, size_t parts)
+bool cli_client_query_select(struct cli_client_query *q, const char *operand, size_t count)
 {
     size_t size = strcspn(operand, ":");
     size_t p = operand[size] == ':' ? find_part(operand, size) : CLI_CLIENT_PARTS;
-    if (p >= parts)
+    if (p >= count)
         cli_error("\"%s\" is not user:NAME, client:ID%s", operand,
-                  parts == CLI_CLIENT_PARTS ? ", ip:ADDRESS, software:NAME or topic:NAME"
+                  count == CLI_CLIENT_PARTS ? ", ip:ADDRESS, software:NAME or topic:NAME"
                                             : " or ip:ADDRESS");
     else if (q->names[p] != NULL)
         cli_error("give %s: only once", parts[p].word);

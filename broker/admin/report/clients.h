@@ -61,9 +61,9 @@ struct cli_client_query {
     unsigned by;                         /* a bit for each part that gets rows of its own */
     size_t limit;                        /* of rows; 0 = none */
 };
-/* Takes an operand such as user:NAME, which it borrows. Only the first `parts` kinds are valid.
+/* Takes an operand such as user:NAME, which it borrows. Only the first `count` kinds are valid.
  * These two return false after printing an error. */
-bool cli_client_query_select(struct cli_client_query *q, const char *operand, size_t parts);
+bool cli_client_query_select(struct cli_client_query *q, const char *operand, size_t count);
 /* Takes a list such as "user,ip". */
 bool cli_client_query_group(struct cli_client_query *q, const char *list);
 
