@@ -242,7 +242,7 @@ START_TEST(replica_check__names_who_reports_what_is_not_durable)
     setup(&f);
     struct sim_replica_check *c = replicas_new(&f);
     struct kb_block *a = data_batch(0, 1, "one", -1, -1);
-    sim_replica_check_reported(c, 1, 0, 0); /* it has no log yet */
+    sim_replica_check_reported(c, 1, 0, 0); /* no log exists yet */
     put_data(&f, 1, a);
     sim_replica_check_reported(c, 1, 0, 1);
     ck_assert_uint_eq(f.checks.check[SIM_CHECK_P14].checks, 2);
@@ -271,7 +271,7 @@ START_TEST(replica_check__names_who_joins_too_early_and_wrong_epochs)
     put_data(&f, 1, a);
     sim_replica_check_joined(c, 0, 1, 2);
     sim_replica_check_epochs(c, 1, 0, epoch_two, NULL);
-    ck_assert_uint_eq(f.checks.check[SIM_CHECK_P7].checks, 0); /* it says that it has none */
+    ck_assert_uint_eq(f.checks.check[SIM_CHECK_P7].checks, 0); /* the node reports none */
     ck_assert_uint_eq(f.checks.check[SIM_CHECK_P13].failures, 0);
     sim_replica_check_joined(c, 0, 2, 2);
     ck_assert_uint_eq(f.checks.check[SIM_CHECK_P13].failures, 1);
