@@ -10,7 +10,7 @@ unset PYTHONDONTWRITEBYTECODE
 # Compilers and interpreters that are missing or too old on this system are installed here.
 TOOLS=${KVORUM_TOOLS:-$root/build-tools}
 [[ :$PATH: == *":$TOOLS/bin:"* ]] || PATH=$TOOLS/bin:$PATH
-CLANG=22
+CLANG=22 PYTHON_VERSION=$(<"$root/.python-version") CONDA_INSTALL=$root/tests/conda/install
 
 # locked PATH COMMAND…: run the command while no other suite has the lock on that file or directory, which must exist.
 locked() {
@@ -71,7 +71,7 @@ need_gcc() {
     ! is_at_least 16 gcc -dumpfullversion || return 0
     cpu=$(uname -m) platform=linux-${cpu/x86_64/64} prefix=$TOOLS/gcc/bin/$cpu-conda-linux-gnu
     echo "installing: GCC 16" >&2
-    "$root/tests/conda/install" "$TOOLS/gcc" "gxx_impl_$platform=16" || return
+    "$CONDA_INSTALL" "$TOOLS/gcc" "gxx_impl_$platform=16" || return
     forget_conda_libraries "$TOOLS/gcc"
     add_tool gcc-ar "$prefix-gcc-ar"
     # The system's libstdc++ is older than the compiler's, and so may be that of a machine that gets the binary.
@@ -88,16 +88,16 @@ forget_conda_libraries() {
 }
 
 need_python3() {
-    ! is_at_least "$(<"$root/.python-version")" python3 --version || return 0
-    echo "installing: Python $(<"$root/.python-version")" >&2
-    "$root/tests/conda/install" "$TOOLS/python" "python=$(<"$root/.python-version")" || return
+    ! is_at_least "$PYTHON_VERSION" python3 --version || return 0
+    echo "installing: Python $PYTHON_VERSION" >&2
+    "$CONDA_INSTALL" "$TOOLS/python" "python=$PYTHON_VERSION" || return
     add_tool python3 "$TOOLS/python/bin/python3"
 }
 
 need_java() {
     local program maven=3.10.3
     if ! is_at_least 25 javac --version; then
-        "$root/tests/conda/install" "$TOOLS/java" openjdk=25 || return
+        "$CONDA_INSTALL" "$TOOLS/java" openjdk=25 || return
         for program in java keytool jar javac; do add_tool "$program" "$TOOLS/java/lib/jvm/bin/$program"; done
     fi
     ! is_at_least 3.10 mvn --version || return 0

@@ -1,4 +1,5 @@
 """The compose file as an object: containers of a project of their own, on free ports, and what the tests ask about them."""
+import ctypes
 import json
 import os
 import select
@@ -31,7 +32,8 @@ class Death(threading.Thread):
 
     def __init__(self, pid):
         super().__init__(daemon=True)
-        self.fd = os.pidfd_open(pid)
+        self.fd = ctypes.CDLL(None).pidfd_open(pid, 0)  # portable builds of Python have no os.pidfd_open
+        assert self.fd >= 0, f"process {pid} has ended already"
         self.at = None
         self.start()
 
