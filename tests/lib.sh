@@ -137,7 +137,7 @@ in_part() {
 # These unit tests take long under sanitizers. A landing runs them in the optimised build, and all others under sanitizers.
 SLOW_UNITS='cli_plan|fuzz_peer|groups_memory|log_loss|metadata_trash|node_bugs_disks|node_many|node_quorum_recovery|node_slow_disk'
 SLOW_UNITS+='|node_unclean|node_weak|replica_model|fuzz_client|node_mirror_property|node_clients|node_mirror_sync|node_full_disk|node_damage'
-SLOW_UNITS+='|bucket_s3|node_groups|node_replicas|node_logins|node_bounds|node_metadata_hold'
+SLOW_UNITS+='|bucket_s3|node_groups|node_replicas|node_logins|node_bounds|node_metadata_hold|node_backup_slow|node_restore_ends'
 
 # The suites share three builds. Each function takes ninja's targets, and builds only those. NO_BUILD=1 uses what is there.
 
