@@ -11,7 +11,7 @@ from containers import ROOT
 @pytest.mark.parametrize("version", ["1.33", "1.37"])
 def test_manifest_is_valid(version):
     objects = list(yaml.safe_load_all(Path(ROOT, "deploy/kubernetes.yaml").read_text()))
-    assert [item["kind"] for item in objects] == ["Service", "PodDisruptionBudget", "StatefulSet"]
+    assert [item["kind"] for item in objects] == ["Service", "Service", "PodDisruptionBudget", "StatefulSet"]
     for item in objects:
         kubernetes_validate.validate(item, version, strict=True)
         item["spec"]["misspelled"] = 1
