@@ -406,6 +406,7 @@ static int by_name(const void *a, const void *b)
 
 void cli_configs_sort(const struct kw_describe_configs_response_result *all)
 {
+    KB_ASSERT(all != NULL);
     if (all->configs_count > 0)
         qsort(all->configs, (size_t)all->configs_count, sizeof(all->configs[0]), by_name);
 }

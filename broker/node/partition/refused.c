@@ -41,7 +41,7 @@ struct node_refused {
 
 static void forget(struct node *n, struct node_refused *list, struct refusal *r)
 {
-    KB_ASSERT(list->count > 0);
+    KB_ASSERT(list != NULL && list->count > 0);
     TAILQ_REMOVE(&list->refusals, r, entries);
     list->count--;
     n->replicas->refused_count--;

@@ -203,6 +203,7 @@ static void count_voter(const struct recovery_case *c, const Kvorum__PeerHello *
                         struct findings *f)
 {
     struct kb_uuid directory;
+    KB_ASSERT(h != NULL);
     memcpy(directory.bytes, h->directory_id.data, sizeof(directory.bytes));
     if (!h->barred && f->voters_count < RAFT_VOTERS_MAX &&
         recovery_find_voter(c->disk->image, h->node_id, &directory) != NULL &&

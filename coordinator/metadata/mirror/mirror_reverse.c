@@ -150,7 +150,7 @@ static struct kb_uuid emit_tail_topic(const struct takeover *o)
         meta_records_add(&k->result->records, &record.record);
     }
     meta_emit_topic_removal(k->result, &tail.id, o->period);
-    return tail.id;
+    return tail.id; /* NOLINT(clang-analyzer-core.StackAddressEscape): the id holds no pointer */
 }
 
 static bool is_current(const struct meta_partition *p, const Kvorum__MirrorRewind__Partition *item)

@@ -55,6 +55,7 @@ static struct sim_disk *disk_of(const struct sim_unclean_check *c, uint32_t node
 /* A corrupt log reports, and saves, other bytes than the checker reads. */
 static bool is_judged(const struct sim_unclean_check *c, uint32_t node)
 {
+    KB_ASSERT(node < SIM_CLUSTER_NODES_MAX);
     return (c->replicas >> node & 1) != 0 && sim_disk_rotten(disk_of(c, node)) == 0;
 }
 
