@@ -4,6 +4,7 @@
 
 #include "proto/base/crc32c.h"
 #include "proto/base/map.h"
+#include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "tests/sim/disks/sim_cluster_disks.h"
 #include "tests/sim/sim_logs.h"
