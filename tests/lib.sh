@@ -186,11 +186,11 @@ configure_and_build() {
     return 1
 }
 
-# need_venv DIRECTORY REQUIREMENTS [PYTHON]: a virtual environment with these packages. It is made again when they change.
+# need_venv DIRECTORY REQUIREMENTS [/usr/bin/python3]: a virtual environment with these packages. It is made again when they change.
 need_venv() {
     local dir=$1 requirements=$2
     cmp -s "$requirements" "$dir/requirements.txt" && return 0
-    [ -n "${3:-}" ] || need_python3
+    if [ -n "${3:-}" ]; then need_packages python3 python3-venv ca-certificates; else need_python3; fi
     mkdir -p "$dir"
     (
         flock 9

@@ -17,7 +17,7 @@ MOVE = ["leader", "move", "__consumer_offsets:0", "--to"]
 
 
 def old_python():
-    need(f'need_venv "$BUILD/{OLD}" tests/{OLD}/requirements.txt')
+    need(f'need_venv "$BUILD/{OLD}" tests/{OLD}/requirements.txt /usr/bin/python3')
     return BUILD / OLD / "bin/python"
 
 
