@@ -126,8 +126,9 @@ void rep_acks_review(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
     bool is_followed = r->alone_since_ms == 0 ||
                        rep_elapsed_ms(now_ms, r->alone_since_ms) <= ALONE_MAX_MS ||
                        has_receiving_follower(r, now_ms) || is_fault_of_only_follower(r);
-    bool may_act_alone = (is_followed && rep_controller_confirms(r, now_ms)) ||
-                         KB_MUTANT("outage-acks-1-despite-doubt");
+    bool may_act_alone = is_followed && rep_controller_confirms(r, now_ms);
+    if (KB_MUTANT("outage-acks-1-despite-doubt"))
+        may_act_alone = true;
     if (may_act_alone && hands_over(r) && !KB_MUTANT("outage-handover-acknowledges-alone"))
         may_act_alone = false;
     int64_t to = may_act_alone ? end : rep_max(everywhere, r->hw);

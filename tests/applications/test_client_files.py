@@ -74,8 +74,8 @@ def install(cluster):
 @pytest.mark.parametrize("ca", ["generated", "root", "intermediate"])
 def test_every_file_works_during_a_change_of_the_ca(bench, new_hosts, tmp_path, ca):
     need("need_packages kcat; tests/clients/java/setup")
-    root = Authority(tmp_path, "CN=Company root")
-    own = {"root": root, "intermediate": Authority(tmp_path, "CN=Company issuer", root)}.get(ca)
+    root = Authority.with_key_id(tmp_path, "CN=Company root")
+    own = {"root": root, "intermediate": Authority.with_key_id(tmp_path, "CN=Company issuer", root)}.get(ca)
     cluster = start(bench, new_hosts, own and {"ca.key": own.key.read_bytes(), "ca.pem": own.cert.read_bytes()})
     advice = re.search("lacks the root .* run: kvorum (.*)", cluster.init_output)
     assert bool(advice) == (ca == "intermediate")

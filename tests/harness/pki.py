@@ -59,10 +59,14 @@ class Authority(Identity):
         super().__init__(parent, issuer, subject, [x509.BasicConstraints(ca=True, path_length=path_length), *extensions], days, key)
 
     @classmethod
-    def with_key_id(cls, parent):
-        """Returns a CA with a subject key identifier, as cert-manager makes them. A client can then tell two CAs of one name apart."""
+    def with_key_id(cls, parent, subject="CN=Test CA", issuer=None):
+        """Returns a CA with a subject key identifier and a key usage, as cert-manager makes them. Python's clients demand both.
+
+        A client can then also tell two CAs of one name apart."""
         key = ec.generate_private_key(ec.SECP256R1())
-        return cls(parent, key=key, extensions=[x509.SubjectKeyIdentifier.from_public_key(key.public_key())])
+        usage = x509.KeyUsage(digital_signature=True, content_commitment=False, key_encipherment=False, data_encipherment=False,
+                              key_agreement=False, key_cert_sign=True, crl_sign=True, encipher_only=False, decipher_only=False)
+        return cls(parent, subject, issuer, key=key, extensions=[x509.SubjectKeyIdentifier.from_public_key(key.public_key()), usage])
 
     @classmethod
     def load(cls, parent, key, cert):
