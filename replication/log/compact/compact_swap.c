@@ -343,8 +343,14 @@ int log_compact_recover(struct kb_fs *fs, const char *dir)
 {
     struct listing l = {0};
     int r = kb_fs_list(fs, dir, list_file, &l);
-    for (size_t i = 0; i < l.swap_count && r == 0; i++)
-        r = finish_swap(fs, dir, l.swaps[i], &l);
+    /* A swap removes segments, so the next one is judged by a new listing. */
+    for (size_t left = l.swap_count; left > 0 && l.swap_count > 0 && r == 0; left--) {
+        r = finish_swap(fs, dir, l.swaps[0], &l);
+        listing_release(&l);
+        l = (struct listing){0};
+        if (r == 0)
+            r = kb_fs_list(fs, dir, list_file, &l);
+    }
     if (r == 0)
         r = clear_litter(fs, dir, &l);
     listing_release(&l);
