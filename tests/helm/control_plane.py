@@ -65,7 +65,7 @@ class Api:
 class ControlPlane(Api):
     def __init__(self, directory, address="127.0.0.1"):
         self.dir, self.address = directory, address
-        self.authority = Authority(directory)
+        self.authority = Authority.with_key_id(directory)
         self.identity = self.authority.issue("CN=control-plane", [address])
         self.port, self.etcd_port, self.etcd_peer_port = free_ports(3)
         self.tokens = {user: secrets.token_hex() for user in ("root", "operator")}

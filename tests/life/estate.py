@@ -137,7 +137,7 @@ class Estate:
 
     def use_company_ca(self) -> None:
         """Changes to the company's CA, as the manual's section "Your own CA" says."""
-        self.company = Authority(self.operator.home, "CN=Company CA")
+        self.company = Authority.with_key_id(self.operator.home, "CN=Company CA")
         trust, admin = self.company.cert.read_text(), self.prod / "admin.properties"
         for path in self.prod.rglob("ca.pem"):
             path.write_text(trust)
