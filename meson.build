@@ -16,7 +16,7 @@ cc = meson.get_compiler('c')
 # The packaged cross compilers for arm64 are older than the native ones.
 oldest = {'gcc': meson.is_cross_build() ? '14' : '16', 'clang': '22'}.get(cc.get_id(), '0')
 assert(cc.version().version_compare('>=' + oldest),
-  'Kvorum needs @0@ @1@ or later. To install it, run: PATH=$(deploy/tools):$PATH'.format(cc.get_id(), oldest))
+  'Kvorum needs @0@ @1@ or later. To install GCC 16 and use it, run: export CC=gcc CXX=g++ PATH=$(deploy/tools):$PATH'.format(cc.get_id(), oldest))
 add_project_arguments(cc.get_supported_arguments([
   '-D_GNU_SOURCE', '-Wshadow', '-Wstrict-prototypes', '-Wmissing-prototypes', '-Wvla',
   '-Wpointer-arith', '-Wwrite-strings', '-Wformat=2', '-Wno-format-nonliteral', '-Wundef',
