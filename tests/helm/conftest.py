@@ -59,6 +59,7 @@ def cluster(request, kubernetes, tmp_path, monkeypatch):
     """An Installation that has not been applied yet. The test runs in the hub's network, so it cannot download anything."""
     monkeypatch.setenv("NO_PROXY", "*")
     with kubernetes.network(), contextlib.ExitStack() as cleanup:
+        cleanup.callback(kubernetes.reset)  # The reset deletes every volume, so the pods of all installations must end first.
         made = Installation(kubernetes, tmp_path, cleanup)
         yield made
         if FAILED in request.node.stash:

@@ -93,7 +93,6 @@ class Installation:
         for kind in ("statefulsets", "jobs", "services", "persistentvolumeclaims"):
             self.namespace.call("DELETE", kind)
         wait_until("the end of all pods", lambda: not self.namespace.call("DELETE", "pods", {"gracePeriodSeconds": 1})["items"], 180, 1)
-        self.kubernetes.reset()
 
     def describe(self):
         logs = [f"---- {name}\n{self.kubectl('logs', name, '--tail=30', code=None)}" for name in self.namespace.all("pods")]
