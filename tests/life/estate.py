@@ -19,6 +19,7 @@ SETUP, RESTART = "Setting up a cluster", "Changing settings, and restarting"
 LOGIN = "--profile prod --timeout 60s"
 PASSWORD = "only-for-tests"
 PATIENCE_S = 120
+GRACE_S = 30  # as in Kubernetes
 AGES_H = (12, 100, 400, 2000)  # ages of the records in the topics aged-N, on both sides of the retention times
 RETENTIONS_H = (24, 168, 720)
 PARTITIONS = 3
@@ -66,7 +67,10 @@ class Application:
                                     f"{self.library}{self.deployments} >>{self.output} 2>>{self.errors} & echo $!").strip()
 
     def stop(self) -> None:
-        self.operator.sh(f"kill {self.pid}; while kill -0 {self.pid} 2>/dev/null; do sleep 0.1; done")
+        """Stops the application. kafkajs is killed after a grace period, because its disconnect() can spin forever, as clients.md says."""
+        ended = f"tail --pid {self.pid} --sleep-interval 0.1 --follow /dev/null"
+        grace = f"timeout {GRACE_S} {ended} || kill -KILL {self.pid} || true; " if self.library == "kafkajs" else ""
+        self.operator.sh(f"kill {self.pid}; {grace}{ended}")
 
     def addresses(self) -> set[str]:
         return set(re.findall(r"kafka\d+", (self.home / "librdkafka.properties").read_text()))
