@@ -11,6 +11,7 @@ unset PYTHONDONTWRITEBYTECODE
 TOOLS=${KVORUM_TOOLS:-$root/build-tools}
 [[ :$PATH: == *":$TOOLS/bin:"* ]] || PATH=$TOOLS/bin:$PATH
 CLANG=22 PYTHON_VERSION=$(<"$root/.python-version") CONDA_INSTALL=$root/tests/conda/install
+SYSTEM_CAS=/etc/ssl/certs/ca-certificates.crt
 
 # locked PATH COMMAND…: run the command while no other suite has the lock on that file or directory, which must exist.
 locked() {
@@ -91,6 +92,8 @@ need_python3() {
     ! is_at_least "$PYTHON_VERSION" python3 --version || return 0
     echo "installing: Python $PYTHON_VERSION" >&2
     "$CONDA_INSTALL" "$TOOLS/python" "python=$PYTHON_VERSION" || return
+    # The package brings its own list of CAs, which lacks those of a company's proxy or mirror.
+    [ ! -f "$SYSTEM_CAS" ] || ln -sf "$SYSTEM_CAS" "$TOOLS/python/ssl/cert.pem"
     add_tool python3 "$TOOLS/python/bin/python3"
 }
 
@@ -98,6 +101,9 @@ need_java() {
     local program maven=3.10.3
     if ! is_at_least 25 javac --version; then
         "$CONDA_INSTALL" "$TOOLS/java" openjdk=25 || return
+        # Maven must trust the system's CAs, like Python above.
+        need_packages ca-certificates p11-kit
+        trust extract --overwrite --format=java-cacerts --filter=ca-anchors --purpose=server-auth "$TOOLS/java/lib/jvm/lib/security/cacerts" || return
         for program in java keytool jar javac; do add_tool "$program" "$TOOLS/java/lib/jvm/bin/$program"; done
     fi
     ! is_at_least 3.10 mvn --version || return 0

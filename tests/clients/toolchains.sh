@@ -19,7 +19,7 @@ go_is_new() {
 # Put node on PATH; 1 if there is none that is new enough.
 use_node() {
     node_is_new && return 0
-    export PATH="$TOOLCHAIN/node/node_modules/.bin:$PATH"
+    export PATH="$TOOLCHAIN/node/node_modules/.bin:$PATH" NODE_USE_SYSTEM_CA=1
     node_is_new
 }
 
