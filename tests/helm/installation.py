@@ -1,5 +1,6 @@
 """A release of the chart on the Kubernetes of machines.py, with its operator's commands and its clients."""
 
+import contextlib
 import json
 import os
 import re
@@ -56,6 +57,10 @@ class History:
         self.thread.start()
 
     def follow(self, events):
+        with contextlib.suppress(ConnectionResetError):  # close() causes this error. check_restarts() notices an earlier end of the watch.
+            self.record(events)
+
+    def record(self, events):
         pods, stopping = {}, set()
         for line in events:
             pod = json.loads(line)["object"]

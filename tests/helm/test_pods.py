@@ -196,6 +196,7 @@ def test_the_apply_hook_creates_revokes_and_deletes(cluster):
     acls = cluster.kvorum("acl", "ls")
     assert "User:billing" not in acls and "User:shop" in acls
 
+    cluster.kvorum("health", "--wait", pod="kvorum-1")  # Without the start delay, DNS may still have the former kvorum-0.
     deletion = {"topics": [{"name": "invoices", "delete": True}]}
     cluster.release.refusal(apply=deletion)
     code = re.search(r"applyAcceptLoss=(file-\w+)", cluster.kubectl("logs", "job/kvorum-users"))[1]
