@@ -1,9 +1,15 @@
 # Whole brokers in the simulated world, led by hand through one story each.
+scenario_base = declare_dependency(dependencies: [sim_cluster_dep, api_dep])
+if get_option('line_counts')
+  # With sanitizers and counts, a broker has 60 MB. A hundred programs share one copy, instead of each linking its own.
+  brokers_lib = shared_library('brokers', link_args: '-Wl,-Bsymbolic-functions',
+    link_whole: [sim_cluster_lib, sim_clients_lib, sim_lib, features_lib, api_lib, node_lib], dependencies: scenario_base)
+  scenario_base = declare_dependency(link_with: brokers_lib, dependencies: scenario_base)
+endif
 scenario_lib = static_library('scenario', 'scenario.c', 'fleet.c', 'scripted_source.c', 'tiered_fleet.c',
   'two_clusters.c', 'two_records.c',
-  dependencies: [sim_cluster_dep, api_dep, check_dep])
-scenario_dep = declare_dependency(link_with: scenario_lib,
-  dependencies: [sim_cluster_dep, api_dep, check_dep])
+  dependencies: [scenario_base, check_dep])
+scenario_dep = declare_dependency(link_with: scenario_lib, dependencies: [scenario_base, check_dep])
 foreach name : ['task', 'metadata_hold', 'move', 'stop', 'handover', 'groups', 'coordinators', 'runtime', 'damage', 'voters', 'full_disk', 'slow_disk', 'forward', 'start', 'replicas',
                 'clients', 'topics', 'answers', 'data_answers', 'sequences', 'links', 'ends', 'scrub', 'compacted', 'many', 'cleaner', 'quorum',
                 'configs', 'large', 'stream', 'unreadable', 'volumes', 'weak', 'bounds', 'logins', 'repair', 'unclean', 'trash',
