@@ -47,6 +47,7 @@ need_node() {
     toolchain_lock node
     if ! use_node; then
         echo "installing Node.js $NODE_VERSION" >&2
+        need_packages libatomic1
         mkdir -p "$TOOLCHAIN/node"
         NODE_NO_WARNINGS=1 npm install --prefix "$TOOLCHAIN/node" --no-audit --no-fund --loglevel=error "node@$NODE_VERSION" >&2
         use_node || { echo "Node.js $NODE_VERSION was installed, but does not run" >&2; return 1; }
