@@ -2,6 +2,7 @@
 scenario_base = declare_dependency(dependencies: [sim_cluster_dep, api_dep])
 if get_option('line_counts')
   # With sanitizers and counts, a broker has 60 MB. A hundred programs share one copy, instead of each linking its own.
+  # Such a program must not name the broker's libraries before scenario_dep, or ASan reports their globals as duplicates.
   brokers_lib = shared_library('brokers', link_args: '-Wl,-Bsymbolic-functions',
     link_whole: [sim_cluster_lib, sim_clients_lib, sim_lib, features_lib, api_lib, node_lib], dependencies: scenario_base)
   scenario_base = declare_dependency(link_with: brokers_lib, dependencies: scenario_base)
@@ -67,5 +68,5 @@ test('node_roster', executable('test_node_roster', 'test_roster.c',
 test('node_start_plan', executable('test_node_start_plan', 'test_start_plan.c',
   dependencies: [node_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 test('node_mirror_append', executable('test_node_mirror_append', 'test_mirror_append.c',
-  link_with: mirror_kit, dependencies: [scenario_dep]),
+  '../log/mirror_kit.c', dependencies: [scenario_dep]),
   suite: 'unit', protocol: 'exitcode', timeout: 120)
