@@ -18,6 +18,7 @@ from mirrors import Mirror
 from traffic import create_topics
 
 MB = 1000000
+BACKLOG_BYTES = 120 * MB
 
 
 class Team:
@@ -99,6 +100,12 @@ class Migration:
         self.verify_carried += self.link.carried_by_api - carried
         self.verify_copied += self.mirror.status()["copied_bytes"] - copied
 
+    def refill(self):
+        """Keeps a backlog of about a minute. One that lasted through the slowest run would take most of the test's CPU time."""
+        missing = BACKLOG_BYTES - self.mirror.status()["lag_bytes"]
+        if missing > BACKLOG_BYTES // 4:
+            write_backlog(self.source, missing)
+
     def switch(self, team, page):
         """Switches the team to the target, and returns for how many seconds it has processed nothing."""
         assert self.mirror.status()["lag_bytes"] > 20 * MB, "the backlog does not fill the link"
@@ -115,9 +122,14 @@ class Migration:
 
     def prepare(self, topic):
         page = self.page("One team at a time", {"orders|invoices": topic})
+        self.refill()
         self.verify(page)
         page.run("--dry-run")
         return page
+
+
+def write_backlog(source, size_bytes):
+    history.write(source, "backlog", size_bytes, 12, 1000000)  # librdkafka's default batch size
 
 
 def lived_in(source, topics, groups, history_bytes, backlog_bytes):
@@ -129,23 +141,24 @@ def lived_in(source, topics, groups, history_bytes, backlog_bytes):
         history.write(source, topic, 200000, 3)
     history.write(source, "orders", 10 * history_bytes, 3)
     history.write(source, "payments", history_bytes, 3)
-    history.write(source, "backlog", backlog_bytes, 12, 1000000)  # librdkafka's default batch size
+    write_backlog(source, backlog_bytes)
     ends = {topic: (topic, [bounds(source, (topic, i))[1] for i in range(3)]) for topic in ("orders", "payments")}
     history.commit_all(source, {f"old-{i}": (old[i % len(old)], [0, 0, 0]) for i in range(groups - 3)} | {
         "shop": ends["orders"], "reporting": ends["orders"], "bank": ends["payments"]})
 
 
-@pytest.mark.parametrize(("brokers", "topics", "groups", "history_bytes"), [
-    pytest.param(3, 20, 100, MB // 4, id="small"), pytest.param(1, 20, 100, MB // 4, id="one-broker", marks=pytest.mark.long),
-    pytest.param(3, 200, 2000, 2 * MB, id="full", marks=pytest.mark.long)])
-def test_three_teams_move_one_after_another(bench, new_cluster, link, note, request, tmp_path, brokers, topics, groups, history_bytes):
+@pytest.mark.parametrize(("brokers", "topics", "groups", "history_bytes", "backlog_bytes"), [
+    pytest.param(3, 20, 100, MB // 4, BACKLOG_BYTES, id="small"),
+    pytest.param(1, 20, 100, MB // 4, 500 * MB, id="one-broker", marks=pytest.mark.long),
+    pytest.param(3, 200, 2000, 2 * MB, 500 * MB, id="full", marks=pytest.mark.long)])
+def test_three_teams_move_one_after_another(bench, new_cluster, link, note, request, tmp_path, brokers, topics, groups, history_bytes, backlog_bytes):
     source = apache.new_kafka(bench, "4.4", brokers)
     for broker in source.brokers:
-        broker.write_config(apache.settings(brokers) | link.settings(broker) | {"offsets.topic.num.partitions": None})
+        broker.write_config(apache.settings(brokers) | link.settings(broker) | dict.fromkeys(("offsets.topic.num.partitions", "log.cleaner.backoff.ms")))
     source.start()
     target = new_cluster(3, dict.fromkeys(SMALL.keys() - {"kvorum.reserve.bytes"}), "separate-mtls")
     apache.wait_in_sync(source)
-    lived_in(source, topics, groups, history_bytes, 500 * MB)
+    lived_in(source, topics, groups, history_bytes, backlog_bytes)
     shop = Team("kafkajs", tmp_path / "shop.log", "shop", "orders", produces="orders")
     bank = Team("kafkajs", tmp_path / "bank.log", "bank", "payments", produces="payments")
     reporting = Team("librdkafka", tmp_path / "reporting.log", "reporting", "orders", results="reports")
@@ -157,7 +170,7 @@ def test_three_teams_move_one_after_another(bench, new_cluster, link, note, requ
     mirror.create("--exclude-topics", "backlog")
     wait_until("the history is copied", mirror.status, 180, 1, accept=lambda s: s and s["size_bytes"] > 11 * history_bytes and s["min_lag_records"] < 100)
     mirror("alter", "--exclude-topics", "", "--yes")
-    mirror.wait("the backlog fills the link", lambda s: s["offsets_wait_for"] and (s["lag_bytes"] or 0) > 100 * MB)
+    mirror.wait("the backlog fills the link", lambda s: s["offsets_wait_for"] and (s["lag_bytes"] or 0) > 60 * MB)
 
     page = migration.page("A consumer before its producer", {"billing": "reporting", "invoices": "reports"})
     note(f"a consumer before its producer: {migration.switch(reporting, page)}")
@@ -174,6 +187,7 @@ def test_three_teams_move_one_after_another(bench, new_cluster, link, note, requ
     bank.start(source)
     bank.wait_working()
     assert "payments is promoted already" in page.run(page.commands[-2], code=1).err
+    migration.refill()
     migration.page("A second attempt", {"orders": "payments", "billing": "bank"}).run_rest()
     mirror.wait("it is copied again", lambda s: any(t["name"] == "payments" and t["size_bytes"] > history_bytes for t in s["topics"]))
     small = migration.switch(bank, migration.prepare("payments"))
