@@ -5,7 +5,7 @@ import re
 import subprocess
 import sys
 
-from landing import git
+import landing
 from needs import PRELUDE
 
 FIRST_RELEASE = "e1ff2496"
@@ -20,7 +20,7 @@ class NoHistory(Exception):
 @functools.cache
 def added_files():
     """Files that the first release did not have. A file that was only moved is not new."""
-    if not os.path.exists(".git") or not git("rev-parse", FIRST_RELEASE + "^{commit}"):
+    if not os.path.exists(".git") or not landing.git("rev-parse", FIRST_RELEASE + "^{commit}"):
         raise NoHistory("only a clone with the whole history shows which files are new")
     added = subprocess.check_output(["git", "diff", "--name-only", "--diff-filter=A", "-M", "-l0", FIRST_RELEASE], text=True)
     untracked = subprocess.check_output(["git", "ls-files", "-o", "--exclude-standard"], text=True)
@@ -81,7 +81,11 @@ def shellcheck():
 def go():
     sources = new_files(".go")
     yield from findings(shell('need_go; ! gofmt -l "$@" | sed "s/$/: run gofmt -w/" | grep .'), sources)
-    for package in sorted({os.path.dirname(f) for f in sources}):
+    packages = sorted({os.path.dirname(f) for f in sources}, key=landing.rank)
+    if landing.PART == "landing":  # go vet first compiles a package's libraries, so unchanged packages take turns
+        changed = {os.path.dirname(f) for f in landing.changed_files()}
+        packages = [package for package in packages if package in changed or package == packages[0]]
+    for package in packages:
         yield from findings(shell('need_go; go vet -C "$1" .'), [package])
 
 
