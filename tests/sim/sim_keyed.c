@@ -34,7 +34,8 @@ struct sim_keyed {
     struct sim_producer *producer;
     struct sim_log logs[SIM_CLUSTER_NODES_MAX];
     bool asking, created;
-    int64_t highest; /* of the high watermarks seen so far */
+    int64_t highest;          /* of the high watermarks seen so far */
+    int64_t acknowledged_end; /* the offset after the last acknowledged record */
 };
 
 static int64_t now_ms(const struct sim_keyed *k)
@@ -111,6 +112,8 @@ static void on_ack(void *arg, const struct sim_ack *ack)
                                        .value = kw_bytes_view(r.value),
                                        .sent_ms = r.timestamp};
         sim_compact_check_acked(k->check, &c, now_ms(k));
+        if (c.offset >= k->acknowledged_end)
+            k->acknowledged_end = c.offset + 1;
     }
     (void)kw_records_close(it);
 }
@@ -186,7 +189,8 @@ static void look_at_node(struct sim_keyed *k, uint32_t node)
         bound = other > bound ? other : bound;
     }
     k->highest = bound > k->highest ? bound : k->highest;
-    if (sim_log_end(log) < k->highest)
+    /* A leader that commits, compacts and stops between two looks leaves only acknowledgements. */
+    if (sim_log_end(log) < k->highest || sim_log_end(log) < k->acknowledged_end)
         return;
     sim_compact_check_begin(k->check, node, k->highest);
     /* A replica that is added again starts a new log, like a new process. */
