@@ -144,7 +144,7 @@ in_part() {
 SLOW_UNITS='cli_plan|fuzz_peer|groups_memory|log_loss|metadata_trash|node_bugs_disks|node_many|node_quorum_recovery|node_slow_disk'
 SLOW_UNITS+='|node_unclean|node_weak|replica_model|fuzz_client|node_mirror_property|node_clients|node_mirror_sync|node_full_disk|node_damage'
 SLOW_UNITS+='|bucket_s3|node_groups|node_replicas|node_logins|node_bounds|node_metadata_hold|node_backup_slow|node_restore_ends'
-SLOW_UNITS+='|schemas_shard|node_tier|node_backup|node_backup_logs|node_mirror_fetch|api_remote_reads|api_reassign|node_repair'
+SLOW_UNITS+='|node_tier|node_backup|node_backup_logs|node_mirror_fetch|api_remote_reads|api_reassign|node_repair'
 
 # The suites share three builds. Each function takes ninja's targets, and builds only those. NO_BUILD=1 uses what is there.
 
