@@ -135,6 +135,7 @@ static void become_candidate(struct raft_core *c, bool transferred)
     c->verified_index = 0;
     c->round_heard = 0;
     c->transferred = transferred;
+    c->yielded = false;
     c->elections++;
     raft_hard_changed(c);
     raft_set_role(c, RAFT_CANDIDATE, raft_nobody());
@@ -320,6 +321,9 @@ void raft_on_vote_reply(struct raft_core *c, struct raft_peer *p, const struct r
         else
             raft_election_in(c, c->times.split_min_ms, c->times.split_max_ms);
         clear_votes(c);
+    } else if (!pre && !m->granted && c->election_at_ms != RAFT_NEVER) {
+        /* Rivals that wait for a silent voter would otherwise repeat their rounds in step. */
+        c->election_at_ms += kb_prng_range(&c->prng, 0, c->times.split_max_ms);
     }
 }
 
@@ -357,8 +361,8 @@ static bool electable(const struct raft_core *c, const struct raft_peer *p,
     return compare_ends(q->last, durable_end(c)) >= 0 || KB_MUTANT("raft-vote-for-short-log");
 }
 
-/* Two that ask at the same moment would split the vote. Once per lost leader the lesser one gives
- * way; only once, because the other may be the one that cannot win. */
+/* Two that ask at the same moment would split the vote. The lesser one gives way, but only once
+ * until it has stood itself, because the other may be the one that cannot win. */
 static void give_way(struct raft_core *c, const struct raft_peer *p, const struct raft_held *q)
 {
     if (c->yielded || (c->role != RAFT_PRE_CANDIDATE && c->role != RAFT_FOLLOWER))

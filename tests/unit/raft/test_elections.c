@@ -83,6 +83,30 @@ START_TEST(freeze__elects_within_1400_ms)
 }
 END_TEST
 
+/* The frozen leader's links stay open, so two rivals cannot tell that their round is lost. */
+START_TEST(freeze__a_split_vote_on_slow_links_does_not_last)
+{
+    uint64_t splits = 0;
+    for (uint64_t seed = 1; seed <= 10 * SEEDS; seed++) {
+        struct toy t;
+        start_all(&t, seed, 3);
+        int leader = toy_run_to_leader(&t, 3000);
+        t.delay_ms_min = t.delay_ms_max = 10 + seed % 40;
+        toy_run(&t, 500 + seed % SEEDS);
+        uint64_t term = t.nodes[leader].term;
+        toy_sleep(&t, leader, 10000);
+        uint64_t start_ms = t.now_ms;
+        while (t.nodes[toy_leader(&t)].term == term && t.now_ms < start_ms + 9000)
+            toy_run(&t, 10);
+        uint64_t elections = t.nodes[(leader + 1) % 3].term - term;
+        ck_assert_uint_le(elections, 8);
+        splits += elections > 1;
+        toy_release(&t);
+    }
+    ck_assert_uint_gt(splits, 0);
+}
+END_TEST
+
 START_TEST(leader__with_a_majority_is_not_displaced)
 {
     for (uint64_t seed = 1; seed <= SEEDS; seed++) {
@@ -151,4 +175,5 @@ END_TEST
 
 UNIT_MAIN("raft_elections", cold_start__elects_within_half_a_second, kill__elects_within_60_ms,
           kill__elects_in_median_60_ms_of_five, freeze__elects_within_1400_ms,
+          freeze__a_split_vote_on_slow_links_does_not_last,
           leader__with_a_majority_is_not_displaced, cut_logs__of_a_majority_do_not_lead)
