@@ -258,6 +258,11 @@ static bool leads_since(struct node_partition *p, uint64_t ms)
     return true;
 }
 
+static bool is_new_leader(const struct node_partition *p)
+{
+    return node_now(p->node) < p->led_since_ms + GAP_PATIENCE_MS;
+}
+
 /* May a producer be told that sequences are missing? It takes that for data loss: librdkafka gives
  * up, or takes the next epoch and sends all it has open again, also what is in the log.
  * A leader by an image that is out of date lacks what its successor acknowledged. So the producer
@@ -267,7 +272,7 @@ static bool leads_since(struct node_partition *p, uint64_t ms)
 static bool may_miss_sequences(struct node_partition *p, const struct node_sequence *s)
 {
     uint64_t now_ms = node_now(p->node);
-    if (now_ms < p->led_since_ms + GAP_PATIENCE_MS || node_stood_still(p->node, NODE_SENT_AGAIN_MS))
+    if (is_new_leader(p) || node_stood_still(p->node, NODE_SENT_AGAIN_MS))
         return false;
     if (leads_since(p, now_ms)) /* there is no other member */
         return true;
@@ -287,8 +292,7 @@ static bool may_miss_sequences(struct node_partition *p, const struct node_seque
 static bool awaits_first_batch(struct node_partition *p)
 {
     const struct meta_partition *m = node_partition_metadata(p);
-    return node_now(p->node) < p->led_since_ms + GAP_PATIENCE_MS &&
-           !log_producers_may_have_forgotten(log_producers(p->log)) &&
+    return is_new_leader(p) && !log_producers_may_have_forgotten(log_producers(p->log)) &&
            log_epoch_at(p->log, 0) == 0 && m != NULL && m->last_unclean_epoch <= 0;
 }
 
@@ -308,6 +312,9 @@ static enum kw_error gap_error(struct node_partition *p, const struct log_produc
         return KW_NOT_LEADER_OR_FOLLOWER;
     if (!is_known && !(b->transactional && op->transaction_v2))
         return awaits_first_batch(p) ? KW_NOT_LEADER_OR_FOLLOWER : KW_NONE;
+    /* The log can no longer show the batches in between, and kafkajs would be refused forever. */
+    if (log_producers_gap_explains(log_producers(p->log), b))
+        return is_new_leader(p) ? KW_NOT_LEADER_OR_FOLLOWER : KW_NONE;
     if (!may_miss_sequences(p, &op->sequence_))
         return KW_NOT_LEADER_OR_FOLLOWER;
     if (!is_known) /* in protocol 2, each transaction starts at sequence 0 */

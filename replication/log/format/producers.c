@@ -315,6 +315,22 @@ enum log_producers_verdict log_producers_check(const struct log_producers *p,
     return LOG_PRODUCERS_OK;
 }
 
+bool producers_may_lack_batches(const struct log_producers *p, const struct producer *e)
+{
+    return e->state.batch_count > 0 && (e->state.any_sequence || p->gap_end > e->end_offset);
+}
+
+bool log_producers_gap_explains(const struct log_producers *p, const struct log_producer_batch *b)
+{
+    const struct producer *e = producers_find(p, b->producer_id);
+    if (e == NULL || b->transactional || !producers_may_lack_batches(p, e))
+        return false;
+    /* Sequences wrap, so half of all values count as later ones. */
+    int32_t last = e->batches[e->state.batch_count - 1].last_sequence;
+    uint32_t skipped = ((uint32_t)b->base_sequence - (uint32_t)last - 1) & INT32_MAX;
+    return b->producer_epoch > e->state.epoch || skipped <= INT32_MAX / 2;
+}
+
 /* ---- transactions ---- */
 
 void producers_open_txn_add(struct log_producers *p, int64_t first_offset, int64_t producer_id)
@@ -504,7 +520,7 @@ void log_producers_advance(struct log_producers *p, int64_t end_offset)
         return;
     end_clear(p);
     p->may_have_forgotten = true;
-    p->end_offset = end_offset;
+    p->end_offset = p->gap_end = end_offset;
 }
 
 /* The leader has aborted every transaction that it knew. One that is still open here has all its
@@ -534,6 +550,8 @@ bool log_producers_update(struct log_producers *p, const struct log_producer_bat
         end_clear(p);
     if (b->base_offset > p->end_offset)
         p->gap_end = b->base_offset;
+    if (b->placeholder)
+        p->gap_end = last_offset + 1;
     p->may_have_forgotten |= b->seal || b->base_offset > p->end_offset;
     p->end_offset = last_offset + 1;
     if (b->seal)
@@ -652,7 +670,7 @@ struct log_producer_last *log_producers_last(const struct log_producers *p, size
             .last_data_offset = offset,
             .remembered_span = s->batch_count == 0 ? 0 : offset - e->batches[0].last_offset,
             .epoch = s->epoch,
-            .aborted = s->any_sequence};
+            .aborted = s->any_sequence && s->batch_count == 0};
     }
     qsort(all, count, sizeof(*all), compare_last);
     *ret_count = count;

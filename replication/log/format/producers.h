@@ -46,6 +46,7 @@ struct log_producer_batch {
     int32_t coordinator_epoch; /* with marker */
     bool live;                 /* it was written just now, and is not replayed or copied late */
     bool seal;                 /* of a mirror (mirrored.h); it has no producer id and no marker */
+    bool placeholder;          /* without records and producer id: in place of removed batches */
 };
 /* Read it from the bytes of one whole v2 batch. 0, or -KB_ECORRUPT when size is below the batch's
  * or a control record is malformed. CRC is not checked. An empty control batch (all of its
@@ -90,6 +91,10 @@ enum log_producers_verdict log_producers_check(const struct log_producers *p,
                                                const struct log_producer_batch *b,
                                                const struct log_producers_rules *rules,
                                                struct log_producers_original *ret_original);
+/* For a batch that is OUT_OF_ORDER: whether the batches that it skips may lie in a gap, where the
+ * log has lost or removed offsets since the producer's last known batch. False for a transactional
+ * batch, because an abort lets its producer continue. */
+bool log_producers_gap_explains(const struct log_producers *p, const struct log_producer_batch *b);
 
 struct log_producers_ended_txn {
     int64_t producer_id;
@@ -102,7 +107,7 @@ struct log_producers_ended_txn {
  * a transaction that had data here. */
 bool log_producers_update(struct log_producers *p, const struct log_producer_batch *b,
                           uint64_t now_ms, struct log_producers_ended_txn *ret_ended);
-/* The log's end moved without producer batches (plain batches, a gap). */
+/* The log's end has moved. Offsets that log_producers_update has not seen count as a gap. */
 void log_producers_advance(struct log_producers *p, int64_t end_offset);
 
 /* Roll back so that only what lies below `offset` counts. True: done. False: the undo journal does

@@ -22,7 +22,9 @@ struct producer_batch {
 struct producer_state {
     int16_t epoch;
     uint8_t batch_count;
-    bool any_sequence; /* no batch is remembered because of an abort: any sequence may follow */
+    /* Without batches: an abort has dropped them, and any sequence may follow. With batches: a
+     * snapshot says that a gap came after them (producers_may_lack_batches). */
+    bool any_sequence;
     int32_t coordinator_epoch;
     int64_t txn_first_offset; /* -1: none open */
     int64_t last_timestamp;
@@ -66,7 +68,7 @@ struct log_producers {
     size_t bytes; /* of the producers, with their part of the map */
     int64_t end_offset;
     bool may_have_forgotten;
-    int64_t gap_end;       /* of the last gap between the batches that it has taken in; not saved */
+    int64_t gap_end;       /* of the last offsets whose original batches it has not taken in */
     int64_t clear_until;   /* the highest end offset at which it is clear; INT64_MAX: it still is */
     struct open_txn *open; /* by first offset */
     size_t open_count, open_capacity;
@@ -87,5 +89,7 @@ struct producer *producers_reserve(struct log_producers *p, struct producer *e, 
 void producers_open_txn_add(struct log_producers *p, int64_t first_offset, int64_t producer_id);
 void producers_ended_txn_add(struct log_producers *p, int64_t first_offset, int64_t marker_offset);
 void producer_state_clear_batches(struct producer_state *s);
+/* Whether a gap follows the producer's last known batch, so that it may have written later ones. */
+bool producers_may_lack_batches(const struct log_producers *p, const struct producer *e);
 
 #endif

@@ -78,10 +78,11 @@ static void put_entry(struct kb_buf *b, const struct producer *e, int64_t end_of
     put64(b, KB_MUTANT("txn-open-not-in-snapshot") ? -1 : s->txn_first_offset);
 }
 
-static void put_earlier(struct kb_buf *b, const struct producer *e)
+static void put_earlier(struct kb_buf *b, const struct log_producers *p, const struct producer *e)
 {
     const struct producer_state *s = &e->state;
-    uint8_t head[2] = {s->any_sequence ? SNAPSHOT_FLAG_ANY_SEQUENCE : 0,
+    bool any_sequence = s->any_sequence || producers_may_lack_batches(p, e);
+    uint8_t head[2] = {any_sequence ? SNAPSHOT_FLAG_ANY_SEQUENCE : 0,
                        s->batch_count == 0 ? 0 : (uint8_t)(s->batch_count - 1)};
     kb_buf_append(b, head, sizeof(head));
     for (size_t i = 0; i < head[1]; i++) {
@@ -103,7 +104,7 @@ void log_producers_serialize(const struct log_producers *p, struct kb_buf *ret)
     put_entry(ret, e, p->end_offset);
     put32(ret, snapshot_magic);
     TAILQ_FOREACH(e, &p->list, link)
-    put_earlier(ret, e);
+    put_earlier(ret, p, e);
     put32(ret, (uint32_t)p->ended_count);
     for (size_t i = 0; i < p->ended_count; i++) {
         put64(ret, p->ended[i].first_offset);
@@ -166,6 +167,7 @@ size_t log_producers_serialize_below(const struct log_producers *p, int64_t offs
     }
     size_t count = below->map.count;
     below->end_offset = offset;
+    below->gap_end = p->gap_end;
     if (count > 0)
         log_producers_serialize(below, ret);
     (void)log_producers_free(below);
@@ -400,6 +402,7 @@ int log_producer_batch_parse(const uint8_t *data, size_t size, struct log_produc
         return -KB_ECORRUPT;
     b.seal = b.control && b.producer_id == LOG_SEAL_PRODUCER_ID &&
              b.base_sequence == LOG_SEAL_SEQUENCE;
+    b.placeholder = b.producer_id < 0 && kb_get_be32(data + BATCH_COUNT_AT) == 0;
     if (b.seal)
         b.producer_id = -1;
     if (b.control && b.producer_id >= 0 && kb_get_be32(data + BATCH_COUNT_AT) != 0) {

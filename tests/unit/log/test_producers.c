@@ -71,6 +71,55 @@ START_TEST(check__remembers_ten_batches)
 }
 END_TEST
 
+static bool explains(const struct log_producers *p, struct log_producer_batch b)
+{
+    ck_assert_int_eq(check(p, b), LOG_PRODUCERS_OUT_OF_ORDER);
+    return log_producers_gap_explains(p, &b);
+}
+
+static void reload(struct log_producers *p)
+{
+    struct kb_buf bytes = {0};
+    log_producers_serialize(p, &bytes);
+    ck_assert_int_eq(log_producers_load(p, bytes.data, bytes.size, log_producers_end_offset(p), 0),
+                     0);
+    kb_buf_release(&bytes);
+}
+
+/* Offsets 4 and 5 were compacted away, are corrupt, or were replaced when their loss was accepted.
+ */
+START_TEST(gap__explains_later_sequences_of_earlier_producers)
+{
+    enum { COMPACTED, CORRUPT, REPLACED, KINDS };
+    for (int i = 0; i < 2 * KINDS; i++) {
+        struct log_producers *p = log_producers_new(&config);
+        struct log_producer_batch placeholder = batch_of(-1, -1, -1, 2, 4);
+        struct log_producer_batch transactional = batch_of(1, 0, 12, 1, 0);
+        placeholder.placeholder = transactional.transactional = true;
+        append(p, batch_of(1, 0, 7, 3, 0));
+        append(p, batch_of(2, 0, INT32_MAX - 1, 1, 3));
+        ck_assert(!explains(p, batch_of(1, 0, 12, 1, 0)));
+        if (i % KINDS == CORRUPT)
+            log_producers_advance(p, 6);
+        if (i % KINDS == REPLACED)
+            append(p, placeholder);
+        append(p, batch_of(3, 0, 0, 1, 6));
+        if (i >= KINDS)
+            reload(p);
+        ck_assert(explains(p, batch_of(1, 0, 12, 1, 0)));
+        ck_assert(explains(p, batch_of(1, 1, 2, 1, 0)));
+        ck_assert(explains(p, batch_of(2, 0, 1, 1, 0)));
+        ck_assert(!explains(p, batch_of(1, 0, 3, 1, 0)));
+        ck_assert(!explains(p, transactional));
+        ck_assert(!explains(p, batch_of(3, 0, 2, 1, 0)));
+        ck_assert_int_eq(check(p, batch_of(1, 0, 7, 3, 0)), LOG_PRODUCERS_DUPLICATE);
+        append(p, batch_of(1, 0, 10, 1, 7));
+        ck_assert(!explains(p, batch_of(1, 0, 12, 1, 0)));
+        log_producers_free(p);
+    }
+}
+END_TEST
+
 START_TEST(check__sequence_wraps)
 {
     struct log_producers *p = log_producers_new(&config);
@@ -684,7 +733,7 @@ START_TEST(batch_parse__marker_and_limits)
 END_TEST
 
 UNIT_MAIN("producers", check__remembers_ten_batches, check__sequence_wraps, check__epochs,
-          check__new_epoch_forgets_sequences,
+          check__new_epoch_forgets_sequences, gap__explains_later_sequences_of_earlier_producers,
           update__transaction_ends_and_last_stable_offset_waits_for_high_watermark,
           check__abort_forgets_sequences, check__marker_rules_of_protocol_two,
           expire__spares_open_transactions_and_the_active,

@@ -245,5 +245,38 @@ START_TEST(kafka_7190__producers_outlive_their_records)
 }
 END_TEST
 
+/* No replica can repair a deleted batch, so the start never learns of sequence 1. */
+START_TEST(corrupt_deleted_batch__its_producer_continues)
+{
+    struct scenario s;
+    struct kb_view log;
+    scenario_start(&s, 203);
+    for (int32_t i = 0; i < 2; i++)
+        ck_assert_int_eq(produce(&s, 1, 0, i).error, KW_NONE);
+    ck_assert_int_eq(produce(&s, 2, 0, 0).error, KW_NONE);
+    delete_records(&s);
+    ck_assert_int_eq(produce(&s, 2, 0, 1).error, KW_NONE);
+    scenario_run_for(&s, 2000);
+    for (uint32_t i = 0; i < 3; i++) {
+        struct sim_disk *d = sim_host_disk(sim_cluster_host(s.cluster, i));
+        sim_cluster_kill(s.cluster, i, true);
+        scenario_run_for(&s, 100);
+        ck_assert_int_eq(sim_disk_view(d, SCENARIO_LOG, true, &log), 0);
+        uint64_t second = kb_get_be32(log.data + 8) + 12;
+        ck_assert_int_eq(sim_disk_rot_bit(d, SCENARIO_LOG, second + 64, 3), 0);
+    }
+    for (uint32_t i = 0; i < 3; i++)
+        sim_cluster_start(s.cluster, i);
+    scenario_until(&s, scenario_whole, 60000, "whole again");
+    bounce_all(&s);
+    ck_assert_int_eq(produce(&s, 2, 0, 3).error, KW_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    ck_assert_int_eq(produce(&s, 1, 0, 0).base_offset, 0); /* still a duplicate */
+    ck_assert_int_eq(produce(&s, 1, 0, 2).error, KW_NONE);
+    ck_assert_int_eq(produce(&s, 1, 0, 4).error, KW_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    scenario_end(&s);
+}
+END_TEST
+
 UNIT_MAIN("node_bugs_producers", redpanda_3039__reset_behind_five_appends,
+          corrupt_deleted_batch__its_producer_continues,
           kafka_7190__producers_outlive_their_records)
