@@ -173,7 +173,8 @@ static void partition_assigned(struct node *n, const char *topic, const struct k
         if (rival != NULL && report_case_conflict(d, topic, index, rival))
             return;
         if (rival != NULL || log_dir_log_find(d->store, topic, index) != NULL ||
-            log_dir_is_leaving(d->store, topic, index) || node_trash_is_busy(d, topic_id, index)) {
+            log_dir_is_leaving(d->store, topic, index) || node_trash_is_busy(d, topic_id, index) ||
+            log_dir_has_failed(d->store)) {
             /* The log of a deleted topic or of an earlier assignment must leave first. */
             note_blocked(d, m);
             return;

@@ -61,6 +61,11 @@ static void note_result(struct log_dir *dir, int result, const char *what)
         dir->on_failed(dir->on_failed_arg, result, what);
 }
 
+bool log_dir_has_failed(const struct log_dir *dir)
+{
+    return dir->failed != 0;
+}
+
 void log_dir_abandon(struct log_dir *dir)
 {
     dir->on_failed = NULL;

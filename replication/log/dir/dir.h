@@ -109,6 +109,8 @@ struct log_dir *log_dir_free(struct log_dir *dir);
 /* Its disk is given up: as after a failure, but without on_failed. Touches no file. What is under
  * way may still end, so it cannot be freed yet. */
 void log_dir_abandon(struct log_dir *dir);
+/* After a failure, a log that was to leave may still lie under its old name. */
+bool log_dir_has_failed(const struct log_dir *dir);
 /* In a job: a small write and a sync that change nothing of value in a locked directory. */
 int log_dir_probe(struct kb_fs *fs, const char *root);
 

@@ -1,7 +1,9 @@
-/* A restored topic takes the place of another topic that had its name in between. */
+/* A topic is restored from the trash while another log is in its way. */
+#include "broker/node/base/state.h"
 #include "broker/node/partition/inspect.h"
 #include "proto/cluster/trash.pb-c.h"
 #include "proto/cluster/unpack.h"
+#include "replication/log/dir/dir.h"
 #include "tests/unit/node/scenario.h"
 
 static struct node *broker(struct scenario *s)
@@ -24,22 +26,22 @@ static void call(struct scenario *s, int16_t api_key, const void *request)
     ck_assert(scenario_call(s, 1, api_key, request, expect_response, NULL));
 }
 
-static void delete_orders(struct scenario *s)
+static void delete_topic(struct scenario *s, const char *topic)
 {
-    struct kw_str name = KW_STR("orders");
+    struct kw_str name = kw_str_of(topic);
     struct kw_delete_topics_request rq = {
         .topic_names = &name, .topic_names_count = 1, .timeout_ms = 5000};
     sim_client_set_version(s->client, KW_API_DELETE_TOPICS, 5);
     call(s, KW_API_DELETE_TOPICS, &rq);
 }
 
-static void restore_orders(struct scenario *s, const struct kb_uuid *id)
+static void restore_as(struct scenario *s, const struct kb_uuid *id, const char *name)
 {
     Kvorum__TrashRestore body = KVORUM__TRASH_RESTORE__INIT;
     Kvorum__TrashRequest rq = KVORUM__TRASH_REQUEST__INIT;
     body.has_topic_id = rq.has_timeout_ms = 1;
     body.topic_id = kc_uuid_field(id);
-    body.name = kc_str("orders");
+    body.name = kc_str(name);
     rq.timeout_ms = 5000;
     rq.kind_case = KVORUM__TRASH_REQUEST__KIND_RESTORE;
     rq.restore = &body;
@@ -74,12 +76,12 @@ START_TEST(restore__keeps_its_own_records_and_no_others)
             sim_disk_settings(sim_host_disk(sim_cluster_host(s.cluster, 0)));
         struct kb_uuid id = orders_id(&s);
         fill(&s, 2);
-        delete_orders(&s);
+        delete_topic(&s, "orders");
         ck_assert_int_eq(scenario_create(&s, "orders"), KW_NONE);
         fill(&s, 5);
         disk->sync_us_min = disk->sync_us_max = sync_us[i];
-        delete_orders(&s);
-        restore_orders(&s, &id);
+        delete_topic(&s, "orders");
+        restore_as(&s, &id, "orders");
         scenario_until(&s, is_led, 20000, "the restored topic has a leader");
         sim_cluster_kill(s.cluster, 0, true);
         disk->sync_us_min = disk->sync_us_max = 100;
@@ -92,4 +94,36 @@ START_TEST(restore__keeps_its_own_records_and_no_others)
 }
 END_TEST
 
-UNIT_MAIN("node_trash", restore__keeps_its_own_records_and_no_others)
+/* The broker lives for a second after the failure. A second log of the partition, made in that time
+ * under the new name, would keep it from starting again. */
+START_TEST(restore__creates_no_log_beside_one_that_failed_to_leave)
+{
+    struct scenario s;
+    scenario_start(&s, 62);
+    uint32_t victim = sim_cluster_controller(s.cluster) == 1 ? 2 : 1;
+    struct sim_disk *disk = sim_host_disk(sim_cluster_host(s.cluster, victim));
+    struct sim_dir dir;
+    ck_assert_int_eq(scenario_create(&s, "binned"), KW_NONE);
+    scenario_run_for(&s, 2000);
+    struct kb_uuid id = meta_image_topic(broker(&s)->image, "binned")->id;
+    log_dir_abandon(sim_cluster_node(s.cluster, victim)->dirs[0].store);
+    delete_topic(&s, "binned");
+    scenario_run_for(&s, 100);
+    restore_as(&s, &id, "renamed");
+    scenario_run_for(&s, 300);
+    ck_assert_ptr_nonnull(meta_image_topic(sim_cluster_node(s.cluster, victim)->image, "renamed"));
+    ck_assert(sim_disk_dir(disk, "/data/binned-0", false, &dir));
+    ck_assert(!sim_disk_dir(disk, "/data/renamed-0", false, &dir));
+    sim_cluster_kill(s.cluster, victim, false);
+    scenario_run_for(&s, 100);
+    sim_cluster_start(s.cluster, victim);
+    scenario_until(&s, scenario_all_running, 20000, "the broker is back");
+    scenario_run_for(&s, 3000);
+    ck_assert(!sim_disk_dir(disk, "/data/binned-0", false, &dir));
+    ck_assert(sim_disk_dir(disk, "/data/renamed-0", false, &dir));
+    scenario_end(&s);
+}
+END_TEST
+
+UNIT_MAIN("node_trash", restore__keeps_its_own_records_and_no_others,
+          restore__creates_no_log_beside_one_that_failed_to_leave)
