@@ -21,8 +21,10 @@ static void settle_tree(struct sim_disk *d, struct sim_inode *dir, enum sim_cras
         if (i->dir) {
             settle_tree(d, i, mode);
         } else {
+            uint64_t charged = sim_inode_charge(i); /* a hard link may still show the file */
             sim_inode_settle(i, mode, &d->prng);
             i->reserved = 0;
+            sim_disk_recharge(d, i, charged);
         }
         sim_disk_name_set(d, dir, name->text, i);
     }

@@ -124,7 +124,7 @@ bool sim_cluster_disks_work(const struct sim_cluster *c, uint32_t i)
         if (m->disks.now[d] != SIM_DISK_SPARE && !sim_cluster_disk_works(c, i, d))
             return false;
     }
-    return true;
+    return sim_member_write_failed_us(m) == 0;
 }
 
 bool sim_member_new_disk_failed(const struct member *m)

@@ -30,9 +30,9 @@ void sim_cluster_set_disk_state(struct sim_cluster *c, uint32_t i, uint32_t disk
                                 enum sim_disk_state state);
 /* The disk was present at the node's last start, has not failed a call since, and is online. */
 bool sim_cluster_disk_works(const struct sim_cluster *c, uint32_t i, uint32_t disk);
-/* Whether sim_cluster_disk_works holds for all of the node's disks but the spare ones. Always true
- * with one disk per node, because that disk is never offline, and a start repeats a read that has
- * failed in its first survey. */
+/* Whether sim_cluster_disk_works holds for all of the node's disks but the spare ones. With one
+ * disk per node, only a failed write counts, after which the node will exit: that disk is never
+ * offline, and a start repeats a read that has failed in its first survey. */
 bool sim_cluster_disks_work(const struct sim_cluster *c, uint32_t i);
 /* A disk was rolled back, and no registration of the node has been committed since. */
 bool sim_cluster_rollback_is_unreported(const struct sim_cluster *c, uint32_t i);

@@ -297,13 +297,13 @@ static bool rejoin(struct sim_majority *m, uint32_t node, bool candidate)
         run_for(m, draw(m, 0, 1000));
     }
     stop_old_nodes(m); /* the command refuses while they have a leader */
-    /* The command also needs a recovered node, which may have exited late after a disk fault. */
-    if (!sim_cluster_is_running(m->o.cluster, m->survivor) &&
-        !await(m, new_nodes_run, "the recovered nodes do not run again"))
-        return false;
     sim_survivor_check_disk(m->records, node, candidate);
-    if (!sim_check(m->o.checks, SIM_CHECK_LIVE, run_command(m, node, NODE_REJOIN),
-                   "node %u cannot be rejoined", node + 1))
+    bool rejoined = run_command(m, node, NODE_REJOIN);
+    /* The command also needs a recovered node, which may exit late after a disk fault. */
+    if (!rejoined && !sim_cluster_is_running(m->o.cluster, m->survivor))
+        rejoined = await(m, new_nodes_run, "the recovered nodes do not run again") &&
+                   run_command(m, node, NODE_REJOIN);
+    if (!sim_check(m->o.checks, SIM_CHECK_LIVE, rejoined, "node %u cannot be rejoined", node + 1))
         return false;
     sim_cluster_rejoined(m->o.cluster, node);
     bring_up(m, 1U << node);
