@@ -230,6 +230,19 @@ static void leader_link_tick(struct raft_core *c)
     raft_leader_lost(c);
 }
 
+/* Returns whether a voter had refused. */
+static bool forget_refusals(struct raft_core *c)
+{
+    bool refused = false;
+    for (size_t i = 0; i < c->n_peers; i++) {
+        if (c->peers[i]->vote == RAFT_VOTE_REFUSED) {
+            c->peers[i]->vote = RAFT_VOTE_NONE;
+            refused = true;
+        }
+    }
+    return refused;
+}
+
 void raft_election_tick(struct raft_core *c)
 {
     leader_link_tick(c);
@@ -241,6 +254,11 @@ void raft_election_tick(struct raft_core *c)
     }
     if (c->disk_stalled) {
         probe_disk(c);
+        return;
+    }
+    /* Rivals that have waited for a silent voter would otherwise repeat their rounds in step. */
+    if (c->role == RAFT_CANDIDATE && forget_refusals(c)) {
+        raft_election_in(c, c->times.split_min_ms, c->times.split_max_ms);
         return;
     }
     if (c->role == RAFT_CANDIDATE)
@@ -321,9 +339,6 @@ void raft_on_vote_reply(struct raft_core *c, struct raft_peer *p, const struct r
         else
             raft_election_in(c, c->times.split_min_ms, c->times.split_max_ms);
         clear_votes(c);
-    } else if (!pre && !m->granted && c->election_at_ms != RAFT_NEVER) {
-        /* Rivals that wait for a silent voter would otherwise repeat their rounds in step. */
-        c->election_at_ms += kb_prng_range(&c->prng, 0, c->times.split_max_ms);
     }
 }
 
