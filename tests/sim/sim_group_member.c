@@ -445,6 +445,9 @@ static void take_committed(void *arg, const void *response)
     for (size_t i = 0; i < c.count; i++) {
         uint32_t p = c.commits[i].partition;
         int16_t error = sim_group_commit_error(m->client, m->options.client.topics, p, response);
+        /* As in Kafka, version 9 has its own error for a commit to a group that has expired. */
+        if (error == KW_GROUP_ID_NOT_FOUND)
+            error = KW_ILLEGAL_GENERATION;
         first = i == 0 ? error : first;
         sim_group_offsets_done(m->options.offsets, c.commits[i].id, outcome_of(error), now_us(m));
         if (error != KW_NONE)
