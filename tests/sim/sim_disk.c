@@ -68,9 +68,15 @@ uint64_t sim_disk_write_failed_us(const struct sim_disk *d)
     return d->write_failed_us;
 }
 
+bool sim_disk_was_full(const struct sim_disk *d)
+{
+    return d->was_full;
+}
+
 void sim_disk_forget_failures(struct sim_disk *d)
 {
     d->failed_us = d->write_failed_us = 0;
+    d->was_full = false;
 }
 
 bool sim_disk_is_failing(const struct sim_disk *d)
@@ -216,9 +222,12 @@ uint64_t sim_inode_charge(const struct sim_inode *i)
     return i->now.size > i->reserved ? i->now.size : i->reserved;
 }
 
-static bool fits(const struct sim_disk *d, uint64_t more)
+static bool fits(struct sim_disk *d, uint64_t more)
 {
-    return d->settings.capacity_bytes == 0 || d->used_bytes + more <= d->settings.capacity_bytes;
+    bool room = d->settings.capacity_bytes == 0 ||
+                d->used_bytes + more <= d->settings.capacity_bytes;
+    d->was_full |= !room;
+    return room;
 }
 
 uint64_t sim_disk_free_bytes(const struct sim_disk *d)

@@ -46,6 +46,8 @@ uint64_t sim_disk_failures(const struct sim_disk *d);
 uint64_t sim_disk_failed_us(const struct sim_disk *d);
 /* The same without reads: the first write, sync or change of a name that failed. */
 uint64_t sim_disk_write_failed_us(const struct sim_disk *d);
+/* A call has exceeded the capacity since the failures were forgotten. */
+bool sim_disk_was_full(const struct sim_disk *d);
 void sim_disk_forget_failures(struct sim_disk *d);
 /* By these settings writes or syncs may fail now. */
 bool sim_disk_is_failing(const struct sim_disk *d);

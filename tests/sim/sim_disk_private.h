@@ -38,6 +38,7 @@ struct sim_disk {
     uint64_t failures,
         failed_us; /* calls answered with -KB_EIO; the first since it was forgotten */
     uint64_t write_failed_us;
+    bool was_full;
     uint64_t inode_ids;
     uint64_t rotten; /* bits that turned at rest */
     struct sim_corrupt_batch *corrupt;

@@ -248,7 +248,8 @@ static void check_cause(struct sim_dirs_check *c, uint32_t node, uint32_t number
     struct sim_disk *disk = sim_host_disk_at(host, number);
     sim_check(c->checks, SIM_CHECK_P41,
               sim_disk_failed_us(disk) != 0 || !sim_host_is_mounted(host, number) ||
-                  sim_disk_settings(disk)->capacity_bytes != 0 || sim_disk_rotten(disk) != 0,
+                  sim_disk_settings(disk)->capacity_bytes != 0 || sim_disk_was_full(disk) ||
+                  sim_disk_rotten(disk) != 0,
               "node %u takes disk %u offline, which is healthy", node + 1, number);
 }
 

@@ -128,7 +128,8 @@ static uint32_t corrupted_nodes(const struct sim_corrupt *c, uint32_t topic)
     return nodes;
 }
 
-/* Another node outside `nodes` has this very batch durably. */
+/* Another node outside `nodes` has this very batch durably. It also has the offsets up to the next
+ * batch, because the corrupt range will include any that compaction has removed. */
 static bool has_other_copy(struct sim_corrupt *c, const struct target *t,
                            const struct sim_log_batch *b, uint32_t nodes)
 {
@@ -137,7 +138,7 @@ static bool has_other_copy(struct sim_corrupt *c, const struct target *t,
         struct node *n = running_node(c, i);
         struct sim_log log = {0};
         if ((nodes >> i & 1) != 0 || n == NULL ||
-            sim_probe_high_watermark(n, TOPICS[t->topic], 0) <= b->last)
+            sim_probe_high_watermark(n, TOPICS[t->topic], 0) < b[1].first)
             continue;
         sim_log_refresh(&log, disk_of(c, i, t->dir), t->dir, true);
         const struct sim_log_batch *other = sim_log_find(&log, b->first);
