@@ -296,6 +296,17 @@ static bool awaits_first_batch(struct node_partition *p)
            log_epoch_at(p->log, 0) == 0 && m != NULL && m->last_unclean_epoch <= 0;
 }
 
+/* The skipped batches may be lost from the log, and then kafkajs would be refused forever. But they
+ * may also be on their way. A client retries from its oldest batch, so its retry tells which. */
+static enum kw_error skip_error(struct node_partition *p, const struct log_producer_batch *b,
+                                const struct node_append_op *op)
+{
+    if (log_producers_repeats_skip(log_producers(p->log), b) && !is_new_leader(p))
+        return KW_NONE;
+    node_refused_add(p, &op->sequence_, KW_NOT_LEADER_OR_FOLLOWER);
+    return KW_NOT_LEADER_OR_FOLLOWER;
+}
+
 /* The error for a batch that does not continue its producer's sequence (rule 10.9). As in Kafka, a
  * forgotten producer continues anywhere. A deposed leader may take any producer for a forgotten
  * one, but it commits nothing. */
@@ -312,9 +323,8 @@ static enum kw_error gap_error(struct node_partition *p, const struct log_produc
         return KW_NOT_LEADER_OR_FOLLOWER;
     if (!is_known && !(b->transactional && op->transaction_v2))
         return awaits_first_batch(p) ? KW_NOT_LEADER_OR_FOLLOWER : KW_NONE;
-    /* The log can no longer show the batches in between, and kafkajs would be refused forever. */
     if (log_producers_gap_explains(log_producers(p->log), b))
-        return is_new_leader(p) ? KW_NOT_LEADER_OR_FOLLOWER : KW_NONE;
+        return skip_error(p, b, op);
     if (!may_miss_sequences(p, &op->sequence_))
         return KW_NOT_LEADER_OR_FOLLOWER;
     if (!is_known) /* in protocol 2, each transaction starts at sequence 0 */

@@ -129,6 +129,7 @@ struct producer *producers_add(struct log_producers *p, int64_t id, uint64_t now
     e->capacity = 1;
     p->bytes += charged_bytes(1);
     e->id = id;
+    e->skipped_to = -1;
     e->used_ms = now_ms;
     e->state.epoch = LOG_PRODUCER_NO_EPOCH;
     e->state.coordinator_epoch = -1;
@@ -323,12 +324,22 @@ bool producers_may_lack_batches(const struct log_producers *p, const struct prod
 bool log_producers_gap_explains(const struct log_producers *p, const struct log_producer_batch *b)
 {
     const struct producer *e = producers_find(p, b->producer_id);
-    if (e == NULL || b->transactional || !producers_may_lack_batches(p, e))
+    if (e == NULL || b->transactional || e->state.txn_first_offset >= 0 ||
+        !producers_may_lack_batches(p, e))
         return false;
     /* Sequences wrap, so half of all values count as later ones. */
     int32_t last = e->batches[e->state.batch_count - 1].last_sequence;
     uint32_t skipped = ((uint32_t)b->base_sequence - (uint32_t)last - 1) & INT32_MAX;
     return b->producer_epoch > e->state.epoch || skipped <= INT32_MAX / 2;
+}
+
+bool log_producers_repeats_skip(struct log_producers *p, const struct log_producer_batch *b)
+{
+    struct producer *e = producers_find(p, b->producer_id);
+    KB_ASSERT(e != NULL && b->base_sequence >= 0);
+    bool repeats = e->skipped_to == b->base_sequence;
+    e->skipped_to = b->base_sequence;
+    return repeats;
 }
 
 /* ---- transactions ---- */
@@ -443,6 +454,7 @@ static void add_batch(struct producer *e, const struct log_producer_batch *b)
         .timestamp = b->max_timestamp,
     };
     s->any_sequence = false;
+    e->skipped_to = -1;
 }
 
 /* after_gap: compaction may have removed batches of the producer since its last known one. */
@@ -630,6 +642,8 @@ bool log_producers_truncate(struct log_producers *p, int64_t offset)
     log_aborted_truncate_end(&p->aborted, offset);
     if (offset <= p->clear_until)
         p->clear_until = INT64_MAX;
+    if (p->gap_end > offset)
+        p->gap_end = offset;
     p->end_offset = offset;
     return true;
 }

@@ -92,9 +92,12 @@ enum log_producers_verdict log_producers_check(const struct log_producers *p,
                                                const struct log_producers_rules *rules,
                                                struct log_producers_original *ret_original);
 /* For a batch that is OUT_OF_ORDER: whether the batches that it skips may lie in a gap, where the
- * log has lost or removed offsets since the producer's last known batch. False for a transactional
- * batch, because an abort lets its producer continue. */
+ * log has lost or removed offsets since the producer's last known batch. False in a transaction,
+ * because an abort lets the producer continue. */
 bool log_producers_gap_explains(const struct log_producers *p, const struct log_producer_batch *b);
+/* Notes the sequence of such a batch, and returns whether the last call for its producer had the
+ * same. The producer's next batch in the log clears the note. */
+bool log_producers_repeats_skip(struct log_producers *p, const struct log_producer_batch *b);
 
 struct log_producers_ended_txn {
     int64_t producer_id;

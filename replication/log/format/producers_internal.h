@@ -38,6 +38,7 @@ struct producer {
     struct producer_state state;
     bool live;                       /* used_ms is when it wrote, not when that was replayed */
     uint8_t capacity;                /* of batches; most short-lived producers write only one */
+    int32_t skipped_to;              /* see log_producers_repeats_skip; -1: none; not saved */
     struct producer_batch batches[]; /* state.batch_count, oldest first */
 };
 TAILQ_HEAD(producer_list, producer);

@@ -245,12 +245,18 @@ START_TEST(kafka_7190__producers_outlive_their_records)
 }
 END_TEST
 
-/* No replica can repair a deleted batch, so the start never learns of sequence 1. */
+static bool takes_a_record(struct scenario *s)
+{
+    return scenario_produce(s, "v") == KW_NONE;
+}
+
+/* No replica can repair a deleted batch, so the start never learns of producer 1's sequence 1. */
 START_TEST(corrupt_deleted_batch__its_producer_continues)
 {
     struct scenario s;
     struct kb_view log;
     scenario_start(&s, 203);
+    ck_assert_int_eq(produce(&s, 3, 0, 0).error, KW_NONE);
     for (int32_t i = 0; i < 2; i++)
         ck_assert_int_eq(produce(&s, 1, 0, i).error, KW_NONE);
     ck_assert_int_eq(produce(&s, 2, 0, 0).error, KW_NONE);
@@ -262,17 +268,26 @@ START_TEST(corrupt_deleted_batch__its_producer_continues)
         sim_cluster_kill(s.cluster, i, true);
         scenario_run_for(&s, 100);
         ck_assert_int_eq(sim_disk_view(d, SCENARIO_LOG, true, &log), 0);
-        uint64_t second = kb_get_be32(log.data + 8) + 12;
-        ck_assert_int_eq(sim_disk_rot_bit(d, SCENARIO_LOG, second + 64, 3), 0);
+        uint64_t third = 2 * ((uint64_t)kb_get_be32(log.data + 8) + 12);
+        ck_assert_int_eq(sim_disk_rot_bit(d, SCENARIO_LOG, third + 64, 3), 0);
     }
     for (uint32_t i = 0; i < 3; i++)
         sim_cluster_start(s.cluster, i);
     scenario_until(&s, scenario_whole, 60000, "whole again");
     bounce_all(&s);
     ck_assert_int_eq(produce(&s, 2, 0, 3).error, KW_OUT_OF_ORDER_SEQUENCE_NUMBER);
-    ck_assert_int_eq(produce(&s, 1, 0, 0).base_offset, 0); /* still a duplicate */
-    ck_assert_int_eq(produce(&s, 1, 0, 2).error, KW_NONE);
-    ck_assert_int_eq(produce(&s, 1, 0, 4).error, KW_OUT_OF_ORDER_SEQUENCE_NUMBER);
+    ck_assert_int_eq(produce(&s, 1, 0, 0).base_offset, 1); /* still a duplicate */
+    scenario_until(&s, takes_a_record, 10000, "the first client has reconnected");
+    /* Producer 3 has lost nothing, and its second batch must not overtake the first. */
+    ck_assert_int_eq(scenario_produce_sequence(&s, "v", 3, 2), KW_NOT_LEADER_OR_FOLLOWER);
+    ck_assert_int_eq(scenario_produce_sequence(&s, "v", 3, 1), KW_NONE);
+    ck_assert_int_eq(scenario_produce_sequence(&s, "v", 3, 2), KW_NONE);
+    for (int32_t i = 2; i < 4; i++)
+        ck_assert_int_eq(scenario_produce_sequence(&s, "v", 1, i), KW_NOT_LEADER_OR_FOLLOWER);
+    scenario_run_for(&s, 30000); /* the longest pause of kafkajs */
+    for (int32_t i = 2; i < 4; i++)
+        ck_assert_int_eq(scenario_produce_sequence(&s, "v", 1, i), KW_NONE);
+    ck_assert_int_eq(produce(&s, 1, 0, 5).error, KW_OUT_OF_ORDER_SEQUENCE_NUMBER);
     scenario_end(&s);
 }
 END_TEST
