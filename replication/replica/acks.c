@@ -39,8 +39,14 @@ static bool is_fault_of_only_follower(const struct rep *r)
 static uint64_t receiving_ms(const struct rep *r, const struct rep_peer *p)
 {
     return r->view.link_receiving_ms != NULL
-               ? r->view.link_receiving_ms(r->view.arg, p->meta.node_id, p->link)
+               ? r->view.link_receiving_ms(r->view.arg, p->meta.node_id)
                : 0;
+}
+
+static bool follows_this_epoch(const struct rep *r, const struct rep_peer *p)
+{
+    return r->view.link_heard_ms != NULL &&
+           r->view.link_heard_ms(r->view.arg, p->meta.node_id, p->link) != 0;
 }
 
 /* Whether an in-sync follower is receiving a large response. Such a follower copies nothing of this
@@ -51,7 +57,7 @@ static bool has_receiving_follower(const struct rep *r, uint64_t now_ms)
     for (size_t i = 0; i < r->n_peers; i++) {
         const struct rep_peer *p = &r->peers[i];
         uint64_t at_ms = p->meta.in_isr && !rep_peer_is_self(r, p) ? receiving_ms(r, p) : 0;
-        if (at_ms != 0 && rep_elapsed_ms(now_ms, at_ms) <= RECEIVING_MS)
+        if (at_ms != 0 && rep_elapsed_ms(now_ms, at_ms) <= RECEIVING_MS && follows_this_epoch(r, p))
             return true;
     }
     return false;

@@ -64,9 +64,9 @@ struct rep_view {
      * link on which this partition's epoch was checked counts as in-epoch (3.6, 3.7). May be NULL:
      * only rep_follower_* calls count. */
     uint64_t (*link_heard_ms)(void *arg, int32_t follower, uint64_t link);
-    /* When the follower last said that a large response is arriving on that link (3.9); 0 = never.
-     * May be NULL. */
-    uint64_t (*link_receiving_ms)(void *arg, int32_t follower, uint64_t link);
+    /* When the follower last said that a large response is arriving from this broker (3.9, 4.16);
+     * 0 = never. It cannot fetch in a new epoch before that has arrived. May be NULL. */
+    uint64_t (*link_receiving_ms)(void *arg, int32_t follower);
     /* Whether another replica is about to take over by plan (4.16). May be NULL: no. */
     bool (*hands_over)(void *arg);
     /* Whether compaction may have removed a record in favour of one at or above offset. May be

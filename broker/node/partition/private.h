@@ -300,9 +300,9 @@ void node_proposals_free(struct node *n);
 /* handover.c: whether the leader is handing the partition over. Implements the replica's
  * view.hands_over. */
 bool node_partition_hands_over(void *partition);
-/* When the follower last reported that a large response is arriving on this link, or 0. Implements
+/* When the follower last reported that a large response is arriving from here, or 0. Implements
  * the replica's view.link_receiving_ms. */
-uint64_t node_replicate_receiving_ms(void *partition, int32_t node_id, uint64_t link);
+uint64_t node_replicate_receiving_ms(void *partition, int32_t node_id);
 /* Schedules the replica's ISR proposal (rep_proposal), which is sent together with the others of
  * this round. */
 void node_propose(struct node_partition *p);

@@ -169,9 +169,11 @@ uint64_t node_replicate_heard_ms(const struct node_partition *p, int32_t node_id
     return l != NULL ? l->polled_ms : 0;
 }
 
-uint64_t node_replicate_receiving_ms(void *partition, int32_t node_id, uint64_t link)
+uint64_t node_replicate_receiving_ms(void *partition, int32_t node_id)
 {
-    const struct node_link *l = followed_on(partition, node_id, link);
+    const struct node_partition *p = partition;
+    const struct node_peer *peer = node_peer_find(p->node, node_id);
+    const struct node_link *l = peer != NULL ? peer->accepted[NODE_DATA] : NULL;
     return l != NULL ? l->receiving_ms : 0;
 }
 
