@@ -46,6 +46,8 @@ struct sim_mirror_groups {
     /* Like `owed`, for the group "handed". */
     const struct sim_origin *handed_owed[SIM_MIRROR_PARTITIONS];
     bool is_handed;
+    /* A promotion was forced past a halt, so it copies only the offsets that are due. */
+    bool skips_halt;
     /* The copies that were running at that group's handover. */
     const struct sim_copy *handed[SIM_MIRROR_PARTITIONS];
     uint32_t handed_fetches;
@@ -224,7 +226,7 @@ static void check_copied(struct member *b,
                   b->partition, names[b->group], offset, p->committed_leader_epoch,
                   c != NULL ? c->offset : -1, end);
     if (b->group == MOVED && b->was_writable && !b->copy->failed_over && !b->all->is_used[MOVED] &&
-        owed != NULL && owed->promised >= 0)
+        owed != NULL && owed->promised >= 0 && !b->all->skips_halt)
         sim_check(checks, SIM_CHECK_P37,
                   c != NULL && !c->outdated &&
                       (offset == c->offset || (c->offset > offset && offset >= owed->promised)),
@@ -343,6 +345,17 @@ static void watch_handover(struct sim_mirror_groups *gs)
     }
 }
 
+static void watch_forced_halt(struct sim_mirror_groups *gs)
+{
+    const struct sim_mirror *m = gs->target.actor.mirror;
+    if (mirror_of(m) == NULL || !mirror_of(m)->forced)
+        return;
+    for (uint32_t i = 0; i < SIM_MIRROR_PARTITIONS; i++) {
+        const struct meta_partition *p = sim_mirror_partition(sim_mirror_image(&m->target), i);
+        gs->skips_halt |= p != NULL && meta_mirror_halt(p) != NULL;
+    }
+}
+
 void sim_mirror_groups_tick(struct sim_mirror_groups *gs)
 {
     for (uint32_t p = 0; p < SIM_MIRROR_PARTITIONS; p++) {
@@ -350,6 +363,7 @@ void sim_mirror_groups_tick(struct sim_mirror_groups *gs)
             gs->first[p] = sim_mirror_copy_now(gs->target.actor.mirror, p);
     }
     watch_handover(gs);
+    watch_forced_halt(gs);
     if (sim_mirror_actor_is_due(&gs->source.actor) && !gs->source.actor.mirror->source_stopped)
         tick_source(&gs->source);
     if (sim_mirror_actor_is_due(&gs->target.actor))
