@@ -116,11 +116,13 @@ struct raft_core { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     uint64_t cut_until_ms;     /* 5.5: a cut tail does not vote before this; 0 = not cut */
     uint64_t floor_index;      /* 5.6: no vote while durable_index is below */
     uint64_t floor_term;
-    bool yielded;            /* gave way since it lost the leader or last stood */
-    bool transferred;        /* candidate by TIMEOUT_NOW */
-    uint64_t candidate_hard; /* the hard state with its last vote, for itself or another */
-    uint64_t candidate_ms;   /* when it last became a candidate */
-    bool candidate_asked;    /* it has asked for votes, and has seen no leader since */
+    uint64_t asked_ms;        /* when this node last asked for votes */
+    uint64_t refusal_took_ms; /* from then until the last refusal */
+    bool yielded;             /* gave way since it lost the leader or last stood */
+    bool transferred;         /* candidate by TIMEOUT_NOW */
+    uint64_t candidate_hard;  /* the hard state with its last vote, for itself or another */
+    uint64_t candidate_ms;    /* when it last became a candidate */
+    bool candidate_asked;     /* it has asked for votes, and has seen no leader since */
 
     /* Follower. */
     uint64_t verified_index; /* agrees with the present leader's log */

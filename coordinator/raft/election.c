@@ -5,7 +5,10 @@
 
 #include "proto/base/assert.h"
 #include "proto/base/log.h"
+#include "proto/base/minmax.h"
 #include "proto/base/mutant.h"
+
+enum { SPLIT_ROUND_TRIPS = 4 };
 
 /* ---- who may take part ------------------------------------------------------------------------
  */
@@ -186,6 +189,7 @@ void raft_election_hard_durable(struct raft_core *c)
     if (c->role != RAFT_CANDIDATE || c->candidate_asked || !vote_is_durable(c))
         return;
     c->candidate_asked = true;
+    c->asked_ms = c->now_ms;
     if (!KB_MUTANT("raft-candidate-waits-for-ever"))
         c->election_at_ms = c->now_ms + vote_round_ms(c);
     if (elected(c))
@@ -230,6 +234,13 @@ static void leader_link_tick(struct raft_core *c)
     raft_leader_lost(c);
 }
 
+/* Rivals split the vote again unless their pauses differ by a good part of a round trip. */
+static void pause_after_split(struct raft_core *c)
+{
+    uint64_t spread_ms = kb_min(SPLIT_ROUND_TRIPS * c->refusal_took_ms, c->times.silence_ms);
+    raft_election_in(c, c->times.split_min_ms, (uint32_t)kb_max(c->times.split_max_ms, spread_ms));
+}
+
 /* Returns whether a voter had refused. */
 static bool forget_refusals(struct raft_core *c)
 {
@@ -258,7 +269,7 @@ void raft_election_tick(struct raft_core *c)
     }
     /* Rivals that have waited for a silent voter would otherwise repeat their rounds in step. */
     if (c->role == RAFT_CANDIDATE && forget_refusals(c)) {
-        raft_election_in(c, c->times.split_min_ms, c->times.split_max_ms);
+        pause_after_split(c);
         return;
     }
     if (c->role == RAFT_CANDIDATE)
@@ -326,6 +337,8 @@ void raft_on_vote_reply(struct raft_core *c, struct raft_peer *p, const struct r
         return;
     if (m->granted)
         p->granted_ms = c->now_ms;
+    else if (!pre)
+        c->refusal_took_ms = c->now_ms - c->asked_ms;
     if (p->vote != RAFT_VOTE_GRANTED)
         p->vote = m->granted ? RAFT_VOTE_GRANTED : RAFT_VOTE_REFUSED;
     if (elected(c)) {
@@ -337,7 +350,7 @@ void raft_on_vote_reply(struct raft_core *c, struct raft_peer *p, const struct r
         if (pre)
             raft_election_in(c, c->times.refused_ms, c->times.refused_ms);
         else
-            raft_election_in(c, c->times.split_min_ms, c->times.split_max_ms);
+            pause_after_split(c);
         clear_votes(c);
     }
 }

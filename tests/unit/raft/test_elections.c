@@ -91,7 +91,7 @@ START_TEST(freeze__a_split_vote_on_slow_links_does_not_last)
         struct toy t;
         start_all(&t, seed, 3);
         int leader = toy_run_to_leader(&t, 3000);
-        t.delay_ms_min = t.delay_ms_max = 10 + seed % 40;
+        t.delay_ms_min = t.delay_ms_max = 10 + seed % 100;
         toy_run(&t, 500 + seed % SEEDS);
         uint64_t term = t.nodes[leader].term;
         toy_sleep(&t, leader, 10000);
@@ -99,7 +99,7 @@ START_TEST(freeze__a_split_vote_on_slow_links_does_not_last)
         while (t.nodes[toy_leader(&t)].term == term && t.now_ms < start_ms + 9000)
             toy_run(&t, 10);
         uint64_t elections = t.nodes[(leader + 1) % 3].term - term;
-        ck_assert_uint_le(elections, 8);
+        ck_assert_uint_le(t.now_ms - start_ms, 7000);
         splits += elections > 1;
         toy_release(&t);
     }
