@@ -135,7 +135,7 @@ struct log_found {
     int64_t damaged_from; /* first offset lost; -1 unless LOG_DAMAGED (then also end_offset) */
     int32_t last_epoch;   /* of the last batch, or assigned; -1 when empty */
     /* Base of the last batch, when that alone is of last_epoch and no epoch file confirms it,
-     * because it lies above the mark or the file is lost. 0: otherwise. */
+     * because it lies above the mark, or that file or partition.metadata is lost. 0: otherwise. */
     int64_t lone_from;
     struct kb_uuid topic_id; /* of partition.metadata; zero when it has none */
 };

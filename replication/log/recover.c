@@ -413,8 +413,8 @@ static int recover_newest_whole(struct recover_try *t, struct kb_fd *fd, struct 
     log_epochs_release(&known);
     s->known = NULL;
     size_t n = t->rc->epochs.count;
-    /* Below the recovery point the epoch file confirms the epoch, unless that file is lost. */
-    bool lone = s->run_batches == 1 && (s->run_from >= t->mark || t->epochs_bad) && n > 0 &&
+    /* Below known_below the epoch file confirms the epoch, unless that file is lost. */
+    bool lone = s->run_batches == 1 && (s->run_from >= s->known_below || t->epochs_bad) && n > 0 &&
                 t->rc->epochs.entries[n - 1].start_offset == s->run_from;
     t->rc->found.lone_from = lone ? s->run_from : 0;
     if (r == 0 && s->known_bad)

@@ -345,7 +345,21 @@ START_TEST(lost_epoch_file__confirms_no_epoch_of_a_single_last_batch)
 }
 END_TEST
 
+/* Without partition.metadata, recovery does not compare the last segment with the epoch file. */
+START_TEST(lost_metadata_file__confirms_no_epoch_of_a_single_last_batch)
+{
+    fill();
+    ck_assert_int_eq(lw_append(&l, 2, 1, 10, 5000), LOG_APPEND_OK);
+    lw_close(&l);
+    ck_assert_int_eq(sim_disk_remove(sim_host_disk(l.host), LW_DIR "/partition.metadata"), 0);
+    lw_open(&l, false, end + 1);
+    ck_assert_int_eq(l.found.lone_from, end);
+    lw_release(&l);
+}
+END_TEST
+
 UNIT_MAIN("log_side_files", lost_epoch_file__confirms_no_epoch_of_a_single_last_batch,
+          lost_metadata_file__confirms_no_epoch_of_a_single_last_batch,
           parse__rejects_every_flipped_bit_and_every_prefix,
           lost_first_segments__are_a_corrupt_range,
           deleted_first_segments__are_no_loss_without_a_checkpoint,
