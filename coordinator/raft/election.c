@@ -165,14 +165,17 @@ static void await_winner(struct raft_core *c)
         c->election_at_ms = RAFT_NEVER;
 }
 
+/* A candidate asks again within this time (R14). */
+static uint64_t longest_round_ms(const struct raft_core *c)
+{
+    return c->times.disk_stall_ms - c->times.refused_ms;
+}
+
 /* The voters' disks may be as slow as this one. If its round ended first, a rival's pre-vote would
  * take the candidate out of a term that it is about to win (5.3). */
 static uint64_t vote_round_ms(const struct raft_core *c)
 {
-    uint64_t slow_ms = 2 * (c->now_ms - c->candidate_ms);
-    uint64_t longest_ms = c->times.disk_stall_ms - c->times.refused_ms;
-    if (slow_ms > longest_ms)
-        slow_ms = longest_ms;
+    uint64_t slow_ms = kb_min(2 * (c->now_ms - c->candidate_ms), longest_round_ms(c));
     return slow_ms > round_ms(c) ? slow_ms : round_ms(c);
 }
 
@@ -237,8 +240,10 @@ static void leader_link_tick(struct raft_core *c)
 /* Rivals split the vote again unless their pauses differ by a good part of a round trip. */
 static void pause_after_split(struct raft_core *c)
 {
-    uint64_t spread_ms = kb_min(SPLIT_ROUND_TRIPS * c->refusal_took_ms, c->times.silence_ms);
-    raft_election_in(c, c->times.split_min_ms, (uint32_t)kb_max(c->times.split_max_ms, spread_ms));
+    uint64_t left_ms = kb_max(c->asked_ms + longest_round_ms(c), c->now_ms + 1) - c->now_ms;
+    uint64_t wanted_ms = kb_max(c->times.split_max_ms, SPLIT_ROUND_TRIPS * c->refusal_took_ms);
+    uint32_t max_ms = (uint32_t)kb_min(wanted_ms, left_ms);
+    raft_election_in(c, (uint32_t)kb_min(c->times.split_min_ms, max_ms), max_ms);
 }
 
 /* Returns whether a voter had refused. */
