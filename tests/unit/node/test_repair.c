@@ -405,6 +405,38 @@ START_TEST(loss__is_accepted_on_one_replica_only)
 }
 END_TEST
 
+/* The longest log wins after a crash of all brokers, but no follower can copy its last batch. */
+START_TEST(loss__at_the_end_of_a_lone_leader_lets_the_followers_join)
+{
+    const struct scenario_record record = {
+        .value = "v", .producer_id = -1, .producer_epoch = -1, .sequence = -1, .acks = 1};
+    struct scenario s;
+    int result = -1;
+    scenario_start(&s, 16);
+    uint32_t leader = leader_of(&s);
+    for (int i = 0; i < RECORDS; i++)
+        put(&s, NULL, "v");
+    for (uint32_t i = 1; i < NODES; i++)
+        sim_cluster_kill(s.cluster, (leader + i) % NODES, false);
+    scenario_send(&s, (int32_t)leader + 1, &record, on_produced, &result);
+    kill_all(&s);
+    flip(&s, leader, RECORDS);
+    for (uint32_t i = 0; i < NODES; i++) {
+        sim_cluster_start(s.cluster, (leader + i) % NODES);
+        scenario_run_for(&s, 3000);
+    }
+    ck_assert_uint_eq(leader_of(&s), leader);
+    ck_assert(!scenario_isr_full(&s));
+    ck_assert_str_ne(notice_of(&s, leader), "");
+    start_accepting(&s, leader, RECORDS, &result);
+    scenario_until(&s, scenario_whole, LIMIT_MS, "all replicas are in sync");
+    ck_assert_int_eq(result, 0);
+    put(&s, NULL, "v");
+    ck_assert_int_eq(read_from(&s, RECORDS + 1).next, RECORDS + 2);
+    scenario_end(&s);
+}
+END_TEST
+
 /* What that replica said earlier does not count: it may have accepted the loss since. */
 START_TEST(loss__is_refused_while_a_replica_is_down)
 {
@@ -737,6 +769,7 @@ END_TEST
 
 UNIT_MAIN("node_repair", range__shrinks_to_the_offsets_that_no_replica_has,
           loss__is_accepted_on_one_replica_only, loss__is_refused_while_a_replica_is_down,
+          loss__at_the_end_of_a_lone_leader_lets_the_followers_join,
           compacted_source__fills_the_end_of_a_range,
           ranges__of_all_replicas_are_fetched_from_each_other,
           bad_sector__is_fetched_once_its_errors_last, range__without_a_copy_stops_only_its_readers,
