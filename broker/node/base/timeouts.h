@@ -19,8 +19,8 @@ bool node_looks_dead(const struct node *n);
 /* From the last acknowledged heartbeat until the clients have had time to find a successor. */
 uint64_t node_failover_ms(const struct node *n);
 
-/* How long a planned change of leader waits for the old leader's handover (rule 4.16). A stop
- * counts it from the last progress of a follower. */
+/* How long a planned change of leader waits for the old leader's handover (rule 4.16). The
+ * wait starts again while a follower makes progress, unless the change can be postponed. */
 enum { NODE_HANDOVER_MS = 1000 };
 
 #endif

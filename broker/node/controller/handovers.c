@@ -15,6 +15,7 @@ enum {
     /* How long a handover stays valid. After that, the leader might acknowledge writes without its
      * followers again before the change of leader is committed. */
     VALID_MS = 2 * NODE_HANDOVER_MS,
+    COPYING_MS_MAX = 6500, /* a request is repeated for this long while a follower makes progress */
 };
 
 struct key {
@@ -35,7 +36,8 @@ struct handover {
 struct request {
     struct node *node;
     int32_t leader;
-    uint64_t began_ms;
+    uint64_t first_ms;
+    uint64_t began_ms; /* of the last repeat */
     /* When the request is freed, so that its partitions can be requested again. */
     uint64_t forget_ms;
     bool must_succeed, sent, complete;
@@ -99,6 +101,8 @@ static void note_successes(struct request *r, const Kvorum__HandoverResponse *re
                     r->leader, failed);
 }
 
+static void send_request(struct request *r);
+
 static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block *frame,
                         struct kb_view payload)
 {
@@ -106,6 +110,12 @@ static void on_response(void *arg, const Kvorum__PeerMessage *m, struct kb_block
     struct node *n = r->node;
     if (m == NULL)
         return;
+    if (m->handover_response->copying && node_now(n) < r->first_ms + COPYING_MS_MAX) {
+        r->began_ms = node_now(n);
+        r->forget_ms = r->began_ms + VALID_MS;
+        send_request(r);
+        return;
+    }
     r->complete = true;
     if (r->must_succeed)
         note_successes(r, m->handover_response);
@@ -170,6 +180,7 @@ static struct request *unsent_request(struct node_handovers *all, int32_t leader
     r = kb_new(struct request);
     *r = (struct request){.node = all->node,
                           .leader = leader,
+                          .first_ms = now_ms,
                           .began_ms = now_ms,
                           .forget_ms = now_ms + (kept_ms > VALID_MS ? kept_ms : VALID_MS),
                           .must_succeed = must_succeed};

@@ -2,6 +2,7 @@
 
 #include "broker/node/base/timeouts.h"
 #include "broker/node/partition/private.h"
+#include "coordinator/metadata/features.h"
 #include "proto/base/minmax.h"
 
 enum {
@@ -85,6 +86,21 @@ static bool advance_handover(struct node *n, struct handover_wait *w, const stru
     return succeeded;
 }
 
+/* Whether the controller should wait longer. It learns that halfway through its wait. */
+static bool is_still_copying(struct node *n, const struct handover_wait *w)
+{
+    if (w->must_succeed || node_now(n) < w->began_ms + NODE_HANDOVER_MS / 2 ||
+        !meta_kvorum_at_least(n->image, META_KVORUM_V13))
+        return false;
+    for (size_t i = 0; i < w->count; i++) {
+        const struct item *item = &w->items[i];
+        const struct node_partition *p = node_partition_find(n, &item->topic_id, item->index);
+        if (p != NULL && rep_is_leader(p->rep) && rep_handover_advanced_ms(p->rep) > w->began_ms)
+            return true;
+    }
+    return false;
+}
+
 static void wait_free(struct handover_wait *w)
 {
     LIST_REMOVE(w, entries);
@@ -103,7 +119,8 @@ static void respond_if_complete(struct node *n, struct handover_wait *w)
             w->items[waiting++] = w->items[i];
     }
     w->count = waiting;
-    if (waiting > 0 && node_now(n) < w->began_ms + NODE_HANDOVER_MS) {
+    response.has_copying = response.copying = is_still_copying(n, w);
+    if (waiting > 0 && !response.copying && node_now(n) < w->began_ms + NODE_HANDOVER_MS) {
         kb_timer_arm(n->replicas->handover_waits->timer, CHECK_MS);
         return;
     }
