@@ -165,8 +165,8 @@ static uint64_t write_ms(void)
     return (uint64_t)(sim_world_wall_ms(s.world) - began_ms);
 }
 
-/* The leader stops when it has acknowledged a record of 300 KB, which the successor gets slowly. */
-static void stop_on_slow_link(uint32_t bytes_per_s)
+/* The leader has just acknowledged a record of 300 KB, which the successor gets slowly. */
+static void move_on_slow_link(int kind, uint32_t bytes_per_s)
 {
     static char value[300000];
     bool acknowledged = false;
@@ -177,18 +177,32 @@ static void stop_on_slow_link(uint32_t bytes_per_s)
                   &(struct scenario_record){.value = value, .producer_id = -1, .acks = 1},
                   on_produced, &acknowledged);
     ck_assert(sim_world_run_until_flag(s.world, &acknowledged, 100));
-    move(0);
+    move(kind);
 }
 
-START_TEST(stop__waits_for_a_follower_that_keeps_copying)
+START_TEST(move__waits_for_a_follower_that_keeps_copying)
 {
-    stop_on_slow_link(240000);
-    ck_assert(sim_world_run_until(s.world, leader_has_moved, NULL, 2ULL * WAIT_MS));
-    ck_assert_int_eq(partition()->leader, successor);
-    scenario_run_for(&s, 500);
-    ck_assert_int_eq(scenario_produce(&s, "next"), KW_NONE);
-    ck_assert_int_eq(s.base_offset, 2);
-    scenario_end(&s);
+    for (int kind = 0; kind < 3; kind++) {
+        move_on_slow_link(kind, kind == 0 ? 240000 : 100000);
+        ck_assert(
+            sim_world_run_until(s.world, leader_has_moved, NULL, (kind == 0 ? 2ULL : 4) * WAIT_MS));
+        ck_assert_int_eq(partition()->leader, successor);
+        scenario_run_for(&s, 500);
+        ck_assert_int_eq(scenario_produce(&s, "next"), KW_NONE);
+        ck_assert_int_eq(s.base_offset, 2);
+        scenario_end(&s);
+    }
+}
+END_TEST
+
+/* The requests allow 5 s, which is less than the longest wait. */
+START_TEST(move__happens_in_time_although_a_follower_still_copies)
+{
+    for (int kind = 1; kind < 3; kind++) {
+        move_on_slow_link(kind, 20000);
+        ck_assert(sim_world_run_until(s.world, leader_has_moved, NULL, 7500));
+        scenario_end(&s);
+    }
 }
 END_TEST
 
@@ -200,7 +214,7 @@ static void on_fetched(void *arg, const void *response)
 START_TEST(stop__lets_a_fetch_wait_while_it_awaits_a_follower)
 {
     bool fetched = false;
-    stop_on_slow_link(20000);
+    move_on_slow_link(0, 20000);
     struct kw_fetch_request_partition p = {.current_leader_epoch = -1,
                                            .fetch_offset = 1,
                                            .last_fetched_epoch = -1,
@@ -224,7 +238,7 @@ END_TEST
 
 START_TEST(stop__moves_its_leaders_in_time_although_a_follower_still_copies)
 {
-    stop_on_slow_link(20000);
+    move_on_slow_link(0, 20000);
     ck_assert(sim_world_run_until(s.world, leader_has_moved, NULL, STOP_MS / 2 + COMMIT_MS));
     scenario_end(&s);
 }
@@ -298,8 +312,8 @@ START_TEST(election__does_not_wait_for_the_delay_of_a_failed_return)
         (void)write_ms();
         scenario_run_for(&s, 100);
     }
-    elect();
-    ck_assert(sim_world_run_until(s.world, leader_has_moved, NULL, WAIT_MS + COMMIT_MS));
+    elect(); /* it waits only for the 1.3 s that the successor needs */
+    ck_assert(sim_world_run_until(s.world, leader_has_moved, NULL, 1300 + COMMIT_MS));
     scenario_end(&s);
     return_delay_s = 0;
 }
@@ -310,7 +324,8 @@ UNIT_MAIN("node_handover", return__is_not_forced_and_its_retries_hold_up_no_writ
           election__does_not_wait_for_the_delay_of_a_failed_return,
           move__waits_until_the_successor_has_the_record,
           move__waits_at_most_a_second_for_a_follower, move__waits_at_most_a_second_for_its_leader,
-          stop__waits_for_a_follower_that_keeps_copying,
+          move__waits_for_a_follower_that_keeps_copying,
+          move__happens_in_time_although_a_follower_still_copies,
           stop__lets_a_fetch_wait_while_it_awaits_a_follower,
           stop__moves_its_leaders_in_time_although_a_follower_still_copies,
           failover__does_not_wait_for_a_handover)
