@@ -312,7 +312,7 @@ START_TEST(election__does_not_wait_for_the_delay_of_a_failed_return)
         (void)write_ms();
         scenario_run_for(&s, 100);
     }
-    elect(); /* it waits only for the 1.3 s that the successor needs */
+    elect(); /* the election waits only for the 1.3 s that the successor needs */
     ck_assert(sim_world_run_until(s.world, leader_has_moved, NULL, 1300 + COMMIT_MS));
     scenario_end(&s);
     return_delay_s = 0;
