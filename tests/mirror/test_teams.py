@@ -100,15 +100,21 @@ class Migration:
         self.verify_carried += self.link.carried_by_api - carried
         self.verify_copied += self.mirror.status()["copied_bytes"] - copied
 
+    def backlog_bytes(self):
+        """The lag of the topic that fills the link. The whole mirror's lag is unknown until a topic that is copied again has had its turn."""
+        def lag_bytes(status):
+            return next((t["lag_bytes"] for t in status["topics"] if t["name"] == "backlog"), None)
+        return lag_bytes(self.mirror.wait("the backlog's lag is known", lambda status: lag_bytes(status) is not None))
+
     def refill(self):
         """Keeps a backlog of about a minute. One that lasted through the slowest run would take most of the test's CPU time."""
-        missing = BACKLOG_BYTES - self.mirror.status()["lag_bytes"]
+        missing = BACKLOG_BYTES - self.backlog_bytes()
         if missing > BACKLOG_BYTES // 4:
             write_backlog(self.source, missing)
 
     def switch(self, team, page):
         """Switches the team to the target, and returns for how many seconds it has processed nothing."""
-        assert self.mirror.status()["lag_bytes"] > 20 * MB, "the backlog does not fill the link"
+        assert self.backlog_bytes() > 20 * MB, "the backlog does not fill the link"
         began = time.monotonic()
         team.stop()
         times = [time.monotonic()]
