@@ -1,4 +1,5 @@
 """Finds the batches in a node's segment files, and corrupts them."""
+import contextlib
 import struct
 from dataclasses import dataclass
 from pathlib import Path
@@ -22,6 +23,13 @@ class Batch:
 
 def segments(node, topic, partition=0):
     return sorted(Path(node.dir, f"{topic}-{partition}").glob("*.log"))
+
+
+def segment_bytes(directory: str | Path, partitions: str) -> int:
+    """The size of the segments in the folders that match `partitions`. The broker may be running."""
+    while True:
+        with contextlib.suppress(FileNotFoundError):  # the broker has just removed a segment, so the listing is out of date
+            return sum(path.stat().st_size for path in Path(directory).glob(f"{partitions}/*.log"))
 
 
 def batches(path):

@@ -1,7 +1,6 @@
 """Producers fill the volumes. A deletion or a shorter retention must restore writes, also after crashes.
 
 The simulator checks the 10 s. The deadline here allows for a busy machine, but ends before any periodic work could help."""
-import contextlib
 import os
 import subprocess
 import time
@@ -11,6 +10,7 @@ import pytest
 from admin_command import Admin
 from load import poll, wait_until
 from page import Procedure
+from segments import segment_bytes
 
 DEADLINE_S = 25
 SMALLEST_MB = {"ext4": 48, "xfs": 320, "btrfs": 320}
@@ -51,9 +51,7 @@ class Site:
         assert "KAFKA_STORAGE_ERROR" in self.fill("1", size)
 
     def stored_bytes(self):
-        while True:
-            with contextlib.suppress(FileNotFoundError):  # a broker has just removed the segment
-                return [sum(f.stat().st_size for f in Path(v.path).glob("orders-*/*.log")) for v in self.volumes.values()]
+        return [segment_bytes(v.path, "orders-*") for v in self.volumes.values()]
 
     def fill_almost(self):
         """Another program leaves 11 % of each volume free."""

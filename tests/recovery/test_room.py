@@ -5,7 +5,6 @@ import random
 import shlex
 import shutil
 import time
-from pathlib import Path
 
 import log_dirs
 import pytest
@@ -15,6 +14,7 @@ from data import describe, ends
 from load import wait_until
 from mirrors import Mirror
 from remedies import advised
+from segments import segment_bytes
 from small_disks import MB, LiveWrites, SmallDisks, fill_to, percent_full
 from traffic import Writer, persist
 
@@ -26,10 +26,6 @@ def rng():
 
 def type_advice(site, text, command, *flags, **values):
     return site.admin(*shlex.split(advised(text, command, **values))[1:], *flags)
-
-
-def log_bytes(volume, partition):
-    return sum(file.stat().st_size for file in Path(volume.path, partition).glob("*.log") if file.exists())
 
 
 # ---- compaction ----
@@ -81,7 +77,7 @@ def test_live_keys_of_half_a_disk_stay_compacted(bench, rng, note, start_percent
         table.update()
         most = max(most, percent_full(volume))
         site.expect_never("disk_full", "compaction_failed")
-        wait_until("the cleaner keeps up", lambda: log_bytes(volume, "table-0") < 0.75 * shutil.disk_usage(volume.path).total or site.expect_never("compaction_failed"))
+        wait_until("the cleaner keeps up", lambda: segment_bytes(volume.path, "table-0") < 0.75 * shutil.disk_usage(volume.path).total or site.expect_never("compaction_failed"))
     table.check()
     log = site.cluster.broker(1).read_log()
     assert any("event=compacted" in line and "bytes_spilled=0" not in line for line in log.splitlines())
@@ -117,7 +113,7 @@ def test_retention_and_compaction_share_a_partition(bench):
         writer.send(("table", 0), [(str(key - key % 10 // 9), "v" * 100) for key in range(first, first + 10000)])
         writer.flush()
         writer.acknowledged.clear()
-        assert log_bytes(volume, "table-0") < 40 * MB
+        assert segment_bytes(volume.path, "table-0") < 40 * MB
     site.expect_never("compaction_failed")
     assert broker.read_log().count("event=compacted") > 2 and broker.read_log().count("event=segments_removed") > 2
 
@@ -211,7 +207,7 @@ def test_members_of_an_isr_and_returning_replicas_never_wait(bench):
     site.write("orders", 3, 2)
     site.cluster.broker(3).start()
     wait_until("node 3 is in sync", lambda: all(len(p["isr"]) == 3 for p in describe(site.cluster, "orders")["partitions"]) and
-               log_bytes(site.volumes[3][0], "orders-0") > 4 * MB)
+               segment_bytes(site.volumes[3][0].path, "orders-0") > 4 * MB)
     assert "event=copies_wait" in site.cluster.broker(3).read_log()
 
 
