@@ -1,4 +1,4 @@
-"""Finds the batches in a node's segment files, and corrupts them."""
+"""Lists and measures a node's segment files, finds the batches in them, and corrupts those."""
 import contextlib
 import struct
 from dataclasses import dataclass
