@@ -1,5 +1,5 @@
 project('kvorum', 'c', 'cpp',
-  version: '0.10.0',
+  version: '0.11.0',
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   # gnu2x is C23 under the name that Debian 12's Meson knows.

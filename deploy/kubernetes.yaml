@@ -59,7 +59,7 @@ spec:
             matchLabels: {app: kvorum}
       containers:
         - name: kvorum
-          image: kvorum:0.10.0-compat
+          image: kvorum:0.11.0-compat
           command:
             - sh
             - -c

@@ -471,7 +471,9 @@ const char *node_directories_tick(struct node *n, uint64_t now_ms)
     for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
         if (d->state != NODE_DIR_ONLINE)
             continue;
-        if (meta_kvorum_at_least(n->image, META_KVORUM_V13))
+        if (meta_kvorum_at_least(n->image, META_KVORUM_V14))
+            log_dir_raise_version(d->store, LOG_DIR_V5);
+        else if (meta_kvorum_at_least(n->image, META_KVORUM_V13))
             log_dir_raise_version(d->store, LOG_DIR_V4);
         else if (meta_kvorum_at_least(n->image, META_KVORUM_V12))
             log_dir_raise_version(d->store, LOG_DIR_V3);

@@ -37,7 +37,8 @@ enum meta_kvorum_version {
     META_KVORUM_V11 = 11,
     META_KVORUM_V12 = 12,
     META_KVORUM_V13 = 13,
-    META_KVORUM_LATEST = META_KVORUM_V13,
+    META_KVORUM_V14 = 14,
+    META_KVORUM_LATEST = META_KVORUM_V14,
 };
 
 struct meta_feature_info {

@@ -47,7 +47,7 @@ def test_completion(sh):
 def test_version(sh):
     commit = subprocess.run(["git", "rev-parse", "--short=8", "HEAD"], capture_output=True, text=True, check=False).stdout
     for line in ("kvorum --version", "kvorum version"):
-        sh.expect(line, f"kvorum 0.10.0 (commit {commit.strip() or 'unknown'})\n")
+        sh.expect(line, f"kvorum 0.11.0 (commit {commit.strip() or 'unknown'})\n")
 
 
 def test_man_page_and_help(sh):

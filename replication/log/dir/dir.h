@@ -179,7 +179,8 @@ enum log_dir_version {
     LOG_DIR_V2, /* there may be a journal; the first release refuses it */
     LOG_DIR_V3, /* the journal may span a roll; releases before 0.9.0 refuse it */
     LOG_DIR_V4, /* the formats of level 13; releases before 0.10.0 refuse it */
-    LOG_DIR_VERSION_LATEST = LOG_DIR_V4,
+    LOG_DIR_V5, /* the formats of level 14; releases before 0.11.0 refuse it */
+    LOG_DIR_VERSION_LATEST = LOG_DIR_V5,
 };
 /* Raises the version for good, and allows each format once its version is durable. Call it
  * periodically once no rollback is possible: it retries after a full disk. */

@@ -225,7 +225,7 @@ START_TEST(start__refuses_newer_formats_by_name)
 {
     static const char *const cases[][2] = {
         {"data/meta.properties", "#\nnode.id=1\nversion=7\n"},
-        {"data/kvorum.state", "version=5\njournal=1\n"},
+        {"data/kvorum.state", "version=6\njournal=1\n"},
         {"data/kvorum.state", "version=7\njournal=1\n"},
         {"data/.kafka_cleanshutdown", "{\"version\":1,\"brokerEpoch\":4}"},
         {"data/replication-offset-checkpoint", "1\n0\n"},
