@@ -400,10 +400,11 @@ void kb_fs_unlock(struct kb_fs *fs, const char *path);
 /* Bytes an unprivileged process may still write on the volume of path. */
 int kb_fs_free_bytes(struct kb_fs *fs, const char *path, uint64_t *ret);
 struct kb_fs_volume {
-    char *path;  /* the given one, made absolute; the caller frees it */
-    uint64_t id; /* paths with the same id share their free space; 0 = unknown */
-    uint64_t total_bytes;
+    char *path;           /* the given one, made absolute; the caller frees it */
+    uint64_t id;          /* paths with the same id share their free space; 0 = unknown */
+    uint64_t total_bytes; /* these two are at most INT64_MAX */
     uint64_t free_bytes;
+    uint64_t total_inodes, free_inodes; /* both 0 if the file system does not count them */
 };
 int kb_fs_volume(struct kb_fs *fs, const char *path, struct kb_fs_volume *ret);
 /* Make the space of removed files count as free now. Btrfs otherwise takes up to 30 s. Best effort;

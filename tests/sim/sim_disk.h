@@ -12,7 +12,8 @@
  * renames and removals. Paths are absolute or relative to "/", which always exists. */
 
 struct sim_disk_settings {
-    uint64_t capacity_bytes; /* 0 = endless */
+    uint64_t capacity_bytes;     /* 0 = endless */
+    uint64_t endless_free_bytes; /* what an endless disk reports as free; 0 = 1 TiB */
     uint64_t
         foreign_bytes; /* other programs use so much more, which only the volume's size shows */
     bool no_allocate;  /* kb_fs_allocate answers -KB_EUNSUPPORTED */

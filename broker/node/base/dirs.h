@@ -37,7 +37,10 @@ struct node_dir {
     enum node_dir_state state;
     char *failure; /* why it has failed, for people; else NULL */
     bool full;     /* some log found no space */
-    bool stalled;  /* full, or a sync hangs (9.4): as leaders were told */
+    /* While it is full: since when, and whether inodes were short at some time instead of bytes. */
+    uint64_t full_since_ms;
+    bool lacks_inodes;
+    bool stalled; /* full, or a sync hangs (9.4): as leaders were told */
     /* Copies wait for space in this directory (rule 9.17), as leaders were last told. */
     bool crowded;
     bool hung; /* one of several, and no progress for a second: nothing more may queue for it */

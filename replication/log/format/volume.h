@@ -27,6 +27,7 @@ struct log_volume {
     struct log_volume_limits limits;
     uint64_t total_bytes;
     uint64_t free_bytes;
+    uint64_t missing_inodes; /* how many more must be free for the broker to work; usually 0 */
     bool full; /* Appends and new logs are refused. A log that finds no space sets this too. */
     /* Copies wait for space (rule 9.17). A copy that is refused space sets this too. */
     bool crowded;
@@ -63,6 +64,7 @@ struct log_volume_check {
     /* out */
     uint64_t total_bytes;
     uint64_t free_bytes;
+    uint64_t missing_inodes;
     bool reserve_present;
     bool restore_failed; /* the volume reported enough space, but a quota may apply */
     bool full, crowded;
