@@ -374,6 +374,7 @@ static int apply_topic(struct meta_image *image, const Kc__TopicRecord *r,
     t->id = id;
     t->restored_epoch = r->restored_epoch;
     t->restored_ms = r->restored_ms;
+    t->restored_retention_ms = r->restored_retention_ms;
     t->is_tail = r->is_tail;
     meta_extensions_topic_changed(replay, t);
     (void)meta_trash_drop(&image->trash, &id, NULL);

@@ -135,6 +135,7 @@ struct meta_topic *meta_topic_copy(const struct meta_topic *from)
     t->created_index = from->created_index;
     t->restored_epoch = from->restored_epoch;
     t->restored_ms = from->restored_ms;
+    t->restored_retention_ms = from->restored_retention_ms;
     t->fenced_by = from->fenced_by;
     t->is_tail = from->is_tail;
     t->deleted_ms = from->deleted_ms;

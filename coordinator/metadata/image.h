@@ -122,10 +122,11 @@ struct meta_topic {
     struct meta_partition **partitions;
     size_t partitions_count;
     size_t partitions_capacity;
-    struct meta_configs configs; /* set on the topic */
-    int32_t restored_epoch;      /* the leader epoch at which it was last restored; 0 = never */
-    int64_t restored_ms;         /* when it left the trash, from kvorum.version 9; or 0 */
-    char **strays;               /* per partition: the stray log it was restored from, or "" */
+    struct meta_configs configs;   /* set on the topic */
+    int32_t restored_epoch;        /* the leader epoch at which it was last restored; 0 = never */
+    int64_t restored_ms;           /* when it left the trash, from kvorum.version 9; or 0 */
+    int64_t restored_retention_ms; /* see retention_pause.h; 0 = no pause */
+    char **strays;                 /* per partition: the stray log it was restored from, or "" */
     size_t strays_count;
     int64_t deleted_ms; /* these two only in the trash (trash.h); wall clock */
     int64_t expires_ms;

@@ -36,6 +36,8 @@ void meta_topic_record_fill(Kc__TopicRecord *m, const struct meta_topic *t)
     m->restored_epoch = t->restored_epoch;
     m->has_restored_ms = t->restored_ms != 0;
     m->restored_ms = t->restored_ms;
+    m->has_restored_retention_ms = t->restored_retention_ms != 0;
+    m->restored_retention_ms = t->restored_retention_ms;
     m->has_is_tail = m->is_tail = t->is_tail;
     m->n_strays = t->strays_count;
     m->strays = t->strays;

@@ -62,8 +62,12 @@ struct node_partition {
         int64_t producer_id;
         uint64_t seen_ms; /* 0: none */
     } gap;                /* in a producer's sequences, that may have another reason (produce.c) */
-    bool leading;         /* as last reported to the layers above */
-    bool running;         /* effects are being carried out */
+    struct {
+        uint64_t replicas; /* the crowded ones at the last look, a bit for each */
+        uint64_t roll_ms;  /* when the active segment is next closed for them */
+    } crowding;            /* local_retention.c */
+    bool leading;          /* as last reported to the layers above */
+    bool running;          /* effects are being carried out */
     TAILQ_HEAD(, node_pending_fx) pending_fx;
     bool propose;           /* rep_proposal is to be sent */
     enum rep_report report; /* standing report to the controller */
