@@ -78,6 +78,20 @@ int64_t tier_start_offset(const struct node_partition *p, const struct meta_tier
     return start > record->start_offset ? start : record->start_offset;
 }
 
+/* Rule 15.23. Local retention closes a crowded log's segments, and so sets the pace of these
+ * uploads. A full log does not grow and may be unable to roll, so all of it is due. */
+static void add_for_space(const struct node_partition *p, int64_t stable, struct tier_due *due)
+{
+    const struct log_segment_info active =
+        node_partition_segment(p, node_partition_segment_count(p) - 1);
+    bool full = node_partition_dir(p)->full;
+    int64_t to = full || stable < active.base_offset ? stable : active.base_offset;
+    if (to <= due->to || (!full && node_crowded_replicas(p) == 0))
+        return;
+    due->to = to;
+    due->bytes = due->pending_bytes - (full ? 0 : active.size_bytes);
+}
+
 struct tier_due tier_due_upload(const struct node_partition *p, const struct meta_tier *record)
 {
     int64_t start = node_partition_log_start(p);
@@ -104,12 +118,8 @@ struct tier_due tier_due_upload(const struct node_partition *p, const struct met
         due.to = s.next_offset > from ? s.next_offset : from;
         due.bytes = bytes;
     }
-    /* A log that waits for space does not grow, so its segment would never close. */
-    bool waits = node_partition_dir(p)->full || node_first_copy_waits_for(p) >= 0;
-    if (waits && !node_partition_settings(p)->copy_disabled && stable > due.to) {
-        due.to = stable;
-        due.bytes = due.pending_bytes;
-    }
+    if (!node_partition_settings(p)->copy_disabled)
+        add_for_space(p, stable, &due);
     if (due.to > from) {
         const struct log_segment_info oldest = node_partition_segment(p, first);
         due.age_ms = due_age_ms(p, &oldest, wall_ms);

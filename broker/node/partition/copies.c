@@ -41,21 +41,24 @@ uint64_t node_directory_bit(const struct node *n, int32_t broker_id, const struc
     return d != NULL && d - b->directories < 64 ? UINT64_C(1) << (d - b->directories) : 0;
 }
 
-int32_t node_crowded_replica(const struct node_partition *p)
+uint64_t node_crowded_replicas(const struct node_partition *p)
 {
-    if (p->dir->state == NODE_DIR_ONLINE && log_dir_volume(p->dir->store)->crowded)
-        return p->node->config.node_id;
+    static_assert(META_REPLICAS_MAX <= 64);
     const struct meta_partition *m = node_partition_metadata(p);
+    uint64_t crowded = 0;
     for (size_t i = 0; m != NULL && i < m->replicas_count; i++) {
-        if (is_crowded_at(p->node, m, m->replicas[i]))
-            return m->replicas[i];
+        if (m->replicas[i] == p->node->config.node_id
+                ? p->dir->state == NODE_DIR_ONLINE && log_dir_volume(p->dir->store)->crowded
+                : rep_is_leader(p->rep) && is_crowded_at(p->node, m, m->replicas[i]))
+            crowded |= UINT64_C(1) << i;
     }
-    return -1;
+    return crowded;
 }
 
 int32_t node_first_copy_waits_for(const struct node_partition *p)
 {
-    return node_is_first_copy(p) ? node_crowded_replica(p) : -1;
+    uint64_t crowded = node_is_first_copy(p) ? node_crowded_replicas(p) : 0;
+    return crowded != 0 ? node_partition_metadata(p)->replicas[__builtin_ctzll(crowded)] : -1;
 }
 
 static bool is_being_added(const struct node_partition *p)

@@ -11,11 +11,12 @@ bool node_is_first_copy(const struct node_partition *p);
 /* On the leader: returns a node whose directory has no room for more of a first copy, or -1. The
  * followers are in the ISR and must not fall behind, so the leader pauses the copy for them. */
 int32_t node_first_copy_waits_for(const struct node_partition *p);
+/* The replicas of p that are in crowded directories, a bit for each by its place in the metadata.
+ * A follower knows only of itself. p must be open. */
+uint64_t node_crowded_replicas(const struct node_partition *p);
 
 /* ---- for the partition layer ---- */
 
-/* On the leader: returns a node whose replica of p is in a crowded directory, or -1. */
-int32_t node_crowded_replica(const struct node_partition *p);
 /* Whether a reassignment adds this replica and no producer waits for it: the replica is outside the
  * ISR, and its log ends below its leader's high watermark. */
 bool node_is_added_copy(const struct node_partition *p, int64_t leader_high_watermark);

@@ -11,6 +11,13 @@
 #include "replication/log/clean.h"
 #include "replication/log/ranges.h"
 
+enum {
+    CROWDED_ROLL_MS = 10000, /* between two objects that a crowded disk causes */
+    /* Two passes of local retention, in which a crowded follower closes its segment first. The
+     * leader's object then covers all of that segment, so the follower can remove it. */
+    FOLLOWER_ROLL_MS = 400,
+};
+
 /* A local start above the remote end leaves a gap. So only the leader, whose image has every tier
  * record, may pass that end, and only after the bucket's records are gone. */
 bool node_total_retention_applies(const struct node_partition *p)
@@ -33,9 +40,21 @@ static int64_t uploaded_end(const struct node_partition *p)
     return remote_end < stable ? remote_end : stable;
 }
 
+/* Rule 15.23. Other data may keep a disk crowded, and each append must not become an object. */
+static bool is_roll_due_for_space(struct node_partition *p, uint64_t crowded)
+{
+    uint64_t now_ms = node_now(p->node);
+    uint64_t soon_ms = now_ms + (rep_is_leader(p->rep) ? FOLLOWER_ROLL_MS : 0);
+    if ((crowded & ~p->crowding.replicas) != 0)
+        p->crowding.roll_ms = soon_ms;
+    p->crowding.replicas = crowded;
+    return crowded != 0 && now_ms >= p->crowding.roll_ms;
+}
+
 /* Only closed segments are uploaded and removed. This waits until the earlier ones are uploaded, so
  * that a small limit does not make a segment of each batch. */
-static void roll_if_due(struct node_partition *p, int64_t wall_ms, struct log_retention limits)
+static void roll_if_due(struct node_partition *p, int64_t wall_ms, struct log_retention limits,
+                        uint64_t crowded)
 {
     struct log_segment_info active = log_segment_info(p->log, log_segment_count(p->log) - 1);
     bool too_old = limits.ms >= 0 && log_tiered_age_ms(wall_ms - active.newest_ms,
@@ -45,9 +64,13 @@ static void roll_if_due(struct node_partition *p, int64_t wall_ms, struct log_re
     bool is_next = active.base_offset <= node_partition_remote_end(p) ||
                    active.base_offset <= log_start_offset(p->log);
     bool serves = rep_is_leader(p->rep) || rep_state(p->rep) == REP_FOLLOWER;
-    if ((too_old || too_large || deleted) && is_next && serves && active.size_bytes > 0 &&
-        !log_is_rolling(p->log))
-        log_roll(p->log, NULL, NULL);
+    bool for_space = is_roll_due_for_space(p, crowded);
+    if (!(too_old || too_large || deleted || for_space) || !is_next || !serves ||
+        active.size_bytes == 0 || log_is_rolling(p->log))
+        return;
+    if (for_space)
+        p->crowding.roll_ms = node_now(p->node) + CROWDED_ROLL_MS;
+    log_roll(p->log, NULL, NULL);
 }
 
 bool node_local_retention_covers_range(struct node_partition *p, int64_t offset)
@@ -71,13 +94,12 @@ static int64_t forced_start(const struct node_partition *p, int64_t uploaded)
     return -1;
 }
 
-/* First copies stop before a disk is full, so they would wait for ever for the space that a full
- * disk frees. A mirror's uploaded records therefore go as soon as one of their disks is crowded. */
-static int64_t crowded_start(const struct node_partition *p, int64_t uploaded)
+/* A full broker gives up its leaderships, and only leaders upload. So the uploaded records go as
+ * soon as any replica's disk is crowded, and the followers adopt the leader's local start. */
+static int64_t crowded_start(const struct node_partition *p, int64_t uploaded, uint64_t crowded)
 {
-    bool makes_room = rep_is_leader(p->rep) && node_partition_is_copying(p) &&
-                      node_crowded_replica(p) >= 0;
-    return makes_room && uploaded <= rep_durable_end(p->rep) ? uploaded : -1;
+    return crowded != 0 && rep_is_leader(p->rep) && uploaded <= rep_durable_end(p->rep) ? uploaded
+                                                                                        : -1;
 }
 
 static int64_t removable_end(struct node_partition *p, int64_t wanted, bool urgent)
@@ -103,13 +125,16 @@ int node_local_retention(struct node_partition *p)
                                    .bytes = config->local_retention_bytes,
                                    .bound = config->copy_disabled ? -1 : uploaded_end(p),
                                    .uploaded = true};
+    uint64_t crowded = config->copy_disabled || KB_MUTANT("tier-ignores-crowded-disk")
+                           ? 0
+                           : node_crowded_replicas(p);
     int64_t start = log_start_offset(p->log);
     if (rep_is_leader(p->rep))
         raise_start(p, node_partition_log_start(p));
     int64_t deleted = log_start_offset(p->log);
     raise_start(p, removable_end(p, forced_start(p, limits.bound), true));
-    raise_start(p, removable_end(p, crowded_start(p, limits.bound), false));
-    roll_if_due(p, wall_ms, limits);
+    raise_start(p, removable_end(p, crowded_start(p, limits.bound, crowded), false));
+    roll_if_due(p, wall_ms, limits, crowded);
     int64_t wanted = log_retention_end(p->log, wall_ms, limits);
     int64_t removable = removable_end(p, wanted, false);
     if (removable < wanted)

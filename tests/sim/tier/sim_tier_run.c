@@ -8,6 +8,7 @@
 #include "proto/cluster/restore.pb-c.h"
 #include "proto/cluster/unpack.h"
 #include "tests/sim/disks/sim_cluster_disks.h"
+#include "tests/sim/disks/sim_mounts.h"
 #include "tests/sim/sim_cluster_history.h"
 #include "tests/sim/sim_kind.h"
 #include "tests/sim/sim_result.h"
@@ -433,6 +434,21 @@ static bool fall_behind(struct run *run)
     return caught_up;
 }
 
+/* In every third run, other data crowds one broker's disks while the bucket has its faults. */
+static void crowd(const struct run *run, bool crowded)
+{
+    const uint64_t seed = run->options->seed;
+    if (seed % 3 != 0 || run->t.behind)
+        return;
+    struct sim_host *host = sim_cluster_host(run->t.m.source.cluster,
+                                             (uint32_t)(seed / 3 % SIM_MIRROR_NODES));
+    for (uint32_t i = 0; i < sim_host_disks(host); i++) {
+        struct sim_disk_settings *disk = sim_disk_settings(sim_host_disk_at(host, i));
+        disk->capacity_bytes = crowded ? UINT64_C(1) << 30 : 0;
+        disk->foreign_bytes = crowded ? UINT64_C(1) << 40 : 0;
+    }
+}
+
 static bool disturb(struct run *run)
 {
     struct sim_cluster *c = run->t.m.source.cluster;
@@ -440,10 +456,12 @@ static bool disturb(struct run *run)
     run->bucket_ms = 0;
     if (run->damages)
         run->damage = sim_tier_damage_new(&run->t, run->watch, run->options->seed);
+    crowd(run, true);
     if (!run->t.behind)
         run_for(run, BUCKET_ROUND_MS);
     else if (!fall_behind(run))
         return false;
+    crowd(run, false);
     run->t.had_faults = true;
     sim_check(run->t.checks, SIM_CHECK_P49, sim_cluster_counts(c).elections == elections,
               "a leader has changed while only the bucket had faults");

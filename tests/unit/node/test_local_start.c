@@ -317,6 +317,86 @@ START_TEST(retention__on_a_full_disk_frees_all_that_is_uploaded)
 }
 END_TEST
 
+/* Other data leaves the disk far below the floor for copies, but far from full. */
+static void crowd(uint32_t node, bool crowded)
+{
+    sim_disk_settings(disk_of(node))->capacity_bytes = crowded ? UINT64_C(1) << 30 : 0;
+    sim_disk_settings(disk_of(node))->foreign_bytes = crowded ? UINT64_C(1) << 40 : 0;
+}
+
+/* Returns how often the remote end has advanced meanwhile. */
+static int produce_for(uint64_t ms)
+{
+    const uint64_t until_ms = node_now(sim_cluster_node(s.cluster, 0)) + ms;
+    int uploads = 0;
+    while (node_now(sim_cluster_node(s.cluster, 0)) < until_ms) {
+        int64_t before = node_partition_remote_end(leader());
+        produce(1);
+        scenario_run_for(&s, 20);
+        uploads += node_partition_remote_end(leader()) > before;
+    }
+    return uploads;
+}
+
+static int64_t first_segment_of(uint32_t node)
+{
+    return node_partition_segment(replica(node), 0).base_offset;
+}
+
+START_TEST(crowded__disk_of_any_replica_is_freed_at_once_under_steady_writes)
+{
+    begin(4720, "-2");
+    configure("remote.copy.lag.ms", "3600000");
+    for (uint32_t i = 0; i < 2 * s.nodes; i++) {
+        ck_assert_int_eq(produce_for(1500), 0);
+        const int64_t earlier = end;
+        crowd(i % s.nodes, true);
+        ck_assert_int_eq(produce_for(3500), 1);
+        ck_assert_int_ge(first_segment_of(i % s.nodes), earlier);
+        crowd(i % s.nodes, false);
+    }
+    ck_assert_int_eq(node_partition_log_start(leader()), 0);
+    finish();
+}
+END_TEST
+
+START_TEST(crowded__disk_that_stays_so_causes_an_object_every_ten_seconds)
+{
+    for (uint32_t i = 0; i < 2; i++) {
+        begin(4721 + i, "-2");
+        produce(1);
+        subject = i == 0 ? leader_node() : scenario_bystander(&s);
+        crowd(subject, true);
+        ck_assert_int_eq(produce_for(3500), 1);
+        const int64_t earlier = end;
+        ck_assert_int_eq(produce_for(6000), 0);
+        ck_assert_int_eq(produce_for(15000), 2);
+        ck_assert_int_ge(first_segment_of(subject), earlier);
+        /* The last few records need no further append, and no minimum size. */
+        scenario_until(&s, disks_are_empty, 12000, "the rest is uploaded and removed");
+        finish();
+    }
+}
+END_TEST
+
+START_TEST(crowded__disk_keeps_what_the_bucket_does_not_take)
+{
+    begin(4723, "-2");
+    faults->outage = KB_BUCKET_UNREACHABLE;
+    produce(1);
+    subject = scenario_bystander(&s);
+    crowd(subject, true);
+    ck_assert_int_eq(produce_for(25000), 0);
+    for (uint32_t i = 0; i < s.nodes; i++) {
+        ck_assert_int_eq(node_partition_local_start(replica(i)), 0);
+        ck_assert_uint_le(node_partition_segment_count(replica(i)), 2);
+    }
+    faults->outage = KB_BUCKET_OK;
+    scenario_until(&s, disks_are_empty, WAIT_MS, "the upload");
+    finish();
+}
+END_TEST
+
 static bool leader_starts_after_the_first(struct scenario *unused)
 {
     return has_leader(&s) && node_partition_local_start(leader()) == 1;
@@ -540,6 +620,9 @@ UNIT_MAIN("node_local_start", retention__empties_the_disks_of_a_quiet_partition,
           retention__keeps_what_is_not_uploaded, retention__total_applies_also_without_a_bucket,
           retention__lets_a_topic_outgrow_the_disks,
           retention__on_a_full_disk_frees_all_that_is_uploaded,
+          crowded__disk_of_any_replica_is_freed_at_once_under_steady_writes,
+          crowded__disk_that_stays_so_causes_an_object_every_ten_seconds,
+          crowded__disk_keeps_what_the_bucket_does_not_take,
           retention__drops_an_uploaded_range_that_no_replica_can_repair,
           delete__survives_the_leader_in_each_part,
           replica__that_is_new_leads_with_the_epochs_and_producers,
