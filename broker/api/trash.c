@@ -11,10 +11,12 @@
 #include "broker/node/request/quota.h"
 #include "coordinator/metadata/config/dynamic_config.h"
 #include "coordinator/metadata/config/settings.h"
+#include "coordinator/metadata/deletion.h"
 #include "coordinator/metadata/disks/directory.h"
 #include "coordinator/metadata/features.h"
 #include "coordinator/metadata/copy.h"
 #include "coordinator/metadata/remote.h"
+#include "coordinator/metadata/retention_pause.h"
 #include "proto/cluster/trash.pb-c.h"
 #include "replication/log/dir/trash.h"
 #include "replication/log/ranges.h"
@@ -170,6 +172,9 @@ static Kvorum__TrashTopic *describe_topic(struct node_request *rq, const struct 
     ret->n_partitions = t->partitions_count;
     ret->partitions = list;
     ret->has_unfinished = ret->unfinished = meta_topic_awaits_backup(t);
+    int64_t retention_ms = meta_topic_retention_ms(rq->node->image, t);
+    ret->has_retention_pause_ms = t->expires_ms != 0 && retention_ms != META_KEEP_ALL;
+    ret->retention_pause_ms = meta_retention_pause_for(rq->node->image, retention_ms);
     size_t uncordoned = uncordoned_brokers(rq->node->image);
     for (size_t i = 0; i < t->partitions_count; i++) {
         list[i] = &items[i];

@@ -9,6 +9,7 @@
 #include "coordinator/metadata/extension.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/image_private.h"
+#include "coordinator/metadata/retention_pause.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/arena.h"
 #include "proto/base/err.h"
@@ -581,6 +582,8 @@ static int apply_config(struct meta_image *image, const Kc__ConfigRecord *r,
         if (t == NULL)
             return -KB_ECORRUPT;
         meta_configs_set(&t->configs, r->name, r->value);
+        if (!replay->snapshot && strcmp(r->name, "retention.ms") == 0)
+            meta_retention_changed(image, t);
         meta_extensions_topic_changed(replay, t);
         meta_delta_add_topic(replay->delta, t, META_TOPIC_CONFIG);
         return 0;

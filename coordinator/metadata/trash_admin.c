@@ -3,6 +3,7 @@
 
 #include "coordinator/metadata/admin_private.h"
 #include "coordinator/metadata/features.h"
+#include "coordinator/metadata/retention_pause.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/assert.h"
 #include "proto/base/mutant.h"
@@ -269,6 +270,7 @@ int16_t meta_controller_restore(struct meta_controller *c, const struct meta_tra
                         .accept_loss = q->accept_loss};
     if (meta_kvorum_at_least(c->image, META_KVORUM_V9))
         r.topic.restored_ms = q->wall_ms;
+    r.topic.restored_retention_ms = meta_retention_at_restore(c->image, old);
     v = restore_deleted(&r, old);
     (void)meta_placer_free(r.placer);
     return conclude(v, result, ret_why);

@@ -570,6 +570,8 @@ mutant("tier-restore-loses-history", "P46", "a topic returns from the trash with
 mutant("tier-delete-not-committed", "P46", "DeleteRecords is acknowledged before the tier record has the new start")
 mutant("tier-retention-of-diverged-log", "P46", "local retention removes records that an unclean election has lost, before they are set aside",
        "node_local_start", "a tiered run does not read stray logs")
+mutant("tier-ignores-crowded-disk", "P31", "a tiered log stays on a crowded disk until its segment closes", "node_local_start",
+       "a tiered run closes its segments within a second anyway")
 mutant("tier-retention-counts-twice", "P46", "retention.bytes counts uploaded segments in both tiers", "node_tier",
        "a tiered run has total retention only by time")
 mutant("tier-sweep-ignores-pages", "P47", "a sweep deletes the objects that pages list")
@@ -644,6 +646,7 @@ mutant("restore-backup-removable", "P47", "a backup can be removed while it is r
 mutant("restore-latest-is-own", "P50", "a new cluster's empty backup counts as the latest", RESTORE, "a tiered run names its backup")
 mutant("restore-purges-tombstones", "P17", "a restored topic loses its expired tombstones and markers at once", "node_restore_logs",
        "nobody writes to a restored topic there")
+mutant("restore-expires-at-once", "P46", "retention by time does not pause after a restore")
 mutant("restore-locks-out", "P50", "restored ACLs lock the operator out", RESTORE, "a tiered run has no ACLs")
 mutant("restore-replaces-users", "P50", "a restore replaces existing users", RESTORE, "a tiered run has no users")
 ENDS = "node_restore_ends", "a tiered run restores exactly its backup"

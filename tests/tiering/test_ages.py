@@ -16,11 +16,11 @@ def create(cluster, topic, *configs):
     admin_of(cluster)("topic", "create", topic, "-p", "1", *(word for config in configs for word in ("-c", config)))
 
 
-def produce(cluster, topic, value, ahead_ms=0, key=None):
+def produce(cluster, topic, value, ahead_ms=0, key=None, leader=None):
     batch = bytearray(wire.batch([value], key=key))
     struct.pack_into(">qq", batch, 27, *[int(time.time() * 1000) + ahead_ms] * 2)
     struct.pack_into(">I", batch, 17, wire.crc32c(batch[21:]))
-    with wire.Connection(cluster.brokers[0].port) as connection:
+    with wire.Connection((leader or cluster.brokers[0]).port) as connection:
         wait_until("the record is accepted", lambda: connection.produce(topic, 0, bytes(batch))[0] == 0)
 
 
@@ -56,6 +56,37 @@ def test_a_future_timestamp_keeps_no_segment_on_the_disk(new_cluster, bucket, co
     wait_until("the disk is empty", lambda: partitions(cluster, "events")[0]["tier"], pause=0.2, timeout=30,
                accept=lambda tier: tier["local_start"] == 251)
     assert len(values(cluster, "events")) == 251
+
+
+@pytest.mark.parametrize("origin", ["trash", "backup"])
+def test_restored_records_outlast_their_retention(new_cluster, bucket, origin):
+    """The records have the default retention of seven days. Those of `witness` show when retention has passed that age."""
+    cluster = new_cluster(bucket, 3)
+    admin = admin_of(cluster)
+
+    def write_old(topic, left_ms):
+        admin("topic", "create", topic, "-p", "1", "-r", "3")
+        produce(cluster, topic, b"old", left_ms - 168 * HOUR_MS, leader=cluster.broker(partitions(cluster, topic)[0]["leader"]))
+
+    def wait_empty(topic):
+        wait_until(f"retention empties {topic}", lambda: partitions(cluster, topic)[0]["log_start"] == 1, pause=0.2)
+
+    write_old("orders", 6000)
+    write_old("witness", 6000)
+    admin("backup", "create")
+    admin("topic", "rm", "orders", "--yes")
+    wait_empty("witness")
+    restore = ("topic", "restore", "orders") if origin == "trash" else ("backup", "restore", "--latest", "--topic", "orders")
+    plan = admin.json(*restore, "--dry-run")["plan"]
+    text = admin(*restore, "--yes")
+    write_old("later", 1000)
+    wait_empty("later")
+    assert values(cluster, "orders") == ["old"]
+    resumes_ms = (plan if origin == "trash" else plan["topics"][0])["retention_resumes_ms"]
+    assert abs(resumes_ms - time.time() * 1000 - 24 * HOUR_MS) < HOUR_MS / 10
+    assert "pauses for 24 h" in text and "until 20" in text, text
+    admin("config", "set", "topic", "orders", "retention.ms=6d", "--yes")
+    wait_empty("orders")
 
 
 def replace_backup(cluster, topic):

@@ -100,6 +100,17 @@ static void print_replicas(const struct restore *r)
                       replaced);
 }
 
+static void print_retention(const struct restore *r, int64_t resumes_ms)
+{
+    if (r->topic->retention_pause_ms > 0)
+        cli_print(r->c->args->out,
+                  "Retention by time pauses for %s, until %s, unless a disk is almost full. Then "
+                  "it deletes the records that have expired.\n",
+                  CLI_DURATION_TEXT(r->topic->retention_pause_ms), CLI_TIME_TEXT(resumes_ms));
+    else if (r->topic->has_retention_pause_ms)
+        cli_print(r->c->args->out, "Retention deletes the expired records at once.\n");
+}
+
 /* Prints it unless the output is JSON. */
 static json_t *show_plan(struct restore *r)
 {
@@ -113,6 +124,7 @@ static json_t *show_plan(struct restore *r)
     json_t *shown = json_array();
     struct kb_uuid id = cli_trash_id(t);
     json_t *rows = json_array();
+    const int64_t resumes_ms = cli_wall_ms() + t->retention_pause_ms;
     r->complete = kb_arena_new_array(r->arena, bool, t->n_partitions);
     for (size_t i = 0; i < t->n_partitions; i++) {
         struct cli_copies copies = cli_trash_copies(&r->trash, t, i);
@@ -132,12 +144,15 @@ static json_t *show_plan(struct restore *r)
         print_heading(r);
         cli_rows_print(args, json_incref(shown), columns);
         print_replicas(r);
+        print_retention(r, resumes_ms);
     }
     json_decref(shown);
     (void)fflush(args->out);
-    return json_pack("{s:o, s:o, s:I, s:o, s:o}", "deleted_topic", cli_text_json(t->name),
+    return json_pack("{s:o, s:o, s:I, s:o, s:o, s:o}", "deleted_topic", cli_text_json(t->name),
                      "topic_id", cli_uuid_json(&id), "deleted_ms", (json_int_t)t->deleted_ms,
-                     "partitions", rows, "losses", losses_json(losses_of(r)));
+                     "partitions", rows, "losses", losses_json(losses_of(r)),
+                     "retention_resumes_ms",
+                     t->has_retention_pause_ms ? json_integer(resumes_ms) : json_null());
 }
 
 /* ---- the command ---- */

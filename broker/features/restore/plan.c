@@ -7,6 +7,7 @@
 #include "broker/features/import/import.h"
 #include "broker/features/restore/private.h"
 #include "broker/node/share/share.h"
+#include "coordinator/metadata/retention_pause.h"
 #include "coordinator/metadata/tier/tier.h"
 #include "proto/base/quote.h"
 #include "proto/kafka/names.h"
@@ -20,7 +21,7 @@ struct tally {
 };
 struct survey {
     struct restore_target target;
-    struct tally fewer_replicas, no_data, untiered, inheriting, expiring, changed_unlisted;
+    struct tally fewer_replicas, no_data, untiered, inheriting, changed_unlisted;
     struct tally extended;
     size_t changed;
     uint64_t replicas;
@@ -78,13 +79,6 @@ static bool has_retention(const struct restore_planner *p, const Kvorum__BackupT
            t->retention_ms >= 0;
 }
 
-/* At least half of the retention time has passed since the backup. */
-static bool expires(const struct restore_planner *p, const Kvorum__BackupTopic *t)
-{
-    int64_t age_ms = kb_env_wall_ms(p->node->env) - p->index->summary->started_ms;
-    return has_retention(p, t) && age_ms > t->retention_ms / 2;
-}
-
 static void count_ends(struct survey *s, const Kvorum__BackupTopic *t, const char *name)
 {
     bool extended = false;
@@ -112,7 +106,6 @@ static void count_topic(struct restore_planner *p, struct survey *s,
              item->name);
     count_ends(s, from, item->name);
     count_if(&s->inheriting, t->n_inherited > 0, item->name);
-    count_if(&s->expiring, item->records > 0 && expires(p, from), item->name);
 }
 
 static void find_changes(struct restore_planner *p, struct survey *s, const char *name,
@@ -159,6 +152,9 @@ static void plan_topic(struct restore_planner *p, struct survey *s, const Kvorum
     item->original_replication_factor = from->replication_factor;
     item->replication_factor = meta_restore_replication(image, from->replication_factor);
     item->tiered = restore_is_tiered(t->configs, t->n_configs);
+    item->has_retention_pause_ms = has_retention(p, from);
+    if (item->has_retention_pause_ms)
+        item->retention_pause_ms = meta_retention_pause_for(image, from->retention_ms);
     for (size_t i = 0; i < from->n_partitions; i++) {
         item->records += from->partitions[i]->records;
         item->download_bytes += t->size_bytes[i];
@@ -203,9 +199,6 @@ static void find_about_topics(struct restore_planner *p, const struct survey *s)
     if (p->options->until_ms > p->index->summary->started_ms)
         restore_find(p, false, "until",
                      "The backup began before --until, so records up to that time may be missing.");
-    find_about(p, s->expiring, false, "retention",
-               "many or all records are older than retention.ms by now, and will be deleted right "
-               "after the restore. To keep them, use --unlimited-retention.");
 }
 
 /* ---- this cluster ---- */
@@ -297,7 +290,7 @@ static const Kvorum__BackupTopic *source_of(const struct survey *s, ProtobufCBin
     return found != NULL ? *found : NULL;
 }
 
-/* Estimates whether retention will delete the record at a group's offset soon after the restore.
+/* Estimates whether retention will delete the record at a group's offset as soon as it applies.
  * Writes are assumed to be even over time. The last tenth of the retention counts too, since the
  * group needs time to start. Where the index has no oldest timestamp, a log that has lost records
  * is assumed to span its retention. */
@@ -400,9 +393,9 @@ static void plan_groups(struct restore_planner *p, const struct survey *s)
                           "an offset is raised to the first restored record. The records before "
                           "that were deleted before the backup could save them.");
         find_about_groups(p, lists.expiring, "retention",
-                          "retention is likely to delete unread records right after the restore, "
-                          "and auto.offset.reset then applies. To keep them, use "
-                          "--unlimited-retention.");
+                          "retention is likely to delete unread records as soon as it applies "
+                          "again, and auto.offset.reset then decides. Read them before that, or "
+                          "use --unlimited-retention.");
         find_about_groups(p, lists.beyond_size, "retention",
                           "the unread records of a partition exceed retention.bytes, so the oldest "
                           "may be deleted right after the restore. Start the consumers with "

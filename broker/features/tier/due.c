@@ -67,7 +67,7 @@ static uint64_t due_age_ms(const struct node_partition *p, const struct log_segm
 static bool is_being_deleted(const struct node_partition *p, const struct meta_tier *record)
 {
     const struct log_retention own = log_own_retention(node_partition_log(p), 0);
-    int64_t wall_ms = node_due_ms(node_partition_node(p), own.ms);
+    int64_t wall_ms = node_partition_expiry_ms(p, NODE_DELETE_EXPIRED);
     return record->manifest == NULL && node_partition_segment_count(p) == 2 &&
            has_age(wall_ms - 1, node_partition_segment(p, 0).newest_ms, own.ms);
 }
@@ -156,7 +156,7 @@ bool tier_is_expired(const struct node_partition *p, const struct meta_tier *rec
     if (!c->cleanup_delete ||
         oldest.end_offset > node_partition_deletable_end(p, NODE_DELETE_TIERED))
         return false;
-    if (c->retention_ms >= 0 && has_age(node_due_ms(node_partition_node(p), c->retention_ms) - 1,
+    if (c->retention_ms >= 0 && has_age(node_partition_expiry_ms(p, NODE_DELETE_TIERED) - 1,
                                         oldest.newest_ms, c->retention_ms))
         return true;
     return c->retention_bytes >= 0 &&

@@ -1,10 +1,12 @@
 #include "broker/node/partition/deletable.h"
 
 #include "broker/node/base/defaults.h"
+#include "broker/node/partition/copies.h"
 #include "broker/node/partition/gate.h"
 #include "broker/node/partition/private.h"
 #include "broker/node/quorum/freshness.h"
 #include "coordinator/metadata/policy.h"
+#include "coordinator/metadata/retention_pause.h"
 #include "coordinator/metadata/survey.h"
 #include "proto/base/mutant.h"
 
@@ -56,6 +58,32 @@ int64_t node_partition_deletable_end(const struct node_partition *p, enum node_d
 {
     bool may_run = is_urgent(p, kind) || node_image_is(p->node, NODE_IMAGE_CURRENT);
     return may_run ? bound_of(p, kind) : -1;
+}
+
+/* Uploads free a tiered log's disk without a loss (rule 15.23), so its records expire only if those
+ * have not kept the disk from filling. Without uploads, its local records can only follow the
+ * bucket's, which the leader deletes. */
+static bool needs_space(const struct node_partition *p, enum node_deleter kind)
+{
+    const struct meta_log_config *c = node_partition_settings(p);
+    if (c->tiered && !c->copy_disabled)
+        return kind == NODE_DELETE_EXPIRED && p->dir->full;
+    return p->dir->full || (c->tiered ? node_crowded_replicas(p) != 0 : p->dir->crowded);
+}
+
+static bool restore_pauses(const struct node_partition *p, enum node_deleter kind)
+{
+    const struct meta_topic *t = meta_image_topic_by_id(p->node->image, &p->topic_id);
+    int64_t pause_ms = t != nullptr ? meta_retention_pause_ms(p->node->image, t) : 0;
+    return pause_ms > 0 && node_due_ms(p->node, pause_ms) - pause_ms < meta_topic_restored_ms(t) &&
+           !needs_space(p, kind) && !KB_MUTANT("restore-expires-at-once");
+}
+
+int64_t node_partition_expiry_ms(const struct node_partition *p, enum node_deleter kind)
+{
+    KB_ASSERT(kind == NODE_DELETE_EXPIRED || kind == NODE_DELETE_TIERED);
+    return restore_pauses(p, kind) ? NODE_TIME_UNKNOWN
+                                   : node_due_ms(p->node, node_partition_settings(p)->retention_ms);
 }
 
 /* The assertion ignores the age of the metadata image, because time has passed since the deleter

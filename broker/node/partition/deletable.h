@@ -17,6 +17,9 @@ enum node_deleter {
 
 /* Only records below the result may go. -1: none, for now. p must be open. */
 int64_t node_partition_deletable_end(const struct node_partition *p, enum node_deleter kind);
+/* The wall-clock time at which retention.ms judges the age of p's records. NODE_TIME_UNKNOWN, by
+ * which nothing is old, while a restore pauses that retention (rule 8.11). */
+int64_t node_partition_expiry_ms(const struct node_partition *p, enum node_deleter kind);
 /* Each deleter calls this with the offsets that it deletes; `to` is exclusive. */
 void node_assert_deletable(const struct node_partition *p, enum node_deleter kind, int64_t from,
                            int64_t to);

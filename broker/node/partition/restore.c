@@ -4,6 +4,7 @@
 #include "broker/node/partition/trash.h"
 #include "coordinator/metadata/copy.h"
 #include "coordinator/metadata/policy.h"
+#include "coordinator/metadata/retention_pause.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/mutant.h"
 #include "replication/log/dir/trash.h"
@@ -134,11 +135,9 @@ bool node_restore_keeps_tombstones(const struct node_partition *p, uint64_t dele
     const struct meta_topic *t = meta_image_topic_by_id(p->node->image, &p->topic_id);
     if (t == NULL || KB_MUTANT("restore-purges-tombstones"))
         return false;
-    int64_t since_ms = t->restored_ms;
-    if (t != NULL && meta_topic_owner(t, false) == META_OWNER_RESTORE)
+    if (meta_topic_owner(t, false) == META_OWNER_RESTORE)
         return true;
-    if (meta_topic_is_from_backup(t) && t->mirrored->state_ms > since_ms)
-        since_ms = t->mirrored->state_ms;
+    int64_t since_ms = meta_topic_restored_ms(t);
     return since_ms > 0 &&
            (wall_ms < since_ms || (uint64_t)(wall_ms - since_ms) < delete_retention_ms);
 }

@@ -74,8 +74,6 @@ static inline struct log *log_of(const struct node_partition *p)
     return node_partition_mutable_log(p);
 }
 
-/* The wall time by which records expire. */
-int64_t node_retention_wall_ms(const struct node_partition *p);
 /* False if the settings may be stale, so that no replica may remove records. */
 bool node_retention_may_run(struct node *n);
 void node_retention_begin_round(struct node *n);

@@ -31,11 +31,6 @@ struct node_retention {
     uint64_t short_until_ms[KB_DISKS_MAX]; /* by disk */
 };
 
-int64_t node_retention_wall_ms(const struct node_partition *p)
-{
-    return node_due_ms(node_partition_node(p), log_get_config(log_of(p))->retention_ms);
-}
-
 static void log_removal(const struct node_partition *p, int removed)
 {
     if (removed > 0)
@@ -74,7 +69,8 @@ static void retain(struct node_partition *p)
     int64_t bound = node_partition_deletable_end(p, NODE_DELETE_EXPIRED);
     if (bound < 0) /* segments below the start still go */
         bound = start;
-    int removed = log_clean_by_retention(log_of(p), node_retention_wall_ms(p), bound);
+    int removed = log_clean_by_retention(log_of(p),
+                                         node_partition_expiry_ms(p, NODE_DELETE_EXPIRED), bound);
     node_assert_deletable(p, NODE_DELETE_EXPIRED, start, log_start_offset(log_of(p)));
     u->retention_has_more = removed > 0 || log_is_rolling(log_of(p)) ||
                             log_is_checking_age(log_of(p));

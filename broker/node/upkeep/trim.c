@@ -94,7 +94,7 @@ static bool consider(struct node_partition *p, enum log_trim_reason reason, int6
                      struct candidate *best)
 {
     const struct log_trim trim = {.reason = reason,
-                                  .wall_ms = node_retention_wall_ms(p),
+                                  .wall_ms = node_partition_expiry_ms(p, NODE_DELETE_EXPIRED),
                                   .bound = bound,
                                   .on_expired = on_expired,
                                   .done = reason == LOG_TRIM_FULL ? on_done : on_early_done,

@@ -4,6 +4,7 @@
 #include "coordinator/metadata/mirror/mirror_private.h"
 #include "coordinator/metadata/backup/restore.h"
 #include "coordinator/metadata/features.h"
+#include "coordinator/metadata/retention_pause.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -482,6 +483,8 @@ static int apply_topic(struct meta_image *image, const Kc__MirrorTopicRecord *r,
         m->state = (enum meta_mirrored_state)r->state;
         m->state_ms = r->wall_ms;
     }
+    if (!snapshot && r->state == META_MIRRORED_WRITABLE && meta_topic_is_from_backup(t))
+        t->restored_retention_ms = meta_retention_at_restore(image, t);
     for (size_t i = 0; !snapshot && r->state == META_MIRRORED_SEALING && i < m->partitions_count;
          i++)
         m->partitions[i].seal_epoch = t->partitions[i]->leader_epoch;

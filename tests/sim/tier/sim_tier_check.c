@@ -6,8 +6,6 @@
 #include "proto/kafka/error.h"
 #include "replication/log/format/mirrored.h"
 
-enum { EARLY_MS = 100 }; /* a broker's clock runs apart while it comes back from a jump */
-
 /* ---- what may be gone ---- */
 
 static bool may_compact(const struct sim_tier_log *log, const struct sim_entry *e)
@@ -18,8 +16,10 @@ static bool may_compact(const struct sim_tier_log *log, const struct sim_entry *
 /* A marker has the time of its broker's clock, which may have jumped. */
 static bool may_expire(const struct sim_tier_log *log, const struct sim_entry *e, int64_t wall_ms)
 {
-    return log->retention_ms > 0 &&
-           (sim_entry_is_marker(e) || e->timestamp + log->retention_ms < wall_ms + EARLY_MS);
+    if (log->expiry_ms != NULL && *log->expiry_ms < wall_ms)
+        wall_ms = *log->expiry_ms;
+    return log->retention_ms > 0 && (sim_entry_is_marker(e) || e->timestamp + log->retention_ms <
+                                                                   wall_ms + SIM_TIER_EARLY_MS);
 }
 
 int64_t sim_tier_gone(struct sim_tier_log *log, int64_t wall_ms)

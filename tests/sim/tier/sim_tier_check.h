@@ -9,6 +9,8 @@
 #include "tests/sim/sim_checks.h"
 #include "tests/sim/sim_ledger.h"
 
+enum { SIM_TIER_EARLY_MS = 100 }; /* a broker's clock runs apart while it comes back from a jump */
+
 /* The committed log of a partition. A new topic id or an unclean election begins another one. */
 struct sim_tier_log {
     struct sim_ledger ledger; /* ledger.start is the highest local start of any replica */
@@ -18,6 +20,8 @@ struct sim_tier_log {
     bool begun;          /* false until the winner of that election leads */
     bool compacted;
     int64_t retention_ms; /* 0: unlimited */
+    /* Borrowed: the last time at which some node might apply that retention. NULL: always. */
+    const int64_t *expiry_ms;
     int64_t gone;         /* records below it may be deleted; read it with sim_tier_gone */
     int64_t verified_end; /* the tier's objects below it have been compared */
     int64_t backup_end;   /* the log's end when the last backup began */

@@ -50,7 +50,7 @@ static int32_t configs_of(struct sim_tier *t, uint32_t partition,
         {tiered && !by_size, "local.retention.ms", "1000"},
         {partition == SIM_MIRROR_KEYED, "cleanup.policy", "compact"},
         {partition == SIM_MIRROR_KEYED, "min.cleanable.dirty.ratio", "0.01"},
-        {partition == SIM_MIRROR_TRIMMED && t->m.expires, "retention.ms", "6000"},
+        {sim_tier_expires(t, partition), "retention.ms", "6000"},
         {partition == SIM_MIRROR_LATE && t->upset == SIM_TIER_UNCLEAN, "min.insync.replicas", "1"},
     };
     _Static_assert(SIM_TIER_RETENTION_MS == 6000, "the checker knows retention.ms");

@@ -61,6 +61,14 @@ struct sim_tier {
     struct sim_tier_backup restored;
 };
 
+/* Whether the partition has SIM_TIER_RETENTION_MS. Each return from the trash pauses that. */
+static inline bool sim_tier_expires(const struct sim_tier *t, uint32_t partition)
+{
+    return t->m.expires &&
+           (partition == SIM_MIRROR_TRIMMED ||
+            (partition == SIM_MIRROR_LATE && t->upset == SIM_TIER_TRASH && !t->mixed));
+}
+
 static inline struct sim_tier *sim_tier_of(const struct sim_mirror_actor *a)
 {
     return (struct sim_tier *)a->mirror;

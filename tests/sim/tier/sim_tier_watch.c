@@ -15,6 +15,7 @@ struct sim_tier_watch {
     struct sim_tier_log **logs; /* oldest first */
     size_t count, capacity;
     uint64_t index, backup; /* of the newest image, and of its last backup */
+    int64_t late_expiry_ms; /* see sim_tier_log.expiry_ms */
     int64_t progress[SIM_TIER_NODES_MAX];
     struct sim_log files[SIM_TIER_NODES_MAX][SIM_MIRROR_PARTITIONS];
 };
@@ -30,13 +31,15 @@ static struct sim_tier_log *add_log(struct sim_tier_watch *w, uint32_t partition
                                     const struct kb_uuid *topic_id, int32_t first_epoch)
 {
     struct sim_tier_log *log = kb_new(struct sim_tier_log);
-    bool expires = partition == SIM_MIRROR_TRIMMED && w->tier->m.expires;
+    bool expires = sim_tier_expires(w->tier, partition);
     *log = (struct sim_tier_log){.partition = partition,
                                  .topic_id = *topic_id,
                                  .first_epoch = first_epoch,
                                  .begun = first_epoch < 0,
                                  .compacted = partition == SIM_MIRROR_KEYED,
-                                 .retention_ms = expires ? SIM_TIER_RETENTION_MS : 0};
+                                 .retention_ms = expires ? SIM_TIER_RETENTION_MS : 0,
+                                 .expiry_ms = partition == SIM_MIRROR_LATE ? &w->late_expiry_ms
+                                                                           : NULL};
     kb_array_reserve(w->logs, w->count, w->capacity);
     w->logs[w->count++] = log;
     return log;
@@ -238,6 +241,21 @@ static int64_t progress_of(const struct node *n)
     return progress;
 }
 
+/* Rule 8.11: the node may apply retention by time to the topic "late" unless its image has that
+ * topic in the trash, or restored less than a retention ago. A crowded disk ends that pause. */
+static void note_expiry(struct sim_tier_watch *w, const struct node *n)
+{
+    if (!sim_tier_expires(w->tier, SIM_MIRROR_LATE))
+        return;
+    const struct meta_partition *p = sim_mirror_partition(n->image, SIM_MIRROR_LATE);
+    bool crowded = false;
+    for (size_t i = 0; i < n->dirs_count; i++)
+        crowded |= n->dirs[i].crowded || n->dirs[i].full;
+    if (p != NULL && (crowded || wall_ms(w) + SIM_TIER_EARLY_MS >=
+                                     p->topic->restored_ms + SIM_TIER_RETENTION_MS))
+        w->late_expiry_ms = wall_ms(w);
+}
+
 static void on_node_event(void *arg, uint32_t node)
 {
     struct sim_tier_watch *w = arg;
@@ -246,6 +264,7 @@ static void on_node_event(void *arg, uint32_t node)
     struct sim_mirror_replica r;
     if (n == NULL)
         return;
+    note_expiry(w, n);
     take_image(w, n->image);
     const char *mismatch = node_folder_mismatch(n);
     sim_check(w->tier->checks, SIM_CHECK_P47, mismatch == NULL, "a false alarm: %s",

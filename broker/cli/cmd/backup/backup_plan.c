@@ -50,6 +50,36 @@ static void print_totals(const struct cli_args *args, const Kvorum__RestorePlan 
               CLI_BYTES_TEXT(plan->needed_bytes), left);
 }
 
+/* The pause begins when a topic is complete, so the time is the earliest possible one. */
+static void print_retention(const struct cli_args *args, const Kvorum__RestorePlan *plan)
+{
+    const Kvorum__RestorePlan__Topic *first = nullptr;
+    bool others_differ = false;
+    for (size_t i = 0; i < plan->n_topics; i++) {
+        const Kvorum__RestorePlan__Topic *t = plan->topics[i];
+        if (t->skipped != nullptr || !t->has_retention_pause_ms)
+            continue;
+        others_differ |= first != nullptr && t->retention_pause_ms != first->retention_pause_ms;
+        if (first == nullptr || t->retention_pause_ms < first->retention_pause_ms)
+            first = t;
+    }
+    if (first == nullptr)
+        return;
+    const char *name = others_differ ? cli_backup_str(first->name) : "each topic";
+    if (first->retention_pause_ms == 0)
+        cli_say(args,
+                "warning: retention deletes the expired records of %s right after the restore. To "
+                "keep them, use --unlimited-retention.",
+                name);
+    else
+        cli_say(args,
+                "retention by time: pauses for %s after the restore of %s%s, so at least until %s, "
+                "unless a disk is almost full. Then it deletes the records that have expired.",
+                CLI_DURATION_TEXT(first->retention_pause_ms), name,
+                others_differ ? " (others up to a day)" : "",
+                CLI_TIME_TEXT(cli_wall_ms() + first->retention_pause_ms));
+}
+
 void cli_restore_print_plan(const struct cli_args *args, const Kvorum__RestorePlan *plan,
                             const Kvorum__RestoreOptions *o)
 {
@@ -60,6 +90,7 @@ void cli_restore_print_plan(const struct cli_args *args, const Kvorum__RestorePl
         cli_say(args, "until %s: later records are left out", CLI_TIME_TEXT(o->until_ms));
     print_topics(args, plan);
     print_totals(args, plan);
+    print_retention(args, plan);
     for (size_t i = 0; i < plan->n_findings; i++)
         cli_say(args, "%s: %s", plan->findings[i]->error ? "error" : "warning",
                 cli_backup_str(plan->findings[i]->text));
@@ -68,12 +99,16 @@ void cli_restore_print_plan(const struct cli_args *args, const Kvorum__RestorePl
 
 static json_t *topic_json(const Kvorum__RestorePlan__Topic *t)
 {
-    return json_pack(
-        "{s:o, s:i, s:i, s:i, s:I, s:I, s:I, s:b, s:o}", "name", cli_text_json(t->name),
-        "partitions", t->partitions, "replication_factor", t->replication_factor,
-        "original_replication_factor", t->original_replication_factor, "records",
-        (json_int_t)t->records, "download_bytes", (json_int_t)t->download_bytes, "inherited_bytes",
-        (json_int_t)t->inherited_bytes, "tiered", t->tiered, "skipped", cli_text_json(t->skipped));
+    return json_pack("{s:o, s:i, s:i, s:i, s:I, s:I, s:I, s:b, s:o, s:o}", "name",
+                     cli_text_json(t->name), "partitions", t->partitions, "replication_factor",
+                     t->replication_factor, "original_replication_factor",
+                     t->original_replication_factor, "records", (json_int_t)t->records,
+                     "download_bytes", (json_int_t)t->download_bytes, "inherited_bytes",
+                     (json_int_t)t->inherited_bytes, "tiered", t->tiered, "skipped",
+                     cli_text_json(t->skipped), "retention_resumes_ms",
+                     t->has_retention_pause_ms && t->skipped == nullptr
+                         ? json_integer(cli_wall_ms() + t->retention_pause_ms)
+                         : json_null());
 }
 
 json_t *cli_restore_plan_json(const Kvorum__RestorePlan *plan)
