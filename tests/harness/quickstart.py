@@ -20,6 +20,8 @@ BALANCE_S = 30    # for leaders to be back where they are preferred, and the cli
 # librdkafka pauses up to 10 s before it reconnects to a broker that it lost shortly before. Victims take turns, rounds have
 # this length at least, and each begins when all partitions are written steadily: the cluster is measured, not that pause.
 ROUND_S = 4.0
+STEADY_S = 0.3    # the judge calls a partition steady if it was acknowledged within 0.25 s, by any broker
+SLOW_MS = 500     # the logs of a run with a slower failover are kept
 
 
 class Judge:
@@ -81,16 +83,20 @@ def balanced(leaders):
 
 
 def wait_ready(judge, not_before):
-    """Every ISR full, leaders spread, all partitions written steadily, and the round's time over."""
+    """Every ISR full, leaders spread, all partitions written steadily by these leaders, and the round's time over."""
     state = wait_full(judge)
     until = time.monotonic() + BALANCE_S
-    while time.monotonic() < not_before or not (balanced(state["leaders"]) and state["steady"]):
+    moved = asked = time.monotonic()
+    while asked < max(not_before, moved + STEADY_S) or not (balanced(state["leaders"]) and state["steady"]):
         if time.monotonic() > max(until, not_before):
             raise SystemExit("after %d s with full ISRs: leaders %s, all partitions %s"
                              % (BALANCE_S, state["leaders"],
                                 "written" if state["steady"] else "not written steadily"))
         time.sleep(0.1)
+        leaders, asked = state["leaders"], time.monotonic()
         state = wait_full(judge)
+        if state["leaders"] != leaders:
+            moved = time.monotonic()
     return state
 
 
@@ -128,6 +134,7 @@ def play(args, cluster):
         partitions = [i for i, leader in enumerate(leaders) if leader == victim]
         was_controller = state["controller"] == victim
         broker = cluster.broker(victim)
+        killed_at = time.strftime("%H:%M:%S", time.gmtime())
         times = judge.ask("kill %d %d %s" % (broker.process.pid, victim,
                                              ",".join(map(str, partitions))), "recovered")["ms"]
         broker.process.wait()
@@ -142,6 +149,9 @@ def play(args, cluster):
               % (number, victim, " (controller)" if was_controller else "", len(partitions),
                  PARTITIONS, " and ".join(map(str, took_over)), percentile(times, 50),
                  max(times)), flush=True)
+        if max(times) > SLOW_MS:
+            cluster.keep = True
+            print("          that was slow, so the logs stay in %s; the kill was at %s UTC" % (cluster.dir, killed_at))
         broker.start()
         state = wait_ready(judge, round_ends)
     stopped = judge.ask("stop", "stopped")
