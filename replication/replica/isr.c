@@ -3,6 +3,7 @@
 #include "proto/base/assert.h"
 #include "proto/base/log.h"
 #include "proto/base/mem.h"
+#include "proto/base/minmax.h"
 #include "proto/base/mutant.h"
 #include "replication/replica/internal.h"
 
@@ -32,12 +33,25 @@ uint64_t rep_peer_lag_ms(const struct rep *r, const struct rep_peer *p, uint64_t
     return p->caught_up_ms == 0 ? REP_NEVER : rep_elapsed_ms(now_ms, p->caught_up_ms);
 }
 
-/* Producers would wait while a throttled replica copies its whole backlog. */
+/* The lag up to which a follower outside the ISR may join it. Its lag is its last round plus the
+ * present one, and each may be short. On a saturated link it gets no closer, and waiting would gain
+ * nothing. */
+static uint64_t joining_lag_max_ms(const struct rep *r, const struct rep_peer *p)
+{
+    if (p->lag_is_level)
+        return r->config.lag_max_ms;
+    uint64_t last_round_ms = p->round_ms <= SHORT_LAG_MS ? p->round_ms : 0;
+    return kb_min(r->config.lag_max_ms, last_round_ms + SHORT_LAG_MS);
+}
+
+/* Producers wait for a follower that holds the HW. A throttle exists to spare them that. */
 uint64_t rep_peer_lag_max_ms(const struct rep *r, const struct rep_peer *p)
 {
-    enum { THROTTLED_LAG_MAX_MS = 1000 };
-    return p->meta.throttled && r->config.lag_max_ms > THROTTLED_LAG_MAX_MS ? THROTTLED_LAG_MAX_MS
-                                                                            : r->config.lag_max_ms;
+    if (p->meta.throttled)
+        return kb_min(r->config.lag_max_ms, SHORT_LAG_MS);
+    if (p->meta.in_isr || KB_MUTANT("outage-far-follower-holds-hw"))
+        return r->config.lag_max_ms;
+    return joining_lag_max_ms(r, p);
 }
 
 uint64_t rep_peer_stuck_at_ms(const struct rep *r, const struct rep_peer *p)
@@ -129,13 +143,12 @@ static bool must_leave(const struct rep *r, const struct rep_peer *p, uint64_t n
 }
 
 /* Reaching the HW says nothing about the acks=1 records above it: it stands still below the
- * minimum, and otherwise this follower may hold it back. On a saturated link a follower gets no
- * closer, and waiting would gain nothing. */
+ * minimum, and otherwise this follower may hold it back. */
 static bool has_copied_backlog(const struct rep *r, const struct rep_peer *p, uint64_t now_ms)
 {
     if (KB_MUTANT("outage-join-with-backlog"))
         return true;
-    return rep_peer_lag_ms(r, p, now_ms) <= (p->lag_is_level ? r->config.lag_max_ms : SHORT_LAG_MS);
+    return rep_peer_lag_ms(r, p, now_ms) <= joining_lag_max_ms(r, p);
 }
 
 static bool may_join(const struct rep *r, const struct rep_peer *p, uint64_t now_ms)

@@ -13,6 +13,8 @@ from throughput import limit_run
 from topics import Topic
 
 LINK_MB_S, LINK_BACKLOG_BYTES = 10, 360_000_000
+BUSY_BACKLOG_BYTES = 140_000_000  # what BUSY writes in 35 s
+BUSY = light.PACED | {"rate": 400 * LINK_MB_S, "window": 400_000}  # 40 % of the link; the window holds 100 s
 LIVE = light.SINGLE | {"rate": 200, "window": 20_000}  # the window holds 100 s, so a stall does not slow the schedule
 
 
@@ -157,7 +159,24 @@ def catch_up_on_a_link(who, sizes):
                 copy_s = time.monotonic() - began
                 time.sleep(0.1)  # the copy may have ended in the first lap, and the last one needs a record
                 report = client.finish()
-        yield report | {"first_ms": first.get("max_ms", 0), "calm_ms": calm["p50_ms"], "copy_s": copy_s}
+        yield report | {"first_ms": first.get("max_ms", 0), "calm_ms": calm["p50_ms"], "copy_s": copy_s} | catch_up_while_written(who, sizes)
+
+
+def catch_up_while_written(who, sizes):
+    """The other two brokers stay in sync, so no write needs the returning one until it has joined the ISR."""
+    broker = who.system.cluster.broker(3)
+    with Topic(who, 1, replicas=[1, 2, 3]) as busy:
+        light.fill(busy, 0)
+        broker.kill(signal.SIGTERM)
+        light.fill(busy, min(sizes.bytes, BUSY_BACKLOG_BYTES), batch=16384, **light.BATCHES)
+        machine.settle(sizes.bytes)
+        with regions.limited(regions.network_of(0), broker.id, LINK_MB_S), light.Client(busy, records=2_000_000, **BUSY) as client:
+            who.system.start(broker)
+            began = time.monotonic()
+            busy.wait("catch-up", busy.in_sync)
+            join_s = time.monotonic() - began
+            time.sleep(2)
+            return {"own_max_ms": client.finish()["max_ms"], "join_s": join_s}
 
 
 def failover(who, sizes):

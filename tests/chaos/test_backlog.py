@@ -94,6 +94,35 @@ def test_it_joins_on_a_saturated_link(bench, note):
     note(f"it joined after {behind.write_until('a full ISR', lambda: len(behind.partition()['isr']) == 2, 1):.1f} s")
 
 
+def test_writes_do_not_wait_for_a_follower_that_is_far_behind(bench, note):
+    """Brokers 1 and 3 stay in sync. The producer fills 40 % of the link, so each round of the copy takes 40 % of the one before."""
+    stage = bench.stage(network_cuts=True, start=False)
+    bench.start(stage.cluster)
+    client = stage.cluster.broker(1).connect(60)
+
+    def in_sync():
+        return len(client.metadata(TOPIC)["partitions"][0]["isr"]) == 3
+
+    def write():
+        sent = time.monotonic()
+        assert client.produce(TOPIC, 0, BATCH, acks=-1, timeout_ms=60000)[0] == wire.NONE
+        return time.monotonic() - sent
+    assert client.create_topic(TOPIC, assignments=[[1, 2, 3]])[0] == wire.NONE
+    wait_until("a full ISR", in_sync)
+    stage.cluster.broker(2).kill(signal.SIGTERM)
+    for _ in range(14 * LINK_BYTES_PER_S // BATCH_BYTES):
+        write()
+    slow_down_broker_2(stage)
+    stage.cluster.broker(2).start()
+    began, took = time.monotonic(), []
+    while not in_sync():
+        assert time.monotonic() < began + 120, "the copy does not end"
+        time.sleep(max(0, began + len(took) * BATCH_BYTES / (0.4 * LINK_BYTES_PER_S) - time.monotonic()))
+        took.append(write())
+    note(f"it joined after {time.monotonic() - began:.1f} s, and the slowest write took {max(took):.1f} s")
+    assert max(took) < 3.5  # the second round alone takes 5.6 s
+
+
 def received_bytes(broker):
     lines = Path(f"/proc/{broker.process.pid}/net/dev").read_text().splitlines()[2:]
     return sum(int(line.split()[1]) for line in lines)

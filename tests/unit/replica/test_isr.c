@@ -452,23 +452,68 @@ START_TEST(join__below_the_minimum_needs_the_backlog)
 }
 END_TEST
 
-/* Above the minimum, it reaches the HW because it holds the HW back. */
-START_TEST(join__needs_more_than_a_high_watermark_that_waits_for_it)
+/* Node 3 is in sync. Node 2 copies in rounds, and each takes `percent` of the one before plus a
+ * round trip. Returns the longest time for which the HW stood still before node 2 could join. */
+static uint64_t stall_until_join(uint64_t round_ms, uint64_t percent, uint64_t round_trip_ms)
 {
+    enum { STEP_MS = 100, LIMIT_MS = 40000 };
+    uint64_t ends_ms = 2000 + round_ms;
+    uint64_t advanced_ms = 2000;
+    uint64_t longest_ms = 0;
     lead(5);
-    toy_node_append(&t, 100, false, 1500);
-    at(3, 110, 110, 1501);
-    at(2, 10, 10, 2000);
-    toy_node_append(&t, 50, false, 2001);
-    at(3, 160, 160, 2002);
-    at(2, 110, 110, 10000);
-    toy_node_append(&t, 20, false, 10001);
-    at(3, 180, 180, 10002);
-    at(2, 160, 160, 11400);
-    ck_assert_int_eq(rep_hw(t.rep), 160);
-    ck_assert_uint_eq(proposed(), 0);
-    at(2, 180, 180, 11800);
-    ck_assert_uint_eq(proposed(), 7);
+    toy_node_append(&t, 10, false, 1500);
+    at(3, 20, 20, 1501);
+    int64_t copied = 10;
+    int64_t goal = 20;
+    for (uint64_t now_ms = 2000; proposed() == 0; now_ms += STEP_MS) {
+        int64_t hw = rep_hw(t.rep);
+        ck_assert_uint_lt(now_ms, LIMIT_MS);
+        toy_node_append(&t, now_ms > 2000, false, now_ms);
+        at(3, t.log.end, t.log.end, now_ms);
+        if (now_ms >= ends_ms) {
+            copied = goal;
+            goal = t.log.end;
+            round_ms = round_ms * percent / 100 + round_trip_ms;
+            ends_ms = now_ms + round_ms;
+        } else if (copied + 1 < goal && now_ms % 500 == 0) {
+            copied++; /* so that it does not count as stuck */
+        }
+        at(2, copied, copied, now_ms);
+        advanced_ms = rep_hw(t.rep) > hw ? now_ms : advanced_ms;
+        longest_ms = now_ms - advanced_ms > longest_ms ? now_ms - advanced_ms : longest_ms;
+    }
+    return longest_ms;
+}
+
+START_TEST(join__a_far_follower_does_not_hold_the_high_watermark)
+{
+    ck_assert_uint_le(stall_until_join(12000, 40, 0), 1000);
+    ck_assert_uint_le(stall_until_join(700, 0, 700), 1000);  /* long round trips */
+    ck_assert_uint_le(stall_until_join(3000, 100, 0), 3000); /* a saturated link */
+}
+END_TEST
+
+/* Its last round took 700 ms, and the present one is not over. */
+START_TEST(throttled__holds_the_high_watermark_only_within_a_second)
+{
+    for (int throttled = 0; throttled <= 1; throttled++) {
+        lead(5);
+        m.replicas[1].throttled = throttled;
+        toy_image_isr(&m, 5, 0);
+        toy_node_image(&t, &m.image, 1400);
+        toy_node_append(&t, 10, false, 1500);
+        at(2, 10, 10, 2000);
+        toy_node_append(&t, 10, false, 2001);
+        at(3, 30, 30, 2002);
+        at(2, 20, 20, 2700);
+        toy_node_append(&t, 10, false, 2701);
+        at(3, 40, 40, 3000);
+        ck_assert_int_eq(rep_hw(t.rep), 30);
+        tick(3001);
+        ck_assert_int_eq(rep_hw(t.rep), throttled ? 40 : 30);
+        tick(3701);
+        ck_assert_int_eq(rep_hw(t.rep), 40);
+    }
 }
 END_TEST
 
@@ -516,7 +561,8 @@ END_TEST
 
 UNIT_MAIN("replica isr", join__below_the_minimum_needs_the_backlog,
           join__needs_committed_records_despite_a_short_lag,
-          join__needs_more_than_a_high_watermark_that_waits_for_it,
+          join__a_far_follower_does_not_hold_the_high_watermark,
+          throttled__holds_the_high_watermark_only_within_a_second,
           join__does_not_take_an_absence_for_a_saturated_link,
           minimum__wakes_appends_that_the_high_watermark_has_passed,
           turned_strong__is_synced_when_every_member_is, stalled__does_not_hold_the_high_watermark,
