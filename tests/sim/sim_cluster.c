@@ -103,6 +103,7 @@ void sim_member_configure(const struct member *m, struct node_config *c)
     c->scrub_interval_ms = 5000;
     if (!cluster->options.default_timeouts)
         c->times.broker_session = SIM_SHORT_SESSION_MS;
+    c->times.sequence_skip = 5000;   /* the simulated clients' requests time out sooner */
     c->leader_rebalance_delay_s = 2; /* leaders return in every run */
     c->group_session_min_ms = 500;
     c->memory_max_bytes = 64 << 20;

@@ -198,6 +198,7 @@ void node_config_init(struct node_config *c)
                   .check_quorum = 1500,
                   .link_grace = 150,
                   .disk_stall_raft = 1000,
+                  .sequence_skip = 40000,
                   .disk_stall_data = 3000,
                   .disk_stall_exit = 30000},
         .slow_disk.busy_bytes = 5000000,

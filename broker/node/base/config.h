@@ -79,6 +79,7 @@ struct node_times {
     uint32_t broker_session; /* timeouts.h derives the others from it */
     uint32_t link_grace;
     uint32_t disk_stall_raft;
+    uint32_t sequence_skip; /* how long a producer must repeat a skipped sequence (10.9) */
     uint32_t disk_stall_data;
     uint32_t disk_stall_exit;
     uint32_t replica_lag_max;

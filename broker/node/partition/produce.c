@@ -297,11 +297,15 @@ static bool awaits_first_batch(struct node_partition *p)
 }
 
 /* The skipped batches may be lost from the log, and then kafkajs would be refused forever. But they
- * may also be on their way. A client retries from its oldest batch, so its retry tells which. */
+ * may also be on their way to a former leader. kafkajs retries each send by itself, and would give
+ * such a batch the sequence of this one. So the skip must outlast the client's request timeout. */
 static enum kw_error skip_error(struct node_partition *p, const struct log_producer_batch *b,
                                 const struct node_append_op *op)
 {
-    if (log_producers_repeats_skip(log_producers(p->log), b) && !is_new_leader(p))
+    uint64_t now_ms = node_now(p->node);
+    uint32_t patience_ms = p->node->config.times.sequence_skip;
+    if (log_producers_skipping_s(log_producers(p->log), b, now_ms) >= patience_ms / 1000 &&
+        now_ms >= p->led_since_ms + patience_ms)
         return KW_NONE;
     node_refused_add(p, &op->sequence_, KW_NOT_LEADER_OR_FOLLOWER);
     return KW_NOT_LEADER_OR_FOLLOWER;

@@ -333,13 +333,18 @@ bool log_producers_gap_explains(const struct log_producers *p, const struct log_
     return b->producer_epoch > e->state.epoch || skipped <= INT32_MAX / 2;
 }
 
-bool log_producers_repeats_skip(struct log_producers *p, const struct log_producer_batch *b)
+uint32_t log_producers_skipping_s(struct log_producers *p, const struct log_producer_batch *b,
+                                  uint64_t now_ms)
 {
     struct producer *e = producers_find(p, b->producer_id);
     KB_ASSERT(e != NULL && b->base_sequence >= 0);
-    bool repeats = e->skipped_to == b->base_sequence;
-    e->skipped_to = b->base_sequence;
-    return repeats;
+    uint16_t now_s = (uint16_t)(now_ms / 1000);
+    if (e->skipped_to != b->base_sequence) {
+        e->skipped_to = b->base_sequence;
+        e->skipped_s = now_s;
+    }
+    uint16_t ticks = now_s - e->skipped_s;
+    return ticks > 0 ? ticks - 1U : 0; /* the first second may have been nearly over */
 }
 
 /* ---- transactions ---- */

@@ -95,9 +95,11 @@ enum log_producers_verdict log_producers_check(const struct log_producers *p,
  * log has lost or removed offsets since the producer's last known batch. False in a transaction,
  * because an abort lets the producer continue. */
 bool log_producers_gap_explains(const struct log_producers *p, const struct log_producer_batch *b);
-/* Notes the sequence of such a batch, and returns whether the last call for its producer had the
- * same. The producer's next batch in the log clears the note. */
-bool log_producers_repeats_skip(struct log_producers *p, const struct log_producer_batch *b);
+/* Notes the sequence of such a batch, and returns for how many whole seconds all calls for its
+ * producer have had the same, modulo 18 hours. The producer's next batch in the log clears the
+ * note. */
+uint32_t log_producers_skipping_s(struct log_producers *p, const struct log_producer_batch *b,
+                                  uint64_t now_ms);
 
 struct log_producers_ended_txn {
     int64_t producer_id;

@@ -38,7 +38,8 @@ struct producer {
     struct producer_state state;
     bool live;                       /* used_ms is when it wrote, not when that was replayed */
     uint8_t capacity;                /* of batches; most short-lived producers write only one */
-    int32_t skipped_to;              /* see log_producers_repeats_skip; -1: none; not saved */
+    uint16_t skipped_s;              /* the clock when skipped_to was set; it wraps */
+    int32_t skipped_to;              /* see log_producers_skipping_s; -1: none; not saved */
     struct producer_batch batches[]; /* state.batch_count, oldest first */
 };
 TAILQ_HEAD(producer_list, producer);

@@ -278,13 +278,18 @@ START_TEST(corrupt_deleted_batch__its_producer_continues)
     ck_assert_int_eq(produce(&s, 2, 0, 3).error, KW_OUT_OF_ORDER_SEQUENCE_NUMBER);
     ck_assert_int_eq(produce(&s, 1, 0, 0).base_offset, 1); /* still a duplicate */
     scenario_until(&s, takes_a_record, 10000, "the first client has reconnected");
+    for (uint32_t i = 0; i < 3; i++) /* the simulator shortens this default */
+        sim_cluster_node(s.cluster, i)->config.times.sequence_skip = 40000;
     /* Producer 3 has lost nothing, and its second batch must not overtake the first. */
     ck_assert_int_eq(scenario_produce_sequence(&s, "v", 3, 2), KW_NOT_LEADER_OR_FOLLOWER);
     ck_assert_int_eq(scenario_produce_sequence(&s, "v", 3, 1), KW_NONE);
     ck_assert_int_eq(scenario_produce_sequence(&s, "v", 3, 2), KW_NONE);
     for (int32_t i = 2; i < 4; i++)
         ck_assert_int_eq(scenario_produce_sequence(&s, "v", 1, i), KW_NOT_LEADER_OR_FOLLOWER);
-    scenario_run_for(&s, 30000); /* the longest pause of kafkajs */
+    /* An older batch may wait for 30 s on a dead connection, and would then look like this one. */
+    scenario_run_for(&s, 35000);
+    ck_assert_int_eq(scenario_produce_sequence(&s, "v", 1, 2), KW_NOT_LEADER_OR_FOLLOWER);
+    scenario_run_for(&s, 7000);
     for (int32_t i = 2; i < 4; i++)
         ck_assert_int_eq(scenario_produce_sequence(&s, "v", 1, i), KW_NONE);
     ck_assert_int_eq(produce(&s, 1, 0, 5).error, KW_OUT_OF_ORDER_SEQUENCE_NUMBER);
