@@ -228,6 +228,20 @@ static void fill_local(struct status_build *b, Kvorum__StatusPartition *w,
         w->peers[w->n_peers++] = make_replica(b, &in.peers[i]);
 }
 
+/* Rule 4.18. */
+static bool awaits_last_leader(const struct meta_image *image, const struct meta_partition *p)
+{
+    struct meta_last_leader last = p->last_leader;
+    if (!meta_partition_in_elr(p, last.id) || meta_image_broker_live(image, last.id))
+        return false;
+    for (size_t i = 0; i < p->elr_count; i++) {
+        if (meta_image_broker_live(image, p->elr[i]) &&
+            meta_last_leader_precedes(last, meta_image_broker(image, p->elr[i])))
+            return true;
+    }
+    return false;
+}
+
 static void list_partition(struct status_build *b, const struct meta_partition *p,
                            struct node_partition *local)
 {
@@ -253,6 +267,8 @@ static void list_partition(struct status_build *b, const struct meta_partition *
     w->n_isr = p->isr_count;
     w->elr = p->elr;
     w->n_elr = p->elr_count;
+    if (awaits_last_leader(b->n->image, p))
+        SET(w, awaited_leader, p->last_leader.id);
     if (local != NULL && node_partition_status(local).has_log)
         fill_local(b, w, local);
     b->resp.partitions[b->resp.n_partitions++] = w;

@@ -500,6 +500,16 @@ static int take_directories(const Kc__PartitionRecord *r, const struct meta_part
     return 0;
 }
 
+static struct meta_last_leader last_leader_of(const Kc__PartitionRecord *r)
+{
+    if (!r->has_last_leader || (r->has_leader && r->leader >= 0))
+        return (struct meta_last_leader){};
+    return (struct meta_last_leader){.is_known = true,
+                                     .stopped = r->last_leader_stopped,
+                                     .id = r->last_leader,
+                                     .index = r->last_leader_index};
+}
+
 static int apply_partition(struct meta_image *image, uint64_t index, const Kc__PartitionRecord *r,
                            bool snapshot, struct meta_delta *delta)
 {
@@ -529,11 +539,11 @@ static int apply_partition(struct meta_image *image, uint64_t index, const Kc__P
         .index = r->partition,
         .leader = r->has_leader && r->leader >= 0 ? r->leader : -1,
         .leader_broker_epoch = r->leader_broker_epoch,
-        .has_last_leader = r->has_last_leader && !(r->has_leader && r->leader >= 0),
-        .last_leader = r->last_leader,
+        .last_leader = last_leader_of(r),
         .leader_epoch = r->leader_epoch,
         .partition_epoch = r->partition_epoch,
         .last_unclean_epoch = r->has_last_unclean_epoch ? r->last_unclean_epoch : -1,
+        .last_bypass_epoch = r->last_bypass_epoch,
         .unsynced = r->unsynced,
         .assigned_index =
             old != NULL && !KB_MUTANT("move-resets-assigned-index") ? old->assigned_index : index,

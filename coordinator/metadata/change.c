@@ -147,7 +147,7 @@ void meta_change_begin(struct meta_change *ch, const struct meta_partition *p)
 {
     ch->old = p;
     ch->leader = p->leader;
-    ch->new_epoch = ch->unclean = ch->touched = false;
+    ch->new_epoch = ch->unclean = ch->bypass = ch->touched = false;
     ch->unsynced = p->unsynced;
     ch->known_lost = p->last_known_lost;
     ch->isr_count = p->isr_count;
@@ -255,10 +255,8 @@ bool meta_change_emit(struct meta_change *ch, struct meta_plan *plan)
     next.last_known_elr_count = ids_ordered(p, ch->known, ch->known_count, known);
     next.leader = ch->leader;
     next.leader_broker_epoch = leader_broker_epoch(ch, plan);
-    if (next.leader < 0 && p->leader >= 0 && meta_kvorum_at_least(plan->c->image, META_KVORUM_V5)) {
-        next.has_last_leader = true;
-        next.last_leader = p->leader;
-    }
+    if (next.leader < 0 && meta_kvorum_at_least(plan->c->image, META_KVORUM_V5))
+        next.last_leader = meta_last_leader_of(plan->c->image, p);
     next.unsynced = ch->unsynced;
     next.last_known_lost = ch->known_lost;
     bool moved = next.leader != p->leader || next.leader_broker_epoch != p->leader_broker_epoch ||
@@ -274,6 +272,13 @@ bool meta_change_emit(struct meta_change *ch, struct meta_plan *plan)
         next.leader_epoch++;
     if (ch->unclean)
         next.last_unclean_epoch = next.leader_epoch;
+    if (ch->bypass) {
+        next.last_bypass_epoch = next.leader_epoch;
+        meta_note(plan->result,
+                  "event=last_leader_bypassed tp=" META_TP
+                  " leader=%d last_leader=%d possible_loss=true",
+                  META_TP_ARGS(p), next.leader, meta_last_leader_of(plan->c->image, p).id);
+    }
     struct meta_partition_record r;
     meta_partition_record_fill(&r, &next, &p->topic->id, ch->touched);
     meta_records_add(&plan->result->records, &r.record);

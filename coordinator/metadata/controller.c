@@ -17,6 +17,7 @@ void meta_controller_config_default(struct meta_controller_config *config)
         .takeover_scan_ms = 300,
         .disk_stall_ms = 3000,
         .cut_wait_ms = 10000,
+        .leader_wait_ms = 30000,
         .link_election_ms = 30000,
         .num_partitions = 1,
         .offsets_topic_partitions = 50,

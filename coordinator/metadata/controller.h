@@ -49,6 +49,7 @@ struct meta_controller_config {
     uint32_t disk_stall_ms;      /* 3,000: rule 9.4 */
     struct meta_slow_disk_config slow_disk;
     uint32_t cut_wait_ms;      /* 10,000: rule 4.5 */
+    uint32_t leader_wait_ms;   /* 30,000: rule 4.18 */
     uint32_t link_election_ms; /* 30,000: rule 4.8, once per partition */
     int32_t num_partitions;
     int32_t default_replication_factor;           /* 0 = 3, or the number of brokers if fewer */

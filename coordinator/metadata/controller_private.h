@@ -48,6 +48,7 @@ struct meta_session {
     uint64_t grace_changed_ms;
     uint64_t fenced_ms;              /* by this controller; 0 = not, or it has returned since */
     uint64_t gave_up_ms;             /* last asked for another leader (1.7, 9.3); 0 = never */
+    uint64_t led_ms;                 /* when it last left a partition without a leader, or 0 */
     uint64_t crashed_until_ms;       /* its logs need a second opinion (4.5); 0 = they do not */
     bool stalled;                    /* rule 9.4, by its last heartbeat */
     bool keeps_groups;               /* by its last heartbeat */
@@ -93,6 +94,7 @@ struct meta_controller {
     uint64_t balance_ms;        /* when to move leaders back; META_NEVER = not planned */
     struct meta_survey *survey; /* before the unclean elections that nobody requests */
     uint64_t survey_ms;         /* when to look at it next, unless it is empty */
+    uint64_t leader_wait_ms;    /* when the first wait for a last leader ends (4.18); 0 = none */
     struct meta_wait *waits;
     size_t waits_count;
     size_t waits_capacity;
@@ -132,6 +134,8 @@ void meta_session_set_reports(struct meta_session *s, uint64_t broker_epoch,
  * it is in an ISR. Nothing when its reports are not known. Says whether that is news. */
 bool meta_session_mark(struct meta_controller *c, const struct meta_partition *p, int32_t broker_id,
                        enum meta_log_state state);
+/* Whether log a has a higher (last epoch, end) than b. */
+bool meta_report_larger(const struct meta_log_report *a, const struct meta_log_report *b);
 int meta_report_order(const void *a, const void *b);
 
 /* ---- change.c -----------------------------------------------------------------------------------
@@ -146,6 +150,7 @@ struct meta_plan {
     size_t dead_count;
     int32_t joining;            /* unfenced by this batch; -1 = none */
     int32_t avoiding;           /* should not lead (stopping by this batch); -1 = none */
+    bool is_forced;             /* an operator has ended the wait for last leaders (4.18) */
     struct meta_spread *spread; /* only for commands that add replicas to partitions */
 };
 struct meta_plan meta_plan_make(struct meta_controller *c, uint64_t now_ms,
@@ -181,6 +186,7 @@ struct meta_change {
     int32_t leader;
     bool new_epoch; /* leader epoch rises although the leader stays (rule 1.7) */
     bool unclean;
+    bool bypass;  /* the leader was elected although the last one was awaited (rule 4.18) */
     bool touched; /* a directory or flag changed */
     bool unsynced;
     bool known_lost;
@@ -247,6 +253,15 @@ void meta_elect(struct meta_change *ch, struct meta_plan *plan);
 void meta_elect_surveyed(struct meta_plan *plan);
 /* Deadline of the partitions that wait for members (rule 4.5). */
 uint64_t meta_waits_deadline(const struct meta_controller *c);
+
+/* ---- last_leader.c ---- */
+
+/* The partition's last leader, or what to record if it loses its present one now. */
+struct meta_last_leader meta_last_leader_of(const struct meta_image *image,
+                                            const struct meta_partition *p);
+/* Rule 4.18, for a change that has an empty ISR. `winner` is the choice of rule 4.5 among the ELR,
+ * or -1. Returns who leads instead, or -1 while the last leader is awaited. May set ch->bypass. */
+int32_t meta_prefer_last_leader(struct meta_change *ch, struct meta_plan *plan, int32_t winner);
 
 /* ---- strings
  * ------------------------------------------------------------------------------------- */

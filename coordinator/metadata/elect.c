@@ -12,7 +12,7 @@
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
 
-static bool report_larger(const struct meta_log_report *a, const struct meta_log_report *b)
+bool meta_report_larger(const struct meta_log_report *a, const struct meta_log_report *b)
 {
     return a->last_epoch != b->last_epoch ? a->last_epoch > b->last_epoch
                                           : a->end_offset > b->end_offset;
@@ -47,7 +47,7 @@ static bool waited_enough(struct meta_plan *plan, const struct meta_partition *p
 
 uint64_t meta_waits_deadline(const struct meta_controller *c)
 {
-    uint64_t deadline = META_NEVER;
+    uint64_t deadline = c->leader_wait_ms != 0 ? c->leader_wait_ms : META_NEVER;
     for (size_t i = 0; i < c->waits_count; i++) {
         uint64_t at = c->waits[i].since_ms + c->config.cut_wait_ms;
         deadline = at < deadline ? at : deadline;
@@ -96,11 +96,11 @@ static int32_t from_intact(const struct meta_change *ch, const struct meta_plan 
         return first_of(ch, plan, ids, kept);
     for (size_t i = 0; i < count; i++) {
         const struct meta_log_report *r = meta_session_report(plan->c, ch->old, ids[i]);
-        if (longest == NULL || report_larger(r, longest)) {
+        if (longest == NULL || meta_report_larger(r, longest)) {
             longest = r;
             kept = 0;
         }
-        if (!report_larger(longest, r))
+        if (!meta_report_larger(longest, r))
             ids[kept++] = ids[i];
     }
     return first_of(ch, plan, ids, kept);
@@ -123,7 +123,7 @@ static int32_t from_elr(struct meta_change *ch, struct meta_plan *plan)
         } else if (r->state == META_LOG_WHOLE) {
             whole[whole_count++] = id;
         } else if (r->state == META_LOG_CUT &&
-                   (best_report == NULL || report_larger(r, best_report))) {
+                   (best_report == NULL || meta_report_larger(r, best_report))) {
             best = id;
             best_report = r;
         }
@@ -148,7 +148,7 @@ static int32_t from_last_known(const struct meta_change *ch, const struct meta_p
         if (!meta_plan_live(plan, ch->old, ch->known[i]) || r == NULL ||
             (r->state != META_LOG_WHOLE && r->state != META_LOG_CUT))
             return -1;
-        if (best_report == NULL || report_larger(r, best_report)) {
+        if (best_report == NULL || meta_report_larger(r, best_report)) {
             best = ch->known[i];
             best_report = r;
         }
@@ -212,7 +212,8 @@ static int32_t from_anywhere(const struct meta_partition *p, const struct meta_p
         if (!meta_plan_live(plan, p, id) || (meta_replica_adding(p, i) && !adding))
             continue;
         const struct meta_log_report *r = meta_session_report(plan->c, p, id);
-        if (best < 0 || (r != NULL && (best_report == NULL || report_larger(r, best_report)))) {
+        if (best < 0 ||
+            (r != NULL && (best_report == NULL || meta_report_larger(r, best_report)))) {
             best = id;
             best_report = r;
         }
@@ -329,7 +330,7 @@ void meta_elect_cleanly(struct meta_change *ch, struct meta_plan *plan)
         return;
     }
     ch->leader = -1;
-    int32_t id = from_elr(ch, plan);
+    int32_t id = meta_prefer_last_leader(ch, plan, from_elr(ch, plan));
     if (id >= 0) {
         meta_change_set_isr(ch, plan, &id, 1);
         ch->leader = id;

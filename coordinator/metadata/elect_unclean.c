@@ -69,6 +69,7 @@ struct meta_verdict meta_elect_requested(struct meta_change *ch, struct meta_pla
     struct meta_verdict v = choose(plan, survey, ch->old, -1, arena, &id);
     if (v.error == KW_ELECTION_NOT_NEEDED)
         return v;
+    plan->is_forced = true;
     meta_elect_cleanly(ch, plan);
     if (ch->leader >= 0)
         return meta_fine();

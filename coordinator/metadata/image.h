@@ -73,17 +73,25 @@ struct meta_broker {
     bool controller_only; /* gets no replicas and is hidden from clients */
 };
 
+/* Who led a partition that has no leader now. */
+struct meta_last_leader {
+    bool is_known; /* older controllers do not record it */
+    bool stopped;  /* it had announced its stop */
+    int32_t id;
+    uint64_t index; /* a higher broker epoch has started since; 0 = not recorded */
+};
+
 struct meta_topic;
 struct meta_partition {
     const struct meta_topic *topic;
     int32_t index;
     int32_t leader;               /* -1 = none */
     uint64_t leader_broker_epoch; /* 0 when there is none */
-    bool has_last_leader; /* only while there is no leader; older controllers do not record it */
-    int32_t last_leader;
+    struct meta_last_leader last_leader;
     int32_t leader_epoch;
     int32_t partition_epoch;
     int32_t last_unclean_epoch; /* leader epoch of the last unclean election, -1 = never */
+    int32_t last_bypass_epoch;  /* of the last one that gave up on the last leader (4.18), or 0 */
     bool unsynced; /* turned strong; counts as weak in 4.4 until its members have synced */
     uint64_t assigned_index;     /* of the record that created the partition */
     uint64_t *replica_indexes;   /* per replica: of the record that added it */
@@ -289,6 +297,12 @@ static inline bool meta_partition_in_isr(const struct meta_partition *p, int32_t
 static inline bool meta_partition_in_elr(const struct meta_partition *p, int32_t broker_id)
 {
     return meta_ids_contain(p->elr, p->elr_count, broker_id);
+}
+/* Rule 4.18: whether this broker's eligible replica would wait for that leader. */
+static inline bool meta_last_leader_precedes(struct meta_last_leader last,
+                                             const struct meta_broker *b)
+{
+    return last.index != 0 && (last.stopped || b->epoch > last.index);
 }
 static inline bool meta_partition_moving(const struct meta_partition *p)
 {

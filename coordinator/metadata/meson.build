@@ -1,6 +1,6 @@
 meta_core_lib = static_library('meta_core',
   files('address.c', 'admin.c', 'alter.c', 'apply.c', 'change.c', 'configs.c', 'controller.c', 'copy.c', 'deleted.c', 'deletion.c',
-    'delta.c', 'elect.c', 'elect_leaders.c', 'elect_unclean.c', 'extension.c', 'features.c', 'heartbeat.c', 'image.c', 'links.c',
+    'delta.c', 'elect.c', 'elect_leaders.c', 'elect_unclean.c', 'extension.c', 'features.c', 'heartbeat.c', 'image.c', 'last_leader.c', 'links.c',
     'lookup.c', 'placement.c', 'policy.c', 'query.c', 'reassign.c', 'reassign_admin.c', 'records.c', 'recover.c', 'register.c', 'repeat.c',
     'retention_pause.c', 'session.c', 'snapshot.c', 'survey.c', 'tick.c', 'topic_config.c', 'topic_value.c', 'topics.c', 'topics_change.c', 'trash.c',
     'trash_admin.c', 'unregister.c', 'update_features.c', 'access/acl.c', 'access/acl_admin.c', 'access/acl_decide.c',

@@ -169,8 +169,8 @@ static void describe_partition(const struct meta_query *q, const struct meta_par
     out->eligible_leader_replicas = ids_copy(q->arena, p->elr, p->elr_count);
     out->eligible_leader_replicas_count = (int32_t)p->elr_count;
     /* Despite its name, Kafka's field holds the last leader of an offline partition. */
-    const int32_t *known = p->has_last_leader ? &p->last_leader : p->last_known_elr;
-    size_t known_count = p->has_last_leader ? 1 : p->last_known_elr_count;
+    const int32_t *known = p->last_leader.is_known ? &p->last_leader.id : p->last_known_elr;
+    size_t known_count = p->last_leader.is_known ? 1 : p->last_known_elr_count;
     out->last_known_elr = ids_copy(q->arena, known, known_count);
     out->last_known_elr_count = (int32_t)known_count;
     out->offline_replicas = offline_ids(q, p, &out->offline_replicas_count);

@@ -44,7 +44,7 @@ static struct meta_partition *recover_partition(const struct meta_partition *old
     struct meta_partition p = *old;
     p.leader = -1;
     p.leader_broker_epoch = 0;
-    p.has_last_leader = false;
+    p.last_leader = (struct meta_last_leader){};
     p.elr_count = p.last_known_elr_count = 0;
     p.last_known_lost = false;
     if (!KB_MUTANT("recover-keeps-isr"))

@@ -67,8 +67,14 @@ void meta_partition_record_fill(struct meta_partition_record *r, const struct me
     m->leader = p->leader;
     m->has_leader_broker_epoch = p->leader >= 0;
     m->leader_broker_epoch = p->leader_broker_epoch;
-    m->has_last_leader = p->has_last_leader && p->leader < 0;
-    m->last_leader = p->last_leader;
+    m->has_last_leader = p->last_leader.is_known && p->leader < 0;
+    m->last_leader = p->last_leader.id;
+    m->has_last_leader_index = m->has_last_leader && p->last_leader.index != 0;
+    m->last_leader_index = p->last_leader.index;
+    m->has_last_leader_stopped = m->has_last_leader && p->last_leader.stopped;
+    m->last_leader_stopped = p->last_leader.stopped;
+    m->has_last_bypass_epoch = p->last_bypass_epoch > 0;
+    m->last_bypass_epoch = p->last_bypass_epoch;
     m->has_leader_epoch = 1;
     m->leader_epoch = p->leader_epoch;
     m->has_partition_epoch = 1;

@@ -253,6 +253,10 @@ static void decay_grace(struct meta_controller *c, uint64_t now_ms)
 
 static void end_doubts(struct meta_controller *c, uint64_t now_ms)
 {
+    if (c->leader_wait_ms != 0 && c->leader_wait_ms <= now_ms) {
+        c->leader_wait_ms = 0;
+        c->recheck_all = true;
+    }
     for (size_t i = 0; i < c->sessions_count; i++) {
         struct meta_session *s = c->sessions[i];
         if (s->crashed_until_ms != 0 && s->crashed_until_ms <= now_ms) {

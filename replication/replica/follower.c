@@ -97,10 +97,17 @@ static bool may_cut_below_hw(const struct rep *r)
     return last_epoch(r) < r->image.last_unclean_epoch;
 }
 
+static bool is_unconfirmed_since(const struct rep *r, int32_t election_epoch)
+{
+    return r->log_end > r->log_start && last_epoch(r) < election_epoch &&
+           r->matched_epoch < election_epoch;
+}
+
 bool rep_may_hold_lost_records(const struct rep *r)
 {
-    return r->log_end > r->log_start && may_cut_below_hw(r) &&
-           r->matched_epoch < r->image.last_unclean_epoch;
+    return is_unconfirmed_since(r, r->image.last_unclean_epoch) ||
+           (r->image.last_bypass_epoch > 0 && r->log_end > r->hw &&
+            is_unconfirmed_since(r, r->image.last_bypass_epoch));
 }
 
 /* Only an unclean election can put other records at committed offsets, and a log that was written

@@ -97,6 +97,7 @@ struct rep_image {
     int32_t leader_epoch;
     int32_t partition_epoch;
     int32_t last_unclean_epoch; /* leader epoch of the last unclean election; -1 = never */
+    int32_t last_bypass_epoch;  /* of the last one that gave up on the last leader (4.18), or 0 */
     int32_t min_isr;            /* effective minimum (3.2), >= 1 */
     bool strong;                /* flush.messages = 1; else "durable" reads "written" */
     bool unsynced; /* turned strong; no record says yet that the ISR has synced all it has (4.4) */
@@ -513,8 +514,9 @@ enum rep_state rep_state(const struct rep *r);
 enum rep_log_state rep_log_state(const struct rep *r);
 /* The log end that it would lead with: a corrupt log is truncated where the corruption begins. */
 int64_t rep_usable_end(const struct rep *r);
-/* It has records from before the last unclean election, and no leader since has confirmed that it
- * has them too. They may be the only copy (2.17). */
+/* It has records from before the last unclean election, or uncommitted ones from before the last
+ * bypass (4.18), and no leader since has confirmed that it has them too. They may be the only copy
+ * (2.17). */
 bool rep_may_hold_lost_records(const struct rep *r);
 bool rep_is_leader(const struct rep *r);
 bool rep_is_in_isr(const struct rep *r); /* by the last image */

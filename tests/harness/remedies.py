@@ -41,6 +41,7 @@ REMEDIES = {
         "a mirror skips the group": "mirror/test_groups.py::test_the_check_names_what_it_leaves_behind"},
     "leader elect": {
         "the last in-sync replica is down": "recovery/test_remedies.py::test_an_unclean_election_comes_after_starting_the_node_and_keeps_the_tail",
+        "the last leader is awaited": "recovery/test_last_leader.py::test_an_unclean_election_ends_the_wait",
         "several replicas are behind": "recovery/test_unclean.py::test_the_longest_live_log_wins"},
     "log repair": {
         "lost tiered records": "tiering/test_lost_records.py::test_only_the_lost_offsets_are_given_up",

@@ -722,6 +722,8 @@ mutant("outage-handover-does-not-wait", "P53", "a handover ends before the succe
 mutant("outage-handover-not-requested", "P53", "the controller moves a leader without a handover")
 mutant("outage-return-despite-failure", "P53", "a leader returns although its handover has failed")
 mutant("outage-join-with-backlog", "P53", "a follower joins the ISR before it has copied the backlog")
+mutant("outage-far-follower-holds-hw", "P53", "writes wait for a returning follower that is far behind")
+mutant("outage-last-leader-not-awaited", "P53", "after a stop of all nodes, an eligible replica leads before the last leader is back")
 mutant("outage-shared-stall-counts", "P53", "a stall of all disks moves leaders after it has ended")
 mutant("outage-handshake-proves-link", "P53", "a link that loses large packets counts as working")
 

@@ -222,11 +222,20 @@ void cli_words_no_quorum(const struct cli_cluster *c, struct kb_buf *ret)
 /* ---- partitions -------------------------------------------------------------------------------
  */
 
-enum trouble { NO_LEADER, NO_COMPLETE_REPLICA, LEADER_DOWN, UNDER_MIN_ISR, TROUBLES_ };
+enum trouble {
+    NO_LEADER,
+    LEADER_AWAITED,
+    NO_COMPLETE_REPLICA,
+    LEADER_DOWN,
+    UNDER_MIN_ISR,
+    TROUBLES_
+};
 
 static enum trouble trouble_of(const struct cli_cluster *c, const Kvorum__StatusPartition *p)
 {
     int32_t isr_up = 0;
+    if (p->has_awaited_leader)
+        return LEADER_AWAITED;
     if (p->leader < 0)
         return p->n_isr + p->n_elr > 0 ? NO_LEADER : NO_COMPLETE_REPLICA;
     if (!serves(c, p->leader))
@@ -254,6 +263,8 @@ static void blame(const struct cli_cluster *c, enum trouble t, const Kvorum__Sta
 {
     if (t == LEADER_DOWN)
         mark(c, g->nodes, p->leader);
+    if (t == LEADER_AWAITED)
+        mark(c, g->nodes, p->awaited_leader);
     for (size_t i = 0; t == NO_LEADER && i < p->n_isr; i++)
         mark(c, g->nodes, p->isr[i]);
     for (size_t i = 0; t == NO_LEADER && i < p->n_elr; i++)
@@ -397,6 +408,15 @@ static void tell(const struct cli_cluster *c, enum trouble t, const struct gathe
         kb_buf_append_str(ret, g->topics.size > 0
                                    ? ", or accept data loss: kvorum leader elect --unclean"
                                    : ". No other replica is available.");
+        kb_buf_append(ret, g->topics.data, g->topics.size);
+        break;
+    case LEADER_AWAITED:
+        kb_buf_printf(ret, ". The election waits up to 30 s for %s last leader, ", their);
+        (void)list_nodes(c, g->nodes, "or", ret);
+        kb_buf_append_str(ret, ", which may have the only copy of records written with acks=1.");
+        advise_start(c, g, ret);
+        if (g->topics.size > 0)
+            kb_buf_append_str(ret, " To continue without those: kvorum leader elect --unclean");
         kb_buf_append(ret, g->topics.data, g->topics.size);
         break;
     case NO_COMPLETE_REPLICA:

@@ -19,7 +19,9 @@ static bool has_moved_away(const struct node_partition *p)
 {
     const struct meta_partition *m = meta_image_partition(p->node->image, &p->topic_id, p->index);
     return m != NULL && m->last_removal_epoch > 0 && p->reported_epoch < m->last_removal_epoch &&
-           p->reported_epoch >= m->last_unclean_epoch && m->isr_count + m->elr_count > 0;
+           p->reported_epoch >= m->last_unclean_epoch &&
+           (m->last_bypass_epoch == 0 || p->reported_epoch >= m->last_bypass_epoch) &&
+           m->isr_count + m->elr_count > 0;
 }
 
 /* The replica belongs in another directory: it was moved, or this is a second copy (9.14). */

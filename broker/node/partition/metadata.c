@@ -158,6 +158,7 @@ bool node_image_partition(struct node *n, const struct kb_uuid *topic_id, int32_
         .leader_epoch = p->leader_epoch,
         .partition_epoch = p->partition_epoch,
         .last_unclean_epoch = p->last_unclean_epoch,
+        .last_bypass_epoch = p->last_bypass_epoch,
         .min_isr = meta_min_isr(n->image, p),
         .strong = meta_topic_strong(n->image, p->topic),
         .unsynced = p->unsynced,

@@ -129,7 +129,7 @@ static void set_notice(struct node_partition *p, bool waiting)
     if (!waiting)
         (void)node_notice_clear(p->node, key);
     else if (node_notice_set(p->node, key, NODE_NOTICE_PROBLEM,
-                             "%s-%d waits for space to save the records that an unclean election "
+                             "%s-%d waits for space to save the records that an election "
                              "truncates. Enlarge its volume, or see whether you still need the "
                              "stray logs: kvorum stray ls",
                              p->topic, p->index))

@@ -9,7 +9,7 @@
 #define TOPIC "orders"
 
 enum {
-    OFFSETS_MAX = 8192,
+    OFFSETS_MAX = 16384,
     VALUE_BYTES_MAX = 4096,
     CALL_MS = 30000, /* as in real clients, so that an outage makes no request time out */
     WRITE_EVERY_MS = 100,

@@ -3,7 +3,8 @@
  * P53: an outage of up to 5 s, or one that nobody escapes, moves no leader and loses nothing. The
  * short one also refuses no request. If other replicas can serve a partition, they do so in time. A
  * replaced leader has acknowledged alone only for a moment, and one that moves by plan loses no
- * acknowledged record (4.16). */
+ * acknowledged record (4.16), and neither does a stop of all nodes (4.18). A returning follower
+ * delays writes only briefly (3.1). */
 #include "tests/sim/network/sim_outage_run.h"
 
 #include "proto/base/mem.h"
@@ -20,6 +21,7 @@ enum {
     FOLLOWER_PAUSE_MS = 3000, /* a controller's election may come first */
     LEADER_PAUSE_MS = 9000,
     BROKEN_LINK_PAUSE_MS = 15000,
+    JOINING_PAUSE_MS = 2500,
     HIDDEN_MS = 5500, /* one end may learn of the resets only when its link times out */
     ALONE_MS = 400,   /* the leader's 50 ms begin with its next record, which may take 100 ms */
 };
@@ -475,6 +477,60 @@ static void move_with_backlog(struct run *r)
               (unsigned long long)counts.lost);
 }
 
+/* The producers fill at most 40 % of each link to a broker that has missed half a minute. */
+static void return_under_load(struct run *r)
+{
+    begin(r, "return under load", LARGE_BYTES);
+    (void)sim_cluster_stop(r->cluster, r->victim);
+    (void)await(r, victim_is_down, "it has stopped");
+    run_for(r, draw(r, 20000, 30000));
+    limit_links(r, draw(r, 210000, 250000));
+    sim_outage_load_reset(r->load);
+    sim_cluster_start(r->cluster, r->victim);
+    (void)await(r, is_whole, "it has joined the ISRs");
+    expect_pauses(r, JOINING_PAUSE_MS, JOINING_PAUSE_MS);
+    limit_links(r, 0);
+    (void)end(r);
+}
+
+static bool all_are_down(struct run *r)
+{
+    bool down = true;
+    for (uint32_t i = 0; i < r->nodes; i++)
+        down &= sim_cluster_node(r->cluster, i) == NULL;
+    return down;
+}
+
+/* Takes a random node out of the mask. */
+static uint32_t draw_node(struct run *r, uint32_t *mask)
+{
+    uint32_t node = draw(r, 0, r->nodes - 1);
+    while ((*mask >> node & 1) == 0)
+        node = (node + 1) % r->nodes;
+    *mask &= ~(1U << node);
+    return node;
+}
+
+/* With three nodes, the last leader stops without a quorum. With five, the controller may record
+ * every broker's stop, or none. */
+static void stop_of_all(struct run *r)
+{
+    begin(r, "stop of all nodes", SMALL_BYTES);
+    for (uint32_t left = (1U << r->nodes) - 1; left != 0;) {
+        (void)sim_cluster_stop(r->cluster, draw_node(r, &left));
+        run_for(r, draw(r, 0, 1) == 0 ? draw(r, 0, 500) : draw(r, 500, 4000));
+    }
+    if (!await(r, all_are_down, "all have stopped"))
+        return;
+    for (uint32_t left = (1U << r->nodes) - 1; left != 0;) {
+        sim_cluster_start(r->cluster, draw_node(r, &left));
+        run_for(r, draw(r, 0, 1) == 0 ? draw(r, 0, 500) : draw(r, 500, 6000));
+    }
+    struct sim_outage_counts counts = end(r);
+    sim_check(&r->checks, SIM_CHECK_P53, counts.lost == 0, "%s: %llu records are lost", r->fault,
+              (unsigned long long)counts.lost);
+}
+
 static void run_faults(struct run *r)
 {
     static void (*const faults[])(struct run *) = {general_outage, lost_host,        wrong_mtu,
@@ -491,6 +547,9 @@ static void run_faults(struct run *r)
         planned_move(r);
     faults[draw(r, 0, sizeof(faults) / sizeof(faults[0]) - 1)](r);
     move_with_backlog(r);
+    return_under_load(r);
+    for (int i = 0; i < 3; i++)
+        stop_of_all(r);
 }
 
 void sim_outage_run(const struct sim_run_options *options, struct sim_result *ret)
