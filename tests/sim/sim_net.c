@@ -54,9 +54,8 @@ bool sim_net_up(const struct sim_host *from, const struct sim_host *to)
 
 bool sim_net_carries(const struct sim_host *from, const struct sim_host *to, uint32_t bytes)
 {
-    const struct sim_link *l = link_of(from, to);
-    if (l->mtu != 0 && bytes > l->mtu)
-        sim_net_disturbed(from, to, SIM_HEAL_US_MAX);
+    struct sim_link *l = link_of(from, to);
+    l->holds_segment |= l->mtu != 0 && bytes > l->mtu;
     return !l->cut && (l->mtu == 0 || bytes <= l->mtu);
 }
 
@@ -121,7 +120,8 @@ uint64_t sim_net_heard_us(const struct sim_host *from, const struct sim_host *to
 
 uint64_t sim_net_steady_us(const struct sim_host *from, const struct sim_host *to)
 {
-    return link_of(from, to)->steady_us;
+    const struct sim_link *l = link_of(from, to);
+    return l->holds_segment ? from->world->now_us : l->steady_us;
 }
 
 void sim_net_on_frame(struct sim_world *w, sim_frame_fn *fn, void *arg)
@@ -229,7 +229,7 @@ void sim_net_heal(struct sim_host *from, struct sim_host *to)
     if (!l->cut && l->mtu == 0)
         return;
     sim_world_note(from->world, "heal %s -> %s", from->name, to->name);
-    l->cut = l->rejects = false;
+    l->cut = l->rejects = l->holds_segment = false;
     l->mtu = 0;
     sim_net_disturbed(from, to, SIM_HEAL_US_MAX);
     pair_healed(from, to);

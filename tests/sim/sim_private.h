@@ -68,8 +68,9 @@ void sim_trace(struct sim_world *w, enum sim_kind kind, const struct sim_env *en
 struct sim_link {
     struct sim_link_settings settings;
     bool cut;
-    bool rejects; /* while cut: the sender is told by a reset */
-    uint32_t mtu; /* a larger segment waits; 0 = no limit */
+    bool rejects;       /* while cut: the sender is told by a reset */
+    uint32_t mtu;       /* a larger segment waits; 0 = no limit */
+    bool holds_segment; /* that has happened, so one connection stands still until the way heals */
     uint64_t clogged_until_us;
     uint64_t heard_us;  /* last frame that reached the process at the end; 0 none */
     uint64_t steady_us; /* since then without a gap, a late segment or a connection that ended */
