@@ -213,8 +213,11 @@ static enum rep_answer_result handle_diverging(struct rep *r, const struct rep_a
         return drop(fx); /* no progress: the leader contradicts itself */
     if (to < r->hw && !may_cut_below_hw(r) && !KB_MUTANT("cut-below-hw"))
         return refuse_cut(r, to, fx); /* 2.6 */
-    /* From 0: the leader may have records below this log's start, and sends their producers. */
-    if (to < r->log_start || is_compacted_beyond(r, to))
+    /* From 0: the leader may have records below this log's start, and sends their producers.
+     * Neither log shows epochs below its start, so after an unclean election they may differ there
+     * too, and a truncation to the start would keep the producers of that part. */
+    if (to < r->log_start || (to == r->log_start && may_cut_below_hw(r)) ||
+        is_compacted_beyond(r, to))
         return start_over(r, 0, fx);
     start_cut(r, REP_FX_TRUNCATE, to, fx);
     return REP_ANSWER_DONE;

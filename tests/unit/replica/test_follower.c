@@ -271,6 +271,25 @@ START_TEST(diverging__below_the_log_start_begins_again)
 }
 END_TEST
 
+/* After an unclean election, the deleted parts of the logs may differ, and so their producers. */
+START_TEST(diverging__at_the_log_start_begins_again_only_after_an_unclean_election)
+{
+    for (int unclean = 0; unclean <= 1; unclean++) {
+        follow(7);
+        t.log.start = 7;
+        rep_on_log_start(t.rep, 7, 7, 1001, &t.fx);
+        toy_image_elect(&m, 1);
+        m.image.last_unclean_epoch = unclean ? 6 : -1;
+        toy_image_isr(&m, unclean ? 1 : 3, 0);
+        toy_node_image(&t, &m.image, 1001);
+        handle(diverging(3, 7), 1002);
+        ck_assert_int_eq(rep_log_start(t.rep), unclean ? 0 : 7);
+        ck_assert_int_eq(t.log.end, unclean ? 0 : 7);
+        ck_assert_int_eq(rep_state(t.rep), REP_FOLLOWER);
+    }
+}
+END_TEST
+
 START_TEST(diverging__without_progress_is_dropped)
 {
     follow(6);
@@ -511,7 +530,9 @@ UNIT_MAIN("replica follower", position__comes_from_the_log,
           diverging__unknown_epoch_is_asked_for_again, diverging__hw_of_the_answer_is_not_looked_at,
           diverging__below_the_hw_is_refused_and_reported,
           diverging__below_the_hw_is_legal_after_an_unclean_election,
-          diverging__below_the_log_start_begins_again, diverging__without_progress_is_dropped,
+          diverging__below_the_log_start_begins_again,
+          diverging__at_the_log_start_begins_again_only_after_an_unclean_election,
+          diverging__without_progress_is_dropped,
           truncation__reports_of_the_former_generation_are_dropped,
           truncation__unreported_writes_that_remain_count_as_durable,
           truncation__start_that_becomes_durable_meanwhile_counts, reset__member_waits_to_be_out,
