@@ -158,6 +158,9 @@ struct sim_replica_check *sim_cluster_replicas(struct sim_cluster *c);
 
 /* The faults have just ended: R14 and P21 are judged from now on. */
 void sim_cluster_healed(struct sim_cluster *c);
+/* One step of the operator of sim_repair_accept_tails, who acts unasked after sim_cluster_healed.
+ */
+void sim_cluster_accept_tails(struct sim_cluster *c);
 /* New faults follow, so R14 and P21 are judged no longer. */
 void sim_cluster_faults_resume(struct sim_cluster *c);
 const struct sim_heal_check *sim_cluster_heal(const struct sim_cluster *c);

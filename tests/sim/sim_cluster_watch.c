@@ -252,6 +252,11 @@ static void check_all_led(struct sim_cluster *c)
     }
 }
 
+void sim_cluster_accept_tails(struct sim_cluster *c)
+{
+    sim_repair_accept_tails(c->accept, c);
+}
+
 /* R14 and P21, once the faults are over. */
 static void check_heal(struct sim_cluster *c)
 {
@@ -263,7 +268,7 @@ static void check_heal(struct sim_cluster *c)
         c->whole = sim_metadata_check_whole(sim_raft_check_metadata(c->raft), c->broken);
     }
     if (!c->whole && sim_world_now_us(c->world) - c->heal.healed_us > SIM_HEAL_WHOLE_MS / 2 * 1000)
-        sim_repair_accept_tails(c->accept, c);
+        sim_cluster_accept_tails(c);
     bool leader = c->heal.judged_quorum || sim_cluster_controller(c) >= 0;
     sim_heal_check_step(&c->heal, sim_world_now_us(c->world), leader, committed,
                         c->whole ? NULL : c->broken);

@@ -3,6 +3,7 @@
 #include "broker/node/upkeep/repair.h"
 #include "broker/node/upkeep/repair_command.h"
 #include "proto/base/assert.h"
+#include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "replication/log/ranges.h"
 
@@ -83,9 +84,16 @@ struct sim_repair_accept *sim_repair_accept_free(struct sim_repair_accept *a)
 static void on_accepted(void *arg, int result, const struct log_loss *loss)
 {
     struct sim_repair_accept *a = arg;
-    (void)loss;
     a->cluster = NULL;
     a->count += result == 0;
+    if (result != -KB_EINVAL || loss == NULL)
+        return;
+    /* The command asks how transactions ended. No marker in an uncommitted tail was confirmed. */
+    a->loss = *loss;
+    for (size_t i = 0; i < a->loss.txn_count; i++) {
+        if (a->loss.txns[i].outcome == LOG_TXN_UNKNOWN)
+            a->loss.txns[i].outcome = LOG_TXN_OPEN;
+    }
 }
 
 static void accept_first(struct sim_repair_accept *a, struct sim_cluster *cluster, uint32_t node,
@@ -96,7 +104,8 @@ static void accept_first(struct sim_repair_accept *a, struct sim_cluster *cluste
     KB_ASSERT(found);
     a->node = node;
     a->life = sim_env_life(sim_cluster_env(cluster, node));
-    a->loss = (struct log_loss){.from = range.from, .to = range.to};
+    if (a->loss.from != range.from || a->loss.to != range.to)
+        a->loss = (struct log_loss){.from = range.from, .to = range.to};
     if (node_repair_command_can_run(p) &&
         node_repair_accept_loss(p, &a->loss, false, on_accepted, a) != NULL)
         a->cluster = cluster;
@@ -130,6 +139,11 @@ void sim_repair_accept_tails(struct sim_repair_accept *a, struct sim_cluster *cl
                 accept_first(a, cluster, i, p);
         }
     }
+}
+
+bool sim_repair_accept_covers(const struct sim_repair_accept *a, int64_t offset)
+{
+    return a->loss.from <= offset && offset < a->loss.to;
 }
 
 bool sim_repair_accept_is_running(const struct sim_repair_accept *a)

@@ -449,6 +449,13 @@ static void crowd(const struct run *run, bool crowded)
     }
 }
 
+/* A corrupt batch that only a lone leader has keeps its followers out of the ISR (rule 2.14). */
+static bool is_settled_by_operator(struct run *run)
+{
+    sim_cluster_accept_tails(run->t.m.source.cluster);
+    return is_settled(run);
+}
+
 static bool disturb(struct run *run)
 {
     struct sim_cluster *c = run->t.m.source.cluster;
@@ -472,7 +479,7 @@ static bool disturb(struct run *run)
         run->brokers = sim_tier_brokers_new(&run->t, FAULT_ROUND_MS * 2 / 3);
     run_faults(run, 0, c, FAULT_ROUND_MS);
     run_for(run, SETTLE_MS);
-    if (!await(run, is_settled, SIM_CHECK_LIVE, "the topics are whole again"))
+    if (!await(run, is_settled_by_operator, SIM_CHECK_LIVE, "the topics are whole again"))
         return false;
     sim_cluster_healed(c);
     if (run->t.mixed)
