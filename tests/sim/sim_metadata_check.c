@@ -23,10 +23,11 @@ struct partition {
     uint64_t leader_broker_epoch;
     int32_t leader_epoch, partition_epoch;
     uint32_t replicas, isr, elr;
-    uint32_t original; /* the replicas before a reassignment in progress, or 0 */
-    bool shared;       /* two were eligible once; since its topic was restored, if it was */
-    bool unelected;    /* it has had no leader since a recovery of the quorum */
-    bool settling;     /* it was restored, and has not had a full ISR since */
+    uint32_t last_leader; /* the latest one that this checker has seen, as a mask */
+    uint32_t original;    /* the replicas before a reassignment in progress, or 0 */
+    bool shared;          /* two were eligible once; since its topic was restored, if it was */
+    bool unelected;       /* it has had no leader since a recovery of the quorum */
+    bool settling;        /* it was restored, and has not had a full ISR since */
     struct sim_metadata_deletions deletions;
     uint8_t directories[NODES_MAX][16]; /* by node id */
 };
@@ -289,6 +290,7 @@ static void take_partition(struct sim_metadata_check *c, const Kc__PartitionReco
             /* Who is elected from outside the ISR did not join: no member lives (4.5, 4.6). */
             c->joined |= p.isr & ~old->isr & ~bit_of(p.leader);
             p.shared = p.shared || old->shared;
+            p.last_leader = old->leader >= 0 ? bit_of(old->leader) : old->last_leader;
             p.unelected = old->unelected && p.leader < 0;
             *old = p;
             return;
@@ -406,6 +408,7 @@ static void check_returns(struct sim_metadata_check *c)
             continue;
         struct sim_return_partition now = {p->topic_id, p->index, p->leader,
                                            p->isr,      p->elr,   p->directories};
+        now.awaited = p->isr == 0 ? p->last_leader & p->elr : 0;
         sim_return_check_partition(c->returns, &now);
     }
     sim_return_check_end(c->returns);

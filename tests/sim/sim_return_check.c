@@ -265,6 +265,7 @@ static void check_replica(struct sim_return_check *c, int32_t id,
     const struct asked *a = kb_map_get(&c->asked, b->incarnation);
     const struct report *r = report_of(a, p->topic_id, p->index);
     bool awaits_other = a != NULL && a->crashed && p->isr == 0 && p->elr != 1U << id;
+    awaits_other |= p->awaited != 0 && p->awaited != 1U << id;
     bool damaged = r != NULL && r->damaged;
     /* An older directory may bring back a copy of a log that has moved to another since. */
     bool went_back = b->single ? b->went_back != 0

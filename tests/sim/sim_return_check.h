@@ -33,6 +33,7 @@ struct sim_return_partition {
     int32_t index, leader; /* -1 none */
     uint32_t isr, elr;
     const uint8_t (*directories)[16]; /* assigned, by node id; may be NULL */
+    uint32_t awaited; /* the last leader, if it is in the ELR and the ISR is empty (rule 4.18) */
 };
 /* The batch is over: has anybody returned in it? Then each partition there is, then the end. */
 bool sim_return_check_any(const struct sim_return_check *c);

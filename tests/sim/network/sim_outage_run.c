@@ -344,6 +344,13 @@ static void flapping_host(struct run *r)
 
 /* ---- planned moves ---- */
 
+static void expect_no_loss(struct run *r)
+{
+    struct sim_outage_counts counts = end(r);
+    sim_check(&r->checks, SIM_CHECK_P53, counts.lost == 0, "%s: %llu records are lost", r->fault,
+              (unsigned long long)counts.lost);
+}
+
 static int32_t victims_partition(const struct run *r)
 {
     return (int32_t)(r->nodes - 1 - r->victim);
@@ -412,9 +419,7 @@ static void planned_move(struct run *r)
     (void)await(r, victim_leads, "the leader has returned");
     run_for(r, 200);
     sim_outage_load_hurry(r->load, false);
-    struct sim_outage_counts counts = end(r);
-    sim_check(&r->checks, SIM_CHECK_P53, counts.lost == 0, "%s: %llu records are lost", r->fault,
-              (unsigned long long)counts.lost);
+    expect_no_loss(r);
 }
 
 static bool all_are_in_sync(struct run *r)
@@ -454,8 +459,8 @@ static void move_with_backlog(struct run *r)
     begin(r, names[kind], SMALL_BYTES);
     int32_t victim = (int32_t)r->victim + 1;
     int32_t other = (int32_t)r->other + 1;
-    reassign(r, (int32_t[]){victim, other, 3 * (int32_t)r->nodes - 3 - victim - other},
-             kind == 0 ? 3 : 2);
+    int32_t third = 3 * (int32_t)r->nodes - 3 - victim - other;
+    reassign(r, (int32_t[]){victim, other, third}, kind == 0 ? 3 : 2);
     (void)sim_cluster_stop(r->cluster, r->victim);
     (void)await(r, victim_is_down, "it has stopped");
     write_burst(r, draw(r, 2000, 4000));
@@ -472,9 +477,8 @@ static void move_with_backlog(struct run *r)
     }
     (void)await(r, victim_leads, "the leader has returned");
     limit_links(r, 0);
-    struct sim_outage_counts counts = end(r);
-    sim_check(&r->checks, SIM_CHECK_P53, counts.lost == 0, "%s: %llu records are lost", r->fault,
-              (unsigned long long)counts.lost);
+    expect_no_loss(r);
+    reassign(r, (int32_t[]){victim, other, third}, 3);
 }
 
 /* The producers fill at most 40 % of each link to a broker that has missed half a minute. */
@@ -526,9 +530,7 @@ static void stop_of_all(struct run *r)
         sim_cluster_start(r->cluster, draw_node(r, &left));
         run_for(r, draw(r, 0, 1) == 0 ? draw(r, 0, 500) : draw(r, 500, 6000));
     }
-    struct sim_outage_counts counts = end(r);
-    sim_check(&r->checks, SIM_CHECK_P53, counts.lost == 0, "%s: %llu records are lost", r->fault,
-              (unsigned long long)counts.lost);
+    expect_no_loss(r);
 }
 
 static void run_faults(struct run *r)
