@@ -24,20 +24,32 @@ static inline uint64_t kc_space_floor(enum kc_space_class class, uint64_t total_
         uint8_t half_margins;
         /* Added to the margins: a percentage of the volume, up to gib_max GiB. */
         uint8_t percent, gib_max;
-        uint8_t least_percent; /* the floor is at least this percentage of the volume */
+        /* The floor is at least this percentage of the volume, up to least_gib_max unless 0. */
+        uint8_t least_percent, least_gib_max;
     } floors[] = {
-        [KC_SPACE_CLEANUP] = {1, 0, 0, 0},
-        [KC_SPACE_RECORD] = {2, 0, 0, 0},
-        [KC_SPACE_TRASH] = {2, 10, 4, 0},
-        [KC_SPACE_COPY] = {2, 11, 5, 5},
-        [KC_SPACE_OPTIONAL] = {2, 11, 5, KC_SPACE_WARNING_PERCENT},
+        [KC_SPACE_CLEANUP] = {1, 0, 0, 0, 0},
+        [KC_SPACE_RECORD] = {2, 0, 0, 0, 0},
+        [KC_SPACE_TRASH] = {2, 10, 4, 0, 0},
+        /* Large volumes are fast, and a first copy learns of a crowded follower a second late. So
+         * its floor there is well above the trash's. */
+        [KC_SPACE_COPY] = {2, 11, 5, 5, 16},
+        [KC_SPACE_OPTIONAL] = {2, 11, 5, KC_SPACE_WARNING_PERCENT, 0},
     };
     uint64_t share = total_bytes / 100 * floors[class].percent;
     uint64_t share_max = (uint64_t)floors[class].gib_max << 30;
     uint64_t least = total_bytes / 100 * floors[class].least_percent;
+    uint64_t least_max = (uint64_t)floors[class].least_gib_max << 30;
+    if (least_max != 0 && least > least_max)
+        least = least_max;
     uint64_t sum = margin_bytes * floors[class].half_margins / 2 +
                    (share < share_max ? share : share_max);
     return sum > least ? sum : least;
+}
+
+/* A sum of free space, which stops at INT64_MAX: one elastic volume already reports 8 EiB. */
+static inline uint64_t kc_space_add(uint64_t a_bytes, uint64_t b_bytes)
+{
+    return a_bytes < INT64_MAX && b_bytes < INT64_MAX - a_bytes ? a_bytes + b_bytes : INT64_MAX;
 }
 
 /* From here on, `status` warns and brokers delete inside segments (rule 9.8). */

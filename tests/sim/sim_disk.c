@@ -233,7 +233,8 @@ static bool fits(struct sim_disk *d, uint64_t more)
 uint64_t sim_disk_free_bytes(const struct sim_disk *d)
 {
     if (d->settings.capacity_bytes == 0)
-        return UINT64_C(1) << 40;
+        return d->settings.endless_free_bytes != 0 ? d->settings.endless_free_bytes
+                                                   : UINT64_C(1) << 40;
     return d->used_bytes < d->settings.capacity_bytes ? d->settings.capacity_bytes - d->used_bytes
                                                       : 0;
 }

@@ -15,8 +15,9 @@ enum {
     CROWDED_EVERY = 3, /* one seed in this many has a crowded disk */
     CROWDED_MS = 4000,
 };
-/* With this many bytes, even an endless disk is below the floor for copies. */
+/* With these, an endless disk is below the floor for copies, and above that for the trash. */
 #define CROWDING_BYTES (UINT64_C(1) << 45)
+#define CROWDED_FREE_BYTES (UINT64_C(12) << 30)
 
 struct sim_mover {
     struct sim_cluster *cluster;
@@ -173,8 +174,10 @@ static void tell_holders(const struct sim_mover *m, const struct meta_image *ima
 static void crowd(const struct sim_mover *m)
 {
     bool crowded = !m->healing && kb_env_now_ms(m->env) / CROWDED_MS % 3 != 0;
-    if (m->crowded != NULL)
-        sim_disk_settings(m->crowded)->foreign_bytes = crowded ? CROWDING_BYTES : 0;
+    if (m->crowded == NULL)
+        return;
+    sim_disk_settings(m->crowded)->foreign_bytes = crowded ? CROWDING_BYTES : 0;
+    sim_disk_settings(m->crowded)->endless_free_bytes = crowded ? CROWDED_FREE_BYTES : 0;
 }
 
 static void on_tick(void *arg)
