@@ -35,6 +35,12 @@ static int64_t bounded(uint64_t bytes)
     return (int64_t)(bytes < BYTES_MAX ? bytes : BYTES_MAX);
 }
 
+/* Subtracts before it bounds, because on an elastic volume both figures exceed the bound. */
+static int64_t difference(uint64_t a, uint64_t b)
+{
+    return a >= b ? bounded(a - b) : -bounded(b - a);
+}
+
 static bool is_ample(const struct kc_room_directory *d)
 {
     return d->open && !kc_volume_is_almost_full(d->free_bytes, d->total_bytes);
@@ -71,15 +77,21 @@ size_t kc_room_place(struct kc_room room, uint64_t size_bytes, bool preferred_le
     return best;
 }
 
-int64_t kc_room_free(struct kc_room room, size_t directory)
+static uint64_t incoming_bytes_of(struct kc_room room, size_t directory)
 {
     KB_ASSERT(directory < room.count);
     uint64_t incoming_bytes = 0;
     for (size_t i = 0; i < room.count; i++) {
         if (shares_volume(room, directory, i))
-            incoming_bytes += room.directories[i].incoming_bytes;
+            incoming_bytes = kc_space_add(incoming_bytes, room.directories[i].incoming_bytes);
     }
-    return bounded(room.directories[directory].free_bytes) - bounded(incoming_bytes);
+    return incoming_bytes;
+}
+
+int64_t kc_room_free(struct kc_room room, size_t directory)
+{
+    int64_t incoming_bytes = (int64_t)incoming_bytes_of(room, directory);
+    return (int64_t)kc_space_add(room.directories[directory].free_bytes, 0) - incoming_bytes;
 }
 
 int64_t kc_room_left(struct kc_room room, size_t directory, enum kc_space_class class)
@@ -87,8 +99,8 @@ int64_t kc_room_left(struct kc_room room, size_t directory, enum kc_space_class 
     const struct kc_room_directory *d = &room.directories[directory];
     if (d->total_bytes == 0)
         return INT64_MAX;
-    return kc_room_free(room, directory) -
-           bounded(kc_space_floor(class, d->total_bytes, d->margin_bytes));
+    return difference(d->free_bytes, kc_space_floor(class, d->total_bytes, d->margin_bytes)) -
+           bounded(incoming_bytes_of(room, directory));
 }
 
 int64_t kc_room_spread(struct kc_room room, enum kc_space_class class)

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "coordinator/metadata/disks/directory.h"
+#include "proto/cluster/space.h"
 
 enum { SPACE_ATTEMPTS = 20, SPACE_POLL_MS = 100 };
 
@@ -79,7 +80,7 @@ static void on_space(struct node_task *t, void *arg, const Kvorum__MirrorPeerRes
     note_room(&space->ample, first,
               (struct import_room){node_id,
                                    r->has_ample_room_bytes ? r->ample_room_bytes : r->free_bytes});
-    space->sum_bytes += r->free_bytes;
+    space->sum_bytes = kc_space_add(space->sum_bytes, r->free_bytes);
 }
 
 static void read_space(struct node_task *t);

@@ -247,7 +247,7 @@ static void add_free_space(struct node *n, Kvorum__MirrorPeerResponse *ret)
         const struct kb_fs_volume *volume = &node_storage_report(d)->volume;
         const struct meta_directory named = {.path = d->absolute_path};
         ret->has_free_bytes |= volume->path != NULL;
-        ret->free_bytes += is_counted(d) ? 0 : volume->free_bytes;
+        ret->free_bytes = kc_space_add(ret->free_bytes, is_counted(d) ? 0 : volume->free_bytes);
         directories[room.count++] = (struct kc_room_directory){
             .open = !meta_directory_cordoned(n->image, n->config.node_id, &named),
             .volume_id = volume->id,

@@ -11,6 +11,7 @@
 #include "broker/http/query/exposition.h"
 #include "broker/http/query/private.h"
 #include "broker/tls/certificate.h"
+#include "proto/cluster/space.h"
 #include "proto/cluster/status.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
@@ -107,9 +108,11 @@ static void print_resources(FILE *out, const Kvorum__StatusResponse *s)
     bool measured = s->n_volumes < 2 && s->log_dir != NULL && statvfs(s->log_dir, &volume) == 0;
     if (measured || s->has_volume_bytes) {
         gauge(out, "kvorum_volume_bytes", "Size of the fullest data volume.",
-              (int64_t)(measured ? volume.f_blocks * volume.f_frsize : s->volume_bytes));
+              (int64_t)(measured ? kc_space_add(volume.f_blocks * volume.f_frsize, 0)
+                                 : s->volume_bytes));
         gauge(out, "kvorum_volume_free_bytes", "Free space on the fullest data volume.",
-              (int64_t)(measured ? volume.f_bavail * volume.f_frsize : s->volume_free_bytes));
+              (int64_t)(measured ? kc_space_add(volume.f_bavail * volume.f_frsize, 0)
+                                 : s->volume_free_bytes));
     }
     if (clock_getcpuclockid(getppid(), &clock) == 0 && clock_gettime(clock, &cpu) == 0)
         http_metric_single(out, "process_cpu_seconds_total", "counter", "The broker's CPU time.",
