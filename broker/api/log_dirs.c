@@ -173,10 +173,8 @@ static void describe_dir(struct node_request *rq, struct node_dir *d, const stru
         return;
     }
     if (volume->path != NULL) {
-        ret->total_bytes = volume->total_bytes < INT64_MAX ? (int64_t)volume->total_bytes
-                                                           : INT64_MAX;
-        ret->usable_bytes = volume->free_bytes < INT64_MAX ? (int64_t)volume->free_bytes
-                                                           : INT64_MAX;
+        ret->total_bytes = (int64_t)volume->total_bytes;
+        ret->usable_bytes = (int64_t)volume->free_bytes;
     }
     describe_topics(rq, d, selected, ret);
 }

@@ -23,10 +23,13 @@ int flock(int fd, int operation)
     return has_quirk("locks") ? fcntl(fd, F_SETLK, &whole) : (int)syscall(SYS_flock, fd, operation);
 }
 
-/* As on some FUSE volumes, FALLOC_FL_KEEP_SIZE has no effect. */
+/* As on some FUSE volumes, FALLOC_FL_KEEP_SIZE has no effect. With the quirk "hollow", the call
+ * succeeds without reserving anything, as on OpenZFS. */
 /* NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): libc's are reserved */
 int fallocate64(int fd, int mode, off64_t offset, off64_t len)
 {
+    if (has_quirk("hollow"))
+        return 0;
     return (int)syscall(SYS_fallocate, fd, has_quirk("fallocate") ? 0 : mode, offset, len);
 }
 

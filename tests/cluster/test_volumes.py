@@ -1,6 +1,7 @@
 """Volumes that differ from a local ext4: in letter case, locks, fallocate and owners."""
 import stat
 import subprocess
+import zlib
 from pathlib import Path
 
 import pytest
@@ -100,6 +101,29 @@ def test_segments_roll_although_fallocate_grows_files(bench):
     assert cluster.stop(60)
     bench.start(cluster)
     assert admin.read("orders") == values
+
+
+def test_the_reserve_holds_space_although_fallocate_reserves_nothing(bench):
+    cluster = start_with_quirk(bench, "hollow")
+    broker = cluster.broker(1)
+    reserve = Path(broker.dir, "kvorum.reserve")
+
+    def is_incompressible():
+        return len(zlib.compress(reserve.read_bytes())) >= SMALL["kvorum.reserve.bytes"]
+    assert is_incompressible() and "event=volume_cannot_reserve" in broker.read_log()
+    assert cluster.stop(60)
+    reserve.write_bytes(b"")  # as earlier releases left it
+    bench.start(cluster)
+    assert is_incompressible()
+    admin_of(cluster)("topic", "create", "orders")
+    admin_of(cluster)("produce", "orders", lines=VALUES)
+
+
+def test_a_working_fallocate_makes_the_reserve_without_writes(bench):
+    broker = start_with_quirk(bench, "none").broker(1)
+    reserve = Path(broker.dir, "kvorum.reserve").stat()
+    assert reserve.st_size == 0 and reserve.st_blocks * 512 >= SMALL["kvorum.reserve.bytes"]
+    assert "event=volume_cannot_reserve" not in broker.read_log()
 
 
 @pytest.mark.parametrize(("root", "modes"), [(0o2775, {0o2770, 0o660}), (0o755, {0o750, 0o640})], ids=["bucket-shared", "bucket-private"])

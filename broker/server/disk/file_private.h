@@ -48,7 +48,7 @@ struct srv_files {
     struct srv_pace pace;
     _Atomic uint64_t uncounted_bytes; /* taken by jobs, and maybe not yet shown by statfs */
     _Atomic bool allocation_probed;
-    _Atomic bool allocation_grows; /* this disk's fallocate ignores FALLOC_FL_KEEP_SIZE */
+    _Atomic bool cannot_reserve; /* fallocate is missing here, takes no blocks or grows files */
 };
 void srv_files_init(struct srv_files *fs, size_t open_max);
 /* Closes what is cached; nothing may be pinned. */

@@ -4,6 +4,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/falloc.h>
+#include <linux/magic.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +29,7 @@
 
 struct kb_fd {
     int fd;
+    bool has_type, on_xfs;
 };
 
 static int result_of(int r)
@@ -100,12 +103,29 @@ static int64_t fs_pread(struct kb_fs *fs, struct kb_fd *fd, void *ret, size_t si
     return (int64_t)done;
 }
 
+/* When a write extends a file, XFS takes up to the file's size again in advance. That space would
+ * count as used, and make a compaction fail or erase the trash. XFS takes nothing ahead of a range
+ * that is already reserved, or for a small file. */
+static void prevent_preallocation(struct kb_fd *fd, uint64_t position, size_t size)
+{
+    enum { SMALL_FILE_BYTES = 64 << 10 };
+    struct statfs volume;
+    if (position + size <= SMALL_FILE_BYTES)
+        return;
+    if (!fd->has_type)
+        fd->on_xfs = fstatfs(fd->fd, &volume) == 0 && volume.f_type == XFS_SUPER_MAGIC;
+    fd->has_type = true;
+    if (fd->on_xfs) /* the write reports any error that matters */
+        (void)fallocate(fd->fd, FALLOC_FL_KEEP_SIZE, (off_t)position, (off_t)size);
+}
+
 static int fs_pwrite(struct kb_fs *fs, struct kb_fd *fd, const void *data, size_t size,
                      uint64_t position)
 {
     size_t done = 0;
     pause_if_due(fs);
     ((struct srv_fs *)fs)->files->uncounted_bytes += size;
+    prevent_preallocation(fd, position, size);
     while (done < size) {
         ssize_t n = pwrite(fd->fd, (const uint8_t *)data + done, size - done,
                            (off_t)(position + done));
@@ -126,18 +146,23 @@ static int fs_truncate(struct kb_fs *fs, struct kb_fd *fd, uint64_t size)
     return result_of(ftruncate(fd->fd, (off_t)size));
 }
 
-/* Some FUSE volumes would append zeros to each segment. The lock file's contents do not matter, so
- * it can show that. If such a volume is full, the result is unknown, and doing without is safe. */
-static bool allocation_grows(int fd)
+/* Whether fallocate reserves space: 0, -KB_EUNSUPPORTED, or another error if that is still unknown.
+ * Some FUSE volumes would append zeros to each segment, and OpenZFS succeeds without taking a
+ * block. The lock file's contents do not matter, so it can show both. If a FUSE volume is full,
+ * doing without is safe. */
+static int probe_allocation(int fd)
 {
     enum { FUSE_TYPE = 0x65735546 }; /* older kernel headers lack FUSE_SUPER_MAGIC */
-    struct stat before;
-    struct stat after;
+    enum { PROBE_BYTES = 32 << 10 }; /* more than an empty file takes anywhere */
+    struct stat st;
     struct statfs volume;
-    if (fstat(fd, &before) < 0 || fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, before.st_size + 1) < 0 ||
-        fstat(fd, &after) < 0)
-        return fstatfs(fd, &volume) == 0 && volume.f_type == FUSE_TYPE;
-    return after.st_size != before.st_size;
+    if (fstat(fd, &st) < 0)
+        return kb_err_from_errno(errno);
+    off_t size = st.st_size < PROBE_BYTES ? PROBE_BYTES : st.st_size + 1;
+    int r = result_of(fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, size) < 0 ? -1 : fstat(fd, &st));
+    if (r < 0)
+        return fstatfs(fd, &volume) == 0 && volume.f_type == FUSE_TYPE ? -KB_EUNSUPPORTED : r;
+    return st.st_size < size && st.st_blocks * S_BLKSIZE >= size ? 0 : -KB_EUNSUPPORTED;
 }
 
 /* Probes at the first allocation, not with the lock, because a refused start must change nothing.
@@ -145,20 +170,22 @@ static bool allocation_grows(int fd)
 static bool can_allocate(struct srv_files *files)
 {
     if (files->allocation_probed)
-        return !files->allocation_grows;
+        return !files->cannot_reserve;
     (void)pthread_mutex_lock(&files->lock);
     const struct srv_held *h = LIST_FIRST(&files->held);
     char *path = h != NULL ? kb_strdup(h->path) : NULL;
     int fd = h != NULL ? fcntl(h->fd, F_DUPFD_CLOEXEC, 0) : -1;
     (void)pthread_mutex_unlock(&files->lock);
     if (fd >= 0) {
-        if (allocation_grows(fd) && !atomic_exchange(&files->allocation_grows, true))
+        int r = probe_allocation(fd);
+        if (r == -KB_EUNSUPPORTED && !atomic_exchange(&files->cannot_reserve, true))
             kb_log_info("dir", "event=volume_cannot_reserve file=%s", KB_QUOTE(path));
-        files->allocation_probed = true;
+        if (r != -KB_ENOSPC)
+            files->allocation_probed = true;
         (void)close(fd);
     }
     (void)kb_free(path);
-    return !files->allocation_grows;
+    return !files->cannot_reserve;
 }
 
 static int fs_allocate(struct kb_fs *fs, struct kb_fd *fd, uint64_t position, uint64_t size)
@@ -343,6 +370,13 @@ static int fs_free_bytes(struct kb_fs *fs, const char *path, uint64_t *ret)
     return 0;
 }
 
+/* Elastic volumes report 8 EiB, which does not fit the signed numbers of the protocol and JSON. */
+static uint64_t bytes_of(const struct statvfs *st, uint64_t blocks)
+{
+    int64_t bytes = 0;
+    return ckd_mul(&bytes, blocks, st->f_frsize) ? INT64_MAX : (uint64_t)bytes;
+}
+
 static int fs_volume(struct kb_fs *fs, const char *path, struct kb_fs_volume *ret)
 {
     struct statvfs st;
@@ -357,8 +391,10 @@ static int fs_volume(struct kb_fs *fs, const char *path, struct kb_fs_volume *re
         return kb_err_from_errno(errno);
     *ret = (struct kb_fs_volume){.path = absolute,
                                  .id = file.st_dev,
-                                 .total_bytes = (uint64_t)st.f_blocks * st.f_frsize,
-                                 .free_bytes = (uint64_t)st.f_bavail * st.f_frsize};
+                                 .total_bytes = bytes_of(&st, st.f_blocks),
+                                 .free_bytes = bytes_of(&st, st.f_bavail),
+                                 .total_inodes = st.f_files,
+                                 .free_inodes = st.f_files != 0 ? st.f_favail : 0};
     return 0;
 }
 

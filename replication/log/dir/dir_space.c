@@ -17,10 +17,12 @@ void dir_space_adopt(struct log_dir *dir, const struct log_volume_check *check)
     struct dir_space *s = &dir->space;
     s->volume.total_bytes = check->total_bytes;
     s->volume.free_bytes = check->free_bytes;
+    s->volume.missing_inodes = check->missing_inodes;
     s->volume.full = check->full;
     /* A copy may have been refused space since the measurement began, so a flag that was set
      * meanwhile stays. */
     s->volume.crowded = check->crowded || (s->volume.crowded && !check->was_crowded);
+    s->volume.stale = s->volume.stale && !check->was_stale;
     s->reserve_present = check->reserve_present;
     s->checked_ms = kb_env_now_ms(dir->env);
     if (check->restore_failed)
@@ -64,11 +66,12 @@ void log_dir_space_tick(struct log_dir *dir, uint64_t now_ms)
 {
     struct dir_space *s = &dir->space;
     if (dir->opening != NULL || dir->failed != 0 || dir->closing || s->checking ||
-        now_ms < s->checked_ms + (s->volume.full ? FULL_CHECK_MS : CHECK_MS))
+        (!s->volume.stale && now_ms < s->checked_ms + (s->volume.full ? FULL_CHECK_MS : CHECK_MS)))
         return;
     s->checking = true;
     s->job.check = (struct log_volume_check){.was_full = s->volume.full,
                                              .was_crowded = s->volume.crowded,
+                                             .was_stale = s->volume.stale,
                                              .total_bytes = s->volume.total_bytes,
                                              .may_restore = now_ms >= s->restore_ms &&
                                                             !KB_MUTANT("reserve-not-restored")};

@@ -5,12 +5,15 @@
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
+#include "proto/base/prng.h"
 
 enum {
     RESERVES_PER_VOLUME_MIN = 4, /* or a small volume would have no space for records */
     MARGINS_PER_RESERVE = 4,
     RESUME_DIVISOR = 20, /* Waiting copies resume when the free space is 1/20 above their floor. */
-    ZEROS_BYTES = 64 << 10,
+    FILL_BYTES = 64 << 10,
+    INODES_MIN = 1024,  /* for rolls, checkpoints and a batch of new logs */
+    INODES_DIVISOR = 4, /* a tiny volume needs only this part of its inodes */
 };
 
 struct measurement {
@@ -19,7 +22,8 @@ struct measurement {
     uint64_t reserve_bytes; /* capped */
     uint64_t margin_bytes;
     bool reserve_present;
-    uint64_t reserve_held_bytes;
+    uint64_t reserve_held_bytes, reserve_written_bytes;
+    uint64_t missing_inodes;
 };
 
 static char *reserve_path(const struct log_volume_limits *limits, const char *suffix)
@@ -53,6 +57,13 @@ uint64_t log_volume_room(const struct log_volume *v, enum kc_space_class class)
     return v->free_bytes > floor_bytes ? v->free_bytes - floor_bytes : 0;
 }
 
+static uint64_t missing_inodes(const struct kb_fs_volume *v)
+{
+    uint64_t part = v->total_inodes / INODES_DIVISOR;
+    uint64_t wanted = part < INODES_MIN ? part : INODES_MIN;
+    return v->free_inodes < wanted ? wanted - v->free_inodes : 0;
+}
+
 /* The file is looked up last: the space of a concurrent release is then never taken for free. */
 static int measure(struct kb_fs *fs, const struct log_volume_limits *limits,
                    struct measurement *ret)
@@ -71,7 +82,9 @@ static int measure(struct kb_fs *fs, const struct log_volume_limits *limits,
                                 .reserve_bytes = reserve_bytes,
                                 .margin_bytes = reserve_bytes / MARGINS_PER_RESERVE,
                                 .reserve_present = st.type == KB_FS_FILE,
-                                .reserve_held_bytes = st.allocated_bytes};
+                                .reserve_held_bytes = st.allocated_bytes,
+                                .reserve_written_bytes = st.size,
+                                .missing_inodes = missing_inodes(&volume)};
     return r;
 }
 
@@ -130,15 +143,20 @@ int log_volume_borrow(struct kb_fs *fs, const struct log_volume_limits *limits, 
 
 /* ---- restoring the reserve ---- */
 
-static int fill_zeros(struct kb_fs *fs, struct kb_fd *fd, uint64_t size_bytes)
+/* Writes noise from one position to the other, because ZFS compresses zeros to nothing. */
+static int fill(struct kb_fs *fs, struct kb_fd *fd, uint64_t from, uint64_t end)
 {
-    uint8_t *zeros = kb_alloc(ZEROS_BYTES);
+    uint64_t *noise = kb_alloc(FILL_BYTES);
+    struct kb_prng prng;
     int r = 0;
-    for (uint64_t at = 0; at < size_bytes && r == 0; at += ZEROS_BYTES) {
-        uint64_t left = size_bytes - at;
-        r = kb_fs_pwrite(fs, fd, zeros, left < ZEROS_BYTES ? (size_t)left : ZEROS_BYTES, at);
+    kb_prng_init(&prng, from);
+    for (uint64_t at = from; at < end && r == 0; at += FILL_BYTES) {
+        for (size_t i = 0; i < FILL_BYTES / sizeof(*noise); i++)
+            noise[i] = kb_prng_next(&prng);
+        r = kb_fs_pwrite(fs, fd, noise, end - at < FILL_BYTES ? (size_t)(end - at) : FILL_BYTES,
+                         at);
     }
-    (void)kb_free(zeros);
+    (void)kb_free(noise);
     return r;
 }
 
@@ -153,7 +171,7 @@ static int make_reserve(struct kb_fs *fs, const struct log_volume_limits *limits
     if (r == 0)
         r = kb_fs_allocate(fs, fd, 0, size_bytes);
     if (r == -KB_EUNSUPPORTED)
-        r = fill_zeros(fs, fd, size_bytes);
+        r = fill(fs, fd, 0, size_bytes);
     if (r == 0)
         r = kb_fs_sync(fs, fd);
     (void)kb_fs_close(fs, fd);
@@ -177,6 +195,11 @@ int log_volume_refill(struct kb_fs *fs, const struct log_volume_limits *limits)
     r = kb_fs_open(fs, path, KB_FS_WRITE, &fd);
     if (r == 0)
         r = kb_fs_allocate(fs, fd, 0, m.reserve_bytes);
+    if (r == -KB_EUNSUPPORTED && m.reserve_written_bytes < m.reserve_bytes) {
+        r = fill(fs, fd, m.reserve_written_bytes, m.reserve_bytes);
+        if (r == 0)
+            r = kb_fs_sync(fs, fd);
+    }
     (void)kb_fs_close(fs, fd);
     (void)kb_free(path);
     /* If a hollow file counted as the reserve, records would take the space that it lacks. But XFS
@@ -220,6 +243,7 @@ int log_volume_check(struct kb_fs *fs, const struct log_volume_limits *limits,
         r = measure(fs, limits, &m);
     check->total_bytes = m.total_bytes;
     check->free_bytes = m.free_bytes;
+    check->missing_inodes = m.missing_inodes;
     check->reserve_present = m.reserve_present;
     check->full = m.reserve_bytes != 0 && (!m.reserve_present || !has_space(&m, check->was_full));
     check->crowded = !fits(&m, KC_SPACE_COPY,

@@ -31,6 +31,8 @@ struct log_volume {
     bool full; /* Appends and new logs are refused. A log that finds no space sets this too. */
     /* Copies wait for space (rule 9.17). A copy that is refused space sets this too. */
     bool crowded;
+    /* Set this to have the volume measured at once. A measurement that begins later clears it. */
+    bool stale;
 };
 uint64_t log_volume_margin(const struct log_volume *v);
 /* The free bytes that the class must leave while the reserve file exists. */
@@ -59,7 +61,7 @@ int log_volume_refill(struct kb_fs *fs, const struct log_volume_limits *limits);
 struct log_volume_check {
     /* in */
     bool was_full; /* then it stays full until half a margin more is free */
-    bool was_crowded;
+    bool was_crowded, was_stale;
     bool may_restore;
     /* out */
     uint64_t total_bytes;
