@@ -83,6 +83,23 @@ static const char *state_of(const struct node *n, const struct node_dir *d)
                                                                                  : "online";
 }
 
+/* The cause and remedy for a full directory in which deleting records may not help, or NULL. */
+static const char *shortage_of(const struct node_dir *d)
+{
+    if (d->state != NODE_DIR_ONLINE || !d->full)
+        return NULL;
+    if (d->lacks_inodes)
+        return "The volume has free bytes, but has run out of inodes (df -i). Delete other "
+               "programs' files, empty the trash (kvorum trash rm), enlarge the volume or move "
+               "replicas off it.";
+    const struct log_volume *v = log_dir_volume(d->store);
+    if (v->free_bytes > 0 || log_volume_margin(v) == 0 || log_dir_reserve_present(d->store))
+        return NULL;
+    return "Other programs have filled the volume, so that even releasing " LOG_FILE_RESERVE
+           " has left the broker nothing. Delete their files or enlarge the volume. Deleting "
+           "records may not help, because ext4 first refills the blocks that it reserves for root.";
+}
+
 static bool is_fuller(const struct kb_fs_volume *v, const Kvorum__StatusResponse *resp)
 {
     return !resp->has_volume_bytes || (double)v->free_bytes * (double)resp->volume_bytes <
@@ -127,7 +144,7 @@ static void fill_volumes(struct node *n, struct kb_arena *arena, Kvorum__StatusR
         w->id = id_text(arena, &d->id);
         w->path = d->absolute_path;
         w->state = kc_str(state_of(n, d));
-        w->reason = d->failure;
+        w->reason = d->failure != NULL ? d->failure : kc_str(shortage_of(d));
         w->has_metadata = w->metadata = d->disk == 0;
         w->has_log_bytes = d->state != NODE_DIR_FAILED;
         add_scan(d, w, resp);

@@ -60,8 +60,8 @@ class Bench:
         """A program built beside the judge."""
         return os.path.join(os.path.dirname(self.judge), name)
 
-    def volume(self, name, size_mb, file_system="ext4"):
-        volume = volumes.Volume(name, size_mb, self.keep, file_system)
+    def volume(self, name, size_mb, file_system="ext4", mkfs_options=()):
+        volume = volumes.Volume(name, size_mb, self.keep, file_system, mkfs_options)
         self.volumes.append(volume)
         return volume
 

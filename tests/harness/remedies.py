@@ -95,6 +95,7 @@ REMEDIES = {
         "three full disks": "recovery/test_full_disk.py::test_deletion_frees_three_full_nodes_after_a_crash"},
     "trash rm": {
         "_schemas was deleted": "registry/test_store_ids.py::test_the_topic_is_deleted_and_erased",
+        "no free inodes": "recovery/test_volume_kinds.py::test_a_lack_of_inodes_is_named_and_spares_a_trash_that_cannot_end_it",
         "records must be erased": "recovery/test_trash.py::test_purging_and_expiry_erase_the_files"},
     "txn abort": {
         "a hanging transaction": "recovery/test_status.py::test_a_hanging_transaction_is_named_and_aborted"},

@@ -28,8 +28,8 @@ def run(*command):
 
 
 class Volume:
-    def __init__(self, name, size_mb, keep=False, file_system="ext4"):
-        self.keep, self.size_mb, self.file_system = keep, size_mb, file_system
+    def __init__(self, name, size_mb, keep=False, file_system="ext4", mkfs_options=()):
+        self.keep, self.size_mb, self.file_system, self.mkfs_options = keep, size_mb, file_system, mkfs_options
         self.base = tempfile.mkdtemp(prefix="kvorum-volume-%s-" % name)
         self.image = os.path.join(self.base, "image")
         self.path = os.path.join(self.base, "mount")
@@ -48,7 +48,7 @@ class Volume:
         self.unmount()
         with open(self.image, "wb") as f:
             f.truncate(self.size_mb << 20)
-        run("mkfs." + self.file_system, "-q", *MKFS_OPTIONS[self.file_system], self.image)
+        run("mkfs." + self.file_system, "-q", *MKFS_OPTIONS[self.file_system], *self.mkfs_options, self.image)
         self.mount()
         run("chown", str(os.geteuid()), self.path)
 

@@ -135,10 +135,11 @@ static void tell_offline(const struct cli_node *n, const struct cli_directory *d
                   KW_COMMAND("kvorum dir remove %d %s", n->id, name));
 }
 
-static void tell_full(const struct cli_node *n, const char *name, struct kb_buf *text)
+static void tell_full(const struct cli_node *n, const struct cli_directory *d, const char *name,
+                      struct kb_buf *text)
 {
     kb_buf_printf(text, "log directory %s of node %d is full. ", name, n->id);
-    cli_space_remedy(n->status, text);
+    cli_full_remedy(n->status, d->volume, text);
     kb_buf_append_str(text, " It continues without a restart.");
 }
 
@@ -148,7 +149,7 @@ static void tell_problem(const struct cli_node *n, const struct cli_directory *d
     if (cli_directory_is(d, "offline") && d->replicas > 0)
         tell_offline(n, d, name, text);
     else if (cli_directory_is(d, "full"))
-        tell_full(n, name, text);
+        tell_full(n, d, name, text);
     else if (cli_directory_is(d, "stalled") && d->volume != NULL)
         kb_buf_printf(text,
                       "log directory %s of node %d does not finish its writes, and goes offline if "

@@ -124,7 +124,7 @@ void cli_node_problems(const Kvorum__StatusResponse *s, json_t *list)
         kb_buf_printf(&text, "node %d %s: the disk of %s is full. ", s->node_id,
                       strcmp(s->state, "running") == 0 ? "cannot write" : "cannot join the cluster",
                       s->log_dir != NULL ? s->log_dir : "its data directory");
-        cli_space_remedy(s, &text);
+        cli_full_remedy(s, s->n_volumes == 1 ? s->volumes[0] : NULL, &text);
         kb_buf_append_str(&text, " The node continues without a restart.");
     }
     cli_sentence_add(list, &text);

@@ -47,3 +47,12 @@ void cli_space_remedy(const Kvorum__StatusResponse *s, struct kb_buf *text)
                                 "history in the bucket. ");
     kb_buf_append_str(text, "Never delete log segments.");
 }
+
+void cli_full_remedy(const Kvorum__StatusResponse *s, const Kvorum__StatusVolume *v,
+                     struct kb_buf *text)
+{
+    if (v != NULL && v->reason != NULL)
+        kb_buf_printf(text, "%s Never delete log segments.", v->reason);
+    else
+        cli_space_remedy(s, text);
+}

@@ -268,7 +268,13 @@ static void note_full(struct node_dir *d, bool full)
                     KB_QUOTE(d->path));
     if (d->full && !full)
         node_fetcher_resume(d);
+    struct log_volume *v = log_dir_volume(d->store);
+    v->stale |= full && !d->full; /* the trash must know what is short */
     d->full = full;
+    /* The cause outlasts the shortage as long as `full` does. XFS and ZFS derive their free inodes
+     * from their free bytes, so bytes come first. */
+    d->lacks_inodes = full && (d->lacks_inodes || v->missing_inodes > 0) &&
+                      v->free_bytes > log_volume_floor(v, KC_SPACE_RECORD);
     if (stalled != d->stalled) {
         d->stalled = stalled;
         node_fetcher_disk(n);

@@ -14,6 +14,7 @@
 enum {
     CHECK_MS = 200,
     MEASURE_MS = 1500, /* by then the volume's free space reflects an erasure */
+    LOG_INODES = 4,    /* about what erasing a log frees at least */
 };
 
 /* A recovery of the quorum may have lost a restore. The log then has records that nobody deleted,
@@ -101,14 +102,30 @@ static void match_image(struct node_dir *d)
     }
 }
 
+/* A full disk may have a quota, so nothing says how much it lacks, unless that is inodes. Those may
+ * have run out since the last measurement, or have just returned. */
+static bool needs_whole_trash(struct node_dir *d)
+{
+    const struct log_volume *v = log_dir_volume(d->store);
+    bool has_inodes = !v->stale && v->missing_inodes == 0 && !d->lacks_inodes;
+    return d->full && (has_inodes || v->free_bytes <= log_volume_floor(v, KC_SPACE_RECORD));
+}
+
+/* How many logs the trash must erase for their inodes. None if even all would not be enough. */
+static size_t missing_logs(struct node_dir *d)
+{
+    size_t logs = (log_dir_volume(d->store)->missing_inodes + LOG_INODES - 1) / LOG_INODES;
+    return d->lacks_inodes && logs <= log_trash_totals(d->store).count ? logs : 0;
+}
+
 /* How many bytes the trash must free in this directory. A compaction's temporary files do not count
  * as used space, but there must be room to write one. */
 static uint64_t missing_bytes(struct node_dir *d)
 {
     const struct log_volume *v = log_dir_volume(d->store);
     const struct node_cleanup_space *c = &d->cleanup;
-    if (d->full)
-        return UINT64_MAX; /* a quota, or inodes, may be what is short */
+    if (needs_whole_trash(d))
+        return UINT64_MAX;
     uint64_t temporary = c->present_bytes;
     if (node_now(d->node) < c->recent_until_ms && c->recent_bytes > temporary)
         temporary = c->recent_bytes;
@@ -123,18 +140,19 @@ static uint64_t missing_bytes(struct node_dir *d)
 bool node_trash_is_short_of_space(struct node *n)
 {
     for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
-        if (d->holds_replicas && d->state == NODE_DIR_ONLINE && missing_bytes(d) > 0)
+        if (d->holds_replicas && d->state == NODE_DIR_ONLINE && (d->full || missing_bytes(d) > 0))
             return true;
     }
     return false;
 }
 
 /* Whole topics, oldest first. Nobody has deleted a diverged tail, so it becomes a stray log. */
-static void give_way(struct node_dir *d, uint64_t bytes)
+static void give_way(struct node_dir *d, uint64_t bytes, size_t logs)
 {
     struct node *n = d->node;
     uint64_t freed = 0;
-    for (size_t i = 0; i < meta_trash_count(n->image) && freed < bytes; i++) {
+    size_t erased = 0;
+    for (size_t i = 0; i < meta_trash_count(n->image) && (freed < bytes || erased < logs); i++) {
         const struct meta_topic *t = meta_trash_at(n->image, i);
         uint64_t before = freed;
         for (size_t k = 0; k < t->partitions_count; k++) {
@@ -146,13 +164,13 @@ static void give_way(struct node_dir *d, uint64_t bytes)
                 continue;
             }
             freed += e->size_bytes;
+            erased++;
             log_trash_erase(d->store, e);
         }
         if (freed > before)
             kb_log_warn(
-                "dir",
-                "event=trash_erased topic=%s bytes=%llu reason=\"the disk is short of space\"",
-                t->name, (unsigned long long)(freed - before));
+                "dir", "event=trash_erased topic=%s bytes=%llu reason=\"the disk is short of %s\"",
+                t->name, (unsigned long long)(freed - before), before < bytes ? "space" : "inodes");
     }
 }
 
@@ -181,9 +199,9 @@ void node_trash_tick(struct node_dir *d, uint64_t now_ms)
         return;
     if (totals.leaving > 0)
         t->measured_ms = now_ms + MEASURE_MS;
-    if (!d->full && now_ms < t->measured_ms)
+    if (!needs_whole_trash(d) && now_ms < t->measured_ms)
         return;
-    give_way(d, missing_bytes(d));
+    give_way(d, missing_bytes(d), missing_logs(d));
     if (log_trash_totals(d->store).leaving > 0)
         t->measured_ms = now_ms + MEASURE_MS;
 }
